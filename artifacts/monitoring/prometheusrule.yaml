@@ -281,6 +281,15 @@ spec:
         summary: More contracts fail than get a guest
         description: "{{ $value | humanize }} ComputeContracts have failed within an hour."
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#contracts
+    - alert: InfraGuestsOrphaned
+      expr: max(infra_hosting_orphans{job="infra-controller"}) > 0
+      for: 1h
+      labels:
+        severity: warning
+      annotations:
+        summary: Guests of {{ $value }} deployments have no ManagedDeployment
+        description: They run on, and count against no capacity or quota. The log of the hosting controller names them.
+        runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#orphans
     - alert: InfraWorkspaceGone
       expr: max(infra_controller_workspaces{job="infra-controller",state="gone"}) > 0
       for: 1h

@@ -440,6 +440,8 @@ tests:
 - name: a controller that is well
   interval: 1m
   input_series:
+  - series: 'infra_hosting_orphans{job="infra-controller",instance="a"}'
+    values: '0x70 1x20'
   - series: 'infra_controller_workspaces{job="infra-controller",instance="a",state="bound"}'
     values: '5x90'
   - series: 'infra_controller_workspaces{job="infra-controller",instance="a",state="gone"}'
@@ -471,12 +473,15 @@ tests:
   - {eval_time: 25m, alertname: InfraControllerNoLeader, exp_alerts: []}
   - {eval_time: 55m, alertname: InfraControllerErrors, exp_alerts: []}
   - {eval_time: 55m, alertname: InfraControllerSlow, exp_alerts: []}
+  - {eval_time: 85m, alertname: InfraGuestsOrphaned, exp_alerts: []}
   - {eval_time: 85m, alertname: InfraWorkspaceGone, exp_alerts: []}
   - {eval_time: 85m, alertname: InfraWorkspacesUnchecked, exp_alerts: []}
   - {eval_time: 55m, alertname: InfraContractsFail, exp_alerts: []}
 - name: a controller that is not
   interval: 1m
   input_series:
+  - series: 'infra_hosting_orphans{job="infra-controller",instance="a"}'
+    values: '3x90'
   - series: 'infra_controller_workspaces{job="infra-controller",instance="a",state="bound"}'
     values: '5x90'
   - series: 'infra_controller_workspaces{job="infra-controller",instance="a",state="gone"}'
@@ -548,6 +553,14 @@ tests:
         summary: More contracts fail than get a guest
         description: "6 ComputeContracts have failed within an hour."
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#contracts
+  - eval_time: 61m
+    alertname: InfraGuestsOrphaned
+    exp_alerts:
+    - exp_labels: {severity: warning}
+      exp_annotations:
+        summary: Guests of 3 deployments have no ManagedDeployment
+        description: They run on, and count against no capacity or quota. The log of the hosting controller names them.
+        runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#orphans
   - eval_time: 61m
     alertname: InfraWorkspaceGone
     exp_alerts:

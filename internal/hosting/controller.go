@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/klog/v2"
@@ -43,6 +45,8 @@ type Controller struct {
 	informer   cache.SharedIndexInformer
 	reconciler *reconciler
 	queue      *reconcile.Queue[Key]
+	orphans    *orphans
+	suspects   *reconcile.Queue[hosted] // may have become orphans, or ceased to be
 	workers    int
 	ready      chan struct{}
 }
@@ -82,6 +86,8 @@ func New(c Config) (*Controller, error) {
 		api: api, cached: made.cached, providers: c.Providers, host: c.Host, clock: c.Clock,
 		terms: &terms{api: api, holder: holder(c.Host), host: c.Host}, memory: newMemory(),
 	}
+	made.orphans = &orphans{cached: made.cached, providers: c.Providers, known: sets.New[hosted]()}
+	made.suspects = reconcile.NewQueue[hosted]("infra_hosting_orphans", c.Clock)
 	return made, nil
 }
 
@@ -91,8 +97,12 @@ func (c *Controller) Ready() <-chan struct{} { return c.ready }
 // listen to the providers until stop is called.
 func (c *Controller) listen() (stop func()) {
 	var stops []func()
-	for _, p := range c.reconciler.providers {
-		stops = append(stops, p.Notify(func(r provider.Ref) { c.queue.Add(Key{r.Workspace, r.Name}) }))
+	for name, p := range c.reconciler.providers {
+		stops = append(stops, p.Notify(func(r provider.Ref) {
+			k := Key{r.Workspace, r.Name}
+			c.queue.Add(k)
+			c.suspects.Add(hosted{k, name, r})
+		}))
 	}
 	return func() {
 		for _, stop := range stops {
@@ -106,9 +116,9 @@ func (c *Controller) listen() (stop func()) {
 func (c *Controller) Run(ctx context.Context) error {
 	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithName("infra-hosting"))
 	if _, err := c.informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
-		AddFunc:    c.wake,
-		UpdateFunc: func(_, is any) { c.wake(is) },
-		DeleteFunc: c.wake,
+		AddFunc:    func(is any) { c.changed(nil, is) },
+		UpdateFunc: c.changed,
+		DeleteFunc: func(was any) { c.changed(was, nil) },
 	}); err != nil {
 		return fmt.Errorf("event handler: %w", err)
 	}
@@ -117,11 +127,15 @@ func (c *Controller) Run(ctx context.Context) error {
 	defer c.factory.Shutdown()
 	defer stop()
 	defer c.queue.ShutDown()
+	defer c.suspects.ShutDown()
 	if !cache.WaitFor(ctx, "", c.informer.HasSyncedChecker()) {
 		return nil // it was ended before
 	}
 	defer c.listen()() // before the first look: what changes after it is told
 	close(c.ready)
+	var checking sync.WaitGroup
+	defer checking.Wait()
+	checking.Go(func() { c.suspects.Run(ctx, 1, c.orphans.check) })
 	c.queue.Run(ctx, c.workers, c.reconciler.reconcile)
 	return nil
 }

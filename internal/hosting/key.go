@@ -1,7 +1,6 @@
 package hosting
 
 import (
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
 
 	"socialweb.computer/infra-apiserver/internal/reconcile"
@@ -20,13 +19,25 @@ func (k Key) GetNamespace() string { return k.Workspace }
 // GetName makes a Key an object to klog.
 func (k Key) GetName() string { return k.Name }
 
-// wake looks at an object of the informer again.
-func (c *Controller) wake(o any) {
-	if gone, ok := o.(cache.DeletedFinalStateUnknown); ok {
-		o = gone.Obj
+// changed looks at an object of the informer again; nil: there was none, or is none. After a gap
+// in the watch the two may have no more in common than their name.
+func (c *Controller) changed(was, is any) {
+	if gone, ok := was.(cache.DeletedFinalStateUnknown); ok {
+		was = gone.Obj
 	}
-	if m, ok := o.(metav1.Object); ok {
-		c.queue.Add(Key{reconcile.WorkspaceOf(m), m.GetName()})
+	var named []hosted
+	for _, o := range []any{was, is} {
+		if d, ok := o.(*v1alpha1.ManagedDeployment); ok {
+			named = append(named, hostedOf(Key{reconcile.WorkspaceOf(d), d.Name}, d))
+		}
+	}
+	if len(named) == 2 && named[0] == named[1] {
+		c.queue.Add(named[0].Key)
+		return
+	}
+	for _, h := range named {
+		c.queue.Add(h.Key)
+		c.suspects.Add(h)
 	}
 }
 

@@ -208,6 +208,11 @@ func (p *Provider) Notify(changed func(provider.Ref)) (stop func()) {
 	id := p.next
 	p.next++
 	p.changed[id] = changed
+	for _, l := range p.ledgers {
+		if !l.Deleted {
+			changed(l.Ref)
+		}
+	}
 	return func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()

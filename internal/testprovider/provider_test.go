@@ -13,8 +13,9 @@ func TestContract(t *testing.T) {
 	providertest.Run(t, func(*testing.T) providertest.Harness {
 		p := &Provider{}
 		return providertest.Harness{
-			Provider: func() provider.Provider { return p },
-			Unreal:   true,
+			Provider:  func() provider.Provider { return p },
+			Unreal:    true,
+			Inventory: func() (guests, others []string) { return p.Guests(), nil },
 			Stop: func(_ provider.Ref, guest string) {
 				p.Change(guest, func(g *v1alpha1.GuestStatus) { g.Phase = v1alpha1.GuestLost })
 			},

@@ -13,6 +13,7 @@ import (
 	_ "k8s.io/component-base/metrics/prometheus/version"  // which version it is
 
 	"socialweb.computer/infra-apiserver/internal/controller"
+	"socialweb.computer/infra-apiserver/internal/hosting"
 	"socialweb.computer/infra-apiserver/internal/kcp/export"
 	"socialweb.computer/infra-apiserver/internal/market/requester"
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/scheme"
@@ -43,6 +44,7 @@ func Run(ctx context.Context, o *Options) error {
 	defer endEvents()
 	c.Recorder = recorder
 	requester.RegisterMetrics()
+	hosting.RegisterMetrics()
 	made, err := o.parts(c, host, cluster)
 	if err != nil {
 		return err

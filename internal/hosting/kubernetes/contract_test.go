@@ -26,7 +26,7 @@ func (w *world) everything() (guests, others []string) {
 		w.Fatal(err)
 	}
 	for i := range p.Items {
-		guests = append(guests, p.Items[i].Name)
+		guests = append(guests, p.Items[i].Name+" "+string(p.Items[i].UID))
 	}
 	for i := range c.Items {
 		others = append(others, "claim "+c.Items[i].Name)

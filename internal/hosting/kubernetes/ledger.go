@@ -40,6 +40,11 @@ func (p *Provider) read(ctx context.Context, r provider.Ref) (*corev1.ConfigMap,
 	if err != nil {
 		return nil, nil, fmt.Errorf("ledger: %w", err)
 	}
+	l, err := ledgerOf(anchor)
+	return anchor, l, err
+}
+
+func ledgerOf(anchor *corev1.ConfigMap) (*ledger, error) {
 	l := &ledger{}
 	content, machines := anchor.Data[machineLedgerKey]
 	if !machines {
@@ -47,9 +52,9 @@ func (p *Provider) read(ctx context.Context, r provider.Ref) (*corev1.ConfigMap,
 	}
 	l.Machines = machines
 	if err := json.Unmarshal([]byte(content), l); err != nil {
-		return nil, nil, fmt.Errorf("ledger: ConfigMap %s: %w", anchor.Name, err)
+		return nil, fmt.Errorf("ledger: ConfigMap %s: %w", anchor.Name, err)
 	}
-	return anchor, l, nil
+	return l, nil
 }
 
 // write the ledger in place of the anchor that was read, or make it where there was none. The

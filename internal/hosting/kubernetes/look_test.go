@@ -234,6 +234,10 @@ func TestPlan(t *testing.T) {
 		"":                         func(*provider.Deployment) {},
 		provider.CodeTenantRefused: func(d *provider.Deployment) { d.Tenant = "did:web:b.example.com" },
 		provider.CodeRegionUnknown: func(d *provider.Deployment) { d.Region = "north" },
+		provider.CodeNoRoom: func(d *provider.Deployment) {
+			w := v1alpha1.Workload{Image: strings.Repeat("i", 2048), Replicas: ptr.To[int32](256)}
+			d.Spec.Workloads = []v1alpha1.Workload{w, w}
+		},
 		provider.CodeSecretUnknown: func(d *provider.Deployment) {
 			d.Spec.Workloads[0].SecretReferences = []v1alpha1.SecretReference{{Store: "vault", Name: "a"}}
 		},

@@ -3,6 +3,7 @@ package kubernetes
 import (
 	"context"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/dynamic/dynamicinformer"
 	"k8s.io/client-go/informers"
@@ -29,7 +30,13 @@ func (p *Provider) Notify(changed func(provider.Ref)) (stop func()) {
 	for _, i := range []cache.SharedIndexInformer{guests.Core().V1().Pods().Informer(), guests.Core().V1().Services().Informer()} {
 		_, _ = i.AddEventHandler(each) // it fails once the informer has ended
 	}
-	_, _ = anchors.Core().V1().ConfigMaps().Informer().AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: tell})
+	_, _ = anchors.Core().V1().ConfigMaps().Informer().AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: func(is any) {
+		if anchor, ok := is.(*corev1.ConfigMap); ok {
+			if l, err := ledgerOf(anchor); err == nil && !l.Deleted {
+				changed(l.Ref)
+			}
+		}
+	}})
 	run := dynamicinformer.NewFilteredDynamicSharedInformerFactory(p.others, 0, p.config.Namespace, func(o *metav1.ListOptions) { o.LabelSelector = labelGuest })
 	_, _ = run.ForResource(machines).Informer().AddEventHandler(each)
 	done := make(chan struct{})

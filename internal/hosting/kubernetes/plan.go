@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -8,6 +9,9 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/hosting/provider"
 )
+
+// maxPlan in bytes leaves room for the rest of the ledger in the MiB of its ConfigMap.
+const maxPlan = 960 << 10
 
 // Plan implements provider.Provider.
 func (p *Provider) Plan(d *provider.Deployment) (*provider.Plan, error) {
@@ -27,5 +31,13 @@ func (p *Provider) Plan(d *provider.Deployment) (*provider.Plan, error) {
 			}
 		}
 	}
-	return provider.NewPlan(d), nil
+	plan := provider.NewPlan(d)
+	content, err := json.Marshal(plan)
+	if err != nil {
+		return nil, err
+	}
+	if len(content) > maxPlan {
+		return nil, provider.Refuse(provider.CodeNoRoom, fmt.Errorf("the plan has %d bytes, and a ConfigMap room for %d: spread the guests over several deployments", len(content), maxPlan))
+	}
+	return plan, nil
 }

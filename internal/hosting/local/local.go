@@ -139,34 +139,3 @@ func (p *Provider) stopAll() error {
 	}
 	return err
 }
-
-// Notify implements provider.Provider.
-func (p *Provider) Notify(changed func(provider.Ref)) (stop func()) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	id := p.next
-	p.next++
-	p.changed[id] = func(dir string) {
-		if l, err := (place{dir: dir}).ledger(); err == nil && l != nil {
-			changed(l.Ref)
-		}
-	}
-	return func() {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		delete(p.changed, id)
-	}
-}
-
-// tell whoever wants to know that a deployment's guests have changed.
-func (p *Provider) tell(at place) {
-	p.mu.Lock()
-	var all []func(string)
-	for _, f := range p.changed {
-		all = append(all, f)
-	}
-	p.mu.Unlock()
-	for _, f := range all {
-		f(at.dir)
-	}
-}

@@ -28,7 +28,8 @@ type Provider interface {
 	// Observe changes nothing. Guests that aren't there are no error.
 	Observe(ctx context.Context, r Ref) (*Observed, error)
 	// Notify has changed, which doesn't block, called from now on when guests have changed by
-	// themselves, until stop is called.
+	// themselves, until stop is called. At first it is called for each ledger that isn't Deleted:
+	// so a controller learns of orphans.
 	Notify(changed func(Ref)) (stop func())
 }
 

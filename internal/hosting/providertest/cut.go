@@ -4,7 +4,6 @@ import (
 	"fmt"
 
 	"socialweb.computer/infra-apiserver/internal/hosting/provider"
-	"socialweb.computer/infra-apiserver/internal/testwait"
 )
 
 // leastSteps of an order.
@@ -31,11 +30,7 @@ func (s *suite) cutAt(what string, steps int) bool {
 	d := s.deployment(func(d *provider.Deployment) {
 		d.Identity = fmt.Sprint(what, "-", steps)
 		d.Name = d.Identity
-		if s.Idle != nil {
-			d.Spec.Workloads[0] = *s.Idle
-			d.Spec.Workloads[0].Name = "main"
-		}
-	})
+	}, s.idle)
 	order := func(p provider.Provider) error { return s.apply(s.Context(), p, d, 1) }
 	if what == "delete" {
 		s.must(order(s.Provider()))
@@ -57,11 +52,6 @@ func (s *suite) cutAt(what string, steps int) bool {
 	}
 	s.must(next.Delete(s.Context(), d.Ref, 3))
 	s.gone(next, d, 4)
-	testwait.Until(s, "the end of all that was made", func() error {
-		if guests, others := s.Inventory(); len(guests)+len(others) > 0 {
-			return fmt.Errorf("%s, cut off at step %d: left are %q and %q", what, steps, guests, others)
-		}
-		return nil
-	})
+	s.nothingLeft(fmt.Sprintf("%s, cut off at step %d", what, steps))
 	return more
 }

@@ -29,7 +29,7 @@ type Harness struct {
 	// the order had as many. Nil: what is ordered happens at once.
 	Cut func(steps int, order func(provider.Provider) error) bool
 	// Inventory is what there is from outside, of all deployments: guests, and whatever else
-	// belongs to one.
+	// belongs to one. A guest that was started again has another name here, as its process has.
 	Inventory func() (guests, others []string)
 	// Unreal guests are entries in memory: nobody can log in.
 	Unreal bool
@@ -44,6 +44,7 @@ func Run(t *testing.T, harness func(t *testing.T) Harness) {
 		name string
 		test func(*suite)
 	}{
+		{"a plan is bounded, and follows from the spec alone", (*suite).plans},
 		{"orders are carried out once", (*suite).once},
 		{"a lower token changes nothing", (*suite).stale},
 		{"a deletion is final", (*suite).final},
@@ -53,6 +54,7 @@ func Run(t *testing.T, harness func(t *testing.T) Harness) {
 		{"an order that was cut off is carried out by the next", (*suite).cutOff},
 		{"nobody has another's guests", (*suite).isolated},
 		{"an order that was called off can be given again", (*suite).calledOff},
+		{"orphans are told of", (*suite).orphans},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.test(&suite{t, harness(t)}) })
 	}
@@ -126,11 +128,15 @@ func (s *suite) once() {
 	p, d := s.Provider(), s.deployment()
 	s.must(s.apply(s.Context(), p, d, 1))
 	first := s.running(p, d.Ref, 1)
+	started, _ := s.Inventory()
 	s.must(s.apply(s.Context(), p, d, 1))
 	next := s.Provider()
 	s.must(s.apply(s.Context(), next, d, 2))
 	if again := s.running(next, d.Ref, 1); !reflect.DeepEqual(again, first) {
 		s.Errorf("guests %+v, before %+v", again, first)
+	}
+	if again, _ := s.Inventory(); !reflect.DeepEqual(again, started) {
+		s.Errorf("a replayed order has started %q in place of %q", again, started)
 	}
 	if l := s.observe(p, d.Ref).Ledger; l == nil || l.Token != 2 || !l.Applied || l.Generation != 1 {
 		s.Errorf("ledger %+v", l)
@@ -169,6 +175,7 @@ func (s *suite) final() {
 	s.must(p.Delete(s.Context(), d.Ref, 2))
 	s.must(p.Delete(s.Context(), d.Ref, 2))
 	s.gone(s.Provider(), d, 3)
+	s.nothingLeft("after the deletion")
 }
 
 func (s *suite) early() {
@@ -192,6 +199,7 @@ func (s *suite) drift() {
 		default:
 		}
 	})()
+	<-told // that it is there
 	s.Stop(d.Ref, before[0].Name)
 	testwait.Until(s, "the end of the guest", func() error {
 		if g := s.observe(p, d.Ref).Guests[0]; !g.Down || g.Phase != v1alpha1.GuestLost {

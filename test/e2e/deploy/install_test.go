@@ -224,6 +224,9 @@ func counted(t *testing.T, url string) {
 		if !strings.Contains(shown, "# TYPE "+fields[0]+" "+fields[1]+"\n") {
 			t.Errorf("no %s %s", fields[1], fields[0])
 		}
+		if len(fields) == 2 { // it has no labels
+			continue
+		}
 		_, sample, _ := strings.Cut(shown, "\n"+fields[0])
 		sample, _, _ = strings.Cut(sample, "\n")
 		for label := range strings.SplitSeq(fields[2], ",") {
