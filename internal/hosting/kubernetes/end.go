@@ -12,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 	kubevirt "kubevirt.io/api/core/v1"
+
+	"socialweb.computer/infra-apiserver/internal/guest"
 )
 
 // annotationEnd is on the disk of a machine that has powered itself off: its end.
@@ -78,7 +80,7 @@ func (o *order) writeEnds(ctx context.Context) error {
 }
 
 // endOnConsole is what the agent of a machine has said last; nil: nothing, or nobody knows any more.
-func (o *order) endOnConsole(ctx context.Context, launcher string) (*end, error) {
+func (o *order) endOnConsole(ctx context.Context, launcher string) (*guest.End, error) {
 	said, err := o.cluster.CoreV1().Pods(o.config.Namespace).GetLogs(launcher, &corev1.PodLogOptions{
 		Container: "guest-console-log", TailLines: ptr.To[int64](lastWords),
 	}).DoRaw(ctx)
@@ -88,14 +90,18 @@ func (o *order) endOnConsole(ctx context.Context, launcher string) (*end, error)
 	if err != nil {
 		return nil, err
 	}
-	var last *end
-	for line := range bytes.Lines(said) {
-		var w struct { // a guest.Word
-			End *end `json:"end"`
-		}
-		if json.Unmarshal(line, &w) == nil && w.End != nil {
+	return lastEnd(said), nil
+}
+
+// lastEnd that an agent has told a console. It tells one whenever it stops, as for a reboot, and its
+// host key whenever it starts: then the end before was none.
+func lastEnd(console []byte) *guest.End {
+	var last *guest.End
+	for line := range bytes.Lines(console) {
+		var w guest.Word
+		if json.Unmarshal(line, &w) == nil && (w.End != nil || w.HostKey != "") {
 			last = w.End
 		}
 	}
-	return last, nil
+	return last
 }

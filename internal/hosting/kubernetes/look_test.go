@@ -211,6 +211,18 @@ func TestPoweredOff(t *testing.T) {
 	}
 }
 
+// What an agent has said before its last start isn't the machine's end.
+func TestLastEnd(t *testing.T) {
+	const starts, ends = "login: \r\n" + `{"hostKey":"k"}` + "\r\n", `{"end":{"reason":"poweroff"}}` + "\r\n"
+	for console, want := range map[string]bool{
+		starts: false, starts + ends + "{}\r\nPower down": true, starts + ends + starts: false, starts + ends + starts + ends: true,
+	} {
+		if got := lastEnd([]byte(console)); (got != nil) != want {
+			t.Errorf("%q: %+v", console, got)
+		}
+	}
+}
+
 // Where there is no KubeVirt a virtual machine is refused before anything is made for it.
 func TestNoKubeVirt(t *testing.T) {
 	p, err := newProvider(t, func(c *Config) { c.Image = "containerdisk://image" })
