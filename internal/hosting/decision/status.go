@@ -138,6 +138,6 @@ var remedies = map[string]string{
 	provider.CodeSecretUnknown:      "the provider has no such secret for this tenant: the log of the hosting controller says what it looked for at -v=2",
 	provider.CodeTenantRefused:      "the provider runs no guests for this tenant: --local-guests-for and --kubernetes-guests-for of the hosting controller name those that it does",
 	provider.CodeNoRoom:             "the provider has no room for the guests: have fewer or smaller ones, or delete others",
-	provider.CodeStopsAtOnce:        "a guest stops soon after each start, and is started less and less often: its log, beside its directory on the host, says why",
+	provider.CodeStopsAtOnce:        "a guest stops soon after each start, and is started less and less often: its log says why, beside its directory on the host or in its pod",
 	provider.CodeSandboxUnavailable: "the host doesn't let guests be kept apart: the log of the hosting controller says what it lacks at -v=2",
 }

@@ -77,6 +77,8 @@ func TestLook(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	refused := machineThat(kubevirt.Pending, corev1.ConditionFalse)
+	refused.Status.Conditions[0].Type = kubevirt.VirtualMachineInstanceSynchronized
 	for name, c := range map[string]struct {
 		pod       *corev1.Pod
 		machine   *kubevirt.VirtualMachineInstance
@@ -95,6 +97,7 @@ func TestLook(t *testing.T) {
 		}), want: "Starting ImageUnknown"},
 		"has no pod":                  {want: "Lost Stopped down"},
 		"was stopped":                 {pod: podThat(corev1.PodSucceeded, says("")), want: "Lost Stopped down"},
+		"stops again and again":       {pod: podThat(corev1.PodFailed, func(p *corev1.Pod) { p.Annotations[annotationShort] = "2" }), want: "Lost StopsAtOnce down"},
 		"was evicted":                 {pod: podThat(corev1.PodFailed, nil), want: "Lost Stopped down"},
 		"is being stopped":            {pod: podThat(corev1.PodRunning, deleted), want: "Lost Stopping"},
 		"powered itself off":          {pod: podThat(corev1.PodSucceeded, says(`{"reason":"poweroff","exitCode":3}`)), want: "Ended PoweredOff 3"},
@@ -106,6 +109,7 @@ func TestLook(t *testing.T) {
 		"a machine whose disk was made":         {pod: podThat(corev1.PodSucceeded, diskMaker), want: "Starting down"},
 		"a machine whose disk couldn't be made": {pod: podThat(corev1.PodFailed, diskMaker), want: "Lost Stopped down"},
 		"a machine that finds no node":          {machine: machineThat(kubevirt.Scheduling, ""), launcher: podThat(corev1.PodPending, unschedulable), want: "Starting NoRoom"},
+		"a machine whose pod isn't admitted":    {machine: refused, want: "Starting ProviderFailed"},
 		"a machine that starts":                 {machine: machineThat(kubevirt.Running, corev1.ConditionFalse), launcher: podThat(corev1.PodRunning, ready), want: "Starting"},
 		"a machine that runs":                   {machine: machineThat(kubevirt.Running, corev1.ConditionTrue), launcher: podThat(corev1.PodRunning, ready), want: "Running"},
 		"a machine that ended somehow":          {machine: machineThat(kubevirt.Succeeded, corev1.ConditionFalse), launcher: podThat(corev1.PodSucceeded, nil), want: "Lost Stopped down"},

@@ -3,6 +3,8 @@ package kubernetes
 import (
 	"context"
 
+	"k8s.io/klog/v2"
+
 	"socialweb.computer/infra-apiserver/internal/hosting/provider"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
@@ -23,6 +25,11 @@ func (p *Provider) Observe(ctx context.Context, r provider.Ref) (*provider.Obser
 	s, err := p.see(ctx, l)
 	if err != nil {
 		return nil, err
+	}
+	for name, m := range s.machines {
+		if words := failure(m); words != "" {
+			klog.FromContext(ctx).V(2).Info("KubeVirt's words", "machine", name, "message", words)
+		}
 	}
 	for i := range l.Plan.Guests {
 		o.Guests = append(o.Guests, *p.look(s, r, &l.Plan.Guests[i]))
@@ -54,7 +61,7 @@ func (p *Provider) look(s *seen, r provider.Ref, planned *provider.PlannedGuest)
 	case is.deleting, is.ending: // another one can't be made before it is gone
 		out.Phase, out.Reason = v1alpha1.GuestLost, "Stopping"
 	case is.finished:
-		out.Phase, out.Reason, out.Down, out.NotBefore = v1alpha1.GuestLost, "Stopped", true, is.notBefore()
+		out.Phase, out.Reason, out.Down, out.NotBefore = v1alpha1.GuestLost, provider.StopReason(is.short), true, is.notBefore()
 	case is.answers && len(out.Endpoints) > 0 && len(out.SSHHostKeys) > 0:
 		out.Phase = v1alpha1.GuestRunning
 	default:

@@ -102,7 +102,20 @@ func machineRun(m *kubevirt.VirtualMachineInstance, launcher *corev1.Pod) *run {
 		l := podRun(launcher)
 		r.hindrance, r.ending = l.hindrance, m.Status.Phase == kubevirt.Succeeded && !r.deleting && !l.deleting && !l.finished
 	}
+	if r.hindrance == "" && failure(m) != "" {
+		r.hindrance = provider.CodeFailed
+	}
 	return r
+}
+
+// failure is why KubeVirt can't run a machine, as where the cluster doesn't admit its pod; "": it can.
+func failure(m *kubevirt.VirtualMachineInstance) string {
+	for i := range m.Status.Conditions {
+		if c := &m.Status.Conditions[i]; c.Type == kubevirt.VirtualMachineInstanceSynchronized && c.Status == corev1.ConditionFalse {
+			return c.Reason + ": " + c.Message
+		}
+	}
+	return ""
 }
 
 // notBefore is when a guest whose run has finished may be started again.

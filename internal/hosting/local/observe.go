@@ -69,10 +69,7 @@ func (p *Provider) look(ctx context.Context, at place, planned *provider.Planned
 	case running == nil:
 		out.Down, out.NotBefore = true, provider.NotBefore(g.record.StartedAt, g.record.Short)
 		if g.record.Process != nil {
-			out.Phase, out.Reason = v1alpha1.GuestLost, "Stopped"
-			if g.record.Short > 1 {
-				out.Reason = provider.CodeStopsAtOnce
-			}
+			out.Phase, out.Reason = v1alpha1.GuestLost, provider.StopReason(g.record.Short)
 		}
 	case p.follow(ctx, at, g, *running) && len(out.SSHHostKeys) > 0:
 		out.Phase = v1alpha1.GuestRunning

@@ -23,6 +23,14 @@ func NotBefore(started time.Time, short int) time.Time {
 	return started.Add(min(firstRest<<min(short-1, 20), lastRest))
 }
 
+// StopReason of a guest that is down, and whose last starts, so many in a row, didn't last.
+func StopReason(short int) string {
+	if short > 1 {
+		return CodeStopsAtOnce
+	}
+	return "Stopped"
+}
+
 // MetaData says to a guest who it is and who may log in, as a NoCloud seed does.
 func MetaData(g *PlannedGuest, sshAuthorizedKeys []string) ([]byte, error) {
 	return json.Marshal(map[string]any{
