@@ -147,7 +147,7 @@ END
 image() { # NAME ENTRYPOINT DIRECTORY [USER]: imports an image of the files in a directory
   local t
   t=$(mktemp -d "$D/image-XXX")
-  tar -C "$3" --owner=0 --group=0 --xattrs --xattrs-include=security.capability -cf "$t/layer.tar" .
+  tar -C "$3" --numeric-owner --xattrs --xattrs-include=security.capability -cf "$t/layer.tar" .
   echo '{"architecture":"amd64","os":"linux","config":{"User":"'"${4:-}"'","Entrypoint":'"$2"',"Env":["PATH=/bin"]},"rootfs":{"type":"layers","diff_ids":["sha256:'"$(openssl sha256 -r <"$t/layer.tar" | cut -c-64)"'"]}}' >"$t/config.json"
   echo '[{"Config":"config.json","RepoTags":["'"$1"'"],"Layers":["layer.tar"]}]' >"$t/manifest.json"
   tar -C "$t" -cf - manifest.json config.json layer.tar | ctr images import --local - >/dev/null
@@ -160,6 +160,10 @@ images() {
   busybox --list | grep -vx busybox | xargs -I{} ln -s busybox "$root/bin/{}"
   echo 'root:x:0:0:root:/root:/bin/sh' >"$root/etc/passwd"
   echo 'root:x:0:' >"$root/etc/group"
+  # What root needs capabilities for, as distributions have it.
+  install -m 0 /dev/null "$root/etc/shadow"
+  install -d -o 42 -m 700 "$root/var/closed"
+  chmod 555 "$root/usr/bin"
   cp "$BIN/infra-guest" "$D/agent/"
   image localhost/pause:1 '["/bin/busybox","sh","-c","trap \"exit 0\" TERM; while :; do sleep 1d & wait; done"]' "$root"
   image localhost/guest:node '["/bin/sh"]' "$root"
@@ -169,7 +173,7 @@ images() {
 }
 
 kubevirt() { # installs it, and a disk for machines
-  install -D "$BIN/machine/disk.qcow2" "$D/machine/disk/disk.qcow2"
+  install -D -o 107 -g 107 -m 440 "$BIN/machine/disk.qcow2" "$D/machine/disk/disk.qcow2"
   image localhost/machine:node '[]' "$D/machine"
   image localhost/virt-operator:node '[]' "$BIN/kubevirt/image" 1001
   kubectl create namespace kubevirt
@@ -230,6 +234,8 @@ kind: RuntimeClass
 metadata: {name: other}
 handler: other
 END
+# Volumes of this kind heed no fsGroup, so they are opened to all, as other provisioners of directories do.
+kubectl get persistentvolumes --watch -o jsonpath='{.spec.hostPath.path}{"\n"}' | xargs -n 1 chmod -f 777 &
 await "$BIN/kubectl" wait --for=condition=Ready node/node --timeout=1s
 start "$BIN/kube-router" --kubeconfig="$D/admin.kubeconfig" --hostname-override=node --run-firewall --run-router=false --run-service-proxy=false \
   --service-cluster-ip-range=$SERVICES --health-port=0 --metrics-port=0

@@ -12,6 +12,8 @@ func TestFlagsOfProviders(t *testing.T) {
 	const whole = "--controllers=hosting --kubernetes-guests-namespace=guests --kubernetes-guests-for=* --kubernetes-guests-agent-image=image"
 	for flags, want := range map[string]string{
 		whole: "",
+		whole + " --kubernetes-guests-restricted --kubernetes-guests-host-users": "leave out --kubernetes-guests-host-users",
+
 		whole + " --kubernetes-guests-runtime-class=Kata": `--kubernetes-guests-runtime-class "Kata": no RuntimeClass has such a name`,
 		whole + " --kubernetes-guests-for=alice":          `--kubernetes-guests-for "alice": not a DID`,
 		"--controllers=hosting":                           "there is no provider: give --qemu-guests-dir",

@@ -20,6 +20,7 @@ func addPodFlags(fs *pflag.FlagSet, c *kubernetesguests.Config) {
 	fs.StringVar(&c.Image, "kubernetes-guests-image", c.Image, "hosting: image of guests of the provider kubernetes that ask for none.")
 	fs.IPSliceVar(&c.Nameservers, "kubernetes-guests-nameservers", c.Nameservers, "hosting: nameservers of those guests. Those of the cluster would tell them of its Services.")
 	fs.BoolVar(&c.HostUsers, "kubernetes-guests-host-users", c.HostUsers, "hosting: run those guests without user namespaces, where the nodes have none. Root in a guest is root on its node then, without most of its rights.")
+	fs.BoolVar(&c.Restricted, "kubernetes-guests-restricted", c.Restricted, "hosting: run those guests so that the pod security level restricted of Kubernetes 1.35 or later admits them. Root is their only user then, and most package managers don't work.")
 	fs.StringVar(&c.RuntimeClass, "kubernetes-guests-runtime-class", c.RuntimeClass, "hosting: RuntimeClass of those guests, as one of Kata Containers, by which each is a machine with a kernel of its own. Kata knows no user namespaces: it takes --kubernetes-guests-host-users, and root is the machine's. Empty: the cluster's own runtime.")
 }
 
@@ -38,6 +39,9 @@ func validatePods(c *kubernetesguests.Config) []error {
 	}
 	if c.AgentImage == "" {
 		errs = append(errs, errors.New("--kubernetes-guests-namespace: name the image of infra-controller by --kubernetes-guests-agent-image"))
+	}
+	if c.Restricted && c.HostUsers {
+		errs = append(errs, errors.New("--kubernetes-guests-restricted: that level admits root in a user namespace alone: leave out --kubernetes-guests-host-users"))
 	}
 	if c.RuntimeClass != "" {
 		for _, wrong := range validation.IsDNS1123Subdomain(c.RuntimeClass) {

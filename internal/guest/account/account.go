@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // ErrUnknown: there is no such user.
@@ -111,9 +113,19 @@ func LookupGroup(name string) (uint32, error) {
 	return gid, err
 }
 
-// here is the id, or root's where nobody else is in this guest's namespace: that of one
+// RootAlone tells whether no process here can ever become another user, as in a container without
+// capabilities.
+func RootAlone() bool {
+	has, err := unix.PrctlRetInt(unix.PR_CAPBSET_READ, unix.CAP_SETUID, 0, 0, 0)
+	return err == nil && has == 0
+}
+
+// here is the id, or root's where nobody else can be in this guest. The namespace of one
 // which an ordinary user started has one id alone.
 func here(kind string, id uint32) uint32 {
+	if RootAlone() {
+		return 0
+	}
 	data, err := os.ReadFile("/proc/self/" + kind + "_map")
 	if err != nil {
 		return id

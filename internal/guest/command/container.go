@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/account"
 	"socialweb.computer/infra-apiserver/internal/guest/atomicfile"
 	"socialweb.computer/infra-apiserver/internal/guest/disk"
 )
@@ -33,7 +34,7 @@ func fill(_ streams, args []string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	return 0, disk.Fill("/", to)
+	return 0, disk.Fill("/", to, account.RootAlone())
 }
 
 // image puts the disk of this container, of which a virtual machine is made, on a volume.

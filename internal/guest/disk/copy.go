@@ -17,6 +17,7 @@ const capabilities = "security.capability"
 // copying is a copy under way.
 type copying struct {
 	root, disk string
+	alone      bool              // see Fill
 	device     uint64            // of the directory: what is mounted below isn't the system's
 	links      map[uint64]string // files with several names, by inode: the first copy
 }
@@ -30,11 +31,11 @@ func statOf(info fs.FileInfo) *syscall.Stat_t {
 // devices are no part of an image.
 func (c *copying) entry(from string, entry fs.DirEntry, err error) error {
 	if err != nil {
-		return err
+		return c.unlessClosed(err)
 	}
 	info, err := entry.Info()
 	if err != nil {
-		return err
+		return c.unlessClosed(err)
 	}
 	name, err := filepath.Rel(c.root, from)
 	if err != nil {
@@ -53,7 +54,7 @@ func (c *copying) entry(from string, entry fs.DirEntry, err error) error {
 	case info.Mode()&fs.ModeSymlink != 0:
 		var target string
 		if target, err = os.Readlink(from); err == nil {
-			err = errors.Join(os.Symlink(target, to), os.Lchown(to, int(stat.Uid), int(stat.Gid)))
+			err = errors.Join(os.Symlink(target, to), c.unlessClosed(os.Lchown(to, int(stat.Uid), int(stat.Gid))))
 		}
 		return err
 	case !info.Mode().IsRegular():
@@ -64,26 +65,47 @@ func (c *copying) entry(from string, entry fs.DirEntry, err error) error {
 		if stat.Nlink > 1 {
 			c.links[stat.Ino] = to
 		}
-		err = copyFile(from, to)
+		err = c.copyFile(from, to)
 	}
 	if err != nil {
 		return err
+	}
+	if c.alone {
+		return own(to, info)
 	}
 	return finish(from, to, info)
 }
 
-func copyFile(from, to string) error {
-	in, err := os.Open(from)
-	if err != nil {
-		return err
+// unlessClosed is the error, unless it says that a root without capabilities isn't let in.
+func (c *copying) unlessClosed(err error) error {
+	if c.alone && errors.Is(err, fs.ErrPermission) {
+		return nil
 	}
-	defer in.Close() //nolint:errcheck // only read
+	return err
+}
+
+func (c *copying) copyFile(from, to string) error {
 	out, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
+	in, err := os.Open(from)
+	if err != nil {
+		return errors.Join(c.unlessClosed(err), out.Close())
+	}
+	defer in.Close() //nolint:errcheck // only read
 	_, err = io.Copy(out, in)
 	return errors.Join(err, out.Close())
+}
+
+// own gives a copy the mode by which its owner may do what root expects to: some systems keep
+// /usr/bin and /etc/shadow closed to all that have no capabilities.
+func own(to string, info fs.FileInfo) error {
+	mode := info.Mode().Perm() | 0o600
+	if info.IsDir() {
+		mode |= 0o100
+	}
+	return errors.Join(os.Chmod(to, mode), os.Chtimes(to, info.ModTime(), info.ModTime()))
 }
 
 // finish gives a copy what the original has beside its content. A change of the owner takes

@@ -22,13 +22,14 @@ var Dirs = []string{"bin", "etc", "home", "lib", "lib64", "opt", "root", "sbin",
 const filledFile = ".infra-guest-filled"
 
 // Fill copies the system below root to a disk, once: it does nothing where that was done, and
-// begins anew where it was interrupted.
-func Fill(root, disk string) error {
+// begins anew where it was interrupted. Where root is alone, and has no capabilities, the copy is all
+// its own, and what it may not read is empty there.
+func Fill(root, disk string, alone bool) error {
 	filled := filepath.Join(disk, filledFile)
 	if _, err := os.Lstat(filled); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	c := &copying{root: root, disk: disk, links: map[uint64]string{}}
+	c := &copying{root: root, disk: disk, alone: alone, links: map[uint64]string{}}
 	for _, name := range Dirs {
 		if err := os.RemoveAll(filepath.Join(disk, name)); err != nil {
 			return err

@@ -43,7 +43,7 @@ func TestFill(t *testing.T) {
 		t.Fatal(err)
 	}
 	write(t, disk+"/etc/half", "of an earlier attempt", 0o644)
-	if err := Fill(root, disk); err != nil {
+	if err := Fill(root, disk, false); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range Dirs {
@@ -72,7 +72,7 @@ func TestFill(t *testing.T) {
 	}
 
 	write(t, disk+"/etc/passwd", "root and alice", 0o644)
-	if err := Fill(root, disk); err != nil {
+	if err := Fill(root, disk, false); err != nil {
 		t.Fatal(err)
 	}
 	if got := read(t, disk+"/etc/passwd"); got != "root and alice" {

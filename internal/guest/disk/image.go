@@ -20,9 +20,6 @@ import (
 // machineDisk is how KubeVirt finds a disk on a volume with a file system.
 const machineDisk = "disk.img"
 
-// machineUser is whom KubeVirt runs machines as.
-const machineUser = 107
-
 // WriteImage puts the only file of a directory, a disk in the format qcow2 or raw, on a volume as
 // the raw disk of a machine, once: it does nothing where that was done, and begins anew where it
 // was interrupted. The disk has so many bytes, but no more than are free, and no less than the file
@@ -47,6 +44,9 @@ func WriteImage(from, volume string, size int64) error {
 	content, err := open(source)
 	if err != nil {
 		return fmt.Errorf("%s: %w", source.Name(), err)
+	}
+	if err := os.Remove(path + ".new"); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
 	free, err := freeBytes(volume)
 	if err != nil {
@@ -86,9 +86,6 @@ func freeBytes(volume string) (int64, error) {
 }
 
 func writeDisk(path string, content image.Image, size int64) (err error) {
-	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err // what is zero isn't written
-	}
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
@@ -97,5 +94,5 @@ func writeDisk(path string, content image.Image, size int64) (err error) {
 	if err := convert.Convert(f, content, convert.Options{Workers: 2}); err != nil {
 		return err
 	}
-	return errors.Join(f.Truncate(size), f.Chown(machineUser, machineUser), f.Sync())
+	return errors.Join(f.Truncate(size), f.Sync())
 }

@@ -40,7 +40,7 @@ func Boot(args ...string) error {
 	}{
 		{"what the kernel shows", mountKernel},
 		{"disk", mountDisk},
-		{"files", func() error { return disk.Fill("/", root) }},
+		{"files", func() error { return disk.Fill("/", root, false) }},
 		{"agent", install},
 		{"root", changeRoot},
 		{"network", connect},

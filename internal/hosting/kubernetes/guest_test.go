@@ -92,18 +92,19 @@ func (w *world) run(g *provider.Guest, key ssh.Signer, id, userData string) stri
 // it has the secrets that its tenant may have, and once it has powered itself off it stays so.
 func TestGuest(t *testing.T) {
 	t.Parallel()
-	for name, workload := range map[string]v1alpha1.Workload{"pod": {Name: "main"}, "virtual machine": machine()} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			testGuest(t, workload)
-		})
-	}
+	t.Run("pod", func(t *testing.T) {
+		t.Parallel()
+		testGuest(t, newWorld(t), v1alpha1.Workload{Name: "main"})
+	})
+	t.Run("virtual machine", func(t *testing.T) {
+		t.Parallel()
+		testGuest(t, newWorldAt(t, "restricted"), machine())
+	})
 }
 
-func testGuest(t *testing.T, workload v1alpha1.Workload) {
+func testGuest(t *testing.T, w *world, workload v1alpha1.Workload) {
 	t.Helper()
 	awaitKubeVirt(t, &workload)
-	w := newWorld(t)
 	p, key, other := w.provider(), testguest.NewKey(t), testguest.NewKey(t)
 	d := large("web", 1)
 	d.Spec.Workloads[0] = workload

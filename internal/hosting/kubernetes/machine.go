@@ -25,14 +25,19 @@ const (
 // machineEnds is how many seconds a machine may take to end when it is told to.
 const machineEnds = 30
 
+// machineUser is whom KubeVirt runs machines as, and who may read a containerDisk.
+const machineUser = 107
+
 // diskMaker is the pod that makes the disk of a machine. It runs where the machine finds room, for
 // the disk may be the node's.
 func (p *Provider) diskMaker(meta metav1.ObjectMeta, s *start) *corev1.Pod {
-	pod, size := p.podWithAgent(meta, s), diskSize(s.guest)
+	rights := restricted(machineUser)
+	pod, size := p.podWithAgent(meta, s, rights), diskSize(s.guest)
+	pod.Spec.SecurityContext.FSGroup = rights.RunAsGroup
 	pod.Spec.NodeSelector = map[string]string{kubevirt.NodeSchedulable: "true"}
 	pod.Spec.Containers = []corev1.Container{{
 		Name: "disk", Image: p.image(s.guest), Command: []string{agentDir + "/infra-guest", "image", diskDir, strconv.FormatInt(size.Value(), 10)},
-		SecurityContext: rights(), Resources: resources(s.guest.CPU, s.guest.Memory),
+		SecurityContext: rights, Resources: resources(s.guest.CPU, s.guest.Memory),
 		VolumeMounts: []corev1.VolumeMount{agentMount, {Name: diskVolume, MountPath: diskDir}},
 	}}
 	return pod

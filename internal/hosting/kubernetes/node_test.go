@@ -33,6 +33,12 @@ type world struct {
 
 func newWorld(t testing.TB) *world {
 	t.Helper()
+	return newWorldAt(t, "baseline")
+}
+
+// newWorldAt a level of the Pod Security Standards.
+func newWorldAt(t testing.TB, level string) *world {
+	t.Helper()
 	file := os.Getenv("KUBECONFIG")
 	if os.Getenv("NODE_ADDRESS") == "" {
 		t.Fatal("there is no node: run `make e2e`, or go test -tags e2e -exec test/node/run.sh")
@@ -47,7 +53,7 @@ func newWorld(t testing.TB) *world {
 		Cluster: config, Namespace: w.namespace, Tenants: []string{AnyTenant}, Address: os.Getenv("NODE_ADDRESS"),
 		AgentImage: "localhost/infra-guest:node", Image: "localhost/guest:node", Nameservers: []net.IP{net.IPv4(192, 0, 2, 53)},
 	}
-	meta := metav1.ObjectMeta{Name: w.namespace, Labels: map[string]string{"pod-security.kubernetes.io/enforce": "baseline"}}
+	meta := metav1.ObjectMeta{Name: w.namespace, Labels: map[string]string{"pod-security.kubernetes.io/enforce": level}}
 	if _, err := w.cluster.CoreV1().Namespaces().Create(t.Context(), &corev1.Namespace{ObjectMeta: meta}, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}

@@ -16,12 +16,6 @@ const guestContainer = "guest"
 // answersWithin is how many seconds a guest may take from its start until ssh answers.
 const answersWithin = 600
 
-// capabilities that root keeps: those by which one user becomes another, and packages are
-// installed. The level baseline of the Pod Security Standards admits them.
-var capabilities = []corev1.Capability{
-	"AUDIT_WRITE", "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "NET_BIND_SERVICE", "SETFCAP", "SETGID", "SETPCAP", "SETUID", "SYS_CHROOT",
-}
-
 // startMeta is that of what runs a guest.
 func startMeta(meta metav1.ObjectMeta, s *start) metav1.ObjectMeta {
 	meta = *meta.DeepCopy()
@@ -34,16 +28,20 @@ func startMeta(meta metav1.ObjectMeta, s *start) metav1.ObjectMeta {
 
 // pod of a guest. It is run once: who starts the guest again makes another.
 func (p *Provider) pod(meta metav1.ObjectMeta, s *start) *corev1.Pod {
-	pod, image := p.podWithAgent(meta, s), p.image(s.guest)
+	rights := p.rootRights()
+	pod, image := p.podWithAgent(meta, s, rights), p.image(s.guest)
 	volumes, mounts := volumes(meta.Name, s.guest)
-	pod.Spec.Hostname = s.guest.Name
+	pod.Spec.Hostname, pod.Spec.HostUsers = s.guest.Name, ptr.To(p.config.HostUsers)
+	if p.config.RuntimeClass != "" {
+		pod.Spec.RuntimeClassName = &p.config.RuntimeClass
+	}
 	pod.Spec.Volumes = append(pod.Spec.Volumes, volumes...)
 	pod.Spec.InitContainers = append(pod.Spec.InitContainers, corev1.Container{
-		Name: "disk", Image: image, Command: []string{agentDir + "/infra-guest", "fill", diskDir}, SecurityContext: rights(), Resources: small,
+		Name: "disk", Image: image, Command: []string{agentDir + "/infra-guest", "fill", diskDir}, SecurityContext: rights, Resources: small,
 		VolumeMounts: []corev1.VolumeMount{agentMount, {Name: diskVolume, MountPath: diskDir}},
 	})
 	pod.Spec.Containers = []corev1.Container{{
-		Name: guestContainer, Image: image, WorkingDir: "/", SecurityContext: rights(), Resources: resources(s.guest.CPU, s.guest.Memory), VolumeMounts: mounts,
+		Name: guestContainer, Image: image, WorkingDir: "/", SecurityContext: rights, Resources: resources(s.guest.CPU, s.guest.Memory), VolumeMounts: mounts,
 		Command: []string{agentDir + "/infra-guest", "serve", "--seed", seedDir, "--listen", ":" + strconv.Itoa(sshPort), "--end", corev1.TerminationMessagePathDefault},
 		// Once it has answered nobody asks any more.
 		StartupProbe: &corev1.Probe{
@@ -55,13 +53,9 @@ func (p *Provider) pod(meta metav1.ObjectMeta, s *start) *corev1.Pod {
 }
 
 // podWithAgent is one in whose containers infra-guest can be run, whatever their image.
-func (p *Provider) podWithAgent(meta metav1.ObjectMeta, s *start) *corev1.Pod {
-	var runtime *string
-	if p.config.RuntimeClass != "" {
-		runtime = &p.config.RuntimeClass
-	}
+func (p *Provider) podWithAgent(meta metav1.ObjectMeta, s *start, rights *corev1.SecurityContext) *corev1.Pod {
 	return &corev1.Pod{ObjectMeta: startMeta(meta, s), Spec: corev1.PodSpec{
-		RestartPolicy: corev1.RestartPolicyNever, HostUsers: ptr.To(p.config.HostUsers), RuntimeClassName: runtime,
+		RestartPolicy:                corev1.RestartPolicyNever,
 		AutomountServiceAccountToken: ptr.To(false), EnableServiceLinks: ptr.To(false),
 		DNSPolicy: corev1.DNSNone, DNSConfig: p.nameservers(),
 		SecurityContext: &corev1.PodSecurityContext{SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault}},
@@ -71,7 +65,7 @@ func (p *Provider) podWithAgent(meta metav1.ObjectMeta, s *start) *corev1.Pod {
 		},
 		InitContainers: []corev1.Container{{
 			Name: "agent", Image: p.config.AgentImage, Command: []string{"/infra-guest", "install", agentDir},
-			SecurityContext: rights(), Resources: small, VolumeMounts: []corev1.VolumeMount{{Name: agentVolume, MountPath: agentDir}},
+			SecurityContext: rights, Resources: small, VolumeMounts: []corev1.VolumeMount{{Name: agentVolume, MountPath: agentDir}},
 		}},
 	}}
 }
@@ -82,13 +76,6 @@ func (p *Provider) nameservers() *corev1.PodDNSConfig {
 		c.Nameservers = append(c.Nameservers, address.String())
 	}
 	return &c
-}
-
-func rights() *corev1.SecurityContext {
-	return &corev1.SecurityContext{
-		RunAsUser: ptr.To[int64](0), RunAsGroup: ptr.To[int64](0), Privileged: ptr.To(false),
-		Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}, Add: capabilities},
-	}
 }
 
 // What a guest gets whose plan says nothing: a core, if the node has one left, and memory.

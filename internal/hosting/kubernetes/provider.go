@@ -42,6 +42,9 @@ type Config struct {
 	// HostUsers runs guests without a user namespace, for nodes that have none: root in a
 	// guest is root on its node then, without most capabilities.
 	HostUsers bool
+	// Restricted runs pods as the level restricted of the Pod Security Standards admits: root is
+	// their only user. It doesn't go with HostUsers.
+	Restricted bool
 	// RuntimeClass of the guests' pods; "": the cluster's own runtime.
 	RuntimeClass string
 	// Clock; nil: the real one.

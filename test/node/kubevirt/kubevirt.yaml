@@ -40,6 +40,7 @@ spec:
   infra: {replicas: 1, nodePlacement: {}}
   configuration:
     commonInstancetypesDeployment: {enabled: false}
+    seccompConfiguration: {virtualMachineInstanceProfile: {customProfile: {runtimeDefaultProfile: true}}}
     developerConfiguration: {useEmulation: true, featureGates: [ImageVolume]}
   customizeComponents:
     patches:
