@@ -110,8 +110,7 @@ else
 	$(GO) test -p $(PACKAGES) -timeout 25m $(ARGS) $(PKGS)
 endif
 
-# Those that need a node with a kubelet. test/node/run.sh makes one for all of them. KubeVirt is there
-# by the time that the last begins.
+# Those that need a node with a kubelet. test/node/run.sh makes one for all of them.
 NODE_PKGS := ./test/node/install ./test/node/network ./internal/hosting/kubernetes
 ON_NODE = $(if $(filter ./...,$(PKGS)),$(NODE_PKGS),$(filter $(NODE_PKGS),$(PKGS)))
 
@@ -134,10 +133,12 @@ node: build $(KUBE_PROGRAMS) $(NODE_PROGRAMS) $(NODE_RUNTIME) bin/kubevirt/defin
 
 # Minutes and hours of quiet and load, with figures: two and a half hours as it stands.
 .PHONY: soak
-soak: build $(KUBE_PROGRAMS) $(REFERENCE_PDS) ## Run the cases that need hours (ARGS="-idle 10m -quiet 1m -load 10s")
+soak: build $(KUBE_PROGRAMS) $(REFERENCE_PDS) bin/machine/cloud.qcow2 ## Run the cases that need hours (ARGS="-idle 10m -quiet 1m -load 10s")
 	INFRA_SOAK=1 $(GO) test -tags e2e -count=1 -v -timeout 30m -run '^TestRollingRestart$$' ./test/e2e/lifecycle
 	INFRA_SOAK=1 $(GO) test -count=1 -v -timeout 30m -run '^Test(ProbesMakeNoSeries|WatchesLeaveNothing)$$' ./test/api
-	$(MAKE) --no-print-directory node ON_NODE=./internal/hosting/kubernetes ARGS='-tags e2e,soak -parallel 8 -run ^TestMachines$$'
+	$(GO) test -tags e2e,soak -count=1 -v -run '^TestCloudImage$$' ./internal/hosting/qemu
+	NODE_CLOUD_IMAGE=bin/machine/cloud.qcow2 $(MAKE) --no-print-directory node ON_NODE=./internal/hosting/kubernetes \
+	  ARGS='-tags e2e,soak -parallel 3 -timeout 30m -run "TestMachines|TestCloudImage"'
 	$(GO) test -tags e2e,soak -count=1 -v -timeout 4h ./test/e2e/soak $(ARGS)
 
 .PHONY: race
@@ -213,6 +214,9 @@ bin/kubevirt/definition.yaml: test/node/kubevirt.sh test/node/kubevirt/go.mod te
 
 bin/machine/initrd: hack/test-machine.sh
 	hack/test-machine.sh $(@D)
+
+bin/machine/cloud.qcow2: hack/test-cloud-image.sh
+	hack/test-cloud-image.sh $@
 
 bin/machine/disk.qcow2: test/node/disk.sh bin/machine/initrd
 	test/node/disk.sh $(@D)

@@ -19,7 +19,7 @@
 #   images          localhost/infra-guest:node (the agent) and localhost/guest:node (a busybox)
 #
 # With NODE_KUBEVIRT=1 the node gets KubeVirt, too, whose machines are emulated, and an image for them,
-# localhost/machine:node. It is there a minute after the command has begun.
+# localhost/machine:node. That takes a minute. NODE_CLOUD_IMAGE names a file that becomes localhost/cloud:node.
 #
 # It needs root and, on Debian, the packages containernetworking-plugins iptables ipset conntrack
 # busybox-static iproute2 openssl.
@@ -172,13 +172,18 @@ images() {
   image registry.k8s.io/etcd:3.7.0-0 '["etcd"]' "$D/etcd-image"
 }
 
-kubevirt() { # installs it, and a disk for machines
-  install -D -o 107 -g 107 -m 440 "$BIN/machine/disk.qcow2" "$D/machine/disk/disk.qcow2"
-  image localhost/machine:node '[]' "$D/machine"
+disk() { # NAME FILE: imports a containerDisk
+  install -D -o 107 -g 107 -m 440 "$2" "$D/machine/disk/disk.qcow2"
+  image "$1" '[]' "$D/machine"
+}
+
+kubevirt() { # installs it, and disks for machines
+  disk localhost/machine:node "$BIN/machine/disk.qcow2"
+  [ -z "${NODE_CLOUD_IMAGE:-}" ] || disk localhost/cloud:node "$NODE_CLOUD_IMAGE"
   image localhost/virt-operator:node '[]' "$BIN/kubevirt/image" 1001
   kubectl create namespace kubevirt
   kubectl create -f "$BIN/kubevirt/definition.yaml"
-  kubectl wait --for=condition=Established crd/kubevirts.kubevirt.io --timeout=1m
+  await kubectl wait --for=condition=Established crd/kubevirts.kubevirt.io --timeout=1s
   kubectl create -f "$ROOT/test/node/kubevirt/kubevirt.yaml"
   kubectl wait --for=condition=Available -n kubevirt kubevirt/kubevirt --timeout=5m
 }
@@ -239,7 +244,7 @@ kubectl get persistentvolumes --watch -o jsonpath='{.spec.hostPath.path}{"\n"}' 
 await "$BIN/kubectl" wait --for=condition=Ready node/node --timeout=1s
 start "$BIN/kube-router" --kubeconfig="$D/admin.kubeconfig" --hostname-override=node --run-firewall --run-router=false --run-service-proxy=false \
   --service-cluster-ip-range=$SERVICES --health-port=0 --metrics-port=0
-[ -z "${NODE_KUBEVIRT:-}" ] || kubevirt >"$D/log/kubevirt" 2>&1 &
+[ -z "${NODE_KUBEVIRT:-}" ] || kubevirt >"$D/log/kubevirt"
 "$@" || {
   status=$?
   tail -n 5 "$D"/log/* >&2

@@ -66,7 +66,6 @@ func TestNetwork(t *testing.T) {
 	for name, workload := range map[string]v1alpha1.Workload{"pods": {}, "virtual machines": machine()} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			awaitKubeVirt(t, &workload)
 			h := harness(t)
 			h.Workload, h.Provider = workload, orderedAgain(h.Provider)
 			providertest.RunNetwork(t, h, strings.Fields(os.Getenv("NODE_INTERNET")), strings.Fields(os.Getenv("NODE_CLOSED")))

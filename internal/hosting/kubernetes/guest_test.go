@@ -104,7 +104,6 @@ func TestGuest(t *testing.T) {
 
 func testGuest(t *testing.T, w *world, workload v1alpha1.Workload) {
 	t.Helper()
-	awaitKubeVirt(t, &workload)
 	p, key, other := w.provider(), testguest.NewKey(t), testguest.NewKey(t)
 	d := large("web", 1)
 	d.Spec.Workloads[0] = workload

@@ -4,15 +4,11 @@ package kubernetes
 
 import (
 	"context"
-	"fmt"
-	"os/exec"
 	"slices"
-	"testing"
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"socialweb.computer/infra-apiserver/internal/hosting/provider"
-	"socialweb.computer/infra-apiserver/internal/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
@@ -22,22 +18,6 @@ func machine() v1alpha1.Workload {
 		Name: "main", Image: "containerdisk://localhost/machine:node",
 		Memory: new(resource.MustParse("192Mi")), Storage: new(resource.MustParse("256Mi")),
 	}
-}
-
-// awaitKubeVirt until machines can be made, if the workload is one: a node gets it some time after its
-// start.
-func awaitKubeVirt(t *testing.T, workload *v1alpha1.Workload) {
-	t.Helper()
-	if workload.Image != machine().Image {
-		return
-	}
-	testwait.Until(t, "KubeVirt", func() error {
-		said, err := exec.CommandContext(t.Context(), "kubectl", "wait", "--for=condition=Available", "--namespace=kubevirt", "kubevirt/kubevirt", "--timeout=1s").CombinedOutput()
-		if err != nil {
-			return fmt.Errorf("%w: %s", err, said)
-		}
-		return nil
-	})
 }
 
 // again gives an order again where the start of a guest takes two: a virtual machine's, whose disk is

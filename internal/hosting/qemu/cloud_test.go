@@ -3,8 +3,6 @@
 package qemu_test
 
 import (
-	"os/exec"
-	"path/filepath"
 	"testing"
 
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -18,10 +16,7 @@ import (
 
 // A cloud image becomes a guest, and its own poweroff ends it.
 func TestCloudImage(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "debian.qcow2")
-	if said, err := exec.CommandContext(t.Context(), "../../../hack/test-cloud-image.sh", path).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, said)
-	}
+	path := bin(t, "machine/cloud.qcow2")
 	key := testguest.NewKey(t)
 	d := &provider.Deployment{
 		Ref: provider.Ref{Workspace: "default", Name: "web", Tenant: "did:web:a.example.com", Identity: "web"}, Generation: 1,
