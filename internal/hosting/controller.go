@@ -86,6 +86,7 @@ func New(c Config) (*Controller, error) {
 		api: api, cached: made.cached, providers: c.Providers, host: c.Host, clock: c.Clock,
 		terms: &terms{api: api, holder: holder(c.Host), host: c.Host}, memory: newMemory(),
 	}
+	RegisterMetrics()
 	made.orphans = &orphans{cached: made.cached, providers: c.Providers, known: sets.New[hosted]()}
 	made.suspects = reconcile.NewQueue[hosted]("infra_hosting_orphans", c.Clock)
 	return made, nil

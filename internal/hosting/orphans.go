@@ -57,7 +57,7 @@ func (o *orphans) check(ctx context.Context, h hosted) (time.Time, error) {
 	if is == o.known.Has(h) {
 		return time.Time{}, nil
 	}
-	log := klog.FromContext(ctx).WithValues("provider", h.provider, "tenant", h.ref.Tenant, "region", h.ref.Region, "identity", h.ref.Identity)
+	log := klog.FromContext(ctx).WithValues("name", h.Name, "provider", h.provider, "tenant", h.ref.Tenant, "region", h.ref.Region, "identity", h.ref.Identity)
 	if is {
 		o.known.Insert(h)
 		log.Info("Guests are orphans: no ManagedDeployment names them")

@@ -10,7 +10,6 @@ import (
 	"k8s.io/component-base/metrics/legacyregistry"
 	"k8s.io/component-base/metrics/testutil"
 
-	"socialweb.computer/infra-apiserver/internal/hosting"
 	"socialweb.computer/infra-apiserver/internal/testbinary"
 	"socialweb.computer/infra-apiserver/internal/testprovider"
 	"socialweb.computer/infra-apiserver/internal/testwait"
@@ -44,7 +43,6 @@ func (w world) force(name string) {
 // Guests that have lost their ManagedDeployment are reported, also where another has its name, and run
 // on. One that names them again has them as they are.
 func TestOrphans(t *testing.T) {
-	hosting.RegisterMetrics()
 	var log testbinary.Buffer
 	w, p := newWorld(t), &testprovider.Provider{}
 	w.log = &log

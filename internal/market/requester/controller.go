@@ -96,6 +96,7 @@ func New(c Config) (*Controller, error) {
 			return nil, err
 		}
 	}
+	RegisterMetrics()
 	made := &Controller{api: api, queue: reconcile.NewQueue[Key]("infra_requester", c.Clock), workers: c.Workers, ready: make(chan struct{})}
 	if err := made.inform(); err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
@@ -168,6 +169,7 @@ func (d *decision) closed() {
 // end the contract. It is final.
 func (d *decision) end(phase v1alpha1.ComputeContractPhase, why string) {
 	d.status.Phase = phase
+	meta.RemoveStatusCondition(&d.status.Conditions, v1alpha1.ConditionEnding)
 	if phase == v1alpha1.ComputeReleased {
 		d.say(v1alpha1.ReasonReleased, why)
 	} else {

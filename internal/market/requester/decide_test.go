@@ -187,6 +187,19 @@ func TestReceiptThatChanges(t *testing.T) {
 	}
 }
 
+// A notice ends with its contract.
+func TestNoticeEnds(t *testing.T) {
+	s := held(t)
+	s.receipt(receiptHeld).Value.EndsAt = new("2027-01-01T00:00:00Z")
+	s.decide()
+	s.receipt(receiptFailed)
+	s.decide()
+	s.decide()
+	if c := &s.Contract.Status; !c.Phase.Finished() || condition(c.Conditions, v1alpha1.ConditionEnding) != nil {
+		t.Errorf("%+v", c)
+	}
+}
+
 // An outage of the requester's own PDS is nobody's fault: whoever couldn't know of a request
 // or an award gets the time for it.
 func TestLateRecords(t *testing.T) {
