@@ -21,7 +21,13 @@ const (
 // takes longer than Patience.
 func Until(t testing.TB, what string, ok func() error) {
 	t.Helper()
-	if err := until(time.Now().Add(Patience), ok); err != nil {
+	Within(t, Patience, what, ok)
+}
+
+// Within is Until for what takes minutes where all is well.
+func Within(t testing.TB, patience time.Duration, what string, ok func() error) {
+	t.Helper()
+	if err := until(time.Now().Add(patience), ok); err != nil {
 		t.Fatalf("%s: %v", what, err)
 	}
 }

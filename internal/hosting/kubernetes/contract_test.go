@@ -60,9 +60,8 @@ func TestContract(t *testing.T) {
 	})
 }
 
-// The network of the node enforces NetworkPolicies.
+// The network of the node enforces NetworkPolicies. Not beside other tests, as TestGuest.
 func TestNetwork(t *testing.T) {
-	t.Parallel()
 	for name, workload := range map[string]v1alpha1.Workload{"pods": {}, "virtual machines": machine()} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

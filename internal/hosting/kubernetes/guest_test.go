@@ -30,7 +30,7 @@ import (
 func (w *world) bring(p *Provider, d *provider.Deployment, token int64, phase v1alpha1.GuestPhase) provider.Guest {
 	w.Helper()
 	var g provider.Guest
-	testwait.Until(w, string(phase), func() error {
+	testwait.Within(w, w.patience, string(phase), func() error {
 		o, err := p.Observe(w.Context(), d.Ref)
 		if err != nil || o.Ledger != nil && o.Ledger.Token == token && len(o.Guests) == 1 && !o.Guests[0].Down {
 			if err == nil && o.Guests[0].Phase == phase {
@@ -90,8 +90,8 @@ func (w *world) run(g *provider.Guest, key ssh.Signer, id, userData string) stri
 
 // A guest is a machine, also where it is a pod: what it installs and changes lasts when its pod goes,
 // it has the secrets that its tenant may have, and once it has powered itself off it stays so.
+// Not beside other tests: an emulated machine needs a core to start.
 func TestGuest(t *testing.T) {
-	t.Parallel()
 	t.Run("pod", func(t *testing.T) {
 		t.Parallel()
 		testGuest(t, newWorld(t), v1alpha1.Workload{Name: "main"})
@@ -127,7 +127,8 @@ func testGuest(t *testing.T, w *world, workload v1alpha1.Workload) {
 	}
 	first := w.bring(p, d, 1, v1alpha1.GuestRunning)
 	said := w.run(&first, key, "i-1", `cat /run/secrets/kubernetes/token/value; hostname; echo changed > /etc/motd; echo '#!/bin/sh' > /usr/bin/installed; chmod +x /usr/bin/installed
-		echo alice:x:1000:1000::/home/alice:/bin/sh >> /etc/passwd; ls /run/secrets/kubernetes.io /var/run/secrets/kubernetes.io 2>/dev/null; sync`)
+		echo alice:x:1000:1000::/home/alice:/bin/sh >> /etc/passwd; ls /run/secrets/kubernetes.io /var/run/secrets/kubernetes.io 2>/dev/null
+		cat /sys/class/net/eth0/address > /etc/address; sync`)
 	if said != "canaryweb-main-0\n" {
 		t.Errorf("the guest says %q", said)
 	}
@@ -140,6 +141,11 @@ func testGuest(t *testing.T, w *world, workload v1alpha1.Workload) {
 	again := w.bring(p, d, 2, v1alpha1.GuestRunning)
 	if fmt.Sprint(again.Endpoints, again.SSHHostKeys) != fmt.Sprint(first.Endpoints, first.SSHHostKeys) {
 		t.Errorf("it is reached by %+v, was by %+v", again, first)
+	}
+	if workload.Image != "" {
+		if said := w.run(&again, other, "i-address", "cmp /sys/class/net/eth0/address /etc/address && echo same"); said != "same\n" {
+			t.Errorf("its MAC address: %q", said)
+		}
 	}
 	if said := w.run(&again, other, "i-2", "installed && cat /etc/motd && id -u alice; infra-guest poweroff; exit 3"); !strings.HasPrefix(said, "changed\n1000\n") {
 		t.Errorf("it has lost something: %q", said)

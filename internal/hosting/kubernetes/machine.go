@@ -1,8 +1,10 @@
 package kubernetes
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"math"
+	"net"
 	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
@@ -70,6 +72,7 @@ func (p *Provider) machine(meta metav1.ObjectMeta, s *start) *kubevirt.VirtualMa
 			},
 		},
 	}
+	m.Spec.Domain.Devices.Interfaces[0].MacAddress = macAddress(meta.Name)
 	disk := func(name, serial string, source kubevirt.VolumeSource) {
 		m.Spec.Volumes = append(m.Spec.Volumes, kubevirt.Volume{Name: name, VolumeSource: source})
 		m.Spec.Domain.Devices.Disks = append(m.Spec.Domain.Devices.Disks, kubevirt.Disk{
@@ -86,6 +89,14 @@ func (p *Provider) machine(meta metav1.ObjectMeta, s *start) *kubevirt.VirtualMa
 		disk(secretVolume(i), secretVolume(i), kubevirt.VolumeSource{Secret: &kubevirt.SecretVolumeSource{SecretName: name}})
 	}
 	return m
+}
+
+// macAddress of a machine is the same at each start: cloud-init configures the network once, and may
+// know the interface by it. KubeVirt would give each instance another.
+func macAddress(name string) string {
+	sum := sha256.Sum256([]byte(name))
+	sum[0] = 2 // locally administered
+	return net.HardwareAddr(sum[:6]).String()
 }
 
 // userData makes a guest of a cloud image. KubeVirt ends a machine by its power button, which has to

@@ -5,6 +5,7 @@ package kubernetes
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -29,6 +30,7 @@ func TestMachines(t *testing.T) {
 // it, doesn't count as its own end; its own poweroff does.
 func TestCloudImage(t *testing.T) {
 	w, key := newWorld(t), testguest.NewKey(t)
+	w.patience = 10 * time.Minute // emulated, it starts in two
 	p, d := w.provider(), large("web", 1)
 	d.Spec.SSHAuthorizedKeys = []string{string(testguest.Line(key))}
 	d.Spec.Workloads[0] = v1alpha1.Workload{Name: "main", Image: "containerdisk://localhost/cloud:node", Storage: new(resource.MustParse("4Gi"))}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
@@ -29,6 +30,7 @@ type world struct {
 	config    Config
 	cluster   kubernetes.Interface
 	namespace string
+	patience  time.Duration // for the start of a guest
 }
 
 func newWorld(t testing.TB) *world {
@@ -48,7 +50,7 @@ func newWorldAt(t testing.TB, level string) *world {
 		t.Fatal(err)
 	}
 	config.QPS, config.Burst = 1000, 1000
-	w := &world{TB: t, cluster: kubernetes.NewForConfigOrDie(config), namespace: "guests-" + strings.ToLower(rand.Text()[:8])}
+	w := &world{TB: t, patience: testwait.Patience, cluster: kubernetes.NewForConfigOrDie(config), namespace: "guests-" + strings.ToLower(rand.Text()[:8])}
 	w.config = Config{
 		Cluster: config, Namespace: w.namespace, Tenants: []string{AnyTenant}, Address: os.Getenv("NODE_ADDRESS"),
 		AgentImage: "localhost/infra-guest:node", Image: "localhost/guest:node", Nameservers: []net.IP{net.IPv4(192, 0, 2, 53)},
