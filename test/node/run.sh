@@ -185,7 +185,7 @@ kubevirt() { # installs it, and disks for machines
   kubectl create -f "$BIN/kubevirt/definition.yaml"
   await kubectl wait --for=condition=Established crd/kubevirts.kubevirt.io --timeout=1s
   kubectl create -f "$ROOT/test/node/kubevirt/kubevirt.yaml"
-  kubectl wait --for=condition=Available -n kubevirt kubevirt/kubevirt --timeout=5m
+  kubectl wait --for=condition=Available -n kubevirt kubevirt/kubevirt --timeout=5m || { tail -n 5 "$D"/log/* >&2; exit 1; }
 }
 
 mount --make-rshared /
@@ -224,7 +224,6 @@ await "$BIN/kubectl" get --raw /readyz
 start "$BIN/kube-controller-manager" --kubeconfig="$D/controllers.kubeconfig" --leader-elect=false --use-service-account-credentials \
   --service-account-private-key-file="$D/pki/ca.key" --root-ca-file="$D/pki/ca.crt" --enable-hostpath-provisioner
 start "$BIN/kube-scheduler" --kubeconfig="$D/scheduler.kubeconfig" --leader-elect=false
-start "$BIN/kube-proxy" --config="$D/proxy.yaml"
 start "$BIN/kubelet" --config="$D/kubelet.yaml" --kubeconfig="$D/kubelet.kubeconfig" --cert-dir="$D/kubelet/pki" \
   --hostname-override=node --node-ip=$NODE_ADDRESS
 "$BIN/kubectl" apply -f - >/dev/null <<'END'
@@ -242,6 +241,11 @@ END
 # Volumes of this kind heed no fsGroup, so they are opened to all, as other provisioners of directories do.
 kubectl get persistentvolumes --watch -o jsonpath='{.spec.hostPath.path}{"\n"}' | xargs -n 1 chmod -f 777 &
 await "$BIN/kubectl" wait --for=condition=Ready node/node --timeout=1s
+# One after the other: nobody restarts a kube-proxy that has ended over a change of its Node, and kubelet,
+# kube-proxy and kube-router each begin by writing iptables.
+start "$BIN/kube-proxy" --config="$D/proxy.yaml"
+await iptables -t nat -C PREROUTING -m comment --comment 'kubernetes service portals' -j KUBE-SERVICES
+await kubectl --server="https://${SERVICES%.0/*}.1" --request-timeout=1s get --raw /readyz
 start "$BIN/kube-router" --kubeconfig="$D/admin.kubeconfig" --hostname-override=node --run-firewall --run-router=false --run-service-proxy=false \
   --service-cluster-ip-range=$SERVICES --health-port=0 --metrics-port=0
 [ -z "${NODE_KUBEVIRT:-}" ] || kubevirt >"$D/log/kubevirt"
