@@ -10,7 +10,7 @@ work=$(mktemp -d)
 trap 'mountpoint -q "$work/root" && umount "$work/root"; rm -rf "$work"' EXIT
 cd "$work"
 
-mmdebstrap --quiet --variant=minbase --include=linux-image-cloud-amd64,systemd-sysv,udev,cloud-init,iproute2,ifupdown,netplan.io,cloud-guest-utils,e2fsprogs \
+mmdebstrap --quiet --variant=minbase --include=linux-image-cloud-amd64,systemd-sysv,udev,dbus,cloud-init,iproute2,ifupdown,netplan.io,cloud-guest-utils,e2fsprogs \
   bookworm root.tar
 # The boot loader and the kernel have a file system of their own: no disk has to be written
 # to while it is in use.

@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// cloudConfig has cloud-init make the agent a service, at each start: it may be a newer one.
+// cloudConfig has cloud-init make the agent a service, at each start: it may be a newer one. It stops
+// after the console's login, whose end hangs up the line by which the agent tells its own.
 const cloudConfig = `#cloud-config
 bootcmd:
 - |
@@ -19,6 +20,7 @@ bootcmd:
   [Unit]
   Description=Agent of the guest
   After=network-online.target
+  Before=serial-getty@ttyS0.service
   Wants=network-online.target
   [Service]
   ExecStart=/usr/local/sbin/infra-guest serve --machine%s

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -71,6 +72,8 @@ func (o *order) keep(s *seen, is object) bool {
 	case is.kind == pods && isMachine(is): // the disk is made once. Who is to make it of another image begins anew
 		pod := s.pods[is.GetName()]
 		return pod.Status.Phase == corev1.PodSucceeded || pod.Spec.Containers[0].Image == o.image(start.guest) && start.made(podRun(pod), o.config.Clock.Now())
+	case is.kind == machines && poweredOff(s.machines[is.GetName()], s.launchers[is.GetUID()]) && !slices.Contains(o.silent, is.GetUID()):
+		return true // if it has ended during this order, the next one reads its console
 	case is.kind == pods || is.kind == machines:
 		run := s.runOf(is.GetName())
 		return run == nil || start.made(run, o.config.Clock.Now())

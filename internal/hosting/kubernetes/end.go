@@ -60,6 +60,7 @@ func (o *order) writeEnds(ctx context.Context) error {
 			return fmt.Errorf("console of %s: %w", name, err)
 		}
 		if e == nil {
+			o.silent = append(o.silent, m.UID)
 			continue
 		}
 		content, err := json.Marshal(e)

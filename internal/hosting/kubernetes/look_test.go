@@ -215,6 +215,23 @@ func TestPoweredOff(t *testing.T) {
 	}
 }
 
+// A machine that ends during an order isn't started again before its console was read.
+func TestEndDuringAnOrder(t *testing.T) {
+	p, err := newProvider(t, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := machineThat(kubevirt.Succeeded, corev1.ConditionFalse)
+	s := &seen{machines: map[string]*kubevirt.VirtualMachineInstance{m.Name: m}, launchers: map[types.UID]*corev1.Pod{m.UID: podThat(corev1.PodSucceeded, nil)}}
+	o := &order{Provider: p, starts: map[string]*start{m.Name: {guest: planned}}}
+	if !o.keep(s, object{machines, m}) {
+		t.Error("it goes unheard")
+	}
+	if o.silent = []types.UID{m.UID}; o.keep(s, object{machines, m}) {
+		t.Error("it has told no end, and stays")
+	}
+}
+
 // What an agent has said before its last start isn't the machine's end.
 func TestLastEnd(t *testing.T) {
 	const starts, ends = "login: \r\n" + `{"hostKey":"k"}` + "\r\n", `{"end":{"reason":"poweroff"}}` + "\r\n"

@@ -43,7 +43,7 @@ func TestCloudImage(t *testing.T) {
 	}
 	w.await(p, d.Ref, v1alpha1.GuestStarting)
 	g = w.bring(p, d, 2, v1alpha1.GuestRunning)
-	if said := w.run(&g, key, "i-2", "cat /srv/name; systemd-run --quiet --on-active=5 systemctl poweroff; exit 3"); !strings.HasPrefix(said, "web-main-0\n") {
+	if said := w.run(&g, key, "i-2", "cat /srv/name; systemd-run --quiet --on-active=5 --timer-property=AccuracySec=1 systemctl poweroff; exit 3"); !strings.HasPrefix(said, "web-main-0\n") {
 		t.Errorf("it has lost something: %q", said)
 	}
 	if g = w.bring(p, d, 2, v1alpha1.GuestEnded); g.ExitCode == nil || *g.ExitCode != 3 {

@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/types"
 
 	"socialweb.computer/infra-apiserver/internal/hosting/provider"
 )
@@ -17,6 +18,7 @@ type order struct {
 	anchor *corev1.ConfigMap // as this order has written it last
 	ledger *ledger
 	starts map[string]*start // by the names of objects: the guests that shall be
+	silent []types.UID       // machines that have ended, and whose consoles tell of no power-off
 }
 
 // admit an order: whoever comes with a lower token than was seen has lost the lease, and
