@@ -14,5 +14,7 @@
 // nothing. Whoever comes after a crash finds the intent in the status, and the guests by their
 // identity.
 //
+// Guests that no ManagedDeployment names are reported, and left alone: orphans.go.
+//
 // The failures that this survives are numbered: `grep -rn TestF` finds their tests, F1 to F26.
 package hosting

@@ -51,7 +51,8 @@ type Config struct {
 	Clock clock.PassiveClock
 }
 
-// Provider runs guests as pods. It has no memory: all that it knows is in the cluster.
+// Provider runs guests as pods and virtual machines. It has no memory: all that it knows is in the
+// cluster.
 type Provider struct {
 	config  Config
 	cluster kubernetes.Interface
