@@ -38,7 +38,7 @@ REFERENCE_PDS := test/pds/node_modules/.package-lock.json
 help: ## List the targets
 	@awk 'BEGIN {FS = ":.*## "} \
 	  /^##@/ {printf "\n%s\n", substr($$0, 5)} \
-	  /^[a-z0-9-]+:.*## / {printf "  %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	  /^[a-z0-9-]+:.*## / {printf "  %-19s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: run
 run: build ## Start the dev server: etcd, PDS, API server, controllers and guests in one process (ARGS="--pds …")
@@ -69,7 +69,7 @@ generate: ## Write all generated code again
 
 .PHONY: clean
 clean: ## Remove what was built and the dev server's data; Go's caches stay
-	rm -rf bin dist hack/bin .infra test/pds/node_modules
+	rm -rf bin dist hack/bin .cache .infra test/pds/node_modules
 
 ##@ Test
 
@@ -86,50 +86,79 @@ PACKAGES := 3
 # the tests of others: the PDSes, their client's contract tests, and the local provider. The
 # simulations of repostore run without it, too: more of them in the same time.
 RACE_PKGS = $$($(GO) list ./cmd/... ./internal/... ./pkg/apis/... ./pkg/apiserver/... ./pkg/registry/... | grep -vE '/internal/(testpds|devpds|kubectlinfra|atproto/contracttest|hosting/local)|/cmd/infra-apiserver')
-PLAIN_PKGS = $$($(GO) list ./... | grep -vxF "$(RACE_PKGS)") ./internal/repostore
 
 # Those of the storage run on PostgreSQL, too: upstream's suite, the crash matrix, and the failures
 # that guests must survive.
 STORE_PKGS := ./internal/repostore ./internal/usage ./internal/watchresume ./internal/hosting ./pkg/apiserver
 STORE_TESTS := ^Test(StorageSuite|Crash|Order|Resum|Count|Compacted|Bound|F[0-9])
 
-# Two cores are what the tests wait for: less of them for the garbage of short processes.
-test e2e: export GOGC := 400
-test: export GORACE := atexit_sleep_ms=0
+# Compilers, linkers and most tests are short processes, so trade memory for less garbage collection.
+verify test race fuzz e2e e2e-guests e2e-control-planes e2e-qemu node: export GOGC := 400
+
+# Results are never cached, because Go cannot see the programs and scripts that a test starts.
+# `make lint` runs go vet, so the tests do not run it again.
+GO_TEST = $(GO) test -count=1 -vet=off
+
+GATE := verify test e2e-guests
+SLOW := verify-monitoring race fuzz e2e-control-planes e2e-qemu node
+
+.PHONY: gate
+gate: needs-test needs-e2e ## Run what every change must pass: verify, test and e2e-guests
+	@hack/run-targets.sh $(GATE)
+
+.PHONY: test-all
+test-all: needs-all ## Run the gate and all slow suites, and continue after a failure (requires root)
+	@hack/run-targets.sh --keep-going $(GATE) $(SLOW)
+
+# Names the missing Debian packages of a suite before anything is built.
+needs-%:
+	@hack/packages.sh check $*
 
 # The tests start every service that they need, on loopback.
 .PHONY: test
-test: bin/kubectl $(REFERENCE_PDS) ## Run every test, and each fuzz target for a moment (PKGS=…, ARGS="-run …")
-ifeq ($(PKGS),./...)
-	CGO_ENABLED=1 $(GO) test -race -p $(PACKAGES) -timeout 40m $(ARGS) $(RACE_PKGS)
-	$(GO) test -p $(PACKAGES) -timeout 25m $(ARGS) $(PLAIN_PKGS)
-	$(if $(filter etcd,$(STORE)),TEST_STORE=postgres $(GO) test -p $(PACKAGES) -timeout 25m $(ARGS) -run '$(STORE_TESTS)' $(STORE_PKGS))
-	@$(MAKE) --no-print-directory verify-monitoring
-	hack/fuzz.sh $(FUZZTIME)
-else
-	$(GO) test -p $(PACKAGES) -timeout 25m $(ARGS) $(PKGS)
+test: $(if $(filter ./...,$(PKGS)),needs-test) bin/kubectl $(REFERENCE_PDS) ## Run the unit and integration tests, with fuzz seeds (PKGS=…, ARGS="-run …")
+	$(GO_TEST) -p $(PACKAGES) -timeout 25m $(ARGS) $(PKGS)
+ifeq ($(PKGS) $(STORE),./... etcd)
+	TEST_STORE=postgres $(GO_TEST) -p $(PACKAGES) -timeout 25m -run '$(STORE_TESTS)' $(ARGS) $(STORE_PKGS)
 endif
 
 # Those that need a node with a kubelet. test/node/run.sh makes one for all of them.
 NODE_PKGS := ./test/node/install ./test/node/network ./internal/hosting/kubernetes
 ON_NODE = $(if $(filter ./...,$(PKGS)),$(NODE_PKGS),$(filter $(NODE_PKGS),$(PKGS)))
 
-# The longest comes first, so that nothing waits for it alone at the end.
-E2E_PKGS = $(if $(filter ./...,$(PKGS)),./test/cases ./test/e2e/... ./test/kubectl ./internal/hosting/qemu,$(filter-out $(NODE_PKGS),$(PKGS)))
+# Each package starts its own control plane, so two packages at a time are enough.
+E2E_TEST = $(GO_TEST) -tags e2e -p 2 -timeout 15m $(ARGS)
+CONTROL_PLANE := needs-e2e build $(KUBE_PROGRAMS) $(REFERENCE_PDS)
 
-# Each package has a control plane of its own, so two at a time are enough. What they
-# test is programs, so that a result of before says nothing.
 .PHONY: e2e
-e2e: build $(KUBE_PROGRAMS) $(REFERENCE_PDS) bin/machine/initrd ## Run the tests on a real control plane, on real machines and on a real node
-	$(if $(E2E_PKGS),$(GO) test -tags e2e -count=1 -p 2 -timeout 15m $(ARGS) $(E2E_PKGS))
-	$(if $(ON_NODE),@$(MAKE) --no-print-directory node ON_NODE="$(ON_NODE)")
+e2e: ## Run all four end-to-end suites below, or some packages of them (PKGS=…)
+ifeq ($(PKGS),./...)
+e2e: needs-node e2e-guests e2e-control-planes e2e-qemu node
+else
+E2E_PKGS := $(filter-out $(NODE_PKGS),$(PKGS))
+e2e: $(if $(filter ./internal/%,$(E2E_PKGS)),needs-qemu bin/machine/initrd) $(CONTROL_PLANE) $(if $(ON_NODE),node)
+	$(if $(E2E_PKGS),$(E2E_TEST) $(E2E_PKGS))
+endif
+
+.PHONY: e2e-guests
+e2e-guests: $(CONTROL_PLANE) ## Request, use and release real guests through a real control plane
+	$(E2E_TEST) ./test/e2e/guests
+
+# The longest package comes first, so that it does not run alone at the end.
+.PHONY: e2e-control-planes
+e2e-control-planes: $(CONTROL_PLANE) ## Run the other tests on real control planes: API behavior, outages, manifests, kubectl
+	$(E2E_TEST) ./test/cases $$($(GO) list -tags e2e ./test/e2e/... | grep -v '/guests$$') ./test/kubectl
+
+.PHONY: e2e-qemu
+e2e-qemu: needs-qemu build bin/machine/initrd ## Run guests as QEMU virtual machines
+	$(E2E_TEST) ./internal/hosting/qemu
 
 # There is no way out of the node: what the tests are built from has to be here before.
 .PHONY: node
-node: build $(KUBE_PROGRAMS) $(NODE_PROGRAMS) $(NODE_RUNTIME) bin/kubevirt/definition.yaml bin/machine/disk.qcow2
+node: needs-node build $(KUBE_PROGRAMS) $(REFERENCE_PDS) $(NODE_PROGRAMS) $(NODE_RUNTIME) bin/kubevirt/definition.yaml bin/machine/disk.qcow2 ## Run guests as pods and KubeVirt machines on a real node (requires root)
 	cd hack/deploy && $(GO) run . image -programs $(CURDIR)/bin -arch $$($(GO) env GOARCH) -out $(CURDIR)/dist/node
-	$(GO) vet -tags e2e $(ON_NODE)
-	NODE_KUBEVIRT=1 test/node/run.sh $(GO) test -tags e2e -count=1 -p 1 -parallel 16 -timeout 15m $(ARGS) $(ON_NODE)
+	$(GO) list -tags e2e -deps -test $(ON_NODE) >/dev/null
+	NODE_KUBEVIRT=1 test/node/run.sh $(GO_TEST) -tags e2e -p 1 -parallel 16 -timeout 15m $(ARGS) $(ON_NODE)
 
 # Minutes and hours of quiet and load, with figures: two and a half hours as it stands.
 .PHONY: soak
@@ -142,15 +171,14 @@ soak: build $(KUBE_PROGRAMS) $(REFERENCE_PDS) bin/machine/cloud.qcow2 ## Run the
 	$(GO) test -tags e2e,soak -count=1 -v -timeout 4h ./test/e2e/soak $(ARGS)
 
 .PHONY: race
-race: export CGO_ENABLED := 1
-race: $(REFERENCE_PDS) ## Run our packages, or some, under the race detector (PKGS=./internal/…)
-	$(GO) test -race -p $(PACKAGES) -timeout 40m $(ARGS) $(if $(filter ./...,$(PKGS)),$(RACE_PKGS),$(PKGS))
+race: $(if $(filter ./...,$(PKGS)),needs-race) bin/kubectl $(REFERENCE_PDS) ## Run our packages, or some, under the race detector (PKGS=./internal/…)
+	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO_TEST) -race -p $(PACKAGES) -timeout 40m $(ARGS) $(if $(filter ./...,$(PKGS)),$(RACE_PKGS),$(PKGS))
 
 # A count, not a time: what a run does is then the same on a busy machine.
 FUZZTIME ?= 2000x
 
 .PHONY: fuzz
-fuzz: ## Run each fuzz target (FUZZTIME=1m for longer)
+fuzz: $(REFERENCE_PDS) ## Run each fuzz target with mutated inputs (FUZZTIME=1m for longer)
 	hack/fuzz.sh $(FUZZTIME)
 
 BENCH_PKGS = $(if $(filter ./...,$(PKGS)),./test/bench ./test/bench/controlplane,$(PKGS))
@@ -166,10 +194,11 @@ bench: build $(KUBE_PROGRAMS) $(REFERENCE_PDS) ## Measure against the PDS and ag
 .PHONY: verify
 verify: ## Everything that needs no running test: formats, sizes, modules, generated code, vet, lint
 	hack/verify-files.sh
+	hack/verify-modules.sh
 	$(GO) mod tidy -diff
 	hack/verify-lexicons.sh
 	hack/verify-codegen.sh
-	cd hack/deploy && $(GO) mod tidy -diff && $(GO) test -count=1 ./...
+	cd hack/deploy && $(GO) mod tidy -diff && $(GO_TEST) ./...
 	@$(MAKE) --no-print-directory lint
 
 .PHONY: lint
@@ -177,27 +206,27 @@ lint: bin/golangci-lint ## Run golangci-lint (PKGS=./internal/…)
 	bin/golangci-lint run $(PKGS)
 ifeq ($(PKGS),./...)
 	cd hack/deploy && $(CURDIR)/bin/golangci-lint run --config $(CURDIR)/.golangci.yml
-	cd hack/monitoring && $(CURDIR)/bin/golangci-lint run --config $(CURDIR)/.golangci.yml
 endif
 
 .PHONY: verify-monitoring
-verify-monitoring: ## Test the alert rules, and check them and the dashboard against the metrics that there are
-	cd hack/monitoring && $(GO) test -count=1 ./...
+verify-monitoring: bin/golangci-lint ## Test the alert rules, and check them and the dashboard against the metrics that there are
+	cd hack/monitoring && $(GO_TEST) ./...
+	cd hack/monitoring && $(CURDIR)/bin/golangci-lint run --config $(CURDIR)/.golangci.yml
 
 # Tools are built from source, at the versions that their modules pin.
-
-bin/golangci-lint: hack/tools/go.mod hack/tools/go.sum
-	cd hack/tools && $(GO) build -ldflags '-s -w' -o $(CURDIR)/$@ github.com/golangci/golangci-lint/v2/cmd/golangci-lint
-
 # go run keeps what it linked in the build cache, which go build doesn't: a fresh
 # checkout with a warm cache links nothing.
+
+bin/golangci-lint: hack/tools/go.mod hack/tools/go.sum
+	@mkdir -p bin
+	cd hack/tools && $(GO) run -ldflags '-s -w' -exec 'cp --remove-destination' github.com/golangci/golangci-lint/v2/cmd/golangci-lint $(CURDIR)/$@
+
 bin/etcd: PROGRAM := go.etcd.io/etcd/server/v3
 bin/kube-%: PROGRAM = k8s.io/kubernetes/cmd/$(@F)
 bin/kubectl bin/kubelet: PROGRAM = k8s.io/kubernetes/cmd/$(@F)
 $(KUBE_PROGRAMS) $(NODE_PROGRAMS): test/controlplane/go.mod test/controlplane/go.sum
 	@mkdir -p bin
 	cd test/controlplane && $(GO) run -ldflags '$(KUBE_LDFLAGS)' -exec 'cp --remove-destination' $(PROGRAM) $(CURDIR)/$@
-	@touch --reference="$$(ls -t $^ | head -1)" $@ # the same program: the results of its tests are known
 
 bin/containerd bin/containerd-shim-runc-v2 bin/ctr: PROGRAM = github.com/containerd/containerd/v2/cmd/$(@F)
 bin/kube-router: PROGRAM := github.com/cloudnativelabs/kube-router/v2/cmd/kube-router
@@ -223,5 +252,4 @@ bin/machine/disk.qcow2: test/node/disk.sh bin/machine/initrd
 
 $(REFERENCE_PDS): test/pds/package.json test/pds/package-lock.json
 	cd test/pds && npm ci --ignore-scripts --no-audit --no-fund --loglevel=error
-	@touch --reference=test/pds/package-lock.json test/pds/node_modules/*/bin/node # as with the programs above
 	touch $@

@@ -7,7 +7,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # of runs one target, which git grep has found as file:func Name.
 of() {
-  go test -run '^$' -fuzz "^${1##*:func }\$" -fuzztime "$FUZZTIME" "./$(dirname "${1%%:*}")"
+  go test -vet=off -run '^$' -fuzz "^${1##*:func }\$" -fuzztime "$FUZZTIME" "./$(dirname "${1%%:*}")"
 }
 export -f of
 export FUZZTIME="${1:-2000x}"

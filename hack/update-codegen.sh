@@ -11,6 +11,7 @@ cd "${ROOT:-$(dirname "${BASH_SOURCE[0]}")/..}"
 
 MODULE=socialweb.computer/infra-apiserver
 BOILERPLATE=hack/boilerplate.go.txt
+go mod download k8s.io/code-generator
 CODEGEN_PKG=$(go list -m -f '{{.Dir}}' k8s.io/code-generator)
 
 export CGO_ENABLED=0

@@ -4,7 +4,9 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
-COPY=$(mktemp -d)
+# The path is fixed because it is part of the key of Go's build cache.
+COPY=$PWD/.cache/verify-codegen
+rm -rf "$COPY"
 trap 'rm -rf "$COPY"' EXIT
 mkdir -p "$COPY/hack" "$COPY/pkg" "$COPY/artifacts"
 cp go.mod go.sum "$COPY"

@@ -5,7 +5,9 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 OUT=internal/atproto/socialweb
-COPY=$(mktemp -d)
+# The path is fixed because it is part of the key of Go's build cache.
+COPY=$PWD/.cache/verify-lexicons
+rm -rf "$COPY"
 trap 'rm -rf "$COPY"' EXIT
 mkdir -p "$COPY/$OUT" "$COPY/hack"
 cp go.mod go.sum "$COPY"

@@ -33,7 +33,7 @@ var binary = sync.OnceValues(func() (string, error) {
 		return "", err
 	}
 	path := filepath.Join(shared.dir, "infra-apiserver")
-	cmd := exec.Command("go", "build", "-o", path, "../../cmd/infra-apiserver")
+	cmd := exec.Command("go", "build", "-ldflags", "-s -w", "-o", path, "../../cmd/infra-apiserver")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build: %w: %s", err, out)

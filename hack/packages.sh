@@ -1,0 +1,68 @@
+#!/usr/bin/env bash
+# Finds the Debian packages that test suites require and this machine lacks.
+#
+#   hack/packages.sh check SUITE...     names them, and fails if there are any
+#   hack/packages.sh install SUITE...   installs them; requires root
+set -euo pipefail
+
+usage() {
+  echo "usage: $0 check|install SUITE... (suites: test race e2e qemu node all)" >&2
+  exit 2
+}
+[[ "$*" =~ ^(check|install)( (test|race|e2e|qemu|node|all))+$ ]] || usage
+action=$1
+shift
+
+# found reports whether any argument is a program on the PATH or an existing absolute path.
+found() {
+  local name
+  for name in "$@"; do
+    if command -v "$name" >/dev/null || [[ $name = /* && -e $name ]]; then return 0; fi
+  done
+  return 1
+}
+
+# Each row has a package, the suites that require it, and the files that show that it is installed.
+missing=()
+while read -r package suites files; do
+  for suite in "$@"; do
+    # shellcheck disable=SC2086 # the files are a list of patterns
+    if [[ ",all,$suites," = *",$suite,"* ]] && ! found $files; then
+      missing+=("$package")
+      break
+    fi
+  done
+done <<'END'
+openssh-client               test,race,e2e,qemu,node  ssh
+postgresql                   test,race                initdb /usr/lib/postgresql/*/bin/initdb
+pgbouncer                    test,race                pgbouncer /usr/sbin/pgbouncer
+qemu-utils                   test,race,qemu,node      qemu-img
+gcc                          race,node                gcc
+qemu-system-x86              qemu,node                qemu-system-x86_64
+e2fsprogs                    qemu,node                mke2fs /sbin/mke2fs
+containernetworking-plugins  node                     /usr/lib/cni/bridge
+iptables                     node                     iptables
+ipset                        node                     ipset
+conntrack                    node                     conntrack
+busybox-static               node                     busybox
+iproute2                     node                     ip
+openssl                      e2e,node                 openssl
+mmdebstrap                   node                     mmdebstrap
+libcap2-bin                  node                     setcap
+fdisk                        node                     sfdisk
+dosfstools                   node                     mkfs.vfat
+mtools                       node                     mcopy
+syslinux                     node                     syslinux
+syslinux-common              node                     /usr/lib/syslinux/mbr/mbr.bin
+pkg-config                   node                     pkg-config
+libseccomp-dev               node                     /usr/include/seccomp.h
+END
+
+[ ${#missing[@]} -gt 0 ] || exit 0
+if [ "$action" = check ]; then
+  echo "These tests require Debian packages that are not installed: ${missing[*]}" >&2
+  echo "To install them, run as root: hack/packages.sh install $*" >&2
+  exit 1
+fi
+apt-get update --quiet
+DEBIAN_FRONTEND=noninteractive apt-get install --quiet --yes --no-install-recommends "${missing[@]}"
