@@ -33,7 +33,7 @@ func (p *parser) cloudConfig() error {
 		"apt_update":                setBool(&plan.Packages.Update),
 		"package_upgrade":           setBool(&plan.Packages.Upgrade),
 		"apt_upgrade":               setBool(&plan.Packages.Upgrade),
-		"bootcmd":                   setCommands(&plan.BootCommands),
+		"bootcmd":                   p.setCommands(&plan.BootCommands),
 		"runcmd":                    p.runCommands,
 		"final_message":             setText(&plan.FinalMessage),
 		"power_state":               p.power,
@@ -87,7 +87,7 @@ func ValidHostname(name string) bool {
 }
 
 // commands are shell lines, or lists of a program and its arguments.
-func commands(node *yaml.Node, path string) ([]Command, error) {
+func (p *parser) commands(node *yaml.Node, path string) ([]Command, error) {
 	list, err := items(node, path, false)
 	if err != nil {
 		return nil, err
@@ -109,6 +109,9 @@ func commands(node *yaml.Node, path string) ([]Command, error) {
 			return nil, err
 		}
 		for i := range args {
+			if err := p.budget.spend(3*strings.Count(args[i], "'"), 0); err != nil { // what quoting adds
+				return nil, unusable("%s, line %d: %w", at, item.Line, err)
+			}
 			args[i] = "'" + strings.ReplaceAll(args[i], "'", `'\''`) + "'"
 		}
 		all = append(all, Command{item.Line, strings.Join(args, " ")})
@@ -116,13 +119,13 @@ func commands(node *yaml.Node, path string) ([]Command, error) {
 	return all, nil
 }
 
-func setCommands(to *[]Command) func(*yaml.Node, string) error {
-	return func(node *yaml.Node, path string) (err error) { *to, err = commands(node, path); return err }
+func (p *parser) setCommands(to *[]Command) func(*yaml.Node, string) error {
+	return func(node *yaml.Node, path string) (err error) { *to, err = p.commands(node, path); return err }
 }
 
 // runCommands makes runcmd a script among the others, as it is for cloud-init.
 func (p *parser) runCommands(node *yaml.Node, path string) error {
-	list, err := commands(node, path)
+	list, err := p.commands(node, path)
 	if err == nil && len(list) > 0 {
 		p.script(Script{Name: path, Commands: list})
 	}

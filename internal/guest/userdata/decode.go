@@ -6,12 +6,10 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"fmt"
-	"io"
+	"strings"
+	"unicode"
 	"unicode/utf16"
 )
-
-// maxSize is how large user data may be once it is unpacked. Clouds allow far less.
-const maxSize = 16 << 20
 
 // maxLayers is how often something may be wrapped: gzip, in base64, in UTF-16.
 const maxLayers = 5
@@ -21,9 +19,9 @@ func unusable(format string, args ...any) error {
 }
 
 // decode takes off what the text was wrapped in when it was saved or sent.
-func decode(data []byte) ([]byte, error) {
+func (b *budget) decode(data []byte) ([]byte, error) {
 	for range maxLayers {
-		inner, err := unwrap(data)
+		inner, err := b.unwrap(data)
 		if err != nil {
 			return nil, err
 		}
@@ -36,10 +34,10 @@ func decode(data []byte) ([]byte, error) {
 }
 
 // unwrap takes off one layer, and returns nil where there is none.
-func unwrap(data []byte) ([]byte, error) {
+func (b *budget) unwrap(data []byte) ([]byte, error) {
 	switch {
 	case bytes.HasPrefix(data, []byte{0x1f, 0x8b}):
-		unpacked, err := gunzip(data)
+		unpacked, err := b.gunzip(data)
 		if err != nil {
 			return nil, unusable("%w", err)
 		}
@@ -58,17 +56,14 @@ func unwrap(data []byte) ([]byte, error) {
 	return fromBase64(data), nil
 }
 
-func gunzip(data []byte) ([]byte, error) {
+func (b *budget) gunzip(data []byte) ([]byte, error) {
 	r, err := gzip.NewReader(bytes.NewReader(data))
 	if err != nil {
 		return nil, fmt.Errorf("gzip: %w", err)
 	}
-	unpacked, err := io.ReadAll(io.LimitReader(r, maxSize+1))
+	unpacked, err := b.readAll(r)
 	if err != nil {
 		return nil, fmt.Errorf("gzip: %w", err)
-	}
-	if len(unpacked) > maxSize {
-		return nil, fmt.Errorf("gzip: it is larger than %d MiB when it is unpacked", maxSize>>20)
 	}
 	return unpacked, nil
 }
@@ -84,6 +79,9 @@ func fromUTF16(data []byte, order binary.ByteOrder) []byte {
 // fromBase64 returns nil where data is something else. Nothing that we know is both: it
 // begins with # or, as a MIME message does, has a colon.
 func fromBase64(data []byte) []byte {
+	if bytes.ContainsFunc(data, func(r rune) bool { return r == '#' || r == ':' || r > unicode.MaxASCII }) {
+		return nil // without copying it
+	}
 	packed := bytes.Map(func(r rune) rune {
 		if r == '\n' || r == '\r' || r == ' ' || r == '\t' {
 			return -1
@@ -99,6 +97,16 @@ func fromBase64(data []byte) []byte {
 		return decoded[:n]
 	}
 	return nil
+}
+
+// decodeBase64 decodes a value that may contain white space.
+func decodeBase64(value string) ([]byte, error) {
+	return base64.StdEncoding.DecodeString(strings.Map(func(r rune) rune {
+		if unicode.IsSpace(r) {
+			return -1
+		}
+		return r
+	}, value))
 }
 
 // newlines makes the line ends of Windows, and of a Mac of old, those of Unix. As with

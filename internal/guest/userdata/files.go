@@ -1,7 +1,6 @@
 package userdata
 
 import (
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -47,7 +46,7 @@ func (p *parser) files(node *yaml.Node, path string) error {
 		if !strings.HasPrefix(file.Path, "/") {
 			return unusable("%s, line %d: path has to begin with /", at, resolve(item).Line)
 		}
-		if file.Content, err = decodeContent(content, encoding); err != nil {
+		if file.Content, err = p.budget.decodeContent(content, encoding); err != nil {
 			return unusable("%s, line %d: %w", at, resolve(item).Line, err)
 		}
 		p.plan.Files = append(p.plan.Files, file)
@@ -55,7 +54,7 @@ func (p *parser) files(node *yaml.Node, path string) error {
 	return nil
 }
 
-func decodeContent(content, encoding string) ([]byte, error) {
+func (b *budget) decodeContent(content, encoding string) ([]byte, error) {
 	data := []byte(content)
 	encoding = strings.ToLower(strings.TrimSpace(encoding))
 	compressed := false
@@ -69,12 +68,12 @@ func decodeContent(content, encoding string) ([]byte, error) {
 	}
 	if strings.Contains(encoding, "b64") || strings.Contains(encoding, "base64") {
 		var err error
-		if data, err = base64.StdEncoding.DecodeString(strings.Join(strings.Fields(content), "")); err != nil {
+		if data, err = decodeBase64(content); err != nil {
 			return nil, errors.New("its content isn't base64")
 		}
 	}
 	if !compressed {
 		return data, nil
 	}
-	return gunzip(data)
+	return b.gunzip(data)
 }

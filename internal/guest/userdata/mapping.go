@@ -12,7 +12,10 @@ import (
 
 // mapping is one of YAML, in its order. The texts of its values stay as they were written:
 // what 0644 or yes is depends on the field.
-type mapping struct{ entries []entry }
+type mapping struct {
+	entries []entry
+	index   map[string]int // position of each key in entries
+}
 
 type entry struct {
 	key   string
@@ -20,15 +23,13 @@ type entry struct {
 }
 
 func (m *mapping) get(key string) *yaml.Node {
-	for _, e := range m.entries {
-		if e.key == key {
-			return e.value
-		}
+	if i, ok := m.index[key]; ok {
+		return m.entries[i].value
 	}
 	return nil
 }
 
-// maxDepth of aliases and merges.
+// maxDepth of merges and of MIME parts.
 const maxDepth = 20
 
 // toMapping reads a node, with what is merged into it (<<). A key that is there twice is
@@ -49,7 +50,7 @@ func toMapping(node *yaml.Node, depth int) (*mapping, error) {
 			if m.get(key.Value) != nil {
 				return nil, unusable("line %d: a key is here again that was there before", key.Line)
 			}
-			m.entries = append(m.entries, entry{key.Value, value})
+			m.set(entry{key.Value, value}, false)
 			continue
 		}
 		sources := []*yaml.Node{value}
@@ -66,7 +67,7 @@ func toMapping(node *yaml.Node, depth int) (*mapping, error) {
 	}
 	for _, e := range merged {
 		if m.get(e.key) == nil {
-			m.entries = append(m.entries, e)
+			m.set(e, false)
 		}
 	}
 	return m, nil
@@ -81,11 +82,17 @@ func resolve(node *yaml.Node) *yaml.Node {
 
 // merge adds a part that is #cloud-config to those before it.
 func (p *parser) merge(text []byte) error {
+	if err := p.budget.admitYAML(text); err != nil {
+		return err
+	}
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	var document yaml.Node
 	if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
 		return nil // comments alone
 	} else if err != nil {
+		if strings.Contains(err.Error(), "unknown anchor") { // this error quotes the value
+			return unusable("#cloud-config: an alias refers to an unknown anchor: quote values that begin with *")
+		}
 		return unusable("#cloud-config: %w", err) // it names the line, and no text
 	}
 	if err := decoder.Decode(&yaml.Node{}); !errors.Is(err, io.EOF) {
@@ -95,12 +102,15 @@ func (p *parser) merge(text []byte) error {
 	if top.Kind == yaml.ScalarNode && top.Tag == "!!null" {
 		return nil
 	}
+	if err := p.budget.spendYAML(top, 0); err != nil {
+		return err
+	}
 	config, err := toMapping(top, 0)
 	if err != nil {
 		return err
 	}
 	how := p.mergeHow
-	config.entries = slices.DeleteFunc(config.entries, func(e entry) bool {
+	entries := slices.DeleteFunc(config.entries, func(e entry) bool {
 		if e.key != "merge_how" && e.key != "merge_type" {
 			return false
 		}
@@ -115,17 +125,15 @@ func (p *parser) merge(text []byte) error {
 	}
 	// cloud-init's default is that a later part's value replaces an earlier one's.
 	appends := strings.Contains(how, "list(append)") && strings.Contains(how, "dict(recurse_")
-	for _, e := range config.entries {
+	for _, e := range entries {
 		p.config.set(e, appends)
 	}
 	return nil
 }
 
 func (m *mapping) set(e entry, appends bool) {
-	for i, old := range m.entries {
-		if old.key != e.key {
-			continue
-		}
+	if i, ok := m.index[e.key]; ok {
+		old := m.entries[i]
 		if appends && old.value.Kind == yaml.SequenceNode && e.value.Kind == yaml.SequenceNode {
 			both := *old.value
 			both.Content = slices.Concat(old.value.Content, e.value.Content)
@@ -134,5 +142,9 @@ func (m *mapping) set(e entry, appends bool) {
 		m.entries[i] = e
 		return
 	}
+	if m.index == nil {
+		m.index = map[string]int{}
+	}
+	m.index[e.key] = len(m.entries)
 	m.entries = append(m.entries, e)
 }

@@ -22,7 +22,13 @@ var generic = []string{
 	"application/x-gzip-compressed", "application/x-compress", "application/x-compressed",
 }
 
-const maxParts = 1000
+const (
+	maxParts = 1000
+	// maxHeaders limits the headers of a message or part, in bytes.
+	maxHeaders = 64 << 10
+)
+
+var errHeaders = unusable("its MIME headers are larger than %d KiB: check that an empty line follows them", maxHeaders>>10)
 
 var errCutOff = unusable("its MIME parts end too early: it may be cut off")
 
@@ -31,7 +37,7 @@ var header = regexp.MustCompile(`^(From [^\n]*\n)?[A-Za-z][A-Za-z0-9-]*:`)
 
 func isMessage(text []byte) bool {
 	head := bytes.ToLower(text[:min(len(text), 4096)])
-	return header.Match(text) && (bytes.Contains(head, []byte("mime-version:")) || bytes.Contains(head, []byte("content-type: multipart/")))
+	return header.Match(text[:min(len(text), maxHeaders)]) && (bytes.Contains(head, []byte("mime-version:")) || bytes.Contains(head, []byte("content-type: multipart/")))
 }
 
 // message reads a MIME message: one part, or many.
@@ -39,9 +45,12 @@ func (p *parser) message(text []byte) error {
 	if bytes.HasPrefix(text, []byte("From ")) {
 		_, text, _ = bytes.Cut(text, []byte("\n"))
 	}
+	if len(text) > maxHeaders && !bytes.Contains(text[:maxHeaders], []byte("\n\n")) && !bytes.Contains(text[:maxHeaders], []byte("\n\r\n")) {
+		return errHeaders
+	}
 	m, err := mail.ReadMessage(bytes.NewReader(text))
 	if err != nil {
-		return unusable("its MIME headers can't be read: %w", err)
+		return unusable("its MIME headers can't be read: check that an empty line follows them") // err quotes the line
 	}
 	return p.body(textproto.MIMEHeader(m.Header), m.Body)
 }
@@ -50,6 +59,14 @@ func (p *parser) message(text []byte) error {
 func (p *parser) body(headers textproto.MIMEHeader, body io.Reader) error {
 	if p.bodies++; p.bodies > maxParts {
 		return unusable("it has more than %d parts", maxParts)
+	}
+	// Every level scans all the data below it again.
+	if p.depth++; p.depth > maxDepth {
+		return unusable("its MIME parts are nested more than %d levels deep: put them in one multipart message", maxDepth)
+	}
+	defer func() { p.depth-- }()
+	if len(headers.Get("Content-Type"))+len(headers.Get("Content-Disposition")) > maxHeaders {
+		return errHeaders
 	}
 	number := p.parts + 1
 	kind, parameters, err := mime.ParseMediaType(headers.Get("Content-Type"))
@@ -68,7 +85,7 @@ func (p *parser) body(headers textproto.MIMEHeader, body io.Reader) error {
 	default:
 		return unusable("the Content-Transfer-Encoding of part %d is unknown", number)
 	}
-	content, err := io.ReadAll(io.LimitReader(body, maxSize))
+	content, err := p.budget.readAll(body)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		return errCutOff
 	}
@@ -106,6 +123,7 @@ func (p *parser) multipart(parts *multipart.Reader) error {
 // safeName is the last part of a path, of letters that mean nothing to anybody.
 func safeName(name string) string {
 	name = name[strings.LastIndexAny(name, `/\`)+1:]
+	name = name[:min(len(name), maxName)]
 	return strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || strings.ContainsRune("._-", r) {
 			return r

@@ -36,7 +36,10 @@ var once = []string{"text/x-shellscript-per-instance", "text/x-shellscript-per-o
 // Parse reads user data. The errors are ErrUnusable with words, none of which is a text
 // from within the user data: that may be secret.
 func Parse(data []byte) (*Plan, error) {
-	p := &parser{}
+	if len(data) > maxSize {
+		return nil, unusable("%w", errTooLarge)
+	}
+	p := &parser{scripts: map[string]bool{}}
 	if err := p.part(data, "", "user-data"); err != nil {
 		return nil, err
 	}
@@ -47,10 +50,19 @@ func Parse(data []byte) (*Plan, error) {
 	return &p.plan, nil
 }
 
+// The names of scripts and of unsupported keys appear in the guest's status.
+const (
+	maxName        = 240
+	maxUnsupported = 100
+)
+
 type parser struct {
-	plan   Plan
-	parts  int // that have content: the number is in their names
-	bodies int // with those that have parts themselves
+	budget  budget
+	depth   int             // of the MIME part that is being read
+	scripts map[string]bool // names in use
+	plan    Plan
+	parts   int // that have content: the number is in their names
+	bodies  int // with those that have parts themselves
 	// mergeHow is how the part that is read goes with those before; empty: it wins.
 	mergeHow string
 	config   *mapping // of all parts that are #cloud-config; nil: none
@@ -58,7 +70,7 @@ type parser struct {
 
 // part reads data of a MIME type, or of the one that it looks like.
 func (p *parser) part(data []byte, mime, name string) error {
-	text, err := decode(data)
+	text, err := p.budget.decode(data)
 	if err != nil {
 		return err
 	}
@@ -90,9 +102,10 @@ func (p *parser) part(data []byte, mime, name string) error {
 
 // script adds one, under a name that no other has.
 func (p *parser) script(s Script) {
-	for name, i := s.Name, 2; slices.ContainsFunc(p.plan.Scripts, func(o Script) bool { return o.Name == s.Name }); i++ {
+	for name, i := s.Name, 2; p.scripts[s.Name]; i++ {
 		s.Name = fmt.Sprintf("%s-%d", name, i)
 	}
+	p.scripts[s.Name] = true
 	p.plan.Scripts = append(p.plan.Scripts, s)
 }
 
@@ -110,7 +123,7 @@ func kindOf(text []byte, mime string) (kind, error) {
 		}
 	}
 	if mime != "" && !slices.Contains(generic, mime) {
-		return kind{}, unusable("nobody knows a part of type %q", mime)
+		return kind{}, unusable("nobody knows a part of type %.*q", maxName, mime)
 	}
 	head := strings.ToLower(string(text[:min(len(text), 100)]))
 	head = strings.TrimSpace(strings.TrimPrefix(head, "---")) // some editors put it before #cloud-config
@@ -123,7 +136,11 @@ func kindOf(text []byte, mime string) (kind, error) {
 }
 
 func (p *parser) unsupported(format string, args ...any) {
-	if name := fmt.Sprintf(format, args...); !slices.Contains(p.plan.Unsupported, name) {
+	name := "and more"
+	if len(p.plan.Unsupported) < maxUnsupported {
+		name = fmt.Sprintf("%.*s", maxName, fmt.Sprintf(format, args...))
+	}
+	if !slices.Contains(p.plan.Unsupported, name) {
 		p.plan.Unsupported = append(p.plan.Unsupported, name)
 	}
 }

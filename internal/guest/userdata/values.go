@@ -1,7 +1,6 @@
 package userdata
 
 import (
-	"encoding/base64"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,7 +18,7 @@ func text(node *yaml.Node, path string) (string, error) {
 	case "!!null":
 		return "", nil
 	case "!!binary":
-		data, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(node.Value), ""))
+		data, err := decodeBase64(node.Value)
 		if err != nil {
 			return "", unusable("%s, line %d: it isn't the base64 that !!binary says", path, node.Line)
 		}
