@@ -266,17 +266,32 @@ func (a *asker) Authority(ctx context.Context, _ *v1alpha1.ComputeContract) (out
 
 func (a *asker) Own(string, string) (market.Own, error) { return ownRecords{a.account}, nil }
 
-// Ask a guest, which lets in who has the key of its request alone.
+// login returns the guest of a contract, which accepts only the key of its own request.
+func (a *asker) login(c *contract) (*machine, error) {
+	g := a.guestAt(c.Status.Endpoint)
+	switch {
+	case g == nil || !g.runs:
+		return nil, errors.New("nobody answers")
+	case !slices.Contains(c.Status.SSHHostKeys, g.hostKey):
+		return nil, errors.New("it has another host key")
+	case !strings.HasSuffix(g.authorizedKey, a.authority) || !strings.Contains(g.authorizedKey, `principals="`+keyOf(c)+`"`):
+		return nil, errors.New("it doesn't let us in")
+	}
+	return g, nil
+}
+
+func (a *asker) Check(ctx context.Context, c *contract) error {
+	return call(ctx, "log in to "+c.Status.Endpoint, func() error {
+		_, err := a.login(c)
+		return err
+	})
+}
+
 func (a *asker) Ask(ctx context.Context, _ requester.Key, c *v1alpha1.ComputeContract) (out *guest.Status, err error) {
 	err = call(ctx, "ask "+c.Status.Endpoint, func() error {
-		g := a.guestAt(c.Status.Endpoint)
-		switch {
-		case g == nil || !g.runs:
-			return errors.New("nobody answers")
-		case !slices.Contains(c.Status.SSHHostKeys, g.hostKey):
-			return errors.New("it has another host key")
-		case !strings.HasSuffix(g.authorizedKey, a.authority) || !strings.Contains(g.authorizedKey, `principals="`+keyOf(c)+`"`):
-			return errors.New("it doesn't let us in")
+		g, err := a.login(c)
+		if err != nil {
+			return err
 		}
 		a.laws.configured(a, c, g)
 		if g.isFor = string(c.UID); a.deaf {

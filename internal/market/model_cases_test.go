@@ -173,7 +173,7 @@ func TestCallsOfAGuest(t *testing.T) {
 	m := newCase(t, 1)
 	a := m.askers[0]
 	m.calm(time.Second)
-	for _, most := range []int{34, 29} { // the first makes the sign of life
+	for _, most := range []int{35, 30} { // the first makes the sign of life
 		m.calls = nil
 		name := a.request(&v1alpha1.ComputeContractSpec{}).Name
 		m.calm(time.Second)

@@ -45,8 +45,12 @@ func (d *decision) awaitGuest() {
 		if late {
 			d.fail("has confirmed another bid or request, and not this one")
 		}
+	case r != nil && r.Value.State == receiptEnded && r.Value.ExitCode != nil && d.Contract.Spec.UserData != "":
+		d.followReceipt() // the user data ran, so this status was restored from a backup
 	case r != nil && final(r.Value.State):
 		d.fail("has not made the guest" + reasonOf(r.Value.Reason))
+	case d.LoginErr != nil:
+		d.awaitLogin(late)
 	case r != nil && r.Value.State == receiptHeld:
 		if bad := d.accept(r); bad != "" {
 			d.fail("has a guest that can't be used: " + bad)

@@ -1,7 +1,6 @@
 package requester
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -146,11 +145,11 @@ func (d *decision) closed() {
 	if d.leaving() && d.a.Outcome == "" {
 		d.a.Outcome = v1alpha1.ComputeReleased
 	}
-	another := d.a.Outcome == "" && d.a.Number < maxAttempts && (len(d.asked()) > 0 || d.anybody())
+	another := !accepted && d.a.Outcome == "" && d.a.Number < maxAttempts && (len(d.asked()) > 0 || d.anybody())
 	limit := d.a.ClosedAt.Add(releaseWait)
 	why, outcome := d.a.ClosedBecause, d.a.Outcome
 	switch {
-	case another && (ended || !accepted):
+	case another:
 		d.begin(d.a.Number+1, d.a.FailedBidders)
 		return
 	case !ended && d.Now.Before(limit):
@@ -184,6 +183,11 @@ func (d *decision) held() {
 	if !d.ReceiptRead {
 		d.wake(d.Now.Add(outageAtRest))
 	}
+	d.followReceipt()
+}
+
+// followReceipt closes the attempt when the receipt reports that the guest has ended.
+func (d *decision) followReceipt() {
 	if d.Receipt == nil {
 		return // silence ends nothing, nor does a PDS that was restored
 	}
@@ -194,6 +198,9 @@ func (d *decision) held() {
 	}
 	switch state {
 	case receiptEnded:
+		if d.status.Phase == v1alpha1.ComputeRequesting {
+			d.status.HeldAt = d.now() // the guest ran, although Held was never written
+		}
 		if v.ExitCode != nil && d.status.ExitCode == nil {
 			d.status.ExitCode = new(int32(*v.ExitCode))
 		}
@@ -209,37 +216,6 @@ func (d *decision) held() {
 	default:
 		d.compare()
 	}
-}
-
-// configure hands the guest what it is for. It is held once it has taken that.
-func (d *decision) configure() {
-	limit := d.a.AwardedAt.Add(d.ready())
-	switch {
-	case d.Guest != nil:
-		d.status.Phase = v1alpha1.ComputeHeld
-		d.say(v1alpha1.ReasonHeld, "")
-		d.told()
-	case !d.Now.Before(limit) && d.GuestErr != nil:
-		d.fail(fmt.Sprintf("had no guest within %s that takes its configuration: %s", d.ready(), publicWords(d.GuestErr)))
-	default:
-		d.ask = true
-		d.wake(limit)
-		if d.GuestErr != nil {
-			d.wake(d.Now.Add(time.Second))
-		}
-		if errors.Is(d.GuestErr, ErrNoSecret) {
-			d.set(v1alpha1.ConditionConfigured, metav1.ConditionFalse, v1alpha1.ReasonSecretMissing, d.GuestErr.Error())
-		}
-	}
-}
-
-// publicWords of an error: why a contract failed stands in records, where the name of a Secret
-// has no place.
-func publicWords(err error) string {
-	if errors.Is(err, ErrNoSecret) {
-		return ErrNoSecret.Error()
-	}
-	return err.Error()
 }
 
 // told keeps what the guest says of its user data, and asks on while that runs.

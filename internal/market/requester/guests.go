@@ -30,6 +30,28 @@ type visitor struct {
 	secrets Secrets // nil: there are none
 }
 
+// login connects to the guest of a contract.
+func (v visitor) login(ctx context.Context, c *v1alpha1.ComputeContract) (*client.Client, error) {
+	signer, err := v.key(ctx, c)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errNoCertificate, err)
+	}
+	return client.Dial(ctx, client.Config{Endpoint: c.Status.Endpoint, HostKeys: c.Status.SSHHostKeys, Signer: signer})
+}
+
+// Check implements Guests.
+func (v visitor) Check(ctx context.Context, c *v1alpha1.ComputeContract) error {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	g, err := v.login(ctx, c)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = g.Close() }() // nothing was written
+	_, err = g.Status(ctx)
+	return err
+}
+
 // Ask implements Guests.
 func (v visitor) Ask(ctx context.Context, k Key, c *v1alpha1.ComputeContract) (*guest.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
@@ -47,11 +69,7 @@ func (v visitor) Ask(ctx context.Context, k Key, c *v1alpha1.ComputeContract) (*
 			return nil, err
 		}
 	}
-	signer, err := v.key(ctx, c)
-	if err != nil {
-		return nil, err
-	}
-	g, err := client.Dial(ctx, client.Config{Endpoint: c.Status.Endpoint, HostKeys: c.Status.SSHHostKeys, Signer: signer})
+	g, err := v.login(ctx, c)
 	if err != nil {
 		return nil, err
 	}

@@ -46,6 +46,8 @@ type Others interface {
 
 // Guests reach guests by ssh.
 type Guests interface {
+	// Check logs in to a guest and verifies that its agent answers. It sends no configuration.
+	Check(ctx context.Context, c *v1alpha1.ComputeContract) error
 	// Ask a guest to take what it is for, if it hasn't, and how far it is.
 	Ask(ctx context.Context, k Key, c *v1alpha1.ComputeContract) (*guest.Status, error)
 }
@@ -119,7 +121,10 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (again time.Time, err
 		sight.Contract, sight.Now = c, r.Clock.Now()
 		sight.Late, sight.Usurped = stand.wrote && c.Status.Attempt.ClosedAt == nil, stand.usurped
 		sight.Guest, sight.GuestErr = answer, nil
-		next := Decide(r.Rules, sight)
+		next, err := r.decide(ctx, sight)
+		if err != nil {
+			return time.Time{}, err
+		}
 		answer = nil // it is told once
 		if next.Status == nil && next.Ask {
 			sight.Guest, sight.GuestErr = r.Guests.Ask(ctx, k, c)

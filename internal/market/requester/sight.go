@@ -49,6 +49,8 @@ type Sight struct {
 	// Guest as it answered; nil: it wasn't asked. GuestErr: it couldn't be.
 	Guest    *guest.Status
 	GuestErr error
+	// LoginErr is the error of the login that precedes accepting a receipt.
+	LoginErr error
 }
 
 // Account is that of an AtprotoRepo that can be written.

@@ -1,0 +1,100 @@
+package requester
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// User data is delivered to at most one guest per contract. Accepting the receipt is the commit
+// point: status.receipt is persisted before anything is sent, so any guest with an accepted
+// receipt may be running the user data. From then on no timeout releases the guest and no
+// other attempt begins. To be able to move on from a bidder whose guest is unusable, the
+// requester logs in to the guest before it accepts the receipt.
+
+// errNoCertificate means that the API server did not sign a login key. The bidder is not at fault.
+var errNoCertificate = errors.New("failed to get an SSH certificate from the API server")
+
+// acceptsReceipt reports whether next is the status that accepts the contract's receipt.
+func acceptsReceipt(c *v1alpha1.ComputeContract, next *v1alpha1.ComputeContractStatus) bool {
+	return next != nil && next.Receipt != nil && c.Status.Receipt == nil
+}
+
+// decide calls Decide, and lets it accept a receipt only after a successful login to the guest.
+func (r *Reconciler) decide(ctx context.Context, s *Sight) (Next, error) {
+	s.LoginErr = nil
+	next := Decide(r.Rules, s)
+	if !acceptsReceipt(s.Contract, next.Status) {
+		return next, nil
+	}
+	candidate := *s.Contract
+	candidate.Status = *next.Status
+	s.LoginErr = r.Guests.Check(ctx, &candidate)
+	if errors.Is(s.LoginErr, errNoCertificate) {
+		return Next{}, s.LoginErr
+	}
+	s.Now = r.Clock.Now()
+	return Decide(r.Rules, s), ctx.Err()
+}
+
+// awaitLogin handles a failed login to a guest that has not been sent anything.
+func (d *decision) awaitLogin(timedOut bool) {
+	why := describeGuestError(d.LoginErr)
+	if timedOut {
+		d.fail(fmt.Sprintf("had no guest within %s that takes its configuration: %s", d.ready(), why))
+		return
+	}
+	d.set(v1alpha1.ConditionBidderFound, metav1.ConditionTrue, v1alpha1.ReasonAwarded, "waiting to log in to the guest: "+why)
+	d.retryGuest()
+}
+
+// configure delivers the configuration. The contract is Held once the guest confirms it.
+func (d *decision) configure() {
+	if d.followReceipt(); d.a.ClosedAt != nil {
+		return
+	}
+	if d.Guest != nil {
+		d.status.Phase = v1alpha1.ComputeHeld
+		d.say(v1alpha1.ReasonHeld, "")
+		d.told()
+		return
+	}
+	d.ask = true
+	d.retryGuest()
+	switch {
+	case errors.Is(d.GuestErr, ErrNoSecret):
+		d.set(v1alpha1.ConditionConfigured, metav1.ConditionFalse, v1alpha1.ReasonSecretMissing, d.GuestErr.Error())
+	case d.GuestErr != nil:
+		why := describeGuestError(d.GuestErr)
+		if errors.Is(d.GuestErr, client.ErrRefused) {
+			why = d.GuestErr.Error() // conditions are not published
+		}
+		if c := condition(d.status.Conditions, v1alpha1.ConditionConfigured); c != nil && c.Reason == v1alpha1.ReasonDeliveryUnconfirmed {
+			return // a guest that varies its answer must not cause a write each time
+		}
+		d.set(v1alpha1.ConditionConfigured, metav1.ConditionUnknown, v1alpha1.ReasonDeliveryUnconfirmed,
+			"the guest has not confirmed its configuration, and is kept because it may be running the user data; release the contract to give up: "+why)
+	}
+}
+
+// retryGuest schedules the next login. The delay grows from a second to a minute.
+func (d *decision) retryGuest() {
+	d.wake(d.Now.Add(min(max(d.Now.Sub(d.a.AwardedAt.Time)/16, time.Second), time.Minute)))
+}
+
+// describeGuestError returns a fixed text that is safe to publish. The error itself can contain
+// resolved addresses, details of the requester's network, or output of the guest.
+func describeGuestError(err error) string {
+	for _, kind := range []error{errNoCertificate, client.ErrHostKey, client.ErrLogin, client.ErrNoAgent, client.ErrRefused} {
+		if errors.Is(err, kind) {
+			return kind.Error()
+		}
+	}
+	return client.ErrUnreachable.Error()
+}

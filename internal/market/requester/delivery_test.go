@@ -1,0 +1,70 @@
+package requester
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// The requester stopped before it wrote Held, and the guest ended in the meantime.
+func TestGuestEndsBeforeHeld(t *testing.T) {
+	for name, c := range map[string]struct {
+		accepted bool
+		state    string
+		code     *int64
+		want     v1alpha1.ComputeContractPhase
+	}{
+		"job succeeded":            {true, receiptEnded, new(int64(0)), v1alpha1.ComputeReleased},
+		"job failed":               {true, receiptEnded, new(int64(3)), v1alpha1.ComputeFailed},
+		"no exit code":             {true, receiptEnded, nil, v1alpha1.ComputeReleased},
+		"bidder lost the guest":    {true, receiptFailed, nil, v1alpha1.ComputeFailed},
+		"status from an old store": {false, receiptEnded, new(int64(0)), v1alpha1.ComputeReleased},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := awarded(t)
+			s.Contract.Spec.UserData = "#!/bin/sh"
+			if c.accepted {
+				s.receipt(receiptHeld)
+				s.decide()
+			}
+			s.receipt(c.state).Value.ExitCode = c.code
+			s.Now, s.GuestErr = start.Add(time.Hour), errAway
+			s.decide()
+			s.decide()
+			got := s.Contract.Status
+			if got.Phase != c.want || got.Attempt.Number != 1 || c.code != nil && (got.ExitCode == nil || int64(*got.ExitCode) != *c.code) {
+				t.Errorf("got %+v, want phase %s in attempt 1", got, c.want)
+			}
+		})
+	}
+}
+
+// An older requester closed an attempt without an outcome after it had accepted the receipt.
+func TestNoAttemptFollowsAnAcceptedReceipt(t *testing.T) {
+	s := awarded(t)
+	s.receipt(receiptHeld)
+	s.decide()
+	s.Contract.Status.Attempt.ClosedAt = s.Contract.Status.Attempt.AwardedAt
+	s.receipt(receiptReleased)
+	if s.decide(); s.Contract.Status.Phase != v1alpha1.ComputeFailed {
+		t.Errorf("got %+v, want Failed", s.Contract.Status)
+	}
+}
+
+func TestGuestThatNeverAcceptsALoginIsReplaced(t *testing.T) {
+	s := awarded(t)
+	s.receipt(receiptHeld)
+	s.LoginErr = errAway
+	if s.decide(); s.Contract.Status.Receipt != nil || s.Contract.Status.Attempt.ClosedAt != nil {
+		t.Fatalf("got %+v, want an open attempt without a receipt", s.Contract.Status)
+	}
+	s.Now = start.Add(defaultReady)
+	if s.decide(); strings.Contains(s.Contract.Status.Message, errAway.Error()) {
+		t.Errorf("the dial error is published: %s", s.Contract.Status.Message)
+	}
+	if s.decide(); s.Contract.Status.Attempt.Number != 2 {
+		t.Errorf("got %+v, want a second attempt", s.Contract.Status.Attempt)
+	}
+}

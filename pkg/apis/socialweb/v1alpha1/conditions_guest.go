@@ -1,0 +1,32 @@
+package v1alpha1
+
+// Condition types of a ComputeContract. While one is False, the deployment has it too.
+const (
+	// ConditionGuestReachable is False while the guest's SSH server does not answer the
+	// requester's probes. It is absent until the guest first becomes unreachable.
+	ConditionGuestReachable = "GuestReachable"
+	// ConditionRecordsWritable is False while the requester cannot write the contract's market
+	// records, so that it can neither request nor release the guest. It is absent until the
+	// first failure. Timeouts restart when it becomes True.
+	ConditionRecordsWritable = "RecordsWritable"
+)
+
+// Reasons of the conditions that describe a guest and its records.
+const (
+	// ReasonDeliveryUnconfirmed is a reason of Configured=Unknown: the guest may have received
+	// its user data, but has not confirmed it.
+	ReasonDeliveryUnconfirmed = "DeliveryUnconfirmed"
+	// ReasonGuestReachable is the reason of GuestReachable=True.
+	ReasonGuestReachable = "GuestReachable"
+	// ReasonGuestUnreachable is the reason of GuestReachable=False, and of the resulting Ready=False.
+	ReasonGuestUnreachable = "GuestUnreachable"
+	// ReasonRecordsWritable is the reason of RecordsWritable=True.
+	ReasonRecordsWritable = "RecordsWritable"
+	// ReasonRepoRateLimited is a reason of RecordsWritable=False: the account is rate-limited.
+	ReasonRepoRateLimited = "RateLimited"
+	// ReasonRepoNotWritable is a reason of RecordsWritable=False: the AtprotoRepo is missing or
+	// has no write access.
+	ReasonRepoNotWritable = "RepoNotWritable"
+	// ReasonRepoUnavailable is the reason of RecordsWritable=False for any other failure.
+	ReasonRepoUnavailable = "RepoUnavailable"
+)
