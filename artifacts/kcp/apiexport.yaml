@@ -51,7 +51,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: ephemeralinfras
-    schema: v1alpha1-41d71deb.ephemeralinfras.socialweb.computer
+    schema: v1alpha1-6e9ca50f.ephemeralinfras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -71,7 +71,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: infras
-    schema: v1alpha1-1d6f3a2b.infras.socialweb.computer
+    schema: v1alpha1-76a711bf.infras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver

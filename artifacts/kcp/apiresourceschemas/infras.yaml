@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-1d6f3a2b.infras.socialweb.computer
+  name: v1alpha1-76a711bf.infras.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -242,6 +242,14 @@ spec:
               required:
               - repoRef
               type: object
+            replaceUnreachableAfterSeconds:
+              description: replaceUnreachableAfterSeconds replaces a guest that has
+                been unreachable for this long, 60 to 31536000, if its contract sets
+                replace to OnFailure or OnChange. This deletes the guest's disk, even
+                if the fault is in the requester's network. If absent, unreachable
+                guests are kept. Not published.
+              format: int32
+              type: integer
             secrets:
               description: secrets name a Secret for each contract that needs one.
                 They are never published.
@@ -386,6 +394,46 @@ spec:
               x-kubernetes-list-map-keys:
               - name
               x-kubernetes-list-type: map
+            guests:
+              description: guests lists the endpoints of each contract that has a
+                guest. Not published.
+              items:
+                description: ContractGuest describes how to reach the guest of a contract.
+                properties:
+                  contract:
+                    description: contract is the name of the contract.
+                    type: string
+                  endpoints:
+                    description: 'endpoints of the guest: one named ssh, and one for
+                      each of the contract''s ports.'
+                    items:
+                      description: ContractEndpoint is where a port of a guest is
+                        reached.
+                      properties:
+                        address:
+                          description: address is a host name or an IP address, at
+                            most 253 bytes.
+                          type: string
+                        name:
+                          description: 'name of the port: ssh, or as spec.ports has
+                            it.'
+                          type: string
+                        port:
+                          description: port at the address, 1 to 65535.
+                          format: int32
+                          type: integer
+                      required:
+                      - address
+                      - name
+                      - port
+                      type: object
+                    type: array
+                    x-kubernetes-list-type: atomic
+                required:
+                - contract
+                type: object
+              type: array
+              x-kubernetes-list-type: atomic
             observedGeneration:
               description: observedGeneration is the metadata.generation that the
                 controller acted on last.

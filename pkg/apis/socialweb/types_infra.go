@@ -74,6 +74,11 @@ type InfraSpec struct {
 	// private says that the object has no record. Set later it deletes the record, unless
 	// that is to be retained. Guests are asked for in public all the same.
 	Private *bool
+	// replaceUnreachableAfterSeconds replaces a guest that has been unreachable for this
+	// long, 60 to 31536000, if its contract sets replace to OnFailure or OnChange. This
+	// deletes the guest's disk, even if the fault is in the requester's network. If absent,
+	// unreachable guests are kept. Not published.
+	ReplaceUnreachableAfterSeconds *int32
 }
 
 // InfraStatus is what was observed of a deployment.
@@ -92,6 +97,8 @@ type InfraStatus struct {
 	// next one until its guest is ready, then the one of before, superseded, until it is gone.
 	// Not published.
 	Replacements []ContractRequest
+	// guests lists the endpoints of each contract that has a guest. Not published.
+	Guests []ContractGuest
 	// conditions of the object: Ready, RecordValid, SyncConflict and
 	// StatusContested among others.
 	Conditions []metav1.Condition

@@ -40,6 +40,8 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &socialwebv1alpha1.ContractAttemptApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("ContractEndpoint"):
 		return &socialwebv1alpha1.ContractEndpointApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("ContractGuest"):
+		return &socialwebv1alpha1.ContractGuestApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("ContractPort"):
 		return &socialwebv1alpha1.ContractPortApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("ContractReceipt"):

@@ -116,6 +116,7 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		socialwebv1alpha1.Contract{}.OpenAPIModelName():                     schema_pkg_apis_socialweb_v1alpha1_Contract(ref),
 		socialwebv1alpha1.ContractAttempt{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_ContractAttempt(ref),
 		socialwebv1alpha1.ContractEndpoint{}.OpenAPIModelName():             schema_pkg_apis_socialweb_v1alpha1_ContractEndpoint(ref),
+		socialwebv1alpha1.ContractGuest{}.OpenAPIModelName():                schema_pkg_apis_socialweb_v1alpha1_ContractGuest(ref),
 		socialwebv1alpha1.ContractPort{}.OpenAPIModelName():                 schema_pkg_apis_socialweb_v1alpha1_ContractPort(ref),
 		socialwebv1alpha1.ContractReceipt{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_ContractReceipt(ref),
 		socialwebv1alpha1.ContractRequest{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_ContractRequest(ref),
@@ -5505,6 +5506,48 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractEndpoint(ref common.ReferenceCal
 	}
 }
 
+func schema_pkg_apis_socialweb_v1alpha1_ContractGuest(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "ContractGuest describes how to reach the guest of a contract.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"contract": {
+						SchemaProps: spec.SchemaProps{
+							Description: "contract is the name of the contract.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"endpoints": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "endpoints of the guest: one named ssh, and one for each of the contract's ports.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.ContractEndpoint{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
+				},
+				Required: []string{"contract"},
+			},
+		},
+		Dependencies: []string{
+			socialwebv1alpha1.ContractEndpoint{}.OpenAPIModelName()},
+	}
+}
+
 func schema_pkg_apis_socialweb_v1alpha1_ContractPort(ref common.ReferenceCallback) common.OpenAPIDefinition {
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
@@ -5993,6 +6036,13 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref common.ReferenceC
 							Format:      "",
 						},
 					},
+					"replaceUnreachableAfterSeconds": {
+						SchemaProps: spec.SchemaProps{
+							Description: "replaceUnreachableAfterSeconds replaces a guest that has been unreachable for this long, 60 to 31536000, if its contract sets replace to OnFailure or OnChange. This deletes the guest's disk, even if the fault is in the requester's network. If absent, unreachable guests are kept. Not published.",
+							Type:        []string{"integer"},
+							Format:      "int32",
+						},
+					},
 					"ttlSeconds": {
 						SchemaProps: spec.SchemaProps{
 							Description: "ttlSeconds is how long the deployment may live, counted from its creation: 60 to 315360000 seconds, 3600 by default. Published in the record.",
@@ -6116,6 +6166,24 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref common.Referenc
 							},
 						},
 					},
+					"guests": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "guests lists the endpoints of each contract that has a guest. Not published.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.ContractGuest{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
 					"conditions": {
 						VendorExtensible: spec.VendorExtensible{
 							Extensions: spec.Extensions{
@@ -6169,7 +6237,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref common.Referenc
 			},
 		},
 		Dependencies: []string{
-			v1.Condition{}.OpenAPIModelName(), v1.Time{}.OpenAPIModelName(), socialwebv1alpha1.ContractRequest{}.OpenAPIModelName(), socialwebv1alpha1.ContractStatus{}.OpenAPIModelName(), socialwebv1alpha1.RecordStatus{}.OpenAPIModelName()},
+			v1.Condition{}.OpenAPIModelName(), v1.Time{}.OpenAPIModelName(), socialwebv1alpha1.ContractGuest{}.OpenAPIModelName(), socialwebv1alpha1.ContractRequest{}.OpenAPIModelName(), socialwebv1alpha1.ContractStatus{}.OpenAPIModelName(), socialwebv1alpha1.RecordStatus{}.OpenAPIModelName()},
 	}
 }
 
@@ -6562,6 +6630,13 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraSpec(ref common.ReferenceCallback) 
 							Format:      "",
 						},
 					},
+					"replaceUnreachableAfterSeconds": {
+						SchemaProps: spec.SchemaProps{
+							Description: "replaceUnreachableAfterSeconds replaces a guest that has been unreachable for this long, 60 to 31536000, if its contract sets replace to OnFailure or OnChange. This deletes the guest's disk, even if the fault is in the requester's network. If absent, unreachable guests are kept. Not published.",
+							Type:        []string{"integer"},
+							Format:      "int32",
+						},
+					},
 				},
 			},
 		},
@@ -6661,6 +6736,24 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraStatus(ref common.ReferenceCallback
 							},
 						},
 					},
+					"guests": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "guests lists the endpoints of each contract that has a guest. Not published.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(socialwebv1alpha1.ContractGuest{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
 					"conditions": {
 						VendorExtensible: spec.VendorExtensible{
 							Extensions: spec.Extensions{
@@ -6694,7 +6787,7 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraStatus(ref common.ReferenceCallback
 			},
 		},
 		Dependencies: []string{
-			v1.Condition{}.OpenAPIModelName(), socialwebv1alpha1.ContractRequest{}.OpenAPIModelName(), socialwebv1alpha1.ContractStatus{}.OpenAPIModelName(), socialwebv1alpha1.RecordStatus{}.OpenAPIModelName()},
+			v1.Condition{}.OpenAPIModelName(), socialwebv1alpha1.ContractGuest{}.OpenAPIModelName(), socialwebv1alpha1.ContractRequest{}.OpenAPIModelName(), socialwebv1alpha1.ContractStatus{}.OpenAPIModelName(), socialwebv1alpha1.RecordStatus{}.OpenAPIModelName()},
 	}
 }
 

@@ -97,6 +97,12 @@ type InfraSpec struct {
 	// wherever it is made again. Binding it to a record ends it.
 	// +optional
 	Private *bool `json:"private,omitempty"`
+	// replaceUnreachableAfterSeconds replaces a guest that has been unreachable for this
+	// long, 60 to 31536000, if its contract sets replace to OnFailure or OnChange. This
+	// deletes the guest's disk, even if the fault is in the requester's network. If absent,
+	// unreachable guests are kept. Not published.
+	// +optional
+	ReplaceUnreachableAfterSeconds *int32 `json:"replaceUnreachableAfterSeconds,omitempty"`
 }
 
 // InfraStatus is what was observed of a deployment.
@@ -132,6 +138,10 @@ type InfraStatus struct {
 	// +listType=map
 	// +listMapKey=contract
 	Replacements []ContractRequest `json:"replacements,omitempty" patchStrategy:"merge" patchMergeKey:"contract"`
+	// guests lists the endpoints of each contract that has a guest. Not published.
+	// +optional
+	// +listType=atomic
+	Guests []ContractGuest `json:"guests,omitempty"`
 	// conditions of the object: Ready, RecordValid, SyncConflict and
 	// StatusContested among others.
 	// +optional

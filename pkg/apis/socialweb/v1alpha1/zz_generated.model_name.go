@@ -81,6 +81,11 @@ func (in ContractEndpoint) OpenAPIModelName() string {
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.
+func (in ContractGuest) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractGuest"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
 func (in ContractPort) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractPort"
 }

@@ -37,6 +37,7 @@ func ValidateInfraStatusUpdate(infra, old *socialweb.Infra) field.ErrorList {
 // the record binding. old and status are nil on create.
 func validatePrivateSpec(spec, old *socialweb.InfraSpec, status *socialweb.RecordStatus, collection string, path *field.Path) field.ErrorList {
 	errs := validateSecrets(spec, old, path.Child("secrets"))
+	errs = append(errs, validateReplaceUnreachable(spec.ReplaceUnreachableAfterSeconds, path.Child("replaceUnreachableAfterSeconds"))...)
 	record := path.Child("record")
 	errs = append(errs, validateBinding(spec.Record, collection, record)...)
 	errs = append(errs, validatePrivate(spec, old, path.Child("private"))...)

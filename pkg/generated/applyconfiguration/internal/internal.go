@@ -443,6 +443,19 @@ var schemaYAML = typed.YAMLObject(`types:
       type:
         scalar: numeric
       default: 0
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractGuest
+  map:
+    fields:
+    - name: contract
+      type:
+        scalar: string
+      default: ""
+    - name: endpoints
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractEndpoint
+          elementRelationship: atomic
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractPort
   map:
     fields:
@@ -588,6 +601,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: record
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.RecordBinding
+    - name: replaceUnreachableAfterSeconds
+      type:
+        scalar: numeric
     - name: secrets
       type:
         list:
@@ -631,6 +647,12 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: expiresAt
       type:
         namedType: io.k8s.apimachinery.pkg.apis.meta.v1.Time
+    - name: guests
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractGuest
+          elementRelationship: atomic
     - name: observedGeneration
       type:
         scalar: numeric
@@ -758,6 +780,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: record
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.RecordBinding
+    - name: replaceUnreachableAfterSeconds
+      type:
+        scalar: numeric
     - name: secrets
       type:
         list:
@@ -785,6 +810,12 @@ var schemaYAML = typed.YAMLObject(`types:
           elementRelationship: associative
           keys:
           - name
+    - name: guests
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractGuest
+          elementRelationship: atomic
     - name: observedGeneration
       type:
         scalar: numeric

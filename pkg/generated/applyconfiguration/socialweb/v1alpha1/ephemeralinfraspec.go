@@ -81,6 +81,14 @@ func (b *EphemeralInfraSpecApplyConfiguration) WithPrivate(value bool) *Ephemera
 	return b
 }
 
+// WithReplaceUnreachableAfterSeconds sets the ReplaceUnreachableAfterSeconds field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the ReplaceUnreachableAfterSeconds field is set to the value of the last call.
+func (b *EphemeralInfraSpecApplyConfiguration) WithReplaceUnreachableAfterSeconds(value int32) *EphemeralInfraSpecApplyConfiguration {
+	b.InfraSpecApplyConfiguration.ReplaceUnreachableAfterSeconds = &value
+	return b
+}
+
 // WithTTLSeconds sets the TTLSeconds field in the declarative configuration to the given value
 // and returns the receiver, so that objects can be built by chaining "With" function invocations.
 // If called multiple times, the TTLSeconds field is set to the value of the last call.

@@ -84,6 +84,19 @@ func (b *EphemeralInfraStatusApplyConfiguration) WithReplacements(values ...*Con
 	return b
 }
 
+// WithGuests adds the given value to the Guests field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the Guests field.
+func (b *EphemeralInfraStatusApplyConfiguration) WithGuests(values ...*ContractGuestApplyConfiguration) *EphemeralInfraStatusApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithGuests")
+		}
+		b.InfraStatusApplyConfiguration.Guests = append(b.InfraStatusApplyConfiguration.Guests, *values[i])
+	}
+	return b
+}
+
 // WithConditions adds the given value to the Conditions field in the declarative configuration
 // and returns the receiver, so that objects can be build by chaining "With" function invocations.
 // If called multiple times, values provided by each call will be appended to the Conditions field.

@@ -26,6 +26,11 @@ type InfraSpecApplyConfiguration struct {
 	// The server sets it on each object without one, so that the object stays private
 	// wherever it is made again. Binding it to a record ends it.
 	Private *bool `json:"private,omitempty"`
+	// replaceUnreachableAfterSeconds replaces a guest that has been unreachable for this
+	// long, 60 to 31536000, if its contract sets replace to OnFailure or OnChange. This
+	// deletes the guest's disk, even if the fault is in the requester's network. If absent,
+	// unreachable guests are kept. Not published.
+	ReplaceUnreachableAfterSeconds *int32 `json:"replaceUnreachableAfterSeconds,omitempty"`
 }
 
 // InfraSpecApplyConfiguration constructs a declarative configuration of the InfraSpec type for use with
@@ -81,5 +86,13 @@ func (b *InfraSpecApplyConfiguration) WithRecord(value *RecordBindingApplyConfig
 // If called multiple times, the Private field is set to the value of the last call.
 func (b *InfraSpecApplyConfiguration) WithPrivate(value bool) *InfraSpecApplyConfiguration {
 	b.Private = &value
+	return b
+}
+
+// WithReplaceUnreachableAfterSeconds sets the ReplaceUnreachableAfterSeconds field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the ReplaceUnreachableAfterSeconds field is set to the value of the last call.
+func (b *InfraSpecApplyConfiguration) WithReplaceUnreachableAfterSeconds(value int32) *InfraSpecApplyConfiguration {
+	b.ReplaceUnreachableAfterSeconds = &value
 	return b
 }

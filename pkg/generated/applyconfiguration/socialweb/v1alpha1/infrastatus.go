@@ -26,6 +26,8 @@ type InfraStatusApplyConfiguration struct {
 	// next one until its guest is ready, then the one of before, superseded, until it is gone.
 	// Not published.
 	Replacements []ContractRequestApplyConfiguration `json:"replacements,omitempty"`
+	// guests lists the endpoints of each contract that has a guest. Not published.
+	Guests []ContractGuestApplyConfiguration `json:"guests,omitempty"`
 	// conditions of the object: Ready, RecordValid, SyncConflict and
 	// StatusContested among others.
 	Conditions []v1.ConditionApplyConfiguration `json:"conditions,omitempty"`
@@ -91,6 +93,19 @@ func (b *InfraStatusApplyConfiguration) WithReplacements(values ...*ContractRequ
 			panic("nil value passed to WithReplacements")
 		}
 		b.Replacements = append(b.Replacements, *values[i])
+	}
+	return b
+}
+
+// WithGuests adds the given value to the Guests field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the Guests field.
+func (b *InfraStatusApplyConfiguration) WithGuests(values ...*ContractGuestApplyConfiguration) *InfraStatusApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithGuests")
+		}
+		b.Guests = append(b.Guests, *values[i])
 	}
 	return b
 }
