@@ -149,6 +149,7 @@ linters:
             - socialweb.computer/infra-apiserver/internal/buildinfo
             - socialweb.computer/infra-apiserver/internal/atproto
             - socialweb.computer/infra-apiserver/internal/market$
+            - socialweb.computer/infra-apiserver/internal/printable
             - socialweb.computer/infra-apiserver/lexicons
             - socialweb.computer/infra-apiserver/pkg/apis
             - socialweb.computer/infra-apiserver/pkg/generated
@@ -197,6 +198,8 @@ linters:
           deny: [{pkg: socialweb.computer/infra-apiserver, desc: "who deals on the market knows the API, repositories and guests alone"}]
           allow:
             - socialweb.computer/infra-apiserver/internal/market
+            - socialweb.computer/infra-apiserver/internal/printable
+            - socialweb.computer/infra-apiserver/internal/publicaddr
             - socialweb.computer/infra-apiserver/internal/atproto
             - socialweb.computer/infra-apiserver/internal/guest
             - socialweb.computer/infra-apiserver/internal/reconcile

@@ -152,7 +152,7 @@ func TestNoticeOfBidderThatWasAway(t *testing.T) {
 	}
 }
 
-// A request that could be published only after its time is made anew, and is answered.
+// A request that could be published only after its time gets its full time from then on.
 func TestRequestPublishedTooLate(t *testing.T) {
 	m := newCase(t, 1)
 	a := m.askers[0]
@@ -162,7 +162,7 @@ func TestRequestPublishedTooLate(t *testing.T) {
 	m.contract(name, v1alpha1.ComputeRequesting)
 	a.turn(false)
 	m.calm(time.Minute)
-	if n := m.contract(name, v1alpha1.ComputeHeld).Status.Attempt.Number; n != 2 {
+	if n := m.contract(name, v1alpha1.ComputeHeld).Status.Attempt.Number; n != 1 {
 		t.Errorf("held by attempt %d", n)
 	}
 }

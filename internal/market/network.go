@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"k8s.io/klog/v2"
 	"k8s.io/utils/clock"
+	"k8s.io/utils/lru"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/budget"
@@ -47,6 +49,7 @@ type NetworkConfig struct {
 type Network struct {
 	NetworkConfig
 	budgets *budget.Registry
+	refused *lru.Cache // set of DIDs; see AddressRefused
 
 	mu       sync.Mutex // guards what follows
 	accounts map[string]*place
@@ -71,7 +74,7 @@ func NewNetwork(c NetworkConfig) *Network {
 		c.Clock = clock.RealClock{}
 	}
 	return &Network{
-		NetworkConfig: c, budgets: budget.NewRegistry(budget.Options{Clock: c.Clock}),
+		NetworkConfig: c, budgets: budget.NewRegistry(budget.Options{Clock: c.Clock}), refused: lru.New(maxRefused),
 		accounts: map[string]*place{}, streams: streams{running: map[string]*stream{}},
 	}
 }
@@ -124,30 +127,24 @@ func (n *Network) ReadEach(ctx context.Context, dids []string, key atproto.Key) 
 	return found
 }
 
-// List the records of a collection of an account, by their keys.
+// List the records of a collection of an account, by their keys. The result is only a hint:
+// it is unproven, and partial if the collection exceeds the limits of ListLimited.
 func (n *Network) List(ctx context.Context, did, collection string) (map[string]*atproto.Record, error) {
 	c, err := n.client(ctx, did, false)
 	if err != nil {
 		return nil, err
 	}
-	records := map[string]*atproto.Record{}
-	for cursor := ""; ; {
-		begun := n.Clock.Now()
-		page, next, err := c.ListRecords(ctx, collection, cursor, 100)
-		if n.answered(ctx, did, begun, err); err != nil {
-			return nil, err
-		}
-		for _, r := range page {
-			records[r.RKey] = &atproto.Record{CID: r.CID, Value: r.Value}
-		}
-		if cursor = next; cursor == "" || len(page) == 0 {
-			return records, nil
-		}
+	begun := n.Clock.Now()
+	records, complete, err := ListLimited(ctx, c, collection)
+	if n.answered(ctx, did, begun, err); err == nil && !complete {
+		klog.FromContext(ctx).Info("Listed only part of an oversized collection", "did", did, "collection", collection, "records", len(records))
 	}
+	return records, err
 }
 
 // answered keeps whether an account can be asked, by what became of a call.
 func (n *Network) answered(ctx context.Context, did string, begun time.Time, err error) {
+	n.noteRefusal(ctx, did, err)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	p := n.accounts[did]
@@ -195,6 +192,7 @@ func (n *Network) client(ctx context.Context, did string, anew bool) (*atproto.C
 	}
 	id, err := n.Identities.Resolve(ctx, did)
 	if err != nil {
+		n.noteRefusal(ctx, did, err)
 		return nil, fmt.Errorf("account %s: %w", did, err)
 	}
 	host, err := pdsnet.NormalizeHost(id.PDSEndpoint())

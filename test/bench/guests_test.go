@@ -99,7 +99,13 @@ func BenchmarkGuests(b *testing.B) {
 	settled := e.idle(b)
 	row(measure.Row{
 		What: fmt.Sprintf("CPU of the server and its controllers at rest, with more than %d held guests", heldGuests), Ours: settled.cpu.String(), Theirs: "with none: " + idle.cpu.String(),
-		Ratio: settled.cpu.Seconds() / idle.cpu.Seconds(), Goal: "≤ 1.2", Where: fmt.Sprintf("in %s; puts to the PDS meanwhile: %.0f", restTime, settled.puts),
+		Ratio: settled.cpu.Seconds() / idle.cpu.Seconds(), Goal: "≤ 1.2", Where: fmt.Sprintf("the probes of the next row, in %s; puts to the PDS meanwhile: %.0f", restTime, settled.puts),
+	})
+	// All CPU time that the guests add at rest is attributed to probing, so this is an upper bound.
+	probing := (settled.cpu - idle.cpu).Seconds() / restTime.Seconds()
+	row(measure.Row{
+		What: fmt.Sprintf("CPU time of probing more than %d healthy guests", heldGuests), Ours: fmt.Sprintf("%.2f %% of a core", 100*probing), Theirs: "the budget: 3 %",
+		Ratio: probing / 0.03, Goal: "≤ 1", Where: "one TCP connection and one SSH banner per guest every 45 s",
 	})
 }
 

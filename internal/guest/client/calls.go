@@ -21,6 +21,8 @@ import (
 const (
 	maxStatus = 1 << 20
 	maxWords  = 1 << 10
+	// maxOutput ends a call. The agent keeps less than 2 MiB of log.
+	maxOutput = 16 << 20
 )
 
 // Configure sends what the guest shall be. The guest stores it whole or not at all, and
@@ -51,7 +53,7 @@ func (c *Client) Log(ctx context.Context, w io.Writer) error {
 	return c.call(ctx, "infra-guest log", nil, w)
 }
 
-// Follow writes what the user data writes, until that has ended.
+// Follow writes what the user data writes, until that has ended or exceeds the output limit.
 func (c *Client) Follow(ctx context.Context, w io.Writer) error {
 	return c.call(ctx, "infra-guest log --follow", nil, w)
 }
@@ -80,7 +82,7 @@ func (c *Client) call(ctx context.Context, command string, in []byte, w io.Write
 	result := make(chan error, 1)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	c.calls.Go(func() { result <- c.run(ctx, command, in, out) })
+	c.calls.Go(func() { result <- c.run(ctx, cancel, command, in, out) })
 	select {
 	case err := <-result:
 		return err
@@ -90,7 +92,7 @@ func (c *Client) call(ctx context.Context, command string, in []byte, w io.Write
 	}
 }
 
-func (c *Client) run(ctx context.Context, command string, in []byte, out *detachable) error {
+func (c *Client) run(ctx context.Context, abort context.CancelCauseFunc, command string, in []byte, out *detachable) error {
 	session, err := c.ssh.NewSession()
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrUnreachable, err)
@@ -98,12 +100,14 @@ func (c *Client) run(ctx context.Context, command string, in []byte, out *detach
 	defer context.AfterFunc(ctx, func() { _ = session.Close() })()
 	defer session.Close() //nolint:errcheck // it has ended
 	words := &limited{most: maxWords}
-	session.Stdin, session.Stdout, session.Stderr = bytes.NewReader(in), out, words
+	session.Stdin, session.Stdout, session.Stderr = bytes.NewReader(in), &capped{out, maxOutput, abort}, &capped{words, maxOutput, abort}
 	err = session.Run(command)
 	var exit *ssh.ExitError
 	switch {
 	case err == nil:
 		return nil
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
 	case out.err() != nil:
 		return out.err()
 	case !errors.As(err, &exit):

@@ -15,3 +15,5 @@ var (
 	// ErrRefused: the agent said no. The words beside it are the guest's own.
 	ErrRefused = errors.New("guest's agent refused")
 )
+
+var errTooMuchOutput = errors.New("guest sent too much output")

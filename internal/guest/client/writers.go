@@ -47,3 +47,18 @@ func (d *detachable) detach() {
 	defer d.mu.Unlock()
 	d.to = nil
 }
+
+// capped aborts a call whose output exceeds a limit.
+type capped struct {
+	to    io.Writer
+	left  int
+	abort context.CancelCauseFunc
+}
+
+func (c *capped) Write(p []byte) (int, error) {
+	if c.left -= len(p); c.left < 0 {
+		c.abort(errTooMuchOutput)
+		return 0, errTooMuchOutput
+	}
+	return c.to.Write(p)
+}

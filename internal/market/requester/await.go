@@ -3,7 +3,6 @@ package requester
 import (
 	"fmt"
 	"net"
-	"net/netip"
 	"slices"
 	"strconv"
 
@@ -12,6 +11,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -36,17 +36,21 @@ func (d *decision) awaitGuest() {
 	if d.Late && d.Now.Sub(d.a.AwardedAt.Time) > bidWindow { // its time begins when it can know
 		d.a.AwardedAt = d.now()
 	}
-	limit := d.a.AwardedAt.Add(d.ready())
+	limit := d.timeoutStart(d.a.AwardedAt.Time).Add(d.ready())
 	d.wake(limit)
 	d.lookSoon()
 	late := !d.Now.Before(limit)
 	switch r := d.Receipt; {
+	case d.InvalidReceipt:
+		d.fail("has written a receipt that is not valid")
 	case r != nil && !d.ours(r):
 		if late {
 			d.fail("has confirmed another bid or request, and not this one")
 		}
 	case r != nil && r.Value.State == receiptEnded && r.Value.ExitCode != nil && d.Contract.Spec.UserData != "":
 		d.followReceipt() // the user data ran, so this status was restored from a backup
+	case r != nil && final(r.Value.State) && d.awardDelayed():
+		d.close("the award was published late, and "+d.status.Winner+" has not made the guest"+reasonOf(r.Value.Reason), "")
 	case r != nil && final(r.Value.State):
 		d.fail("has not made the guest" + reasonOf(r.Value.Reason))
 	case d.LoginErr != nil:
@@ -55,6 +59,8 @@ func (d *decision) awaitGuest() {
 		if bad := d.accept(r); bad != "" {
 			d.fail("has a guest that can't be used: " + bad)
 		}
+	case r == nil && d.Withdrawn && d.awardDelayed():
+		d.close("the bid was withdrawn before the award could be published", "")
 	case r == nil && d.Withdrawn:
 		d.fail("has withdrawn or changed its bid")
 	case late:
@@ -76,6 +82,8 @@ func (d *decision) accept(r *Receipt) string {
 		return bad
 	case len(r.Value.SshHostKeys) == 0:
 		return "its receipt has no host key"
+	case !validHostKeys(r.Value.SshHostKeys):
+		return "its receipt has a malformed host key"
 	}
 	d.status.Receipt = &v1alpha1.ContractReceipt{URI: r.Ref.Uri, CID: r.Ref.Cid}
 	d.status.Endpoints, d.status.SSHHostKeys = endpoints, r.Value.SshHostKeys
@@ -100,17 +108,12 @@ func (d *decision) endpoints(r *socialweb.MarketReceipt) (out []v1alpha1.Contrac
 			return nil, "its receipt has no endpoint " + name
 		}
 		e := r.Endpoints[i]
-		if ip, err := netip.ParseAddr(e.Address); err == nil && !d.AllowPrivate && !public(ip) {
-			return nil, fmt.Sprintf("%s is at %s, which isn't a public address: the installation has to allow those (--allow-private-guests)", name, ip)
+		if bad := checkAddress(name, e.Address, d.AllowPrivate); bad != "" {
+			return nil, bad
 		}
 		out = append(out, v1alpha1.ContractEndpoint{Name: name, Address: e.Address, Port: int32(e.Port)})
 	}
 	return out, ""
-}
-
-func public(ip netip.Addr) bool {
-	ip = ip.Unmap()
-	return ip.IsGlobalUnicast() && !ip.IsPrivate()
 }
 
 // compare tells where a receipt says other than what was accepted: it gets nothing.
@@ -135,5 +138,5 @@ func reasonOf(reason *string) string {
 	if reason == nil || *reason == "" {
 		return ""
 	}
-	return ": " + clip(*reason)
+	return ": " + printable.Quote(*reason)
 }

@@ -5,11 +5,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/printable"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -40,7 +43,12 @@ func (d *decision) first() {
 		d.refuse(v1alpha1.ReasonNoAccount, d.NoAccount)
 	case len(d.asked()) == 0 && !d.anybody():
 		d.refuse(v1alpha1.ReasonNobodyAsked, "nobody is asked: name bidders in bidderDids, or let the installation admit some (--bidders)")
+	case d.SecretErr != nil:
+		d.refuse(v1alpha1.ReasonSecretMissing, "no guest is requested until the Secret can be read")
+		d.set(v1alpha1.ConditionConfigured, metav1.ConditionFalse, v1alpha1.ReasonSecretMissing, d.SecretErr.Error())
+		d.wake(d.Now.Add(max(time.Second, askAgain(&d.Contract.CreationTimestamp, d.Now))))
 	default:
+		meta.RemoveStatusCondition(&d.status.Conditions, v1alpha1.ConditionConfigured)
 		d.begin(1, nil)
 	}
 }
@@ -108,10 +116,10 @@ func (d *decision) excluded(did string) string {
 	return ""
 }
 
-// clip keeps words within the bound of a message.
+// clip escapes control characters and truncates s to the size limit of a message.
 func clip(s string) string {
 	const most = 1000
-	if len(s) <= most {
+	if s = printable.Line(s); len(s) <= most {
 		return s
 	}
 	return strings.ToValidUTF8(s[:most], "") + "…"

@@ -8,6 +8,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -32,7 +33,7 @@ func (d *decision) choose() {
 		considered = append(considered, v1alpha1.ConsideredBid{Bidder: b.DID, Price: price.String(), Lost: clip(lost)})
 	}
 	d.a.Bids = considered[:min(len(considered), maxFailed)]
-	started := d.a.StartedAt.Time
+	started := d.timeoutStart(d.a.StartedAt.Time)
 	if w := d.pick(open); w != nil {
 		d.a.Bid = &v1alpha1.RecordReference{URI: w.Ref.Uri, CID: w.Ref.Cid}
 		d.a.AwardedAt, d.status.Winner = d.now(), w.DID
@@ -91,7 +92,7 @@ func (d *decision) pick(open []candidate) *candidate {
 	if len(open) == 0 {
 		return nil
 	}
-	waited := !d.Now.Before(d.a.StartedAt.Add(bidWindow)) || len(d.Bids) >= len(d.asked()) && !d.anybody()
+	waited := !d.Now.Before(d.timeoutStart(d.a.StartedAt.Time).Add(bidWindow)) || len(d.Bids) >= len(d.asked()) && !d.anybody()
 	switch d.Contract.Spec.Policy {
 	case PolicyCheapest:
 		if !waited {
@@ -128,6 +129,8 @@ func (d *decision) nobody() (message string, hopeless bool) {
 		}
 		offering, read := d.Offerings[did]
 		switch {
+		case slices.Contains(d.PrivateBidders, did):
+			reasons, hopeless = append(reasons, did+": its account is at a private address, which requires --allow-private-pds on the requester"), false
 		case !read:
 			reasons, hopeless = append(reasons, did+": its offering can't be read now"), false
 		case offering == nil:
@@ -154,7 +157,7 @@ func (d *decision) unfit(o *socialweb.MarketOffering) string {
 			names = append(names, i.Name)
 		}
 		if !slices.Contains(names, image) {
-			return fmt.Sprintf("it has no image %q, but %s", clip(image), strings.Join(names, ", "))
+			return fmt.Sprintf("it has no image %q, but %s", clip(image), printable.Quote(strings.Join(names, ", ")))
 		}
 	}
 	if over := market.TooLarge(requestOf(d.Contract, d.a).Size, o.LargestGuest); over != "" {

@@ -13,6 +13,7 @@ import (
 	"k8s.io/klog/v2"
 	"k8s.io/utils/clock"
 
+	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/reconcile"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -52,6 +53,7 @@ type Controller struct {
 	queue      *reconcile.Queue[Key]
 	reconciler *Reconciler
 	followers  *market.Followers[Key]
+	prober     *prober
 	workers    int
 	ready      chan struct{}
 }
@@ -85,6 +87,9 @@ func New(c Config) (*Controller, error) {
 	if c.Workers == 0 {
 		c.Workers = DefaultWorkers
 	}
+	if c.Secrets == nil {
+		c.Secrets = noSecrets{}
+	}
 	api := &calls{written: newWritten(), bindings: newBindings(c.Clock)}
 	var err error
 	if api.repos, err = reconcile.NewClients(c.Server, c.Workspaces); err != nil {
@@ -104,9 +109,11 @@ func New(c Config) (*Controller, error) {
 	wake := func(k Key) { made.queue.Add(k) }
 	api.wake = wake
 	made.followers = market.NewFollowers(c.Network, wake)
+	dialer := pdsnet.NewDialer(c.Rules.AllowPrivate)
+	made.prober = newProber(c.Clock, dialer, wake)
 	made.reconciler = &Reconciler{
-		API: api, Others: c.Network, Guests: visitor{api, c.Secrets}, Rules: &c.Rules, Clock: c.Clock, Follow: made.followers.Follow, Announced: made.followers.Announced, Wake: wake,
-		Recorder: c.Recorder,
+		API: api, Others: c.Network, Guests: visitor{api, c.Secrets, dialer}, Rules: &c.Rules, Clock: c.Clock, Follow: made.followers.Follow, Announced: made.followers.Announced, Wake: wake,
+		Recorder: c.Recorder, Secrets: c.Secrets, Reachable: made.prober.reachable, AddressRefused: c.Network.AddressRefused,
 	}
 	return made, nil
 }
@@ -139,12 +146,16 @@ func (c *Controller) Run(ctx context.Context) error {
 	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithName("infra-requester"))
 	for i, handler := range map[cache.SharedIndexInformer]cache.ResourceEventHandlerFuncs{
 		c.api.seenContracts: {AddFunc: c.contract, UpdateFunc: c.changed, DeleteFunc: c.gone},
-		c.api.seenRepos:     {AddFunc: func(is any) { c.repo(nil, is) }, UpdateFunc: c.repo},
+		c.api.seenRepos:     {AddFunc: func(is any) { c.repo(nil, is) }, UpdateFunc: c.repo, DeleteFunc: c.accessChanged},
 	} {
 		if _, err := i.AddEventHandler(handler); err != nil {
 			return fmt.Errorf("event handler: %w", err)
 		}
 	}
+	if _, err := c.api.seenContracts.AddEventHandler(c.prober.handler(ctx)); err != nil {
+		return fmt.Errorf("event handler: %w", err)
+	}
+	defer c.prober.running.Wait()
 	informing, stop := context.WithCancel(ctx)
 	for _, f := range c.factories {
 		f.StartWithContext(informing)
@@ -205,6 +216,9 @@ func (c *Controller) gone(o any) {
 func (c *Controller) repo(was, is any) {
 	r := is.(*v1alpha1.AtprotoRepo)
 	before, _ := was.(*v1alpha1.AtprotoRepo)
+	if before == nil || before.Status.Access != r.Status.Access {
+		c.accessChanged(r)
+	}
 	if r.Status.Access != v1alpha1.AccessReadWrite ||
 		before != nil && before.Status.Access == r.Status.Access && before.Spec.Default == r.Spec.Default {
 		return

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -45,9 +46,11 @@ func Decide(r *Rules, s *Sight) Next {
 	d := decision{Rules: r, Sight: s, status: s.Contract.Status.DeepCopy()}
 	d.a = d.status.Attempt
 	d.status.ObservedGeneration = s.Contract.Generation
+	d.reportHealth()
 	switch {
 	case d.status.Phase.Finished():
 		return Next{}
+	case d.WriteErr != nil:
 	case d.a == nil:
 		d.first()
 	case d.a.ClosedAt != nil:
@@ -81,7 +84,7 @@ type decision struct {
 
 // next is the result: a status only where it says more than before.
 func (d *decision) next() Next {
-	n := Next{Ask: d.ask, Again: d.again}
+	n := Next{Ask: d.ask && !d.guestUnreachable(), Again: d.again}
 	if !sameStatus(d.status, &d.Contract.Status) {
 		n.Status = d.status
 	}
@@ -146,7 +149,7 @@ func (d *decision) closed() {
 		d.a.Outcome = v1alpha1.ComputeReleased
 	}
 	another := !accepted && d.a.Outcome == "" && d.a.Number < maxAttempts && (len(d.asked()) > 0 || d.anybody())
-	limit := d.a.ClosedAt.Add(releaseWait)
+	limit := d.timeoutStart(d.a.ClosedAt.Time).Add(releaseWait)
 	why, outcome := d.a.ClosedBecause, d.a.Outcome
 	switch {
 	case another:
@@ -168,7 +171,9 @@ func (d *decision) closed() {
 // end the contract. It is final.
 func (d *decision) end(phase v1alpha1.ComputeContractPhase, why string) {
 	d.status.Phase = phase
-	meta.RemoveStatusCondition(&d.status.Conditions, v1alpha1.ConditionEnding)
+	for _, kind := range []string{v1alpha1.ConditionEnding, v1alpha1.ConditionGuestReachable, v1alpha1.ConditionRecordsWritable} {
+		meta.RemoveStatusCondition(&d.status.Conditions, kind)
+	}
 	if phase == v1alpha1.ComputeReleased {
 		d.say(v1alpha1.ReasonReleased, why)
 	} else {
@@ -238,7 +243,7 @@ func (d *decision) told() {
 	case guest.Done:
 		message := ""
 		if u := d.Guest.Unsupported; len(u) > 0 {
-			message = "the guest doesn't know, and left out: " + strings.Join(u, ", ")
+			message = "the guest doesn't know, and left out: " + printable.Quote(strings.Join(u, ", "))
 		}
 		set(metav1.ConditionTrue, v1alpha1.ReasonConfigured, message)
 	case guest.Failed:

@@ -22,6 +22,11 @@ func TestReceiptsThatAreNotTaken(t *testing.T) {
 		"at a private address": {func(_ *story, r *socialweb.MarketReceipt) { r.Endpoints[0].Address = "10.0.0.1" }, "ssh is at 10.0.0.1, which isn't a public address"},
 		"at a mapped one":      {func(_ *story, r *socialweb.MarketReceipt) { r.Endpoints[0].Address = "::ffff:127.0.0.1" }, "which isn't a public address"},
 		"of metadata":          {func(_ *story, r *socialweb.MarketReceipt) { r.Endpoints[0].Address = "169.254.169.254" }, "which isn't a public address"},
+		"at a shared address":  {func(_ *story, r *socialweb.MarketReceipt) { r.Endpoints[0].Address = "100.64.0.1" }, "which isn't a public address"},
+		"at no address":        {func(_ *story, r *socialweb.MarketReceipt) { r.Endpoints[0].Address = "a b" }, "neither an IP address nor a host name"},
+		"with a bad key":       {func(_ *story, r *socialweb.MarketReceipt) { r.SshHostKeys[0] = "ssh-ed25519 x" }, "malformed host key"},
+		"with two lines":       {func(_ *story, r *socialweb.MarketReceipt) { r.SshHostKeys[0] += "\n" + hostKey }, "malformed host key"},
+		"with escapes":         {func(_ *story, r *socialweb.MarketReceipt) { r.State, r.Reason = receiptFailed, new("\x1b[2J\n") }, `: "\x1b[2J\n"`},
 		"without ssh":          {func(_ *story, r *socialweb.MarketReceipt) { r.Endpoints = nil }, "its receipt has no endpoint ssh"},
 		"without a port": {func(s *story, _ *socialweb.MarketReceipt) {
 			s.Contract.Spec.Ports = []v1alpha1.ContractPort{{Name: "http", Port: 80}}
@@ -155,9 +160,9 @@ func TestNameOfAMissingSecretStaysPrivate(t *testing.T) {
 // An edited receipt is a condition and gets nothing; so is a notice, which may be taken back.
 func TestReceiptThatChanges(t *testing.T) {
 	s := held(t)
-	s.receipt(receiptHeld).Value.Endpoints[0].Address = "203.0.113.66"
+	s.receipt(receiptHeld).Value.Endpoints[0].Address = "other.ann.test"
 	s.decide()
-	if c := condition(s.Contract.Status.Conditions, v1alpha1.ConditionReceiptCurrent); c == nil || c.Reason != v1alpha1.ReasonReceiptChanged || s.Contract.Status.Endpoint != "203.0.113.5:22" {
+	if c := condition(s.Contract.Status.Conditions, v1alpha1.ConditionReceiptCurrent); c == nil || c.Reason != v1alpha1.ReasonReceiptChanged || s.Contract.Status.Endpoint != "guest.ann.test:22" {
 		t.Errorf("%+v", s.Contract.Status)
 	}
 	s.receipt(receiptHeld).Value.EndsAt = new("2027-01-01T00:00:00Z")

@@ -8,6 +8,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -45,12 +46,18 @@ func (r *Reconciler) decide(ctx context.Context, s *Sight) (Next, error) {
 
 // awaitLogin handles a failed login to a guest that has not been sent anything.
 func (d *decision) awaitLogin(timedOut bool) {
+	if errors.Is(d.LoginErr, pdsnet.ErrAddressRefused) {
+		d.fail("has a guest that can't be used: its host name does not resolve to a public address: " + privateRemedy)
+		return
+	}
 	why := describeGuestError(d.LoginErr)
 	if timedOut {
 		d.fail(fmt.Sprintf("had no guest within %s that takes its configuration: %s", d.ready(), why))
 		return
 	}
-	d.set(v1alpha1.ConditionBidderFound, metav1.ConditionTrue, v1alpha1.ReasonAwarded, "waiting to log in to the guest: "+why)
+	if d.status.Message == "" {
+		d.say(v1alpha1.ReasonAwarded, "waiting to log in to the guest: "+why)
+	}
 	d.retryGuest()
 }
 

@@ -1,7 +1,6 @@
 package requester
 
 import (
-	"bytes"
 	"context"
 	"crypto/ed25519"
 	"crypto/rand"
@@ -12,6 +11,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -27,7 +27,8 @@ const (
 // visitor implements Guests by ssh, each time with a key of its own that the API signs.
 type visitor struct {
 	api     *calls
-	secrets Secrets // nil: there are none
+	secrets Secrets
+	dialer  pdsnet.Dialer
 }
 
 // login connects to the guest of a contract.
@@ -36,7 +37,7 @@ func (v visitor) login(ctx context.Context, c *v1alpha1.ComputeContract) (*clien
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errNoCertificate, err)
 	}
-	return client.Dial(ctx, client.Config{Endpoint: c.Status.Endpoint, HostKeys: c.Status.SSHHostKeys, Signer: signer})
+	return client.Dial(ctx, client.Config{Endpoint: c.Status.Endpoint, HostKeys: c.Status.SSHHostKeys, Signer: signer, DialContext: v.dialer.DialContext})
 }
 
 // Check implements Guests.
@@ -57,15 +58,9 @@ func (v visitor) Ask(ctx context.Context, k Key, c *v1alpha1.ComputeContract) (*
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	var secrets map[string][]byte
-	if ref := c.Spec.SecretsRef; ref != nil && c.Status.Phase == v1alpha1.ComputeRequesting {
-		if v.secrets == nil {
-			return nil, fmt.Errorf("%w: %s: this installation has none", ErrNoSecret, ref.Name)
-		}
+	if c.Status.Phase == v1alpha1.ComputeRequesting {
 		var err error
-		if secrets, err = v.secrets.Secret(ctx, k.Workspace, *ref); err != nil {
-			if !errors.Is(err, ErrNoSecret) {
-				err = fmt.Errorf("%w: %w", ErrNoSecret, err)
-			}
+		if secrets, err = secretOf(ctx, v.secrets, k.Workspace, c); err != nil {
 			return nil, err
 		}
 	}
@@ -93,13 +88,11 @@ func (v visitor) Ask(ctx context.Context, k Key, c *v1alpha1.ComputeContract) (*
 
 // keepLog of the user data where it outlives the guest.
 func (v visitor) keepLog(ctx context.Context, c *v1alpha1.ComputeContract, g *client.Client) error {
-	var log bytes.Buffer
-	if err := g.Log(ctx, &log); err != nil {
+	reading, cancel := context.WithTimeout(ctx, askTimeout/2) // leaves time to store the log
+	defer cancel()
+	kept, err := g.LogTail(reading, maxLog)
+	if err != nil {
 		return err
-	}
-	kept := log.Bytes()
-	if cut := len(kept) - maxLog; cut > 0 {
-		kept = append(fmt.Appendf(nil, "(%d bytes before these aren't kept)\n", cut), kept[cut:]...)
 	}
 	return v.api.keepLog(ctx, c, kept)
 }

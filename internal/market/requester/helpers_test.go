@@ -18,7 +18,7 @@ import (
 const (
 	us, ann, ben, eve = "did:web:us.test", "did:web:ann.test", "did:web:ben.test", "did:web:eve.test"
 	bidCID            = "bafyreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy"
-	hostKey           = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJ1h"
+	hostKey           = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJ1hAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"
 )
 
 var (
@@ -95,7 +95,7 @@ func (s *story) receipt(state string) *Receipt {
 	a := s.Contract.Status.Attempt
 	s.Receipt = &Receipt{market.Ref{Uri: "at://" + ann + "/" + lexicons.MarketReceipt + "/x", Cid: bidCID}, &socialweb.MarketReceipt{
 		Rfp: refOf(&a.RFP), Bid: refOf(a.Bid), State: state, SshHostKeys: []string{hostKey},
-		Endpoints: []*socialweb.MarketReceipt_Endpoint{{Name: "ssh", Address: "203.0.113.5", Port: 22}},
+		Endpoints: []*socialweb.MarketReceipt_Endpoint{{Name: "ssh", Address: "guest.ann.test", Port: 22}},
 	}}
 	return s.Receipt
 }

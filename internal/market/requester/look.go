@@ -7,6 +7,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/reconcile"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -49,6 +50,9 @@ func (r *Reconciler) look(ctx context.Context, c *v1alpha1.ComputeContract) (s *
 	}
 	switch {
 	case a == nil:
+		if r.Secrets != nil && c.Status.Phase == v1alpha1.ComputePending {
+			_, s.SecretErr = secretOf(ctx, r.Secrets, reconcile.WorkspaceOf(c), c)
+		}
 		return s, nil
 	case a.Bid != nil:
 		return s, r.lookAtWinner(ctx, c, s)
@@ -74,6 +78,7 @@ func (r *Reconciler) lookAtWinner(ctx context.Context, c *v1alpha1.ComputeContra
 	}
 	if rec != nil {
 		v, err := market.Decode[socialweb.MarketReceipt](key.Collection, rec)
+		s.InvalidReceipt = err != nil
 		if s.ReceiptRead = err == nil; s.ReceiptRead {
 			s.Receipt = &Receipt{market.Ref{Uri: market.URI(did, key), Cid: rec.CID}, v}
 		}
@@ -106,6 +111,8 @@ func (r *Reconciler) lookForBids(ctx context.Context, c *v1alpha1.ComputeContrac
 		if rec == nil {
 			if read {
 				silent = append(silent, did)
+			} else if r.AddressRefused != nil && r.AddressRefused(did) {
+				s.PrivateBidders = append(s.PrivateBidders, did)
 			}
 			continue
 		}

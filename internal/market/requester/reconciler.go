@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/tools/events"
 	"k8s.io/klog/v2"
 	"k8s.io/utils/clock"
@@ -52,7 +53,7 @@ type Guests interface {
 	Ask(ctx context.Context, k Key, c *v1alpha1.ComputeContract) (*guest.Status, error)
 }
 
-// Reconciler carries out what is decided. All fields but Recorder are required.
+// Reconciler carries out what is decided. Recorder and the fields after it are optional.
 type Reconciler struct {
 	API    API
 	Others Others
@@ -69,6 +70,12 @@ type Reconciler struct {
 	Announced func(rkey string) []string
 	// Recorder of Events; nil: nobody takes them.
 	Recorder events.EventRecorder
+	// Secrets is used to check that a contract's Secret exists before its guest is requested.
+	Secrets Secrets
+	// Reachable returns the result of probing a contract's guest, or nil if there is none yet.
+	Reachable func(Key, *v1alpha1.ComputeContract) *bool
+	// AddressRefused reports whether an account is unreadable because it is at a private address.
+	AddressRefused func(did string) bool
 
 	signs   signs
 	records market.Memory
@@ -109,7 +116,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (again time.Time, err
 		}
 		wakes := r.follow(k, c)
 		if err := r.write(ctx, k, c, stand); err != nil {
-			return time.Time{}, err
+			return time.Time{}, r.writeFailed(ctx, k, c, err)
 		}
 		// What others say is looked at after each write that they may have answered. Nobody has
 		// answered a record that is new, and who does wakes us.
@@ -121,6 +128,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (again time.Time, err
 		sight.Contract, sight.Now = c, r.Clock.Now()
 		sight.Late, sight.Usurped = stand.wrote && c.Status.Attempt.ClosedAt == nil, stand.usurped
 		sight.Guest, sight.GuestErr = answer, nil
+		r.observeHealth(k, sight)
 		next, err := r.decide(ctx, sight)
 		if err != nil {
 			return time.Time{}, err
@@ -140,7 +148,14 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (again time.Time, err
 		was := c
 		c = c.DeepCopy()
 		c.Status = *next.Status
-		if c, err = r.API.UpdateStatus(ctx, c); err != nil {
+		c, err = r.API.UpdateStatus(ctx, c)
+		if apierrors.IsInvalid(err) && acceptsReceipt(was, next.Status) {
+			klog.FromContext(ctx).Info("The API server rejected the contents of a receipt", "err", err)
+			c, sight.InvalidReceipt = was, true
+			continue
+		}
+		sight.InvalidReceipt = false // it does not apply to the next attempt
+		if err != nil {
 			return time.Time{}, err
 		}
 		observePhase(was.Status.Phase, c.Status.Phase)

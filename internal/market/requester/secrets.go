@@ -86,3 +86,23 @@ func (d DirectorySecrets) Secret(_ context.Context, _ string, ref v1alpha1.Secre
 	}
 	return data, nil
 }
+
+// noSecrets is used by an installation that has no source of Secrets.
+type noSecrets struct{}
+
+// Secret implements Secrets.
+func (noSecrets) Secret(_ context.Context, _ string, ref v1alpha1.SecretReference) (map[string][]byte, error) {
+	return nil, fmt.Errorf("%w: %s: this installation has none", ErrNoSecret, ref.Name)
+}
+
+// secretOf reads the contract's Secret, if it has one. Errors wrap ErrNoSecret.
+func secretOf(ctx context.Context, from Secrets, workspace string, c *v1alpha1.ComputeContract) (map[string][]byte, error) {
+	if c.Spec.SecretsRef == nil {
+		return nil, nil
+	}
+	data, err := from.Secret(ctx, workspace, *c.Spec.SecretsRef)
+	if err != nil && !errors.Is(err, ErrNoSecret) {
+		err = fmt.Errorf("%w: %w", ErrNoSecret, err)
+	}
+	return data, err
+}

@@ -51,6 +51,18 @@ type Sight struct {
 	GuestErr error
 	// LoginErr is the error of the login that precedes accepting a receipt.
 	LoginErr error
+	// InvalidReceipt is set if the lexicon or the API server rejects the bidder's receipt.
+	InvalidReceipt bool
+	// Reachable is the result of probing the guest, or nil if there is none yet.
+	Reachable *bool
+	// WriteErr is why the records could not be written. If it is set, only conditions change.
+	WriteErr error
+	// ReadOnly is set if the attempt's AtprotoRepo is missing or has no write access.
+	ReadOnly bool
+	// SecretErr is why the Secret of a Pending contract cannot be read.
+	SecretErr error
+	// PrivateBidders cannot be read because their accounts are at private addresses.
+	PrivateBidders []string
 }
 
 // Account is that of an AtprotoRepo that can be written.

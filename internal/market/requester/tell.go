@@ -15,6 +15,7 @@ import (
 var wellKnown = []string{
 	v1alpha1.ReasonAsking, v1alpha1.ReasonAwarded, v1alpha1.ReasonHeld, v1alpha1.ReasonClosing, v1alpha1.ReasonReleased,
 	v1alpha1.ReasonConfigured, v1alpha1.ReasonUserDataRuns, v1alpha1.ReasonReceiptCurrent,
+	v1alpha1.ReasonGuestReachable, v1alpha1.ReasonRecordsWritable,
 }
 
 // tell gives an Event for each condition of a contract that has another reason than before.

@@ -1,0 +1,51 @@
+package market
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+)
+
+// Limits of one listing. Another account's PDS can return pages forever.
+const (
+	listPageSize = 100
+	maxListPages = 500
+	maxListBytes = 32 << 20
+	listTimeout  = 2 * time.Minute
+)
+
+// ListLimited lists a collection of another account by record key. If the collection exceeds
+// the limits, it returns the records read so far and complete is false.
+func ListLimited(ctx context.Context, c *atproto.Client, collection string) (records map[string]*atproto.Record, complete bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	records = map[string]*atproto.Record{}
+	cursor, size := "", 0
+	for range maxListPages {
+		page, next, err := c.ListRecords(ctx, collection, cursor, listPageSize)
+		if err != nil {
+			return nil, false, err
+		}
+		before := len(records)
+		for _, r := range page {
+			encoded, err := json.Marshal(r.Value)
+			if err != nil {
+				return nil, false, fmt.Errorf("record %q: %w", clip(r.RKey), err)
+			}
+			if size += len(r.RKey) + len(r.CID) + len(encoded); size > maxListBytes {
+				return records, false, nil
+			}
+			records[r.RKey] = &atproto.Record{CID: r.CID, Value: r.Value}
+		}
+		if cursor = next; cursor == "" || len(page) == 0 {
+			return records, true, nil
+		}
+		if len(records) == before {
+			break // the PDS repeats itself
+		}
+	}
+	return records, false, nil
+}

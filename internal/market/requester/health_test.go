@@ -1,0 +1,121 @@
+package requester
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+func requesting(t *testing.T) *story {
+	s := newStory(t, &v1alpha1.ComputeContractSpec{}, ann)
+	s.decide()
+	return s
+}
+
+// The failure ends just before the timeout would, and the bidder still gets its full time.
+func TestUnwritableRecordsPauseTimeouts(t *testing.T) {
+	releasing := func(t *testing.T) *story {
+		s := held(t)
+		s.Contract.Spec.Release = true
+		s.decide()
+		return s
+	}
+	for record, begin := range map[string]func(*testing.T) *story{"rfp": requesting, "award": awarded, "release": releasing} {
+		for reason, failure := range map[string]error{
+			v1alpha1.ReasonRepoRateLimited: apierrors.NewTooManyRequests("limit", 600),
+			v1alpha1.ReasonRepoUnavailable: apierrors.NewServiceUnavailable("down"),
+		} {
+			t.Run(record+"/"+reason, func(t *testing.T) {
+				s := begin(t)
+				phase, w := s.Contract.Status.Phase, newStoryWorld(s)
+				w.repo.err = failure
+				for _, at := range []time.Duration{0, 5 * time.Minute} {
+					if err := w.reconcileAt(at); !errors.Is(err, failure) {
+						t.Fatalf("got %v, want the write error", err)
+					}
+				}
+				if c := condition(s.Contract.Status.Conditions, v1alpha1.ConditionRecordsWritable); c == nil || c.Reason != reason || w.writes != 1 {
+					t.Fatalf("got %+v after %d writes", c, w.writes)
+				}
+				w.repo.err = nil
+				if err := errors.Join(w.reconcileAt(9*time.Minute), w.reconcileAt(18*time.Minute)); err != nil {
+					t.Fatal(err)
+				}
+				got := s.Contract.Status
+				if got.Phase != phase || got.Attempt.Number != 1 || len(got.Attempt.FailedBidders) > 0 || !meta.IsStatusConditionTrue(got.Conditions, v1alpha1.ConditionRecordsWritable) {
+					t.Errorf("got %+v, want the first attempt to continue", got)
+				}
+			})
+		}
+	}
+}
+
+func TestBidWithdrawnDuringRateLimitIsNotAFailure(t *testing.T) {
+	s := awarded(t)
+	w := newStoryWorld(s)
+	w.repo.err = apierrors.NewTooManyRequests("limit", 3600)
+	_ = w.reconcileAt(0)
+	w.repo.err, s.Bids = nil, nil
+	err := w.reconcileAt(time.Hour)
+	if a := s.Contract.Status.Attempt; err != nil || a.Number != 2 || len(a.FailedBidders) > 0 {
+		t.Errorf("got %+v, %v; want a new attempt that includes the bidder", a, err)
+	}
+}
+
+func TestReachabilityIsReportedWhileRecordsAreUnwritable(t *testing.T) {
+	s := held(t)
+	w := newStoryWorld(s)
+	w.repo.err = errAway
+	for _, reachable := range []bool{false, true} {
+		w.r.Reachable = func(Key, *v1alpha1.ComputeContract) *bool { return &reachable }
+		_ = w.reconcileAt(0)
+		if got := s.Contract.Status; meta.IsStatusConditionFalse(got.Conditions, v1alpha1.ConditionGuestReachable) == reachable || got.Phase != v1alpha1.ComputeHeld {
+			t.Errorf("reachable=%t: got %+v", reachable, got)
+		}
+	}
+}
+
+func TestRejectedReceiptMovesToTheNextBidder(t *testing.T) {
+	for name, c := range map[string]struct {
+		change  func(*storyWorld)
+		attempt int32
+	}{
+		"valid":           {func(*storyWorld) {}, 1},
+		"by the API":      {func(w *storyWorld) { w.acceptErr = apierrors.NewInvalid(schema.GroupKind{}, "c", nil) }, 2},
+		"by the lexicon":  {func(w *storyWorld) { w.s.Receipt.Value.Endpoints[0].Port = 0 }, 2},
+		"private address": {func(w *storyWorld) { w.checkErr = fmt.Errorf("%w: 10.1.2.3", pdsnet.ErrAddressRefused) }, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := awarded(t)
+			s.receipt(receiptHeld)
+			w := newStoryWorld(s)
+			c.change(w)
+			if err := w.reconcileAt(0); err != nil || s.Contract.Status.Attempt.Number != c.attempt {
+				t.Errorf("got %+v, %v; want attempt %d", s.Contract.Status.Attempt, err, c.attempt)
+			}
+			for _, r := range w.repo.records {
+				if text := fmt.Sprint(r.Value); strings.Contains(text, "10.1.2.3") {
+					t.Errorf("the dial error is published: %s", text)
+				}
+			}
+		})
+	}
+}
+
+func TestPrivateBidderNamesTheFlag(t *testing.T) {
+	s := requesting(t)
+	w := newStoryWorld(s)
+	w.r.AddressRefused = func(did string) bool { return did == ann }
+	if err := w.reconcileAt(bidWindow); err != nil || !strings.Contains(s.Contract.Status.Message, "--allow-private-pds") {
+		t.Errorf("got %q, %v", s.Contract.Status.Message, err)
+	}
+}

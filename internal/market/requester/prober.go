@@ -1,0 +1,159 @@
+package requester
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/klog/v2"
+	"k8s.io/utils/clock"
+
+	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// A dead guest is detected after at most one interval, three timeouts and two retries, which
+// is 96 seconds with jitter.
+//
+// By default, OpenSSH's PerSourcePenalties charges one second for a connection that does not
+// authenticate. Each delay is longer than that, so the penalties expire instead of adding up.
+const (
+	probeInterval = 45 * time.Second
+	probeRetry    = 5 * time.Second
+	probeTimeout  = 10 * time.Second
+	probeFailures = 3
+)
+
+// prober reads the SSH banner of each guest periodically. Each guest has its own goroutine, so
+// guests that hang delay neither other probes nor the reconcile workers. A contract is enqueued
+// only when its status disagrees with the result.
+type prober struct {
+	clock   clock.Clock
+	probe   func(ctx context.Context, endpoint string) error
+	enqueue func(Key)
+	running sync.WaitGroup
+
+	mu      sync.Mutex // guards targets and their mutable fields
+	targets map[Key]*probeTarget
+}
+
+type probeTarget struct {
+	uid      types.UID
+	endpoint string
+	stop     context.CancelFunc
+
+	reachable *bool // nil until there is a result
+	reported  bool  // whether the status shows the guest as reachable
+}
+
+func (t *probeTarget) matches(c *v1alpha1.ComputeContract) bool {
+	return t != nil && t.uid == c.UID && t.endpoint == c.Status.Endpoint
+}
+
+func newProber(c clock.Clock, dialer pdsnet.Dialer, enqueue func(Key)) *prober {
+	return &prober{clock: c, enqueue: enqueue, targets: map[Key]*probeTarget{}, probe: func(ctx context.Context, endpoint string) error {
+		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+		defer cancel()
+		return client.Probe(ctx, dialer.DialContext, endpoint)
+	}}
+}
+
+// track starts or stops probing to match the contract, which is nil if it was deleted. Probing
+// also stops when ctx ends.
+func (p *prober) track(ctx context.Context, k Key, c *v1alpha1.ComputeContract) {
+	wanted := c != nil && hasGuest(&c.Status)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if t := p.targets[k]; t != nil && (!wanted || !t.matches(c)) {
+		t.stop()
+		delete(p.targets, k)
+	}
+	if !wanted {
+		return
+	}
+	if p.targets[k] == nil {
+		ctx, stop := context.WithCancel(ctx)
+		t := &probeTarget{uid: c.UID, endpoint: c.Status.Endpoint, stop: stop}
+		p.targets[k] = t
+		p.running.Go(func() { p.run(ctx, k, t) })
+	}
+	p.targets[k].reported = !meta.IsStatusConditionFalse(c.Status.Conditions, v1alpha1.ConditionGuestReachable)
+}
+
+// hasGuest reports whether this requester has accepted a guest and not released it.
+func hasGuest(s *v1alpha1.ComputeContractStatus) bool {
+	return s.Attempt != nil && s.Attempt.ClosedAt == nil && s.Endpoint != "" && !s.Phase.Finished()
+}
+
+// reachable returns the latest result for the contract's guest, or nil if there is none yet.
+func (p *prober) reachable(k Key, c *v1alpha1.ComputeContract) *bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if t := p.targets[k]; t.matches(c) {
+		return t.reachable
+	}
+	return nil
+}
+
+func (p *prober) run(ctx context.Context, k Key, t *probeTarget) {
+	delay, failures := rand.N(probeInterval), 0 // spreads the probes after a restart
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-p.clock.After(delay):
+		}
+		delay = probeInterval
+		err := p.probe(ctx, t.endpoint)
+		switch {
+		case ctx.Err() != nil:
+			return
+		case err == nil:
+			failures = 0
+			p.record(k, t, true)
+		case failures+1 < probeFailures:
+			failures++
+			delay = probeRetry
+		default:
+			if p.record(k, t, false) {
+				klog.FromContext(ctx).Info("Guest is unreachable", "object", klog.KObj(k), "err", err)
+			}
+		}
+		delay += rand.N(delay*2/5) - delay/5
+	}
+}
+
+// record stores a result, and reports whether the status has to change.
+func (p *prober) record(k Key, t *probeTarget, reachable bool) bool {
+	p.mu.Lock()
+	t.reachable = &reachable
+	changed := t.reported != reachable
+	p.mu.Unlock()
+	if changed {
+		p.enqueue(k)
+	}
+	return changed
+}
+
+// handler keeps the targets in step with an informer of ComputeContracts.
+func (p *prober) handler(ctx context.Context) cache.ResourceEventHandler {
+	track := func(o any) {
+		c := o.(*v1alpha1.ComputeContract)
+		p.track(ctx, keyOfContract(c), c)
+	}
+	return cache.ResourceEventHandlerFuncs{
+		AddFunc:    track,
+		UpdateFunc: func(_, o any) { track(o) },
+		DeleteFunc: func(o any) {
+			if last, ok := o.(cache.DeletedFinalStateUnknown); ok {
+				o = last.Obj
+			}
+			p.track(ctx, keyOfContract(o.(*v1alpha1.ComputeContract)), nil)
+		},
+	}
+}

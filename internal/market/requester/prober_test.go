@@ -1,0 +1,101 @@
+package requester
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"k8s.io/client-go/rest"
+	"k8s.io/utils/clock"
+
+	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// pipeGuests accepts every connection, and sends a banner unless it is frozen.
+type pipeGuests struct {
+	frozen atomic.Bool
+	dials  atomic.Int32
+}
+
+func (g *pipeGuests) DialContext(context.Context, string, string) (net.Conn, error) {
+	g.dials.Add(1)
+	client, server := net.Pipe()
+	go func() {
+		if _, err := server.Read(make([]byte, 100)); err == nil && !g.frozen.Load() {
+			_, _ = io.WriteString(server, "SSH-2.0-test\r\n")
+		}
+	}()
+	return client, nil
+}
+
+// The test runs in virtual time with the production intervals.
+func TestProbingAThousandGuests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const n = 1000
+		var guests pipeGuests
+		var reconciles, writes atomic.Int32
+		var p *prober
+		s := held(t)
+		contracts := map[Key]*v1alpha1.ComputeContract{}
+		for i := range n {
+			contracts[Key{Name: strconv.Itoa(i)}] = s.Contract.DeepCopy()
+		}
+		p = newProber(clock.RealClock{}, &guests, func(k Key) {
+			reconciles.Add(1)
+			c := contracts[k]
+			if status := Decide(s.Rules, &Sight{Contract: c, Now: time.Now(), Reachable: p.reachable(k, c)}).Status; status != nil {
+				writes.Add(1)
+				c.Status = *status
+				p.track(t.Context(), k, c)
+			}
+		})
+		for k, c := range contracts {
+			p.track(t.Context(), k, c)
+		}
+		for _, step := range []struct {
+			name   string
+			frozen bool
+			lasts  time.Duration
+			writes int32
+		}{
+			{"healthy", false, 5 * time.Minute, 0},
+			{"short pause", true, 20 * time.Second, 0},
+			{"after the pause", false, 2 * time.Minute, 0},
+			{"frozen", true, 100 * time.Second, n},
+			{"still frozen", true, 2 * time.Minute, 0},
+			{"thawed", false, 100 * time.Second, n},
+		} {
+			guests.frozen.Store(step.frozen)
+			time.Sleep(step.lasts)
+			if w, r, d := writes.Swap(0), reconciles.Swap(0), guests.dials.Swap(0); w != step.writes || r != w || d == 0 {
+				t.Errorf("%s: %d writes and %d reconciles after %d probes, want %d", step.name, w, r, d, step.writes)
+			}
+		}
+		for k := range contracts {
+			p.track(t.Context(), k, nil)
+		}
+		p.running.Wait()
+	})
+}
+
+func TestHostNameOfAPrivateAddressIsNotDialed(t *testing.T) {
+	l := must(net.Listen("tcp", "127.0.0.1:0"))
+	defer func() { _ = l.Close() }()
+	endpoint := "localhost:" + strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
+	c := must(New(Config{Server: &rest.Config{Host: "http://" + l.Addr().String()}, Network: market.NewNetwork(market.NetworkConfig{})}))
+	defer c.queue.ShutDown()
+	if err := c.prober.probe(t.Context(), endpoint); !errors.Is(err, pdsnet.ErrAddressRefused) {
+		t.Errorf("probe: got %v", err)
+	}
+	if _, err := c.reconciler.Guests.(visitor).dialer.DialContext(t.Context(), "tcp", endpoint); !errors.Is(err, pdsnet.ErrAddressRefused) {
+		t.Errorf("login: got %v", err)
+	}
+}
