@@ -29,6 +29,8 @@ func (c completedConfig) resources() (map[string]rest.Storage, error) {
 		if err := gate(ctx, obj, old); err != nil {
 			return err
 		}
+		contracts, _ := out["computecontracts"].(rest.Lister)
+		warnAboutGuests(ctx, contracts, obj, old)
 		return successors.Admit(ctx, obj, old)
 	}
 	repos, status, err := atprotorepo.NewREST(repo, Scheme, c.generic.RESTOptionsGetter, c.extra.Storage)

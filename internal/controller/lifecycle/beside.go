@@ -65,7 +65,7 @@ func (s step) replace(r *result) {
 		r.acts = append(r.acts, s.create(other.ComputeContract))
 		return
 	}
-	other.UID, r.other = cc.UID, &other
+	other.UID, r.other, r.beside = cc.UID, &other, cc
 	why := spoiled(cc)
 	other.Superseded = other.Superseded || !current(s.Deployment, c, cc) || why != "" && Finished(cc) && s.due(cc)
 	r.again = r.again || !other.Superseded && (why != "" || cc.Status.Phase == v1alpha1.ComputeHeld) || OwnerOf(cc) == nil

@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -75,6 +76,7 @@ func (o *Observed) conditions(m mode, results []result, next *Decision) []metav1
 	} else {
 		meta.RemoveStatusCondition(&out, v1alpha1.ConditionSecretsAgreed)
 	}
+	mirrorGuestConditions(&out, set, results)
 	o.admittedCondition(&out, set, results, next)
 	workspaceCondition(o.Workspace, &out, "it is kept, and nothing new is requested", set)
 	return out
@@ -109,16 +111,19 @@ func outdated(results []result) (reason, message string) {
 func (o *Observed) ready(m mode, results []result) (is bool, reason, message string) {
 	switch m {
 	case modeDeleting:
-		return false, "Deleting", ""
+		return false, "Deleting", waitingContracts(results)
 	case modeEnding:
-		return false, "Ended", ""
+		return false, "Ended", waitingContracts(results)
 	case modeExpired:
 		return false, "Expired", "its record had expired when it was first seen: it is shown only"
 	}
 	other := namesOf(results, func(r result) bool { return !o.asAsked(m, r) })
 	over := namesOf(results, func(r result) bool { return o.over(m, r) && !o.renewed(r) })
 	soon := namesOf(results, func(r result) bool { return o.over(m, r) && o.renewed(r) })
+	unreachable := explained(results, result.unreachable, func(r result) string { return r.live.Status.Endpoint })
 	switch {
+	case other == "" && len(unreachable) > 0:
+		return false, v1alpha1.ReasonGuestUnreachable, "these guests do not answer SSH: " + some(unreachable)
 	case other == "" && meta.IsStatusConditionFalse(o.Deployment.Status.Conditions, v1alpha1.ConditionRecordValid):
 		return false, "RecordInvalid", "it is as its record said before: see condition RecordValid"
 	case other == "":
@@ -185,7 +190,7 @@ func namesOf(results []result, so func(result) bool) string {
 // why a contract isn't as it is asked for; "": nothing is known.
 func (r result) why() string {
 	if r.missing == "" && r.status != nil {
-		return r.status.Message
+		return cmp.Or(r.waitsFor(), r.status.Message)
 	}
 	return r.missing
 }

@@ -58,6 +58,7 @@ func Decide(o *Observed) Decision {
 		}
 	}
 	fit(status.Contracts)
+	status.Guests = guestsOf(results)
 	status.Phase = deploymentPhase(m, status.Contracts)
 
 	out := Decision{Status: status}

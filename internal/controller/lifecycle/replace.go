@@ -55,6 +55,9 @@ func (s step) ready(cc *v1alpha1.ComputeContract) bool {
 	if cc.Status.Phase != v1alpha1.ComputeHeld {
 		return cc.Status.Phase == v1alpha1.ComputeReleased && held != nil
 	}
+	if meta.IsStatusConditionFalse(cc.Status.Conditions, v1alpha1.ConditionGuestReachable) {
+		return false
+	}
 	c := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionConfigured)
 	return c == nil || c.Status == metav1.ConditionTrue || held != nil && !s.Now.Before(held.Add(replaceAfter))
 }

@@ -67,6 +67,10 @@ type result struct {
 	missing string
 	// configured is what the ComputeContract says of the user data; "": nothing yet.
 	configured metav1.ConditionStatus
+	// live is the unfinished ComputeContract that status mirrors, or nil.
+	live *v1alpha1.ComputeContract
+	// beside is the ComputeContract of other, or nil.
+	beside *v1alpha1.ComputeContract
 }
 
 // decide finds the phase of the lifecycle that the contract is in.
@@ -75,7 +79,7 @@ func (s step) decide() result {
 		return s.unrequested()
 	}
 	entry := *s.entry
-	entry.Superseded = entry.Superseded || s.want == wantStaged || s.want == wantDropped || s.replaced()
+	entry.Superseded = entry.Superseded || s.want == wantStaged || s.want == wantDropped || s.replaced() || s.replacesUnreachable()
 	s.entry = &entry
 	switch cc := s.found; {
 	case !s.known: // its outcome is recorded
@@ -188,6 +192,7 @@ func (s step) standing(cc *v1alpha1.ComputeContract) result {
 		return r
 	}
 	c := s.Deployment.contract(s.name)
+	r.again = !s.unreachableDeadline().IsZero()
 	r.stale = c != nil && !current(s.Deployment, c, cc)
 	if s.want == wantReleased && !cc.Spec.Release {
 		// What the state says may have changed since it was read. An end doesn't.
@@ -280,7 +285,11 @@ func (s step) mirror(cc *v1alpha1.ComputeContract, p v1alpha1.ContractPhase) res
 	if cc.Status.Receipt != nil {
 		next.Receipt = cc.Status.Receipt.URI
 	}
-	return result{name: s.name, entry: s.entry, status: next}
+	r := result{name: s.name, entry: s.entry, status: next}
+	if !Finished(cc) {
+		r.live = cc
+	}
+	return r
 }
 
 // bounded cuts a message that a status would not take.

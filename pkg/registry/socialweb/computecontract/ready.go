@@ -6,10 +6,12 @@ import (
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // completeReady says in the condition that every tool of Kubernetes waits for what the phase
-// says, whoever has written that. A contract that was given back is as it should be.
+// says, whoever has written that. A contract that was given back is as it should be. A Held
+// contract is not Ready while its guest is unreachable.
 func completeReady(c *socialweb.ComputeContract, clk clock.PassiveClock) {
 	if c.Status.Phase == "" {
 		return // refused: it has no such phase
@@ -18,8 +20,13 @@ func completeReady(c *socialweb.ComputeContract, clk clock.PassiveClock) {
 	if c.Status.Phase == socialweb.ComputeHeld || c.Status.Phase == socialweb.ComputeReleased {
 		status = metav1.ConditionTrue
 	}
+	reason, message := string(c.Status.Phase), c.Status.Message
+	probe := meta.FindStatusCondition(c.Status.Conditions, v1alpha1.ConditionGuestReachable)
+	if c.Status.Phase == socialweb.ComputeHeld && probe != nil && probe.Status == metav1.ConditionFalse {
+		status, reason, message = metav1.ConditionFalse, v1alpha1.ReasonGuestUnreachable, probe.Message
+	}
 	meta.SetStatusCondition(&c.Status.Conditions, metav1.Condition{
-		Type: socialweb.ConditionReady, Status: status, Reason: string(c.Status.Phase), Message: c.Status.Message,
+		Type: socialweb.ConditionReady, Status: status, Reason: reason, Message: message,
 		ObservedGeneration: c.Generation, LastTransitionTime: metav1.NewTime(clk.Now()).Rfc3339Copy(),
 	})
 }

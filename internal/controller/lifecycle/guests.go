@@ -1,0 +1,123 @@
+package lifecycle
+
+import (
+	"cmp"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// This file copies what ComputeContracts report about their guests into the private part of
+// the deployment's status. None of it is published in the record.
+
+const (
+	// maxEndpoints and maxAddress are the API's limits. A ComputeContract on another server
+	// may exceed them.
+	maxEndpoints, maxAddress = 33, 253
+	// maxGuestsBytes limits status.guests; endpointOverhead is the JSON around each endpoint.
+	maxGuestsBytes, endpointOverhead = 200_000, 40
+
+	requesterRemedy = "; if this persists, check that infra-controller runs with requester in --controllers"
+)
+
+// guestsOf returns status.guests, without anything that the API would reject.
+func guestsOf(results []result) []v1alpha1.ContractGuest {
+	var guests []v1alpha1.ContractGuest
+	size := 0
+	for _, r := range results {
+		if r.live == nil || !nameable(r.name) {
+			continue
+		}
+		g := v1alpha1.ContractGuest{Contract: r.name}
+		for _, e := range r.live.Status.Endpoints {
+			if !nameable(e.Name) || e.Address == "" || len(e.Address) > maxAddress || e.Port < 1 || e.Port > 65535 {
+				continue
+			}
+			if size += len(e.Name) + len(e.Address) + endpointOverhead; size <= maxGuestsBytes && len(g.Endpoints) < maxEndpoints {
+				g.Endpoints = append(g.Endpoints, e)
+			}
+		}
+		if len(g.Endpoints) > 0 {
+			guests = append(guests, g)
+		}
+	}
+	return guests
+}
+
+// mirrored lists the conditions that a deployment has while one of its ComputeContracts does.
+// The first reason stands in for any unknown one.
+var mirrored = []struct {
+	kind    string
+	status  metav1.ConditionStatus
+	reasons []string
+}{
+	{v1alpha1.ConditionGuestReachable, metav1.ConditionFalse, []string{v1alpha1.ReasonGuestUnreachable}},
+	{v1alpha1.ConditionRecordsWritable, metav1.ConditionFalse, []string{v1alpha1.ReasonRepoUnavailable, v1alpha1.ReasonRepoRateLimited, v1alpha1.ReasonRepoNotWritable}},
+	{v1alpha1.ConditionReceiptCurrent, metav1.ConditionFalse, []string{v1alpha1.ReasonReceiptChanged}},
+	{v1alpha1.ConditionEnding, metav1.ConditionTrue, []string{v1alpha1.ReasonNotice}},
+}
+
+func mirrorGuestConditions(out *[]metav1.Condition, set func(kind string, is bool, reason, message string), results []result) {
+	for _, m := range mirrored {
+		affected := func(r result) bool { return r.condition(m.kind, m.status) != nil }
+		first := slices.IndexFunc(results, affected)
+		if first < 0 {
+			meta.RemoveStatusCondition(out, m.kind)
+			continue
+		}
+		reason := results[first].condition(m.kind, m.status).Reason
+		if !slices.Contains(m.reasons, reason) {
+			reason = m.reasons[0]
+		}
+		set(m.kind, m.status == metav1.ConditionTrue, reason,
+			some(explained(results, affected, func(r result) string { return r.condition(m.kind, m.status).Message })))
+	}
+}
+
+// condition returns a condition of the contract's ComputeContract if it has the given status.
+// RecordsWritable is also taken from a replacement, which has records of its own.
+func (r result) condition(kind string, status metav1.ConditionStatus) *metav1.Condition {
+	from := []*v1alpha1.ComputeContract{r.live}
+	if kind == v1alpha1.ConditionRecordsWritable {
+		from = append(from, r.beside)
+	}
+	for _, cc := range from {
+		if cc != nil && meta.IsStatusConditionPresentAndEqual(cc.Status.Conditions, kind, status) {
+			return meta.FindStatusCondition(cc.Status.Conditions, kind)
+		}
+	}
+	return nil
+}
+
+// waitsFor returns what blocks the contract on the requester's side, or "".
+func (r result) waitsFor() string {
+	if r.live == nil {
+		return ""
+	}
+	if c := r.condition(v1alpha1.ConditionRecordsWritable, metav1.ConditionFalse); c != nil {
+		return c.Message
+	}
+	switch phase := r.live.Status.Phase; {
+	case phase == "" || phase == v1alpha1.ComputePending:
+		if c := r.condition(v1alpha1.ConditionBidderFound, metav1.ConditionFalse); c != nil {
+			return c.Message
+		}
+		return cmp.Or(r.live.Status.Message, "no requester has claimed it yet"+requesterRemedy)
+	case phase == v1alpha1.ComputeReleasing:
+		return ""
+	case r.live.Spec.Release:
+		return "no requester has started to release it yet" + requesterRemedy
+	}
+	if c := r.condition(v1alpha1.ConditionConfigured, metav1.ConditionUnknown); c != nil && c.Reason == v1alpha1.ReasonDeliveryUnconfirmed {
+		return c.Message
+	}
+	return ""
+}
+
+// waitingContracts lists the blocked contracts with their reasons.
+func waitingContracts(results []result) string {
+	return some(explained(results, func(r result) bool { return r.waitsFor() != "" }, result.waitsFor))
+}
