@@ -14,8 +14,12 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"socialweb.computer/infra-apiserver/internal/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
+
+// connectTimeoutSeconds limits how long OpenSSH waits for a guest to answer.
+const connectTimeoutSeconds = 15
 
 // login is a way into the guest of a contract, for some minutes: a key that nobody else has,
 // signed by the API, and the host keys that the bidder's receipt had.
@@ -99,6 +103,8 @@ func (l *login) options() []string {
 		"-o", "UserKnownHostsFile=" + quoted("known_hosts"), "-o", "GlobalKnownHostsFile=/dev/null", "-o", "HostKeyAlias=" + l.alias(),
 		"-o", "StrictHostKeyChecking=yes", "-o", "PreferredAuthentications=publickey", "-o", "User=" + l.user,
 		"-o", "Port=" + strconv.Itoa(int(l.endpoint.Port)), "-o", "LogLevel=ERROR",
+		// ConnectTimeout also covers the banner, which a frozen guest never sends.
+		"-o", "ConnectTimeout=" + strconv.Itoa(connectTimeoutSeconds), "-o", "ServerAliveInterval=15", "-o", "ServerAliveCountMax=4",
 	}
 }
 
@@ -111,7 +117,7 @@ func (d *deployment) over(contract string) error {
 	why := ""
 	for i := range d.status.Contracts {
 		if c := &d.status.Contracts[i]; c.Name == contract && c.Message != "" {
-			why = ": " + c.Message
+			why = ": " + printable.Line(c.Message)
 		}
 	}
 	return fmt.Errorf("contract %s of %s is %s%s; to request it anew: kubectl infra stage %s %s, then request it", contract, d.plain(), phase, why, d.name, contract)

@@ -12,13 +12,16 @@ import (
 
 // newLogs is `kubectl infra logs`.
 func newLogs(f *factory, s Streams) *cobra.Command {
-	var follow bool
+	var follow, raw bool
 	cmd := &cobra.Command{
 		Use:     "logs (NAME | TYPE/NAME) [CONTRACT]",
 		Short:   "Show what the user data of a guest has written, also after its end",
 		Example: "  kubectl infra logs web front\n  kubectl infra logs -f einf/batch job",
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if raw {
+				s = s.raw()
+			}
 			c, d, contract, err := f.contract(cmd.Context(), args)
 			if err != nil {
 				return err
@@ -40,6 +43,7 @@ func newLogs(f *factory, s Streams) *cobra.Command {
 		ValidArgsFunction: f.completeContracts(infras, ephemeralInfras),
 	}
 	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "Go on until the user data has ended.")
+	cmd.Flags().BoolVar(&raw, "raw", false, "Print the log unchanged. By default, control characters are escaped.")
 	return cmd
 }
 

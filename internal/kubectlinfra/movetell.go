@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/yaml"
 
+	"socialweb.computer/infra-apiserver/internal/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -20,8 +21,12 @@ func (m *move) tell(d *deployment, contracts, changed []string) error {
 		return err
 	case "json", "yaml":
 		text, err := manifest(d.object, d.kind, m.output)
+		out := m.Out
+		if m.output == "yaml" {
+			out = m.raw().Out // YAML escapes control characters in its own way
+		}
 		if err == nil {
-			_, err = m.Out.Write(text)
+			_, err = out.Write(text)
 		}
 		return err
 	}
@@ -57,7 +62,12 @@ func manifest(obj runtime.Object, k *kind, format string) ([]byte, error) {
 	obj.GetObjectKind().SetGroupVersionKind(v1alpha1.SchemeGroupVersion.WithKind(k.name))
 	object(obj).SetManagedFields(nil)
 	if format == "yaml" {
-		return yaml.Marshal(obj)
+		text, err := json.Marshal(obj)
+		if err != nil {
+			return nil, err
+		}
+		// The converter rejects the control characters that encoding/json leaves unescaped.
+		return yaml.JSONToYAML([]byte(printable.Line(string(text))))
 	}
 	text, err := json.MarshalIndent(obj, "", "    ")
 	return append(text, '\n'), err

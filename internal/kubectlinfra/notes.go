@@ -21,6 +21,8 @@ var usual = map[string]metav1.ConditionStatus{
 	v1alpha1.ConditionBidderFound:         metav1.ConditionTrue,
 	v1alpha1.ConditionConfigured:          metav1.ConditionTrue,
 	v1alpha1.ConditionReceiptCurrent:      metav1.ConditionTrue,
+	v1alpha1.ConditionGuestReachable:      metav1.ConditionTrue,
+	v1alpha1.ConditionRecordsWritable:     metav1.ConditionTrue,
 	v1alpha1.ConditionEnding:              metav1.ConditionFalse,
 	v1alpha1.ConditionSyncConflict:        metav1.ConditionFalse,
 	v1alpha1.ConditionStatusContested:     metav1.ConditionFalse,
@@ -34,6 +36,9 @@ func (f *forest) note(title string, conditions []metav1.Condition) {
 		c := &conditions[i]
 		if normal, known := usual[c.Type]; !known || c.Status == normal {
 			continue
+		}
+		if c.Type == v1alpha1.ConditionBidderFound && meta.IsStatusConditionFalse(conditions, v1alpha1.ConditionRecordsWritable) {
+			continue // the contract waits for the requester's own repository, not for a bidder
 		}
 		text := fmt.Sprintf("%s: %s=%s, %s", title, c.Type, c.Status, c.Reason)
 		if c.Message != "" {

@@ -14,6 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/printable"
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
@@ -40,7 +41,7 @@ func readOffer(ctx context.Context, did, pds, plc string, s Streams) ([]string, 
 	if err != nil {
 		return nil, err
 	}
-	row := []string{did, imagesOf(o), sizeOf(o.LargestGuest), "free", none, none, strconv.Itoa(kept), strconv.Itoa(failed)}
+	row := []string{did, imagesOf(o), sizeOf(o.LargestGuest), "free", none, none, kept, failed}
 	if price, err := market.ReadPrice(o.Price); err != nil {
 		row[3] = "unreadable"
 	} else if price.Currency != "" {
@@ -82,33 +83,24 @@ func sizeOf(s *socialweb.MarketRfp_Size) string {
 	return strings.Join(parts, ", ")
 }
 
-// trackRecord counts the contracts that an account has kept, and those that it has failed.
-func trackRecord(ctx context.Context, repo *atproto.Client) (kept, failed int, err error) {
-	for cursor := ""; ; {
-		page, next, err := repo.ListRecords(ctx, lexicons.MarketReceipt, cursor, 100)
-		if err != nil {
-			return 0, 0, fmt.Errorf("receipts: %w", err)
-		}
-		for _, r := range page {
-			switch r.Value["state"] {
-			case "held", "released", "ended":
-				kept++
-			case "failed":
-				failed++
-			}
-		}
-		if cursor = next; cursor == "" || len(page) == 0 {
-			return kept, failed, nil
-		}
+// trackRecord counts the contracts that an account has kept, and those that it has failed. The
+// counts end in "+" if the account has too many receipts to list.
+func trackRecord(ctx context.Context, repo *atproto.Client) (kept, failed string, err error) {
+	receipts, complete, err := market.ListLimited(ctx, repo, lexicons.MarketReceipt)
+	if err != nil {
+		return "", "", fmt.Errorf("receipts: %w", err)
 	}
+	count := map[string]int{}
+	for _, r := range receipts {
+		state, _ := r.Value["state"].(string)
+		count[state]++
+	}
+	more := "+"
+	if complete {
+		more = ""
+	}
+	return strconv.Itoa(count["held"]+count["released"]+count["ended"]) + more, strconv.Itoa(count["failed"]) + more, nil
 }
 
-// plain is a word of somebody else's record on a terminal: what would move its cursor is
-// shown, not sent.
-func plain(s string) string {
-	quoted := strconv.Quote(s)
-	if inner := quoted[1 : len(quoted)-1]; inner != s {
-		return quoted
-	}
-	return s
-}
+// plain quotes text from another account's record if it contains special characters.
+func plain(s string) string { return printable.Quote(s) }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 	"slices"
+
+	"socialweb.computer/infra-apiserver/internal/printable"
 )
 
 func (f *forest) print(w io.Writer) error {
@@ -22,7 +24,7 @@ func (f *forest) print(w io.Writer) error {
 		notes = append([]string{""}, notes...)
 	}
 	for _, n := range notes {
-		if _, err := fmt.Fprintln(w, n); err != nil {
+		if _, err := fmt.Fprintln(w, printable.Line(n)); err != nil {
 			return err
 		}
 	}

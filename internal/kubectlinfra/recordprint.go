@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -44,7 +45,7 @@ func (p *pair) printNotes(out io.Writer, more bool) error {
 		notes = append(notes, "+ is beyond the kind: it stays in the record.")
 	}
 	if c := meta.FindStatusCondition(p.status.Conditions, v1alpha1.ConditionRecordValid); c != nil && c.Status == metav1.ConditionFalse {
-		notes = append(notes, v1alpha1.ConditionRecordValid+" is False: "+c.Message)
+		notes = append(notes, v1alpha1.ConditionRecordValid+" is False: "+printable.Line(c.Message))
 	}
 	for i, n := range notes {
 		if i == 0 {

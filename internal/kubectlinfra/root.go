@@ -12,6 +12,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/buildinfo"
+	"socialweb.computer/infra-apiserver/internal/printable"
 )
 
 // Streams are what the plugin works with.
@@ -22,6 +23,15 @@ type Streams struct {
 	Out, Err io.Writer
 	// Clock for ages; nil: the real one.
 	Clock clock.PassiveClock
+
+	// rawOut and rawErr are Out and Err without the escaping that Run adds.
+	rawOut, rawErr io.Writer
+}
+
+// raw returns streams that pass every byte through, for sessions and for manifests.
+func (s Streams) raw() Streams {
+	s.Out, s.Err = s.rawOut, s.rawErr
+	return s
 }
 
 // Run runs one command line and returns the exit code: kubectl's, where kubectl has
@@ -30,6 +40,10 @@ func Run(ctx context.Context, args []string, s Streams) int {
 	if s.Clock == nil {
 		s.Clock = clock.RealClock{}
 	}
+	// Any output can contain text from other accounts or from guests.
+	out, errOut := &printable.Writer{To: s.Out}, &printable.Writer{To: s.Err}
+	defer func() { _, _ = out.Flush(), errOut.Flush() }()
+	s.rawOut, s.rawErr, s.Out, s.Err = s.Out, s.Err, out, errOut
 	root := newRoot(s)
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)

@@ -41,7 +41,7 @@ func newSSH(f *factory, s Streams) *cobra.Command {
 			}
 			return f.withLogin(cmd.Context(), target, func(l *login) error {
 				args := slices.Concat(l.options(), options, []string{"--", l.endpoint.Address}, command)
-				return s.run(cmd.Context(), "ssh", args)
+				return s.raw().run(cmd.Context(), "ssh", args)
 			})
 		},
 		ValidArgsFunction: f.completeContracts(infras, ephemeralInfras),
@@ -62,7 +62,7 @@ func newSFTP(f *factory, s Streams) *cobra.Command {
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return f.withLogin(cmd.Context(), args, func(l *login) error {
-				return s.run(cmd.Context(), "sftp", append(l.options(), "--", bracketed(l.endpoint.Address)))
+				return s.raw().run(cmd.Context(), "sftp", append(l.options(), "--", bracketed(l.endpoint.Address)))
 			})
 		},
 		ValidArgsFunction: f.completeContracts(infras, ephemeralInfras),
@@ -108,7 +108,7 @@ func newSCP(f *factory, s Streams) *cobra.Command {
 						args[i] = "./" + arg // else scp takes it for a host's
 					}
 				}
-				return s.run(cmd.Context(), "scp", slices.Concat(options, []string{"--"}, args))
+				return s.raw().run(cmd.Context(), "scp", slices.Concat(options, []string{"--"}, args))
 			})
 		},
 	}

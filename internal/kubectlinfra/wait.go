@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 	watchtools "k8s.io/client-go/tools/watch"
 
+	"socialweb.computer/infra-apiserver/internal/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -111,7 +112,7 @@ func (c *client) unready(ctx context.Context, t target) string {
 		return ""
 	}
 	if ready := meta.FindStatusCondition(d.status.Conditions, v1alpha1.ConditionReady); ready != nil && ready.Status == metav1.ConditionFalse {
-		return ": " + ready.Message
+		return ": " + printable.Line(ready.Message)
 	}
 	return ""
 }
