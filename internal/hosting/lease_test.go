@@ -1,11 +1,14 @@
 package hosting_test
 
 import (
+	"math"
+	"strings"
 	"testing"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"socialweb.computer/infra-apiserver/internal/testdev"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
@@ -92,5 +95,38 @@ func TestF7OldTermsAreFenced(t *testing.T) {
 	}
 	if third, err := l.ask("web", v1alpha1.ManagedDeploymentLeaseSpec{}); err != nil || third != 9 {
 		t.Errorf("after the release: token %d, %v", third, err)
+	}
+}
+
+func TestInvalidTokensAndGenerationsAreRefused(t *testing.T) {
+	w := newWorld(t)
+	w.create(newDeployment("web"))
+	l := leases{t, w.api}
+	for _, token := range []int64{math.MaxInt64, math.MaxInt64 - 1} {
+		if _, err := l.ask("web", v1alpha1.ManagedDeploymentLeaseSpec{LedgerToken: token}); !apierrors.IsInvalid(err) {
+			t.Errorf("ledgerToken %d: %v", token, err)
+		}
+	}
+	if _, err := l.ask("web", v1alpha1.ManagedDeploymentLeaseSpec{}); err != nil {
+		t.Fatal(err)
+	}
+	const object = `{"apiVersion":"hosting.socialweb.computer/v1alpha1","kind":"ManagedDeployment","metadata":{"name":"web"},`
+	for _, c := range []struct {
+		kind           types.PatchType
+		patch, refused string
+	}{
+		{types.MergePatchType, `{"status":{"phase":"Failed"}}`, "status.fencingToken"},
+		{types.StrategicMergePatchType, `{"status":{"phase":"Failed"}}`, "status.fencingToken"},
+		{types.JSONPatchType, `[{"op":"replace","path":"/status/phase","value":"Failed"}]`, "status.fencingToken"},
+		{types.ApplyPatchType, object + `"status":{"diagnosticCode":"A"}}`, "status.fencingToken"},
+		{types.MergePatchType, `{"status":{"fencingToken":1,"observedGeneration":2}}`, "status.observedGeneration"},
+		{types.MergePatchType, `{"status":{"fencingToken":1,"observedGeneration":1}}`, ""},
+		{types.JSONPatchType, `[{"op":"test","path":"/status/fencingToken","value":1},{"op":"replace","path":"/status/phase","value":"Ready"}]`, ""},
+		{types.ApplyPatchType, object + `"status":{"fencingToken":1,"diagnosticCode":"A"}}`, ""},
+	} {
+		_, err := w.api.Patch(t.Context(), "web", c.kind, []byte(c.patch), metav1.PatchOptions{FieldManager: "test"}, "status")
+		if (err == nil) != (c.refused == "") || err != nil && (!apierrors.IsInvalid(err) || !strings.Contains(err.Error(), c.refused)) {
+			t.Errorf("%s: got %v, want refused field %q", c.patch, err, c.refused)
+		}
 	}
 }

@@ -34,7 +34,7 @@ func (c completedConfig) hostingResources() (resources map[string]rest.Storage, 
 	deployments.Store = &store
 	out := map[string]rest.Storage{
 		"manageddeployments":        manageddeployment.REST{REST: deployments},
-		"manageddeployments/status": deploymentStatus,
+		"manageddeployments/status": manageddeployment.StatusREST{StatusREST: deploymentStatus},
 		"computeoffers":             offers,
 		"computeoffers/status":      offerStatus,
 		"tenantquotas":              quotas,

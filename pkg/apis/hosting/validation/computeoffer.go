@@ -55,7 +55,7 @@ func validateDrainUpdate(d, old *hosting.Drain, path *field.Path) field.ErrorLis
 func ValidateComputeOfferStatusUpdate(o, old *hosting.ComputeOffer) field.ErrorList {
 	errs := apivalidation.ValidateObjectMetaUpdate(&o.ObjectMeta, &old.ObjectMeta, field.NewPath("metadata"))
 	path, s := field.NewPath("status"), &o.Status
-	errs = append(errs, validateNotNegative(s.ObservedGeneration, path.Child("observedGeneration"))...)
+	errs = append(errs, validateObservedGeneration(s.ObservedGeneration, old.Status.ObservedGeneration, old.Generation, path.Child("observedGeneration"))...)
 	errs = append(errs, validateNotNegative(int64(s.Guests), path.Child("guests"))...)
 	if s.DID != "" {
 		errs = append(errs, validation.ValidateDID(s.DID, path.Child("did"))...)

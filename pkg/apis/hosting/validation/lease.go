@@ -1,10 +1,16 @@
 package validation
 
 import (
+	"fmt"
+
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting"
 )
+
+// maxLedgerToken keeps later tokens far from overflowing, and exact in clients that read JSON
+// numbers as doubles.
+const maxLedgerToken int64 = 1 << 52
 
 // ValidateManagedDeploymentLease checks what is asked of the subresource lease.
 func ValidateManagedDeploymentLease(l *hosting.ManagedDeploymentLease) field.ErrorList {
@@ -15,6 +21,9 @@ func ValidateManagedDeploymentLease(l *hosting.ManagedDeploymentLease) field.Err
 	}
 	errs = append(errs, validateText(s.Host, MaxName, path.Child("host"))...)
 	errs = append(errs, validateNotNegative(s.LedgerToken, path.Child("ledgerToken"))...)
+	if s.LedgerToken > maxLedgerToken {
+		errs = append(errs, field.Invalid(path.Child("ledgerToken"), s.LedgerToken, fmt.Sprintf("must be at most %d: use the token in the provider's ledger", maxLedgerToken)))
+	}
 	errs = append(errs, validateNotNegative(s.FencingToken, path.Child("fencingToken"))...)
 	if s.Release && s.FencingToken == 0 {
 		errs = append(errs, field.Required(path.Child("fencingToken"), "name the token of the lease that is given back"))

@@ -31,7 +31,7 @@ func ValidateManagedDeploymentStatusUpdate(d, old *hosting.ManagedDeployment) fi
 	if was.Host != "" && now.Host != was.Host {
 		errs = append(errs, field.Invalid(path.Child("host"), shorten(now.Host), fmt.Sprintf("can't change from %q: the guests are on its disk", was.Host)))
 	}
-	errs = append(errs, validateNotNegative(now.ObservedGeneration, path.Child("observedGeneration"))...)
+	errs = append(errs, validateObservedGeneration(now.ObservedGeneration, was.ObservedGeneration, old.Generation, path.Child("observedGeneration"))...)
 	errs = append(errs, validateEnum(now.Phase, deploymentPhases, path.Child("phase"))...)
 	errs = append(errs, validateText(now.Host, MaxName, path.Child("host"))...)
 	errs = append(errs, validateText(now.PlanFingerprint, MaxName, path.Child("planFingerprint"))...)

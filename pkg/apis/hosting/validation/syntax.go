@@ -86,6 +86,14 @@ func validateNotNegative(value int64, path *field.Path) field.ErrorList {
 	return nil
 }
 
+// validateObservedGeneration accepts an unchanged value, so that stored objects stay updatable.
+func validateObservedGeneration(value, old, generation int64, path *field.Path) field.ErrorList {
+	if value != old && value > generation {
+		return field.ErrorList{field.Invalid(path, value, fmt.Sprintf("must not be greater than metadata.generation, which is %d", generation))}
+	}
+	return validateNotNegative(value, path)
+}
+
 // validateRange checks a number that may be absent.
 func validateRange(value *int32, least, most int32, path *field.Path) field.ErrorList {
 	if value == nil || (*value >= least && *value <= most) {
