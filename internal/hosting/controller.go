@@ -43,7 +43,7 @@ type Config struct {
 type Controller struct {
 	factory    externalversions.SharedInformerFactory
 	informer   cache.SharedIndexInformer
-	reconciler *reconciler
+	reconciler *Reconciler
 	queue      *reconcile.Queue[Key]
 	orphans    *orphans
 	suspects   *reconcile.Queue[hosted] // may have become orphans, or ceased to be
@@ -81,11 +81,7 @@ func New(c Config) (*Controller, error) {
 	if err := made.informer.SetWatchErrorHandlerWithContext(reconcile.WatchFailed); err != nil {
 		return nil, fmt.Errorf("informer: %w", err)
 	}
-	api := &calls{clients}
-	made.reconciler = &reconciler{
-		api: api, cached: made.cached, providers: c.Providers, host: c.Host, clock: c.Clock,
-		terms: &terms{api: api, holder: holder(c.Host), host: c.Host}, memory: newMemory(),
-	}
+	made.reconciler = NewReconciler(&calls{clients}, made.cached, made.keys, c.Providers, c.Host, c.Clock)
 	RegisterMetrics()
 	made.orphans = &orphans{cached: made.cached, providers: c.Providers, known: sets.New[hosted]()}
 	made.suspects = reconcile.NewQueue[hosted]("infra_hosting_orphans", c.Clock)
@@ -137,6 +133,6 @@ func (c *Controller) Run(ctx context.Context) error {
 	var checking sync.WaitGroup
 	defer checking.Wait()
 	checking.Go(func() { c.suspects.Run(ctx, 1, c.orphans.check) })
-	c.queue.Run(ctx, c.workers, c.reconciler.reconcile)
+	c.queue.Run(ctx, c.workers, c.reconciler.Reconcile)
 	return nil
 }

@@ -14,7 +14,8 @@
 // nothing. Whoever comes after a crash finds the intent in the status, and the guests by their
 // identity.
 //
-// Guests that no ManagedDeployment names are reported, and left alone: orphans.go.
+// Guests that no ManagedDeployment names are reported, and left alone: orphans.go. A
+// deployment that disagrees with its ledger is left unchanged too: decision/ledger.go.
 //
 // The failures that this survives are numbered: `grep -rn TestF` finds their tests, F1 to F26.
 package hosting

@@ -131,8 +131,8 @@ func TestF17SilenceAndEmptinessDestroyNothing(t *testing.T) {
 	silent.Store(false)
 	restore := p.Forget()
 	w.touch("web", "2")
-	lost := w.phase("web", v1alpha1.DeploymentFailed)
-	if lost.Status.DiagnosticCode != provider.CodeDiskLost || lost.Status.Guests[0].Phase != v1alpha1.GuestLost {
+	lost := w.phase("web", v1alpha1.DeploymentDegraded)
+	if lost.Status.DiagnosticCode != provider.CodeLedgerMissing || lost.Status.Guests[0].Phase != v1alpha1.GuestLost {
 		t.Errorf("a provider that knows nothing of its guests: %+v", lost.Status)
 	}
 	restore()

@@ -1,6 +1,8 @@
 package hosting
 
 import (
+	"strings"
+
 	"k8s.io/client-go/tools/cache"
 
 	"socialweb.computer/infra-apiserver/internal/reconcile"
@@ -50,4 +52,13 @@ func (c *Controller) cached(k Key) *v1alpha1.ManagedDeployment {
 	d := *o
 	d.ObjectMeta = reconcile.Unplaced(d.ObjectMeta)
 	return &d
+}
+
+// keys iterates over the deployments in the informer's cache.
+func (c *Controller) keys(yield func(Key) bool) {
+	for _, key := range c.informer.GetStore().ListKeys() {
+		if workspace, name, _ := strings.Cut(key, "/"); !yield(Key{workspace, name}) {
+			return
+		}
+	}
 }

@@ -36,7 +36,7 @@ type actor struct {
 	*model
 	calls int // left until its end; negative: no end
 	cache int // which state it has seen
-	*reconciler
+	*Reconciler
 }
 
 func (a *actor) alive() bool {
@@ -46,32 +46,39 @@ func (a *actor) alive() bool {
 	return a.calls != 0
 }
 
-func (a *actor) get(ctx context.Context, k Key) (*v1alpha1.ManagedDeployment, error) {
+func (a *actor) Get(ctx context.Context, k Key) (*v1alpha1.ManagedDeployment, error) {
 	if !a.alive() {
 		return nil, errDead
 	}
-	return a.store.get(ctx, k)
+	return a.store.Get(ctx, k)
 }
 
-func (a *actor) updateStatus(ctx context.Context, d *v1alpha1.ManagedDeployment) (*v1alpha1.ManagedDeployment, error) {
+func (a *actor) UpdateStatus(ctx context.Context, d *v1alpha1.ManagedDeployment) (*v1alpha1.ManagedDeployment, error) {
 	if !a.alive() {
 		return nil, errDead
 	}
-	return a.store.updateStatus(ctx, d)
+	return a.store.UpdateStatus(ctx, d)
 }
 
-func (a *actor) letGo(ctx context.Context, d *v1alpha1.ManagedDeployment) error {
+func (a *actor) RemoveFinalizer(ctx context.Context, d *v1alpha1.ManagedDeployment) error {
 	if !a.alive() {
 		return errDead
 	}
-	return a.store.letGo(ctx, d)
+	return a.store.RemoveFinalizer(ctx, d)
 }
 
-func (a *actor) lease(ctx context.Context, k Key, spec v1alpha1.ManagedDeploymentLeaseSpec) (v1alpha1.ManagedDeploymentLeaseStatus, error) {
+func (a *actor) Rebuild(ctx context.Context, d *v1alpha1.ManagedDeployment) error {
+	if !a.alive() {
+		return errDead
+	}
+	return a.store.Rebuild(ctx, d)
+}
+
+func (a *actor) Lease(ctx context.Context, k Key, spec v1alpha1.ManagedDeploymentLeaseSpec) (v1alpha1.ManagedDeploymentLeaseStatus, error) {
 	if !a.alive() {
 		return v1alpha1.ManagedDeploymentLeaseStatus{}, errDead
 	}
-	return a.store.lease(ctx, k, spec)
+	return a.store.Lease(ctx, k, spec)
 }
 
 // mortal is the provider as an actor reaches it.
@@ -111,9 +118,9 @@ func (m *model) begin(i int) {
 	if was := m.actors[i]; was != nil {
 		a.cache = was.cache
 	}
-	a.reconciler = newReconciler(a, m.store, m.provider)
-	a.reconciler.providers = map[string]provider.Provider{"fake": mortal{m.provider, a}}
-	a.reconciler.clock = m.clock
+	a.Reconciler = newReconciler(a, m.store, m.provider)
+	a.Reconciler.providers = map[string]provider.Provider{"fake": mortal{m.provider, a}}
+	a.Reconciler.clock = m.clock
 	a.cached = func(Key) *v1alpha1.ManagedDeployment { return m.seen[a.cache] }
 	m.actors[i] = a
 }
@@ -127,7 +134,7 @@ func (m *model) work(i, calls int, current bool) {
 		a.cache = rapid.IntRange(a.cache/2, a.cache).Draw(m.T, "cache")
 	}
 	a.calls = calls
-	_, _ = a.reconcile(context.Background(), web) // whatever comes of it is tried again
+	_, _ = a.Reconcile(context.Background(), web) // whatever comes of it is tried again
 	if a.calls == 0 {
 		m.begin(i)
 	}

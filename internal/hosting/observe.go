@@ -13,10 +13,6 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// strayPatience is how long a deployment that was never handed to a provider, and is being
-// deleted, is left to a controller that may know the provider.
-const strayPatience = time.Minute
-
 // errUnseen: the provider can't say how the guests are. Nothing is decided then.
 var errUnseen = errors.New("the provider can't say how the guests are: its words are in the log at -v=2")
 
@@ -28,7 +24,7 @@ func deploymentOf(k Key, d *v1alpha1.ManagedDeployment) *provider.Deployment {
 }
 
 // observe gathers what a decision depends on.
-func (r *reconciler) observe(ctx context.Context, k Key, d *v1alpha1.ManagedDeployment, p provider.Provider) (*decision.Observed, error) {
+func (r *Reconciler) observe(ctx context.Context, k Key, d *v1alpha1.ManagedDeployment, p provider.Provider) (*decision.Observed, error) {
 	o := &decision.Observed{Deployment: d, Host: r.host, OwnDisk: p.OwnDisk(), Now: r.clock.Now()}
 	o.Failed, o.NotBefore = r.memory.failed(k, d)
 	o.Since = r.memory.since(k, d, o.Now)
@@ -44,21 +40,49 @@ func (r *reconciler) observe(ctx context.Context, k Key, d *v1alpha1.ManagedDepl
 		o.Seen = &provider.Observed{}
 		return o, nil
 	}
-	if o.Seen, err = p.Observe(ctx, told.Ref); err != nil {
+	o.Seen, err = p.Observe(ctx, told.Ref)
+	if err == nil && o.Seen.Ledger == nil && o.OwnDisk && !decision.ExpectsLedger(d) {
+		err = r.checkStorage(ctx, d.Spec.Provider, p)
+	}
+	switch {
+	case errors.Is(err, provider.ErrStorageUnavailable):
+		o.Seen, o.StorageUnavailable = &provider.Observed{}, true
+	case err != nil:
 		klog.FromContext(ctx).V(2).Info("The provider's words", "err", err)
 		return nil, errUnseen
 	}
 	return o, nil
 }
 
-// unprovided is a deployment whose provider is another controller's, or nobody's. One that is
-// deleted before anybody had a lease of it has no guests, and would wait for ever.
-func (r *reconciler) unprovided(ctx context.Context, d *v1alpha1.ManagedDeployment) (time.Time, error) {
-	if d.DeletionTimestamp == nil || d.Status.FencingToken != 0 {
-		return time.Time{}, nil
+// checkStorage returns ErrStorageUnavailable if the store lists guests on this host and the
+// provider has a ledger for none of them. A provider cannot distinguish a new directory from an
+// empty mount point, where the mount would later hide any disk that it creates.
+func (r *Reconciler) checkStorage(ctx context.Context, name string, p provider.Provider) error {
+	var missing error
+	for k := range r.keys {
+		d := r.cached(k)
+		if d == nil || d.Spec.Provider != name || d.Status.Host != r.host || len(d.Status.Guests) == 0 {
+			continue
+		}
+		seen, err := p.Observe(ctx, deploymentOf(k, d).Ref)
+		if err != nil {
+			continue // one unreadable ledger must not block other deployments
+		}
+		if seen.Ledger != nil {
+			return nil
+		}
+		missing = provider.ErrStorageUnavailable
 	}
-	if at := d.DeletionTimestamp.Add(strayPatience); r.clock.Now().Before(at) {
-		return at, nil
+	return missing
+}
+
+// unprovided reconciles a deployment whose provider this controller does not have.
+func (r *Reconciler) unprovided(ctx context.Context, k Key, d *v1alpha1.ManagedDeployment) (time.Time, error) {
+	now := r.clock.Now()
+	next := decision.WithoutProvider(&decision.Observed{Deployment: d, Now: now, Since: r.memory.since(k, d, now)})
+	if next.Do == decision.LetGo {
+		return time.Time{}, reconcile.IgnoreGone(r.api.RemoveFinalizer(ctx, d))
 	}
-	return time.Time{}, reconcile.IgnoreGone(r.api.letGo(ctx, d))
+	_, err := r.write(ctx, d, &next)
+	return next.At, err
 }

@@ -2,6 +2,7 @@ package hosting
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -36,6 +37,15 @@ func hostedOf(k Key, d *v1alpha1.ManagedDeployment) hosted {
 	return hosted{k, d.Spec.Provider, deploymentOf(k, d).Ref}
 }
 
+// rebuildCommand returns the command that recreates the ManagedDeployment from the ledger.
+func (h hosted) rebuildCommand() string {
+	command := fmt.Sprintf("kubectl infra rebuild %s --provider %s --tenant %s --identity %s", h.Name, h.provider, h.ref.Tenant, h.ref.Identity)
+	if h.ref.Region != "" {
+		command += " --region " + h.ref.Region
+	}
+	return command
+}
+
 // orphans are guests without a ManagedDeployment, as after the store was restored or a finalizer
 // was removed by hand. They are reported and never removed: that an object is absent is nobody's order.
 type orphans struct {
@@ -60,7 +70,7 @@ func (o *orphans) check(ctx context.Context, h hosted) (time.Time, error) {
 	log := klog.FromContext(ctx).WithValues("name", h.Name, "provider", h.provider, "tenant", h.ref.Tenant, "region", h.ref.Region, "identity", h.ref.Identity)
 	if is {
 		o.known.Insert(h)
-		log.Info("Guests are orphans: no ManagedDeployment names them")
+		log.Info("Guests are orphans: no ManagedDeployment names them", "remedy", h.rebuildCommand())
 	} else {
 		o.known.Delete(h)
 		log.Info("Guests are no orphans any more")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -20,10 +21,11 @@ import (
 // are two.
 const maxRounds = 10
 
-// reconciler does the work. What it must remember is in the status and in the ledgers.
-type reconciler struct {
-	api       api
+// Reconciler does the work. What it must remember is in the status and in the ledgers.
+type Reconciler struct {
+	api       API
 	cached    func(Key) *v1alpha1.ManagedDeployment
+	keys      iter.Seq[Key]
 	providers map[string]provider.Provider
 	host      string
 	clock     clock.PassiveClock
@@ -31,9 +33,18 @@ type reconciler struct {
 	memory    *memory
 }
 
-// reconcile takes the next steps of a deployment. Where there is nothing for the provider to
+// NewReconciler returns the Reconciler of a host. cached and keys read a cache of the
+// deployments, which may be stale; cached returns nil for a deployment that does not exist.
+func NewReconciler(api API, cached func(Key) *v1alpha1.ManagedDeployment, keys iter.Seq[Key], providers map[string]provider.Provider, host string, c clock.PassiveClock) *Reconciler {
+	return &Reconciler{
+		api: api, cached: cached, keys: keys, providers: providers, host: host, clock: c,
+		terms: &terms{api: api, holder: holder(host), host: host}, memory: newMemory(),
+	}
+}
+
+// Reconcile takes the next steps of a deployment. Where there is nothing for the provider to
 // do it takes no lease, and where nothing has changed it writes nothing.
-func (r *reconciler) reconcile(ctx context.Context, k Key) (time.Time, error) {
+func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
 	d := r.cached(k)
 	if d == nil {
 		r.memory.forget(k)
@@ -41,29 +52,64 @@ func (r *reconciler) reconcile(ctx context.Context, k Key) (time.Time, error) {
 	}
 	p := r.providers[d.Spec.Provider]
 	if p == nil {
-		return r.unprovided(ctx, d)
+		return r.unprovided(ctx, k, d)
 	}
 	o, err := r.observe(ctx, k, d, p)
 	if err != nil {
 		return time.Time{}, err
 	}
+	if decision.StoreBehind(o) {
+		// A stale cache looks like a restored store. The informer delivers the newer object.
+		live, err := r.api.Get(ctx, k)
+		if err != nil || live.ResourceVersion != d.ResourceVersion {
+			return time.Time{}, reconcile.IgnoreGone(err)
+		}
+	}
 	next := decision.Decide(o)
 	switch next.Do {
-	case decision.Rest:
-		_, err := r.write(ctx, d, &next)
-		return next.At, err
+	case decision.Rest, decision.Rebuild:
+		if d, err = r.write(ctx, d, &next); err != nil {
+			return time.Time{}, err
+		}
+		return r.finish(ctx, d, o, &next)
 	case decision.LetGo:
-		return time.Time{}, reconcile.IgnoreGone(r.api.letGo(ctx, d))
+		return time.Time{}, reconcile.IgnoreGone(r.api.RemoveFinalizer(ctx, d))
 	}
 	var seen int64
-	if o.Seen.Ledger != nil {
-		seen = o.Seen.Ledger.Token
+	if l := o.Seen.Ledger; l != nil && l.Token > d.Status.FencingToken {
+		seen = l.Token
 	}
 	return r.lead(ctx, k, p, seen)
 }
 
+// finish completes a decision that requires no provider call, after its status was written.
+func (r *Reconciler) finish(ctx context.Context, d *v1alpha1.ManagedDeployment, o *decision.Observed, next *decision.Decision) (time.Time, error) {
+	if next.Do == decision.Rebuild {
+		return time.Time{}, r.rebuild(ctx, d, o.Seen.Ledger.Plan)
+	}
+	if next.Status.DiagnosticCode == provider.CodeLedgerMissing && !decision.Elsewhere(d, r.host) {
+		return time.Time{}, provider.ErrStorageUnavailable // retried with backoff
+	}
+	return next.At, nil
+}
+
+// rebuild replaces the spec of a deployment with the one that produces the ledger's plan.
+func (r *Reconciler) rebuild(ctx context.Context, d *v1alpha1.ManagedDeployment, plan *provider.Plan) error {
+	d = d.DeepCopy()
+	d.Spec.Workloads, d.Spec.SSHAuthorizedKeys = plan.Workloads(), plan.SSHAuthorizedKeys
+	if d.Annotations[v1alpha1.AnnotationRebuild] == v1alpha1.RebuildAndResume {
+		d.Spec.Paused = false
+	}
+	delete(d.Annotations, v1alpha1.AnnotationRebuild)
+	if err := r.api.Rebuild(ctx, d); err != nil {
+		return fmt.Errorf("rebuild from the ledger: %w", err)
+	}
+	klog.FromContext(ctx).Info("Rebuilt the spec from the provider's ledger", "guests", len(plan.Guests))
+	return nil
+}
+
 // lead the provider, under a lease.
-func (r *reconciler) lead(ctx context.Context, k Key, p provider.Provider, seen int64) (time.Time, error) {
+func (r *Reconciler) lead(ctx context.Context, k Key, p provider.Provider, seen int64) (time.Time, error) {
 	held, term, err := r.terms.take(ctx, k, seen)
 	if err != nil {
 		return time.Time{}, reconcile.IgnoreGone(err)
@@ -77,8 +123,8 @@ func (r *reconciler) lead(ctx context.Context, k Key, p provider.Provider, seen 
 }
 
 // steps of a deployment, until there is nothing to do but to wait.
-func (r *reconciler) steps(ctx context.Context, k Key, p provider.Provider, token int64) (time.Time, error) {
-	d, err := r.api.get(ctx, k)
+func (r *Reconciler) steps(ctx context.Context, k Key, p provider.Provider, token int64) (time.Time, error) {
+	d, err := r.api.Get(ctx, k)
 	if err != nil {
 		return time.Time{}, reconcile.IgnoreGone(err)
 	}
@@ -93,7 +139,7 @@ func (r *reconciler) steps(ctx context.Context, k Key, p provider.Provider, toke
 		next := decision.Decide(o)
 		written, err := r.write(ctx, d, &next)
 		if apierrors.IsConflict(err) { // somebody wants something else: what was done is seen again
-			d, err = r.api.get(ctx, k)
+			d, err = r.api.Get(ctx, k)
 			if err != nil {
 				return time.Time{}, reconcile.IgnoreGone(err)
 			}
@@ -104,10 +150,10 @@ func (r *reconciler) steps(ctx context.Context, k Key, p provider.Provider, toke
 		}
 		d = written
 		switch next.Do {
-		case decision.Rest:
-			return next.At, nil
+		case decision.Rest, decision.Rebuild:
+			return r.finish(ctx, d, o, &next)
 		case decision.LetGo:
-			return time.Time{}, reconcile.IgnoreGone(r.api.letGo(ctx, d))
+			return time.Time{}, reconcile.IgnoreGone(r.api.RemoveFinalizer(ctx, d))
 		case decision.Apply, decision.Delete:
 			if err := r.order(ctx, k, d, p, next.Do, token); err != nil {
 				return time.Time{}, err
@@ -119,7 +165,7 @@ func (r *reconciler) steps(ctx context.Context, k Key, p provider.Provider, toke
 
 // order has the provider do something. A failure of its own is remembered, for the status; an
 // error is that nothing more may be done.
-func (r *reconciler) order(ctx context.Context, k Key, d *v1alpha1.ManagedDeployment, p provider.Provider, do decision.Verb, token int64) error {
+func (r *Reconciler) order(ctx context.Context, k Key, d *v1alpha1.ManagedDeployment, p provider.Provider, do decision.Verb, token int64) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -145,7 +191,7 @@ func (r *reconciler) order(ctx context.Context, k Key, d *v1alpha1.ManagedDeploy
 }
 
 // tell the log. What a provider says may hold what nobody should read who reads logs.
-func (r *reconciler) tell(ctx context.Context, do decision.Verb, err error) {
+func (r *Reconciler) tell(ctx context.Context, do decision.Verb, err error) {
 	log := klog.FromContext(ctx)
 	if err == nil {
 		log.V(1).Info("The provider was told", "do", do)
@@ -157,13 +203,13 @@ func (r *reconciler) tell(ctx context.Context, do decision.Verb, err error) {
 }
 
 // write the status that was decided, if it is another.
-func (r *reconciler) write(ctx context.Context, d *v1alpha1.ManagedDeployment, next *decision.Decision) (*v1alpha1.ManagedDeployment, error) {
+func (r *Reconciler) write(ctx context.Context, d *v1alpha1.ManagedDeployment, next *decision.Decision) (*v1alpha1.ManagedDeployment, error) {
 	if !next.Changed {
 		return d, nil
 	}
 	changed := *d
 	changed.Status = next.Status
-	written, err := r.api.updateStatus(ctx, &changed)
+	written, err := r.api.UpdateStatus(ctx, &changed)
 	if err != nil {
 		return nil, fmt.Errorf("status: %w", err)
 	}

@@ -70,7 +70,7 @@ func (s *store) written() {
 	s.writes++
 }
 
-func (s *store) get(context.Context, Key) (*v1alpha1.ManagedDeployment, error) {
+func (s *store) Get(context.Context, Key) (*v1alpha1.ManagedDeployment, error) {
 	if d := s.now(); d != nil {
 		return d, nil
 	}
@@ -89,7 +89,7 @@ func (s *store) check(d *v1alpha1.ManagedDeployment) error {
 	return nil
 }
 
-func (s *store) updateStatus(_ context.Context, d *v1alpha1.ManagedDeployment) (*v1alpha1.ManagedDeployment, error) {
+func (s *store) UpdateStatus(_ context.Context, d *v1alpha1.ManagedDeployment) (*v1alpha1.ManagedDeployment, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.check(d); err != nil {
@@ -101,7 +101,7 @@ func (s *store) updateStatus(_ context.Context, d *v1alpha1.ManagedDeployment) (
 	return s.is.DeepCopy(), nil
 }
 
-func (s *store) letGo(_ context.Context, d *v1alpha1.ManagedDeployment) error {
+func (s *store) RemoveFinalizer(_ context.Context, d *v1alpha1.ManagedDeployment) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.check(d); err != nil {
@@ -116,7 +116,19 @@ func (s *store) letGo(_ context.Context, d *v1alpha1.ManagedDeployment) error {
 	return nil
 }
 
-func (s *store) lease(_ context.Context, _ Key, spec v1alpha1.ManagedDeploymentLeaseSpec) (v1alpha1.ManagedDeploymentLeaseStatus, error) {
+func (s *store) Rebuild(_ context.Context, d *v1alpha1.ManagedDeployment) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := s.check(d); err != nil {
+		return err
+	}
+	s.is = d.DeepCopy()
+	s.is.Generation++
+	s.written()
+	return nil
+}
+
+func (s *store) Lease(_ context.Context, _ Key, spec v1alpha1.ManagedDeploymentLeaseSpec) (v1alpha1.ManagedDeploymentLeaseStatus, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.token != 0 && !time.Now().Before(s.expiry) {
@@ -151,10 +163,7 @@ func (s *store) expire() {
 }
 
 // newReconciler of the store's deployment, whose cache is never behind.
-func newReconciler(a api, s *store, p *testprovider.Provider) *reconciler {
-	return &reconciler{
-		api: a, cached: func(Key) *v1alpha1.ManagedDeployment { return s.now() },
-		providers: map[string]provider.Provider{"fake": p}, host: "here", clock: clock.RealClock{},
-		terms: &terms{api: a, holder: "a", host: "here"}, memory: newMemory(),
-	}
+func newReconciler(a API, s *store, p *testprovider.Provider) *Reconciler {
+	cached := func(Key) *v1alpha1.ManagedDeployment { return s.now() }
+	return NewReconciler(a, cached, slices.Values([]Key{web}), map[string]provider.Provider{"fake": p}, "here", clock.RealClock{})
 }

@@ -30,7 +30,7 @@ var errLost = errors.New("the lease was lost")
 
 // leaseAPI is the subresource lease.
 type leaseAPI interface {
-	lease(ctx context.Context, k Key, spec v1alpha1.ManagedDeploymentLeaseSpec) (v1alpha1.ManagedDeploymentLeaseStatus, error)
+	Lease(ctx context.Context, k Key, spec v1alpha1.ManagedDeploymentLeaseSpec) (v1alpha1.ManagedDeploymentLeaseStatus, error)
 }
 
 // terms takes leases.
@@ -56,7 +56,7 @@ type term struct {
 // another's.
 func (t *terms) take(ctx context.Context, k Key, ledger int64) (context.Context, *term, error) {
 	begun := time.Now()
-	got, err := t.api.lease(ctx, k, v1alpha1.ManagedDeploymentLeaseSpec{Holder: t.holder, Host: t.host, LedgerToken: ledger})
+	got, err := t.api.Lease(ctx, k, v1alpha1.ManagedDeploymentLeaseSpec{Holder: t.holder, Host: t.host, LedgerToken: ledger})
 	if err != nil {
 		return nil, nil, fmt.Errorf("lease: %w", err)
 	}
@@ -83,7 +83,7 @@ func (m *term) renew(ctx context.Context, begun time.Time, lasts time.Duration, 
 		case <-time.After(pause):
 		}
 		begun = time.Now()
-		_, err := m.terms.api.lease(ctx, m.key, v1alpha1.ManagedDeploymentLeaseSpec{Holder: m.terms.holder, Host: m.terms.host, FencingToken: m.token})
+		_, err := m.terms.api.Lease(ctx, m.key, v1alpha1.ManagedDeploymentLeaseSpec{Holder: m.terms.holder, Host: m.terms.host, FencingToken: m.token})
 		switch {
 		case err == nil:
 			lost.Reset(time.Until(begun.Add(lasts - trustMargin)))
@@ -104,7 +104,7 @@ func (m *term) end(ctx context.Context) {
 	<-m.ended
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
-	_, err := m.terms.api.lease(ctx, m.key, v1alpha1.ManagedDeploymentLeaseSpec{Holder: m.terms.holder, Host: m.terms.host, FencingToken: m.token, Release: true})
+	_, err := m.terms.api.Lease(ctx, m.key, v1alpha1.ManagedDeploymentLeaseSpec{Holder: m.terms.holder, Host: m.terms.host, FencingToken: m.token, Release: true})
 	if err != nil && !apierrors.IsResourceExpired(err) {
 		klog.FromContext(ctx).V(2).Info("A lease was not given back and will run out", "err", err)
 	}

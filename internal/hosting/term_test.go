@@ -17,8 +17,8 @@ type slow struct {
 	renewal func(ctx context.Context) error
 }
 
-func (s slow) lease(ctx context.Context, k Key, spec v1alpha1.ManagedDeploymentLeaseSpec) (v1alpha1.ManagedDeploymentLeaseStatus, error) {
-	got, err := s.store.lease(ctx, k, spec)
+func (s slow) Lease(ctx context.Context, k Key, spec v1alpha1.ManagedDeploymentLeaseSpec) (v1alpha1.ManagedDeploymentLeaseStatus, error) {
+	got, err := s.store.Lease(ctx, k, spec)
 	if spec.FencingToken != 0 && !spec.Release {
 		err = errors.Join(err, s.renewal(ctx))
 	}
@@ -50,11 +50,11 @@ func TestF5ARenewalThatHangsEndsTheWork(t *testing.T) {
 // unheard is a server that renewals don't reach.
 type unheard struct{ *store }
 
-func (s unheard) lease(ctx context.Context, k Key, spec v1alpha1.ManagedDeploymentLeaseSpec) (v1alpha1.ManagedDeploymentLeaseStatus, error) {
+func (s unheard) Lease(ctx context.Context, k Key, spec v1alpha1.ManagedDeploymentLeaseSpec) (v1alpha1.ManagedDeploymentLeaseStatus, error) {
 	if spec.FencingToken != 0 && !spec.Release {
 		return v1alpha1.ManagedDeploymentLeaseStatus{}, blackhole(ctx)
 	}
-	return s.store.lease(ctx, k, spec)
+	return s.store.Lease(ctx, k, spec)
 }
 
 // F6: a lease is trusted from when its renewal was asked for, not from when the answer came.
@@ -95,7 +95,7 @@ func TestF8NothingIsDoneAfterTheLoss(t *testing.T) {
 			writes = s.writes
 			return nil
 		}
-		_, err := newReconciler(s, s, p).reconcile(t.Context(), web)
+		_, err := newReconciler(s, s, p).Reconcile(t.Context(), web)
 		if !errors.Is(err, errLost) {
 			t.Errorf("the work ended with %v", err)
 		}

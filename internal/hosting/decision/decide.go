@@ -22,6 +22,8 @@ const (
 	Apply Verb = "Apply"
 	// Delete the guests.
 	Delete Verb = "Delete"
+	// Rebuild the spec from the ledger.
+	Rebuild Verb = "Rebuild"
 	// LetGo of the object: nothing of its guests is left.
 	LetGo Verb = "LetGo"
 )
@@ -39,6 +41,8 @@ type Observed struct {
 	Refused     error
 	// Seen are the guests.
 	Seen *provider.Observed
+	// StorageUnavailable means that the provider cannot reach its ledgers. Seen is then empty.
+	StorageUnavailable bool
 	// Failed is what the provider has answered last to an order for this generation, which
 	// it isn't given again before NotBefore. Nil: it did as it was told.
 	Failed    error
@@ -76,7 +80,7 @@ func Decide(observed *Observed) Decision {
 		out.observe(o)
 	}
 	switch {
-	case out.Do == Rest:
+	case out.Do == Rest, out.Do == Rebuild:
 		o.Failed = nil // it was carried out all the same, or isn't wanted any more
 	case out.Do != LetGo && o.Now.Before(o.NotBefore):
 		out.Do, out.At = Rest, o.NotBefore
@@ -137,6 +141,7 @@ func (out *Decision) decideElsewhere(o *Observed) {
 func (out *Decision) decideEnd(o *Observed) {
 	switch {
 	case !slices.Contains(o.Deployment.Finalizers, v1alpha1.FinalizerGuests):
+	case ledgerMissing(o): // a deletion would succeed without stopping the guests
 	case o.Seen.Ledger != nil && o.Seen.Ledger.Deleted, isTaken(o.Failed):
 		out.Do = LetGo
 	default:
@@ -154,8 +159,14 @@ func isTaken(failed error) bool {
 func (out *Decision) decideWork(o *Observed) {
 	l := o.Seen.Ledger
 	switch {
-	case o.Deployment.Spec.Paused, o.Refused != nil, vanished(o), l != nil && l.Deleting:
+	case ledgerMissing(o), l != nil && l.Deleting:
+	case rebuildRequested(o.Deployment) && l.Plan != nil:
+		out.Do = Rebuild
+	case o.Deployment.Spec.Paused, o.Refused != nil, ledgerAhead(o):
 	case l == nil, !l.Applied, l.Fingerprint != o.Fingerprint:
+		out.Do = Apply
+	case StoreBehind(o):
+		// The plans agree. Aligning token and generation lets the next edit be applied.
 		out.Do = Apply
 	default:
 		for i := range o.Seen.Guests {
@@ -170,12 +181,6 @@ func (out *Decision) decideWork(o *Observed) {
 			}
 		}
 	}
-}
-
-// vanished tells whether there were guests of which the provider knows nothing: neither they
-// nor their disks are there, and others would not be them.
-func vanished(o *Observed) bool {
-	return o.Seen.Ledger == nil && o.Deployment.Status.ObservedGeneration > 0
 }
 
 // intend writes down what the provider is about to be told. A controller that ends before

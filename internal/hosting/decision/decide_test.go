@@ -30,6 +30,7 @@ func observed(change ...func(*Observed)) *Observed {
 // ledger of a provider that has carried out a plan.
 func ledger(generation int64, fingerprint string, guests ...provider.Guest) func(*Observed) {
 	return func(o *Observed) {
+		o.Deployment.Status.FencingToken = 1
 		o.Seen = &provider.Observed{Ledger: &provider.Ledger{Token: 1, Generation: generation, Fingerprint: fingerprint, Applied: true}, Guests: guests}
 	}
 }
@@ -79,7 +80,14 @@ func TestDecide(t *testing.T) {
 		{name: "running", is: observed(ledger(2, "new", running)), do: Rest, phase: v1alpha1.DeploymentReady, generation: 2},
 		{name: "a change that is nothing to the guests", is: observed(ledger(1, "new", running)), do: Rest, phase: v1alpha1.DeploymentReady, generation: 2},
 		{name: "a change", is: observed(ledger(1, "old", running), was(v1alpha1.DeploymentReady, 1)), do: Apply, phase: v1alpha1.DeploymentReady, generation: 1},
-		{name: "a restored store", is: observed(ledger(7, "old", running), was(v1alpha1.DeploymentReady, 1)), do: Apply, phase: v1alpha1.DeploymentReady, generation: 1},
+		{name: "a restored store", is: observed(ledger(7, "old", running), was(v1alpha1.DeploymentReady, 1)), do: Rest, phase: v1alpha1.DeploymentReady, generation: 1, code: provider.CodeLedgerAhead},
+		{name: "restored, and edited up to the ledger's generation", is: observed(ledger(2, "old", running)), do: Rest, phase: v1alpha1.DeploymentReady, code: provider.CodeLedgerAhead},
+		{name: "restored, and edited past the ledger's generation", is: observed(ledger(1, "old", running), func(o *Observed) { o.Seen.Ledger.Token = 5 }), do: Rest, phase: v1alpha1.DeploymentReady, code: provider.CodeLedgerAhead},
+		{name: "restored, with a lost disk", is: observed(ledger(7, "old", guest(v1alpha1.GuestLost, lost)), was(v1alpha1.DeploymentReady, 1)), do: Rest, phase: v1alpha1.DeploymentDegraded, generation: 1, code: provider.CodeLedgerAhead},
+		{name: "restored after the guests were deleted", is: observed(was(v1alpha1.DeploymentReady, 2), func(o *Observed) { o.Seen.Ledger = &provider.Ledger{Token: 5, Deleting: true, Deleted: true} }), do: Rest, phase: v1alpha1.DeploymentFailed, generation: 2, code: provider.CodeIdentityUsed},
+		{name: "a rebuild without a ledger", is: observed(func(o *Observed) {
+			o.Refused, o.Deployment.Annotations = refused, map[string]string{v1alpha1.AnnotationRebuild: "true"}
+		}), do: Rest, phase: v1alpha1.DeploymentPending, code: provider.CodeLedgerMissing},
 		{name: "half applied", is: observed(ledger(2, "new", running), func(o *Observed) { o.Seen.Ledger.Applied = false }), do: Apply, phase: v1alpha1.DeploymentReady},
 		{name: "paused", is: observed(paused), do: Rest, phase: v1alpha1.DeploymentPending},
 		{name: "stopped", is: observed(ledger(2, "new", guest(v1alpha1.GuestLost, down(0))), was(v1alpha1.DeploymentReady, 2)), do: Apply, phase: v1alpha1.DeploymentDegraded, generation: 2},
@@ -89,9 +97,9 @@ func TestDecide(t *testing.T) {
 		{name: "one of two ended", is: observed(ledger(2, "new", ended, running)), do: Rest, phase: v1alpha1.DeploymentReady, generation: 2},
 		{name: "disk lost", is: observed(ledger(2, "new", guest(v1alpha1.GuestLost, lost)), was(v1alpha1.DeploymentReady, 2)), do: Rest, phase: v1alpha1.DeploymentFailed, generation: 2, code: provider.CodeDiskLost},
 		{name: "one disk of two lost", is: observed(ledger(2, "new", guest(v1alpha1.GuestLost, lost), running), was(v1alpha1.DeploymentReady, 2)), do: Rest, phase: v1alpha1.DeploymentDegraded, generation: 2, code: provider.CodeDiskLost},
-		{name: "all lost", is: observed(was(v1alpha1.DeploymentReady, 2), func(o *Observed) {
+		{name: "ledger missing", is: observed(was(v1alpha1.DeploymentReady, 2), func(o *Observed) {
 			o.Deployment.Status.Guests = []v1alpha1.GuestStatus{running.GuestStatus}
-		}), do: Rest, phase: v1alpha1.DeploymentFailed, generation: 2, code: provider.CodeDiskLost},
+		}), do: Rest, phase: v1alpha1.DeploymentDegraded, generation: 2, code: provider.CodeLedgerMissing},
 		{name: "identity used", is: observed(func(o *Observed) { o.Seen.Ledger = &provider.Ledger{Deleting: true} }), do: Rest, phase: v1alpha1.DeploymentFailed, code: provider.CodeIdentityUsed},
 		{name: "no such image", is: observed(func(o *Observed) { o.Refused = refused }), do: Rest, phase: v1alpha1.DeploymentFailed, code: provider.CodeImageUnknown},
 		{name: "no such image any more", is: observed(ledger(1, "old", running), was(v1alpha1.DeploymentReady, 1), func(o *Observed) { o.Refused = refused }), do: Rest, phase: v1alpha1.DeploymentReady, generation: 1, code: provider.CodeImageUnknown},

@@ -11,10 +11,10 @@ import (
 // observe writes down how the guests are.
 func (out *Decision) observe(o *Observed) {
 	s, l := &out.Status, o.Seen.Ledger
-	if vanished(o) {
+	if ledgerMissing(o) {
 		for i := range s.Guests {
 			if g := &s.Guests[i]; g.Phase != v1alpha1.GuestEnded {
-				g.Phase, g.Reason = v1alpha1.GuestLost, provider.CodeDiskLost
+				g.Phase, g.Reason = v1alpha1.GuestLost, provider.CodeLedgerMissing
 			}
 		}
 		return
@@ -23,17 +23,17 @@ func (out *Decision) observe(o *Observed) {
 	for i := range o.Seen.Guests {
 		s.Guests = append(s.Guests, *o.Seen.Guests[i].DeepCopy())
 	}
+	if l != nil && o.OwnDisk {
+		s.Host = o.Host
+	}
 	if l == nil || !l.Applied || l.Deleting {
 		return
 	}
 	s.PlanFingerprint = l.Fingerprint
-	if o.OwnDisk {
-		s.Host = o.Host
-	}
 	switch is := o.Deployment.Generation; {
 	case l.Fingerprint == o.Fingerprint: // whatever has changed since is nothing to the guests
 		s.ObservedGeneration = is
-	case l.Generation <= is: // else the store was restored, and counts anew
+	case l.Generation <= is && !ledgerAhead(o): // else the store was restored, and counts anew
 		s.ObservedGeneration = l.Generation
 	}
 }
@@ -74,8 +74,10 @@ func (out *Decision) code(o *Observed) string {
 	switch {
 	case !deleting && l != nil && l.Deleting:
 		return provider.CodeIdentityUsed
-	case !deleting && vanished(o):
-		return provider.CodeDiskLost
+	case ledgerMissing(o):
+		return provider.CodeLedgerMissing
+	case !deleting && ledgerAhead(o):
+		return provider.CodeLedgerAhead
 	case !deleting && o.Refused != nil:
 		code, _ := provider.CodeOf(o.Refused)
 		return code
@@ -106,7 +108,7 @@ func (out *Decision) phase(o *Observed) v1alpha1.DeploymentPhase {
 	_, refused := provider.CodeOf(o.Failed)
 	stuck := refused || o.Refused != nil || out.Status.DiagnosticCode == provider.CodeIdentityUsed
 	switch {
-	case all == 0 && stuck:
+	case all == 0 && stuck && !ledgerMissing(o):
 		return v1alpha1.DeploymentFailed
 	case all == 0 && out.Do == Rest && o.Seen.Ledger == nil && o.Failed == nil:
 		return v1alpha1.DeploymentPending
@@ -131,6 +133,9 @@ var remedies = map[string]string{
 	provider.CodeIdentityUsed:       "the guests of this identity were deleted, and it never gets others: create a ManagedDeployment with another identity",
 	provider.CodeIdentityTaken:      "the identity is another ManagedDeployment's: create one with another identity",
 	provider.CodeDiskLost:           "guests were there and their disks are gone: they aren't made anew, create another ManagedDeployment",
+	provider.CodeLedgerAhead:        "the provider's ledger is newer than this object, as after a restore, so no guest is changed, restarted or removed: run `kubectl infra rebuild NAME` to take the spec from the ledger",
+	provider.CodeLedgerMissing:      "the provider cannot find its ledger, so no guest is created or deleted: mount the guests' volume, or check the controller's directory or namespace; if the disks are permanently lost, delete the ManagedDeployments that had them and remove their finalizers",
+	provider.CodeProviderUnknown:    "no hosting controller with the provider in spec.provider has responded: start one with --local-guests-dir, --qemu-guests-dir or --kubernetes-guests-namespace, or recreate the ManagedDeployment with another provider",
 	provider.CodeHostLost:           "the host that has the guests hasn't done what was asked of it: see to it that its controller runs",
 	provider.CodeImageUnknown:       "the provider has no such image: name one that it has; the log of the hosting controller says at -v=2 what it looked for",
 	provider.CodeRegionUnknown:      "the provider has no such region: create a ManagedDeployment in another",

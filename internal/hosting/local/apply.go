@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/hosting/provider"
@@ -31,6 +32,9 @@ func (p *Provider) Apply(ctx context.Context, d *provider.Deployment, plan *prov
 	}
 	if l.Deleting {
 		return provider.Refuse(provider.CodeIdentityUsed, errors.New("its guests were deleted"))
+	}
+	if err := os.MkdirAll(filepath.Join(p.config.Dir, "ports"), 0o700); err != nil {
+		return err
 	}
 	for i := range plan.Guests { // what there is no image for changes nothing
 		if err := p.kind.Prepare(ctx, plan.Guests[i].Image); err != nil {

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"k8s.io/utils/clock"
 
@@ -44,6 +45,9 @@ type Provider struct {
 	kind   Kind
 	step   func(string)
 
+	// populated is set once the directory has been seen to contain deployments.
+	populated atomic.Bool
+
 	ctx  context.Context // of the watches
 	stop context.CancelFunc
 	wg   sync.WaitGroup
@@ -79,7 +83,7 @@ func NewOf(k Kind, c Config) (*Provider, error) {
 	if c.Dir, err = filepath.Abs(c.Dir); err != nil {
 		return nil, fmt.Errorf("local provider: %w", err)
 	}
-	if err := os.MkdirAll(filepath.Join(c.Dir, "ports"), 0o700); err != nil {
+	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("local provider: %w", err)
 	}
 	if c.Address == "" {

@@ -22,11 +22,14 @@ func (p *Provider) Notify(changed func(provider.Ref)) (stop func()) {
 	p.next++
 	p.changed[id] = tell
 	p.mu.Unlock()
-	places, _ := fs.Glob(os.DirFS(p.config.Dir), "deployments/*/*") // it fails for a bad pattern alone
-	for _, dir := range places {
-		tell(filepath.Join(p.config.Dir, dir))
-	}
+	stopWaiting := p.whenPopulated(func() {
+		places, _ := fs.Glob(os.DirFS(p.config.Dir), "deployments/*/*") // it fails for a bad pattern alone
+		for _, dir := range places {
+			tell(filepath.Join(p.config.Dir, dir))
+		}
+	})
 	return func() {
+		stopWaiting()
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		delete(p.changed, id)

@@ -33,6 +33,10 @@ func (p *Provider) Observe(ctx context.Context, r provider.Ref) (*provider.Obser
 		}
 		o.Guests = append(o.Guests, *g)
 	}
+	// If the volume was unmounted after the ledger was read, the disks only appear to be lost.
+	if err := p.checkVolume(); err != nil {
+		return nil, err
+	}
 	return o, nil
 }
 

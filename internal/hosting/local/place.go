@@ -30,7 +30,7 @@ func (p *Provider) place(r provider.Ref) (place, error) {
 			return place{}, fmt.Errorf("%q is no DNS label", name)
 		}
 	}
-	return place{filepath.Join(p.config.Dir, "deployments", r.Workspace, r.Identity), p.step}, nil
+	return place{filepath.Join(p.config.Dir, "deployments", r.Workspace, r.Identity), p.step}, p.checkVolume()
 }
 
 func (at place) guests() string { return filepath.Join(at.dir, "guests") }

@@ -6,6 +6,9 @@ var (
 	// ErrStaleToken: a higher fencing token was seen, so whoever gave this one has lost the
 	// lease.
 	ErrStaleToken = errors.New("a higher fencing token was seen")
+	// ErrStorageUnavailable means that the storage that contains the ledgers is missing. The
+	// guests and their disks may still exist.
+	ErrStorageUnavailable = errors.New("the provider's ledger is missing: check that the guests' volume is mounted")
 	// ErrInteger: an integer that JSON can't tell from its neighbours.
 	ErrInteger = errors.New("the integer is above 2^53-1")
 )
@@ -21,6 +24,12 @@ const (
 	CodeIdentityTaken = "IdentityTaken"
 	// CodeDiskLost: the guests were there, and their disks are not.
 	CodeDiskLost = "DiskLost"
+	// CodeLedgerAhead means that the ledger contains a newer plan than the ManagedDeployment.
+	CodeLedgerAhead = "LedgerAhead"
+	// CodeLedgerMissing means that a ledger is expected and the provider does not find it.
+	CodeLedgerMissing = "LedgerMissing"
+	// CodeProviderUnknown means that no hosting controller with the provider has responded.
+	CodeProviderUnknown = "ProviderUnknown"
 	// CodeHostLost: the host that has the guests doesn't answer for them.
 	CodeHostLost = "HostLost"
 	// CodeImageUnknown: the provider has no such image.

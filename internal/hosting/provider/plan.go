@@ -3,6 +3,7 @@ package provider
 import (
 	"fmt"
 
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
@@ -56,6 +57,30 @@ func NewPlan(d *Deployment) *Plan {
 		}
 	}
 	return p
+}
+
+// Workloads returns the workloads from which NewPlan produces this plan.
+func (p *Plan) Workloads() []v1alpha1.Workload {
+	var out []v1alpha1.Workload
+	for i := range p.Guests {
+		g := &p.Guests[i]
+		if n := len(out); n > 0 && out[n-1].Name == g.Workload {
+			*out[n-1].Replicas++
+			continue
+		}
+		w := v1alpha1.Workload{Name: g.Workload, Image: g.Image, Replicas: new(int32(1)), Ports: g.Ports, SecretReferences: g.Secrets}
+		if g.CPU != 0 {
+			w.CPU = resource.NewMilliQuantity(g.CPU, resource.DecimalSI)
+		}
+		if g.Memory != 0 {
+			w.Memory = resource.NewQuantity(g.Memory, resource.BinarySI)
+		}
+		if g.Storage != 0 {
+			w.Storage = resource.NewQuantity(g.Storage, resource.BinarySI)
+		}
+		out = append(out, w)
+	}
+	return out
 }
 
 // GuestName is the name of a guest: a DNS label.

@@ -25,3 +25,18 @@ const EndpointSSH = "ssh"
 // ConditionReady is True while a ManagedDeployment is what its spec asks for, and while a
 // ComputeOffer is published.
 const ConditionReady = "Ready"
+
+// AnnotationRebuild asks the hosting controller to replace the workloads and sshAuthorizedKeys of
+// a ManagedDeployment with those in the provider's ledger, and then to remove the annotation. No
+// guest is created or changed while it is set. Its value is "true" or RebuildAndResume.
+const AnnotationRebuild = "hosting.socialweb.computer/rebuild"
+
+// RebuildAndResume is the value of AnnotationRebuild that also clears spec.paused.
+const RebuildAndResume = "resume"
+
+// LabelOffer names the ComputeOffer that a ManagedDeployment belongs to.
+const LabelOffer = "hosting.socialweb.computer/offer"
+
+// ConditionRecoveryNeeded is True while the receipts of a ComputeOffer's account disagree with
+// the store. The bidder keeps the guests, and the message names the remedy.
+const ConditionRecoveryNeeded = "RecoveryNeeded"
