@@ -139,7 +139,7 @@ func (h *host) step(name string) bool {
 		return true
 	case d.Status.Phase == v1alpha1.DeploymentReady, d.Status.Phase == v1alpha1.DeploymentEnded, d.Status.Phase == v1alpha1.DeploymentFailed:
 		return false
-	case g == nil && h.used[d.Spec.Identity]:
+	case h.used[d.Spec.Identity]:
 		d.Status.Phase, d.Status.DiagnosticCode = v1alpha1.DeploymentFailed, "IdentityUsed"
 	case g == nil:
 		h.make(d)
@@ -227,6 +227,16 @@ func (h *host) Create(ctx context.Context, _ string, d *v1alpha1.ManagedDeployme
 		d = d.DeepCopy()
 		d.UID, d.CreationTimestamp = h.uid(), metav1.NewTime(h.now)
 		h.put(d, false)
+		return nil
+	})
+}
+
+func (h *host) Link(ctx context.Context, _ string, d *v1alpha1.ManagedDeployment) error {
+	return call(ctx, "link deployment "+d.Name, func() error {
+		if is := h.deployments[d.Name]; is == nil || is.ResourceVersion != d.ResourceVersion {
+			return apierrors.NewConflict(deploymentsResource, d.Name, errors.New("it has changed"))
+		}
+		h.put(d.DeepCopy(), false)
 		return nil
 	})
 }

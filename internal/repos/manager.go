@@ -22,6 +22,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/bindings"
 	"socialweb.computer/infra-apiserver/internal/repostore"
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
+	hostingclient "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned"
 )
 
 const (
@@ -60,6 +61,8 @@ type Config struct {
 	All versioned.Interface
 	// For is a client of one workspace.
 	For func(workspace string) (versioned.Interface, error)
+	// HostingFor returns a workspace's client of the hosting group. If nil, there are no offers.
+	HostingFor func(workspace string) (hostingclient.Interface, error)
 	// Credentials of the accounts.
 	Credentials credentials.Provider
 	// Identities reads DID documents.

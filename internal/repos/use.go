@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	hostingv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
@@ -49,7 +50,11 @@ func (m *Manager) terminate(ctx context.Context, k key, r *repo, obj *v1alpha1.A
 	if err != nil {
 		return 0, err
 	}
-	if len(users) > 0 {
+	offers, err := m.offersWithGuests(ctx, k)
+	if err != nil {
+		return 0, err
+	}
+	if users = append(users, offers...); len(users) > 0 {
 		return useEvery, m.writeInUse(ctx, client, k, r, obj, users)
 	}
 	if writing {
@@ -158,6 +163,45 @@ func contractsBy(ctx context.Context, client versioned.Interface, repo string) (
 		c := &list.Items[i]
 		if a := c.Status.Attempt; a != nil && a.Repo == repo && !c.Status.Phase.Finished() {
 			users = append(users, "computecontract/"+c.Name)
+		}
+	}
+	return users, nil
+}
+
+// offersWithGuests names the ComputeOffers that need a repository to write their guests' receipts.
+func (m *Manager) offersWithGuests(ctx context.Context, k key) ([]string, error) {
+	if m.HostingFor == nil {
+		return nil, nil
+	}
+	client, err := m.HostingFor(k.workspace)
+	if err != nil {
+		return nil, err
+	}
+	api := client.HostingV1alpha1()
+	offers, err := api.ComputeOffers().List(ctx, metav1.ListOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil, nil // the group is not served
+	}
+	if err != nil {
+		return nil, err
+	}
+	var users []string
+	for i := range offers.Items {
+		o := &offers.Items[i]
+		if o.Spec.RepoRef.Name != k.name {
+			continue
+		}
+		// The status counts a guest until its final receipt, but it counts new guests late.
+		used := o.Status.Guests > 0
+		if !used {
+			guests, err := api.ManagedDeployments().List(ctx, metav1.ListOptions{LabelSelector: hostingv1alpha1.LabelOffer})
+			if err != nil {
+				return nil, err
+			}
+			used = slices.ContainsFunc(guests.Items, func(d hostingv1alpha1.ManagedDeployment) bool { return d.Labels[hostingv1alpha1.LabelOffer] == o.Name })
+		}
+		if used {
+			users = append(users, "computeoffer/"+o.Name)
 		}
 	}
 	return users, nil

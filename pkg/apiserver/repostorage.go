@@ -30,6 +30,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
+	hostingclient "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned"
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/record"
 )
 
@@ -179,6 +180,9 @@ func (s *repoStorage) manager(loopback *restclient.Config) (m *repos.Manager, wa
 		collections = append(collections, m.Collection())
 	}
 	config.Hub, config.All, config.For, config.Identities, config.Keys = s.Hub, all, forWorkspace, ids, keys
+	config.HostingFor = func(ws string) (hostingclient.Interface, error) {
+		return hostingclient.NewForConfig(inWorkspace(loopback, ws))
+	}
 	config.HTTP, config.Budgets, config.Leading = client, budgets, s.leading.Load
 	config.NewSource = repos.NewEventSources(repos.EventOptions{
 		Collections: collections, Jetstream: o.Jetstream, PollInterval: o.PollInterval, Leading: s.leading.Load,

@@ -32,7 +32,7 @@ type calls struct {
 
 func byOffer(o any) ([]string, error) {
 	d := o.(*v1alpha1.ManagedDeployment)
-	return []string{reconcile.WorkspaceOf(d) + "/" + d.Labels[labelOffer]}, nil
+	return []string{reconcile.WorkspaceOf(d) + "/" + d.Labels[v1alpha1.LabelOffer]}, nil
 }
 
 // Offer implements API.
@@ -85,6 +85,20 @@ func (c *calls) Create(ctx context.Context, workspace string, d *v1alpha1.Manage
 		return err
 	}
 	_, err = client.ManagedDeployments().Create(ctx, d, metav1.CreateOptions{FieldManager: fieldManager})
+	return err
+}
+
+// Link implements API.
+func (c *calls) Link(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error {
+	client, err := c.clients.Hosting(workspace)
+	if err != nil {
+		return err
+	}
+	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"resourceVersion": d.ResourceVersion, "labels": d.Labels, "annotations": d.Annotations}})
+	if err != nil {
+		return err
+	}
+	_, err = client.ManagedDeployments().Patch(ctx, d.Name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldManager})
 	return err
 }
 

@@ -149,6 +149,9 @@ func tells(was, is any) bool {
 		return true
 	}
 	d := is.(*v1alpha1.ManagedDeployment)
+	if before.UID != d.UID || before.Labels[v1alpha1.LabelOffer] != d.Labels[v1alpha1.LabelOffer] || awaitsLedger(before) != awaitsLedger(d) {
+		return true
+	}
 	underWay := isNew(d) || d.Status.Phase == v1alpha1.DeploymentProvisioning
 	return before.DeletionTimestamp.IsZero() != d.DeletionTimestamp.IsZero() || !underWay &&
 		(before.Status.Phase != d.Status.Phase || before.Status.DiagnosticCode != d.Status.DiagnosticCode || !equality.Semantic.DeepEqual(before.Status.Guests, d.Status.Guests))
@@ -157,8 +160,8 @@ func tells(was, is any) bool {
 // added is an offer, or a deployment. Of one that nobody has taken on yet there is nothing to
 // tell its requester.
 func (c *Controller) added(o any) {
-	if d, ok := o.(*v1alpha1.ManagedDeployment); ok && isNew(d) && d.DeletionTimestamp == nil && d.Labels[labelOffer] != "" {
-		c.queue.AddWithin(Key{Workspace: reconcile.WorkspaceOf(d), Offer: d.Labels[labelOffer]}, countWithin)
+	if d, ok := o.(*v1alpha1.ManagedDeployment); ok && isNew(d) && !awaitsLedger(d) && d.DeletionTimestamp == nil && d.Labels[v1alpha1.LabelOffer] != "" {
+		c.queue.AddWithin(Key{Workspace: reconcile.WorkspaceOf(d), Offer: d.Labels[v1alpha1.LabelOffer]}, countWithin)
 		return
 	}
 	c.changed(o)
@@ -173,15 +176,25 @@ func (c *Controller) changed(o any) {
 	case *v1alpha1.ComputeOffer:
 		c.queue.Add(Key{Workspace: reconcile.WorkspaceOf(o), Offer: o.Name})
 	case *v1alpha1.ManagedDeployment:
-		k := Key{Workspace: reconcile.WorkspaceOf(o), Offer: o.Labels[labelOffer]}
+		k := Key{Workspace: reconcile.WorkspaceOf(o), Offer: o.Labels[v1alpha1.LabelOffer]}
 		if k.Offer == "" {
-			return // somebody else's
+			if len(o.Name) == len(market.BidKey("")) { // an operator may have recreated a guest of the market
+				for _, offer := range c.api.Offers(k.Workspace) {
+					c.queue.Add(Key{Workspace: k.Workspace, Offer: offer.Name, Requester: o.Spec.Tenant})
+				}
+			}
+			return
 		}
 		if o.DeletionTimestamp != nil {
 			c.queue.Add(k) // the offer counts its guests
+		} else {
+			c.queue.AddWithin(k, countWithin)
 		}
-		did, key := market.SplitURI(o.Annotations[annotationRFP])
+		did, key := market.SplitURI(o.Annotations[market.AnnotationRFP])
 		if k.Requester, k.RKey = did, key.RKey; did != "" {
+			if o.DeletionTimestamp != nil {
+				c.reconciler.deletions.add(k, false)
+			}
 			c.queue.Add(k)
 		}
 	}
@@ -210,6 +223,7 @@ func (c *Controller) follow(offer Key, dids []string) {
 				c.followEverybody(ctx, offer)
 				return
 			}
+			c.queue.Add(k) // a stream that cannot connect reports nothing
 			c.network.Follow(ctx, did, func(changed atproto.Key) {
 				if changed.RKey != "" && changed.Collection != lexicons.MarketRFP && changed.Collection != lexicons.MarketAward {
 					return // it is a bidder, too, or tells that it lives

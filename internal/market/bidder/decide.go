@@ -18,6 +18,9 @@ func Decide(s *Sight) Next {
 	if drain := s.Offer.Spec.Drain; drain != nil && s.Deployment != nil && s.Now.Before(drain.At.Time) && (n.Again.IsZero() || drain.At.Time.Before(n.Again)) {
 		n.Again = drain.At.Time
 	}
+	if s.drainMissed() && n.Problem == "" {
+		n.Problem = reasonDrainMissed
+	}
 	return n
 }
 
@@ -26,6 +29,10 @@ func Decide(s *Sight) Next {
 func (s *Sight) decide() Next {
 	r, d := s.Receipt, s.Deployment
 	switch {
+	case s.Unlinked != nil:
+		return s.link()
+	case d != nil && awaitsLedger(d) && (r == nil || !final(r.Value.State)):
+		return Next{Problem: reasonDeploymentMissing}
 	case r != nil && r.Value.Claimant != claimant(s.Offer):
 		return s.leave()
 	case r != nil && final(r.Value.State):
@@ -34,6 +41,8 @@ func (s *Sight) decide() Next {
 		return Next{} // it is being ended: the receipt follows once it is gone
 	case r == nil && d != nil:
 		return s.restore()
+	case d == nil && r != nil && r.Value.State == held && !s.Deleted:
+		return s.recreate()
 	case d == nil && r != nil && r.Value.State == held:
 		return s.lost()
 	case d != nil:
@@ -62,7 +71,10 @@ func (s *Sight) decide() Next {
 // run a guest: its receipt says how it is, and one that can't be run or whose time has come is
 // ended once that says so. Nil: its requester decides what is next.
 func (s *Sight) run() *Next {
-	r, drain := s.Receipt.Value, s.Offer.Spec.Drain
+	r, drain := s.Receipt.Value, s.drain()
+	if r.State == held && s.Deployment.Status.DiagnosticCode == codeIdentityUsed {
+		return &Next{Delete: true} // the ledger shows that the guest was already deleted
+	}
 	if n := s.tell(r.EndsAt, r.Reason); n.Receipt != nil {
 		return &n
 	}
@@ -79,8 +91,14 @@ func claimant(o *v1alpha1.ComputeOffer) string { return string(o.UID) }
 // ours is there only if our claim was lost with a backup: it may be the one that is used.
 func (s *Sight) leave() Next {
 	switch {
+	case s.Deployment == nil && s.predatesOffer():
+		return Next{Problem: reasonUnknownClaimant, Again: s.Now.Add(noticeAgain)}
 	case s.Deployment == nil || s.Deployment.DeletionTimestamp != nil:
 		return Next{}
+	case s.hostsReceiptGuest():
+		r := *s.Receipt.Value
+		r.Claimant = claimant(s.Offer)
+		return Next{Receipt: &r}
 	case s.Heard == nil:
 		return Next{Listen: true}
 	}
@@ -188,6 +206,9 @@ func (s *Sight) say(state, reason string) Next {
 		r.Rfp, r.Bid, r.CreatedAt = s.Receipt.Value.Rfp, s.Receipt.Value.Bid, s.Receipt.Value.CreatedAt
 	} else {
 		r.Rfp, r.Bid = s.Heard.Award.Value.Rfp, s.Heard.Award.Value.Bid
+		if r.Rfp.Uri != s.Bid.Value.Rfp.Uri { // never publish a URI that the requester chose
+			r.Rfp = s.Bid.Value.Rfp
+		}
 	}
 	if reason != "" {
 		r.Reason = &reason

@@ -110,8 +110,8 @@ func TestGuests(t *testing.T) {
 		}), "nothing"},
 		{"it is released", runs(t).but(release), "delete"},
 		{"it is being deleted", runs(t).but(release).but(deleting), "nothing"},
-		{"it was released and is gone", runs(t).but(release).but(func(s *Sight) { s.Deployment = nil }), "released"},
-		{"it is gone, and nobody has asked for that", runs(t).but(func(s *Sight) { s.Deployment = nil }), "failed: the guest is lost"},
+		{"it was released and is gone", runs(t).but(release).but(func(s *Sight) { s.Deployment, s.Deleted = nil, true }), "released"},
+		{"it is gone, and nobody has asked for that", runs(t).but(func(s *Sight) { s.Deployment, s.Deleted = nil, true }), "failed: the guest is lost"},
 		{"it was started again elsewhere", runs(t).but(status(func(d *v1alpha1.ManagedDeploymentStatus) { d.Guests[0].Endpoints[0].Port = 23 })), "held"},
 		{"it is being started again", runs(t).but(status(func(d *v1alpha1.ManagedDeploymentStatus) { d.Guests[0].Phase = v1alpha1.GuestLost })), "nothing"},
 		{"it has powered itself off", runs(t).but(status(func(d *v1alpha1.ManagedDeploymentStatus) {
@@ -120,10 +120,10 @@ func TestGuests(t *testing.T) {
 		// What may run still isn't said to have failed before it is gone.
 		{"it is broken", runs(t).but(status(broken)), "held: the guest can't be run: DiskLost"},
 		{"it is broken, and the receipt says so", runs(t).but(status(broken)).stand(t), "delete"},
-		{"it was broken, and is gone", runs(t).but(status(broken)).stand(t).but(func(s *Sight) { s.Deployment = nil }), "failed: the guest can't be run: DiskLost"},
+		{"it was broken, and is gone", runs(t).but(status(broken)).stand(t).but(func(s *Sight) { s.Deployment, s.Deleted = nil, true }), "failed: the guest can't be run: DiskLost"},
 		{"our receipt is lost", runs(t).but(func(s *Sight) { s.Receipt, s.Bid = nil, nil }), "claimed"},
-		{"our claim is lost, and another has made one", runs(t).but(func(s *Sight) { s.Receipt.Value.Claimant = "other" }), "nothing"},
-		{"the same, and it is released", runs(t).but(func(s *Sight) { s.Receipt.Value.Claimant = "other" }).but(release), "delete"},
+		{"our claim is lost, and another has made one", runs(t).but(func(s *Sight) { s.Receipt.Value.Claimant, s.Receipt.Value.SshHostKeys = "other", []string{"x"} }), "nothing"},
+		{"the same, and it is released", runs(t).but(func(s *Sight) { s.Receipt.Value.Claimant, s.Receipt.Value.SshHostKeys = "other", []string{"x"} }).but(release), "delete"},
 	})
 }
 
@@ -145,7 +145,9 @@ func TestDrain(t *testing.T) {
 		{"a guest", runs(t).but(drained), "held: new disks"},
 		{"a guest whose requester was told", told(), "nothing"},
 		{"the time has come", told().but(over), "delete"},
-		{"the guest is gone", told().but(over).but(func(s *Sight) { s.Deployment = nil }), "failed: new disks"},
+		{"the guest is gone", told().but(over).but(func(s *Sight) { s.Deployment, s.Deleted = nil, true }), "failed: new disks"},
+		{"a restore brings back a cancelled drain", runs(t).but(drained).but(func(s *Sight) { s.Now = at.Add(time.Hour) }), "nothing"},
+		{"an announced drain is carried out late", told().but(func(s *Sight) { s.Now = at.Add(time.Hour) }), "delete"},
 		{"it is called off", told().but(func(s *Sight) { s.Offer.Spec.Drain = nil }), "held"},
 	})
 	s := told()
@@ -206,7 +208,7 @@ func TestF17Silence(t *testing.T) {
 		if n := Decide(&heard); did(n) != "held" || n.Receipt.EndsAt != nil {
 			t.Errorf("%s: it is heard again: %s", name, did(n))
 		}
-		s.Deployment = nil
+		s.Deployment, s.Deleted = nil, true
 		if n := Decide(s); did(n) != "failed: "+c.why {
 			t.Errorf("%s: once it is gone: %s", name, did(n))
 		}

@@ -65,6 +65,9 @@ func (r *Reconciler) forgive(ctx context.Context, o *v1alpha1.ComputeOffer, did 
 		if err != nil || final(v.State) || v.EndsAt == nil || v.Claimant != claimant(o) {
 			continue // nothing is announced by us
 		}
+		if drain := o.Spec.Drain; drain != nil && *v.EndsAt == drain.At.UTC().Format(time.RFC3339) {
+			continue // a drain does not depend on the requester's heartbeat
+		}
 		v.EndsAt, v.Reason = nil, nil
 		if _, err := market.Put(ctx, own, did, key, v, receipts[rkey].CID); err != nil {
 			return err

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
@@ -18,17 +17,8 @@ import (
 // Anyone stands in an offer's requesters for everybody.
 const Anyone = market.Everybody
 
-const (
-	// labelOffer is on the ManagedDeployments of an offer.
-	labelOffer = "hosting.socialweb.computer/offer"
-	// annotationRFP names the request that one was made of. It and the next two are what is
-	// needed to write its receipt again.
-	annotationRFP    = "hosting.socialweb.computer/rfp"
-	annotationRFPCID = "hosting.socialweb.computer/rfp-cid"
-	annotationBidCID = "hosting.socialweb.computer/bid-cid"
-	// workload of a deployment of ours: it has one.
-	workload = "guest"
-)
+// workload of a deployment of ours: it has one.
+const workload = "guest"
 
 // Unfit says why an offer doesn't bid for a request; "": it may, if there is room.
 func Unfit(o *v1alpha1.ComputeOffer, did, requester string, rfp *socialweb.MarketRfp) string {
@@ -44,7 +34,7 @@ func Unfit(o *v1alpha1.ComputeOffer, did, requester string, rfp *socialweb.Marke
 	case imageOf(o, rfp) == nil:
 		return "there is no such image"
 	}
-	return market.TooLarge(rfp.Size, sizeOf(o.Spec.LargestGuest))
+	return market.TooLarge(sizeOf(new(effectiveSize(o.Spec.Provider, requestedSize(rfp.Size)))), sizeOf(o.Spec.LargestGuest))
 }
 
 // admits tells whether a request admits a bidder, which no offer changes.
@@ -79,22 +69,6 @@ func sizeOf(s *v1alpha1.GuestSize) *socialweb.MarketRfp_Size {
 	return out
 }
 
-// setSize makes a workload as large as is asked for.
-func setSize(w *v1alpha1.Workload, s *socialweb.MarketRfp_Size) {
-	if s == nil {
-		return
-	}
-	if s.CpuMillis != nil {
-		w.CPU = resource.NewMilliQuantity(*s.CpuMillis, resource.DecimalSI)
-	}
-	if s.MemoryBytes != nil {
-		w.Memory = resource.NewQuantity(*s.MemoryBytes, resource.BinarySI)
-	}
-	if s.StorageBytes != nil {
-		w.Storage = resource.NewQuantity(*s.StorageBytes, resource.BinarySI)
-	}
-}
-
 // priceOf a guest, as records have it. One that is free has the code XXX, which is ISO 4217's
 // for no currency.
 func priceOf(o *v1alpha1.ComputeOffer) *socialweb.MarketBid_Price {
@@ -109,56 +83,37 @@ func priceOf(o *v1alpha1.ComputeOffer) *socialweb.MarketBid_Price {
 func Deployment(o *v1alpha1.ComputeOffer, requester string, rfp *socialweb.MarketRfp, claim *socialweb.MarketReceipt) *v1alpha1.ManagedDeployment {
 	id := market.BidKey(claim.Rfp.Uri)
 	w := v1alpha1.Workload{Name: workload, Image: imageOf(o, rfp).Source}
-	setSize(&w, rfp.Size)
+	setSize(&w, o.Spec.Provider, rfp.Size)
 	for _, p := range rfp.Ports {
 		w.Ports = append(w.Ports, v1alpha1.WorkloadPort{Name: p.Name, Port: int32(p.Port)})
 	}
-	return &v1alpha1.ManagedDeployment{
-		ObjectMeta: metav1.ObjectMeta{
-			Name: id, Labels: map[string]string{labelOffer: o.Name},
-			Annotations: map[string]string{annotationRFP: claim.Rfp.Uri, annotationRFPCID: claim.Rfp.Cid, annotationBidCID: claim.Bid.Cid},
-		},
+	d := &v1alpha1.ManagedDeployment{
+		ObjectMeta: metav1.ObjectMeta{Name: id},
 		Spec: v1alpha1.ManagedDeploymentSpec{
 			Tenant: requester, Provider: o.Spec.Provider, Region: o.Spec.Region, Identity: id,
 			SSHAuthorizedKeys: []string{rfp.AuthorizedKey}, Workloads: []v1alpha1.Workload{w},
 		},
 	}
+	market.Link(d, o.Name, claim.Rfp, claim.Bid)
+	return d
 }
 
 // refsOf are the request and the bid that a deployment was made of; nil: there are none.
 func refsOf(d *v1alpha1.ManagedDeployment, did string) (rfp, bid *market.Ref) {
-	uri := d.Annotations[annotationRFP]
-	if uri == "" || d.Annotations[annotationRFPCID] == "" || d.Annotations[annotationBidCID] == "" {
+	uri := d.Annotations[market.AnnotationRFP]
+	if uri == "" || d.Annotations[market.AnnotationRFPCID] == "" || d.Annotations[market.AnnotationBidCID] == "" {
 		return nil, nil
 	}
 	key := atproto.Key{Collection: lexicons.MarketBid, RKey: market.BidKey(uri)}
-	return &market.Ref{Uri: uri, Cid: d.Annotations[annotationRFPCID]}, &market.Ref{Uri: market.URI(did, key), Cid: d.Annotations[annotationBidCID]}
+	return &market.Ref{Uri: uri, Cid: d.Annotations[market.AnnotationRFPCID]}, &market.Ref{Uri: market.URI(did, key), Cid: d.Annotations[market.AnnotationBidCID]}
 }
 
 // Full says what an offer lacks for one more guest beside those that it has; "": nothing.
 func Full(o *v1alpha1.ComputeOffer, requester string, size *socialweb.MarketRfp_Size, guests []*v1alpha1.ManagedDeployment) string {
 	of := 0
-	sum := &socialweb.MarketRfp_Size{CpuMillis: new(int64), MemoryBytes: new(int64), StorageBytes: new(int64)}
-	add := func(to, n *int64) {
-		if n != nil {
-			*to += *n
-		}
-	}
-	if size != nil {
-		add(sum.CpuMillis, size.CpuMillis)
-		add(sum.MemoryBytes, size.MemoryBytes)
-		add(sum.StorageBytes, size.StorageBytes)
-	}
 	for _, g := range guests {
 		if g.Spec.Tenant == requester {
 			of++
-		}
-		for i := range g.Spec.Workloads {
-			w := &g.Spec.Workloads[i]
-			has := sizeOf(&v1alpha1.GuestSize{CPU: w.CPU, Memory: w.Memory, Storage: w.Storage})
-			add(sum.CpuMillis, has.CpuMillis)
-			add(sum.MemoryBytes, has.MemoryBytes)
-			add(sum.StorageBytes, has.StorageBytes)
 		}
 	}
 	if most := o.Spec.GuestsPerRequester; most != nil && of >= int(*most) {
@@ -168,8 +123,7 @@ func Full(o *v1alpha1.ComputeOffer, requester string, size *socialweb.MarketRfp_
 	if c == nil {
 		return ""
 	}
-	over := market.TooLarge(sum, sizeOf(&v1alpha1.GuestSize{CPU: c.CPU, Memory: c.Memory, Storage: c.Storage}))
-	if over != "" || c.Guests != nil && len(guests) >= int(*c.Guests) {
+	if exceedsCapacity(o, size, guests) || c.Guests != nil && len(guests) >= int(*c.Guests) {
 		return "there is no room for the guest"
 	}
 	return ""

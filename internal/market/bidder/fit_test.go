@@ -1,6 +1,7 @@
 package bidder
 
 import (
+	"fmt"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -23,7 +24,10 @@ func TestUnfit(t *testing.T) {
 		"the second":    {func(_ *v1alpha1.ComputeOffer, r *socialweb.MarketRfp) { r.Image = new("alpine") }, ""},
 		"too large": {func(o *v1alpha1.ComputeOffer, r *socialweb.MarketRfp) {
 			o.Spec.LargestGuest, r.Size = &v1alpha1.GuestSize{CPU: quantity("2")}, &socialweb.MarketRfp_Size{CpuMillis: new(int64(2001))}
-		}, "its largest guest has cpu 2, and 2001m is asked for"},
+		}, "its largest guest has cpu 2, and 3 is asked for"},
+		"too large by default": {func(o *v1alpha1.ComputeOffer, _ *socialweb.MarketRfp) {
+			o.Spec.LargestGuest = &v1alpha1.GuestSize{Memory: quantity("512Mi")}
+		}, "its largest guest has memory 512Mi, and 1Gi is asked for"},
 		"the end": {func(o *v1alpha1.ComputeOffer, _ *socialweb.MarketRfp) { o.DeletionTimestamp = &metav1.Time{} }, "the offer ends"},
 	} {
 		o, r := anOffer(), aRequest()
@@ -63,5 +67,25 @@ func TestRooms(t *testing.T) {
 	take(key(bob, "4"), one, false, seen)
 	if full := r.full(key(alice, "5"), o, one, []*v1alpha1.ManagedDeployment{seen}); full != "there is no room for the guest" {
 		t.Errorf("full: %q", full)
+	}
+}
+
+func TestCapacityCountsTheEffectiveSize(t *testing.T) {
+	cpu := func(millis int64) *socialweb.MarketRfp_Size { return &socialweb.MarketRfp_Size{CpuMillis: &millis} }
+	for _, c := range []struct {
+		provider string
+		size     *socialweb.MarketRfp_Size
+		want     int
+	}{{"qemu", nil, 2}, {"qemu", cpu(1), 2}, {"kubernetes", nil, 2}, {"kubernetes", cpu(500), 4}, {"kubernetes", cpu(1), 5}} {
+		o := anOffer()
+		o.Spec.Provider, o.Spec.Capacity = c.provider, &v1alpha1.OfferedCapacity{CPU: quantity("2"), Storage: quantity("50Gi")}
+		var r rooms
+		got := 0
+		for got < 10 && r.take(Key{RKey: fmt.Sprint(got)}, o, c.size, nil) {
+			got++
+		}
+		if got != c.want {
+			t.Errorf("%s, %+v: %d guests fit, want %d", c.provider, requestedSize(c.size), got, c.want)
+		}
 	}
 }

@@ -16,8 +16,8 @@ const (
 	noticeAgain = 6 * time.Hour
 	// silentFor is how old a guest is before its requester's silence means anything.
 	silentFor = time.Hour
-	// outageAgain is how often while the requester can't be read: it may have given the guest
-	// back. Events tell sooner that it can be.
+	// outageAgain is the maximum backoff while the requester of a guest is unreadable. The
+	// requester may have released the guest.
 	outageAgain = 15 * time.Minute
 )
 
@@ -88,6 +88,9 @@ func (s *Sight) bidOf() *market.Ref {
 
 // lost says why there is no guest any more that was held.
 func (s *Sight) lost() Next {
+	if s.Released {
+		return s.say(released, "")
+	}
 	r := s.Receipt.Value
 	if r.EndsAt != nil && r.Reason != nil {
 		if at, err := time.Parse(time.RFC3339, *r.EndsAt); err == nil && !s.Now.Before(at) {
@@ -116,7 +119,7 @@ func (s *Sight) tell(endsAt, reason *string) Next {
 		if g.Phase == v1alpha1.GuestRunning {
 			s.describe(&r, g)
 		}
-		if drain := s.Offer.Spec.Drain; drain != nil {
+		if drain := s.drain(); drain != nil {
 			r.EndsAt, r.Reason = new(drain.At.UTC().Format(time.RFC3339)), new(drainReason(drain))
 		}
 		if g.EndsAt != nil {

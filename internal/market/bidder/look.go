@@ -41,18 +41,37 @@ func (r *Reconciler) look(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, 
 			return nil, err
 		}
 	}
-	guests := r.API.Guests(k)
-	if i := slices.IndexFunc(guests, func(d *v1alpha1.ManagedDeployment) bool { return d.Name == ours }); i >= 0 {
-		s.Deployment = guests[i]
-		return s, nil // what the cache doesn't show yet wakes us
+	d := named(r.API.Guests(k), ours) // what the cache doesn't show yet wakes us
+	switch {
+	case d != nil:
+	case s.Receipt == nil: // one that the cache doesn't show yet is found when it is made again
+		d = named(r.API.Guests(Key{Workspace: k.Workspace}), ours)
+	default:
+		if d, err = r.API.Deployment(ctx, k.Workspace, ours); reconcile.IsGone(err) {
+			d = nil
+		} else if err != nil {
+			return nil, err
+		}
 	}
-	if s.Receipt == nil {
-		return s, nil // one that the cache doesn't show yet is found when it is made again
+	if s.Deployment = d; d != nil && d.Labels[v1alpha1.LabelOffer] == "" {
+		s.Deployment, s.Unlinked = nil, d
 	}
-	if s.Deployment, err = r.API.Deployment(ctx, k.Workspace, ours); reconcile.IsGone(err) {
-		s.Deployment, err = nil, nil
+	switch {
+	case s.Receipt == nil || final(s.Receipt.Value.State) || s.Receipt.Value.Claimant != claimant(o):
+		r.forgetDeletion(k)
+	case s.Deployment != nil && d.DeletionTimestamp != nil:
+		r.deletions.add(k, false)
 	}
-	return s, err
+	s.Deleted, s.Released = r.deletions.get(k)
+	return s, nil
+}
+
+// named returns the deployment with the given name, or nil.
+func named(all []*v1alpha1.ManagedDeployment, name string) *v1alpha1.ManagedDeployment {
+	if i := slices.IndexFunc(all, func(d *v1alpha1.ManagedDeployment) bool { return d.Name == name }); i >= 0 {
+		return all[i]
+	}
+	return nil
 }
 
 // counting tells whether it matters for how long the requester isn't heard: the end of a guest

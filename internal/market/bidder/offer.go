@@ -23,8 +23,8 @@ const (
 	tidyEvery = 24 * time.Hour
 	// refreshAfter is when an offering is old enough for that.
 	refreshAfter = 20 * time.Hour
-	// accountWait is between two looks at an account that can't be written yet.
-	accountWait = 100 * time.Millisecond
+	// accountWait is the maximum backoff while the account cannot be written.
+	accountWait = 15 * time.Second
 )
 
 var offeringKey = atproto.Key{Collection: lexicons.MarketOffering, RKey: "self"}
@@ -44,6 +44,8 @@ func (r *Reconciler) offer(ctx context.Context, k Key, o *v1alpha1.ComputeOffer)
 	if o == nil {
 		r.rest(k)
 		r.turned.forget(k)
+		r.problems.forget(k)
+		r.silence.over(k)
 		for _, other := range r.API.Offers(k.Workspace) {
 			if other.Status.DID == "" { // perhaps for the sake of this one
 				r.Wake(Key{Workspace: k.Workspace, Offer: other.Name})
@@ -54,6 +56,9 @@ func (r *Reconciler) offer(ctx context.Context, k Key, o *v1alpha1.ComputeOffer)
 	r.wake(r.turned.look(k, o, r.API.Guests(k)))
 	if first := r.first(k, o); first != nil {
 		return time.Time{}, r.giveWay(ctx, k, o, first)
+	}
+	if o.Status.DID != "" { // releases must arrive even if the offer is deleted or cannot write
+		r.Follow(k, r.followed(k, o))
 	}
 	did, why, err := r.API.Account(ctx, k.Workspace, o.Spec.RepoRef.Name)
 	gone := reconcile.IsGone(err)
@@ -68,8 +73,12 @@ func (r *Reconciler) offer(ctx context.Context, k Key, o *v1alpha1.ComputeOffer)
 		return time.Time{}, r.API.LetGo(ctx, k.Workspace, o) // nothing was ever offered, or nobody can take it back
 	}
 	if did == "" {
-		return r.Clock.Now().Add(accountWait), r.tell(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) { setReady(s, o, false, reasonNoAccount, why) })
+		return r.silence.between(k, r.Clock.Now(), retryFirst, accountWait), r.tell(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) {
+			s.Guests = int32(len(r.API.Guests(k))) // no receipt can be written
+			setReady(s, o, false, reasonNoAccount, why)
+		})
 	}
+	r.silence.over(k)
 	own, err := r.own(k, o)
 	if err != nil {
 		return time.Time{}, err
@@ -92,16 +101,22 @@ func (r *Reconciler) offer(ctx context.Context, k Key, o *v1alpha1.ComputeOffer)
 // offered keeps an offer published that stands. One of its guests waits for a provider; "": none.
 func (r *Reconciler) offered(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, did string, own market.Own, waits string) (again time.Time, err error) {
 	now, ref := r.Clock.Now(), o.Status.Offering
-	due := r.upkeep.due(k, o.Generation)
+	due, tidied := r.upkeep.due(k, o.Generation), false
 	if !now.Before(due) { // else a guest has come or gone
 		published, err := r.publish(ctx, o, did, own)
 		if err != nil {
 			return time.Time{}, err
 		}
 		ref = &v1alpha1.RecordReference{URI: published.Uri, CID: published.Cid}
+		// Requests are dropped until the cache shows the DID. That update enqueues the offer.
+		if due, tidied = now.Add(tidyEvery), o.Status.DID != ""; tidied {
+			if _, err := r.tidy(ctx, k, own); err != nil {
+				return time.Time{}, err
+			}
+		}
 	}
 	err = r.tell(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) {
-		s.ObservedGeneration, s.DID, s.Guests, s.Offering = o.Generation, did, int32(len(r.API.Guests(k))), ref
+		s.ObservedGeneration, s.DID, s.Guests, s.Offering = o.Generation, did, r.countGuests(k), ref
 		switch {
 		case waits != "":
 			setReady(s, o, false, reasonNoProvider, fmt.Sprintf("ManagedDeployment %s waits for a hosting controller that has the provider %q, and there are no bids meanwhile: start one, or correct spec.provider", waits, o.Spec.Provider))
@@ -111,16 +126,23 @@ func (r *Reconciler) offered(ctx context.Context, k Key, o *v1alpha1.ComputeOffe
 			setReady(s, o, true, reasonPublished, "")
 		}
 	})
-	if err != nil || now.Before(due) {
-		return due, err
+	if err == nil && tidied {
+		r.upkeep.done(k, o.Generation, due)
 	}
-	r.Follow(k, o.Spec.Requesters)
-	if _, err := r.tidy(ctx, k, own); err != nil {
-		return time.Time{}, err
+	return due, err
+}
+
+// followed returns the accounts whose events an offer needs: those that it admits, and those that
+// still have guests to release.
+func (r *Reconciler) followed(k Key, o *v1alpha1.ComputeOffer) []string {
+	dids := slices.Clone(o.Spec.Requesters)
+	if r.NamedOnly || !slices.Contains(dids, Anyone) {
+		for _, d := range r.API.Guests(k) {
+			dids = append(dids, d.Spec.Tenant)
+		}
 	}
-	due = now.Add(tidyEvery)
-	r.upkeep.done(k, o.Generation, due)
-	return due, nil
+	slices.Sort(dids)
+	return slices.Compact(dids)
 }
 
 // first is the offer that an account has beside this one, which has to give way: an account has
@@ -223,7 +245,7 @@ func (r *Reconciler) end(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, o
 	}
 	if left := max(guests, open); left > 0 {
 		return r.tell(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) {
-			s.Guests = int32(guests)
+			s.Guests = r.countGuests(k)
 			setReady(s, o, false, reasonEnding, fmt.Sprintf("it is deleted once its %d guests have ended", left))
 		})
 	}
@@ -243,6 +265,10 @@ func (r *Reconciler) end(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, o
 func (r *Reconciler) tell(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, change func(*v1alpha1.ComputeOfferStatus)) error {
 	next := o.DeepCopy()
 	change(&next.Status)
+	r.setProblems(k, o, &next.Status)
+	if c, was := meta.FindStatusCondition(next.Status.Conditions, v1alpha1.ConditionReady), isReady(o); c != nil && c.Status == was.Status {
+		c.LastTransitionTime = was.LastTransitionTime // setProblems may have reverted a transition
+	}
 	if sameStatus(&next.Status, &o.Status) {
 		return nil
 	}
@@ -256,7 +282,8 @@ const takenWithin = time.Minute
 // there is none. soon is when to look again; zero: no guest is waited for.
 func untaken(o *v1alpha1.ComputeOffer, guests []*v1alpha1.ManagedDeployment, now time.Time) (name string, soon time.Time) {
 	for _, g := range guests {
-		if len(g.Status.Conditions) > 0 || !isNew(g) || g.DeletionTimestamp != nil || g.Spec.Provider != o.Spec.Provider {
+		taken := len(g.Status.Conditions) > 0 && g.Status.DiagnosticCode != codeProviderUnknown
+		if taken || !isNew(g) || g.DeletionTimestamp != nil || g.Spec.Provider != o.Spec.Provider {
 			continue
 		}
 		at := g.CreationTimestamp.Add(takenWithin)

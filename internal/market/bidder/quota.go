@@ -2,6 +2,7 @@ package bidder
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -25,4 +26,20 @@ func overQuota(err error) string {
 		}
 	}
 	return said
+}
+
+// refusal returns the reason for a receipt if the API has refused a deployment for good, and ""
+// otherwise. It names only a field: the API's message repeats the requester's values.
+func refusal(err error) string {
+	if !apierrors.IsInvalid(err) && !apierrors.IsBadRequest(err) && !apierrors.IsRequestEntityTooLargeError(err) {
+		return overQuota(err)
+	}
+	const invalid = "the request does not describe a valid guest"
+	var status apierrors.APIStatus
+	if errors.As(err, &status) {
+		if d := status.Status().Details; d != nil && len(d.Causes) > 0 && d.Causes[0].Field != "" {
+			return fmt.Sprintf("%s: the host refuses %.80q", invalid, d.Causes[0].Field)
+		}
+	}
+	return invalid
 }

@@ -1,16 +1,20 @@
 package bidder
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"slices"
 	"time"
 
+	"github.com/bluesky-social/indigo/atproto/syntax"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/market"
-	"socialweb.computer/infra-apiserver/internal/reconcile"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
@@ -36,6 +40,18 @@ func (k Key) GetName() string {
 	return k.Offer + ": " + k.Requester + "/" + k.RKey
 }
 
+func (k Key) offerKey() Key { return Key{Workspace: k.Workspace, Offer: k.Offer} }
+
+// wellFormed reports whether the account and record key are valid. They come from other parties'
+// servers and are written to records, annotations and logs.
+func (k Key) wellFormed() bool {
+	_, err := syntax.ParseDID(k.Requester)
+	if err == nil && k.RKey != "" {
+		_, err = syntax.ParseRecordKey(k.RKey)
+	}
+	return err == nil
+}
+
 func (k Key) rfpURI() string {
 	return market.URI(k.Requester, atproto.Key{Collection: lexicons.MarketRFP, RKey: k.RKey})
 }
@@ -56,12 +72,15 @@ type API interface {
 	Offer(k Key) *v1alpha1.ComputeOffer
 	// Offers of a workspace, from a cache.
 	Offers(workspace string) []*v1alpha1.ComputeOffer
-	// Guests of an offer, from a cache.
+	// Guests of an offer, from a cache. A key without an offer selects the deployments that
+	// belong to none.
 	Guests(k Key) []*v1alpha1.ManagedDeployment
 	// Deployment reads one.
 	Deployment(ctx context.Context, workspace, name string) (*v1alpha1.ManagedDeployment, error)
 	// Create a deployment.
 	Create(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error
+	// Link writes the labels and annotations of a deployment of the given resourceVersion.
+	Link(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error
 	// Delete a deployment that is this one.
 	Delete(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error
 	// Account (DID) of an AtprotoRepo that can be written; "": it can't be, for the reason.
@@ -87,13 +106,15 @@ type Reconciler struct {
 	// NamedOnly: requesters are heard where an offer names them, and nobody else.
 	NamedOnly bool
 
-	rooms    rooms
-	ears     ears
-	silence  silence
-	upkeep   upkeep
-	records  market.Memory
-	requests requests
-	turned   turnedAway
+	rooms     rooms
+	ears      ears
+	silence   silence
+	upkeep    upkeep
+	records   market.Memory
+	requests  requests
+	turned    turnedAway
+	deletions deletions
+	problems  problems
 }
 
 // own records of an offer's account.
@@ -114,16 +135,51 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (again time.Time, err
 	o := r.API.Offer(k)
 	switch {
 	case k.Requester == "":
-		return r.offer(ctx, k, o)
-	case o == nil || o.Status.DID == "":
+		again, err = r.offer(ctx, k, o)
+		if o != nil && apierrors.IsTooManyRequests(err) {
+			err = cmp.Or(r.tell(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) { setReady(s, o, false, reasonRateLimited, messageRateLimited) }), err)
+		}
+		return again, err
+	case o == nil || o.Status.DID == "" || !k.wellFormed():
+		r.report(k, "")
+		r.forgetDeletion(k)
 		return time.Time{}, nil // it isn't published, or gone with all its guests
 	case k.RKey == "":
-		if err := r.missed(ctx, k); err != nil {
-			return r.silence.next(k, r.Clock.Now()), ctx.Err()
-		}
-		r.silence.over(k)
-		return time.Time{}, nil
+		return r.resync(ctx, k, o), ctx.Err()
 	}
+	again, err = r.request(ctx, k, o)
+	if err == nil || ctx.Err() != nil || apierrors.IsConflict(err) {
+		return again, err
+	}
+	limited := apierrors.IsTooManyRequests(err)
+	if limited {
+		r.report(k, reasonRateLimited)
+	}
+	if stopped := r.stopIfReleased(ctx, k) == nil; !stopped && limited {
+		// The delay of the 429 can be an hour, which is too long to miss a release.
+		return r.silence.between(k, r.Clock.Now(), time.Second, outageAgain), nil
+	}
+	return time.Time{}, err
+}
+
+// resync enqueues the requests of an account whose events may have been missed, and returns when
+// to retry.
+func (r *Reconciler) resync(ctx context.Context, k Key, o *v1alpha1.ComputeOffer) time.Time {
+	err := r.missed(ctx, k)
+	problem := ""
+	if errors.Is(err, pdsnet.ErrAddressRefused) && slices.Contains(r.followed(k, o), k.Requester) {
+		problem = reasonPrivatePDS
+	}
+	r.report(k, problem)
+	if err != nil {
+		return r.silence.next(k, r.Clock.Now())
+	}
+	r.silence.over(k)
+	return time.Time{}
+}
+
+// request reconciles one request.
+func (r *Reconciler) request(ctx context.Context, k Key, o *v1alpha1.ComputeOffer) (time.Time, error) {
 	own, err := r.own(k, o)
 	if err != nil {
 		return time.Time{}, err
@@ -143,18 +199,28 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (again time.Time, err
 			continue
 		}
 		more, err := r.act(ctx, k, s, n, own)
-		switch {
-		case err != nil:
+		if err != nil {
 			return time.Time{}, err
+		}
+		if more {
+			continue
+		}
+		r.report(k, n.Problem)
+		switch {
 		case n.Retry:
 			return r.silence.next(k, s.Now), nil
-		case !more:
-			r.silence.over(k)
-			if n.TurnedAway && !r.turned.add(k, since) {
-				return s.Now, nil
+		case s.Deployment != nil && s.Heard != nil && s.Heard.Err != nil:
+			// The event that caused this reconcile may have been the release, and is not repeated.
+			if retry := r.silence.between(k, s.Now, time.Second, outageAgain); n.Again.IsZero() || retry.Before(n.Again) {
+				return retry, nil
 			}
 			return n.Again, nil
 		}
+		r.silence.over(k)
+		if n.TurnedAway && !r.turned.add(k, since) {
+			return s.Now, nil
+		}
+		return n.Again, nil
 	}
 	return r.Clock.Now(), nil
 }
@@ -197,22 +263,29 @@ func (r *Reconciler) act(ctx context.Context, k Key, s *Sight, n Next, own marke
 		}
 		if final(n.Receipt.State) {
 			r.giveBack(k)
+			r.forgetDeletion(k)
 		}
 		return true, nil
 	case n.Withdraw:
 		return false, own.Delete(ctx, key(lexicons.MarketBid), s.stands[lexicons.MarketBid])
 	case n.Create != nil:
 		err := r.API.Create(ctx, k.Workspace, n.Create)
+		if w := &n.Create.Spec.Workloads[0]; apierrors.HasStatusCause(err, "quota-cpu-unstated") {
+			w.CPU = effectiveSize(n.Create.Spec.Provider, v1alpha1.GuestSize{}).CPU
+			err = r.API.Create(ctx, k.Workspace, n.Create)
+		}
 		if apierrors.IsAlreadyExists(err) { // the one who made it has crashed, or is another of us
 			s.Deployment, err = r.API.Deployment(ctx, k.Workspace, n.Create.Name)
 			return err == nil, err
 		}
-		if s.Refused = overQuota(err); s.Refused != "" {
+		if s.Refused = refusal(err); s.Refused != "" {
 			return true, nil
 		}
 		return false, err // the deployment wakes us
+	case n.Link != nil:
+		return false, r.API.Link(ctx, k.Workspace, n.Link) // the deployment enqueues the request
 	case n.Delete:
-		return false, reconcile.IgnoreGone(r.API.Delete(ctx, k.Workspace, s.Deployment))
+		return false, r.deleteDeployment(ctx, k, s.Deployment, s.Heard != nil && s.Heard.Award != nil && s.Heard.Award.Value.Release != nil)
 	}
 	return false, nil
 }

@@ -46,9 +46,9 @@ func (r *rooms) take(k Key, o *v1alpha1.ComputeOffer, size *socialweb.MarketRfp_
 	if r.fullLocked(k, o, size, guests) != "" {
 		return false
 	}
-	d := &v1alpha1.ManagedDeployment{Spec: v1alpha1.ManagedDeploymentSpec{Tenant: k.Requester, Workloads: []v1alpha1.Workload{{}}}}
+	d := &v1alpha1.ManagedDeployment{Spec: v1alpha1.ManagedDeploymentSpec{Tenant: k.Requester, Provider: o.Spec.Provider, Workloads: []v1alpha1.Workload{{}}}}
 	d.Name = market.BidKey(k.rfpURI())
-	setSize(&d.Spec.Workloads[0], size)
+	setSize(&d.Spec.Workloads[0], o.Spec.Provider, size)
 	if r.taken == nil {
 		r.taken = map[Key]*v1alpha1.ManagedDeployment{}
 	}

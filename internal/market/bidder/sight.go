@@ -20,6 +20,12 @@ type Sight struct {
 	Receipt *Record[socialweb.MarketReceipt]
 	// Deployment that was made of the award; nil: there is none.
 	Deployment *v1alpha1.ManagedDeployment
+	// Unlinked is a deployment with the request's name that belongs to no offer, because an
+	// operator has recreated it. Deployment is then nil.
+	Unlinked *v1alpha1.ManagedDeployment
+	// Deleted means that this process has seen the deployment being deleted, and Released that
+	// it deleted the deployment because the award was released.
+	Deleted, Released bool
 	// Refused says why there can't be a deployment; "": none was refused.
 	Refused string
 	// Heard is what the requester says; nil: it wasn't listened to yet.
@@ -63,6 +69,10 @@ type Next struct {
 	// Create or Delete the deployment.
 	Create *v1alpha1.ManagedDeployment
 	Delete bool
+	// Link is the Unlinked deployment with the labels and annotations to write.
+	Link *v1alpha1.ManagedDeployment
+	// Problem is the reason to report on the offer. Empty means that there is none.
+	Problem string
 	// Retry soon: the requester is waited for, and can't be read.
 	Retry bool
 	// TurnedAway: the offer doesn't bid, and may once it has more room, or something else.

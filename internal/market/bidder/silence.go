@@ -17,6 +17,11 @@ type silence struct {
 
 // next is when to look again. It takes longer the longer it lasts.
 func (s *silence) next(k Key, now time.Time) time.Time {
+	return s.between(k, now, retryFirst, retryLast)
+}
+
+// between is next with a given minimum and maximum delay.
+func (s *silence) between(k Key, now time.Time, shortest, longest time.Duration) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.since == nil {
@@ -25,7 +30,7 @@ func (s *silence) next(k Key, now time.Time) time.Time {
 	if _, known := s.since[k]; !known {
 		s.since[k] = now
 	}
-	return now.Add(min(max(now.Sub(s.since[k])/4, retryFirst), retryLast))
+	return now.Add(min(max(now.Sub(s.since[k])/4, shortest), longest))
 }
 
 // over: it was read, or isn't waited for any more.

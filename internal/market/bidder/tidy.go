@@ -11,6 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/lexicons"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
 // keepEnded is how long a bid and its receipt stay after the end of the guest: they are the
@@ -65,6 +66,7 @@ func (r *Reconciler) tidy(ctx context.Context, k Key, own market.Own) (open int,
 	if err != nil {
 		return 0, err
 	}
+	var writeErr error
 	look := func(rfp *market.Ref) {
 		if did, key := market.SplitURI(rfp.Uri); did != "" {
 			open++
@@ -85,13 +87,12 @@ func (r *Reconciler) tidy(ctx context.Context, k Key, own market.Own) (open int,
 		if !r.past(v) {
 			continue
 		}
-		if bid != nil { // first: without its receipt it would be open again
-			if err := own.Delete(ctx, atproto.Key{Collection: lexicons.MarketBid, RKey: rkey}, bid.CID); err != nil {
-				return 0, err
-			}
+		// After a failed write the loop continues, so that every open request is enqueued.
+		if bid != nil && writeErr == nil { // first: without its receipt it would be open again
+			writeErr = own.Delete(ctx, atproto.Key{Collection: lexicons.MarketBid, RKey: rkey}, bid.CID)
 		}
-		if err := own.Delete(ctx, atproto.Key{Collection: lexicons.MarketReceipt, RKey: rkey}, rec.CID); err != nil {
-			return 0, err
+		if writeErr == nil {
+			writeErr = own.Delete(ctx, atproto.Key{Collection: lexicons.MarketReceipt, RKey: rkey}, rec.CID)
 		}
 	}
 	for _, rkey := range slices.Sorted(maps.Keys(bids)) {
@@ -99,7 +100,7 @@ func (r *Reconciler) tidy(ctx context.Context, k Key, own market.Own) (open int,
 			look(v.Rfp)
 		}
 	}
-	return open, nil
+	return open, writeErr
 }
 
 // past tells whether a guest has ended long ago, by our own clock.
@@ -126,13 +127,22 @@ func (r *Reconciler) missed(ctx context.Context, k Key) error {
 	}
 	seen := map[string]bool{}
 	for _, g := range r.API.Guests(Key{Workspace: k.Workspace, Offer: k.Offer}) {
-		did, key := market.SplitURI(g.Annotations[annotationRFP])
+		did, key := market.SplitURI(g.Annotations[market.AnnotationRFP])
 		if did != k.Requester {
 			continue
 		}
 		seen[key.RKey] = true
 		if a := awards[key.RKey]; a == nil || a.Value["release"] != nil {
 			r.Wake(Key{k.Workspace, k.Offer, did, key.RKey})
+		}
+	}
+	unlinked := map[string]bool{}
+	for _, d := range r.API.Guests(Key{Workspace: k.Workspace}) {
+		unlinked[d.Name] = d.Labels[v1alpha1.LabelOffer] == ""
+	}
+	for _, rkey := range slices.Sorted(maps.Keys(awards)) {
+		if request := (Key{k.Workspace, k.Offer, k.Requester, rkey}); unlinked[market.BidKey(request.rfpURI())] {
+			r.Wake(request)
 		}
 	}
 	for _, rkey := range slices.Sorted(maps.Keys(rfps)) {

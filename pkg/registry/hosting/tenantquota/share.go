@@ -47,7 +47,11 @@ func (s shares) addDeployment(d *hosting.ManagedDeployment) {
 		w := &d.Spec.Workloads[i]
 		guests := int64(ptr.Deref(w.Replicas, 1))
 		s.add("guests", resource.NewQuantity(1, resource.DecimalSI), guests)
-		s.add("cpu", w.CPU, guests)
+		cpu := w.CPU
+		if cpu != nil && d.Spec.Provider == "qemu" { // a machine gets whole cores
+			cpu = resource.NewQuantity(cpu.Value(), resource.DecimalSI)
+		}
+		s.add("cpu", cpu, guests)
 		s.add("memory", w.Memory, guests)
 		s.add("storage", w.Storage, guests)
 	}

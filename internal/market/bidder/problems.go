@@ -1,0 +1,105 @@
+package bidder
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+// Reasons that requests report on their offer: two for Ready, the others for RecoveryNeeded.
+const (
+	reasonRateLimited       = "RateLimited"
+	reasonPrivatePDS        = "PrivatePDS"
+	reasonDeploymentMissing = "DeploymentMissing"
+	reasonUnknownClaimant   = "UnknownClaimant"
+	reasonDrainMissed       = "DrainMissed"
+)
+
+const messageRateLimited = "the account's PDS is rate limiting the bidder, so bids and receipts are delayed until the limit resets; released guests are still stopped"
+
+// problems collects the reasons that block the requests of each offer. Every request is
+// reconciled again after a restart, so they need not be stored. The zero value is ready to use.
+type problems struct {
+	mu      sync.Mutex
+	reasons map[Key]string
+}
+
+// set records the reason for a key, or clears it if empty, and reports whether it changed.
+func (p *problems) set(k Key, reason string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.reasons[k] == reason {
+		return false
+	}
+	if p.reasons == nil {
+		p.reasons = map[Key]string{}
+	}
+	if p.reasons[k] = reason; reason == "" {
+		delete(p.reasons, k)
+	}
+	return true
+}
+
+// of returns one affected key for each reason of an offer. It picks the smallest key, which keeps
+// the messages stable.
+func (p *problems) of(offer Key) map[string]*Key {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	out := map[string]*Key{}
+	for k, reason := range p.reasons {
+		if k.offerKey() == offer && (out[reason] == nil || k.GetName() < out[reason].GetName()) {
+			out[reason] = &k
+		}
+	}
+	return out
+}
+
+// forget drops the reasons of a deleted offer.
+func (p *problems) forget(offer Key) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	maps.DeleteFunc(p.reasons, func(k Key, _ string) bool { return k.offerKey() == offer })
+}
+
+// report records what blocks a key, and enqueues the offer if that has changed.
+func (r *Reconciler) report(k Key, reason string) {
+	if r.problems.set(k, reason) {
+		r.Wake(k.offerKey())
+	}
+}
+
+// setProblems adds the problems of an offer's requests to its status. The messages contain no
+// text from a requester's records or PDS.
+func (r *Reconciler) setProblems(k Key, o *v1alpha1.ComputeOffer, s *v1alpha1.ComputeOfferStatus) {
+	found := r.problems.of(k)
+	switch private := found[reasonPrivatePDS]; {
+	case found[reasonRateLimited] != nil:
+		setReady(s, o, false, reasonRateLimited, messageRateLimited)
+	case private != nil && slices.Contains(r.followed(k, o), private.Requester) && meta.IsStatusConditionTrue(s.Conditions, v1alpha1.ConditionReady):
+		setReady(s, o, false, reasonPrivatePDS, fmt.Sprintf(
+			"cannot read requester %.256q because its PDS or DID document has a private address: start the controller with --allow-private-pds, or remove the requester from spec.requesters", private.Requester))
+	}
+	c := metav1.Condition{Type: v1alpha1.ConditionRecoveryNeeded, Status: metav1.ConditionTrue, ObservedGeneration: o.Generation}
+	switch missing := found[reasonDeploymentMissing]; {
+	case found[reasonUnknownClaimant] != nil:
+		c.Reason, c.Message = reasonUnknownClaimant, fmt.Sprintf(
+			"the account holds guests that are older than this offer: unless another installation hosts them, run `kubectl infra rebuild --offer %s`", o.Name)
+	case missing != nil:
+		c.Reason, c.Message = reasonDeploymentMissing, fmt.Sprintf(
+			"ManagedDeployment %s was lost and has not been rebuilt from the ledger yet: check its Ready condition, or raise the TenantQuota of %.256q if the deployment does not exist",
+			market.BidKey(missing.rfpURI()), missing.Requester)
+	case found[reasonDrainMissed] != nil:
+		c.Reason, c.Message = reasonDrainMissed, "spec.drain.at passed before it was announced to the requesters, so their guests are kept: set a new time, or remove spec.drain"
+	default:
+		meta.RemoveStatusCondition(&s.Conditions, c.Type)
+		return
+	}
+	meta.SetStatusCondition(&s.Conditions, c)
+}

@@ -1,0 +1,94 @@
+package bidder
+
+import (
+	"slices"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/lexicons"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+// This file decides what to do when the receipts and the store disagree, as after a restore.
+
+// Diagnostic codes of a ManagedDeployment that the bidder acts on.
+const (
+	codeIdentityUsed    = "IdentityUsed"
+	codeProviderUnknown = "ProviderUnknown"
+)
+
+// recreate handles a held receipt whose deployment is missing. Only the provider's ledger shows
+// whether the guest exists, so the receipt stays held while a placeholder retrieves the answer.
+func (s *Sight) recreate() Next {
+	if s.Refused != "" {
+		return Next{Problem: reasonDeploymentMissing, Retry: true}
+	}
+	return Next{Create: market.PlaceholderFor(s.Offer, s.Receipt.Value)}
+}
+
+// awaitsLedger reports whether d is a placeholder whose ledger has not been found yet.
+func awaitsLedger(d *v1alpha1.ManagedDeployment) bool {
+	return d.Annotations[v1alpha1.AnnotationRebuild] != "" && d.DeletionTimestamp == nil &&
+		len(d.Status.Guests) == 0 && d.Status.DiagnosticCode != codeIdentityUsed
+}
+
+// link attaches a recreated deployment to the offer, if a receipt or the award shows that the
+// offer's account hosts it.
+func (s *Sight) link() Next {
+	d := s.Unlinked.DeepCopy()
+	switch r := s.Receipt; {
+	case d.Spec.Tenant != s.Requester:
+		return Next{}
+	case r != nil && r.Value.State == failed:
+		return Next{} // linking would delete a disk that the operator has just recovered
+	case r != nil:
+		market.Link(d, s.Offer.Name, r.Value.Rfp, r.Value.Bid)
+		return Next{Link: d}
+	case s.Heard == nil:
+		return Next{Listen: true}
+	case s.Heard.Award == nil:
+		return Next{Retry: s.Heard.Err != nil}
+	}
+	award := s.Heard.Award.Value
+	ourBid := market.URI(s.DID, atproto.Key{Collection: lexicons.MarketBid, RKey: d.Name})
+	if award.Bid == nil || award.Bid.Uri != ourBid || market.BidKey(award.Rfp.Uri) != d.Name {
+		return Next{}
+	}
+	market.Link(d, s.Offer.Name, award.Rfp, award.Bid)
+	return Next{Link: d}
+}
+
+// predatesOffer reports whether a held receipt may belong to a lost predecessor of the offer.
+func (s *Sight) predatesOffer() bool {
+	at, err := time.Parse(time.RFC3339, s.Receipt.Value.CreatedAt)
+	return err == nil && s.Receipt.Value.State == held && !at.After(s.Offer.CreationTimestamp.Time)
+}
+
+// hostsReceiptGuest reports whether the deployment's guest is the one that the receipt describes.
+// The host keys prove it, even if a recreated offer has changed the claimant.
+func (s *Sight) hostsReceiptGuest() bool {
+	r, guests := s.Receipt.Value, s.Deployment.Status.Guests
+	return r.State == held && len(guests) > 0 && len(r.SshHostKeys) > 0 && slices.Equal(guests[0].SSHHostKeys, r.SshHostKeys)
+}
+
+// drainGrace is how late a drain may be announced and still be carried out.
+const drainGrace = 15 * time.Minute
+
+// drainMissed reports whether the time of a drain has passed without an announcement in the
+// receipt. A restored offer can contain a drain that was cancelled after the backup.
+func (s *Sight) drainMissed() bool {
+	drain, r := s.Offer.Spec.Drain, s.Receipt
+	if drain == nil || s.Deployment == nil || r == nil || final(r.Value.State) || s.Now.Sub(drain.At.Time) < drainGrace {
+		return false
+	}
+	return r.Value.EndsAt == nil || *r.Value.EndsAt != drain.At.UTC().Format(time.RFC3339)
+}
+
+// drain returns the drain that applies to the guest, or nil.
+func (s *Sight) drain() *v1alpha1.Drain {
+	if s.drainMissed() {
+		return nil
+	}
+	return s.Offer.Spec.Drain
+}
