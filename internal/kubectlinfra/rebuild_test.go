@@ -140,7 +140,7 @@ func TestHostLosesItsStore(t *testing.T) {
 		w.must(nil, w.Client.SocialwebV1alpha1().Infras().Delete(ctx, "web", metav1.DeleteOptions{}))
 	})
 	w.awaitRecord(lexicons.MarketReceipt, d.Name, "state", "released")
-	if disks, err := filepath.Glob(filepath.Join(w.options.DataDir, "guests/deployments/*/*/guests/*")); err != nil || len(disks) > 0 {
+	if disks, err := filepath.Glob(filepath.Join(w.options.DataDir, "guests", "deployments", "*", "*", "guests", "*")); err != nil || len(disks) > 0 {
 		t.Errorf("left after the release: %v, %v", disks, err)
 	}
 }

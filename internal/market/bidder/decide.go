@@ -50,9 +50,15 @@ func (s *Sight) decide() Next {
 			return *n
 		}
 	}
+	return s.decideByAward()
+}
+
+// decideByAward decides what depends on the requester's records.
+func (s *Sight) decideByAward() Next {
 	if s.Heard == nil {
 		return Next{Listen: true}
 	}
+	r, d := s.Receipt, s.Deployment
 	switch award := s.Heard.Award; {
 	case award != nil && award.Value.Release != nil:
 		return s.giveBack()
