@@ -110,6 +110,7 @@ func (s *Server) writer(ctx context.Context) {
 func (s *Server) commit(ctx context.Context, batch []*write) {
 	alone := s.contended || slices.ContainsFunc(batch, func(w *write) bool { return w.ends != 0 || len(w.leases) > 0 })
 	var sent *changes
+	var failure error
 	for pause := firstPause; len(batch) > 0; pause = min(2*pause, longestPause) {
 		attempt, cancel := context.WithTimeout(ctx, answers)
 		done, unknown, err := s.try(attempt, batch, alone, sent)
@@ -126,10 +127,16 @@ func (s *Server) commit(ctx context.Context, batch []*write) {
 			s.contended = true
 			continue
 		}
-		err = rightsError(err)
+		err = rightsError(s.config.diagnose(ctx, s.pool, err))
 		klog.FromContext(ctx).V(2).Info("A commit failed, will try again", "err", err)
 		sent = unknown
-		batch = patient(batch, err)
+		if final(err) || Cause(err) != nil || Cause(failure) == nil { // a known cause is more useful than a later timeout
+			failure = err
+		}
+		if batch = patient(batch, failure); len(batch) == 0 {
+			klog.FromContext(ctx).Error(withCause(failure), "Failed to write to the database")
+			return
+		}
 		time.Sleep(pause)
 	}
 }
@@ -155,7 +162,7 @@ func patient(batch []*write, err error) (left []*write) {
 			left = append(left, w)
 			continue
 		}
-		finish([]*write{w}, errAway)
+		finish([]*write{w}, outage(err))
 	}
 	return left
 }
@@ -168,8 +175,13 @@ func (s *Server) try(ctx context.Context, batch []*write, alone bool, sent *chan
 	if err != nil {
 		return false, sent, err
 	}
+	// Abandoned commits do not pile up: one holds the log's lock, and the others reach lock_timeout.
+	state := commitStateOf(conn.Conn())
+	state.keepWaiting.Store(true)
 	defer func() {
-		if err != nil {
+		if err == nil {
+			state.keepWaiting.Store(false)
+		} else {
 			_ = conn.Conn().Close(context.WithoutCancel(ctx)) // and so the pool drops it
 		}
 		conn.Release()
@@ -187,7 +199,7 @@ func (s *Server) try(ctx context.Context, batch []*write, alone bool, sent *chan
 	b := &pgx.Batch{}
 	b.Queue(lockSQL, s.lock, s.channel, s.name)
 	appended := c.append(b)
-	if err := conn.SendBatch(ctx, b).Close(); err != nil {
+	if err := replicated(conn.Conn(), conn.SendBatch(ctx, b).Close()); err != nil {
 		return false, c, err
 	}
 	if *appended == 0 {
@@ -217,7 +229,7 @@ func (s *Server) tryAlone(ctx context.Context, conn *pgx.Conn, batch []*write, s
 	if err != nil {
 		return false, sent, err
 	}
-	if committed {
+	if committed { // and replicated, because learn has confirmed every new row
 		_, err := conn.Exec(ctx, "ROLLBACK")
 		return err == nil, sent, err
 	}
@@ -231,7 +243,7 @@ func (s *Server) tryAlone(ctx context.Context, conn *pgx.Conn, batch []*write, s
 		c.append(b)
 	}
 	b.Queue("COMMIT")
-	if err := conn.SendBatch(ctx, b).Close(); err != nil {
+	if err := replicated(conn, conn.SendBatch(ctx, b).Close()); err != nil {
 		return false, unknown, err
 	}
 	s.memory.publish(c)

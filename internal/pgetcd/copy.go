@@ -35,6 +35,10 @@ func Copy(ctx context.Context, etcd *clientv3.Client, prefix string, c Config) (
 	}
 	defer conn.Close(context.WithoutCancel(ctx)) //nolint:errcheck // committed, or not
 	err = pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
+		// The transaction is idle while it reads from etcd.
+		if _, err := tx.Exec(ctx, "SET LOCAL idle_in_transaction_session_timeout = '1min'; SET LOCAL lock_timeout = '2min'"); err != nil {
+			return err
+		}
 		if _, err := tx.Exec(ctx, "SELECT pg_advisory_xact_lock($1)", c.lock()); err != nil {
 			return err
 		}
@@ -48,8 +52,8 @@ func Copy(ctx context.Context, etcd *clientv3.Client, prefix string, c Config) (
 		keys, err = copyAll(ctx, etcd, prefix, tx)
 		return err
 	})
-	if err != nil {
-		return 0, fmt.Errorf("copying the etcd: %w", err)
+	if err := replicated(conn, err); err != nil {
+		return 0, fmt.Errorf("copying the etcd: %w", withCause(err))
 	}
 	return keys, nil
 }

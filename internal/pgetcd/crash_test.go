@@ -128,7 +128,12 @@ func newAddress(t *testing.T, db *testpostgres.Server) addressFile {
 
 func (f addressFile) lead(t *testing.T, to *testpostgres.Server) {
 	t.Helper()
-	if err := os.WriteFile(string(f), []byte(to.DSN()+"\n"), 0o600); err != nil {
+	f.leadAs(t, to, "postgres")
+}
+
+func (f addressFile) leadAs(t *testing.T, to *testpostgres.Server, user string) {
+	t.Helper()
+	if err := os.WriteFile(string(f), []byte(to.DSN()+" user="+user+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -15,6 +15,9 @@
 // So revisions have one order, over all servers, and a commit's batch of transactions costs one
 // round trip and one flush of PostgreSQL.
 //
+// With synchronous standbys, the memory contains only replicated rows. A server that reads rows
+// which it did not commit itself confirms them with one more commit: see replication.go.
+//
 // A restored or promoted database may lack what was acknowledged. A server that knows a
 // revision which the log no longer has marks the store, and all servers refuse it (ErrLost). For
 // those that nobody knows, each start leaps over more revisions than can be missing: a revision

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -27,7 +28,90 @@ var (
 	ErrRights = errors.New("the role lacks rights in the database, which needs GRANT USAGE ON SCHEMA infra, and GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA infra")
 	// ErrLost is a database without commits that were acknowledged.
 	ErrLost = errors.New("the database has lost acknowledged commits")
+	// ErrUnreplicated is a commit that no synchronous standby has confirmed. It may still take effect.
+	ErrUnreplicated = errors.New("no synchronous standby of the database has confirmed the latest commit: start the standby, or change synchronous_standby_names")
+
+	errReadOnly = errors.New("the database is read-only: connect to the primary, and check default_transaction_read_only and the free disk space")
+	errLogin    = errors.New("the database refused the login: check the user, the password and pg_hba.conf")
 )
+
+// SQLSTATE codes.
+const (
+	lockNotAvailable = "55P03"
+	queryCanceled    = "57014"
+)
+
+// causes explains SQLSTATE codes. Every API client can read these texts, so they quote nothing.
+var causes = map[string]error{
+	"25006":          errReadOnly,
+	"28000":          errLogin,
+	"28P01":          errLogin,
+	"3D000":          errors.New("the database does not exist: create it, or correct its name in --database"),
+	"53100":          errors.New("the database's disk is full: free some space or enlarge the disk"),
+	"53200":          errors.New("the database is out of memory: see PostgreSQL's log"),
+	"53300":          errors.New("the database has too many connections: raise max_connections or the role's connection limit"),
+	lockNotAvailable: errors.New("another session holds a lock in the database: find it in pg_locks and pg_stat_activity"),
+	queryCanceled:    errors.New("the database canceled the statement: check statement_timeout and PostgreSQL's log"),
+}
+
+// sqlState returns the code of an error that PostgreSQL reported, or "".
+func sqlState(err error) string {
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return e.Code
+	}
+	return ""
+}
+
+// Cause explains why a reachable database failed, in words that are safe to show to any client. It
+// returns nil if the database is unreachable or restarting, or if err did not come from it.
+func Cause(err error) error {
+	if e, ok := errors.AsType[outageError](err); ok {
+		return e.cause
+	}
+	switch code := sqlState(err); {
+	case errors.Is(err, ErrUnreplicated):
+		return ErrUnreplicated
+	case causes[code] != nil:
+		return causes[code]
+	case errors.Is(err, pgconn.ErrReadOnlyConnection):
+		return errReadOnly
+	case code == "", strings.HasPrefix(code, "08"), strings.HasPrefix(code, "57P"):
+		return nil
+	default:
+		return fmt.Errorf("the database reported the error SQLSTATE %s: see PostgreSQL's log", code)
+	}
+}
+
+// withCause adds the remedy to an error for the operator, if there is one.
+func withCause(err error) error {
+	if cause := Cause(err); (causes[sqlState(err)] != nil || errors.Is(cause, errReadOnly)) && !errors.Is(err, cause) {
+		return fmt.Errorf("%w (%w)", cause, err)
+	}
+	return err
+}
+
+// outage returns what a client receives when its request has finally failed with err.
+func outage(err error) error {
+	if cause := Cause(err); cause != nil {
+		return outageError{cause}
+	}
+	return errAway
+}
+
+// outageError is a failed request with a known cause. The outcome of a write is unknown.
+type outageError struct{ cause error }
+
+func (e outageError) Error() string { return e.cause.Error() }
+func (e outageError) Unwrap() error { return e.cause }
+
+// Is marks the wait for a standby as a timeout, which the API reports as 504.
+func (e outageError) Is(target error) bool {
+	return target == context.DeadlineExceeded && errors.Is(e.cause, ErrUnreplicated)
+}
+
+// GRPCStatus avoids the code Unavailable. etcd's client would retry a read until its deadline, and
+// then report only the deadline.
+func (e outageError) GRPCStatus() *status.Status { return status.New(codes.Internal, e.Error()) }
 
 // errAway is what clients get while PostgreSQL doesn't answer. Etcd's own client tries such reads again.
 var errAway = status.Error(codes.Unavailable, "the database doesn't answer: request timed out")
@@ -53,7 +137,7 @@ func final(err error) bool {
 
 // toGRPC is the error that a client of etcd gets.
 func toGRPC(err error) error {
-	switch {
+	switch err = rightsError(err); {
 	case err == nil:
 		return nil
 	case errors.Is(err, mvcc.ErrCompacted):
@@ -64,6 +148,8 @@ func toGRPC(err error) error {
 		return rpctypes.ErrGRPCLeaseNotFound
 	case errors.Is(err, etcderrors.ErrKeyNotFound):
 		return rpctypes.ErrGRPCKeyNotFound
+	case Cause(err) != nil:
+		return outage(err)
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return status.FromContextError(err).Err()
 	case final(err):

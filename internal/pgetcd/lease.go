@@ -34,12 +34,13 @@ func (s *Server) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (*pb.L
 	if id == 0 {
 		id = rand.Int64N(1<<62) + 1
 	}
-	tag, err := s.pool.Exec(ctx, "INSERT INTO lease VALUES ($1, $2::bigint, clock_timestamp() + $2::bigint * interval '1 second') ON CONFLICT DO NOTHING", id, ttl)
+	err := s.queryRow(ctx, "INSERT INTO lease VALUES ($1, $2::bigint, clock_timestamp() + $2::bigint * interval '1 second') ON CONFLICT DO NOTHING RETURNING id",
+		[]any{id, ttl}, &id)
+	if errors.Is(err, pgx.ErrNoRows) {
+		return nil, rpctypes.ErrGRPCLeaseExist
+	}
 	if err != nil {
 		return nil, toGRPC(err)
-	}
-	if tag.RowsAffected() == 0 {
-		return nil, rpctypes.ErrGRPCLeaseExist
 	}
 	return &pb.LeaseGrantResponse{Header: s.header(), ID: id, TTL: ttl}, nil
 }
@@ -64,7 +65,7 @@ func (s *Server) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 		}
 		resp := &pb.LeaseKeepAliveResponse{Header: s.header(), ID: r.ID}
 		// One that has run out and is still there lives again: its end looks at the time again.
-		err = s.pool.QueryRow(stream.Context(), "UPDATE lease SET ends = clock_timestamp() + ttl * interval '1 second' WHERE id = $1 RETURNING ttl", r.ID).Scan(&resp.TTL)
+		err = s.queryRow(stream.Context(), "UPDATE lease SET ends = clock_timestamp() + ttl * interval '1 second' WHERE id = $1 RETURNING ttl", []any{r.ID}, &resp.TTL)
 		if err != nil && !errors.Is(err, pgx.ErrNoRows) {
 			return toGRPC(err)
 		}
@@ -77,8 +78,8 @@ func (s *Server) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 // LeaseTimeToLive implements the API's Lease.
 func (s *Server) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveRequest) (*pb.LeaseTimeToLiveResponse, error) {
 	resp := &pb.LeaseTimeToLiveResponse{ID: r.ID}
-	err := s.pool.QueryRow(ctx, "SELECT ttl, greatest(extract(epoch FROM ends - clock_timestamp()), 0)::bigint FROM lease WHERE id = $1", r.ID).
-		Scan(&resp.GrantedTTL, &resp.TTL)
+	err := s.queryRow(ctx, "SELECT ttl, greatest(extract(epoch FROM ends - clock_timestamp()), 0)::bigint FROM lease WHERE id = $1",
+		[]any{r.ID}, &resp.GrantedTTL, &resp.TTL)
 	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		resp.TTL = -1

@@ -26,7 +26,7 @@ func (s *Server) listen(ctx context.Context) {
 			return // who runs the server was told
 		}
 		if ctx.Err() == nil && err.Error() != said { // another reason may follow the first
-			klog.FromContext(ctx).Error(err, "The database is away, will try again")
+			klog.FromContext(ctx).Error(withCause(err), "The database is away, will try again")
 			said = err.Error()
 		}
 		s.since.Store(nil)
@@ -46,7 +46,9 @@ func (s *Server) hear(ctx context.Context, there func()) error {
 		return err
 	}
 	defer conn.Close(context.WithoutCancel(ctx)) //nolint:errcheck // nothing depends on it
-	if _, err := conn.Exec(ctx, "LISTEN "+pgx.Identifier{s.channel}.Sanitize()); err != nil {
+	attempt, cancel := context.WithTimeout(ctx, answers)
+	defer cancel()
+	if _, err := conn.Exec(attempt, "LISTEN "+pgx.Identifier{s.channel}.Sanitize()); err != nil {
 		return err
 	}
 	there()
@@ -57,7 +59,7 @@ func (s *Server) hear(ctx context.Context, there func()) error {
 		err := s.catchUp(attempt, conn)
 		cancel()
 		if err != nil {
-			return err
+			return s.config.diagnose(ctx, s.pool, err)
 		}
 		if err := s.heard(ctx, conn); err != nil {
 			return err

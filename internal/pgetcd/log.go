@@ -12,7 +12,7 @@ import (
 // newsSQL reads what the log has after a revision, in one snapshot with the rest: whether it
 // still has the commit that made that revision, too.
 const newsSQL = `SELECT s.format, s.compacted, coalesce(s.missing, 0), EXISTS (SELECT FROM log WHERE revision = $1 AND batch = $2),
-  l.revision, l.key, l.value, l.created, l.version, l.lease, l.batch
+  (SELECT current_setting('synchronous_standby_names') <> ''), l.revision, l.key, l.value, l.created, l.version, l.lease, l.batch
 FROM store s LEFT JOIN log l ON l.revision > $1 ORDER BY l.revision, l.part`
 
 // news is its answer.
@@ -20,6 +20,7 @@ type news struct {
 	format             int
 	compacted, missing int64
 	same               bool
+	synchronous        bool // commits wait for standbys
 	items              []*item
 	batch              int64 // of the last item
 }
@@ -36,7 +37,7 @@ func readNews(rows pgx.Rows) (n news, err error) {
 	for rows.Next() {
 		i := &item{}
 		var revision, created, version, lease, batch *int64 // nil: there is nothing new
-		if err := rows.Scan(&n.format, &n.compacted, &n.missing, &n.same, &revision, &i.key, &i.value, &created, &version, &lease, &batch); err != nil {
+		if err := rows.Scan(&n.format, &n.compacted, &n.missing, &n.same, &n.synchronous, &revision, &i.key, &i.value, &created, &version, &lease, &batch); err != nil {
 			return n, err
 		}
 		if revision == nil {
@@ -104,6 +105,9 @@ func (s *Server) learn(ctx context.Context, known view, rows pgx.Rows) error {
 		}
 		return err
 	}
+	if err := s.confirm(ctx, n); err != nil {
+		return rightsError(err)
+	}
 	s.memory.learn(known, n)
 	return nil
 }
@@ -115,10 +119,12 @@ func (s *Server) check(known view, n news) error {
 		return fmt.Errorf("%w: it has format %d, this one knows %d", ErrFormat, n.format, len(steps))
 	case n.missing != 0:
 		return lostError(n.missing)
-	case known.batch == 0 && n.last() >= known.revision, n.same:
+	case known.batch == 0 && n.last() >= known.revision:
 		return nil
-	case known.revision < n.compacted:
+	case known.revision < n.compacted: // even if the known row remains, later deletions may be gone
 		return errBehind
+	case n.same:
+		return nil
 	}
 	return lostError(known.revision)
 }
@@ -191,6 +197,9 @@ func (s *Server) tellLoss(ctx context.Context, missing int64) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
 	defer cancel()
 	return pgx.BeginFunc(ctx, s.pool, func(tx pgx.Tx) error {
+		if _, err := tx.Exec(ctx, "SET LOCAL lock_timeout = 0"); err != nil {
+			return err
+		}
 		if _, err := tx.Exec(ctx, lockSQL, s.lock, s.channel, s.name); err != nil {
 			return err
 		}

@@ -38,16 +38,17 @@ func (s *Server) reader(ctx context.Context) {
 			attempt, cancel := context.WithTimeout(ctx, answers)
 			err := rightsError(s.lookUp(attempt))
 			cancel()
+			err = s.config.diagnose(ctx, s.pool, err)
 			var left []*look
 			for _, l := range waiting {
 				switch {
 				case err == nil || final(err):
 					l.err = err
-				case time.Now().Before(l.until):
+				case time.Now().Before(l.until) && !errors.Is(err, ErrUnreplicated): // that has waited already
 					left = append(left, l)
 					continue
 				default:
-					l.err = errAway
+					l.err = outage(err)
 				}
 				close(l.done)
 			}

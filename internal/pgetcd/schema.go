@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 )
@@ -36,10 +37,29 @@ INSERT INTO store (format) VALUES (0)`}
 // makeTables is the remedy where a role may not.
 const makeTables = "let a role that may make them, by infra-apiserver migrate-store --database=…"
 
+// migrateTimeout limits a migration, including its wait for the migrations of other servers.
+const migrateTimeout = 30 * time.Second
+
 // Migrate makes the tables, or brings them up to date. Any number of servers may do so at once;
 // one that is stopped on its way leaves nothing. Where nothing is to do, it needs no right to.
 func Migrate(ctx context.Context, c Config) error {
 	c.complete()
+	attempts, cancel := context.WithTimeout(ctx, migrateTimeout)
+	defer cancel()
+	for {
+		err := migrate(attempts, c)
+		if isTimeout(err) {
+			if conn, failed := c.connect(ctx); failed == nil {
+				err = errors.Join(c.diagnose(ctx, conn, err), conn.Close(ctx))
+			}
+		}
+		if sqlState(err) != lockNotAvailable {
+			return withCause(err)
+		}
+	}
+}
+
+func migrate(ctx context.Context, c Config) error {
 	conn, err := c.connect(ctx)
 	if err != nil {
 		return err
@@ -69,7 +89,7 @@ func Migrate(ctx context.Context, c Config) error {
 		_, err := tx.Exec(ctx, "UPDATE store SET format = $1", len(steps))
 		return err
 	})
-	if err = rightsError(err); errors.Is(err, ErrRights) {
+	if err = rightsError(replicated(conn, err)); errors.Is(err, ErrRights) {
 		return fmt.Errorf("%w: %s", err, makeTables)
 	}
 	return err

@@ -82,10 +82,10 @@ type Server struct {
 func Start(ctx context.Context, c Config) (_ *Server, err error) {
 	c.complete()
 	if err := c.checkConnection(ctx); err != nil {
-		return nil, fmt.Errorf("database: %w", err)
+		return nil, fmt.Errorf("database: %w", withCause(err))
 	}
 	if err := Migrate(ctx, c); err != nil {
-		return nil, fmt.Errorf("database: %w", err)
+		return nil, fmt.Errorf("database: %w", withCause(err))
 	}
 	s := &Server{
 		config: c, lock: c.lock(), channel: "pgetcd_" + c.Schema, name: strconv.FormatInt(rand.Int64(), 36),
@@ -95,7 +95,7 @@ func Start(ctx context.Context, c Config) (_ *Server, err error) {
 	defer func() {
 		if err != nil {
 			s.Close()
-			err = fmt.Errorf("database: %w", err)
+			err = fmt.Errorf("database: %w", withCause(err))
 		}
 	}()
 	if s.pool, err = c.pool(s.ctx); err != nil {

@@ -112,6 +112,7 @@ func TestCutOffOverACompaction(t *testing.T) {
 	store, db := newStore(t), database(t)
 	one := client(t, start(t, store))
 	put(t, one, "a", "before")
+	put(t, one, "deleted", "before")
 	db.Exec(t, "CREATE ROLE other LOGIN SUPERUSER")
 	cutOff := store
 	cutOff.Database = strings.Replace(store.Database, "user=postgres", "user=other", 1)
@@ -120,12 +121,16 @@ func TestCutOffOverACompaction(t *testing.T) {
 	db.Exec(t, "ALTER ROLE other NOLOGIN")
 	db.Exec(t, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'other'")
 	put(t, one, "a", "meanwhile")
+	must[*clientv3.DeleteResponse](t)(one.Delete(t.Context(), "deleted"))
 	put(t, one, "b", "")
 	must[*clientv3.DeleteResponse](t)(one.Delete(t.Context(), "b"))
 	must[*clientv3.CompactResponse](t)(one.Compact(t.Context(), put(t, one, "a", "after")))
 	db.Exec(t, "ALTER ROLE other LOGIN")
 	if got := value(t, other, "a"); got != "after" {
 		t.Errorf("it reads %q", got)
+	}
+	if got := value(t, other, "deleted"); got != "" {
+		t.Errorf("a deleted key is still %q", got)
 	}
 	if r := <-watch; r.CompactRevision == 0 {
 		t.Errorf("its watch is told %+v", r)

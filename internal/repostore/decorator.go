@@ -166,5 +166,5 @@ func answered(ctx context.Context, read func(context.Context) error) error {
 	if err != nil && within.Err() != nil && ctx.Err() == nil {
 		return unavailable(errNoEtcd)
 	}
-	return err
+	return readOutage(err)
 }

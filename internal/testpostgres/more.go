@@ -143,3 +143,13 @@ func (s *Server) Restore(t testing.TB, file string) {
 		t.Fatalf("psql: %v: %s", err, s.log.String())
 	}
 }
+
+// Psql fails the test unless psql can log in with a connection string.
+func (s *Server) Psql(t testing.TB, address string) {
+	t.Helper()
+	cmd := s.program("psql", "--no-psqlrc", "--no-password", "-c", "SELECT", address)
+	cmd.Env = append(os.Environ(), "HOME="+s.dir) // it looks for client certificates there
+	if err := cmd.Run(); err != nil {
+		t.Fatalf("psql %q: %v: %s", address, err, s.log.String())
+	}
+}

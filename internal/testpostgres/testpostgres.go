@@ -98,6 +98,8 @@ func (s *Server) program(name string, args ...string) *exec.Cmd {
 	path := name
 	if found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/" + name); len(found) > 0 {
 		path = slices.Max(found)
+	} else if found, err := exec.LookPath("/usr/sbin/" + name); err == nil {
+		path = found
 	}
 	cmd := exec.Command(path, args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, &s.log, &s.log

@@ -122,6 +122,9 @@ func (o *Options) needsOfDatabase(ctx context.Context) error {
 			return startup.PublicError(public.Error()).Because(err)
 		}
 	}
+	if cause := pgetcd.Cause(err); cause != nil {
+		return startup.PublicError(cause.Error()).Because(err)
+	}
 	return startup.PublicError("the database can't be reached").Because(err)
 }
 

@@ -1,0 +1,81 @@
+package pgetcd
+
+import (
+	"context"
+	"errors"
+
+	"github.com/jackc/pgx/v5"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/server/v3/storage/mvcc"
+)
+
+// compactRows is the number of rows of history that one transaction compacts, unless that times out.
+const compactRows = 1000
+
+// batchEndSQL finds the revision that is $3 rows after revision $1, but not after revision $2.
+const batchEndSQL = "SELECT least($2::bigint, (SELECT revision FROM log WHERE revision > $1 ORDER BY revision OFFSET $3 LIMIT 1))"
+
+// compactSQL deletes what no read or watch from revision $2 on needs, in what came since the
+// compaction before it, $1: versions that another one has replaced by then, and deletions. The
+// last row of the log always stays.
+const compactSQL = `WITH since AS (SELECT revision, key, version, replaced FROM log WHERE revision >= $1 AND revision <= $2),
+  gone AS (SELECT replaced AS revision, key FROM since WHERE replaced > 0 UNION SELECT revision, key FROM since WHERE version = 0 AND revision < $2)
+DELETE FROM log USING gone WHERE log.revision = gone.revision AND log.key = gone.key`
+
+// Compact implements the API's KV. Each batch is a complete compaction up to an earlier revision,
+// so an interrupted call keeps its progress.
+func (s *Server) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.CompactionResponse, error) {
+	is, err := s.current(ctx)
+	if err != nil {
+		return nil, toGRPC(err)
+	}
+	if r.Revision > is.revision {
+		return nil, toGRPC(mvcc.ErrFutureRev)
+	}
+	for rows := compactRows; ; {
+		reached, err := s.compactBatch(ctx, r.Revision, rows)
+		tooSlow := sqlState(err) == queryCanceled || errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, ErrUnreplicated)
+		switch {
+		case tooSlow && rows > 1 && ctx.Err() == nil:
+			rows /= 10
+		case tooSlow && ctx.Err() == nil:
+			return nil, outage(err)
+		case err != nil:
+			return nil, toGRPC(err)
+		case reached == r.Revision:
+			ctx, cancel := context.WithTimeout(ctx, answers)
+			err = s.catchUp(ctx, s.pool) // so that this server knows of it at once
+			cancel()
+			return &pb.CompactionResponse{Header: s.header()}, toGRPC(err)
+		}
+	}
+}
+
+// compactBatch compacts about that many rows toward target, and returns the revision that it reached.
+func (s *Server) compactBatch(ctx context.Context, target int64, rows int) (reached int64, err error) {
+	err = s.withConn(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+		return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
+			var before int64
+			err := tx.QueryRow(ctx, "SELECT compacted FROM store WHERE compacted < $1 FOR UPDATE", target).Scan(&before)
+			if errors.Is(err, pgx.ErrNoRows) {
+				return mvcc.ErrCompacted
+			}
+			if err != nil {
+				return err
+			}
+			if err := tx.QueryRow(ctx, batchEndSQL, before, target, rows-1).Scan(&reached); err != nil {
+				return err
+			}
+			// These joins would read the whole log for each batch.
+			if _, err := tx.Exec(ctx, "SET LOCAL enable_hashjoin = off; SET LOCAL enable_mergejoin = off"); err != nil {
+				return err
+			}
+			if _, err := tx.Exec(ctx, compactSQL, before, reached); err != nil {
+				return err
+			}
+			_, err = tx.Exec(ctx, "UPDATE store SET compacted = $1", reached)
+			return err
+		})
+	})
+	return reached, err
+}

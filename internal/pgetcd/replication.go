@@ -1,0 +1,84 @@
+package pgetcd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync/atomic"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// PostgreSQL commits locally and then waits for its synchronous standbys. If a cancellation, a
+// terminated backend or a restart interrupts that wait, the rows become visible although a failover
+// would lose them. A row therefore enters a server's memory, the source of all reads and watches,
+// in only two ways:
+//
+//   - The server committed the row, and the wait was not interrupted (replicated).
+//   - The server read the row, and then a later commit was replicated (confirm). Standbys receive
+//     commits in order, so they have the row too.
+
+// confirmSQL locks a row in the weakest mode. That changes no data, but it writes to the WAL, so its
+// commit waits for the standbys. It finds nothing if a failover has lost the row in the meantime.
+const confirmSQL = "SELECT FROM log WHERE revision = $1 AND batch = $2 LIMIT 1 FOR KEY SHARE"
+
+// confirm returns nil once the synchronous standbys, if there are any, have all rows of n.
+func (s *Server) confirm(ctx context.Context, n news) error {
+	known, _ := s.memory.now()
+	if !n.synchronous || len(n.items) == 0 || n.last() == known.revision && n.batch == known.batch {
+		return nil
+	}
+	return s.withConn(ctx, func(ctx context.Context, conn *pgx.Conn) error {
+		tag, err := conn.Exec(ctx, confirmSQL, n.last(), n.batch)
+		if err == nil && tag.RowsAffected() == 0 {
+			return fmt.Errorf("revision %d disappeared before its replication was confirmed", n.last())
+		}
+		return err
+	})
+}
+
+// commitState tracks the waits for replication on one connection.
+type commitState struct {
+	// interrupted is set when PostgreSQL warns that it stopped waiting. It still reports success.
+	interrupted atomic.Bool
+	// keepWaiting suppresses the cancel request that pgx sends when it abandons the connection. The
+	// commit then stays invisible until it is replicated, and reads continue in the meantime.
+	keepWaiting atomic.Bool
+}
+
+const commitStateKey = "commitState"
+
+// trackCommits attaches a commitState to the one connection that is made from config.
+func trackCommits(config *pgx.ConnConfig) {
+	state, dial := &commitState{}, config.DialFunc
+	config.AfterConnect = func(_ context.Context, conn *pgconn.PgConn) error {
+		conn.CustomData()[commitStateKey] = state
+		return nil
+	}
+	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
+		// The warning has no code of its own, and its text is translated.
+		if n.Routine == "SyncRepWaitForLSN" {
+			state.interrupted.Store(true)
+		}
+	}
+	config.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
+		if state.keepWaiting.Load() { // an established connection dials only to cancel
+			return nil, errors.ErrUnsupported
+		}
+		return dial(ctx, network, address)
+	}
+}
+
+func commitStateOf(conn *pgx.Conn) *commitState {
+	return conn.PgConn().CustomData()[commitStateKey].(*commitState)
+}
+
+// replicated returns the real result of a commit on conn that returned err.
+func replicated(conn *pgx.Conn, err error) error {
+	if commitStateOf(conn).interrupted.Swap(false) {
+		return ErrUnreplicated
+	}
+	return err
+}
