@@ -13,7 +13,7 @@ import (
 )
 
 // Account is that of an AtprotoRepo, whose records of the market are read and written
-// through the API.
+// through the API. A 429 or 503 is returned at once; apierrors.SuggestsClientDelay gives its delay.
 type Account struct {
 	// API is the client of the AtprotoRepo's workspace.
 	API rest.Interface
@@ -35,7 +35,7 @@ func (a Account) path(method string) []string {
 // Get reads a record; nil: it isn't there.
 func (a Account) Get(ctx context.Context, key atproto.Key) (*atproto.Record, error) {
 	raw, err := answer(a.API.Get().Resource("atprotorepos").Name(a.Repo).SubResource(a.path("getRecord")...).
-		Param("collection", key.Collection).Param("rkey", key.RKey).Do(ctx))
+		Param("collection", key.Collection).Param("rkey", key.RKey).MaxRetries(0).Do(ctx))
 	if isNoRecord(err) {
 		return nil, nil
 	}
@@ -54,7 +54,7 @@ func (a Account) List(ctx context.Context, collection string) (map[string]*atpro
 	records := map[string]*atproto.Record{}
 	for cursor := ""; ; {
 		raw, err := answer(a.API.Get().Resource("atprotorepos").Name(a.Repo).SubResource(a.path("listRecords")...).
-			Param("collection", collection).Param("limit", "100").Param("cursor", cursor).Do(ctx))
+			Param("collection", collection).Param("limit", "100").Param("cursor", cursor).MaxRetries(0).Do(ctx))
 		if err != nil {
 			return nil, fmt.Errorf("own records %s: %w", collection, err)
 		}
@@ -95,7 +95,7 @@ func (a Account) post(ctx context.Context, method string, key atproto.Key, in ma
 		return fmt.Errorf("own record %s: %w", key.Path(), err)
 	}
 	err = a.API.Post().Resource("atprotorepos").Name(a.Repo).SubResource(a.path(method)...).
-		SetHeader("Content-Type", "application/json").Body(body).Do(ctx).Error()
+		SetHeader("Content-Type", "application/json").Body(body).MaxRetries(0).Do(ctx).Error()
 	if err != nil {
 		return fmt.Errorf("own record %s: %w", key.Path(), err)
 	}

@@ -90,7 +90,7 @@ func (c *Clients) in(workspace string) (*inWorkspace, error) {
 	if err != nil {
 		return nil, err
 	}
-	made := &inWorkspace{socialweb.New(ours), hosting.New(hosted)}
+	made := &inWorkspace{socialweb.New(noRetry{ours}), hosting.New(noRetry{hosted})}
 	c.made.Add(workspace, made)
 	return made, nil
 }

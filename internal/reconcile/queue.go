@@ -35,14 +35,15 @@ type Key interface {
 // Queue is the objects that wait to be reconciled.
 type Queue[K Key] struct {
 	workqueue.TypedRateLimitingInterface[K]
-	clock clock.WithTicker
-	looks looks[K]
+	clock   clock.WithTicker
+	looks   looks[K]
+	backoff workqueue.TypedRateLimiter[K]
 }
 
 // NewQueue makes one, whose metrics have the name.
 func NewQueue[K Key](name string, c clock.WithTicker) *Queue[K] {
 	limiter := workqueue.NewTypedItemExponentialFailureRateLimiter[K](firstRetry, lastRetry)
-	return &Queue[K]{clock: c, TypedRateLimitingInterface: workqueue.NewTypedRateLimitingQueueWithConfig(limiter,
+	return &Queue[K]{clock: c, backoff: limiter, TypedRateLimitingInterface: workqueue.NewTypedRateLimitingQueueWithConfig(limiter,
 		workqueue.TypedRateLimitingQueueConfig[K]{Name: name, Clock: c})}
 }
 
@@ -99,7 +100,7 @@ func (q *Queue[K]) work(ctx context.Context, k K, reconcile func(context.Context
 		return
 	case err != nil:
 		log.Info("Not reconciled, will try again", "err", err, "failures", q.NumRequeues(k)+1)
-		q.AddRateLimited(k)
+		q.AddAfter(k, q.retryDelay(k, err))
 		return
 	}
 	q.Forget(k)
@@ -107,4 +108,12 @@ func (q *Queue[K]) work(ctx context.Context, k K, reconcile func(context.Context
 		next = at
 		q.AddAfter(k, max(at.Sub(q.clock.Now()), 0))
 	}
+}
+
+// retryDelay counts a failure and returns the backoff, or the server's Retry-After if that is
+// longer. It only sets a timer: an event such as a release, or an earlier timer, still
+// reconciles the object on time.
+func (q *Queue[K]) retryDelay(k K, err error) time.Duration {
+	seconds, _ := apierrors.SuggestsClientDelay(err)
+	return max(q.backoff.When(k), time.Duration(seconds)*time.Second)
 }
