@@ -73,7 +73,7 @@ type Options struct {
 // NewOptions returns the defaults.
 func NewOptions() *Options {
 	o := &Options{
-		Recommended:      genericoptions.NewRecommendedOptions(EtcdPrefix, Codecs.LegacyCodec(storedVersions...)),
+		Recommended:      genericoptions.NewRecommendedOptions(EtcdPrefix, storageCodec{Codecs.LegacyCodec(storedVersions...)}),
 		Repos:            &RepoOptions{},
 		KCP:              NewKCPOptions(),
 		Quota:            NewQuotaOptions(),

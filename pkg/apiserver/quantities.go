@@ -9,6 +9,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 	"sigs.k8s.io/yaml"
+
+	"socialweb.computer/infra-apiserver/pkg/registry/quantity"
 )
 
 // hasQuantities finds the bodies that are worth to be parsed.
@@ -26,6 +28,10 @@ var hasThem = regexp.MustCompile(`\.(resources|capacity|largestGuest|workloads\[
 // `cpu: 1000m` would else be at odds with whoever owns the same, which is stored as 1. The
 // error names what is none: a decoder doesn't say where it was.
 func canonicalQuantities(body []byte) ([]byte, error) {
+	// Applies and strategic merge patches reach the typed object without a serializer.
+	if err := checkQuantities(body); err != nil {
+		return nil, err
+	}
 	if !mayHaveQuantities(body) || !hasQuantities.Match(body) {
 		return body, nil
 	}
@@ -68,6 +74,9 @@ func canonicalize(v any, at *field.Path) (changed bool, err error) {
 			text, err := json.Marshal(e)
 			if err != nil {
 				return false, err
+			}
+			if quantity.Excessive(string(text)) { // YAML and JSON can read one body differently
+				return false, fmt.Errorf("%s: %w", at.Child(key), quantity.ErrExcessive)
 			}
 			var q resource.Quantity
 			if err := q.UnmarshalJSON(text); err != nil && !hasThem.MatchString(at.String()) {

@@ -45,6 +45,8 @@ func (c textCodecs) SupportedMediaTypes() []runtime.SerializerInfo {
 	var text []runtime.SerializerInfo
 	for _, info := range c.CodecFactory.SupportedMediaTypes() {
 		if info.MediaType == runtime.ContentTypeJSON || info.MediaType == runtime.ContentTypeYAML {
+			info.Serializer = checkedSerializer{info.Serializer}
+			info.StrictSerializer = checkedSerializer{info.StrictSerializer}
 			text = append(text, info)
 		}
 	}

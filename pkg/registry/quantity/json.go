@@ -1,0 +1,96 @@
+package quantity
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"strconv"
+
+	"k8s.io/apimachinery/pkg/util/validation/field"
+)
+
+// isField reports whether a field of this name is a quantity when it occurs in a spec or status.
+func isField(name string) bool { return name == "cpu" || name == "memory" || name == "storage" }
+
+// CheckJSON returns an error that names the first excessive quantity in an object or merge patch.
+// Malformed JSON is left for the decoder to report.
+func CheckJSON(data []byte) error {
+	if !suspect(data) && !bytes.Contains(data, []byte(`\u`)) {
+		return nil
+	}
+	if found := find(data); len(found) > 0 {
+		return fmt.Errorf("%s: %.40q: %w", found[0].path, found[0].value, ErrExcessive)
+	}
+	return nil
+}
+
+// ClampJSON replaces the excessive quantities in an object that the server encoded. It
+// does not modify data.
+func ClampJSON(data []byte) []byte {
+	if !suspect(data) {
+		return data
+	}
+	var out []byte
+	var copied int64
+	for _, f := range find(data) {
+		out = append(append(out, data[copied:f.start]...), ':')
+		out, copied = strconv.AppendQuote(out, nearest(f.value)), f.end
+	}
+	return append(out, data[copied:]...)
+}
+
+// suspect is a quick test that rules out most documents. It does not see through escapes.
+func suspect(data []byte) bool {
+	named := bytes.Contains(data, []byte(`"cpu"`)) || bytes.Contains(data, []byte(`"memory"`)) || bytes.Contains(data, []byte(`"storage"`))
+	return named && Excessive(data)
+}
+
+// occurrence is an excessive quantity. Its offsets include the colon before the value.
+type occurrence struct {
+	path       *field.Path
+	value      string
+	start, end int64
+}
+
+// find reads tokens instead of building a map, because a decoder parses every value of a
+// repeated key and a map would keep only the last one.
+func find(data []byte) []occurrence {
+	if !json.Valid(data) { // Valid also limits the depth
+		return nil
+	}
+	s := scanner{decoder: json.NewDecoder(bytes.NewReader(data))}
+	s.decoder.UseNumber()
+	s.value(nil, "", false)
+	return s.found
+}
+
+// scanner walks valid JSON, for which Token cannot fail.
+type scanner struct {
+	decoder *json.Decoder
+	found   []occurrence
+}
+
+// value consumes the value of the field name. Labels and annotations may have any key, so only
+// spec and status are checked.
+func (s *scanner) value(path *field.Path, name string, checked bool) {
+	start := s.decoder.InputOffset()
+	token, _ := s.decoder.Token()
+	switch token {
+	case json.Delim('{'):
+		for s.decoder.More() {
+			token, _ = s.decoder.Token()
+			key, _ := token.(string)
+			s.value(path.Child(key), key, checked || key == "spec" || key == "status")
+		}
+		_, _ = s.decoder.Token()
+	case json.Delim('['):
+		for i := 0; s.decoder.More(); i++ {
+			s.value(path.Index(i), "", checked)
+		}
+		_, _ = s.decoder.Token()
+	default:
+		if checked && isField(name) && Excessive(fmt.Sprint(token)) {
+			s.found = append(s.found, occurrence{path, fmt.Sprint(token), start, s.decoder.InputOffset()})
+		}
+	}
+}

@@ -1,0 +1,63 @@
+// Package quantity protects against Kubernetes quantities that take unbounded time to parse or
+// compare. resource.Quantity expands an exponent to all of its digits, so 1e999999999 has to be
+// recognized while it is still text.
+package quantity
+
+import (
+	"errors"
+	"strconv"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+)
+
+const (
+	maxDigits         = 64
+	maxExponentDigits = 2
+)
+
+// ErrExcessive is the error for a quantity that is too expensive to parse.
+var ErrExcessive = errors.New("a quantity can have at most 64 digits and a two-digit exponent: write it like 2, 500m or 4Gi")
+
+// Parse is resource.ParseQuantity for untrusted input.
+func Parse(s string) (resource.Quantity, error) {
+	if Excessive(s) {
+		return resource.Quantity{}, ErrExcessive
+	}
+	return resource.ParseQuantity(s)
+}
+
+// Excessive reports whether text contains a number with too many digits or too large an
+// exponent. It does not allocate, so it can also screen a whole document.
+func Excessive[T string | []byte](text T) bool {
+	digits, limit := 0, maxDigits
+	for i := range len(text) {
+		switch c := text[i]; {
+		case c >= '0' && c <= '9':
+			digits++
+			if digits > maxDigits {
+				return true
+			}
+		case c == '.':
+		case c == 'e' || c == 'E':
+			digits, limit = 0, maxExponentDigits
+		case (c == '+' || c == '-') && digits == 0:
+		case digits > limit && !continuesWord(c):
+			return true
+		default:
+			digits, limit = 0, maxDigits
+		}
+	}
+	return digits > limit
+}
+
+// continuesWord excludes most hashes and UIDs: nothing follows the exponent of a quantity.
+func continuesWord(c byte) bool { return c == '-' || c >= 'a' && c <= 'z' }
+
+// nearest returns a harmless quantity that is close to an excessive one.
+func nearest(s string) string {
+	const largest = 1e18
+	number := strings.TrimRight(strings.TrimSpace(s), "inumkKMGTPE")
+	f, _ := strconv.ParseFloat(number, 64) // infinite or zero when out of range
+	return strconv.FormatFloat(max(-largest, min(f, largest)), 'f', 9, 64) + strings.TrimSpace(s)[len(number):]
+}
