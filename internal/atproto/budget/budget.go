@@ -74,6 +74,12 @@ type WritePoints struct {
 	paused time.Time
 }
 
+// SameWindow reports whether both describe the same period of the same limit. The PDS rounds
+// Reset to seconds.
+func (p WritePoints) SameWindow(other WritePoints) bool {
+	return p.Limit == other.Limit && p.Reset.Sub(other.Reset).Abs() <= time.Second
+}
+
 // New makes the budget of a host, a base URL as pdsnet.NormalizeHost gives it.
 func New(host string, o Options) *Budget {
 	b := &Budget{host: host, clock: o.Clock, maxWait: o.MaxWait, lead: make(chan struct{}, 1), accounts: lru.New(accountsKept)}
@@ -114,6 +120,15 @@ func (b *Budget) WritePoints(did string) (WritePoints, bool) {
 		return WritePoints{}, false
 	}
 	return *p, true
+}
+
+// WritesUnlimited reports whether the PDS has answered a write of the account and has never
+// reported a limit.
+func (b *Budget) WritesUnlimited(did string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	p := b.account(did)
+	return p != nil && p.Limit == 0
 }
 
 // account is what is known of an account; nil: nothing. b.mu is held.
@@ -164,7 +179,7 @@ func (b *Budget) refuse(wait time.Duration, why string) error {
 // one to a login nothing (atproto.PasswordAuth holds off itself), any other the host.
 func (b *Budget) Observe(r Request, status int, h http.Header) {
 	limit, left, limited := pointsOf(h)
-	if status != http.StatusTooManyRequests && !(limited && r.Write) {
+	if status != http.StatusTooManyRequests && !(r.Write && (limited || status == http.StatusOK)) {
 		return
 	}
 	now := b.clock.Now()
@@ -178,6 +193,9 @@ func (b *Budget) Observe(r Request, status int, h http.Header) {
 			b.accounts.Add(r.Account, p)
 		}
 		if reset, ok := resetOf(h, now); ok && limited {
+			if now.Before(p.Reset) && p.SameWindow(WritePoints{Limit: limit, Reset: reset}) {
+				left = min(left, p.Left) // responses can arrive out of order
+			}
 			p.Limit, p.Left, p.Reset = limit, left, reset
 		}
 		if status == http.StatusTooManyRequests {

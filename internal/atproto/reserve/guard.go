@@ -1,0 +1,106 @@
+package reserve
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"k8s.io/utils/clock"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/budget"
+)
+
+// admitTimeout limits how long a write waits for other writes and for a scan.
+const admitTimeout = 5 * time.Second
+
+// Guard admits the writes to one repository. A nil Guard admits every write.
+type Guard struct {
+	repo   atproto.Repo
+	budget *budget.Budget
+	clock  clock.PassiveClock
+	// turn serializes all but essential writes, so that each is decided on the response to the
+	// previous one.
+	turn chan struct{}
+
+	mu sync.Mutex // guards the scans and their contents
+	// last is the latest complete scan, and next is the scan in progress. Either may be nil.
+	last, next *scan
+}
+
+// NewGuard returns a Guard for a repository whose responses b observes.
+func NewGuard(repo atproto.Repo, b *budget.Budget, c clock.PassiveClock) *Guard {
+	return &Guard{repo: repo, budget: b, clock: c, turn: make(chan struct{}, 1)}
+}
+
+// Do calls send, which performs w, unless w would spend reserved points.
+func (g *Guard) Do(ctx context.Context, w Write, send func() error) error {
+	if g == nil || g.budget.WritesUnlimited(g.repo.DID()) {
+		return send()
+	}
+	if w.Priority != Essential {
+		ctx, cancel := context.WithTimeout(ctx, admitTimeout)
+		defer cancel()
+		select {
+		case g.turn <- struct{}{}:
+			defer func() { <-g.turn }()
+		case <-ctx.Done():
+			return g.busy()
+		}
+		if err := g.admit(ctx, w); err != nil {
+			return err
+		}
+	}
+	err := send()
+	g.sent(w, err)
+	return err
+}
+
+func (g *Guard) busy() error {
+	return &atproto.RateLimitError{Host: g.repo.Host(), RetryAfter: time.Second, Local: true}
+}
+
+func (g *Guard) admit(ctx context.Context, w Write) error {
+	points, known := g.budget.WritePoints(g.repo.DID())
+	window := Window{points.Limit, points.Left}
+	if !known || window.leaves(owed{window.Limit, window.Limit}, w) {
+		return nil // only a write's response reports the points
+	}
+	if !window.leaves(owed{}, w) {
+		return g.refuse(points)
+	}
+	err := g.refresh(ctx, points, w)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	switch {
+	case g.last == nil && err != nil && ctx.Err() == nil:
+		return err
+	case g.last == nil:
+		return g.busy()
+	case !Allow(window, &g.last.ledger, w):
+		return g.refuse(points)
+	}
+	return nil
+}
+
+// refuse asks for a retry before the reset, because finished deals can free reserved points.
+func (g *Guard) refuse(points budget.WritePoints) error {
+	wait := max(time.Second, min(points.Reset.Sub(g.clock.Now()), scanLifetime))
+	return &RefusedError{atproto.RateLimitError{Host: g.repo.Host(), RetryAfter: wait, Local: true}, points.Reset}
+}
+
+// sent updates the ledgers. If the outcome is unknown, a new request is assumed to exist.
+func (g *Guard) sent(w Write, err error) {
+	if err != nil && (w.Priority != Request || !errors.Is(err, atproto.ErrUnknownOutcome)) {
+		return
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, s := range []*scan{g.last, g.next} {
+		if s != nil {
+			s.ledger.Record(w.Key, w.Value)
+			s.expected.Left -= w.Cost()
+		}
+	}
+}

@@ -1,0 +1,104 @@
+package reserve
+
+import (
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/lexicons"
+)
+
+// collections are the collections that a Ledger is built from.
+var collections = []string{lexicons.MarketRFP, lexicons.MarketBid, lexicons.MarketAward, lexicons.MarketReceipt}
+
+// Ledger tracks the writes that an account's deals still need. The zero value is empty.
+type Ledger struct {
+	deals map[dealKey]deal
+	total owed
+}
+
+// dealKey identifies an rfp and its award, or a bid and its receipt. Each pair shares a key.
+type dealKey struct {
+	bidder bool
+	rkey   string
+}
+
+type deal struct {
+	published bool  // the rfp or bid exists
+	stage     stage // of the award or receipt
+}
+
+type stage int
+
+const (
+	undecided stage = iota
+	awarded
+	claimed
+	held
+	finished
+)
+
+// owed is the points needed to release all guests, and to fulfil and release all open requests.
+type owed struct{ guests, requests int }
+
+func (d deal) owed() owed {
+	switch {
+	case d.stage == awarded: // the edit or deletion of the deployment, and the release
+		return owed{guests: 2 * putCost}
+	case d.stage == claimed: // the held receipt and the final receipt
+		return owed{guests: 2 * putCost}
+	case d.stage == held:
+		return owed{guests: putCost}
+	case d.stage == undecided && d.published: // the award or claim, and then as above
+		return owed{requests: 3 * putCost}
+	}
+	return owed{}
+}
+
+// stageOf returns the stage of an award or a receipt.
+func stageOf(collection string, value map[string]any) stage {
+	switch state := value["state"]; {
+	case value == nil:
+		return undecided
+	case collection == lexicons.MarketAward && value["release"] == nil:
+		return awarded
+	case collection == lexicons.MarketAward, state == "released", state == "ended", state == "failed":
+		return finished
+	case state == "claimed":
+		return claimed
+	}
+	return held
+}
+
+// Record notes a record's value, or its deletion if value is nil. Records that are not part of a
+// deal are ignored.
+func (l *Ledger) Record(key atproto.Key, value map[string]any) {
+	if l.deals == nil {
+		l.deals = map[dealKey]deal{}
+	}
+	l.total = l.owedAfter(Write{Key: key, Value: value})
+	k, d := l.dealAfter(key, value)
+	if l.deals[k] = d; d == (deal{}) {
+		delete(l.deals, k)
+	}
+}
+
+func (l *Ledger) dealAfter(key atproto.Key, value map[string]any) (dealKey, deal) {
+	k := dealKey{key.Collection == lexicons.MarketBid || key.Collection == lexicons.MarketReceipt, key.RKey}
+	d := l.deals[k]
+	switch key.Collection {
+	case lexicons.MarketRFP, lexicons.MarketBid:
+		d.published = value != nil
+	case lexicons.MarketAward, lexicons.MarketReceipt:
+		d.stage = stageOf(key.Collection, value)
+	}
+	return k, d
+}
+
+func (l *Ledger) owedAfter(w Write) owed {
+	k, d := l.dealAfter(w.Key, w.Value)
+	before, after := l.deals[k].owed(), d.owed()
+	return owed{l.total.guests - before.guests + after.guests, l.total.requests - before.requests + after.requests}
+}
+
+// closesUnpublished reports whether w closes an rfp that was never written.
+func (l *Ledger) closesUnpublished(w Write) bool {
+	return w.Key.Collection == lexicons.MarketAward && w.Value["bid"] == nil && !l.deals[dealKey{rkey: w.Key.RKey}].published
+}

@@ -1,0 +1,85 @@
+package reserve
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/budget"
+)
+
+const (
+	// scanLifetime is how long a scan is used when there is no sign of another writer.
+	scanLifetime = time.Minute
+	pageSize     = 100
+	// pagesPerWrite is how many pages one write waits for. Later writes continue a longer scan.
+	pagesPerWrite = 16
+	// pausePerPage delays the next scan for each further page, so that scanning a long history
+	// uses about 5% of the reference PDS's request limit.
+	pausePerPage = 2 * time.Second
+	// owedPerPoint is the most that a spent point adds to the reserve: an rfp costs one put and
+	// commits the account to three more.
+	owedPerPoint = 3
+)
+
+// scan is a ledger read from the repository and updated with this server's later writes.
+type scan struct {
+	ledger Ledger
+	// expected is what the PDS would report if nothing else had written since the scan began.
+	expected budget.WritePoints
+
+	remaining []string // collections that are not fully read
+	cursor    string
+	pages     int
+	finished  time.Time
+}
+
+// outdated reports whether other writers may have changed the decision on w.
+func (s *scan) outdated(points budget.WritePoints, w Write, now time.Time) bool {
+	age := now.Sub(s.finished)
+	if age < time.Duration(s.pages-pagesPerWrite)*pausePerPage {
+		return false
+	}
+	if age >= scanLifetime || !points.SameWindow(s.expected) {
+		return true
+	}
+	worst := points.Left - owedPerPoint*max(0, s.expected.Left-points.Left)
+	return worst < points.Left && !Allow(Window{points.Limit, worst}, &s.ledger, w)
+}
+
+// refresh starts or continues a scan if one is needed. The caller holds the turn.
+func (g *Guard) refresh(ctx context.Context, points budget.WritePoints, w Write) error {
+	g.mu.Lock()
+	if g.next == nil && (g.last == nil || g.last.outdated(points, w, g.clock.Now())) {
+		g.next = &scan{expected: points, remaining: collections}
+	}
+	s := g.next
+	g.mu.Unlock()
+	for i := 0; s != nil && len(s.remaining) > 0 && i < pagesPerWrite; i++ {
+		page, cursor, err := g.repo.ListRecords(ctx, s.remaining[0], s.cursor, pageSize)
+		if err != nil {
+			return fmt.Errorf("count the account's guests: %w", err)
+		}
+		g.addPage(s, page, cursor)
+	}
+	return nil
+}
+
+// maxPages limits the memory that a PDS with an endless listing can use.
+const maxPages = 10_000
+
+func (g *Guard) addPage(s *scan, page []atproto.ListedRecord, cursor string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, r := range page {
+		s.ledger.Record(atproto.Key{Collection: s.remaining[0], RKey: r.RKey}, r.Value)
+	}
+	s.pages, s.cursor = s.pages+1, cursor
+	if cursor == "" || len(page) == 0 || s.pages >= maxPages {
+		s.remaining, s.cursor = s.remaining[1:], ""
+	}
+	if len(s.remaining) == 0 {
+		s.finished, g.last, g.next = g.clock.Now(), s, nil
+	}
+}
