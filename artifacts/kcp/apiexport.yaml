@@ -31,7 +31,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: computecontracts
-    schema: v1alpha1-6d79be17.computecontracts.socialweb.computer
+    schema: v1alpha1-d84c7a26.computecontracts.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -51,7 +51,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: ephemeralinfras
-    schema: v1alpha1-6e9ca50f.ephemeralinfras.socialweb.computer
+    schema: v1alpha1-85179c51.ephemeralinfras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -71,7 +71,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: infras
-    schema: v1alpha1-76a711bf.infras.socialweb.computer
+    schema: v1alpha1-36a2797b.infras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver

@@ -299,6 +299,9 @@ func (s *Store) followable(ctx context.Context, ref objectdb.Ref, m *mount, uri 
 	if err == nil && rec == nil {
 		err = fmt.Errorf("%w: %s; create it first, or leave spec.record.uri out to publish one", ErrNoSuchRecord, uri)
 	}
+	if err == nil && s.translate.IsIndex(uri.RKey, rec) {
+		err = indexError(uri)
+	}
 	return sn, rec, commit.Rev, err
 }
 

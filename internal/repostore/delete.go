@@ -230,7 +230,7 @@ func (s *Store) viewAlone(ctx context.Context, ref objectdb.Ref, recordAt string
 	case err != nil:
 		return false, err
 	case m.Access == AccessReadWrite:
-		return false, nil
+		return s.holdsIndex(ctx, m, uri)
 	case m.Access == AccessNone || m.Withheld:
 		return false, writable(m)
 	}

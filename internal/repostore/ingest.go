@@ -122,7 +122,7 @@ func (s *Store) ingestElsewhere(ctx context.Context, m *mount, uri objectdb.URI,
 	if err != nil {
 		return err
 	}
-	if !detached && m.appear(uri.Collection) {
+	if !detached && m.appear(uri.Collection) && !s.translate.IsIndex(uri.RKey, rec) {
 		m.conflict(uri.Key, uri.String(), ref.Name)
 	}
 	return nil
@@ -143,6 +143,8 @@ func (s *Store) bringUp(ctx context.Context, m *mount, ref objectdb.Ref, uri obj
 		return nil
 	case rec == nil:
 		return s.deletedElsewhere(ctx, ref, sn, rev, g)
+	case s.translate.IsIndex(uri.RKey, rec) && !hasFinalizers(sn):
+		return s.hideIndex(ctx, m, ref, uri, sn, rev)
 	case !sn.There():
 		g.Also = s.db.Creation(ref.Workspace, uri, sn, rev)
 		return s.appeared(ctx, m, ref, uri, sn, rec, rev, g)

@@ -13,6 +13,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/events"
+	"socialweb.computer/infra-apiserver/internal/atproto/reserve"
 	"socialweb.computer/infra-apiserver/internal/metrics"
 	"socialweb.computer/infra-apiserver/internal/repostore/backlog"
 	"socialweb.computer/infra-apiserver/internal/repostore/objectdb"
@@ -25,6 +26,7 @@ type mount struct {
 	progress *backlog.Progress
 	loop     loop
 	heads    flight
+	reserve  *reserve.Guard // nil if the repository has no budget
 	// syncing is held by a comparison, admitting by a record that appears near the bound of
 	// a collection: one at a time.
 	syncing, admitting *semaphore.Weighted
@@ -50,6 +52,9 @@ func newMount(h *Hub, r MountedRepo) *mount {
 		// their own deadlines.
 		heads:     flight{owner: h, workspace: r.Workspace, timeout: time.Minute},
 		conflicts: map[string]string{}, deferred: map[atproto.Key]bool{}, beyond: map[string]*backlog.Waiting{},
+	}
+	if b, ok := r.Repo.(budgeted); ok {
+		m.reserve = reserve.NewGuard(r.Repo, b.Budget(), h.clock)
 	}
 	m.progress = backlog.NewProgress(m.wake)
 	return m

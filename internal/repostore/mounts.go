@@ -251,5 +251,5 @@ func (h *Hub) Repository(workspace, name string, write bool) (atproto.Repo, erro
 	case m.Access == AccessNone, write && m.Access != AccessReadWrite:
 		return nil, fmt.Errorf("%w: the access granted to AtprotoRepo %q is %s: its conditions say what is missing", ErrAccess, name, m.Access)
 	}
-	return m.Repo, nil
+	return m.marketWriter(), nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/recordcid"
+	"socialweb.computer/infra-apiserver/internal/atproto/reserve"
 	"socialweb.computer/infra-apiserver/internal/metrics"
 	"socialweb.computer/infra-apiserver/internal/repostore/mapping"
 	"socialweb.computer/infra-apiserver/internal/repostore/objectdb"
@@ -42,6 +43,9 @@ const (
 
 // try runs one public write. The order keeps I1: intent, put, view.
 func (s *Store) try(ctx context.Context, w publicWrite, out runtime.Object) (outcome, error) {
+	if err := s.refuseIndex(ctx, w.mount, w.uri); err != nil {
+		return finished, err
+	}
 	it, record, err := s.prepare(ctx, w)
 	if err != nil {
 		return finished, err
@@ -143,10 +147,10 @@ func (s *Store) put(ctx context.Context, w publicWrite, record map[string]any, b
 		s.recordWritten(w.op, err)
 	}()
 	if record == nil {
-		res.Commit, err = w.mount.Repo.DeleteRecord(ctx, w.uri.Key, atproto.Swap{CID: base})
+		res.Commit, err = w.mount.writer(reserve.Progress).DeleteRecord(ctx, w.uri.Key, atproto.Swap{CID: base})
 		return res, err
 	}
-	return w.mount.Repo.PutRecord(ctx, w.uri.Key, record, atproto.Swap{CID: base})
+	return w.mount.writer(s.priority(w)).PutRecord(ctx, w.uri.Key, record, atproto.Swap{CID: base})
 }
 
 // remove deletes a record.
@@ -156,7 +160,11 @@ func (s *Store) remove(ctx context.Context, m *mount, uri objectdb.URI, base str
 		span.End(kindOf(err))
 		s.recordWritten(objectdb.OpDelete, err)
 	}()
-	return m.Repo.DeleteRecord(ctx, uri.Key, atproto.Swap{CID: base})
+	if err := s.refuseIndex(ctx, m, uri); err != nil {
+		return nil, err
+	}
+	// The finalizer has released the guests by now, which freed the points for this deletion.
+	return m.writer(reserve.Progress).DeleteRecord(ctx, uri.Key, atproto.Swap{CID: base})
 }
 
 // recordWritten counts what became of a write of a record.

@@ -70,6 +70,9 @@ func (s *Store) rehearseBinding(ctx context.Context, ref objectdb.Ref, obj runti
 	if _, err := s.mapper.Encode(obj, nil); err != nil {
 		return err
 	}
+	if err := s.refuseIndex(ctx, m, uri); err != nil {
+		return err
+	}
 	detached, err := s.db.IsDetached(ctx, ref.Workspace, uri)
 	if err != nil {
 		return err

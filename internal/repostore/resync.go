@@ -82,9 +82,9 @@ func (m *mount) compareLocked(ctx context.Context, g backlog.Gap, head string, w
 	if err != nil {
 		return err
 	}
-	shown := map[atproto.Key]string{}
+	shown, invalid := map[atproto.Key]string{}, map[atproto.Key]bool{}
 	for _, s := range stores {
-		if err := s.db.ShownViews(ctx, m.Workspace, m.Repo.DID(), shown); err != nil {
+		if err := s.db.ShownViews(ctx, m.Workspace, m.Repo.DID(), shown, invalid); err != nil {
 			return err
 		}
 	}
@@ -92,6 +92,9 @@ func (m *mount) compareLocked(ctx context.Context, g backlog.Gap, head string, w
 	m.hub.step("compare.before-listing")
 	held, exported, err := m.records(ctx, stores, len(shown))
 	if err != nil {
+		return err
+	}
+	if err := m.reclassify(ctx, shown, invalid, held); err != nil {
 		return err
 	}
 	todo, err := m.different(ctx, stores, shown, held, comparison)

@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-6d79be17.computecontracts.socialweb.computer
+  name: v1alpha1-d84c7a26.computecontracts.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -147,7 +147,7 @@ spec:
               type: integer
             userData:
               description: userData is handed to the guest at its first start (cloud-init),
-                at most 16384 bytes.
+                at most 65536 bytes.
               type: string
             vmName:
               description: 'vmName is the name that the guest shall have, at most

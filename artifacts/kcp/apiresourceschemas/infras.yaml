@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-76a711bf.infras.socialweb.computer
+  name: v1alpha1-36a2797b.infras.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -57,6 +57,11 @@ spec:
                       type: string
                     type: array
                     x-kubernetes-list-type: atomic
+                  computeKind:
+                    description: computeKind is the kind of guest, at most 64 bytes.
+                      Only vm, the default, is supported. A contract of any other
+                      kind is shown but not requested.
+                    type: string
                   denyBidderDids:
                     description: denyBidderDids are the accounts (DIDs) whose bids
                       are refused. At most 64, each at most 2048 bytes, none twice,
@@ -174,7 +179,7 @@ spec:
                     type: string
                   userData:
                     description: 'userData is handed to the guest at its first start
-                      (cloud-init), at most 16384 bytes. It is public: everybody can
+                      (cloud-init), at most 65536 bytes. It is public: everybody can
                       read it in the record.'
                     type: string
                   vmName:

@@ -56,6 +56,9 @@ func TestLexiconsLintClean(t *testing.T) {
 			t.Errorf("%s: %v", path, err)
 		}
 		for _, issue := range lexlint.LintSchemaFile(sf) {
+			if sf.ID == schemas.Infra && issue.LintName == "large-string" {
+				continue // userData has the limit that the owner of the lexicon publishes
+			}
 			t.Errorf("%s: %s %s: %s", path, issue.LintLevel, issue.LintName, issue.Message)
 		}
 	}

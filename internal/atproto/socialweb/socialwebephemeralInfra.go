@@ -15,7 +15,7 @@ func init() {
 type EphemeralInfra struct {
 	LexiconTypeID string `json:"$type" cborgen:"$type,const=computer.socialweb.ephemeralInfra"`
 	// contracts: The contracts of the deployment. Their names are unique within it.
-	Contracts []*Infra_Contract `json:"contracts" cborgen:"contracts"`
+	Contracts []*Infra_Contract `json:"contracts,omitempty" cborgen:"contracts,omitempty"`
 	// createdAt: When the deployment was created, as its creator says.
 	CreatedAt *string `json:"createdAt,omitempty" cborgen:"createdAt,omitempty"`
 	// description: A description for people.

@@ -15,7 +15,7 @@ func init() {
 type Infra struct {
 	LexiconTypeID string `json:"$type" cborgen:"$type,const=computer.socialweb.infra"`
 	// contracts: The contracts of the deployment. Their names are unique within it.
-	Contracts []*Infra_Contract `json:"contracts" cborgen:"contracts"`
+	Contracts []*Infra_Contract `json:"contracts,omitempty" cborgen:"contracts,omitempty"`
 	// createdAt: When the deployment was created, as its creator says.
 	CreatedAt *string `json:"createdAt,omitempty" cborgen:"createdAt,omitempty"`
 	// description: A description for people.
@@ -30,6 +30,8 @@ type Infra struct {
 type Infra_Contract struct {
 	// bidderDids: The accounts whose bids are considered, none twice. Absent or empty: anyone's.
 	BidderDids []string `json:"bidderDids,omitempty" cborgen:"bidderDids,omitempty"`
+	// computeKind: The kind of guest. The default is 'vm'. A contract of any other kind is not requested.
+	ComputeKind *string `json:"computeKind,omitempty" cborgen:"computeKind,omitempty"`
 	// denyBidderDids: The accounts whose bids are refused, none twice, none that is in bidderDids.
 	DenyBidderDids []string `json:"denyBidderDids,omitempty" cborgen:"denyBidderDids,omitempty"`
 	// image: What the guest starts from, by the name that bidders offer it by. Absent: the bidder's first.

@@ -28,6 +28,10 @@ func (t *EphemeralInfra) MarshalCBOR(w io.Writer) error {
 	cw := cbg.NewCborWriter(w)
 	fieldCount := 8
 
+	if t.Contracts == nil {
+		fieldCount--
+	}
+
 	if t.CreatedAt == nil {
 		fieldCount--
 	}
@@ -127,29 +131,32 @@ func (t *EphemeralInfra) MarshalCBOR(w io.Writer) error {
 	}
 
 	// t.Contracts ([]*socialweb.Infra_Contract) (slice)
-	if len("contracts") > 1000000 {
-		return xerrors.Errorf("Value in field \"contracts\" was too long")
-	}
+	if t.Contracts != nil {
 
-	if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("contracts"))); err != nil {
-		return err
-	}
-	if _, err := cw.WriteString(string("contracts")); err != nil {
-		return err
-	}
+		if len("contracts") > 1000000 {
+			return xerrors.Errorf("Value in field \"contracts\" was too long")
+		}
 
-	if len(t.Contracts) > 8192 {
-		return xerrors.Errorf("Slice value in field t.Contracts was too long")
-	}
-
-	if err := cw.WriteMajorTypeHeader(cbg.MajArray, uint64(len(t.Contracts))); err != nil {
-		return err
-	}
-	for _, v := range t.Contracts {
-		if err := v.MarshalCBOR(cw); err != nil {
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("contracts"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("contracts")); err != nil {
 			return err
 		}
 
+		if len(t.Contracts) > 8192 {
+			return xerrors.Errorf("Slice value in field t.Contracts was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajArray, uint64(len(t.Contracts))); err != nil {
+			return err
+		}
+		for _, v := range t.Contracts {
+			if err := v.MarshalCBOR(cw); err != nil {
+				return err
+			}
+
+		}
 	}
 
 	// t.CreatedAt (string) (string)
@@ -821,6 +828,10 @@ func (t *Infra) MarshalCBOR(w io.Writer) error {
 	cw := cbg.NewCborWriter(w)
 	fieldCount := 5
 
+	if t.Contracts == nil {
+		fieldCount--
+	}
+
 	if t.CreatedAt == nil {
 		fieldCount--
 	}
@@ -876,29 +887,32 @@ func (t *Infra) MarshalCBOR(w io.Writer) error {
 	}
 
 	// t.Contracts ([]*socialweb.Infra_Contract) (slice)
-	if len("contracts") > 1000000 {
-		return xerrors.Errorf("Value in field \"contracts\" was too long")
-	}
+	if t.Contracts != nil {
 
-	if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("contracts"))); err != nil {
-		return err
-	}
-	if _, err := cw.WriteString(string("contracts")); err != nil {
-		return err
-	}
+		if len("contracts") > 1000000 {
+			return xerrors.Errorf("Value in field \"contracts\" was too long")
+		}
 
-	if len(t.Contracts) > 8192 {
-		return xerrors.Errorf("Slice value in field t.Contracts was too long")
-	}
-
-	if err := cw.WriteMajorTypeHeader(cbg.MajArray, uint64(len(t.Contracts))); err != nil {
-		return err
-	}
-	for _, v := range t.Contracts {
-		if err := v.MarshalCBOR(cw); err != nil {
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("contracts"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("contracts")); err != nil {
 			return err
 		}
 
+		if len(t.Contracts) > 8192 {
+			return xerrors.Errorf("Slice value in field t.Contracts was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajArray, uint64(len(t.Contracts))); err != nil {
+			return err
+		}
+		for _, v := range t.Contracts {
+			if err := v.MarshalCBOR(cw); err != nil {
+				return err
+			}
+
+		}
 	}
 
 	// t.CreatedAt (string) (string)
@@ -1148,9 +1162,13 @@ func (t *Infra_Contract) MarshalCBOR(w io.Writer) error {
 	}
 
 	cw := cbg.NewCborWriter(w)
-	fieldCount := 14
+	fieldCount := 15
 
 	if t.BidderDids == nil {
+		fieldCount--
+	}
+
+	if t.ComputeKind == nil {
 		fieldCount--
 	}
 
@@ -1525,6 +1543,38 @@ func (t *Infra_Contract) MarshalCBOR(w io.Writer) error {
 				return err
 			}
 
+		}
+	}
+
+	// t.ComputeKind (string) (string)
+	if t.ComputeKind != nil {
+
+		if len("computeKind") > 1000000 {
+			return xerrors.Errorf("Value in field \"computeKind\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("computeKind"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("computeKind")); err != nil {
+			return err
+		}
+
+		if t.ComputeKind == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if len(*t.ComputeKind) > 1000000 {
+				return xerrors.Errorf("Value in field t.ComputeKind was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(*t.ComputeKind))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(*t.ComputeKind)); err != nil {
+				return err
+			}
 		}
 	}
 
@@ -1949,6 +1999,27 @@ func (t *Infra_Contract) UnmarshalCBOR(r io.Reader) (err error) {
 						t.PolicyArgs[i] = string(sval)
 					}
 
+				}
+			}
+			// t.ComputeKind (string) (string)
+		case "computeKind":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					sval, err := cbg.ReadStringWithMax(cr, 1000000)
+					if err != nil {
+						return err
+					}
+
+					t.ComputeKind = (*string)(&sval)
 				}
 			}
 			// t.DenyBidderDids ([]string) (slice)

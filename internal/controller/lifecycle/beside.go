@@ -46,7 +46,7 @@ func (s step) stands(r *v1alpha1.ContractRequest, cc *v1alpha1.ComputeContract) 
 // replace decides on the ComputeContract beside that of a contract, once that is decided on.
 func (s step) replace(r *result) {
 	c := s.Deployment.contract(s.name)
-	r.replaced = r.stale && s.want == wantRequested && c.Replace == v1alpha1.ReplaceOnChange
+	r.replaced = r.stale && s.want == wantRequested && c.Replace == v1alpha1.ReplaceOnChange && s.Deployment.unrunnable(s.name) == ""
 	if s.other == nil {
 		s.next(r)
 		return

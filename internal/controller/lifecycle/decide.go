@@ -33,6 +33,9 @@ type Decision struct {
 // Decide what becomes of a deployment.
 func Decide(o *Observed) Decision {
 	d := o.Deployment
+	if d.shownOnly() {
+		return o.decideEnded()
+	}
 	m := modeOf(d)
 	adopted, strays := adopt(o, m)
 	results := o.steps(m, adopted)
@@ -64,6 +67,7 @@ func Decide(o *Observed) Decision {
 	out := Decision{Status: status}
 	o.follow(&out, m, results, strays)
 	out.Status.Conditions = o.conditions(m, results, &out)
+	o.setContractsSupported(&out.Status.Conditions, m)
 	out.Changed = !equality.Semantic.DeepEqual(out.Status, d.Status)
 	return out
 }

@@ -118,6 +118,8 @@ func (s step) unrequested() result {
 		return s.show(v1alpha1.ContractPhaseReleased, "")
 	case s.want == wantDropped:
 		return s.show(v1alpha1.ContractPhaseStaged, "")
+	case s.Deployment.unrunnable(s.name) != "":
+		return s.show(v1alpha1.ContractPhaseStaged, s.Deployment.unrunnable(s.name))
 	case !s.Gate.Allowed:
 		r := s.show(v1alpha1.ContractPhaseStaged, messageWaiting+s.Gate.Message)
 		r.blocked = true
@@ -149,7 +151,7 @@ func (s step) request() result {
 
 // uncreated has an entry and no ComputeContract: what may be found is another's.
 func (s step) uncreated() result {
-	if s.want == wantReleased || s.entry.Superseded {
+	if s.want == wantReleased || s.entry.Superseded || s.Deployment.unrunnable(s.name) != "" {
 		return s.over(v1alpha1.ContractPhaseReleased)
 	}
 	if hashed := HashedName(s.Deployment, s.name); s.found != nil {

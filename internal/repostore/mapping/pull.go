@@ -20,7 +20,8 @@ import (
 // last valid declaration.
 func (t *Translator) Pull(obj runtime.Object, st *objectdb.Stamp, rec *atproto.Record, rev string) error {
 	st.CID, st.Rev = rec.CID, rev
-	remainder, err := t.decodeRecord(rec, obj)
+	uri, _ := objectdb.ParseURI(st.URI)
+	remainder, err := t.decodeRecord(uri.RKey, rec, obj)
 	var invalid *InvalidRecordError
 	switch {
 	case errors.As(err, &invalid):
@@ -44,7 +45,10 @@ func (t *Translator) Pull(obj runtime.Object, st *objectdb.Stamp, rec *atproto.R
 
 // decodeRecord sets obj's declaration. A record without a value exists, but its
 // bytes are not the atproto data model's.
-func (t *Translator) decodeRecord(rec *atproto.Record, obj runtime.Object) (map[string]any, error) {
+func (t *Translator) decodeRecord(rkey string, rec *atproto.Record, obj runtime.Object) (map[string]any, error) {
+	if t.IsIndex(rkey, rec) {
+		return nil, &InvalidRecordError{Field: "index", Reason: "the record is the account's index, not a deployment"}
+	}
 	if rec.Value == nil {
 		return nil, &InvalidRecordError{Reason: "its content is not atproto data (a float, or nested too deep)"}
 	}

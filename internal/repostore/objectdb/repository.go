@@ -72,7 +72,8 @@ func (t *Table) ForgetIdentities(ctx context.Context, ws, did string, held map[a
 }
 
 // ShownViews adds the CIDs of its records that views show; "": one that is gone.
-func (t *Table) ShownViews(ctx context.Context, ws, did string, into map[atproto.Key]string) error {
+// Records that could not be decoded are also added to invalid.
+func (t *Table) ShownViews(ctx context.Context, ws, did string, into map[atproto.Key]string, invalid map[atproto.Key]bool) error {
 	prefix := t.Keys.Views() + RefOf(t.ResourcePrefix, ws, "").Key
 	return t.Each(ctx, prefix, func(_ string, value []byte, _ int64) error {
 		st, _, err := OpenStamp(value)
@@ -81,6 +82,9 @@ func (t *Table) ShownViews(ctx context.Context, ws, did string, into map[atproto
 		}
 		if uri, ok := ParseURI(st.URI); ok && uri.DID == did {
 			into[uri.Key] = st.CID
+			if st.Invalid != "" {
+				invalid[uri.Key] = true
+			}
 		}
 		return nil
 	})

@@ -68,7 +68,7 @@ type ComputeContractSpec struct {
 	// 8192 bytes.
 	SSHAuthorizedKeys []string
 	// userData is handed to the guest at its first start (cloud-init), at most
-	// 16384 bytes.
+	// 65536 bytes.
 	UserData string
 	// policy is the name of the policy that chooses among the bids, at most 253
 	// bytes. Empty: the fulfiller's own.

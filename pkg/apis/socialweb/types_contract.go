@@ -69,7 +69,7 @@ type Contract struct {
 	// 8192 bytes.
 	SSHAuthorizedKeys []string
 	// userData is handed to the guest at its first start (cloud-init), at most
-	// 16384 bytes. It is public: everybody can read it in the record.
+	// 65536 bytes. It is public: everybody can read it in the record.
 	UserData string
 	// policy is the name of the policy that chooses among the bids, at most 253
 	// bytes. Empty: the fulfiller's own.
@@ -94,6 +94,9 @@ type Contract struct {
 	// ports that the guest serves beside ssh, over TCP: at most 32, their names unique.
 	// Each is reached at the endpoint of its name.
 	Ports []ContractPort
+	// ComputeKind is the kind of guest, at most 64 bytes. Only vm, the default, is supported. A
+	// contract of any other kind is shown but not requested.
+	ComputeKind string
 }
 
 // ContractPort is a port that a guest serves.

@@ -4822,7 +4822,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractSpec(ref common.Reference
 					},
 					"userData": {
 						SchemaProps: spec.SchemaProps{
-							Description: "userData is handed to the guest at its first start (cloud-init), at most 16384 bytes.",
+							Description: "userData is handed to the guest at its first start (cloud-init), at most 65536 bytes.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -5232,7 +5232,7 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 					},
 					"userData": {
 						SchemaProps: spec.SchemaProps{
-							Description: "userData is handed to the guest at its first start (cloud-init), at most 16384 bytes. It is public: everybody can read it in the record.",
+							Description: "userData is handed to the guest at its first start (cloud-init), at most 65536 bytes. It is public: everybody can read it in the record.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -5310,6 +5310,13 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 									},
 								},
 							},
+						},
+					},
+					"computeKind": {
+						SchemaProps: spec.SchemaProps{
+							Description: "computeKind is the kind of guest, at most 64 bytes. Only vm, the default, is supported. A contract of any other kind is shown but not requested.",
+							Type:        []string{"string"},
+							Format:      "",
 						},
 					},
 				},

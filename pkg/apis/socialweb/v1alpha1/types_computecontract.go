@@ -82,7 +82,7 @@ type ComputeContractSpec struct {
 	// +listType=atomic
 	SSHAuthorizedKeys []string `json:"sshAuthorizedKeys,omitempty"`
 	// userData is handed to the guest at its first start (cloud-init), at most
-	// 16384 bytes.
+	// 65536 bytes.
 	// +optional
 	UserData string `json:"userData,omitempty"`
 	// policy is the name of the policy that chooses among the bids, at most 253

@@ -83,7 +83,7 @@ type Contract struct {
 	// +listType=atomic
 	SSHAuthorizedKeys []string `json:"sshAuthorizedKeys,omitempty"`
 	// userData is handed to the guest at its first start (cloud-init), at most
-	// 16384 bytes. It is public: everybody can read it in the record.
+	// 65536 bytes. It is public: everybody can read it in the record.
 	// +optional
 	UserData string `json:"userData,omitempty"`
 	// policy is the name of the policy that chooses among the bids, at most 253
@@ -119,6 +119,10 @@ type Contract struct {
 	// +listType=map
 	// +listMapKey=name
 	Ports []ContractPort `json:"ports,omitempty"`
+	// computeKind is the kind of guest, at most 64 bytes. Only vm, the default, is supported. A
+	// contract of any other kind is shown but not requested.
+	// +optional
+	ComputeKind string `json:"computeKind,omitempty"`
 }
 
 // ContractPort is a port that a guest serves.

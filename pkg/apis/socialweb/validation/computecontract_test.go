@@ -47,7 +47,7 @@ func TestValidateComputeContractCreate(t *testing.T) {
 		{"bidder", func(s *spec) { s.BidderDIDs[0] = "alice" }, field.ErrorTypeInvalid, "spec.bidderDids[0]"},
 		{"bidder in both lists", func(s *spec) { s.DenyBidderDIDs[0] = alice }, field.ErrorTypeInvalid, "spec.denyBidderDids[0]"},
 		{"private key", func(s *spec) { s.SSHAuthorizedKeys[0] = "-----BEGIN PRIVATE KEY-----" }, field.ErrorTypeInvalid, "spec.sshAuthorizedKeys[0]"},
-		{"user data", func(s *spec) { s.UserData = long(MaxUserData + 1) }, field.ErrorTypeTooLong, "spec.userData"},
+		{"user data", func(s *spec) { s.UserData = long(MaxUserDataBytes + 1) }, field.ErrorTypeTooLong, "spec.userData"},
 		{"policy", func(s *spec) { s.Policy = long(MaxPolicy + 1) }, field.ErrorTypeTooLong, "spec.policy"},
 		{"policy argument", func(s *spec) { s.PolicyArgs[0] = long(MaxPolicyArg + 1) }, field.ErrorTypeTooLong, "spec.policyArgs[0]"},
 		{"timeout", func(s *spec) { s.VMReadyTimeoutSec = number(0) }, field.ErrorTypeInvalid, "spec.vmReadyTimeoutSec"},

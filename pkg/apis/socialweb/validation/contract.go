@@ -22,6 +22,7 @@ func validateContract(c *socialweb.Contract, path *field.Path) field.ErrorList {
 	if c.Replace != "" {
 		errs = append(errs, validateEnum(c.Replace, replacePolicies, path.Child("replace"))...)
 	}
+	errs = append(errs, validateLength(c.ComputeKind, MaxComputeKind, path.Child("computeKind"))...)
 	return append(errs, validateRequest(c, path)...)
 }
 
@@ -34,7 +35,7 @@ func validateRequest(c *socialweb.Contract, path *field.Path) field.ErrorList {
 	errs = append(errs, validateDIDs(c.BidderDIDs, nil, path.Child("bidderDids"))...)
 	errs = append(errs, validateDIDs(c.DenyBidderDIDs, c.BidderDIDs, path.Child("denyBidderDids"))...)
 	errs = append(errs, validateSSHKeys(c.SSHAuthorizedKeys, path.Child("sshAuthorizedKeys"))...)
-	errs = append(errs, validateLength(c.UserData, MaxUserData, path.Child("userData"))...)
+	errs = append(errs, validateLength(c.UserData, MaxUserDataBytes, path.Child("userData"))...)
 	errs = append(errs, validateLength(c.Policy, MaxPolicy, path.Child("policy"))...)
 	errs = append(errs, validatePolicyArgs(c.PolicyArgs, path.Child("policyArgs"))...)
 	if t := c.VMReadyTimeoutSec; t != nil && (*t < 1 || *t > MaxVMReadyTimeoutSec) {

@@ -54,7 +54,7 @@ func ValidateEphemeralInfraStatusUpdate(infra, old *socialweb.EphemeralInfra) fi
 		if now.EndedAt == nil {
 			errs = append(errs, field.Required(path.Child("endedAt"), "say when the deployment ended, or remove endReason"))
 		}
-	case now.EndedAt != nil:
+	case now.EndedAt != nil && was.EndedAt == nil: // an end that was read from the record may lack a reason
 		errs = append(errs, field.Required(reason, "say why the deployment ended: Complete or Deadline"))
 	}
 	if was.EndReason != "" && now.EndReason != was.EndReason {

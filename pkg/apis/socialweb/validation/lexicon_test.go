@@ -58,7 +58,7 @@ func TestBoundsAreThoseOfTheLexicons(t *testing.T) {
 		"denied bidder":         {contract["denyBidderDids"].Items.MaxLength, MaxDID},
 		"sshAuthorizedKeys":     {contract["sshAuthorizedKeys"].MaxLength, MaxSSHKeys},
 		"key":                   {contract["sshAuthorizedKeys"].Items.MaxLength, MaxSSHKey},
-		"userData":              {contract["userData"].MaxLength, MaxUserData},
+		"userData":              {contract["userData"].MaxLength, MaxUserDataBytes},
 		"policy":                {contract["policy"].MaxLength, MaxPolicy},
 		"policyArgs":            {contract["policyArgs"].MaxLength, MaxPolicyArgs},
 		"argument":              {contract["policyArgs"].Items.MaxLength, MaxPolicyArg},

@@ -17,8 +17,14 @@ const (
 	MaxSSHKeys = 64
 	// MaxSSHKey bounds one key: RSA with 16384 bits takes 2800 bytes.
 	MaxSSHKey = 8192
-	// MaxUserData bounds userData: what the common clouds take.
+	// MaxUserData is the limit of userData in earlier releases.
+	//
+	// Deprecated: Use MaxUserDataBytes.
 	MaxUserData = 16384
+	// MaxUserDataBytes limits userData.
+	MaxUserDataBytes = 65536
+	// MaxComputeKind limits computeKind.
+	MaxComputeKind = 64
 	// MaxPolicy bounds policy.
 	MaxPolicy = 253
 	// MaxPolicyArgs bounds policyArgs.

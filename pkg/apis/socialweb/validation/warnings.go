@@ -17,6 +17,11 @@ import (
 // strategy returns them from WarningsOnCreate and WarningsOnUpdate.
 func InfraWarnings(spec *socialweb.InfraSpec) []string {
 	var warnings []string
+	if !ptr.Deref(spec.Private, false) {
+		for _, e := range ValidateOwnerLimits(spec) {
+			warnings = append(warnings, e.Field+": "+e.Detail)
+		}
+	}
 	for i := range spec.Contracts {
 		c := &spec.Contracts[i]
 		if !ptr.Deref(spec.Private, false) && holdsPrivateKey(c.UserData) {

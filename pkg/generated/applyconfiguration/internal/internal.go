@@ -312,6 +312,9 @@ var schemaYAML = typed.YAMLObject(`types:
           elementType:
             scalar: string
           elementRelationship: atomic
+    - name: computeKind
+      type:
+        scalar: string
     - name: denyBidderDids
       type:
         list:

@@ -5,6 +5,7 @@ package deployment
 import (
 	"context"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
@@ -27,6 +28,9 @@ func common(resource, singular, short string, p parts) registry.Kind {
 			_, t := p(to)
 			_, f := p(from)
 			t.Record = f.Record.DeepCopy()
+			if ended := meta.FindStatusCondition(f.Conditions, socialweb.ConditionRecordEnded); ended != nil {
+				meta.SetStatusCondition(&t.Conditions, *ended)
+			}
 		},
 		Complete: func(ctx context.Context, obj, old runtime.Object) {
 			spec, _ := p(obj)

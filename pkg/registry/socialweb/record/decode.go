@@ -3,9 +3,7 @@ package record
 import (
 	"math"
 	"strings"
-	"time"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
@@ -99,32 +97,8 @@ func decodeContract(m map[string]any, path *field.Path) (socialweb.Contract, fie
 		Policy: text(m, "policy"), PolicyArgs: texts(m, "policyArgs"),
 		VMReadyTimeoutSec: number(m, "vmReadyTimeoutSec"),
 		Resources:         resources, Image: text(m, "image"), Replace: replace, Ports: decodePorts(m),
+		ComputeKind: text(m, "computeKind"),
 	}, faults
-}
-
-// decodeStatus reads back what we had published. It is lenient: what can't be
-// read is observed anew.
-func decodeStatus(record map[string]any, p parts) {
-	status, _ := record["status"].(map[string]any)
-	p.status.Phase = phases[text(status, "phase")]
-	list, _ := status["contracts"].([]any)
-	for _, e := range list {
-		m, _ := e.(map[string]any)
-		phase, ok := contractPhases[text(m, "phase")]
-		if !ok || text(m, "name") == "" {
-			continue
-		}
-		p.status.Contracts = append(p.status.Contracts, socialweb.ContractStatus{
-			Name: text(m, "name"), Phase: phase, Winner: text(m, "winner"), Receipt: text(m, "receipt"), Message: text(m, "message"),
-		})
-	}
-	if p.ephemeralStatus == nil {
-		return
-	}
-	if t, err := time.Parse(time.RFC3339, text(status, "expiresAt")); err == nil {
-		at := metav1.NewTime(t)
-		p.ephemeralStatus.ExpiresAt = &at
-	}
 }
 
 func text(m map[string]any, key string) string {

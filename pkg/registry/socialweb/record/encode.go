@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
@@ -46,6 +47,7 @@ func encodeContract(c *socialweb.Contract) map[string]any {
 	putStrings(out, "denyBidderDids", c.DenyBidderDIDs)
 	putStrings(out, "sshAuthorizedKeys", c.SSHAuthorizedKeys)
 	put(out, "userData", c.UserData)
+	put(out, "computeKind", c.ComputeKind)
 	put(out, "policy", c.Policy)
 	put(out, "replace", strings.ToLower(string(c.Replace)))
 	putStrings(out, "policyArgs", c.PolicyArgs)
@@ -74,6 +76,12 @@ func encodeStatus(p parts) map[string]any {
 	}
 	if p.ephemeralStatus != nil && p.ephemeralStatus.ExpiresAt != nil {
 		out["expiresAt"] = formatTime(*p.ephemeralStatus.ExpiresAt)
+	}
+	switch {
+	case meta.IsStatusConditionTrue(p.status.Conditions, socialweb.ConditionRecordEnded):
+		out["phase"] = phaseEnded
+	case len(out) > 0 && p.status.Phase == "":
+		out["phase"] = phasePending // the owner's lexicon requires a phase
 	}
 	return out
 }

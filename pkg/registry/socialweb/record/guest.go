@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+	"socialweb.computer/infra-apiserver/pkg/registry/quantity"
 )
 
 // quantities are the fields of resources, in place.
@@ -48,7 +49,7 @@ func decodeResources(contract map[string]any, path *field.Path) (*socialweb.Comp
 		if word == "" {
 			continue
 		}
-		q, err := resource.ParseQuantity(word)
+		q, err := quantity.Parse(word)
 		if err != nil {
 			faults = append(faults, field.Invalid(path.Child(key), shorten(word), "not a quantity: write it like '500m', '2' or '512Mi'"))
 			continue
@@ -154,7 +155,9 @@ func addBeyond(contract, extra map[string]any) {
 				maps.Copy(m, of)
 			}
 		default:
-			contract[k] = v
+			if _, set := contract[k]; !set { // an earlier release may have stored a field that is known now
+				contract[k] = v
+			}
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/repostore/mapping"
 	schemas "socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
 )
 
 // Infra maps the kind Infra to the collection computer.socialweb.infra.
@@ -77,7 +78,7 @@ func (m mapper) Declaration(obj runtime.Object) (map[string]any, error) {
 	return declaration(m.parts(obj), nil), nil
 }
 
-// Encode implements mapping.Mapper. The record follows its lexicon, or
+// Encode implements mapping.Mapper. The record follows our lexicon or the owner's, or
 // the error is an atproto.ErrInvalidRecord.
 func (m mapper) Encode(obj runtime.Object, rest map[string]any) (map[string]any, error) {
 	p, r := m.parts(obj), readRemainder(rest)
@@ -95,14 +96,23 @@ func (m mapper) Encode(obj runtime.Object, rest map[string]any) (map[string]any,
 	if err := lexicons.ValidateAs(m.collection, out); err != nil {
 		return nil, fmt.Errorf("%w: %w", atproto.ErrInvalidRecord, err)
 	}
+	if errs := validation.ValidateOwnerLimits(p.spec); r.dialect == dialectOwner && len(errs) > 0 {
+		return nil, fmt.Errorf("%w: %w", atproto.ErrInvalidRecord, errs.ToAggregate())
+	}
+	r.restore(out)
 	return out, nil
 }
 
 // Decode implements mapping.Mapper.
 func (m mapper) Decode(record map[string]any, obj runtime.Object) (map[string]any, error) {
+	if index, _ := record["index"].(map[string]any); m.collection == schemas.Infra && index["updatedAt"] != nil {
+		return nil, &mapping.InvalidRecordError{Field: "index", Reason: "a record with an index is not a deployment"}
+	}
 	clean := withoutNulls(record)
+	dialect := dialectOf(clean)
 	delete(clean, "status") // ours: whatever another client put there is replaced, not obeyed
 	p := m.parts(obj)
+	original := normalize(clean)
 	d, faults := decodeDeclaration(clean, p.ephemeral != nil)
 	if err := lexicons.ValidateAs(m.collection, clean); err != nil {
 		var broken *lexicons.InvalidError
@@ -122,7 +132,10 @@ func (m mapper) Decode(record map[string]any, obj runtime.Object) (map[string]an
 		p.ephemeral.TTLSeconds, p.ephemeral.EndWhen = d.TTLSeconds, d.EndWhen
 		p.ephemeral.TTLSecondsAfterFinished = d.TTLSecondsAfterFinished
 	}
-	return remainderOf(clean, p.ephemeral != nil).value(), nil
+	markEnded(record, p)
+	r := remainderOf(clean, p.ephemeral != nil)
+	r.original, r.endedStatus, r.dialect = original, endedStatus(record), dialect
+	return r.value(), nil
 }
 
 // FirstSight implements mapping.Mapper. The expiry is fixed here, once:
@@ -133,6 +146,7 @@ func (m mapper) FirstSight(obj runtime.Object, s mapping.Sight) {
 	if s.Ours {
 		decodeStatus(s.Record, p)
 	}
+	markEnded(s.Record, p)
 	if p.ephemeral == nil || s.Late && p.ephemeralStatus.ExpiresAt != nil {
 		return
 	}

@@ -9,13 +9,19 @@ import (
 type remainder struct {
 	fields    map[string]any            // of the record
 	contracts map[string]map[string]any // of its contracts, by name
+	// original contains the values that normalize replaced, with contracts keyed by name.
+	original map[string]any
+	// endedStatus is the status of an ended record, which is written back unchanged.
+	endedStatus map[string]any
+	// dialect is the result of dialectOf.
+	dialect string
 }
 
 var (
 	knownFields    = set("$type", "description", "contracts", "status")
 	knownEphemeral = set("$type", "description", "contracts", "status", "ttlSeconds", "ttlSecondsAfterFinished", "endWhen")
 	knownContract  = set("name", "state", "vmName", "bidderDids", "denyBidderDids", "sshAuthorizedKeys",
-		"userData", "policy", "policyArgs", "vmReadyTimeoutSec", "resources", "image", "replace", "ports")
+		"userData", "policy", "policyArgs", "vmReadyTimeoutSec", "resources", "image", "replace", "ports", "computeKind")
 )
 
 func set(keys ...string) map[string]bool {
@@ -67,6 +73,13 @@ func (r remainder) value() map[string]any {
 		}
 		out["contracts"] = contracts
 	}
+	if len(r.original) > 0 {
+		out["original"] = r.original
+	}
+	if r.endedStatus != nil {
+		out["endedStatus"] = r.endedStatus
+	}
+	put(out, "dialect", r.dialect)
 	if len(out) == 0 {
 		return nil
 	}
@@ -76,6 +89,9 @@ func (r remainder) value() map[string]any {
 func readRemainder(value map[string]any) remainder {
 	r := remainder{contracts: map[string]map[string]any{}}
 	r.fields, _ = value["fields"].(map[string]any)
+	r.original, _ = value["original"].(map[string]any)
+	r.endedStatus, _ = value["endedStatus"].(map[string]any)
+	r.dialect = text(value, "dialect")
 	contracts, _ := value["contracts"].(map[string]any)
 	for name, extra := range contracts {
 		if m, ok := extra.(map[string]any); ok {
@@ -86,12 +102,13 @@ func readRemainder(value map[string]any) remainder {
 }
 
 // withoutNulls drops the fields of ours that are null: to many clients that is
-// how a field is left out. Unknown fields keep their nulls.
+// how a field is left out. Unknown fields keep their nulls, and so does contracts:
+// a malformed record must not release every guest.
 func withoutNulls(record map[string]any) map[string]any {
 	out := maps.Clone(record)
 	drop := func(m map[string]any, known map[string]bool) {
 		for k, v := range m {
-			if v == nil && known[k] && k != "$type" {
+			if v == nil && known[k] && k != "$type" && k != "contracts" {
 				delete(m, k)
 			}
 		}

@@ -35,7 +35,6 @@ func shapeFaults(collection string, record map[string]any) field.ErrorList {
 	path := field.NewPath("contracts")
 	v, ok := record["contracts"]
 	if !ok {
-		s.add(field.Required(path, "list the contracts: [] where there are none"))
 		return s.faults
 	}
 	list, ok := v.([]any)
@@ -61,7 +60,7 @@ func (s *shape) contract(v any, path *field.Path) {
 		s.add(wrong(path, v, "must be an object with a name and a state, not "+kindOf(v)))
 		return
 	}
-	for _, key := range []string{"name", "state", "vmName", "userData", "policy", "replace"} {
+	for _, key := range []string{"name", "state", "vmName", "userData", "policy", "replace", "computeKind"} {
 		s.text(m, key, path)
 	}
 	for _, key := range []string{"bidderDids", "denyBidderDids", "sshAuthorizedKeys", "policyArgs"} {

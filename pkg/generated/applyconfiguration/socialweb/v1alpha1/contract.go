@@ -33,7 +33,7 @@ type ContractApplyConfiguration struct {
 	// 8192 bytes.
 	SSHAuthorizedKeys []string `json:"sshAuthorizedKeys,omitempty"`
 	// userData is handed to the guest at its first start (cloud-init), at most
-	// 16384 bytes. It is public: everybody can read it in the record.
+	// 65536 bytes. It is public: everybody can read it in the record.
 	UserData *string `json:"userData,omitempty"`
 	// policy is the name of the policy that chooses among the bids, at most 253
 	// bytes: first (the default), cheapest or prefer, or another fulfiller's own.
@@ -58,6 +58,9 @@ type ContractApplyConfiguration struct {
 	// ports that the guest serves beside ssh, over TCP: at most 32, their names unique.
 	// Each is reached at the endpoint of its name.
 	Ports []ContractPortApplyConfiguration `json:"ports,omitempty"`
+	// computeKind is the kind of guest, at most 64 bytes. Only vm, the default, is supported. A
+	// contract of any other kind is shown but not requested.
+	ComputeKind *string `json:"computeKind,omitempty"`
 }
 
 // ContractApplyConfiguration constructs a declarative configuration of the Contract type for use with
@@ -188,5 +191,13 @@ func (b *ContractApplyConfiguration) WithPorts(values ...*ContractPortApplyConfi
 		}
 		b.Ports = append(b.Ports, *values[i])
 	}
+	return b
+}
+
+// WithComputeKind sets the ComputeKind field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the ComputeKind field is set to the value of the last call.
+func (b *ContractApplyConfiguration) WithComputeKind(value string) *ContractApplyConfiguration {
+	b.ComputeKind = &value
 	return b
 }

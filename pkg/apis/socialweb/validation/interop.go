@@ -1,0 +1,38 @@
+package validation
+
+import (
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/util/validation/field"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+)
+
+// Limits that are lower in the lexicons published by the owner of socialweb.computer.
+const (
+	// OwnerMaxDescription limits description, in bytes.
+	OwnerMaxDescription = 1024
+	// OwnerMaxContracts limits contracts.
+	OwnerMaxContracts = 64
+)
+
+// ValidateOwnerLimits checks that a valid declaration also fits the owner's lexicons.
+func ValidateOwnerLimits(spec *socialweb.InfraSpec) field.ErrorList {
+	const format = "has %d %s, but other socialweb.computer clients accept at most %d: %s"
+	var errs field.ErrorList
+	if n := len(spec.Description); n > OwnerMaxDescription {
+		errs = append(errs, field.Forbidden(field.NewPath("spec", "description"), fmt.Sprintf(format, n, "bytes", OwnerMaxDescription, "shorten it")))
+	}
+	if n := len(spec.Contracts); n > OwnerMaxContracts {
+		errs = append(errs, field.Forbidden(field.NewPath("spec", "contracts"), fmt.Sprintf(format, n, "items", OwnerMaxContracts, "split the deployment")))
+	}
+	return errs
+}
+
+// ValidateContractStatuses checks status.contracts.
+func ValidateContractStatuses(contracts []socialweb.ContractStatus, path *field.Path) field.ErrorList {
+	return validateContractStatuses(contracts, path)
+}
+
+// ContainsPrivateKey reports whether text contains a private key in a common format.
+func ContainsPrivateKey(text string) bool { return holdsPrivateKey(text) }

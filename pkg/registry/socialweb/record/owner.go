@@ -1,0 +1,119 @@
+package record
+
+import (
+	"maps"
+	"reflect"
+	"slices"
+
+	schemas "socialweb.computer/infra-apiserver/lexicons"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
+)
+
+// The owner of socialweb.computer publishes different lexicons for the same two collections.
+// Decode first rewrites such a record to our form (normalize). Encode undoes that for every
+// value that the API did not change (restore), so the record stays valid for its author.
+
+// The dialects of a record. The empty dialect is a record that only our lexicons allow.
+const (
+	// dialectShared is valid for the owner, but any client may have written it.
+	dialectShared = "shared"
+	// dialectOwner also uses a field that only the owner defines. The owner's limits apply to it.
+	dialectOwner = "owner"
+)
+
+var ownerContractFields = []string{"cpus", "mem", "net", "tunnels", "agent", "association", "guestTools", "releaseRequestedAt"}
+
+func dialectOf(record map[string]any) string {
+	contracts := contractsOf(record)
+	if record["createdAt"] == nil || len(text(record, "description")) > validation.OwnerMaxDescription || len(contracts) > validation.OwnerMaxContracts {
+		return ""
+	}
+	owner := endedStatus(record) != nil || record["contracts"] == nil
+	for _, c := range contracts {
+		if _, isList := c["policyArgs"].([]any); isList {
+			return ""
+		}
+		owner = owner || c["policyArgs"] != nil || slices.ContainsFunc(ownerContractFields, func(key string) bool { return c[key] != nil })
+	}
+	if owner {
+		return dialectOwner
+	}
+	return dialectShared
+}
+
+// contractsOf returns the objects in m's list of contracts, without copying them.
+func contractsOf(m map[string]any) []map[string]any {
+	list, _ := m["contracts"].([]any)
+	out := make([]map[string]any, 0, len(list))
+	for _, e := range list {
+		if c, ok := e.(map[string]any); ok {
+			out = append(out, c)
+		}
+	}
+	return out
+}
+
+// normalize rewrites a record to our form in place, and returns the values that it replaced.
+// A nil value stands for a field that was absent.
+func normalize(record map[string]any) map[string]any {
+	// The owner requires createdAt. Without it, a value outside our rules is valid for neither
+	// lexicon and is reported.
+	lenient := record["createdAt"] != nil
+	original, contracts := map[string]any{}, map[string]any{}
+	if ttl, _ := record["ttlSeconds"].(int64); lenient && record["$type"] == schemas.EphemeralInfra && ttl > validation.MaxTTLSeconds {
+		original["ttlSeconds"], record["ttlSeconds"] = ttl, int64(validation.MaxTTLSeconds)
+	}
+	for _, c := range contractsOf(record) {
+		before, replaced := maps.Clone(c), map[string]any{}
+		normalizeContract(c, lenient)
+		for key := range knownContract {
+			if !reflect.DeepEqual(before[key], c[key]) {
+				replaced[key] = before[key]
+			}
+		}
+		if len(replaced) > 0 {
+			contracts[text(c, "name")] = replaced
+		}
+	}
+	if len(contracts) > 0 {
+		original["contracts"] = contracts
+	}
+	return original
+}
+
+// restore rewrites an encoded record, in place, to the form in which it was read.
+func (r remainder) restore(record map[string]any) {
+	if r.endedStatus != nil {
+		record["status"] = r.endedStatus
+	}
+	if ttl := r.original["ttlSeconds"]; ttl != nil && record["ttlSeconds"] == int64(validation.MaxTTLSeconds) {
+		record["ttlSeconds"] = ttl
+	}
+	originals, _ := r.original["contracts"].(map[string]any)
+	for _, c := range contractsOf(record) {
+		original, _ := originals[text(c, "name")].(map[string]any)
+		for _, key := range slices.Sorted(maps.Keys(original)) {
+			// The original is still right if it reads as the current value.
+			trial := maps.Clone(c)
+			setOrDelete(trial, key, original[key])
+			normalizeContract(trial, true)
+			if reflect.DeepEqual(trial[key], c[key]) {
+				setOrDelete(c, key, original[key])
+			} else if key == "resources" {
+				writeOwnerSize(c)
+			}
+		}
+		if _, derived := original["resources"]; !derived && r.dialect != "" && hasOwnerSize(c) && c["resources"] == nil {
+			writeOwnerSize(c) // resources was removed, and cpus and mem must not take its place
+		}
+		if args := texts(c, "policyArgs"); len(args) > 0 && (r.dialect != "" || original["policyArgs"] != nil) {
+			c["policyArgs"] = joinPolicyArgs(args)
+		}
+	}
+}
+
+func setOrDelete(m map[string]any, key string, value any) {
+	if m[key] = value; value == nil {
+		delete(m, key)
+	}
+}

@@ -1,0 +1,178 @@
+package record
+
+import (
+	"encoding/json"
+	"reflect"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	utilvalidation "k8s.io/apimachinery/pkg/util/validation"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
+	"socialweb.computer/infra-apiserver/pkg/registry/quantity"
+)
+
+// normalizeContract rewrites the owner's form of a contract to ours. If lenient is set, it also
+// maps values that only the owner allows to their nearest equivalent. A value without a safe
+// equivalent is left for validation to report. Nested values are replaced, never modified.
+func normalizeContract(c map[string]any, lenient bool) {
+	if args, ok := c["policyArgs"].(string); ok {
+		replaceStrings(c, "policyArgs", splitPolicyArgs(args))
+	}
+	if c["resources"] == nil && hasOwnerSize(c) {
+		c["resources"] = readOwnerSize(c)
+	}
+	if !lenient {
+		return
+	}
+	if timeout, ok := c["vmReadyTimeoutSec"].(int64); ok {
+		if c["vmReadyTimeoutSec"] = min(timeout, validation.MaxVMReadyTimeoutSec); timeout == 0 {
+			delete(c, "vmReadyTimeoutSec")
+		}
+	}
+	if name := text(c, "vmName"); name != "" && len(name) <= validation.MaxVMName && len(utilvalidation.IsDNS1123Subdomain(name)) > 0 {
+		delete(c, "vmName")
+		put(c, "vmName", strings.Trim(notInHostname.ReplaceAllString(strings.ToLower(name), "-"), "-"))
+	}
+	for key, limit := range map[string]int{"policy": validation.MaxPolicy, "computeKind": validation.MaxComputeKind} {
+		if name := text(c, key); len(name) > limit {
+			c[key] = prefix(name, limit) // unsupported at either length
+		}
+	}
+	normalizeBidders(c)
+	normalizeKeys(c)
+}
+
+var notInHostname = regexp.MustCompile(`[^a-z0-9]+`)
+
+// normalizeBidders removes duplicates, and removes denied bidders from the allowed ones.
+func normalizeBidders(c map[string]any) {
+	seen := map[string]bool{}
+	for _, key := range []string{"denyBidderDids", "bidderDids"} {
+		dids := slices.DeleteFunc(onlyStrings(c, key), func(did string) bool {
+			repeated := seen[did]
+			seen[did] = true
+			return repeated
+		})
+		// An empty result is not written: an empty bidderDids would allow every bidder.
+		putStrings(c, key, dids)
+	}
+}
+
+// normalizeKeys reads the keys as sshd reads a file: line by line, skipping lines without a key.
+func normalizeKeys(c map[string]any) {
+	const key = "sshAuthorizedKeys"
+	items := onlyStrings(c, key)
+	if len(validation.ValidateSSHKeys(items, nil)) == 0 || slices.ContainsFunc(items, validation.ContainsPrivateKey) {
+		return
+	}
+	var keys []string
+	for line := range strings.Lines(strings.Join(items, "\n")) {
+		line = strings.TrimSpace(line)
+		if line != "" && len(keys) <= validation.MaxSSHKeys && !slices.Contains(keys, line) && len(validation.ValidateSSHKeys([]string{line}, nil)) == 0 {
+			keys = append(keys, line)
+		}
+	}
+	replaceStrings(c, key, keys)
+}
+
+// splitPolicyArgs reads the string form of policyArgs. A JSON array of strings is a list. Any
+// other string is one argument, which is split if it exceeds the limit for an argument.
+func splitPolicyArgs(s string) []string {
+	var list []string
+	tooLong := func(arg string) bool { return len(arg) > validation.MaxPolicyArg }
+	if json.Unmarshal([]byte(s), &list) == nil && len(list) <= validation.MaxPolicyArgs && !slices.ContainsFunc(list, tooLong) {
+		return list
+	}
+	var pieces []string
+	for s != "" {
+		piece := prefix(s, validation.MaxPolicyArg)
+		pieces, s = append(pieces, piece), s[len(piece):]
+	}
+	return pieces
+}
+
+// joinPolicyArgs is the inverse of splitPolicyArgs.
+func joinPolicyArgs(args []string) string {
+	if plain := strings.Join(args, ""); slices.Equal(splitPolicyArgs(plain), args) {
+		return plain
+	}
+	list, _ := json.Marshal(args) //nolint:errchkjson // strings always encode
+	return string(list)
+}
+
+func hasOwnerSize(c map[string]any) bool { return len(readOwnerSize(c)) > 0 }
+
+// memorySize matches sizes such as 8G, 8gb, 512m and 8 GiB.
+var memorySize = regexp.MustCompile(`^([0-9.]+) *([KMGT])(I?)B?$`)
+
+// readOwnerSize converts cpus and mem to resources. Zero means unset.
+func readOwnerSize(c map[string]any) map[string]any {
+	resources := map[string]any{}
+	cpus, _ := c["cpus"].(int64)
+	mem := strings.TrimSpace(text(c, "mem"))
+	if m := memorySize.FindStringSubmatch(strings.ToUpper(mem)); m != nil {
+		unit := m[2] + strings.ToLower(m[3])
+		if unit == "K" {
+			unit = "k"
+		}
+		mem = m[1] + unit
+	} else if n, err := strconv.Atoi(mem); err == nil && n < 1<<20 {
+		mem += "Mi" // too small to be bytes
+	}
+	for key, value := range map[string]string{"cpu": strconv.FormatInt(cpus, 10), "memory": mem} {
+		if q, err := quantity.Parse(value); err != nil {
+			put(resources, key, value)
+		} else if !q.IsZero() {
+			resources[key] = q.String()
+		}
+	}
+	return resources
+}
+
+// writeOwnerSize updates cpus and mem from resources. It keeps resources only if the two fields
+// cannot express it, because resources would hide later edits of them.
+func writeOwnerSize(c map[string]any) {
+	resources, _ := c["resources"].(map[string]any)
+	if readOwnerSize(c)["memory"] != resources["memory"] {
+		setOrDelete(c, "mem", resources["memory"])
+	}
+	delete(c, "cpus")
+	if cpu, err := quantity.Parse(text(resources, "cpu")); err == nil {
+		c["cpus"] = cpu.Value() // rounds up
+	}
+	if reflect.DeepEqual(readOwnerSize(c), resources) {
+		delete(c, "resources")
+	}
+}
+
+// onlyStrings returns a list of strings, or nil if the value is anything else.
+func onlyStrings(m map[string]any, key string) []string {
+	list, _ := m[key].([]any)
+	for _, e := range list {
+		if _, ok := e.(string); !ok {
+			return nil
+		}
+	}
+	return texts(m, key)
+}
+
+func replaceStrings(m map[string]any, key string, values []string) {
+	delete(m, key)
+	putStrings(m, key, values)
+}
+
+// prefix returns at most limit bytes of s without splitting a character.
+func prefix(s string, limit int) string {
+	if len(s) <= limit {
+		return s
+	}
+	end := limit
+	for end > limit-utf8.UTFMax && !utf8.RuneStart(s[end]) {
+		end--
+	}
+	return s[:end]
+}

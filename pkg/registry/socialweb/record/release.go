@@ -1,0 +1,25 @@
+package record
+
+import (
+	"slices"
+
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"socialweb.computer/infra-apiserver/internal/repostore/mapping"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+)
+
+var _ mapping.Releaser = mapper{}
+
+// Releases implements mapping.Releaser.
+func (m mapper) Releases(old, updated runtime.Object) bool {
+	requested := func(obj runtime.Object, name string) bool {
+		return slices.ContainsFunc(m.parts(obj).spec.Contracts, func(c socialweb.Contract) bool {
+			return c.Name == name && c.State == socialweb.ContractRequested
+		})
+	}
+	return slices.ContainsFunc(m.parts(old).status.Contracts, func(c socialweb.ContractStatus) bool {
+		hasGuest := c.Phase == socialweb.ContractPhaseDeployed || c.Phase == socialweb.ContractPhaseRequesting && c.Winner != ""
+		return hasGuest && requested(old, c.Name) && !requested(updated, c.Name)
+	})
+}

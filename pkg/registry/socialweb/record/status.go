@@ -1,0 +1,111 @@
+package record
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
+)
+
+// Phases of a record that have no counterpart in the API.
+const (
+	phasePending = "pending"
+	phaseEnded   = "ended"
+)
+
+var endReasons = lower(socialweb.EndedComplete, socialweb.EndedDeadline)
+
+// decodeStatus sets the published part of the object's status from the record. Any client may
+// have written that status, so values that the API would refuse are left out.
+func decodeStatus(record map[string]any, p parts) {
+	status, _ := record["status"].(map[string]any)
+	p.status.Phase = phases[text(status, "phase")]
+	if p.ephemeral == nil && p.status.Phase == socialweb.PhaseEnding {
+		p.status.Phase = socialweb.PhaseReleasing
+	}
+	p.status.Contracts = decodeContractStatuses(status)
+	if p.ephemeralStatus != nil && p.ephemeralStatus.ExpiresAt == nil {
+		p.ephemeralStatus.ExpiresAt = timestamp(status, "expiresAt")
+	}
+}
+
+// decodeContractStatuses returns a list that passes validation.
+func decodeContractStatuses(status map[string]any) []socialweb.ContractStatus {
+	valid := func(list ...socialweb.ContractStatus) bool {
+		return len(validation.ValidateContractStatuses(list, nil)) == 0
+	}
+	var out []socialweb.ContractStatus
+	list := contractsOf(status)
+	for _, m := range list[:min(len(list), validation.MaxContractStatuses)] {
+		c := socialweb.ContractStatus{Name: text(m, "name"), Phase: contractPhases[text(m, "phase")]}
+		if !valid(c) || slices.ContainsFunc(out, func(o socialweb.ContractStatus) bool { return o.Name == c.Name }) {
+			continue
+		}
+		for key, to := range map[string]*string{"winner": &c.Winner, "receipt": &c.Receipt, "message": &c.Message} {
+			if *to = text(m, key); !valid(c) {
+				*to = ""
+			}
+		}
+		out = append(out, c)
+	}
+	if !valid(out...) { // too large as a whole
+		for i, c := range out {
+			out[i] = socialweb.ContractStatus{Name: c.Name, Phase: c.Phase}
+		}
+	}
+	return out
+}
+
+// timestamp returns nil for a value that is absent or that an object cannot store.
+func timestamp(m map[string]any, key string) *metav1.Time {
+	t, err := time.Parse(time.RFC3339, text(m, key))
+	if err != nil || t.Unix() < 0 || t.UTC().Year() > 9999 {
+		return nil
+	}
+	return new(metav1.NewTime(t.Truncate(time.Second)))
+}
+
+// endedStatus returns the record's status if it marks the deployment as ended, and nil otherwise.
+func endedStatus(record map[string]any) map[string]any {
+	status, _ := record["status"].(map[string]any)
+	if text(status, "phase") != phaseEnded && text(status, "endedAt") == "" {
+		return nil
+	}
+	return status
+}
+
+// markEnded shows an ended record's status on its object. An end is final, so nothing removes
+// the condition.
+func markEnded(record map[string]any, p parts) {
+	status := endedStatus(record)
+	if status == nil {
+		return
+	}
+	ended := metav1.Condition{
+		Type: socialweb.ConditionRecordEnded, Status: metav1.ConditionTrue, Reason: socialweb.ReasonRecordEnded,
+		Message: "the record marks this deployment as ended", LastTransitionTime: p.meta.CreationTimestamp,
+	}
+	at := timestamp(status, "endedAt")
+	if at != nil {
+		ended.LastTransitionTime = *at
+		ended.Message += " at " + formatTime(*at)
+	}
+	if reason := text(status, "endReason"); reason != "" {
+		ended.Message += fmt.Sprintf(" (%q)", shorten(reason))
+	}
+	ended.Message += "; create a new deployment to run its contracts again"
+	meta.SetStatusCondition(&p.status.Conditions, ended)
+	if len(p.status.Requests)+len(p.status.Replacements) > 0 {
+		return // a status is not an instruction to release this installation's guests
+	}
+	decodeStatus(record, p)
+	p.status.Phase = socialweb.PhaseReleased
+	if e := p.ephemeralStatus; e != nil && e.EndedAt == nil && at != nil {
+		e.EndedAt, e.EndReason = at, endReasons[text(status, "endReason")]
+	}
+}

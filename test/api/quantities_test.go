@@ -1,0 +1,74 @@
+package api
+
+import (
+	"bytes"
+	"net/http"
+	"strings"
+	"testing"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+func TestExcessiveQuantitiesAreRefused(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t, onEmbedded(t))
+	const (
+		hosting   = "/apis/hosting.socialweb.computer/v1alpha1"
+		spec      = `"spec":{"contracts":[{"name":"web","resources":{"cpu":"@"}}]}`
+		object    = `{"apiVersion":"socialweb.computer/v1alpha1","kind":"Infra","metadata":{"name":"a"},` + spec + `}`
+		aliased   = "apiVersion: socialweb.computer/v1alpha1\nkind: Infra\nmetadata: {name: a, annotations: {q: &q '@'}}\nspec: {contracts: [{name: web, resources: {cpu: *q}}]}"
+		jsonPatch = "application/json-patch+json"
+		strategic = "application/strategic-merge-patch+json"
+	)
+	labelled := newInfra("a", "1e999999999")
+	labelled.Labels = map[string]string{"cpu": "1e999999999"}
+	e.create(t, labelled)
+	for _, q := range []string{"1e999999999", "1e-999999999", " 1.E+999999999 ", strings.Repeat("9", 100_000)} {
+		for _, c := range [][4]string{
+			{"POST", infras, "", object},
+			{"POST", infras, "application/yaml", aliased},
+			{"POST", groupPath + "/ephemeralinfras", "", "{" + spec + "}"},
+			{"POST", contractsPath, "", `{"spec":{"resources":{"\u0063pu":"@","cpu":"1"}}}`},
+			{"POST", contractsPath, "", `{"spec":{"resources":{"cpu":1e-999999999}}}`},
+			{"POST", contractsPath + "/a/ssh", "", object},
+			{"POST", hosting + "/computeoffers", "", `{"spec":{"capacity":{"memory":"@"}}}`},
+			{"POST", hosting + "/manageddeployments", "", `{"spec":{"workloads":[{"storage":"@"}]}}`},
+			{"POST", hosting + "/tenantquotas", "", `{"status":{"used":{"cpu":"@"}}}`},
+			{"PUT", infras + "/a/status", "", object},
+			{"PATCH", infras + "/a", mergePatch, object},
+			{"PATCH", infras + "/a", strategic, object},
+			{"PATCH", infras + "/a", strategic, strings.Replace(object, "@", `1\u0065-999999999`, 1)},
+			{"PATCH", infras + "/a?fieldManager=t", applyPatch, aliased},
+			{"PATCH", infras + "/a", jsonPatch, `[{"op":"add","path":"/spec/contracts/0/resources","value":{"cpu":"@"}}]`},
+			{"PATCH", infras + "/a", jsonPatch, `[{"op":"copy","from":"/metadata/labels","path":"/spec/contracts/0/resources"}]`},
+		} {
+			a := e.do(t, request{method: c[0], path: c[1], kind: c[2], body: strings.ReplaceAll(c[3], "@", q)})
+			if a.status != http.StatusBadRequest && a.status != http.StatusUnprocessableEntity || contains(a.body, "two-digit exponent") != nil {
+				t.Errorf("%v with %.20s: %d %.300s", c, q, a.status, a.body)
+			}
+		}
+		e.account.put(t, "b", record{"$type": infraCollection, "contracts": []any{record{"name": "a", "state": "staged", "resources": record{"cpu": q}}}})
+		if c := condition(e.infra(t, "b"), v1alpha1.ConditionRecordValid); contains(c.Message, "resources.cpu") != nil {
+			t.Errorf("a record with %.20s: %+v", q, c)
+		}
+	}
+	for _, kind := range []string{"application/cbor", "application/vnd.kubernetes.protobuf"} {
+		if a := e.do(t, request{method: http.MethodPost, path: infras, kind: kind, body: "\xa1\x63cpu\x6c1e-999999999"}); a.status != http.StatusUnsupportedMediaType {
+			t.Errorf("%s: %d %s", kind, a.status, a.body)
+		}
+	}
+
+	e.must(t, request{method: http.MethodPost, path: contractsPath, body: `{"metadata":{"name":"c"},"spec":{"resources":{"cpu":"77","memory":"77Mi"}}}`})
+	e.restart(t, func() {
+		const stored = `"cpu":"77","memory":"77Mi"`
+		e.rewriteStored(t, stored, func(v []byte) []byte {
+			return bytes.ReplaceAll(v, []byte(stored), []byte(`"cpu":"1e999999999","memory":"1e-999999999"`))
+		})
+	})
+	e.shows(t, "after a restart", "a", "b")
+	if err := contains(e.must(t, request{path: contractsPath}).body, `"cpu":"1E"`); err != nil {
+		t.Error(err)
+	}
+	e.must(t, request{method: http.MethodPatch, path: contractsPath + "/c", kind: mergePatch, body: `{"spec":{"release":true}}`})
+	e.must(t, request{method: http.MethodDelete, path: contractsPath + "/c"})
+}
