@@ -149,6 +149,7 @@ linters:
             - socialweb.computer/infra-apiserver/internal/buildinfo
             - socialweb.computer/infra-apiserver/internal/atproto
             - socialweb.computer/infra-apiserver/internal/market$
+            - socialweb.computer/infra-apiserver/internal/recovery$
             - socialweb.computer/infra-apiserver/internal/printable
             - socialweb.computer/infra-apiserver/lexicons
             - socialweb.computer/infra-apiserver/pkg/apis
@@ -162,6 +163,7 @@ linters:
             - socialweb.computer/infra-apiserver/internal/controller
             - socialweb.computer/infra-apiserver/internal/fairly
             - socialweb.computer/infra-apiserver/internal/kcp
+            - socialweb.computer/infra-apiserver/internal/recovery$
             - socialweb.computer/infra-apiserver/internal/reconcile
             - socialweb.computer/infra-apiserver/pkg/apis
             - socialweb.computer/infra-apiserver/pkg/generated
@@ -198,6 +200,7 @@ linters:
           deny: [{pkg: socialweb.computer/infra-apiserver, desc: "who deals on the market knows the API, repositories and guests alone"}]
           allow:
             - socialweb.computer/infra-apiserver/internal/market
+            - socialweb.computer/infra-apiserver/internal/recovery$
             - socialweb.computer/infra-apiserver/internal/printable
             - socialweb.computer/infra-apiserver/internal/publicaddr
             - socialweb.computer/infra-apiserver/internal/atproto

@@ -142,12 +142,12 @@ endif
 
 .PHONY: e2e-guests
 e2e-guests: $(CONTROL_PLANE) ## Request, use and release real guests through a real control plane
-	$(E2E_TEST) ./test/e2e/guests
+	$(E2E_TEST) ./test/e2e/guests ./test/e2e/recovery
 
 # The longest package comes first, so that it does not run alone at the end.
 .PHONY: e2e-control-planes
 e2e-control-planes: $(CONTROL_PLANE) ## Run the other tests on real control planes: API behavior, outages, manifests, kubectl
-	$(E2E_TEST) ./test/cases $$($(GO) list -tags e2e ./test/e2e/... | grep -v '/guests$$') ./test/kubectl
+	$(E2E_TEST) ./test/cases $$($(GO) list -tags e2e ./test/e2e/... | grep -vE '/(guests|recovery)$$') ./test/kubectl
 
 .PHONY: e2e-qemu
 e2e-qemu: needs-qemu build bin/machine/initrd ## Run guests as QEMU virtual machines

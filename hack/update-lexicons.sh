@@ -23,7 +23,7 @@ package socialweb
 import "io"
 
 STUB
-for record in Infra EphemeralInfra MarketOffering MarketRfp MarketBid MarketAward MarketReceipt MarketRequester; do
+for record in Infra EphemeralInfra MarketOffering MarketRfp MarketBid MarketAward MarketReceipt MarketRequester MarketExecutor; do
   echo "func (*$record) MarshalCBOR(io.Writer) error { return nil }
 func (*$record) UnmarshalCBOR(io.Reader) error { return nil }"
 done >> "$OUT/zz_generated.cbor.go"

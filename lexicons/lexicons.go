@@ -25,11 +25,13 @@ const (
 	MarketReceipt = Market + "receipt"
 	// MarketRequester is the sign of life of who holds guests.
 	MarketRequester = Market + "requester"
+	// MarketExecutor names the installation that requests guests for an account's records.
+	MarketExecutor = Market + "executor"
 )
 
 // Records are the NSIDs of all record collections.
 func Records() []string {
-	return []string{Infra, EphemeralInfra, MarketOffering, MarketRFP, MarketBid, MarketAward, MarketReceipt, MarketRequester}
+	return []string{Infra, EphemeralInfra, MarketOffering, MarketRFP, MarketBid, MarketAward, MarketReceipt, MarketRequester, MarketExecutor}
 }
 
 // FS holds the lexicon of each collection at its NSID's path, for example

@@ -21,7 +21,7 @@ spec:
   resources:
   - group: socialweb.computer
     name: atprotorepos
-    schema: v1alpha1-9212aa99.atprotorepos.socialweb.computer
+    schema: v1alpha1-9d32afa6.atprotorepos.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -31,7 +31,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: computecontracts
-    schema: v1alpha1-d84c7a26.computecontracts.socialweb.computer
+    schema: v1alpha1-26438453.computecontracts.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -51,7 +51,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: ephemeralinfras
-    schema: v1alpha1-85179c51.ephemeralinfras.socialweb.computer
+    schema: v1alpha1-ebafff63.ephemeralinfras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -71,7 +71,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: infras
-    schema: v1alpha1-36a2797b.infras.socialweb.computer
+    schema: v1alpha1-3de7ecfd.infras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver

@@ -221,7 +221,10 @@ func TestPolicy(t *testing.T) {
 		delete(got, name)
 		delete(got, name+"/status")
 	}
-	for name, want := range map[string]string{"computecontracts/log": "get", "computecontracts/ssh": "create"} {
+	for name, want := range map[string]string{
+		"computecontracts/log": "get", "computecontracts/ssh": "create", "atprotorepos/guests": "get",
+		"atprotorepos/adopt": "create", "atprotorepos/release": "create", "atprotorepos/takeover": "create",
+	} {
 		if !slices.Equal(got[name], []string{want}) {
 			t.Errorf("%s: %v, want %s", name, got[name], want)
 		}

@@ -31,6 +31,13 @@ rules:
 - apiGroups: [socialweb.computer]
   resources: [computecontracts/ssh]
   verbs: [create]
+# A tenant recovers its own guests. Only the operator handles recovery keys.
+- apiGroups: [socialweb.computer]
+  resources: [atprotorepos/guests]
+  verbs: [get]
+- apiGroups: [socialweb.computer]
+  resources: [atprotorepos/adopt, atprotorepos/release, atprotorepos/takeover]
+  verbs: [create]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

@@ -273,6 +273,24 @@ groups:
       summary: More contracts fail than get a guest
       description: "{{ $value | humanize }} ComputeContracts have failed within an hour."
       runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#contracts
+  - alert: InfraRentedGuestsOrphaned
+    expr: max(infra_requester_orphaned_guests{job="infra-controller"}) > 0
+    for: 15m
+    labels:
+      severity: warning
+    annotations:
+      summary: "{{ $value }} rented guests have no ComputeContract"
+      description: You are still paying for them. Run kubectl infra orphans, then adopt or release them.
+      runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#rented-orphans
+  - alert: InfraHeartbeatStale
+    expr: max(infra_requester_abandoned_guests{job="infra-controller"}) > 0
+    for: 15m
+    labels:
+      severity: critical
+    annotations:
+      summary: "{{ $value }} guests of another installation have no heartbeat"
+      description: Their hosts will delete them about 12 days after the last heartbeat. Run kubectl infra takeover to keep them.
+      runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#rented-orphans
   - alert: InfraGuestsOrphaned
     expr: max(infra_hosting_orphans{job="infra-controller"}) > 0
     for: 1h

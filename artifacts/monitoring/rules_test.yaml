@@ -611,3 +611,29 @@ tests:
         summary: 'The workspace two has 100% of what it may have'
         description: 'When it has all, creations are refused there, and further records of its repositories are not served.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#quota'
+- name: guests without a ComputeContract
+  interval: 1m
+  input_series:
+  - series: 'infra_requester_orphaned_guests{job="infra-controller",instance="a"}'
+    values: '0x10 2x30'
+  - series: 'infra_requester_abandoned_guests{job="infra-controller",instance="a"}'
+    values: '0x10 2x30'
+  alert_rule_test:
+  - {eval_time: 20m, alertname: InfraRentedGuestsOrphaned, exp_alerts: []}
+  - eval_time: 30m
+    alertname: InfraRentedGuestsOrphaned
+    exp_alerts:
+    - exp_labels: {severity: warning}
+      exp_annotations:
+        summary: 2 rented guests have no ComputeContract
+        description: You are still paying for them. Run kubectl infra orphans, then adopt or release them.
+        runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#rented-orphans
+  - {eval_time: 20m, alertname: InfraHeartbeatStale, exp_alerts: []}
+  - eval_time: 30m
+    alertname: InfraHeartbeatStale
+    exp_alerts:
+    - exp_labels: {severity: critical}
+      exp_annotations:
+        summary: 2 guests of another installation have no heartbeat
+        description: Their hosts will delete them about 12 days after the last heartbeat. Run kubectl infra takeover to keep them.
+        runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#rented-orphans

@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"socialweb.computer/infra-apiserver/internal/controller/lifecycle"
+	"socialweb.computer/infra-apiserver/internal/recovery"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -26,6 +27,8 @@ type API interface {
 	LetGo(ctx context.Context, d *lifecycle.Deployment) error
 	// End deletes a deployment of the given uid.
 	End(ctx context.Context, d *lifecycle.Deployment) error
+	// Evidence returns what an AtprotoRepo's repository says about earlier requests.
+	Evidence(ctx context.Context, workspace, repo string, query recovery.Query) (*recovery.Evidence, error)
 
 	// Contract reads a ComputeContract.
 	Contract(ctx context.Context, workspace, name string) (*v1alpha1.ComputeContract, error)

@@ -27,12 +27,20 @@ func (r *reconciler) reconcileDeployment(ctx context.Context, k Key) (time.Time,
 		return time.Time{}, err
 	}
 	decision := lifecycle.Decide(o)
+	if query := lifecycle.EvidenceQuery(o, &decision); query != nil {
+		// A failure blocks new requests, but not releases.
+		o.Evidence, o.EvidenceErr = r.api.Evidence(ctx, k.Workspace, d.Spec.Record.RepoRef.Name, *query)
+		decision = lifecycle.Decide(o)
+	}
 	d, err = r.confirm(ctx, k, d, &decision)
 	if err != nil {
 		return time.Time{}, err
 	}
 	if err := r.actAll(ctx, k, d, decision.Actions); err != nil {
 		return time.Time{}, err
+	}
+	if o.EvidenceErr != nil {
+		return time.Time{}, fmt.Errorf("check the executor claim and the awards: %w", o.EvidenceErr)
 	}
 	return decision.At, nil
 }

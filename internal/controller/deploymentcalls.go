@@ -11,6 +11,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/controller/lifecycle"
 	"socialweb.computer/infra-apiserver/internal/reconcile"
+	"socialweb.computer/infra-apiserver/internal/recovery"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -108,6 +109,15 @@ func (c *calls) End(ctx context.Context, d *lifecycle.Deployment) error {
 		return fmt.Errorf("%s %s doesn't end by itself", d.Kind, d.Name)
 	}
 	return client.EphemeralInfras().Delete(ctx, d.Name, ofUID(d.UID))
+}
+
+// Evidence implements API.
+func (c *calls) Evidence(ctx context.Context, workspace, repo string, query recovery.Query) (*recovery.Evidence, error) {
+	client, err := c.deployments.Socialweb(workspace)
+	if err != nil {
+		return nil, err
+	}
+	return recovery.Client{API: client.RESTClient()}.Evidence(ctx, repo, query)
 }
 
 func ofUID(uid types.UID) metav1.DeleteOptions {

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/controller/lifecycle"
 	"socialweb.computer/infra-apiserver/internal/reconcile"
@@ -86,7 +88,8 @@ func (w wake) contract(was, is any) {
 func (w wake) repo(was, is any) {
 	a, _ := was.(*v1alpha1.AtprotoRepo)
 	b, _ := is.(*v1alpha1.AtprotoRepo)
-	if a != nil && b != nil && a.Spec.Execution == b.Spec.Execution && a.Status.Access == b.Status.Access && a.Status.ExecuteGranted == b.Status.ExecuteGranted {
+	if a != nil && b != nil && a.Spec.Execution == b.Spec.Execution && a.Status.Access == b.Status.Access && a.Status.ExecuteGranted == b.Status.ExecuteGranted &&
+		ptr.Equal(a.Status.Executor, b.Status.Executor) && orphansOf(a) == orphansOf(b) {
 		return
 	}
 	o := b
@@ -94,6 +97,11 @@ func (w wake) repo(was, is any) {
 		o = a
 	}
 	w.boundTo(o, o.Name)
+}
+
+// orphansOf changes when an orphan is released, which can end a hold.
+func orphansOf(repo *v1alpha1.AtprotoRepo) string {
+	return ptr.Deref(meta.FindStatusCondition(repo.Status.Conditions, v1alpha1.ConditionOrphans), metav1.Condition{}).Message
 }
 
 // collection: what is bound to its repository.

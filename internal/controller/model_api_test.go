@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"socialweb.computer/infra-apiserver/internal/controller/lifecycle"
+	"socialweb.computer/infra-apiserver/internal/recovery"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -304,4 +305,9 @@ func (c *laggingCache) keys() []Key {
 	}
 	slices.SortFunc(out, func(a, b Key) int { return strings.Compare(a.String(), b.String()) })
 	return out
+}
+
+// Evidence reports a repository without awards. The simulation of the whole chain covers others.
+func (*steppedAPI) Evidence(context.Context, string, string, recovery.Query) (*recovery.Evidence, error) {
+	return &recovery.Evidence{}, nil
 }

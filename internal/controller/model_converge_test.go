@@ -23,6 +23,7 @@ func (m *model) converge() {
 	m.controllers[0].sees = lifecycle.WorkspaceBound
 	m.full = true
 	m.rest() // though it is tried in every round
+	m.stageUnknownGuests()
 	m.now = m.now.Add(time.Minute)
 	m.rest()
 	for k, d := range m.at().deployments {
@@ -43,6 +44,23 @@ func (m *model) converge() {
 	m.note("there is room")
 	m.full = false
 	m.rest()
+}
+
+// stageUnknownGuests does what the condition OnHold asks for when there is no guest to adopt.
+func (m *model) stageUnknownGuests() {
+	for _, d := range m.at().deployments {
+		if !meta.IsStatusConditionTrue(d.Status.Conditions, v1alpha1.ConditionOnHold) {
+			continue
+		}
+		d = copyDeployment(d)
+		for i, c := range d.Spec.Contracts {
+			if entryOf(d, c.Name) == nil {
+				d.Spec.Contracts[i].State = v1alpha1.ContractStaged
+			}
+		}
+		d.Generation++
+		m.putDeployment(d)
+	}
 }
 
 // rest lets one controller and the fulfiller go on until nothing changes.

@@ -19,6 +19,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/controller/lifecycle"
 	"socialweb.computer/infra-apiserver/internal/reconcile"
+	"socialweb.computer/infra-apiserver/internal/recovery"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -206,4 +207,9 @@ func TestErrorTellsNoSecret(t *testing.T) {
 	if !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "too short") || strings.Contains(err.Error(), "hunter2") || strings.Contains(err.Error(), "web-tls") {
 		t.Errorf("%v", err)
 	}
+}
+
+// Evidence reports a repository without awards. The simulation of the whole chain covers others.
+func (*refusing) Evidence(context.Context, string, string, recovery.Query) (*recovery.Evidence, error) {
+	return &recovery.Evidence{}, nil
 }

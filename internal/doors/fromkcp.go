@@ -12,7 +12,7 @@ import (
 const group = socialweb.GroupName
 
 var (
-	controllersOnly = []string{"market"}
+	controllersOnly = []string{"market", "evidence"}
 	readVerbs       = []string{"get", "list", "watch"}
 	writeVerbs      = []string{"create", "update", "patch", "delete", "deletecollection"}
 )

@@ -28,7 +28,7 @@ func (s *Secrets) Secret(ctx context.Context, name string) ([]byte, error) {
 		if err != nil {
 			return nil, fmt.Errorf("secret %s: %w", name, err)
 		}
-		secret, revision, stale := make([]byte, 32), int64(0), true
+		secret, revision, stale := make([]byte, SecretSize), int64(0), true
 		if len(answer.Kvs) > 0 {
 			revision = answer.Kvs[0].ModRevision
 			if secret, stale, err = s.open(ctx, key, answer.Kvs[0].Value); err != nil {

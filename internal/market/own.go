@@ -3,6 +3,7 @@ package market
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"k8s.io/utils/clock"
@@ -36,8 +37,9 @@ const (
 // Memory remembers the records of accounts of ours, each for a short time: a request is
 // looked at several times in its first seconds. The zero value is ready.
 type Memory struct {
-	once sync.Once
-	seen *lru.Cache // ownKey → seen
+	once     sync.Once
+	seen     *lru.Cache // ownKey → seen
+	listings sync.Map   // account → *atomic.Int64
 }
 
 type ownKey struct {
@@ -46,39 +48,42 @@ type ownKey struct {
 }
 
 type seen struct {
-	record *atproto.Record // nil: it wasn't there
-	at     time.Time
+	record  *atproto.Record // nil: it wasn't there
+	at      time.Time
+	listing int64 // how many listings preceded it
 }
 
 // Of gives the records of an account, which is known by any name that is its own.
 func (m *Memory) Of(own Own, account string, c clock.PassiveClock) Own {
 	m.once.Do(func() { m.seen = lru.New(mostBelieved) })
-	return &remembered{own, m.seen, account, c}
+	listings, _ := m.listings.LoadOrStore(account, new(atomic.Int64))
+	return &remembered{own, m.seen, account, c, listings.(*atomic.Int64)}
 }
 
 type remembered struct {
 	Own
-	seen    *lru.Cache
-	account string
-	clock   clock.PassiveClock
+	seen     *lru.Cache
+	account  string
+	clock    clock.PassiveClock
+	listings *atomic.Int64
 }
 
 // Get implements Own.
 func (r *remembered) Get(ctx context.Context, key atproto.Key) (*atproto.Record, error) {
-	now := r.clock.Now()
-	if was, ok := r.seen.Get(ownKey{r.account, key}); ok && now.Sub(was.(seen).at).Abs() < believedFor {
+	now, listing := r.clock.Now(), r.listings.Load()
+	if was, ok := r.seen.Get(ownKey{r.account, key}); ok && was.(seen).listing == listing && now.Sub(was.(seen).at).Abs() < believedFor {
 		return was.(seen).record, nil
 	}
 	is, err := r.Own.Get(ctx, key)
 	if err == nil {
-		r.seen.Add(ownKey{r.account, key}, seen{is, now})
+		r.seen.Add(ownKey{r.account, key}, seen{is, now, listing})
 	}
 	return is, err
 }
 
 // Put implements Own.
 func (r *remembered) Put(ctx context.Context, key atproto.Key, value map[string]any, was string) error {
-	now := r.clock.Now()
+	now, listing := r.clock.Now(), r.listings.Load()
 	cid, err := recordcid.Of(value)
 	if err == nil {
 		err = r.Own.Put(ctx, key, value, was)
@@ -87,8 +92,15 @@ func (r *remembered) Put(ctx context.Context, key atproto.Key, value map[string]
 		r.seen.Remove(ownKey{r.account, key}) // it may be written all the same
 		return err
 	}
-	r.seen.Add(ownKey{r.account, key}, seen{&atproto.Record{CID: cid, Value: value}, now})
+	r.seen.Add(ownKey{r.account, key}, seen{&atproto.Record{CID: cid, Value: value}, now, listing})
 	return nil
+}
+
+// List implements Own. It also forgets the account's remembered records, because a listing can
+// reveal a rollback.
+func (r *remembered) List(ctx context.Context, collection string) (map[string]*atproto.Record, error) {
+	defer r.listings.Add(1)
+	return r.Own.List(ctx, collection)
 }
 
 // Delete implements Own.

@@ -232,7 +232,7 @@ func (m *Manager) outrun() []key {
 		}
 		state, _ := m.Hub.RepoState(p.key.workspace, p.key.name)
 		seen, known := p.repo.sight(obj, state, m.presenceOf(p.key.workspace))
-		if p.repo.mayHaveMoved(obj, state, m.Clock.Now()) {
+		if p.repo.mayHaveMoved(obj, state, m.Clock.Now()) || claimNeedsRepair(obj, state) {
 			out = append(out, p.key)
 			continue
 		}

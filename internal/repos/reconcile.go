@@ -55,6 +55,7 @@ func (m *Manager) reconcile(ctx context.Context, k key) (again time.Duration, er
 	}
 	err = errors.Join(merr, m.settle(ctx, k, r, obj))
 	m.expect(k, r, obj, err)
+	err = errors.Join(err, m.repairClaim(ctx, k, r, obj))
 	again, werr := m.writeStatus(ctx, k, r, obj)
 	return again, errors.Join(err, werr)
 }

@@ -41,6 +41,8 @@ type repo struct {
 	turns int
 	// shown is what the status shows in every word; zero: it isn't known.
 	shown sight
+	// claimRepaired is one more than the epoch in which the executor claim was last repaired.
+	claimRepaired int64
 }
 
 // verdict on a question that may be open.
@@ -74,6 +76,7 @@ type sight struct {
 	told      time.Time
 	beyond    int
 	workspace presence
+	executor  repostore.ExecutorState
 }
 
 // sight is what the status would be made of now; known: it shows that already.
@@ -83,7 +86,7 @@ func (r *repo) sight(obj *v1alpha1.AtprotoRepo, state repostore.RepoState, works
 	if !state.CaughtUp || state.Err != nil || state.Rev != state.IngestedRev {
 		return sight{}, false
 	}
-	s = sight{obj, r.turns, state.Rev, state.Streaming, state.Told, state.Beyond, workspace}
+	s = sight{obj, r.turns, state.Rev, state.Streaming, state.Told, state.Beyond, workspace, state.Executor}
 	return s, s == r.shown
 }
 

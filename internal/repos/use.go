@@ -54,12 +54,13 @@ func (m *Manager) terminate(ctx context.Context, k key, r *repo, obj *v1alpha1.A
 	if err != nil {
 		return 0, err
 	}
-	if users = append(users, offers...); len(users) > 0 {
+	if users = slices.Concat(users, offers, orphanUsers(obj)); len(users) > 0 {
 		return useEvery, m.writeInUse(ctx, client, k, r, obj, users)
 	}
 	if writing {
 		return useEvery, nil
 	}
+	resign(ctx, r, obj)
 	changed := obj.DeepCopy()
 	changed.Finalizers = slices.DeleteFunc(changed.Finalizers, func(f string) bool { return f == v1alpha1.FinalizerInUse })
 	_, err = client.SocialwebV1alpha1().AtprotoRepos().Update(ctx, changed, metav1.UpdateOptions{})

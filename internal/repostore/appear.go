@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/uuid"
+	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/repostore/mapping"
@@ -43,7 +44,7 @@ func (s *Store) appeared(ctx context.Context, m *mount, ref objectdb.Ref, uri ob
 		}
 		defer done()
 	}
-	obj, st, err := s.fresh(m, ref, uri, sn.Identity, by, rec, rev)
+	obj, st, err := s.fresh(m, ref, uri, sn.Identity, by, rec, rev, sn.Deleted)
 	if err != nil {
 		return err
 	}
@@ -93,7 +94,7 @@ func (s *Store) full(ctx context.Context, m *mount, uri objectdb.URI, g objectdb
 
 // fresh makes the object of a record that is seen for the first time, or again
 // since the views were lost. c, where not nil, is the collection whose child it is.
-func (s *Store) fresh(m *mount, ref objectdb.Ref, uri objectdb.URI, id *objectdb.Identity, c *child, rec *atproto.Record, rev string) (runtime.Object, objectdb.Stamp, error) {
+func (s *Store) fresh(m *mount, ref objectdb.Ref, uri objectdb.URI, id *objectdb.Identity, c *child, rec *atproto.Record, rev, lastDeletion string) (runtime.Object, objectdb.Stamp, error) {
 	now := s.hub.clock.Now()
 	obj := s.mapper.New()
 	accessor, err := meta.Accessor(obj)
@@ -130,9 +131,14 @@ func (s *Store) fresh(m *mount, ref objectdb.Ref, uri objectdb.URI, id *objectdb
 	if st.Invalid == "" {
 		sight := s.sight(rec.Value, id)
 		sight.Ours = sight.Ours && m.published()
+		sight.AbsentAt = new(m.absentAt(lastDeletion))
 		s.mapper.FirstSight(obj, sight)
 	}
-	return obj, st, nil
+	// A record that was deleted after the backup must not rent a guest when it returns.
+	st.Held = id == nil && m.revives(rec) && rev < ptr.Deref(m.rolledBackFrom.Load(), "")
+	s.translate.ShowHold(obj, st)
+	err = s.followStatus(m, obj, objectdb.Stamp{}, &st, rec)
+	return obj, st, err
 }
 
 // sight is what a mapper is told of an object that is seen for the first time; id,

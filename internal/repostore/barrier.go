@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"k8s.io/apiserver/pkg/storage"
 	"k8s.io/apiserver/pkg/warning"
+	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/metrics"
@@ -93,9 +94,10 @@ func (m *mount) barrier(ctx context.Context) error {
 
 // latest asks for the head, which is never behind what is ingested already.
 func (m *mount) latest(ctx context.Context) (atproto.Commit, error) {
-	known := m.progress.KnownRev()
+	known := max(m.progress.KnownRev(), ptr.Deref(m.rolledBackFrom.Load(), ""))
 	head, err := m.latestHead(ctx)
 	if err == nil && head.Rev < known {
+		m.noteRollback(ctx, known)
 		err = fmt.Errorf("rev %s, seen at rev %s: %w", head.Rev, known, ErrWentBack)
 	}
 	m.answered(head.Rev, err)

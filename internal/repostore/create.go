@@ -45,6 +45,9 @@ func (s *Store) create(ctx context.Context, ref objectdb.Ref, obj, out runtime.O
 	if err != nil {
 		return err
 	}
+	if _, err := takeResume(accessor); err != nil {
+		return err
+	}
 	if s.annotated {
 		mapping.Annotate(accessor, ref.Workspace)
 	}

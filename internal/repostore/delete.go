@@ -58,7 +58,7 @@ func (s *Store) deleteOnce(ctx context.Context, ref objectdb.Ref, out runtime.Ob
 		return finished, &callerError{err}
 	}
 	switch {
-	case !sn.Stamp.Bound(), sn.Stamp.Orphaned():
+	case !sn.Stamp.Bound(), sn.Stamp.Missing():
 		return s.deletePrivate(ctx, ref, sn, out)
 	case s.mapper.Binding(sn.Obj).Retain:
 		uri, _ := objectdb.ParseURI(sn.Stamp.URI)
@@ -269,7 +269,7 @@ func (u *update) mayTerminate(ctx context.Context, sn objectdb.Snapshot, obj run
 		return err
 	}
 	if was.GetDeletionTimestamp() != nil || is.GetDeletionTimestamp() == nil ||
-		!sn.Stamp.Bound() || sn.Stamp.Orphaned() || u.mapper.Binding(obj).Retain {
+		!sn.Stamp.Bound() || sn.Stamp.Missing() || u.mapper.Binding(obj).Retain {
 		return nil
 	}
 	if _, err = u.viewAlone(ctx, u.ref, sn.Stamp.URI); errors.Is(err, ErrNotMounted) {

@@ -31,6 +31,7 @@
 //   - read.go, barrier.go, resync.go: the read path, and how far a repository is ingested
 //   - collection.go, room.go, members.go: which records appear
 //   - publisher.go: observed status on its way to the record
+//   - executor.go, hold.go: second installations, and repositories that were rolled back
 //   - errors.go: the sentinels, and the one map from them to API errors
 //
 // Invariants, each stated again where it is kept:

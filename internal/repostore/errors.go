@@ -45,6 +45,8 @@ var (
 	ErrRecordInvalid = errors.New("the record is not valid")
 	// ErrDeclarationFrozen: the record is gone and the object is terminating.
 	ErrDeclarationFrozen = errors.New("the record was deleted, the declaration can't change any more")
+	// ErrOnHold means that the declaration cannot change until the object is resumed.
+	ErrOnHold = errors.New("the deployment is on hold because its repository was rolled back: run `kubectl infra resume` first")
 	// ErrNoSuchRepo: spec.record names a repository that the workspace lacks.
 	ErrNoSuchRepo = errors.New("no such AtprotoRepo in this workspace")
 	// ErrNoSuchRecord: spec.record.uri names a record that does not exist.
@@ -88,7 +90,7 @@ func ToAPIError(err error, gr schema.GroupResource, name string) error {
 		return err
 	case errors.Is(err, ErrContended): // nothing was written, and nothing is wrong with it
 		return apierrors.NewTooManyRequests(err.Error(), seconds(retryAfter))
-	case errors.Is(err, atproto.ErrInvalidSwap), errors.Is(err, ErrRecordInvalid), errors.Is(err, ErrDeclarationFrozen):
+	case errors.Is(err, atproto.ErrInvalidSwap), errors.Is(err, ErrRecordInvalid), errors.Is(err, ErrDeclarationFrozen), errors.Is(err, ErrOnHold):
 		return apierrors.NewConflict(gr, name, err)
 	case errors.Is(err, ErrAccess):
 		return apierrors.NewForbidden(gr, name, err)

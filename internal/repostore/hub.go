@@ -49,6 +49,8 @@ type HubConfig struct {
 	Tracer trace.TracerProvider
 	// Room bounds what records become objects in each workspace; nil: nothing does.
 	Room Room
+	// Safeguards protect guests from rollbacks and second installations. Nil disables them.
+	Safeguards Safeguards
 }
 
 // Hub holds all repositories and all record-backed kinds of one process.
@@ -62,6 +64,8 @@ type Hub struct {
 	publishDelay time.Duration
 	lookRate     float64
 	room         Room // nil: there is any
+	safeguards   Safeguards
+	epochs       atomic.Int64 // source of ExecutorState.Epoch
 
 	remounted backlog.Remounted
 
@@ -107,7 +111,7 @@ func NewHub(c HubConfig) *Hub {
 	h := &Hub{
 		clock: c.Clock, replica: c.Replica,
 		intentTerm: c.IntentTerm, putTimeout: c.PutTimeout, eventWait: c.EventWait, publishDelay: c.PublishDelay, lookRate: c.LookRate,
-		room:   c.Room,
+		room: c.Room, safeguards: c.Safeguards,
 		mounts: map[string]map[string]*mount{}, defaults: map[string]map[string]bool{}, remounted: backlog.NewRemounted(),
 	}
 	if h.clock == nil {

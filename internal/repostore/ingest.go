@@ -87,10 +87,11 @@ func (s *Store) ingestOnce(ctx context.Context, m *mount, uri objectdb.URI, o in
 		return fmt.Errorf("read %s: %w", uri, err)
 	}
 	*proved = &proof{sn, rec, commit.Rev}
-	if sn.There() && commit.Rev < sn.Stamp.Rev { // the view was read before the record was asked for
-		err := fmt.Errorf("%s at rev %s, seen at rev %s: %w", uri, commit.Rev, sn.Stamp.Rev, ErrWentBack)
-		m.answered("", err)
-		return err
+	if seen := max(sn.Stamp.Rev, sn.Deleted); commit.Rev < seen { // sn was read before the record
+		m.noteRollback(ctx, seen)
+	}
+	if sn.There() && commit.Rev < sn.Stamp.Rev {
+		return s.wentBack(ctx, m, ref, uri, sn, *proved)
 	}
 	if settling {
 		s.hub.step("ingest.before-settle")
@@ -131,14 +132,18 @@ func (s *Store) ingestElsewhere(ctx context.Context, m *mount, uri objectdb.URI,
 // bringUp makes the view what the record is. No intent is open.
 func (s *Store) bringUp(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rec *atproto.Record, rev string, o ingestOptions) error {
 	g := sn.GuardFor(uri)
-	switch {
+	switch hold, err := s.mustHold(ctx, m, sn, rec, rev, o); {
+	case err != nil:
+		return err
+	case hold:
+		return s.hold(ctx, ref, sn, rec, rev, g)
 	case rec == nil && !sn.There():
 		if err := s.stillAbsent(ctx, ref, uri, sn, rev, o); err != nil {
 			return err
 		}
 		m.undefer(uri.Key, uri.String())
 		return s.forgetDetached(ctx, ref.Workspace, uri)
-	case rec == nil && sn.Stamp.Orphaned():
+	case rec == nil && sn.Stamp.Missing():
 		m.undefer(uri.Key, uri.String())
 		return nil
 	case rec == nil:
@@ -193,7 +198,7 @@ func (s *Store) deletedElsewhere(ctx context.Context, ref objectdb.Ref, sn objec
 		s.translate.BumpGeneration(accessor)
 	}
 	st := sn.Stamp.By("")
-	st.CID, st.Rev = "", rev
+	st.CID, st.Rev, st.Held = "", rev, false
 	if err := s.translate.SetRecordStatus(sn.Obj, st, mapping.Pulled); err != nil {
 		return err
 	}
@@ -205,6 +210,10 @@ func (s *Store) deletedElsewhere(ctx context.Context, ref objectdb.Ref, sn objec
 func (s *Store) editedElsewhere(ctx context.Context, ref objectdb.Ref, sn objectdb.Snapshot, rec *atproto.Record, rev string, g objectdb.Guard, o ingestOptions) error {
 	obj, st, err := s.edited(sn, rec, rev, o)
 	if err != nil {
+		return err
+	}
+	m, _, _ := s.mountFor(ref.Workspace, st.URI) // followStatus accepts a nil mount
+	if err := s.followStatus(m, obj, sn.Stamp, &st, rec); err != nil {
 		return err
 	}
 	return s.db.PutView(ctx, ref, sn.View, obj, st, g, nil)

@@ -33,6 +33,15 @@ type mount struct {
 	big                atomic.Bool  // comparing takes an export
 	touched            atomic.Int64 // counts what other objects' records got or lost: see members.go
 
+	claim claimCache
+	// rolledBackFrom is set while a rollback is being handled, and holdsPersisted once holdAll has
+	// finished. heldAt is guarded by syncing. See hold.go.
+	rolledBackFrom atomic.Pointer[string]
+	holdsPersisted atomic.Bool
+	heldAt         string
+	// fenceAtStart is the revision of the last deletion before the first resync.
+	fenceAtStart atomic.Pointer[string]
+
 	mu        sync.Mutex // guards what follows
 	err       error      // of the last call to the PDS
 	inactive  bool       // the account is deactivated or taken down
@@ -72,6 +81,7 @@ func (m *mount) receive(e events.Event) {
 		m.wake()
 		return
 	}
+	m.noteClaimChange(e)
 	m.progress.Add(e, m.hub.clock.Now(), func(collection string) bool { return m.hub.storeFor(collection) != nil })
 }
 
@@ -87,6 +97,9 @@ func (m *mount) catchUp(ctx context.Context) error {
 			return err
 		}
 		todo, _ = m.progress.Tasks()
+	}
+	if err := m.refreshClaim(ctx); err != nil {
+		return err
 	}
 	for key := range m.deferredKeys() {
 		if blocked, err := m.blocked(ctx, key); err != nil || blocked {
@@ -157,6 +170,7 @@ func (m *mount) state() RepoState {
 		Rev: max(m.head, known), IngestedRev: known, Reachable: m.err == nil, Err: m.err,
 		Told: m.told, Streaming: m.Source != nil && m.Source.Connected(),
 		CaughtUp: known != "" && known >= m.head, Conflicts: maps.Clone(m.conflicts), Beyond: m.beyondWorkspaceLocked(),
+		Executor: m.executor(), RolledBack: m.holdsPersisted.Load(),
 	}
 	if !st.CaughtUp {
 		st.Since = m.lagging

@@ -191,6 +191,10 @@ type RepoState struct {
 	// Beyond is how many records have no object for want of room in the workspace;
 	// those of a collection count there.
 	Beyond int
+	// Executor is the state of the account's executor claim.
+	Executor ExecutorState
+	// RolledBack is true from when the holds for a rollback are persisted until the next commit.
+	RolledBack bool
 }
 
 // RepoState tells the state of a mounted repository.

@@ -32,6 +32,7 @@ var kinds = []struct {
 	{ErrBusy, "Busy"},
 	{ErrNotMounted, "NotMounted"},
 	{ErrWentBack, "WentBack"},
+	{ErrOnHold, "OnHold"},
 	{ErrAccess, "Access"},
 	{ErrRecordInvalid, "RecordInvalid"},
 	{ErrDeclarationFrozen, "DeclarationFrozen"},

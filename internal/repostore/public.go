@@ -118,6 +118,9 @@ func (s *Store) prepare(ctx context.Context, w publicWrite) (*objectdb.Intent, m
 		if record, err = s.mapper.Encode(w.obj, remainder); err != nil {
 			return nil, nil, err
 		}
+		if err := preserveStatus(w, record, &st); err != nil {
+			return nil, nil, err
+		}
 		if st.CID, err = recordcid.Of(record); err != nil {
 			return nil, nil, fmt.Errorf("%w: %w", atproto.ErrInvalidRecord, err)
 		}

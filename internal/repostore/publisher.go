@@ -154,7 +154,7 @@ func (s *Store) publishOne(ctx context.Context, ref objectdb.Ref) (err error) {
 	ctx, span := s.db.ObjectSpan(ctx, "publish", ref)
 	defer func() { span.End(kindOf(err)) }()
 	sn, err := s.db.Look(ctx, ref)
-	if err != nil || !sn.There() || !sn.Stamp.Bound() || sn.Stamp.Orphaned() || sn.Stamp.Invalid != "" {
+	if err != nil || !sn.There() || !sn.Stamp.Bound() || sn.Stamp.Orphaned() || sn.Stamp.Held || sn.Stamp.Invalid != "" {
 		return err
 	}
 	m, uri, err := s.mountFor(ref.Workspace, sn.Stamp.URI)
@@ -173,7 +173,9 @@ func (s *Store) publishOne(ctx context.Context, ref objectdb.Ref) (err error) {
 	}
 	obj := sn.Obj.DeepCopyObject()
 	switch {
-	case ours == sn.Stamp.Status:
+	case m.tracksClaim() && m.executor().Epoch == 0:
+		return ErrBusy // The claim has not been read yet.
+	case ours == sn.Stamp.Status, m.executor().Observer, sn.Stamp.Foreign != nil && ours == sn.Stamp.ForeignShown:
 		return s.markInSync(ctx, ref, sn, obj)
 	case ours == sn.Stamp.Published && sn.Stamp.Overwritten >= contestLimit:
 		return nil

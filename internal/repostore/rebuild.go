@@ -49,11 +49,12 @@ func (m *mount) rebuild(ctx context.Context, todo []atproto.Key, held map[atprot
 // rebuilder makes the views of one kind.
 type rebuilder struct {
 	*Store
-	m      *mount
-	by     *Collection // by which new ones appear; nil: by none
-	held   map[atproto.Key]atproto.Record
-	export objectdb.Export
-	ids    map[string]*objectdb.Identity
+	m            *mount
+	by           *Collection // by which new ones appear; nil: by none
+	held         map[atproto.Key]atproto.Record
+	export       objectdb.Export
+	lastDeletion string
+	ids          map[string]*objectdb.Identity
 
 	mu   sync.Mutex
 	left []atproto.Key
@@ -71,6 +72,9 @@ func (r *rebuilder) all(ctx context.Context, keys []atproto.Key) (err error) {
 		return err
 	}
 	if r.export.Fenced, err = r.db.Fenced(ctx, r.m.Workspace, r.m.Repo.DID()); err != nil {
+		return err
+	}
+	if r.lastDeletion, err = r.db.LastDeletion(ctx, r.m.Workspace, r.m.Repo.DID()); err != nil {
 		return err
 	}
 	group, ctx := errgroup.WithContext(ctx)
@@ -157,7 +161,7 @@ func (r *rebuilder) one(ctx context.Context, key atproto.Key) error {
 	if r.by.adopts(id) {
 		by = &child{of: r.by, in: r.m}
 	}
-	obj, st, err := r.fresh(r.m, ref, uri, id, by, &rec, r.export.Rev)
+	obj, st, err := r.fresh(r.m, ref, uri, id, by, &rec, r.export.Rev, r.lastDeletion)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package repostore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,6 +46,10 @@ func (m *mount) compare(ctx context.Context, g backlog.Gap) error {
 	}
 	defer m.syncing.Release(1)
 	head, err := m.latest(ctx)
+	if errors.Is(err, ErrWentBack) {
+		err = cmp.Or(m.holdAll(ctx, head.Rev), err)
+		m.answered("", err)
+	}
 	if err != nil {
 		return err
 	}
@@ -71,6 +76,10 @@ func (m *mount) compareLocked(ctx context.Context, g backlog.Gap, head string, w
 	ctx, span := m.recordSpan(ctx, "compare", atproto.Key{})
 	defer func() { span.End(kindOf(err)) }()
 	if err := m.hub.db.RaiseHorizon(ctx, m.Workspace, m.Repo.DID(), head); err != nil {
+		return err
+	}
+	rollback := m.rolledBackFrom.Load()
+	if err := m.prepareSafeguards(ctx, g); err != nil {
 		return err
 	}
 	stores := m.hub.allStores()
@@ -101,7 +110,7 @@ func (m *mount) compareLocked(ctx context.Context, g backlog.Gap, head string, w
 	if err != nil {
 		return err
 	}
-	if exported.Rev != "" {
+	if exported.Rev != "" && rollback == nil {
 		if todo, err = m.rebuild(ctx, todo, held, exported.Rev); err != nil {
 			return err
 		}
@@ -123,6 +132,9 @@ func (m *mount) compareLocked(ctx context.Context, g backlog.Gap, head string, w
 	}
 	klog.FromContext(ctx).V(2).Info("The repository was compared", "atprotorepo", klog.KRef(m.Workspace, m.Name),
 		"records", len(held), "rev", reached, "took", m.hub.clock.Since(begin).Round(time.Millisecond))
+	if len(busy) == 0 {
+		m.endRollback(rollback, reached)
+	}
 	m.progress.Compared(reached, g, busy)
 	m.answered(head, nil)
 	return nil

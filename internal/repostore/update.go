@@ -144,7 +144,15 @@ func (u *update) write(ctx context.Context, sn objectdb.Snapshot, obj runtime.Ob
 		return finished, err
 	}
 	u.mapper.SetRecordStatus(obj, u.mapper.RecordStatus(sn.Obj)) // the storage's alone
+	u.translate.ShowHold(obj, sn.Stamp)
+	choice, err := takeResume(accessor)
+	if err != nil {
+		return finished, err
+	}
 	was, is := u.mapper.Binding(sn.Obj), u.mapper.Binding(obj)
+	if choice != "" && sn.Stamp.Held && was == is {
+		return u.resume(ctx, sn, obj, choice)
+	}
 	same, err := u.translate.SameDeclaration(sn.Obj, obj)
 	if err != nil {
 		return finished, err
@@ -156,7 +164,7 @@ func (u *update) write(ctx context.Context, sn objectdb.Snapshot, obj runtime.Ob
 		return again, u.awaitIntent(ctx, u.ref, sn.Intent, nil)
 	}
 	switch {
-	case sn.Stamp.Bound() && is.RepoName == "" && is.Private && !was.Retain && !sn.Stamp.Orphaned():
+	case sn.Stamp.Bound() && is.RepoName == "" && is.Private && !was.Retain && !sn.Stamp.Missing():
 		return u.hide(ctx, sn, obj)
 	case sn.Stamp.Bound() && is.RepoName == "":
 		return u.unbind(ctx, sn, obj)
@@ -190,6 +198,8 @@ func (s *Store) declarable(ref objectdb.Ref, sn objectdb.Snapshot) (*mount, obje
 	switch {
 	case sn.Stamp.Orphaned():
 		return nil, objectdb.URI{}, ErrDeclarationFrozen
+	case sn.Stamp.Held:
+		return nil, objectdb.URI{}, ErrOnHold
 	case sn.Stamp.Invalid != "":
 		return nil, objectdb.URI{}, fmt.Errorf("%w (%s); mend or delete the record %s in its repository", ErrRecordInvalid, sn.Stamp.Invalid, sn.Stamp.URI)
 	}
@@ -246,7 +256,7 @@ func (u *update) unbind(ctx context.Context, sn objectdb.Snapshot, obj runtime.O
 		return finished, err
 	}
 	uri, ok := objectdb.ParseURI(sn.Stamp.URI)
-	if !ok || sn.Stamp.Orphaned() {
+	if !ok || sn.Stamp.Missing() {
 		return u.private(ctx, sn, obj, objectdb.Stamp{})
 	}
 	done, err := u.private(ctx, sn, obj, objectdb.Stamp{}, u.db.DetachOp(u.ref.Workspace, uri))

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apiserver/pkg/registry/generic"
 	"k8s.io/client-go/kubernetes"
 	restclient "k8s.io/client-go/rest"
+	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/budget"
@@ -22,11 +23,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/doors"
 	"socialweb.computer/infra-apiserver/internal/etcdstore"
 	"socialweb.computer/infra-apiserver/internal/kcp/bindings"
+	"socialweb.computer/infra-apiserver/internal/recovery/recoveryapi"
 	"socialweb.computer/infra-apiserver/internal/repos"
 	"socialweb.computer/infra-apiserver/internal/repostore"
 	"socialweb.computer/infra-apiserver/internal/repostore/mapping"
 	"socialweb.computer/infra-apiserver/internal/usage"
 	"socialweb.computer/infra-apiserver/internal/workspaces"
+	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
@@ -42,13 +45,14 @@ type repoStorage struct {
 	etcdstore.Logs
 	etcdstore.Locker
 	etcdstore.Leases
-	leading atomic.Bool // this replica says how AtprotoRepos are; two at once would say the same
-	etcd    *clientv3.Client
-	options *RepoOptions
-	host    *restclient.Config // of the host cluster; nil: there is none
-	mappers map[schema.GroupResource]mapping.Mapper
-	usage   *usage.Tracker
-	endKCP  func() // closes the connections to a kcp; nil: there are none
+	leading  atomic.Bool // this replica says how AtprotoRepos are; two at once would say the same
+	etcd     *clientv3.Client
+	options  *RepoOptions
+	host     *restclient.Config // of the host cluster; nil: there is none
+	mappers  map[schema.GroupResource]mapping.Mapper
+	usage    *usage.Tracker
+	endKCP   func() // closes the connections to a kcp; nil: there are none
+	recovery *recoveryapi.Server
 }
 
 var _ Storage = (*repoStorage)(nil)
@@ -65,16 +69,20 @@ func newRepoStorage(etcd *clientv3.Client, prefix string, o *RepoOptions, host *
 		views = append(views, resource.Resource)
 	}
 	tracker := usage.New(usage.Config{Etcd: etcd, Prefix: prefix, Views: views, Limits: limits, Exempt: workspaces.Default})
-	return &repoStorage{
-		Hub:     repostore.NewHub(repostore.HubConfig{Etcd: etcd, Prefix: prefix, Replica: replica, LookRate: o.LookRate, Tracer: tracer, Room: tracker}),
+	safeguards := &recoveryapi.Server{Clock: clock.RealClock{}}
+	s := &repoStorage{
+		Hub:     repostore.NewHub(repostore.HubConfig{Etcd: etcd, Prefix: prefix, Replica: replica, LookRate: o.LookRate, Tracer: tracer, Room: tracker, Safeguards: safeguards}),
 		Secrets: &etcdstore.Secrets{Keys: keys, Sealer: seal},
 		Logs:    etcdstore.Logs{Keys: keys, Sealer: seal},
 		Locker:  etcdstore.Locker{Keys: keys},
 		Leases:  etcdstore.Leases{Keys: keys},
 		etcd:    etcd, options: o, host: host,
-		mappers: mappers,
-		usage:   tracker,
+		mappers:  mappers,
+		usage:    tracker,
+		recovery: safeguards,
 	}
+	safeguards.Hub, safeguards.Locker, safeguards.Secrets = s.Hub, s.Locker, s.Secrets
+	return s
 }
 
 // Decorator implements Storage.
@@ -175,7 +183,7 @@ func (s *repoStorage) manager(loopback *restclient.Config) (m *repos.Manager, wa
 	if keys == nil {
 		keys = atproto.NewKeys(resolver, nil)
 	}
-	var collections []string
+	collections := []string{lexicons.MarketExecutor}
 	for _, m := range s.mappers {
 		collections = append(collections, m.Collection())
 	}

@@ -10,6 +10,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/doors"
+	"socialweb.computer/infra-apiserver/internal/recovery/recoveryapi"
 	"socialweb.computer/infra-apiserver/internal/workspaces"
 	"socialweb.computer/infra-apiserver/pkg/registry"
 	"socialweb.computer/infra-apiserver/pkg/registry/execution"
@@ -49,6 +50,7 @@ func (c completedConfig) resources() (map[string]rest.Storage, error) {
 		out[kind.Resource.Resource], out[kind.Resource.Resource+"/status"] = main, status
 	}
 	c.contracts(out)
+	c.installRecovery(out)
 	for resource, g := range map[string]execution.Gate{
 		"infracollections":          execution.ForInfraCollections(repos),
 		"ephemeralinfracollections": execution.ForEphemeralInfraCollections(repos),
@@ -92,6 +94,7 @@ func (c completedConfig) kinds(repos rest.Getter, made map[string]rest.Storage) 
 	kinds := []registry.Kind{infra, einfra, infras, ephemeral}
 	if c.extra.ComputeContracts {
 		contract := computecontract.Kind(clock.RealClock{})
+		contract.Complete = recoveryapi.SetAdoptedStatus
 		contract.Admit = func(ctx context.Context, obj, old runtime.Object) error {
 			return secrets.AdmitContract(reader, map[string]secrets.Owner{
 				"Infra":          {Spec: deployment.SpecOf, Getter: made["infras"].(rest.Getter)},

@@ -51,13 +51,17 @@ func TestDiscovery(t *testing.T) {
 		}
 		e.sender().Watch(t, testhttp.Request{Path: base + "/" + name + "?watch=1"})
 	}
-	for name, want := range map[string]string{"atprotorepos/market": "[create get]", "computecontracts/log": "[get update]", "computecontracts/ssh": "[create]"} {
+	for name, want := range map[string]string{
+		"atprotorepos/market": "[create get]", "computecontracts/log": "[get update]", "computecontracts/ssh": "[create]",
+		"atprotorepos/evidence": "[create]", "atprotorepos/guests": "[get]", "atprotorepos/takeover": "[create]",
+		"atprotorepos/adopt": "[create]", "atprotorepos/release": "[create]", "computecontracts/recoverykey": "[create]",
+	} {
 		r := got[name]
 		if slices.Sort(r.Verbs); r.Verbs.String() != want {
 			t.Errorf("%s: verbs %v, want %s", name, r.Verbs, want)
 		}
 	}
-	if len(got) != 15 {
+	if len(got) != 21 {
 		t.Errorf("%d resources: %v", len(got), got)
 	}
 	aggregated := e.do(t, "GET", "/apis", "", "Accept: application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList")

@@ -199,6 +199,7 @@ func TestGuest(t *testing.T) {
 	shard.PutSecret(w.name, metav1.NamespaceDefault, secretName, true, map[string]string{"token": secretToken})
 	e.host(t, w, kcp.Kubeconfig(t))
 	hosted(t, e, w)
+	recovered(t, e, w)
 	deleted(t, e, w, func(*testing.T) { shard.Delete(w.name) }, func(context.Context) error {
 		if awaited := shard.Awaited(w.name); len(awaited) > 1 {
 			return fmt.Errorf("it waits for %s", awaited)

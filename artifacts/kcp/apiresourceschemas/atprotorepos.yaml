@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-9212aa99.atprotorepos.socialweb.computer
+  name: v1alpha1-9d32afa6.atprotorepos.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -197,6 +197,26 @@ spec:
               description: executeGranted says that somebody who has the verb execute
                 asked for spec.execution Follow. Only the server writes it.
               type: boolean
+            executor:
+              description: executor identifies the installation that requests guests
+                for the account's records. It is absent until an installation claims
+                the account.
+              properties:
+                generation:
+                  description: generation increases each time the claim is written.
+                  format: int64
+                  type: integer
+                holder:
+                  description: holder is the UID of the executor's AtprotoRepo, or
+                    "external" if other software runs the account's deployments. It
+                    is empty if the last executor gave up its claim.
+                  type: string
+                takenOverAt:
+                  description: takenOverAt is the time of the takeover, in RFC 3339
+                    format. The executor sends heartbeats for all guests that were
+                    requested up to that time.
+                  type: string
+              type: object
             handle:
               description: handle of the account, as its DID document names it.
               type: string

@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-d84c7a26.computecontracts.socialweb.computer
+  name: v1alpha1-26438453.computecontracts.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -280,6 +280,25 @@ spec:
                   description: startedAt is when the attempt began.
                   format: date-time
                   type: string
+                subject:
+                  description: subject identifies the contract in the award. It is
+                    absent if no deployment owns the ComputeContract.
+                  properties:
+                    contract:
+                      description: contract is the name of the contract, or an opaque
+                        digest for a private deployment.
+                      type: string
+                    record:
+                      description: record is the at-uri of the deployment's record.
+                        It is empty for a private deployment.
+                      type: string
+                    rev:
+                      description: rev is the revision of the repository at which
+                        the record was read.
+                      type: string
+                  required:
+                  - contract
+                  type: object
               required:
               - authorizedKey
               - did
@@ -290,6 +309,12 @@ spec:
               - rfp
               - startedAt
               type: object
+            authorityID:
+              description: authorityID is set if the guest was adopted. It is the
+                UID of the ComputeContract that requested the guest, from which the
+                guest's SSH authority is derived. Only the server writes this field,
+                and it is immutable.
+              type: string
             conditions:
               description: conditions of the contract. WorkspaceBound is the companion
                 controller's.

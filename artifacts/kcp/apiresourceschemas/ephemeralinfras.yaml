@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-85179c51.ephemeralinfras.socialweb.computer
+  name: v1alpha1-ebafff63.ephemeralinfras.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -584,6 +584,14 @@ spec:
               x-kubernetes-list-map-keys:
               - contract
               x-kubernetes-list-type: map
+            requestedSince:
+              additionalProperties:
+                type: string
+              description: requestedSince maps each requested contract to the revision
+                of the repository at which the current request began. Finished awards
+                for earlier revisions belong to earlier requests. Only the server
+                writes this field.
+              type: object
             requests:
               description: requests are the ComputeContracts that stand for the contracts.
                 Not published.

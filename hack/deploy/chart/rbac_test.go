@@ -224,16 +224,17 @@ func TestRolesForPeople(t *testing.T) {
 			if writes != (name != "view") || slices.Contains(rule.Verbs, "*") || len(rule.APIGroups) != 1 || rule.APIGroups[0] != group && rule.APIGroups[0] != hosting {
 				t.Errorf("%s: %v", r.Name, rule)
 			}
-			if writes && (slices.Contains(rule.Resources, "atprotorepos") || slices.Contains(rule.Verbs, "execute") || rule.APIGroups[0] == hosting) != (name == "admin") {
+			recovers := slices.Equal(rule.Resources, []string{"atprotorepos/adopt", "atprotorepos/release", "atprotorepos/takeover"})
+			if writes && (recovers || slices.Contains(rule.Resources, "atprotorepos") || slices.Contains(rule.Verbs, "execute") || rule.APIGroups[0] == hosting) != (name == "admin") {
 				t.Errorf("%s may %v %v", r.Name, rule.Verbs, rule.Resources)
 			}
-			toGuests := slices.Equal(rule.Resources, []string{"computecontracts/ssh"}) || slices.Equal(rule.Resources, []string{"computecontracts/log"})
-			if !toGuests && slices.ContainsFunc(rule.Resources, func(s string) bool { return strings.Contains(s, "/") }) {
+			toGuests := slices.Equal(rule.Resources, []string{"computecontracts/ssh"}) || slices.Equal(rule.Resources, []string{"atprotorepos/guests", "computecontracts/log"})
+			if !toGuests && !recovers && slices.ContainsFunc(rule.Resources, func(s string) bool { return strings.Contains(s, "/") }) {
 				t.Errorf("%s: a person doesn't write statuses: %v", r.Name, rule.Resources)
 			}
 		}
 	}
-	if seen != 8 {
+	if seen != 9 {
 		t.Errorf("%d rules", seen)
 	}
 }

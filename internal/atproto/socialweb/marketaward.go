@@ -21,14 +21,30 @@ type MarketAward struct {
 	CreatedAt string `json:"createdAt" cborgen:"createdAt"`
 	// holder: The key of the record computer.socialweb.market.requester whose sign of life counts for the guest.
 	Holder string `json:"holder" cborgen:"holder"`
+	// price: The price of the bid, for display only.
+	Price *string `json:"price,omitempty" cborgen:"price,omitempty"`
 	// release: The guest is given back, or the request closed. It is final.
 	Release *MarketAward_Release      `json:"release,omitempty" cborgen:"release,omitempty"`
 	Rfp     *comatproto.RepoStrongRef `json:"rfp" cborgen:"rfp"`
+	// subject: The contract for which the guest was requested. An installation does not request a contract that has an award it does not know.
+	Subject *MarketAward_Subject `json:"subject,omitempty" cborgen:"subject,omitempty"`
 }
 
 // MarketAward_Release is a "release" in the computer.socialweb.market.award schema.
 type MarketAward_Release struct {
 	At string `json:"at" cborgen:"at"`
+	// outcome: How the contract finished. It is absent if the guest was released on request, or before it could receive user data.
+	Outcome *string `json:"outcome,omitempty" cborgen:"outcome,omitempty"`
 	// reason: Why, in a few public words.
 	Reason *string `json:"reason,omitempty" cborgen:"reason,omitempty"`
+}
+
+// MarketAward_Subject is a "subject" in the computer.socialweb.market.award schema.
+type MarketAward_Subject struct {
+	// contract: The name of the contract, or an opaque digest for a private deployment.
+	Contract string `json:"contract" cborgen:"contract"`
+	// record: The deployment's record. It is absent for a private deployment.
+	Record *string `json:"record,omitempty" cborgen:"record,omitempty"`
+	// rev: The revision of the repository at which the record was read.
+	Rev *string `json:"rev,omitempty" cborgen:"rev,omitempty"`
 }

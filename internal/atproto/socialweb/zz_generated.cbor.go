@@ -5148,13 +5148,21 @@ func (t *MarketAward) MarshalCBOR(w io.Writer) error {
 	}
 
 	cw := cbg.NewCborWriter(w)
-	fieldCount := 6
+	fieldCount := 8
 
 	if t.Bid == nil {
 		fieldCount--
 	}
 
+	if t.Price == nil {
+		fieldCount--
+	}
+
 	if t.Release == nil {
+		fieldCount--
+	}
+
+	if t.Subject == nil {
 		fieldCount--
 	}
 
@@ -5216,6 +5224,38 @@ func (t *MarketAward) MarshalCBOR(w io.Writer) error {
 		return err
 	}
 
+	// t.Price (string) (string)
+	if t.Price != nil {
+
+		if len("price") > 1000000 {
+			return xerrors.Errorf("Value in field \"price\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("price"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("price")); err != nil {
+			return err
+		}
+
+		if t.Price == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if len(*t.Price) > 1000000 {
+				return xerrors.Errorf("Value in field t.Price was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(*t.Price))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(*t.Price)); err != nil {
+				return err
+			}
+		}
+	}
+
 	// t.Holder (string) (string)
 	if len("holder") > 1000000 {
 		return xerrors.Errorf("Value in field \"holder\" was too long")
@@ -5254,6 +5294,25 @@ func (t *MarketAward) MarshalCBOR(w io.Writer) error {
 		}
 
 		if err := t.Release.MarshalCBOR(cw); err != nil {
+			return err
+		}
+	}
+
+	// t.Subject (socialweb.MarketAward_Subject) (struct)
+	if t.Subject != nil {
+
+		if len("subject") > 1000000 {
+			return xerrors.Errorf("Value in field \"subject\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("subject"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("subject")); err != nil {
+			return err
+		}
+
+		if err := t.Subject.MarshalCBOR(cw); err != nil {
 			return err
 		}
 	}
@@ -5375,6 +5434,27 @@ func (t *MarketAward) UnmarshalCBOR(r io.Reader) (err error) {
 
 				t.LexiconTypeID = string(sval)
 			}
+			// t.Price (string) (string)
+		case "price":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					sval, err := cbg.ReadStringWithMax(cr, 1000000)
+					if err != nil {
+						return err
+					}
+
+					t.Price = (*string)(&sval)
+				}
+			}
 			// t.Holder (string) (string)
 		case "holder":
 
@@ -5402,6 +5482,26 @@ func (t *MarketAward) UnmarshalCBOR(r io.Reader) (err error) {
 					t.Release = new(MarketAward_Release)
 					if err := t.Release.UnmarshalCBOR(cr); err != nil {
 						return xerrors.Errorf("unmarshaling t.Release pointer: %w", err)
+					}
+				}
+
+			}
+			// t.Subject (socialweb.MarketAward_Subject) (struct)
+		case "subject":
+
+			{
+
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+					t.Subject = new(MarketAward_Subject)
+					if err := t.Subject.UnmarshalCBOR(cr); err != nil {
+						return xerrors.Errorf("unmarshaling t.Subject pointer: %w", err)
 					}
 				}
 
@@ -5435,7 +5535,11 @@ func (t *MarketAward_Release) MarshalCBOR(w io.Writer) error {
 	}
 
 	cw := cbg.NewCborWriter(w)
-	fieldCount := 2
+	fieldCount := 3
+
+	if t.Outcome == nil {
+		fieldCount--
+	}
 
 	if t.Reason == nil {
 		fieldCount--
@@ -5499,6 +5603,38 @@ func (t *MarketAward_Release) MarshalCBOR(w io.Writer) error {
 			}
 		}
 	}
+
+	// t.Outcome (string) (string)
+	if t.Outcome != nil {
+
+		if len("outcome") > 1000000 {
+			return xerrors.Errorf("Value in field \"outcome\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("outcome"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("outcome")); err != nil {
+			return err
+		}
+
+		if t.Outcome == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if len(*t.Outcome) > 1000000 {
+				return xerrors.Errorf("Value in field t.Outcome was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(*t.Outcome))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(*t.Outcome)); err != nil {
+				return err
+			}
+		}
+	}
 	return nil
 }
 
@@ -5527,7 +5663,7 @@ func (t *MarketAward_Release) UnmarshalCBOR(r io.Reader) (err error) {
 
 	n := extra
 
-	nameBuf := make([]byte, 6)
+	nameBuf := make([]byte, 7)
 	for i := uint64(0); i < n; i++ {
 		nameLen, ok, err := cbg.ReadFullStringIntoBuf(cr, nameBuf, 1000000)
 		if err != nil {
@@ -5573,6 +5709,27 @@ func (t *MarketAward_Release) UnmarshalCBOR(r io.Reader) (err error) {
 					}
 
 					t.Reason = (*string)(&sval)
+				}
+			}
+			// t.Outcome (string) (string)
+		case "outcome":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					sval, err := cbg.ReadStringWithMax(cr, 1000000)
+					if err != nil {
+						return err
+					}
+
+					t.Outcome = (*string)(&sval)
 				}
 			}
 
@@ -6375,6 +6532,457 @@ func (t *MarketReceipt_Endpoint) UnmarshalCBOR(r io.Reader) (err error) {
 				}
 
 				t.Address = string(sval)
+			}
+
+		default:
+			// Field doesn't exist on this type, so ignore it
+			if err := cbg.ScanForLinks(r, func(cid.Cid) {}); err != nil {
+				return err
+			}
+		}
+	}
+
+	return nil
+}
+func (t *MarketAward_Subject) MarshalCBOR(w io.Writer) error {
+	if t == nil {
+		_, err := w.Write(cbg.CborNull)
+		return err
+	}
+
+	cw := cbg.NewCborWriter(w)
+	fieldCount := 3
+
+	if t.Record == nil {
+		fieldCount--
+	}
+
+	if t.Rev == nil {
+		fieldCount--
+	}
+
+	if _, err := cw.Write(cbg.CborEncodeMajorType(cbg.MajMap, uint64(fieldCount))); err != nil {
+		return err
+	}
+
+	// t.Rev (string) (string)
+	if t.Rev != nil {
+
+		if len("rev") > 1000000 {
+			return xerrors.Errorf("Value in field \"rev\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("rev"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("rev")); err != nil {
+			return err
+		}
+
+		if t.Rev == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if len(*t.Rev) > 1000000 {
+				return xerrors.Errorf("Value in field t.Rev was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(*t.Rev))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(*t.Rev)); err != nil {
+				return err
+			}
+		}
+	}
+
+	// t.Record (string) (string)
+	if t.Record != nil {
+
+		if len("record") > 1000000 {
+			return xerrors.Errorf("Value in field \"record\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("record"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("record")); err != nil {
+			return err
+		}
+
+		if t.Record == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if len(*t.Record) > 1000000 {
+				return xerrors.Errorf("Value in field t.Record was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(*t.Record))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(*t.Record)); err != nil {
+				return err
+			}
+		}
+	}
+
+	// t.Contract (string) (string)
+	if len("contract") > 1000000 {
+		return xerrors.Errorf("Value in field \"contract\" was too long")
+	}
+
+	if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("contract"))); err != nil {
+		return err
+	}
+	if _, err := cw.WriteString(string("contract")); err != nil {
+		return err
+	}
+
+	if len(t.Contract) > 1000000 {
+		return xerrors.Errorf("Value in field t.Contract was too long")
+	}
+
+	if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(t.Contract))); err != nil {
+		return err
+	}
+	if _, err := cw.WriteString(string(t.Contract)); err != nil {
+		return err
+	}
+	return nil
+}
+
+func (t *MarketAward_Subject) UnmarshalCBOR(r io.Reader) (err error) {
+	*t = MarketAward_Subject{}
+
+	cr := cbg.NewCborReader(r)
+
+	maj, extra, err := cr.ReadHeader()
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err == io.EOF {
+			err = io.ErrUnexpectedEOF
+		}
+	}()
+
+	if maj != cbg.MajMap {
+		return fmt.Errorf("cbor input should be of type map")
+	}
+
+	if extra > cbg.MaxLength {
+		return fmt.Errorf("MarketAward_Subject: map struct too large (%d)", extra)
+	}
+
+	n := extra
+
+	nameBuf := make([]byte, 8)
+	for i := uint64(0); i < n; i++ {
+		nameLen, ok, err := cbg.ReadFullStringIntoBuf(cr, nameBuf, 1000000)
+		if err != nil {
+			return err
+		}
+
+		if !ok {
+			// Field doesn't exist on this type, so ignore it
+			if err := cbg.ScanForLinks(cr, func(cid.Cid) {}); err != nil {
+				return err
+			}
+			continue
+		}
+
+		switch string(nameBuf[:nameLen]) {
+		// t.Rev (string) (string)
+		case "rev":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					sval, err := cbg.ReadStringWithMax(cr, 1000000)
+					if err != nil {
+						return err
+					}
+
+					t.Rev = (*string)(&sval)
+				}
+			}
+			// t.Record (string) (string)
+		case "record":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					sval, err := cbg.ReadStringWithMax(cr, 1000000)
+					if err != nil {
+						return err
+					}
+
+					t.Record = (*string)(&sval)
+				}
+			}
+			// t.Contract (string) (string)
+		case "contract":
+
+			{
+				sval, err := cbg.ReadStringWithMax(cr, 1000000)
+				if err != nil {
+					return err
+				}
+
+				t.Contract = string(sval)
+			}
+
+		default:
+			// Field doesn't exist on this type, so ignore it
+			if err := cbg.ScanForLinks(r, func(cid.Cid) {}); err != nil {
+				return err
+			}
+		}
+	}
+
+	return nil
+}
+func (t *MarketExecutor) MarshalCBOR(w io.Writer) error {
+	if t == nil {
+		_, err := w.Write(cbg.CborNull)
+		return err
+	}
+
+	cw := cbg.NewCborWriter(w)
+	fieldCount := 4
+
+	if t.TakenOverAt == nil {
+		fieldCount--
+	}
+
+	if _, err := cw.Write(cbg.CborEncodeMajorType(cbg.MajMap, uint64(fieldCount))); err != nil {
+		return err
+	}
+
+	// t.LexiconTypeID (string) (string)
+	if len("$type") > 1000000 {
+		return xerrors.Errorf("Value in field \"$type\" was too long")
+	}
+
+	if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("$type"))); err != nil {
+		return err
+	}
+	if _, err := cw.WriteString(string("$type")); err != nil {
+		return err
+	}
+
+	if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("computer.socialweb.market.executor"))); err != nil {
+		return err
+	}
+	if _, err := cw.WriteString(string("computer.socialweb.market.executor")); err != nil {
+		return err
+	}
+
+	// t.Holder (string) (string)
+	if len("holder") > 1000000 {
+		return xerrors.Errorf("Value in field \"holder\" was too long")
+	}
+
+	if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("holder"))); err != nil {
+		return err
+	}
+	if _, err := cw.WriteString(string("holder")); err != nil {
+		return err
+	}
+
+	if len(t.Holder) > 1000000 {
+		return xerrors.Errorf("Value in field t.Holder was too long")
+	}
+
+	if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(t.Holder))); err != nil {
+		return err
+	}
+	if _, err := cw.WriteString(string(t.Holder)); err != nil {
+		return err
+	}
+
+	// t.Generation (int64) (int64)
+	if len("generation") > 1000000 {
+		return xerrors.Errorf("Value in field \"generation\" was too long")
+	}
+
+	if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("generation"))); err != nil {
+		return err
+	}
+	if _, err := cw.WriteString(string("generation")); err != nil {
+		return err
+	}
+
+	if t.Generation >= 0 {
+		if err := cw.WriteMajorTypeHeader(cbg.MajUnsignedInt, uint64(t.Generation)); err != nil {
+			return err
+		}
+	} else {
+		if err := cw.WriteMajorTypeHeader(cbg.MajNegativeInt, uint64(-t.Generation-1)); err != nil {
+			return err
+		}
+	}
+
+	// t.TakenOverAt (string) (string)
+	if t.TakenOverAt != nil {
+
+		if len("takenOverAt") > 1000000 {
+			return xerrors.Errorf("Value in field \"takenOverAt\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("takenOverAt"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("takenOverAt")); err != nil {
+			return err
+		}
+
+		if t.TakenOverAt == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if len(*t.TakenOverAt) > 1000000 {
+				return xerrors.Errorf("Value in field t.TakenOverAt was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(*t.TakenOverAt))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(*t.TakenOverAt)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (t *MarketExecutor) UnmarshalCBOR(r io.Reader) (err error) {
+	*t = MarketExecutor{}
+
+	cr := cbg.NewCborReader(r)
+
+	maj, extra, err := cr.ReadHeader()
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err == io.EOF {
+			err = io.ErrUnexpectedEOF
+		}
+	}()
+
+	if maj != cbg.MajMap {
+		return fmt.Errorf("cbor input should be of type map")
+	}
+
+	if extra > cbg.MaxLength {
+		return fmt.Errorf("MarketExecutor: map struct too large (%d)", extra)
+	}
+
+	n := extra
+
+	nameBuf := make([]byte, 11)
+	for i := uint64(0); i < n; i++ {
+		nameLen, ok, err := cbg.ReadFullStringIntoBuf(cr, nameBuf, 1000000)
+		if err != nil {
+			return err
+		}
+
+		if !ok {
+			// Field doesn't exist on this type, so ignore it
+			if err := cbg.ScanForLinks(cr, func(cid.Cid) {}); err != nil {
+				return err
+			}
+			continue
+		}
+
+		switch string(nameBuf[:nameLen]) {
+		// t.LexiconTypeID (string) (string)
+		case "$type":
+
+			{
+				sval, err := cbg.ReadStringWithMax(cr, 1000000)
+				if err != nil {
+					return err
+				}
+
+				t.LexiconTypeID = string(sval)
+			}
+			// t.Holder (string) (string)
+		case "holder":
+
+			{
+				sval, err := cbg.ReadStringWithMax(cr, 1000000)
+				if err != nil {
+					return err
+				}
+
+				t.Holder = string(sval)
+			}
+			// t.Generation (int64) (int64)
+		case "generation":
+			{
+				maj, extra, err := cr.ReadHeader()
+				if err != nil {
+					return err
+				}
+				var extraI int64
+				switch maj {
+				case cbg.MajUnsignedInt:
+					extraI = int64(extra)
+					if extraI < 0 {
+						return fmt.Errorf("int64 positive overflow")
+					}
+				case cbg.MajNegativeInt:
+					extraI = int64(extra)
+					if extraI < 0 {
+						return fmt.Errorf("int64 negative overflow")
+					}
+					extraI = -1 - extraI
+				default:
+					return fmt.Errorf("wrong type for int64 field: %d", maj)
+				}
+
+				t.Generation = int64(extraI)
+			}
+			// t.TakenOverAt (string) (string)
+		case "takenOverAt":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					sval, err := cbg.ReadStringWithMax(cr, 1000000)
+					if err != nil {
+						return err
+					}
+
+					t.TakenOverAt = (*string)(&sval)
+				}
 			}
 
 		default:

@@ -48,6 +48,7 @@ func Application(d *Deployment, a *Action, elsewhere bool) *apply.ComputeContrac
 		WithLabels(Labels(d)).
 		WithLabels(map[string]string{v1alpha1.LabelContract: a.Contract}).
 		WithAnnotations(map[string]string{v1alpha1.AnnotationRequested: fingerprint(s)}).
+		WithAnnotations(recordAnnotations(d)).
 		WithFinalizers(v1alpha1.FinalizerRelease).
 		WithSpec(spec)
 	if elsewhere {

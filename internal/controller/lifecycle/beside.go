@@ -14,7 +14,7 @@ import (
 // exchanged is the step with both in each other's place, where the next one is ready or the
 // contract's own has ended. An end that nobody has recorded is none: the contract goes on.
 func (s step) exchanged() step {
-	if s.other == nil || s.other.Superseded || s.entry == nil || s.entry.Superseded || s.want != wantRequested || !s.known {
+	if s.other == nil || s.other.Superseded || s.entry == nil || s.entry.Superseded || s.want != wantRequested || !s.known || s.paused {
 		return s
 	}
 	c := s.Deployment.contract(s.name)
@@ -52,6 +52,10 @@ func (s step) replace(r *result) {
 		return
 	}
 	cc, other := s.beside, *s.other
+	if s.paused && s.want == wantRequested && !other.Superseded {
+		r.other = &other
+		return
+	}
 	other.Superseded = other.Superseded || !r.replaced
 	if !s.stands(&other, cc) {
 		if other.UID != "" || other.Superseded {

@@ -65,7 +65,9 @@ func HolderOf(d *Deployment, cc *v1alpha1.ComputeContract) Holder {
 func DecideContract(cc *v1alpha1.ComputeContract, h Holder, now time.Time) (verb ContractVerb, at time.Time) {
 	deleting := cc.DeletionTimestamp != nil
 	if !Finished(cc) {
-		unwanted := deleting || h == HolderGone
+		// An owner on another server is also absent after that server's store was lost or restored.
+		ownerElsewhere := cc.Annotations[v1alpha1.AnnotationOwner] != "" && cc.Status.RequestedAt != nil
+		unwanted := deleting || h == HolderGone && !ownerElsewhere
 		switch pending := cc.Status.Phase == "" || cc.Status.Phase == v1alpha1.ComputePending; {
 		case pending && (unwanted || cc.Spec.Release):
 			return Withdraw, time.Time{}

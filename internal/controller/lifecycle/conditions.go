@@ -122,6 +122,8 @@ func (o *Observed) ready(m mode, results []result) (is bool, reason, message str
 	soon := namesOf(results, func(r result) bool { return o.over(m, r) && o.renewed(r) })
 	unreachable := explained(results, result.unreachable, func(r result) string { return r.live.Status.Endpoint })
 	switch {
+	case o.onHold():
+		return false, v1alpha1.ConditionOnHold, "the store and the repository disagree: see condition OnHold"
 	case other == "" && len(unreachable) > 0:
 		return false, v1alpha1.ReasonGuestUnreachable, "these guests do not answer SSH: " + some(unreachable)
 	case other == "" && meta.IsStatusConditionFalse(o.Deployment.Status.Conditions, v1alpha1.ConditionRecordValid):
@@ -147,7 +149,7 @@ func (o *Observed) ready(m mode, results []result) (is bool, reason, message str
 
 // renewed tells whether a contract is requested anew by itself.
 func (o *Observed) renewed(r result) bool {
-	return renews(o.Deployment.contract(r.name), r.status.Phase)
+	return renews(o.Deployment.contract(r.name), r.status.Phase) && r.status.Message != messageVanished
 }
 
 // over tells of a contract that is still requested, and in a phase that is final.

@@ -36,6 +36,20 @@ func Decide(o *Observed) Decision {
 	if d.shownOnly() {
 		return o.decideEnded()
 	}
+	o = o.recovered()
+	decide := o.decide
+	if o.displayOnly() {
+		decide = o.decideDisplayOnly
+	}
+	out := decide()
+	o.reportHold(&out)
+	out.Changed = !equality.Semantic.DeepEqual(out.Status, d.Status)
+	return out
+}
+
+// decide takes the next step for each contract.
+func (o *Observed) decide() Decision {
+	d := o.Deployment
 	m := modeOf(d)
 	adopted, strays := adopt(o, m)
 	results := o.steps(m, adopted)
@@ -68,7 +82,6 @@ func Decide(o *Observed) Decision {
 	o.follow(&out, m, results, strays)
 	out.Status.Conditions = o.conditions(m, results, &out)
 	o.setContractsSupported(&out.Status.Conditions, m)
-	out.Changed = !equality.Semantic.DeepEqual(out.Status, d.Status)
 	return out
 }
 
@@ -79,7 +92,7 @@ func (o *Observed) ends(m mode, results []result) v1alpha1.EndReason {
 		return ""
 	case overdue(o.Deployment, o.Now):
 		return v1alpha1.EndedDeadline
-	case complete(o.Deployment, results):
+	case !o.paused && complete(o.Deployment, results):
 		return v1alpha1.EndedComplete
 	}
 	return ""

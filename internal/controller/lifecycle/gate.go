@@ -3,6 +3,8 @@ package lifecycle
 import (
 	"fmt"
 
+	"k8s.io/apimachinery/pkg/api/meta"
+
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -12,6 +14,8 @@ type Verdict struct {
 	Allowed bool
 	// Reason is one word, and Message a sentence, why they may not.
 	Reason, Message string
+	// Claimed is true if each request also requires the account's executor claim.
+	Claimed bool
 }
 
 // Collection is what counts of an InfraCollection or EphemeralInfraCollection.
@@ -51,10 +55,12 @@ func Gate(d *Deployment, w Workspace, repo *v1alpha1.AtprotoRepo, collection *Co
 		who, execution, granted = "the collection "+collection.Name, collection.Execution, collection.Granted
 	}
 	switch {
+	case repo.Status.Access == v1alpha1.AccessReadWrite && meta.IsStatusConditionFalse(repo.Status.Conditions, v1alpha1.ConditionExecutor):
+		return otherExecutor(repo.Name)
 	case execution == v1alpha1.ExecutionObserveOnly:
 		return Verdict{Reason: "ObserveOnly", Message: who + " has execution ObserveOnly"}
 	case repo.Status.Access == v1alpha1.AccessReadWrite:
-		return Verdict{Allowed: true}
+		return Verdict{Allowed: true, Claimed: true}
 	case execution == v1alpha1.ExecutionFollow && granted:
 		return Verdict{Allowed: true}
 	case execution == v1alpha1.ExecutionFollow:

@@ -6,6 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/types"
 
+	"socialweb.computer/infra-apiserver/internal/recovery"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -31,6 +32,15 @@ type Observed struct {
 	Unnamed []*v1alpha1.ComputeContract
 	// Listed says that Unnamed is complete, by a live list.
 	Listed bool
+	// Evidence is the answer to EvidenceQuery, and EvidenceErr the reason why there is none. Both
+	// are nil if the repository was not asked.
+	Evidence    *recovery.Evidence
+	EvidenceErr error
+
+	// unknown lists the contracts that have a guest which the store does not know.
+	unknown []string
+	// paused is true if no ComputeContract may be created or replaced.
+	paused bool
 }
 
 // Question asks for a ComputeContract.

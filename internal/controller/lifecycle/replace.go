@@ -22,13 +22,15 @@ func renews(c *v1alpha1.Contract, p v1alpha1.ContractPhase) bool {
 // failed.
 func (d *Deployment) replaces(contract string) bool {
 	c := d.contract(contract)
-	return renews(c, d.lastPhase(contract)) && modeOf(d) == modeLive && modeLive.want(c) == wantRequested
+	// The guest of a ComputeContract that vanished may still be running, as an orphan.
+	return renews(c, d.lastPhase(contract)) && d.last(contract).Message != messageVanished &&
+		modeOf(d) == modeLive && modeLive.want(c) == wantRequested
 }
 
 // replaced tells whether it is time for that. The failure was recorded before, so that it was
 // seen. Whoever declares it otherwise, perhaps for it can't succeed as it is, doesn't wait.
 func (s step) replaced() bool {
-	if !s.known || !s.Deployment.replaces(s.name) {
+	if !s.known || s.paused || !s.Deployment.replaces(s.name) {
 		return false
 	}
 	c := s.Deployment.contract(s.name)

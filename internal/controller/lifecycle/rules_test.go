@@ -183,7 +183,7 @@ func TestLostEntries(t *testing.T) {
 		want  string
 	}{
 		{requested, "Deployed", "7:Held", "Deployed; Deployed; infra-web-front/7"},
-		{requested, "Deployed", "", "Degraded; Failed; -"},
+		{requested, "Deployed", "", "; Deployed; -"}, // on hold: the status stays as it is
 		{released, "Deployed", "7:Held", "Deployed; Deployed; infra-web-front/7; Release?"},
 		{staged, "Deployed", "7:Held", "Releasing; Releasing; !infra-web-front/7; Release"},
 		{staged, "Deployed", "", "Staged; Staged; -"},

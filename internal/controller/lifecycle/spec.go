@@ -40,7 +40,8 @@ func fingerprint(spec *v1alpha1.ComputeContractSpec) string {
 // what was applied: its fingerprint tells that it was the same.
 func current(d *Deployment, c *v1alpha1.Contract, cc *v1alpha1.ComputeContract) bool {
 	now := contractSpec(d, c)
-	if cc.Annotations[v1alpha1.AnnotationRequested] == fingerprint(now) {
+	if cc.Annotations[v1alpha1.AnnotationRequested] == fingerprint(now) ||
+		cc.Status.AuthorityID != "" && cc.Annotations[v1alpha1.AnnotationRequested] == adoptedFingerprint(d, c) {
 		return true
 	}
 	was := cc.Spec

@@ -106,7 +106,9 @@ func (s step) unrequested() result {
 	switch {
 	case active(last) && !s.Listed:
 		return s.keep() // unknown: NeedsList wasn't followed
-	case active(last) && (s.want == wantRequested || s.want == wantReleased || s.mode == modeDeleting):
+	case active(last) && s.mode == modeLive && (s.want == wantRequested || s.want == wantReleased):
+		return s.keep() // The guest is unknown; see hold.go.
+	case active(last) && (s.want == wantReleased || s.mode == modeDeleting):
 		return s.show(v1alpha1.ContractPhaseFailed, messageVanished)
 	case s.want == wantDropped && s.mode != modeDeleting:
 		return result{name: s.name}
@@ -153,6 +155,14 @@ func (s step) request() result {
 func (s step) uncreated() result {
 	if s.want == wantReleased || s.entry.Superseded || s.Deployment.unrunnable(s.name) != "" {
 		return s.over(v1alpha1.ContractPhaseReleased)
+	}
+	if s.observer() {
+		return s.over(v1alpha1.ContractPhaseStaged)
+	}
+	if s.paused {
+		r := s.show(v1alpha1.ContractPhaseRequesting, "")
+		r.blocked = !s.Gate.Allowed
+		return r
 	}
 	if hashed := HashedName(s.Deployment, s.name); s.found != nil {
 		if s.entry.ComputeContract == hashed {

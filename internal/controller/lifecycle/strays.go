@@ -31,11 +31,14 @@ func adopt(o *Observed, m mode) (adopted []v1alpha1.ContractRequest, strays []*v
 		taken := d.request(name) != nil || slices.ContainsFunc(adopted, func(r v1alpha1.ContractRequest) bool { return r.Contract == name })
 		// What came to its end isn't requested again: this one was sent too late.
 		late := terminal(d.lastPhase(name))
-		if !nameable(name) || taken || late {
+		w := m.want(d.contract(name))
+		if adoptedGuest(cc) && m == modeLive && w != wantDropped && (taken || w != wantRequested) {
+			continue // An adopted guest waits until its contract is requested and has no other guest.
+		}
+		if !nameable(name) || taken || late || divergence(cc) != "" {
 			strays = append(strays, cc)
 			continue
 		}
-		w := m.want(d.contract(name))
 		adopted = append(adopted, v1alpha1.ContractRequest{
 			Contract: name, ComputeContract: cc.Name, UID: cc.UID,
 			Superseded: w == wantStaged || w == wantDropped,

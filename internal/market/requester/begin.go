@@ -13,6 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/printable"
+	"socialweb.computer/infra-apiserver/internal/recovery"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -33,7 +34,7 @@ const Anybody = market.Everybody
 
 // first takes the contract on, if it can be fulfilled here.
 func (d *decision) first() {
-	if d.status.Phase != v1alpha1.ComputePending || d.leaving() {
+	if d.status.Phase != v1alpha1.ComputePending || leaving(d.Contract) {
 		return // another fulfiller's, or nobody's any more
 	}
 	switch {
@@ -69,7 +70,7 @@ func (d *decision) begin(number int32, failed []string) {
 	a := &v1alpha1.ContractAttempt{
 		Number: number, Repo: who.Repo, DID: who.DID, Holder: who.Holder, StartedAt: *d.now(),
 		AuthorizedKey:      `cert-authority,principals="` + key + `" ` + d.Authority,
-		ReadyWithinSeconds: int32(d.ready().Seconds()), FailedBidders: failed,
+		ReadyWithinSeconds: int32(d.ready().Seconds()), FailedBidders: failed, Subject: recovery.SubjectOf(d.Contract),
 		RFP: v1alpha1.RecordReference{URI: market.URI(who.DID, atproto.Key{Collection: lexicons.MarketRFP, RKey: key})},
 	}
 	r, err := record(lexicons.MarketRFP, key, requestOf(d.Contract, a))

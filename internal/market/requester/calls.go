@@ -4,11 +4,14 @@ import (
 	"context"
 	"fmt"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/util/retry"
 
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/reconcile"
+	"socialweb.computer/infra-apiserver/internal/recovery"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
@@ -127,7 +130,7 @@ func ours(r *v1alpha1.AtprotoRepo) bool {
 }
 
 func accountOf(r *v1alpha1.AtprotoRepo) *Account {
-	return &Account{Repo: r.Name, DID: r.Status.DID, Holder: string(r.UID)}
+	return &Account{Repo: r.Name, DID: r.Status.DID, Holder: string(r.UID), HasExecutor: r.Status.Executor != nil}
 }
 
 // AccountOf implements API.
@@ -200,4 +203,32 @@ func (c *calls) Own(workspace, repo string) (market.Own, error) {
 		return nil, err
 	}
 	return market.Account{API: client.RESTClient(), Repo: repo}, nil
+}
+
+// Evidence implements API.
+func (c *calls) Evidence(ctx context.Context, workspace, repo string, query recovery.Query) (*recovery.Evidence, error) {
+	client, err := c.repos.Socialweb(workspace)
+	if err != nil {
+		return nil, err
+	}
+	return recovery.Client{API: client.RESTClient()}.Evidence(ctx, repo, query)
+}
+
+// SetOrphansCondition implements API.
+func (c *calls) SetOrphansCondition(ctx context.Context, workspace, repo string, next *metav1.Condition) error {
+	client, err := c.repos.Socialweb(workspace)
+	if err != nil {
+		return err
+	}
+	return reconcile.IgnoreGone(retry.RetryOnConflict(retry.DefaultRetry, func() error {
+		object, err := client.AtprotoRepos().Get(ctx, repo, metav1.GetOptions{})
+		if err != nil {
+			return err
+		}
+		conditions := &object.Status.Conditions
+		if next == nil && meta.RemoveStatusCondition(conditions, v1alpha1.ConditionOrphans) || next != nil && meta.SetStatusCondition(conditions, *next) {
+			_, err = client.AtprotoRepos().UpdateStatus(ctx, object, metav1.UpdateOptions{FieldManager: fieldManager})
+		}
+		return err
+	}))
 }

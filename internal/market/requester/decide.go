@@ -29,6 +29,8 @@ const (
 	outageWait = 5 * time.Second
 	// maxAttempts of a contract.
 	maxAttempts = 10
+	// releasedOnRequest is the public reason for a release that the user asked for.
+	releasedOnRequest = "released by its requester"
 )
 
 // Next is what follows of a Sight.
@@ -51,17 +53,19 @@ func Decide(r *Rules, s *Sight) Next {
 	case d.status.Phase.Finished():
 		return Next{}
 	case d.WriteErr != nil:
+	case d.Diverged != nil:
+		d.diverge()
 	case d.a == nil:
 		d.first()
 	case d.a.ClosedAt != nil:
 		d.closed()
-	case d.leaving():
+	case leaving(d.Contract):
 		d.status.Phase = v1alpha1.ComputeReleasing
-		d.close("released by its requester", v1alpha1.ComputeReleased)
-	case d.Usurped:
-		d.close("an award was written that nobody has decided", "")
+		d.close(releasedOnRequest, v1alpha1.ComputeReleased)
 	case d.a.Bid == nil:
 		d.choose()
+	case d.status.Receipt == nil && adopted(d.Contract):
+		d.awaitAdopted()
 	case d.status.Receipt == nil:
 		d.awaitGuest()
 	case d.status.Phase == v1alpha1.ComputeRequesting:
@@ -89,11 +93,6 @@ func (d *decision) next() Next {
 		n.Status = d.status
 	}
 	return n
-}
-
-// leaving tells whether the contract is being given back.
-func (d *decision) leaving() bool {
-	return d.Contract.Spec.Release || d.Contract.DeletionTimestamp != nil
 }
 
 func (d *decision) wake(at time.Time) {
@@ -142,10 +141,10 @@ const maxFailed = 64
 // A guest whose receipt was never accepted is an empty box: the next one needn't wait for
 // its end. One that was accepted may be at work, and what it does must not be done twice.
 func (d *decision) closed() {
-	accepted := d.status.Receipt != nil
+	accepted := mayHoldData(d.Contract)
 	ended := d.a.Bid == nil || d.Receipt == nil && d.ReceiptRead && !accepted ||
 		d.Receipt != nil && d.ours(d.Receipt) && final(d.Receipt.Value.State)
-	if d.leaving() && d.a.Outcome == "" {
+	if leaving(d.Contract) && d.a.Outcome == "" {
 		d.a.Outcome = v1alpha1.ComputeReleased
 	}
 	another := !accepted && d.a.Outcome == "" && d.a.Number < maxAttempts && (len(d.asked()) > 0 || d.anybody())
@@ -238,6 +237,10 @@ func (d *decision) told() {
 	}
 	set := func(status metav1.ConditionStatus, reason, message string) {
 		d.set(v1alpha1.ConditionConfigured, status, reason, message)
+	}
+	if adopted(d.Contract) && d.Guest.Phase == guest.Unconfigured {
+		set(metav1.ConditionFalse, v1alpha1.ReasonUserDataFailed, "the guest was adopted before it received its user data; stage and request the contract to get a configured guest")
+		return
 	}
 	switch d.Guest.Phase {
 	case guest.Done:

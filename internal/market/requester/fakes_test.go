@@ -10,6 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/recordcid"
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/recovery"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -107,4 +108,8 @@ func (r *storyRepo) Put(_ context.Context, key atproto.Key, value map[string]any
 		r.records[key] = &atproto.Record{CID: must(recordcid.Of(value)), Value: value}
 	}
 	return r.err
+}
+
+func (*storyWorld) Evidence(context.Context, string, string, recovery.Query) (*recovery.Evidence, error) {
+	return &recovery.Evidence{}, nil
 }

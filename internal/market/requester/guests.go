@@ -14,6 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/internal/recovery"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -69,14 +70,19 @@ func (v visitor) Ask(ctx context.Context, k Key, c *v1alpha1.ComputeContract) (*
 		return nil, err
 	}
 	defer func() { _ = g.Close() }() // all was said
-	status, err := g.Configure(ctx, guest.Configuration{
-		InstanceID: keyOf(c.Status.Attempt), Hostname: hostname(c), UserData: c.Spec.UserData, SSHAuthorizedKeys: c.Spec.SSHAuthorizedKeys,
-		Secrets: secrets,
-	})
+	var status *guest.Status
+	if adopted(c) {
+		status, err = g.Status(ctx)
+	} else {
+		status, err = g.Configure(ctx, guest.Configuration{
+			InstanceID: recovery.KeyOf(c.Status.Attempt), Hostname: hostname(c), UserData: c.Spec.UserData, SSHAuthorizedKeys: c.Spec.SSHAuthorizedKeys,
+			Secrets: secrets,
+		})
+	}
 	if err != nil {
 		return nil, err
 	}
-	if !status.Finished() || c.Spec.UserData == "" {
+	if !status.Finished() || c.Spec.UserData == "" && !adopted(c) {
 		return status, nil
 	}
 	// The log first: a guest that has powered itself off goes once this is acknowledged.

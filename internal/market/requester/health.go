@@ -72,7 +72,7 @@ func (d *decision) reportHealth() {
 		return
 	}
 	action := "request"
-	if d.status.Receipt != nil || d.a.ClosedAt != nil || d.leaving() {
+	if d.status.Receipt != nil || d.a.ClosedAt != nil || leaving(d.Contract) {
 		action = "release"
 	}
 	d.set(v1alpha1.ConditionRecordsWritable, metav1.ConditionFalse, reason, fmt.Sprintf("cannot %s the guest while AtprotoRepo %q %s", action, d.a.Repo, why))
@@ -109,12 +109,13 @@ func (d *decision) guestUnreachable() bool {
 	return meta.IsStatusConditionFalse(d.status.Conditions, v1alpha1.ConditionGuestReachable)
 }
 
-// accessChanged enqueues the contracts that write their records through an AtprotoRepo.
+// accessChanged enqueues an AtprotoRepo and the contracts that write their records through it.
 func (c *Controller) accessChanged(o any) {
 	if last, ok := o.(cache.DeletedFinalStateUnknown); ok {
 		o = last.Obj
 	}
 	repo := o.(*v1alpha1.AtprotoRepo)
+	c.queue.Add(Key{Workspace: reconcile.WorkspaceOf(repo), Repo: repo.Name})
 	contracts, _ := c.api.seenContracts.GetIndexer().ByIndex(cache.NamespaceIndex, reconcile.WorkspaceOf(repo)) // the index exists
 	for _, o := range contracts {
 		if a := o.(*v1alpha1.ComputeContract).Status.Attempt; a != nil && a.Repo == repo.Name {

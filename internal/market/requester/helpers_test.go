@@ -45,7 +45,7 @@ func newStory(t *testing.T, spec *v1alpha1.ComputeContractSpec, bidders ...strin
 	c := &v1alpha1.ComputeContract{Spec: *spec}
 	c.Name, c.UID, c.Status.Phase = "c", "uid", v1alpha1.ComputePending
 	return &story{t, &Rules{Bidders: bidders, MaxPrice: fiveCents}, &Sight{
-		Contract: c, Now: start, Account: &Account{"repo", us, "holder"}, Authority: "ssh-ed25519 AAAA", ReceiptRead: true,
+		Contract: c, Now: start, Account: &Account{Repo: "repo", DID: us, Holder: "holder"}, Authority: "ssh-ed25519 AAAA", ReceiptRead: true,
 	}}
 }
 

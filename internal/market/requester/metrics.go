@@ -15,6 +15,16 @@ var (
 		Help:           "ComputeContracts by what became of them: held (they have a guest) or failed (also after they were held).",
 		StabilityLevel: metrics.ALPHA,
 	}, []string{"result"})
+	orphanedGuests = metrics.NewGauge(&metrics.GaugeOpts{
+		Name:           "infra_requester_orphaned_guests",
+		Help:           "Guests that this installation keeps alive and pays for, but that have no ComputeContract.",
+		StabilityLevel: metrics.ALPHA,
+	})
+	abandonedGuests = metrics.NewGauge(&metrics.GaugeOpts{
+		Name:           "infra_requester_abandoned_guests",
+		Help:           "Guests of other installations of the same accounts whose heartbeat is more than two days old.",
+		StabilityLevel: metrics.ALPHA,
+	})
 	registered sync.Once
 )
 
@@ -22,7 +32,7 @@ var (
 // has something to look at then.
 func RegisterMetrics() {
 	registered.Do(func() {
-		legacyregistry.MustRegister(outcomes)
+		legacyregistry.MustRegister(outcomes, orphanedGuests, abandonedGuests)
 		for _, result := range []string{"held", "failed"} {
 			outcomes.WithLabelValues(result).Add(0)
 		}

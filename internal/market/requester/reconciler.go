@@ -2,9 +2,11 @@ package requester
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/events"
 	"k8s.io/klog/v2"
 	"k8s.io/utils/clock"
@@ -13,6 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/reconcile"
+	"socialweb.computer/infra-apiserver/internal/recovery"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -33,6 +36,11 @@ type API interface {
 	Authority(ctx context.Context, c *v1alpha1.ComputeContract) (string, error)
 	// Own records of an account.
 	Own(workspace, repo string) (market.Own, error)
+	// Evidence returns what an AtprotoRepo's repository says about earlier requests.
+	Evidence(ctx context.Context, workspace, repo string, query recovery.Query) (*recovery.Evidence, error)
+	// SetOrphansCondition sets the Orphans condition of an AtprotoRepo, or removes it if
+	// condition is nil. It writes only on a change.
+	SetOrphansCondition(ctx context.Context, workspace, repo string, condition *metav1.Condition) error
 }
 
 // Others are the records of everybody else. An error says nothing of a record.
@@ -77,8 +85,9 @@ type Reconciler struct {
 	// AddressRefused reports whether an account is unreadable because it is at a private address.
 	AddressRefused func(did string) bool
 
-	signs   signs
-	records market.Memory
+	signs    signs
+	records  market.Memory
+	censuses sync.Map // Key of an AtprotoRepo → orphanCensus
 }
 
 // own records of an account.
@@ -126,10 +135,10 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (again time.Time, err
 			}
 		}
 		sight.Contract, sight.Now = c, r.Clock.Now()
-		sight.Late, sight.Usurped = stand.wrote && c.Status.Attempt.ClosedAt == nil, stand.usurped
+		sight.Late, sight.Diverged = stand.wrote && c.Status.Attempt.ClosedAt == nil, stand.diverged
 		sight.Guest, sight.GuestErr = answer, nil
 		r.observeHealth(k, sight)
-		next, err := r.decide(ctx, sight)
+		next, err := r.decideChecked(ctx, k, sight)
 		if err != nil {
 			return time.Time{}, err
 		}
@@ -159,6 +168,9 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (again time.Time, err
 			return time.Time{}, err
 		}
 		observePhase(was.Status.Phase, c.Status.Phase)
+		if a := c.Status.Attempt; a != nil && (sight.Diverged != nil || adopted(c) && was.Status.Phase != c.Status.Phase) {
+			r.Wake(Key{Workspace: k.Workspace, Repo: a.Repo}) // The set of orphans has changed.
+		}
 		tell(reconcile.RecorderFor(k.Workspace, r.Recorder), klog.FromContext(ctx), was, c)
 	}
 	return r.Clock.Now(), nil

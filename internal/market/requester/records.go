@@ -3,7 +3,6 @@ package requester
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -11,6 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/recovery"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -32,7 +32,7 @@ func RecordsOf(c *v1alpha1.ComputeContract) ([]Record, error) {
 	}
 	var out []Record
 	if c.Status.Receipt == nil && a.ClosedAt == nil {
-		rfp, err := record(lexicons.MarketRFP, keyOf(a), requestOf(c, a))
+		rfp, err := record(lexicons.MarketRFP, recovery.KeyOf(a), requestOf(c, a))
 		if err != nil {
 			return nil, err
 		}
@@ -45,7 +45,7 @@ func RecordsOf(c *v1alpha1.ComputeContract) ([]Record, error) {
 	if a.Bid == nil && a.ClosedAt == nil {
 		return out, nil
 	}
-	award, err := record(lexicons.MarketAward, keyOf(a), awardOf(a))
+	award, err := record(lexicons.MarketAward, recovery.KeyOf(a), awardOf(c))
 	return append(out, award), err
 }
 func record(collection, key string, r market.Typed) (Record, error) {
@@ -54,11 +54,6 @@ func record(collection, key string, r market.Typed) (Record, error) {
 		return Record{}, fmt.Errorf("%s %s: %w", collection, key, err)
 	}
 	return Record{atproto.Key{Collection: collection, RKey: key}, value, cid}, nil
-}
-
-// keyOf an attempt's records: that of its request.
-func keyOf(a *v1alpha1.ContractAttempt) string {
-	return a.RFP.URI[strings.LastIndexByte(a.RFP.URI, '/')+1:]
 }
 
 func stamp(t metav1.Time) string { return t.UTC().Format(time.RFC3339) }
@@ -102,15 +97,45 @@ func denied(c *v1alpha1.ComputeContract, a *v1alpha1.ContractAttempt) []string {
 }
 
 // awardOf an attempt that has taken a bid, or is closed.
-func awardOf(a *v1alpha1.ContractAttempt) *socialweb.MarketAward {
+func awardOf(c *v1alpha1.ComputeContract) *socialweb.MarketAward {
+	a := c.Status.Attempt
 	r := &socialweb.MarketAward{Holder: a.Holder, Rfp: refOf(&a.RFP), Bid: refOf(a.Bid), CreatedAt: stamp(a.StartedAt)}
 	if a.ClosedAt != nil {
 		r.Release = &socialweb.MarketAward_Release{At: stamp(*a.ClosedAt)}
 		if a.ClosedBecause != "" {
 			r.Release.Reason = &a.ClosedBecause
 		}
+		r.Release.Outcome = optional(outcomeOf(c))
+	}
+	if a.Subject == nil { // The awards of older versions keep their bytes.
+		return r
+	}
+	r.Subject = &socialweb.MarketAward_Subject{Record: optional(a.Subject.Record), Contract: a.Subject.Contract, Rev: optional(a.Subject.Rev)}
+	for _, bid := range a.Bids {
+		if bid.Bidder == c.Status.Winner {
+			r.Price = optional(bid.Price)
+		}
 	}
 	return r
+}
+
+// outcomeOf returns how the contract of a closed attempt finished, if its guest may have run and
+// was not released on request.
+func outcomeOf(c *v1alpha1.ComputeContract) string {
+	switch a := c.Status.Attempt; {
+	case !mayHoldData(c) && c.Status.ExitCode == nil || a.ClosedBecause == releasedOnRequest:
+		return ""
+	case a.Outcome == v1alpha1.ComputeFailed:
+		return recovery.OutcomeFailed
+	}
+	return recovery.OutcomeEnded
+}
+
+func optional(s string) *string {
+	if s == "" {
+		return nil
+	}
+	return &s
 }
 
 func refOf(r *v1alpha1.RecordReference) *market.Ref {

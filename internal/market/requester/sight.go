@@ -42,8 +42,8 @@ type Sight struct {
 	// Late tells that a record of the attempt was written only now: nobody can have answered
 	// it before.
 	Late bool
-	// Usurped tells that an award stands for the attempt which was never decided.
-	Usurped bool
+	// Diverged is set if the repository contradicts the contract's status.
+	Diverged *Divergence
 	// Withdrawn tells that the bid that was taken isn't there any more as it was.
 	Withdrawn bool
 	// Guest as it answered; nil: it wasn't asked. GuestErr: it couldn't be.
@@ -71,6 +71,8 @@ type Account struct {
 	Repo, DID string
 	// Holder is the key of the requester's sign of life: the uid of the AtprotoRepo.
 	Holder string
+	// HasExecutor is true if any installation has claimed the account.
+	HasExecutor bool
 }
 
 // Bid for a request.

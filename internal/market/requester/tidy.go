@@ -9,6 +9,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/recovery"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -33,11 +34,12 @@ type account struct {
 	now          time.Time
 }
 
-// tidy the records of an account: the sign of life is refreshed, what no contract stands behind is given back, what has
-// ended long ago goes, and what was lost is written again.
+// tidy reconciles the records of an account. It refreshes heartbeats, reports orphans, deletes the
+// records of guests that ended long ago, and enqueues contracts whose records were lost.
 func (r *Reconciler) tidy(ctx context.Context, k Key) (again time.Time, err error) {
 	who := r.API.AccountOf(k.Workspace, k.Repo)
 	if who == nil {
+		r.setCensus(k, orphanCensus{})
 		return time.Time{}, nil
 	}
 	a := &account{Reconciler: r, Account: who, now: r.Clock.Now()}
@@ -58,7 +60,7 @@ func (r *Reconciler) tidy(ctx context.Context, k Key) (again time.Time, err erro
 	read := map[string]bool{}
 	for i := range contracts {
 		c := &contracts[i]
-		if c.Status.Attempt == nil || c.Status.Attempt.Repo != k.Repo || c.Status.Phase.Finished() {
+		if c.Status.Attempt == nil || c.Status.Attempt.DID != who.DID || c.Status.Phase.Finished() {
 			continue
 		}
 		if !a.stand(c) {
@@ -69,10 +71,13 @@ func (r *Reconciler) tidy(ctx context.Context, k Key) (again time.Time, err erro
 			return time.Time{}, err
 		}
 		read[holder] = true
-		delete(a.rfps, keyOf(c.Status.Attempt))
-		delete(a.awards, keyOf(c.Status.Attempt))
+		delete(a.rfps, recovery.KeyOf(c.Status.Attempt))
+		delete(a.awards, recovery.KeyOf(c.Status.Attempt))
 	}
-	if len(read)+len(a.rfps)+len(a.awards) == 0 && !r.signs.any(k) {
+	if err := a.keepOrphans(ctx, k); err != nil {
+		return time.Time{}, err
+	}
+	if len(read)+len(a.rfps)+len(a.awards) == 0 && !who.HasExecutor && !r.signs.any(k) {
 		return time.Time{}, nil // it isn't used: the first contract that does wakes it
 	}
 	for _, rkey := range slices.Sorted(maps.Keys(a.rfps)) {
@@ -116,18 +121,18 @@ func (a *account) closeStray(ctx context.Context, rkey string) error {
 		return nil //nolint:nilerr // it may be another installation's
 	}
 	ref := market.Ref{Uri: market.URI(a.DID, atproto.Key{Collection: lexicons.MarketRFP, RKey: rkey}), Cid: a.rfps[rkey].CID}
-	return a.release(ctx, rkey, &socialweb.MarketAward{Holder: a.Holder, Rfp: &ref, CreatedAt: rfp.CreatedAt}, "")
+	_, err = market.Put(ctx, a.own, a.DID, recovery.AwardKey(rkey), &socialweb.MarketAward{
+		Holder: a.Holder, Rfp: &ref, CreatedAt: rfp.CreatedAt,
+		Release: &socialweb.MarketAward_Release{At: a.now.UTC().Format(time.RFC3339), Reason: new("no contract stands behind it")},
+	}, "")
+	return err
 }
 
-// past looks at an award that no contract stands behind: they were taken away by force, or
-// lost with a backup. It is given back, and goes some time after the end.
+// past deletes a released award and its rfp once they are old enough.
 func (a *account) past(ctx context.Context, rkey string) error {
 	award, err := market.Decode[socialweb.MarketAward](lexicons.MarketAward, a.awards[rkey])
-	if err != nil || award.Holder != a.Holder {
-		return nil //nolint:nilerr // it is another installation's, or nobody's
-	}
-	if award.Release == nil {
-		return a.release(ctx, rkey, award, a.awards[rkey].CID)
+	if err != nil || award.Holder != a.Holder || award.Release == nil {
+		return nil //nolint:nilerr // The award is invalid, another installation's, or an orphan.
 	}
 	at, err := time.Parse(time.RFC3339, award.Release.At)
 	if age := a.now.Sub(at); err != nil || age < keepEnded || age < keepMost && !a.confirmed(ctx, award) {
@@ -139,12 +144,6 @@ func (a *account) past(ctx context.Context, rkey string) error {
 		}
 	}
 	return a.own.Delete(ctx, atproto.Key{Collection: lexicons.MarketAward, RKey: rkey}, a.awards[rkey].CID)
-}
-
-func (a *account) release(ctx context.Context, rkey string, award *socialweb.MarketAward, was string) error {
-	award.Release = &socialweb.MarketAward_Release{At: a.now.UTC().Format(time.RFC3339), Reason: new("no contract stands behind it")}
-	_, err := market.Put(ctx, a.own, a.DID, atproto.Key{Collection: lexicons.MarketAward, RKey: rkey}, award, was)
-	return err
 }
 
 // confirmed tells whether the bidder says that nothing of an award runs any more.

@@ -3,23 +3,27 @@ package requester
 import (
 	"context"
 
+	"k8s.io/utils/ptr"
+
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// standing is what is known of a contract's own records while it is reconciled.
+// standing is what one reconcile knows about a contract's own records.
 type standing struct {
-	// cids of the records, as they were read or written. nil: none was looked at yet.
+	// cids has an entry for each record that was read or written. An absent record has the empty
+	// CID. The map is nil before the first read.
 	cids map[atproto.Key]string
-	// wrote tells that a record was written, replaced that there was another in its place, and
-	// usurped that an award stands which nobody has decided.
-	wrote, replaced, usurped bool
+	// wrote is true if a record was written, and replaced if it had other content before.
+	wrote, replaced bool
+	// diverged is set if the repository contradicts the status.
+	diverged *Divergence
 }
 
-// write what the status has decided, where it doesn't stand so. What was decided before is
-// read first; what is decided from then on is new, and nothing can stand in its place.
+// write brings the contract's records into line with its status. Records that an earlier
+// reconcile decided on are read first. Later ones are new, and the swap proves that.
 func (r *Reconciler) write(ctx context.Context, k Key, c *v1alpha1.ComputeContract, s *standing) error {
 	a := c.Status.Attempt
 	records, err := RecordsOf(c)
@@ -35,43 +39,49 @@ func (r *Reconciler) write(ctx context.Context, k Key, c *v1alpha1.ComputeContra
 		if s.cids, err = standingOf(ctx, own, records); err != nil {
 			return err
 		}
+		if a.Bid == nil && a.ClosedAt == nil && r.Clock.Since(a.StartedAt.Time) > bidWindow {
+			// No bid comes for an rfp that was awarded after the store's backup was taken.
+			if _, s.diverged, err = compareAward(ctx, own, c, nil); err != nil || s.diverged != nil {
+				return err
+			}
+		}
 	}
-	s.wrote, s.replaced, s.usurped = false, false, false
-	for _, want := range records {
-		was, award := s.cids[want.Key], want.Key.Collection == lexicons.MarketAward
+	s.wrote, s.replaced = false, false
+	for i := range records {
+		want := &records[i]
+		was, read := s.cids[want.Key]
 		switch {
 		case was == want.CID:
 			continue
-		case award && was != "" && a.ClosedAt == nil && c.Status.Receipt == nil:
-			s.usurped = true // a guest may have been made of it: the attempt is closed
-			continue
-		case award:
-			if err := r.live(ctx, own, k.Workspace, a, true); err != nil {
-				return err
-			}
+		case want.Key.Collection != lexicons.MarketAward:
+		case was != "":
+			want, s.diverged, err = compareAward(ctx, own, c, want)
+		case a.ClosedAt == nil:
+			want, s.diverged, err = r.prepareAward(ctx, k, own, c, want, read)
+		}
+		if err != nil || want == nil {
+			return err
 		}
 		if err := own.Put(ctx, want.Key, want.Value, was); err != nil {
 			return err
 		}
 		s.cids[want.Key], s.wrote, s.replaced = want.CID, true, s.replaced || was != ""
 	}
-	if a.Bid == nil && a.ClosedAt == nil { // while bids are made: the award needn't wait for it
+	if a.Bid == nil && a.ClosedAt == nil { // Write the heartbeat now, so that the award does not wait for it.
 		return r.live(ctx, own, k.Workspace, a, true)
 	}
 	return nil
 }
 
-// standingOf records is the CID that each has now.
+// standingOf returns the current CID of each record.
 func standingOf(ctx context.Context, own market.Own, records []Record) (map[atproto.Key]string, error) {
 	cids := map[atproto.Key]string{}
 	for _, r := range records {
-		is, err := own.Get(ctx, r.Key)
+		current, err := own.Get(ctx, r.Key)
 		if err != nil {
 			return nil, err
 		}
-		if is != nil {
-			cids[r.Key] = is.CID
-		}
+		cids[r.Key] = ptr.Deref(current, atproto.Record{}).CID
 	}
 	return cids, nil
 }

@@ -96,6 +96,7 @@ func (t *Translator) RenderedStatus(v objectdb.View, obj runtime.Object) (string
 
 // SetRecordStatus makes status.record say what the stamp says.
 func (t *Translator) SetRecordStatus(obj runtime.Object, st objectdb.Stamp, direction Direction) error {
+	t.ShowHold(obj, st)
 	if !st.Bound() {
 		t.mapper.SetRecordStatus(obj, nil)
 		if conditions := t.mapper.Conditions(obj); conditions != nil {

@@ -77,6 +77,9 @@ type Sight struct {
 	// Late tells that the object is there already: its record was no valid one until
 	// now, perhaps ever. What was fixed by a valid one before stays.
 	Late bool
+	// AbsentAt is set if the record appeared by itself. Nothing that the store knows about
+	// earlier objects with the same record key is newer than this revision.
+	AbsentAt *string
 }
 
 // Direction tells which way the last change of a declaration went.

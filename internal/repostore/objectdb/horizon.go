@@ -63,6 +63,15 @@ func (t *Table) BumpFence(ws, did, rev string) clientv3.Op {
 	return clientv3.OpTxn([]clientv3.Cmp{absent(key)}, put, again)
 }
 
+// LastDeletion returns the value of a repository's fence, or "" if no view was ever deleted.
+func (d *DB) LastDeletion(ctx context.Context, ws, did string) (string, error) {
+	resp, err := d.Etcd.Get(ctx, d.Keys.Fence(ws, did))
+	if err != nil || len(resp.Kvs) == 0 {
+		return "", err
+	}
+	return string(resp.Kvs[0].Value), nil
+}
+
 // Creation is what an ingest compares that makes an object of a record, which it has
 // read at rev: that no view of it was deleted since. A deletion whose value is rev or
 // less was of another record, or before the record was created again. Only a deletion

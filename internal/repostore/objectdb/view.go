@@ -68,6 +68,12 @@ type Stamp struct {
 	// often somebody replaced it since; see publisher.go.
 	Published   string `json:"published,omitempty"`
 	Overwritten int    `json:"overwritten,omitempty"`
+	// Held is true if the object keeps its declaration because the repository was rolled back.
+	Held bool `json:"held,omitempty"`
+	// Foreign is the record's status if another writer published it and it must be preserved.
+	// ForeignShown is the digest of the object's status while it shows that status.
+	Foreign      json.RawMessage `json:"foreign,omitempty"`
+	ForeignShown string          `json:"foreignShown,omitempty"`
 }
 
 // Bound tells whether the view has a record to ask the PDS for.
@@ -75,7 +81,10 @@ func (s Stamp) Bound() bool { return s.URI != "" }
 
 // Orphaned tells that the record was deleted elsewhere while finalizers hold the
 // object.
-func (s Stamp) Orphaned() bool { return s.URI != "" && s.CID == "" }
+func (s Stamp) Orphaned() bool { return s.Missing() && !s.Held }
+
+// Missing reports whether the object is bound to a record that does not exist.
+func (s Stamp) Missing() bool { return s.URI != "" && s.CID == "" }
 
 // EarlierNonces is how many views later a writer still finds itself. It looks
 // within milliseconds; what it can't find it must call overtaken.

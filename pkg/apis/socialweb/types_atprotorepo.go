@@ -142,4 +142,7 @@ type AtprotoRepoStatus struct {
 	// conditions of the repository: Ready, Reachable, Authorized, Streaming and
 	// SwapSupported among others.
 	Conditions []metav1.Condition
+	// Executor identifies the installation that requests guests for the account's records.
+	// It is absent until an installation claims the account.
+	Executor *ExecutorClaim
 }

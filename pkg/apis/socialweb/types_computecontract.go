@@ -143,6 +143,10 @@ type ComputeContractStatus struct {
 	Attempt *ContractAttempt
 	// conditions of the contract. WorkspaceBound is the companion controller's.
 	Conditions []metav1.Condition
+	// AuthorityID is set if the guest was adopted. It is the UID of the ComputeContract that
+	// requested the guest, from which the guest's SSH authority is derived. Only the server
+	// writes this field, and it is immutable.
+	AuthorityID string
 }
 
 // ContractReceipt is the record in which a bidder confirms a contract.

@@ -56,6 +56,9 @@ type ContractAttempt struct {
 	// failedBidders are the accounts (DIDs) that have failed this contract, in this
 	// attempt and before. They aren't asked again. At most 64.
 	FailedBidders []string
+	// Subject identifies the contract in the award. It is absent if no deployment owns the
+	// ComputeContract.
+	Subject *AwardSubject
 }
 
 // ConsideredBid is a bid as it was judged.

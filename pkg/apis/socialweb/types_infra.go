@@ -105,4 +105,8 @@ type InfraStatus struct {
 	// record is what the server knows of the object's record. Only the server
 	// writes it.
 	Record *RecordStatus
+	// RequestedSince maps each requested contract to the revision of the repository at
+	// which the current request began. Finished awards for earlier revisions belong to
+	// earlier requests. Only the server writes this field.
+	RequestedSince map[string]string
 }

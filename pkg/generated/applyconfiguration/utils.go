@@ -22,6 +22,8 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &socialwebv1alpha1.AtprotoRepoSpecApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("AtprotoRepoStatus"):
 		return &socialwebv1alpha1.AtprotoRepoStatusApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("AwardSubject"):
+		return &socialwebv1alpha1.AwardSubjectApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("CollectionChild"):
 		return &socialwebv1alpha1.CollectionChildApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("ComputeContract"):
@@ -62,6 +64,8 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &socialwebv1alpha1.EphemeralInfraSpecApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("EphemeralInfraStatus"):
 		return &socialwebv1alpha1.EphemeralInfraStatusApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("ExecutorClaim"):
+		return &socialwebv1alpha1.ExecutorClaimApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("Infra"):
 		return &socialwebv1alpha1.InfraApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("InfraCollection"):

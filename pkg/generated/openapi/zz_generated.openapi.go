@@ -106,6 +106,7 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		socialwebv1alpha1.AtprotoRepoMarketOptions{}.OpenAPIModelName():     schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoMarketOptions(ref),
 		socialwebv1alpha1.AtprotoRepoSpec{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoSpec(ref),
 		socialwebv1alpha1.AtprotoRepoStatus{}.OpenAPIModelName():            schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoStatus(ref),
+		socialwebv1alpha1.AwardSubject{}.OpenAPIModelName():                 schema_pkg_apis_socialweb_v1alpha1_AwardSubject(ref),
 		socialwebv1alpha1.CollectionChild{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_CollectionChild(ref),
 		socialwebv1alpha1.ComputeContract{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_ComputeContract(ref),
 		socialwebv1alpha1.ComputeContractList{}.OpenAPIModelName():          schema_pkg_apis_socialweb_v1alpha1_ComputeContractList(ref),
@@ -129,6 +130,7 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		socialwebv1alpha1.EphemeralInfraList{}.OpenAPIModelName():           schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraList(ref),
 		socialwebv1alpha1.EphemeralInfraSpec{}.OpenAPIModelName():           schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref),
 		socialwebv1alpha1.EphemeralInfraStatus{}.OpenAPIModelName():         schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref),
+		socialwebv1alpha1.ExecutorClaim{}.OpenAPIModelName():                schema_pkg_apis_socialweb_v1alpha1_ExecutorClaim(ref),
 		socialwebv1alpha1.Infra{}.OpenAPIModelName():                        schema_pkg_apis_socialweb_v1alpha1_Infra(ref),
 		socialwebv1alpha1.InfraCollection{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_InfraCollection(ref),
 		socialwebv1alpha1.InfraCollectionList{}.OpenAPIModelName():          schema_pkg_apis_socialweb_v1alpha1_InfraCollectionList(ref),
@@ -4590,11 +4592,53 @@ func schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoStatus(ref common.ReferenceCa
 							},
 						},
 					},
+					"executor": {
+						SchemaProps: spec.SchemaProps{
+							Description: "executor identifies the installation that requests guests for the account's records. It is absent until an installation claims the account.",
+							Ref:         ref(socialwebv1alpha1.ExecutorClaim{}.OpenAPIModelName()),
+						},
+					},
 				},
 			},
 		},
 		Dependencies: []string{
-			v1.Condition{}.OpenAPIModelName()},
+			v1.Condition{}.OpenAPIModelName(), socialwebv1alpha1.ExecutorClaim{}.OpenAPIModelName()},
+	}
+}
+
+func schema_pkg_apis_socialweb_v1alpha1_AwardSubject(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "AwardSubject identifies the contract for which a guest was requested.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"record": {
+						SchemaProps: spec.SchemaProps{
+							Description: "record is the at-uri of the deployment's record. It is empty for a private deployment.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"contract": {
+						SchemaProps: spec.SchemaProps{
+							Description: "contract is the name of the contract, or an opaque digest for a private deployment.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"rev": {
+						SchemaProps: spec.SchemaProps{
+							Description: "rev is the revision of the repository at which the record was read.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+				},
+				Required: []string{"contract"},
+			},
+		},
 	}
 }
 
@@ -5065,6 +5109,13 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractStatus(ref common.Referen
 							},
 						},
 					},
+					"authorityID": {
+						SchemaProps: spec.SchemaProps{
+							Description: "authorityID is set if the guest was adopted. It is the UID of the ComputeContract that requested the guest, from which the guest's SSH authority is derived. Only the server writes this field, and it is immutable.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
 				},
 			},
 		},
@@ -5466,12 +5517,18 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractAttempt(ref common.ReferenceCall
 							},
 						},
 					},
+					"subject": {
+						SchemaProps: spec.SchemaProps{
+							Description: "subject identifies the contract in the award. It is absent if no deployment owns the ComputeContract.",
+							Ref:         ref(socialwebv1alpha1.AwardSubject{}.OpenAPIModelName()),
+						},
+					},
 				},
 				Required: []string{"number", "repo", "did", "holder", "startedAt", "readyWithinSeconds", "authorizedKey", "rfp"},
 			},
 		},
 		Dependencies: []string{
-			v1.Time{}.OpenAPIModelName(), socialwebv1alpha1.ConsideredBid{}.OpenAPIModelName(), socialwebv1alpha1.RecordReference{}.OpenAPIModelName()},
+			v1.Time{}.OpenAPIModelName(), socialwebv1alpha1.AwardSubject{}.OpenAPIModelName(), socialwebv1alpha1.ConsideredBid{}.OpenAPIModelName(), socialwebv1alpha1.RecordReference{}.OpenAPIModelName()},
 	}
 }
 
@@ -6220,6 +6277,21 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref common.Referenc
 							Ref:         ref(socialwebv1alpha1.RecordStatus{}.OpenAPIModelName()),
 						},
 					},
+					"requestedSince": {
+						SchemaProps: spec.SchemaProps{
+							Description: "requestedSince maps each requested contract to the revision of the repository at which the current request began. Finished awards for earlier revisions belong to earlier requests. Only the server writes this field.",
+							Type:        []string{"object"},
+							AdditionalProperties: &spec.SchemaOrBool{
+								Allows: true,
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Type:   []string{"string"},
+										Format: "",
+									},
+								},
+							},
+						},
+					},
 					"expiresAt": {
 						SchemaProps: spec.SchemaProps{
 							Description: "expiresAt is the deadline: creation plus ttlSeconds, fixed when the object is first seen. Published in the record.",
@@ -6245,6 +6317,40 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref common.Referenc
 		},
 		Dependencies: []string{
 			v1.Condition{}.OpenAPIModelName(), v1.Time{}.OpenAPIModelName(), socialwebv1alpha1.ContractGuest{}.OpenAPIModelName(), socialwebv1alpha1.ContractRequest{}.OpenAPIModelName(), socialwebv1alpha1.ContractStatus{}.OpenAPIModelName(), socialwebv1alpha1.RecordStatus{}.OpenAPIModelName()},
+	}
+}
+
+func schema_pkg_apis_socialweb_v1alpha1_ExecutorClaim(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "ExecutorClaim is the content of an account's computer.socialweb.market.executor record.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"holder": {
+						SchemaProps: spec.SchemaProps{
+							Description: "holder is the UID of the executor's AtprotoRepo, or \"external\" if other software runs the account's deployments. It is empty if the last executor gave up its claim.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"generation": {
+						SchemaProps: spec.SchemaProps{
+							Description: "generation increases each time the claim is written.",
+							Type:        []string{"integer"},
+							Format:      "int64",
+						},
+					},
+					"takenOverAt": {
+						SchemaProps: spec.SchemaProps{
+							Description: "takenOverAt is the time of the takeover, in RFC 3339 format. The executor sends heartbeats for all guests that were requested up to that time.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+				},
+			},
+		},
 	}
 }
 
@@ -6788,6 +6894,21 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraStatus(ref common.ReferenceCallback
 						SchemaProps: spec.SchemaProps{
 							Description: "record is what the server knows of the object's record. Only the server writes it.",
 							Ref:         ref(socialwebv1alpha1.RecordStatus{}.OpenAPIModelName()),
+						},
+					},
+					"requestedSince": {
+						SchemaProps: spec.SchemaProps{
+							Description: "requestedSince maps each requested contract to the revision of the repository at which the current request began. Finished awards for earlier revisions belong to earlier requests. Only the server writes this field.",
+							Type:        []string{"object"},
+							AdditionalProperties: &spec.SchemaOrBool{
+								Allows: true,
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Type:   []string{"string"},
+										Format: "",
+									},
+								},
+							},
 						},
 					},
 				},

@@ -181,4 +181,8 @@ type AtprotoRepoStatus struct {
 	// +listType=map
 	// +listMapKey=type
 	Conditions []metav1.Condition `json:"conditions,omitempty" patchStrategy:"merge" patchMergeKey:"type"`
+	// executor identifies the installation that requests guests for the account's records.
+	// It is absent until an installation claims the account.
+	// +optional
+	Executor *ExecutorClaim `json:"executor,omitempty"`
 }

@@ -194,6 +194,11 @@ type ComputeContractStatus struct {
 	// +listType=map
 	// +listMapKey=type
 	Conditions []metav1.Condition `json:"conditions,omitempty" patchStrategy:"merge" patchMergeKey:"type"`
+	// authorityID is set if the guest was adopted. It is the UID of the ComputeContract that
+	// requested the guest, from which the guest's SSH authority is derived. Only the server
+	// writes this field, and it is immutable.
+	// +optional
+	AuthorityID string `json:"authorityID,omitempty"`
 }
 
 // ContractReceipt is the record in which a bidder confirms a contract.

@@ -78,6 +78,10 @@ type ContractAttempt struct {
 	// +optional
 	// +listType=atomic
 	FailedBidders []string `json:"failedBidders,omitempty"`
+	// subject identifies the contract in the award. It is absent if no deployment owns the
+	// ComputeContract.
+	// +optional
+	Subject *AwardSubject `json:"subject,omitempty"`
 }
 
 // ConsideredBid is a bid as it was judged.

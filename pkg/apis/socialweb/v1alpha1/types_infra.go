@@ -154,4 +154,9 @@ type InfraStatus struct {
 	// writes it.
 	// +optional
 	Record *RecordStatus `json:"record,omitempty"`
+	// requestedSince maps each requested contract to the revision of the repository at
+	// which the current request began. Finished awards for earlier revisions belong to
+	// earlier requests. Only the server writes this field.
+	// +optional
+	RequestedSince map[string]string `json:"requestedSince,omitempty"`
 }

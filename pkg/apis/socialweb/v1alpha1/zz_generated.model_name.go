@@ -31,6 +31,11 @@ func (in AtprotoRepoStatus) OpenAPIModelName() string {
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.
+func (in AwardSubject) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.AwardSubject"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
 func (in CollectionChild) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.CollectionChild"
 }
@@ -143,6 +148,11 @@ func (in EphemeralInfraSpec) OpenAPIModelName() string {
 // OpenAPIModelName returns the OpenAPI model name for this type.
 func (in EphemeralInfraStatus) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.EphemeralInfraStatus"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
+func (in ExecutorClaim) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ExecutorClaim"
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.

@@ -100,6 +100,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: executeGranted
       type:
         scalar: boolean
+    - name: executor
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ExecutorClaim
     - name: handle
       type:
         scalar: string
@@ -113,6 +116,19 @@ var schemaYAML = typed.YAMLObject(`types:
       type:
         scalar: numeric
     - name: pds
+      type:
+        scalar: string
+    - name: rev
+      type:
+        scalar: string
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.AwardSubject
+  map:
+    fields:
+    - name: contract
+      type:
+        scalar: string
+      default: ""
+    - name: record
       type:
         scalar: string
     - name: rev
@@ -226,6 +242,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: attempt
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractAttempt
+    - name: authorityID
+      type:
+        scalar: string
     - name: conditions
       type:
         list:
@@ -431,6 +450,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: startedAt
       type:
         namedType: io.k8s.apimachinery.pkg.apis.meta.v1.Time
+    - name: subject
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.AwardSubject
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractEndpoint
   map:
     fields:
@@ -673,6 +695,11 @@ var schemaYAML = typed.YAMLObject(`types:
           elementRelationship: associative
           keys:
           - contract
+    - name: requestedSince
+      type:
+        map:
+          elementType:
+            scalar: string
     - name: requests
       type:
         list:
@@ -681,6 +708,18 @@ var schemaYAML = typed.YAMLObject(`types:
           elementRelationship: associative
           keys:
           - contract
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ExecutorClaim
+  map:
+    fields:
+    - name: generation
+      type:
+        scalar: numeric
+    - name: holder
+      type:
+        scalar: string
+    - name: takenOverAt
+      type:
+        scalar: string
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.Infra
   map:
     fields:
@@ -836,6 +875,11 @@ var schemaYAML = typed.YAMLObject(`types:
           elementRelationship: associative
           keys:
           - contract
+    - name: requestedSince
+      type:
+        map:
+          elementType:
+            scalar: string
     - name: requests
       type:
         list:

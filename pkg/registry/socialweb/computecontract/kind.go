@@ -34,6 +34,7 @@ func Kind(clk clock.PassiveClock) registry.Kind {
 				contract(from).Status.DeepCopyInto(&contract(to).Status)
 			}
 		},
+		KeepStatus:  func(to, from runtime.Object) { contract(to).Status.AuthorityID = contract(from).Status.AuthorityID },
 		BeginStatus: func(o runtime.Object) { contract(o).Status.Phase = socialweb.ComputePending },
 		CompleteStatus: func(o, old runtime.Object) {
 			completeTimes(&contract(o).Status, &contract(old).Status, clk)

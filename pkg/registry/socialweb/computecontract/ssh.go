@@ -2,10 +2,7 @@ package computecontract
 
 import (
 	"context"
-	"crypto/ed25519"
-	"crypto/hkdf"
 	"crypto/rand"
-	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -23,7 +20,6 @@ import (
 	"k8s.io/apiserver/pkg/registry/rest"
 	"k8s.io/utils/clock"
 
-	"socialweb.computer/infra-apiserver/internal/workspaces"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
@@ -103,20 +99,6 @@ func (r *SSHREST) Create(ctx context.Context, name string, obj runtime.Object, v
 		return out, nil
 	}
 	return out, r.sign(ctx, out, c, authority)
-}
-
-// authority signs for one contract.
-func (r *SSHREST) authority(ctx context.Context, c *socialweb.ComputeContract) (ssh.Signer, error) {
-	secret, err := r.secrets.Secret(ctx, "ssh-authority")
-	if err != nil {
-		return nil, err
-	}
-	ws, _ := workspaces.From(ctx)
-	seed, err := hkdf.Key(sha256.New, secret, nil, "ssh authority of "+ws+"/"+string(c.UID), ed25519.SeedSize)
-	if err != nil {
-		return nil, err
-	}
-	return ssh.NewSignerFromKey(ed25519.NewKeyFromSeed(seed))
 }
 
 // sign has the key of out certified for the contract's attempt.

@@ -4,6 +4,7 @@ package deployment
 
 import (
 	"context"
+	"maps"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -27,7 +28,7 @@ func common(resource, singular, short string, p parts) registry.Kind {
 		KeepStatus: func(to, from runtime.Object) {
 			_, t := p(to)
 			_, f := p(from)
-			t.Record = f.Record.DeepCopy()
+			t.Record, t.RequestedSince = f.Record.DeepCopy(), maps.Clone(f.RequestedSince)
 			if ended := meta.FindStatusCondition(f.Conditions, socialweb.ConditionRecordEnded); ended != nil {
 				meta.SetStatusCondition(&t.Conditions, *ended)
 			}

@@ -143,6 +143,10 @@ func (m mapper) Decode(record map[string]any, obj runtime.Object) (map[string]an
 // expired when it was first seen is somebody else's: the API makes none.
 func (m mapper) FirstSight(obj runtime.Object, s mapping.Sight) {
 	p := m.parts(obj)
+	if s.AbsentAt != nil {
+		p.status.RequestedSince = nil
+		trackRequests(p, *s.AbsentAt)
+	}
 	if s.Ours {
 		decodeStatus(s.Record, p)
 	}
@@ -225,8 +229,13 @@ func (m mapper) RecordStatus(obj runtime.Object) *mapping.RecordStatus {
 func (m mapper) SetRecordStatus(obj runtime.Object, r *mapping.RecordStatus) {
 	status := m.parts(obj).status
 	if r == nil {
-		status.Record = nil
+		status.Record, status.RequestedSince = nil, nil
 		return
+	}
+	if status.Record != nil {
+		trackRequests(m.parts(obj), status.Record.Rev)
+	} else {
+		trackRequests(m.parts(obj), r.Rev)
 	}
 	at := r.SyncedAt
 	status.Record = &socialweb.RecordStatus{

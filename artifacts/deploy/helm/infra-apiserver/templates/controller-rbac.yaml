@@ -79,6 +79,12 @@ rules:
   - computecontracts/status
   verbs:
   - patch
+- apiGroups:
+  - socialweb.computer
+  resources:
+  - atprotorepos/evidence
+  verbs:
+  - create
 {{- end }}
 {{- if .Values.controller.enabled }}
 ---
@@ -125,6 +131,7 @@ rules:
 - apiGroups:
   - socialweb.computer
   resources:
+  - atprotorepos/status
   - computecontracts/log
   - computecontracts/status
   verbs:
@@ -132,6 +139,7 @@ rules:
 - apiGroups:
   - socialweb.computer
   resources:
+  - atprotorepos/evidence
   - computecontracts/ssh
   verbs:
   - create

@@ -35,6 +35,7 @@ rules:
 - apiGroups:
   - socialweb.computer
   resources:
+  - atprotorepos/guests
   - computecontracts/log
   verbs:
   - get
@@ -102,6 +103,14 @@ rules:
   - infracollections
   verbs:
   - execute
+- apiGroups:
+  - socialweb.computer
+  resources:
+  - atprotorepos/adopt
+  - atprotorepos/release
+  - atprotorepos/takeover
+  verbs:
+  - create
 - apiGroups:
   - hosting.socialweb.computer
   resources:

@@ -35,6 +35,9 @@ type AtprotoRepoStatusApplyConfiguration struct {
 	// conditions of the repository: Ready, Reachable, Authorized, Streaming and
 	// SwapSupported among others.
 	Conditions []v1.ConditionApplyConfiguration `json:"conditions,omitempty"`
+	// executor identifies the installation that requests guests for the account's records.
+	// It is absent until an installation claims the account.
+	Executor *ExecutorClaimApplyConfiguration `json:"executor,omitempty"`
 }
 
 // AtprotoRepoStatusApplyConfiguration constructs a declarative configuration of the AtprotoRepoStatus type for use with
@@ -125,5 +128,13 @@ func (b *AtprotoRepoStatusApplyConfiguration) WithConditions(values ...*v1.Condi
 		}
 		b.Conditions = append(b.Conditions, *values[i])
 	}
+	return b
+}
+
+// WithExecutor sets the Executor field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Executor field is set to the value of the last call.
+func (b *AtprotoRepoStatusApplyConfiguration) WithExecutor(value *ExecutorClaimApplyConfiguration) *AtprotoRepoStatusApplyConfiguration {
+	b.Executor = value
 	return b
 }

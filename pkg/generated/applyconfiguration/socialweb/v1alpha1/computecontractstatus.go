@@ -47,6 +47,10 @@ type ComputeContractStatusApplyConfiguration struct {
 	Attempt *ContractAttemptApplyConfiguration `json:"attempt,omitempty"`
 	// conditions of the contract. WorkspaceBound is the companion controller's.
 	Conditions []metav1.ConditionApplyConfiguration `json:"conditions,omitempty"`
+	// authorityID is set if the guest was adopted. It is the UID of the ComputeContract that
+	// requested the guest, from which the guest's SSH authority is derived. Only the server
+	// writes this field, and it is immutable.
+	AuthorityID *string `json:"authorityID,omitempty"`
 }
 
 // ComputeContractStatusApplyConfiguration constructs a declarative configuration of the ComputeContractStatus type for use with
@@ -176,5 +180,13 @@ func (b *ComputeContractStatusApplyConfiguration) WithConditions(values ...*meta
 		}
 		b.Conditions = append(b.Conditions, *values[i])
 	}
+	return b
+}
+
+// WithAuthorityID sets the AuthorityID field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the AuthorityID field is set to the value of the last call.
+func (b *ComputeContractStatusApplyConfiguration) WithAuthorityID(value string) *ComputeContractStatusApplyConfiguration {
+	b.AuthorityID = &value
 	return b
 }

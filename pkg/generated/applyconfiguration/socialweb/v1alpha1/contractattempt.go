@@ -46,6 +46,9 @@ type ContractAttemptApplyConfiguration struct {
 	// failedBidders are the accounts (DIDs) that have failed this contract, in this
 	// attempt and before. They aren't asked again. At most 64.
 	FailedBidders []string `json:"failedBidders,omitempty"`
+	// subject identifies the contract in the award. It is absent if no deployment owns the
+	// ComputeContract.
+	Subject *AwardSubjectApplyConfiguration `json:"subject,omitempty"`
 }
 
 // ContractAttemptApplyConfiguration constructs a declarative configuration of the ContractAttempt type for use with
@@ -178,5 +181,13 @@ func (b *ContractAttemptApplyConfiguration) WithFailedBidders(values ...string) 
 	for i := range values {
 		b.FailedBidders = append(b.FailedBidders, values[i])
 	}
+	return b
+}
+
+// WithSubject sets the Subject field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Subject field is set to the value of the last call.
+func (b *ContractAttemptApplyConfiguration) WithSubject(value *AwardSubjectApplyConfiguration) *ContractAttemptApplyConfiguration {
+	b.Subject = value
 	return b
 }

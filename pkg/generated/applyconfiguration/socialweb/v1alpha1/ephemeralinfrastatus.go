@@ -118,6 +118,20 @@ func (b *EphemeralInfraStatusApplyConfiguration) WithRecord(value *RecordStatusA
 	return b
 }
 
+// WithRequestedSince puts the entries into the RequestedSince field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, the entries provided by each call will be put on the RequestedSince field,
+// overwriting an existing map entries in RequestedSince field with the same key.
+func (b *EphemeralInfraStatusApplyConfiguration) WithRequestedSince(entries map[string]string) *EphemeralInfraStatusApplyConfiguration {
+	if b.InfraStatusApplyConfiguration.RequestedSince == nil && len(entries) > 0 {
+		b.InfraStatusApplyConfiguration.RequestedSince = make(map[string]string, len(entries))
+	}
+	for k, v := range entries {
+		b.InfraStatusApplyConfiguration.RequestedSince[k] = v
+	}
+	return b
+}
+
 // WithExpiresAt sets the ExpiresAt field in the declarative configuration to the given value
 // and returns the receiver, so that objects can be built by chaining "With" function invocations.
 // If called multiple times, the ExpiresAt field is set to the value of the last call.

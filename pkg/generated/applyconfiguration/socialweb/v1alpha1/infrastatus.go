@@ -34,6 +34,10 @@ type InfraStatusApplyConfiguration struct {
 	// record is what the server knows of the object's record. Only the server
 	// writes it.
 	Record *RecordStatusApplyConfiguration `json:"record,omitempty"`
+	// requestedSince maps each requested contract to the revision of the repository at
+	// which the current request began. Finished awards for earlier revisions belong to
+	// earlier requests. Only the server writes this field.
+	RequestedSince map[string]string `json:"requestedSince,omitempty"`
 }
 
 // InfraStatusApplyConfiguration constructs a declarative configuration of the InfraStatus type for use with
@@ -128,5 +132,19 @@ func (b *InfraStatusApplyConfiguration) WithConditions(values ...*v1.ConditionAp
 // If called multiple times, the Record field is set to the value of the last call.
 func (b *InfraStatusApplyConfiguration) WithRecord(value *RecordStatusApplyConfiguration) *InfraStatusApplyConfiguration {
 	b.Record = value
+	return b
+}
+
+// WithRequestedSince puts the entries into the RequestedSince field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, the entries provided by each call will be put on the RequestedSince field,
+// overwriting an existing map entries in RequestedSince field with the same key.
+func (b *InfraStatusApplyConfiguration) WithRequestedSince(entries map[string]string) *InfraStatusApplyConfiguration {
+	if b.RequestedSince == nil && len(entries) > 0 {
+		b.RequestedSince = make(map[string]string, len(entries))
+	}
+	for k, v := range entries {
+		b.RequestedSince[k] = v
+	}
 	return b
 }

@@ -1,0 +1,65 @@
+package etcdstore
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// SecretSize is the size of a secret in bytes.
+const SecretSize = 32
+
+func (s *Secrets) ringPrefix(name string) string { return s.Prefix + "/secrets/" + name + "/" }
+
+// Ring returns the secret with the given name, followed by the secrets that were imported from
+// other installations.
+func (s *Secrets) Ring(ctx context.Context, name string) ([][]byte, error) {
+	own, err := s.Secret(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	response, err := s.Etcd.Get(ctx, s.ringPrefix(name), clientv3.WithPrefix(), clientv3.WithKeysOnly())
+	if err != nil {
+		return nil, fmt.Errorf("read key ring %s: %w", name, err)
+	}
+	ring := [][]byte{own}
+	for _, kv := range response.Kvs {
+		// Secret decrypts the value, and encrypts it again after a key rotation.
+		secret, err := s.Secret(ctx, name+"/"+strings.TrimPrefix(string(kv.Key), s.ringPrefix(name)))
+		if err != nil {
+			return nil, err
+		}
+		ring = append(ring, secret)
+	}
+	return ring, nil
+}
+
+// AddToRing stores the secrets that the ring does not contain yet, and returns their number.
+func (s *Secrets) AddToRing(ctx context.Context, name string, secrets [][]byte) (added int, err error) {
+	ring, err := s.Ring(ctx, name)
+	if err != nil {
+		return 0, err
+	}
+	for _, secret := range secrets {
+		if slices.ContainsFunc(ring, func(known []byte) bool { return bytes.Equal(known, secret) }) {
+			continue
+		}
+		digest := sha256.Sum256(secret)
+		key := s.ringPrefix(name) + hex.EncodeToString(digest[:16])
+		sealed, err := s.seal(ctx, key, secret)
+		if err == nil {
+			_, err = s.Etcd.Put(ctx, key, string(sealed))
+		}
+		if err != nil {
+			return added, fmt.Errorf("extend key ring %s: %w", name, err)
+		}
+		ring, added = append(ring, secret), added+1
+	}
+	return added, nil
+}

@@ -1,0 +1,55 @@
+package kubectlinfra
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// newResume returns `kubectl infra resume`.
+func newResume(f *factory, s Streams) *cobra.Command {
+	var republish, accept bool
+	cmd := &cobra.Command{
+		Use:     "resume (NAME | TYPE/NAME) (--republish | --accept)",
+		Short:   "End the hold on a deployment whose repository was rolled back",
+		Example: "  kubectl infra resume web --republish",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if republish == accept {
+				return usage(cmd, "specify either --republish or --accept")
+			}
+			c, t, err := f.open(args[0])
+			if err != nil {
+				return err
+			}
+			d, err := c.deployment(cmd.Context(), t)
+			if err != nil {
+				return err
+			}
+			switch hold := meta.FindStatusCondition(d.status.Conditions, v1alpha1.ConditionOnHold); {
+			case hold == nil:
+				return fmt.Errorf("%s is not on hold", d.plain())
+			case hold.Reason != v1alpha1.ReasonRepositoryRolledBack:
+				return fmt.Errorf("%s is on hold for another reason: %s", d.plain(), hold.Message)
+			}
+			choice := "republish"
+			if accept {
+				choice = "accept"
+			}
+			patch := fmt.Appendf(nil, `{"metadata":{"uid":%q,"annotations":{%q:%q}}}`, d.meta.UID, v1alpha1.AnnotationResume, choice)
+			if _, err := c.patch(cmd.Context(), t, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"}); err != nil {
+				return err
+			}
+			_, err = fmt.Fprintf(s.Out, "%s resumed\n", t)
+			return err
+		},
+		ValidArgsFunction: f.completeNames(1, infras, ephemeralInfras),
+	}
+	cmd.Flags().BoolVar(&republish, "republish", false, "Write the object's declaration to the repository. Its guests keep running.")
+	cmd.Flags().BoolVar(&accept, "accept", false, "Use the repository's version. Guests that it does not request are released, and their disks are deleted.")
+	return cmd
+}

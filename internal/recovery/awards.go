@@ -1,0 +1,238 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/bluesky-social/indigo/atproto/syntax"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/lexicons"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// Outcomes of a released award. An award has no outcome if its guest was released on request, or
+// before it could receive user data.
+const (
+	// OutcomeEnded means that the contract is over and must not run again.
+	OutcomeEnded = "ended"
+	// OutcomeFailed means that only a replace policy may run the contract again.
+	OutcomeFailed = "failed"
+)
+
+// staleAfter is the age at which a heartbeat is reported as stale. Heartbeats are written daily,
+// and bidders give notice after three and a half days.
+const staleAfter = 48 * time.Hour
+
+// Award summarizes an award record.
+type Award struct {
+	// Key is the record key, which the award shares with its rfp.
+	Key string `json:"key"`
+	// Holder names the installation that requested the guest.
+	Holder string `json:"holder"`
+	// Bidder is the DID of the host. It is empty if no bid was taken.
+	Bidder string `json:"bidder,omitempty"`
+	// Subject is nil for a ComputeContract without a deployment, and for awards of older versions.
+	Subject   *v1alpha1.AwardSubject `json:"subject,omitempty"`
+	Price     string                 `json:"price,omitempty"`
+	CreatedAt time.Time              `json:"createdAt"`
+	Released  bool                   `json:"released,omitempty"`
+	Outcome   string                 `json:"outcome,omitempty"`
+}
+
+// Live reports whether a guest may be running for the award.
+func (a Award) Live() bool { return a.Bidder != "" && !a.Released }
+
+// For reports whether the award is for a contract of the deployment that has the given record.
+func (a Award) For(record, contract string) bool {
+	return a.Subject != nil && a.Subject.Record == record && a.Subject.Contract == contract
+}
+
+// AwardKey returns the key of an award record.
+func AwardKey(rkey string) atproto.Key {
+	return atproto.Key{Collection: lexicons.MarketAward, RKey: rkey}
+}
+
+// KeyOf returns the record key of an attempt's rfp and award.
+func KeyOf(attempt *v1alpha1.ContractAttempt) string {
+	return attempt.RFP.URI[strings.LastIndexByte(attempt.RFP.URI, '/')+1:]
+}
+
+var keyFormat = regexp.MustCompile(`^(.+)-(\d{1,9})-[0-9a-z]+$`)
+
+// ParseKey returns the UID of the ComputeContract and the number of the attempt that a record key
+// contains. Both are zero for a key that other software chose.
+func ParseKey(rkey string) (uid types.UID, attempt int) {
+	match := keyFormat.FindStringSubmatch(rkey)
+	if match == nil {
+		return "", 0
+	}
+	attempt, _ = strconv.Atoi(match[2]) // The pattern matches only numbers that fit.
+	return types.UID(match[1]), attempt
+}
+
+// Summarize returns the valid awards among records, oldest first.
+func Summarize(records map[string]*atproto.Record) []Award {
+	var awards []Award
+	for rkey, record := range records {
+		if value, err := market.Decode[socialweb.MarketAward](lexicons.MarketAward, record); err == nil {
+			awards = append(awards, summarize(rkey, value))
+		}
+	}
+	slices.SortFunc(awards, func(a, b Award) int { return cmp.Or(a.CreatedAt.Compare(b.CreatedAt), cmp.Compare(a.Key, b.Key)) })
+	return awards
+}
+
+func summarize(rkey string, value *socialweb.MarketAward) Award {
+	award := Award{Key: rkey, Holder: value.Holder, Price: ptr.Deref(value.Price, "")}
+	award.CreatedAt, _ = time.Parse(time.RFC3339, value.CreatedAt) // The lexicon checks the format.
+	if value.Bid != nil {
+		award.Bidder, _ = market.SplitURI(value.Bid.Uri)
+	}
+	if s := value.Subject; s != nil {
+		award.Subject = &v1alpha1.AwardSubject{Record: ptr.Deref(s.Record, ""), Contract: s.Contract, Rev: ptr.Deref(s.Rev, "")}
+	}
+	if value.Release != nil {
+		award.Released, award.Outcome = true, ptr.Deref(value.Release.Outcome, "")
+	}
+	return award
+}
+
+func (a Account) awards(ctx context.Context) ([]Award, error) {
+	records, err := a.Records.List(ctx, lexicons.MarketAward)
+	return Summarize(records), err
+}
+
+// Guest is a live award together with the state of its heartbeat.
+type Guest struct {
+	Award
+	// Ours is true if this installation requested the guest, or inherited it in a takeover.
+	Ours bool `json:"ours"`
+	// Heartbeat is the time of the holder's last heartbeat. It is zero if there is none.
+	Heartbeat time.Time `json:"heartbeat,omitzero"`
+}
+
+// Abandoned reports whether no installation keeps the guest alive, so that its host will
+// eventually delete it.
+func (g Guest) Abandoned(now time.Time) bool { return !g.Ours && now.Sub(g.Heartbeat) > staleAfter }
+
+// responsible reports whether this installation sends the heartbeat for an award.
+func (a Account) responsible(award Award, claim v1alpha1.ExecutorClaim) bool {
+	takenOver, err := time.Parse(time.RFC3339, claim.TakenOverAt)
+	return a.Is(award.Holder) || a.Is(claim.Holder) && err == nil && !award.CreatedAt.After(takenOver)
+}
+
+// Guests lists the account's live awards, oldest first.
+func (a Account) Guests(ctx context.Context) ([]Guest, error) {
+	claim, _, err := a.readClaim(ctx)
+	if err != nil {
+		return nil, err
+	}
+	awards, err := a.awards(ctx)
+	if err != nil {
+		return nil, err
+	}
+	heartbeats, err := a.Records.List(ctx, lexicons.MarketRequester)
+	if err != nil {
+		return nil, err
+	}
+	guests := []Guest{}
+	for _, award := range awards {
+		if !award.Live() {
+			continue
+		}
+		guest := Guest{Award: award, Ours: a.responsible(award, claim)}
+		if record := heartbeats[award.Holder]; record != nil {
+			refreshed, _ := record.Value["refreshedAt"].(string)
+			guest.Heartbeat, _ = time.Parse(time.RFC3339, refreshed) // An invalid heartbeat counts as none.
+		}
+		guests = append(guests, guest)
+	}
+	return guests, nil
+}
+
+// Manager returns the unfinished ComputeContract that is responsible for an award, or nil.
+func Manager(contracts []v1alpha1.ComputeContract, rkey string) *v1alpha1.ComputeContract {
+	for i := range contracts {
+		if c := &contracts[i]; !c.Status.Phase.Finished() && c.Status.Attempt != nil && KeyOf(c.Status.Attempt) == rkey {
+			return c
+		}
+	}
+	return nil
+}
+
+// orphan reads a live award for which this installation is responsible, and returns it with its CID.
+func (a Account) orphan(ctx context.Context, rkey string) (*socialweb.MarketAward, string, error) {
+	const remedy = "run `kubectl infra orphans` to list the orphans"
+	if _, err := syntax.ParseRecordKey(rkey); err != nil {
+		return nil, "", apierrors.NewBadRequest(fmt.Sprintf("award %.100q is not a record key: %s", rkey, remedy))
+	}
+	record, err := a.Records.Get(ctx, AwardKey(rkey))
+	if err != nil {
+		return nil, "", err
+	}
+	if record == nil {
+		return nil, "", Refuse("account %s has no award %q: %s", a.DID, rkey, remedy)
+	}
+	value, err := market.Decode[socialweb.MarketAward](lexicons.MarketAward, record)
+	if err != nil || !summarize(rkey, value).Live() {
+		return nil, "", Refuse("award %q is released or invalid: %s", rkey, remedy)
+	}
+	claim, _, err := a.readClaim(ctx)
+	if err == nil && !a.responsible(summarize(rkey, value), claim) {
+		err = Refuse("award %q belongs to another installation: if that installation is gone, run `kubectl infra takeover` first", rkey)
+	}
+	return value, record.CID, err
+}
+
+// Release releases an orphan, which deletes its disk. The caller checks that no ComputeContract
+// manages the award.
+func (a Account) Release(ctx context.Context, rkey, reason string, now time.Time) error {
+	award, cid, err := a.orphan(ctx, rkey)
+	if err != nil {
+		return err
+	}
+	award.Release = &socialweb.MarketAward_Release{At: now.UTC().Format(time.RFC3339), Reason: &reason, Outcome: new(OutcomeEnded)}
+	if award.Subject != nil && award.Subject.Record != nil {
+		// The orphan may be holding up a later request than its own. That request ends with it,
+		// because releasing one guest is not an instruction to rent another.
+		award.Subject.Rev = new(syntax.NewTIDFromTime(now, 0).String())
+	}
+	_, err = market.Put(ctx, a.Records, a.DID, AwardKey(rkey), award, cid)
+	return err
+}
+
+// AwardLost reports whether the repository lacks the award of a guest that runs for one of the
+// contracts. Awards are not deleted while their guests run, so this indicates a rollback.
+func (a Account) AwardLost(ctx context.Context, contracts []v1alpha1.ComputeContract) (bool, error) {
+	for i := range contracts {
+		status := &contracts[i].Status
+		if status.Attempt == nil || status.Attempt.DID != a.DID || status.Receipt == nil || status.Attempt.ClosedAt != nil || status.Phase.Finished() {
+			continue
+		}
+		if record, err := a.Records.Get(ctx, AwardKey(KeyOf(status.Attempt))); err != nil || record == nil {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
+
+// Refuse returns a 409 error for a recovery request that the current state does not allow.
+func Refuse(format string, args ...any) error {
+	return &apierrors.StatusError{ErrStatus: metav1.Status{
+		Status: metav1.StatusFailure, Code: http.StatusConflict, Reason: metav1.StatusReasonConflict, Message: fmt.Sprintf(format, args...),
+	}}
+}

@@ -1,0 +1,179 @@
+package recovery
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/utils/ptr"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/lexicons"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// ExternalHolder stands for other software that runs the account's deployments.
+const ExternalHolder = "external"
+
+// The records that determine an account's executor.
+var (
+	// ClaimKey is the key of the executor claim.
+	ClaimKey = atproto.Key{Collection: lexicons.MarketExecutor, RKey: "self"}
+	// IndexKey is where the software of the lexicon's owner lists the deployments that it runs.
+	IndexKey = atproto.Key{Collection: lexicons.Infra, RKey: "self"}
+)
+
+// Account is an atproto account as one installation uses it.
+type Account struct {
+	// Records reads and writes the account's repository.
+	Records market.Own
+	// DID identifies the account.
+	DID string
+	// Holder is the UID of the installation's AtprotoRepo.
+	Holder string
+	// Aliases are the UIDs of the workspace's other AtprotoRepos for the same account.
+	Aliases []string
+}
+
+// Is reports whether holder names this installation.
+func (a Account) Is(holder string) bool {
+	return holder == a.Holder || slices.Contains(a.Aliases, holder)
+}
+
+// readClaim returns the claim and its CID. Both are zero if the record does not exist.
+func (a Account) readClaim(ctx context.Context) (claim v1alpha1.ExecutorClaim, cid string, err error) {
+	record, err := a.Records.Get(ctx, ClaimKey)
+	if err != nil || record == nil {
+		return claim, "", err
+	}
+	value, err := market.Decode[socialweb.MarketExecutor](ClaimKey.Collection, record)
+	if err != nil {
+		return v1alpha1.ExecutorClaim{Holder: ExternalHolder}, record.CID, nil //nolint:nilerr // Other software wrote the record.
+	}
+	return v1alpha1.ExecutorClaim{Holder: value.Holder, Generation: value.Generation, TakenOverAt: ptr.Deref(value.TakenOverAt, "")}, record.CID, nil
+}
+
+// writeClaim replaces the record that has the given CID with the next generation of claim.
+func (a Account) writeClaim(ctx context.Context, claim v1alpha1.ExecutorClaim, cid string) error {
+	value := &socialweb.MarketExecutor{Holder: claim.Holder, Generation: claim.Generation + 1}
+	if claim.TakenOverAt != "" {
+		value.TakenOverAt = &claim.TakenOverAt
+	}
+	_, err := market.Put(ctx, a.Records, a.DID, ClaimKey, value, cid)
+	return err
+}
+
+// Executor returns the claim that is in effect. An index record shows that other software runs
+// the account's deployments, and only a takeover overrides it.
+func (a Account) Executor(ctx context.Context) (v1alpha1.ExecutorClaim, error) {
+	claim, _, err := a.readClaim(ctx)
+	if err != nil {
+		return claim, err
+	}
+	return a.withIndex(ctx, claim)
+}
+
+func (a Account) withIndex(ctx context.Context, claim v1alpha1.ExecutorClaim) (v1alpha1.ExecutorClaim, error) {
+	if claim.TakenOverAt != "" {
+		return claim, nil
+	}
+	index, err := a.Records.Get(ctx, IndexKey)
+	if index != nil && index.Value["index"] != nil {
+		claim.Holder = ExternalHolder
+	}
+	return claim, err
+}
+
+// claim returns the account's executor, and claims the account if it has none. If another
+// installation already runs guests, the claim is written in that installation's name.
+func (a Account) claim(ctx context.Context, checkIndex bool) (v1alpha1.ExecutorClaim, error) {
+	claim, cid, err := a.readClaim(ctx)
+	if err == nil && (checkIndex || claim.Holder == "") {
+		claim, err = a.withIndex(ctx, claim)
+	}
+	if err != nil || claim.Holder != "" {
+		return claim, err
+	}
+	awards, err := a.awards(ctx)
+	if err != nil {
+		return claim, err
+	}
+	claim.Holder = a.incumbent(awards)
+	if err = a.writeClaim(ctx, claim, cid); apierrors.IsConflict(err) {
+		claim, _, err = a.readClaim(ctx)
+		return claim, err
+	}
+	claim.Generation++
+	return claim, err
+}
+
+// incumbent returns the holder of the guests that may belong to the account's records. It prefers
+// this installation.
+func (a Account) incumbent(awards []Award) string {
+	holder := a.Holder
+	for _, award := range awards {
+		if !award.Live() || award.Subject != nil && !NeedsClaim(award.Subject, a.DID) {
+			continue
+		}
+		if a.Is(award.Holder) {
+			return a.Holder
+		}
+		holder = award.Holder
+	}
+	return holder
+}
+
+// NeedsClaim reports whether only the executor of the account may request a guest for subject.
+// Private deployments and followed repositories need no claim.
+func NeedsClaim(subject *v1alpha1.AwardSubject, did string) bool {
+	return subject != nil && strings.HasPrefix(subject.Record, "at://"+did+"/")
+}
+
+// TakeOver makes this installation the executor, and makes it responsible for the heartbeats of
+// all guests that exist now.
+func (a Account) TakeOver(ctx context.Context, now time.Time) error {
+	claim, cid, err := a.readClaim(ctx)
+	if err != nil {
+		return err
+	}
+	awards, err := a.awards(ctx)
+	if err != nil {
+		return err
+	}
+	for _, award := range awards {
+		if award.Live() && award.CreatedAt.After(now) { // The previous executor's clock was ahead.
+			now = award.CreatedAt
+		}
+	}
+	claim.Holder, claim.TakenOverAt = a.Holder, now.UTC().Format(time.RFC3339)
+	return a.writeClaim(ctx, claim, cid)
+}
+
+// Resign gives up the claim if this AtprotoRepo holds it.
+func (a Account) Resign(ctx context.Context) error {
+	claim, cid, err := a.readClaim(ctx)
+	if err != nil || claim.Holder != a.Holder {
+		return err
+	}
+	return a.writeClaim(ctx, v1alpha1.ExecutorClaim{Generation: claim.Generation}, cid)
+}
+
+// Reverted reports whether current is older than a claim that was seen earlier, which happens
+// when the repository is restored from a backup.
+func Reverted(current, seen v1alpha1.ExecutorClaim) bool {
+	return current.Generation < seen.Generation && current.TakenOverAt <= seen.TakenOverAt
+}
+
+// Reassert writes a claim that this installation held before a rollback, unless the account was
+// taken over since. The commit also moves the repository's revision forward again.
+func (a Account) Reassert(ctx context.Context, seen v1alpha1.ExecutorClaim) error {
+	current, cid, err := a.readClaim(ctx)
+	if err != nil || current != seen && !Reverted(current, seen) {
+		return err
+	}
+	return a.writeClaim(ctx, seen, cid)
+}

@@ -1,0 +1,15 @@
+// Package recovery compares an account's market records with what an installation has stored.
+//
+// It implements one rule: deleting a disk, or requesting a second guest for a contract, requires
+// an explicit instruction. A store or a repository can be restored from a backup or lost, so the
+// absence of state is never an instruction.
+//
+//   - claim.go: the record that names the account's one executor
+//   - awards.go: the account's awards, and which of them are orphans
+//   - evidence.go: what the controllers check before they request a guest
+//   - adopt.go: the ComputeContract for an orphan
+//   - client.go: the subresources through which controllers and the plugin reach all of this
+//
+// The package reads and writes only through [market.Own], so the API server and the simulation run
+// the same code. docs/recovery.md describes the behavior that users see.
+package recovery

@@ -1,0 +1,160 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"strings"
+	"sync"
+
+	"github.com/bluesky-social/indigo/atproto/syntax"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// Query selects the evidence that a controller needs.
+type Query struct {
+	// Claim confirms the executor claim at the PDS, and takes the claim if it is free.
+	Claim bool `json:"claim,omitempty"`
+	// Sync makes the server ingest the repository first. The requester sets it before it
+	// rewrites a lost award, because the missing award is what reveals a rollback.
+	Sync bool `json:"sync,omitempty"`
+	// Record and Contract select awards by their subject. An empty Contract selects all
+	// contracts of the record.
+	Record   string `json:"record,omitempty"`
+	Contract string `json:"contract,omitempty"`
+	// UID also selects the awards that the ComputeContract with this UID wrote.
+	UID types.UID `json:"uid,omitempty"`
+}
+
+func (q Query) selects(award Award) bool {
+	if q.UID != "" && strings.HasPrefix(award.Key, string(q.UID)+"-") {
+		return true
+	}
+	return award.For(q.Record, q.Contract) || q.Record != "" && q.Contract == "" && award.Subject != nil && award.Subject.Record == q.Record
+}
+
+// Evidence is what the repository says about earlier requests.
+type Evidence struct {
+	// OtherExecutor is true if the query asked for the claim and another installation holds it.
+	OtherExecutor bool `json:"otherExecutor,omitempty"`
+	// Awards are the selected awards, oldest first. They include every award that the store may
+	// have missed, but not necessarily those that it made recently.
+	Awards []Award `json:"awards,omitempty"`
+	// Preexisting lists the keys of the awards that may be older than the server process. If the
+	// store was restored, these awards may be further along than the store knows.
+	Preexisting []string `json:"preexisting,omitempty"`
+}
+
+// RepoState is what the server knows about a repository from following its events.
+type RepoState struct {
+	// Epoch changes whenever the server may have missed a commit, and when the claim changes.
+	Epoch int64
+	// Observer is true if another installation or other software appears to be the executor.
+	Observer bool
+}
+
+// Index answers queries for one AtprotoRepo. Its zero value is ready to use.
+//
+// Listing the awards before every request would exhaust the PDS's request limit. The store can
+// only miss an award across a restart of the server, a gap in the events or a change of executor,
+// so the index lists the awards once after each of these. It must live in the API server, because
+// a controller can keep running while the store is restored.
+type Index struct {
+	mu          sync.Mutex // guards the fields below, and serializes claims and listings
+	epoch       int64
+	claim       v1alpha1.ExecutorClaim
+	awards      []Award
+	preexisting sets.Set[string] // nil before the first listing
+}
+
+// Evidence answers a query. The caller handles Query.Sync.
+func (x *Index) Evidence(ctx context.Context, a Account, state RepoState, q Query) (*Evidence, error) {
+	var claim v1alpha1.ExecutorClaim
+	if q.Claim {
+		var err error
+		if claim, err = x.confirm(ctx, a, state); err != nil {
+			return nil, err
+		}
+	}
+	awards, preexisting, err := x.list(ctx, a, state.Epoch, claim)
+	if err != nil {
+		return nil, err
+	}
+	evidence := &Evidence{OtherExecutor: q.Claim && !a.Is(claim.Holder)}
+	for _, award := range awards {
+		if !q.selects(award) {
+			continue
+		}
+		if award.Live() { // It may have been released or adopted since the listing.
+			record, err := a.Records.Get(ctx, AwardKey(award.Key))
+			if err != nil {
+				return nil, err
+			}
+			if record == nil {
+				continue
+			}
+			if current := Summarize(map[string]*atproto.Record{award.Key: record}); len(current) == 1 {
+				award = current[0]
+			}
+		}
+		evidence.Awards = append(evidence.Awards, award)
+		if preexisting.Has(award.Key) {
+			evidence.Preexisting = append(evidence.Preexisting, award.Key)
+		}
+	}
+	return evidence, nil
+}
+
+// confirm reads or takes the claim. Until the claim exists, one caller at a time tries, because a
+// lost swap costs write points.
+func (x *Index) confirm(ctx context.Context, a Account, state RepoState) (v1alpha1.ExecutorClaim, error) {
+	x.mu.Lock()
+	if x.claim.Holder == "" {
+		defer x.mu.Unlock()
+	} else {
+		x.mu.Unlock()
+	}
+	return a.claim(ctx, state.Observer)
+}
+
+// list returns the cached awards. claim is zero if the caller did not read it.
+func (x *Index) list(ctx context.Context, a Account, epoch int64, claim v1alpha1.ExecutorClaim) ([]Award, sets.Set[string], error) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	claim = cmp.Or(claim, x.claim)
+	if x.preexisting != nil && epoch == x.epoch && claim == x.claim {
+		return x.awards, x.preexisting, nil
+	}
+	awards, err := a.awards(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	x.awards, x.epoch, x.claim = awards, epoch, claim
+	if x.preexisting == nil {
+		x.preexisting = sets.New[string]()
+		for _, award := range awards {
+			x.preexisting.Insert(award.Key)
+		}
+	}
+	return x.awards, x.preexisting, nil
+}
+
+// SubjectOf returns the subject of a ComputeContract's awards, or nil if no deployment owns it.
+func SubjectOf(c *v1alpha1.ComputeContract) *v1alpha1.AwardSubject {
+	owner, contract := v1alpha1.ControllerOf(c), c.Labels[v1alpha1.LabelContract]
+	if owner == nil || contract == "" {
+		return nil
+	}
+	record, err := syntax.ParseATURI(c.Annotations[v1alpha1.AnnotationRecord])
+	if err != nil { // The names of a private deployment must not be published.
+		digest := sha256.Sum256([]byte(string(owner.UID) + "/" + contract))
+		return &v1alpha1.AwardSubject{Contract: hex.EncodeToString(digest[:16])}
+	}
+	rev, _ := syntax.ParseTID(c.Annotations[v1alpha1.AnnotationRecordRev]) // An invalid revision is left out.
+	return &v1alpha1.AwardSubject{Record: record.String(), Contract: contract, Rev: rev.String()}
+}

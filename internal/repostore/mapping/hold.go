@@ -1,0 +1,47 @@
+package mapping
+
+import (
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"socialweb.computer/infra-apiserver/internal/repostore/objectdb"
+)
+
+// The storage owns the condition OnHold while it has this reason. Other reasons belong to the
+// deployment controller.
+const (
+	conditionOnHold  = "OnHold"
+	reasonRolledBack = "RepositoryRolledBack"
+)
+
+// StatusFollower is a Mapper whose objects can show a status that another writer published.
+type StatusFollower interface {
+	// FollowStatus copies the relevant part of a record's status to obj, and reports whether it
+	// copied anything. observer is true if another installation is the executor. unseen is true
+	// if the status was written while this store was not watching the record.
+	FollowStatus(record map[string]any, obj runtime.Object, observer, unseen bool) bool
+}
+
+// ShowHold makes the condition OnHold agree with the stamp.
+func (t *Translator) ShowHold(obj runtime.Object, st objectdb.Stamp) {
+	conditions := t.mapper.Conditions(obj)
+	if conditions == nil {
+		return
+	}
+	if !st.Held {
+		if c := meta.FindStatusCondition(*conditions, conditionOnHold); c != nil && c.Reason == reasonRolledBack {
+			meta.RemoveStatusCondition(conditions, conditionOnHold)
+		}
+		return
+	}
+	state, accepting := "contains an older version of the record", "use the older version, which can release or request guests"
+	if st.Missing() {
+		state, accepting = "no longer contains the record", "delete the deployment and its guests"
+	}
+	t.SetCondition(obj, metav1.Condition{
+		Type: conditionOnHold, Status: metav1.ConditionTrue, Reason: reasonRolledBack,
+		Message: "the repository was rolled back and " + state +
+			". Run `kubectl infra resume` with --republish to write this object to the repository, or with --accept to " + accepting,
+	})
+}

@@ -1,0 +1,43 @@
+package v1alpha1
+
+// Conditions that report a disagreement between the store and the repository.
+const (
+	// ConditionOnHold is True on a deployment whose stored state disagrees with its
+	// repository. Nothing is requested or replaced. The message names the command that ends
+	// the hold.
+	ConditionOnHold = "OnHold"
+	// ConditionDiverged is True on a ComputeContract that ended because the repository
+	// contains awards that it does not know. Their guests were not released.
+	ConditionDiverged = "Diverged"
+	// ConditionExecutor is True on the AtprotoRepo that holds the account's executor claim,
+	// False on any other, and absent if the account has no executor.
+	ConditionExecutor = "Executor"
+	// ConditionOrphans is True on an AtprotoRepo whose account pays for guests that have no
+	// ComputeContract.
+	ConditionOrphans = "Orphans"
+)
+
+// Reasons for the conditions above and for Executing=False.
+const (
+	// ReasonRepositoryRolledBack means that the PDS was restored to an earlier state.
+	ReasonRepositoryRolledBack = "RepositoryRolledBack"
+	// ReasonUnknownGuest means that the repository shows a guest that the store does not know.
+	ReasonUnknownGuest = "UnknownGuest"
+	// ReasonOtherExecutor means that another installation is the account's executor.
+	ReasonOtherExecutor = "OtherExecutor"
+	// ReasonRepositoryUnchecked means that the executor claim or the awards could not be read.
+	ReasonRepositoryUnchecked = "RepositoryUnchecked"
+	// ReasonHeartbeatStale means that another installation stopped sending heartbeats for its
+	// guests.
+	ReasonHeartbeatStale = "HeartbeatStale"
+)
+
+const (
+	// AnnotationRecord on a ComputeContract is the at-uri of its deployment's record.
+	AnnotationRecord = "infra.socialweb.computer/record"
+	// AnnotationRecordRev on a ComputeContract is the revision at which that record was read.
+	AnnotationRecordRev = "infra.socialweb.computer/record-rev"
+	// AnnotationResume ends the hold on a deployment whose repository was rolled back. Its
+	// value is "republish" or "accept". The server removes the annotation when it acts on it.
+	AnnotationResume = "infra.socialweb.computer/resume"
+)

@@ -1,0 +1,65 @@
+package record
+
+import (
+	"slices"
+
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"socialweb.computer/infra-apiserver/internal/repostore/mapping"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+)
+
+var _ mapping.StatusFollower = mapper{}
+
+// FollowStatus implements mapping.StatusFollower. An observer shows the whole status. An executor
+// takes only evidence that a requested contract has run, or is running, without its knowledge.
+func (m mapper) FollowStatus(record map[string]any, obj runtime.Object, observer, unseen bool) bool {
+	p := m.parts(obj)
+	if endedStatus(record) != nil {
+		return false // markEnded shows it
+	}
+	// A client that edits a record can write back an old copy of this installation's status.
+	ranHere := slices.Contains(p.meta.Finalizers, socialweb.FinalizerRelease)
+	status, _ := record["status"].(map[string]any)
+	followed := false
+	for _, theirs := range decodeContractStatuses(status) {
+		if slices.ContainsFunc(p.status.Requests, func(r socialweb.ContractRequest) bool { return r.Contract == theirs.Name }) {
+			continue
+		}
+		i := slices.IndexFunc(p.status.Contracts, func(c socialweb.ContractStatus) bool { return c.Name == theirs.Name })
+		requested := slices.ContainsFunc(p.spec.Contracts, func(c socialweb.Contract) bool {
+			return c.Name == theirs.Name && c.State == socialweb.ContractRequested
+		})
+		credible := unseen || !ranHere && theirs.Winner != ""
+		if !observer && (!requested || !credible || theirs.Phase == socialweb.ContractPhaseStaged) {
+			continue
+		}
+		if followed = true; i < 0 {
+			p.status.Contracts = append(p.status.Contracts, theirs)
+		} else {
+			p.status.Contracts[i] = theirs
+		}
+	}
+	if (followed || observer && status != nil) && len(p.status.Requests)+len(p.status.Replacements) == 0 {
+		decodeStatus(record, p)
+		return true
+	}
+	return followed
+}
+
+// trackRequests updates status.requestedSince. A contract that was not requested before gets rev.
+func trackRequests(p parts, rev string) {
+	since := map[string]string{}
+	for i := range p.spec.Contracts {
+		if c := &p.spec.Contracts[i]; c.State == socialweb.ContractRequested {
+			known, ok := p.status.RequestedSince[c.Name]
+			if !ok {
+				known = rev
+			}
+			since[c.Name] = known
+		}
+	}
+	if p.status.RequestedSince = since; len(since) == 0 {
+		p.status.RequestedSince = nil
+	}
+}

@@ -1,0 +1,40 @@
+//go:build e2e
+
+package guests
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/recovery"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// In a cluster, the role admin can adopt an orphan into a staged contract of another deployment.
+// The role edit can only list orphans, and neither role can export the recovery key.
+func TestAdoptOrphan(t *testing.T) {
+	t.Parallel()
+	install(t)
+	root, ed := plugin(t, plane.Kubectl(t)), editor(t)
+	root.Run(t, "create", "clusterrolebinding", "adopter", "--clusterrole=admin", "--user=adopter")
+	admin := plugin(t, plane.KubectlAs(t, "adopter"))
+	from, to := plane.Infra(t, requested("web")), plane.Infra(t, func(o *v1alpha1.Infra) { o.Spec.Private = new(true) })
+	c := held(t, from, "web")
+	award := recovery.KeyOf(c.Status.Attempt)
+	root.Run(t, "infra", "wait", from, "--for=contract/web=Deployed", "--timeout=3m")
+	root.Run(t, "infra", "ssh", from, "web", "--", "echo precious > data")
+
+	root.Run(t, "patch", "cc", c.Name, "--type=merge", "-p", `{"metadata":{"finalizers":null}}`)
+	root.Run(t, "delete", "cc", c.Name)
+	root.Run(t, "wait", "arepo/"+c.Status.Attempt.Repo, "--for=condition=Orphans", "--timeout=3m")
+	require.Contains(t, ed.Run(t, "infra", "orphans"), award)
+	require.Contains(t, ed.Fails(t, "", "infra", "adopt", to, "web", "--award", award), "Forbidden")
+	require.Contains(t, admin.Fails(t, "", "infra", "recovery-key", "export"), "Forbidden")
+	require.Contains(t, root.RunIn(t, root.Run(t, "infra", "recovery-key", "export"), "infra", "recovery-key", "import", "-"), "0 new, 1 already known")
+
+	admin.Run(t, "infra", "adopt", to, "web", "--award", award, "--timeout=3m")
+	require.Equal(t, "precious\n", ed.Run(t, "infra", "ssh", to, "web", "--", "cat data"))
+	ed.Run(t, "delete", "infra", to)
+	noGuest(t, c)
+}

@@ -1,0 +1,129 @@
+//go:build e2e
+
+package recovery
+
+import (
+	"cmp"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/testwait"
+	"socialweb.computer/infra-apiserver/lexicons"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+const countRuns = "echo ran >> $HOME/runs\n"
+
+// One guest keeps its disk through a restore of the PDS, a restore of the store and the loss of the
+// store. Deleting its record still releases it.
+func TestGuestSurvivesRestoresAndLoss(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	k := w.requester
+	k.follow("Prepare")
+	var restorePDS, restoreStore func()
+	k.offline(func() { restorePDS, restoreStore = backUp(t, w.requesterPDS.DataDir), backUp(t, k.store()) })
+
+	k.request("web", countRuns)
+	k.await("infra/web", reasonOf(v1alpha1.ConditionContractsConfigured), "Applied")
+	k.Run(t, "infra", "ssh", "web", "front", "--", "echo precious > data")
+	intact := func() {
+		t.Helper()
+		require.Equal(t, "precious\nran\n", k.Run(t, "infra", "ssh", "web", "front", "--", "cat data runs"))
+		require.Equal(t, 1, w.guestsCreated())
+	}
+	recovered := func() {
+		t.Helper()
+		intact()
+		k.await("infra/web", reasonOf(v1alpha1.ConditionReady), "AsAsked")
+		k.await("infra/web", reasonOf(v1alpha1.ConditionContractsCurrent), "AsRequested")
+		k.await("arepo/default", reasonOf(v1alpha1.ConditionOrphans), "")
+	}
+
+	t.Log("restore the PDS")
+	rfp := k.Run(t, "get", "cc", "infra-web-front", "-o", "jsonpath={.status.attempt.rfp.uri}")
+	award := filepath.Base(rfp)
+	w.pdsOffline(restorePDS)
+	intact()
+	require.Contains(t, k.Fails(t, "", "infra", "release", "web", "front"), "kubectl infra resume")
+	k.follow("The PDS was restored")
+	recovered()
+	testwait.Until(t, "the award is written again", func() error {
+		if record, err := w.account().Get(t.Context(), lexicons.MarketAward, award); record == nil {
+			return cmp.Or(err, errors.New("it is missing"))
+		}
+		return nil
+	})
+
+	t.Log("restore the store")
+	k.offline(restoreStore)
+	k.await("infra/web", reasonOf(v1alpha1.ConditionOnHold), v1alpha1.ReasonUnknownGuest)
+	k.await("arepo/default", reasonOf(v1alpha1.ConditionOrphans), v1alpha1.ReasonUnknownGuest)
+	require.Regexp(t, award+` +default +infra/web +front +did:\S+ +0 +\d`, k.follow("The store was restored"))
+	recovered()
+
+	t.Log("lose the store")
+	k.offline(func() { require.NoError(t, os.RemoveAll(k.store())) })
+	k.await("infra/web", reasonOf(v1alpha1.ConditionExecuting), v1alpha1.ReasonOtherExecutor)
+	require.Contains(t, k.Fails(t, "", "infra", "adopt", "web", "front"), "kubectl infra takeover")
+	k.follow("The store was lost")
+	recovered()
+
+	t.Log("delete the record")
+	w.account().Delete(t, lexicons.Infra, "web")
+	k.await("infra/web", ".metadata.name", "")
+	w.host.await("manageddeployments", ".items[*].metadata.name", "")
+	require.Equal(t, 1, w.guestsCreated())
+}
+
+// A rollback that happens while the server is down, and that a later commit hides, is detected by
+// the missing award. A second installation then rents nothing, before or after it takes over.
+func TestUnobservedRollbackAndSecondInstallation(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	k := w.requester
+	k.request("deleted", countRuns)
+	k.request("job", "poweroff\n")
+	k.request("removed-offline", countRuns)
+	k.await("infras", ".items[*].status.phase", "Deployed Released Deployed")
+	var restorePDS func()
+	k.offline(func() { restorePDS = backUp(t, w.requesterPDS.DataDir) })
+	k.Run(t, "delete", "infra", "deleted")
+	k.request("web", countRuns)
+	k.request("unwanted", countRuns)
+	k.await("infras", ".items[*].status.phase", "Released Deployed Deployed Deployed")
+
+	k.offline(func() {
+		w.pdsOffline(restorePDS)
+		w.account().Delete(t, lexicons.Infra, "removed-offline")
+	})
+	k.await("infra/web", reasonOf(v1alpha1.ConditionOnHold), v1alpha1.ReasonRepositoryRolledBack)
+	k.await("infra/deleted", ".status.phase", "Released")
+	k.Run(t, "infra", "resume", "unwanted", "--accept")
+	k.Run(t, "infra", "resume", "web", "--republish")
+	k.await("infras", ".items[*].metadata.name", "deleted job web")
+
+	laptop := w.newRequester()
+	laptop.request("from-laptop", countRuns)
+	laptop.await("infras", ".items[*].status.phase", "Released Deployed Released Deployed")
+	laptop.Run(t, "patch", "infra", "web", "--type=merge", "-p", `{"spec":{"description":"edited"}}`)
+	k.await("infra/web", ".spec.description", "edited")
+	require.Contains(t, laptop.Run(t, "infra", "orphans"), "Guests of other installations")
+
+	laptop.Run(t, "infra", "takeover")
+	laptop.await("infra/web", reasonOf(v1alpha1.ConditionOnHold), v1alpha1.ReasonUnknownGuest)
+	k.await("arepo/default", reasonOf(v1alpha1.ConditionExecutor), v1alpha1.ReasonOtherExecutor)
+	require.Contains(t, laptop.Fails(t, "", "infra", "adopt", "web", "front"), "recovery-key import")
+	require.Equal(t, "ran\n", k.Run(t, "infra", "ssh", "web", "front", "--", "cat runs"))
+
+	award := filepath.Base(k.Run(t, "get", "cc", "infra-web-front", "-o", "jsonpath={.status.attempt.rfp.uri}"))
+	laptop.Run(t, "infra", "orphans", "--release", award)
+	laptop.await("infra/web", ".status.phase", "Released")
+	w.host.await("manageddeployments", ".items[*].status.phase", "Ready")
+	require.Empty(t, laptop.Run(t, "get", "cc", "-o", "name"))
+	require.Equal(t, 6, w.guestsCreated())
+}

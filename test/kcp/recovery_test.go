@@ -1,0 +1,55 @@
+package kcp
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"socialweb.computer/infra-apiserver/internal/recovery"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// recovered shows that a tenant can adopt its own orphan, and that a second workspace cannot, even
+// with the account's password.
+func recovered(t *testing.T, e *env, w *tenant) {
+	t.Helper()
+	const name, repo = "recovered", groupPath + "/atprotorepos/" + repoName
+	contract := w.guest(t, name)
+	award := decode[recovery.GuestList](t, w.must(t, request{path: repo + "/guests"}).body).Guests[0].Key
+	takeover := request{method: http.MethodPost, path: repo + "/takeover"}
+	adopt := request{method: http.MethodPost, path: repo + "/adopt", body: recovery.AdoptRequest{Award: award, Kind: "Infra", Name: name, Contract: "web"}}
+	w.refused(t, adopt, http.StatusConflict, "already has ComputeContract")
+	w.refused(t, request{method: http.MethodPost, path: repo + "/release", body: recovery.ReleaseRequest{Award: award}}, http.StatusConflict, "in use")
+	w.refused(t, request{method: http.MethodPost, path: repo + "/evidence"}, http.StatusForbidden)
+	w.refused(t, request{method: http.MethodPost, path: computeContracts + "/-/recoverykey"}, http.StatusForbidden, "operator")
+
+	other := e.workspace(t, "intruder")
+	other.account = w.account
+	e.mount(t, other)
+	other.must(t, takeover)
+	other.refused(t, adopt, http.StatusConflict, "from this workspace")
+	w.must(t, takeover)
+
+	contracts, object := w.client.ComputeContracts(), "infra-"+name+"-web"
+	_, err := contracts.Patch(t.Context(), object, types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`), metav1.PatchOptions{})
+	require.NoError(t, err)
+	require.NoError(t, contracts.Delete(t.Context(), object, metav1.DeleteOptions{}))
+	w.awaitRepo(t, v1alpha1.ConditionOrphans, metav1.ConditionTrue)
+	w.must(t, adopt)
+	waitFor(t, "the adopted guest", func() error {
+		c, err := contracts.Get(t.Context(), object, metav1.GetOptions{})
+		if err == nil && c.Status.Phase != v1alpha1.ComputeHeld {
+			err = fmt.Errorf("%+v", c.Status)
+		}
+		return err
+	})
+	guest, _ := w.logIn(t, contract)
+	require.NoError(t, guest.Close())
+	w.remove(t, name)
+	w.awaitGone(t, infras+"/"+name)
+	e.noGuests(t)
+}
