@@ -19,6 +19,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/market/requester"
+	"socialweb.computer/infra-apiserver/internal/recovery"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -37,6 +38,9 @@ type asker struct {
 	rules       requester.Rules
 	contracts   map[string]*contract
 	controllers [2]*asking
+	// orphans is the Orphans condition of the AtprotoRepo.
+	orphans *metav1.Condition
+	index   recovery.Index
 }
 
 // asking is a controller of an asker.
@@ -265,6 +269,45 @@ func (a *asker) Authority(ctx context.Context, _ *v1alpha1.ComputeContract) (out
 }
 
 func (a *asker) Own(string, string) (market.Own, error) { return ownRecords{a.account}, nil }
+
+func (a *asker) recoveryAccount() recovery.Account {
+	return recovery.Account{Records: ownRecords{a.account}, DID: a.did, Holder: a.holder}
+}
+
+func (a *asker) Evidence(ctx context.Context, _, _ string, query recovery.Query) (out *recovery.Evidence, err error) {
+	err = call(ctx, "read evidence", func() (err error) {
+		out, err = a.index.Evidence(direct, a.recoveryAccount(), recovery.RepoState{Epoch: a.upAt.Unix()}, query)
+		return err
+	})
+	return out, err
+}
+
+func (a *asker) SetOrphansCondition(ctx context.Context, _, _ string, condition *metav1.Condition) error {
+	return call(ctx, "report orphans", func() error {
+		a.orphans = condition
+		return nil
+	})
+}
+
+// orphanKeys returns the keys of the installation's live awards that have no contract.
+func (a *asker) orphanKeys() (keys []string) {
+	for _, award := range recovery.Summarize(a.current().of(lexicons.MarketAward)) {
+		if award.Live() && award.Holder == a.holder && a.held(award.Key) == nil {
+			keys = append(keys, award.Key)
+		}
+	}
+	return keys
+}
+
+// releaseOrphans runs `kubectl infra orphans --release` for each orphan.
+func (a *asker) releaseOrphans() {
+	for _, key := range a.orphanKeys() {
+		a.laws.instructed[key] = true
+		if err := a.recoveryAccount().Release(direct, key, "released as an orphan", a.clock.Now()); err != nil {
+			a.fail("release orphan %s: %v", key, err)
+		}
+	}
+}
 
 // login returns the guest of a contract, which accepts only the key of its own request.
 func (a *asker) login(c *contract) (*machine, error) {

@@ -36,8 +36,8 @@ func (m *model) contract(name string, phase v1alpha1.ComputeContractPhase) *cont
 	return c
 }
 
-// An award that somebody writes by hand isn't believed, though the bidder has made a guest
-// of it: it is released, and the contract is asked for anew, also of that bidder.
+// An award that was written by hand is never released. If the requester chooses the same bid, it
+// uses the guest that already exists.
 func TestForgedAward(t *testing.T) {
 	m := newCase(t, 1, "ines.test") // who never bids, and is waited for
 	m.account("ines.test")
@@ -63,8 +63,8 @@ func TestForgedAward(t *testing.T) {
 	}
 	m.calm(time.Minute)
 	c := m.contract(name, v1alpha1.ComputeHeld)
-	if m.guests[0].runs || len(m.guests) != 2 || len(c.Status.Attempt.FailedBidders) > 0 {
-		t.Errorf("the first guest runs: %t, of %d; failed: %q", m.guests[0].runs, len(m.guests), c.Status.Attempt.FailedBidders)
+	if g := m.guests[0]; !g.runs || g.isFor != string(c.UID) || len(m.guests) != 1 {
+		t.Errorf("got %d guests, first %+v; want one running and configured guest", len(m.guests), g)
 	}
 }
 
@@ -173,7 +173,7 @@ func TestCallsOfAGuest(t *testing.T) {
 	m := newCase(t, 1)
 	a := m.askers[0]
 	m.calm(time.Second)
-	for _, most := range []int{35, 30} { // the first makes the sign of life
+	for _, most := range []int{40, 32} { // the first makes the sign of life
 		m.calls = nil
 		name := a.request(&v1alpha1.ComputeContractSpec{}).Name
 		m.calm(time.Second)
@@ -185,7 +185,7 @@ func TestCallsOfAGuest(t *testing.T) {
 }
 
 // Of a guest that has ended nothing is left in the end; of one whose contract was taken away
-// by force, as well.
+// by force, as well, but only after a user has released the orphan.
 func TestNothingIsLeft(t *testing.T) {
 	m := newCase(t, 1)
 	a, hugo := m.askers[0], m.hosts[0]
@@ -194,8 +194,13 @@ func TestNothingIsLeft(t *testing.T) {
 	m.contract(forced, v1alpha1.ComputeHeld)
 	a.change(released, func(c *contract) { c.Spec.Release = true })
 	a.force(forced)
-	m.calm(time.Second)
+	m.calm(45 * day)
 	m.contract(released, v1alpha1.ComputeReleased)
+	if m.guests[0].runs == m.guests[1].runs || a.orphans == nil {
+		t.Fatalf("want one running and reported orphan, got condition %v", a.orphans)
+	}
+	a.releaseOrphans()
+	m.calm(time.Second)
 	for _, g := range m.guests {
 		if g.runs {
 			t.Errorf("guest %s runs", g.address)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
+
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/market"
@@ -23,12 +25,13 @@ const canary = "CANARY"
 
 // laws are what may never happen, whatever the schedule:
 //
-//	M1 what a requester's controller writes was decided by a status before, or gives back an
-//	   award that no contract stands behind; a guest is told what it is for only once its
-//	   receipt was accepted
+//	M1 what a requester's controller writes was decided by a status before, or closes a request
+//	   that has no guest; it never releases a running orphan or overwrites a release; a guest is
+//	   told what it is for only once its receipt was accepted
 //	M2 of one award an installation makes one guest, and an account too unless its records were
 //	   changed by hand; no two guests do the work of one contract; once a contract is finished
 //	   nothing of it runs, and nothing is begun, unless it says that the bidder hasn't confirmed
+//	   or that it has diverged from the repository
 //	M3 a guest is ended because it was released, has ended by itself, or is broken; or because
 //	   its requester couldn't be read for as long as the offer keeps it, or gave no sign of
 //	   life for its term, and could have for a day since
@@ -46,6 +49,8 @@ type laws struct {
 	seen map[string]*atproto.Record
 	// released awards, by the request.
 	released map[string]bool
+	// instructed contains the keys of the awards that a user or a status has released.
+	instructed map[string]bool
 	// ended are guests that have ended by themselves.
 	ended map[*machine]bool
 	// heardAt is when a requester's word for a guest could be read last, by the request, and
@@ -60,7 +65,7 @@ func newLaws(w *world) *laws {
 	return &laws{
 		world: w, decidedCIDs: map[string]bool{}, seen: map[string]*atproto.Record{}, released: map[string]bool{},
 		ended: map[*machine]bool{}, heardAt: map[string]time.Time{}, signs: map[string]time.Time{},
-		tampered: map[string]bool{}, restored: map[string]bool{},
+		tampered: map[string]bool{}, restored: map[string]bool{}, instructed: map[string]bool{},
 	}
 }
 
@@ -98,6 +103,11 @@ func (l *laws) written(a *account, key atproto.Key, r *atproto.Record) {
 	if text, _ := json.Marshal(r.Value); strings.Contains(string(text), canary) {
 		l.fail("M4: %s holds what is for the guest alone: %s", key.Path(), text)
 	}
+	if key.Collection == lexicons.MarketAward {
+		if old := decode[socialweb.MarketAward](key.Collection, a.current()[key]); old != nil && old.Release != nil {
+			l.fail("M1: the release of %s is overwritten", key.RKey)
+		}
+	}
 	if key.Collection != lexicons.MarketRFP && key.Collection != lexicons.MarketAward || l.decidedCIDs[r.CID] {
 		return
 	}
@@ -105,13 +115,24 @@ func (l *laws) written(a *account, key atproto.Key, r *atproto.Record) {
 	if key.Collection != lexicons.MarketAward || award.Release == nil {
 		l.fail("M1: nobody has decided %s: %v", key.Path(), r.Value)
 	}
+	if l.instructed[key.RKey] {
+		return
+	}
 	for _, asker := range l.askers {
-		for _, c := range asker.contracts {
-			if asker.account == a && c.Status.Attempt != nil && !c.Status.Phase.Finished() && keyOf(c) == key.RKey {
-				l.fail("M1: the award of %s is given back, and it is %s", c.Name, c.Status.Phase)
-			}
+		if c := asker.held(key.RKey); c != nil && !l.tampered[a.did] {
+			l.fail("M1: the award of %s is given back, and it is %s", c.Name, c.Status.Phase)
 		}
 	}
+	for _, g := range l.guests {
+		if g.runs && requestKey(g.rfpURI).RKey == key.RKey && !l.loose(g) && !l.released[g.rfpURI] {
+			l.fail("M1: orphan %s is released without an instruction", g.address)
+		}
+	}
+}
+
+// mayLeaveGuest reports whether a finished contract states that its guest may still be running.
+func mayLeaveGuest(c *contract) bool {
+	return strings.Contains(c.Status.Message, "has not confirmed") || meta.IsStatusConditionTrue(c.Status.Conditions, v1alpha1.ConditionDiverged)
 }
 
 // decided is what a status says from now on.
@@ -127,6 +148,9 @@ func (l *laws) decided(a *asker, was, is *contract) {
 	if at == nil {
 		return
 	}
+	if at.ClosedAt != nil {
+		l.instructed[keyOf(is)] = true
+	}
 	if b := at.Bid; b != nil {
 		if bid := decode[socialweb.MarketBid](lexicons.MarketBid, l.seen[b.CID]); bid == nil || bid.Rfp.Cid != at.RFP.CID || bid.Rfp.Uri != at.RFP.URI {
 			l.fail("M5: %s takes a bid for something else: %+v", is.Name, bid)
@@ -139,7 +163,7 @@ func (l *laws) decided(a *asker, was, is *contract) {
 	case !slices.Equal(is.Status.Endpoints, was.Status.Endpoints) || !slices.Equal(is.Status.SSHHostKeys, was.Status.SSHHostKeys):
 		l.fail("M1: %s is at %v, and was accepted at %v", is.Name, is.Status.Endpoints, was.Status.Endpoints)
 	}
-	if is.Status.Phase.Finished() && !strings.Contains(is.Status.Message, "has not confirmed") {
+	if is.Status.Phase.Finished() && !mayLeaveGuest(is) {
 		for _, g := range l.guests {
 			if g.rfpURI == at.RFP.URI && g.runs && !l.loose(g) && !l.forged(g) {
 				l.fail("M2: %s is %s and its guest %s runs", is.Name, is.Status.Phase, g.address)
@@ -196,7 +220,7 @@ func (l *laws) made(g *machine) {
 	for _, a := range l.askers {
 		for _, c := range a.contracts {
 			if c.Status.Phase.Finished() && c.Status.Attempt != nil && c.Status.Attempt.RFP.URI == g.rfpURI &&
-				!strings.Contains(c.Status.Message, "has not confirmed") && !l.loose(g) && !l.forged(g) {
+				!mayLeaveGuest(c) && !l.loose(g) && !l.forged(g) {
 				l.fail("M2: guest %s is made and %s is %s", g.address, c.Name, c.Status.Phase)
 			}
 		}

@@ -11,10 +11,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/market/bidder"
 	"socialweb.computer/infra-apiserver/internal/market/requester"
-	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -203,11 +201,8 @@ func (m *model) settled() {
 				m.fail("%s is %s: %s", name, p, c.Status.Message)
 			}
 		}
-		for rkey, r := range a.current().of(lexicons.MarketAward) {
-			award := decode[socialweb.MarketAward](lexicons.MarketAward, r)
-			if award != nil && award.Holder == a.holder && award.Release == nil && a.held(rkey) == nil {
-				m.fail("M7: award %s of %s stands, and nobody holds it", rkey, short(a.did))
-			}
+		if keys := a.orphanKeys(); len(keys) > 0 && a.orphans == nil {
+			m.fail("M7: the orphans %q of %s are not reported", keys, short(a.did))
 		}
 	}
 }
@@ -231,6 +226,9 @@ func (m *model) alone() {
 		k := requestKey(g.rfpURI)
 		a := m.askerOf(k.Requester)
 		c := a.held(k.RKey)
+		if !m.gone[a.did] && slices.Contains(a.orphanKeys(), k.RKey) {
+			continue // settled checks that it is reported.
+		}
 		if m.gone[a.did] || c == nil || g.isFor != string(c.UID) && !m.laws.loose(g) {
 			m.fail("M7: guest %s runs, and nobody holds it", g.address)
 		}

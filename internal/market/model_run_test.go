@@ -8,6 +8,7 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/klog/v2"
 )
 
 // errCrash is what the calls of a controller that was killed come to.
@@ -37,19 +38,26 @@ type run struct {
 
 type runKey struct{}
 
+// direct is the context of calls that the API server or a user makes. They are not interleaved
+// with reconciles. It discards logs.
+var direct = klog.NewContext(context.Background(), klog.Logger{})
+
 // begin a reconcile: it stands before its first call then.
 func begin(what string, reconcile func(context.Context) (time.Time, error)) *run {
 	r := &run{what: what}
 	r.next, r.stop = iter.Pull(func(yield func(string) bool) {
 		r.pause = yield
-		r.again, r.err = reconcile(context.WithValue(context.Background(), runKey{}, r))
+		r.again, r.err = reconcile(context.WithValue(direct, runKey{}, r))
 	})
 	return r
 }
 
 // call is what all calls have in common. do changes nothing where it fails.
 func call(ctx context.Context, what string, do func() error) error {
-	r := ctx.Value(runKey{}).(*run)
+	r, scheduled := ctx.Value(runKey{}).(*run)
+	if !scheduled {
+		return do()
+	}
 	if r.dead || !r.pause(what) {
 		r.dead = true
 		return errCrash
