@@ -18,7 +18,7 @@ import (
 )
 
 // A dead guest is detected after at most one interval, three timeouts and two retries, which
-// is 96 seconds with jitter.
+// is under 100 seconds with jitter.
 //
 // By default, OpenSSH's PerSourcePenalties charges one second for a connection that does not
 // authenticate. Each delay is longer than that, so the penalties expire instead of adding up.
@@ -103,10 +103,12 @@ func (p *prober) reachable(k Key, c *v1alpha1.ComputeContract) *bool {
 func (p *prober) run(ctx context.Context, k Key, t *probeTarget) {
 	delay, failures := rand.N(probeInterval), 0 // spreads the probes after a restart
 	for {
+		// Probes start on whole seconds, so that the process wakes up once for many of them.
+		now := p.clock.Now()
 		select {
 		case <-ctx.Done():
 			return
-		case <-p.clock.After(delay):
+		case <-p.clock.After(now.Add(delay).Round(time.Second).Sub(now)):
 		}
 		delay = probeInterval
 		err := p.probe(ctx, t.endpoint)
@@ -121,7 +123,7 @@ func (p *prober) run(ctx context.Context, k Key, t *probeTarget) {
 			delay = probeRetry
 		default:
 			if p.record(k, t, false) {
-				klog.FromContext(ctx).Info("Guest is unreachable", "object", klog.KObj(k), "err", err)
+				klog.FromContext(ctx).V(1).Info("Guest is unreachable", "object", klog.KObj(k), "err", err)
 			}
 		}
 		delay += rand.N(delay*2/5) - delay/5
