@@ -47,12 +47,8 @@ func (d *decision) awaitGuest() {
 		if late {
 			d.fail("has confirmed another bid or request, and not this one")
 		}
-	case r != nil && r.Value.State == receiptEnded && r.Value.ExitCode != nil && d.Contract.Spec.UserData != "":
-		d.followReceipt() // the user data ran, so this status was restored from a backup
-	case r != nil && final(r.Value.State) && d.awardDelayed():
-		d.close("the award was published late, and "+d.status.Winner+" has not made the guest"+reasonOf(r.Value.Reason), "")
 	case r != nil && final(r.Value.State):
-		d.fail("has not made the guest" + reasonOf(r.Value.Reason))
+		d.endedBeforeAcceptance(r.Value)
 	case d.LoginErr != nil:
 		d.awaitLogin(late)
 	case r != nil && r.Value.State == receiptHeld:
@@ -65,6 +61,19 @@ func (d *decision) awaitGuest() {
 		d.fail("has withdrawn or changed its bid")
 	case late:
 		d.fail(fmt.Sprintf("had no guest within %s", d.ready()))
+	}
+}
+
+// endedBeforeAcceptance closes an attempt whose receipt became final before it was accepted.
+func (d *decision) endedBeforeAcceptance(r *socialweb.MarketReceipt) {
+	why := "has not made the guest" + reasonOf(r.Reason)
+	switch {
+	case r.State == receiptEnded && r.ExitCode != nil && d.Contract.Spec.UserData != "":
+		d.followReceipt() // the user data ran, so this status was restored from a backup
+	case d.awardDelayed():
+		d.close("the award was published late, and "+d.status.Winner+" "+why, "")
+	default:
+		d.fail(why)
 	}
 }
 
