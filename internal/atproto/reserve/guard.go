@@ -68,7 +68,7 @@ func (g *Guard) admit(ctx context.Context, w Write) error {
 		return nil // only a write's response reports the points
 	}
 	if !window.leaves(owed{}, w) {
-		return g.refuse(points)
+		return g.refuse(points, w)
 	}
 	err := g.refresh(ctx, points, w)
 	g.mu.Lock()
@@ -79,14 +79,17 @@ func (g *Guard) admit(ctx context.Context, w Write) error {
 	case g.last == nil:
 		return g.busy()
 	case !Allow(window, &g.last.ledger, w):
-		return g.refuse(points)
+		return g.refuse(points, w)
 	}
 	return nil
 }
 
 // refuse asks for a retry before the reset, because finished deals can free reserved points.
-func (g *Guard) refuse(points budget.WritePoints) error {
+func (g *Guard) refuse(points budget.WritePoints, w Write) error {
 	wait := max(time.Second, min(points.Reset.Sub(g.clock.Now()), scanLifetime))
+	if w.Priority == Progress {
+		wait = time.Second // releases that are in flight free the points that it needs
+	}
 	return &RefusedError{atproto.RateLimitError{Host: g.repo.Host(), RetryAfter: wait, Local: true}, points.Reset}
 }
 

@@ -144,3 +144,17 @@ func TestLargeFleet(t *testing.T) {
 		}
 	}
 }
+
+func TestDeletionIsRetriedSoonAfterARelease(t *testing.T) {
+	a := newAccount(t, Window{5000, 28})
+	g, writes, deletion := a.replica(), requesterWrites(0), Write{Priority: Progress}
+	if err := errors.Join(a.write(g, writes[1]), a.write(g, writes[2])); err != nil {
+		t.Fatal(err)
+	}
+	if err := a.write(g, deletion); atproto.RetryAfter(err) != time.Second {
+		t.Errorf("before the release: %v, retry after %s", err, atproto.RetryAfter(err))
+	}
+	if err := errors.Join(a.write(g, writes[3]), a.write(g, deletion)); err != nil {
+		t.Errorf("after the release: %v", err)
+	}
+}
