@@ -1,5 +1,5 @@
-// Package lexicons embeds the record lexicons of the project, the schemas that
-// every writer of a record shares, whatever it is written in.
+// Package lexicons embeds the project's lexicons: the language-independent record schemas that all
+// clients share.
 package lexicons
 
 import "embed"

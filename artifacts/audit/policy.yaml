@@ -1,20 +1,19 @@
-# An audit policy to begin with, for infra-apiserver (--audit-policy-file) and, its
-# second rule above all, for kube-apiserver, which sees the same bodies.
+# A starter audit policy for infra-apiserver (--audit-policy-file). Apply it, especially the
+# second rule, to kube-apiserver too, which sees the same request bodies.
 #
-# Bodies of socialweb.computer are logged at no level above Metadata: spec.secrets
-# names Secrets, userData and policyArgs hold what a tenant put there, and a field
-# can't be left out of a body. Bodies of an AtprotoRepo hold names alone, but kinds
-# are not told apart here, so that none is forgotten.
+# Requests for socialweb.computer are never logged above the Metadata level: spec.secrets names
+# Secrets, userData and policyArgs contain tenant data, and a policy cannot omit single fields. An
+# AtprotoRepo contains only names, but the rule covers the whole group so that no kind is missed.
 apiVersion: audit.k8s.io/v1
 kind: Policy
-# One event when a request has been answered, one more when a watch begins.
+# Log one event when a request completes, and an additional event when a watch starts.
 omitStages: [RequestReceived]
 rules:
-# Probes, metrics and discovery are many and say nothing.
+# Probes, metrics and discovery are frequent and not worth auditing.
 - level: None
   nonResourceURLs: ["/healthz*", "/livez*", "/readyz*", "/metrics", "/version", "/openapi/*", "/apis", "/apis/*", "/api"]
 - level: Metadata
   resources:
   - group: socialweb.computer
-# Whatever else the server is asked: reviews of access and the like.
+# All other requests, such as access reviews.
 - level: Metadata

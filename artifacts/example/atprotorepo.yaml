@@ -1,5 +1,5 @@
-# Two accounts. The first is ours: its app password is in a Secret of the namespace of
-# credentials, and objects that name no repository have their records there.
+# Two accounts. The first is yours, and stores the records of objects that do not specify a
+# repository. Put its app password in a Secret in the credentials namespace:
 #
 #   kubectl -n infra-credentials create secret generic default.mine \
 #     --from-literal=identifier=did:plc:aaaaaaaaaaaaaaaaaaaaaaaa --from-file=password=FILE
@@ -13,7 +13,7 @@ spec:
     name: mine
   default: true
 ---
-# The second is somebody else's: it can be read, and nothing of it runs here.
+# The second account belongs to another user. It is read-only, and its contracts do not run here.
 apiVersion: socialweb.computer/v1alpha1
 kind: AtprotoRepo
 metadata:

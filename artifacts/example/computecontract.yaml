@@ -1,5 +1,5 @@
-# One contract without a deployment: a fulfiller takes it on. Setting release gives it
-# back; an hour after it was Released or has Failed, it is deleted.
+# A standalone contract for a fulfiller to claim. Set spec.release to release it. It is deleted
+# one hour after it becomes Released or Failed.
 apiVersion: socialweb.computer/v1alpha1
 kind: ComputeContract
 metadata:

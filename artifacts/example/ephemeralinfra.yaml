@@ -1,6 +1,5 @@
-# A deployment that ends by itself: when its contract was released or has failed, after
-# two hours at the latest. What is held then is released, and the object and its record
-# go.
+# A deployment that ends when its contract is released or fails, or after two hours at most. Any
+# remaining guest is then released, and the object and its record are deleted.
 apiVersion: socialweb.computer/v1alpha1
 kind: EphemeralInfra
 metadata:

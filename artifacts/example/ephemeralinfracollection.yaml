@@ -1,5 +1,5 @@
-# The same for records computer.socialweb.ephemeralInfra, to look at: with ObserveOnly
-# nothing of them runs, whatever access to the repository there is.
+# Serves an account's computer.socialweb.ephemeralInfra records. With ObserveOnly, their contracts
+# do not run, regardless of the level of access to the repository.
 apiVersion: socialweb.computer/v1alpha1
 kind: EphemeralInfraCollection
 metadata:

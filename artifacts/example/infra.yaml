@@ -1,8 +1,8 @@
-# A deployment of two contracts. "web" is requested: a ComputeContract infra-shop-web
-# is made for it. "db" is declared only, until somebody sets its state to Requested.
-# Everything but secrets is public in the record at://<did>/computer.socialweb.infra/shop.
-# No guest is requested for "web" until the Secret shop-web exists. Create it, or remove
-# spec.secrets; `kubectl infra tree shop` shows where the requester looks for it.
+# A deployment with two contracts. "web" is requested, so the ComputeContract infra-shop-web is
+# created for it. "db" is staged until you set its state to Requested. Everything but secrets is
+# public in the record at://<did>/computer.socialweb.infra/shop. No guest is requested for "web"
+# until the Secret shop-web exists. Create it, or remove spec.secrets; `kubectl infra tree shop`
+# shows where the requester looks for it.
 apiVersion: socialweb.computer/v1alpha1
 kind: Infra
 metadata:

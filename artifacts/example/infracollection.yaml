@@ -1,6 +1,6 @@
-# Every record computer.socialweb.infra of an account as an Infra of this cluster. The
-# account can be read only, so its contracts don't run here unless somebody who may
-# "execute" this collection sets execution: Follow.
+# Serves each of an account's computer.socialweb.infra records as an Infra. The account is
+# read-only, so its contracts run only if a user with the "execute" verb on this collection sets
+# execution: Follow.
 apiVersion: socialweb.computer/v1alpha1
 kind: InfraCollection
 metadata:

@@ -1,6 +1,6 @@
-# Who has this role may bind the export in workspaces of his, and make workspaces of the type
-# that is released when it is deleted. Nobody has it until you say so:
-# examples/bind-everybody.yaml lets all in.
+# Allows users to bind the export in their workspaces, and to create workspaces of the type that
+# is released on deletion. Not bound by default. examples/bind-everybody.yaml grants it to all
+# authenticated users.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

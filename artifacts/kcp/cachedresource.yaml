@@ -1,5 +1,5 @@
-# Shards read an InfraEndpointSlice from the cache server alone. This brings it there. A
-# workspace can have one CachedResource of a resource, whatever its name.
+# Replicates InfraEndpointSlices to the cache server, the only place where shards read them. A
+# workspace can have only one CachedResource per resource, regardless of its name.
 apiVersion: cache.kcp.io/v1alpha1
 kind: CachedResource
 metadata:

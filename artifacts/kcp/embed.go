@@ -1,6 +1,6 @@
-// Package kcp holds the manifests by which a kcp serves our kinds: those of the provider
-// workspace, and examples of a tenant's. The schemas and the APIExport are generated from
-// the API types by hack/kcpschemas.
+// Package kcp contains the manifests for serving the API through kcp: the provider workspace's
+// manifests and examples for tenants. The schemas and the APIExport are generated from the API types
+// by hack/kcpschemas.
 package kcp
 
 import (

@@ -1,6 +1,6 @@
-# Where a shard finds our server: the APIExport refers to an InfraEndpointSlice, and of it
-# a shard reads status.endpoints[].url alone. There is no status subresource: nobody
-# observes this status, whoever sets up the workspace declares it.
+# Shards find the server through the InfraEndpointSlice that the APIExport refers to. They read
+# only status.endpoints[].url. There is no status subresource, because you set the status yourself
+# when you set up the workspace.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -28,7 +28,7 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: InfraEndpointSlice says at which URLs the shards of a kcp reach an infra-apiserver.
+        description: InfraEndpointSlice lists the URLs at which the shards of a kcp reach an infra-apiserver.
         type: object
         properties:
           apiVersion:
@@ -38,13 +38,13 @@ spec:
           metadata:
             type: object
           status:
-            description: status is what the shards read.
+            description: status contains the endpoints that the shards read.
             type: object
             properties:
               endpoints:
                 description: |-
-                  endpoints of the server. A shard takes the one whose url begins with the shard's
-                  own --shard-virtual-workspace-url: there must be exactly one.
+                  endpoints of the server. A shard uses the endpoint whose url begins with the shard's
+                  own --shard-virtual-workspace-url. Exactly one endpoint must match.
                 type: array
                 x-kubernetes-list-type: atomic
                 items:
@@ -52,10 +52,10 @@ spec:
                   required: [url]
                   properties:
                     url:
-                      description: url of the server's door, without /clusters/… at its end.
+                      description: url is the server's kcp endpoint, without the /clusters/… suffix.
                       type: string
                       minLength: 1
                     shards:
-                      description: 'shards that take this endpoint, where kcp chooses by that: {matchAll: true} is each.'
+                      description: 'shards selects the shards that use this endpoint, if kcp supports selection. {matchAll: true} selects all.'
                       type: object
                       x-kubernetes-preserve-unknown-fields: true

@@ -1,5 +1,5 @@
-# Put your URL here: it begins with what the shards have as --shard-virtual-workspace-url.
-# A kcp whose shards differ in that has one URL for each.
+# Set your URL here. It must start with the shards' --shard-virtual-workspace-url. If shards use
+# different values, add one URL for each value.
 apiVersion: kcp.socialweb.computer/v1alpha1
 kind: InfraEndpointSlice
 metadata:

@@ -1,6 +1,6 @@
-# The most that anybody can do with our kinds in a workspace that binds the export,
-# whatever RBAC says there. kcp asks this workspace's RBAC too, with apis.kcp.io:binding:
-# before the user's name and the names of his groups.
+# The maximum permissions on the exported kinds in any workspace that binds the export, regardless
+# of its RBAC rules. kcp also checks the provider workspace's RBAC, with user and group names
+# prefixed by apis.kcp.io:binding:.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -11,7 +11,7 @@ rules:
 - apiGroups: [socialweb.computer]
   resources: [infras, ephemeralinfras, infracollections, ephemeralinfracollections, atprotorepos]
   verbs: [get, list, watch, create, update, patch, delete, deletecollection]
-# What became of them the server and the controller alone say.
+# Only the server and the controller can write the status.
 - apiGroups: [socialweb.computer]
   resources:
   - infras/status
@@ -20,8 +20,8 @@ rules:
   - ephemeralinfracollections/status
   - atprotorepos/status
   verbs: [get, list, watch]
-# The controller makes them, and who fulfils them answers there: a tenant looks on,
-# reads the logs of the guests, and logs in to them.
+# The controller creates ComputeContracts and the fulfiller updates them. Tenants can view them,
+# read guest logs and log in to guests.
 - apiGroups: [socialweb.computer]
   resources: [computecontracts, computecontracts/status]
   verbs: [get, list, watch]

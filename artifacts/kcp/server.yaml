@@ -1,8 +1,7 @@
-# What the server and the controller do in kcp, with the kubeconfig of --kcp-kubeconfig:
-# they find the export's virtual workspaces, and read there which workspaces bind it, and
-# the Secrets of the claim. Rights in a virtual workspace are those on apiexports/content,
-# for whatever is read there. All they write is that a workspace of the WorkspaceType, which is
-# being deleted, is released.
+# Permissions of the server and the controller in kcp (--kcp-kubeconfig). They discover the
+# export's virtual workspaces, and read the bindings and claimed Secrets there. Permissions on
+# apiexports/content govern all reads in a virtual workspace. Their only write marks a terminating
+# workspace of the WorkspaceType as released.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -33,7 +32,7 @@ rules:
   resources: [workspacetypes]
   resourceNames: [computecontracts]
   verbs: [get, terminate]
-# Only a ServiceAccount of this very workspace does without.
+# Required for every identity except a ServiceAccount of this workspace.
 - nonResourceURLs: [/]
   verbs: [access]
 ---

@@ -1,5 +1,5 @@
-# The type of workspaces that are released when they are deleted: the controller that has
-# this workspace's kubeconfig ends what they hold, and kcp deletes them then.
+# Workspaces of this type are released on deletion. The controller that has this workspace's
+# kubeconfig releases their contracts, and kcp then deletes them.
 apiVersion: tenancy.kcp.io/v1alpha1
 kind: WorkspaceType
 metadata:

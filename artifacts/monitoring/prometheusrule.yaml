@@ -17,7 +17,7 @@ spec:
       labels:
         severity: critical
       annotations:
-        summary: No replica of infra-apiserver answers
+        summary: No replica of infra-apiserver is responding
         description: Infras can be neither read nor written, and the APIService is unavailable.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#down
     - alert: InfraAPIServerReplicaDown
@@ -26,8 +26,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: The replica {{ $labels.instance }} of infra-apiserver does not answer
-        description: The others serve on. It takes part neither in reads nor in elections.
+        summary: The replica {{ $labels.instance }} of infra-apiserver is not responding
+        description: The other replicas continue to serve. This replica serves no reads and takes no part in elections.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#down
     - alert: InfraAPIServerDatabaseBloated
       expr: |
@@ -38,8 +38,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: PostgreSQL keeps {{ $value | humanize }} dead rows of the store
-        description: No vacuum removes them. The store grows, and writes become slow.
+        summary: PostgreSQL has {{ $value | humanize }} dead rows in the store
+        description: Vacuum is not removing them. The store grows, and writes become slow.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#database-bloated
     - alert: InfraAPIServerErrors
       expr: |
@@ -52,7 +52,7 @@ spec:
         severity: warning
       annotations:
         summary: "{{ $value | humanizePercentage }} of the requests for infras fail with 5xx"
-        description: 503 is a PDS that cannot be asked, 504 a write whose outcome is unknown.
+        description: 503 means that a PDS is unavailable. 504 means that the outcome of a write is unknown.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#errors
     - alert: InfraAPIServerPDSUnreachable
       expr: max by (workspace, atprotorepo) (infra_apiserver_repository_reachable{job="infra-apiserver"}) == 0
@@ -60,8 +60,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: No replica reaches the PDS of AtprotoRepo {{ $labels.workspace }}/{{ $labels.atprotorepo }}
-        description: Consistent reads of its workspace answer 503, and so do its writes of declarations.
+        summary: No replica can reach the PDS of AtprotoRepo {{ $labels.workspace }}/{{ $labels.atprotorepo }}
+        description: Consistent reads in its workspace and writes to its declarations return 503.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#pds-unreachable
     - alert: InfraAPIServerPDSSlow
       expr: |
@@ -72,8 +72,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: One in a hundred {{ $labels.method }} takes {{ $value | humanizeDuration }}
-        description: Consistent reads and writes of declarations take as long.
+        summary: At the 99th percentile, {{ $labels.method }} takes {{ $value | humanizeDuration }}
+        description: Consistent reads and writes of declarations are equally slow.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#pds-slow
     - alert: InfraAPIServerStreamDisconnected
       expr: |
@@ -85,7 +85,7 @@ spec:
         severity: warning
       annotations:
         summary: The event source of AtprotoRepo {{ $labels.workspace }}/{{ $labels.atprotorepo }} is not connected
-        description: Watches see edits that are made elsewhere only when somebody reads.
+        description: Watches receive external edits only after a client performs a read.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#stream
     - alert: InfraAPIServerIngestLag
       expr: |
@@ -97,7 +97,7 @@ spec:
         severity: warning
       annotations:
         summary: Commits of AtprotoRepo {{ $labels.workspace }}/{{ $labels.atprotorepo }} have not been ingested for {{ $value | humanizeDuration }}
-        description: Watches and reads from the cache show objects as they were.
+        description: Watches and reads from the cache return stale objects.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#ingest
     - alert: InfraAPIServerConsistentReadsFail
       expr: |
@@ -110,7 +110,7 @@ spec:
         severity: warning
       annotations:
         summary: "{{ $value | humanizePercentage }} of the consistent lists fail"
-        description: The repositories of their workspaces cannot be asked, or are behind.
+        description: The repositories of their workspaces are unavailable, or ingestion is lagging.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#pds-unreachable
     - alert: InfraAPIServerSwapConflictsHigh
       expr: |
@@ -122,8 +122,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: Many writes of {{ $labels.resource }} lose against edits that are made elsewhere
-        description: Each costs write points of the account, and clients get 409.
+        summary: Many writes of {{ $labels.resource }} conflict with external edits
+        description: Each conflict costs write points of the account, and clients get 409.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#conflicts
     - alert: InfraAPIServerWritesUnknown
       expr: sum(increase(infra_apiserver_record_writes_total{job="infra-apiserver",result="unknown"}[15m])) > 5
@@ -131,7 +131,7 @@ spec:
         severity: warning
       annotations:
         summary: The outcome of {{ $value | humanize }} writes in 15 minutes is unknown
-        description: Answers of PDSes are lost. Clients get 504; what became of the writes is found out within their terms.
+        description: PDS responses are being lost, and clients get 504. The server determines the outcome of each write by the deadline of its intent.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#unknown
     - alert: InfraAPIServerWritePointsLow
       expr: min by (workspace, atprotorepo) (infra_apiserver_pds_write_points_left{job="infra-apiserver"}) < 500
@@ -139,7 +139,7 @@ spec:
         severity: warning
       annotations:
         summary: The account of AtprotoRepo {{ $labels.workspace }}/{{ $labels.atprotorepo }} has {{ $value }} write points left
-        description: When none is left, writes of declarations get 429 and statuses are not published until the window ends.
+        description: When the points run out, writes of declarations get 429 and statuses are not published until the window ends.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#write-points
     - alert: InfraAPIServerThrottled
       expr: sum by (reason) (rate(infra_apiserver_pds_requests_refused_total{job="infra-apiserver"}[5m])) > 0.1
@@ -147,7 +147,7 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: Requests to PDSes are held back ({{ $labels.reason }})
+        summary: Requests to PDSes are throttled ({{ $labels.reason }})
         description: Clients get 429.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#throttled
     - alert: InfraAPIServerIntentsStuck
@@ -156,15 +156,15 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: "{{ $value }} writes were left unfinished and can't be settled"
-        description: Declarations of their objects can't be changed. Usually their PDS can't be asked what became of them.
+        summary: "{{ $value }} writes were left unfinished and cannot be resolved"
+        description: The declarations of the affected objects cannot be changed. The usual cause is an unavailable PDS.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#intents
     - alert: InfraAPIServerDecodeErrors
       expr: sum by (collection) (increase(infra_apiserver_record_decode_errors_total{job="infra-apiserver"}[15m])) > 0
       labels:
         severity: info
       annotations:
-        summary: Records of {{ $labels.collection }} that are not valid were read
+        summary: Records of {{ $labels.collection }} failed validation
         description: Their objects keep the last valid declaration and have the condition RecordValid=False.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#invalid
     - alert: InfraAPIServerRepositoryWaiting
@@ -174,7 +174,7 @@ spec:
         severity: warning
       annotations:
         summary: "{{ $value }} AtprotoRepos can't be mounted"
-        description: Consistent reads of their objects answer 503, those from the cache go on. Their conditions say why.
+        description: Consistent reads of their objects return 503, but cached reads still work. Check the conditions of the AtprotoRepos for the cause.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#repository-waiting
     - alert: InfraAPIServerPublisherStalled
       expr: max(infra_apiserver_publisher_oldest_pending_seconds{job="infra-apiserver"}) > 600
@@ -202,8 +202,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: The serving certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}
-        description: It should have been replaced by now. Once it ends, the APIService is unavailable.
+        summary: The serving certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}
+        description: It should have been renewed by now. When it expires, the APIService becomes unavailable.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#certificate
     - alert: InfraAPIServerWorkspaceNearQuota
       expr: |
@@ -220,8 +220,8 @@ spec:
       labels:
         severity: info
       annotations:
-        summary: The workspace {{ $labels.workspace }} has {{ $value | humanizePercentage }} of what it may have
-        description: When it has all, creations are refused there, and further records of its repositories are not served.
+        summary: The workspace {{ $labels.workspace }} has {{ $value | humanizePercentage }} of its quota in use
+        description: At the limit, create requests in the workspace are rejected, and further records of its repositories are not served.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#quota
   - name: infra-controller
     rules:
@@ -231,8 +231,8 @@ spec:
       labels:
         severity: critical
       annotations:
-        summary: No replica of infra-controller answers
-        description: Contracts are neither requested nor released, deadlines pass, and deployments that are deleted stay.
+        summary: No replica of infra-controller is responding
+        description: Contracts are neither requested nor released, deadlines are not enforced, and deployments cannot finish deleting.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#controller-down
     - alert: InfraControllerNoLeader
       expr: sum(leader_election_master_status{job="infra-controller",name="infra-controller"}) == 0
@@ -240,8 +240,8 @@ spec:
       labels:
         severity: critical
       annotations:
-        summary: No replica of infra-controller acts
-        description: None of them gets the Lease infra-controller.
+        summary: No replica of infra-controller is the leader
+        description: No replica can acquire the Lease infra-controller.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#controller-down
     - alert: InfraControllerErrors
       expr: |
@@ -254,7 +254,7 @@ spec:
         severity: warning
       annotations:
         summary: "{{ $value | humanizePercentage }} of the controller's requests to the API fail"
-        description: What it can't read it doesn't act on. Deployments wait, and deadlines with them.
+        description: The controller cannot reconcile objects that it cannot read. Deployments and their deadlines are delayed.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#controller-errors
     - alert: InfraControllerSlow
       expr: |
@@ -264,8 +264,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: One deployment in a hundred waits {{ $value | humanizeDuration }} for the controller
-        description: Contracts are requested, released and ended as much later.
+        summary: At the 99th percentile, a deployment waits {{ $value | humanizeDuration }} for the controller
+        description: Contracts are requested, released and ended with the same delay.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#controller-slow
     - alert: InfraContractsFail
       expr: |
@@ -306,7 +306,7 @@ spec:
         severity: warning
       annotations:
         summary: Guests of {{ $value }} deployments have no ManagedDeployment
-        description: They run on, and count against no capacity or quota. The log of the hosting controller names them.
+        description: The guests keep running and do not count against any capacity or quota. The log of the hosting controller names them.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#orphans
     - alert: InfraWorkspaceGone
       expr: max(infra_controller_workspaces{job="infra-controller",state="gone"}) > 0
@@ -314,8 +314,8 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: "{{ $value }} workspaces with objects don't bind the APIExport any more, or are gone"
-        description: Their objects are kept and what is held runs on, at a cost, until somebody releases them or the workspaces come back.
+        summary: "{{ $value }} workspaces with objects don't bind the APIExport anymore, or were deleted"
+        description: Their objects are kept and you keep paying for their guests until you release them or the workspaces are bound again.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#workspace-gone
     - alert: InfraWorkspacesUnchecked
       expr: |
@@ -326,6 +326,6 @@ spec:
       labels:
         severity: warning
       annotations:
-        summary: kcp hasn't told for half an hour which workspaces bind the APIExport
-        description: Workspaces that go away aren't noticed, and their contracts are requested as before.
+        summary: Listing the kcp workspaces that bind the APIExport has failed for 30 minutes
+        description: Deleted workspaces are not detected, and their contracts are still requested.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#workspaces-unchecked

@@ -1,5 +1,5 @@
-# Tests of rules.yaml in the format of promtool: promtool test rules rules_test.yaml.
-# make verify-monitoring runs them with the engine of Prometheus alone.
+# Tests of rules.yaml in the format of promtool: promtool test rules rules_test.yaml. make
+# verify-monitoring runs them with the Prometheus engine, without promtool.
 rule_files: [rules.yaml]
 evaluation_interval: 1m
 tests:
@@ -100,7 +100,7 @@ tests:
     exp_alerts:
     - exp_labels: {severity: critical}
       exp_annotations:
-        summary: 'No replica of infra-apiserver answers'
+        summary: 'No replica of infra-apiserver is responding'
         description: 'Infras can be neither read nor written, and the APIService is unavailable.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#down'
 - name: nothing is scraped
@@ -115,7 +115,7 @@ tests:
     exp_alerts:
     - exp_labels: {severity: critical}
       exp_annotations:
-        summary: 'No replica of infra-apiserver answers'
+        summary: 'No replica of infra-apiserver is responding'
         description: 'Infras can be neither read nor written, and the APIService is unavailable.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#down'
 - name: one of two replicas answers
@@ -133,8 +133,8 @@ tests:
     exp_alerts:
     - exp_labels: {job: infra-apiserver, instance: b, severity: warning}
       exp_annotations:
-        summary: 'The replica b of infra-apiserver does not answer'
-        description: 'The others serve on. It takes part neither in reads nor in elections.'
+        summary: 'The replica b of infra-apiserver is not responding'
+        description: 'The other replicas continue to serve. This replica serves no reads and takes no part in elections.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#down'
 - name: nothing vacuums the store in PostgreSQL
   interval: 1m
@@ -152,8 +152,8 @@ tests:
     exp_alerts:
     - exp_labels: {severity: warning}
       exp_annotations:
-        summary: 'PostgreSQL keeps 300k dead rows of the store'
-        description: 'No vacuum removes them. The store grows, and writes become slow.'
+        summary: 'PostgreSQL has 300k dead rows in the store'
+        description: 'Vacuum is not removing them. The store grows, and writes become slow.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#database-bloated'
 - name: requests fail
   interval: 1m
@@ -174,7 +174,7 @@ tests:
     - exp_labels: {severity: warning}
       exp_annotations:
         summary: '10% of the requests for infras fail with 5xx'
-        description: '503 is a PDS that cannot be asked, 504 a write whose outcome is unknown.'
+        description: '503 means that a PDS is unavailable. 504 means that the outcome of a write is unknown.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#errors'
 - name: a PDS is away from both replicas, another from one
   interval: 1m
@@ -198,8 +198,8 @@ tests:
     exp_alerts:
     - exp_labels: {workspace: default, atprotorepo: main, severity: warning}
       exp_annotations:
-        summary: 'No replica reaches the PDS of AtprotoRepo default/main'
-        description: 'Consistent reads of its workspace answer 503, and so do its writes of declarations.'
+        summary: 'No replica can reach the PDS of AtprotoRepo default/main'
+        description: 'Consistent reads in its workspace and writes to its declarations return 503.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#pds-unreachable'
   - {eval_time: 30m, alertname: InfraAPIServerStreamDisconnected, exp_alerts: []}
   - {eval_time: 30m, alertname: InfraAPIServerIngestLag, exp_alerts: []}
@@ -223,8 +223,8 @@ tests:
     exp_alerts:
     - exp_labels: {method: com.atproto.repo.putRecord, severity: warning}
       exp_annotations:
-        summary: 'One in a hundred com.atproto.repo.putRecord takes 4.6s'
-        description: 'Consistent reads and writes of declarations take as long.'
+        summary: 'At the 99th percentile, com.atproto.repo.putRecord takes 4.6s'
+        description: 'Consistent reads and writes of declarations are equally slow.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#pds-slow'
 - name: an event source is not connected, and the views are behind
   interval: 1m
@@ -244,7 +244,7 @@ tests:
     - exp_labels: {workspace: default, atprotorepo: main, severity: warning}
       exp_annotations:
         summary: 'The event source of AtprotoRepo default/main is not connected'
-        description: 'Watches see edits that are made elsewhere only when somebody reads.'
+        description: 'Watches receive external edits only after a client performs a read.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#stream'
   - eval_time: 20m
     alertname: InfraAPIServerIngestLag
@@ -252,7 +252,7 @@ tests:
     - exp_labels: {workspace: default, atprotorepo: main, severity: warning}
       exp_annotations:
         summary: 'Commits of AtprotoRepo default/main have not been ingested for 20m 0s'
-        description: 'Watches and reads from the cache show objects as they were.'
+        description: 'Watches and reads from the cache return stale objects.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#ingest'
 - name: consistent reads fail
   interval: 1m
@@ -269,7 +269,7 @@ tests:
     - exp_labels: {severity: warning}
       exp_annotations:
         summary: '25% of the consistent lists fail'
-        description: 'The repositories of their workspaces cannot be asked, or are behind.'
+        description: 'The repositories of their workspaces are unavailable, or ingestion is lagging.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#pds-unreachable'
 - name: another client writes the same records
   interval: 1m
@@ -289,8 +289,8 @@ tests:
     exp_alerts:
     - exp_labels: {resource: infras, severity: warning}
       exp_annotations:
-        summary: 'Many writes of infras lose against edits that are made elsewhere'
-        description: 'Each costs write points of the account, and clients get 409.'
+        summary: 'Many writes of infras conflict with external edits'
+        description: 'Each conflict costs write points of the account, and clients get 409.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#conflicts'
 - name: answers are lost
   interval: 1m
@@ -307,7 +307,7 @@ tests:
     - exp_labels: {severity: warning}
       exp_annotations:
         summary: 'The outcome of 15 writes in 15 minutes is unknown'
-        description: 'Answers of PDSes are lost. Clients get 504; what became of the writes is found out within their terms.'
+        description: 'PDS responses are being lost, and clients get 504. The server determines the outcome of each write by the deadline of its intent.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#unknown'
 - name: an account runs out of write points
   interval: 1m
@@ -326,7 +326,7 @@ tests:
     - exp_labels: {workspace: default, atprotorepo: main, severity: warning}
       exp_annotations:
         summary: 'The account of AtprotoRepo default/main has 499 write points left'
-        description: 'When none is left, writes of declarations get 429 and statuses are not published until the window ends.'
+        description: 'When the points run out, writes of declarations get 429 and statuses are not published until the window ends.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#write-points'
   - {eval_time: 6m, alertname: InfraAPIServerThrottled, exp_alerts: []}
   - {eval_time: 30m, alertname: InfraAPIServerWritePointsLow, exp_alerts: []}
@@ -335,7 +335,7 @@ tests:
     exp_alerts:
     - exp_labels: {reason: account_paused, severity: warning}
       exp_annotations:
-        summary: 'Requests to PDSes are held back (account_paused)'
+        summary: 'Requests to PDSes are throttled (account_paused)'
         description: 'Clients get 429.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#throttled'
 - name: intents stay
@@ -352,8 +352,8 @@ tests:
     exp_alerts:
     - exp_labels: {severity: warning}
       exp_annotations:
-        summary: '2 writes were left unfinished and can''t be settled'
-        description: 'Declarations of their objects can''t be changed. Usually their PDS can''t be asked what became of them.'
+        summary: '2 writes were left unfinished and cannot be resolved'
+        description: 'The declarations of the affected objects cannot be changed. The usual cause is an unavailable PDS.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#intents'
 - name: somebody writes invalid records
   interval: 1m
@@ -367,7 +367,7 @@ tests:
     exp_alerts:
     - exp_labels: {collection: computer.socialweb.infra, severity: info}
       exp_annotations:
-        summary: 'Records of computer.socialweb.infra that are not valid were read'
+        summary: 'Records of computer.socialweb.infra failed validation'
         description: 'Their objects keep the last valid declaration and have the condition RecordValid=False.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#invalid'
   - {eval_time: 30m, alertname: InfraAPIServerDecodeErrors, exp_alerts: []}
@@ -384,7 +384,7 @@ tests:
     - exp_labels: {severity: warning}
       exp_annotations:
         summary: '1 AtprotoRepos can''t be mounted'
-        description: 'Consistent reads of their objects answer 503, those from the cache go on. Their conditions say why.'
+        description: 'Consistent reads of their objects return 503, but cached reads still work. Check the conditions of the AtprotoRepos for the cause.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#repository-waiting'
 - name: statuses are not published
   interval: 1m
@@ -434,8 +434,8 @@ tests:
     exp_alerts:
     - exp_labels: {instance: a, severity: warning}
       exp_annotations:
-        summary: 'The serving certificate of a ends in 9d 22h 40m 0s'
-        description: 'It should have been replaced by now. Once it ends, the APIService is unavailable.'
+        summary: 'The serving certificate of a expires in 9d 22h 40m 0s'
+        description: 'It should have been renewed by now. When it expires, the APIService becomes unavailable.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#certificate'
 - name: a controller that is well
   interval: 1m
@@ -518,16 +518,16 @@ tests:
     exp_alerts:
     - exp_labels: {severity: critical}
       exp_annotations:
-        summary: No replica of infra-controller answers
-        description: Contracts are neither requested nor released, deadlines pass, and deployments that are deleted stay.
+        summary: No replica of infra-controller is responding
+        description: Contracts are neither requested nor released, deadlines are not enforced, and deployments cannot finish deleting.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#controller-down
   - eval_time: 10m
     alertname: InfraControllerNoLeader
     exp_alerts:
     - exp_labels: {severity: critical}
       exp_annotations:
-        summary: No replica of infra-controller acts
-        description: None of them gets the Lease infra-controller.
+        summary: No replica of infra-controller is the leader
+        description: No replica can acquire the Lease infra-controller.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#controller-down
   - eval_time: 40m
     alertname: InfraControllerErrors
@@ -535,15 +535,15 @@ tests:
     - exp_labels: {severity: warning}
       exp_annotations:
         summary: 25% of the controller's requests to the API fail
-        description: What it can't read it doesn't act on. Deployments wait, and deadlines with them.
+        description: The controller cannot reconcile objects that it cannot read. Deployments and their deadlines are delayed.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#controller-errors
   - eval_time: 40m
     alertname: InfraControllerSlow
     exp_alerts:
     - exp_labels: {severity: warning}
       exp_annotations:
-        summary: One deployment in a hundred waits 1m 30s for the controller
-        description: Contracts are requested, released and ended as much later.
+        summary: At the 99th percentile, a deployment waits 1m 30s for the controller
+        description: Contracts are requested, released and ended with the same delay.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#controller-slow
   - eval_time: 40m
     alertname: InfraContractsFail
@@ -559,23 +559,23 @@ tests:
     - exp_labels: {severity: warning}
       exp_annotations:
         summary: Guests of 3 deployments have no ManagedDeployment
-        description: They run on, and count against no capacity or quota. The log of the hosting controller names them.
+        description: The guests keep running and do not count against any capacity or quota. The log of the hosting controller names them.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#orphans
   - eval_time: 61m
     alertname: InfraWorkspaceGone
     exp_alerts:
     - exp_labels: {severity: warning}
       exp_annotations:
-        summary: "2 workspaces with objects don't bind the APIExport any more, or are gone"
-        description: Their objects are kept and what is held runs on, at a cost, until somebody releases them or the workspaces come back.
+        summary: "2 workspaces with objects don't bind the APIExport anymore, or were deleted"
+        description: Their objects are kept and you keep paying for their guests until you release them or the workspaces are bound again.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#workspace-gone
   - eval_time: 75m
     alertname: InfraWorkspacesUnchecked
     exp_alerts:
     - exp_labels: {severity: warning}
       exp_annotations:
-        summary: kcp hasn't told for half an hour which workspaces bind the APIExport
-        description: Workspaces that go away aren't noticed, and their contracts are requested as before.
+        summary: Listing the kcp workspaces that bind the APIExport has failed for 30 minutes
+        description: Deleted workspaces are not detected, and their contracts are still requested.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#workspaces-unchecked
 - name: workspaces are nearly full
   interval: 1m
@@ -603,13 +603,13 @@ tests:
     exp_alerts:
     - exp_labels: {workspace: one, severity: info}
       exp_annotations:
-        summary: 'The workspace one has 95% of what it may have'
-        description: 'When it has all, creations are refused there, and further records of its repositories are not served.'
+        summary: 'The workspace one has 95% of its quota in use'
+        description: 'At the limit, create requests in the workspace are rejected, and further records of its repositories are not served.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#quota'
     - exp_labels: {workspace: two, severity: info}
       exp_annotations:
-        summary: 'The workspace two has 100% of what it may have'
-        description: 'When it has all, creations are refused there, and further records of its repositories are not served.'
+        summary: 'The workspace two has 100% of its quota in use'
+        description: 'At the limit, create requests in the workspace are rejected, and further records of its repositories are not served.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#quota'
 - name: guests without a ComputeContract
   interval: 1m

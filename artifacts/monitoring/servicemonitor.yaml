@@ -1,6 +1,6 @@
-# For the Prometheus Operator. Prometheus reads /metrics of each replica with the
-# token of its own ServiceAccount, which the ClusterRoleBinding lets in: change its
-# subject to yours. The certificate is checked against what the APIService trusts.
+# For the Prometheus Operator. Prometheus scrapes /metrics on each replica with its ServiceAccount
+# token. Set the subject of the ClusterRoleBinding to that ServiceAccount. The serving certificate
+# is verified against the CA that the APIService trusts.
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
@@ -10,7 +10,7 @@ metadata:
     app.kubernetes.io/component: apiserver
     app.kubernetes.io/name: infra-apiserver
 spec:
-  # The job's name, infra-apiserver, is the Service's: rules and dashboard count on it.
+  # The job name, infra-apiserver, comes from the Service. The rules and dashboard depend on it.
   selector:
     matchLabels:
       app.kubernetes.io/component: apiserver
@@ -55,7 +55,8 @@ subjects:
   name: prometheus-k8s
   namespace: monitoring
 ---
-# The controller: two pods, of which one acts. It serves metrics over HTTP, to everybody.
+# The controller has two pods, one of which is the leader. It serves metrics over HTTP without
+# authentication.
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
@@ -65,7 +66,7 @@ metadata:
     app.kubernetes.io/component: controller
     app.kubernetes.io/name: infra-apiserver
 spec:
-  # The job's name, infra-controller, is the Service's.
+  # The job name, infra-controller, comes from the Service.
   selector:
     matchLabels:
       app.kubernetes.io/component: controller

@@ -1,4 +1,4 @@
-// Package registry holds what the registries of all kinds share: storage keys
-// that carry the workspace, rules of metadata, the status subresource and the
-// table of printer columns. The packages below it hold one strategy each.
+// Package registry contains the code shared by the registries of all kinds: workspace-aware storage
+// keys, metadata rules, the status subresource and printer columns. Its subpackages implement the
+// strategies.
 package registry

@@ -1,5 +1,5 @@
-# What every deployment has. It lacks an etcd: use it with a component, as
-# ../default does.
+# Resources common to all installations. The base does not include etcd, so combine it with a
+# component, as ../default does.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

@@ -1,4 +1,4 @@
-# Where the server runs. Its pods keep to the strictest standard.
+# The server's namespace. Its pods meet the restricted Pod Security Standard.
 apiVersion: v1
 kind: Namespace
 metadata:

@@ -1,4 +1,4 @@
-# Everything in the cluster, with a certificate that the server renews itself.
+# A complete in-cluster installation, with a certificate that the server renews itself.
 apiVersion: kustomize.config.k8s.io/v1beta1
 components:
 - ../components/etcd

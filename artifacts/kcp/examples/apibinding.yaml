@@ -1,5 +1,5 @@
-# In the tenant's workspace. The claim lets the server read those Secrets of it that have
-# the label, and no others.
+# Apply in the tenant's workspace. The permission claim lets the server read only the Secrets that
+# have the label.
 apiVersion: apis.kcp.io/v1alpha2
 kind: APIBinding
 metadata:

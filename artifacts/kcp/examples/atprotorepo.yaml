@@ -1,4 +1,4 @@
-# The account whose records the objects of this workspace are.
+# The account that stores the records of this workspace's objects.
 apiVersion: socialweb.computer/v1alpha1
 kind: AtprotoRepo
 metadata:

@@ -1,4 +1,4 @@
-# In the provider workspace: whoever kcp knows may bind the export.
+# Apply in the provider workspace to let any authenticated user bind the export.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:

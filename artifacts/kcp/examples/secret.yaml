@@ -1,5 +1,5 @@
-# Credentials of an account, in the namespace of --credentials-kcp-namespace: an app
-# password, not the account's own.
+# Account credentials, in the namespace set by --credentials-kcp-namespace. Use an app password,
+# not the account's main password.
 apiVersion: v1
 kind: Secret
 metadata:

@@ -1,5 +1,5 @@
-# A workspace of a tenant, made in its parent. Its type is of the provider workspace: put the
-# path of yours.
+# A tenant workspace. Create it in the parent workspace, and set the type's path to your provider
+# workspace.
 apiVersion: tenancy.kcp.io/v1alpha1
 kind: Workspace
 metadata:

@@ -1,4 +1,4 @@
-# The controller keeps all workspaces, and releases what a deleted one holds.
+# The controller manages all workspaces and releases the contracts of deleted workspaces.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -1,11 +1,12 @@
-# For the Helm chart in the cluster beside a kcp, after your own values, whose lists of the same
-# names these replace. The Secret kcp has client-ca.crt, provider.kubeconfig and server.kubeconfig.
+# Helm values for serving a kcp. Pass this file after your own values. Its lists replace your
+# lists of the same name. The Secret kcp must contain client-ca.crt, provider.kubeconfig and
+# server.kubeconfig.
 extraArgs:
-- --kcp-shard-client-ca-file=/etc/kcp/client-ca.crt # who signs the shards' client certificates
+- --kcp-shard-client-ca-file=/etc/kcp/client-ca.crt # the CA of the shards' client certificates
 - --kcp-shard-allowed-names=system:kcp:shard:* # their common names
 - --workspaces # for the controller
-- --kcp-kubeconfig=/etc/kcp/provider.kubeconfig # which workspaces are gone
-- --credentials-kcp-namespace=default # of each workspace
+- --kcp-kubeconfig=/etc/kcp/provider.kubeconfig # detects deleted workspaces
+- --credentials-kcp-namespace=default # in each workspace
 extraVolumes:
 - name: kcp
   secret: {secretName: kcp}

@@ -1,7 +1,6 @@
-// Package hosting holds the internal types of the API group
-// hosting.socialweb.computer: what the server works with, whichever version a
-// client speaks. Package v1alpha1 is what clients see; the fields are the same, and
-// are documented there for users.
+// Package hosting contains the internal types of the API group hosting.socialweb.computer. The server
+// uses them regardless of the version that a client requests. Package v1alpha1 has the same fields and
+// documents them for users.
 //
 // +k8s:deepcopy-gen=package
 // +groupName=hosting.socialweb.computer

@@ -5,29 +5,30 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// PricePeriod is what a price is for.
+// PricePeriod is the period that a price covers.
 type PricePeriod string
 
 const (
-	// PerHour is for each hour.
+	// PerHour is an hourly price.
 	PerHour PricePeriod = "Hour"
-	// PerDay is for each day.
+	// PerDay is a daily price.
 	PerDay PricePeriod = "Day"
-	// PerMonth is for each month.
+	// PerMonth is a monthly price.
 	PerMonth PricePeriod = "Month"
 )
 
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
 
-// ComputeOffer says which guests an account offers to others, and to whom. The bidder
-// publishes it, bids by it, and makes a ManagedDeployment of each bid that is awarded.
+// ComputeOffer describes the guests that an account offers and who can request them. The bidder
+// publishes the offer, bids on matching requests, and creates a ManagedDeployment for each awarded
+// bid.
 type ComputeOffer struct {
 	metav1.TypeMeta
 	// Standard object's metadata.
 	metav1.ObjectMeta
-	// spec is what is offered.
+	// spec defines the offer.
 	Spec ComputeOfferSpec
-	// status is what was made of it. The bidder writes it.
+	// status is the observed state of the offer. The bidder writes it.
 	Status ComputeOfferStatus
 }
 
@@ -38,50 +39,49 @@ type ComputeOfferList struct {
 	metav1.TypeMeta
 	// Standard list's metadata.
 	metav1.ListMeta
-	// items of the list.
+	// items is the list of objects.
 	Items []ComputeOffer
 }
 
-// ComputeOfferSpec is what is offered.
+// ComputeOfferSpec defines an offer.
 type ComputeOfferSpec struct {
-	// repoRef names the AtprotoRepo whose account offers. It can't change.
+	// repoRef names the AtprotoRepo whose account makes the offer. It is immutable.
 	RepoRef RepoReference
 	// provider is the name of the provider that runs the guests, a DNS-1123 label.
 	Provider string
-	// region of the provider, a DNS-1123 label. Empty: the provider has one only.
+	// region is the provider's region, a DNS-1123 label. Leave it empty if the provider has only one
+	// region.
 	Region string
-	// images that a guest can start from, 1 to 64, with unique names. The first is for
-	// those who ask for none.
+	// images lists the available guest images, 1 to 64, with unique names. The first is the default.
 	Images []OfferedImage
-	// capacity is what all guests of the offer may have together. Absent, in whole or in
-	// part: there is no bound.
+	// capacity limits the total resources of all guests of the offer. An omitted resource is unlimited.
 	Capacity *OfferedCapacity
-	// largestGuest is what one guest may have. Absent, in whole or in part: as much as
+	// largestGuest limits the resources of a single guest. An omitted resource is limited only by
 	// capacity.
 	LargestGuest *GuestSize
-	// price of a guest. Absent: it costs nothing.
+	// price is the price of one guest. If omitted, guests are free.
 	Price *Price
-	// address at which the guests are reached: a host name or an IP address. Empty: the
-	// provider's own.
+	// address is the host name or IP address at which guests are reachable. Defaults to the provider's
+	// address.
 	Address string
-	// requesters are the accounts (DIDs) that may have guests, or "*" for anyone. Empty:
-	// nobody. At most 1024.
+	// requesters lists the accounts (DIDs) that can request guests, at most 1024. Use "*" to allow any
+	// account. If empty, no account is allowed.
 	Requesters []string
-	// guestsPerRequester is how many guests each account may have at once, 1 to 10000.
+	// guestsPerRequester is the maximum number of concurrent guests per account, 1 to 10000.
 	GuestsPerRequester *int32
-	// keepUnreachableSeconds is how long a guest is kept whose requester can't be
-	// reached, in seconds: 604800 (7 days) to 315360000, 2592000 (30 days) by default.
+	// keepUnreachableSeconds is how long a guest is kept while its requester is unreachable, in seconds:
+	// 604800 (7 days) to 315360000, 2592000 (30 days) by default.
 	KeepUnreachableSeconds *int32
-	// drain takes no more guests, and ends those that there are at a time that their
-	// requesters are told beforehand. Absent: they stay.
+	// drain stops accepting new guests and schedules the deletion of existing guests. Their requesters are
+	// notified in advance. If omitted, guests keep running.
 	Drain *Drain
 }
 
-// Drain is the announced end of all guests of an offer.
+// Drain schedules the deletion of all guests of an offer.
 type Drain struct {
-	// at is when the guests are ended.
+	// at is the time at which the guests are deleted.
 	At metav1.Time
-	// reason that their requesters are told, in public records, at most 256 bytes.
+	// reason explains the drain to requesters, at most 256 bytes. It is published in public records.
 	Reason string
 }
 
@@ -91,20 +91,21 @@ type RepoReference struct {
 	Name string
 }
 
-// OfferedImage is what a guest can start from.
+// OfferedImage is an image that guests can start from.
 type OfferedImage struct {
-	// name that a contract asks for by its image, at most 253 bytes without spaces.
+	// name is the value that selects this image in a contract's image field, at most 253 bytes without
+	// spaces.
 	Name string
-	// source of the image, as the provider calls it, at most 2048 bytes. Empty: the
-	// provider's own.
+	// source is the provider-specific image reference, at most 2048 bytes. If empty, the provider uses its
+	// default image.
 	Source string
-	// description for people, at most 1024 bytes.
+	// description is a human-readable description, at most 1024 bytes.
 	Description string
 }
 
-// GuestSize is what a guest has.
+// GuestSize describes the resources of one guest.
 type GuestSize struct {
-	// cpu cores, 1m to 4096.
+	// cpu is the number of CPU cores, 1m to 4096.
 	CPU *resource.Quantity
 	// memory in bytes, 1Mi to 64Ti.
 	Memory *resource.Quantity
@@ -112,44 +113,44 @@ type GuestSize struct {
 	Storage *resource.Quantity
 }
 
-// OfferedCapacity is what all guests of an offer may have together.
+// OfferedCapacity limits the total resources of all guests of an offer.
 type OfferedCapacity struct {
-	// cpu cores, 1m to 1M.
+	// cpu is the total number of CPU cores, 1m to 1M.
 	CPU *resource.Quantity
 	// memory in bytes, 1Mi to 1Ei.
 	Memory *resource.Quantity
 	// storage in bytes, 1Mi to 1Ei.
 	Storage *resource.Quantity
-	// guests, 0 to 100000. 0 takes no more, and keeps those that are there.
+	// guests is the maximum number of guests, 0 to 100000. Set it to 0 to refuse new guests and keep
+	// existing ones.
 	Guests *int32
 }
 
-// Price of a guest.
+// Price is the price of one guest.
 type Price struct {
-	// amount in the currency, like "0.05": at most 12 digits before the point and 9
-	// after it.
+	// amount is a decimal number such as "0.05", with at most 12 digits before the point and 9 after it.
 	Amount string
-	// currency by its three letters (ISO 4217), like EUR.
+	// currency is a three-letter ISO 4217 code, such as EUR.
 	Currency string
-	// per is what the amount is for: Hour, Day or Month.
+	// per is the period that the amount covers: Hour, Day or Month.
 	Per PricePeriod
 }
 
-// ComputeOfferStatus is what was made of an offer.
+// ComputeOfferStatus is the observed state of an offer.
 type ComputeOfferStatus struct {
-	// observedGeneration is the metadata.generation that was published last.
+	// observedGeneration is the metadata.generation that was most recently published.
 	ObservedGeneration int64
-	// did of the account that offers.
+	// did is the DID of the account that makes the offer.
 	DID string
 	// offering is the record in which the offer is published.
 	Offering *RecordReference
-	// guests is how many guests the offer has.
+	// guests is the current number of guests of the offer.
 	Guests int32
 	// conditions of the offer: Ready.
 	Conditions []metav1.Condition
 }
 
-// RecordReference names a record as it was at some time.
+// RecordReference identifies a specific version of a record.
 type RecordReference struct {
 	// uri is the record's at-uri.
 	URI string

@@ -4,41 +4,40 @@ import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
 
-// ManagedDeploymentLease asks for the right to tell a provider what a ManagedDeployment
-// wants, renews it or gives it back. It is sent to the subresource lease, and isn't kept
-// as an object: it lasts by the clock of the server's store.
+// ManagedDeploymentLease acquires, renews or releases the exclusive right to call the provider for a
+// ManagedDeployment. You send it to the lease subresource, and it is not stored as an object. The
+// clock of the server's store determines when the lease expires.
 type ManagedDeploymentLease struct {
 	metav1.TypeMeta
-	// Standard object's metadata. Its name may be left out.
+	// Standard object's metadata. The name is optional.
 	metav1.ObjectMeta
-	// spec is what is asked for.
+	// spec contains the parameters of the request.
 	Spec ManagedDeploymentLeaseSpec
-	// status is what was granted.
+	// status describes the granted lease.
 	Status ManagedDeploymentLeaseStatus
 }
 
-// ManagedDeploymentLeaseSpec is what is asked for.
+// ManagedDeploymentLeaseSpec contains the parameters of a lease request.
 type ManagedDeploymentLeaseSpec struct {
-	// holder says who asks, for those who have to wait: at most 253 bytes.
+	// holder identifies the caller, at most 253 bytes. It is reported to other callers that wait for the
+	// lease.
 	Holder string
-	// host that the holder can reach the disks of, at most 253 bytes. It must be the
-	// deployment's status.host, where that is set.
+	// host is the host whose disks the holder can access, at most 253 bytes. It must match the
+	// deployment's status.host if that field is set.
 	Host string
 	// ledgerToken is the highest token that the provider has seen. The lease gets a
 	// higher one.
 	LedgerToken int64
-	// fencingToken of the lease that is to be renewed or given back. Absent: another one
-	// is asked for.
+	// fencingToken identifies the lease to renew or release. Omit it to acquire a new lease.
 	FencingToken int64
-	// release gives the lease back.
+	// release releases the lease if true.
 	Release bool
 }
 
-// ManagedDeploymentLeaseStatus is what was granted.
+// ManagedDeploymentLeaseStatus describes a granted lease.
 type ManagedDeploymentLeaseStatus struct {
-	// fencingToken of the lease. No other lease of the deployment ever has it.
+	// fencingToken is the token of the lease. It is unique among all leases of the deployment.
 	FencingToken int64
-	// durationSeconds is how long the lease lasts from when it was asked for, unless it
-	// is renewed.
+	// durationSeconds is how long the lease lasts from the time of the request, unless it is renewed.
 	DurationSeconds int32
 }

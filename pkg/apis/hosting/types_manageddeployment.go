@@ -5,51 +5,51 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// DeploymentPhase sums up the guests of a ManagedDeployment.
+// DeploymentPhase summarizes the state of the guests of a ManagedDeployment.
 type DeploymentPhase string
 
 const (
-	// DeploymentPending says that no provider has been told yet.
+	// DeploymentPending means that no provider has been called yet.
 	DeploymentPending DeploymentPhase = "Pending"
-	// DeploymentProvisioning says that a provider makes the guests.
+	// DeploymentProvisioning means that the provider is creating the guests.
 	DeploymentProvisioning DeploymentPhase = "Provisioning"
-	// DeploymentReady says that every guest runs and answers.
+	// DeploymentReady means that every guest is running and responding.
 	DeploymentReady DeploymentPhase = "Ready"
-	// DeploymentDegraded says that guests which were there don't answer now.
+	// DeploymentDegraded means that existing guests have stopped responding.
 	DeploymentDegraded DeploymentPhase = "Degraded"
-	// DeploymentEnded says that every guest has powered itself off, which is final.
+	// DeploymentEnded means that every guest has powered itself off. This phase is final.
 	DeploymentEnded DeploymentPhase = "Ended"
-	// DeploymentFailed says that the guests can't be made, or are lost:
-	// status.diagnosticCode says why.
+	// DeploymentFailed means that the guests cannot be created or are lost. See status.diagnosticCode for
+	// the cause.
 	DeploymentFailed DeploymentPhase = "Failed"
 )
 
-// GuestPhase is how a guest is.
+// GuestPhase is the lifecycle phase of a guest.
 type GuestPhase string
 
 const (
-	// GuestStarting says that the guest was started and doesn't answer yet.
+	// GuestStarting means that the guest was started but is not responding yet.
 	GuestStarting GuestPhase = "Starting"
-	// GuestRunning says that the guest answers ssh.
+	// GuestRunning means that the guest accepts SSH connections.
 	GuestRunning GuestPhase = "Running"
-	// GuestEnded says that the guest has powered itself off. It is never started again.
+	// GuestEnded means that the guest has powered itself off. It is never started again.
 	GuestEnded GuestPhase = "Ended"
-	// GuestLost says that the guest was stopped from outside, and will be started again
-	// with its disk; or that its disk is gone, if the deployment has Failed.
+	// GuestLost means that the guest was stopped externally and will be restarted with its disk. If the
+	// deployment is Failed, the disk is lost.
 	GuestLost GuestPhase = "Lost"
 )
 
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
 
-// ManagedDeployment is what a provider is to run for a tenant. The hosting controller
-// keeps it so.
+// ManagedDeployment describes the guests that a provider runs for a tenant. The hosting controller
+// reconciles it.
 type ManagedDeployment struct {
 	metav1.TypeMeta
 	// Standard object's metadata.
 	metav1.ObjectMeta
-	// spec is what is wanted.
+	// spec is the desired state.
 	Spec ManagedDeploymentSpec
-	// status is what was observed. The hosting controller writes it.
+	// status is the observed state. The hosting controller writes it.
 	Status ManagedDeploymentStatus
 }
 
@@ -60,58 +60,55 @@ type ManagedDeploymentList struct {
 	metav1.TypeMeta
 	// Standard list's metadata.
 	metav1.ListMeta
-	// items of the list.
+	// items is the list of objects.
 	Items []ManagedDeployment
 }
 
-// ManagedDeploymentSpec is what is wanted of a provider.
+// ManagedDeploymentSpec is the desired state of a ManagedDeployment.
 type ManagedDeploymentSpec struct {
-	// tenant is the account (DID) that the guests are for. It can't change.
+	// tenant is the account (DID) that uses the guests. It is immutable.
 	Tenant string
-	// provider is the name of the provider that runs the guests, a DNS-1123 label. It
-	// can't change.
+	// provider is the name of the provider that runs the guests, a DNS-1123 label. It is immutable.
 	Provider string
-	// region of the provider, a DNS-1123 label. Empty: the provider has one only. It
-	// can't change.
+	// region is the provider's region, a DNS-1123 label. Leave it empty if the provider has only one
+	// region. It is immutable.
 	Region string
-	// identity is what the provider knows the guests by, and what their names begin
-	// with: a DNS-1123 label of at most 40 characters. It can't change, and is used
-	// once: an identity whose guests were deleted never gets others.
+	// identity identifies the guests to the provider and is the prefix of their names. It is a DNS-1123
+	// label of at most 40 characters. It is immutable and cannot be reused after its guests are deleted.
 	Identity string
-	// paused leaves the guests as they are: nothing is made, changed or started again
-	// until it is false. A deletion goes on.
+	// paused prevents guests from being created, changed or restarted. It does not prevent deletion.
 	Paused bool
-	// deleteProtection refuses to delete the deployment, until it is false, or the annotation
-	// hosting.socialweb.computer/delete-generation names its metadata.generation.
+	// deleteProtection prevents the deletion of the deployment, unless the annotation
+	// hosting.socialweb.computer/delete-generation equals its metadata.generation.
 	DeleteProtection bool
-	// sshAuthorizedKeys are lines of an authorized_keys file: who may log in to the
-	// guests. At most 64, each at most 8192 bytes.
+	// sshAuthorizedKeys lists the public keys that can log in to the guests, in authorized_keys format. At
+	// most 64 keys are allowed, each at most 8192 bytes.
 	SSHAuthorizedKeys []string
-	// workloads are the kinds of guests, 1 to 32, with unique names. All together have
-	// 1024 guests at most.
+	// workloads lists groups of identical guests, 1 to 32, with unique names. They can contain at most
+	// 1024 guests in total.
 	Workloads []Workload
 }
 
-// Workload is a number of guests that are alike.
+// Workload is a group of identical guests.
 type Workload struct {
 	// name of the workload, a DNS-1123 label of at most 16 characters.
 	Name string
-	// image that the guests start from, as the provider calls it, at most 2048 bytes.
-	// Empty: the provider's own.
+	// image is the provider-specific reference to the guests' image, at most 2048 bytes. If empty, the
+	// provider uses its default image.
 	Image string
-	// replicas is how many guests there are, 1 to 256.
+	// replicas is the number of guests, 1 to 256.
 	Replicas *int32
-	// cpu cores of each guest, 1m to 4096. Absent: the provider's own choice.
+	// cpu is the number of CPU cores of each guest, 1m to 4096. If omitted, the provider chooses.
 	CPU *resource.Quantity
-	// memory of each guest in bytes, 1Mi to 64Ti. Absent: the provider's own choice.
+	// memory of each guest in bytes, 1Mi to 64Ti. If omitted, the provider chooses.
 	Memory *resource.Quantity
-	// storage of each guest in bytes, 1Mi to 1Pi. Absent: the provider's own choice.
+	// storage of each guest in bytes, 1Mi to 1Pi. If omitted, the provider chooses.
 	Storage *resource.Quantity
-	// ports of each guest that are reachable from outside, beside that of ssh: at most
-	// 32, with unique names and numbers.
+	// ports lists the ports that each guest exposes in addition to SSH, at most 32, with unique names and
+	// numbers.
 	Ports []WorkloadPort
-	// secretReferences name secrets in a store of the provider, which it gives to each
-	// guest. No value of one ever stands here. At most 32.
+	// secretReferences lists secrets in the provider's secret stores, at most 32. The provider delivers
+	// them to each guest. This field never contains secret values.
 	SecretReferences []SecretReference
 }
 
@@ -123,69 +120,68 @@ type WorkloadPort struct {
 	Port int32
 }
 
-// SecretReference names a secret in a store of the provider.
+// SecretReference names a secret in one of the provider's secret stores.
 type SecretReference struct {
-	// store of the secret, a DNS-1123 subdomain.
+	// store is the name of the secret store, a DNS-1123 subdomain.
 	Store string
 	// name of the secret in the store, at most 253 bytes.
 	Name string
-	// version of the secret, at most 253 bytes. Empty: the newest.
+	// version of the secret, at most 253 bytes. Defaults to the latest version.
 	Version string
 }
 
-// ManagedDeploymentStatus is what was observed of the guests.
+// ManagedDeploymentStatus is the observed state of the guests.
 type ManagedDeploymentStatus struct {
-	// observedGeneration is the metadata.generation that the provider has carried out
-	// last.
+	// observedGeneration is the metadata.generation that the provider most recently applied.
 	ObservedGeneration int64
 	// phase of the deployment: Pending, Provisioning, Ready, Degraded, Ended or Failed.
 	Phase DeploymentPhase
-	// fencingToken is that of the last lease. A write of the status must name it as it
-	// is, and a provider refuses any lower one than it has seen.
+	// fencingToken is the token of the most recent lease. A status update must include the current value.
+	// A provider rejects any token lower than the highest it has seen.
 	FencingToken int64
-	// host whose own disk the guests are on. Once it is set, only the controller of that
-	// host gets the lease.
+	// host is the host whose local disk stores the guests. Once it is set, only the controller of that
+	// host can acquire the lease.
 	Host string
-	// planFingerprint is that of the plan that the provider was given last.
+	// planFingerprint is the fingerprint of the plan most recently sent to the provider.
 	PlanFingerprint string
-	// diagnosticCode says in one word what keeps the deployment from being Ready. What a
-	// provider said stands in the controller's log alone.
+	// diagnosticCode is a machine-readable reason why the deployment is not Ready. The provider's error
+	// message appears only in the controller's log.
 	DiagnosticCode string
-	// guests of the deployment, by name.
+	// guests lists the status of each guest by name.
 	Guests []GuestStatus
 	// conditions of the deployment: Ready.
 	Conditions []metav1.Condition
 }
 
-// GuestStatus is what was observed of a guest.
+// GuestStatus is the observed state of a guest.
 type GuestStatus struct {
-	// name of the guest: identity, workload and replica.
+	// name of the guest, composed of the identity, workload and replica.
 	Name string
-	// workload that the guest is of.
+	// workload is the name of the workload that the guest belongs to.
 	Workload string
-	// replica of the workload that the guest is, from 0.
+	// replica is the zero-based index of the guest in its workload.
 	Replica int32
 	// phase of the guest: Starting, Running, Ended or Lost.
 	Phase GuestPhase
-	// endpoints at which the guest is reached: ssh, and one for each port.
+	// endpoints lists the guest's addresses: one named ssh, and one for each port.
 	Endpoints []GuestEndpoint
-	// sshHostKeys are the public keys by which the guest is known, as lines of an
-	// authorized_keys file.
+	// sshHostKeys lists the guest's public host keys, in authorized_keys format.
 	SSHHostKeys []string
-	// exitCode of what the guest was for, once it has Ended. Absent: there was nothing.
+	// exitCode is the exit code of the guest's task, set once the guest is Ended. It is absent if the
+	// guest had no task.
 	ExitCode *int32
-	// reason in one word of a guest that has Ended, is Lost or can't start.
+	// reason is a machine-readable reason why the guest is Ended, is Lost or cannot start.
 	Reason string
-	// endsAt is when the provider will end the guest, where it gives notice.
+	// endsAt is the time at which the provider will stop the guest, if the provider has given notice.
 	EndsAt *metav1.Time
 }
 
-// GuestEndpoint is an address at which a guest is reached.
+// GuestEndpoint is an address at which a guest is reachable.
 type GuestEndpoint struct {
-	// name of the port, ssh for that of ssh.
+	// name of the port. The SSH port is named ssh.
 	Name string
 	// address is a host name or an IP address.
 	Address string
-	// port, 1 to 65535.
+	// port is the port number, 1 to 65535.
 	Port int32
 }

@@ -7,16 +7,15 @@ import (
 
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
 
-// TenantQuota bounds what all ManagedDeployments of a tenant may have together. Its name is
-// the tenant: the account (DID) that stands in their spec.tenant. A tenant without one has no
-// bound.
+// TenantQuota limits the total resources of a tenant's ManagedDeployments. Its name is the tenant's
+// DID, as set in their spec.tenant. A tenant without a TenantQuota has no limits.
 type TenantQuota struct {
 	metav1.TypeMeta
 	// Standard object's metadata. The name is the DID of the tenant.
 	metav1.ObjectMeta
-	// spec is what the tenant may have.
+	// spec defines the tenant's limits.
 	Spec TenantQuotaSpec
-	// status is what the tenant has. The server writes it.
+	// status is the tenant's current usage. The server writes it.
 	Status TenantQuotaStatus
 }
 
@@ -27,33 +26,34 @@ type TenantQuotaList struct {
 	metav1.TypeMeta
 	// Standard list's metadata.
 	metav1.ListMeta
-	// items of the list.
+	// items is the list of objects.
 	Items []TenantQuota
 }
 
-// TenantQuotaSpec is what a tenant may have.
+// TenantQuotaSpec defines a tenant's limits.
 type TenantQuotaSpec struct {
-	// hard bounds what is taken. Where it is lowered below what the tenant has, that stays,
-	// and nothing is added.
+	// hard is the set of enforced limits. If you lower a limit below current usage, existing guests are
+	// kept, but usage cannot increase.
 	Hard TenantResources
 }
 
-// TenantQuotaStatus is what a tenant has.
+// TenantQuotaStatus is a tenant's current usage.
 type TenantQuotaStatus struct {
-	// used is what the tenant's ManagedDeployments take, also those that are being deleted.
+	// used is the total usage of the tenant's ManagedDeployments, including those that are being deleted.
 	Used TenantResources
 }
 
-// TenantResources are those of all guests of a tenant.
+// TenantResources are the total resources of all guests of a tenant.
 type TenantResources struct {
-	// guests is how many there are. Absent in hard: there is no bound.
+	// guests is the number of guests. If omitted from spec.hard, it is unlimited.
 	Guests *int32
-	// cpu cores. Absent in hard: there is no bound. Else each workload has to state its own.
+	// cpu is the number of CPU cores. If omitted from spec.hard, it is unlimited. If limited, every
+	// workload must specify it.
 	CPU *resource.Quantity
-	// memory in bytes. Absent in hard: there is no bound. Else each workload has to state
-	// its own.
+	// memory in bytes. If omitted from spec.hard, it is unlimited. If limited, every workload must specify
+	// it.
 	Memory *resource.Quantity
-	// storage in bytes. Absent in hard: there is no bound. Else each workload has to state
-	// its own.
+	// storage in bytes. If omitted from spec.hard, it is unlimited. If limited, every workload must
+	// specify it.
 	Storage *resource.Quantity
 }

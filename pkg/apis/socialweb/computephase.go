@@ -1,8 +1,7 @@
 package socialweb
 
-// Rank of the phase in the order in which a ComputeContract goes through them: it
-// never goes to a lower one. Released and Failed share the last. -1: there is no such
-// phase.
+// Rank returns the position of the phase in the lifecycle, or -1 for an unknown phase. The rank of a
+// ComputeContract never decreases. Released and Failed share the highest rank.
 func (p ComputeContractPhase) Rank() int {
 	switch p {
 	case "", ComputePending:
@@ -19,7 +18,7 @@ func (p ComputeContractPhase) Rank() int {
 	return -1
 }
 
-// Finished tells whether the phase is final: nothing of the contract runs.
+// Finished reports whether the phase is final, which means that the contract has no running guest.
 func (p ComputeContractPhase) Finished() bool {
 	return p == ComputeReleased || p == ComputeFailed
 }

@@ -1,9 +1,8 @@
 package socialweb
 
-// EffectiveExecution is the execution policy that holds: the one that is named,
-// else Follow with access ReadWrite and ObserveOnly with any other. Running
-// contracts spends the server's account, so what can't be written isn't run
-// unless somebody says so.
+// EffectiveExecution returns spec.execution, which defaults to Follow if access is ReadWrite and to
+// ObserveOnly otherwise. The server's account pays for guests, so the contracts of a read-only
+// repository run only if explicitly enabled.
 func (s *AtprotoRepoSpec) EffectiveExecution() ExecutionPolicy {
 	switch {
 	case s.Execution != "":

@@ -12,9 +12,9 @@ const (
 	// computeKind, and absent otherwise.
 	ConditionContractsSupported = "ContractsSupported"
 
-	// ReasonRecordEnded is the reason of RecordEnded=True, and of conditions that are False
-	// because of it.
+	// ReasonRecordEnded is the reason for RecordEnded=True, and for conditions that are False because of
+	// it.
 	ReasonRecordEnded = "Ended"
-	// ReasonUnsupportedComputeKind is the reason of ContractsSupported=False.
+	// ReasonUnsupportedComputeKind is the reason for ContractsSupported=False.
 	ReasonUnsupportedComputeKind = "UnsupportedComputeKind"
 )

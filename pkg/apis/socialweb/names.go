@@ -19,14 +19,14 @@ const (
 )
 
 const (
-	// FinalizerRelease keeps a deployment until its contracts are released, and a
-	// ComputeContract until it is Released or Failed and its deployment knows.
+	// FinalizerRelease blocks the deletion of a deployment until its contracts are released, and of a
+	// ComputeContract until it is Released or Failed and its deployment has recorded the result.
 	FinalizerRelease = "infra.socialweb.computer/release"
-	// FinalizerInUse keeps an AtprotoRepo while objects are bound to it.
+	// FinalizerInUse blocks the deletion of an AtprotoRepo while objects are bound to it.
 	FinalizerInUse = "infra.socialweb.computer/in-use"
-	// FinalizerChildren keeps a collection until its children are gone or orphaned.
+	// FinalizerChildren blocks the deletion of a collection until its children are deleted or orphaned.
 	FinalizerChildren = "infra.socialweb.computer/children"
-	// LabelContract names the contract that a ComputeContract stands for.
+	// LabelContract names the contract that a ComputeContract was created for.
 	LabelContract = "infra.socialweb.computer/contract"
 	// LabelCollection names the collection that serves an object.
 	LabelCollection = "infra.socialweb.computer/collection"
@@ -34,7 +34,7 @@ const (
 	LabelKind = "infra.socialweb.computer/kind"
 	// LabelName names the deployment that owns an object.
 	LabelName = "infra.socialweb.computer/name"
-	// AnnotationReleasing is on the AtprotoRepos of a workspace that is being released:
-	// one whose release was interrupted is known by it.
+	// AnnotationReleasing marks the AtprotoRepos of a workspace that is being released, so that an
+	// interrupted release can be detected.
 	AnnotationReleasing = "infra.socialweb.computer/releasing"
 )

@@ -2,20 +2,20 @@ package socialweb
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// RepoAccess says what may be done with a repository.
+// RepoAccess is the level of access to a repository.
 type RepoAccess string
 
 const (
-	// AccessNone withdraws the access: nothing is read or written.
+	// AccessNone allows neither reads nor writes.
 	AccessNone RepoAccess = "None"
 	// AccessRead reads the repository and never writes to it.
 	AccessRead RepoAccess = "Read"
-	// AccessReadWrite reads and writes the repository. It needs credentials, and a
-	// PDS that honours swapRecord.
+	// AccessReadWrite reads and writes the repository. It requires credentials and a PDS that enforces
+	// swapRecord.
 	AccessReadWrite RepoAccess = "ReadWrite"
 )
 
-// EventSourceType says where changes of a repository are learnt from.
+// EventSourceType selects how the server detects changes to a repository.
 type EventSourceType string
 
 const (
@@ -23,42 +23,41 @@ const (
 	EventSourceFirehose EventSourceType = "Firehose"
 	// EventSourceJetstream subscribes to a Jetstream server.
 	EventSourceJetstream EventSourceType = "Jetstream"
-	// EventSourcePoll asks the PDS for its latest commit in turns.
+	// EventSourcePoll periodically polls the PDS for its latest commit.
 	EventSourcePoll EventSourceType = "Poll"
 )
 
-// StaleReadsPolicy says what a consistent read answers while the PDS can't be
-// reached.
+// StaleReadsPolicy controls the result of a consistent read while the PDS is unreachable.
 type StaleReadsPolicy string
 
 const (
-	// StaleReadsDeny answers 503 Service Unavailable.
+	// StaleReadsDeny returns 503 Service Unavailable.
 	StaleReadsDeny StaleReadsPolicy = "Deny"
-	// StaleReadsAllow answers what was known last, with a Warning header.
+	// StaleReadsAllow returns the last known state, with a Warning header.
 	StaleReadsAllow StaleReadsPolicy = "Allow"
 )
 
-// ExecutionPolicy says whether the contracts of a repository's records run.
+// ExecutionPolicy controls whether the contracts of a repository's records run.
 type ExecutionPolicy string
 
 const (
 	// ExecutionFollow runs the contracts that the records request.
 	ExecutionFollow ExecutionPolicy = "Follow"
-	// ExecutionObserveOnly shows the records and runs nothing.
+	// ExecutionObserveOnly serves the records but does not run their contracts.
 	ExecutionObserveOnly ExecutionPolicy = "ObserveOnly"
 )
 
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
 
-// AtprotoRepo is the repository of one atproto account: where it is, which
-// credentials open it and what may be done with it.
+// AtprotoRepo configures the repository of one atproto account: its location, credentials and level of
+// access.
 type AtprotoRepo struct {
 	metav1.TypeMeta
 	// Standard object's metadata.
 	metav1.ObjectMeta
-	// spec is what is wanted of the repository.
+	// spec is the desired state of the repository.
 	Spec AtprotoRepoSpec
-	// status is what was observed of the repository.
+	// status is the observed state of the repository.
 	Status AtprotoRepoStatus
 }
 
@@ -69,78 +68,72 @@ type AtprotoRepoList struct {
 	metav1.TypeMeta
 	// Standard list's metadata.
 	metav1.ListMeta
-	// items of the list.
+	// items is the list of objects.
 	Items []AtprotoRepo
 }
 
-// AtprotoRepoSpec is what is wanted of a repository. One of did and handle is
-// required.
+// AtprotoRepoSpec is the desired state of a repository. Either did or handle is required.
 type AtprotoRepoSpec struct {
-	// did of the account, a did:plc or did:web, for example
-	// did:plc:ewvi7nxzyoun6zhxrhs64oiz. It can't change once it is set.
+	// did is the DID of the account, a did:plc or did:web, for example did:plc:ewvi7nxzyoun6zhxrhs64oiz.
+	// It is immutable once it is set.
 	DID string
-	// handle of the account, for example alice.example.com: resolved once, to
-	// status.did. It can't change while did is empty. Beside a did it is not looked
-	// up.
+	// handle of the account, for example alice.example.com. It is resolved once, and the result is stored
+	// in status.did. It is immutable while did is empty, and is not resolved if did is set.
 	Handle string
-	// pds is the base URL of the account's PDS. Empty: the one that the account's
-	// DID document names.
+	// pds is the base URL of the account's PDS. Defaults to the PDS in the account's DID document.
 	PDS string
-	// credentialsRef names the credentials of the account in the server's
-	// credential provider. Without it the repository can be read only.
+	// credentialsRef names the credentials of the account in the server's credential provider. If omitted,
+	// the repository is read-only.
 	CredentialsRef *CredentialsReference
-	// access to the repository: ReadWrite (the default), Read or None. status.access
-	// says what is granted in effect.
+	// access is the requested level of access to the repository: ReadWrite (the default), Read or None.
+	// status.access reports the effective level.
 	Access RepoAccess
-	// default makes this the repository of objects that name none. At most one
-	// AtprotoRepo of a workspace can be the default.
+	// default makes this the repository for objects that do not specify one. At most one AtprotoRepo of a
+	// workspace can be the default.
 	Default bool
-	// eventSource says where changes are learnt from: Firehose (the default),
-	// Jetstream or Poll.
+	// eventSource selects how the server detects changes: Firehose (the default), Jetstream or Poll.
 	EventSource EventSourceType
-	// jetstreamURL is the address of the Jetstream server, a wss or ws URL, for the
-	// event source Jetstream only. Empty: the server's own setting.
+	// jetstreamURL is the address of the Jetstream server, a wss or ws URL without a path. It is allowed
+	// only if eventSource is Jetstream. Defaults to the server's --jetstream-url, if set.
 	JetstreamURL string
-	// staleReads says what a consistent read answers while the PDS can't be
-	// reached: Deny (the default) answers 503, Allow answers what was known last,
-	// with a warning.
+	// staleReads controls the result of a consistent read while the PDS is unreachable. Deny (the default)
+	// returns 503. Allow returns the last known state with a warning.
 	StaleReads StaleReadsPolicy
-	// execution says whether the contracts of the repository's records run: Follow
-	// or ObserveOnly. Absent: Follow with access ReadWrite, else ObserveOnly.
+	// execution controls whether the contracts of the repository's records run: Follow or ObserveOnly.
+	// Defaults to Follow if access is ReadWrite, and to ObserveOnly otherwise.
 	Execution ExecutionPolicy
 }
 
-// CredentialsReference names credentials in the server's credential provider. It
-// is read within the workspace of the object that holds it.
+// CredentialsReference names credentials in the server's credential provider. The name is resolved in
+// the workspace of the referring object.
 type CredentialsReference struct {
 	// name of the credentials.
 	Name string
 }
 
-// AtprotoRepoStatus is what was observed of a repository.
+// AtprotoRepoStatus is the observed state of a repository.
 type AtprotoRepoStatus struct {
-	// observedGeneration is the metadata.generation that was acted on last.
+	// observedGeneration is the metadata.generation that was most recently reconciled.
 	ObservedGeneration int64
-	// did of the account.
+	// did is the DID of the account.
 	DID string
-	// handle of the account, as its DID document names it.
+	// handle of the account, according to its DID document.
 	Handle string
 	// pds is the base URL of the PDS in use.
 	PDS string
-	// rev is the latest revision of the repository that was seen.
+	// rev is the latest observed revision of the repository.
 	Rev string
 	// ingestedRev is the revision up to which the repository's records are served.
 	IngestedRev string
-	// lagSeconds is how far ingestedRev is behind rev, in seconds. Absent: unknown.
+	// lagSeconds is how far ingestedRev is behind rev, in seconds. It is absent if the lag is unknown.
 	LagSeconds *int64
-	// access that is granted in effect: less than spec.access where credentials are
-	// missing or the PDS ignores swapRecord.
+	// access is the effective level of access. It is lower than spec.access if credentials are missing or
+	// the PDS ignores swapRecord.
 	Access RepoAccess
-	// executeGranted says that somebody who has the verb execute asked for
-	// spec.execution Follow. Only the server writes it.
+	// executeGranted is true if a user with the execute verb set spec.execution to Follow. Only the server
+	// writes it.
 	ExecuteGranted bool
-	// conditions of the repository: Ready, Reachable, Authorized, Streaming and
-	// SwapSupported among others.
+	// conditions of the repository, including Ready, Reachable, Authorized, Streaming and SwapSupported.
 	Conditions []metav1.Condition
 	// Executor identifies the installation that requests guests for the account's records.
 	// It is absent until an installation claims the account.

@@ -5,38 +5,37 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// ComputeContractPhase is how far a ComputeContract has come.
+// ComputeContractPhase is the lifecycle phase of a ComputeContract.
 type ComputeContractPhase string
 
 const (
-	// ComputePending says that no fulfiller has taken the contract on.
+	// ComputePending means that no fulfiller has claimed the contract.
 	ComputePending ComputeContractPhase = "Pending"
-	// ComputeRequesting says that a fulfiller looks for a bidder.
+	// ComputeRequesting means that a fulfiller is searching for a bidder.
 	ComputeRequesting ComputeContractPhase = "Requesting"
-	// ComputeHeld says that a bidder holds the contract: the guest runs.
+	// ComputeHeld means that a bidder holds the contract and the guest is running.
 	ComputeHeld ComputeContractPhase = "Held"
-	// ComputeReleasing says that the contract is being given back.
+	// ComputeReleasing means that the contract is being released.
 	ComputeReleasing ComputeContractPhase = "Releasing"
-	// ComputeReleased says that the contract was given back, and that nothing of it
-	// runs any more. It is final.
+	// ComputeReleased means that the contract was released and has no running guest. This phase is final.
 	ComputeReleased ComputeContractPhase = "Released"
-	// ComputeFailed says that the contract was not fulfilled, and that nothing of it
-	// runs. It is final.
+	// ComputeFailed means that the contract was not fulfilled and has no running guest. This phase is
+	// final.
 	ComputeFailed ComputeContractPhase = "Failed"
 )
 
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
 
-// ComputeContract asks for one guest. A fulfiller takes it on by moving its phase
-// from Pending to Requesting, with the resourceVersion that it read, finds a bidder
-// and reports what became of it in the status.
+// ComputeContract is a request for one guest. A fulfiller (a controller such as the built-in
+// requester) claims it by changing its phase from Pending to Requesting, using the resourceVersion
+// that it read. The fulfiller then finds a bidder and reports the result in the status.
 type ComputeContract struct {
 	metav1.TypeMeta
 	// Standard object's metadata.
 	metav1.ObjectMeta
-	// spec is what is asked for. It can't change, but for release.
+	// spec describes the requested guest. It is immutable, except for release.
 	Spec ComputeContractSpec
-	// status is what became of it. The fulfiller writes it.
+	// status is the observed state of the contract. The fulfiller writes it.
 	Status ComputeContractStatus
 }
 
@@ -47,59 +46,55 @@ type ComputeContractList struct {
 	metav1.TypeMeta
 	// Standard list's metadata.
 	metav1.ListMeta
-	// items of the list.
+	// items is the list of objects.
 	Items []ComputeContract
 }
 
-// ComputeContractSpec is what is asked for. The fields up to vmReadyTimeoutSec are
-// those of a deployment's contract, with the same bounds.
+// ComputeContractSpec describes the requested guest. Fields that it shares with a deployment's
+// contract have the same meaning and limits.
 type ComputeContractSpec struct {
-	// vmName is the name that the guest shall have, at most 253 bytes: a DNS-1123
-	// subdomain.
+	// vmName is the name of the guest, a DNS-1123 subdomain of at most 253 bytes.
 	VMName string
-	// bidderDids are the accounts (DIDs) whose bids are considered. Empty: anyone's.
-	// At most 64, each at most 2048 bytes, none twice.
+	// bidderDids are the accounts (DIDs) whose bids are considered. If empty, the contract does not
+	// restrict bidders. At most 64 unique entries are allowed, each at most 2048 bytes.
 	BidderDIDs []string
-	// denyBidderDids are the accounts (DIDs) whose bids are refused. At most 64,
-	// each at most 2048 bytes, none twice, none that is in bidderDids.
+	// denyBidderDids are the accounts (DIDs) whose bids are rejected. At most 64 unique entries are
+	// allowed, each at most 2048 bytes. An entry must not also be in bidderDids.
 	DenyBidderDIDs []string
-	// sshAuthorizedKeys are public keys, in the form of a line of an
-	// authorized_keys file, that may log in to the guest. At most 64, each at most
-	// 8192 bytes.
+	// sshAuthorizedKeys lists the public keys that can log in to the guest, in authorized_keys format. At
+	// most 64 keys are allowed, each at most 8192 bytes.
 	SSHAuthorizedKeys []string
-	// userData is handed to the guest at its first start (cloud-init), at most
-	// 65536 bytes.
+	// userData is the cloud-init data that the guest receives on first boot, at most 65536 bytes.
 	UserData string
-	// policy is the name of the policy that chooses among the bids, at most 253
-	// bytes. Empty: the fulfiller's own.
+	// policy is the name of the policy that chooses among the bids, at most 253 bytes. If empty, the
+	// fulfiller uses its default policy.
 	Policy string
 	// policyArgs are the arguments of the policy, in order: at most 64 strings,
 	// each at most 1024 bytes.
 	PolicyArgs []string
-	// vmReadyTimeoutSec is how long the guest may take to become ready, in
-	// seconds, 1 to 86400. Absent: the fulfiller's own limit.
+	// vmReadyTimeoutSec is how long the guest may take to become ready, in seconds, 1 to 86400. If
+	// omitted, the fulfiller uses its default timeout.
 	VMReadyTimeoutSec *int32
-	// secretsRef names the Secret whose data the guest gets.
+	// secretsRef names the Secret whose data is delivered to the guest.
 	SecretsRef *SecretReference
-	// resources that the guest needs. Absent, in whole or in part: the fulfiller's
-	// own choice.
+	// resources specifies the resources that the guest requires. The fulfiller chooses any omitted value.
 	Resources *ComputeResources
-	// image that the guest starts from, at most 2048 bytes. Empty: the fulfiller's
-	// own.
+	// image is the image that the guest starts from, at most 2048 bytes. If empty, the fulfiller uses its
+	// default image.
 	Image string
-	// ports that the guest serves beside ssh, over TCP: at most 32, their names unique.
-	// Each is reached at the endpoint of its name.
+	// ports lists the TCP ports that the guest exposes in addition to SSH, at most 32, with unique names.
+	// Each port is reachable at the endpoint with the same name.
 	Ports []ContractPort
-	// release gives the contract back. Once true it stays true.
+	// release releases the contract and its guest if true. It cannot be changed back to false.
 	Release bool
-	// ttlSecondsAfterFinished is how long the object stays after it was Released or
-	// has Failed, in seconds, 0 to 315360000. Absent: until somebody deletes it.
+	// ttlSecondsAfterFinished is how long the object is kept after it becomes Released or Failed, in
+	// seconds, 0 to 315360000. If omitted, the object is kept until you delete it.
 	TTLSecondsAfterFinished *int32
 }
 
-// ComputeResources are what a guest needs.
+// ComputeResources specifies the resources that a guest requires.
 type ComputeResources struct {
-	// cpu cores, 1m to 4096.
+	// cpu is the number of CPU cores, 1m to 4096.
 	CPU *resource.Quantity
 	// memory in bytes, 1Mi to 64Ti.
 	Memory *resource.Quantity
@@ -107,41 +102,39 @@ type ComputeResources struct {
 	Storage *resource.Quantity
 }
 
-// ComputeContractStatus is what became of a contract.
+// ComputeContractStatus is the observed state of a contract.
 type ComputeContractStatus struct {
-	// observedGeneration is the metadata.generation that the fulfiller acted on
-	// last.
+	// observedGeneration is the metadata.generation that the fulfiller most recently reconciled.
 	ObservedGeneration int64
-	// phase of the contract: Pending, Requesting, Held, Releasing, Released or
-	// Failed. It never goes back, and Released and Failed are final.
+	// phase of the contract: Pending, Requesting, Held, Releasing, Released or Failed. It never returns to
+	// an earlier phase, and Released and Failed are final.
 	Phase ComputeContractPhase
 	// winner is the account (DID) of the bidder that holds the contract.
 	Winner string
 	// receipt is the record in which the bidder confirms the contract.
 	Receipt *ContractReceipt
-	// endpoint at which the guest is reached, at most 2048 bytes.
+	// endpoint is the address of the guest, at most 2048 bytes.
 	Endpoint string
-	// message says in words what the phase doesn't, at most 1024 bytes. Nothing
-	// secret belongs in it: it is published in the deployment's record.
+	// message gives human-readable details about the phase, at most 1024 bytes. It must not contain
+	// secrets, because it is published in the deployment's record.
 	Message string
-	// requestedAt is when a fulfiller took the contract on.
+	// requestedAt is when a fulfiller claimed the contract.
 	RequestedAt *metav1.Time
-	// heldAt is when a bidder began to hold it.
+	// heldAt is when the contract became Held.
 	HeldAt *metav1.Time
-	// finishedAt is when it was Released or had Failed.
+	// finishedAt is when the contract became Released or Failed.
 	FinishedAt *metav1.Time
-	// endpoints at which the guest is reached: the one named ssh, and one for each of
-	// spec.ports.
+	// endpoints lists the guest's addresses: one named ssh, and one for each entry in spec.ports.
 	Endpoints []ContractEndpoint
-	// sshHostKeys are the public host keys of the guest, as its bidder's receipt had
-	// them when it was accepted.
+	// sshHostKeys are the public host keys of the guest, taken from the accepted version of the bidder's
+	// receipt.
 	SSHHostKeys []string
-	// exitCode of the user data, once it has ended.
+	// exitCode is the exit code of the user data, set once it has finished.
 	ExitCode *int32
-	// attempt is the requester's own memory of the bidder that it looks for, or has
-	// found. It is never published.
+	// attempt is the requester's internal state for the current attempt to find a bidder. It is never
+	// published.
 	Attempt *ContractAttempt
-	// conditions of the contract. WorkspaceBound is the companion controller's.
+	// conditions of the contract. The deployment controller sets WorkspaceBound.
 	Conditions []metav1.Condition
 	// AuthorityID is set if the guest was adopted. It is the UID of the ComputeContract that
 	// requested the guest, from which the guest's SSH authority is derived. Only the server
@@ -153,6 +146,6 @@ type ComputeContractStatus struct {
 type ContractReceipt struct {
 	// uri is the record's at-uri.
 	URI string
-	// cid is the content identifier of the record as it was confirmed.
+	// cid is the content identifier of the confirmed version of the record.
 	CID string
 }

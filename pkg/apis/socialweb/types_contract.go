@@ -1,114 +1,110 @@
 package socialweb
 
-// ContractState is what the composer wants of a contract.
+// ContractState is the desired state of a contract.
 type ContractState string
 
 const (
-	// ContractStaged declares a contract without asking for it: no
-	// ComputeContract exists and no request for proposals is sent.
+	// ContractStaged declares a contract without requesting it. No ComputeContract exists and no request
+	// for proposals is sent.
 	ContractStaged ContractState = "Staged"
-	// ContractRequested asks for the contract: a ComputeContract exists for it.
+	// ContractRequested requests the contract by creating a ComputeContract.
 	ContractRequested ContractState = "Requested"
-	// ContractReleased gives the contract back.
+	// ContractReleased releases the contract and its guest.
 	ContractReleased ContractState = "Released"
 )
 
-// ReplacePolicy says after what another guest follows the one of a contract.
+// ReplacePolicy controls when the guest of a contract is replaced.
 type ReplacePolicy string
 
 const (
-	// ReplaceNever leaves a contract that has failed, or was declared otherwise, as it is.
+	// ReplaceNever never replaces the guest, even if the contract fails or changes.
 	ReplaceNever ReplacePolicy = "Never"
-	// ReplaceOnFailure requests it anew once it has failed.
+	// ReplaceOnFailure requests a new guest when the contract fails.
 	ReplaceOnFailure ReplacePolicy = "OnFailure"
-	// ReplaceOnChange does so, too, once it is declared otherwise: the guest of before goes when
-	// the next is ready.
+	// ReplaceOnChange requests a new guest when the contract fails or changes. After a change, the old
+	// guest is deleted when the new one is ready.
 	ReplaceOnChange ReplacePolicy = "OnChange"
 )
 
-// ContractPhase is what became of a contract.
+// ContractPhase is the lifecycle phase of a contract.
 type ContractPhase string
 
 const (
-	// ContractPhaseStaged says that the contract is declared only.
+	// ContractPhaseStaged means that the contract is declared but not requested.
 	ContractPhaseStaged ContractPhase = "Staged"
-	// ContractPhaseRequesting says that a bidder is being looked for.
+	// ContractPhaseRequesting means that the search for a bidder is in progress.
 	ContractPhaseRequesting ContractPhase = "Requesting"
-	// ContractPhaseDeployed says that a bidder holds the contract.
+	// ContractPhaseDeployed means that a bidder holds the contract.
 	ContractPhaseDeployed ContractPhase = "Deployed"
-	// ContractPhaseReleasing says that the contract is being given back.
+	// ContractPhaseReleasing means that the contract is being released.
 	ContractPhaseReleasing ContractPhase = "Releasing"
-	// ContractPhaseReleased says that the contract was given back. It is final
-	// until the contract is staged again.
+	// ContractPhaseReleased means that the contract was released. It is final until the contract is staged
+	// again.
 	ContractPhaseReleased ContractPhase = "Released"
-	// ContractPhaseFailed says that no bidder fulfilled the contract. It is final
-	// until the contract is staged again.
+	// ContractPhaseFailed means that no bidder fulfilled the contract. It is final until the contract is
+	// staged again.
 	ContractPhaseFailed ContractPhase = "Failed"
 )
 
-// Contract declares one contract of a deployment. All of it is published in the
-// record: nothing secret belongs here, see spec.secrets.
+// Contract declares one contract of a deployment. All of its fields are published in the record, so
+// use spec.secrets for confidential data.
 type Contract struct {
 	// name of the contract, unique within the deployment: a DNS-1123 label (lower
 	// case letters, digits and '-', at most 63 characters).
 	Name string
-	// state that is wanted: Staged (the default) declares the contract and sends
-	// nothing, Requested looks for a bidder, Released gives the contract back.
+	// state is the desired state. Staged (the default) declares the contract without requesting a guest.
+	// Requested starts the search for a bidder. Released releases the contract and its guest.
 	State ContractState
-	// vmName is the name that the guest shall have, at most 253 bytes: a DNS-1123
-	// subdomain.
+	// vmName is the name of the guest, a DNS-1123 subdomain of at most 253 bytes.
 	VMName string
-	// bidderDids are the accounts (DIDs) whose bids are considered. Empty: anyone's.
-	// At most 64, each at most 2048 bytes, none twice.
+	// bidderDids are the accounts (DIDs) whose bids are considered. If empty, the contract does not
+	// restrict bidders. At most 64 unique entries are allowed, each at most 2048 bytes.
 	BidderDIDs []string
-	// denyBidderDids are the accounts (DIDs) whose bids are refused. At most 64,
-	// each at most 2048 bytes, none twice, none that is in bidderDids.
+	// denyBidderDids are the accounts (DIDs) whose bids are rejected. At most 64 unique entries are
+	// allowed, each at most 2048 bytes. An entry must not also be in bidderDids.
 	DenyBidderDIDs []string
-	// sshAuthorizedKeys are public keys, in the form of a line of an
-	// authorized_keys file, that may log in to the guest. At most 64, each at most
-	// 8192 bytes.
+	// sshAuthorizedKeys lists the public keys that can log in to the guest, in authorized_keys format. At
+	// most 64 keys are allowed, each at most 8192 bytes.
 	SSHAuthorizedKeys []string
-	// userData is handed to the guest at its first start (cloud-init), at most
-	// 65536 bytes. It is public: everybody can read it in the record.
+	// userData is the cloud-init data that the guest receives on first boot, at most 65536 bytes. It is
+	// public: anyone can read it in the record.
 	UserData string
-	// policy is the name of the policy that chooses among the bids, at most 253
-	// bytes. Empty: the fulfiller's own.
+	// policy is the name of the policy that chooses among the bids, at most 253 bytes. If empty, the
+	// fulfiller uses its default policy.
 	Policy string
-	// policyArgs are the arguments of the policy, in order: at most 64 strings,
-	// each at most 1024 bytes. What they mean is the policy's affair.
+	// policyArgs are the arguments of the policy, in order: at most 64 strings, each at most 1024 bytes.
+	// Their meaning depends on the policy.
 	PolicyArgs []string
-	// vmReadyTimeoutSec is how long the guest may take to become ready, in
-	// seconds, 1 to 86400. Absent: the fulfiller's own limit.
+	// vmReadyTimeoutSec is how long the guest may take to become ready, in seconds, 1 to 86400. If
+	// omitted, the fulfiller uses its default timeout.
 	VMReadyTimeoutSec *int32
-	// resources that the guest needs at least. Absent, in whole or in part: the
-	// bidder's choice.
+	// resources specifies the minimum resources of the guest. The bidder chooses any omitted value.
 	Resources *ComputeResources
-	// image that the guest starts from, by the name that bidders offer it by, at most
-	// 2048 bytes. Empty: the bidder's first.
+	// image is the name of the guest's image in the bidder's offering, at most 2048 bytes. Defaults to the
+	// bidder's first image.
 	Image string
-	// replace says after what another guest follows, which begins with a new disk: Never (the
-	// default), OnFailure, for instance because the bidder has drained the host, at most once in
-	// 10 minutes, or OnChange: after a failure, too, and when the contract is declared otherwise
-	// than it was requested. The guest of before then stays until the next is ready.
+	// replace controls when the guest is replaced. The new guest starts with a new disk. Never (the
+	// default) disables replacement. OnFailure replaces the guest after a failure, such as a drained host,
+	// at most once every 10 minutes. OnChange also replaces it when the contract changes, and keeps the
+	// old guest until the new one is ready.
 	Replace ReplacePolicy
-	// ports that the guest serves beside ssh, over TCP: at most 32, their names unique.
-	// Each is reached at the endpoint of its name.
+	// ports lists the TCP ports that the guest exposes in addition to SSH, at most 32, with unique names.
+	// Each port is reachable at the endpoint with the same name.
 	Ports []ContractPort
 	// ComputeKind is the kind of guest, at most 64 bytes. Only vm, the default, is supported. A
 	// contract of any other kind is shown but not requested.
 	ComputeKind string
 }
 
-// ContractPort is a port that a guest serves.
+// ContractPort is a port that a guest exposes.
 type ContractPort struct {
 	// name of the port: a DNS-1123 label other than ssh.
 	Name string
-	// port within the guest, 1 to 65535.
+	// port is the port number inside the guest, 1 to 65535.
 	Port int32
 }
 
-// ContractStatus is what became of one declared contract. It is published in the
-// record.
+// ContractStatus is the observed state of one declared contract. It is published in the record.
 type ContractStatus struct {
 	// name of the contract in spec.contracts.
 	Name string
@@ -120,8 +116,8 @@ type ContractStatus struct {
 	// receipt is the at-uri of the record in which the bidder confirms the
 	// contract.
 	Receipt string
-	// message says in words what the phase doesn't, at most 1024 bytes. Nothing
-	// secret belongs in it.
+	// message gives human-readable details about the phase, at most 1024 bytes. It must not contain
+	// secrets.
 	Message string
 }
 
@@ -129,10 +125,12 @@ type ContractStatus struct {
 type ContractSecret struct {
 	// contract is the name of the contract in spec.contracts.
 	Contract string
-	// secretRef is the Secret whose data the guest gets.
+	// secretRef is the Secret whose data is delivered to the guest.
 	SecretRef SecretReference
-	// recipient is a fingerprint of who was agreed to get the Secret: the contract's
-	// bidders, keys, user data, policy and image.
+	// recipient is a fingerprint of the approved recipient of the Secret: the contract's bidders, keys,
+	// user data, policy and image. The server sets it when an API write attaches the Secret or changes
+	// those fields. If an external edit of the record changes them, the fingerprint no longer matches and
+	// the contract is blocked.
 	Recipient string
 }
 
@@ -140,6 +138,6 @@ type ContractSecret struct {
 type SecretReference struct {
 	// name of the Secret.
 	Name string
-	// namespace of the Secret. Empty: the fulfiller's own namespace.
+	// namespace of the Secret. Defaults to the fulfiller's namespace.
 	Namespace string
 }

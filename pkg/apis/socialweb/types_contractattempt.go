@@ -2,71 +2,73 @@ package socialweb
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// RecordReference is a record at one of its states.
+// RecordReference identifies a specific version of a record.
 type RecordReference struct {
 	// uri is the record's at-uri.
 	URI string
-	// cid is the content identifier of the state.
+	// cid is the content identifier of the record version.
 	CID string
 }
 
-// ContractEndpoint is where a port of a guest is reached.
+// ContractEndpoint is the address at which a port of a guest is reachable.
 type ContractEndpoint struct {
-	// name of the port: ssh, or as spec.ports has it.
+	// name of the port: ssh, or a name from spec.ports.
 	Name string
 	// address is a host name or an IP address, at most 253 bytes.
 	Address string
-	// port at the address, 1 to 65535.
+	// port is the port number at the address, 1 to 65535.
 	Port int32
 }
 
-// ContractAttempt is one request for proposals and what was decided about it. Every
-// decision stands here before it stands in a record.
+// ContractAttempt is one request for proposals and the decisions made about it. Each decision is
+// persisted here before it is written to a record.
 type ContractAttempt struct {
-	// number of the attempt, from 1 on.
+	// number of the attempt, starting at 1.
 	Number int32
-	// repo is the AtprotoRepo that the records are written by.
+	// repo is the AtprotoRepo through which the records are written.
 	Repo string
-	// did is the account of repo.
+	// did is the DID of the AtprotoRepo's account.
 	DID string
-	// holder is the key of the record that is the requester's sign of life.
+	// holder is the key of the requester's heartbeat record.
 	Holder string
 	// startedAt is when the attempt began.
 	StartedAt metav1.Time
-	// readyWithinSeconds is how long bids are waited for, and then the guest.
+	// readyWithinSeconds is how long the requester waits for bids, and then how long it waits for the
+	// guest.
 	ReadyWithinSeconds int32
-	// authorizedKey is the line of an authorized_keys file that opens the guest, of this
-	// attempt alone.
+	// authorizedKey is the authorized_keys line that grants access to the guest. It is unique to this
+	// attempt.
 	AuthorizedKey string
 	// rfp is the request for proposals.
 	RFP RecordReference
-	// bid that was taken. Absent: none was yet.
+	// bid is the accepted bid. It is absent until a bid is accepted.
 	Bid *RecordReference
-	// awardedAt is when the bid was taken.
+	// awardedAt is when the bid was accepted.
 	AwardedAt *metav1.Time
-	// closedAt is when the attempt was given up, or the guest given back.
+	// closedAt is when the attempt was abandoned or the guest was released.
 	ClosedAt *metav1.Time
-	// closedBecause says why, at most 1024 bytes. It is public.
+	// closedBecause is the reason why the attempt was closed, at most 1024 bytes. It is public.
 	ClosedBecause string
-	// outcome that the contract has once the closed attempt has come to rest: Released or
-	// Failed. Empty: another attempt follows, if there is somebody left to ask.
+	// outcome is the phase that the contract enters when the attempt finishes closing: Released or Failed.
+	// If empty, another attempt follows, provided that an eligible bidder remains.
 	Outcome ComputeContractPhase
-	// bids that were considered, and why they lost, for people: at most 64.
+	// bids lists the bids that were considered and why they lost, at most 64. It is informational.
 	Bids []ConsideredBid
-	// failedBidders are the accounts (DIDs) that have failed this contract, in this
-	// attempt and before. They aren't asked again. At most 64.
+	// failedBidders lists the accounts (DIDs) that failed to fulfill the contract in this or an earlier
+	// attempt, at most 64. They are excluded from later attempts.
 	FailedBidders []string
 	// Subject identifies the contract in the award. It is absent if no deployment owns the
 	// ComputeContract.
 	Subject *AwardSubject
 }
 
-// ConsideredBid is a bid as it was judged.
+// ConsideredBid is the result of evaluating a bid.
 type ConsideredBid struct {
-	// bidder is the account (DID) that made it.
+	// bidder is the account (DID) that made the bid.
 	Bidder string
-	// price in words, as the bid has it.
+	// price is the price of the bid in human-readable form.
 	Price string
-	// lost says why it wasn't taken, at most 1024 bytes. Empty: it was.
+	// lost is the reason why the bid was not accepted, at most 1024 bytes. It is empty for the accepted
+	// bid.
 	Lost string
 }

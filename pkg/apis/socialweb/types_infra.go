@@ -2,46 +2,42 @@ package socialweb
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// DeploymentPhase sums up the phases of a deployment's contracts.
+// DeploymentPhase summarizes the phases of a deployment's contracts.
 type DeploymentPhase string
 
 const (
-	// PhaseStaged says that every contract is staged.
+	// PhaseStaged means that every contract is staged.
 	PhaseStaged DeploymentPhase = "Staged"
-	// PhaseDeploying says that a bidder is being looked for, for one contract at
-	// least.
+	// PhaseDeploying means that at least one contract is waiting for a bidder.
 	PhaseDeploying DeploymentPhase = "Deploying"
-	// PhaseDeployed says that a contract is deployed, and of those that are requested
-	// none is looked for and none has failed.
+	// PhaseDeployed means that at least one contract is deployed, and no requested contract has failed or
+	// is waiting for a bidder.
 	PhaseDeployed DeploymentPhase = "Deployed"
-	// PhaseReleasing says that contracts are being given back.
+	// PhaseReleasing means that contracts are being released.
 	PhaseReleasing DeploymentPhase = "Releasing"
-	// PhaseReleased says that every contract was given back.
+	// PhaseReleased means that every contract was released.
 	PhaseReleased DeploymentPhase = "Released"
-	// PhaseDegraded says that one contract at least failed.
+	// PhaseDegraded means that at least one contract failed.
 	PhaseDegraded DeploymentPhase = "Degraded"
-	// PhaseEnding says that an EphemeralInfra came to its end and gives its
-	// contracts back.
+	// PhaseEnding means that an EphemeralInfra has ended and its contracts are being released.
 	PhaseEnding DeploymentPhase = "Ending"
-	// PhaseDeleting says that the object is being deleted and gives its contracts
-	// back first.
+	// PhaseDeleting means that the object will be deleted once its contracts are released.
 	PhaseDeleting DeploymentPhase = "Deleting"
 )
 
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
 
-// Infra is a deployment: a set of contracts for compute that are declared,
-// requested and released together. Its declaration is a record of the collection
-// computer.socialweb.infra, which either side may edit.
+// Infra is a deployment: a set of compute contracts that are declared, requested and released
+// together. Its declaration is a record of the collection computer.socialweb.infra, which you can edit
+// through this API or at the PDS.
 type Infra struct {
 	metav1.TypeMeta
 	// Standard object's metadata.
 	metav1.ObjectMeta
-	// spec is what is wanted. Its description and contracts are the declaration
-	// and are published in the record.
+	// spec is the desired state. Its description and contracts are the declaration and are published in
+	// the record.
 	Spec InfraSpec
-	// status is what was observed. Its phase and contracts are published in the
-	// record.
+	// status is the observed state. Its phase and contracts are published in the record.
 	Status InfraStatus
 }
 
@@ -52,27 +48,28 @@ type InfraList struct {
 	metav1.TypeMeta
 	// Standard list's metadata.
 	metav1.ListMeta
-	// items of the list.
+	// items is the list of objects.
 	Items []Infra
 }
 
-// InfraSpec is what is wanted of a deployment.
+// InfraSpec is the desired state of a deployment.
 type InfraSpec struct {
-	// description for people, at most 4096 bytes. Published in the record.
+	// description is a human-readable description, at most 4096 bytes. Published in the record.
 	Description string
-	// contracts of the deployment, at most 128, with unique names. Published in
-	// the record. An apply replaces the whole list. Together with the description
-	// they may take 400,000 bytes of JSON.
+	// contracts of the deployment, at most 128, with unique names. Published in the record. Server-side
+	// apply merges contracts and tracks their ownership by name. The contracts and description together
+	// are limited to 400,000 bytes of JSON.
 	Contracts []Contract
-	// secrets name a Secret for each contract that needs one. They are never
-	// published.
+	// secrets names a Secret for each contract that needs one. This field is never published.
 	Secrets []ContractSecret
-	// record binds the object to a record. Absent at creation: the workspace's
-	// default repository, if there is one. Removing it later unbinds the object:
-	// the record stays, and the object lives on without it.
+	// record binds the object to a record. If omitted at creation, it defaults to the workspace's default
+	// repository, if there is one. An explicit null at creation makes the object private. Removing the
+	// field later unbinds the object and keeps both the object and the record.
 	Record *RecordBinding
-	// private says that the object has no record. Set later it deletes the record, unless
-	// that is to be retained. Guests are asked for in public all the same.
+	// private is true if the object has no record. Setting it on an existing object deletes the record,
+	// unless the deletion policy is Retain. Requests for guests are still public. The server sets this
+	// field on every object without a record, so that the object remains private wherever you recreate it.
+	// Binding the object to a record clears it.
 	Private *bool
 	// replaceUnreachableAfterSeconds replaces a guest that has been unreachable for this
 	// long, 60 to 31536000, if its contract sets replace to OnFailure or OnChange. This
@@ -81,29 +78,26 @@ type InfraSpec struct {
 	ReplaceUnreachableAfterSeconds *int32
 }
 
-// InfraStatus is what was observed of a deployment.
+// InfraStatus is the observed state of a deployment.
 type InfraStatus struct {
-	// observedGeneration is the metadata.generation that the controller acted on
-	// last.
+	// observedGeneration is the metadata.generation that the controller most recently reconciled.
 	ObservedGeneration int64
-	// phase sums up the contracts: Staged, Deploying, Deployed, Releasing,
-	// Released, Degraded, Ending or Deleting. Published in the record.
+	// phase summarizes the contracts: Staged, Deploying, Deployed, Releasing, Released, Degraded, Ending
+	// or Deleting. Published in the record.
 	Phase DeploymentPhase
-	// contracts is what became of each contract. Published in the record.
+	// contracts is the observed state of each contract. Published in the record.
 	Contracts []ContractStatus
-	// requests are the ComputeContracts that stand for the contracts. Not published.
+	// requests lists the ComputeContract of each contract. Not published.
 	Requests []ContractRequest
-	// replacements are ComputeContracts beside those, of contracts that are being replaced: the
-	// next one until its guest is ready, then the one of before, superseded, until it is gone.
-	// Not published.
+	// replacements lists the additional ComputeContract of each contract that is being replaced. An entry
+	// refers to the new ComputeContract until its guest is ready, and then to the superseded one until it
+	// is deleted. Not published.
 	Replacements []ContractRequest
 	// guests lists the endpoints of each contract that has a guest. Not published.
 	Guests []ContractGuest
-	// conditions of the object: Ready, RecordValid, SyncConflict and
-	// StatusContested among others.
+	// conditions of the object, including Ready, RecordValid, SyncConflict and StatusContested.
 	Conditions []metav1.Condition
-	// record is what the server knows of the object's record. Only the server
-	// writes it.
+	// record is the observed state of the object's record. Only the server writes it.
 	Record *RecordStatus
 	// RequestedSince maps each requested contract to the revision of the repository at
 	// which the current request began. Finished awards for earlier revisions belong to

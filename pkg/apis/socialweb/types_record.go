@@ -2,43 +2,42 @@ package socialweb
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// DeletionPolicy says what happens to the record when its object is deleted.
+// DeletionPolicy controls what happens to the record when its object is deleted.
 type DeletionPolicy string
 
 const (
 	// DeletionDelete deletes the record with its object.
 	DeletionDelete DeletionPolicy = "Delete"
-	// DeletionRetain keeps the record. It is then on the detached list and is not
-	// served again until it is bound anew.
+	// DeletionRetain keeps the record. The record is marked as detached and is not served until an object
+	// is bound to it again.
 	DeletionRetain DeletionPolicy = "Retain"
 )
 
-// SyncDirection says which way the declaration went last.
+// SyncDirection is the direction in which the declaration was last synchronized.
 type SyncDirection string
 
 const (
-	// DirectionCreated says that the object's creation created the record.
+	// DirectionCreated means that the record was created together with the object.
 	DirectionCreated SyncDirection = "Created"
-	// DirectionPushed says that a write to the API was written to the record.
+	// DirectionPushed means that an API write was applied to the record.
 	DirectionPushed SyncDirection = "Pushed"
-	// DirectionPulled says that the object took over what the record held.
+	// DirectionPulled means that the object was updated from the record.
 	DirectionPulled SyncDirection = "Pulled"
-	// DirectionInSync says that the record holds the declaration and the observed
-	// status, and that nothing is left to write.
+	// DirectionInSync means that the record contains the declaration and the observed status, and no
+	// writes are pending.
 	DirectionInSync SyncDirection = "InSync"
 )
 
 // RecordBinding binds an object to a record of an atproto repository.
 type RecordBinding struct {
-	// repoRef names the AtprotoRepo whose repository holds the record. It can't
-	// change while the object is bound.
+	// repoRef names the AtprotoRepo whose repository holds the record. It is immutable while the object is
+	// bound.
 	RepoRef RepoReference
-	// uri is the at-uri of an existing record to follow, with a DID as its
-	// authority. Empty: the object has a record of its own, whose key is the
-	// object's name. It can't change once it is set.
+	// uri is the at-uri of an existing record to follow, with a DID as its authority. If empty, the object
+	// has its own record, whose key is the object's name. It is immutable once it is set.
 	URI string
-	// deletionPolicy says what happens to the record when the object is deleted:
-	// Delete (the default) or Retain.
+	// deletionPolicy controls what happens to the record when the object is deleted: Delete (the default)
+	// or Retain.
 	DeletionPolicy DeletionPolicy
 }
 
@@ -48,22 +47,22 @@ type RepoReference struct {
 	Name string
 }
 
-// RecordStatus is what the server knows of the object's record.
+// RecordStatus is the observed state of the object's record.
 type RecordStatus struct {
 	// uri is the record's at-uri.
 	URI string
-	// cid is the content identifier of the record that this object reflects.
-	// Empty: the record is gone.
+	// cid is the content identifier of the record that this object reflects. It is empty if the record was
+	// deleted.
 	CID string
 	// rev is the revision of the repository at which the record was read or
 	// written.
 	Rev string
-	// declarationHash is the sha256, in hex, of the canonical JSON (RFC 8785) of
-	// the declaration: the part of the record that either side may change.
+	// declarationHash is the hex-encoded SHA-256 hash of the canonical JSON (RFC 8785) of the declaration:
+	// the part of the record that you can edit through this API or at the PDS.
 	DeclarationHash string
-	// direction says which way the declaration went last: Created, Pushed, Pulled,
-	// or InSync once nothing is left to write.
+	// direction is the direction in which the declaration was last synchronized: Created, Pushed, Pulled,
+	// or InSync once no writes are pending.
 	Direction SyncDirection
-	// syncedAt is when direction last became what it is.
+	// syncedAt is when direction last changed.
 	SyncedAt *metav1.Time
 }

@@ -1,5 +1,4 @@
-// Package execution decides who may have contracts run that somebody else's records
-// ask for.
+// Package execution authorizes running the contracts in another account's records.
 package execution
 
 import (
@@ -69,7 +68,7 @@ func (g Gate) Admit(ctx context.Context, obj, old runtime.Object) error {
 	*now.Granted = false
 	may, why, err := g.may(ctx, now.Name)
 	if err != nil {
-		return apierrors.NewInternalError(fmt.Errorf("whether the user has the verb %s on %s %q can't be found out: %w", Verb, g.Resource, now.Name, err))
+		return apierrors.NewInternalError(fmt.Errorf("failed to check whether the user has the verb %s on %s %q: %w", Verb, g.Resource, now.Name, err))
 	}
 	byPolicy := answer{}
 	if !may {
@@ -87,10 +86,10 @@ func (g Gate) Admit(ctx context.Context, obj, old runtime.Object) error {
 	}
 	if byPolicy.asked {
 		return apierrors.NewForbidden(g.Resource, now.Name, fmt.Errorf(
-			"spec.execution Follow runs contracts that somebody else's records ask for, and %s, set spec.execution to ObserveOnly, or give the AtprotoRepo access ReadWrite and credentials", byPolicy.remedy()))
+			"spec.execution Follow runs contracts from another account's records, and %s, set spec.execution to ObserveOnly, or give the AtprotoRepo access ReadWrite and credentials", byPolicy.remedy()))
 	}
 	return apierrors.NewForbidden(g.Resource, now.Name, fmt.Errorf(
-		"spec.execution Follow runs contracts that somebody else's records ask for, and needs the verb %q on %s %q%s: have it granted, set spec.execution to ObserveOnly, or give the AtprotoRepo access ReadWrite and credentials",
+		"spec.execution Follow runs contracts from another account's records and requires the verb %q on %s %q%s: request that permission, set spec.execution to ObserveOnly, or give the AtprotoRepo access ReadWrite and credentials",
 		Verb, g.Resource, now.Name, why))
 }
 

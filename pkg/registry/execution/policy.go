@@ -48,7 +48,7 @@ func (p Policy) of(ctx context.Context, did string) answer {
 // remedy says what is missing and begins the list of ways out.
 func (a answer) remedy() string {
 	if a.did == "" {
-		return "in a workspace that takes a server that names the account in " + PolicyFlag + "; which account it is isn't known yet: have an AtprotoRepo with spec.did first"
+		return "in a workspace this requires the server to list the account in " + PolicyFlag + "; the account is not known yet: first create an AtprotoRepo with spec.did"
 	}
-	return "in a workspace that takes a server that names the account " + a.did + " in " + PolicyFlag + ": have its operator do so"
+	return "in a workspace this requires the server to list the account " + a.did + " in " + PolicyFlag + ": ask the server's operator to add it"
 }

@@ -40,13 +40,13 @@ func TestPolicyOfRepos(t *testing.T) {
 		"another account":                   {nil, "nobody", aRepo(follow, otherDID), nil, didB},
 		"another account, writable":         {nil, "nobody", aRepo(follow, otherDID, writableOne), nil, ""},
 		"another account, observed":         {nil, "nobody", aRepo(observe, otherDID), nil, ""},
-		"a handle that isn't resolved":      {nil, "nobody", aRepo(follow, byHandle("")), nil, "isn't known yet"},
+		"a handle that isn't resolved":      {nil, "nobody", aRepo(follow, byHandle("")), nil, "is not known yet"},
 		"a handle that is, later":           {nil, "nobody", aRepo(follow, byHandle(didA)), aRepo(observe, byHandle(didA)), "granted"},
 		"a handle of another account":       {nil, "nobody", aRepo(follow, byHandle(didB)), aRepo(observe, byHandle(didB)), didB},
 		"changed to another account":        {nil, "nobody", aRepo(follow, otherDID, granted), aRepo(follow, granted), didB},
 		"left as it was, not granted":       {nil, "nobody", aRepo(follow, labelled), aRepo(follow), ""},
 		"the policy names nobody":           {inWorkspace("-", new([]string)), "nobody", aRepo(follow), nil, didA},
-		"and an empty DID isn't an account": {inWorkspace("", new([]string)), "nobody", aRepo(follow, byHandle("")), nil, "isn't known yet"},
+		"and an empty DID isn't an account": {inWorkspace("", new([]string)), "nobody", aRepo(follow, byHandle("")), nil, "is not known yet"},
 		"who has the verb":                  {inWorkspace("-", new([]string)), "may", aRepo(follow), nil, "granted"},
 		"where users are known":             {elsewhere, "nobody", aRepo(follow), nil, `the verb "execute"`},
 	} {
@@ -89,8 +89,8 @@ func TestPolicyOfCollections(t *testing.T) {
 		"of an account that is named": {getter{repo: aRepo("")}, "granted", didA},
 		"by its handle":               {getter{repo: aRepo("", byHandle(didA))}, "granted", didA},
 		"of another":                  {getter{repo: aRepo("", otherDID)}, didB, didB},
-		"of none yet":                 {getter{}, "isn't known yet", ""},
-		"of a handle, unresolved":     {getter{repo: aRepo("", byHandle(""))}, "isn't known yet", ""},
+		"of none yet":                 {getter{}, "is not known yet", ""},
+		"of a handle, unresolved":     {getter{repo: aRepo("", byHandle(""))}, "is not known yet", ""},
 		"that can't be read":          {getter{err: broken}, "etcd is away", ""},
 	} {
 		infra := &socialweb.InfraCollection{ObjectMeta: metav1.ObjectMeta{Name: "c"}, Spec: socialweb.InfraCollectionSpec{RepoRef: socialweb.RepoReference{Name: "main"}, Execution: follow}}
@@ -118,7 +118,7 @@ func TestPolicyOfSuccessors(t *testing.T) {
 	}{
 		"named":        {aRepo(""), ""},
 		"not named":    {aRepo("", otherDID), didB},
-		"not resolved": {aRepo("", byHandle("")), "isn't known yet"},
+		"not resolved": {aRepo("", byHandle("")), "is not known yet"},
 	} {
 		collection := socialweb.InfraCollection{ObjectMeta: metav1.ObjectMeta{Name: "theirs"}}
 		collection.Spec.RepoRef.Name, collection.Spec.Execution, collection.Status.ExecuteGranted = "main", follow, true

@@ -55,7 +55,7 @@ func (g granters) succeeded(ctx context.Context, repo *socialweb.AtprotoRepo, co
 	may, why, err := g.gate.may(ctx, c.Name)
 	switch {
 	case err != nil:
-		return apierrors.NewInternalError(fmt.Errorf("whether the user has the verb %s on %s %q can't be found out: %w", Verb, g.gate.Resource, c.Name, err))
+		return apierrors.NewInternalError(fmt.Errorf("failed to check whether the user has the verb %s on %s %q: %w", Verb, g.gate.Resource, c.Name, err))
 	case may:
 		return nil
 	}
@@ -65,9 +65,9 @@ func (g granters) succeeded(ctx context.Context, repo *socialweb.AtprotoRepo, co
 		return nil
 	case byPolicy.asked:
 		return apierrors.NewForbidden(socialweb.Resource("atprotorepos"), repo.Name, fmt.Errorf(
-			"%s %q was granted to run what the records of the AtprotoRepo of this name ask for, and %s, or set the collection's spec.execution to ObserveOnly first", g.gate.Resource, c.Name, byPolicy.remedy()))
+			"%s %q is authorized to run contracts from the AtprotoRepo with this name, and %s, or set the collection's spec.execution to ObserveOnly first", g.gate.Resource, c.Name, byPolicy.remedy()))
 	}
 	return apierrors.NewForbidden(socialweb.Resource("atprotorepos"), repo.Name, fmt.Errorf(
-		"%s %q was granted to run what the records of the AtprotoRepo of this name ask for, and another account may get it: that needs the verb %q on the collection%s: have it granted, or set the collection's spec.execution to ObserveOnly first",
+		"%s %q is authorized to run contracts from the AtprotoRepo with this name, which could now refer to another account; this requires the verb %q on the collection%s: request that permission, or set the collection's spec.execution to ObserveOnly first",
 		g.gate.Resource, c.Name, Verb, why))
 }

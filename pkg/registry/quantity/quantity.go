@@ -17,7 +17,7 @@ const (
 )
 
 // ErrExcessive is the error for a quantity that is too expensive to parse.
-var ErrExcessive = errors.New("a quantity can have at most 64 digits and a two-digit exponent: write it like 2, 500m or 4Gi")
+var ErrExcessive = errors.New("a quantity can have at most 64 digits and a two-digit exponent: use a value such as 2, 500m or 4Gi")
 
 // Parse is resource.ParseQuantity for untrusted input.
 func Parse(s string) (resource.Quantity, error) {

@@ -31,7 +31,7 @@ func AdmitContract(r Reader, owners map[string]Owner) func(ctx context.Context, 
 		}
 		if may, why := r.may(ctx, *c.Spec.SecretsRef); !may {
 			return apierrors.NewForbidden(socialweb.Resource("computecontracts"), c.Name, fmt.Errorf(
-				"spec.secretsRef: the guest gets Secret %s, and who says so must be able to read it%s", shown(*c.Spec.SecretsRef), why))
+				"spec.secretsRef: the guest receives Secret %s, so you must be able to read it%s", shown(*c.Spec.SecretsRef), why))
 		}
 		return nil
 	}

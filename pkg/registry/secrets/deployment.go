@@ -36,7 +36,7 @@ func (s Spec) Admit(r Reader) func(ctx context.Context, obj, old runtime.Object)
 			}
 			if may, why := r.may(ctx, entry.SecretRef); !may {
 				return apierrors.NewForbidden(socialweb.Resource("infras"), name, fmt.Errorf(
-					"%s: the guest of contract %q gets Secret %s, and who says so must be able to read it%s", path, entry.Contract, shown(entry.SecretRef), why))
+					"%s: the guest of contract %q receives Secret %s, so you must be able to read it%s", path, entry.Contract, shown(entry.SecretRef), why))
 			}
 		}
 		return nil
@@ -50,7 +50,7 @@ func agree(entry, before *socialweb.ContractSecret, is, was string, path *field.
 	switch {
 	case said != "" && (before == nil || said != before.Recipient):
 		if said != is {
-			return false, field.Invalid(path.Child("recipient"), said, "the contract is another one now: look at it again, or leave this out")
+			return false, field.Invalid(path.Child("recipient"), said, "the contract has changed: review it again, or omit this field")
 		}
 		return true, nil
 	case before == nil || before.SecretRef != entry.SecretRef:

@@ -1,6 +1,6 @@
-// Package secrets decides who may give a Secret to the guest of a contract.
+// Package secrets authorizes the delivery of a Secret to the guest of a contract.
 //
-// Whoever binds a Secret to a contract, or changes who gets it, must be able to read it.
-// What was agreed to is kept beside the binding (spec.secrets[].recipient), so that an edit
-// of the public record, which nobody is asked about, can't send it elsewhere.
+// A user needs read access to a Secret to attach it to a contract or to change who receives it. The
+// approved recipient is stored in spec.secrets[].recipient, so that an edit of the public record,
+// which bypasses authorization, cannot redirect the Secret.
 package secrets

@@ -44,7 +44,7 @@ func (r Reader) may(ctx context.Context, ref socialweb.SecretReference) (may boo
 
 func shown(ref socialweb.SecretReference) string {
 	if ref.Namespace == "" {
-		return ref.Name + " of the fulfiller's namespace (which takes the verb get on secrets in all of them)"
+		return ref.Name + " in the fulfiller's namespace (which requires the verb get on secrets in all namespaces)"
 	}
 	return ref.Namespace + "/" + ref.Name
 }

@@ -1,4 +1,4 @@
-# cert-manager makes the serving certificate, in place of the server itself.
+# Use cert-manager to issue the serving certificate. By default, the server issues its own.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

@@ -1,6 +1,6 @@
-# A PostgreSQL in place of etcd. Its address is the key uri of the Secret
-# infra-apiserver-database; a file that the address names is another key, in
-# /etc/infra-apiserver/database. It comes last among components.
+# Use PostgreSQL instead of etcd. Put the connection URI in the uri key of the Secret
+# infra-apiserver-database. Other keys are mounted in /etc/infra-apiserver/database, where the URI
+# can refer to them. List this component last.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

@@ -1,4 +1,4 @@
-# An etcd of one member beside the server.
+# Run a single-member etcd alongside the server.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

@@ -1,6 +1,5 @@
-# An etcd of yours, by mutual TLS. Name its URLs by a patch of the variable
-# ETCD_SERVERS, and put ca.crt, tls.crt and tls.key into the Secret
-# infra-apiserver-etcd-client.
+# Use your own etcd with mutual TLS. Set its URLs by patching the variable ETCD_SERVERS, and put
+# ca.crt, tls.crt and tls.key into the Secret infra-apiserver-etcd-client.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

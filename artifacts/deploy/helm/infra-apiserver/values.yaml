@@ -1,70 +1,70 @@
-# The image of server and controller: push yours and name it here, best by its digest.
+# Image of the server and controller. Push your own image and set it here, preferably by digest.
 image: ""
-# For a registry that asks who you are: [{name: …}].
+# Pull secrets for a private registry: [{name: …}].
 imagePullSecrets: []
-# Each serves everything; one of them publishes statuses.
+# Number of server replicas. All replicas serve requests, and one publishes statuses.
 replicas: 2
-# While no replica serves, no namespace of the cluster can be deleted.
+# Priority class of the server. No namespace in the cluster can be deleted while the server is down.
 priorityClassName: system-cluster-critical
-# Of the server.
+# Resource requests and limits of the server.
 resources:
   limits:
     memory: 1Gi
   requests:
     cpu: 100m
     memory: 256Mi
-# Further flags of the server, such as --pds-request-rate=10 or -v=2.
+# Additional flags for the server, such as --pds-request-rate=10 or -v=2.
 extraArgs: []
-# Volumes for further flags: an audit policy, an encryption configuration.
+# Additional volumes for the server, for example for an audit policy or encryption configuration.
 extraVolumes: []
-# Where they are mounted in the server.
+# Additional volume mounts for the server.
 extraVolumeMounts: []
-# Of the server's pods.
+# Annotations for the server's pods.
 podAnnotations: {}
-# Of all pods.
+# Scheduling constraints for all pods.
 nodeSelector: {}
-# Of all pods.
+# Scheduling constraints for all pods.
 tolerations: []
-# User and group of all pods. null: whom the cluster says, as OpenShift does.
+# User and group ID of all pods. Set to null to let the cluster assign them, as OpenShift does.
 runAsUser: 65532
 credentials:
-  # Holds the credentials of accounts. The server may read every Secret in it.
+  # Namespace that contains account credentials. The server can read every Secret in it.
   namespace: infra-credentials
-  # Make that namespace. It stays when the release goes.
+  # Create the credentials namespace. It is kept when you uninstall the release.
   createNamespace: true
 controller:
-  # Run the controller, which has contracts fulfilled. With false, nothing that is declared runs.
+  # Run the controller, which reconciles contracts. If false, no guests are requested.
   enabled: true
-  # One of them acts, the others wait to take over.
+  # Number of controller replicas. One is the leader and the others are on standby.
   replicas: 2
-  # Of the controller.
+  # Resource requests and limits of the controller.
   resources:
     limits:
       memory: 512Mi
     requests:
       cpu: 50m
       memory: 64Mi
-  # Further flags of the controller, such as --contracts-kubeconfig=/etc/contracts/kubeconfig.
+  # Additional flags for the controller, such as --contracts-kubeconfig=/etc/contracts/kubeconfig.
   extraArgs: []
-  # Volumes for those.
+  # Additional volumes for the controller.
   extraVolumes: []
-  # Where they are mounted in the controller.
+  # Additional volume mounts for the controller.
   extraVolumeMounts: []
-  # Of the controller's pods.
+  # Annotations for the controller's pods.
   podAnnotations: {}
 networkPolicy:
-  # Limit who reaches the pods and whom they reach.
+  # Create NetworkPolicies that restrict traffic to and from the pods.
   enabled: true
 etcd:
-  # Run an etcd of one member. With false, externalEtcd says where etcd is.
+  # Run a single-member etcd. If false, externalEtcd specifies the etcd servers.
   enabled: true
-  # Of etcd itself.
+  # Image of etcd.
   image: registry.k8s.io/etcd:3.7.0-0
-  # Size of its volume. It can't be changed later, but by way of the volume itself.
+  # Size of the etcd volume. To change it later, resize the volume directly.
   storage: 8Gi
-  # Of its volume; empty: the cluster's default class.
+  # Storage class of the etcd volume. If empty, the cluster's default class is used.
   storageClassName: ""
-  # Of etcd.
+  # Resource requests and limits of etcd.
   resources:
     limits:
       memory: 1Gi
@@ -72,13 +72,13 @@ etcd:
       cpu: 100m
       memory: 128Mi
 externalEtcd:
-  # Where etcd is if etcd.enabled is false: https URLs with commas between them.
-  # The Secret infra-apiserver-etcd-client holds ca.crt, tls.crt and tls.key for it.
+  # Comma-separated https URLs of etcd, used if etcd.enabled is false. The Secret
+  # infra-apiserver-etcd-client must contain ca.crt, tls.crt and tls.key.
   servers: ""
 database:
-  # A PostgreSQL in place of etcd: the Secret whose key uri holds its address, postgres://…
-  # Its other keys are files in /etc/infra-apiserver/database, which the address may name.
+  # To use PostgreSQL instead of etcd, name a Secret whose uri key contains a postgres:// URI. Its
+  # other keys are mounted in /etc/infra-apiserver/database, where the URI can refer to them.
   secretName: ""
 certManager:
-  # Have cert-manager make the serving certificate. Else the server makes its own.
+  # Use cert-manager to issue the serving certificate. If false, the server issues its own.
   enabled: false

@@ -1,7 +1,6 @@
-// Package v1alpha1 is the served version of the API group
-// hosting.socialweb.computer: ManagedDeployment, what a provider is to run;
-// ComputeOffer, what an account offers to run for others; and TenantQuota, what one
-// may have. All kinds are cluster-scoped.
+// Package v1alpha1 is the served version of the API group hosting.socialweb.computer. A
+// ManagedDeployment describes guests that a provider runs, a ComputeOffer offers guests to other
+// accounts, and a TenantQuota limits a tenant's resources. All kinds are cluster-scoped.
 //
 // +k8s:openapi-gen=true
 // +k8s:deepcopy-gen=package

@@ -6,19 +6,19 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// addFieldLabelConversions admits the one field selector that the kinds offer:
-// metadata.name. Anything else is a 400 that names the field.
+// addFieldLabelConversions registers metadata.name, the only supported field selector. Any other
+// selector returns a 400 error that names the field.
 func addFieldLabelConversions(scheme *runtime.Scheme) error {
 	for _, kind := range []string{"ManagedDeployment", "ComputeOffer", "TenantQuota"} {
 		err := scheme.AddFieldLabelConversionFunc(SchemeGroupVersion.WithKind(kind), nameFieldLabel)
 		if err != nil {
-			return fmt.Errorf("field labels of %s: %w", kind, err)
+			return fmt.Errorf("failed to register field labels for %s: %w", kind, err)
 		}
 	}
 	return nil
 }
 
-// nameFieldLabel passes metadata.name and refuses every other label.
+// nameFieldLabel accepts metadata.name and rejects every other label.
 func nameFieldLabel(label, value string) (string, string, error) {
 	if label == "metadata.name" {
 		return label, value, nil

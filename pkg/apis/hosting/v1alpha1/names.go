@@ -11,19 +11,19 @@ const (
 	ShortNameTenantQuota = "tquota"
 )
 
-// FinalizerGuests keeps a ManagedDeployment until its provider says that nothing of its
-// guests is left, and a ComputeOffer until it has none.
+// FinalizerGuests blocks the deletion of a ManagedDeployment until its provider reports that all
+// guests are deleted, and of a ComputeOffer until it has no guests.
 const FinalizerGuests = "hosting.socialweb.computer/guests"
 
-// AnnotationDeleteGeneration names the generation of a protected ManagedDeployment that may be
-// deleted all the same.
+// AnnotationDeleteGeneration allows a protected ManagedDeployment to be deleted if the value equals
+// its metadata.generation.
 const AnnotationDeleteGeneration = "hosting.socialweb.computer/delete-generation"
 
 // EndpointSSH is the name of the endpoint that every guest has.
 const EndpointSSH = "ssh"
 
-// ConditionReady is True while a ManagedDeployment is what its spec asks for, and while a
-// ComputeOffer is published.
+// ConditionReady is True while a ManagedDeployment matches its spec, and while a ComputeOffer is
+// published.
 const ConditionReady = "Ready"
 
 // AnnotationRebuild asks the hosting controller to replace the workloads and sshAuthorizedKeys of

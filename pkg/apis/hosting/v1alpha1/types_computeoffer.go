@@ -5,16 +5,16 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// PricePeriod is what a price is for.
+// PricePeriod is the period that a price covers.
 // +enum
 type PricePeriod string
 
 const (
-	// PerHour is for each hour.
+	// PerHour is an hourly price.
 	PerHour PricePeriod = "Hour"
-	// PerDay is for each day.
+	// PerDay is a daily price.
 	PerDay PricePeriod = "Day"
-	// PerMonth is for each month.
+	// PerMonth is a monthly price.
 	PerMonth PricePeriod = "Month"
 )
 
@@ -22,17 +22,18 @@ const (
 // +genclient:nonNamespaced
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
 
-// ComputeOffer says which guests an account offers to others, and to whom. The bidder
-// publishes it, bids by it, and makes a ManagedDeployment of each bid that is awarded.
+// ComputeOffer describes the guests that an account offers and who can request them. The bidder
+// publishes the offer, bids on matching requests, and creates a ManagedDeployment for each awarded
+// bid.
 type ComputeOffer struct {
 	metav1.TypeMeta `json:",inline"`
 	// Standard object's metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
-	// spec is what is offered.
+	// spec defines the offer.
 	// +optional
 	Spec ComputeOfferSpec `json:"spec,omitempty"`
-	// status is what was made of it. The bidder writes it.
+	// status is the observed state of the offer. The bidder writes it.
 	// +optional
 	Status ComputeOfferStatus `json:"status,omitempty"`
 }
@@ -45,70 +46,69 @@ type ComputeOfferList struct {
 	// Standard list's metadata.
 	// +optional
 	metav1.ListMeta `json:"metadata,omitempty"`
-	// items of the list.
+	// items is the list of objects.
 	Items []ComputeOffer `json:"items"`
 }
 
-// ComputeOfferSpec is what is offered.
+// ComputeOfferSpec defines an offer.
 type ComputeOfferSpec struct {
-	// repoRef names the AtprotoRepo whose account offers. It can't change.
+	// repoRef names the AtprotoRepo whose account makes the offer. It is immutable.
 	// +required
 	RepoRef RepoReference `json:"repoRef"`
 	// provider is the name of the provider that runs the guests, a DNS-1123 label.
 	// +required
 	Provider string `json:"provider"`
-	// region of the provider, a DNS-1123 label. Empty: the provider has one only.
+	// region is the provider's region, a DNS-1123 label. Leave it empty if the provider has only one
+	// region.
 	// +optional
 	Region string `json:"region,omitempty"`
-	// images that a guest can start from, 1 to 64, with unique names. The first is for
-	// those who ask for none.
+	// images lists the available guest images, 1 to 64, with unique names. The first is the default.
 	// +required
 	// +patchMergeKey=name
 	// +patchStrategy=merge
 	// +listType=map
 	// +listMapKey=name
 	Images []OfferedImage `json:"images" patchStrategy:"merge" patchMergeKey:"name"`
-	// capacity is what all guests of the offer may have together. Absent, in whole or in
-	// part: there is no bound.
+	// capacity limits the total resources of all guests of the offer. An omitted resource is unlimited.
 	// +optional
 	Capacity *OfferedCapacity `json:"capacity,omitempty"`
-	// largestGuest is what one guest may have. Absent, in whole or in part: as much as
+	// largestGuest limits the resources of a single guest. An omitted resource is limited only by
 	// capacity.
 	// +optional
 	LargestGuest *GuestSize `json:"largestGuest,omitempty"`
-	// price of a guest. Absent: it costs nothing.
+	// price is the price of one guest. If omitted, guests are free.
 	// +optional
 	Price *Price `json:"price,omitempty"`
-	// address at which the guests are reached: a host name or an IP address. Empty: the
-	// provider's own.
+	// address is the host name or IP address at which guests are reachable. Defaults to the provider's
+	// address.
 	// +optional
 	Address string `json:"address,omitempty"`
-	// requesters are the accounts (DIDs) that may have guests, or "*" for anyone. Empty:
-	// nobody. At most 1024.
+	// requesters lists the accounts (DIDs) that can request guests, at most 1024. Use "*" to allow any
+	// account. If empty, no account is allowed.
 	// +optional
 	// +listType=atomic
 	Requesters []string `json:"requesters,omitempty"`
-	// guestsPerRequester is how many guests each account may have at once, 1 to 10000.
+	// guestsPerRequester is the maximum number of concurrent guests per account, 1 to 10000.
 	// +optional
 	// +default=10
 	GuestsPerRequester *int32 `json:"guestsPerRequester,omitempty"`
-	// keepUnreachableSeconds is how long a guest is kept whose requester can't be
-	// reached, in seconds: 604800 (7 days) to 315360000, 2592000 (30 days) by default.
+	// keepUnreachableSeconds is how long a guest is kept while its requester is unreachable, in seconds:
+	// 604800 (7 days) to 315360000, 2592000 (30 days) by default.
 	// +optional
 	// +default=2592000
 	KeepUnreachableSeconds *int32 `json:"keepUnreachableSeconds,omitempty"`
-	// drain takes no more guests, and ends those that there are at a time that their
-	// requesters are told beforehand. Absent: they stay.
+	// drain stops accepting new guests and schedules the deletion of existing guests. Their requesters are
+	// notified in advance. If omitted, guests keep running.
 	// +optional
 	Drain *Drain `json:"drain,omitempty"`
 }
 
-// Drain is the announced end of all guests of an offer.
+// Drain schedules the deletion of all guests of an offer.
 type Drain struct {
-	// at is when the guests are ended.
+	// at is the time at which the guests are deleted.
 	// +required
 	At metav1.Time `json:"at"`
-	// reason that their requesters are told, in public records, at most 256 bytes.
+	// reason explains the drain to requesters, at most 256 bytes. It is published in public records.
 	// +optional
 	Reason string `json:"reason,omitempty"`
 }
@@ -120,23 +120,24 @@ type RepoReference struct {
 	Name string `json:"name"`
 }
 
-// OfferedImage is what a guest can start from.
+// OfferedImage is an image that guests can start from.
 type OfferedImage struct {
-	// name that a contract asks for by its image, at most 253 bytes without spaces.
+	// name is the value that selects this image in a contract's image field, at most 253 bytes without
+	// spaces.
 	// +required
 	Name string `json:"name"`
-	// source of the image, as the provider calls it, at most 2048 bytes. Empty: the
-	// provider's own.
+	// source is the provider-specific image reference, at most 2048 bytes. If empty, the provider uses its
+	// default image.
 	// +optional
 	Source string `json:"source,omitempty"`
-	// description for people, at most 1024 bytes.
+	// description is a human-readable description, at most 1024 bytes.
 	// +optional
 	Description string `json:"description,omitempty"`
 }
 
-// GuestSize is what a guest has.
+// GuestSize describes the resources of one guest.
 type GuestSize struct {
-	// cpu cores, 1m to 4096.
+	// cpu is the number of CPU cores, 1m to 4096.
 	// +optional
 	CPU *resource.Quantity `json:"cpu,omitempty"`
 	// memory in bytes, 1Mi to 64Ti.
@@ -147,9 +148,9 @@ type GuestSize struct {
 	Storage *resource.Quantity `json:"storage,omitempty"`
 }
 
-// OfferedCapacity is what all guests of an offer may have together.
+// OfferedCapacity limits the total resources of all guests of an offer.
 type OfferedCapacity struct {
-	// cpu cores, 1m to 1M.
+	// cpu is the total number of CPU cores, 1m to 1M.
 	// +optional
 	CPU *resource.Quantity `json:"cpu,omitempty"`
 	// memory in bytes, 1Mi to 1Ei.
@@ -158,37 +159,37 @@ type OfferedCapacity struct {
 	// storage in bytes, 1Mi to 1Ei.
 	// +optional
 	Storage *resource.Quantity `json:"storage,omitempty"`
-	// guests, 0 to 100000. 0 takes no more, and keeps those that are there.
+	// guests is the maximum number of guests, 0 to 100000. Set it to 0 to refuse new guests and keep
+	// existing ones.
 	// +optional
 	Guests *int32 `json:"guests,omitempty"`
 }
 
-// Price of a guest.
+// Price is the price of one guest.
 type Price struct {
-	// amount in the currency, like "0.05": at most 12 digits before the point and 9
-	// after it.
+	// amount is a decimal number such as "0.05", with at most 12 digits before the point and 9 after it.
 	// +required
 	Amount string `json:"amount"`
-	// currency by its three letters (ISO 4217), like EUR.
+	// currency is a three-letter ISO 4217 code, such as EUR.
 	// +required
 	Currency string `json:"currency"`
-	// per is what the amount is for: Hour, Day or Month.
+	// per is the period that the amount covers: Hour, Day or Month.
 	// +required
 	Per PricePeriod `json:"per"`
 }
 
-// ComputeOfferStatus is what was made of an offer.
+// ComputeOfferStatus is the observed state of an offer.
 type ComputeOfferStatus struct {
-	// observedGeneration is the metadata.generation that was published last.
+	// observedGeneration is the metadata.generation that was most recently published.
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
-	// did of the account that offers.
+	// did is the DID of the account that makes the offer.
 	// +optional
 	DID string `json:"did,omitempty"`
 	// offering is the record in which the offer is published.
 	// +optional
 	Offering *RecordReference `json:"offering,omitempty"`
-	// guests is how many guests the offer has.
+	// guests is the current number of guests of the offer.
 	// +optional
 	Guests int32 `json:"guests,omitempty"`
 	// conditions of the offer: Ready.
@@ -200,7 +201,7 @@ type ComputeOfferStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty" patchStrategy:"merge" patchMergeKey:"type"`
 }
 
-// RecordReference names a record as it was at some time.
+// RecordReference identifies a specific version of a record.
 type RecordReference struct {
 	// uri is the record's at-uri.
 	// +required

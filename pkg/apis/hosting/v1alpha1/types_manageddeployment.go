@@ -5,39 +5,39 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// DeploymentPhase sums up the guests of a ManagedDeployment.
+// DeploymentPhase summarizes the state of the guests of a ManagedDeployment.
 // +enum
 type DeploymentPhase string
 
 const (
-	// DeploymentPending says that no provider has been told yet.
+	// DeploymentPending means that no provider has been called yet.
 	DeploymentPending DeploymentPhase = "Pending"
-	// DeploymentProvisioning says that a provider makes the guests.
+	// DeploymentProvisioning means that the provider is creating the guests.
 	DeploymentProvisioning DeploymentPhase = "Provisioning"
-	// DeploymentReady says that every guest runs and answers.
+	// DeploymentReady means that every guest is running and responding.
 	DeploymentReady DeploymentPhase = "Ready"
-	// DeploymentDegraded says that guests which were there don't answer now.
+	// DeploymentDegraded means that existing guests have stopped responding.
 	DeploymentDegraded DeploymentPhase = "Degraded"
-	// DeploymentEnded says that every guest has powered itself off, which is final.
+	// DeploymentEnded means that every guest has powered itself off. This phase is final.
 	DeploymentEnded DeploymentPhase = "Ended"
-	// DeploymentFailed says that the guests can't be made, or are lost:
-	// status.diagnosticCode says why.
+	// DeploymentFailed means that the guests cannot be created or are lost. See status.diagnosticCode for
+	// the cause.
 	DeploymentFailed DeploymentPhase = "Failed"
 )
 
-// GuestPhase is how a guest is.
+// GuestPhase is the lifecycle phase of a guest.
 // +enum
 type GuestPhase string
 
 const (
-	// GuestStarting says that the guest was started and doesn't answer yet.
+	// GuestStarting means that the guest was started but is not responding yet.
 	GuestStarting GuestPhase = "Starting"
-	// GuestRunning says that the guest answers ssh.
+	// GuestRunning means that the guest accepts SSH connections.
 	GuestRunning GuestPhase = "Running"
-	// GuestEnded says that the guest has powered itself off. It is never started again.
+	// GuestEnded means that the guest has powered itself off. It is never started again.
 	GuestEnded GuestPhase = "Ended"
-	// GuestLost says that the guest was stopped from outside, and will be started again
-	// with its disk; or that its disk is gone, if the deployment has Failed.
+	// GuestLost means that the guest was stopped externally and will be restarted with its disk. If the
+	// deployment is Failed, the disk is lost.
 	GuestLost GuestPhase = "Lost"
 )
 
@@ -46,17 +46,17 @@ const (
 // +genclient:method=RequestLease,verb=create,subresource=lease,input=ManagedDeploymentLease,result=ManagedDeploymentLease
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
 
-// ManagedDeployment is what a provider is to run for a tenant. The hosting controller
-// keeps it so.
+// ManagedDeployment describes the guests that a provider runs for a tenant. The hosting controller
+// reconciles it.
 type ManagedDeployment struct {
 	metav1.TypeMeta `json:",inline"`
 	// Standard object's metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
-	// spec is what is wanted.
+	// spec is the desired state.
 	// +optional
 	Spec ManagedDeploymentSpec `json:"spec,omitempty"`
-	// status is what was observed. The hosting controller writes it.
+	// status is the observed state. The hosting controller writes it.
 	// +optional
 	Status ManagedDeploymentStatus `json:"status,omitempty"`
 }
@@ -69,43 +69,40 @@ type ManagedDeploymentList struct {
 	// Standard list's metadata.
 	// +optional
 	metav1.ListMeta `json:"metadata,omitempty"`
-	// items of the list.
+	// items is the list of objects.
 	Items []ManagedDeployment `json:"items"`
 }
 
-// ManagedDeploymentSpec is what is wanted of a provider.
+// ManagedDeploymentSpec is the desired state of a ManagedDeployment.
 type ManagedDeploymentSpec struct {
-	// tenant is the account (DID) that the guests are for. It can't change.
+	// tenant is the account (DID) that uses the guests. It is immutable.
 	// +required
 	Tenant string `json:"tenant"`
-	// provider is the name of the provider that runs the guests, a DNS-1123 label. It
-	// can't change.
+	// provider is the name of the provider that runs the guests, a DNS-1123 label. It is immutable.
 	// +required
 	Provider string `json:"provider"`
-	// region of the provider, a DNS-1123 label. Empty: the provider has one only. It
-	// can't change.
+	// region is the provider's region, a DNS-1123 label. Leave it empty if the provider has only one
+	// region. It is immutable.
 	// +optional
 	Region string `json:"region,omitempty"`
-	// identity is what the provider knows the guests by, and what their names begin
-	// with: a DNS-1123 label of at most 40 characters. It can't change, and is used
-	// once: an identity whose guests were deleted never gets others.
+	// identity identifies the guests to the provider and is the prefix of their names. It is a DNS-1123
+	// label of at most 40 characters. It is immutable and cannot be reused after its guests are deleted.
 	// +required
 	Identity string `json:"identity"`
-	// paused leaves the guests as they are: nothing is made, changed or started again
-	// until it is false. A deletion goes on.
+	// paused prevents guests from being created, changed or restarted. It does not prevent deletion.
 	// +optional
 	Paused bool `json:"paused,omitempty"`
-	// deleteProtection refuses to delete the deployment, until it is false, or the annotation
-	// hosting.socialweb.computer/delete-generation names its metadata.generation.
+	// deleteProtection prevents the deletion of the deployment, unless the annotation
+	// hosting.socialweb.computer/delete-generation equals its metadata.generation.
 	// +optional
 	DeleteProtection bool `json:"deleteProtection,omitempty"`
-	// sshAuthorizedKeys are lines of an authorized_keys file: who may log in to the
-	// guests. At most 64, each at most 8192 bytes.
+	// sshAuthorizedKeys lists the public keys that can log in to the guests, in authorized_keys format. At
+	// most 64 keys are allowed, each at most 8192 bytes.
 	// +optional
 	// +listType=atomic
 	SSHAuthorizedKeys []string `json:"sshAuthorizedKeys,omitempty"`
-	// workloads are the kinds of guests, 1 to 32, with unique names. All together have
-	// 1024 guests at most.
+	// workloads lists groups of identical guests, 1 to 32, with unique names. They can contain at most
+	// 1024 guests in total.
 	// +required
 	// +patchMergeKey=name
 	// +patchStrategy=merge
@@ -114,38 +111,38 @@ type ManagedDeploymentSpec struct {
 	Workloads []Workload `json:"workloads" patchStrategy:"merge" patchMergeKey:"name"`
 }
 
-// Workload is a number of guests that are alike.
+// Workload is a group of identical guests.
 type Workload struct {
 	// name of the workload, a DNS-1123 label of at most 16 characters.
 	// +required
 	Name string `json:"name"`
-	// image that the guests start from, as the provider calls it, at most 2048 bytes.
-	// Empty: the provider's own.
+	// image is the provider-specific reference to the guests' image, at most 2048 bytes. If empty, the
+	// provider uses its default image.
 	// +optional
 	Image string `json:"image,omitempty"`
-	// replicas is how many guests there are, 1 to 256.
+	// replicas is the number of guests, 1 to 256.
 	// +optional
 	// +default=1
 	Replicas *int32 `json:"replicas,omitempty"`
-	// cpu cores of each guest, 1m to 4096. Absent: the provider's own choice.
+	// cpu is the number of CPU cores of each guest, 1m to 4096. If omitted, the provider chooses.
 	// +optional
 	CPU *resource.Quantity `json:"cpu,omitempty"`
-	// memory of each guest in bytes, 1Mi to 64Ti. Absent: the provider's own choice.
+	// memory of each guest in bytes, 1Mi to 64Ti. If omitted, the provider chooses.
 	// +optional
 	Memory *resource.Quantity `json:"memory,omitempty"`
-	// storage of each guest in bytes, 1Mi to 1Pi. Absent: the provider's own choice.
+	// storage of each guest in bytes, 1Mi to 1Pi. If omitted, the provider chooses.
 	// +optional
 	Storage *resource.Quantity `json:"storage,omitempty"`
-	// ports of each guest that are reachable from outside, beside that of ssh: at most
-	// 32, with unique names and numbers.
+	// ports lists the ports that each guest exposes in addition to SSH, at most 32, with unique names and
+	// numbers.
 	// +optional
 	// +patchMergeKey=name
 	// +patchStrategy=merge
 	// +listType=map
 	// +listMapKey=name
 	Ports []WorkloadPort `json:"ports,omitempty" patchStrategy:"merge" patchMergeKey:"name"`
-	// secretReferences name secrets in a store of the provider, which it gives to each
-	// guest. No value of one ever stands here. At most 32.
+	// secretReferences lists secrets in the provider's secret stores, at most 32. The provider delivers
+	// them to each guest. This field never contains secret values.
 	// +optional
 	// +listType=atomic
 	SecretReferences []SecretReference `json:"secretReferences,omitempty"`
@@ -161,44 +158,43 @@ type WorkloadPort struct {
 	Port int32 `json:"port"`
 }
 
-// SecretReference names a secret in a store of the provider.
+// SecretReference names a secret in one of the provider's secret stores.
 type SecretReference struct {
-	// store of the secret, a DNS-1123 subdomain.
+	// store is the name of the secret store, a DNS-1123 subdomain.
 	// +required
 	Store string `json:"store"`
 	// name of the secret in the store, at most 253 bytes.
 	// +required
 	Name string `json:"name"`
-	// version of the secret, at most 253 bytes. Empty: the newest.
+	// version of the secret, at most 253 bytes. Defaults to the latest version.
 	// +optional
 	Version string `json:"version,omitempty"`
 }
 
-// ManagedDeploymentStatus is what was observed of the guests.
+// ManagedDeploymentStatus is the observed state of the guests.
 type ManagedDeploymentStatus struct {
-	// observedGeneration is the metadata.generation that the provider has carried out
-	// last.
+	// observedGeneration is the metadata.generation that the provider most recently applied.
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
 	// phase of the deployment: Pending, Provisioning, Ready, Degraded, Ended or Failed.
 	// +optional
 	Phase DeploymentPhase `json:"phase,omitempty"`
-	// fencingToken is that of the last lease. A write of the status must name it as it
-	// is, and a provider refuses any lower one than it has seen.
+	// fencingToken is the token of the most recent lease. A status update must include the current value.
+	// A provider rejects any token lower than the highest it has seen.
 	// +optional
 	FencingToken int64 `json:"fencingToken,omitempty"`
-	// host whose own disk the guests are on. Once it is set, only the controller of that
-	// host gets the lease.
+	// host is the host whose local disk stores the guests. Once it is set, only the controller of that
+	// host can acquire the lease.
 	// +optional
 	Host string `json:"host,omitempty"`
-	// planFingerprint is that of the plan that the provider was given last.
+	// planFingerprint is the fingerprint of the plan most recently sent to the provider.
 	// +optional
 	PlanFingerprint string `json:"planFingerprint,omitempty"`
-	// diagnosticCode says in one word what keeps the deployment from being Ready. What a
-	// provider said stands in the controller's log alone.
+	// diagnosticCode is a machine-readable reason why the deployment is not Ready. The provider's error
+	// message appears only in the controller's log.
 	// +optional
 	DiagnosticCode string `json:"diagnosticCode,omitempty"`
-	// guests of the deployment, by name.
+	// guests lists the status of each guest by name.
 	// +optional
 	// +patchMergeKey=name
 	// +patchStrategy=merge
@@ -214,52 +210,52 @@ type ManagedDeploymentStatus struct {
 	Conditions []metav1.Condition `json:"conditions,omitempty" patchStrategy:"merge" patchMergeKey:"type"`
 }
 
-// GuestStatus is what was observed of a guest.
+// GuestStatus is the observed state of a guest.
 type GuestStatus struct {
-	// name of the guest: identity, workload and replica.
+	// name of the guest, composed of the identity, workload and replica.
 	// +required
 	Name string `json:"name"`
-	// workload that the guest is of.
+	// workload is the name of the workload that the guest belongs to.
 	// +optional
 	Workload string `json:"workload,omitempty"`
-	// replica of the workload that the guest is, from 0.
+	// replica is the zero-based index of the guest in its workload.
 	// +optional
 	Replica int32 `json:"replica,omitempty"`
 	// phase of the guest: Starting, Running, Ended or Lost.
 	// +optional
 	Phase GuestPhase `json:"phase,omitempty"`
-	// endpoints at which the guest is reached: ssh, and one for each port.
+	// endpoints lists the guest's addresses: one named ssh, and one for each port.
 	// +optional
 	// +patchMergeKey=name
 	// +patchStrategy=merge
 	// +listType=map
 	// +listMapKey=name
 	Endpoints []GuestEndpoint `json:"endpoints,omitempty" patchStrategy:"merge" patchMergeKey:"name"`
-	// sshHostKeys are the public keys by which the guest is known, as lines of an
-	// authorized_keys file.
+	// sshHostKeys lists the guest's public host keys, in authorized_keys format.
 	// +optional
 	// +listType=atomic
 	SSHHostKeys []string `json:"sshHostKeys,omitempty"`
-	// exitCode of what the guest was for, once it has Ended. Absent: there was nothing.
+	// exitCode is the exit code of the guest's task, set once the guest is Ended. It is absent if the
+	// guest had no task.
 	// +optional
 	ExitCode *int32 `json:"exitCode,omitempty"`
-	// reason in one word of a guest that has Ended, is Lost or can't start.
+	// reason is a machine-readable reason why the guest is Ended, is Lost or cannot start.
 	// +optional
 	Reason string `json:"reason,omitempty"`
-	// endsAt is when the provider will end the guest, where it gives notice.
+	// endsAt is the time at which the provider will stop the guest, if the provider has given notice.
 	// +optional
 	EndsAt *metav1.Time `json:"endsAt,omitempty"`
 }
 
-// GuestEndpoint is an address at which a guest is reached.
+// GuestEndpoint is an address at which a guest is reachable.
 type GuestEndpoint struct {
-	// name of the port, ssh for that of ssh.
+	// name of the port. The SSH port is named ssh.
 	// +required
 	Name string `json:"name"`
 	// address is a host name or an IP address.
 	// +required
 	Address string `json:"address"`
-	// port, 1 to 65535.
+	// port is the port number, 1 to 65535.
 	// +required
 	Port int32 `json:"port"`
 }

@@ -9,18 +9,17 @@ import (
 // +genclient:nonNamespaced
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
 
-// TenantQuota bounds what all ManagedDeployments of a tenant may have together. Its name is
-// the tenant: the account (DID) that stands in their spec.tenant. A tenant without one has no
-// bound.
+// TenantQuota limits the total resources of a tenant's ManagedDeployments. Its name is the tenant's
+// DID, as set in their spec.tenant. A tenant without a TenantQuota has no limits.
 type TenantQuota struct {
 	metav1.TypeMeta `json:",inline"`
 	// Standard object's metadata. The name is the DID of the tenant.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
-	// spec is what the tenant may have.
+	// spec defines the tenant's limits.
 	// +optional
 	Spec TenantQuotaSpec `json:"spec,omitempty"`
-	// status is what the tenant has. The server writes it.
+	// status is the tenant's current usage. The server writes it.
 	// +optional
 	Status TenantQuotaStatus `json:"status,omitempty"`
 }
@@ -33,39 +32,40 @@ type TenantQuotaList struct {
 	// Standard list's metadata.
 	// +optional
 	metav1.ListMeta `json:"metadata,omitempty"`
-	// items of the list.
+	// items is the list of objects.
 	Items []TenantQuota `json:"items"`
 }
 
-// TenantQuotaSpec is what a tenant may have.
+// TenantQuotaSpec defines a tenant's limits.
 type TenantQuotaSpec struct {
-	// hard bounds what is taken. Where it is lowered below what the tenant has, that stays,
-	// and nothing is added.
+	// hard is the set of enforced limits. If you lower a limit below current usage, existing guests are
+	// kept, but usage cannot increase.
 	// +optional
 	Hard TenantResources `json:"hard,omitempty"`
 }
 
-// TenantQuotaStatus is what a tenant has.
+// TenantQuotaStatus is a tenant's current usage.
 type TenantQuotaStatus struct {
-	// used is what the tenant's ManagedDeployments take, also those that are being deleted.
+	// used is the total usage of the tenant's ManagedDeployments, including those that are being deleted.
 	// +optional
 	Used TenantResources `json:"used,omitempty"`
 }
 
-// TenantResources are those of all guests of a tenant.
+// TenantResources are the total resources of all guests of a tenant.
 type TenantResources struct {
-	// guests is how many there are. Absent in hard: there is no bound.
+	// guests is the number of guests. If omitted from spec.hard, it is unlimited.
 	// +optional
 	Guests *int32 `json:"guests,omitempty"`
-	// cpu cores. Absent in hard: there is no bound. Else each workload has to state its own.
+	// cpu is the number of CPU cores. If omitted from spec.hard, it is unlimited. If limited, every
+	// workload must specify it.
 	// +optional
 	CPU *resource.Quantity `json:"cpu,omitempty"`
-	// memory in bytes. Absent in hard: there is no bound. Else each workload has to state
-	// its own.
+	// memory in bytes. If omitted from spec.hard, it is unlimited. If limited, every workload must specify
+	// it.
 	// +optional
 	Memory *resource.Quantity `json:"memory,omitempty"`
-	// storage in bytes. Absent in hard: there is no bound. Else each workload has to state
-	// its own.
+	// storage in bytes. If omitted from spec.hard, it is unlimited. If limited, every workload must
+	// specify it.
 	// +optional
 	Storage *resource.Quantity `json:"storage,omitempty"`
 }

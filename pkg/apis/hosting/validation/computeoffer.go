@@ -31,7 +31,7 @@ func ValidateComputeOfferUpdate(o, old *hosting.ComputeOffer) field.ErrorList {
 	errs := apivalidation.ValidateObjectMetaUpdate(&o.ObjectMeta, &old.ObjectMeta, field.NewPath("metadata"))
 	path := field.NewPath("spec")
 	if o.Spec.RepoRef != old.Spec.RepoRef {
-		return append(errs, field.Invalid(path.Child("repoRef", "name"), shorten(o.Spec.RepoRef.Name), fmt.Sprintf("can't change from %q: create another ComputeOffer for another account", old.Spec.RepoRef.Name)))
+		return append(errs, field.Invalid(path.Child("repoRef", "name"), shorten(o.Spec.RepoRef.Name), fmt.Sprintf("cannot change from %q: create another ComputeOffer for another account", old.Spec.RepoRef.Name)))
 	}
 	if !equality.Semantic.DeepEqual(o.Spec, old.Spec) {
 		errs = append(errs, validateComputeOfferSpec(&o.Spec, path)...)
@@ -48,7 +48,7 @@ func validateDrainUpdate(d, old *hosting.Drain, path *field.Path) field.ErrorLis
 	if d == nil || d.At.IsZero() || old != nil && d.At.Equal(&old.At) || time.Since(d.At.Time) < drainsAtOnce {
 		return nil
 	}
-	return field.ErrorList{field.Invalid(path, d.At.UTC().Format(time.RFC3339), "is over, and the guests would end at once: if they shall, give the time that it is")}
+	return field.ErrorList{field.Invalid(path, d.At.UTC().Format(time.RFC3339), "is in the past, which would delete the guests immediately: to do that, specify the current time")}
 }
 
 // ValidateComputeOfferStatusUpdate checks a write of a ComputeOffer's status.
@@ -70,7 +70,7 @@ func validateComputeOfferSpec(spec *hosting.ComputeOfferSpec, path *field.Path) 
 	var errs field.ErrorList
 	ref := path.Child("repoRef", "name")
 	if spec.RepoRef.Name == "" {
-		errs = append(errs, field.Required(ref, "name the AtprotoRepo whose account offers"))
+		errs = append(errs, field.Required(ref, "specify the AtprotoRepo whose account makes the offer"))
 	} else {
 		for _, msg := range utilvalidation.IsDNS1123Subdomain(spec.RepoRef.Name) {
 			errs = append(errs, field.Invalid(ref, shorten(spec.RepoRef.Name), msg))
@@ -91,7 +91,7 @@ func validateComputeOfferSpec(spec *hosting.ComputeOfferSpec, path *field.Path) 
 	errs = append(errs, validateRange(spec.GuestsPerRequester, 1, MaxGuestsPerRequester, path.Child("guestsPerRequester"))...)
 	if d := spec.Drain; d != nil {
 		if d.At.IsZero() {
-			errs = append(errs, field.Required(path.Child("drain", "at"), "say when the guests are ended, like 2030-01-31T22:00:00Z"))
+			errs = append(errs, field.Required(path.Child("drain", "at"), "specify when to delete the guests, for example 2030-01-31T22:00:00Z"))
 		}
 		errs = append(errs, validateText(d.Reason, MaxDrainReason, path.Child("drain", "reason"))...)
 	}
@@ -101,7 +101,7 @@ func validateComputeOfferSpec(spec *hosting.ComputeOfferSpec, path *field.Path) 
 func validateImages(images []hosting.OfferedImage, path *field.Path) field.ErrorList {
 	switch n := len(images); {
 	case n == 0:
-		return field.ErrorList{field.Required(path, "give one at least: the first is for contracts that ask for none")}
+		return field.ErrorList{field.Required(path, "specify at least one image; the first is the default")}
 	case n > MaxImages:
 		return field.ErrorList{field.TooMany(path, n, MaxImages)}
 	}
@@ -109,7 +109,7 @@ func validateImages(images []hosting.OfferedImage, path *field.Path) field.Error
 	seen := map[string]bool{}
 	for i, image := range images {
 		at := path.Index(i)
-		errs = append(errs, validateWord(image.Name, MaxName, "give the name that contracts ask for", at.Child("name"))...)
+		errs = append(errs, validateWord(image.Name, MaxName, "specify the name that contracts use to select the image", at.Child("name"))...)
 		if seen[image.Name] {
 			errs = append(errs, field.Duplicate(at.Child("name"), image.Name))
 		}
@@ -135,7 +135,7 @@ func validateCapacity(c *hosting.OfferedCapacity, path *field.Path) field.ErrorL
 		{"storage", c.Storage, "1Mi", "1Ei"},
 	} {
 		if q.value != nil && (q.value.Cmp(resource.MustParse(q.least)) < 0 || q.value.Cmp(resource.MustParse(q.most)) > 0) {
-			errs = append(errs, field.Invalid(path.Child(q.name), q.value.String(), fmt.Sprintf("must be %s to %s: leave it out for no bound, or set guests to 0 to take no more", q.least, q.most)))
+			errs = append(errs, field.Invalid(path.Child(q.name), q.value.String(), fmt.Sprintf("must be %s to %s: omit it for no limit, or set guests to 0 to refuse new guests", q.least, q.most)))
 		}
 	}
 	return append(errs, validateRange(c.Guests, 0, MaxOfferedGuests, path.Child("guests"))...)
@@ -153,10 +153,10 @@ func validatePrice(p *hosting.Price, path *field.Path) field.ErrorList {
 	}
 	var errs field.ErrorList
 	if !amount.MatchString(p.Amount) {
-		errs = append(errs, field.Invalid(path.Child("amount"), shorten(p.Amount), `not an amount: write it like "0.05", with at most 12 digits before the point and 9 after it`))
+		errs = append(errs, field.Invalid(path.Child("amount"), shorten(p.Amount), `not an amount: use a value such as "0.05", with at most 12 digits before the point and 9 after it`))
 	}
 	if !currency.MatchString(p.Currency) {
-		errs = append(errs, field.Invalid(path.Child("currency"), shorten(p.Currency), "not a currency: write its three letters (ISO 4217), like EUR"))
+		errs = append(errs, field.Invalid(path.Child("currency"), shorten(p.Currency), "not a currency: use a three-letter ISO 4217 code such as EUR"))
 	}
 	return append(errs, validateEnum(p.Per, periods, path.Child("per"))...)
 }

@@ -17,7 +17,7 @@ func ValidateManagedDeploymentLease(l *hosting.ManagedDeploymentLease) field.Err
 	path, s := field.NewPath("spec"), &l.Spec
 	errs := validateText(s.Holder, MaxName, path.Child("holder"))
 	if s.Holder == "" {
-		errs = append(errs, field.Required(path.Child("holder"), "say who asks: those who have to wait are told"))
+		errs = append(errs, field.Required(path.Child("holder"), "identify the caller; the value is reported to callers that wait for the lease"))
 	}
 	errs = append(errs, validateText(s.Host, MaxName, path.Child("host"))...)
 	errs = append(errs, validateNotNegative(s.LedgerToken, path.Child("ledgerToken"))...)
@@ -26,7 +26,7 @@ func ValidateManagedDeploymentLease(l *hosting.ManagedDeploymentLease) field.Err
 	}
 	errs = append(errs, validateNotNegative(s.FencingToken, path.Child("fencingToken"))...)
 	if s.Release && s.FencingToken == 0 {
-		errs = append(errs, field.Required(path.Child("fencingToken"), "name the token of the lease that is given back"))
+		errs = append(errs, field.Required(path.Child("fencingToken"), "specify the token of the lease to release"))
 	}
 	return errs
 }

@@ -32,7 +32,7 @@ func ValidateManagedDeploymentUpdate(d, old *hosting.ManagedDeployment) field.Er
 		{"identity", d.Spec.Identity, old.Spec.Identity},
 	} {
 		if f.now != f.was {
-			errs = append(errs, field.Invalid(path.Child(f.name), shorten(f.now), fmt.Sprintf("can't change from %q: create another ManagedDeployment, and delete this one", f.was)))
+			errs = append(errs, field.Invalid(path.Child(f.name), shorten(f.now), fmt.Sprintf("cannot change from %q: create another ManagedDeployment, and delete this one", f.was)))
 		}
 	}
 	if len(errs) == 0 && !equality.Semantic.DeepEqual(d.Spec, old.Spec) {
@@ -44,7 +44,7 @@ func ValidateManagedDeploymentUpdate(d, old *hosting.ManagedDeployment) field.Er
 func validateManagedDeploymentSpec(spec *hosting.ManagedDeploymentSpec, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	if spec.Tenant == "" {
-		errs = append(errs, field.Required(path.Child("tenant"), "give the DID of the account that the guests are for"))
+		errs = append(errs, field.Required(path.Child("tenant"), "specify the DID of the account that uses the guests"))
 	} else {
 		errs = append(errs, validation.ValidateDID(spec.Tenant, path.Child("tenant"))...)
 	}
@@ -58,7 +58,7 @@ func validateManagedDeploymentSpec(spec *hosting.ManagedDeploymentSpec, path *fi
 func validateWorkloads(workloads []hosting.Workload, path *field.Path) field.ErrorList {
 	switch n := len(workloads); {
 	case n == 0:
-		return field.ErrorList{field.Required(path, "give one at least: to have no guests, delete the ManagedDeployment")}
+		return field.ErrorList{field.Required(path, "specify at least one workload; to remove all guests, delete the ManagedDeployment")}
 	case n > MaxWorkloads:
 		return field.ErrorList{field.TooMany(path, n, MaxWorkloads)}
 	}
@@ -78,12 +78,12 @@ func validateWorkloads(workloads []hosting.Workload, path *field.Path) field.Err
 	if len(errs) > 0 {
 		return errs
 	}
-	const remedy = "have fewer replicas, or more ManagedDeployments"
+	const remedy = "reduce replicas or split the ManagedDeployment"
 	if guests > MaxGuests {
-		errs = append(errs, field.Invalid(path, guests, fmt.Sprintf("are more than %d guests: %s", MaxGuests, remedy)))
+		errs = append(errs, field.Invalid(path, guests, fmt.Sprintf("must not have more than %d guests: %s", MaxGuests, remedy)))
 	}
 	if endpoints > MaxEndpoints {
-		errs = append(errs, field.Invalid(path, endpoints, fmt.Sprintf("are more than %d endpoints, one for ssh and one for each port of each guest: %s", MaxEndpoints, remedy)))
+		errs = append(errs, field.Invalid(path, endpoints, fmt.Sprintf("must not have more than %d endpoints (each guest has one for SSH and one per port): %s", MaxEndpoints, remedy)))
 	}
 	return errs
 }
@@ -108,7 +108,7 @@ func validatePorts(ports []hosting.WorkloadPort, path *field.Path) field.ErrorLi
 		errs = append(errs, validateLabel(p.Name, utilvalidation.DNS1123LabelMaxLength, at.Child("name"))...)
 		errs = append(errs, validatePort(p.Port, at.Child("port"))...)
 		if p.Name == hosting.EndpointSSH {
-			errs = append(errs, field.Invalid(at.Child("name"), p.Name, "is the name of the guest's own port for ssh, which is always there: give it another, or remove it"))
+			errs = append(errs, field.Invalid(at.Child("name"), p.Name, "is reserved for the SSH port that every guest has: rename or remove this port"))
 		}
 		if names[p.Name] {
 			errs = append(errs, field.Duplicate(at.Child("name"), p.Name))
@@ -129,14 +129,14 @@ func validateSecretReferences(refs []hosting.SecretReference, path *field.Path) 
 	for i, r := range refs {
 		at := path.Index(i)
 		if r.Store == "" {
-			errs = append(errs, field.Required(at.Child("store"), "name the provider's store of the secret"))
+			errs = append(errs, field.Required(at.Child("store"), "specify the provider's secret store"))
 		}
 		for _, msg := range utilvalidation.IsDNS1123Subdomain(r.Store) {
 			if r.Store != "" {
 				errs = append(errs, field.Invalid(at.Child("store"), shorten(r.Store), msg))
 			}
 		}
-		errs = append(errs, validateWord(r.Name, MaxName, "name the secret in its store: its value never stands here", at.Child("name"))...)
+		errs = append(errs, validateWord(r.Name, MaxName, "specify the name of the secret in its store, not its value", at.Child("name"))...)
 		errs = append(errs, validateText(r.Version, MaxName, at.Child("version"))...)
 	}
 	return errs

@@ -26,10 +26,10 @@ func ValidateManagedDeploymentStatusUpdate(d, old *hosting.ManagedDeployment) fi
 	errs := apivalidation.ValidateObjectMetaUpdate(&d.ObjectMeta, &old.ObjectMeta, field.NewPath("metadata"))
 	path, now, was := field.NewPath("status"), &d.Status, &old.Status
 	if now.FencingToken != was.FencingToken {
-		return append(errs, field.Invalid(path.Child("fencingToken"), now.FencingToken, fmt.Sprintf("must be %d: another lease was given since, read the object again and ask for a lease", was.FencingToken)))
+		return append(errs, field.Invalid(path.Child("fencingToken"), now.FencingToken, fmt.Sprintf("must be %d: a newer lease was granted; read the object again and acquire a lease", was.FencingToken)))
 	}
 	if was.Host != "" && now.Host != was.Host {
-		errs = append(errs, field.Invalid(path.Child("host"), shorten(now.Host), fmt.Sprintf("can't change from %q: the guests are on its disk", was.Host)))
+		errs = append(errs, field.Invalid(path.Child("host"), shorten(now.Host), fmt.Sprintf("cannot change from %q: the guests are stored on that host's disk", was.Host)))
 	}
 	errs = append(errs, validateObservedGeneration(now.ObservedGeneration, was.ObservedGeneration, old.Generation, path.Child("observedGeneration"))...)
 	errs = append(errs, validateEnum(now.Phase, deploymentPhases, path.Child("phase"))...)
@@ -57,7 +57,7 @@ func validateGuests(guests []hosting.GuestStatus, path *field.Path) field.ErrorL
 	seen := map[string]bool{}
 	for i := range guests {
 		g, at := &guests[i], path.Index(i)
-		errs = append(errs, validateWord(g.Name, MaxName, "give the name of the guest", at.Child("name"))...)
+		errs = append(errs, validateWord(g.Name, MaxName, "specify the name of the guest", at.Child("name"))...)
 		if seen[g.Name] {
 			errs = append(errs, field.Duplicate(at.Child("name"), g.Name))
 		}
@@ -84,7 +84,7 @@ func validateEndpoints(endpoints []hosting.GuestEndpoint, path *field.Path) fiel
 	seen := map[string]bool{}
 	for i, e := range endpoints {
 		at := path.Index(i)
-		errs = append(errs, validateWord(e.Name, MaxName, "give the name of the port", at.Child("name"))...)
+		errs = append(errs, validateWord(e.Name, MaxName, "specify the name of the port", at.Child("name"))...)
 		if seen[e.Name] {
 			errs = append(errs, field.Duplicate(at.Child("name"), e.Name))
 		}

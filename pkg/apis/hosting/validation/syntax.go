@@ -15,7 +15,7 @@ import (
 func validateLabel(value string, limit int, path *field.Path) field.ErrorList {
 	switch {
 	case value == "":
-		return field.ErrorList{field.Required(path, fmt.Sprintf("give it a name: lower case letters, digits and '-', at most %d characters", limit))}
+		return field.ErrorList{field.Required(path, fmt.Sprintf("specify a name: lower case letters, digits and '-', at most %d characters", limit))}
 	case len(value) > limit:
 		return field.ErrorList{field.TooLong(path, value, limit)}
 	}
@@ -40,7 +40,7 @@ func validateText(value string, limit int, path *field.Path) field.ErrorList {
 		return field.ErrorList{field.TooLong(path, value, limit)}
 	}
 	if strings.ContainsFunc(value, unicode.IsControl) {
-		return field.ErrorList{field.Invalid(path, shorten(value), "has a line break or another control character: remove it")}
+		return field.ErrorList{field.Invalid(path, shorten(value), "contains a line break or another control character: remove it")}
 	}
 	return nil
 }
@@ -51,7 +51,7 @@ func validateWord(value string, limit int, remedy string, path *field.Path) fiel
 		return field.ErrorList{field.Required(path, remedy)}
 	}
 	if strings.ContainsFunc(value, unicode.IsSpace) {
-		return field.ErrorList{field.Invalid(path, shorten(value), "has a space in it: remove it")}
+		return field.ErrorList{field.Invalid(path, shorten(value), "contains whitespace: remove it")}
 	}
 	return validateText(value, limit, path)
 }
@@ -64,7 +64,7 @@ func validateAddress(value string, path *field.Path) field.ErrorList {
 	if len(utilvalidation.IsDNS1123Subdomain(value)) == 0 && !looksLikeIPv4(value) {
 		return nil
 	}
-	return field.ErrorList{field.Invalid(path, shorten(value), "not a host name or an IP address: write it like guests.example.com or 192.0.2.7, without a port")}
+	return field.ErrorList{field.Invalid(path, shorten(value), "not a host name or an IP address: use a value such as guests.example.com or 192.0.2.7, without a port")}
 }
 
 // looksLikeIPv4: 999.1.1.1 is a DNS name by its letters alone.

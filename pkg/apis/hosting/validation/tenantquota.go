@@ -29,7 +29,7 @@ func ValidateTenantQuotaUpdate(q, old *hosting.TenantQuota) field.ErrorList {
 func segment(name string, _ bool) []string { return content.IsPathSegmentName(name) }
 
 func validateHard(hard *hosting.TenantResources, path *field.Path) field.ErrorList {
-	const remedy = "must not be negative: 0 takes no more, and without it there is no bound"
+	const remedy = "must not be negative: use 0 to refuse new guests, or omit it for no limit"
 	var errs field.ErrorList
 	if hard.Guests != nil && *hard.Guests < 0 {
 		errs = append(errs, field.Invalid(path.Child("guests"), *hard.Guests, remedy))

@@ -1,6 +1,6 @@
 package v1alpha1
 
-// Finished tells whether the phase is final: nothing of the contract runs.
+// Finished reports whether the phase is final, which means that the contract has no running guest.
 func (p ComputeContractPhase) Finished() bool {
 	return p == ComputeReleased || p == ComputeFailed
 }

@@ -2,188 +2,181 @@ package v1alpha1
 
 // Condition types of Infra and EphemeralInfra.
 const (
-	// ConditionReady is True while the object is what its spec asks for. For an
-	// AtprotoRepo: while it can be read, and written where its access says so.
+	// ConditionReady is True while the object matches its spec. An AtprotoRepo is Ready while it is
+	// readable and, if its access allows writes, writable.
 	ConditionReady = "Ready"
-	// ConditionRecordValid is False while the record can't be read as a
-	// declaration. The object keeps its last valid one, and the message names the
-	// record's cid and the fault.
+	// ConditionRecordValid is False while the record is not a valid declaration. The object keeps its last
+	// valid declaration, and the message names the record's CID and the error.
 	ConditionRecordValid = "RecordValid"
-	// ConditionSyncConflict is True when a write to the API lost against an edit
-	// made elsewhere. The next successful write of the declaration clears it.
+	// ConditionSyncConflict is True when an API write lost a conflict with an external edit. The next
+	// successful write of the declaration clears it.
 	ConditionSyncConflict = "SyncConflict"
-	// ConditionStatusContested is True while somebody else keeps rewriting the
-	// status in the record.
+	// ConditionStatusContested is True while another client keeps overwriting the status in the record.
 	ConditionStatusContested = "StatusContested"
-	// ConditionContractsCurrent is False while a ComputeContract was made of a
-	// declaration that has changed since. The message names the contracts, and what
-	// follows: some are replaced, the others are to be staged and requested again.
+	// ConditionContractsCurrent is False while a ComputeContract is based on an outdated declaration. The
+	// message lists the contracts that will be replaced and the contracts that you must stage and request
+	// again.
 	ConditionContractsCurrent = "ContractsCurrent"
-	// ConditionContractsConfigured is True once all guests have applied their user data,
-	// False where that has failed, and absent before, and where none has any. The message
-	// names the contracts.
+	// ConditionContractsConfigured is True once all guests have applied their user data, and False if that
+	// failed. It is absent until then, or if no guest has user data. The message names the contracts.
 	ConditionContractsConfigured = "ContractsConfigured"
-	// ConditionExecuting is False while contracts are requested and may not run. The
-	// message says why.
+	// ConditionExecuting is False while contracts are requested but not allowed to run. The message gives
+	// the reason.
 	ConditionExecuting = "Executing"
-	// ConditionContractsAdmitted is False while the API refuses what the companion
-	// controller asks of it for the contracts, the creation of a ComputeContract above
-	// all. The message says what, for which contracts, and in the API's words why. Absent
-	// otherwise.
+	// ConditionContractsAdmitted is False while the API rejects the controller's requests for the
+	// contracts, usually the creation of a ComputeContract. The message names the operation, the contracts
+	// and the API error. The condition is absent otherwise.
 	ConditionContractsAdmitted = "ContractsAdmitted"
-	// ConditionSecretsAgreed is False while contracts wait that were changed in the record
-	// since it was agreed who gets their Secrets. Absent otherwise.
+	// ConditionSecretsAgreed is False while contracts are blocked because the record changed after the
+	// recipients of their Secrets were approved. It is absent otherwise.
 	ConditionSecretsAgreed = "SecretsAgreed"
-	// ConditionWorkspaceBound is False, reason WorkspaceGone, while the workspace of the
-	// object doesn't bind the APIExport any more, or isn't there: the object is kept, and
-	// nothing new is requested for it. True once it is back. Absent on objects whose
-	// workspace never went.
+	// ConditionWorkspaceBound is False, with reason WorkspaceGone, while the object's workspace does not
+	// exist or no longer binds the APIExport. The object is kept, but no new guests are requested. The
+	// condition becomes True when the binding returns, and is absent if the binding was never lost.
 	ConditionWorkspaceBound = "WorkspaceBound"
-	// ConditionExpiredAtFirstSight is True on an EphemeralInfra whose record was
-	// expired when it was first seen: it is shown, and never runs nor ends.
+	// ConditionExpiredAtFirstSight is True on an EphemeralInfra whose record had already expired when the
+	// server first read it. The object is served, but it never runs or ends.
 	ConditionExpiredAtFirstSight = "ExpiredAtFirstSight"
 )
 
-// Condition types of AtprotoRepo, beside ConditionReady.
+// Condition types of AtprotoRepo, in addition to ConditionReady.
 const (
-	// ConditionReachable is True while the PDS answers.
+	// ConditionReachable is True while the PDS responds.
 	ConditionReachable = "Reachable"
 	// ConditionAuthorized is True while the PDS accepts the credentials.
 	ConditionAuthorized = "Authorized"
-	// ConditionStreaming is True while the event source delivers.
+	// ConditionStreaming is True while the event source delivers events.
 	ConditionStreaming = "Streaming"
-	// ConditionSwapSupported is True when the PDS was seen to honour swapRecord.
+	// ConditionSwapSupported is True when the server has verified that the PDS enforces swapRecord.
 	ConditionSwapSupported = "SwapSupported"
 	// ConditionInUse is True while objects are bound to the repository, which
 	// keeps it from being deleted. The message lists them.
 	ConditionInUse = "InUse"
 )
 
-// Condition types of collections, beside ConditionReady.
+// Condition types of collections, in addition to ConditionReady.
 const (
-	// ConditionTruncated is True while records of the repository are not served: it has
-	// more than spec.maxItems, or the workspace has no room. An AtprotoRepo has it once
-	// its workspace had none.
+	// ConditionTruncated is True while some records are not served, because there are more than
+	// spec.maxItems or the workspace quota is exhausted. An AtprotoRepo has this condition only after its
+	// workspace has reached the quota.
 	ConditionTruncated = "Truncated"
 )
 
-// Reasons of conditions.
+// Reasons for conditions.
 const (
-	// ReasonRecordWon is the reason of SyncConflict: the record's edit was
-	// committed, the API's was not.
+	// ReasonRecordWon is the reason for SyncConflict: the record's edit was committed and the API write
+	// was not.
 	ReasonRecordWon = "RecordWon"
-	// ReasonNoConflict is the reason of SyncConflict=False.
+	// ReasonNoConflict is the reason for SyncConflict=False.
 	ReasonNoConflict = "NoConflict"
-	// ReasonValid is the reason of RecordValid=True.
+	// ReasonValid is the reason for RecordValid=True.
 	ReasonValid = "Valid"
-	// ReasonInvalidRecord is the reason of RecordValid=False.
+	// ReasonInvalidRecord is the reason for RecordValid=False.
 	ReasonInvalidRecord = "InvalidRecord"
-	// ReasonForeignWriter is the reason of StatusContested=True.
+	// ReasonForeignWriter is the reason for StatusContested=True.
 	ReasonForeignWriter = "ForeignWriter"
-	// ReasonUncontested is the reason of StatusContested=False.
+	// ReasonUncontested is the reason for StatusContested=False.
 	ReasonUncontested = "Uncontested"
-	// ReasonExpired is the reason of ExpiredAtFirstSight=True.
+	// ReasonExpired is the reason for ExpiredAtFirstSight=True.
 	ReasonExpired = "Expired"
-	// ReasonRecordChanged is the reason of SecretsAgreed=False.
+	// ReasonRecordChanged is the reason for SecretsAgreed=False.
 	ReasonRecordChanged = "RecordChanged"
-	// ReasonWorkspaceGone is the reason of WorkspaceBound=False, and of Executing=False
-	// because of that.
+	// ReasonWorkspaceGone is the reason for WorkspaceBound=False, and for the resulting Executing=False.
 	ReasonWorkspaceGone = "WorkspaceGone"
-	// ReasonWorkspaceBound is the reason of WorkspaceBound=True.
+	// ReasonWorkspaceBound is the reason for WorkspaceBound=True.
 	ReasonWorkspaceBound = "Bound"
 )
 
-// Reasons of ContractsAdmitted=False.
+// Reasons for ContractsAdmitted=False.
 const (
-	// ReasonQuotaExceeded: the workspace is full.
+	// ReasonQuotaExceeded means that the workspace quota is exhausted.
 	ReasonQuotaExceeded = "QuotaExceeded"
-	// ReasonDenied: an admission webhook or policy denies it.
+	// ReasonDenied means that an admission webhook or policy denied the request.
 	ReasonDenied = "Denied"
-	// ReasonWebhookFailed: an admission webhook that must be asked doesn't answer.
+	// ReasonWebhookFailed means that a required admission webhook did not respond.
 	ReasonWebhookFailed = "WebhookFailed"
-	// ReasonForbidden: the controller lacks a right.
+	// ReasonForbidden means that the controller lacks a permission.
 	ReasonForbidden = "Forbidden"
-	// ReasonInvalid: what it sends isn't taken as it is.
+	// ReasonInvalid means that the controller's request failed validation.
 	ReasonInvalid = "Invalid"
-	// ReasonNameTaken: other objects have the names for the ComputeContract.
+	// ReasonNameTaken means that other objects use all candidate names for the ComputeContract.
 	ReasonNameTaken = "NameTaken"
 )
 
-// Reasons of the conditions of collections.
+// Reasons for the conditions of collections.
 const (
-	// ReasonServing is the reason of Ready=True, of an AtprotoRepo too.
+	// ReasonServing is the reason for Ready=True for collections and AtprotoRepos.
 	ReasonServing = "Serving"
-	// ReasonAlreadyCollected: another collection of the kind, made before, serves the
-	// records of the AtprotoRepo.
+	// ReasonAlreadyCollected means that an older collection of the same kind serves the records of the
+	// AtprotoRepo.
 	ReasonAlreadyCollected = "AlreadyCollected"
-	// ReasonRepoNotFound: there is no AtprotoRepo of that name.
+	// ReasonRepoNotFound means that there is no AtprotoRepo of that name.
 	ReasonRepoNotFound = "RepoNotFound"
-	// ReasonRepoNotReady: the AtprotoRepo can't be read now, or not all its records
-	// were read yet.
+	// ReasonRepoNotReady means that the AtprotoRepo is unreadable, or some of its records have not been
+	// read yet.
 	ReasonRepoNotReady = "RepoNotReady"
-	// ReasonDeleting: the collection is being deleted and waits for its children.
+	// ReasonDeleting means that the collection is being deleted and is waiting for its children.
 	ReasonDeleting = "Deleting"
-	// ReasonOrphaning: the collection is being deleted and its children stay.
+	// ReasonOrphaning means that the collection is being deleted and its children are kept.
 	ReasonOrphaning = "Orphaning"
-	// ReasonMaxItems is the reason of Truncated=True where spec.maxItems leaves records
-	// out.
+	// ReasonMaxItems is the reason for Truncated=True when the number of records exceeds spec.maxItems.
 	ReasonMaxItems = "MaxItems"
-	// ReasonWorkspaceFull is the reason of Truncated=True, of an AtprotoRepo too, where a
-	// limit of the workspace does.
+	// ReasonWorkspaceFull is the reason for Truncated=True for collections and AtprotoRepos when the
+	// workspace quota is exhausted.
 	ReasonWorkspaceFull = "WorkspaceFull"
-	// ReasonAllServed is the reason of Truncated=False.
+	// ReasonAllServed is the reason for Truncated=False.
 	ReasonAllServed = "AllServed"
 )
 
 // Condition types of ComputeContract.
 const (
-	// ConditionBidderFound is True while a bidder holds the contract, or is about to. Else
-	// its reason and message say how far the search is.
+	// ConditionBidderFound is True while a bidder holds the contract, or is about to. Otherwise, its
+	// reason and message report the progress of the search.
 	ConditionBidderFound = "BidderFound"
-	// ConditionConfigured is True once the guest has applied its user data, False where
-	// that has failed, Unknown while it runs.
+	// ConditionConfigured is True once the guest has applied its user data, False if that failed, and
+	// Unknown while the user data is running.
 	ConditionConfigured = "Configured"
-	// ConditionReceiptCurrent is False while the bidder's receipt says otherwise than when
-	// it was accepted. Absent otherwise.
+	// ConditionReceiptCurrent is False while the bidder's receipt differs from the accepted version. It is
+	// absent otherwise.
 	ConditionReceiptCurrent = "ReceiptCurrent"
-	// ConditionEnding is True once the bidder has given notice.
+	// ConditionEnding is True once the bidder has given notice that it will delete the guest.
 	ConditionEnding = "Ending"
 )
 
-// Reasons of the conditions of a ComputeContract.
+// Reasons for the conditions of a ComputeContract.
 const (
-	// ReasonUnknownPolicy: the policy is another fulfiller's.
+	// ReasonUnknownPolicy means that this fulfiller does not implement the policy.
 	ReasonUnknownPolicy = "UnknownPolicy"
-	// ReasonNoAccount: there is no account to ask by.
+	// ReasonNoAccount means that no account is available to publish the request.
 	ReasonNoAccount = "NoAccount"
-	// ReasonNobodyAsked: no bidder is named or admitted.
+	// ReasonNobodyAsked means that no bidder is named or allowed.
 	ReasonNobodyAsked = "NobodyAsked"
-	// ReasonAsking: bids are asked for.
+	// ReasonAsking means that the requester is collecting bids.
 	ReasonAsking = "Asking"
-	// ReasonNoBid: no bid can be taken yet.
+	// ReasonNoBid means that no acceptable bid has arrived yet.
 	ReasonNoBid = "NoBid"
-	// ReasonAwarded: a bid was taken, and the bidder makes the guest.
+	// ReasonAwarded means that a bid was accepted and the bidder is creating the guest.
 	ReasonAwarded = "Awarded"
-	// ReasonHeld: the bidder holds the contract.
+	// ReasonHeld means that the bidder holds the contract.
 	ReasonHeld = "Held"
-	// ReasonClosing: an attempt is over, and its bidder has to confirm it.
+	// ReasonClosing means that an attempt is closed and awaits the bidder's confirmation.
 	ReasonClosing = "Closing"
-	// ReasonReleased and ReasonFailed: the contract is finished.
+	// ReasonReleased means that the contract was released.
 	ReasonReleased = "Released"
-	// ReasonFailed: see ReasonReleased.
+	// ReasonFailed means that the contract failed.
 	ReasonFailed = "Failed"
-	// ReasonConfigured is the reason of Configured=True.
+	// ReasonConfigured is the reason for Configured=True.
 	ReasonConfigured = "Configured"
-	// ReasonUserDataFailed is the reason of Configured=False.
+	// ReasonUserDataFailed is the reason for Configured=False.
 	ReasonUserDataFailed = "UserDataFailed"
-	// ReasonUserDataRuns: Configured is Unknown while the user data is applied.
+	// ReasonUserDataRuns is the reason for Configured=Unknown while the user data is running.
 	ReasonUserDataRuns = "UserDataRuns"
-	// ReasonSecretMissing: the guest is there, and waits for the contract's Secret.
+	// ReasonSecretMissing means that the guest exists and is waiting for the contract's Secret.
 	ReasonSecretMissing = "SecretMissing"
-	// ReasonReceiptChanged is the reason of ReceiptCurrent=False.
+	// ReasonReceiptChanged is the reason for ReceiptCurrent=False.
 	ReasonReceiptChanged = "ReceiptChanged"
-	// ReasonReceiptCurrent is the reason of ReceiptCurrent=True.
+	// ReasonReceiptCurrent is the reason for ReceiptCurrent=True.
 	ReasonReceiptCurrent = "ReceiptCurrent"
-	// ReasonNotice is the reason of Ending=True.
+	// ReasonNotice is the reason for Ending=True.
 	ReasonNotice = "Notice"
 )

@@ -11,22 +11,22 @@ const (
 	ConditionRecordsWritable = "RecordsWritable"
 )
 
-// Reasons of the conditions that describe a guest and its records.
+// Reasons for the conditions that describe a guest and its records.
 const (
-	// ReasonDeliveryUnconfirmed is a reason of Configured=Unknown: the guest may have received
-	// its user data, but has not confirmed it.
+	// ReasonDeliveryUnconfirmed is a reason for Configured=Unknown: the guest may have received its user
+	// data, but has not confirmed it.
 	ReasonDeliveryUnconfirmed = "DeliveryUnconfirmed"
-	// ReasonGuestReachable is the reason of GuestReachable=True.
+	// ReasonGuestReachable is the reason for GuestReachable=True.
 	ReasonGuestReachable = "GuestReachable"
-	// ReasonGuestUnreachable is the reason of GuestReachable=False, and of the resulting Ready=False.
+	// ReasonGuestUnreachable is the reason for GuestReachable=False, and for the resulting Ready=False.
 	ReasonGuestUnreachable = "GuestUnreachable"
-	// ReasonRecordsWritable is the reason of RecordsWritable=True.
+	// ReasonRecordsWritable is the reason for RecordsWritable=True.
 	ReasonRecordsWritable = "RecordsWritable"
-	// ReasonRepoRateLimited is a reason of RecordsWritable=False: the account is rate-limited.
+	// ReasonRepoRateLimited is a reason for RecordsWritable=False: the account is rate-limited.
 	ReasonRepoRateLimited = "RateLimited"
-	// ReasonRepoNotWritable is a reason of RecordsWritable=False: the AtprotoRepo is missing or
-	// has no write access.
+	// ReasonRepoNotWritable is a reason for RecordsWritable=False: the AtprotoRepo is missing or has no
+	// write access.
 	ReasonRepoNotWritable = "RepoNotWritable"
-	// ReasonRepoUnavailable is the reason of RecordsWritable=False for any other failure.
+	// ReasonRepoUnavailable is the reason for RecordsWritable=False for any other failure.
 	ReasonRepoUnavailable = "RepoUnavailable"
 )

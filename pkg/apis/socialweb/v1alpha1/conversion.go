@@ -7,8 +7,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// Convert_socialweb_Infra_To_v1alpha1_Infra says of an object without a record that it is
-// private, whenever it was stored: what is read can be created anywhere, and stays so.
+// Convert_socialweb_Infra_To_v1alpha1_Infra marks an object without a record as private, even if it
+// was stored without that field. A copy of the object then remains private wherever it is created.
 //
 //nolint:revive // conversion-gen looks for this name
 func Convert_socialweb_Infra_To_v1alpha1_Infra(in *socialweb.Infra, out *Infra, s conversion.Scope) error {
@@ -19,7 +19,8 @@ func Convert_socialweb_Infra_To_v1alpha1_Infra(in *socialweb.Infra, out *Infra, 
 	return nil
 }
 
-// Convert_socialweb_EphemeralInfra_To_v1alpha1_EphemeralInfra is the same for the other kind.
+// Convert_socialweb_EphemeralInfra_To_v1alpha1_EphemeralInfra marks an object without a record as
+// private.
 //
 //nolint:revive // conversion-gen looks for this name
 func Convert_socialweb_EphemeralInfra_To_v1alpha1_EphemeralInfra(in *socialweb.EphemeralInfra, out *EphemeralInfra, s conversion.Scope) error {
@@ -30,7 +31,8 @@ func Convert_socialweb_EphemeralInfra_To_v1alpha1_EphemeralInfra(in *socialweb.E
 	return nil
 }
 
-// sayPrivate leaves out what isn't an object yet: that may get a record.
+// sayPrivate defaults spec.private to true if there is no record. It skips objects without a UID,
+// which may still get a record on creation.
 func sayPrivate(meta *metav1.ObjectMeta, spec *InfraSpec) {
 	if meta.UID != "" && spec.Record == nil && spec.Private == nil {
 		spec.Private = new(true)

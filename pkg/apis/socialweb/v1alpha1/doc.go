@@ -1,7 +1,6 @@
-// Package v1alpha1 is the served version of the API group socialweb.computer:
-// Infra and EphemeralInfra, whose declaration is an atproto record, and
-// AtprotoRepo, the repository that such records live in. All kinds are
-// cluster-scoped.
+// Package v1alpha1 is the served version of the API group socialweb.computer. It includes Infra and
+// EphemeralInfra, whose declaration is an atproto record, and AtprotoRepo, which describes the
+// repository that stores those records. All kinds are cluster-scoped.
 //
 // +k8s:openapi-gen=true
 // +k8s:deepcopy-gen=package

@@ -8,8 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 )
 
-// LabelValue is the name of an object as the value of LabelName, LabelContract or
-// LabelCollection: one of more than 63 bytes ends with 12 hex digits of its sha256.
+// LabelValue converts an object name to a value for LabelName, LabelContract or LabelCollection. A
+// name longer than 63 bytes is truncated and ends with 12 hex digits of its SHA-256 hash.
 func LabelValue(name string) string {
 	const hashLen = 12
 	if len(name) <= validation.LabelValueMaxLength {

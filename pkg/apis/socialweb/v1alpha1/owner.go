@@ -7,12 +7,13 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// AnnotationOwner names the deployment of a ComputeContract that is kept by another server: as
-// KIND/NAME/UID. An owner reference there would be to an object that its garbage collector
-// doesn't find, and the contract would be deleted.
+// AnnotationOwner identifies, as KIND/NAME/UID, the deployment that owns a ComputeContract stored on
+// another server. An owner reference cannot be used, because that server's garbage collector would not
+// find the owner and would delete the contract.
 const AnnotationOwner = "infra.socialweb.computer/owner"
 
-// ControllerOf is the reference to the object that controls o, wherever that is; nil: none does.
+// ControllerOf returns a reference to the controller of o, which may be on another server, or nil if
+// there is none.
 func ControllerOf(o metav1.Object) *metav1.OwnerReference {
 	if ref := metav1.GetControllerOfNoCopy(o); ref != nil {
 		return ref

@@ -6,8 +6,8 @@ import (
 	"encoding/json"
 )
 
-// Recipient is a fingerprint of who gets the Secret of a contract, and what is done with it
-// there: who may host the guest, who may log in to it, what it runs and starts from.
+// Recipient returns a fingerprint of the fields that determine who can access the contract's Secret:
+// the allowed bidders, SSH keys, user data, policy and image.
 func (c *Contract) Recipient() string {
 	raw, err := json.Marshal([]any{
 		list(c.BidderDIDs), list(c.DenyBidderDIDs), list(c.SSHAuthorizedKeys), c.UserData, c.Policy, list(c.PolicyArgs), c.Image,
@@ -19,7 +19,7 @@ func (c *Contract) Recipient() string {
 	return "sha256:" + hex.EncodeToString(sum[:])
 }
 
-// Recipient is that of the contract that it was made of.
+// Recipient returns the same fingerprint as the Contract from which the spec was created.
 func (s *ComputeContractSpec) Recipient() string {
 	return (&Contract{
 		BidderDIDs: s.BidderDIDs, DenyBidderDIDs: s.DenyBidderDIDs, SSHAuthorizedKeys: s.SSHAuthorizedKeys,
@@ -27,7 +27,7 @@ func (s *ComputeContractSpec) Recipient() string {
 	}).Recipient()
 }
 
-// list makes no difference between one that is empty and one that isn't there.
+// list normalizes l so that empty and nil lists are equal.
 func list(l []string) []string {
 	if len(l) == 0 {
 		return []string{}

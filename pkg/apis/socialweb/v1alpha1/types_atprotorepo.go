@@ -2,21 +2,21 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// RepoAccess says what may be done with a repository.
+// RepoAccess is the level of access to a repository.
 // +enum
 type RepoAccess string
 
 const (
-	// AccessNone withdraws the access: nothing is read or written.
+	// AccessNone allows neither reads nor writes.
 	AccessNone RepoAccess = "None"
 	// AccessRead reads the repository and never writes to it.
 	AccessRead RepoAccess = "Read"
-	// AccessReadWrite reads and writes the repository. It needs credentials, and a
-	// PDS that honours swapRecord.
+	// AccessReadWrite reads and writes the repository. It requires credentials and a PDS that enforces
+	// swapRecord.
 	AccessReadWrite RepoAccess = "ReadWrite"
 )
 
-// EventSourceType says where changes of a repository are learnt from.
+// EventSourceType selects how the server detects changes to a repository.
 // +enum
 type EventSourceType string
 
@@ -25,30 +25,29 @@ const (
 	EventSourceFirehose EventSourceType = "Firehose"
 	// EventSourceJetstream subscribes to a Jetstream server.
 	EventSourceJetstream EventSourceType = "Jetstream"
-	// EventSourcePoll asks the PDS for its latest commit in turns.
+	// EventSourcePoll periodically polls the PDS for its latest commit.
 	EventSourcePoll EventSourceType = "Poll"
 )
 
-// StaleReadsPolicy says what a consistent read answers while the PDS can't be
-// reached.
+// StaleReadsPolicy controls the result of a consistent read while the PDS is unreachable.
 // +enum
 type StaleReadsPolicy string
 
 const (
-	// StaleReadsDeny answers 503 Service Unavailable.
+	// StaleReadsDeny returns 503 Service Unavailable.
 	StaleReadsDeny StaleReadsPolicy = "Deny"
-	// StaleReadsAllow answers what was known last, with a Warning header.
+	// StaleReadsAllow returns the last known state, with a Warning header.
 	StaleReadsAllow StaleReadsPolicy = "Allow"
 )
 
-// ExecutionPolicy says whether the contracts of a repository's records run.
+// ExecutionPolicy controls whether the contracts of a repository's records run.
 // +enum
 type ExecutionPolicy string
 
 const (
 	// ExecutionFollow runs the contracts that the records request.
 	ExecutionFollow ExecutionPolicy = "Follow"
-	// ExecutionObserveOnly shows the records and runs nothing.
+	// ExecutionObserveOnly serves the records but does not run their contracts.
 	ExecutionObserveOnly ExecutionPolicy = "ObserveOnly"
 )
 
@@ -56,17 +55,17 @@ const (
 // +genclient:nonNamespaced
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
 
-// AtprotoRepo is the repository of one atproto account: where it is, which
-// credentials open it and what may be done with it.
+// AtprotoRepo configures the repository of one atproto account: its location, credentials and level of
+// access.
 type AtprotoRepo struct {
 	metav1.TypeMeta `json:",inline"`
 	// Standard object's metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
-	// spec is what is wanted of the repository.
+	// spec is the desired state of the repository.
 	// +optional
 	Spec AtprotoRepoSpec `json:"spec,omitempty"`
-	// status is what was observed of the repository.
+	// status is the observed state of the repository.
 	// +optional
 	Status AtprotoRepoStatus `json:"status,omitempty"`
 }
@@ -79,102 +78,95 @@ type AtprotoRepoList struct {
 	// Standard list's metadata.
 	// +optional
 	metav1.ListMeta `json:"metadata,omitempty"`
-	// items of the list.
+	// items is the list of objects.
 	Items []AtprotoRepo `json:"items"`
 }
 
-// AtprotoRepoSpec is what is wanted of a repository. One of did and handle is
-// required.
+// AtprotoRepoSpec is the desired state of a repository. Either did or handle is required.
 type AtprotoRepoSpec struct {
-	// did of the account, a did:plc or did:web, for example
-	// did:plc:ewvi7nxzyoun6zhxrhs64oiz. It can't change once it is set.
+	// did is the DID of the account, a did:plc or did:web, for example did:plc:ewvi7nxzyoun6zhxrhs64oiz.
+	// It is immutable once it is set.
 	// +optional
 	DID string `json:"did,omitempty"`
-	// handle of the account, for example alice.example.com: resolved once, to
-	// status.did. It can't change while did is empty. Beside a did it is not looked
-	// up.
+	// handle of the account, for example alice.example.com. It is resolved once, and the result is stored
+	// in status.did. It is immutable while did is empty, and is not resolved if did is set.
 	// +optional
 	Handle string `json:"handle,omitempty"`
-	// pds is the base URL of the account's PDS. Empty: the one that the account's
-	// DID document names.
+	// pds is the base URL of the account's PDS. Defaults to the PDS in the account's DID document.
 	// +optional
 	PDS string `json:"pds,omitempty"`
-	// credentialsRef names the credentials of the account in the server's
-	// credential provider. Without it the repository can be read only.
+	// credentialsRef names the credentials of the account in the server's credential provider. If omitted,
+	// the repository is read-only.
 	// +optional
 	CredentialsRef *CredentialsReference `json:"credentialsRef,omitempty"`
-	// access to the repository: ReadWrite (the default), Read or None. status.access
-	// says what is granted in effect.
+	// access is the requested level of access to the repository: ReadWrite (the default), Read or None.
+	// status.access reports the effective level.
 	// +optional
 	// +default="ReadWrite"
 	Access RepoAccess `json:"access,omitempty"`
-	// default makes this the repository of objects that name none. At most one
-	// AtprotoRepo of a workspace can be the default.
+	// default makes this the repository for objects that do not specify one. At most one AtprotoRepo of a
+	// workspace can be the default.
 	// +optional
 	Default bool `json:"default,omitempty"`
-	// eventSource says where changes are learnt from: Firehose (the default),
-	// Jetstream or Poll.
+	// eventSource selects how the server detects changes: Firehose (the default), Jetstream or Poll.
 	// +optional
 	// +default="Firehose"
 	EventSource EventSourceType `json:"eventSource,omitempty"`
-	// jetstreamURL is the address of the Jetstream server, a wss or ws URL without a
-	// path, for the event source Jetstream only. Empty: the server's own, if it has
-	// one.
+	// jetstreamURL is the address of the Jetstream server, a wss or ws URL without a path. It is allowed
+	// only if eventSource is Jetstream. Defaults to the server's --jetstream-url, if set.
 	// +optional
 	JetstreamURL string `json:"jetstreamURL,omitempty"`
-	// staleReads says what a consistent read answers while the PDS can't be
-	// reached: Deny (the default) answers 503, Allow answers what was known last,
-	// with a warning.
+	// staleReads controls the result of a consistent read while the PDS is unreachable. Deny (the default)
+	// returns 503. Allow returns the last known state with a warning.
 	// +optional
 	// +default="Deny"
 	StaleReads StaleReadsPolicy `json:"staleReads,omitempty"`
-	// execution says whether the contracts of the repository's records run: Follow
-	// or ObserveOnly. Absent: Follow with access ReadWrite, else ObserveOnly.
+	// execution controls whether the contracts of the repository's records run: Follow or ObserveOnly.
+	// Defaults to Follow if access is ReadWrite, and to ObserveOnly otherwise.
 	// +optional
 	Execution ExecutionPolicy `json:"execution,omitempty"`
 }
 
-// CredentialsReference names credentials in the server's credential provider. It
-// is read within the workspace of the object that holds it.
+// CredentialsReference names credentials in the server's credential provider. The name is resolved in
+// the workspace of the referring object.
 type CredentialsReference struct {
 	// name of the credentials.
 	// +required
 	Name string `json:"name"`
 }
 
-// AtprotoRepoStatus is what was observed of a repository.
+// AtprotoRepoStatus is the observed state of a repository.
 type AtprotoRepoStatus struct {
-	// observedGeneration is the metadata.generation that was acted on last.
+	// observedGeneration is the metadata.generation that was most recently reconciled.
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
-	// did of the account.
+	// did is the DID of the account.
 	// +optional
 	DID string `json:"did,omitempty"`
-	// handle of the account, as its DID document names it.
+	// handle of the account, according to its DID document.
 	// +optional
 	Handle string `json:"handle,omitempty"`
 	// pds is the base URL of the PDS in use.
 	// +optional
 	PDS string `json:"pds,omitempty"`
-	// rev is the latest revision of the repository that was seen.
+	// rev is the latest observed revision of the repository.
 	// +optional
 	Rev string `json:"rev,omitempty"`
 	// ingestedRev is the revision up to which the repository's records are served.
 	// +optional
 	IngestedRev string `json:"ingestedRev,omitempty"`
-	// lagSeconds is how far ingestedRev is behind rev, in seconds. Absent: unknown.
+	// lagSeconds is how far ingestedRev is behind rev, in seconds. It is absent if the lag is unknown.
 	// +optional
 	LagSeconds *int64 `json:"lagSeconds,omitempty"`
-	// access that is granted in effect: less than spec.access where credentials are
-	// missing or the PDS ignores swapRecord.
+	// access is the effective level of access. It is lower than spec.access if credentials are missing or
+	// the PDS ignores swapRecord.
 	// +optional
 	Access RepoAccess `json:"access,omitempty"`
-	// executeGranted says that somebody who has the verb execute asked for
-	// spec.execution Follow. Only the server writes it.
+	// executeGranted is true if a user with the execute verb set spec.execution to Follow. Only the server
+	// writes it.
 	// +optional
 	ExecuteGranted bool `json:"executeGranted,omitempty"`
-	// conditions of the repository: Ready, Reachable, Authorized, Streaming and
-	// SwapSupported among others.
+	// conditions of the repository, including Ready, Reachable, Authorized, Streaming and SwapSupported.
 	// +optional
 	// +patchMergeKey=type
 	// +patchStrategy=merge

@@ -5,24 +5,23 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// ComputeContractPhase is how far a ComputeContract has come.
+// ComputeContractPhase is the lifecycle phase of a ComputeContract.
 // +enum
 type ComputeContractPhase string
 
 const (
-	// ComputePending says that no fulfiller has taken the contract on.
+	// ComputePending means that no fulfiller has claimed the contract.
 	ComputePending ComputeContractPhase = "Pending"
-	// ComputeRequesting says that a fulfiller looks for a bidder.
+	// ComputeRequesting means that a fulfiller is searching for a bidder.
 	ComputeRequesting ComputeContractPhase = "Requesting"
-	// ComputeHeld says that a bidder holds the contract: the guest runs.
+	// ComputeHeld means that a bidder holds the contract and the guest is running.
 	ComputeHeld ComputeContractPhase = "Held"
-	// ComputeReleasing says that the contract is being given back.
+	// ComputeReleasing means that the contract is being released.
 	ComputeReleasing ComputeContractPhase = "Releasing"
-	// ComputeReleased says that the contract was given back, and that nothing of it
-	// runs any more. It is final.
+	// ComputeReleased means that the contract was released and has no running guest. This phase is final.
 	ComputeReleased ComputeContractPhase = "Released"
-	// ComputeFailed says that the contract was not fulfilled, and that nothing of it
-	// runs. It is final.
+	// ComputeFailed means that the contract was not fulfilled and has no running guest. This phase is
+	// final.
 	ComputeFailed ComputeContractPhase = "Failed"
 )
 
@@ -30,18 +29,18 @@ const (
 // +genclient:nonNamespaced
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
 
-// ComputeContract asks for one guest. A fulfiller takes it on by moving its phase
-// from Pending to Requesting, with the resourceVersion that it read, finds a bidder
-// and reports what became of it in the status.
+// ComputeContract is a request for one guest. A fulfiller (a controller such as the built-in
+// requester) claims it by changing its phase from Pending to Requesting, using the resourceVersion
+// that it read. The fulfiller then finds a bidder and reports the result in the status.
 type ComputeContract struct {
 	metav1.TypeMeta `json:",inline"`
 	// Standard object's metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
-	// spec is what is asked for. It can't change, but for release.
+	// spec describes the requested guest. It is immutable, except for release.
 	// +optional
 	Spec ComputeContractSpec `json:"spec,omitempty"`
-	// status is what became of it. The fulfiller writes it.
+	// status is the observed state of the contract. The fulfiller writes it.
 	// +optional
 	Status ComputeContractStatus `json:"status,omitempty"`
 }
@@ -54,39 +53,36 @@ type ComputeContractList struct {
 	// Standard list's metadata.
 	// +optional
 	metav1.ListMeta `json:"metadata,omitempty"`
-	// items of the list.
+	// items is the list of objects.
 	Items []ComputeContract `json:"items"`
 }
 
-// ComputeContractSpec is what is asked for. The fields up to vmReadyTimeoutSec are
-// those of a deployment's contract, with the same bounds.
+// ComputeContractSpec describes the requested guest. Fields that it shares with a deployment's
+// contract have the same meaning and limits.
 type ComputeContractSpec struct {
-	// vmName is the name that the guest shall have, at most 253 bytes: a DNS-1123
-	// subdomain.
+	// vmName is the name of the guest, a DNS-1123 subdomain of at most 253 bytes.
 	// +optional
 	VMName string `json:"vmName,omitempty"`
-	// bidderDids are the accounts (DIDs) whose bids are considered. Empty: anyone's.
-	// At most 64, each at most 2048 bytes, none twice.
+	// bidderDids are the accounts (DIDs) whose bids are considered. If empty, the contract does not
+	// restrict bidders. At most 64 unique entries are allowed, each at most 2048 bytes.
 	// +optional
 	// +listType=atomic
 	BidderDIDs []string `json:"bidderDids,omitempty"`
-	// denyBidderDids are the accounts (DIDs) whose bids are refused. At most 64,
-	// each at most 2048 bytes, none twice, none that is in bidderDids.
+	// denyBidderDids are the accounts (DIDs) whose bids are rejected. At most 64 unique entries are
+	// allowed, each at most 2048 bytes. An entry must not also be in bidderDids.
 	// +optional
 	// +listType=atomic
 	DenyBidderDIDs []string `json:"denyBidderDids,omitempty"`
-	// sshAuthorizedKeys are public keys, in the form of a line of an
-	// authorized_keys file, that may log in to the guest. At most 64, each at most
-	// 8192 bytes.
+	// sshAuthorizedKeys lists the public keys that can log in to the guest, in authorized_keys format. At
+	// most 64 keys are allowed, each at most 8192 bytes.
 	// +optional
 	// +listType=atomic
 	SSHAuthorizedKeys []string `json:"sshAuthorizedKeys,omitempty"`
-	// userData is handed to the guest at its first start (cloud-init), at most
-	// 65536 bytes.
+	// userData is the cloud-init data that the guest receives on first boot, at most 65536 bytes.
 	// +optional
 	UserData string `json:"userData,omitempty"`
-	// policy is the name of the policy that chooses among the bids, at most 253
-	// bytes. Empty: the fulfiller's own.
+	// policy is the name of the policy that chooses among the bids, at most 253 bytes. If empty, the
+	// fulfiller uses its default policy.
 	// +optional
 	Policy string `json:"policy,omitempty"`
 	// policyArgs are the arguments of the policy, in order: at most 64 strings,
@@ -94,39 +90,38 @@ type ComputeContractSpec struct {
 	// +optional
 	// +listType=atomic
 	PolicyArgs []string `json:"policyArgs,omitempty"`
-	// vmReadyTimeoutSec is how long the guest may take to become ready, in
-	// seconds, 1 to 86400. Absent: the fulfiller's own limit.
+	// vmReadyTimeoutSec is how long the guest may take to become ready, in seconds, 1 to 86400. If
+	// omitted, the fulfiller uses its default timeout.
 	// +optional
 	VMReadyTimeoutSec *int32 `json:"vmReadyTimeoutSec,omitempty"`
-	// secretsRef names the Secret whose data the guest gets.
+	// secretsRef names the Secret whose data is delivered to the guest.
 	// +optional
 	SecretsRef *SecretReference `json:"secretsRef,omitempty"`
-	// resources that the guest needs. Absent, in whole or in part: the fulfiller's
-	// own choice.
+	// resources specifies the resources that the guest requires. The fulfiller chooses any omitted value.
 	// +optional
 	Resources *ComputeResources `json:"resources,omitempty"`
-	// image that the guest starts from, at most 2048 bytes. Empty: the fulfiller's
-	// own.
+	// image is the image that the guest starts from, at most 2048 bytes. If empty, the fulfiller uses its
+	// default image.
 	// +optional
 	Image string `json:"image,omitempty"`
-	// ports that the guest serves beside ssh, over TCP: at most 32, their names unique.
-	// Each is reached at the endpoint of its name.
+	// ports lists the TCP ports that the guest exposes in addition to SSH, at most 32, with unique names.
+	// Each port is reachable at the endpoint with the same name.
 	// +optional
 	// +listType=map
 	// +listMapKey=name
 	Ports []ContractPort `json:"ports,omitempty"`
-	// release gives the contract back. Once true it stays true.
+	// release releases the contract and its guest if true. It cannot be changed back to false.
 	// +optional
 	Release bool `json:"release,omitempty"`
-	// ttlSecondsAfterFinished is how long the object stays after it was Released or
-	// has Failed, in seconds, 0 to 315360000. Absent: until somebody deletes it.
+	// ttlSecondsAfterFinished is how long the object is kept after it becomes Released or Failed, in
+	// seconds, 0 to 315360000. If omitted, the object is kept until you delete it.
 	// +optional
 	TTLSecondsAfterFinished *int32 `json:"ttlSecondsAfterFinished,omitempty"`
 }
 
-// ComputeResources are what a guest needs.
+// ComputeResources specifies the resources that a guest requires.
 type ComputeResources struct {
-	// cpu cores, 1m to 4096.
+	// cpu is the number of CPU cores, 1m to 4096.
 	// +optional
 	CPU *resource.Quantity `json:"cpu,omitempty"`
 	// memory in bytes, 1Mi to 64Ti.
@@ -137,14 +132,13 @@ type ComputeResources struct {
 	Storage *resource.Quantity `json:"storage,omitempty"`
 }
 
-// ComputeContractStatus is what became of a contract.
+// ComputeContractStatus is the observed state of a contract.
 type ComputeContractStatus struct {
-	// observedGeneration is the metadata.generation that the fulfiller acted on
-	// last.
+	// observedGeneration is the metadata.generation that the fulfiller most recently reconciled.
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
-	// phase of the contract: Pending, Requesting, Held, Releasing, Released or
-	// Failed. It never goes back, and Released and Failed are final.
+	// phase of the contract: Pending, Requesting, Held, Releasing, Released or Failed. It never returns to
+	// an earlier phase, and Released and Failed are final.
 	// +optional
 	Phase ComputeContractPhase `json:"phase,omitempty"`
 	// winner is the account (DID) of the bidder that holds the contract.
@@ -153,41 +147,40 @@ type ComputeContractStatus struct {
 	// receipt is the record in which the bidder confirms the contract.
 	// +optional
 	Receipt *ContractReceipt `json:"receipt,omitempty"`
-	// endpoint at which the guest is reached, at most 2048 bytes.
+	// endpoint is the address of the guest, at most 2048 bytes.
 	// +optional
 	Endpoint string `json:"endpoint,omitempty"`
-	// message says in words what the phase doesn't, at most 1024 bytes. Nothing
-	// secret belongs in it: it is published in the deployment's record.
+	// message gives human-readable details about the phase, at most 1024 bytes. It must not contain
+	// secrets, because it is published in the deployment's record.
 	// +optional
 	Message string `json:"message,omitempty"`
-	// requestedAt is when a fulfiller took the contract on.
+	// requestedAt is when a fulfiller claimed the contract.
 	// +optional
 	RequestedAt *metav1.Time `json:"requestedAt,omitempty"`
-	// heldAt is when a bidder began to hold it.
+	// heldAt is when the contract became Held.
 	// +optional
 	HeldAt *metav1.Time `json:"heldAt,omitempty"`
-	// finishedAt is when it was Released or had Failed.
+	// finishedAt is when the contract became Released or Failed.
 	// +optional
 	FinishedAt *metav1.Time `json:"finishedAt,omitempty"`
-	// endpoints at which the guest is reached: the one named ssh, and one for each of
-	// spec.ports.
+	// endpoints lists the guest's addresses: one named ssh, and one for each entry in spec.ports.
 	// +optional
 	// +listType=map
 	// +listMapKey=name
 	Endpoints []ContractEndpoint `json:"endpoints,omitempty"`
-	// sshHostKeys are the public host keys of the guest, as its bidder's receipt had
-	// them when it was accepted.
+	// sshHostKeys are the public host keys of the guest, taken from the accepted version of the bidder's
+	// receipt.
 	// +optional
 	// +listType=atomic
 	SSHHostKeys []string `json:"sshHostKeys,omitempty"`
-	// exitCode of the user data, once it has ended.
+	// exitCode is the exit code of the user data, set once it has finished.
 	// +optional
 	ExitCode *int32 `json:"exitCode,omitempty"`
-	// attempt is the requester's own memory of the bidder that it looks for, or has
-	// found. It is never published.
+	// attempt is the requester's internal state for the current attempt to find a bidder. It is never
+	// published.
 	// +optional
 	Attempt *ContractAttempt `json:"attempt,omitempty"`
-	// conditions of the contract. WorkspaceBound is the companion controller's.
+	// conditions of the contract. The deployment controller sets WorkspaceBound.
 	// +optional
 	// +patchMergeKey=type
 	// +patchStrategy=merge
@@ -206,7 +199,7 @@ type ContractReceipt struct {
 	// uri is the record's at-uri.
 	// +required
 	URI string `json:"uri"`
-	// cid is the content identifier of the record as it was confirmed.
+	// cid is the content identifier of the confirmed version of the record.
 	// +optional
 	CID string `json:"cid,omitempty"`
 }

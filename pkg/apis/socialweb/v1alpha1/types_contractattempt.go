@@ -2,79 +2,80 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// RecordReference is a record at one of its states.
+// RecordReference identifies a specific version of a record.
 type RecordReference struct {
 	// uri is the record's at-uri.
 	// +required
 	URI string `json:"uri"`
-	// cid is the content identifier of the state.
+	// cid is the content identifier of the record version.
 	// +required
 	CID string `json:"cid"`
 }
 
-// ContractEndpoint is where a port of a guest is reached.
+// ContractEndpoint is the address at which a port of a guest is reachable.
 type ContractEndpoint struct {
-	// name of the port: ssh, or as spec.ports has it.
+	// name of the port: ssh, or a name from spec.ports.
 	// +required
 	Name string `json:"name"`
 	// address is a host name or an IP address, at most 253 bytes.
 	// +required
 	Address string `json:"address"`
-	// port at the address, 1 to 65535.
+	// port is the port number at the address, 1 to 65535.
 	// +required
 	Port int32 `json:"port"`
 }
 
-// ContractAttempt is one request for proposals and what was decided about it. Every
-// decision stands here before it stands in a record.
+// ContractAttempt is one request for proposals and the decisions made about it. Each decision is
+// persisted here before it is written to a record.
 type ContractAttempt struct {
-	// number of the attempt, from 1 on.
+	// number of the attempt, starting at 1.
 	// +required
 	Number int32 `json:"number"`
-	// repo is the AtprotoRepo that the records are written by.
+	// repo is the AtprotoRepo through which the records are written.
 	// +required
 	Repo string `json:"repo"`
-	// did is the account of repo.
+	// did is the DID of the AtprotoRepo's account.
 	// +required
 	DID string `json:"did"`
-	// holder is the key of the record that is the requester's sign of life.
+	// holder is the key of the requester's heartbeat record.
 	// +required
 	Holder string `json:"holder"`
 	// startedAt is when the attempt began.
 	// +required
 	StartedAt metav1.Time `json:"startedAt"`
-	// readyWithinSeconds is how long bids are waited for, and then the guest.
+	// readyWithinSeconds is how long the requester waits for bids, and then how long it waits for the
+	// guest.
 	// +required
 	ReadyWithinSeconds int32 `json:"readyWithinSeconds"`
-	// authorizedKey is the line of an authorized_keys file that opens the guest, of this
-	// attempt alone.
+	// authorizedKey is the authorized_keys line that grants access to the guest. It is unique to this
+	// attempt.
 	// +required
 	AuthorizedKey string `json:"authorizedKey"`
 	// rfp is the request for proposals.
 	// +required
 	RFP RecordReference `json:"rfp"`
-	// bid that was taken. Absent: none was yet.
+	// bid is the accepted bid. It is absent until a bid is accepted.
 	// +optional
 	Bid *RecordReference `json:"bid,omitempty"`
-	// awardedAt is when the bid was taken.
+	// awardedAt is when the bid was accepted.
 	// +optional
 	AwardedAt *metav1.Time `json:"awardedAt,omitempty"`
-	// closedAt is when the attempt was given up, or the guest given back.
+	// closedAt is when the attempt was abandoned or the guest was released.
 	// +optional
 	ClosedAt *metav1.Time `json:"closedAt,omitempty"`
-	// closedBecause says why, at most 1024 bytes. It is public.
+	// closedBecause is the reason why the attempt was closed, at most 1024 bytes. It is public.
 	// +optional
 	ClosedBecause string `json:"closedBecause,omitempty"`
-	// outcome that the contract has once the closed attempt has come to rest: Released or
-	// Failed. Empty: another attempt follows, if there is somebody left to ask.
+	// outcome is the phase that the contract enters when the attempt finishes closing: Released or Failed.
+	// If empty, another attempt follows, provided that an eligible bidder remains.
 	// +optional
 	Outcome ComputeContractPhase `json:"outcome,omitempty"`
-	// bids that were considered, and why they lost, for people: at most 64.
+	// bids lists the bids that were considered and why they lost, at most 64. It is informational.
 	// +optional
 	// +listType=atomic
 	Bids []ConsideredBid `json:"bids,omitempty"`
-	// failedBidders are the accounts (DIDs) that have failed this contract, in this
-	// attempt and before. They aren't asked again. At most 64.
+	// failedBidders lists the accounts (DIDs) that failed to fulfill the contract in this or an earlier
+	// attempt, at most 64. They are excluded from later attempts.
 	// +optional
 	// +listType=atomic
 	FailedBidders []string `json:"failedBidders,omitempty"`
@@ -84,15 +85,16 @@ type ContractAttempt struct {
 	Subject *AwardSubject `json:"subject,omitempty"`
 }
 
-// ConsideredBid is a bid as it was judged.
+// ConsideredBid is the result of evaluating a bid.
 type ConsideredBid struct {
-	// bidder is the account (DID) that made it.
+	// bidder is the account (DID) that made the bid.
 	// +required
 	Bidder string `json:"bidder"`
-	// price in words, as the bid has it.
+	// price is the price of the bid in human-readable form.
 	// +optional
 	Price string `json:"price,omitempty"`
-	// lost says why it wasn't taken, at most 1024 bytes. Empty: it was.
+	// lost is the reason why the bid was not accepted, at most 1024 bytes. It is empty for the accepted
+	// bid.
 	// +optional
 	Lost string `json:"lost,omitempty"`
 }

@@ -2,30 +2,27 @@ package v1alpha1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// DeploymentPhase sums up the phases of a deployment's contracts.
+// DeploymentPhase summarizes the phases of a deployment's contracts.
 // +enum
 type DeploymentPhase string
 
 const (
-	// PhaseStaged says that every contract is staged.
+	// PhaseStaged means that every contract is staged.
 	PhaseStaged DeploymentPhase = "Staged"
-	// PhaseDeploying says that a bidder is being looked for, for one contract at
-	// least.
+	// PhaseDeploying means that at least one contract is waiting for a bidder.
 	PhaseDeploying DeploymentPhase = "Deploying"
-	// PhaseDeployed says that a contract is deployed, and of those that are requested
-	// none is looked for and none has failed.
+	// PhaseDeployed means that at least one contract is deployed, and no requested contract has failed or
+	// is waiting for a bidder.
 	PhaseDeployed DeploymentPhase = "Deployed"
-	// PhaseReleasing says that contracts are being given back.
+	// PhaseReleasing means that contracts are being released.
 	PhaseReleasing DeploymentPhase = "Releasing"
-	// PhaseReleased says that every contract was given back.
+	// PhaseReleased means that every contract was released.
 	PhaseReleased DeploymentPhase = "Released"
-	// PhaseDegraded says that one contract at least failed.
+	// PhaseDegraded means that at least one contract failed.
 	PhaseDegraded DeploymentPhase = "Degraded"
-	// PhaseEnding says that an EphemeralInfra came to its end and gives its
-	// contracts back.
+	// PhaseEnding means that an EphemeralInfra has ended and its contracts are being released.
 	PhaseEnding DeploymentPhase = "Ending"
-	// PhaseDeleting says that the object is being deleted and gives its contracts
-	// back first.
+	// PhaseDeleting means that the object will be deleted once its contracts are released.
 	PhaseDeleting DeploymentPhase = "Deleting"
 )
 
@@ -33,20 +30,19 @@ const (
 // +genclient:nonNamespaced
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
 
-// Infra is a deployment: a set of contracts for compute that are declared,
-// requested and released together. Its declaration is a record of the collection
-// computer.socialweb.infra, which either side may edit.
+// Infra is a deployment: a set of compute contracts that are declared, requested and released
+// together. Its declaration is a record of the collection computer.socialweb.infra, which you can edit
+// through this API or at the PDS.
 type Infra struct {
 	metav1.TypeMeta `json:",inline"`
 	// Standard object's metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
-	// spec is what is wanted. Its description and contracts are the declaration
-	// and are published in the record.
+	// spec is the desired state. Its description and contracts are the declaration and are published in
+	// the record.
 	// +optional
 	Spec InfraSpec `json:"spec,omitempty"`
-	// status is what was observed. Its phase and contracts are published in the
-	// record.
+	// status is the observed state. Its phase and contracts are published in the record.
 	// +optional
 	Status InfraStatus `json:"status,omitempty"`
 }
@@ -59,42 +55,40 @@ type InfraList struct {
 	// Standard list's metadata.
 	// +optional
 	metav1.ListMeta `json:"metadata,omitempty"`
-	// items of the list.
+	// items is the list of objects.
 	Items []Infra `json:"items"`
 }
 
-// InfraSpec is what is wanted of a deployment.
+// InfraSpec is the desired state of a deployment.
 type InfraSpec struct {
-	// description for people, at most 4096 bytes. Published in the record.
+	// description is a human-readable description, at most 4096 bytes. Published in the record.
 	// +optional
 	Description string `json:"description,omitempty"`
-	// contracts of the deployment, at most 128, with unique names. Published in
-	// the record. They are merged and owned by name. Together with the description
-	// they may take 400,000 bytes of JSON.
+	// contracts of the deployment, at most 128, with unique names. Published in the record. Server-side
+	// apply merges contracts and tracks their ownership by name. The contracts and description together
+	// are limited to 400,000 bytes of JSON.
 	// +optional
 	// +patchMergeKey=name
 	// +patchStrategy=merge
 	// +listType=map
 	// +listMapKey=name
 	Contracts []Contract `json:"contracts,omitempty" patchStrategy:"merge" patchMergeKey:"name"`
-	// secrets name a Secret for each contract that needs one. They are never
-	// published.
+	// secrets names a Secret for each contract that needs one. This field is never published.
 	// +optional
 	// +patchMergeKey=contract
 	// +patchStrategy=merge
 	// +listType=map
 	// +listMapKey=contract
 	Secrets []ContractSecret `json:"secrets,omitempty" patchStrategy:"merge" patchMergeKey:"contract"`
-	// record binds the object to a record. Absent at creation: the workspace's
-	// default repository, if there is one. Removing it later unbinds the object:
-	// the record stays, and the object lives on without it. So does null at creation:
-	// the object is private.
+	// record binds the object to a record. If omitted at creation, it defaults to the workspace's default
+	// repository, if there is one. An explicit null at creation makes the object private. Removing the
+	// field later unbinds the object and keeps both the object and the record.
 	// +optional
 	Record *RecordBinding `json:"record,omitempty"`
-	// private says that the object has no record. Set later it deletes the record, unless
-	// that is to be retained. Guests are asked for in public all the same.
-	// The server sets it on each object without one, so that the object stays private
-	// wherever it is made again. Binding it to a record ends it.
+	// private is true if the object has no record. Setting it on an existing object deletes the record,
+	// unless the deletion policy is Retain. Requests for guests are still public. The server sets this
+	// field on every object without a record, so that the object remains private wherever you recreate it.
+	// Binding the object to a record clears it.
 	// +optional
 	Private *bool `json:"private,omitempty"`
 	// replaceUnreachableAfterSeconds replaces a guest that has been unreachable for this
@@ -105,33 +99,32 @@ type InfraSpec struct {
 	ReplaceUnreachableAfterSeconds *int32 `json:"replaceUnreachableAfterSeconds,omitempty"`
 }
 
-// InfraStatus is what was observed of a deployment.
+// InfraStatus is the observed state of a deployment.
 type InfraStatus struct {
-	// observedGeneration is the metadata.generation that the controller acted on
-	// last.
+	// observedGeneration is the metadata.generation that the controller most recently reconciled.
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
-	// phase sums up the contracts: Staged, Deploying, Deployed, Releasing,
-	// Released, Degraded, Ending or Deleting. Published in the record.
+	// phase summarizes the contracts: Staged, Deploying, Deployed, Releasing, Released, Degraded, Ending
+	// or Deleting. Published in the record.
 	// +optional
 	Phase DeploymentPhase `json:"phase,omitempty"`
-	// contracts is what became of each contract. Published in the record.
+	// contracts is the observed state of each contract. Published in the record.
 	// +optional
 	// +patchMergeKey=name
 	// +patchStrategy=merge
 	// +listType=map
 	// +listMapKey=name
 	Contracts []ContractStatus `json:"contracts,omitempty" patchStrategy:"merge" patchMergeKey:"name"`
-	// requests are the ComputeContracts that stand for the contracts. Not published.
+	// requests lists the ComputeContract of each contract. Not published.
 	// +optional
 	// +patchMergeKey=contract
 	// +patchStrategy=merge
 	// +listType=map
 	// +listMapKey=contract
 	Requests []ContractRequest `json:"requests,omitempty" patchStrategy:"merge" patchMergeKey:"contract"`
-	// replacements are ComputeContracts beside those, of contracts that are being replaced: the
-	// next one until its guest is ready, then the one of before, superseded, until it is gone.
-	// Not published.
+	// replacements lists the additional ComputeContract of each contract that is being replaced. An entry
+	// refers to the new ComputeContract until its guest is ready, and then to the superseded one until it
+	// is deleted. Not published.
 	// +optional
 	// +patchMergeKey=contract
 	// +patchStrategy=merge
@@ -142,16 +135,14 @@ type InfraStatus struct {
 	// +optional
 	// +listType=atomic
 	Guests []ContractGuest `json:"guests,omitempty"`
-	// conditions of the object: Ready, RecordValid, SyncConflict and
-	// StatusContested among others.
+	// conditions of the object, including Ready, RecordValid, SyncConflict and StatusContested.
 	// +optional
 	// +patchMergeKey=type
 	// +patchStrategy=merge
 	// +listType=map
 	// +listMapKey=type
 	Conditions []metav1.Condition `json:"conditions,omitempty" patchStrategy:"merge" patchMergeKey:"type"`
-	// record is what the server knows of the object's record. Only the server
-	// writes it.
+	// record is the observed state of the object's record. Only the server writes it.
 	// +optional
 	Record *RecordStatus `json:"record,omitempty"`
 	// requestedSince maps each requested contract to the revision of the repository at

@@ -13,10 +13,10 @@ type InfraCollection struct {
 	// Standard object's metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
-	// spec is what is to be served.
+	// spec selects the records to serve.
 	// +optional
 	Spec InfraCollectionSpec `json:"spec,omitempty"`
-	// status is what is served.
+	// status reports the records that are served.
 	// +optional
 	Status InfraCollectionStatus `json:"status,omitempty"`
 }
@@ -29,7 +29,7 @@ type InfraCollectionList struct {
 	// Standard list's metadata.
 	// +optional
 	metav1.ListMeta `json:"metadata,omitempty"`
-	// items of the list.
+	// items is the list of objects.
 	Items []InfraCollection `json:"items"`
 }
 
@@ -45,10 +45,10 @@ type EphemeralInfraCollection struct {
 	// Standard object's metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
-	// spec is what is to be served.
+	// spec selects the records to serve.
 	// +optional
 	Spec InfraCollectionSpec `json:"spec,omitempty"`
-	// status is what is served.
+	// status reports the records that are served.
 	// +optional
 	Status InfraCollectionStatus `json:"status,omitempty"`
 }
@@ -61,44 +61,42 @@ type EphemeralInfraCollectionList struct {
 	// Standard list's metadata.
 	// +optional
 	metav1.ListMeta `json:"metadata,omitempty"`
-	// items of the list.
+	// items is the list of objects.
 	Items []EphemeralInfraCollection `json:"items"`
 }
 
-// InfraCollectionSpec is what a collection serves.
+// InfraCollectionSpec selects the records that a collection serves.
 type InfraCollectionSpec struct {
-	// repoRef names the AtprotoRepo whose records are served. It can't change.
+	// repoRef names the AtprotoRepo whose records are served. It is immutable.
 	// +required
 	RepoRef RepoReference `json:"repoRef"`
-	// execution says whether the contracts of the records run: Follow or
-	// ObserveOnly. Absent: Follow where the repository can be written, else
-	// ObserveOnly. Follow on a repository that can't be written needs the RBAC verb
-	// execute on the collection: the records are somebody else's, what runs is paid
-	// here.
+	// execution controls whether the contracts of the records run: Follow or ObserveOnly. Defaults to
+	// Follow if the repository is writable, and to ObserveOnly otherwise. Follow on a read-only repository
+	// requires the RBAC verb execute on the collection, because you pay for the guests that another
+	// account's records request.
 	// +optional
 	Execution ExecutionPolicy `json:"execution,omitempty"`
-	// maxItems bounds how many records are served, 1 to 10000, 1000 by default. The
-	// condition Truncated says that there are more.
+	// maxItems limits how many records are served, 1 to 10000, 1000 by default. The Truncated condition is
+	// True if there are more.
 	// +optional
 	// +default=1000
 	MaxItems *int32 `json:"maxItems,omitempty"`
 }
 
-// InfraCollectionStatus is what a collection serves.
+// InfraCollectionStatus reports the records that a collection serves.
 type InfraCollectionStatus struct {
-	// observedGeneration is the metadata.generation that was acted on last.
+	// observedGeneration is the metadata.generation that was most recently reconciled.
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
-	// executeGranted says that somebody who has the verb execute asked for
-	// spec.execution Follow. Only the server writes it.
+	// executeGranted is true if a user with the execute verb set spec.execution to Follow. Only the server
+	// writes it.
 	// +optional
 	ExecuteGranted bool `json:"executeGranted,omitempty"`
-	// items is how many of the repository's records are served in this workspace,
-	// whoever serves them.
+	// items is the number of the repository's records that are served in this workspace, including records
+	// served independently of this collection.
 	// +optional
 	Items int64 `json:"items,omitempty"`
-	// children are the records, in the order of their URIs: as many of them as fit
-	// into 1,000,000 bytes of JSON.
+	// children lists the records, sorted by URI. The list is truncated to 1,000,000 bytes of JSON.
 	// +optional
 	// +listType=atomic
 	Children []CollectionChild `json:"children,omitempty"`
@@ -116,25 +114,25 @@ type CollectionChild struct {
 	// uri is the record's at-uri.
 	// +required
 	URI string `json:"uri"`
-	// name of the object that the collection serves for the record. Empty: it serves
-	// none, and boundBy or conflict says why.
+	// name of the object that the collection serves for the record. If empty, the collection does not
+	// serve the record, and boundBy or conflict gives the reason.
 	// +optional
 	Name string `json:"name,omitempty"`
 	// cid is the content identifier of the record that the object reflects.
 	// +optional
 	CID string `json:"cid,omitempty"`
-	// boundBy is the object that the record is bound to without the collection.
+	// boundBy is the object that is bound to the record independently of the collection.
 	// +optional
 	BoundBy string `json:"boundBy,omitempty"`
-	// conflict is why the record isn't served: NameConflict says that another object
-	// has its name.
+	// conflict is the reason why the record is not served. NameConflict means that another object already
+	// uses its name.
 	// +optional
 	Conflict ChildConflict `json:"conflict,omitempty"`
 }
 
-// ChildConflict is why a record of a collection isn't served.
+// ChildConflict is the reason why a record of a collection is not served.
 // +enum
 type ChildConflict string
 
-// NameConflict says that another object has the record's name.
+// NameConflict means that another object already uses the record's name.
 const NameConflict ChildConflict = "NameConflict"

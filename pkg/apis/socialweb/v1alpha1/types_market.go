@@ -5,11 +5,11 @@ import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 // +k8s:conversion-gen:explicit-from=net/url.Values
 // +k8s:deepcopy-gen:interfaces=k8s.io/apimachinery/pkg/runtime.Object
 
-// AtprotoRepoMarketOptions is the query of a call to the market subresource of an
+// AtprotoRepoMarketOptions contains the query parameters of a call to the market subresource of an
 // AtprotoRepo.
 type AtprotoRepoMarketOptions struct {
 	metav1.TypeMeta `json:",inline"`
-	// path is the method that is called, com.atproto.repo.putRecord for example.
+	// path is the method to call, for example com.atproto.repo.putRecord.
 	// +optional
 	Path string `json:"path,omitempty"`
 }

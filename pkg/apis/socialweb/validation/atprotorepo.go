@@ -81,7 +81,7 @@ func validateAtprotoRepoSpec(spec *socialweb.AtprotoRepoSpec, path *field.Path) 
 	if spec.JetstreamURL != "" {
 		jetstream := path.Child("jetstreamURL")
 		if spec.EventSource != socialweb.EventSourceJetstream {
-			errs = append(errs, field.Forbidden(jetstream, "is for the event source Jetstream: set eventSource to Jetstream, or remove it"))
+			errs = append(errs, field.Forbidden(jetstream, "requires the Jetstream event source: set eventSource to Jetstream, or remove it"))
 		}
 		errs = append(errs, validateURL(spec.JetstreamURL, jetstream, "wss", "ws")...)
 	}
@@ -100,13 +100,13 @@ func ValidateEventSource(repo, old *socialweb.AtprotoRepo, serverHasJetstream bo
 		return nil
 	}
 	return field.ErrorList{field.Required(field.NewPath("spec", "jetstreamURL"),
-		`eventSource is "Jetstream", and this server has no Jetstream of its own (--jetstream-url): give the address, like wss://jetstream.example.com, or choose Firehose or Poll`)}
+		`eventSource is "Jetstream", but this server has no default Jetstream (--jetstream-url): specify an address such as wss://jetstream.example.com, or choose Firehose or Poll`)}
 }
 
 // validateAccount checks did and handle.
 func validateAccount(spec *socialweb.AtprotoRepoSpec, path *field.Path) field.ErrorList {
 	if spec.DID == "" && spec.Handle == "" {
-		return field.ErrorList{field.Required(path.Child("did"), "name the account: set did, or handle to have it resolved once")}
+		return field.ErrorList{field.Required(path.Child("did"), "specify the account: set did, or set handle to resolve the DID once")}
 	}
 	var errs field.ErrorList
 	if spec.DID != "" {
@@ -115,7 +115,7 @@ func validateAccount(spec *socialweb.AtprotoRepoSpec, path *field.Path) field.Er
 	if spec.Handle != "" {
 		handle, err := syntax.ParseHandle(spec.Handle)
 		if err != nil || handle.IsInvalidHandle() {
-			errs = append(errs, field.Invalid(path.Child("handle"), shorten(spec.Handle), "not a handle: write it like alice.example.com, without '@'"))
+			errs = append(errs, field.Invalid(path.Child("handle"), shorten(spec.Handle), "not a handle: use a value such as alice.example.com, without '@'"))
 		}
 	}
 	return errs
@@ -128,7 +128,7 @@ func validateAccountDID(value string, path *field.Path) field.ErrorList {
 		return errs
 	}
 	if method := syntax.DID(value).Method(); method != "plc" && method != "web" {
-		return field.ErrorList{field.Invalid(path, shorten(value), fmt.Sprintf("is of the method %s: atproto accounts are of did:plc and did:web", method))}
+		return field.ErrorList{field.Invalid(path, shorten(value), fmt.Sprintf("uses the unsupported DID method %s: use did:plc or did:web", method))}
 	}
 	return nil
 }
@@ -141,12 +141,12 @@ func validateAccountUpdate(repo, old *socialweb.AtprotoRepo, path *field.Path) f
 	switch {
 	case now.DID == was.DID:
 	case was.DID != "":
-		errs = append(errs, field.Invalid(path.Child("did"), shorten(now.DID), fmt.Sprintf("can't change from %s once it is set: %s", was.DID, remedy)))
+		errs = append(errs, field.Invalid(path.Child("did"), shorten(now.DID), fmt.Sprintf("cannot change from %s once it is set: %s", was.DID, remedy)))
 	case old.Status.DID != "" && now.DID != old.Status.DID:
-		errs = append(errs, field.Invalid(path.Child("did"), shorten(now.DID), fmt.Sprintf("isn't the account %s that the handle was resolved to: %s", old.Status.DID, remedy)))
+		errs = append(errs, field.Invalid(path.Child("did"), shorten(now.DID), fmt.Sprintf("does not match the account %s that the handle was resolved to: %s", old.Status.DID, remedy)))
 	}
 	if was.DID == "" && now.Handle != was.Handle {
-		errs = append(errs, field.Invalid(path.Child("handle"), shorten(now.Handle), fmt.Sprintf("can't change from %s while did is empty: set did first, or %s", was.Handle, remedy)))
+		errs = append(errs, field.Invalid(path.Child("handle"), shorten(now.Handle), fmt.Sprintf("cannot change from %s while did is empty: set did first, or %s", was.Handle, remedy)))
 	}
 	return errs
 }
@@ -162,17 +162,17 @@ func validateURL(value string, path *field.Path, schemes ...string) field.ErrorL
 	u, err := url.Parse(value)
 	switch {
 	case err != nil:
-		return field.ErrorList{field.Invalid(path, "(not shown)", "not a URL: write it like "+example)}
+		return field.ErrorList{field.Invalid(path, "(not shown)", "not a URL: use a value such as "+example)}
 	case u.User != nil:
-		return field.ErrorList{field.Invalid(path, u.Redacted(), "has a user name or password in it: remove them, spec.credentialsRef names the credentials")}
+		return field.ErrorList{field.Invalid(path, u.Redacted(), "contains a user name or password: remove it and use spec.credentialsRef")}
 	case !slices.Contains(schemes, u.Scheme) || u.Host == "" || u.Hostname() == "":
-		return field.ErrorList{field.Invalid(path, shorten(value), fmt.Sprintf("must be a URL with the scheme %s and a host: write it like %s", strings.Join(schemes, " or "), example))}
+		return field.ErrorList{field.Invalid(path, shorten(value), fmt.Sprintf("must be a URL with the scheme %s and a host: use a value such as %s", strings.Join(schemes, " or "), example))}
 	case u.RawQuery != "" || u.ForceQuery || u.Fragment != "":
-		return field.ErrorList{field.Invalid(path, shorten(value), "has a query or fragment: remove it")}
+		return field.ErrorList{field.Invalid(path, shorten(value), "contains a query or fragment: remove it")}
 	case !validPort(u.Port()):
-		return field.ErrorList{field.Invalid(path, shorten(value), "has a port that is none: give 1 to 65535, or leave it out")}
+		return field.ErrorList{field.Invalid(path, shorten(value), "has an invalid port: use 1 to 65535, or omit the port")}
 	case strings.Trim(u.Path, "/") != "":
-		return field.ErrorList{field.Invalid(path, shorten(value), "has a path: give the base URL only, like "+example)}
+		return field.ErrorList{field.Invalid(path, shorten(value), "has a path: specify only the base URL, such as "+example)}
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 func validateAttempt(a, old *socialweb.ContractAttempt, path *field.Path) field.ErrorList {
 	if a == nil {
 		if old != nil {
-			return field.ErrorList{field.Required(path, "the records of attempt "+inWords(old.Number)+" are there: keep it")}
+			return field.ErrorList{field.Required(path, "the records of attempt "+inWords(old.Number)+" exist: keep this field")}
 		}
 		return nil
 	}
@@ -40,7 +40,7 @@ func validateAttempt(a, old *socialweb.ContractAttempt, path *field.Path) field.
 
 // validateDecided keeps what an attempt has decided, and the attempts in their order.
 func validateDecided(a, old *socialweb.ContractAttempt, path *field.Path) field.ErrorList {
-	const remedy = "can't change: a record says it already, close the attempt and begin the next"
+	const remedy = "cannot change after it is published in a record: close the attempt and start a new one"
 	switch {
 	case old == nil || a.Number != old.Number:
 		was := int32(0)
@@ -48,7 +48,7 @@ func validateDecided(a, old *socialweb.ContractAttempt, path *field.Path) field.
 			was = old.Number
 		}
 		if a.Number != was+1 || old != nil && old.ClosedAt == nil {
-			return field.ErrorList{field.Invalid(path.Child("number"), a.Number, "must follow on the one before, once that is closed: read the contract again")}
+			return field.ErrorList{field.Invalid(path.Child("number"), a.Number, "must increase by one, and only after the previous attempt is closed: read the contract again")}
 		}
 		return nil
 	case a.RFP != old.RFP:
@@ -75,7 +75,7 @@ func validateEndpoints(endpoints []socialweb.ContractEndpoint, path *field.Path)
 		at := path.Index(i)
 		errs = append(errs, validateLabel(e.Name, at.Child("name"))...)
 		if e.Address == "" {
-			errs = append(errs, field.Required(at.Child("address"), "give a host name or an IP address"))
+			errs = append(errs, field.Required(at.Child("address"), "specify a host name or an IP address"))
 		}
 		errs = append(errs, validateLength(e.Address, MaxAddress, at.Child("address"))...)
 		errs = append(errs, validatePort(e.Port, at.Child("port"))...)

@@ -19,7 +19,7 @@ func validateBinding(b *socialweb.RecordBinding, collection string, path *field.
 	}
 	var errs field.ErrorList
 	if at := path.Child("repoRef", "name"); b.RepoRef.Name == "" {
-		errs = append(errs, field.Required(at, "name the AtprotoRepo whose account has the record, such as the default one"))
+		errs = append(errs, field.Required(at, "specify the AtprotoRepo that stores the record, such as the default one"))
 	} else {
 		errs = append(errs, validateSubdomain(b.RepoRef.Name, at)...)
 	}
@@ -34,9 +34,9 @@ func validatePrivate(spec, old *socialweb.InfraSpec, path *field.Path) field.Err
 	switch {
 	case spec.Private == nil:
 	case *spec.Private && spec.Record != nil:
-		return field.ErrorList{field.Invalid(path, true, "the object has a record: leave out private, or spec.record")}
+		return field.ErrorList{field.Invalid(path, true, "the object has a record: omit either spec.private or spec.record")}
 	case !*spec.Private && old != nil && spec.Record == nil:
-		return field.ErrorList{field.Invalid(path, false, "nothing says where to publish it: name the repository in spec.record.repoRef")}
+		return field.ErrorList{field.Invalid(path, false, "publishing the object requires a repository: set spec.record.repoRef")}
 	}
 	return nil
 }
@@ -49,19 +49,19 @@ func validateBindingUpdate(now, old *socialweb.RecordBinding, status *socialweb.
 	if now == nil || old == nil {
 		return nil
 	}
-	const remedy = "unbind the object first (remove spec.record), then bind it anew"
+	const remedy = "unbind the object first (remove spec.record), then bind it again"
 	var errs field.ErrorList
 	if now.RepoRef != old.RepoRef {
 		errs = append(errs, field.Invalid(path.Child("repoRef", "name"), now.RepoRef.Name,
-			fmt.Sprintf("can't change from %q while the object is bound: %s", old.RepoRef.Name, remedy)))
+			fmt.Sprintf("cannot change from %q while the object is bound: %s", old.RepoRef.Name, remedy)))
 	}
 	uri := path.Child("uri")
 	switch {
 	case now.URI == old.URI:
 	case old.URI != "":
-		errs = append(errs, field.Invalid(uri, shorten(now.URI), fmt.Sprintf("can't change from %q once it is set: %s", old.URI, remedy)))
+		errs = append(errs, field.Invalid(uri, shorten(now.URI), fmt.Sprintf("cannot change from %q once it is set: %s", old.URI, remedy)))
 	case status == nil || status.URI != now.URI:
-		errs = append(errs, field.Invalid(uri, shorten(now.URI), "isn't the record that the object is bound to: "+remedy))
+		errs = append(errs, field.Invalid(uri, shorten(now.URI), "is not the record that the object is bound to: "+remedy))
 	}
 	return errs
 }
@@ -85,7 +85,7 @@ func validateSecrets(spec, old *socialweb.InfraSpec, path *field.Path) field.Err
 		contract := at.Child("contract")
 		switch {
 		case secret.Contract == "":
-			errs = append(errs, field.Required(contract, "name the contract that the secret is for"))
+			errs = append(errs, field.Required(contract, "specify the contract that receives the Secret"))
 		case seen[secret.Contract]:
 			errs = append(errs, field.Duplicate(contract, shorten(secret.Contract)))
 		case declared(spec, secret.Contract):

@@ -22,11 +22,11 @@ func ValidateComputeContractUpdate(c, old *socialweb.ComputeContract) field.Erro
 	path := field.NewPath("spec")
 	for _, f := range computeContractFields(&c.Spec, &old.Spec) {
 		if !equality.Semantic.DeepEqual(f.now, f.was) {
-			errs = append(errs, field.Invalid(path.Child(f.name), f.shown(), "can't change: what was asked for stays, set spec.release to give it back and create another ComputeContract"))
+			errs = append(errs, field.Invalid(path.Child(f.name), f.shown(), "cannot change: set spec.release to release this contract, and create another ComputeContract"))
 		}
 	}
 	if old.Spec.Release && !c.Spec.Release {
-		errs = append(errs, field.Invalid(path.Child("release"), false, "can't go back to false: the contract is being given back, create another ComputeContract"))
+		errs = append(errs, field.Invalid(path.Child("release"), false, "cannot change back to false: the contract is being released; create another ComputeContract"))
 	}
 	return errs
 }
@@ -71,7 +71,7 @@ func validateComputeContractSpec(spec *socialweb.ComputeContractSpec, path *fiel
 		errs = append(errs, validateSecretReference(*ref, path.Child("secretsRef"))...)
 	}
 	if t := spec.TTLSecondsAfterFinished; t != nil && (*t < 0 || *t > MaxTTLSeconds) {
-		errs = append(errs, field.Invalid(path.Child("ttlSecondsAfterFinished"), *t, "must be 0 to 315360000 seconds: leave it out to keep the object until somebody deletes it"))
+		errs = append(errs, field.Invalid(path.Child("ttlSecondsAfterFinished"), *t, "must be 0 to 315360000 seconds: omit it to keep the object until you delete it"))
 	}
 	if len(errs) == 0 {
 		errs = validateRequestSize(requestOf(spec), path)

@@ -56,7 +56,7 @@ func validateReceipt(r *socialweb.ContractReceipt, path *field.Path) field.Error
 
 func validateReceiptURI(uri string, path *field.Path) field.ErrorList {
 	if uri == "" {
-		return field.ErrorList{field.Required(path, "give the at-uri of the record, or leave the receipt out")}
+		return field.ErrorList{field.Required(path, "specify the at-uri of the record, or omit the receipt")}
 	}
 	return validateRecordURI(uri, "", path)
 }
@@ -67,18 +67,18 @@ func validatePhaseOrder(now, was *socialweb.ComputeContractStatus, path *field.P
 		if now.Phase.Rank() >= was.Phase.Rank() {
 			return nil
 		}
-		return field.ErrorList{field.Invalid(path.Child("phase"), now.Phase, fmt.Sprintf("can't go back from %s: read the contract again and go on from there", was.Phase))}
+		return field.ErrorList{field.Invalid(path.Child("phase"), now.Phase, fmt.Sprintf("cannot go back from %s: read the contract again and continue from its current phase", was.Phase))}
 	}
-	const remedy = "the contract is finished, create another ComputeContract"
+	const remedy = "the contract is finished; create another ComputeContract"
 	var errs field.ErrorList
 	if now.Phase != was.Phase {
-		errs = append(errs, field.Invalid(path.Child("phase"), now.Phase, fmt.Sprintf("can't change from %s: %s", was.Phase, remedy)))
+		errs = append(errs, field.Invalid(path.Child("phase"), now.Phase, fmt.Sprintf("cannot change from %s: %s", was.Phase, remedy)))
 	}
 	if now.Winner != was.Winner {
-		errs = append(errs, field.Invalid(path.Child("winner"), shorten(now.Winner), fmt.Sprintf("can't change from %q: %s", was.Winner, remedy)))
+		errs = append(errs, field.Invalid(path.Child("winner"), shorten(now.Winner), fmt.Sprintf("cannot change from %q: %s", was.Winner, remedy)))
 	}
 	if !equality.Semantic.DeepEqual(now.Receipt, was.Receipt) {
-		errs = append(errs, field.Invalid(path.Child("receipt"), shorten(inWords(now.Receipt)), fmt.Sprintf("can't change from %s: %s", inWords(was.Receipt), remedy)))
+		errs = append(errs, field.Invalid(path.Child("receipt"), shorten(inWords(now.Receipt)), fmt.Sprintf("cannot change from %s: %s", inWords(was.Receipt), remedy)))
 	}
 	return errs
 }
@@ -100,9 +100,9 @@ func validatePhaseTimes(now, was *socialweb.ComputeContractStatus, path *field.P
 		at := path.Child(t.name)
 		switch {
 		case t.was != nil && !t.now.Equal(t.was):
-			errs = append(errs, field.Invalid(at, inWords(t.now), fmt.Sprintf("can't change from %s once it is set: leave it out", inWords(t.was))))
+			errs = append(errs, field.Invalid(at, inWords(t.now), fmt.Sprintf("cannot change from %s once it is set: omit it", inWords(t.was))))
 		case t.now != nil && rank < t.from.Rank():
-			errs = append(errs, field.Invalid(at, inWords(t.now), fmt.Sprintf("is before its time, the phase is %s: leave it out, the server sets it", now.Phase)))
+			errs = append(errs, field.Invalid(at, inWords(t.now), fmt.Sprintf("cannot be set yet in phase %s: omit it and the server will set it", now.Phase)))
 		}
 	}
 	return errs

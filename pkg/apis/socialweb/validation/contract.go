@@ -39,7 +39,7 @@ func validateRequest(c *socialweb.Contract, path *field.Path) field.ErrorList {
 	errs = append(errs, validateLength(c.Policy, MaxPolicy, path.Child("policy"))...)
 	errs = append(errs, validatePolicyArgs(c.PolicyArgs, path.Child("policyArgs"))...)
 	if t := c.VMReadyTimeoutSec; t != nil && (*t < 1 || *t > MaxVMReadyTimeoutSec) {
-		errs = append(errs, field.Invalid(path.Child("vmReadyTimeoutSec"), *t, "must be 1 to 86400 seconds: leave it out for the fulfiller's own limit"))
+		errs = append(errs, field.Invalid(path.Child("vmReadyTimeoutSec"), *t, "must be 1 to 86400 seconds: omit it to use the fulfiller's default timeout"))
 	}
 	errs = append(errs, validateResources(c.Resources, path.Child("resources"))...)
 	errs = append(errs, validateLength(c.Image, MaxImage, path.Child("image"))...)
@@ -67,7 +67,7 @@ func validateDIDs(dids, other []string, path *field.Path) field.ErrorList {
 		if seen[did] {
 			errs = append(errs, field.Duplicate(at, did))
 		} else if contrary[did] {
-			errs = append(errs, field.Invalid(at, did, "is in bidderDids too: a bidder is either considered or refused, remove it from one of the lists"))
+			errs = append(errs, field.Invalid(at, did, "is also in bidderDids: remove it from one of the lists"))
 		}
 		seen[did] = true
 	}

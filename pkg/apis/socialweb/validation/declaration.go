@@ -42,12 +42,12 @@ func ValidateEphemeralDeclaration(spec *socialweb.EphemeralInfraSpec, path *fiel
 	ttl := path.Child("ttlSeconds")
 	switch t := spec.TTLSeconds; {
 	case t == nil:
-		errs = append(errs, field.Required(ttl, "say how many seconds the deployment may live, 60 at least"))
+		errs = append(errs, field.Required(ttl, "specify the maximum lifetime of the deployment, at least 60 seconds"))
 	case *t < MinTTLSeconds || *t > MaxTTLSeconds:
 		errs = append(errs, field.Invalid(ttl, *t, "must be 60 to 315360000 seconds"))
 	}
 	if t := spec.TTLSecondsAfterFinished; t != nil && (*t < 0 || *t > MaxTTLSeconds) {
-		errs = append(errs, field.Invalid(path.Child("ttlSecondsAfterFinished"), *t, "must be 0 to 315360000 seconds: leave it out to have the object go at its end"))
+		errs = append(errs, field.Invalid(path.Child("ttlSecondsAfterFinished"), *t, "must be 0 to 315360000 seconds: omit it to delete the object as soon as it ends"))
 	}
 	return append(errs, validateEnum(spec.EndWhen, endWhens, path.Child("endWhen"))...)
 }

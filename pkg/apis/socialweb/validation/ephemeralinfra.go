@@ -42,23 +42,23 @@ func ValidateEphemeralInfraStatusUpdate(infra, old *socialweb.EphemeralInfra) fi
 	now, was := &infra.Status, &old.Status
 	errs = append(errs, validateInfraStatus(&now.InfraStatus, ephemeralPhases, path)...)
 	if was.ExpiresAt != nil && !equality.Semantic.DeepEqual(now.ExpiresAt, was.ExpiresAt) {
-		errs = append(errs, field.Invalid(path.Child("expiresAt"), now.ExpiresAt, fmt.Sprintf("can't change from %s once it is set: keep it", was.ExpiresAt)))
+		errs = append(errs, field.Invalid(path.Child("expiresAt"), now.ExpiresAt, fmt.Sprintf("cannot change from %s once it is set: keep the current value", was.ExpiresAt)))
 	}
 	if was.EndedAt != nil && !equality.Semantic.DeepEqual(now.EndedAt, was.EndedAt) {
-		errs = append(errs, field.Invalid(path.Child("endedAt"), now.EndedAt, fmt.Sprintf("can't change from %s once it is set: keep it", was.EndedAt)))
+		errs = append(errs, field.Invalid(path.Child("endedAt"), now.EndedAt, fmt.Sprintf("cannot change from %s once it is set: keep the current value", was.EndedAt)))
 	}
 	reason := path.Child("endReason")
 	switch {
 	case now.EndReason != "":
 		errs = append(errs, validateEnum(now.EndReason, endReasons, reason)...)
 		if now.EndedAt == nil {
-			errs = append(errs, field.Required(path.Child("endedAt"), "say when the deployment ended, or remove endReason"))
+			errs = append(errs, field.Required(path.Child("endedAt"), "specify when the deployment ended, or remove endReason"))
 		}
 	case now.EndedAt != nil && was.EndedAt == nil: // an end that was read from the record may lack a reason
-		errs = append(errs, field.Required(reason, "say why the deployment ended: Complete or Deadline"))
+		errs = append(errs, field.Required(reason, "specify why the deployment ended: Complete or Deadline"))
 	}
 	if was.EndReason != "" && now.EndReason != was.EndReason {
-		errs = append(errs, field.Invalid(reason, now.EndReason, fmt.Sprintf("can't change from %s once it is set: keep it", was.EndReason)))
+		errs = append(errs, field.Invalid(reason, now.EndReason, fmt.Sprintf("cannot change from %s once it is set: keep the current value", was.EndReason)))
 	}
 	return errs
 }

@@ -21,7 +21,7 @@ func validatePorts(ports []socialweb.ContractPort, path *field.Path) field.Error
 		errs = append(errs, validateLabel(p.Name, at.Child("name"))...)
 		switch {
 		case p.Name == PortSSH:
-			errs = append(errs, field.Invalid(at.Child("name"), p.Name, "every guest has it: leave it out, or name this port otherwise"))
+			errs = append(errs, field.Invalid(at.Child("name"), p.Name, "is reserved for the SSH port that every guest has: rename or remove this port"))
 		case seen[p.Name] && p.Name != "":
 			errs = append(errs, field.Duplicate(at.Child("name"), shorten(p.Name)))
 		}

@@ -61,7 +61,7 @@ func validateCollectionUpdate(m, old *metav1.ObjectMeta, spec, was *socialweb.In
 	path := field.NewPath("spec")
 	if spec.RepoRef != was.RepoRef {
 		errs = append(errs, field.Invalid(path.Child("repoRef", "name"), shorten(spec.RepoRef.Name),
-			fmt.Sprintf("can't change from %q: create another collection for another repository", was.RepoRef.Name)))
+			fmt.Sprintf("cannot change from %q: create another collection for another repository", was.RepoRef.Name)))
 	}
 	if !equality.Semantic.DeepEqual(spec, was) {
 		errs = append(errs, validateCollectionSpec(spec, path)...)
@@ -77,9 +77,9 @@ func validateCollectionSpec(spec *socialweb.InfraCollectionSpec, path *field.Pat
 	}
 	switch n := spec.MaxItems; {
 	case n == nil:
-		errs = append(errs, field.Required(path.Child("maxItems"), "say how many records are served at most, 1 to 10000"))
+		errs = append(errs, field.Required(path.Child("maxItems"), "specify the maximum number of records to serve, 1 to 10000"))
 	case *n < 1 || *n > MaxCollectionItems:
-		errs = append(errs, field.Invalid(path.Child("maxItems"), *n, "must be 1 to 10000: leave it out for 1000"))
+		errs = append(errs, field.Invalid(path.Child("maxItems"), *n, "must be 1 to 10000: omit it to use the default of 1000"))
 	}
 	return errs
 }
@@ -104,7 +104,7 @@ func validateChildren(children []socialweb.CollectionChild, collection string, p
 	for i := range children {
 		c, at := &children[i], path.Index(i)
 		if c.URI == "" {
-			errs = append(errs, field.Required(at.Child("uri"), "give the at-uri of the record"))
+			errs = append(errs, field.Required(at.Child("uri"), "specify the at-uri of the record"))
 			continue
 		}
 		errs = append(errs, validateRecordURI(c.URI, collection, at.Child("uri"))...)

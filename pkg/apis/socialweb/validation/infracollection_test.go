@@ -48,7 +48,7 @@ func TestValidateCollections(t *testing.T) {
 		{"execution changed", func(s *spec) { s.Execution = socialweb.ExecutionObserveOnly }, false, "", "", ""},
 		{"least", number(1), true, "", "", ""},
 		{"most", number(10000), false, "", "", ""},
-		{"none", number(0), true, field.ErrorTypeInvalid, "spec.maxItems", "leave it out for 1000"},
+		{"none", number(0), true, field.ErrorTypeInvalid, "spec.maxItems", "omit it to use the default of 1000"},
 		{"too many", number(10001), false, field.ErrorTypeInvalid, "spec.maxItems", "1 to 10000"},
 		{"no bound", func(s *spec) { s.MaxItems = nil }, true, field.ErrorTypeRequired, "spec.maxItems", ""},
 	}

@@ -58,5 +58,5 @@ func validateQuantity(q *resource.Quantity, b bounds, path *field.Path) field.Er
 	if q == nil || (q.Cmp(b.least) >= 0 && q.Cmp(b.most) <= 0) {
 		return nil
 	}
-	return field.ErrorList{field.Invalid(path, q.String(), fmt.Sprintf("must be %s to %s: leave it out for the fulfiller's own choice", b.least.String(), b.most.String()))}
+	return field.ErrorList{field.Invalid(path, q.String(), fmt.Sprintf("must be %s to %s: omit it to let the fulfiller choose", b.least.String(), b.most.String()))}
 }

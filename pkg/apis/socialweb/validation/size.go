@@ -59,7 +59,7 @@ func validateDeclarationSize(spec *socialweb.InfraSpec, path *field.Path) field.
 // validateRequestSize bounds what a ComputeContract asks for as a deployment's
 // declaration is bounded.
 func validateRequestSize(c *socialweb.Contract, path *field.Path) field.ErrorList {
-	return validateSize(path, MaxDeclarationBytes, "what is asked for", "shorten userData, keys and lists", wireOf(c))
+	return validateSize(path, MaxDeclarationBytes, "the request", "shorten userData, keys and lists", wireOf(c))
 }
 
 func wireOf(c *socialweb.Contract) wireContract {
@@ -93,7 +93,7 @@ func validateChildrenSize(children []socialweb.CollectionChild, path *field.Path
 	for i, c := range children {
 		wire[i] = wireChild{URI: c.URI, Name: c.Name, CID: c.CID, BoundBy: c.BoundBy, Conflict: string(c.Conflict)}
 	}
-	return validateSize(path, MaxChildrenBytes, "the list", "list fewer children, items counts them all", wire)
+	return validateSize(path, MaxChildrenBytes, "the list", "list fewer children; status.items reports the total", wire)
 }
 
 // validateSize adds up the JSON of the parts, in the longest form that Go writes
@@ -111,5 +111,5 @@ func validateSize(path *field.Path, limit int, what, remedy string, parts ...any
 		return nil
 	}
 	return field.ErrorList{field.Invalid(path, fmt.Sprintf("(%d bytes)", size),
-		fmt.Sprintf("%s takes %d bytes of JSON, %d are allowed: %s", what, size, limit, remedy))}
+		fmt.Sprintf("%s is %d bytes of JSON, but at most %d are allowed: %s", what, size, limit, remedy))}
 }

@@ -22,11 +22,11 @@ func validateSSHKey(value string, path *field.Path) field.ErrorList {
 	case len(value) > MaxSSHKey:
 		return field.ErrorList{field.TooLong(path, hidden, MaxSSHKey)}
 	case holdsPrivateKey(value):
-		return field.ErrorList{field.Invalid(path, hidden, "is a private key: give the public key (the .pub file), and consider this private key disclosed if it was ever written elsewhere")}
+		return field.ErrorList{field.Invalid(path, hidden, "is a private key: specify the public key (the .pub file), and consider this private key disclosed if it was ever written elsewhere")}
 	case strings.ContainsFunc(strings.TrimSpace(value), func(r rune) bool { return r != '\t' && unicode.IsControl(r) }):
-		return field.ErrorList{field.Invalid(path, hidden, "has a line break or another control character: give one key an item, each on one line")}
+		return field.ErrorList{field.Invalid(path, hidden, "contains a line break or another control character: specify one key per item, on a single line")}
 	case !hasKey(value):
-		return field.ErrorList{field.Invalid(path, hidden, "not a public key: write it like a line of an authorized_keys file, for example \"ssh-ed25519 AAAAC3… me@example.com\"")}
+		return field.ErrorList{field.Invalid(path, hidden, "not a public key: use the authorized_keys format, for example \"ssh-ed25519 AAAAC3… me@example.com\"")}
 	}
 	return nil
 }
@@ -61,9 +61,9 @@ func SSHKeyWarnings(keys []string, path *field.Path) []string {
 	var warnings []string
 	for i, line := range keys {
 		if !anyKey(line, isWhole) {
-			warnings = append(warnings, path.Index(i).String()+": the key isn't whole, so it lets nobody in: copy the line of the .pub file again")
+			warnings = append(warnings, path.Index(i).String()+": the key is incomplete and cannot be used to log in: copy the line of the .pub file again")
 		} else if option := notHonoured(line); option != "" {
-			warnings = append(warnings, fmt.Sprintf("%s: guests can't honour the option %s, so the line lets nobody in: leave the option out", path.Index(i), option))
+			warnings = append(warnings, fmt.Sprintf("%s: guests do not support the option %s, so the key cannot be used to log in: remove the option", path.Index(i), option))
 		}
 	}
 	return warnings

@@ -117,7 +117,7 @@ func validateRecordStatus(r *socialweb.RecordStatus, path *field.Path) field.Err
 	}
 	errs = append(errs, validateRev(r.Rev, path.Child("rev"))...)
 	if r.DeclarationHash != "" && !declarationHash.MatchString(r.DeclarationHash) {
-		errs = append(errs, field.Invalid(path.Child("declarationHash"), shorten(r.DeclarationHash), "not a sha256: 64 lower case hexadecimal digits"))
+		errs = append(errs, field.Invalid(path.Child("declarationHash"), shorten(r.DeclarationHash), "not a sha256: must be 64 lower case hexadecimal digits"))
 	}
 	if r.Direction != "" {
 		errs = append(errs, validateEnum(r.Direction, directions, path.Child("direction"))...)
@@ -131,7 +131,7 @@ func validateRev(rev string, path *field.Path) field.ErrorList {
 		return nil
 	}
 	if _, err := syntax.ParseTID(rev); err != nil {
-		return field.ErrorList{field.Invalid(path, shorten(rev), "not a repository revision: 13 characters like 3jzfcijpj2z2a")}
+		return field.ErrorList{field.Invalid(path, shorten(rev), "not a repository revision: must be 13 characters, such as 3jzfcijpj2z2a")}
 	}
 	return nil
 }

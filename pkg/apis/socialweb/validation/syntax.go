@@ -30,7 +30,7 @@ func validateEnum[T ~string](value T, known []T, path *field.Path) field.ErrorLi
 // validateLabel checks a DNS-1123 label.
 func validateLabel(value string, path *field.Path) field.ErrorList {
 	if value == "" {
-		return field.ErrorList{field.Required(path, "give it a name: lower case letters, digits and '-', at most 63 characters")}
+		return field.ErrorList{field.Required(path, "specify a name: lower case letters, digits and '-', at most 63 characters")}
 	}
 	var errs field.ErrorList
 	for _, msg := range utilvalidation.IsDNS1123Label(value) {
@@ -42,7 +42,7 @@ func validateLabel(value string, path *field.Path) field.ErrorList {
 // validateSubdomain checks a DNS-1123 subdomain that is required.
 func validateSubdomain(value string, path *field.Path) field.ErrorList {
 	if value == "" {
-		return field.ErrorList{field.Required(path, "give the name of an object")}
+		return field.ErrorList{field.Required(path, "specify the name of an object")}
 	}
 	var errs field.ErrorList
 	for _, msg := range utilvalidation.IsDNS1123Subdomain(value) {
@@ -57,7 +57,7 @@ func validateDID(value string, path *field.Path) field.ErrorList {
 		return field.ErrorList{field.TooLong(path, value, MaxDID)}
 	}
 	if _, err := syntax.ParseDID(value); err != nil {
-		return field.ErrorList{field.Invalid(path, shorten(value), "not a DID: write it like did:plc:ewvi7nxzyoun6zhxrhs64oiz or did:web:example.com")}
+		return field.ErrorList{field.Invalid(path, shorten(value), "not a DID: use a value such as did:plc:ewvi7nxzyoun6zhxrhs64oiz or did:web:example.com")}
 	}
 	return nil
 }
@@ -74,16 +74,16 @@ func validateRecordURI(value, collection string, path *field.Path) field.ErrorLi
 	}
 	uri, err := syntax.ParseATURI(value)
 	if err != nil {
-		return invalid("not an at-uri: write it like at://did:plc:ewvi7nxzyoun6zhxrhs64oiz/%s/my-record", orElse(collection, "com.example.thing"))
+		return invalid("not an at-uri: use a value such as at://did:plc:ewvi7nxzyoun6zhxrhs64oiz/%s/my-record", orElse(collection, "com.example.thing"))
 	}
 	if _, err := uri.Authority().AsDID(); err != nil {
 		return invalid("names the account by its handle: use its DID")
 	}
 	if uri.Collection() == "" || uri.RecordKey() == "" {
-		return invalid("names no record: it needs a collection and a record key")
+		return invalid("does not identify a record: include a collection and a record key")
 	}
 	if collection != "" && uri.Collection().String() != collection {
-		return invalid("is of the collection %s: the records of this kind are in %s", uri.Collection(), collection)
+		return invalid("refers to the collection %s: records of this kind must be in %s", uri.Collection(), collection)
 	}
 	return nil
 }

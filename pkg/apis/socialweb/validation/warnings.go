@@ -25,11 +25,11 @@ func InfraWarnings(spec *socialweb.InfraSpec) []string {
 	for i := range spec.Contracts {
 		c := &spec.Contracts[i]
 		if !ptr.Deref(spec.Private, false) && holdsPrivateKey(c.UserData) {
-			warnings = append(warnings, fmt.Sprintf("spec.contracts[%d].userData: holds a private key, and userData is published in the record: use spec.secrets", i))
+			warnings = append(warnings, fmt.Sprintf("spec.contracts[%d].userData: contains a private key, and userData is published in the record: use spec.secrets", i))
 		}
 		warnings = append(warnings, SSHKeyWarnings(c.SSHAuthorizedKeys, field.NewPath("spec", "contracts").Index(i).Child("sshAuthorizedKeys"))...)
 		if !slices.Contains(policies, c.Policy) {
-			warnings = append(warnings, fmt.Sprintf("spec.contracts[%d].policy: %q is none of %s: the contract waits for a fulfiller of yours that knows it", i, shorten(c.Policy), strings.Join(policies[1:], ", ")))
+			warnings = append(warnings, fmt.Sprintf("spec.contracts[%d].policy: %q is not one of %s: the contract waits for a custom fulfiller that implements this policy", i, shorten(c.Policy), strings.Join(policies[1:], ", ")))
 		}
 	}
 	return warnings
@@ -43,7 +43,7 @@ func EphemeralInfraUpdateWarnings(infra, old *socialweb.EphemeralInfra) []string
 	warnings := InfraWarnings(&infra.Spec.InfraSpec)
 	now, was := infra.Spec.TTLSeconds, old.Spec.TTLSeconds
 	if now != nil && was != nil && *now != *was && old.Status.ExpiresAt != nil {
-		warnings = append(warnings, fmt.Sprintf("spec.ttlSeconds: the deadline was fixed at %s when the object was first seen and doesn't move", old.Status.ExpiresAt.UTC().Format("2006-01-02T15:04:05Z")))
+		warnings = append(warnings, fmt.Sprintf("spec.ttlSeconds: the deadline was fixed at %s when the object was first observed and does not change", old.Status.ExpiresAt.UTC().Format("2006-01-02T15:04:05Z")))
 	}
 	return warnings
 }
@@ -54,15 +54,15 @@ func AtprotoRepoWarnings(spec *socialweb.AtprotoRepoSpec) []string {
 	var warnings []string
 	switch {
 	case spec.Access == socialweb.AccessReadWrite && spec.CredentialsRef == nil:
-		warnings = append(warnings, "spec.credentialsRef: is empty, so the repository can be read only: name the credentials, or set spec.access to Read")
+		warnings = append(warnings, "spec.credentialsRef: is empty, so the repository is read-only: specify the credentials, or set spec.access to Read")
 	case spec.Default && spec.Access != socialweb.AccessReadWrite:
-		warnings = append(warnings, fmt.Sprintf("spec.access: is %s, so objects that name no repository can't be created while this one is the default: set it to ReadWrite, or spec.default to false", spec.Access))
+		warnings = append(warnings, fmt.Sprintf("spec.access: is %s, so objects that do not specify a repository cannot be created while this one is the default: set it to ReadWrite, or spec.default to false", spec.Access))
 	}
 	if spec.Execution == socialweb.ExecutionFollow && spec.Access == socialweb.AccessNone {
-		warnings = append(warnings, "spec.execution: is Follow, and with spec.access None there is nothing to follow")
+		warnings = append(warnings, "spec.execution: is Follow, which has no effect while spec.access is None")
 	}
 	if spec.CredentialsRef != nil && spec.Access == socialweb.AccessReadWrite && inTheClear(spec.PDS) {
-		warnings = append(warnings, "spec.pds: is an http URL, so the password crosses the network in the clear: use https")
+		warnings = append(warnings, "spec.pds: is an http URL, so the password is sent unencrypted: use https")
 	}
 	return warnings
 }

@@ -1,4 +1,4 @@
-// Package computeoffer describes the kind ComputeOffer to the registry.
+// Package computeoffer implements the registry strategy for ComputeOffer.
 package computeoffer
 
 import (

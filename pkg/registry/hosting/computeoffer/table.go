@@ -13,21 +13,21 @@ import (
 
 var columns = registry.Columns{
 	Narrow: []registry.Column{
-		{Name: "Repo", Description: "AtprotoRepo whose account offers.", Cell: func(o runtime.Object) string {
+		{Name: "Repo", Description: "AtprotoRepo whose account makes the offer.", Cell: func(o runtime.Object) string {
 			return offer(o).Spec.RepoRef.Name
 		}},
-		{Name: "Images", Description: "What a guest can start from.", Cell: images},
-		{Name: "Price", Description: "What a guest costs.", Cell: price},
-		{Name: "Guests", Description: "How many guests the offer has.", Cell: func(o runtime.Object) string {
+		{Name: "Images", Description: "Available guest images.", Cell: images},
+		{Name: "Price", Description: "Price of one guest.", Cell: price},
+		{Name: "Guests", Description: "Current number of guests.", Cell: func(o runtime.Object) string {
 			return strconv.Itoa(int(offer(o).Status.Guests))
 		}},
 		{Name: "Ready", Description: "Whether the offer is published, and whether it is being drained.", Cell: ready},
 	},
 	Wide: []registry.Column{
-		{Name: "Provider", Description: "Who runs the guests.", Cell: func(o runtime.Object) string { return offer(o).Spec.Provider }},
+		{Name: "Provider", Description: "Provider that runs the guests.", Cell: func(o runtime.Object) string { return offer(o).Spec.Provider }},
 		{Name: "Region", Description: "Region of the provider.", Cell: func(o runtime.Object) string { return registry.OrNone(offer(o).Spec.Region) }},
-		{Name: "Requesters", Description: "Who may have guests.", Cell: requesters},
-		{Name: "DID", Description: "DID of the account that offers.", Cell: func(o runtime.Object) string { return registry.OrNone(offer(o).Status.DID) }},
+		{Name: "Requesters", Description: "Accounts that can request guests.", Cell: requesters},
+		{Name: "DID", Description: "DID of the account that makes the offer.", Cell: func(o runtime.Object) string { return registry.OrNone(offer(o).Status.DID) }},
 	},
 }
 

@@ -47,9 +47,9 @@ func admitDelete(d *hosting.ManagedDeployment) error {
 	resource := hosting.Resource("manageddeployments")
 	switch named, ok := d.Annotations[annotation]; {
 	case !ok:
-		return apierrors.NewForbidden(resource, d.Name, fmt.Errorf("spec.deleteProtection is true: set it to false first, or name the metadata.generation that you want to delete in the annotation %s", annotation))
+		return apierrors.NewForbidden(resource, d.Name, fmt.Errorf("spec.deleteProtection is true: set it to false first, or set the annotation %s to the metadata.generation that you want to delete", annotation))
 	case named != strconv.FormatInt(d.Generation, 10):
-		return apierrors.NewConflict(resource, d.Name, fmt.Errorf("annotation %s is %q, and metadata.generation is %d: see what has changed, and name that one", annotation, named, d.Generation))
+		return apierrors.NewConflict(resource, d.Name, fmt.Errorf("annotation %s is %q, but metadata.generation is %d: review the changes and update the annotation", annotation, named, d.Generation))
 	}
 	return nil
 }

@@ -1,5 +1,5 @@
-// Package manageddeployment describes the kind ManagedDeployment to the registry, and
-// serves its leases.
+// Package manageddeployment implements the registry strategy for ManagedDeployment and serves its
+// leases.
 package manageddeployment
 
 import (

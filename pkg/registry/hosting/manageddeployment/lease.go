@@ -23,7 +23,7 @@ const LeaseDuration = 15
 
 var (
 	// ErrHeld: another lease lasts still.
-	ErrHeld = errors.New("another has the lease")
+	ErrHeld = errors.New("the lease is held by another holder")
 	// ErrFenced: the lease has ended, and another may have been given since.
 	ErrFenced = errors.New("the lease has ended")
 )
@@ -72,7 +72,7 @@ func (r *LeaseREST) Create(ctx context.Context, name string, obj runtime.Object,
 		return nil, apierrors.NewBadRequest(fmt.Sprintf("not a ManagedDeploymentLease: %T", obj))
 	}
 	if l.Name != "" && l.Name != name {
-		return nil, apierrors.NewBadRequest(fmt.Sprintf("metadata.name %q isn't that of the URL, %q: leave it out", l.Name, name))
+		return nil, apierrors.NewBadRequest(fmt.Sprintf("metadata.name %q does not match the name in the URL, %q: omit it", l.Name, name))
 	}
 	if errs := validation.ValidateManagedDeploymentLease(l); len(errs) > 0 {
 		return nil, apierrors.NewInvalid(hosting.Kind("ManagedDeploymentLease"), name, errs)
@@ -83,7 +83,7 @@ func (r *LeaseREST) Create(ctx context.Context, name string, obj runtime.Object,
 		}
 	}
 	if dryrun.IsDryRun(o.DryRun) {
-		return nil, apierrors.NewBadRequest("a lease can't be asked for by a dry run: it would be given or not")
+		return nil, apierrors.NewBadRequest("leases do not support dry run")
 	}
 	key, err := r.main.KeyFunc(ctx, name)
 	if err != nil {
@@ -156,7 +156,7 @@ func admitHost(d *hosting.ManagedDeployment, l *hosting.ManagedDeploymentLease) 
 		return nil
 	}
 	return apierrors.NewForbidden(hosting.Resource("manageddeployments/lease"), d.Name,
-		fmt.Errorf("the guests are on the disk of host %q, and the lease is asked for by host %q: only that host's controller gets it", d.Status.Host, l.Spec.Host))
+		fmt.Errorf("the guests are on the disk of host %q, but the lease was requested by host %q: only that host's controller can acquire it", d.Status.Host, l.Spec.Host))
 }
 
 // told is what a client is told.
@@ -164,13 +164,13 @@ func told(name string, err error) error {
 	resource := hosting.Resource("manageddeployments/lease")
 	switch {
 	case errors.Is(err, ErrHeld):
-		conflict := apierrors.NewConflict(resource, name, fmt.Errorf("%w: ask again once it is given back or has run out, after %d seconds at most", err, LeaseDuration))
+		conflict := apierrors.NewConflict(resource, name, fmt.Errorf("%w: retry when it is released or expires, in at most %d seconds", err, LeaseDuration))
 		conflict.ErrStatus.Details.RetryAfterSeconds = 1
 		return conflict
 	case errors.As(err, new(apierrors.APIStatus)):
 		return err
 	case errors.Is(err, ErrFenced):
-		return apierrors.NewResourceExpired(fmt.Sprintf("%s %q: %v: ask for another", resource, name, err))
+		return apierrors.NewResourceExpired(fmt.Sprintf("%s %q: %v: acquire a new lease", resource, name, err))
 	}
 	// The store can't say. A lease that was given all the same runs out.
 	return apierrors.NewServerTimeout(resource, "create", 1)

@@ -14,27 +14,27 @@ import (
 
 var columns = registry.Columns{
 	Narrow: []registry.Column{
-		{Name: "Phase", Description: "How the guests are.", Cell: phase},
-		{Name: "Guests", Description: "How many guests run, of how many there shall be.", Cell: guests},
-		{Name: "Provider", Description: "Who runs the guests.", Cell: func(o runtime.Object) string {
+		{Name: "Phase", Description: "Overall state of the guests.", Cell: phase},
+		{Name: "Guests", Description: "Running guests out of desired guests.", Cell: guests},
+		{Name: "Provider", Description: "Provider that runs the guests.", Cell: func(o runtime.Object) string {
 			return deployment(o).Spec.Provider
 		}},
-		{Name: "Endpoint", Description: "Where the first guest answers ssh.", Cell: endpoint},
+		{Name: "Endpoint", Description: "SSH endpoint of the first guest.", Cell: endpoint},
 	},
 	Wide: []registry.Column{
-		{Name: "Code", Description: "What keeps the deployment from being ready.", Cell: func(o runtime.Object) string {
+		{Name: "Code", Description: "Reason why the deployment is not ready.", Cell: func(o runtime.Object) string {
 			return registry.OrNone(deployment(o).Status.DiagnosticCode)
 		}},
-		{Name: "Tenant", Description: "Account that the guests are for.", Cell: func(o runtime.Object) string {
+		{Name: "Tenant", Description: "Account that uses the guests.", Cell: func(o runtime.Object) string {
 			return deployment(o).Spec.Tenant
 		}},
-		{Name: "Identity", Description: "What the guests' names begin with.", Cell: func(o runtime.Object) string {
+		{Name: "Identity", Description: "Prefix of the guests' names.", Cell: func(o runtime.Object) string {
 			return deployment(o).Spec.Identity
 		}},
-		{Name: "Host", Description: "Host whose own disk the guests are on.", Cell: func(o runtime.Object) string {
+		{Name: "Host", Description: "Host whose local disk stores the guests.", Cell: func(o runtime.Object) string {
 			return registry.OrNone(deployment(o).Status.Host)
 		}},
-		{Name: "Protected", Description: "Whether the deployment isn't to be deleted.", Cell: func(o runtime.Object) string {
+		{Name: "Protected", Description: "Whether the deployment is protected from deletion.", Cell: func(o runtime.Object) string {
 			return strconv.FormatBool(deployment(o).Spec.DeleteProtection)
 		}},
 	},

@@ -1,5 +1,5 @@
-// Package tenantquota describes the kind TenantQuota to the registry, and holds
-// ManagedDeployments to it.
+// Package tenantquota implements the registry strategy for TenantQuota and enforces quotas on
+// ManagedDeployments.
 package tenantquota
 
 import (

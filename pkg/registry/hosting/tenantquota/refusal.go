@@ -24,7 +24,7 @@ func refuse(d *hosting.ManagedDeployment, q *hosting.TenantQuota, now, was, othe
 		if now[name].unstated > was[name].unstated {
 			causes = append(causes, metav1.StatusCause{
 				Type: metav1.CauseType("quota-" + name + "-unstated"), Field: "spec.workloads",
-				Message: fmt.Sprintf("the quota of tenant %s bounds %s, and workload %q doesn't say how much each of its guests has: give its %s", q.Name, name, unstated(d, name), name),
+				Message: fmt.Sprintf("the quota of tenant %s limits %s, but workload %q does not specify an amount per guest: set its %s", q.Name, name, unstated(d, name), name),
 			})
 			continue
 		}
@@ -41,7 +41,7 @@ func refuse(d *hosting.ManagedDeployment, q *hosting.TenantQuota, now, was, othe
 		}
 		causes = append(causes, metav1.StatusCause{
 			Type: metav1.CauseType("quota-" + name + "-exceeded"), Field: "spec.workloads",
-			Message: fmt.Sprintf("%s of tenant %s: %s of %s used, %s left, %s more asked for: ask for less, delete a ManagedDeployment of the tenant, or raise spec.hard.%s of its TenantQuota",
+			Message: fmt.Sprintf("%s of tenant %s: %s of %s used, %s left, %s more requested: request less, delete a ManagedDeployment of the tenant, or raise spec.hard.%s of its TenantQuota",
 				name, q.Name, used.String(), hard.String(), left.String(), asked.String(), name),
 		})
 	}

@@ -6,7 +6,7 @@ import (
 )
 
 // ErrMoved is a write's that came after the quota was written which it had seen.
-var ErrMoved = errors.New("the tenant's quota was written meanwhile")
+var ErrMoved = errors.New("the tenant's quota was modified concurrently")
 
 // Seen is the quota that a write of a ManagedDeployment depends on. The storage makes that
 // write one transaction with a write of the quota as it is, or fails with ErrMoved.

@@ -7,10 +7,10 @@ import (
 )
 
 var columns = registry.Columns{Narrow: []registry.Column{
-	{Name: "Guests", Description: "Guests that the tenant has, of those that it may have.", Cell: usedOfHard("guests")},
-	{Name: "CPU", Description: "Cores that they have, of those that they may have.", Cell: usedOfHard("cpu")},
-	{Name: "Memory", Description: "Memory that they have, of that which they may have.", Cell: usedOfHard("memory")},
-	{Name: "Storage", Description: "Storage that they have, of that which they may have.", Cell: usedOfHard("storage")},
+	{Name: "Guests", Description: "Number of guests and the limit.", Cell: usedOfHard("guests")},
+	{Name: "CPU", Description: "CPU cores used and the limit.", Cell: usedOfHard("cpu")},
+	{Name: "Memory", Description: "Memory used and the limit.", Cell: usedOfHard("memory")},
+	{Name: "Storage", Description: "Storage used and the limit.", Cell: usedOfHard("storage")},
 }}
 
 // usedOfHard is how much of a resource is taken, and, where there is a bound, that.

@@ -46,7 +46,7 @@ func (b *Bounded) Run(ctx context.Context) {
 			if err := b.recount(ctx, key); err == nil {
 				queue.Forget(key)
 			} else if ctx.Err() == nil {
-				klog.FromContext(ctx).Info("A tenant's quota was not counted, will try again", "quota", key, "err", err)
+				klog.FromContext(ctx).Info("Failed to calculate tenant quota usage, will retry", "quota", key, "err", err)
 				queue.AddRateLimited(key)
 			}
 			queue.Done(key)
@@ -60,7 +60,7 @@ func (b *Bounded) Run(ctx context.Context) {
 func each(ctx context.Context, s storage.Interface, root string, add func(key string)) {
 	w, err := s.Watch(ctx, root, storage.ListOptions{ResourceVersion: "0", Recursive: true, Predicate: storage.Everything})
 	if err != nil {
-		klog.FromContext(ctx).V(2).Info("Tenants' quotas are not watched, will try again", "err", err)
+		klog.FromContext(ctx).V(2).Info("Failed to watch tenant quotas, will retry", "err", err)
 		return
 	}
 	defer w.Stop()

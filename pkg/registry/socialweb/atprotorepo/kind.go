@@ -1,4 +1,4 @@
-// Package atprotorepo describes the kind AtprotoRepo to the registry.
+// Package atprotorepo implements the registry strategy for AtprotoRepo.
 package atprotorepo
 
 import (

@@ -73,7 +73,7 @@ func (r *MarketREST) Connect(ctx context.Context, name string, options runtime.O
 			names = append(names, n)
 		}
 		slices.Sort(names)
-		return nil, apierrors.NewBadRequest(fmt.Sprintf("path %q: name the method after the subresource: %s", method, strings.Join(names, ", ")))
+		return nil, apierrors.NewBadRequest(fmt.Sprintf("path %q: specify the method after the subresource: %s", method, strings.Join(names, ", ")))
 	}
 	// What isn't there is told as by a get, and who gets an answer knows its workspace. What
 	// the cache has needs no look at etcd.
@@ -101,7 +101,7 @@ func (r *MarketREST) serve(req *http.Request, ws, name, method string, call mark
 		if call.write {
 			want = http.MethodPost
 		}
-		return nil, apierrors.NewBadRequest(fmt.Sprintf("%s is called by %s, not by %s", method, want, req.Method))
+		return nil, apierrors.NewBadRequest(fmt.Sprintf("%s requires %s, not %s", method, want, req.Method))
 	}
 	in, err := readMarketInput(req, call)
 	if err != nil {

@@ -58,7 +58,7 @@ func (in *marketInput) swap() (atproto.Swap, error) {
 	default:
 		var cid string
 		if err := json.Unmarshal(in.SwapRecord, &cid); err != nil || cid == "" {
-			return atproto.Swap{}, apierrors.NewBadRequest("swapRecord: give the CID of the record, null where none must be there, or leave it out")
+			return atproto.Swap{}, apierrors.NewBadRequest("swapRecord: specify the CID of the record, use null if the record must not exist, or omit it")
 		}
 		return atproto.Swap{CID: cid}, nil
 	}
@@ -111,7 +111,7 @@ func listMarketRecords(ctx context.Context, repo atproto.Repo, in *marketInput) 
 
 func putMarketRecord(ctx context.Context, repo atproto.Repo, in *marketInput) (any, error) {
 	if in.record == nil {
-		return nil, apierrors.NewBadRequest("record: give the record that is to be written")
+		return nil, apierrors.NewBadRequest("record: specify the record to write")
 	}
 	swap, err := in.swap()
 	if err != nil {
@@ -163,10 +163,10 @@ func readMarketInput(req *http.Request, call marketCall) (*marketInput, error) {
 			return nil, apierrors.NewRequestEntityTooLargeError(fmt.Sprintf("the body has more than %d bytes", maxMarketBody))
 		}
 		if err != nil {
-			return nil, apierrors.NewBadRequest("the body can't be read: " + err.Error())
+			return nil, apierrors.NewBadRequest("failed to read the body: " + err.Error())
 		}
 		if err := json.Unmarshal(body, in); err != nil {
-			return nil, apierrors.NewBadRequest("the body is no JSON of the method's input: " + err.Error())
+			return nil, apierrors.NewBadRequest("the body is not valid JSON input for the method: " + err.Error())
 		}
 	} else {
 		q := req.URL.Query()
@@ -181,7 +181,7 @@ func readMarketInput(req *http.Request, call marketCall) (*marketInput, error) {
 	}
 	if !strings.HasPrefix(in.Collection, schemas.Market) || !lexicons.Known(in.Collection) {
 		return nil, apierrors.NewForbidden(socialweb.Resource("atprotorepos/market"), "",
-			fmt.Errorf("collection %q: only records of the market can be reached, those of %s*", in.Collection, schemas.Market))
+			fmt.Errorf("collection %q: only market records (%s*) are accessible", in.Collection, schemas.Market))
 	}
 	if _, err := syntax.ParseRecordKey(in.RKey); call.one && err != nil {
 		return nil, apierrors.NewBadRequest(fmt.Sprintf("rkey %q: %v", in.RKey, err))

@@ -106,7 +106,7 @@ func (r *REST) checkOnlyDefault(ctx context.Context, obj *socialweb.AtprotoRepo)
 		if other.Spec.Default && other.Name != obj.Name {
 			at := field.NewPath("spec", "default")
 			return apierrors.NewInvalid(socialweb.Kind("AtprotoRepo"), obj.Name, field.ErrorList{
-				field.Invalid(at, true, fmt.Sprintf("AtprotoRepo %q is the workspace's default already", other.Name)),
+				field.Invalid(at, true, fmt.Sprintf("AtprotoRepo %q is already the workspace's default", other.Name)),
 			})
 		}
 	}

@@ -12,12 +12,12 @@ import (
 
 var columns = registry.Columns{
 	Narrow: []registry.Column{
-		{Name: "Account", Description: "Handle of the account, or its DID where the handle isn't known.", Cell: account},
-		{Name: "Access", Description: "What may be done with the repository in effect.", Cell: access},
-		{Name: "Default", Description: "Whether objects that name no repository are in this one.", Cell: func(o runtime.Object) string {
+		{Name: "Account", Description: "Handle of the account, or its DID if the handle is unknown.", Cell: account},
+		{Name: "Access", Description: "Effective level of access to the repository.", Cell: access},
+		{Name: "Default", Description: "Whether this is the repository for objects that do not specify one.", Cell: func(o runtime.Object) string {
 			return strconv.FormatBool(repo(o).Spec.Default)
 		}},
-		{Name: "Ready", Description: "Whether the repository can be read, and written where its access says so.", Cell: ready},
+		{Name: "Ready", Description: "Whether the repository is readable and, if its access allows writes, writable.", Cell: ready},
 		{Name: "Rev", Description: "Revision up to which the repository's records are served.", Cell: func(o runtime.Object) string {
 			return registry.OrNone(repo(o).Status.IngestedRev)
 		}},

@@ -1,4 +1,4 @@
-// Package computecontract describes the kind ComputeContract to the registry.
+// Package computecontract implements the registry strategy for ComputeContract.
 package computecontract
 
 import (

@@ -85,7 +85,7 @@ func (r *LogREST) serve(w http.ResponseWriter, req *http.Request, ws, uid string
 			return apierrors.NewRequestEntityTooLargeError(fmt.Sprintf("the log has more than %d bytes", maxLog))
 		}
 		if err != nil {
-			return apierrors.NewBadRequest("the log can't be read: " + err.Error())
+			return apierrors.NewBadRequest("failed to read the log: " + err.Error())
 		}
 		if err := r.logs.KeepLog(req.Context(), ws, uid, log); err != nil {
 			return apierrors.NewServiceUnavailable(err.Error())

@@ -85,7 +85,7 @@ func (r *SSHREST) Create(ctx context.Context, name string, obj runtime.Object, v
 	c := contract(found)
 	authority, err := r.authority(ctx, c)
 	if err != nil {
-		return nil, apierrors.NewServiceUnavailable(fmt.Sprintf("the authority of %s: %v", name, err))
+		return nil, apierrors.NewServiceUnavailable(fmt.Sprintf("failed to get the SSH certificate authority of %s: %v", name, err))
 	}
 	out.Name, out.Status = name, socialweb.SSHCertificateRequestStatus{
 		Authority: line(authority.PublicKey()), User: sshUser, SSHHostKeys: slices.Clone(c.Status.SSHHostKeys),
@@ -110,12 +110,12 @@ func (r *SSHREST) sign(ctx context.Context, out *socialweb.SSHCertificateRequest
 	}
 	if err != nil {
 		return apierrors.NewInvalid(socialweb.Kind("SSHCertificateRequest"), c.Name, field.ErrorList{
-			field.Invalid(at, "(not shown)", "not a public key: give the line of a .pub file, for example \"ssh-ed25519 AAAAC3…\""),
+			field.Invalid(at, "(not shown)", "not a public key: specify the contents of a .pub file, for example \"ssh-ed25519 AAAAC3…\""),
 		})
 	}
 	if c.Status.Attempt == nil {
 		return apierrors.NewConflict(socialweb.Resource("computecontracts"), c.Name,
-			fmt.Errorf("it has no guest to log in to: its phase is %s", c.Status.Phase))
+			fmt.Errorf("the contract has no guest to log in to: its phase is %s", c.Status.Phase))
 	}
 	who := "unknown"
 	if u, ok := request.UserFrom(ctx); ok {

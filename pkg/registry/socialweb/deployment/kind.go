@@ -1,5 +1,5 @@
-// Package deployment describes the kinds Infra and EphemeralInfra to the
-// registry. The two differ by a few fields, so all else is said once.
+// Package deployment implements the registry strategies for Infra and EphemeralInfra. The kinds differ
+// in only a few fields and share most of their code.
 package deployment
 
 import (

@@ -45,5 +45,5 @@ func published(sent, is *socialweb.InfraSpec) []string {
 	if sent.Record != nil || is.Record == nil || !slices.ContainsFunc(is.Contracts, func(c socialweb.Contract) bool { return c.UserData != "" }) {
 		return nil
 	}
-	return []string{fmt.Sprintf("spec.record was left out: the contracts, userData too, are public in the repository of the default AtprotoRepo %q; spec.private: true keeps an object to yourself", is.Record.RepoRef.Name)}
+	return []string{fmt.Sprintf("spec.record was omitted: the contracts, including userData, are public in the repository of the default AtprotoRepo %q; set spec.private: true to keep the object private", is.Record.RepoRef.Name)}
 }

@@ -27,14 +27,14 @@ func columns(p parts) registry.Columns {
 	}
 	return registry.Columns{
 		Narrow: []registry.Column{
-			{Name: "Phase", Description: "Sum of the contracts' phases.", Cell: func(o runtime.Object) string {
+			{Name: "Phase", Description: "Summary of the contracts' phases.", Cell: func(o runtime.Object) string {
 				_, status := p(o)
 				return registry.OrNone(string(status.Phase))
 			}},
-			{Name: "Contracts", Description: "Contracts that are deployed, of those that are declared.", Cell: func(o runtime.Object) string {
+			{Name: "Contracts", Description: "Deployed contracts out of declared contracts.", Cell: func(o runtime.Object) string {
 				return contracts(p(o))
 			}},
-			{Name: "Record", Description: "Key of the record, with Invalid where it can't be read as this kind; or Private where there is none.", Cell: func(o runtime.Object) string {
+			{Name: "Record", Description: "Key of the record, marked Invalid if the record is not valid for this kind, or Private if there is no record.", Cell: func(o runtime.Object) string {
 				_, status := p(o)
 				if meta.IsStatusConditionFalse(status.Conditions, socialweb.ConditionRecordValid) {
 					return recordKey(status.Record) + ",Invalid"
@@ -44,8 +44,8 @@ func columns(p parts) registry.Columns {
 		},
 		Wide: []registry.Column{
 			{Name: "URI", Description: "Address of the record.", Cell: record(func(r socialweb.RecordStatus) string { return r.URI })},
-			{Name: "CID", Description: "Content of the record that the object reflects.", Cell: record(func(r socialweb.RecordStatus) string { return r.CID })},
-			{Name: "Direction", Description: "Which way the declaration went last.", Cell: record(func(r socialweb.RecordStatus) string { return string(r.Direction) })},
+			{Name: "CID", Description: "Content identifier of the record that the object reflects.", Cell: record(func(r socialweb.RecordStatus) string { return r.CID })},
+			{Name: "Direction", Description: "Direction in which the declaration was last synchronized.", Cell: record(func(r socialweb.RecordStatus) string { return string(r.Direction) })},
 		},
 	}
 }

@@ -1,6 +1,5 @@
-// Package infracollection describes the kinds InfraCollection and
-// EphemeralInfraCollection to the registry. The two differ by the kind of their
-// records alone.
+// Package infracollection implements the registry strategies for InfraCollection and
+// EphemeralInfraCollection. The kinds differ only in the type of record that they serve.
 package infracollection
 
 import (

@@ -26,7 +26,7 @@ func columns(p parts) registry.Columns {
 				_, status := p(o)
 				return ready(status)
 			}},
-			{Name: "Execution", Description: "Whether the contracts of the records run, where the collection says so.", Cell: func(o runtime.Object) string {
+			{Name: "Execution", Description: "Whether the contracts of the records run, if set on the collection.", Cell: func(o runtime.Object) string {
 				spec, _ := p(o)
 				return registry.OrNone(string(spec.Execution))
 			}},

@@ -81,7 +81,7 @@ func decodeContract(m map[string]any, path *field.Path) (socialweb.Contract, fie
 			word, _ := v.(string)
 			faults = append(faults, field.NotSupported(at, shorten(word), known))
 		} else {
-			faults = append(faults, field.Required(at, "say what is wanted of the contract: staged, requested or released"))
+			faults = append(faults, field.Required(at, "specify the desired state of the contract: staged, requested or released"))
 		}
 	}
 	replace, ok := replaces[text(m, "replace")]

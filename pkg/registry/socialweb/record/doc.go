@@ -1,7 +1,6 @@
-// Package record maps the kinds Infra and EphemeralInfra to their atproto
-// records, and back. The two differ by a few fields, so all else is said once.
+// Package record converts Infra and EphemeralInfra objects to and from atproto records. The kinds
+// differ in only a few fields and share most of their code.
 //
-// The private part of an object (labels, secrets, conditions, the binding …) has
-// no place in a record, and what a record holds beyond the lexicon survives in
-// the remainder.
+// Private fields, such as labels, secrets, conditions and the record binding, are never written to a
+// record. Record fields that the lexicon does not define are preserved in the remainder.
 package record

@@ -65,14 +65,14 @@ func TestEveryFaultIsNamed(t *testing.T) {
 		"types and rules together": {
 			`{"$type":"computer.socialweb.infra","description":7,"createdAt":"now","contracts":[{"name":"Web"},{"name":"db","state":"on","bidderDids":["did:web:a.example",5,"alice"]}]}`,
 			`contracts[0].name: Invalid value: "Web": a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must start and end with an alphanumeric character (e.g. 'my-name',  or '123-abc', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?'); ` +
-				`contracts[0].state: Required value: say what is wanted of the contract: staged, requested or released; ` +
+				`contracts[0].state: Required value: specify the desired state of the contract: staged, requested or released; ` +
 				`contracts[1].bidderDids[1]: Invalid value: 5: must be a string, not a number; ` +
-				`contracts[1].bidderDids[2]: Invalid value: "alice": not a DID: write it like did:plc:ewvi7nxzyoun6zhxrhs64oiz or did:web:example.com; ` +
+				`contracts[1].bidderDids[2]: Invalid value: "alice": not a DID: use a value such as did:plc:ewvi7nxzyoun6zhxrhs64oiz or did:web:example.com; ` +
 				`contracts[1].state: Unsupported value: "on": supported values: "staged", "requested", "released"; and 2 more`,
 		},
 		"rules alone": {
 			`{"$type":"computer.socialweb.infra","contracts":[{"name":"a","state":"staged"},{"name":"a","state":"requested","bidderDids":["did:web:a.example"],"denyBidderDids":["did:web:a.example"]}]}`,
-			`contracts[1].denyBidderDids[0]: Invalid value: "did:web:a.example": is in bidderDids too: a bidder is either considered or refused, remove it from one of the lists; ` +
+			`contracts[1].denyBidderDids[0]: Invalid value: "did:web:a.example": is also in bidderDids: remove it from one of the lists; ` +
 				`contracts[1].name: Duplicate value: "a"`,
 		},
 		"items by number": {
@@ -85,7 +85,7 @@ func TestEveryFaultIsNamed(t *testing.T) {
 		},
 		"no number that the API could hold": {
 			`{"$type":"computer.socialweb.ephemeralInfra","ttlSeconds":9007199254740991,"endWhen":[],"contracts":[]}`,
-			`endWhen: Invalid value: must be a string, not a list; ttlSeconds: Invalid value: 9007199254740991: is out of all bounds: give the time in seconds`,
+			`endWhen: Invalid value: must be a string, not a list; ttlSeconds: Invalid value: 9007199254740991: is out of range: specify the time in seconds`,
 		},
 		"the wrong type alone": {
 			`{"$type":"app.bsky.feed.post","contracts":5,"description":5}`,

@@ -51,7 +51,7 @@ func decodeResources(contract map[string]any, path *field.Path) (*socialweb.Comp
 		}
 		q, err := quantity.Parse(word)
 		if err != nil {
-			faults = append(faults, field.Invalid(path.Child(key), shorten(word), "not a quantity: write it like '500m', '2' or '512Mi'"))
+			faults = append(faults, field.Invalid(path.Child(key), shorten(word), "not a quantity: use a value such as '500m', '2' or '512Mi'"))
 			continue
 		}
 		*to = &q

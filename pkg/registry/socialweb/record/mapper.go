@@ -159,7 +159,7 @@ func (m mapper) FirstSight(obj runtime.Object, s mapping.Sight) {
 	if s.Record != nil && at != nil && !s.First.IsZero() && !at.After(s.First) {
 		meta.SetStatusCondition(&p.status.Conditions, metav1.Condition{
 			Type: socialweb.ConditionExpiredAtFirstSight, Status: metav1.ConditionTrue, Reason: socialweb.ReasonExpired,
-			Message:            fmt.Sprintf("it expired at %s and was first seen at %s: it is shown, and never runs", formatTime(*at), formatTime(metav1.NewTime(s.First))),
+			Message:            fmt.Sprintf("the deployment expired at %s and was first seen at %s: it is served but never runs", formatTime(*at), formatTime(metav1.NewTime(s.First))),
 			LastTransitionTime: metav1.NewTime(s.Now.Truncate(time.Second)),
 		})
 	}

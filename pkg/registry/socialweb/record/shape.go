@@ -29,7 +29,7 @@ func shapeFaults(collection string, record map[string]any) field.ErrorList {
 	if v, ok := record["createdAt"]; ok {
 		word, isText := v.(string)
 		if _, err := syntax.ParseDatetime(word); !isText || err != nil {
-			s.add(wrong(field.NewPath("createdAt"), v, "not a time: write it like \"2026-11-30T03:00:00Z\", or leave it out"))
+			s.add(wrong(field.NewPath("createdAt"), v, "not a time: use a value such as \"2026-11-30T03:00:00Z\", or omit it"))
 		}
 	}
 	path := field.NewPath("contracts")
@@ -108,7 +108,7 @@ func (s *shape) number(m map[string]any, key string, path *field.Path) {
 	case !ok:
 		s.add(wrong(path.Child(key), v, "must be a whole number of seconds, not "+kindOf(v)))
 	case n < math.MinInt32 || n > math.MaxInt32:
-		s.add(field.Invalid(path.Child(key), n, "is out of all bounds: give the time in seconds"))
+		s.add(field.Invalid(path.Child(key), n, "is out of range: specify the time in seconds"))
 	}
 }
 

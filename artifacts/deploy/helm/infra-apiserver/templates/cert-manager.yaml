@@ -1,6 +1,6 @@
 {{- if .Values.certManager.enabled }}
 ---
-# Signs the authority, once.
+# Signs the CA certificate once.
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
@@ -14,7 +14,7 @@ spec:
 {{- end }}
 {{- if .Values.certManager.enabled }}
 ---
-# The authority. Its key stays, so that the caBundle does.
+# The CA. Its key is not rotated, so that the caBundle remains valid.
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
@@ -53,7 +53,7 @@ spec:
 {{- end }}
 {{- if .Values.certManager.enabled }}
 ---
-# The serving certificate. The server takes a renewed one up without a restart.
+# The serving certificate. The server loads a renewed certificate without a restart.
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:

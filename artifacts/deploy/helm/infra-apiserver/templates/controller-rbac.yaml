@@ -12,8 +12,8 @@ metadata:
 {{- end }}
 {{- if .Values.controller.enabled }}
 ---
-# Reads what is declared, writes how far it has come, and makes, releases and deletes
-# the ComputeContracts.
+# Allows the controller to read deployments, update their status, and create, release and delete
+# ComputeContracts.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -106,9 +106,9 @@ subjects:
 {{- end }}
 {{- if .Values.controller.enabled }}
 ---
-# For --controllers=requester: it fulfils ComputeContracts, and writes records of the
-# market by the accounts of AtprotoRepos. Bound to nobody: see docs/deploy.md. Secrets
-# for guests are allowed by a Role in their namespace.
+# For --controllers=requester, which fulfills ComputeContracts and writes market records through
+# AtprotoRepos. Not bound by default; see docs/deploy.md. To grant access to Secrets for guests,
+# create a Role in their namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -153,8 +153,8 @@ rules:
 {{- end }}
 {{- if .Values.controller.enabled }}
 ---
-# For --controllers=bidder,hosting: it offers guests to others, and runs them. Bound to
-# nobody: see docs/deploy.md.
+# For --controllers=bidder,hosting, which offer guests to other accounts and run them. Not bound
+# by default; see docs/deploy.md.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -214,8 +214,8 @@ rules:
 {{- end }}
 {{- if .Values.controller.enabled }}
 ---
-# For --kubernetes-guests-namespace: guests as pods and as virtual machines. Bound to nobody, and
-# only to be bound in that namespace: see docs/deploy.md.
+# For --kubernetes-guests-namespace, which runs guests as pods or virtual machines. Not bound by
+# default. Bind it only in that namespace; see docs/deploy.md.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -301,8 +301,8 @@ rules:
 {{- end }}
 {{- if .Values.controller.enabled }}
 ---
-# One replica acts at a time, and which one that is a Lease says. (A rule that names an
-# object can't allow to create it.)
+# Leader election uses a Lease. The create verb needs its own rule, because it cannot be
+# restricted by resource name.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -357,7 +357,7 @@ subjects:
 {{- end }}
 {{- if .Values.controller.enabled }}
 ---
-# Events of objects without a namespace are in this one.
+# Events for cluster-scoped objects are stored in this namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

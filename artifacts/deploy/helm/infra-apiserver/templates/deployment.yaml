@@ -64,7 +64,7 @@ spec:
 {{- end }}
 {{- end }}
         image: {{ required `set image: make push says its name` .Values.image | quote }}
-        # It leaves etcd out: a restart doesn't bring it back.
+        # The liveness probe excludes etcd, because restarting the server does not fix an etcd outage.
         livenessProbe:
           failureThreshold: 3
           httpGet:
@@ -96,8 +96,8 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
-        # A start has five minutes. The server answers at once, also while it waits for etcd or
-        # the cluster: /readyz and its log say what for.
+        # Allow five minutes for startup. The server responds immediately, even while it waits for etcd or
+        # the cluster. /readyz and the log report what it is waiting for.
         startupProbe:
           failureThreshold: 60
           httpGet:
@@ -143,14 +143,14 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       serviceAccountName: infra-apiserver
-      # Endpoints and aggregators learn within 10 s that a pod leaves, which serves them
-      # meanwhile; then watches have 10 s and requests in flight 60.
+      # A terminating pod keeps serving for 10 s while endpoints and aggregators are updated. Watches
+      # then have 10 s to finish, and in-flight requests have 60 s.
       terminationGracePeriodSeconds: 90
 {{- with .Values.tolerations }}
       tolerations:
         {{- toYaml . | nindent 8 }}
 {{- end }}
-      # Replicas of one revision are kept apart where the cluster has room.
+      # Spread the replicas of a revision if the cluster has capacity.
       topologySpreadConstraints:
       - labelSelector:
           matchLabels:
