@@ -16,7 +16,7 @@ func newEtcdCertificates() *cobra.Command {
 	var kubeconfig string
 	cmd := &cobra.Command{
 		Use:   "etcd-certificates",
-		Short: "Make the certificates between an etcd in the cluster and the API server",
+		Short: "Generate the TLS certificates for an in-cluster etcd and the API server",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := o.Validate(); err != nil {
@@ -33,10 +33,10 @@ func newEtcdCertificates() *cobra.Command {
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&kubeconfig, "kubeconfig", "", "kubeconfig file of the cluster. Empty: that of the pod's service account.")
+	fs.StringVar(&kubeconfig, "kubeconfig", "", "Path to the cluster's kubeconfig file. If empty, the pod's service account is used.")
 	fs.StringVar(&o.Namespace, "namespace", "", "Namespace of both Secrets.")
-	fs.StringVar(&o.ServerSecret, "server-secret", "", "Secret for the authority and etcd's own certificate. It must exist.")
-	fs.StringVar(&o.ClientSecret, "client-secret", "", "Secret for what the API server shows to etcd. It must exist.")
+	fs.StringVar(&o.ServerSecret, "server-secret", "", "Existing Secret in which to store the CA and etcd's server certificate.")
+	fs.StringVar(&o.ClientSecret, "client-secret", "", "Existing Secret in which to store the API server's client certificate for etcd.")
 	fs.StringSliceVar(&o.Names, "names", nil, "DNS names at which the API server reaches etcd.")
 	fs.StringVar(&o.Dir, "dir", "", "Directory for etcd's ca.crt, tls.crt and tls.key.")
 	return cmd

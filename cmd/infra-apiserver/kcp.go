@@ -6,7 +6,7 @@ import "github.com/spf13/cobra"
 func newKCP() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "kcp",
-		Short: "Set up and look after the workspaces of a kcp that this server serves",
+		Short: "Set up and manage the kcp workspaces that this server serves",
 		Args:  cobra.NoArgs,
 	}
 	cmd.AddCommand(newKCPInit(), newKCPRelease(), newKCPWorkspaces())

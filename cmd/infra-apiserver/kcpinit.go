@@ -19,10 +19,11 @@ func newKCPInit() *cobra.Command {
 	var kubeconfig, context, authorities, shardCert, shardKey string
 	cmd := &cobra.Command{
 		Use:   "init",
-		Short: "Set up the provider workspace of a kcp, or tell what is in the way",
-		Long: "Applies the manifests of artifacts/kcp to the workspace of --kubeconfig, by server-side apply: what is there already stays as it is, " +
-			"and so does what others added. Before it writes anything it looks at the kcp, at an export of that name and at --url, and refuses " +
-			"where tenants would not reach this server, or would lose sight of objects that they have.",
+		Short: "Check prerequisites and set up the kcp provider workspace",
+		Long: "Applies the manifests in artifacts/kcp to the workspace that --kubeconfig selects. The command uses " +
+			"server-side apply, so it preserves up-to-date objects and fields that others added. It first checks kcp, any " +
+			"existing APIExport with the same name, and --url. It writes nothing if tenants would be unable to reach this " +
+			"server or would lose access to their objects.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			err := o.Validate()
@@ -54,17 +55,21 @@ func newKCPInit() *cobra.Command {
 		},
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&kubeconfig, "kubeconfig", "", "kubeconfig file of an administrator of the provider workspace. Empty: as kubectl finds it.")
-	fs.StringVar(&context, "context", "", "Its context. Empty: the current one.")
-	fs.StringSliceVar(&o.URLs, "url", nil, "Where the shards reach this server, like https://kcp.example.com/services/infra: their URL of virtual workspaces, and the --kcp-path-prefix of serve. "+
-		"Where shards differ in theirs, one for each.")
-	fs.StringVar(&authorities, "url-ca-file", "", "Authorities of the certificate at --url. Empty: those of the kubeconfig.")
-	fs.StringVar(&shardCert, "shard-client-cert-file", "", "Client certificate of a shard, as its flag of this name says: --url is tried with it. Empty: it isn't.")
-	fs.StringVar(&shardKey, "shard-client-key-file", "", "Its key.")
+	fs.StringVar(&kubeconfig, "kubeconfig", "", "Path to a kubeconfig file for an administrator of the provider workspace. "+
+		"If empty, kubectl's default is used.")
+	fs.StringVar(&context, "context", "", "The kubeconfig context to use. If empty, the current context is used.")
+	fs.StringSliceVar(&o.URLs, "url", nil, "URL at which the shards reach this server, such as "+
+		"https://kcp.example.com/services/infra. It is the shards' virtual workspace URL followed by the "+
+		"--kcp-path-prefix of serve. If the shards use different URLs, specify each one.")
+	fs.StringVar(&authorities, "url-ca-file", "", "CA bundle for verifying the certificate at --url. If empty, the kubeconfig's CA is used.")
+	fs.StringVar(&shardCert, "shard-client-cert-file", "", "A shard's client certificate (see the shard's flag of the same "+
+		"name), used to test --url. If empty, that test is skipped.")
+	fs.StringVar(&shardKey, "shard-client-key-file", "", "Private key for --shard-client-cert-file.")
 	fs.StringVar(&o.Export, "export", provider.DefaultExport, "Name of the APIExport.")
-	fs.BoolVar(&o.DryRun, "dry-run", false, "Write nothing, and tell what would be written.")
-	fs.BoolVar(&o.Force, "force-conflicts", false, "Take over fields that somebody else manages, and leave a URL where tenants have objects.")
-	fs.DurationVar(&o.Timeout, "timeout", provider.DefaultTimeout, "How long kcp may take to act on what was applied.")
+	fs.BoolVar(&o.DryRun, "dry-run", false, "Print the changes without making them.")
+	fs.BoolVar(&o.Force, "force-conflicts", false, "Take ownership of fields that have another manager, and replace a URL "+
+		"even if tenants have objects there.")
+	fs.DurationVar(&o.Timeout, "timeout", provider.DefaultTimeout, "How long to wait for kcp to process the applied manifests.")
 	return cmd
 }
 

@@ -14,10 +14,11 @@ func newKCPRelease() *cobra.Command {
 	var kubeconfig, context string
 	cmd := &cobra.Command{
 		Use:   "release WORKSPACE",
-		Short: "Release what a workspace holds that is gone, and delete its objects",
-		Long: "Releases the contracts of a workspace that doesn't bind the APIExport any more, and deletes its objects. Records are their accounts' and stay; " +
-			"they are detached, so that they neither appear nor run where the workspace comes back, until they are bound again. " +
-			"It refuses a workspace whose objects aren't told to be of one that is gone (condition WorkspaceBound False). Interrupted, it goes on when it is called again.",
+		Short: "Release the contracts of an unbound or deleted workspace and delete its objects",
+		Long: "Releases the contracts of a workspace that no longer binds the APIExport, and deletes its objects. Records " +
+			"remain in their accounts and are detached: if the workspace returns, they do not appear or run until you bind " +
+			"them again. The workspace's objects must have the condition WorkspaceBound=False. If the command is " +
+			"interrupted, run it again to continue.",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			config, err := workspaceConfig(kubeconfig, context)
@@ -33,8 +34,10 @@ func newKCPRelease() *cobra.Command {
 	}
 	fs := cmd.Flags()
 	serverFlags(fs, &kubeconfig, &context, "/clusters/WORKSPACE")
-	fs.BoolVar(&o.Force, "force", false, "Release a workspace that isn't told to be gone.")
-	fs.BoolVar(&o.DryRun, "dry-run", false, "Do nothing, and tell what would be done.")
-	fs.DurationVar(&o.Timeout, "timeout", release.DefaultTimeout, fmt.Sprintf("How long contracts may take to be released. What isn't by then is named, and goes on: call it again. 0: %s.", release.DefaultTimeout))
+	fs.BoolVar(&o.Force, "force", false, "Release the workspace even if it is not marked as gone.")
+	fs.BoolVar(&o.DryRun, "dry-run", false, "Print the changes without making them.")
+	fs.DurationVar(&o.Timeout, "timeout", release.DefaultTimeout, fmt.Sprintf("How long to wait for contracts to be "+
+		"released. After that, the remaining contracts are listed and their release continues; run the command again to "+
+		"finish. 0 means %s.", release.DefaultTimeout))
 	return cmd
 }

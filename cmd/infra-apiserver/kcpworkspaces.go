@@ -20,9 +20,10 @@ func newKCPWorkspaces() *cobra.Command {
 	var kubeconfig, context, kcp, name string
 	cmd := &cobra.Command{
 		Use:   "workspaces",
-		Short: "List the workspaces that have objects, and which of them are gone",
-		Long: "Lists the workspaces that have objects. GONE counts the objects that say that their workspace is gone, of those that speak of it: the Infras and EphemeralInfras, and the other kinds once it has gone. " +
-			"With --kcp-kubeconfig kcp is asked too which of them bind the APIExport now.",
+		Short: "List the workspaces that contain objects, and show which are gone",
+		Long: "Lists the workspaces that contain objects. GONE shows how many objects report that their workspace is gone, " +
+			"out of those that report its state. Infras and EphemeralInfras always report it; other kinds do so once the " +
+			"workspace is gone. With --kcp-kubeconfig, the command also checks which workspaces currently bind the APIExport.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			config, err := workspaceConfig(kubeconfig, context)
@@ -51,22 +52,24 @@ func newKCPWorkspaces() *cobra.Command {
 				return err
 			}
 			if missing != nil {
-				return fmt.Errorf("not told of all workspaces that bind the APIExport: %w", missing)
+				return fmt.Errorf("failed to list all workspaces that bind the APIExport: %w", missing)
 			}
 			return nil
 		},
 	}
 	fs := cmd.Flags()
 	serverFlags(fs, &kubeconfig, &context, "/clusters/*")
-	fs.StringVar(&kcp, "kcp-kubeconfig", "", "kubeconfig file of the workspace of kcp that has the APIExport. Empty: kcp is not asked.")
+	fs.StringVar(&kcp, "kcp-kubeconfig", "", "Path to a kubeconfig file for the kcp workspace that contains the APIExport. "+
+		"If empty, kcp is not queried.")
 	fs.StringVar(&name, "kcp-export", export.DefaultExport, "Name of the APIExport, and of its APIExportEndpointSlice.")
 	return cmd
 }
 
 // serverFlags lead to the server itself, by a path.
 func serverFlags(fs *pflag.FlagSet, kubeconfig, context *string, path string) {
-	fs.StringVar(kubeconfig, "kubeconfig", "", "kubeconfig file that leads to infra-apiserver itself, run with --workspaces, as a user with the verb access on "+path+". Empty: as kubectl finds it.")
-	fs.StringVar(context, "context", "", "Its context. Empty: the current one.")
+	fs.StringVar(kubeconfig, "kubeconfig", "", "Path to a kubeconfig file that connects directly to infra-apiserver, which "+
+		"must run with --workspaces. The user needs the verb access on "+path+". If empty, kubectl's default is used.")
+	fs.StringVar(context, "context", "", "The kubeconfig context to use. If empty, the current context is used.")
 }
 
 // printWorkspaces is a table of them.

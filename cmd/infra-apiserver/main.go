@@ -1,5 +1,5 @@
-// Command infra-apiserver serves the API group socialweb.computer, whose objects
-// are records of atproto repositories.
+// Command infra-apiserver serves the socialweb.computer API group and stores its objects as records in
+// atproto repositories.
 package main
 
 import (

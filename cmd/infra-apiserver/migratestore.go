@@ -19,28 +19,28 @@ func newMigrateStore() *cobra.Command {
 	var dataDir string
 	cmd := &cobra.Command{
 		Use:   "migrate-store",
-		Short: "Make the tables of a PostgreSQL for serve, and copy an etcd there",
-		Long: "Makes the tables that serve --database needs, or brings them up to date. With --etcd-servers, or the --data-dir of dev, it also copies " +
-			"everything that is stored there, which stays as it is. End all servers and controllers before.",
+		Short: "Create the PostgreSQL tables for serve, and optionally copy data from etcd",
+		Long: "Creates or upgrades the tables that serve --database requires. With --etcd-servers, or the --data-dir of dev, " +
+			"it also copies all data from that etcd without changing it. Stop all servers and controllers first.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if dataDir != "" && len(m.Etcd.ServerList) > 0 {
-				return errors.New("--data-dir and --etcd-servers exclude each other: leave one out")
+				return errors.New("--data-dir and --etcd-servers are mutually exclusive: remove one")
 			}
 			keys, err := migrateStore(cmd.Context(), &m, dataDir)
 			if err != nil {
 				return err
 			}
 			if dataDir == "" && len(m.Etcd.ServerList) == 0 {
-				fmt.Fprintln(cmd.OutOrStdout(), "the tables are there")
+				fmt.Fprintln(cmd.OutOrStdout(), "the tables are up to date")
 				return nil
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "%d keys are copied. Start with --database from here on: the etcd stays as it is\n", keys)
+			fmt.Fprintf(cmd.OutOrStdout(), "%d keys copied; etcd is unchanged. From now on, start the server with --database\n", keys)
 			return nil
 		},
 	}
 	m.AddFlags(cmd.Flags())
-	cmd.Flags().StringVar(&dataDir, "data-dir", "", "Data directory of dev, whose etcd is copied.")
+	cmd.Flags().StringVar(&dataDir, "data-dir", "", "Data directory of the dev command to copy etcd data from.")
 	return cmd
 }
 
@@ -52,7 +52,7 @@ func migrateStore(ctx context.Context, m *apiserver.StoreMigration, dataDir stri
 		return 0, err
 	}
 	if _, err := os.Stat(filepath.Join(dataDir, "etcd")); err != nil {
-		return 0, fmt.Errorf("--data-dir %q: has no etcd: name the one that dev was started with: %w", dataDir, err)
+		return 0, fmt.Errorf("--data-dir %q: contains no etcd data: specify the directory that dev was started with: %w", dataDir, err)
 	}
 	lock, err := dev.AcquireLock(dataDir)
 	if err != nil {

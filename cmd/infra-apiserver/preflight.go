@@ -17,9 +17,10 @@ func newPreflight() *cobra.Command {
 	var as string
 	cmd := &cobra.Command{
 		Use:   "preflight",
-		Short: "Tell what keeps serve from working in a cluster, and how to mend it",
-		Long: "Looks at the cluster of --kubeconfig: whether CustomResourceDefinitions are in the way of the APIService, and " +
-			"whether everything is allowed that serve needs with the same flags. It changes nothing, and fails where serve would not become ready.",
+		Short: "Check the cluster's prerequisites for serve and suggest fixes",
+		Long: "Checks that no CustomResourceDefinitions in the cluster conflict with the APIService, and that serve has the " +
+			"permissions it needs when run with the same flags. The command changes nothing, and fails if serve would not " +
+			"become ready.",
 		Args:              cobra.NoArgs,
 		PersistentPreRunE: func(*cobra.Command, []string) error { return o.SetGlobals() },
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -31,17 +32,18 @@ func newPreflight() *cobra.Command {
 				fmt.Fprintf(cmd.OutOrStdout(), "- %s\n  %s\n", f.Fault, f.Remedy)
 			}
 			for _, plugin := range report.Host.LackingPlugins() {
-				fmt.Fprintf(cmd.OutOrStdout(), "  serve will do without the admission plug-in %s: the cluster lacks its API\n", plugin)
+				fmt.Fprintf(cmd.OutOrStdout(), "  serve will run without the admission plug-in %s: the cluster lacks its API\n", plugin)
 			}
 			if len(report.Findings) > 0 {
 				return errors.New("serve would not become ready")
 			}
-			fmt.Fprintln(cmd.OutOrStdout(), "nothing is in the way")
+			fmt.Fprintln(cmd.OutOrStdout(), "all checks passed")
 			return nil
 		},
 	}
 	o.AddFlags(cmd.Flags())
-	cmd.Flags().StringVar(&as, "as", "", "Whose rights are looked at, as system:serviceaccount:NAMESPACE:NAME. Empty: those of --kubeconfig.")
+	cmd.Flags().StringVar(&as, "as", "", "User whose permissions to check, such as system:serviceaccount:NAMESPACE:NAME. If "+
+		"empty, the user of --kubeconfig is checked.")
 	return cmd
 }
 

@@ -14,7 +14,7 @@ import (
 func newRoot(ctx context.Context) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "infra-apiserver",
-		Short: "A Kubernetes API whose objects are records of atproto repositories",
+		Short: "A Kubernetes API server that stores objects as records in atproto repositories",
 		// An error while serving says nothing about how to call us.
 		SilenceUsage: true,
 		Version:      buildinfo.Version(),
@@ -30,7 +30,7 @@ func newServe() *cobra.Command {
 	o.Shutdown = apiserver.GracefulShutdown()
 	cmd := &cobra.Command{
 		Use:               "serve",
-		Short:             "Serve as an aggregated API server of a cluster",
+		Short:             "Run as an aggregated API server in a cluster",
 		Args:              cobra.NoArgs,
 		PersistentPreRunE: func(*cobra.Command, []string) error { return o.SetGlobals() },
 		RunE:              func(cmd *cobra.Command, _ []string) error { return o.Run(cmd.Context()) },

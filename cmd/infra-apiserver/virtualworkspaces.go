@@ -20,7 +20,7 @@ func newCommand(ctx context.Context, started string) *cobra.Command {
 	}
 	cmd := newServe()
 	cmd.Use = virtualWorkspaces
-	cmd.Short += ", as kcp's operator starts it"
+	cmd.Short += ", when started by the kcp operator"
 	cmd.SilenceUsage = true
 	cmd.SetContext(ctx)
 	ignoreOperatorFlags(cmd)
@@ -40,7 +40,7 @@ func ignoreOperatorFlags(cmd *cobra.Command) {
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if given := slices.DeleteFunc(slices.Clone(forKCPsOwn), func(name string) bool { return !flags.Changed(name) }); len(given) > 0 {
-			klog.FromContext(cmd.Context()).Info("Ignored flags that are for kcp's own servers", "flags", given)
+			klog.FromContext(cmd.Context()).Info("Ignored flags that apply only to kcp's own servers", "flags", given)
 		}
 		return run(cmd, args)
 	}

@@ -1,6 +1,5 @@
-// Package certpair makes certificates with their keys, signs them, and reads and
-// writes them as PEM. What is in a certificate, how long it lasts and when the next
-// one is due is for its users to say.
+// Package certpair generates and signs certificates with their keys, and reads and writes them as PEM.
+// Callers choose a certificate's contents, lifetime and renewal time.
 package certpair
 
 import (

@@ -1,5 +1,5 @@
-// Package credentials finds the credentials of atproto accounts. Credentials are
-// scoped by workspace: what one workspace names can't be another's.
+// Package credentials looks up the credentials of atproto accounts. Credentials are scoped by workspace, so
+// one workspace cannot reference another's.
 package credentials
 
 import (
@@ -19,7 +19,7 @@ var (
 	ErrNotFound = errors.New("credentials not found")
 	// ErrUnavailable: whether there are can't be told now. No error of the API that was
 	// asked is wrapped by it: it would be taken for the answer to another request.
-	ErrUnavailable = errors.New("credentials can't be read")
+	ErrUnavailable = errors.New("failed to read credentials")
 )
 
 // The entries of one account's credentials, as file names or as keys of a

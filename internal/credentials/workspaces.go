@@ -77,7 +77,7 @@ func (w *Workspaces) Secret(ctx context.Context, workspace, namespace, name stri
 		return nil, err
 	}
 	if namespace != "" && namespace != w.namespace {
-		return nil, fmt.Errorf("%w: Secrets of a workspace are read in its namespace %s alone, not in %s", ErrNotFound, w.namespace, namespace)
+		return nil, fmt.Errorf("%w: a workspace's Secrets are read only from namespace %s, not from %s", ErrNotFound, w.namespace, namespace)
 	}
 	secret, err := w.find(ctx, workspace, name)
 	if err != nil {
@@ -86,7 +86,7 @@ func (w *Workspaces) Secret(ctx context.Context, workspace, namespace, name stri
 	// The label that shows it is that of credentials, and who names a Secret for a guest need
 	// not be somebody who may read it: kcp doesn't say who it is.
 	if len(secret.Data[IdentifierKey]) > 0 && len(secret.Data[PasswordKey]) > 0 {
-		return nil, fmt.Errorf("%w: Secret %s/%s has the password of an account (entries %s and %s), which no guest gets", ErrNotFound, w.namespace, name, IdentifierKey, PasswordKey)
+		return nil, fmt.Errorf("%w: Secret %s/%s contains an account password (keys %s and %s) and cannot be sent to a guest", ErrNotFound, w.namespace, name, IdentifierKey, PasswordKey)
 	}
 	return secret.Data, nil
 }
@@ -206,7 +206,8 @@ func (w *Workspaces) try(ctx context.Context, urls []string, workspace, name str
 		errs = append(errs, err)
 	}
 	if len(errs) == 0 {
-		errs = append(errs, fmt.Errorf("no virtual workspace of the APIExport %s shows the workspace (%d asked): it doesn't bind the export (any more), or this server lacks the verb get on apiexports/content there",
+		errs = append(errs, fmt.Errorf("no virtual workspace of the APIExport %s exposes the workspace (%d checked): it does "+
+			"not bind the export, or this server lacks the verb get on apiexports/content there",
 			w.export.Export(), len(urls)))
 	}
 	return nil, tried, errors.Join(errs...)
@@ -220,13 +221,13 @@ func (w *Workspaces) ask(ctx context.Context, at, workspace, name string) (*core
 	err := w.export.Get(ctx, path, &s)
 	switch {
 	case saysGone(err, name):
-		return nil, fmt.Errorf("%w: the workspace %s has no Secret %s/%s, or its labels are none that the permission claim was accepted for", ErrNotFound, workspace, w.namespace, name)
+		return nil, fmt.Errorf("%w: the workspace %s has no Secret %s/%s, or the Secret's labels do not match the accepted permission claim", ErrNotFound, workspace, w.namespace, name)
 	case apierrors.IsNotFound(err):
-		return nil, fmt.Errorf("the APIExport %s doesn't show Secrets: see that it claims them (%s)", w.export.Export(), err.Error())
+		return nil, fmt.Errorf("the APIExport %s does not expose Secrets: add a permission claim for them (%s)", w.export.Export(), err.Error())
 	case err != nil:
 		return nil, err
 	case s.Kind != "Secret" || s.Name != name || s.Namespace != w.namespace || (s.Annotations[clusterAnnotation] != "" && s.Annotations[clusterAnnotation] != workspace):
-		return nil, errors.New("kcp answered with another object than the Secret that was asked for")
+		return nil, errors.New("kcp returned an object other than the requested Secret")
 	}
 	return &s, nil
 }
@@ -250,7 +251,7 @@ func (w *Workspaces) whyForbidden(ctx context.Context, at, workspace string) err
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("kcp refuses the Secret, and doesn't tell why: %w", err)
+		return fmt.Errorf("kcp denied access to the Secret for an unknown reason: %w", err)
 	}
 	if len(bindings) == 0 {
 		return nil

@@ -117,11 +117,11 @@ func TestWorkspacesErrors(t *testing.T) {
 		{"of another namespace", "w1", "elsewhere", nil, ErrNotFound, ""},
 		{"of another workspace", "w2", "hidden", nil, ErrNotFound, ""},
 		{"claim not accepted", "refusing", "alice", nil, ErrUnavailable, "APIBinding contracts hasn't accepted"},
-		{"not bound", "stranger", "alice", nil, ErrUnavailable, "doesn't bind the export"},
+		{"not bound", "stranger", "alice", nil, ErrUnavailable, "does not bind the export"},
 		{"the shard is broken", "w1", "alice", failing("shard-a", func(rw http.ResponseWriter) {
 			testkcp.Refuse(rw, apierrors.NewInternalError(errors.New("etcd")))
 		}), ErrUnavailable, "etcd"},
-		{"a proxy's 404", "w1", "alice", failing("/secrets/", func(rw http.ResponseWriter) { http.Error(rw, "no way", http.StatusNotFound) }), ErrUnavailable, "doesn't show Secrets"},
+		{"a proxy's 404", "w1", "alice", failing("/secrets/", func(rw http.ResponseWriter) { http.Error(rw, "no way", http.StatusNotFound) }), ErrUnavailable, "does not expose Secrets"},
 		{"a 404 of another Secret", "w1", "alice", failing("/secrets/", func(rw http.ResponseWriter) {
 			testkcp.Refuse(rw, apierrors.NewNotFound(schema.GroupResource{Resource: "secrets"}, "bob"))
 		}), ErrUnavailable, ""},
@@ -130,9 +130,9 @@ func TestWorkspacesErrors(t *testing.T) {
 			rw.Header().Set("Location", "https://127.0.0.1:1/")
 			rw.WriteHeader(http.StatusTemporaryRedirect)
 		}), ErrUnavailable, "redirect"},
-		{"no JSON", "w1", "alice", failing("/secrets/", func(rw http.ResponseWriter) { fmt.Fprint(rw, secretWord) }), ErrUnavailable, "can't be read"},
-		{"no Secret's data", "w1", "alice", failing("/secrets/", garbage), ErrUnavailable, "can't be read"},
-		{"another object", "w1", "alice", failing("/secrets/", func(rw http.ResponseWriter) { fmt.Fprint(rw, `{"kind":"Secret","metadata":{"name":"bob"}}`) }), ErrUnavailable, "another object"},
+		{"no JSON", "w1", "alice", failing("/secrets/", func(rw http.ResponseWriter) { fmt.Fprint(rw, secretWord) }), ErrUnavailable, "failed to read"},
+		{"no Secret's data", "w1", "alice", failing("/secrets/", garbage), ErrUnavailable, "failed to read"},
+		{"another object", "w1", "alice", failing("/secrets/", func(rw http.ResponseWriter) { fmt.Fprint(rw, `{"kind":"Secret","metadata":{"name":"bob"}}`) }), ErrUnavailable, "an object other than"},
 		{"no slice", "w1", "alice", failing("apiexportendpointslices", func(rw http.ResponseWriter) { http.NotFound(rw, nil) }), ErrUnavailable, "APIExportEndpointSlice"},
 		{"no password", "w1", "empty", nil, nil, "password is empty"},
 	} {

@@ -74,9 +74,9 @@ func (a *atOnce) full(ws string) string {
 	}
 	switch {
 	case a.most > 0 && has >= a.most:
-		return fmt.Sprintf("workspace %s has %d %s, which is as many as it may", ws, has, a.what)
+		return fmt.Sprintf("workspace %s has %d %s, which is its limit", ws, has, a.what)
 	case a.shared > 0 && a.total >= a.shared && has >= max(1, a.shared/all):
-		return fmt.Sprintf("workspace %s has %d %s, which is its share of what the server does at once", ws, has, a.what)
+		return fmt.Sprintf("workspace %s has %d %s, which is its share of the server's concurrency limit", ws, has, a.what)
 	}
 	return ""
 }

@@ -93,7 +93,7 @@ func TestStrangersAtTheDoor(t *testing.T) {
 		}
 		var want []string
 		if c.resp == nil {
-			want = []string{"Refused at a door", `reason="unauthenticated"`, `path="/clusters/w1/apis"`}
+			want = []string{"Rejected a request in the workspace filter", `reason="unauthenticated"`, `path="/clusters/w1/apis"`}
 		}
 		if c.err != nil {
 			want = append(want, "no such authority")

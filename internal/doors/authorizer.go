@@ -112,13 +112,13 @@ func (a Authorizer) decide(ctx context.Context, attrs authorizer.Attributes) ver
 		return verdict{decision: authorizer.DecisionNoOpinion}
 	case e.shard != "":
 		if fromKCP(attrs, e.workspace) {
-			return verdict{decision: authorizer.DecisionAllow, reason: "kcp has authorized it"}
+			return verdict{decision: authorizer.DecisionAllow, reason: "authorized by kcp"}
 		}
-		return a.deny(ctx, e, attrs, metrics.DoorVerb, "kcp sends requests for "+group+" alone, and reads for all workspaces together")
+		return a.deny(ctx, e, attrs, metrics.DoorVerb, "kcp may only send requests for "+group+"; cross-workspace requests must be reads")
 	case IsServer(attrs.GetUser()):
 		return verdict{decision: authorizer.DecisionNoOpinion}
 	case !a.Open:
-		return a.deny(ctx, e, attrs, metrics.DoorAccess, "the server doesn't serve workspaces by their own paths")
+		return a.deny(ctx, e, attrs, metrics.DoorAccess, "workspace paths are not enabled on this server")
 	}
 	path := ClustersPrefix + e.workspace
 	decision, reason, err := a.Authorizer.Authorize(ctx, authorizer.AttributesRecord{User: attrs.GetUser(), Verb: accessVerb, Path: path})
@@ -128,7 +128,7 @@ func (a Authorizer) decide(ctx context.Context, attrs authorizer.Attributes) ver
 	case err != nil:
 		return verdict{authorizer.DecisionNoOpinion, reason, err}
 	}
-	return a.deny(ctx, e, attrs, metrics.DoorAccess, "it needs the verb "+accessVerb+" on the non-resource URL "+path)
+	return a.deny(ctx, e, attrs, metrics.DoorAccess, "the user needs the verb "+accessVerb+" on the non-resource URL "+path)
 }
 
 // deny refuses, and notes it where it is the request itself that was asked about.
@@ -158,7 +158,7 @@ type ExecuteAuthorizer struct{ authorizer.Authorizer }
 // Authorize implements authorizer.Authorizer.
 func (a ExecuteAuthorizer) Authorize(ctx context.Context, attrs authorizer.Attributes) (authorizer.Decision, string, error) {
 	if entryFrom(ctx) != nil {
-		return authorizer.DecisionDeny, "nobody has it by the path of a workspace, where users aren't known", nil
+		return authorizer.DecisionDeny, "the verb cannot be granted through a workspace path, where users are not identified", nil
 	}
 	return a.Authorizer.Authorize(ctx, attrs)
 }

@@ -1,4 +1,5 @@
-// Package doors lets requests in: by /apis/… to the server's own workspace, by
-// /clusters/<workspace>/apis/… to any, for users who have the verb access on it, and for the
-// shards of a kcp, who stand for the users of theirs.
+// Package doors contains the request filters that select a workspace and control access to it. The path
+// /apis/… selects the server's own workspace. The path /clusters/<workspace>/apis/… selects any workspace.
+// It is open to users who have the verb access on that workspace, and to kcp shards, which act for their
+// users.
 package doors

@@ -27,10 +27,10 @@ func NewExecutePolicy(entries []string) (ExecutePolicy, error) {
 			ws, did = workspaces.All, entry
 		}
 		if _, err := syntax.ParseDID(did); err != nil || one && !workspaces.Valid(ws) {
-			return nil, fmt.Errorf("%s %q: is no account: write it like did:plc:…, or WORKSPACE/did:plc:… for one workspace", execution.PolicyFlag, entry)
+			return nil, fmt.Errorf("%s %q: invalid account: use did:plc:…, or WORKSPACE/did:plc:… for one workspace", execution.PolicyFlag, entry)
 		}
 		if ws == workspaces.Default {
-			return nil, fmt.Errorf("%s %q: the users of the workspace %s are known: grant them the verb execute", execution.PolicyFlag, entry, ws)
+			return nil, fmt.Errorf("%s %q: users of workspace %s are authorized individually: grant them the verb execute", execution.PolicyFlag, entry, ws)
 		}
 		p[inWorkspaceDID{ws, did}] = true
 	}

@@ -89,7 +89,7 @@ func splitWorkspace(rest, method string) (ws string, inner *url.URL, err error) 
 	ws, uerr := url.PathUnescape(segment)
 	switch {
 	case uerr != nil || (ws != workspaces.All && !workspaces.Valid(ws)):
-		return "", nil, apierrors.NewBadRequest("the path names no workspace: a lower case DNS label, or *")
+		return "", nil, apierrors.NewBadRequest("invalid workspace in the path: must be a lowercase DNS label or *")
 	case ws == workspaces.All && method != http.MethodGet && method != http.MethodHead:
 		return "", nil, apierrors.NewMethodNotSupported(schema.GroupResource{Resource: "clusters/*"}, strings.ToLower(method))
 	}
@@ -112,7 +112,7 @@ func checkSegments(escaped, method string) error {
 		}
 		d, err := url.PathUnescape(s)
 		if err != nil || d == "." || d == ".." || strings.ContainsAny(d, `/\%`) || strings.ContainsFunc(d, isControl) {
-			return apierrors.NewBadRequest("the path has a segment that is no name")
+			return apierrors.NewBadRequest("the path contains an invalid segment")
 		}
 	}
 	return nil

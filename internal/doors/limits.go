@@ -43,7 +43,7 @@ type Limits struct {
 func NewLimits(o Bounds, c clock.PassiveClock) *Limits {
 	return &Limits{
 		rate: o.WriteRate, clock: c, buckets: map[string]*rate.Limiter{}, swept: c.Now(),
-		inflight: atOnce{what: "requests at work", limit: metrics.LimitInflight, most: o.MaxInflight, of: map[string]int{}},
+		inflight: atOnce{what: "requests in flight", limit: metrics.LimitInflight, most: o.MaxInflight, of: map[string]int{}},
 		watches:  atOnce{what: "watches", limit: metrics.LimitWatches, most: o.MaxWatches, of: map[string]int{}},
 		reads:    atOnce{what: "reads", limit: metrics.LimitInflight, of: map[string]int{}},
 		writes:   atOnce{what: "writes", limit: metrics.LimitInflight, of: map[string]int{}},
@@ -66,7 +66,7 @@ func (l *Limits) Handler(next http.Handler, resolver genericapirequest.RequestIn
 		}
 		info, err := resolver.NewRequestInfo(r)
 		if err != nil {
-			responsewriters.ErrorNegotiated(apierrors.NewBadRequest("the path or the query can't be read"), codecs, schema.GroupVersion{Version: "v1"}, w, r)
+			responsewriters.ErrorNegotiated(apierrors.NewBadRequest("failed to parse the path or the query"), codecs, schema.GroupVersion{Version: "v1"}, w, r)
 			return
 		}
 		sorts := l.sortsOf(info)
@@ -76,7 +76,7 @@ func (l *Limits) Handler(next http.Handler, resolver genericapirequest.RequestIn
 		}
 		defer l.leave(ws, sorts)
 		if wait := l.wait(ws, r, info); wait > 0 {
-			refuse(apierrors.NewTooManyRequests(fmt.Sprintf("workspace %s writes more often than %g times a second, which is as often as it may: try again", ws, l.rate), wait), metrics.LimitWriteRate)
+			refuse(apierrors.NewTooManyRequests(fmt.Sprintf("workspace %s exceeded its limit of %g writes per second: try again", ws, l.rate), wait), metrics.LimitWriteRate)
 			return
 		}
 		next.ServeHTTP(w, r)

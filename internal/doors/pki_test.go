@@ -138,7 +138,7 @@ func send(t *testing.T, h http.Handler, r *http.Request, reason metrics.DoorRefu
 			t.Errorf("%s %s: answered %d %s, logged %s; want %s", r.Method, r.URL, w.Code, w.Body, text, reason)
 		}
 	}
-	if lines := strings.Count(text, "Refused at a door"); lines != want || n != want {
+	if lines := strings.Count(text, "Rejected a request in the workspace filter"); lines != want || n != want {
 		t.Errorf("%s %s: %d lines, counted %d times, want %d: %s", r.Method, r.URL, lines, n, want, text)
 	}
 	return w, text

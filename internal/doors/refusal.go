@@ -47,7 +47,7 @@ func (f *refusal) answer(w http.ResponseWriter, r *http.Request, codecs runtime.
 	case f.who.fault != nil:
 		more = append(more, "fault", shortened(f.who.fault.Error()))
 	case f.who.known && !f.who.shard:
-		more = append(more, "fault", "its name matches none of "+ShardNamesFlag)
+		more = append(more, "fault", "the certificate's name does not match "+ShardNamesFlag)
 	}
 	logRefusal(r.Context(), f.why, r.RemoteAddr, r.URL.EscapedPath(), f.who.cn, more...)
 	if r.ProtoMajor == 2 && !f.who.shard {
@@ -64,7 +64,7 @@ func logRefusal(ctx context.Context, why metrics.DoorRefusal, remote, path, cn s
 	if cn != "" {
 		fields = append(fields, "certificate", shortened(cn))
 	}
-	klog.FromContext(ctx).Info("Refused at a door", append(fields, more...)...)
+	klog.FromContext(ctx).Info("Rejected a request in the workspace filter", append(fields, more...)...)
 }
 
 // longest is how much of what a stranger wrote is logged, in bytes.

@@ -32,7 +32,7 @@ type Shards struct {
 const ShardNamesFlag = "--kcp-shard-allowed-names"
 
 // ErrNobodyKnown: a server that authenticates nobody can't tell shards from others.
-var ErrNobodyKnown = errors.New("the server authenticates nobody")
+var ErrNobodyKnown = errors.New("the server has no authenticator")
 
 // OpenToShards has the authorities of the shards' certificates in a file, which is read again
 // while the server serves, and makes the server ask every client for a certificate. names are
@@ -102,7 +102,7 @@ func (d *Shards) identify(r *http.Request) caller {
 func (d *Shards) verify(chain []*x509.Certificate) error {
 	o, ok := d.authorities()
 	if !ok {
-		return errors.New("no authority is known")
+		return errors.New("no certificate authority is loaded")
 	}
 	o.Intermediates = x509.NewCertPool()
 	for _, c := range chain[1:] {
@@ -118,22 +118,22 @@ func (d *Shards) admit(c caller, atPrefix, atDoor bool) *refusal {
 	case d == nil, c.shard && atDoor:
 		return nil
 	case c.shard:
-		return refuse(metrics.DoorElsewhere, c, because(door.CauseElsewhere, forbidden("the certificate of a shard opens /clusters/<workspace>/apis/… alone")))
+		return refuse(metrics.DoorElsewhere, c, because(door.CauseElsewhere, forbidden("a shard certificate is valid only for /clusters/<workspace>/apis/…")))
 	case c.known && strings.HasPrefix(c.cn, ownNames):
-		return refuse(metrics.DoorName, c, because(door.CauseName, forbidden("the name of the certificate is not one of the shards that are let in")))
+		return refuse(metrics.DoorName, c, because(door.CauseName, forbidden("the certificate's name is not an allowed shard name")))
 	case !atPrefix:
 		return nil
 	case !c.cert:
-		return refuse(metrics.DoorNoCertificate, c, because(door.CauseShardsOnly, apierrors.NewUnauthorized("this path is open to the certificates of shards alone")))
+		return refuse(metrics.DoorNoCertificate, c, because(door.CauseShardsOnly, apierrors.NewUnauthorized("this path requires a shard certificate")))
 	default:
-		return refuse(metrics.DoorCertificate, c, because(door.CauseShardsOnly, forbidden("this path is open to the certificates of shards alone")))
+		return refuse(metrics.DoorCertificate, c, because(door.CauseShardsOnly, forbidden("this path requires a shard certificate")))
 	}
 }
 
 // enter makes e the entry of a shard's request.
 func (d *Shards) enter(e *entry, c caller, r *http.Request) *refusal {
 	if e.workspace == workspaces.Default {
-		return refuse(metrics.DoorWorkspace, c, forbidden("the workspace is not one of kcp's"))
+		return refuse(metrics.DoorWorkspace, c, forbidden("the workspace is not a kcp workspace"))
 	}
 	u, err := kcpUser(r, e.workspace, c.cn)
 	if err != nil {

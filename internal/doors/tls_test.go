@@ -131,7 +131,7 @@ func (s *site) get(t *testing.T, c *http.Client, path string, headers ...string)
 	}
 	g.code, g.body, g.log = a.Status, string(a.Body), s.log.Take()
 	if g.code >= 400 {
-		if int(a.Fault.Code) != g.code || strings.Count(g.log, "Refused at a door") != 1 {
+		if int(a.Fault.Code) != g.code || strings.Count(g.log, "Rejected a request in the workspace filter") != 1 {
 			t.Errorf("%s: %d %s, logged %s", path, g.code, g.body, g.log)
 		}
 	} else if g.log != "" {

@@ -32,7 +32,7 @@ var remoteHeaders = headerrequest.NewDynamic(
 func kcpUser(r *http.Request, ws, shard string) (user.Info, error) {
 	for _, h := range []string{"X-Remote-User", "X-Remote-Uid"} {
 		if len(r.Header[h]) > 1 {
-			return nil, apierrors.NewBadRequest("the request names several users")
+			return nil, apierrors.NewBadRequest("the request specifies more than one user")
 		}
 	}
 	u := &user.DefaultInfo{Name: workspaceUsers + ws}

@@ -1,4 +1,4 @@
-// Package election lets one of several processes do a task, by etcd.
+// Package election uses etcd to elect one of several processes to run a task.
 package election
 
 import (
@@ -34,7 +34,7 @@ func (v Voters) While(ctx context.Context, task string, f func(context.Context) 
 			said = ""
 		case err.Error() != said:
 			said = err.Error()
-			klog.FromContext(ctx).Error(err, "An elected task stopped, will try again", "task", task)
+			klog.FromContext(ctx).Error(err, "Leader-elected task stopped, retrying", "task", task)
 		}
 		select {
 		case <-ctx.Done():

@@ -1,7 +1,7 @@
-// Package etcdcerts makes the certificates by which an etcd in the cluster and the
-// API server know each other, and keeps them in two Secrets: one that only etcd's
-// pod reads, with the authority and its key, and one with what the API server shows.
+// Package etcdcerts generates the certificates for mutual TLS between an in-cluster etcd and the API
+// server, and stores them in two Secrets. One contains the CA and its key and is read only by the etcd pod.
+// The other contains the API server's client certificate.
 //
-// The Secrets are there before; filling them in takes the right to update these two.
-// What is good stays, so that it may run at each start of etcd's pod.
+// Both Secrets must exist, and the caller needs permission to update them. Valid certificates are kept, so
+// the code can run each time the etcd pod starts.
 package etcdcerts

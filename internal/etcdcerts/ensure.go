@@ -120,6 +120,6 @@ func (o Options) update(ctx context.Context, secret *corev1.Secret, data map[str
 	if _, err := o.Client.CoreV1().Secrets(o.Namespace).Update(ctx, updated, metav1.UpdateOptions{FieldManager: fieldManager}); err != nil {
 		return fmt.Errorf("secret %s: %w", klog.KObj(secret), err)
 	}
-	klog.FromContext(ctx).Info("Certificates of etcd", "secret", klog.KObj(secret), "validUntil", until)
+	klog.FromContext(ctx).Info("Updated etcd certificates", "secret", klog.KObj(secret), "validUntil", until)
 	return nil
 }

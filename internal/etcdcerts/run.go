@@ -22,12 +22,12 @@ func Run(ctx context.Context, o Options) error {
 	err := backoff.DelayFunc().Until(ctx, true, false, func(ctx context.Context) (bool, error) {
 		var err error
 		if files, err = Ensure(ctx, o); err != nil && ctx.Err() == nil {
-			klog.FromContext(ctx).Error(err, "The certificates of etcd can't be had yet, will try again")
+			klog.FromContext(ctx).Error(err, "Failed to get etcd certificates, retrying")
 		}
 		return err == nil, nil
 	})
 	if err != nil {
-		return fmt.Errorf("certificates of etcd: %w", err)
+		return fmt.Errorf("etcd certificates: %w", err)
 	}
 	return write(o.Dir, files)
 }
@@ -37,10 +37,10 @@ func write(dir string, files map[string][]byte) error {
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		at := filepath.Join(dir, name)
 		if err := os.WriteFile(at+".new", files[name], 0o600); err != nil {
-			return fmt.Errorf("certificates of etcd: %w", err)
+			return fmt.Errorf("etcd certificates: %w", err)
 		}
 		if err := os.Rename(at+".new", at); err != nil {
-			return fmt.Errorf("certificates of etcd: %w", err)
+			return fmt.Errorf("etcd certificates: %w", err)
 		}
 	}
 	return nil

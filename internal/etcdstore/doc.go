@@ -1,3 +1,3 @@
-// Package etcdstore is what the server has in etcd beside the objects of its kinds: locks,
-// leases of ManagedDeployments, the logs of guests, and the secrets behind their keys.
+// Package etcdstore manages the server's data in etcd other than API objects: locks, ManagedDeployment
+// leases, guest logs, and the secrets from which guest keys are derived.
 package etcdstore

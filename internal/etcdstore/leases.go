@@ -88,7 +88,7 @@ func (t *takenLease) Drop(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, lockTTL*time.Second)
 	defer cancel()
 	if _, err := t.Etcd.Revoke(ctx, t.id); err != nil {
-		klog.FromContext(ctx).V(2).Info("A lease was not given back and will run out", "key", t.key, "err", err)
+		klog.FromContext(ctx).V(2).Info("Failed to release a lease; it will expire", "key", t.key, "err", err)
 	}
 }
 

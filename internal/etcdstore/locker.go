@@ -26,7 +26,7 @@ func (l Locker) Lock(ctx context.Context, name string) (func(), error) {
 	// Ending the session drops its keys, and with them the lock.
 	unlock := func() {
 		if err := session.Close(); err != nil {
-			klog.FromContext(ctx).V(2).Info("A lock was not given back and will run out", "lock", name, "err", err)
+			klog.FromContext(ctx).V(2).Info("Failed to release a lock; it will expire", "lock", name, "err", err)
 		}
 	}
 	if err := concurrency.NewMutex(session, l.Prefix+"/locks/"+name).Lock(ctx); err != nil {

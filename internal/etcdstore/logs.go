@@ -66,6 +66,6 @@ func (l Logs) DropLog(obj runtime.Object, _ *metav1.DeleteOptions) {
 	ctx, cancel := context.WithTimeout(context.Background(), dropTimeout)
 	defer cancel()
 	if err := l.KeepLog(ctx, m.GetAnnotations()[workspaces.Annotation], string(m.GetUID()), nil); err != nil {
-		klog.Background().Info("The log of a ComputeContract stays", "uid", m.GetUID(), "err", err)
+		klog.Background().Info("Failed to delete the log of a ComputeContract", "uid", m.GetUID(), "err", err)
 	}
 }

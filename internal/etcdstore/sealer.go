@@ -14,7 +14,7 @@ import (
 type Sealer struct{ as value.Transformer } // nil: nothing is encrypted
 
 // errSealed: there is no key for a value.
-var errSealed = errors.New("it is encrypted: name its key in --encryption-provider-config")
+var errSealed = errors.New("the value is encrypted: add its key to --encryption-provider-config")
 
 // NewSealer encrypts as the objects are, where they are.
 func NewSealer(all value.ResourceTransformers) Sealer {

@@ -10,33 +10,33 @@ import (
 
 var (
 	lagSeconds = gauge("ingest_lag_seconds",
-		"For how long the views of a repository have been behind what is known of it; 0 when they are not.", "workspace", "atprotorepo")
+		"How long the views of a repository have lagged behind its latest known state; 0 if they are current.", "workspace", "atprotorepo")
 	lagRevs = gauge("ingest_lag_revs",
-		"By how many known commits the views of a repository are behind it; 1 where their number is not known.", "workspace", "atprotorepo")
+		"Number of known commits that the views of a repository do not reflect yet; 1 if the number is unknown.", "workspace", "atprotorepo")
 	reachable = gauge("repository_reachable",
 		"Whether the PDS of a repository answered the last call (1) or not (0).", "workspace", "atprotorepo")
 	streaming = gauge("repository_streaming",
 		"Whether the event source of a repository is connected (1) or not (0).", "workspace", "atprotorepo")
 	pointsLeft = gauge("pds_write_points_left",
-		"Write points that the PDS says are left to the account in its tightest window; absent where it has not said so in this window.", "workspace", "atprotorepo")
+		"Write points remaining in the account's tightest rate limit window, as reported by the PDS; absent if not reported in this window.", "workspace", "atprotorepo")
 	repositories = gauge("repositories",
-		"Repositories that AtprotoRepos name: mounted, or waiting because they can't be mounted yet.", "state")
+		"Number of repositories referenced by AtprotoRepos, by state: mounted, or waiting to be mounted.", "state")
 	intents = gauge("intents_pending",
-		"Open intents in etcd, those whose writer may be at work (live) and those whose writer is gone (expired). Every replica tells the same.", "state")
+		"Number of open intents in etcd: live (the writer may be active) or expired (the writer is gone). All replicas report the same value.", "state")
 	publishing = gauge("publisher_leading",
 		"Whether this replica is the one that publishes statuses (1) or not (0).")
 	unpublished = gauge("publisher_pending",
-		"Objects that the publisher has yet to look at, or to try again; 0 on replicas that don't publish.")
+		"Number of objects that the publisher has yet to process or retry; 0 on replicas that do not publish.")
 	oldestUnpublished = gauge("publisher_oldest_pending_seconds",
-		"For how long the first of the objects in publisher_pending has waited.")
+		"How long the oldest object in publisher_pending has waited.")
 	build = gauge("build_info",
-		"The version that runs, as a label; always 1.", "version")
+		"The running version, as a label; always 1.", "version")
 	databaseBytes = gauge("database_bytes",
-		"Bytes that the store takes in PostgreSQL, with its indexes; absent without --database. Every replica tells the same.")
+		"Size of the store in PostgreSQL in bytes, including indexes; absent without --database. All replicas report the same value.")
 	databaseRows = gauge("database_rows",
-		"Rows of the store in PostgreSQL: live ones, and dead ones, which take room until a vacuum.", "state")
+		"Number of rows in the PostgreSQL store: live, or dead (using space until the next vacuum).", "state")
 	certificate = gauge("serving_certificate_expiration_timestamp_seconds",
-		"When the serving certificate in use ends, in seconds since the epoch; absent without one.")
+		"Expiration time of the current serving certificate, in seconds since the epoch; absent if there is none.")
 )
 
 // collector tells states.

@@ -1,14 +1,11 @@
-// Package metrics holds every metric of ours, beside those that a Kubernetes API
-// server has anyway. They are registered in the registry of component-base, with
-// stability Alpha, and served at /metrics.
+// Package metrics defines the metrics that this server adds to those of a generic Kubernetes API server.
+// They are registered with component-base at stability level Alpha and served at /metrics.
 //
-// What is counted is counted where it happens, by the functions of this package.
-// What is a state (how far a repository is ingested, what waits) is asked for at
-// each scrape, from whoever called AddSource: so a repository that is unmounted
-// leaves no series behind.
+// Callers record events through the functions of this package. State, such as ingest lag and queue length,
+// is collected at each scrape from the sources registered with AddSource, so an unmounted repository leaves
+// no series behind.
 //
-// No label holds what a client or a PDS can choose freely. Objects have no series.
-// AtprotoRepos have, under their workspace and name, since who may make one is an
-// administrator; MaxRepositories bounds them all the same. Workspaces have, and
-// MaxWorkspaces bounds them. PDS hosts have none.
+// No label contains a value that a client or a PDS can choose freely. Objects and PDS hosts have no series.
+// AtprotoRepos have series by workspace and name, because only administrators can create them.
+// MaxRepositories and MaxWorkspaces limit the number of per-repository and per-workspace series.
 package metrics

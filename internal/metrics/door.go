@@ -1,7 +1,9 @@
 package metrics
 
 var doorRefusals = counter("door_refusals_total",
-	"Requests that were refused at /clusters/<workspace>/…, at the path of kcp's shards, or because a shard asked elsewhere, by why: no_certificate, certificate (not of a shard), name (of a shard that isn't let in), elsewhere, path, workspace, identity, verb, unauthenticated, access.", "reason")
+	"Requests rejected at /clusters/<workspace>/… or the kcp shard path, or because a shard requested another path, by "+
+		"reason: no_certificate, certificate (not a shard certificate), name (shard name not allowed), elsewhere, path, "+
+		"workspace, identity, verb, unauthenticated, access.", "reason")
 
 // DoorRefusal is why a request was refused at a door.
 type DoorRefusal string

@@ -6,7 +6,9 @@ var (
 	ingestEvents = counter("ingest_events_total",
 		"Events that the event sources delivered: Commit, Gap or Account.", "kind")
 	resyncs = counter("ingest_resyncs_total",
-		"Comparisons of a whole repository with its views, by why: first_connect, consistent_read, missed_event, stream (it was interrupted or could not be read), sync (the repository was replaced), unverified (a commit does not verify), poll (the event source only polls), full (too many events in line), other.", "reason")
+		"Full resyncs of a repository, by reason: first_connect, consistent_read, missed_event, stream (it was interrupted "+
+			"or could not be read), sync (the repository was replaced), unverified (a commit failed verification), poll (the "+
+			"event source only polls), full (the event queue overflowed), other.", "reason")
 	decodeErrors = counter("record_decode_errors_total",
 		"Records read that are not valid as an object of their kind. They are neither hidden nor overwritten.", "collection")
 )

@@ -7,10 +7,10 @@ import (
 
 var (
 	pdsRequests = histogram("pds_request_duration_seconds",
-		"Time until a PDS answered an XRPC request, by the method's NSID and the HTTP status; code <error> is no answer.",
+		"Latency of XRPC requests to a PDS, by method NSID and HTTP status; code <error> means no response.",
 		[]float64{.005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30}, "method", "code")
 	pdsRefusals = counter("pds_requests_refused_total",
-		"Requests to a PDS that were not sent: a 429 had paused its host or account, or our own rate was used up.", "reason")
+		"Requests to a PDS that were not sent because a 429 had paused the host or account, or the client-side rate limit was reached.", "reason")
 )
 
 // PDSRequest counts a request that was sent; status 0: no answer came.

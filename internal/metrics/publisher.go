@@ -2,9 +2,9 @@ package metrics
 
 var (
 	publisherWrites = counter("publisher_writes_total",
-		"Statuses that were to be put into their records, by what became of the put: published or failed (it is tried again).", "result")
+		"Attempts to write a status to its record, by result: published or failed (will be retried).", "result")
 	publisherCoalesced = counter("publisher_coalesced_total",
-		"Changes of objects that were collected with an earlier one of the same object, and cost no write of their own.")
+		"Object changes that were coalesced with an earlier change to the same object and needed no separate write.")
 )
 
 // Published counts a write of a status into its record.

@@ -4,18 +4,19 @@ import "time"
 
 var (
 	swapConflicts = counter("pds_swap_conflicts_total",
-		"Writes of a record whose swap was not met, since the record had been changed elsewhere.", "resource", "operation")
+		"Record writes whose compare-and-swap failed because the record was changed externally.", "resource", "operation")
 	recordWrites = counter("record_writes_total",
-		"Writes of a record by what became of them, swap conflicts left out: committed, unknown (no answer came), refused.", "resource", "operation", "result")
+		"Record writes, excluding swap conflicts, by result: committed, unknown (no response), refused.", "resource", "operation", "result")
 	transactions = counter("view_transactions_total",
-		"Transactions on views, intents and fences in etcd by what became of them: committed, moved (what it compares had changed), failed.", "resource", "operation", "result")
+		"Transactions on views, intents and fences in etcd, by result: committed, moved (a compared key had changed), failed.", "resource", "operation", "result")
 	barrierWaits = histogram("barrier_wait_duration_seconds",
-		"Time for which a consistent read waited until the views of its workspace were as new as its repositories: ok or failed.",
+		"Time that a consistent read waited for the views in its workspace to catch up with their repositories, by result: ok or failed.",
 		[]float64{.001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10}, "result")
 	catchUps = counter("barrier_catchups_total",
-		"How the views of a repository came up to its head for a consistent read: current (they had), events, catch_up (asked the event source), comparison, failed.", "by")
+		"How the views of a repository reached its head for a consistent read: current (already up to date), events, "+
+			"catch_up (fetched from the event source), comparison (full resync), failed.", "by")
 	settled = counter("intents_settled_total",
-		"Intents of writers that did not finish, settled by others: rolled_forward or dropped.", "outcome")
+		"Intents that were settled after their writer did not finish, by outcome: rolled_forward or dropped.", "outcome")
 )
 
 // operations are those of a write.

@@ -16,15 +16,15 @@ const workspaceIdle = time.Hour
 
 var (
 	workspaceObjects = gauge("workspace_objects",
-		"Objects of all kinds that a workspace has in etcd. Every replica tells the same.", "workspace")
+		"Number of objects of all kinds that a workspace stores in etcd. All replicas report the same value.", "workspace")
 	workspaceBytes = gauge("workspace_bytes",
-		"Bytes that the objects of a workspace take in etcd. Every replica tells the same.", "workspace")
+		"Size in bytes of a workspace's objects in etcd. All replicas report the same value.", "workspace")
 	workspaceLimit = gauge("workspace_limit",
-		"How much of a resource (objects or bytes) a workspace may have; absent without a limit. The workspace default has none.", "resource")
+		"Per-workspace limit for a resource (objects or bytes); absent if unlimited. The default workspace has no limit.", "resource")
 	workspaceWrites = counter("workspace_writes_total",
-		"Writes of objects (create, update, delete, status) that requests made in a workspace.", "workspace")
+		"Object writes (create, update, delete, status) made by requests in a workspace.", "workspace")
 	workspaceRefused = counter("workspace_refused_total",
-		"What a limit of its workspace refused: objects and bytes (a write), write_rate, inflight and watches (a request).", "workspace", "limit")
+		"Operations rejected by a workspace limit: writes for objects and bytes; requests for write_rate, inflight and watches.", "workspace", "limit")
 )
 
 // Workspace is what a workspace has at one moment.

@@ -18,7 +18,7 @@ import (
 const (
 	// maxAddress is the size limit of a file that contains an address, in bytes.
 	maxAddress = 64 << 10
-	example    = "write it like postgres://infra@db.example.com/infra"
+	example    = "use a value such as postgres://infra@db.example.com/infra"
 )
 
 // errMalformed quotes nothing, because any part of a malformed address can be part of a password.

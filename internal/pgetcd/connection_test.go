@@ -86,7 +86,7 @@ func TestAddresses(t *testing.T) {
 		"in quotes":             {"\"postgres://infra:s3cret@db.example.com/infra\"\n", "db.example.com:5432/infra"},
 		"JDBC's":                {"jdbc:postgresql://db.example.com/infra?password=s3cret", "is \"jdbc:postgresql\""},
 		"another database's":    {"mysql://infra:s3cret@db.example.com/infra", "is \"mysql\""},
-		"a name":                {"db.example.com", "write it like postgres://"},
+		"a name":                {"db.example.com", "use a value such as postgres://"},
 		"a raw password":        {"postgres://infra:s3cret/#%@db.example.com/infra", "%2F, %40"},
 		"a slash in it":         {"postgres://infra:p@s3cret/w@db.example.com/infra", "%2F, %40"},
 		"a number sign in it":   {"postgres://infra:p@s3cret/w#rd@db.example.com/infra", "%2F, %40"},

@@ -12,11 +12,11 @@ import (
 
 var (
 	// ErrNotEmpty is a store that something was written to.
-	ErrNotEmpty = errors.New("the database has a store already: name an empty one, or drop its schema " + Schema)
+	ErrNotEmpty = errors.New("the database already contains a store: use an empty database, or drop the schema " + Schema)
 	// ErrNothing is an etcd without anything of ours.
-	ErrNothing = errors.New("the etcd has no keys")
+	ErrNothing = errors.New("etcd has no keys")
 	// ErrInUse is an etcd that a server still uses.
-	ErrInUse = errors.New("the etcd is still used: end all servers and controllers, and wait half a minute")
+	ErrInUse = errors.New("etcd is still in use: stop all servers and controllers, and wait 30 seconds")
 )
 
 // copied is how many keys are copied at once.
@@ -53,7 +53,7 @@ func Copy(ctx context.Context, etcd *clientv3.Client, prefix string, c Config) (
 		return err
 	})
 	if err := replicated(conn, err); err != nil {
-		return 0, fmt.Errorf("copying the etcd: %w", withCause(err))
+		return 0, fmt.Errorf("copy from etcd: %w", withCause(err))
 	}
 	return keys, nil
 }
@@ -64,7 +64,7 @@ func copyAll(ctx context.Context, etcd *clientv3.Client, prefix string, tx pgx.T
 		return 0, err
 	}
 	if first.Count == 0 {
-		return 0, fmt.Errorf("%w below %s", ErrNothing, prefix)
+		return 0, fmt.Errorf("%w under %s", ErrNothing, prefix)
 	}
 	revision, end := first.Header.Revision, clientv3.GetPrefixRangeEnd(prefix)
 	parts := map[int64]int32{} // of a revision, that there are
@@ -86,7 +86,7 @@ func copyAll(ctx context.Context, etcd *clientv3.Client, prefix string, tx pgx.T
 		return 0, err
 	}
 	if len(now.Kvs) > 0 || now.Count != first.Count {
-		return 0, fmt.Errorf("%w: something was written meanwhile", ErrInUse)
+		return 0, fmt.Errorf("%w: it was modified during the copy", ErrInUse)
 	}
 	// Whoever has seen a revision of the etcd's is told to begin anew.
 	if _, err := tx.Exec(ctx, "INSERT INTO log VALUES ($1, 0, '', '', $1, 1, 0, 0, 1)", revision+1); err != nil {

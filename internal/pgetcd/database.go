@@ -139,7 +139,7 @@ func backend(ctx context.Context, conn *pgx.Conn) (pid uint32, err error) {
 	var release int
 	err = conn.QueryRow(ctx, "SELECT pg_backend_pid(), current_setting('server_version_num')::int", pgx.QueryExecModeSimpleProtocol).Scan(&pid, &release)
 	if err == nil && release < oldest {
-		err = fmt.Errorf("%w: this is %d", ErrVersion, release/10000)
+		err = fmt.Errorf("%w: found version %d", ErrVersion, release/10000)
 	}
 	return pid, err
 }
@@ -165,5 +165,5 @@ func Check(ctx context.Context, c Config) error {
 	if err := conn.QueryRow(ctx, "SELECT has_database_privilege(current_database(), 'CREATE')").Scan(&may); err != nil || may {
 		return err
 	}
-	return fmt.Errorf("%w: there are no tables yet, and it may not make them: %s", ErrRights, makeTables)
+	return fmt.Errorf("%w: the tables do not exist, and the role cannot create them: %s", ErrRights, makeTables)
 }

@@ -19,13 +19,15 @@ var (
 	// ErrAddress is an address of a database that can't be used.
 	ErrAddress = errors.New("not the address of a PostgreSQL database")
 	// ErrPooler is a connection that doesn't keep what a session sets.
-	ErrPooler = errors.New("the address leads to a connection pooler in transaction mode, like PgBouncer's: it loses notifications and settings: name PostgreSQL itself, or a pool in session mode")
+	ErrPooler = errors.New("the address points to a connection pooler in transaction mode, such as PgBouncer, which drops " +
+		"notifications and settings: connect directly to PostgreSQL, or use session mode")
 	// ErrVersion is a PostgreSQL that is too old.
-	ErrVersion = errors.New("PostgreSQL must be of version 13 or later")
+	ErrVersion = errors.New("PostgreSQL must be version 13 or later")
 	// ErrFormat is a store that a newer version of this program has made.
-	ErrFormat = errors.New("the database has a newer format than this version of the program knows: start the version that made it, or a later one")
+	ErrFormat = errors.New("the database has a newer format than this version supports: run the version that created it, or a later one")
 	// ErrRights is a role that may not do what is needed.
-	ErrRights = errors.New("the role lacks rights in the database, which needs GRANT USAGE ON SCHEMA infra, and GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA infra")
+	ErrRights = errors.New("the role lacks privileges in the database: run GRANT USAGE ON SCHEMA infra, and GRANT SELECT, " +
+		"INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA infra")
 	// ErrLost is a database without commits that were acknowledged.
 	ErrLost = errors.New("the database has lost acknowledged commits")
 	// ErrUnreplicated is a commit that no synchronous standby has confirmed. It may still take effect.
@@ -114,12 +116,12 @@ func (e outageError) Is(target error) bool {
 func (e outageError) GRPCStatus() *status.Status { return status.New(codes.Internal, e.Error()) }
 
 // errAway is what clients get while PostgreSQL doesn't answer. Etcd's own client tries such reads again.
-var errAway = status.Error(codes.Unavailable, "the database doesn't answer: request timed out")
+var errAway = status.Error(codes.Unavailable, "the database is not responding: request timed out")
 
 // lostError is ErrLost, with what is known.
 func lostError(missing int64) error {
-	return fmt.Errorf("%w: revision %d is missing, as after the promotion of a standby that had not received it, or the restoration of a backup: "+
-		"bring back the database that has it, or accept the loss: UPDATE %s.store SET missing = NULL", ErrLost, missing, Schema)
+	return fmt.Errorf("%w: revision %d is missing, possibly because a lagging standby was promoted or a backup was restored: "+
+		"recover the database that contains it, or accept the loss: UPDATE %s.store SET missing = NULL", ErrLost, missing, Schema)
 }
 
 // rightsError names the role's right that is missing, where that is what err is about.

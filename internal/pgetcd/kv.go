@@ -56,7 +56,7 @@ func (s *Server) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRespon
 // RangeStream implements the API's KV. It reads like Range, and sends in parts.
 func (s *Server) RangeStream(r *pb.RangeRequest, stream pb.KV_RangeStreamServer) error {
 	if txn.HasRevisionFilters(r) || !txn.IsDefaultOrdering(r.SortTarget, r.SortOrder) {
-		return status.Error(codes.Unimplemented, "RangeStream has neither filters nor orders")
+		return status.Error(codes.Unimplemented, "RangeStream does not support filtering or sorting")
 	}
 	resp, err := s.Range(stream.Context(), r)
 	if err != nil {

@@ -125,7 +125,7 @@ func (s *Server) reap(ctx context.Context) {
 		}
 		ids, err := s.expired(ctx)
 		if err != nil && ctx.Err() == nil {
-			klog.FromContext(ctx).V(2).Info("Looking for leases that have run out failed, will try again", "err", err)
+			klog.FromContext(ctx).V(2).Info("Failed to check for expired leases, retrying", "err", err)
 		}
 		var ending sync.WaitGroup
 		for _, id := range ids {

@@ -18,7 +18,7 @@ func (s *Server) listen(ctx context.Context) {
 	for ctx.Err() == nil {
 		err := s.hear(ctx, func() {
 			if said != "" {
-				klog.FromContext(ctx).Info("The database is there again")
+				klog.FromContext(ctx).Info("The database is available again")
 			}
 			said, pause = "", firstPause
 		})
@@ -26,7 +26,7 @@ func (s *Server) listen(ctx context.Context) {
 			return // who runs the server was told
 		}
 		if ctx.Err() == nil && err.Error() != said { // another reason may follow the first
-			klog.FromContext(ctx).Error(withCause(err), "The database is away, will try again")
+			klog.FromContext(ctx).Error(withCause(err), "The database is unavailable, retrying")
 			said = err.Error()
 		}
 		s.since.Store(nil)

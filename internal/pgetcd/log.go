@@ -56,7 +56,7 @@ func readNews(rows pgx.Rows) (n news, err error) {
 var errNoStore = errors.New("the database has no store")
 
 // errBehind: between what is known and what is new something was compacted.
-var errBehind = errors.New("behind the compaction")
+var errBehind = errors.New("the revision has been compacted")
 
 type querier interface {
 	Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error)
@@ -116,7 +116,7 @@ func (s *Server) learn(ctx context.Context, known view, rows pgx.Rows) error {
 func (s *Server) check(known view, n news) error {
 	switch {
 	case n.format > len(steps):
-		return fmt.Errorf("%w: it has format %d, this one knows %d", ErrFormat, n.format, len(steps))
+		return fmt.Errorf("%w: found format %d, this version supports %d", ErrFormat, n.format, len(steps))
 	case n.missing != 0:
 		return lostError(n.missing)
 	case known.batch == 0 && n.last() >= known.revision:
@@ -185,7 +185,7 @@ func (s *Server) end(ctx context.Context, why error) {
 		if known, _ := s.memory.now(); errors.Is(why, ErrLost) {
 			s.running.Go(func() {
 				if err := s.tellLoss(ctx, known.revision); err != nil {
-					klog.FromContext(ctx).Error(err, "Telling the other servers of the loss failed")
+					klog.FromContext(ctx).Error(err, "Failed to notify the other servers of the data loss")
 				}
 			})
 		}

@@ -35,7 +35,7 @@ CREATE TABLE lease (id bigint PRIMARY KEY, ttl bigint NOT NULL, ends timestamptz
 INSERT INTO store (format) VALUES (0)`}
 
 // makeTables is the remedy where a role may not.
-const makeTables = "let a role that may make them, by infra-apiserver migrate-store --database=…"
+const makeTables = "run infra-apiserver migrate-store --database=… with a role that can create tables"
 
 // migrateTimeout limits a migration, including its wait for the migrations of other servers.
 const migrateTimeout = 30 * time.Second
@@ -128,7 +128,7 @@ func formatOf(ctx context.Context, q rower, schema string) (format int, err erro
 	case err != nil:
 		return 0, rightsError(err)
 	case format > len(steps):
-		return 0, fmt.Errorf("%w: it has format %d, this one knows %d", ErrFormat, format, len(steps))
+		return 0, fmt.Errorf("%w: found format %d, this version supports %d", ErrFormat, format, len(steps))
 	}
 	return format, nil
 }

@@ -1,4 +1,3 @@
-// Package preflight looks whether a cluster has what an aggregated API server
-// needs, and whether something stands in its way, and says for each fault the
-// kubectl command that mends it.
+// Package preflight checks a cluster for the prerequisites of an aggregated API server and for conflicting
+// resources. For each problem, it suggests the kubectl command that fixes it.
 package preflight

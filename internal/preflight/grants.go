@@ -39,7 +39,7 @@ func subject(user string) string {
 // finding says which rights a grant doesn't give.
 func (g grant) finding(who string, missing []string) Finding {
 	return Finding{
-		Fault:  g.object + " is missing or gives too little" + g.unless + ": " + who + " may not " + strings.Join(missing, ", "),
+		Fault:  g.object + " is missing or insufficient" + g.unless + ": " + who + " may not " + strings.Join(missing, ", "),
 		Remedy: strings.ReplaceAll(g.remedy, "%s", subject(who)),
 	}
 }

@@ -47,7 +47,7 @@ func (l look) hidden(ctx context.Context, r *Report, apiService string) error {
 	f := Finding{
 		Fault: fmt.Sprintf("CustomResourceDefinitions %s serve %s/%s: the APIService %s hides their objects",
 			strings.Join(names, ", "), group, version, apiService),
-		Remedy: fmt.Sprintf("kubectl get %s -A -o yaml > saved.yaml && kubectl delete crd %s; then apply the APIService (again) and what was saved",
+		Remedy: fmt.Sprintf("kubectl get %s -A -o yaml > saved.yaml && kubectl delete crd %s; then apply the APIService and saved.yaml",
 			strings.Join(names, ","), strings.Join(names, " ")),
 	}
 	if ours {

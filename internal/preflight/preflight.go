@@ -50,7 +50,7 @@ type Finding struct {
 }
 
 // String is one line for a log.
-func (f Finding) String() string { return f.Fault + "; mend it: " + f.Remedy }
+func (f Finding) String() string { return f.Fault + "; to fix: " + f.Remedy }
 
 // Report of a look at a cluster.
 type Report struct {
@@ -103,17 +103,17 @@ func (l look) run(ctx context.Context) (*Report, error) {
 	if self, err := l.self.AuthenticationV1().SelfSubjectReviews().Create(ctx, newSelfSubjectReview(), metav1.CreateOptions{}); err == nil {
 		who = self.Status.UserInfo.Username
 	} else if !apierrors.IsNotFound(err) {
-		return nil, fmt.Errorf("preflight: who we are: %w", err)
+		return nil, fmt.Errorf("preflight: identify the current user: %w", err)
 	}
 	var r Report
 	var err error
 	if r.Host, err = hostOf(l.client.Discovery()); err != nil {
-		return nil, fmt.Errorf("preflight: what the cluster serves: %w", err)
+		return nil, fmt.Errorf("preflight: discover the cluster's APIs: %w", err)
 	}
 	grants := l.grants(r.Host)
 	missing, err := l.missing(ctx, grants)
 	if err != nil {
-		return nil, fmt.Errorf("preflight: rights: %w", err)
+		return nil, fmt.Errorf("preflight: check permissions: %w", err)
 	}
 	for i, g := range grants {
 		switch {
@@ -145,7 +145,7 @@ func (l look) frontProxy(ctx context.Context, r *Report) error {
 	switch {
 	case apierrors.IsNotFound(err):
 		r.Findings = append(r.Findings, Finding{
-			Fault:  "ConfigMap kube-system/" + name + " doesn't exist: kube-apiserver makes it when it starts",
+			Fault:  "ConfigMap kube-system/" + name + " doesn't exist: kube-apiserver creates it when it starts",
 			Remedy: "kubectl -n kube-system get configmap " + name,
 		})
 	case err != nil:

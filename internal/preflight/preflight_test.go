@@ -107,7 +107,7 @@ func TestNothingInTheWay(t *testing.T) {
 func TestMissingRights(t *testing.T) {
 	for forbidden, want := range map[string][2]string{
 		"get configmaps": {
-			"RoleBinding kube-system/infra-apiserver-authentication-reader is missing or gives too little: " + account + " may not get configmaps/extension-apiserver-authentication in kube-system",
+			"RoleBinding kube-system/infra-apiserver-authentication-reader is missing or insufficient: " + account + " may not get configmaps/extension-apiserver-authentication in kube-system",
 			"kubectl -n kube-system create rolebinding infra-apiserver-authentication-reader --role=extension-apiserver-authentication-reader --serviceaccount=ns:sa",
 		},
 		"create subjectaccessreviews": {"ClusterRoleBinding infra-apiserver:system:auth-delegator", "--clusterrole=system:auth-delegator --serviceaccount=ns:sa"},
@@ -134,7 +134,7 @@ func TestCredentialsByNameAreEnough(t *testing.T) {
 	c.forbidden = []string{"get secrets in creds"}
 	r := c.look(t, everything)
 	if len(r.Findings) != 0 || len(r.Warnings) != 1 ||
-		!strings.Contains(r.Warnings[0].Fault, "Role or RoleBinding creds/infra-apiserver is missing or gives too little, unless a Role names each Secret that is used: "+account) ||
+		!strings.Contains(r.Warnings[0].Fault, "Role or RoleBinding creds/infra-apiserver is missing or insufficient, unless a Role names each Secret that is used: "+account) ||
 		!strings.Contains(r.Warnings[0].Remedy, "kubectl -n creds create role infra-apiserver --verb=get --resource=secrets") {
 		t.Errorf("%+v", r)
 	}
@@ -258,7 +258,7 @@ func TestUnreachable(t *testing.T) {
 	if got := subject("somebody"); got != "--user=somebody" {
 		t.Error(got)
 	}
-	if got := (Finding{"a fault", "a command"}).String(); got != "a fault; mend it: a command" {
+	if got := (Finding{"a fault", "a command"}).String(); got != "a fault; to fix: a command" {
 		t.Error(got)
 	}
 }

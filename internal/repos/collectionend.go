@@ -40,7 +40,7 @@ func (m *Manager) terminateCollection(ctx context.Context, client versioned.Inte
 	// its finalizer away, and the deletion would look like one of the children too.
 	orphan := slices.Contains(c.Finalizers, metav1.FinalizerOrphanDependents) || c.orphaning()
 	if orphan && !c.orphaning() {
-		return 0, m.writeEnd(ctx, client, c, v1alpha1.ReasonOrphaning, "the children stay, without the collection")
+		return 0, m.writeEnd(ctx, client, c, v1alpha1.ReasonOrphaning, "the children are being orphaned and will outlive the collection")
 	}
 	o, err := asOfNow(ctx, client)
 	if err != nil {
@@ -185,7 +185,7 @@ func left(c *collection, children []metav1.Object) string {
 	for _, o := range children[:min(len(children), usersShown)] {
 		names = append(names, strings.ToLower(c.kind.childKind)+"/"+o.GetName())
 	}
-	text := "waits for " + strings.Join(names, ", ")
+	text := "waiting for " + strings.Join(names, ", ")
 	if more := len(children) - usersShown; more > 0 {
 		text += fmt.Sprintf(" and %d more", more)
 	}

@@ -178,7 +178,7 @@ func TestChildrenAreWaitedFor(t *testing.T) {
 	m, client := ending(t, hub, testclock.NewFakeClock(time.Unix(3000, 0)), c, child)
 	now, err := again(t, m, client, "col", deleted(metav1.FinalizerDeleteDependents))
 	ready := meta.FindStatusCondition(now.Status.Conditions, v1alpha1.ConditionReady)
-	if err != nil || len(now.Finalizers) != 2 || ready == nil || ready.Reason != v1alpha1.ReasonDeleting || ready.Message != "waits for infra/child" {
+	if err != nil || len(now.Finalizers) != 2 || ready == nil || ready.Reason != v1alpha1.ReasonDeleting || ready.Message != "waiting for infra/child" {
 		t.Fatalf("%+v, %v", now, err)
 	}
 	if err := client.Tracker().Delete(v1alpha1.SchemeGroupVersion.WithResource("infras"), "", "child"); err != nil {

@@ -102,7 +102,7 @@ func (m *Manager) workCollection(ctx context.Context, k collectionKey) {
 	switch {
 	case err != nil:
 		if ctx.Err() == nil {
-			logger.Info("Collection not settled, will try again", "err", err)
+			logger.Info("Failed to reconcile collection, retrying", "err", err)
 		}
 		if wait := atproto.RetryAfter(err); wait > 0 {
 			m.collectionQueue.AddAfter(k, wait)

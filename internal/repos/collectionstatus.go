@@ -36,11 +36,12 @@ func (r readiness) coarse() readiness { return readiness{r.verdict, r.reason, ""
 func (m *Manager) readinessOf(c *collection) readiness {
 	s := c.seat()
 	if first := m.collections.holder(s); first != nil && first.UID != c.UID {
-		return readiness{no, v1alpha1.ReasonAlreadyCollected, fmt.Sprintf("%s %q serves these records of AtprotoRepo %q: delete one of the two", c.kind.kind, first.Name, s.repo.name)}
+		return readiness{no, v1alpha1.ReasonAlreadyCollected, fmt.Sprintf("%s %q already serves these records of AtprotoRepo "+
+			"%q: delete one of the two collections", c.kind.kind, first.Name, s.repo.name)}
 	}
 	repo := m.mirror.get(s.repo)
 	if repo == nil {
-		return readiness{no, v1alpha1.ReasonRepoNotFound, fmt.Sprintf("there is no AtprotoRepo %q: it is served once there is", s.repo.name)}
+		return readiness{no, v1alpha1.ReasonRepoNotFound, fmt.Sprintf("AtprotoRepo %q does not exist: create it to serve this collection", s.repo.name)}
 	}
 	state, mounted := m.Hub.RepoState(s.repo.workspace, s.repo.name)
 	notReady := func(v verdict, why string) readiness {
@@ -92,7 +93,7 @@ func (m *Manager) observeCollection(ctx context.Context, c *collection) (*v1alph
 			ready.message = fmt.Sprintf("status.children lists the first %d of %d", listed, all)
 		}
 		if members.Beyond > 0 {
-			reason, remedy := v1alpha1.ReasonMaxItems, "raise spec.maxItems, or remove others"
+			reason, remedy := v1alpha1.ReasonMaxItems, "raise spec.maxItems, or remove other records"
 			if members.WorkspaceFull {
 				reason, remedy = v1alpha1.ReasonWorkspaceFull, roomRemedy
 			}

@@ -84,7 +84,7 @@ func (m *Manager) connect(k key, rt route) (*connection, error) {
 	}
 	client, err := atproto.NewClient(cfg)
 	if err != nil {
-		return nil, fmt.Errorf("client of %s: %w", rt.did, err)
+		return nil, fmt.Errorf("client for %s: %w", rt.did, err)
 	}
 	source, release, err := m.sources.hold(rt.source)
 	if err != nil {
@@ -130,7 +130,7 @@ func remembered(obj *v1alpha1.AtprotoRepo, rt route) verdict {
 		return open
 	}
 	c := meta.FindStatusCondition(obj.Status.Conditions, v1alpha1.ConditionSwapSupported)
-	if c != nil && c.Status == metav1.ConditionTrue && c.Message != swapAsLexicon {
+	if c != nil && c.Status == metav1.ConditionTrue && c.Message != swapAsLexicon && c.Message != legacySwapAsLexicon {
 		return open // what its client has to know of it is forgotten, or was never asked
 	}
 	return verdictOf(obj.Status.Conditions, v1alpha1.ConditionSwapSupported)
@@ -186,7 +186,7 @@ func (m *Manager) expect(k key, r *repo, obj *v1alpha1.AtprotoRepo, reason error
 	if reason == nil {
 		reason = r.resolveErr
 	}
-	text := "it was not looked at yet"
+	text := "it has not been reconciled yet"
 	if reason != nil {
 		text = reason.Error()
 	}

@@ -1,19 +1,19 @@
-// Package repos mounts the repositories that AtprotoRepo objects name, over all
-// workspaces, and tells in their status what became of it.
+// Package repos mounts the repositories that AtprotoRepo objects reference, across all workspaces, and
+// reports the result in each object's status.
 //
-// In the order of reading:
+// Suggested reading order:
 //
 //   - manager.go: the manager, its queue and its workers
-//   - mirror.go: the AtprotoRepos as the API has them
-//   - reconcile.go: one AtprotoRepo, from its spec to the hub and back
-//   - resolve.go, connect.go, auth.go, sources.go: how an account is reached
-//   - permit.go: where a password may be sent
-//   - status.go: conditions, and how seldom they are written
-//   - use.go: an AtprotoRepo in use is not deleted
-//   - collectionkind.go, collectionmirror.go, collections.go: the collections, and which
-//     of them makes whose records appear
-//   - collectionstatus.go, collectionend.go: their statuses, and how they go
+//   - mirror.go: the cache of AtprotoRepos
+//   - reconcile.go: reconciling one AtprotoRepo with the hub
+//   - resolve.go, connect.go, auth.go, sources.go: connecting to an account
+//   - permit.go: restricting where a password is sent
+//   - status.go: conditions, and throttling of status updates
+//   - use.go: deletion protection for an AtprotoRepo that is in use
+//   - collectionkind.go, collectionmirror.go, collections.go: collections, and which one serves a
+//     repository's records
+//   - collectionstatus.go, collectiondelete.go: collection status and deletion
 //
-// A mount never waits for the network: what the status remembers of an earlier
-// look is enough, so that a start during an outage serves what it can.
+// Mounting never waits for the network. It uses the results saved in the status, so a server that starts
+// during an outage serves what it can.
 package repos

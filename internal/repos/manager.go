@@ -175,7 +175,7 @@ func (m *Manager) work(ctx context.Context, k key) {
 	switch {
 	case err != nil:
 		if ctx.Err() == nil {
-			logger.Info("AtprotoRepo not settled, will try again", "err", err)
+			logger.Info("Failed to reconcile AtprotoRepo, retrying", "err", err)
 		}
 		if wait := atproto.RetryAfter(err); wait > 0 {
 			m.queue.AddAfter(k, wait)

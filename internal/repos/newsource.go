@@ -50,7 +50,8 @@ func NewEventSources(o EventOptions) func(SourceKey) (events.Source, error) {
 				stream.URL = o.Jetstream
 			}
 			if stream.URL == "" {
-				return nil, errors.New("spec.jetstreamURL is empty, and the server has no Jetstream of its own: give the address, or set spec.eventSource to Firehose or Poll")
+				return nil, errors.New("spec.jetstreamURL is empty, and the server has no default Jetstream: set the URL, or " +
+					"set spec.eventSource to Firehose or Poll")
 			}
 			stream.URL = httpScheme(stream.URL)
 			return events.NewJetstream(events.JetstreamOptions{Stream: stream})
@@ -63,7 +64,7 @@ func NewEventSources(o EventOptions) func(SourceKey) (events.Source, error) {
 			}
 			return events.NewPoll(events.PollOptions{Latest: latest, Interval: o.PollInterval, Leading: o.Leading, Clock: o.Clock})
 		default:
-			return nil, fmt.Errorf("spec.eventSource %q is not known", k.Type)
+			return nil, fmt.Errorf("spec.eventSource %q is not supported", k.Type)
 		}
 	}
 }

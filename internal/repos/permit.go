@@ -39,7 +39,7 @@ func (m *Manager) permit(ctx context.Context, k key, rt route, c credentials.Cre
 	}
 	owner, err := m.Identities.ResolveHandle(ctx, c.Identifier)
 	if err != nil {
-		return notFound(err, fmt.Sprintf("the handle %s of credentials %q can't be resolved: write the account's DID in its entry %q",
+		return notFound(err, fmt.Sprintf("failed to resolve the handle %s of credentials %q: set the account's DID in the key %q",
 			c.Identifier, rt.credentials, credentials.IdentifierKey))
 	}
 	return matches(rt, c, owner.DID.String(), pdsOf(owner))
@@ -52,8 +52,8 @@ func (m *Manager) permitDID(ctx context.Context, rt route, c credentials.Credent
 	}
 	owner, err := m.Identities.Resolve(ctx, c.Identifier)
 	if err != nil {
-		return notFound(err, fmt.Sprintf("the DID document of %s, which would tell where credentials %q may be used, can't be read: "+
-			"mend it, or write the URL of the PDS in their entry %q", c.Identifier, rt.credentials, credentials.PDSKey))
+		return notFound(err, fmt.Sprintf("failed to read the DID document of %s, which determines where credentials %q may "+
+			"be used: fix the document, or set the PDS URL in the credentials' key %q", c.Identifier, rt.credentials, credentials.PDSKey))
 	}
 	return matches(rt, c, owner.DID.String(), pdsOf(owner))
 }
@@ -63,14 +63,15 @@ func (m *Manager) permitDID(ctx context.Context, rt route, c credentials.Credent
 func matches(rt route, c credentials.Credentials, did, pds string) error {
 	switch {
 	case did != rt.did:
-		return fmt.Errorf("%w: credentials %q are of %s and the AtprotoRepo is of %s: correct spec.credentialsRef, or spec.did or spec.handle",
+		return fmt.Errorf("%w: credentials %q belong to %s but the AtprotoRepo refers to %s: correct spec.credentialsRef, or "+
+			"spec.did or spec.handle",
 			atproto.ErrUnauthorized, rt.credentials, did, rt.did)
 	case c.PDS != "" && c.PDS != rt.pds:
-		return fmt.Errorf("%w: spec.pds: credentials %q may be used at %s alone, not at %s: correct spec.pds, or their entry %q",
+		return fmt.Errorf("%w: spec.pds: credentials %q may be used only at %s, not at %s: correct spec.pds, or the credentials' key %q",
 			atproto.ErrUnauthorized, rt.credentials, c.PDS, rt.pds, credentials.PDSKey)
 	case c.PDS == "" && pds != rt.pds:
-		return fmt.Errorf("%w: spec.pds: the DID document of %s names the PDS %s, not %s: leave spec.pds out, "+
-			"or let the owner of credentials %q write %s in their entry %q",
+		return fmt.Errorf("%w: spec.pds: the DID document of %s names the PDS %s, not %s: remove spec.pds, or ask the owner "+
+			"of credentials %q to set %s in the key %q",
 			atproto.ErrUnauthorized, did, pds, rt.pds, rt.credentials, rt.pds, credentials.PDSKey)
 	}
 	return nil

@@ -66,7 +66,7 @@ func otherHandle(spec *v1alpha1.AtprotoRepoSpec, declared string) string {
 	if spec.DID == "" || spec.Handle == "" || declared == "" || strings.EqualFold(spec.Handle, declared) {
 		return ""
 	}
-	return fmt.Sprintf("spec.handle is %s, but the DID document of %s names %s: the repository is that of spec.did, correct spec.handle", spec.Handle, spec.DID, declared)
+	return fmt.Sprintf("spec.handle is %s, but the DID document of %s names %s: spec.did determines the repository; correct spec.handle", spec.Handle, spec.DID, declared)
 }
 
 // handleOf is the handle that the document names, whether or not it was checked.

@@ -67,7 +67,7 @@ func (s *sources) hold(k SourceKey) (src events.Source, release func(), err erro
 		s.running[k] = r
 		s.wg.Go(func() {
 			if err := made.Run(ctx); err != nil && ctx.Err() == nil {
-				klog.FromContext(ctx).Error(err, "The event source ended", "pds", k.PDS, "type", k.Type)
+				klog.FromContext(ctx).Error(err, "The event source stopped", "pds", k.PDS, "type", k.Type)
 			}
 		})
 	}

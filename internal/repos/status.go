@@ -114,7 +114,7 @@ func (c conditions) streaming(r *repo, state repostore.RepoState) {
 }
 
 // roomRemedy is what helps where a workspace has no room.
-const roomRemedy = "the workspace has as much as it may: delete what it doesn't need, or ask the operator of the server for more"
+const roomRemedy = "the workspace has reached its quota: delete unneeded objects, or ask the server's operator to raise the quota"
 
 // truncated tells of records that have no object for want of room in the workspace. A
 // repository that never had any doesn't say so.
@@ -133,7 +133,7 @@ func (c conditions) authorized(r *repo, obj *v1alpha1.AtprotoRepo) verdict {
 	v, reason, message := yes, "Accepted", ""
 	switch {
 	case obj.Spec.CredentialsRef == nil:
-		v, reason, message = no, "NoCredentials", "spec.credentialsRef is empty: name the credentials, or set spec.access to Read"
+		v, reason, message = no, "NoCredentials", "spec.credentialsRef is empty: specify the credentials, or set spec.access to Read"
 	case r.authChecked.IsZero():
 		v, reason = open, "NotAsked"
 	case r.authorized != nil:
@@ -143,8 +143,12 @@ func (c conditions) authorized(r *repo, obj *v1alpha1.AtprotoRepo) verdict {
 	return v
 }
 
-// swapAsLexicon says of the PDS that nothing of it has to be known after a restart.
-const swapAsLexicon = "also where no record must exist"
+// legacySwapAsLexicon is the form of swapAsLexicon that older versions store.
+const legacySwapAsLexicon = "also where no record must exist"
+
+// swapAsLexicon is the SwapSupported message for a PDS that needs no workarounds. The stored message is
+// compared after a restart to skip the probe.
+const swapAsLexicon = "the PDS enforces swapRecord, including when a record is created"
 
 func (c conditions) swap(r *repo) verdict {
 	reason, message := map[verdict]string{yes: "Honoured", no: "Ignored", open: "NotProbed"}[r.swap], ""
@@ -152,9 +156,10 @@ func (c conditions) swap(r *repo) verdict {
 	case r.swap == yes && r.conn != nil && r.conn.client.AsLexicon():
 		message = swapAsLexicon
 	case r.swap == yes:
-		message = "creations depend on the whole repository, or on another look at it: the PDS takes a swapRecord of null for none, or tells no commit"
+		message = "creating a record requires a repository-wide swap or an extra read, because the PDS ignores a null " +
+			"swapRecord or returns no commit"
 	case r.swap == no:
-		message = "the PDS wrote a record whose swap was not met: it can be read only"
+		message = "the PDS wrote a record despite a swapRecord mismatch, so the repository is read-only"
 	case r.swapErr != nil:
 		message = r.swapErr.Error()
 	}

@@ -49,7 +49,7 @@ func (m *Manager) presenceOf(workspace string) presence {
 }
 
 // messageGone is what is said of an object whose workspace is gone.
-const messageGone = "its workspace doesn't bind the APIExport any more, or isn't there: it is kept until somebody releases the workspace"
+const messageGone = "the workspace no longer binds the APIExport or does not exist: the object is kept until the workspace is released"
 
 // workspaceBound says that the workspace is gone, or is back. Of one that never went
 // nothing is said.

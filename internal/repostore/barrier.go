@@ -56,7 +56,7 @@ func (h *Hub) staleOr(ctx context.Context, m *mount, err error) error {
 		if rev := m.progress.KnownRev(); rev != "" {
 			shown = fmt.Sprintf("at rev %q or later", rev)
 		}
-		warning.AddWarning(ctx, "", fmt.Sprintf("AtprotoRepo %q is unavailable; this answer shows it %s", m.Name, shown))
+		warning.AddWarning(ctx, "", fmt.Sprintf("AtprotoRepo %q is unavailable; this response shows it %s", m.Name, shown))
 		return nil
 	}
 	if none, cerr := m.unused(ctx); cerr == nil && none {
@@ -65,7 +65,7 @@ func (h *Hub) staleOr(ctx context.Context, m *mount, err error) error {
 	if errors.Is(err, errStopping) {
 		return errStopping // not the PDS's fault, and another replica or the next start answers
 	}
-	return fmt.Errorf("AtprotoRepo %q (%s at %s): %w; its spec.staleReads Allow, or spec.access None, lets reads go on without it", m.Name, m.Repo.DID(), m.Repo.Host(), err)
+	return fmt.Errorf("AtprotoRepo %q (%s at %s): %w; to read without it, set its spec.staleReads to Allow or spec.access to None", m.Name, m.Repo.DID(), m.Repo.Host(), err)
 }
 
 // unused tells that no object of the workspace has a record of this repository,
@@ -98,7 +98,7 @@ func (m *mount) latest(ctx context.Context) (atproto.Commit, error) {
 	head, err := m.latestHead(ctx)
 	if err == nil && head.Rev < known {
 		m.noteRollback(ctx, known)
-		err = fmt.Errorf("rev %s, seen at rev %s: %w", head.Rev, known, ErrWentBack)
+		err = fmt.Errorf("rev %s, previously seen at rev %s: %w", head.Rev, known, ErrWentBack)
 	}
 	m.answered(head.Rev, err)
 	return head, err
@@ -190,7 +190,8 @@ func readError(err error) error {
 func (m *mount) latestHead(ctx context.Context) (atproto.Commit, error) {
 	head, err := m.Repo.LatestCommit(ctx)
 	if err == nil && !backlog.Believable(head.Rev, m.hub.clock.Now()) {
-		return atproto.Commit{}, fmt.Errorf("%w: getLatestCommit answers rev %.32q, which is no TID of up to now; if its clock is right, is ours?", atproto.ErrBadData, head.Rev)
+		return atproto.Commit{}, fmt.Errorf("%w: getLatestCommit returned rev %.32q, which is not a TID or is in the future; "+
+			"check the clocks of the PDS and this server", atproto.ErrBadData, head.Rev)
 	}
 	return head, err
 }

@@ -53,7 +53,7 @@ func TestStaleReads(t *testing.T) {
 		if err := read(warning.WithWarningRecorder(r.ctx(), got)); err != nil {
 			t.Errorf("%s: %v", what, err)
 		}
-		want := fmt.Sprintf("AtprotoRepo %q is unavailable; this answer shows it at rev %q or later", testRepo, w.repo.head())
+		want := fmt.Sprintf("AtprotoRepo %q is unavailable; this response shows it at rev %q or later", testRepo, w.repo.head())
 		if len(got.all) != 1 || got.all[0] != want {
 			t.Errorf("%s: warnings %q, want %q", what, got.all, want)
 		}

@@ -197,4 +197,4 @@ func (c *child) compares(s *Store) []clientv3.Cmp {
 }
 
 // errFull: there is no room for the object of another record.
-var errFull = errors.New("there is no room")
+var errFull = errors.New("the capacity limit is reached")

@@ -97,7 +97,7 @@ func (s *Store) compareAll(ctx context.Context, ws string) {
 		m.progress.Lost("a damaged view was deleted")
 		_, g := m.progress.Tasks()
 		if err := m.compare(ctx, g); err != nil {
-			klog.FromContext(ctx).Error(err, "The records behind a damaged view are not read yet", "atprotorepo", klog.KRef(ws, m.Name))
+			klog.FromContext(ctx).Error(err, "Failed to resync records after deleting a corrupt view", "atprotorepo", klog.KRef(ws, m.Name))
 		}
 	}
 }

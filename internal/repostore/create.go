@@ -17,7 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/repostore/objectdb"
 )
 
-// Create makes an object, and its record where it is bound to a repository.
+// Create creates an object, and its record if the object is bound to a repository.
 func (s *Store) Create(ctx context.Context, key string, obj, out runtime.Object, ttl uint64) error {
 	ref, err := s.ref(key)
 	if err != nil {
@@ -29,7 +29,7 @@ func (s *Store) Create(ctx context.Context, key string, obj, out runtime.Object,
 	if ttl != 0 {
 		return s.fail(ErrTTL, ref)
 	}
-	// As the stock store does: the caller's object loses its version.
+	// Like the upstream store, clear the resourceVersion of the caller's object.
 	if err := s.db.Versioner.PrepareObjectForStorage(obj); err != nil {
 		return fmt.Errorf("prepare object for storage: %w", err)
 	}
@@ -58,8 +58,8 @@ func (s *Store) create(ctx context.Context, ref objectdb.Ref, obj, out runtime.O
 	if err != nil {
 		return err
 	}
-	// Whose record stays when it goes is created again with a record or without: what is
-	// there is taken, and else made.
+	// An object that retains its record can be recreated whether or not the record exists. An existing record
+	// is adopted, and a missing one is created.
 	retains, takes, sent := s.mapper.Binding(obj).Retain, false, obj
 	obj = s.begun(sent, follow)
 	for i := range attempts {
@@ -104,7 +104,8 @@ func (s *Store) create(ctx context.Context, ref objectdb.Ref, obj, out runtime.O
 	return s.contended(ref)
 }
 
-// begun is a copy of a new object; one that follows a record is completed by that.
+// begun returns an initialized copy of a new object. An object that follows a record is initialized later,
+// from that record.
 func (s *Store) begun(obj runtime.Object, follow bool) runtime.Object {
 	obj = obj.DeepCopyObject()
 	if !follow {
@@ -127,7 +128,7 @@ func (s *Store) createRecord(ctx context.Context, ref objectdb.Ref, m *mount, ur
 	if done == finished || err != nil {
 		return finished, err
 	}
-	// A record that exists but is detached is served by no object.
+	// A detached record exists but has no object.
 	detached, err := s.db.IsDetached(ctx, ref.Workspace, uri)
 	if err != nil {
 		return finished, err
@@ -138,8 +139,8 @@ func (s *Store) createRecord(ctx context.Context, ref objectdb.Ref, m *mount, ur
 	return retryOr(s.occupied(ctx, m, ref, uri))
 }
 
-// occupied says why a record can't be created: there is one, and no ingest makes
-// it this object's. nil: the race is worth another try.
+// occupied returns an error if the record already exists and no ingest will bind it to this object. A nil
+// result means that the create should be retried.
 func (s *Store) occupied(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI) error {
 	_, sn, err := s.db.LookRecord(ctx, ref.Workspace, uri, &ref)
 	switch {
@@ -158,11 +159,11 @@ func (s *Store) occupied(ctx context.Context, m *mount, ref objectdb.Ref, uri ob
 }
 
 func servedAlready(uri objectdb.URI, id *objectdb.Identity) error {
-	return fmt.Errorf("%w: %s is served as %q already", ErrBinding, uri, id.Name)
+	return fmt.Errorf("%w: %s is already served as %q", ErrBinding, uri, id.Name)
 }
 
-// bind decides in which repository obj's record lies, and writes that into it. A
-// nil mount is an object without a record; follow tells that the record exists.
+// bind selects the repository for obj's record and sets the binding on obj. The mount is nil for an object
+// without a record. follow is true if obj references an existing record.
 func (s *Store) bind(ctx context.Context, ref objectdb.Ref, obj runtime.Object) (m *mount, uri objectdb.URI, follow bool, err error) {
 	b := s.mapper.Binding(obj)
 	if b.Private {
@@ -200,24 +201,25 @@ func (s *Store) bind(ctx context.Context, ref objectdb.Ref, obj runtime.Object) 
 	return m, uri, true, nil
 }
 
-// writable refuses a public write where the repository's access does.
+// writable returns an error unless the repository's access allows public writes.
 func writable(m *mount) error {
 	switch {
 	case m.Access == AccessReadWrite:
 		return nil
 	case m.Asked:
-		return fmt.Errorf("%w: AtprotoRepo %q can't be written yet: its conditions say why", ErrNotMounted, m.Name)
+		return fmt.Errorf("%w: AtprotoRepo %q can't be written yet: see its conditions", ErrNotMounted, m.Name)
 	}
-	return fmt.Errorf("%w: the access granted to AtprotoRepo %q is %s: to write its records, set its spec.access to ReadWrite and name credentials in spec.credentialsRef; its condition Authorized says what is missing",
+	return fmt.Errorf("%w: the access granted to AtprotoRepo %q is %s: to write its records, set its spec.access to "+
+		"ReadWrite and specify credentials in spec.credentialsRef; see its Authorized condition for details",
 		ErrAccess, m.Name, m.Access)
 }
 
 func notMounted(uri objectdb.URI) error {
-	return fmt.Errorf("%w: no AtprotoRepo of this workspace serves %s now", ErrNotMounted, uri.DID)
+	return fmt.Errorf("%w: no AtprotoRepo in this workspace currently serves %s", ErrNotMounted, uri.DID)
 }
 
-// follow binds obj to a record that exists, over v: nothing, or a private object.
-// The record's declaration replaces obj's.
+// follow binds obj to an existing record, whose declaration replaces obj's. v is the view to overwrite:
+// either absent or a private object.
 func (s *Store) follow(ctx context.Context, ref objectdb.Ref, v objectdb.View, m *mount, uri objectdb.URI, obj, out runtime.Object) (outcome, error) {
 	sn, rec, rev, err := s.followable(ctx, ref, m, uri)
 	if err != nil {
@@ -244,7 +246,8 @@ func (s *Store) follow(ctx context.Context, ref objectdb.Ref, v objectdb.View, m
 	return finished, unanswered(err)
 }
 
-// bindView is PutView for an object that gets a record of m's, which others may have.
+// bindView is PutView for an object being bound to a record in m. It fails if another object is bound to
+// that record.
 func (s *Store) bindView(ctx context.Context, m *mount, ref objectdb.Ref, v objectdb.View, uri objectdb.URI, obj runtime.Object, st objectdb.Stamp, g objectdb.Guard, out runtime.Object) error {
 	ok, err := s.hub.binding(ctx, m, func(notClosing clientv3.Cmp) (bool, error) {
 		g.Also = append(append(g.Also, notClosing), s.db.Unbound(ref.Workspace, uri)...)
@@ -260,9 +263,9 @@ func (s *Store) bindView(ctx context.Context, m *mount, ref objectdb.Ref, v obje
 	return err
 }
 
-// takeOver makes an object of a detached record that has its name. Nobody has pointed at the
-// record, so what the object declares replaces what the record does: else something could
-// run that nobody asks for any more.
+// takeOver creates an object that adopts the detached record with the same name. The client did not
+// reference the record, so the object's declaration replaces the record's. Otherwise guests that are no
+// longer wanted could start.
 func (s *Store) takeOver(ctx context.Context, ref objectdb.Ref, m *mount, uri objectdb.URI, obj, out runtime.Object) (outcome, error) {
 	_, rec, rev, err := s.followable(ctx, ref, m, uri)
 	if err != nil {
@@ -276,7 +279,7 @@ func (s *Store) takeOver(ctx context.Context, ref objectdb.Ref, m *mount, uri ob
 	if err != nil {
 		return finished, err
 	}
-	if same || st.Invalid != "" { // there is nothing to replace, or to build on
+	if same || st.Invalid != "" { // nothing to replace, or no valid record to update
 		return s.follow(ctx, ref, objectdb.View{}, m, uri, obj, out)
 	}
 	obj = obj.DeepCopyObject()
@@ -284,12 +287,12 @@ func (s *Store) takeOver(ctx context.Context, ref objectdb.Ref, m *mount, uri ob
 	base := objectdb.View{Stamp: objectdb.Stamp{CID: st.CID, Remainder: st.Remainder}}
 	done, err := s.try(ctx, publicWrite{op: objectdb.OpCreate, ref: ref, mount: m, uri: uri, base: base, obj: obj, direction: mapping.Pushed}, out)
 	if done == finished && err == nil {
-		warning.AddWarning(ctx, "", fmt.Sprintf("the record %s was there, detached: this declaration replaced its own", uri))
+		warning.AddWarning(ctx, "", fmt.Sprintf("the detached record %s already existed: its declaration was replaced with this object's", uri))
 	}
 	return done, err
 }
 
-// followable reads a record that an object is to follow, and which nobody else does.
+// followable reads the record that an object will follow, and checks that no other object is bound to it.
 func (s *Store) followable(ctx context.Context, ref objectdb.Ref, m *mount, uri objectdb.URI) (sn objectdb.Snapshot, rec *atproto.Record, rev string, err error) {
 	if _, sn, err = s.db.LookRecord(ctx, ref.Workspace, uri, &ref); err != nil {
 		return sn, nil, "", err
@@ -300,7 +303,7 @@ func (s *Store) followable(ctx context.Context, ref objectdb.Ref, m *mount, uri 
 	rec, commit, err := m.Repo.ProveRecord(ctx, uri.Key)
 	m.answered(commit.Rev, err)
 	if err == nil && rec == nil {
-		err = fmt.Errorf("%w: %s; create it first, or leave spec.record.uri out to publish one", ErrNoSuchRecord, uri)
+		err = fmt.Errorf("%w: %s; create it first, or omit spec.record.uri to publish one", ErrNoSuchRecord, uri)
 	}
 	if err == nil && s.translate.IsIndex(uri.RKey, rec) {
 		err = indexError(uri)
@@ -308,14 +311,13 @@ func (s *Store) followable(ctx context.Context, ref objectdb.Ref, m *mount, uri 
 	return sn, rec, commit.Rev, err
 }
 
-// warnReplaced tells a client that what it declared gave way to what the record
-// that it follows declares.
+// warnReplaced warns the client if the followed record's declaration replaced the one in the request.
 func (s *Store) warnReplaced(ctx context.Context, declared []byte, obj runtime.Object, uri objectdb.URI) {
 	empty, err := s.translate.Declaration(s.mapper.New())
 	if err != nil || bytes.Equal(declared, empty) {
 		return
 	}
 	if now, err := s.translate.Declaration(obj); err == nil && !bytes.Equal(declared, now) {
-		warning.AddWarning(ctx, "", fmt.Sprintf("spec.record.uri follows %s: its declaration replaced the one that was given", uri))
+		warning.AddWarning(ctx, "", fmt.Sprintf("spec.record.uri follows %s: the record's declaration replaced the one in the request", uri))
 	}
 }

@@ -140,7 +140,7 @@ func workspaceKeyFunc(resourcePrefix string) func(runtime.Object) (string, error
 // is away until its own time is over, and its client not hear what is wrong.
 const etcdAnswers = 10 * time.Second
 
-var errNoEtcd = errors.New("etcd doesn't answer")
+var errNoEtcd = errors.New("etcd is not responding")
 
 // answering is a storage whose small reads end, though etcd may be away.
 type answering struct{ storage.Interface }

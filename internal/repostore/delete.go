@@ -82,8 +82,8 @@ func retryOr(err error) (outcome, error) {
 	return again, nil
 }
 
-// deletePrivate removes the view alone. An orphan's URI is free then: a record
-// that was re-created there meanwhile is served as a new object at once.
+// deletePrivate removes only the view. If the object was orphaned, this frees its URI, and a record that
+// has been recreated there is immediately served as a new object.
 func (s *Store) deletePrivate(ctx context.Context, ref objectdb.Ref, sn objectdb.Snapshot, out runtime.Object, extra ...clientv3.Op) (outcome, error) {
 	s.hub.step("delete.private.before-view")
 	err := s.db.DeleteView(ctx, ref, sn.View, sn.Stamp.Rev, objectdb.Guard{}, out, extra...)
@@ -95,9 +95,9 @@ func (s *Store) deletePrivate(ctx context.Context, ref objectdb.Ref, sn objectdb
 	}
 	m, uri, err := s.mountFor(ref.Workspace, sn.Stamp.URI)
 	if err != nil {
-		return finished, nil //nolint:nilerr // no mount now: whoever mounts it lists it
+		return finished, nil //nolint:nilerr // not mounted; the next mount lists the record
 	}
-	m.deferKey(uri.Key) // whatever the next line does, it is tried until it is done
+	m.deferKey(uri.Key) // retried in the background if the ingest below fails
 	m.progress.Wake()
 	s.hub.step("delete.private.before-ingest")
 	if s.ingest(ctx, m, uri.Key, ingestOptions{wait: true}) == nil {
@@ -106,8 +106,8 @@ func (s *Store) deletePrivate(ctx context.Context, ref objectdb.Ref, sn objectdb
 	return finished, nil
 }
 
-// deleteRecord deletes the record under its swap, then the view. out is nil where
-// the view can't be decoded: nothing can be ingested into it then.
+// deleteRecord deletes the record with a compare-and-swap, then deletes the view. out is nil if the view
+// cannot be decoded, in which case nothing can be ingested into it.
 func (s *Store) deleteRecord(ctx context.Context, ref objectdb.Ref, sn objectdb.Snapshot, pre *storage.Preconditions, out runtime.Object) (outcome, error) {
 	m, uri, err := s.mountFor(ref.Workspace, sn.Stamp.URI)
 	if err == nil {
@@ -140,8 +140,8 @@ func (s *Store) deleteRecord(ctx context.Context, ref objectdb.Ref, sn objectdb.
 		if err := s.ingest(ctx, m, uri.Key, ingestOptions{wait: true}); err != nil {
 			return finished, err
 		}
-		// The record may have been deleted, and the view with it, and be another
-		// object's by now, which nobody asked to delete.
+		// The record and its view may have been deleted and recreated as a different object, which this request
+		// must not delete.
 		if now, err := s.db.Look(ctx, ref); err != nil || now.There() && !sameUID(now.Obj, sn.Obj) {
 			return finished, errors.Join(err, s.db.DecodeInto(sn.Data, sn.Revision, out))
 		}
@@ -156,7 +156,7 @@ func (s *Store) deleteRecord(ctx context.Context, ref objectdb.Ref, sn objectdb.
 	var rev string
 	if commit != nil {
 		rev = commit.Rev
-	} else if latest, err := m.latestHead(ctx); err != nil { // it was gone already
+	} else if latest, err := m.latestHead(ctx); err != nil { // the record was already deleted
 		s.db.Disown(ctx, ref, it)
 		return finished, fmt.Errorf("delete %s: %w: %w", uri, atproto.ErrUnknownOutcome, err)
 	} else {
@@ -187,7 +187,7 @@ func (s *Store) finishDeletion(ctx context.Context, ref objectdb.Ref, m *mount, 
 			return finished, err
 		case now == nil:
 			return s.deletedByOthers(ctx, ref, m, uri, sn, pre, out)
-		case now.cid != "": // created again
+		case now.cid != "": // the record was recreated
 			_, err := s.db.DropIntent(ctx, ref, it)
 			return retryOr(err)
 		}
@@ -195,8 +195,8 @@ func (s *Store) finishDeletion(ctx context.Context, ref objectdb.Ref, m *mount, 
 	}
 }
 
-// deletedByOthers: the record is gone, and somebody else finished the deletion, or
-// gave it up. Its answer has a resourceVersion from after that.
+// deletedByOthers handles a deleted record whose intent another caller finished or dropped. The result has
+// a resourceVersion from after that point.
 func (s *Store) deletedByOthers(ctx context.Context, ref objectdb.Ref, m *mount, uri objectdb.URI, sn objectdb.Snapshot, pre *storage.Preconditions, out runtime.Object) (outcome, error) {
 	if err := s.ingest(ctx, m, uri.Key, ingestOptions{wait: true}); err != nil {
 		return finished, err
@@ -207,23 +207,21 @@ func (s *Store) deletedByOthers(ctx context.Context, ref objectdb.Ref, m *mount,
 		return finished, err
 	case now.There() && sameUID(now.Obj, sn.Obj):
 		return again, nil
-	case pre != nil && pre.ResourceVersion != nil: // a private write may have passed by
-		return finished, errors.New("perhaps another version than was demanded")
+	case pre != nil && pre.ResourceVersion != nil: // a private write may have bypassed the intent
+		return finished, errors.New("the deleted version may not match the resourceVersion precondition")
 	}
 	return finished, s.db.DecodeInto(sn.Data, now.Head, out)
 }
 
-// A record of a repository that is only read can't be deleted, so its object can't
-// be either: the record would appear again. Where nothing makes it appear, the
-// object goes alone and the record stays as it was. It is not detached: what makes
-// it appear some day is told so by somebody.
+// A record in a read-only repository cannot be deleted. If a default repository or a collection serves it,
+// its object cannot be deleted either, because it would reappear. Otherwise only the object is deleted. The
+// record is not marked as detached, because it can only reappear when a user asks for that.
 //
-// Whoever read the record before the view was deleted makes it again only if the
-// record's identity is still there, or if it appears by a collection that is not
-// closing (appear.go, rebuild.go).
+// An ingest that read the record before the view was deleted recreates the view only if the record's
+// identity still exists, or if a collection that is not closing serves the record (appear.go, rebuild.go).
 
-// viewAlone tells whether the object of a record goes without its record. The error
-// says why it can't go at all.
+// viewAlone reports whether the object is deleted without its record. It returns an error if the object
+// cannot be deleted at all.
 func (s *Store) viewAlone(ctx context.Context, ref objectdb.Ref, recordAt string) (bool, error) {
 	m, uri, err := s.mountFor(ref.Workspace, recordAt)
 	switch {
@@ -239,26 +237,28 @@ func (s *Store) viewAlone(ctx context.Context, ref objectdb.Ref, recordAt string
 			continue
 		}
 		if o.Default {
-			return false, fmt.Errorf("%w; it is the workspace's default, whose records appear by themselves: with spec.record.deletionPolicy Retain the object goes and its record stays", writable(o))
+			return false, fmt.Errorf("%w; it is the workspace's default, so its records appear automatically: set "+
+				"spec.record.deletionPolicy to Retain to delete the object and keep its record", writable(o))
 		}
 		c := o.collection(uri.Collection)
 		if c == nil {
 			continue
 		}
-		// Its deletion may not have come to this replica yet.
+		// This replica may not have observed the collection's deletion yet.
 		closing, err := s.db.Closing(ctx, ref.Workspace, c.Owner.Name, c.Owner.UID)
 		if err != nil {
 			return false, err
 		}
 		if !closing {
-			return false, fmt.Errorf("%w; %s %q makes its records appear: delete that, or, with spec.record.deletionPolicy Retain, this object goes and its record stays", writable(o), c.Owner.Kind, c.Owner.Name)
+			return false, fmt.Errorf("%w; %s %q makes its records appear: delete that collection, or set "+
+				"spec.record.deletionPolicy to Retain to delete this object and keep its record", writable(o), c.Owner.Kind, c.Owner.Name)
 		}
 	}
 	return true, nil
 }
 
-// mayTerminate refuses a deletion that could not end, before the object's finalizers
-// undo what it stands for.
+// mayTerminate rejects a deletion that could not complete, before finalizers release the object's
+// resources.
 func (u *update) mayTerminate(ctx context.Context, sn objectdb.Snapshot, obj runtime.Object) error {
 	was, err := meta.Accessor(sn.Obj)
 	if err != nil {
@@ -273,7 +273,7 @@ func (u *update) mayTerminate(ctx context.Context, sn objectdb.Snapshot, obj run
 		return nil
 	}
 	if _, err = u.viewAlone(ctx, u.ref, sn.Stamp.URI); errors.Is(err, ErrNotMounted) {
-		return nil // it may be by the time that the finalizers are gone
+		return nil // the repository may be mounted by the time the finalizers are removed
 	}
 	return err
 }

@@ -168,7 +168,7 @@ func TestTakeOverOfAFollowedRecord(t *testing.T) {
 		t.Fatal(err)
 	}
 	second.release()
-	if got := ended(t, "the creation", made); got.err == nil || !strings.Contains(got.err.Error(), `served as "p" already`) {
+	if got := ended(t, "the creation", made); got.err == nil || !strings.Contains(got.err.Error(), `already served as "p"`) {
 		t.Errorf("%+v, %v", got.obj, got.err)
 	}
 	if obj, _ := r.shown("p"); obj == nil || obj.Spec.Text == "other" {

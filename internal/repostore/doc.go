@@ -1,55 +1,53 @@
-// Package repostore is a storage.Interface of Kubernetes whose content is an
-// atproto repository.
+// Package repostore implements the Kubernetes storage.Interface on top of atproto repositories.
 //
-// Of each object etcd has the view: the whole object, stamped with the CID and the rev of the
-// record that it shows (a rev is the revision of a repository; it rises). A client's reads and
-// watches are of the views. Ingest brings them up to the records.
+// For each object, etcd stores a view: the whole object, stamped with the CID and rev of the record that it
+// reflects. A rev is a repository revision, and increases with each commit. Reads and watches are served
+// from the views. Ingest updates the views to match the records.
 //
-// The life of one PATCH (update.go, public.go):
+// A PATCH takes these steps (update.go, public.go):
 //
-//  1. GuaranteedUpdate reads the view and calls the client's function on it.
-//  2. Labels, status and the like are in no record: a private write ends here, with one
-//     transaction in etcd. A change of what the record declares is a public write.
-//  3. TakeIntent locks the record, by a key in etcd that holds all that is needed to finish
-//     the write, so that anybody can if its owner dies.
-//  4. put sends putRecord, which fails if the record isn't the one that the view shows.
-//  5. writeView writes the view and ends the intent, in one transaction. The watch cache
-//     sees it as any object of etcd, and tells the watchers.
-//  6. The event of the own commit comes back, and finds the view up to date.
+//  1. GuaranteedUpdate reads the view and calls the caller's update function on it.
+//  2. A private write, such as a change to labels or status, ends here with one etcd transaction. A public
+//     write, which changes the record's declaration, continues.
+//  3. TakeIntent locks the record with an etcd key. The key contains everything needed to finish the write,
+//     so any replica can finish it if its owner crashes.
+//  4. put sends putRecord, which fails unless the record still matches the view.
+//  5. writeView writes the view and deletes the intent in one transaction. The watch cache sees an ordinary
+//     etcd change and notifies watchers.
+//  6. The event for the commit arrives and finds the view up to date.
 //
-// If step 4 loses, the record is ingested, and the write begins again with step 1.
+// If step 4 conflicts, the record is ingested and the write restarts at step 1.
 //
-// The package in the order of reading:
+// Suggested reading order:
 //
-//   - objectdb: what lies in etcd, and the transactions that write it
-//   - mapping: records from objects, and objects from records
-//   - hub.go, store.go, decorator.go: one process, one kind, and what lies over them
-//   - update.go, create.go, delete.go, public.go, outrun.go: the write path
-//   - backlog: what is still to be done for a repository
-//   - mounts.go, mount.go, mountloop.go: repositories at work
-//   - ingest.go, settle.go, appear.go, rebuild.go: bringing a view up to its record
-//   - read.go, barrier.go, resync.go: the read path, and how far a repository is ingested
-//   - collection.go, room.go, members.go: which records appear
-//   - publisher.go: observed status on its way to the record
+//   - objectdb: the data in etcd, and the transactions that write it
+//   - mapping: conversion between objects and records
+//   - hub.go, store.go, decorator.go: per-process state, per-kind storage, and its wrappers
+//   - update.go, create.go, delete.go, public.go, conflict.go: the write path
+//   - backlog: pending work for a repository
+//   - mounts.go, mount.go, mountloop.go: mounted repositories
+//   - ingest.go, settle.go, appear.go, rebuild.go: updating a view from its record
+//   - read.go, barrier.go, resync.go: the read path, and ingest progress
+//   - collection.go, quota.go, members.go: which records appear as objects
+//   - publisher.go: writing the observed status to the record
 //   - executor.go, hold.go: second installations, and repositories that were rolled back
-//   - errors.go: the sentinels, and the one map from them to API errors
+//   - errors.go: sentinel errors and their mapping to API errors
 //
-// Invariants, each stated again where it is kept:
+// The code refers to these invariants where it enforces them:
 //
-//	I1  A public write changes the view only after its put won its swap.
-//	I2  Every transaction on a view compares the record's intent key: while an
-//	    intent is open only its settlement touches the view, or a private write,
-//	    once the owner can't acknowledge its write any more.
-//	I3  A writer knows its success by the nonce of its intent, never by a CID: the same CID comes
-//	    again when content changes back.
-//	I4  An intent is settled by whoever reads the intent first and the record
-//	    after.
-//	I5  An ingest makes an object only if no view of its record was deleted since it
-//	    read the record (by the fence, a key of the repository).
-//	I6  A view's rev never goes back.
-//	I7  A consistent read returns nothing older than the repository was when the
-//	    read began, or fails.
+//   - I1: A public write changes the view only after its put passes the compare-and-swap.
+//   - I2: Every transaction on a view compares the record's intent key. While an intent is open, only its
+//     settlement may change the view. A private write may also do so once the owner can no longer
+//     acknowledge its write.
+//   - I3: A writer recognizes its success by the nonce of its intent, never by a CID, because a CID recurs
+//     when content is reverted.
+//   - I4: Settlement reads the intent first and the record second.
+//   - I5: An ingest creates an object only if no view of the record was deleted since the ingest read the
+//     record. The fence, a per-repository key, enforces this.
+//   - I6: A view's rev never decreases.
+//   - I7: A consistent read either fails or returns data at least as new as the repository was when the
+//     read began.
 //
-// TestSchedules runs two replicas, clients, an editor and crashes in the order that a
-// seed chooses, and holds the histories of etcd and of the repository against these.
+// TestSchedules interleaves two replicas, clients, an external editor and crashes in a seeded order, and
+// checks the histories of etcd and the repository against these invariants.
 package repostore

@@ -22,47 +22,44 @@ import (
 	"socialweb.computer/infra-apiserver/internal/repostore/objectdb"
 )
 
-// The sentinels of this package, beside those of package atproto and the
-// storage errors of k8s.io/apiserver.
+// Sentinel errors. This package also returns errors from package atproto and storage errors from
+// k8s.io/apiserver.
 var (
-	// ErrContended: a write lost its swap or its lock too often.
-	ErrContended = errors.New("too many writes at once")
-	// ErrOvertaken: the put stands, or may, but this write couldn't finish it: others
-	// settled or changed the object before, or etcd failed. The caller must read.
+	// ErrContended means that a write failed its compare-and-swap or lost the lock too many times.
+	ErrContended = errors.New("too many concurrent writes")
+	// ErrOvertaken means that the put was or may have been committed, but the write could not finish: another
+	// caller settled or changed the object first, or etcd failed. The caller must reread the object.
 	ErrOvertaken = errors.New("written, but not confirmed")
-	// ErrBusy: another write of this record is in flight.
+	// ErrBusy means that another write to this record is in flight.
 	ErrBusy = errors.New("a write of this record is in flight")
-	// ErrNotMounted: the object's repository is not (yet) served by this process.
+	// ErrNotMounted means that this process does not currently serve the object's repository.
 	ErrNotMounted = errors.New("repository not mounted")
-	// ErrWentBack: the PDS shows the repository as it was before something that was
-	// read of it already: it was restored from a backup, or answers from an old
-	// copy. The repository's next commit, whose rev is later than all, heals it.
-	ErrWentBack = errors.New("the repository went back behind what was read of it; its next commit will be read again")
-	// ErrAccess: the repository's access does not allow this.
-	ErrAccess = errors.New("access does not allow it")
-	// ErrRecordInvalid: the record is not valid and a write would replace what it
-	// holds.
+	// ErrWentBack means that the PDS returned an older state than was already read, because it was restored
+	// from a backup or serves a stale copy. The repository's next commit has a higher rev and clears the error.
+	ErrWentBack = errors.New("the repository was rolled back to an earlier revision; reading resumes with its next commit")
+	// ErrAccess means that the repository's access level does not allow the operation.
+	ErrAccess = errors.New("insufficient repository access")
+	// ErrRecordInvalid means that a write would overwrite the contents of an invalid record.
 	ErrRecordInvalid = errors.New("the record is not valid")
-	// ErrDeclarationFrozen: the record is gone and the object is terminating.
-	ErrDeclarationFrozen = errors.New("the record was deleted, the declaration can't change any more")
+	// ErrDeclarationFrozen means that the record was deleted and the object is terminating.
+	ErrDeclarationFrozen = errors.New("the record was deleted, so the declaration can no longer change")
 	// ErrOnHold means that the declaration cannot change until the object is resumed.
 	ErrOnHold = errors.New("the deployment is on hold because its repository was rolled back: run `kubectl infra resume` first")
-	// ErrNoSuchRepo: spec.record names a repository that the workspace lacks.
+	// ErrNoSuchRepo means that spec.record references a repository that is not in the workspace.
 	ErrNoSuchRepo = errors.New("no such AtprotoRepo in this workspace")
-	// ErrNoSuchRecord: spec.record.uri names a record that does not exist.
+	// ErrNoSuchRecord means that spec.record.uri references a record that does not exist.
 	ErrNoSuchRecord = errors.New("no such record")
-	// ErrDetachedExists: the object's record exists, unbound or retained, and is
-	// served by no object.
-	ErrDetachedExists = errors.New("the record exists already, detached")
-	// ErrBinding: spec.record asks for what can't be.
+	// ErrDetachedExists means that the record exists without an object, because it was unbound or retained.
+	ErrDetachedExists = errors.New("the record already exists and is detached")
+	// ErrBinding means that the binding in spec.record cannot be satisfied.
 	ErrBinding = errors.New("the record can't be bound")
-	// ErrTTL: a record can't vanish by a lease.
+	// ErrTTL means that a TTL was requested. An etcd lease cannot expire a record.
 	ErrTTL = errors.New("a time to live is not supported for objects that are records")
 )
 
-// afterPut is what a client is told of err, which came after a write of a record that is
-// committed, or may be: never that nothing was written. What is over etcd's limit stays
-// that, for the object has to become smaller first.
+// afterPut wraps an error that occurred after a record write was or may have been committed, so that the
+// client does not assume that nothing was written. ErrOverLimit is returned unchanged, because the client
+// must shrink the object first.
 func afterPut(verb string, uri objectdb.URI, err error) error {
 	if err == nil || errors.Is(err, ErrOvertaken) || errors.Is(err, objectdb.ErrOverLimit) {
 		return err
@@ -70,25 +67,24 @@ func afterPut(verb string, uri objectdb.URI, err error) error {
 	return fmt.Errorf("%s %s: %w: %w", verb, uri, ErrOvertaken, err)
 }
 
-// retryAfter is what we ask of clients where nothing better is known.
+// retryAfter is the default retry delay suggested to clients.
 const retryAfter = time.Second
 
-// ToAPIError is the one map from what can go wrong below to what a client of the
-// API is told. name is the object's; errors that are API or storage errors
-// already pass.
+// ToAPIError converts an internal error to the API error for the named object. API errors and storage
+// errors are returned unchanged.
 func ToAPIError(err error, gr schema.GroupResource, name string) error {
 	var status apierrors.APIStatus
 	var storageErr *storage.StorageError
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, ErrOvertaken): // whatever came after it, the put stands
+	case errors.Is(err, ErrOvertaken): // takes precedence, because the put may be committed
 		return apierrors.NewTimeoutError(err.Error(), seconds(retryAfter))
 	case errors.As(err, &status), errors.As(err, &storageErr), storage.IsInternalError(err):
 		return err
-	case errors.Is(err, context.Canceled) && !errors.Is(err, errStopping): // the client has gone
+	case errors.Is(err, context.Canceled) && !errors.Is(err, errStopping): // the client disconnected
 		return err
-	case errors.Is(err, ErrContended): // nothing was written, and nothing is wrong with it
+	case errors.Is(err, ErrContended): // the request is valid, and nothing was written
 		return apierrors.NewTooManyRequests(err.Error(), seconds(retryAfter))
 	case errors.Is(err, atproto.ErrInvalidSwap), errors.Is(err, ErrRecordInvalid), errors.Is(err, ErrDeclarationFrozen), errors.Is(err, ErrOnHold):
 		return apierrors.NewConflict(gr, name, err)
@@ -110,7 +106,7 @@ func ToAPIError(err error, gr schema.GroupResource, name string) error {
 		errors.Is(err, atproto.ErrInvalidRecord):
 		return unprocessable(gr, name, fieldOf(err), err)
 	default:
-		// The PDS or etcd: not the object's fault, so never a 404, and worth a retry.
+		// The PDS or etcd failed. Return a retryable error, never a 404.
 		return unavailable(err)
 	}
 }
@@ -123,7 +119,7 @@ func unavailable(err error) error {
 	return e
 }
 
-// fieldOf is the field that a refused binding or record is about.
+// fieldOf returns the field path to report for a rejected binding or record.
 func fieldOf(err error) string {
 	switch {
 	case errors.Is(err, ErrNoSuchRepo):
@@ -148,13 +144,12 @@ func unprocessable(gr schema.GroupResource, name, field string, err error) error
 
 type onceKey struct{}
 
-// Once returns a context of a request that does something else when it is sent again: a
-// JSON Patch that appends appends twice.
+// Once marks the request as not idempotent. For example, a JSON Patch that appends to a list appends twice
+// if it is resent.
 func Once(ctx context.Context) context.Context { return context.WithValue(ctx, onceKey{}, true) }
 
-// notAgain is what a client is told of a write that failed: whoever reads Retry-After
-// sends the request again without asking anybody (client-go does, whatever the verb), so
-// what may stand already, and would be done twice, has none.
+// notAgain removes Retry-After from the timeout error of a non-idempotent write. Clients such as client-go
+// automatically resend any request that gets Retry-After, which could apply the write twice.
 func notAgain(ctx context.Context, obj runtime.Object, err error) error {
 	var status *apierrors.StatusError
 	if !errors.As(err, &status) || status.ErrStatus.Details == nil || !apierrors.IsTimeout(err) || !once(ctx, obj) {
@@ -165,8 +160,8 @@ func notAgain(ctx context.Context, obj runtime.Object, err error) error {
 	return out
 }
 
-// once tells whether a write would do something else the second time. Another creation
-// by generateName makes another object. obj is nil for what creates nothing.
+// once reports whether a write is not idempotent, such as a create with generateName. obj is nil unless the
+// write is a create.
 func once(ctx context.Context, obj runtime.Object) bool {
 	if ctx.Value(onceKey{}) != nil {
 		return true
@@ -178,9 +173,9 @@ func once(ctx context.Context, obj runtime.Object) bool {
 	return err == nil && m.GetGenerateName() != ""
 }
 
-// unanswered is err, of a transaction that is a whole write: its outcome is unknown
-// where etcd may have committed it all the same. An intent's is not told so, for
-// without its put it does nothing.
+// unanswered marks err as an unknown outcome if etcd may have committed the transaction. Use it for
+// transactions that make up a whole write. Taking an intent does not need it, because an intent has no
+// effect without its put.
 func unanswered(err error) error {
 	if !maybeCommitted(err) {
 		return err
@@ -188,14 +183,14 @@ func unanswered(err error) error {
 	return fmt.Errorf("%w: %w", atproto.ErrUnknownOutcome, err)
 }
 
-// maybeCommitted tells whether etcd may have committed a transaction that failed with
-// err. What it refused, and what never reached it, it has not.
+// maybeCommitted reports whether etcd may have committed a transaction that failed with err. It returns
+// false if etcd rejected or never received the transaction.
 func maybeCommitted(err error) bool {
 	var told rpctypes.EtcdError
 	if errors.As(err, &told) {
 		switch {
 		case errors.Is(err, rpctypes.ErrTimeout), errors.Is(err, rpctypes.ErrTimeoutDueToLeaderFail), errors.Is(err, rpctypes.ErrLeaderChanged),
-			errors.Is(err, rpctypes.ErrTimeoutDueToConnectionLost), errors.Is(err, rpctypes.ErrStopped): // proposed, and not seen applied
+			errors.Is(err, rpctypes.ErrTimeoutDueToConnectionLost), errors.Is(err, rpctypes.ErrStopped): // proposed, but not confirmed
 			return true
 		}
 		return false
@@ -205,7 +200,7 @@ func maybeCommitted(err error) bool {
 		return false
 	}
 	switch s.Code() {
-	case codes.Unavailable: // the connection went, or there was none
+	case codes.Unavailable: // the connection was lost or never established
 		return !strings.Contains(s.Message(), "while dialing") && !strings.Contains(s.Message(), "handshake failed")
 	case codes.Unknown, codes.Internal, codes.Canceled, codes.DeadlineExceeded:
 		return true
@@ -214,17 +209,15 @@ func maybeCommitted(err error) bool {
 	}
 }
 
-// overLimitError is what a client is told of ErrOverLimit: a 413, in which the handlers of
-// patches and updates see etcd's refusal as well (isTooLargeError in
-// k8s.io/apiserver/pkg/endpoints/handlers). They try once more without managedFields
-// then, as with every other kind: who manages what must not keep an object from being
-// changed.
+// overLimitError is the API error for ErrOverLimit. It is a 413 that the patch and update handlers also
+// recognize as etcd's size error (isTooLargeError in k8s.io/apiserver/pkg/endpoints/handlers). They then
+// retry without managedFields, as for any other kind, so that field ownership data cannot block an update.
 type overLimitError struct{ *apierrors.StatusError }
 
-// GRPCStatus is how etcd's client tells of a message that is too large.
+// GRPCStatus returns the status that the etcd client uses for an oversized message.
 func (overLimitError) GRPCStatus() *status.Status {
 	return status.New(codes.ResourceExhausted, "trying to send message larger than max")
 }
 
-// Unwrap is the 413 alone.
+// Unwrap returns the underlying 413 error.
 func (e overLimitError) Unwrap() error { return e.StatusError }

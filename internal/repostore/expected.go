@@ -84,10 +84,10 @@ func (h *Hub) barrierExpected(ctx context.Context, r ExpectedRepo) error {
 // staleOr is a warning where the owner prefers a stale answer to none.
 func (r ExpectedRepo) staleOr(ctx context.Context) error {
 	if r.StaleReads && ctx.Err() == nil {
-		warning.AddWarning(ctx, "", fmt.Sprintf("AtprotoRepo %q is unavailable; this answer shows it as it was last seen", r.Name))
+		warning.AddWarning(ctx, "", fmt.Sprintf("AtprotoRepo %q is unavailable; this response shows it as it was last seen", r.Name))
 		return nil
 	}
-	return fmt.Errorf("AtprotoRepo %q (%s): %w: %s; its spec.staleReads Allow, or spec.access None, lets reads go on without it",
+	return fmt.Errorf("AtprotoRepo %q (%s): %w: %s; to read without it, set its spec.staleReads to Allow or spec.access to None",
 		r.Name, r.DID, ErrNotMounted, r.Reason)
 }
 
@@ -121,7 +121,7 @@ func (h *Hub) noRepo(ctx context.Context, workspace, name string) error {
 	case !found:
 		return fmt.Errorf("%w: %q", ErrNoSuchRepo, name)
 	}
-	return fmt.Errorf("%w: AtprotoRepo %q is not ready yet: its conditions say why", ErrNotMounted, name)
+	return fmt.Errorf("%w: AtprotoRepo %q is not ready yet: see its conditions", ErrNotMounted, name)
 }
 
 // ExpectDefault tells whether an AtprotoRepo, mounted or not, is to be the default
@@ -195,7 +195,7 @@ func (s *Store) notLost(ctx context.Context, ref objectdb.Ref) error {
 		}
 		for _, id := range ids {
 			if id.Name == ref.Name {
-				return fmt.Errorf("%w: %s, and the view of %q was lost: it comes back once its record is read", ErrNotMounted, r.why, ref.Name)
+				return fmt.Errorf("%w: %s, and the view of %q was lost: it will be restored when its record is read", ErrNotMounted, r.why, ref.Name)
 			}
 		}
 	}

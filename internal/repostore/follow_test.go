@@ -37,7 +37,7 @@ func TestFollowingWarns(t *testing.T) {
 			if err := f(&heard); err != nil {
 				t.Fatalf("%s: %v", what, err)
 			}
-			if got := strings.Contains(strings.Join(heard.all, ""), "its declaration replaced"); got != warned {
+			if got := strings.Contains(strings.Join(heard.all, ""), "record's declaration replaced"); got != warned {
 				t.Errorf("%s of %q: warnings %q", what, text, heard.all)
 			}
 		}

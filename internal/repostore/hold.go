@@ -110,7 +110,7 @@ func (h *Hub) Sync(ctx context.Context, workspace, name string) error {
 // wentBack handles a record that is older than its view. An object with guests is put on hold and
 // stays readable, so that logins keep working. Any other is unavailable until the next commit.
 func (s *Store) wentBack(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, p *proof) error {
-	wentBack := fmt.Errorf("%s at rev %s, seen at rev %s: %w", uri, p.rev, sn.Stamp.Rev, ErrWentBack)
+	wentBack := fmt.Errorf("%s at rev %s, previously seen at rev %s: %w", uri, p.rev, sn.Stamp.Rev, ErrWentBack)
 	m.answered("", wentBack)
 	if sn.Intent != nil || s.hub.safeguards == nil || sn.Stamp.Orphaned() {
 		return wentBack

@@ -174,7 +174,7 @@ func (h *Hub) SetMountsLoaded() {
 // Run drives the repositories until ctx ends, and returns when all has stopped.
 func (h *Hub) Run(ctx context.Context) error {
 	if h.running.Swap(true) {
-		return errors.New("the hub runs already")
+		return errors.New("the hub is already running")
 	}
 	h.mu.Lock()
 	h.base = ctx

@@ -15,26 +15,24 @@ import (
 	"socialweb.computer/infra-apiserver/internal/repostore/objectdb"
 )
 
-// ingestOptions say why a record is ingested.
+// ingestOptions configures one ingest.
 type ingestOptions struct {
-	// reach is the rev that the view has to reach: it is done without asking the
-	// PDS when the view has come so far (an own write that comes back).
+	// reach is the rev that the view must reach. If it already has, as with the event for this server's own
+	// write, the PDS is not called.
 	reach string
 	// wait waits for a write in flight instead of failing with ErrBusy.
 	wait bool
-	// object, where set, is the object whose open intent is to be settled.
+	// object, if set, is the object whose open intent should be settled.
 	object *objectdb.Ref
-	// lost, where set, is the write that an edit made elsewhere won against.
+	// lost, if set, is the write that lost to an external edit.
 	lost *lostWrite
 }
 
-// errInFlight: a write of this record is in flight and the view shows what the
-// record still is.
+// errInFlight means that a write to this record is in flight and the view still matches the record.
 var errInFlight = errors.New("nothing to ingest yet")
 
-// ingest brings the view of one record up to the record. It is idempotent and
-// may run on any replica at any time. The order is the heart of it: fence, view
-// and intent are read first, the record after (I4, I5).
+// ingest updates the view of one record to match the record. It is idempotent and may run on any replica at
+// any time. Correctness depends on reading the fence, view and intent before the record (I4, I5).
 func (s *Store) ingest(ctx context.Context, m *mount, key atproto.Key, o ingestOptions) (err error) {
 	ctx, span := m.recordSpan(ctx, "ingest", key)
 	defer func() { span.End(kindOf(err)) }()
@@ -47,7 +45,7 @@ func (s *Store) ingest(ctx context.Context, m *mount, key atproto.Key, o ingestO
 			return nil
 		case errors.Is(err, objectdb.ErrMoved):
 			moved++
-		case errors.Is(err, ErrBusy) && o.wait: // ends with ctx, or with the intent's term
+		case errors.Is(err, ErrBusy) && o.wait: // bounded by ctx and the intent's deadline
 		default:
 			return err
 		}
@@ -56,7 +54,7 @@ func (s *Store) ingest(ctx context.Context, m *mount, key atproto.Key, o ingestO
 			return err
 		}
 	}
-	return fmt.Errorf("ingest of %s: something changed at each of %d tries: %w", uri, attempts, ErrBusy)
+	return fmt.Errorf("ingest of %s: all %d attempts conflicted with concurrent changes: %w", uri, attempts, ErrBusy)
 }
 
 func (s *Store) ingestOnce(ctx context.Context, m *mount, uri objectdb.URI, o ingestOptions, proved **proof) error {
@@ -104,11 +102,11 @@ func (s *Store) ingestOnce(ctx context.Context, m *mount, uri objectdb.URI, o in
 	return s.bringUp(ctx, m, ref, uri, sn, rec, commit.Rev, o)
 }
 
-// ingestElsewhere handles a record whose name belongs to an object that has
-// another record, or none.
+// ingestElsewhere handles a record whose name is used by an object that has a different record or no
+// record.
 func (s *Store) ingestElsewhere(ctx context.Context, m *mount, uri objectdb.URI, ref objectdb.Ref, sn objectdb.Snapshot) error {
 	if sn.Identity != nil {
-		return objectdb.ErrMoved // bound by another name since the first look
+		return objectdb.ErrMoved // bound under another name since the first read
 	}
 	rec, commit, err := m.Repo.ProveRecord(ctx, uri.Key)
 	m.answered(commit.Rev, err)
@@ -129,7 +127,7 @@ func (s *Store) ingestElsewhere(ctx context.Context, m *mount, uri objectdb.URI,
 	return nil
 }
 
-// bringUp makes the view what the record is. No intent is open.
+// bringUp makes the view match the record. No intent may be open.
 func (s *Store) bringUp(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rec *atproto.Record, rev string, o ingestOptions) error {
 	g := sn.GuardFor(uri)
 	switch hold, err := s.mustHold(ctx, m, sn, rec, rev, o); {
@@ -154,7 +152,7 @@ func (s *Store) bringUp(ctx context.Context, m *mount, ref objectdb.Ref, uri obj
 		g.Also = s.db.Creation(ref.Workspace, uri, sn, rev)
 		return s.appeared(ctx, m, ref, uri, sn, rec, rev, g)
 	case sn.Stamp.Orphaned():
-		m.deferKey(uri.Key) // re-created elsewhere: served once the old object is gone
+		m.deferKey(uri.Key) // recreated externally; served after the old object is deleted
 		return nil
 	case sn.Stamp.CID == rec.CID:
 		return s.sameAgain(ctx, ref, uri, sn, rev, o)
@@ -162,8 +160,8 @@ func (s *Store) bringUp(ctx context.Context, m *mount, ref objectdb.Ref, uri obj
 	return s.editedElsewhere(ctx, ref, sn, rec, rev, g, o)
 }
 
-// sameAgain: the record is what the view shows, at a later rev. If it changed
-// between, an ingest that read the state between is stopped by the horizon.
+// sameAgain handles a record that matches the view at a later rev. It raises the watermark to stop any
+// ingest that read an intermediate state.
 func (s *Store) sameAgain(ctx context.Context, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rev string, o ingestOptions) error {
 	if o.reach <= max(sn.Stamp.Rev, sn.Horizon) {
 		return nil
@@ -171,8 +169,8 @@ func (s *Store) sameAgain(ctx context.Context, ref objectdb.Ref, uri objectdb.UR
 	return s.db.RaiseOver(ctx, ref, uri.DID, sn, rev)
 }
 
-// stillAbsent: a record came and went, and no object shows it. An ingest that read
-// it between is stopped by the horizon, unless a deletion's fence has done that.
+// stillAbsent handles a record that was created and deleted and has no object. It raises the watermark to
+// stop any ingest that read the record in between, unless the fence already does.
 func (s *Store) stillAbsent(ctx context.Context, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rev string, o ingestOptions) error {
 	if o.reach <= max(sn.Deleted, sn.Horizon) {
 		return nil
@@ -180,8 +178,8 @@ func (s *Store) stillAbsent(ctx context.Context, ref objectdb.Ref, uri objectdb.
 	return s.db.RaiseOver(ctx, ref, uri.DID, sn, rev)
 }
 
-// deletedElsewhere: without finalizers the object goes; with them it terminates,
-// its record gone and its declaration frozen.
+// deletedElsewhere handles an externally deleted record. An object without finalizers is deleted. An object
+// with finalizers starts terminating, with its declaration frozen.
 func (s *Store) deletedElsewhere(ctx context.Context, ref objectdb.Ref, sn objectdb.Snapshot, rev string, g objectdb.Guard) error {
 	accessor, err := meta.Accessor(sn.Obj)
 	if err != nil {
@@ -205,8 +203,8 @@ func (s *Store) deletedElsewhere(ctx context.Context, ref objectdb.Ref, sn objec
 	return s.db.PutView(ctx, ref, sn.View, sn.Obj, st, g, nil)
 }
 
-// editedElsewhere: the record's declaration becomes the object's; all else of the
-// object stays.
+// editedElsewhere copies an externally edited record's declaration to the object and keeps the other
+// fields.
 func (s *Store) editedElsewhere(ctx context.Context, ref objectdb.Ref, sn objectdb.Snapshot, rec *atproto.Record, rev string, g objectdb.Guard, o ingestOptions) error {
 	obj, st, err := s.edited(sn, rec, rev, o)
 	if err != nil {
@@ -219,7 +217,7 @@ func (s *Store) editedElsewhere(ctx context.Context, ref objectdb.Ref, sn object
 	return s.db.PutView(ctx, ref, sn.View, obj, st, g, nil)
 }
 
-// edited is sn's object as the record at rev declares it.
+// edited returns sn's object and stamp, updated from the record at rev.
 func (s *Store) edited(sn objectdb.Snapshot, rec *atproto.Record, rev string, o ingestOptions) (runtime.Object, objectdb.Stamp, error) {
 	before, err := s.translate.Declaration(sn.Obj)
 	if err != nil {
@@ -253,7 +251,7 @@ func (s *Store) edited(sn objectdb.Snapshot, rec *atproto.Record, rev string, o 
 	return obj, st, err
 }
 
-// forgetDetached ends the memory of a detached record that is gone.
+// forgetDetached removes the detached marker of a deleted record.
 func (s *Store) forgetDetached(ctx context.Context, ws string, uri objectdb.URI) error {
 	detached, err := s.db.IsDetached(ctx, ws, uri)
 	if err != nil || !detached {
@@ -262,19 +260,18 @@ func (s *Store) forgetDetached(ctx context.Context, ws string, uri objectdb.URI)
 	return s.db.Attach(ctx, ws, uri)
 }
 
-// proof is what the PDS proved of a record in the course of an ingest, and what was
-// read before.
+// proof is the record state that the PDS proved during an ingest, with the snapshot that was read before
+// it.
 type proof struct {
 	before objectdb.Snapshot
 	rec    *atproto.Record
 	rev    string
 }
 
-// holds tells whether the proof, which was read before sn, is as good for it. An object
-// whose status is written more often than the PDS can be asked would never come up to
-// its record otherwise. So it holds where nothing has changed but the private part: the
-// view is there and shows the record as it was, no intent is open, and the horizon
-// stands. What the record was at a later rev than the view's, the view may become.
+// holds reports whether the proof is still usable for the later snapshot sn. Without this reuse, an object
+// whose status changes faster than the PDS responds would never catch up with its record. The proof is
+// usable if it is newer than the view and only the private part has changed: the view exists and reflects
+// the same record state, no intent is open, and the watermark is unchanged.
 func (p *proof) holds(sn objectdb.Snapshot) bool {
 	return p != nil && p.before.There() && sn.There() && p.before.Intent == nil && sn.Intent == nil &&
 		p.before.Stamp.URI == sn.Stamp.URI && p.before.Stamp.CID == sn.Stamp.CID && p.before.Stamp.Rev == sn.Stamp.Rev &&

@@ -51,7 +51,7 @@ type mount struct {
 	conflicts map[string]string // URI → the name that is taken
 	deferred  map[atproto.Key]bool
 	collected map[string]*collected       // by NSID
-	beyond    map[string]*backlog.Waiting // by NSID: see room.go
+	beyond    map[string]*backlog.Waiting // by NSID: see quota.go
 }
 
 func newMount(h *Hub, r MountedRepo) *mount {

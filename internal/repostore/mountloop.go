@@ -119,7 +119,7 @@ func (m *mount) run() {
 		}
 		if err == nil {
 			if told {
-				logger.Info("Ingest goes on")
+				logger.Info("Ingest resumed")
 			}
 			away, told = later, false
 			if l.rests() {

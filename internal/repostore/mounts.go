@@ -251,9 +251,9 @@ func (h *Hub) Repository(workspace, name string, write bool) (atproto.Repo, erro
 	m := h.mountNamed(workspace, name)
 	switch {
 	case m == nil:
-		return nil, fmt.Errorf("AtprotoRepo %q: %w: its conditions say why", name, ErrNotMounted)
+		return nil, fmt.Errorf("AtprotoRepo %q: %w: see its conditions", name, ErrNotMounted)
 	case m.Access == AccessNone, write && m.Access != AccessReadWrite:
-		return nil, fmt.Errorf("%w: the access granted to AtprotoRepo %q is %s: its conditions say what is missing", ErrAccess, name, m.Access)
+		return nil, fmt.Errorf("%w: the access granted to AtprotoRepo %q is %s: see its conditions", ErrAccess, name, m.Access)
 	}
 	return m.marketWriter(), nil
 }

@@ -13,26 +13,26 @@ import (
 	"socialweb.computer/infra-apiserver/internal/repostore/objectdb"
 )
 
-// What becomes of a public write (public.go) where somebody else was at work meanwhile.
+// This file handles public writes (public.go) that race with another writer.
 
-// giveUp ends an intent whose put wrote nothing. held is false where somebody had
-// settled it before: others may have put the very bytes, and then its private part
-// stands (done and err say what became of it).
+// giveUp drops an intent whose put wrote nothing. held is false if another caller settled the intent first.
+// If another writer put identical bytes, the write's private part may then be persisted; done and err
+// report the result.
 func (s *Store) giveUp(ctx context.Context, w publicWrite, it *objectdb.Intent, out runtime.Object) (done outcome, held bool, err error) {
 	held, err = s.db.DropIntent(ctx, w.ref, it)
 	if err != nil || held {
 		return finished, held, err
 	}
 	if w.op == objectdb.OpCreate {
-		// Its object may be there, and others have made its record.
+		// The object may exist, with a record that another writer created.
 		return finished, false, fmt.Errorf("%s %q: %w", s.db.Resource.Resource, w.ref.Name, ErrOvertaken)
 	}
 	done, err = s.overtaken(ctx, w, it, out)
 	return done, false, err
 }
 
-// lostSwap: the record is not what the view said. An ingest brings the view up;
-// it may find that this very write had been rolled forward by another.
+// lostSwap handles a put that failed because the record no longer matches the view. It ingests the record,
+// and may find that another caller rolled this write forward.
 func (s *Store) lostSwap(ctx context.Context, w publicWrite, it *objectdb.Intent, out runtime.Object) (outcome, error) {
 	s.hub.step(string(w.op) + ".lost-swap")
 	held, err := s.db.DropIntent(ctx, w.ref, it)
@@ -40,14 +40,14 @@ func (s *Store) lostSwap(ctx context.Context, w publicWrite, it *objectdb.Intent
 		return finished, err
 	}
 	done, err := s.afterLostSwap(ctx, w, it, held, out)
-	if !held { // somebody may have rolled it forward
+	if !held { // another caller may have rolled it forward
 		err = afterPut("put", w.uri, err)
 	}
 	return done, err
 }
 
-// afterLostSwap goes on with a write whose intent has ended, by itself or, where it
-// wasn't held, by others.
+// afterLostSwap continues a write after its intent was removed: by this write if held is true, otherwise by
+// another caller.
 func (s *Store) afterLostSwap(ctx context.Context, w publicWrite, it *objectdb.Intent, held bool, out runtime.Object) (outcome, error) {
 	o := ingestOptions{wait: true}
 	if w.op == objectdb.OpUpdate && held {
@@ -62,23 +62,23 @@ func (s *Store) afterLostSwap(ctx context.Context, w publicWrite, it *objectdb.I
 			return finished, err
 		}
 	}
-	// A create that was rolled forward all the same took somebody else's record for
-	// its own: it is not acknowledged.
+	// A create that was rolled forward despite the failed swap adopted another writer's record, so it is not
+	// acknowledged.
 	if held || w.op != objectdb.OpCreate {
 		if ok, err := s.mine(ctx, w.ref, it, out); ok || err != nil {
 			return finished, err
 		}
 	}
 	if !held {
-		// Rolled forward, for somebody had put the same bytes, and changed since; or
-		// given up. It can't be told as a conflict: its private part may stand.
+		// The intent was either dropped, or rolled forward on identical bytes and then overwritten. Do not report a
+		// conflict, because the private part may be persisted.
 		return finished, fmt.Errorf("%s %q: %w", s.db.Resource.Resource, w.ref.Name, ErrOvertaken)
 	}
 	return again, nil
 }
 
-// mine tells whether the view is this write's, or one that was made of it, by the
-// nonce (I3), and reads it.
+// mine reports whether this write produced the view or a predecessor, based on the nonce (I3). If so, it
+// decodes the view into out.
 func (s *Store) mine(ctx context.Context, ref objectdb.Ref, it *objectdb.Intent, out runtime.Object) (bool, error) {
 	sn, err := s.db.Look(ctx, ref)
 	if err != nil || !sn.There() || !sn.Stamp.Made(it.Nonce) {
@@ -87,8 +87,8 @@ func (s *Store) mine(ctx context.Context, ref objectdb.Ref, it *objectdb.Intent,
 	return true, s.db.DecodeInto(sn.Data, sn.Revision, out)
 }
 
-// overtaken: the put was committed, but the intent is gone: somebody rolled it
-// forward, or gave it up because it was held too long.
+// overtaken handles a committed put whose intent no longer exists, because another caller rolled it forward
+// or dropped it after it expired.
 func (s *Store) overtaken(ctx context.Context, w publicWrite, it *objectdb.Intent, out runtime.Object) (outcome, error) {
 	sn, err := s.db.Look(ctx, w.ref)
 	switch {
@@ -103,25 +103,24 @@ func (s *Store) overtaken(ctx context.Context, w publicWrite, it *objectdb.Inten
 	}
 }
 
-// A put that stands comes into the view at the rev of its commit. If the record was
-// changed back since to what the view shows, another replica's comparison may have
-// called that view up to date, for it looks at views and records alone: the horizon
-// has passed the put then, and the state that it made must not be shown any more
-// (I7). So each transaction that finishes a put compares the horizon, and where the
-// horizon has passed, the record is asked for: the write succeeds if it is still there.
+// A committed put is written to the view at the rev of its commit. If the record has since been reverted to
+// match the view, another replica's full resync may have declared the view up to date, because a resync
+// ignores intents. The watermark is then past the put, whose state must no longer be exposed (I7). Every
+// transaction that finishes a put therefore compares the watermark. If the watermark is past the put, the
+// record is reread, and the write succeeds only if the record still matches.
 //
-// The fence needs no compare there: while the intent is open, nobody else makes or
-// deletes this view, and no other object gets the record (I2).
+// The fence need not be compared: while the intent is open, no other writer creates or deletes this view,
+// and no other object can bind the record (I2).
 
-// fate is what became of a put that is known to have been committed.
+// fate is the state of a record after a put that is known to be committed.
 type fate struct {
-	cid     string // of the record, as of rev; "": there is none
+	cid     string // the record's CID at rev; empty if there is no record
 	rev     string
 	horizon int64
 }
 
-// fateOf tells how the put of it, committed at rev, stands now. It is nil where
-// somebody else has ended the intent, or the view was lost.
+// fateOf returns the current state of the record that the intent's put committed at rev. It returns nil if
+// another caller removed the intent or the view was lost.
 func (s *Store) fateOf(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI, it *objectdb.Intent, rev string) (*fate, error) {
 	_, sn, err := s.db.LookRecord(ctx, ref.Workspace, uri, &ref)
 	if err != nil {
@@ -142,17 +141,16 @@ func (s *Store) fateOf(ctx context.Context, m *mount, ref objectdb.Ref, uri obje
 	return &fate{cid: cidIn(rec), rev: commit.Rev, horizon: sn.HorizonRevision}, nil
 }
 
-// lostWrite is a write that an edit made elsewhere won against. The ingest that
-// brings the edit in says so in condition SyncConflict.
+// lostWrite is a write that lost to an external edit. The ingest of that edit reports it in the
+// SyncConflict condition.
 type lostWrite struct {
-	// base is the resourceVersion that it was decided on.
+	// base is the resourceVersion that the write was based on.
 	base string
 }
 
-// tellLost says so where another ingest has brought the edit in, between the end of
-// the write's intent and its own ingest, and knew nothing of the write. It is nothing
-// to be told once a write of the API has changed the record since, which would have
-// cleared the condition, or where the edit was no change of the declaration.
+// tellLost sets the SyncConflict condition if another ingest, unaware of the write, applied the edit after
+// the intent was dropped and before the write's own ingest. It does nothing if an API write has changed the
+// record since, which would have cleared the condition, or if the edit did not change the declaration.
 func (s *Store) tellLost(ctx context.Context, w publicWrite, lost *lostWrite) error {
 	before, err := s.translate.Declaration(w.base.Obj)
 	if err != nil {
@@ -173,7 +171,7 @@ func (s *Store) tellLost(ctx context.Context, w publicWrite, lost *lostWrite) er
 			return nil
 		}
 		if now := meta.FindStatusCondition(*conditions, c.Type); now != nil && now.Message == c.Message {
-			return nil // its own ingest did
+			return nil // the write's own ingest set the condition
 		}
 		after, err := s.translate.Declaration(sn.Obj)
 		if err != nil || bytes.Equal(before, after) {
@@ -187,7 +185,7 @@ func (s *Store) tellLost(ctx context.Context, w publicWrite, lost *lostWrite) er
 			return err
 		}
 	}
-	return nil // the object is written all the time: what it was told is old by now
+	return nil // the object keeps changing, so the condition would be outdated
 }
 
 func sameUID(a, b runtime.Object) bool {

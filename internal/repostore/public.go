@@ -16,32 +16,31 @@ import (
 	"socialweb.computer/infra-apiserver/internal/repostore/objectdb"
 )
 
-// publicWrite is a write that changes a record: it is decided on a view, takes
-// the intent, puts the record, and writes the view. What becomes of it where somebody else
-// was at work meanwhile is in outrun.go.
+// publicWrite is a write that changes a record. It starts from a view, takes the intent, puts the record,
+// and writes the new view. conflict.go handles races with other writers.
 type publicWrite struct {
 	op        objectdb.Operation
 	ref       objectdb.Ref
 	mount     *mount
 	uri       objectdb.URI
-	base      objectdb.View  // the view that it was decided on
+	base      objectdb.View  // the view that the write is based on
 	obj       runtime.Object // the new object
 	direction mapping.Direction
 }
 
-// publishes tells whether it is the publisher's: it has no private part that could be lost.
+// publishes reports whether the write comes from the publisher, and so has no private part to lose.
 func (w *publicWrite) publishes() bool { return w.direction == mapping.InSync }
 
-// outcome of a try of a public write.
+// outcome is the result of one write attempt.
 type outcome int
 
 const (
-	finished outcome = iota // done, or failed for good
-	again                   // the race was lost: look at the fresh object
-	repair                  // the put stands but its private part was lost: apply it again
+	finished outcome = iota // succeeded, or failed permanently
+	again                   // lost a race; retry on the current object
+	repair                  // the put is committed but the private part was lost; reapply it
 )
 
-// try runs one public write. The order keeps I1: intent, put, view.
+// try makes one attempt at a public write. The order (intent, put, view) enforces I1.
 func (s *Store) try(ctx context.Context, w publicWrite, out runtime.Object) (outcome, error) {
 	if err := s.refuseIndex(ctx, w.mount, w.uri); err != nil {
 		return finished, err
@@ -65,8 +64,7 @@ func (s *Store) try(ctx context.Context, w publicWrite, out runtime.Object) (out
 	if !ok {
 		return again, nil
 	}
-	// From here on the write is the server's, not the client's: a client that
-	// leaves must not leave an unknown outcome behind.
+	// Ignore the client's cancellation from here on, so that a disconnect does not leave an unknown outcome.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.hub.putTimeout)
 	defer cancel()
 	s.hub.step(string(w.op) + ".before-put")
@@ -76,10 +74,10 @@ func (s *Store) try(ctx context.Context, w publicWrite, out runtime.Object) (out
 	case errors.Is(err, atproto.ErrInvalidSwap):
 		return s.lostSwap(ctx, w, it, out)
 	case errors.Is(err, atproto.ErrUnknownOutcome) && !w.publishes():
-		s.db.Disown(ctx, w.ref, it) // it stays: whoever comes next settles it
+		s.db.Disown(ctx, w.ref, it) // the intent remains for the next caller to settle
 		return finished, fmt.Errorf("put %s: %w", w.uri, err)
 	case err != nil:
-		// Known not to be applied; or a publication.
+		// The put was definitely not applied, or it only published a status.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.hub.putTimeout)
 		defer cancel()
 		if done, held, derr := s.giveUp(ctx, w, it, out); !held || derr != nil {
@@ -88,8 +86,8 @@ func (s *Store) try(ctx context.Context, w publicWrite, out runtime.Object) (out
 		return finished, fmt.Errorf("put %s: %w", w.uri, err)
 	}
 	if res.CID != it.Target {
-		// The PDS stores other bytes than it was sent. Nothing of ours matches what
-		// it holds: the ingest takes the record as it is.
+		// The PDS stored different bytes than it received. They do not match the intent, so ingest the record as an
+		// external edit.
 		if done, held, err := s.giveUp(ctx, w, it, out); !held || err != nil {
 			return done, err
 		}
@@ -104,8 +102,8 @@ func (s *Store) try(ctx context.Context, w publicWrite, out runtime.Object) (out
 	return done, afterPut("put", w.uri, err)
 }
 
-// prepare makes the intent and the record of a public write; nil: an object that lives on
-// without one has its record deleted.
+// prepare builds the intent and the record for a public write. A nil record means that the record is
+// deleted and the object is kept.
 func (s *Store) prepare(ctx context.Context, w publicWrite) (*objectdb.Intent, map[string]any, error) {
 	by := w.base.Stamp.By(s.hub.nonce())
 	st := objectdb.Stamp{Nonce: by.Nonce, Earlier: by.Earlier}
@@ -128,7 +126,7 @@ func (s *Store) prepare(ctx context.Context, w publicWrite) (*objectdb.Intent, m
 			return nil, nil, err
 		}
 		st.URI, st.Remainder, st.Published = w.uri.String(), w.base.Stamp.Remainder, st.Status
-		if st.Status == w.base.Stamp.Published { // else it is another than the one that was contested
+		if st.Status == w.base.Stamp.Published { // a new status resets the count
 			st.Overwritten = w.base.Stamp.Overwritten
 		}
 	}
@@ -142,7 +140,7 @@ func (s *Store) prepare(ctx context.Context, w publicWrite) (*objectdb.Intent, m
 	}, record, nil
 }
 
-// put puts the record of a public write, or deletes it.
+// put writes the record of a public write, or deletes it if record is nil.
 func (s *Store) put(ctx context.Context, w publicWrite, record map[string]any, base string) (res atproto.PutResult, err error) {
 	ctx, span := w.mount.recordSpan(ctx, "put", w.uri.Key)
 	defer func() {
@@ -170,7 +168,7 @@ func (s *Store) remove(ctx context.Context, m *mount, uri objectdb.URI, base str
 	return m.writer(reserve.Progress).DeleteRecord(ctx, uri.Key, atproto.Swap{CID: base})
 }
 
-// recordWritten counts what became of a write of a record.
+// recordWritten updates the metrics with the result of a record write.
 func (s *Store) recordWritten(op objectdb.Operation, err error) {
 	resource := s.db.Resource.Resource
 	switch {
@@ -185,9 +183,9 @@ func (s *Store) recordWritten(op objectdb.Operation, err error) {
 	}
 }
 
-// confirm finds the rev of a put; "": the write has ended otherwise, as done and err say.
-// A put without a commit wrote nothing, and its swap was not checked: a create is not
-// ours then, an update counts only while the record still is the target.
+// confirm returns the rev of a put. If rev is empty, the attempt is over and done and err are its result. A
+// put that returns no commit wrote nothing, and its swap was not checked. In that case a create has lost,
+// and an update succeeds only if the record still matches the target.
 func (s *Store) confirm(ctx context.Context, w publicWrite, it *objectdb.Intent, res atproto.PutResult, out runtime.Object) (rev string, done outcome, err error) {
 	if res.Commit != nil {
 		return res.Commit.Rev, finished, nil
@@ -214,7 +212,7 @@ func (s *Store) confirm(ctx context.Context, w publicWrite, it *objectdb.Intent,
 // finish writes the view of a put that was committed at rev.
 func (s *Store) finish(ctx context.Context, w publicWrite, it *objectdb.Intent, rev string, out runtime.Object) (outcome, error) {
 	g := objectdb.Guard{Intent: it, DID: w.uri.DID, Horizon: it.Horizon}
-	for { // each turn: another comparison came between
+	for { // repeats if a concurrent resync raised the watermark
 		err := s.writeView(ctx, w.ref, w.base, it, w.obj, rev, g, out)
 		if !errors.Is(err, objectdb.ErrMoved) {
 			return finished, err
@@ -236,7 +234,7 @@ func (s *Store) finish(ctx context.Context, w publicWrite, it *objectdb.Intent, 
 	}
 }
 
-// writeView writes the view of a put that is committed, and ends its intent.
+// writeView writes the view for a committed put and deletes its intent.
 func (s *Store) writeView(ctx context.Context, ref objectdb.Ref, v objectdb.View, it *objectdb.Intent, obj runtime.Object, rev string, g objectdb.Guard, out runtime.Object) (err error) {
 	ctx, span := s.db.ObjectSpan(ctx, "finalize", ref)
 	defer func() { span.End(kindOf(err)) }()
@@ -253,7 +251,8 @@ func (s *Store) writeView(ctx context.Context, ref objectdb.Ref, v objectdb.View
 	return s.db.PutView(ctx, ref, v, obj, st, g, out, extra...)
 }
 
-// writeReached is what a write's error says of the PDS: a refusal is an answer.
+// writeReached returns err if it means that the repository is inaccessible, and nil if the PDS accepted or
+// merely rejected the write.
 func writeReached(err error) error {
 	if errors.Is(err, atproto.ErrUnavailable) || errors.Is(err, atproto.ErrUnknownOutcome) ||
 		errors.Is(err, atproto.ErrUnauthorized) || errors.Is(err, atproto.ErrRepoInactive) {

@@ -19,14 +19,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/repostore/objectdb"
 )
 
-// The observed status is ours. A status write is one transaction in etcd and
-// never waits for the PDS; the publisher brings it to the record, later, as few
-// times as possible: changes of an object are collected for a while, one that
-// leaves the record's status as it is costs nothing, and what an edit made
-// elsewhere changed or dropped is written back. One replica publishes.
+// The server owns the observed status. A status write is one etcd transaction and never waits for the PDS.
+// The publisher, which runs on one replica, copies the status to the record later with as few writes as
+// possible. It batches changes to an object, skips those that do not affect the record, and restores a
+// status that an external edit changed or removed.
 
-// contestLimit is how often in a row somebody may replace a status of ours before
-// we stop writing it back: two deployments on one account don't fight for ever.
+// contestLimit is how many consecutive times another writer may replace a status before the publisher stops
+// restoring it. This keeps two installations that share an account from overwriting each other forever.
 const contestLimit = 3
 
 // item is an object in the publisher's queue.
@@ -35,11 +34,11 @@ type item struct {
 	ref   objectdb.Ref
 }
 
-// publishAtOnce is how many statuses are published at once while all PDSes answer, and how
-// many of one workspace whose PDS doesn't: that one holds up nobody else.
+// publishAtOnce is the number of concurrent status writes while every PDS responds. It is also the limit
+// for a workspace with an unresponsive PDS, which does not block other workspaces.
 const publishAtOnce = 16
 
-// publishing follows the views and works their statuses off.
+// publishing watches the views and publishes their statuses.
 func (h *Hub) publishing(ctx context.Context) error {
 	queue := workqueue.NewTypedRateLimitingQueueWithConfig(
 		workqueue.NewTypedItemExponentialFailureRateLimiter[item](200*time.Millisecond, time.Minute),
@@ -62,8 +61,7 @@ func (h *Hub) publishItem(ctx context.Context, queue workqueue.TypedRateLimiting
 		return // the next publisher finds it
 	}
 	since := h.unpublished.Take(it)
-	// One that has begun comes to its end: cut off, it could leave an intent that
-	// keeps writers waiting for its term.
+	// Let a started write finish. Canceling it could leave an intent that blocks writers until it expires.
 	toEnd, cancel := h.outlive(ctx)
 	defer cancel()
 	err := it.store.publishOne(toEnd, it.ref)
@@ -83,7 +81,7 @@ func (h *Hub) publishItem(ctx context.Context, queue workqueue.TypedRateLimiting
 	queue.AddRateLimited(it)
 }
 
-// outlive is a context that ends when ctx did so a put's time ago.
+// outlive returns a context that is canceled one put timeout after ctx.
 func (h *Hub) outlive(ctx context.Context) (context.Context, context.CancelFunc) {
 	out, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {
@@ -99,8 +97,8 @@ func (h *Hub) outlive(ctx context.Context) (context.Context, context.CancelFunc)
 	}
 }
 
-// followViews names every object, and then each that changes, until ctx ends or
-// the watch breaks.
+// followViews calls add for every object, and then for each change, until ctx is canceled or the watch
+// fails.
 func (h *Hub) followViews(ctx context.Context, add func(item)) error {
 	prefix := h.db.Keys.Views() + "/"
 	find := func(key string) {
@@ -147,9 +145,8 @@ func (h *Hub) followViews(ctx context.Context, add func(item)) error {
 	}
 }
 
-// publishOne makes the record's status the object's, if it isn't, and the
-// direction InSync. It pauses, with nothing to do, for records that are invalid,
-// gone or contested, and for repositories that are not ours to write.
+// publishOne writes the object's status to its record if they differ, and sets the direction to InSync. It
+// skips invalid, deleted and contested records, and repositories without write access.
 func (s *Store) publishOne(ctx context.Context, ref objectdb.Ref) (err error) {
 	ctx, span := s.db.ObjectSpan(ctx, "publish", ref)
 	defer func() { span.End(kindOf(err)) }()
@@ -186,12 +183,12 @@ func (s *Store) publishOne(ctx context.Context, ref objectdb.Ref) (err error) {
 	done, err := s.try(ctx, publicWrite{op: objectdb.OpUpdate, ref: ref, mount: m, uri: uri, base: sn.View, obj: obj, direction: mapping.InSync}, s.mapper.New())
 	metrics.Published(err == nil && done == finished)
 	if err == nil && done != finished {
-		return ErrBusy // lost a race: look again
+		return ErrBusy // lost a race; requeue
 	}
 	return err
 }
 
-// markInSync says that nothing is left to be written.
+// markInSync sets the direction to InSync to show that nothing is left to publish.
 func (s *Store) markInSync(ctx context.Context, ref objectdb.Ref, sn objectdb.Snapshot, obj runtime.Object) error {
 	rs := s.mapper.RecordStatus(obj)
 	if rs == nil || rs.Direction == mapping.InSync {
@@ -202,9 +199,8 @@ func (s *Store) markInSync(ctx context.Context, ref objectdb.Ref, sn objectdb.Sn
 	return s.db.PutView(ctx, ref, sn.View, obj, sn.Stamp, objectdb.Guard{}, nil)
 }
 
-// countOverwrite is called by the ingest of an edit made elsewhere: it counts the
-// edits that do nothing but put another status in place of the one that we had
-// published. A client that edits a record and drops its status contests nothing.
+// countOverwrite is called when an external edit is ingested. It counts edits that only replace the
+// published status with a different one. Edits that change the declaration or drop the status do not count.
 func (s *Store) countOverwrite(sn objectdb.Snapshot, obj runtime.Object, declarationChanged bool, st *objectdb.Stamp) error {
 	ours, err := s.translate.RenderedStatus(sn.View, obj)
 	if err != nil {
@@ -217,7 +213,8 @@ func (s *Store) countOverwrite(sn objectdb.Snapshot, obj runtime.Object, declara
 	if st.Overwritten >= contestLimit {
 		s.translate.SetCondition(obj, metav1.Condition{
 			Type: mapping.ConditionStatusContested, Status: metav1.ConditionTrue, Reason: "ForeignWriter",
-			Message: "somebody else keeps replacing this status in the record; it is written again once it changes. Is a second deployment using this account?",
+			Message: "another writer keeps replacing the status in the record; publishing resumes when the status changes. " +
+				"Check whether a second installation uses this account",
 		})
 	}
 	return nil

@@ -84,6 +84,6 @@ func (h *Hub) lookAt(ctx context.Context, m *mount) {
 		return
 	}
 	if err := m.reach(ctx, head.Rev, 0); err != nil && ctx.Err() == nil {
-		klog.FromContext(ctx).V(2).Info("A look found the views behind and could not bring them up", "atprotorepo", klog.KRef(m.Workspace, m.Name), "err", err)
+		klog.FromContext(ctx).V(2).Info("Failed to update stale views after polling the repository", "atprotorepo", klog.KRef(m.Workspace, m.Name), "err", err)
 	}
 }

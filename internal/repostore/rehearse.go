@@ -10,25 +10,25 @@ import (
 	"socialweb.computer/infra-apiserver/internal/repostore/objectdb"
 )
 
-// Rehearsal tells what a write would do, of which nothing is kept.
+// Rehearsal evaluates writes for a dry run, without persisting anything.
 type Rehearsal interface {
-	// Rehearse returns what a write of obj at key would be refused with. old is nil at a
-	// creation. Neither is changed.
+	// Rehearse returns the error that writing obj at key would return. old is nil for a create. Neither object
+	// is modified.
 	Rehearse(ctx context.Context, key string, obj, old runtime.Object) error
-	// Foresee gives a new object what its creation would fill in.
+	// Foresee sets the fields of a new object that a create would fill in.
 	Foresee(ctx context.Context, key string, obj runtime.Object) error
 }
 
-// anything is the rehearsal of a storage that refuses nothing, and fills in nothing.
+// anything is the dry run implementation for a storage that rejects nothing and sets no fields.
 type anything struct{}
 
-// Rehearse implements Rehearsal.
+// Rehearse accepts every write.
 func (anything) Rehearse(context.Context, string, runtime.Object, runtime.Object) error { return nil }
 
-// Foresee implements Rehearsal.
+// Foresee sets no fields.
 func (anything) Foresee(context.Context, string, runtime.Object) error { return nil }
 
-// Foresee implements Rehearsal: it is the binding to the workspace's default.
+// Foresee binds obj to the workspace's default repository, as a create would.
 func (s *Store) Foresee(ctx context.Context, key string, obj runtime.Object) error {
 	ref, err := s.ref(key)
 	if err != nil {
@@ -38,7 +38,7 @@ func (s *Store) Foresee(ctx context.Context, key string, obj runtime.Object) err
 	return s.fail(err, ref)
 }
 
-// Rehearse implements Rehearsal.
+// Rehearse returns the error that the write would return, without persisting anything.
 func (s *Store) Rehearse(ctx context.Context, key string, obj, old runtime.Object) error {
 	ref, err := s.ref(key)
 	if err != nil {
@@ -53,7 +53,7 @@ func (s *Store) Rehearse(ctx context.Context, key string, obj, old runtime.Objec
 	return s.fail(err, ref)
 }
 
-// rehearseBinding is what creating an object, or binding it, meets.
+// rehearseBinding returns the error that creating or binding the object would return.
 func (s *Store) rehearseBinding(ctx context.Context, ref objectdb.Ref, obj runtime.Object) error {
 	m, uri, follow, err := s.bind(ctx, ref, obj)
 	if err != nil || m == nil {
@@ -90,7 +90,7 @@ func (s *Store) rehearseBinding(ctx context.Context, ref objectdb.Ref, obj runti
 func (s *Store) rehearseUpdate(ctx context.Context, ref objectdb.Ref, obj runtime.Object) error {
 	sn, err := s.db.Look(ctx, ref)
 	if err != nil || !sn.There() {
-		return err // whoever isn't there is told so by others
+		return err // the registry reports a missing object
 	}
 	was, is := s.mapper.Binding(sn.Obj), s.mapper.Binding(obj)
 	if !sn.Stamp.Bound() {
@@ -105,7 +105,7 @@ func (s *Store) rehearseUpdate(ctx context.Context, ref objectdb.Ref, obj runtim
 	}
 	_, _, err = s.declarable(ref, sn)
 	if is.RepoName == "" && !errors.Is(err, ErrDeclarationFrozen) {
-		return nil // unbound: nothing is written
+		return nil // unbinding does not write the record
 	}
 	return err
 }

@@ -130,7 +130,7 @@ func (m *mount) compareLocked(ctx context.Context, g backlog.Gap, head string, w
 	if exported.Rev != "" {
 		reached = min(head, exported.Rev) // an export may be of an older state
 	}
-	klog.FromContext(ctx).V(2).Info("The repository was compared", "atprotorepo", klog.KRef(m.Workspace, m.Name),
+	klog.FromContext(ctx).V(2).Info("Finished a full resync of the repository", "atprotorepo", klog.KRef(m.Workspace, m.Name),
 		"records", len(held), "rev", reached, "took", m.hub.clock.Since(begin).Round(time.Millisecond))
 	if len(busy) == 0 {
 		m.endRollback(rollback, reached)

@@ -13,20 +13,20 @@ import (
 	"socialweb.computer/infra-apiserver/internal/repostore/objectdb"
 )
 
-// settle decides an open intent by the record as it is after the intent was read
-// (I4). While an owner may be at work, it is waited for where it knows better. It returns ErrMoved
-// when it changed something and the ingest has to look again.
+// settle resolves an open intent using a record that was read after the intent (I4). While the intent is
+// live, ambiguous cases are left to its owner. settle returns ErrMoved if it changed something and the
+// ingest must reread.
 //
-//	record is the target      roll forward; a live create waits for its owner, for
-//	                          these bytes may be somebody else's record
-//	record is the base, live  nothing to ingest, unless an event says otherwise or
-//	                          the view was lost
-//	else, live                wait
-//	else                      drop: the record comes in as it is
+//	record is the target      roll forward; a live create waits for its owner, because
+//	                          another writer may have created identical bytes
+//	record is the base, live  nothing to ingest, unless an event reports a later rev
+//	                          or the view was lost
+//	otherwise, live           wait
+//	otherwise                 drop the intent and ingest the record
 //
-// Nobody was told that the write succeeded. So where something came between, an edit of
-// the record or a private write, the record decides the declaration and etcd the rest. An
-// object that was to get a record, or to lose it, does.
+// The write was never acknowledged. If an external edit or a private write intervened, the record therefore
+// determines the declaration and etcd determines the rest. A write that added or removed the object's
+// record still changes the binding.
 func (s *Store) settle(ctx context.Context, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rec *atproto.Record, rev string, o ingestOptions) error {
 	it := sn.Intent
 	cid := cidIn(rec)
@@ -59,8 +59,8 @@ func (s *Store) settle(ctx context.Context, ref objectdb.Ref, uri objectdb.URI, 
 	return objectdb.ErrMoved
 }
 
-// settleUnasked is all that is ingested of a repository whose access is None: it
-// must not be asked what became of an intent, so the intent ends with its term.
+// settleUnasked is the whole ingest for a repository whose access is None. The PDS must not be called, so
+// an intent is dropped when it expires.
 func (s *Store) settleUnasked(ctx context.Context, m *mount, uri objectdb.URI, o ingestOptions) error {
 	ref, sn, err := s.db.LookRecord(ctx, m.Workspace, uri, o.object)
 	if err != nil || sn.Intent == nil || sn.Intent.URI != uri.String() {
@@ -73,7 +73,7 @@ func (s *Store) settleUnasked(ctx context.Context, m *mount, uri objectdb.URI, o
 	return err
 }
 
-// bindAnew gives an object, which was written since, the binding that the intent made for it.
+// bindAnew applies the intent's binding to an object that has changed since the intent was taken.
 func (s *Store) bindAnew(ctx context.Context, ref objectdb.Ref, v objectdb.View, it *objectdb.Intent, rec *atproto.Record, rev string, g objectdb.Guard) error {
 	meant, err := s.db.Intended(ctx, ref, it)
 	if err != nil {
@@ -91,8 +91,8 @@ func (s *Store) bindAnew(ctx context.Context, ref objectdb.Ref, v objectdb.View,
 	return s.db.PutView(ctx, ref, v, obj, st, g, nil)
 }
 
-// applyIntent makes the view what the intent's write meant, at the rev at which
-// the record was its target.
+// applyIntent rolls the intent forward into the view. rev is a revision at which the record matched the
+// intent's target.
 func (s *Store) applyIntent(ctx context.Context, ref objectdb.Ref, v objectdb.View, it *objectdb.Intent, rev string, g objectdb.Guard) error {
 	if it.Op == objectdb.OpDelete {
 		return s.db.DeleteView(ctx, ref, v, rev, g, nil)
@@ -104,7 +104,7 @@ func (s *Store) applyIntent(ctx context.Context, ref objectdb.Ref, v objectdb.Vi
 	return s.writeView(ctx, ref, v, it, obj, rev, g, nil)
 }
 
-// sweeping sweeps once a second until ctx ends.
+// sweeping calls sweep once per second until ctx is canceled.
 func (h *Hub) sweeping(ctx context.Context) {
 	ticker := h.clock.NewTicker(time.Second)
 	defer ticker.Stop()
@@ -125,9 +125,8 @@ type unsettled struct {
 	uri   string
 }
 
-// sweep settles the intents whose owners are gone, so that none outlives its
-// term. Every replica does; the settlement is idempotent. start runs the work of a
-// workspace.
+// sweep settles expired intents. It runs on every replica, because settlement is idempotent. start runs the
+// work for one workspace.
 func (h *Hub) sweep(ctx context.Context, start func(func())) {
 	if h.mountsLoaded() != nil {
 		return
@@ -152,15 +151,15 @@ func (h *Hub) sweep(ctx context.Context, start func(func())) {
 	})
 	if err != nil {
 		if ctx.Err() == nil {
-			klog.FromContext(ctx).Error(err, "Can't read the open intents")
+			klog.FromContext(ctx).Error(err, "Failed to read open intents")
 		}
 		return
 	}
 	h.db.KeepIntents(open)
 	h.intents.live.Store(int64(len(open) - over))
 	h.intents.expired.Store(int64(over))
-	// A workspace whose PDS doesn't answer keeps no other waiting: each has a round
-	// of its own, and gets no second one while the first is under way.
+	// Settle each workspace separately, so that an unresponsive PDS does not block the others. At most one
+	// round per workspace runs at a time.
 	for ws, intents := range expired {
 		if _, running := h.rounds.LoadOrStore(ws, true); running {
 			continue
@@ -182,10 +181,10 @@ func (h *Hub) settleAll(ctx context.Context, intents []unsettled) {
 				err = o.store.ingest(ctx, m, uri.Key, ingestOptions{object: &o.ref})
 			}
 			if err != nil && ctx.Err() == nil {
-				klog.FromContext(ctx).V(2).Info("An expired intent can't be settled yet", "object", klog.KRef(o.ref.Workspace, o.ref.Name), "uri", o.uri, "err", err)
+				klog.FromContext(ctx).V(2).Info("Failed to settle an expired intent, retrying", "object", klog.KRef(o.ref.Workspace, o.ref.Name), "uri", o.uri, "err", err)
 			}
 			return nil
 		})
 	}
-	_ = group.Wait() // its functions return nil
+	_ = group.Wait() // the goroutines always return nil
 }

@@ -18,26 +18,26 @@ import (
 	"socialweb.computer/infra-apiserver/internal/repostore/objectdb"
 )
 
-// RecordMapper is mapping.Mapper, by the name that it has in what pkg/ exports.
+// RecordMapper is the alias for mapping.Mapper that exported signatures in pkg/ use.
 type RecordMapper = mapping.Mapper
 
-// Store is the storage of one record-backed kind. Watches, lists at a revision,
-// statistics and whatever else needs no repository is the embedded stock store's.
+// Store is the storage for one record-backed kind. The embedded upstream store handles everything that
+// needs no repository, such as watches, lists at a revision and statistics.
 type Store struct {
-	storage.Interface // the stock etcd3 store over the same views
+	storage.Interface // the upstream etcd3 store over the same views
 
 	hub       *Hub
 	mapper    mapping.Mapper
 	translate *mapping.Translator
 	db        *objectdb.Table
-	annotated bool // objects name their workspace
+	annotated bool // objects carry a workspace annotation
 
-	records *lru.Cache // object key → URI of the record that it had when it was last read; see read.go
+	records *lru.Cache // object key → record URI at the last read; see read.go
 }
 
 var _ storage.Interface = (*Store)(nil)
 
-// storeConfig is what newStore needs beside the hub.
+// storeConfig holds the per-kind parameters of newStore.
 type storeConfig struct {
 	raw            storage.Interface
 	mapper         mapping.Mapper
@@ -62,8 +62,8 @@ func newStore(h *Hub, c storeConfig) *Store {
 	return s
 }
 
-// forREST is the store as the REST layer has to see it: reads of corrupt objects
-// fail with an error that leads to their unsafe deletion.
+// forREST wraps the store for the REST layer, so that reading a corrupt object returns the error that
+// allows its unsafe deletion.
 func (s *Store) forREST() storage.Interface {
 	if objectdb.UnsafeDeletion() {
 		return etcd3.NewStoreWithUnsafeCorruptObjectDeletion(s, s.db.Resource)
@@ -71,7 +71,7 @@ func (s *Store) forREST() storage.Interface {
 	return s
 }
 
-// ref checks a key as the stock store does and reads it.
+// ref validates a key as the upstream store does, and parses it.
 func (s *Store) ref(key string) (objectdb.Ref, error) {
 	prepared, err := storage.PrepareKey(s.db.ResourcePrefix, key, false)
 	if err != nil {
@@ -80,29 +80,29 @@ func (s *Store) ref(key string) (objectdb.Ref, error) {
 	return objectdb.ParseRef(s.db.ResourcePrefix, prepared), nil
 }
 
-// fail is the boundary: every error that leaves this storage passes here once.
+// fail converts err for the caller. Every error that this storage returns passes through it once.
 func (s *Store) fail(err error, ref objectdb.Ref) error {
-	if own, ok := err.(*callerError); ok { //nolint:errorlint // wrapped, it is not the whole story
+	if own, ok := err.(*callerError); ok { //nolint:errorlint // a wrapped callerError has context that must be kept
 		return own.err
 	}
 	return ToAPIError(err, s.db.Resource, ref.Name)
 }
 
-// callerError is what a caller's own function returned, a validation or an
-// update. It leaves as it came: the registry compares such errors by identity.
+// callerError wraps an error from the caller's validation or update function. That error is returned
+// unchanged, because the registry compares it by identity.
 type callerError struct{ err error }
 
 func (e *callerError) Error() string { return e.err.Error() }
 func (e *callerError) Unwrap() error { return e.err }
 
-// attempts bounds how often a write starts again after it lost a race: with the pauses between
-// them that is about as long as a request lasts.
+// attempts limits the retries of a write that loses races. With backoff, they take about as long as the
+// request timeout.
 const attempts = 1000
 
-// longestPause is the try from which on pauses don't grow.
+// longestPause is the attempt at which the backoff stops growing.
 const longestPause = 40
 
-// pause waits a little, growing and jittered, before try i+1.
+// pause waits before attempt i+1, with a growing, jittered backoff.
 func (s *Store) pause(ctx context.Context, i int) error {
 	if s.hub.step("pause") {
 		return ctx.Err()
@@ -116,7 +116,7 @@ func (s *Store) pause(ctx context.Context, i int) error {
 	}
 }
 
-// contended ends a write that lost too often: never in success.
+// contended returns the error for a write that has used all its attempts.
 func (s *Store) contended(ref objectdb.Ref) error {
 	return fmt.Errorf("%s %q: %w, try again", s.db.Resource.Resource, ref.Name, ErrContended)
 }

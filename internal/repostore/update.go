@@ -16,9 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/repostore/objectdb"
 )
 
-// GuaranteedUpdate changes an object. A change of its declaration is a put that
-// must win its swap; any other is one transaction in etcd. The suggested cached
-// object is not used: the stamp is known from a read alone.
+// GuaranteedUpdate updates an object. A change to the declaration is a put with compare-and-swap; any other
+// change is one etcd transaction. The suggested cached object is ignored, because it has no stamp.
 func (s *Store) GuaranteedUpdate(ctx context.Context, key string, out runtime.Object, ignoreNotFound bool, pre *storage.Preconditions, tryUpdate storage.UpdateFunc, _ runtime.Object) error {
 	ref, err := s.ref(key)
 	if err != nil {
@@ -29,7 +28,7 @@ func (s *Store) GuaranteedUpdate(ctx context.Context, key string, out runtime.Ob
 	return notAgain(ctx, nil, s.fail(err, ref))
 }
 
-// update is one GuaranteedUpdate.
+// update holds the state of one GuaranteedUpdate call.
 type update struct {
 	*Store
 	ref            objectdb.Ref
@@ -37,10 +36,10 @@ type update struct {
 	ignoreNotFound bool
 	pre            *storage.Preconditions
 	tryUpdate      storage.UpdateFunc
-	// committed: a put of this update stands, but its private part is not in the
-	// view yet. From then on it can't fail as if nothing had been written.
+	// committed is true if a put is committed but the private part is not in the view yet. Later errors must
+	// not imply that nothing was written.
 	committed bool
-	// raced: a public write of this update began, and has to be made again.
+	// raced is true if a public write lost a race and must be retried.
 	raced bool
 }
 
@@ -59,7 +58,7 @@ func (u *update) run(ctx context.Context) error {
 	return u.told(u.contended(u.ref))
 }
 
-// told is err, with the word that a put of this update stands where one does.
+// told wraps err in ErrOvertaken if this update has committed a put.
 func (u *update) told(err error) error {
 	if err == nil || !u.committed {
 		return err
@@ -75,7 +74,7 @@ func (u *update) once(ctx context.Context, first bool) (outcome, error) {
 	if sn.Intent != nil && !u.db.Passable(u.ref, sn) {
 		return again, u.awaitIntent(ctx, u.ref, sn.Intent, func(sn objectdb.Snapshot) bool { return u.db.Passable(u.ref, sn) })
 	}
-	if !sn.There() && first { // its record may be there
+	if !sn.There() && first { // the record may exist without a view
 		if sn, err = u.current(ctx, u.ref); err != nil {
 			return finished, err
 		}
@@ -111,7 +110,7 @@ func (u *update) apply(obj runtime.Object, res storage.ResponseMeta) (runtime.Ob
 	return obj.DeepCopyObject(), nil
 }
 
-// createMissing is an update of an object that is not there.
+// createMissing handles an update of an object that does not exist.
 func (u *update) createMissing(ctx context.Context) (outcome, error) {
 	obj := u.mapper.New()
 	if err := u.pre.Check(u.db.Keys.View(u.ref), obj); err != nil {
@@ -131,7 +130,7 @@ func (u *update) createMissing(ctx context.Context) (outcome, error) {
 	return finished, err
 }
 
-// write decides what obj over sn is: nothing, a private write, or a public one.
+// write stores obj over sn as a no-op, a private write or a public write.
 func (u *update) write(ctx context.Context, sn objectdb.Snapshot, obj runtime.Object) (outcome, error) {
 	accessor, err := meta.Accessor(obj)
 	if err != nil {
@@ -143,7 +142,7 @@ func (u *update) write(ctx context.Context, sn objectdb.Snapshot, obj runtime.Ob
 	if err := u.mayTerminate(ctx, sn, obj); err != nil {
 		return finished, err
 	}
-	u.mapper.SetRecordStatus(obj, u.mapper.RecordStatus(sn.Obj)) // the storage's alone
+	u.mapper.SetRecordStatus(obj, u.mapper.RecordStatus(sn.Obj)) // only the storage sets this field
 	u.translate.ShowHold(obj, sn.Stamp)
 	choice, err := takeResume(accessor)
 	if err != nil {
@@ -171,10 +170,10 @@ func (u *update) write(ctx context.Context, sn objectdb.Snapshot, obj runtime.Ob
 	case !sn.Stamp.Bound() && is.RepoName != "" && was != is:
 		return u.rebind(ctx, sn, obj)
 	case was.RepoName != is.RepoName || was.URI != is.URI:
-		return finished, fmt.Errorf("%w: repoRef and uri can't change; remove spec.record first, then bind anew", ErrBinding)
+		return finished, fmt.Errorf("%w: repoRef and uri can't change; remove spec.record first, then bind again", ErrBinding)
 	}
 	if same || !sn.Stamp.Bound() {
-		if u.raced { // the edit that won declares the same
+		if u.raced { // the winning edit has the same declaration
 			u.settleConflict(obj)
 		}
 		return u.private(ctx, sn, obj, sn.Stamp)
@@ -193,7 +192,8 @@ func (u *update) settleConflict(obj runtime.Object) {
 	u.translate.ClearCondition(obj, mapping.ConditionSyncConflict, "NoConflict", "a later write of the declaration succeeded")
 }
 
-// declarable is where the declaration of a bound object is written, or why it can't be.
+// declarable returns the mount and URI for writing a bound object's declaration, or an error if it cannot
+// be written.
 func (s *Store) declarable(ref objectdb.Ref, sn objectdb.Snapshot) (*mount, objectdb.URI, error) {
 	switch {
 	case sn.Stamp.Orphaned():
@@ -201,7 +201,7 @@ func (s *Store) declarable(ref objectdb.Ref, sn objectdb.Snapshot) (*mount, obje
 	case sn.Stamp.Held:
 		return nil, objectdb.URI{}, ErrOnHold
 	case sn.Stamp.Invalid != "":
-		return nil, objectdb.URI{}, fmt.Errorf("%w (%s); mend or delete the record %s in its repository", ErrRecordInvalid, sn.Stamp.Invalid, sn.Stamp.URI)
+		return nil, objectdb.URI{}, fmt.Errorf("%w (%s); fix or delete the record %s in its repository", ErrRecordInvalid, sn.Stamp.Invalid, sn.Stamp.URI)
 	}
 	m, uri, err := s.mountFor(ref.Workspace, sn.Stamp.URI)
 	if err == nil {
@@ -210,8 +210,8 @@ func (s *Store) declarable(ref objectdb.Ref, sn objectdb.Snapshot) (*mount, obje
 	return m, uri, err
 }
 
-// private writes what no record shows, or shows later: a status, which the publisher brings there. It doesn't ask the PDS, so it works
-// through an outage, also while nobody but the PDS can tell what became of a put.
+// private writes fields that are not in the record, and the status, which the publisher copies there later.
+// It does not call the PDS, so it works during an outage, even while the outcome of a put is unknown.
 func (u *update) private(ctx context.Context, sn objectdb.Snapshot, obj runtime.Object, st objectdb.Stamp, extra ...clientv3.Op) (outcome, error) {
 	data, err := u.db.Encode(obj)
 	if err != nil {
@@ -228,8 +228,8 @@ func (u *update) private(ctx context.Context, sn objectdb.Snapshot, obj runtime.
 	return finished, unanswered(err)
 }
 
-// hide deletes the record of an object that is to be private, and lives on. A record that
-// can't be deleted stays.
+// hide makes an object private by deleting its record. Without write access, it unbinds the object and
+// leaves the record.
 func (u *update) hide(ctx context.Context, sn objectdb.Snapshot, obj runtime.Object) (outcome, error) {
 	m, uri, err := u.mountFor(u.ref.Workspace, sn.Stamp.URI)
 	if err == nil {
@@ -244,8 +244,7 @@ func (u *update) hide(ctx context.Context, sn objectdb.Snapshot, obj runtime.Obj
 	return u.try(ctx, publicWrite{op: objectdb.OpUpdate, ref: u.ref, mount: m, uri: uri, base: sn.View, obj: obj}, u.out)
 }
 
-// unbind ends the binding: the record stays, detached, and the object lives on
-// privately.
+// unbind removes the binding. The record is kept and marked as detached, and the object becomes private.
 func (u *update) unbind(ctx context.Context, sn objectdb.Snapshot, obj runtime.Object) (outcome, error) {
 	if same, err := u.translate.SameDeclaration(sn.Obj, obj); err != nil {
 		return finished, err
@@ -266,8 +265,8 @@ func (u *update) unbind(ctx context.Context, sn objectdb.Snapshot, obj runtime.O
 	return done, err
 }
 
-// rebind binds a private object: without a uri it publishes a record of its own,
-// with one it follows a record that exists.
+// rebind binds a private object. It follows the existing record if the binding has a URI, and otherwise
+// publishes a new record.
 func (u *update) rebind(ctx context.Context, sn objectdb.Snapshot, obj runtime.Object) (outcome, error) {
 	m, uri, follow, err := u.bind(ctx, u.ref, obj)
 	switch {
@@ -286,10 +285,10 @@ func (u *update) rebind(ctx context.Context, sn objectdb.Snapshot, obj runtime.O
 	return done, err
 }
 
-// awaitIntent returns when the write in flight has ended, for which it asks etcd.
-// Now and then it looks at the record too: if its owner is gone, that settles it.
-// That this fails is told once the owner can't be at work any more, unless the
-// caller needs no settlement: it goes on as soon as enough says so.
+// awaitIntent polls etcd until the in-flight write ends. It also ingests the record periodically, which
+// settles the intent if its owner is gone. Ingest errors are returned only after the owner's put has timed
+// out. If enough is set, the caller needs no settlement: ingest errors are ignored, and the wait ends as
+// soon as enough returns true.
 func (s *Store) awaitIntent(ctx context.Context, ref objectdb.Ref, it *objectdb.Intent, enough func(objectdb.Snapshot) bool) error {
 	m, uri, err := s.mountFor(ref.Workspace, it.URI)
 	if err != nil && enough == nil {

@@ -53,7 +53,7 @@ func TestObjectsOfARepositoryThatIsOnlyRead(t *testing.T) {
 	if err := c.setPhase(c.ctx(), "one", "Held"); err != nil {
 		t.Errorf("a status: %v", err)
 	}
-	forbidden(t, "a deletion", c.delete(c.ctx(), "one"), `Collection "col"`, "deletionPolicy Retain")
+	forbidden(t, "a deletion", c.delete(c.ctx(), "one"), `Collection "col"`, "deletionPolicy to Retain")
 	forbidden(t, "the mark of one", c.terminate("one"), `Collection "col"`)
 	if obj, _ := c.shown("one"); obj.DeletionTimestamp != nil {
 		t.Error("it terminates")

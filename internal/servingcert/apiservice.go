@@ -23,7 +23,7 @@ var APIServices = schema.GroupVersionResource{Group: "apiregistration.k8s.io", V
 const automanaged = "kube-aggregator.kubernetes.io/automanaged"
 
 // errNotOurs is an APIService that points at no Service: CRDs serve it.
-var errNotOurs = errors.New("the APIService is that of CustomResourceDefinitions, it is left alone")
+var errNotOurs = errors.New("the APIService belongs to CustomResourceDefinitions and is not modified")
 
 // registration are the APIServices, one for each group, whose caBundle follows the Secret.
 // Its zero value is none: clients learn whom to trust by other ways.

@@ -1,14 +1,14 @@
-// Package servingcert keeps the serving certificate of all replicas in one Secret
-// and renews it there, together with the authority that signed it.
+// Package servingcert stores and renews the serving certificate of all replicas, and the CA that signed it,
+// in one Secret.
 //
-// Whoever finds something due does it: replicas race by the Secret's
-// resourceVersion, the losers read what the winner wrote. Three rules hold at every
-// moment, also where a replica is late, cut off or stopped in between:
+// Any replica may perform a renewal that is due. Updates are guarded by the Secret's resourceVersion, and a
+// replica that gets a conflict uses the winner's result. Three rules always hold, even if a replica is
+// slow, partitioned or stopped midway:
 //
-//   - a leaf is served only after the authority that signed it was put into the
-//     APIService's caBundle, unless there is no other leaf that could be served;
-//   - a new authority is trusted for a while before it signs a leaf that replaces a
-//     good one, so that every kube-apiserver knows it;
-//   - an authority stays trusted until it expires, and its leaves expire with it: no
-//     leaf that is still served somewhere loses its trust.
+//   - A leaf certificate is served only after its CA is in the APIService's caBundle, unless no other leaf
+//     is usable.
+//   - A new CA is trusted for some time before it signs the replacement for a valid leaf, so that every
+//     kube-apiserver has loaded it.
+//   - A CA stays trusted until it expires, and its leaves expire no later, so a leaf that is still served
+//     never loses trust.
 package servingcert

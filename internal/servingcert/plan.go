@@ -29,9 +29,9 @@ const (
 type change string
 
 const (
-	madeAuthority change = "a new authority, beside those that are trusted"
-	madeLeaf      change = "a new serving certificate"
-	forgot        change = "authorities that expired are no longer trusted"
+	madeAuthority change = "added a new CA to the trust bundle"
+	madeLeaf      change = "issued a new serving certificate"
+	forgot        change = "removed expired CAs from the trust bundle"
 )
 
 // plan tells what the Secret should hold next; without changes it is s.

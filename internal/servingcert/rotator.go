@@ -93,7 +93,7 @@ func New(c Config) (*Rotator, error) {
 	if _, err := r.set(own); err != nil {
 		return nil, err
 	}
-	notYet := fmt.Errorf("the serving certificate was not read yet from %s", r.ref())
+	notYet := fmt.Errorf("the serving certificate has not been read from %s yet", r.ref())
 	r.ready.Store(&notYet)
 	return r, nil
 }
@@ -114,7 +114,7 @@ func (r *Rotator) Run(ctx context.Context) {
 		pause := lookInterval
 		r.unregistered = false
 		if err := r.look(ctx); err != nil && ctx.Err() == nil {
-			klog.FromContext(ctx).Error(err, "The serving certificate was not brought up to date, will try again", "secret", r.ref())
+			klog.FromContext(ctx).Error(err, "Failed to update the serving certificate, retrying", "secret", r.ref())
 			if r.Ready() != nil {
 				r.ready.Store(&err)
 			}
@@ -140,7 +140,7 @@ func (r *Rotator) look(ctx context.Context) error {
 			return err
 		}
 	}
-	return fmt.Errorf("secret %s: others were faster %d times in a row", r.ref(), lostRaces)
+	return fmt.Errorf("secret %s: %d consecutive update conflicts", r.ref(), lostRaces)
 }
 
 // try reads, plans, writes, makes others trust, and serves, in this order. It fails
@@ -168,7 +168,7 @@ func (r *Rotator) try(ctx context.Context) error {
 		if err := r.write(ctx, secret, next); err != nil {
 			return fmt.Errorf("secret %s: %w", r.ref(), err)
 		}
-		klog.FromContext(ctx).Info("Serving certificate", "secret", r.ref(), "changes", changes, "validUntil", next.leaf.Cert.NotAfter)
+		klog.FromContext(ctx).Info("Updated the serving certificate Secret", "secret", r.ref(), "changes", changes, "validUntil", next.leaf.Cert.NotAfter)
 	}
 	if registrationErr == nil {
 		registrationErr = r.publish(ctx, next, registered)
@@ -196,7 +196,7 @@ func (r *Rotator) serve(ctx context.Context, leaf *certpair.Pair) error {
 		return err
 	}
 	if changed {
-		klog.FromContext(ctx).Info("Serving another certificate", "secret", r.ref(), "validUntil", leaf.Cert.NotAfter)
+		klog.FromContext(ctx).Info("Loaded a new serving certificate", "secret", r.ref(), "validUntil", leaf.Cert.NotAfter)
 	}
 	r.served = leaf
 	var none error
@@ -221,7 +221,7 @@ func (r *Rotator) publish(ctx context.Context, s state, now []registered) error 
 	}
 	changed, err := r.register.put(ctx, now, bundle)
 	if len(changed) > 0 {
-		klog.FromContext(ctx).Info("The APIServices trust the authorities of the Secret", "apiServices", changed, "secret", r.ref())
+		klog.FromContext(ctx).Info("Updated the caBundle of the APIServices", "apiServices", changed, "secret", r.ref())
 	}
 	return err
 }

@@ -1,11 +1,11 @@
-// Package startup lets a server wait for what it needs, instead of ending when that
-// isn't there: it answers probes meanwhile on the server's own port, and says in
-// its log and at /readyz what it waits for.
+// Package startup lets a server wait for its dependencies instead of exiting when one is unavailable. While
+// it waits, it answers probes on the server's port and reports the missing dependencies in the log and at
+// /readyz.
 //
 //	port := startup.NewPort(listener)
 //	gate := startup.NewGate(clock)
-//	turn, err := port.Turn()
-//	go serve(turn, gate.Handler(codecs))
-//	err = gate.Wait(ctx, startup.Need{Name: "etcd", Check: ping})
-//	// end that server, and serve on port.Last()
+//	temporary, err := port.Borrow()
+//	go serve(temporary, gate.Handler(codecs))
+//	err = gate.Wait(ctx, startup.Dependency{Name: "etcd", Check: ping})
+//	// stop that server, and serve on port.Last()
 package startup

@@ -81,7 +81,7 @@ type reason struct {
 
 // NewGate returns a gate that waits for everything.
 func NewGate(c clock.Clock) *Gate {
-	return &Gate{clock: c, missing: []reason{{name: "start", err: PublicError("nothing was looked at yet")}}}
+	return &Gate{clock: c, missing: []reason{{name: "start", err: PublicError("no checks have run yet")}}}
 }
 
 // Wait returns nil once all needs are met at the same time, or the error of ctx.
@@ -98,7 +98,7 @@ func (g *Gate) Wait(ctx context.Context, needs ...Need) error {
 		g.mu.Unlock()
 		if len(missing) == 0 {
 			if waited {
-				klog.FromContext(ctx).Info("Everything is there that was waited for", "needs", names(needs))
+				klog.FromContext(ctx).Info("All startup dependencies are ready", "needs", names(needs))
 			}
 			return nil
 		}
@@ -167,7 +167,7 @@ func public(err error) string {
 		}
 	}
 	if len(told) == 0 {
-		return "not there yet, the log says why"
+		return "not ready; see the log for details"
 	}
 	return strings.Join(told, "; ")
 }

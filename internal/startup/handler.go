@@ -27,7 +27,7 @@ func (g *Gate) Handler(codecs runtime.NegotiatedSerializer) http.Handler {
 		for _, m := range g.reasons() {
 			waits = append(waits, m.name+": "+public(m.err))
 		}
-		err := apierrors.NewServiceUnavailable("the server is starting and waits for " + strings.Join(waits, "; "))
+		err := apierrors.NewServiceUnavailable("the server is starting and is waiting for " + strings.Join(waits, "; "))
 		err.ErrStatus.Details = nil
 		w.Header().Set("Retry-After", "1")
 		responsewriters.ErrorNegotiated(err, codecs, schema.GroupVersion{Version: "v1"}, w, r)

@@ -103,7 +103,7 @@ func TestGate(t *testing.T) {
 	set(&first, errors.New("dial tcp 10.0.0.1: refused"))
 	w.round(t, longestPause)
 	w.round(t, 0)
-	if _, body := w.ask(t, "/readyz"); !strings.Contains(body, "[-]etcd failed: not there yet, the log says why") {
+	if _, body := w.ask(t, "/readyz"); !strings.Contains(body, "[-]etcd failed: not ready; see the log for details") {
 		t.Errorf("readyz: %q", body)
 	}
 	set(&first, nil)

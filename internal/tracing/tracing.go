@@ -1,9 +1,8 @@
-// Package tracing makes the spans of what happens below a request: the storage's
-// steps and the calls to a PDS. They are OpenTelemetry's, exported as the server's
-// --tracing-config-file says.
+// Package tracing creates OpenTelemetry spans for storage steps and PDS calls. They are exported as
+// configured by --tracing-config-file.
 //
-// A span names objects, repositories and methods. What an error says is not told,
-// only its kind: a PDS's message might quote what it was sent.
+// Spans identify objects, repositories and methods. They record the kind of an error but not its message,
+// because a PDS may quote the request in it.
 package tracing
 
 import (

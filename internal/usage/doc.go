@@ -1,25 +1,22 @@
-// Package usage knows how many objects each workspace has in etcd and how many bytes
-// they take, and bounds both.
+// Package usage tracks and limits the number and total size of each workspace's objects in etcd.
 //
-// A Tracker follows the objects' keys by watches of etcd. What this process is about to
-// write and the tracker has not seen yet is held as a Reservation, under the key of the
-// object: it counts until the tracker has come so far, and never beside the object that
-// it became. So a bound is exact within one process, however many writes come at once.
-// Several processes pass it together only by what they make within the same moment.
+// A Tracker watches the object keys in etcd. A write by this process that the tracker has not observed yet
+// is held as a Reservation under the object's key. The reservation counts until the tracker catches up, and
+// never in addition to the resulting object. Limits are therefore exact within one process at any
+// concurrency. Multiple processes can exceed a limit only through simultaneous writes.
 //
-// An open intent of package repostore counts as the object that it may become, and what
-// a dropped one leaves as bytes: else a tenant whose PDS takes puts and never answers
-// could fill etcd with creations that have no outcome.
+// An open repostore intent counts as the object that it may become, and data left by a dropped intent
+// counts as bytes. Otherwise a tenant whose PDS accepts puts but never responds could fill etcd with
+// unfinished creates.
 //
-// Where a write is checked:
+// Writes are checked as follows:
 //
-//   - A storage.Interface around that of each resource (pkg/apiserver) reserves for
-//     every creation, also one by an update (server-side apply), and for every update
-//     that makes an object larger. generateName comes there once for each name that is
-//     tried. A dry run doesn't come there, and counts nothing.
-//   - Deletions, also those that finalizers hold, and writes of a status are never
-//     refused; a status creates nothing. Nor is an update that brings something to its
-//     end: what that adds is no growth.
-//   - An ingest (internal/repostore) takes room for a record that no object shows and
-//     none has shown. What is written back, published or settled needs none.
+//   - A storage.Interface wrapper for each resource (pkg/apiserver) reserves quota for every create,
+//     including by server-side apply, and for every update that grows an object. With generateName, it does
+//     so once per attempted name. Dry runs reserve nothing.
+//   - Deletes, including those that wait for finalizers, and status writes are never rejected; a status
+//     write creates no object. An update that terminates something is not rejected either, because the data
+//     it adds does not count as growth.
+//   - An ingest (internal/repostore) reserves quota for a record that has never had an object. Restoring,
+//     publishing and settling need no quota.
 package usage

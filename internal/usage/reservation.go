@@ -22,7 +22,7 @@ const (
 )
 
 // ErrNotReady: not everything has been counted yet.
-var ErrNotReady = errors.New("the objects of the workspaces are still being counted")
+var ErrNotReady = errors.New("workspace usage is still being calculated")
 
 // Reservation is room that a write of this process has until the tracker sees what
 // became of it. Each must be ended by Done or Unknown.

@@ -136,7 +136,7 @@ func (t *Tracker) follow(ctx context.Context, p *place) {
 			return
 		}
 		if !told {
-			klog.FromContext(ctx).Info("The objects of the workspaces will be counted again", "below", p.prefix, "err", err)
+			klog.FromContext(ctx).Info("Recalculating workspace usage", "below", p.prefix, "err", err)
 			told = true
 		}
 		select {
@@ -210,7 +210,7 @@ func (t *Tracker) watch(ctx context.Context, p *place, revision int64) error {
 			t.apply(p, resp.Events, names)
 		}
 	}
-	return fmt.Errorf("watch %s: it ended: %w", p.prefix, ctx.Err())
+	return fmt.Errorf("watch %s: closed: %w", p.prefix, ctx.Err())
 }
 
 func (t *Tracker) apply(p *place, events []*clientv3.Event, names map[string]string) {

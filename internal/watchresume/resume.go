@@ -1,5 +1,5 @@
-// Package watchresume lets clients go on with a watch at a replica that started after the
-// version that they have.
+// Package watchresume lets a client resume a watch on a replica that started after the client's last
+// resourceVersion.
 package watchresume
 
 import (

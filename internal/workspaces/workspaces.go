@@ -1,5 +1,5 @@
-// Package workspaces says of which workspace a request is: a logical cluster of a kcp, or
-// the one that a plain server has.
+// Package workspaces identifies the workspace of a request: a kcp logical cluster, or the single workspace
+// of a server without kcp.
 package workspaces
 
 import (

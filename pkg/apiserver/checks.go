@@ -65,7 +65,8 @@ func (o *Options) checkHostCluster() []error {
 	if !asks || os.Getenv("KUBERNETES_SERVICE_HOST") != "" {
 		return nil
 	}
-	return []error{errors.New("--kubeconfig is empty, and this is not a pod: name the kubeconfig of the host cluster, which authenticates and authorizes requests (or run everything here, with the command dev)")}
+	return []error{errors.New("--kubeconfig is empty, and the server is not running in a pod: specify the kubeconfig of the " +
+		"host cluster, which authenticates and authorizes requests (or run everything locally with the dev command)")}
 }
 
 // checkPort tells that the port that serve is to listen on can't be had.
@@ -81,11 +82,11 @@ func (o *Options) checkPort() error {
 	case err == nil:
 		return l.Close()
 	case errors.Is(err, syscall.EADDRINUSE):
-		return fmt.Errorf("--secure-port %d: %s is taken: end what uses it, or choose another port", s.BindPort, address)
+		return fmt.Errorf("--secure-port %d: %s is in use: stop the process that uses it, or choose another port", s.BindPort, address)
 	case errors.Is(err, syscall.EACCES):
-		return fmt.Errorf("--secure-port %d: this user may not listen on it: choose a port from 1024 on", s.BindPort)
+		return fmt.Errorf("--secure-port %d: this user may not listen on it: choose a port of 1024 or higher", s.BindPort)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return fmt.Errorf("--bind-address %s: is no address of this machine: choose one that is, or 0.0.0.0 for all", s.BindAddress)
+		return fmt.Errorf("--bind-address %s: is not an address of this machine: use a local address, or 0.0.0.0 for all interfaces", s.BindAddress)
 	default:
 		return fmt.Errorf("--secure-port %d: %w", s.BindPort, err)
 	}
@@ -102,7 +103,7 @@ func checkFiles(files []flagValue) []error {
 		}
 		if err := readable(f.value); err != nil {
 			told[f.value] = true
-			errs = append(errs, fmt.Errorf("%s %q: %w: name a file that can be read", f.flag, f.value, err))
+			errs = append(errs, fmt.Errorf("%s %q: %w: specify a readable file", f.flag, f.value, err))
 		}
 	}
 	return errs
@@ -140,14 +141,14 @@ func together(a, b flagValue) []error {
 	if a.value == "" {
 		a, b = b, a
 	}
-	return []error{fmt.Errorf("%s %q: needs %s beside it: give both, or neither", a.flag, a.value, b.flag)}
+	return []error{fmt.Errorf("%s %q: requires %s: set both or neither", a.flag, a.value, b.flag)}
 }
 
 func checkEtcdServers(servers []string) []error {
 	var errs []error
 	for _, s := range servers {
 		if u, err := url.Parse(s); err != nil || !slices.Contains([]string{"http", "https", "unix", "unixs"}, u.Scheme) || u.Host+u.Path == "" {
-			errs = append(errs, fmt.Errorf("--etcd-servers %q: not the URL of an etcd: write it like https://etcd.example.com:2379", withoutPassword(s)))
+			errs = append(errs, fmt.Errorf("--etcd-servers %q: invalid etcd URL: use a value such as https://etcd.example.com:2379", withoutPassword(s)))
 		}
 	}
 	return errs
@@ -158,7 +159,7 @@ func checkPrefix(flag, prefix string) []error {
 	if strings.HasPrefix(prefix, "/") && len(prefix) > 1 && !strings.HasSuffix(prefix, "/") {
 		return nil
 	}
-	return []error{fmt.Errorf("%s %q: must begin with '/', name something and not end with '/': write it like %s", flag, prefix, EtcdPrefix)}
+	return []error{fmt.Errorf("%s %q: must be a path that begins with '/' and does not end with '/': use a value such as %s", flag, prefix, EtcdPrefix)}
 }
 
 // checkURL wants a base URL, where there is one, with one of the schemes.
@@ -169,10 +170,10 @@ func checkURL(f flagValue, schemes ...string) []error {
 	u, err := url.Parse(f.value)
 	switch {
 	case err != nil, !slices.Contains(schemes, u.Scheme), u.Hostname() == "":
-		return []error{fmt.Errorf("%s %q: not a URL with the scheme %s and a host: write it like %s://host.example.com",
+		return []error{fmt.Errorf("%s %q: not a URL with the scheme %s and a host: use a value such as %s://host.example.com",
 			f.flag, withoutPassword(f.value), strings.Join(schemes, " or "), schemes[0])}
 	case u.User != nil || u.RawQuery != "" || u.Fragment != "" || strings.Trim(u.Path, "/") != "":
-		return []error{fmt.Errorf("%s %q: must be scheme and host alone: write it like %s://%s", f.flag, u.Redacted(), schemes[0], u.Hostname())}
+		return []error{fmt.Errorf("%s %q: must contain only a scheme and a host: use a value such as %s://%s", f.flag, u.Redacted(), schemes[0], u.Hostname())}
 	}
 	return nil
 }

@@ -160,7 +160,7 @@ func (c completedConfig) runStorage(ctx context.Context, loopback *restclient.Co
 	if err != nil && ctx.Err() == nil {
 		// Without it nothing is brought up any more: livez says so and the process
 		// is replaced.
-		klog.FromContext(ctx).Error(err, "The storage ended")
+		klog.FromContext(ctx).Error(err, "The storage stopped")
 	}
 }
 

@@ -133,7 +133,7 @@ func (o *Options) checkDatabase() []error {
 	e := o.Recommended.Etcd
 	if o.Database == "" {
 		if e != nil && len(e.StorageConfig.Transport.ServerList) == 0 {
-			return []error{errors.New("nothing says where objects are stored: name an etcd by --etcd-servers, or a PostgreSQL by --database")}
+			return []error{errors.New("no storage is configured: set --etcd-servers for etcd, or --database for PostgreSQL")}
 		}
 		return nil
 	}
@@ -150,7 +150,7 @@ func (o *Options) checkDatabase() []error {
 		{"--etcd-cafile", t.TrustedCAFile}, {"--etcd-certfile", t.CertFile}, {"--etcd-keyfile", t.KeyFile},
 	} {
 		if f.value != "" {
-			errs = append(errs, fmt.Errorf("--database and %s %q exclude each other: leave one out", f.flag, withoutPassword(f.value)))
+			errs = append(errs, fmt.Errorf("--database and %s %q are mutually exclusive: remove one", f.flag, withoutPassword(f.value)))
 		}
 	}
 	return errs
@@ -162,7 +162,8 @@ func (o *Options) findings(ctx context.Context) []preflight.Finding {
 		return nil
 	}
 	if err := pgetcd.Check(ctx, pgetcd.Config{Database: o.Database}); err != nil {
-		return []preflight.Finding{{Fault: fmt.Sprintf("the database can't be used: %v", err), Remedy: "psql, as a role that may, or another --database"}}
+		return []preflight.Finding{{Fault: fmt.Sprintf("the database can't be used: %v", err), Remedy: "correct the problem with psql " +
+			"as a privileged role, or use a different --database"}}
 	}
 	return nil
 }

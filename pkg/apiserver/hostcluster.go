@@ -30,7 +30,7 @@ func (o *Options) hostCluster() (*restclient.Config, error) {
 	if file == "" {
 		c, err := restclient.InClusterConfig()
 		if errors.Is(err, restclient.ErrNotInCluster) {
-			return nil, errors.New("--kubeconfig is empty, and this is not a pod: name the kubeconfig of the host cluster")
+			return nil, errors.New("--kubeconfig is empty, and the server is not running in a pod: specify the kubeconfig of the host cluster")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("host cluster: %w", err)
@@ -76,7 +76,7 @@ func (o *Options) Preflight(ctx context.Context, user string, groups []string) (
 		return nil, err
 	}
 	if host == nil {
-		return nil, errors.New("the options name no host cluster")
+		return nil, errors.New("no host cluster is configured")
 	}
 	c := o.preflight(host)
 	c.As = restclient.ImpersonationConfig{UserName: user, Groups: groups}
@@ -93,9 +93,9 @@ func (o *Options) needsOfHost(ctx context.Context, host *restclient.Config) erro
 	report, err := preflight.Run(ctx, o.preflight(host))
 	switch {
 	case preflight.Unauthorized(err):
-		return startup.PublicError("kube-apiserver doesn't accept our credentials").Because(err)
+		return startup.PublicError("kube-apiserver rejected the server's credentials").Because(err)
 	case err != nil:
-		return startup.PublicError("kube-apiserver can't be asked yet").Because(err)
+		return startup.PublicError("kube-apiserver is not available yet").Because(err)
 	}
 	o.warn(ctx, report.Warnings)
 	var errs []error
@@ -117,7 +117,7 @@ func (o *Options) needsOfHost(ctx context.Context, host *restclient.Config) erro
 func (o *Options) warn(ctx context.Context, warnings []preflight.Finding) {
 	for _, f := range warnings {
 		if !slices.Contains(o.warned, f) {
-			klog.FromContext(ctx).Info("The server works without, something may not", "fault", f.Fault, "remedy", f.Remedy)
+			klog.FromContext(ctx).Info("An optional prerequisite is missing; some features may not work", "fault", f.Fault, "remedy", f.Remedy)
 		}
 	}
 	o.warned = warnings
@@ -140,7 +140,7 @@ func knowsAuthorities(ca dynamiccertificates.CAContentProvider, pem []string) fu
 		for _, authority := range pem {
 			// The bundle is each part without the space around it.
 			if !bytes.Contains(bundle, []byte(strings.TrimSpace(authority))) {
-				return errors.New("the authorities of client certificates were not read yet")
+				return errors.New("the client CA bundles have not been loaded yet")
 			}
 		}
 		known.Store(true)

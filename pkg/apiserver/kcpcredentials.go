@@ -42,9 +42,13 @@ func (o *KCPCredentials) AddFlags(fs *pflag.FlagSet) {
 		o.Export = export.DefaultExport
 	}
 	fs.StringVar(&o.Namespace, flagKCPNamespace[2:], o.Namespace,
-		"Namespace of each workspace of a kcp with the credentials of its accounts: Secrets with the keys identifier and password, named as spec.credentialsRef says, which the workspace shows by accepting the permission claim of "+flagKCPExport+". The server's own workspace goes on to use --credentials-dir or --credentials-namespace.")
+		"Namespace in each kcp workspace that contains account credentials: the Secrets that spec.credentialsRef names, with "+
+			"the keys identifier and password. The workspace must accept the permission claim of "+flagKCPExport+". The server's own workspace "+
+			"still uses --credentials-dir or --credentials-namespace.")
 	fs.StringVar(&o.Kubeconfig, flagKCPKubeconfig[2:], o.Kubeconfig,
-		"kubeconfig file of the workspace of kcp that has the APIExport: AtprotoRepos and collections of workspaces that don't bind it any more say so. Its user needs get on apiexportendpointslices, and get and list on apiexports/content there. Empty: no workspace goes away.")
+		"Path to a kubeconfig file for the kcp workspace that contains the APIExport. AtprotoRepos and collections then "+
+			"report when their workspace no longer binds it. The user needs get on apiexportendpointslices, and get and list "+
+			"on apiexports/content. If empty, workspaces are never marked as gone.")
 	fs.StringVar(&o.Export, flagKCPExport[2:], o.Export, "Name of the APIExport, and of its APIExportEndpointSlice.")
 }
 
@@ -55,17 +59,17 @@ func (o *KCPCredentials) Validate() []error {
 	case o.Namespace == "" && o.Kubeconfig == "":
 		return nil
 	case o.Kubeconfig == "":
-		errs = append(errs, fmt.Errorf("%s %q: needs %s, a kubeconfig of the workspace that has the APIExport", flagKCPNamespace, o.Namespace, flagKCPKubeconfig))
+		errs = append(errs, fmt.Errorf("%s %q: requires %s, a kubeconfig for the workspace that contains the APIExport", flagKCPNamespace, o.Namespace, flagKCPKubeconfig))
 	}
 	if ns := o.Namespace; ns != "" && len(validation.IsDNS1123Label(ns)) > 0 {
-		errs = append(errs, fmt.Errorf("%s %q: can't be a namespace: write it like infra-credentials", flagKCPNamespace, ns))
+		errs = append(errs, fmt.Errorf("%s %q: invalid namespace: use a value such as infra-credentials", flagKCPNamespace, ns))
 	}
 	if len(validation.IsDNS1123Subdomain(o.Export)) > 0 {
-		return append(errs, fmt.Errorf("%s %q: can't be the name of an APIExport: write it like %s", flagKCPExport, o.Export, export.DefaultExport))
+		return append(errs, fmt.Errorf("%s %q: invalid APIExport name: use a value such as %s", flagKCPExport, o.Export, export.DefaultExport))
 	}
 	if f := o.Kubeconfig; f != "" {
 		if _, err := os.Stat(f); err != nil {
-			errs = append(errs, fmt.Errorf("%s %q: %w: name a file that can be read", flagKCPKubeconfig, f, cause(err)))
+			errs = append(errs, fmt.Errorf("%s %q: %w: specify a readable file", flagKCPKubeconfig, f, cause(err)))
 		} else if _, err := export.Load(f, o.Export); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", flagKCPKubeconfig, err))
 		}

@@ -47,13 +47,15 @@ const (
 // AddFlags binds the options to flags.
 func (o *KCPOptions) AddFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&o.ShardClientCAFile, flagShardCA[2:], o.ShardClientCAFile,
-		"File with the authorities of the client certificates of kcp's shards. Opens /clusters/<workspace>/… for them, and for them alone below "+flagKCPPrefix+". It is read again when it changes.")
+		"CA bundle for verifying the client certificates of kcp shards. Gives shards access to /clusters/<workspace>/…, and "+
+			"exclusive access to the paths under "+flagKCPPrefix+". The file is reloaded when it changes.")
 	fs.StringSliceVar(&o.ShardAllowedNames, flagShardNames[2:], o.ShardAllowedNames,
-		"Common names of the shards' certificates, as patterns in which * stands for any text. kcp prescribes none.")
+		"Allowed common names of shard certificates, as patterns in which * matches any text. kcp does not prescribe these names.")
 	fs.StringVar(&o.PathPrefix, flagKCPPrefix[2:], o.PathPrefix,
-		"What comes before /clusters/<workspace>/… in the URL that kcp is given. Empty: nothing.")
+		"Path prefix before /clusters/<workspace>/… in the URL that kcp uses for this server. May be empty.")
 	fs.StringSliceVar(&o.ExecuteDIDs, flagKCPExecution[2:], o.ExecuteDIDs,
-		"Accounts whose records may be executed on the word of a workspace: of any workspace as DID, of one as WORKSPACE/DID. Users of workspaces aren't known here, so nobody there has the verb execute.")
+		"Accounts whose records a workspace may execute: DID for all workspaces, or WORKSPACE/DID for one. The server cannot "+
+			"identify workspace users, so you cannot grant them the verb execute.")
 }
 
 // Validate tells everything that is wrong with the options, on this machine.
@@ -64,15 +66,15 @@ func (o *KCPOptions) Validate() []error {
 	var errs []error
 	if f := o.ShardClientCAFile; f != "" {
 		if _, err := cert.CertsFromFile(f); err != nil {
-			errs = append(errs, fmt.Errorf("%s %q: %w: name a file with certificates in PEM, or leave the flag out", flagShardCA, f, cause(err)))
+			errs = append(errs, fmt.Errorf("%s %q: %w: specify a file with PEM certificates, or omit the flag", flagShardCA, f, cause(err)))
 		}
 		if len(o.ShardAllowedNames) == 0 {
-			errs = append(errs, fmt.Errorf("%s is empty: give at least one pattern, like system:kcp:shard:*", flagShardNames))
+			errs = append(errs, fmt.Errorf("%s is empty: specify at least one pattern, such as system:kcp:shard:*", flagShardNames))
 		}
 	}
 	for _, p := range o.ShardAllowedNames {
 		if _, err := path.Match(p, ""); err != nil || p == "" {
-			errs = append(errs, fmt.Errorf("%s %q: is no pattern of a common name: write it like system:kcp:shard:*", flagShardNames, p))
+			errs = append(errs, fmt.Errorf("%s %q: invalid common name pattern: use a value such as system:kcp:shard:*", flagShardNames, p))
 		}
 	}
 	if err := checkPathPrefix(o.PathPrefix); err != nil {
@@ -94,10 +96,10 @@ func checkPathPrefix(p string) error {
 		return nil
 	}
 	if !pathPrefix.MatchString(p) {
-		return fmt.Errorf("%s %q: is no path: write it like /services/infra, without a slash at its end, or leave it empty", flagKCPPrefix, p)
+		return fmt.Errorf("%s %q: invalid path: use a value such as /services/infra, without a trailing slash, or leave it empty", flagKCPPrefix, p)
 	}
 	if first := strings.Split(p, "/")[1]; slices.Contains(ownPaths, first) {
-		return fmt.Errorf("%s %q: /%s is a path of the server itself: write it like /services/infra", flagKCPPrefix, p, first)
+		return fmt.Errorf("%s %q: /%s is reserved by the server: use a value such as /services/infra", flagKCPPrefix, p, first)
 	}
 	return nil
 }

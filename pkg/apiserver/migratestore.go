@@ -29,19 +29,21 @@ type StoreMigration struct {
 
 // AddFlags binds the options to flags.
 func (m *StoreMigration) AddFlags(fs *pflag.FlagSet) {
-	fs.StringVar(&m.Database, "database", m.Database, "The PostgreSQL, as serve takes it. Its role must be allowed to make tables.")
-	fs.StringSliceVar(&m.Etcd.ServerList, "etcd-servers", m.Etcd.ServerList, "The etcd that is copied, as serve has it. Empty: the tables are made, and no more.")
+	fs.StringVar(&m.Database, "database", m.Database, "PostgreSQL address, in the same format as for serve. The role must be "+
+		"allowed to create tables.")
+	fs.StringSliceVar(&m.Etcd.ServerList, "etcd-servers", m.Etcd.ServerList, "The etcd servers to copy from, in the same "+
+		"format as for serve. If empty, only the tables are created.")
 	fs.StringVar(&m.Etcd.CertFile, "etcd-certfile", m.Etcd.CertFile, "Client certificate for etcd.")
-	fs.StringVar(&m.Etcd.KeyFile, "etcd-keyfile", m.Etcd.KeyFile, "Its key.")
-	fs.StringVar(&m.Etcd.TrustedCAFile, "etcd-cafile", m.Etcd.TrustedCAFile, "Authority of etcd's certificate.")
-	fs.StringVar(&m.Prefix, "etcd-prefix", EtcdPrefix, "Prefix of the keys in etcd that are copied.")
+	fs.StringVar(&m.Etcd.KeyFile, "etcd-keyfile", m.Etcd.KeyFile, "Private key for --etcd-certfile.")
+	fs.StringVar(&m.Etcd.TrustedCAFile, "etcd-cafile", m.Etcd.TrustedCAFile, "CA bundle for verifying etcd's certificate.")
+	fs.StringVar(&m.Prefix, "etcd-prefix", EtcdPrefix, "Prefix of the etcd keys to copy.")
 }
 
 // Validate tells everything that is wrong with the options.
 func (m *StoreMigration) Validate() error {
 	var errs []error
 	if m.Database == "" {
-		errs = append(errs, errors.New("--database is empty: name the PostgreSQL, like postgres://infra@db.example.com/infra"))
+		errs = append(errs, errors.New("--database is empty: specify a PostgreSQL address, such as postgres://infra@db.example.com/infra"))
 	} else if _, err := pgetcd.Parse(m.Database); err != nil {
 		errs = append(errs, fmt.Errorf("--database: %w", err))
 	}
@@ -70,7 +72,7 @@ func (m *StoreMigration) Run(ctx context.Context) (keys int, err error) {
 	probe, cancel := context.WithTimeout(ctx, migrationProbe)
 	defer cancel()
 	if _, err := etcd.Get(probe, m.Prefix+"/health"); err != nil {
-		return 0, fmt.Errorf("--etcd-servers %q: doesn't answer: %w", withoutPassword(m.Etcd.ServerList[0]), err)
+		return 0, fmt.Errorf("--etcd-servers %q: etcd is not responding: %w", withoutPassword(m.Etcd.ServerList[0]), err)
 	}
 	return pgetcd.Copy(ctx, etcd, m.Prefix+"/", c)
 }

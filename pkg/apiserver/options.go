@@ -90,16 +90,19 @@ func NewOptions() *Options {
 func (o *Options) AddFlags(fs *pflag.FlagSet) {
 	o.Recommended.AddFlags(fs)
 	fs.StringVar(&o.Database, "database", o.Database,
-		"A PostgreSQL in place of --etcd-servers: postgres://USER@HOST/DATABASE?sslmode=verify-full&passfile=…, or the whole path of a file that holds that. The file, and what it names, are read again for each connection.")
+		"PostgreSQL database to use instead of --etcd-servers: postgres://USER@HOST/DATABASE?sslmode=verify-full&passfile=…, "+
+			"or the absolute path of a file that contains the address. That file and the files it references are reread for "+
+			"each connection.")
 	o.Repos.AddFlags(fs)
 	o.Serving.AddFlags(fs)
 	o.Shutdown.AddFlags(fs)
 	fs.BoolVar(&o.Workspaces, "workspaces", o.Workspaces,
-		"Serve /clusters/<workspace>/apis/… too, to users who have the verb access on the non-resource URL /clusters/<workspace>. Off: the default workspace at /apis/… alone.")
+		"Also serve /clusters/<workspace>/apis/… to users who have the verb access on the non-resource URL "+
+			"/clusters/<workspace>. If false, only the default workspace is served, at /apis/….")
 	o.KCP.AddFlags(fs)
 	o.Quota.AddFlags(fs)
 	fs.BoolVar(&o.ComputeContracts, "serve-computecontracts", o.ComputeContracts,
-		"Serve the kind ComputeContract. Off: it is served elsewhere, as a custom resource or by another server.")
+		"Serve the ComputeContract kind. Set to false if a CustomResourceDefinition or another server provides it.")
 	o.components.AddFlags(fs)
 }
 

@@ -82,7 +82,7 @@ func canonicalize(v any, at *field.Path) (changed bool, err error) {
 			if err := q.UnmarshalJSON(text); err != nil && !hasThem.MatchString(at.String()) {
 				continue
 			} else if err != nil {
-				return false, fmt.Errorf("%s: %s isn't a quantity: write it like 2, 500m, 4Gi or 4G", at.Child(key), text)
+				return false, fmt.Errorf("%s: %s isn't a quantity: use a value such as 2, 500m, 4Gi or 4G", at.Child(key), text)
 			}
 			if q.String() != e {
 				v[key], changed = q.String(), true

@@ -46,15 +46,16 @@ type QuotaOptions struct {
 // AddFlags binds the options to flags.
 func (o *QuotaOptions) AddFlags(fs *pflag.FlagSet) {
 	fs.IntVar(&o.MaxObjects, "workspace-max-objects", o.MaxObjects,
-		"Objects of all kinds that a workspace may have, the workspace default left out. 0: any number.")
+		"Maximum number of objects of all kinds in each workspace except default. 0 means no limit.")
 	fs.StringVar(&o.MaxBytes, "workspace-max-bytes", o.MaxBytes,
-		"Bytes that the objects of a workspace may take in etcd, like 64Mi; the workspace default left out. Empty: any number.")
+		"Maximum size in etcd of the objects in each workspace except default, such as 64Mi. Empty means no limit.")
 	fs.Float64Var(&o.WriteRate, "workspace-write-rate", o.WriteRate,
-		"Writes a second that a workspace may send through kcp, dry runs left out; at once twice as many, and 10 at least. 0: any number.")
+		"Maximum writes per second that a workspace may send through kcp, excluding dry runs. The burst is twice this value, "+
+			"and at least 10. 0 means no limit.")
 	fs.IntVar(&o.MaxInflight, "workspace-max-inflight", o.MaxInflight,
-		"Requests of a workspace, watches left out, that may be at work at once where they came through kcp. 0: any number.")
+		"Maximum concurrent requests per workspace through kcp, excluding watches. 0 means no limit.")
 	fs.IntVar(&o.MaxWatches, "workspace-max-watches", o.MaxWatches,
-		"Watches that a workspace may have at once where they came through kcp. 0: any number.")
+		"Maximum concurrent watches per workspace through kcp. 0 means no limit.")
 }
 
 // Validate tells everything that is wrong with the options.
@@ -64,17 +65,17 @@ func (o *QuotaOptions) Validate() []error {
 	}
 	var errs []error
 	if o.MaxObjects < 0 {
-		errs = append(errs, fmt.Errorf("--workspace-max-objects %d: must not be negative: give a number, or 0 for any number", o.MaxObjects))
+		errs = append(errs, fmt.Errorf("--workspace-max-objects %d: must not be negative: use a positive number, or 0 for no limit", o.MaxObjects))
 	}
 	if _, err := o.maxBytes(); err != nil {
 		errs = append(errs, err)
 	}
-	errs = append(errs, checkRate("--workspace-write-rate", o.WriteRate, "0 for any number")...)
+	errs = append(errs, checkRate("--workspace-write-rate", o.WriteRate, "0 for no limit")...)
 	if o.MaxInflight < 0 {
-		errs = append(errs, fmt.Errorf("--workspace-max-inflight %d: must not be negative: give a number, or 0 for any number", o.MaxInflight))
+		errs = append(errs, fmt.Errorf("--workspace-max-inflight %d: must not be negative: use a positive number, or 0 for no limit", o.MaxInflight))
 	}
 	if o.MaxWatches < 0 {
-		errs = append(errs, fmt.Errorf("--workspace-max-watches %d: must not be negative: give a number, or 0 for any number", o.MaxWatches))
+		errs = append(errs, fmt.Errorf("--workspace-max-watches %d: must not be negative: use a positive number, or 0 for no limit", o.MaxWatches))
 	}
 	return errs
 }
@@ -85,7 +86,7 @@ func (o *QuotaOptions) maxBytes() (int64, error) {
 	}
 	q, err := resource.ParseQuantity(o.MaxBytes)
 	if err != nil || q.Sign() < 0 || q.CmpInt64(math.MaxInt64) > 0 {
-		return 0, fmt.Errorf("--workspace-max-bytes %q: is not a number of bytes: write it like 64Mi, or leave it empty for any number", o.MaxBytes)
+		return 0, fmt.Errorf("--workspace-max-bytes %q: is not a number of bytes: use a value such as 64Mi, or leave it empty for no limit", o.MaxBytes)
 	}
 	return q.Value(), nil
 }

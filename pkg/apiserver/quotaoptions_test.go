@@ -21,13 +21,13 @@ func TestQuotaOptions(t *testing.T) {
 		"--workspace-max-bytes=64Mi":   {usage.Limits{Bytes: 64 << 20}, ""},
 		"--workspace-max-bytes=1e3":    {usage.Limits{Bytes: 1000}, ""},
 		"--workspace-max-bytes=0":      {usage.Limits{}, ""},
-		"--workspace-max-objects=-1":   {usage.Limits{Objects: -1}, "give a number, or 0 for any number"},
-		"--workspace-max-bytes=-1Mi":   {usage.Limits{}, "write it like 64Mi"},
-		"--workspace-max-bytes=much":   {usage.Limits{}, "write it like 64Mi"},
-		"--workspace-max-bytes=100E":   {usage.Limits{}, "write it like 64Mi"},
-		"--workspace-write-rate=-2":    {usage.Limits{}, "0 for any number"},
-		"--workspace-max-inflight=-10": {usage.Limits{}, "give a number, or 0 for any number"},
-		"--workspace-max-watches=-10":  {usage.Limits{}, "give a number, or 0 for any number"},
+		"--workspace-max-objects=-1":   {usage.Limits{Objects: -1}, "use a positive number, or 0 for no limit"},
+		"--workspace-max-bytes=-1Mi":   {usage.Limits{}, "use a value such as 64Mi"},
+		"--workspace-max-bytes=much":   {usage.Limits{}, "use a value such as 64Mi"},
+		"--workspace-max-bytes=100E":   {usage.Limits{}, "use a value such as 64Mi"},
+		"--workspace-write-rate=-2":    {usage.Limits{}, "0 for no limit"},
+		"--workspace-max-inflight=-10": {usage.Limits{}, "use a positive number, or 0 for no limit"},
+		"--workspace-max-watches=-10":  {usage.Limits{}, "use a positive number, or 0 for no limit"},
 	} {
 		o := NewQuotaOptions()
 		fs := pflag.NewFlagSet("test", pflag.ContinueOnError)

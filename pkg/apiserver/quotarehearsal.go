@@ -26,7 +26,7 @@ func (s *quotaStorage) Rehearse(ctx context.Context, key string, obj, old runtim
 	return nil
 }
 
-// Foresee implements repostore.Rehearsal.
+// Foresee implements repostore.DryRunner.
 func (s *quotaStorage) Foresee(ctx context.Context, key string, obj runtime.Object) error {
 	if inner, ok := s.Interface.(repostore.Rehearsal); ok {
 		return inner.Foresee(ctx, key, obj)

@@ -49,7 +49,7 @@ type quotaStorage struct {
 }
 
 // errUnfinished: a write that has not come to its end. One that panics stays so.
-var errUnfinished = errors.New("the write has not ended")
+var errUnfinished = errors.New("the write has not finished")
 
 // Create implements storage.Interface.
 func (s *quotaStorage) Create(ctx context.Context, key string, obj, out runtime.Object, ttl uint64) (err error) {
@@ -180,7 +180,7 @@ func (s *quotaStorage) told(name string, err error) error {
 	switch {
 	case errors.As(err, &exceeded):
 		return apierrors.NewForbidden(s.resource, name, fmt.Errorf(
-			"%w; delete what the workspace doesn't need, or ask the operator of the server for more (--workspace-max-%s)", exceeded, exceeded.Limit))
+			"%w; delete unneeded objects, or ask the server's operator to raise the quota (--workspace-max-%s)", exceeded, exceeded.Limit))
 	case errors.Is(err, usage.ErrNotReady):
 		unavailable := apierrors.NewServiceUnavailable(err.Error() + ": try again")
 		unavailable.ErrStatus.Details = &metav1.StatusDetails{RetryAfterSeconds: 1}

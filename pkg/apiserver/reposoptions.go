@@ -58,44 +58,48 @@ type RepoOptions struct {
 // AddFlags binds the options to flags.
 func (o *RepoOptions) AddFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&o.CredentialsDir, "credentials-dir", o.CredentialsDir,
-		"Directory with the credentials of accounts: <workspace>/<name>/identifier and <workspace>/<name>/password.")
+		"Directory that contains account credentials: <workspace>/<name>/identifier and <workspace>/<name>/password.")
 	fs.StringVar(&o.CredentialsNamespace, "credentials-namespace", o.CredentialsNamespace,
-		"Namespace of the host cluster with the credentials of accounts: Secrets <workspace>.<name> with the keys identifier and password.")
+		"Namespace of the host cluster that contains account credentials: Secrets <workspace>.<name> with the keys identifier and password.")
 	o.KCPCredentials.AddFlags(fs)
 	fs.BoolVar(&o.AllowPrivate, "allow-private-addresses", o.AllowPrivate,
-		"Let PDSes be at private and loopback addresses. Whoever may create an AtprotoRepo can then make the server ask there.")
-	fs.StringVar(&o.PLCURL, "plc-url", o.PLCURL, "The did:plc directory. Empty: https://plc.directory.")
-	fs.StringVar(&o.Jetstream, "jetstream-url", o.Jetstream, "The Jetstream server of AtprotoRepos that name none.")
-	fs.DurationVar(&o.PollInterval, "poll-interval", o.PollInterval, "Time between two looks at a repository whose event source is Poll. 0: 5s.")
+		"Allow connections to a PDS at a private or loopback address. Anyone who can create an AtprotoRepo can then make the "+
+			"server send requests to such addresses.")
+	fs.StringVar(&o.PLCURL, "plc-url", o.PLCURL, "URL of the did:plc directory. If empty, https://plc.directory is used.")
+	fs.StringVar(&o.Jetstream, "jetstream-url", o.Jetstream, "Default Jetstream server for AtprotoRepos that do not specify one.")
+	fs.DurationVar(&o.PollInterval, "poll-interval", o.PollInterval, "Polling interval for repositories whose event source "+
+		"is Poll. 0 means 5s.")
 	fs.Float64Var(&o.RequestRate, "pds-request-rate", o.RequestRate,
-		"Requests a second that one PDS host gets from this process. 0: as many as the PDS allows.")
+		"Maximum requests per second from this process to each PDS host. 0 means that only the PDS's own limit applies.")
 	fs.Float64Var(&o.LookRate, "pds-look-rate", o.LookRate,
-		"How many times a second, for each PDS host, one replica asks for the head of a repository that announced nothing lately: an idle PDS announces up to a second late. For a PDS of one's own; 0: never.")
+		"Requests per second, per PDS host, with which one replica polls the heads of repositories that have no recent "+
+			"events. An idle PDS delays events by up to a second. Intended for a PDS that you operate. 0 disables this "+
+			"polling.")
 }
 
 // Validate tells everything that is wrong with the options.
 func (o *RepoOptions) Validate() []error {
 	var errs []error
 	if o.CredentialsDir != "" && o.CredentialsNamespace != "" {
-		errs = append(errs, fmt.Errorf("--credentials-dir %q and --credentials-namespace %q exclude each other: leave one out", o.CredentialsDir, o.CredentialsNamespace))
+		errs = append(errs, fmt.Errorf("--credentials-dir %q and --credentials-namespace %q are mutually exclusive: remove one", o.CredentialsDir, o.CredentialsNamespace))
 	}
 	if dir := o.CredentialsDir; dir != "" {
 		if st, err := os.Stat(dir); err != nil {
-			errs = append(errs, fmt.Errorf("--credentials-dir %q: %w: create it, or leave the flag out", dir, cause(err)))
+			errs = append(errs, fmt.Errorf("--credentials-dir %q: %w: create it, or omit the flag", dir, cause(err)))
 		} else if !st.IsDir() {
-			errs = append(errs, fmt.Errorf("--credentials-dir %q: is not a directory: name one", dir))
+			errs = append(errs, fmt.Errorf("--credentials-dir %q: is not a directory: specify a directory", dir))
 		}
 	}
 	if ns := o.CredentialsNamespace; ns != "" && len(validation.IsDNS1123Label(ns)) > 0 {
-		errs = append(errs, fmt.Errorf("--credentials-namespace %q: can't be a namespace: write it like infra-credentials", ns))
+		errs = append(errs, fmt.Errorf("--credentials-namespace %q: invalid namespace: use a value such as infra-credentials", ns))
 	}
 	errs = append(errs, o.KCPCredentials.Validate()...)
 	errs = append(errs, checkURL(flagValue{"--plc-url", o.PLCURL}, "https", "http")...)
 	errs = append(errs, checkURL(flagValue{"--jetstream-url", o.Jetstream}, "wss", "ws", "https", "http")...)
-	errs = append(errs, checkRate("--pds-request-rate", o.RequestRate, "0 for as many as the PDS allows")...)
-	errs = append(errs, checkRate("--pds-look-rate", o.LookRate, "0 for never")...)
+	errs = append(errs, checkRate("--pds-request-rate", o.RequestRate, "0 for no client-side limit")...)
+	errs = append(errs, checkRate("--pds-look-rate", o.LookRate, "0 to disable it")...)
 	if o.PollInterval < 0 {
-		errs = append(errs, fmt.Errorf("--poll-interval %s: must not be negative: give a time like 5s, or 0 for the default", o.PollInterval))
+		errs = append(errs, fmt.Errorf("--poll-interval %s: must not be negative: use a duration such as 5s, or 0 for the default", o.PollInterval))
 	}
 	return errs
 }
@@ -105,7 +109,7 @@ func checkRate(flag string, rate float64, zero string) []error {
 	if rate >= 0 && !math.IsInf(rate, 0) {
 		return nil
 	}
-	return []error{fmt.Errorf("%s %v: must be a number of times a second, not negative: give one, or %s", flag, rate, zero)}
+	return []error{fmt.Errorf("%s %v: must be a non-negative rate per second: use a positive number, or %s", flag, rate, zero)}
 }
 
 // client is the one that Etcd makes, or one that reaches the etcd of the --etcd-… flags.

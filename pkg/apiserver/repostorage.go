@@ -208,7 +208,7 @@ func (s *repoStorage) ownCredentials() (credentials.Provider, error) {
 	case s.options.CredentialsNamespace == "":
 		return credentials.None{}, nil
 	case s.host == nil:
-		return nil, errors.New("--credentials-namespace needs a host cluster: --kubeconfig, or a pod's own account")
+		return nil, errors.New("--credentials-namespace needs a host cluster: set --kubeconfig, or run in a pod with a service account")
 	}
 	client, err := kubernetes.NewForConfig(s.host)
 	if err != nil {

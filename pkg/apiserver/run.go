@@ -113,7 +113,7 @@ func (o *Options) start(ctx context.Context, host *restclient.Config, keepCertif
 	<-listened
 	<-served
 	if ctx.Err() != nil {
-		klog.FromContext(ctx).Info("Told to end before the start", "err", err)
+		klog.FromContext(ctx).Info("Shutdown requested during startup", "err", err)
 		return nil, l.Close()
 	}
 	if err != nil {
@@ -153,7 +153,7 @@ func (o *Options) wait(ctx context.Context, gate *startup.Gate, host *restclient
 		}
 		for _, n := range needs {
 			if gone := n.Check(ctx); gone != nil {
-				klog.FromContext(ctx).Info("Not started, will wait again", "for", n.Name, "err", err)
+				klog.FromContext(ctx).Info("Failed to start, waiting for dependencies again", "for", n.Name, "err", err)
 				err = nil
 				break
 			}
@@ -175,7 +175,7 @@ func (o *Options) needsOfEtcd(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, etcdProbeTimeout)
 	defer cancel()
 	if _, err := etcd.Get(ctx, c.Prefix+"/health"); err != nil {
-		return startup.PublicError("etcd doesn't answer").Because(err)
+		return startup.PublicError("etcd is not responding").Because(err)
 	}
 	return nil
 }

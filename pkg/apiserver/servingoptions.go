@@ -38,12 +38,13 @@ const podNamespace = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
 // AddFlags binds the options to flags.
 func (o *ServingOptions) AddFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&o.Secret, "serving-cert-secret", o.Secret,
-		"The Secret, as NAMESPACE/NAME, in which all replicas keep their serving certificate and its authority, and renew them. "+
-			"Empty: in a pod, "+defaultServingSecret+" in its namespace. It is used where there is no --tls-cert-file.")
+		"Secret (NAMESPACE/NAME) in which the replicas store and renew their serving certificate and its CA. In a pod, the default is "+defaultServingSecret+" in the pod's namespace. Used only if --tls-cert-file is not set.")
 	fs.StringVar(&o.Service, "serving-cert-service", o.Service,
-		"The Service, in the namespace of --serving-cert-secret, whose names the certificate has: SERVICE.NAMESPACE.svc, and the same with --cluster-domain.")
+		"Service to issue the certificate for, in the namespace of --serving-cert-secret. The certificate covers "+
+			"SERVICE.NAMESPACE.svc, with and without --cluster-domain.")
 	fs.StringVar(&o.APIService, "serving-cert-apiservice", o.APIService,
-		"The APIServices, with commas between them, whose caBundle follows the certificate's authorities, and that must not hide CustomResourceDefinitions. Empty: none.")
+		"Comma-separated list of APIServices whose caBundle the server keeps up to date. They must not hide "+
+			"CustomResourceDefinitions. May be empty.")
 	fs.StringVar(&o.ClusterDomain, "cluster-domain", o.ClusterDomain, "The DNS domain of the cluster's Services.")
 }
 
@@ -66,16 +67,16 @@ func (o *ServingOptions) check(files bool) []error {
 	var errs []error
 	namespace, name, ok := strings.Cut(o.Secret, "/")
 	if !ok || len(validation.IsDNS1123Label(namespace)) > 0 || len(validation.IsDNS1123Subdomain(name)) > 0 {
-		errs = append(errs, fmt.Errorf("--serving-cert-secret %q: is not a Secret: write it like infra-system/%s", o.Secret, defaultServingSecret))
+		errs = append(errs, fmt.Errorf("--serving-cert-secret %q: must be NAMESPACE/NAME: use a value such as infra-system/%s", o.Secret, defaultServingSecret))
 	}
 	if files {
-		errs = append(errs, fmt.Errorf("--serving-cert-secret %q and --tls-cert-file exclude each other: leave one out", o.Secret))
+		errs = append(errs, fmt.Errorf("--serving-cert-secret %q and --tls-cert-file are mutually exclusive: remove one", o.Secret))
 	}
 	if len(validation.IsDNS1123Label(o.Service)) > 0 {
-		errs = append(errs, fmt.Errorf("--serving-cert-service %q: can't be a Service: write it like %s", o.Service, defaultServingService))
+		errs = append(errs, fmt.Errorf("--serving-cert-service %q: invalid Service name: use a value such as %s", o.Service, defaultServingService))
 	}
 	if len(validation.IsDNS1123Subdomain(o.ClusterDomain)) > 0 {
-		errs = append(errs, fmt.Errorf("--cluster-domain %q: is not a domain: write it like cluster.local", o.ClusterDomain))
+		errs = append(errs, fmt.Errorf("--cluster-domain %q: is not a domain: use a value such as cluster.local", o.ClusterDomain))
 	}
 	return errs
 }

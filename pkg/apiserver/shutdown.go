@@ -33,20 +33,21 @@ func GracefulShutdown() ShutdownOptions {
 // AddFlags binds the options to flags, which are kube-apiserver's.
 func (o *ShutdownOptions) AddFlags(fs *pflag.FlagSet) {
 	fs.DurationVar(&o.Delay, "shutdown-delay-duration", o.Delay,
-		"After a SIGTERM, serve as before for so long while /readyz fails. A second signal ends the process at once.")
+		"How long to keep serving after SIGTERM while /readyz fails. A second signal stops the process immediately.")
 	fs.DurationVar(&o.WatchGrace, "shutdown-watch-termination-grace-period", o.WatchGrace,
-		"After that, take at most so long to end the watches, some at a time.")
+		"Maximum time for gradually closing watches after the shutdown delay.")
 	fs.BoolVar(&o.Drain, "shutdown-send-retry-after", o.Drain,
-		"After the delay, answer new requests with 429 and Retry-After until the others are done. Off: don't listen any more.")
+		"After the shutdown delay, reject new requests with 429 and Retry-After until in-flight requests finish. If false, "+
+			"stop listening instead.")
 }
 
 func (o *ShutdownOptions) check() []error {
 	var errs []error
 	if o.Delay < 0 {
-		errs = append(errs, fmt.Errorf("--shutdown-delay-duration %s: must not be negative: give a time like 10s", o.Delay))
+		errs = append(errs, fmt.Errorf("--shutdown-delay-duration %s: must not be negative: use a duration such as 10s", o.Delay))
 	}
 	if o.WatchGrace < 0 {
-		errs = append(errs, fmt.Errorf("--shutdown-watch-termination-grace-period %s: must not be negative: give a time like 10s", o.WatchGrace))
+		errs = append(errs, fmt.Errorf("--shutdown-watch-termination-grace-period %s: must not be negative: use a duration such as 10s", o.WatchGrace))
 	}
 	return errs
 }

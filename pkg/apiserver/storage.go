@@ -72,7 +72,7 @@ func byWorkspace(inner generic.StorageDecorator) generic.StorageDecorator {
 			}
 			ws := m.GetAnnotations()[workspaces.Annotation]
 			if ws == "" {
-				return "", fmt.Errorf("object %s names no workspace", m.GetName())
+				return "", fmt.Errorf("object %s has no workspace", m.GetName())
 			}
 			return resourcePrefix + "/" + ws + "/" + m.GetName(), nil
 		}

@@ -1,6 +1,6 @@
-// Package backlog is what is still to be done for one repository: the commits that were
-// announced and are not in the views yet (progress.go), and the records that have no object
-// for want of room (waiting.go). It asks nobody, and does none of it.
+// Package backlog tracks the pending work for one repository: announced commits that the views do not
+// reflect yet (progress.go), and records that have no object because a limit was reached (waiting.go). It
+// performs no I/O.
 package backlog
 
 import (

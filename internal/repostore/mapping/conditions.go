@@ -47,14 +47,15 @@ func (t *Translator) ClearCondition(obj runtime.Object, kind, reason, message st
 func ConflictCondition(base, cid string) metav1.Condition {
 	return metav1.Condition{
 		Type: ConditionSyncConflict, Status: metav1.ConditionTrue, Reason: "RecordWon",
-		Message: fmt.Sprintf("a write based on resourceVersion %s was refused: the record had been changed elsewhere to %s", base, cid),
+		Message: fmt.Sprintf("a write based on resourceVersion %s was rejected: the record was changed externally to %s", base, cid),
 	}
 }
 
 func invalidCondition(cid string, fault *InvalidRecordError) metav1.Condition {
 	return metav1.Condition{
 		Type: ConditionRecordValid, Status: metav1.ConditionFalse, Reason: "InvalidRecord",
-		Message: fmt.Sprintf("record %s is not valid: %s. Mend the record in its repository; until then the object keeps its last valid declaration, if it ever had one", cid, fault),
+		Message: fmt.Sprintf("record %s is not valid: %s. Fix the record in its repository; until then the object keeps its "+
+			"last valid declaration, if any", cid, fault),
 	}
 }
 

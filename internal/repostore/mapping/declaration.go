@@ -1,5 +1,5 @@
-// Package mapping makes records of objects, and objects of records. What is the kind's own
-// is its Mapper (mapper.go), which the registry has.
+// Package mapping converts between objects and records. The registry supplies the kind-specific part as a
+// Mapper (mapper.go).
 package mapping
 
 import (

@@ -50,14 +50,14 @@ func (t *Translator) decodeRecord(rkey string, rec *atproto.Record, obj runtime.
 		return nil, &InvalidRecordError{Field: "index", Reason: "the record is the account's index, not a deployment"}
 	}
 	if rec.Value == nil {
-		return nil, &InvalidRecordError{Reason: "its content is not atproto data (a float, or nested too deep)"}
+		return nil, &InvalidRecordError{Reason: "its content is not atproto data (it contains a float or is nested too deeply)"}
 	}
 	b, err := json.Marshal(rec.Value)
 	if err != nil {
 		return nil, fmt.Errorf("measure record: %w", err)
 	}
 	if len(b) > maxRecordBytes {
-		return nil, &InvalidRecordError{Reason: fmt.Sprintf("it takes %d bytes of JSON, and %d can be served", len(b), maxRecordBytes)}
+		return nil, &InvalidRecordError{Reason: fmt.Sprintf("its size is %d bytes of JSON, and the limit is %d", len(b), maxRecordBytes)}
 	}
 	return t.mapper.Decode(rec.Value, obj)
 }

@@ -1,16 +1,16 @@
-// Package objectdb keeps the objects of kinds that are stored as records in etcd, and alone
-// writes there. Of each object it has the view: the whole object, stamped with the record
-// that it shows. What else is there keeps several processes from undoing each other's work;
-// the invariants I1 to I7 are those of package repostore, which asks the PDS.
+// Package objectdb stores the objects of record-backed kinds in etcd and is the only writer of their keys.
+// For each object it stores a view: the whole object, stamped with the record that it reflects. The other
+// keys prevent replicas from undoing each other's work. Invariants I1 to I7 are defined in package
+// repostore, which makes the PDS calls.
 //
-//   - db.go, table.go: one etcd, the objects of one kind, and the transactions
-//   - keys.go: where things lie, and how objects and records are named
-//   - view.go: the view and what it says about its record
-//   - intent.go: the lock of a record, with all that is needed to finish a write
-//   - horizon.go: what stops old news
-//   - look.go, write.go: one object, in a transaction
-//   - identity.go: which object a record is
-//   - repository.go, export.go: all that is here of a repository, and views made of an export
+//   - db.go, table.go: the etcd client, per-kind tables, and transactions
+//   - keys.go: the key layout, and object and record names
+//   - view.go: views and their stamps
+//   - intent.go: the per-record lock, which contains everything needed to finish a write
+//   - watermark.go: the watermark and the fence, which reject stale ingests
+//   - read.go, write.go: transactional reads and writes of one object
+//   - identity.go: the mapping from a record to its object
+//   - repository.go, export.go: repository-wide queries, and building views from an export
 package objectdb
 
 import (

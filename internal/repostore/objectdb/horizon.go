@@ -7,31 +7,28 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// The horizon of a repository is one etcd key beside its fence. Its value is a
-// rev, and it only rises: whatever the views of the repository are changed to from
-// now on is at least as new as that. Two things establish it and leave no trace in
-// a view: a comparison that begins at this rev and will find that most views show
-// their records, and a record that changed and changed back to what its view
-// shows. Both call the views up to date (I7), here; on another replica an event
-// from between may still be on its way.
+// A repository's watermark is an etcd key under horizons/ that holds a rev and only increases. Every later
+// change to the repository's views is at least as new as that rev. Two cases raise it, because they declare
+// views up to date (I7) without writing them: a full resync that starts at that rev, and a record that was
+// changed and then reverted to match its view. In both cases another replica may still be processing an
+// event for an intermediate state.
 //
-// An ingest reads the horizon before it reads the record, and its write compares
-// it: what was read before the horizon rose is not written.
+// An ingest reads the watermark before the record and compares it when it writes, so data read before the
+// watermark was raised is never written.
 
-// RaiseHorizon makes every ingest under way whose record may be older than rev
-// start again.
+// RaiseHorizon restarts every running ingest whose record may be older than rev.
 func (d *DB) RaiseHorizon(ctx context.Context, ws, did, rev string) error {
 	key := d.Keys.Horizon(ws, did)
 	put := clientv3.OpPut(key, rev)
 	higher := clientv3.OpTxn([]clientv3.Cmp{clientv3.Compare(clientv3.Value(key), "<", rev)}, []clientv3.Op{put}, nil)
 	if _, err := d.Etcd.Txn(ctx).If(absent(key)).Then(put).Else(higher).Commit(); err != nil {
-		return fmt.Errorf("raise the horizon of %s: %w", did, err)
+		return fmt.Errorf("raise the watermark of %s: %w", did, err)
 	}
 	return nil
 }
 
-// RaiseOver raises the horizon over a view that is up to date as it is. It answers
-// ErrMoved where the view, or the horizon, is not what sn has seen.
+// RaiseOver raises the watermark for a view that is already up to date. It returns ErrMoved if the view or
+// the watermark has changed since sn was read.
 func (t *Table) RaiseOver(ctx context.Context, ref Ref, did string, sn Snapshot, rev string) error {
 	key := t.Keys.Horizon(ref.Workspace, did)
 	resp, err := t.Txn(ctx, "horizon",
@@ -43,18 +40,16 @@ func (t *Table) RaiseOver(ctx context.Context, ref Ref, did string, sn Snapshot,
 	return err
 }
 
-// The fence of a repository is one etcd key. An ingest reads it before it reads
-// the record, and where it makes an object, its write compares it (I5). The deletion
-// of a view bumps it in its own transaction: an ingest that read the record before
-// would create it again, with a new uid. Its value is the highest rev of a deletion.
+// A repository's fence is an etcd key that holds the highest rev at which a view was deleted. An ingest
+// reads it before the record, and compares it when creating an object (I5). Deleting a view bumps the fence
+// in the same transaction. Otherwise an ingest that read the record earlier would recreate the object with
+// a new UID.
 //
-// Where the view is there, its own revision tells that it was not deleted. To compare
-// the fence, too, would let many deletions in one only one at a time: each makes all
-// others ask the PDS again.
+// For an existing view, its mod revision proves that it was not deleted. Comparing the fence as well would
+// serialize concurrent deletions, because each would force all others to call the PDS again.
 
-// BumpFence is the operation that makes every creation by an ingest under way start
-// again. Deletions end in any order: the value never goes back, the mod revision
-// rises each time.
+// BumpFence returns the operation that restarts running ingests that would create an object. Deletions
+// finish in any order, so the value never decreases, but the mod revision increases every time.
 func (t *Table) BumpFence(ws, did, rev string) clientv3.Op {
 	key := t.Keys.Fence(ws, did)
 	put := []clientv3.Op{clientv3.OpPut(key, rev)}
@@ -72,11 +67,10 @@ func (d *DB) LastDeletion(ctx context.Context, ws, did string) (string, error) {
 	return string(resp.Kvs[0].Value), nil
 }
 
-// Creation is what an ingest compares that makes an object of a record, which it has
-// read at rev: that no view of it was deleted since. A deletion whose value is rev or
-// less was of another record, or before the record was created again. Only a deletion
-// that leaves the record says nothing by its value: one that retains it detaches it, and
-// for one of the view alone see viewAlone in package repostore.
+// Creation returns the conditions under which an ingest may create an object from a record read at rev: no
+// view of the record was deleted since. A deletion at or before rev concerned another record, or preceded
+// this record's recreation. The fence value does not cover deletions that keep the record. A retained
+// record is marked as detached; for view-only deletions, see viewAlone in package repostore.
 func (t *Table) Creation(ws string, uri URI, sn Snapshot, rev string) []clientv3.Cmp {
 	key := t.Keys.Fence(ws, uri.DID)
 	fence := at(key, sn.Fence)
@@ -86,7 +80,7 @@ func (t *Table) Creation(ws string, uri URI, sn Snapshot, rev string) []clientv3
 	return []clientv3.Cmp{fence, absent(t.Keys.Detached(t.Resource.Resource, ws, uri.DID, uri.RKey))}
 }
 
-// absent, present and at are the compares of our transactions.
+// absent, present and at build transaction conditions.
 func absent(key string) clientv3.Cmp {
 	return clientv3.Compare(clientv3.ModRevision(key), "=", 0)
 }

@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// Operation says how a write finds and leaves the binding of its object: OpCreate binds it
-// to a record, OpUpdate changes the record that it has, or ends the binding, OpDelete ends both.
+// Operation describes how a write affects its object's binding. OpCreate binds the object to a record,
+// OpUpdate changes the record or removes the binding, and OpDelete deletes both object and record.
 type Operation string
 
 // The operations.
@@ -25,39 +25,38 @@ const (
 	OpDelete Operation = "delete"
 )
 
-// Intent is the lock of one record: whoever holds it may put or delete the
-// record, and holds all that is needed to finish the write, so that anybody can.
+// Intent is the lock on one record. Its owner may put or delete the record. It contains everything that
+// another replica needs to finish the write.
 type Intent struct {
 	Op Operation `json:"op"`
-	// Nonce tells this write from any other (I3).
+	// Nonce uniquely identifies this write (I3).
 	Nonce string `json:"nonce"`
 	// URI of the record.
 	URI string `json:"uri"`
-	// Base and Target are the record's CIDs before and after; "" is absent.
+	// Base and Target are the record's CIDs before and after the write. Empty means no record.
 	Base   string `json:"base,omitempty"`
 	Target string `json:"target,omitempty"`
-	// BaseRevision is the view's mod revision that the intent was taken on; 0 is
-	// absent.
+	// BaseRevision is the view's mod revision when the intent was taken. Zero means no view.
 	BaseRevision int64 `json:"baseRevision"`
-	// Released: the owner has given its answer, without knowing the outcome.
+	// Released is true if the owner has responded to its client without knowing the outcome.
 	Released bool `json:"released,omitempty"`
-	// Object is the new object as it will be stored, by the transformer too; Stamp
-	// what will be stamped on it, less the rev, which only the commit tells.
+	// Object is the new object, encoded and transformed for storage. Stamp is its stamp without the rev, which
+	// is known only after the commit.
 	Object []byte `json:"object,omitempty"`
 	Stamp  Stamp  `json:"stamp"`
 	// Direction that status.record will show.
 	Direction string `json:"direction,omitempty"`
-	// Deadline after which nobody waits for the owner any more. It outlasts the
-	// put's own timeout, and is part of the value because an etcd lease could end
-	// early, under load, while the put is still on its way.
+	// Deadline is when other writers stop waiting for the owner. It is later than the put's timeout. It is
+	// stored in the value because an etcd lease could expire early under load, while the put is still in
+	// flight.
 	Deadline time.Time `json:"deadline"`
 
-	// ModRevision of the intent, and of the repository's horizon when it was taken.
+	// The mod revisions of the intent, and of the repository's watermark when the intent was taken.
 	ModRevision int64 `json:"-"`
 	Horizon     int64 `json:"-"`
 }
 
-// DecodeIntent reads one as etcd has it.
+// DecodeIntent decodes an intent from its etcd value.
 func DecodeIntent(value []byte, modRevision int64) (*Intent, error) {
 	it := &Intent{ModRevision: modRevision}
 	if err := json.Unmarshal(value, it); err != nil {
@@ -66,9 +65,8 @@ func DecodeIntent(value []byte, modRevision int64) (*Intent, error) {
 	return it, nil
 }
 
-// TakeIntent takes the lock of ref's record. It fails (false) when somebody else
-// holds it, the view is not the one that it was decided on, or a compare of also's
-// doesn't hold.
+// TakeIntent locks ref's record. It returns false if another writer holds the lock, the view has changed
+// since it.BaseRevision, or a condition in also fails.
 func (t *Table) TakeIntent(ctx context.Context, ref Ref, it *Intent, also ...clientv3.Cmp) (ok bool, err error) {
 	ctx, span := t.ObjectSpan(ctx, "intent", ref)
 	defer func() { span.End(atproto.Kind(err)) }()
@@ -81,7 +79,7 @@ func (t *Table) TakeIntent(ctx context.Context, ref Ref, it *Intent, also ...cli
 	cmps := append([]clientv3.Cmp{absent(key), at(t.Keys.View(ref), it.BaseRevision)}, also...)
 	then := []clientv3.Op{clientv3.OpPut(key, string(value))}
 	if uri, ok := ParseURI(it.URI); ok {
-		if it.Op == OpCreate && it.Base != "" { // of a record that is there, and that others may follow
+		if it.Op == OpCreate && it.Base != "" { // adopts an existing record, which another object may follow
 			cmps = append(cmps, absent(t.Keys.UID(t.Resource.Resource, ref.Workspace, uri.DID, uri.RKey)))
 		}
 		then = append(then, clientv3.OpGet(t.Keys.Horizon(ref.Workspace, uri.DID), clientv3.WithKeysOnly()))
@@ -99,8 +97,8 @@ func (t *Table) TakeIntent(ctx context.Context, ref Ref, it *Intent, also ...cli
 	return true, nil
 }
 
-// SealIntended encodes the object that a write means, as sealed as its view will be: where
-// objects are encrypted, no intent holds one in the clear.
+// SealIntended encodes and transforms an intent's object in the same way as a view, so intents contain no
+// plaintext object when encryption at rest is enabled.
 func (t *Table) SealIntended(ctx context.Context, ref Ref, obj runtime.Object) ([]byte, error) {
 	data, err := t.Encode(obj)
 	if err != nil {
@@ -112,7 +110,7 @@ func (t *Table) SealIntended(ctx context.Context, ref Ref, obj runtime.Object) (
 	return data, nil
 }
 
-// Intended is the object that the intent's write meant.
+// Intended returns the object stored in the intent.
 func (t *Table) Intended(ctx context.Context, ref Ref, it *Intent) (runtime.Object, error) {
 	data, _, err := t.Transformer.TransformFromStorage(ctx, it.Object, authenticatedKey(t.Keys.Intent(ref)))
 	if err != nil {
@@ -121,16 +119,16 @@ func (t *Table) Intended(ctx context.Context, ref Ref, it *Intent) (runtime.Obje
 	return runtime.Decode(t.codec, data)
 }
 
-// DropIntent gives a write up. held is false where somebody else had settled it before.
-// A put that is still on its way may land later: it is then an edit like any other.
+// DropIntent abandons a write. held is false if another caller already settled the intent. A put that is
+// still in flight may commit later, and is then treated as an external edit.
 func (t *Table) DropIntent(ctx context.Context, ref Ref, it *Intent) (held bool, err error) {
 	key := t.Keys.Intent(ref)
 	resp, err := t.Txn(ctx, "dropIntent", []clientv3.Cmp{at(key, it.ModRevision)}, []clientv3.Op{clientv3.OpDelete(key)})
 	return err == nil && resp.Succeeded, err
 }
 
-// Disown says of an intent that its owner has given its answer, without knowing
-// the outcome: the lock stays until somebody settles it. If that fails, the intent's deadline says it, later.
+// Disown records that the intent's owner has responded without knowing the outcome. The lock remains until
+// the intent is settled. Errors are ignored, because the deadline eventually has the same effect.
 func (t *Table) Disown(ctx context.Context, ref Ref, it *Intent) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), t.putTimeout)
 	defer cancel()
@@ -145,31 +143,29 @@ func (t *Table) Disown(ctx context.Context, ref Ref, it *Intent) {
 	_, _ = t.Txn(ctx, "release", []clientv3.Cmp{at(key, it.ModRevision)}, []clientv3.Op{clientv3.OpPut(key, string(value))})
 }
 
-// Passable tells whether a private write may pass by sn's intent: its owner has given
-// its answer, or has had its whole term. An owner that wakes after that finds another
-// view than it has written on, and applies its change again or answers 504.
+// Passable reports whether a private write may bypass sn's intent, because the owner has responded or the
+// intent has expired. An owner that resumes later finds a changed view, and reapplies its change or returns
+// 504.
 func (t *Table) Passable(ref Ref, sn Snapshot) bool {
 	return sn.There() && (sn.Intent.Released || t.Expired(ref, sn.Intent))
 }
 
-// Expired tells whether nobody waits any more for the owner of the intent of ref's record.
+// Expired reports whether writers should stop waiting for the owner of the intent on ref's record.
 func (t *Table) Expired(ref Ref, it *Intent) bool {
 	return t.ExpiredAt(t.Keys.Intent(ref), it)
 }
 
-// ExpiredAt is Expired for an intent that lies at the etcd key.
+// ExpiredAt is like Expired, but takes the intent's etcd key.
 func (d *DB) ExpiredAt(key string, it *Intent) bool {
 	return d.expiry.expired(key, it, d.clock.Now())
 }
 
-// KeepIntents forgets what was known of other intents than those at the keys: there are none.
+// KeepIntents discards the expiry state of all intents except those at keys.
 func (d *DB) KeepIntents(keys map[string]bool) { d.expiry.keep(keys) }
 
-// expiry tells which intents' owners are not waited for any more. The deadline in
-// an intent is its owner's wall clock, which may be far ahead of ours; so an
-// intent that this process has seen for a whole term, by its own clock,
-// has expired too. An owner's put ends well within the term, so it can't be at
-// work any more.
+// expiry tracks which intents have expired. An intent's deadline uses its owner's clock, which may be far
+// ahead of the local clock. An intent therefore also expires once this process has observed it for a full
+// term. The owner's put times out well within the term, so it cannot still be running.
 type expiry struct {
 	term time.Duration
 
@@ -177,7 +173,7 @@ type expiry struct {
 	seen map[string]sighting // by etcd key
 }
 
-// sighting is when an intent was first seen.
+// sighting records when an intent was first observed.
 type sighting struct {
 	nonce string
 	since time.Time
@@ -185,7 +181,7 @@ type sighting struct {
 
 func newExpiry(term time.Duration) *expiry { return &expiry{term: term, seen: map[string]sighting{}} }
 
-// expired tells whether nobody waits for it's owner any more.
+// expired reports whether the intent has expired.
 func (e *expiry) expired(key string, it *Intent, now time.Time) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -197,7 +193,7 @@ func (e *expiry) expired(key string, it *Intent, now time.Time) bool {
 	return now.After(it.Deadline) || now.Sub(s.since) > e.term
 }
 
-// keep forgets all intents but those of the keys: the others are settled.
+// keep discards all entries except those for keys. The other intents have been settled.
 func (e *expiry) keep(keys map[string]bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

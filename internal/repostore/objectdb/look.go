@@ -18,7 +18,7 @@ type Snapshot struct {
 	Identity *Identity
 	Fence    int64
 	Deleted  string // the fence's value: the highest rev at which a view of the repository was deleted
-	// Horizon is the rev below which nothing may come into a view: see horizon.go.
+	// Horizon is the rev below which nothing may come into a view: see watermark.go.
 	Horizon         string
 	HorizonRevision int64 // its mod revision
 	Head            int64 // etcd's revision

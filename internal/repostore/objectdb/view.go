@@ -12,19 +12,19 @@ import (
 	"k8s.io/apiserver/pkg/storage/value"
 )
 
-// View is an object as etcd holds it. The zero view is an absent one.
+// View is an object as stored in etcd. The zero value means that the view does not exist.
 type View struct {
 	Obj      runtime.Object
-	Data     []byte // obj as encoded
+	Data     []byte // the encoded Obj
 	Stamp    Stamp
-	Revision int64 // mod revision, 0: absent
+	Revision int64 // mod revision, or 0 if absent
 	Stale    bool  // the transformer asks for a rewrite
 }
 
-// There tells whether there is a view.
+// There reports whether the view exists.
 func (v View) There() bool { return v.Revision != 0 }
 
-// Remainder of the record in the data model.
+// Remainder decodes the stamp's Remainder into the atproto data model.
 func (v View) Remainder() (map[string]any, error) {
 	if len(v.Stamp.Remainder) == 0 {
 		return nil, nil
@@ -36,36 +36,36 @@ func (v View) Remainder() (map[string]any, error) {
 	return m, nil
 }
 
-// authenticatedKey is the etcd key as the stock store hands it to transformers.
+// authenticatedKey is the etcd key in the form that the upstream store passes to transformers.
 type authenticatedKey string
 
 // AuthenticatedData implements value.Context.
 func (k authenticatedKey) AuthenticatedData() []byte { return []byte(k) }
 
-// Stamp is what a view says about its record. It lies in front of the object in
-// the etcd value, so that it works for any type and one transaction writes both.
+// Stamp is a view's metadata about its record. It precedes the object in the etcd value, so it works for
+// any type and is written atomically with the object.
 type Stamp struct {
 	// URI of the record; "" for an object that has none.
 	URI string `json:"uri,omitempty"`
-	// CID that the view reflects; "" with a URI: the record is gone (I6 still
-	// holds by Rev), the view lives on for its finalizers.
+	// CID is the record version that the view reflects. If it is empty and URI is set, the record was deleted
+	// and the view remains for its finalizers. Rev still satisfies I6.
 	CID string `json:"cid,omitempty"`
-	// Rev at which the record was that, and later ones at which it was seen again.
+	// Rev is a repository revision at which the record was observed in this state.
 	Rev string `json:"rev,omitempty"`
-	// Nonce of the intent that made this view (I3).
+	// Nonce identifies the intent that produced this view (I3).
 	Nonce string `json:"nonce,omitempty"`
-	// Earlier are the nonces before it: a writer whose intent others rolled forward
-	// finds itself here when the view has moved on since.
+	// Earlier lists the previous nonces, so a writer whose intent was rolled forward can recognize its success
+	// after the view has changed again.
 	Earlier []string `json:"earlier,omitempty"`
-	// Remainder is what the record holds beyond the object (RecordMapper.Decode).
+	// Remainder contains the record fields that the object does not represent (RecordMapper.Decode).
 	Remainder json.RawMessage `json:"remainder,omitempty"`
 	// Status is the digest of the observed status that the record holds.
 	Status string `json:"status,omitempty"`
-	// Invalid says why the record of CID is not served; the object keeps its last
-	// valid declaration then.
+	// Invalid is the reason why the record at CID is not served. If it is set, the object keeps its last valid
+	// declaration.
 	Invalid string `json:"invalid,omitempty"`
-	// Published is the digest of the status that we last put, Overwritten how
-	// often somebody replaced it since; see publisher.go.
+	// Published is the digest of the last published status. Overwritten counts how often another writer has
+	// replaced it since; see publisher.go.
 	Published   string `json:"published,omitempty"`
 	Overwritten int    `json:"overwritten,omitempty"`
 	// Held is true if the object keeps its declaration because the repository was rolled back.
@@ -76,22 +76,21 @@ type Stamp struct {
 	ForeignShown string          `json:"foreignShown,omitempty"`
 }
 
-// Bound tells whether the view has a record to ask the PDS for.
+// Bound reports whether the view is bound to a record.
 func (s Stamp) Bound() bool { return s.URI != "" }
 
-// Orphaned tells that the record was deleted elsewhere while finalizers hold the
-// object.
+// Orphaned reports whether the record was deleted externally while finalizers keep the object.
 func (s Stamp) Orphaned() bool { return s.Missing() && !s.Held }
 
 // Missing reports whether the object is bound to a record that does not exist.
 func (s Stamp) Missing() bool { return s.URI != "" && s.CID == "" }
 
-// EarlierNonces is how many views later a writer still finds itself. It looks
-// within milliseconds; what it can't find it must call overtaken.
+// EarlierNonces is the number of previous nonces in a stamp. A writer checks for its nonce within
+// milliseconds, and must treat its write as overtaken if the nonce is missing.
 const EarlierNonces = 8
 
-// By is the stamp of the next view, made by the write of nonce; "": by an edit
-// made elsewhere.
+// By returns the stamp for the next view, produced by the write with the given nonce. An empty nonce means
+// an external edit.
 func (s Stamp) By(nonce string) Stamp {
 	if s.Nonce != "" {
 		earlier := append([]string{s.Nonce}, s.Earlier...)
@@ -101,13 +100,13 @@ func (s Stamp) By(nonce string) Stamp {
 	return s
 }
 
-// Made tells whether the write of nonce made this view or one before it.
+// Made reports whether the write with the given nonce produced this view or a recent predecessor.
 func (s Stamp) Made(nonce string) bool {
 	return s.Nonce == nonce || slices.Contains(s.Earlier, nonce)
 }
 
-// magic begins every stored value: a value of another version or another program
-// is told apart from a damaged one.
+// magic prefixes every stored value, to distinguish corrupt values from those written by another version or
+// program.
 const magic = "rs1\x00"
 
 func sealStamp(st Stamp, object []byte) ([]byte, error) {
@@ -122,7 +121,7 @@ func sealStamp(st Stamp, object []byte) ([]byte, error) {
 	return append(out, object...), nil
 }
 
-// OpenStamp parts a stored value into stamp and object, which may be encrypted.
+// OpenStamp splits a stored value into its stamp and its object, which may be encrypted.
 func OpenStamp(data []byte) (st Stamp, object []byte, err error) {
 	if len(data) < len(magic) || string(data[:len(magic)]) != magic {
 		return Stamp{}, nil, errNoStamp
@@ -139,8 +138,8 @@ func OpenStamp(data []byte) (st Stamp, object []byte, err error) {
 	return st, rest[n:], nil
 }
 
-// WithoutStamp is the transformer of the stock store: it reads what our
-// transactions write. The stock store itself never writes a view.
+// WithoutStamp returns a transformer that lets the upstream store read views by stripping their stamps. The
+// upstream store never writes a view.
 func WithoutStamp(inner value.Transformer) value.Transformer { return stampStripper{inner} }
 
 type stampStripper struct{ inner value.Transformer }

@@ -7,20 +7,20 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// Guard is what a view's transaction compares beside the view itself.
+// Guard holds the conditions that a view transaction checks in addition to the view's revision.
 type Guard struct {
-	// Intent is the open intent that this transaction settles, Passed the one that it
-	// leaves as it is; both nil: there must be none (I2).
+	// Intent is the open intent that the transaction settles. Passed is an intent that it bypasses and leaves
+	// open. If both are nil, no intent may exist (I2).
 	Intent, Passed *Intent
-	// DID, where set, is the repository whose horizon is compared, as it was read
-	// before the record (I7).
+	// DID, if set, is the repository whose watermark must still have the mod revision that was read before the
+	// record (I7).
 	DID     string
 	Horizon int64
-	// Also are further compares: of a creation (I5), or of a binding.
+	// Also lists additional conditions, for a creation (I5) or a binding.
 	Also []clientv3.Cmp
-	// Made, where set, gets etcd's revision of the view that was written.
+	// Made, if set, receives the etcd revision of the written view.
 	Made *int64
-	// identity of the record as it is already.
+	// identity is the record's existing identity.
 	identity *Identity
 }
 
@@ -42,16 +42,15 @@ func (t *Table) compares(ref Ref, viewRevision int64, g Guard) (cmps []clientv3.
 	return cmps, ops
 }
 
-// Unbound are the compares of a transaction that gives an object a record which others
-// may have: no other object has it, or is about to. A creation of the record may have put
-// it, and not made its object yet.
+// Unbound returns the conditions that no other object is bound to the record or about to be. A concurrent
+// create may have put the record without having written its view yet.
 func (t *Table) Unbound(ws string, uri URI) []clientv3.Cmp {
 	creator := RefOf(t.ResourcePrefix, ws, NameOf(uri.RKey))
 	return []clientv3.Cmp{absent(t.Keys.UID(t.Resource.Resource, ws, uri.DID, uri.RKey)), absent(t.Keys.Intent(creator))}
 }
 
-// PutView writes obj with its stamp over exactly v (v.Revision 0: creates it) and
-// decodes what was stored into out, which may be nil.
+// PutView replaces v with obj and its stamp if v is unchanged, or creates the view if v.Revision is 0. It
+// decodes the stored object into out, which may be nil.
 func (t *Table) PutView(ctx context.Context, ref Ref, v View, obj runtime.Object, st Stamp, g Guard, out runtime.Object, extra ...clientv3.Op) error {
 	data, err := t.Encode(obj)
 	if err != nil {
@@ -80,8 +79,8 @@ func (t *Table) PutView(ctx context.Context, ref Ref, v View, obj runtime.Object
 	return t.DecodeInto(data, resp.Header.Revision, out)
 }
 
-// DeleteView deletes exactly v. It bumps the fence of its repository (I5), and
-// decodes the last state, at the revision of the deletion, into out.
+// DeleteView deletes v if it is unchanged, and bumps the repository's fence (I5). It decodes the last
+// state, with the revision of the deletion, into out.
 func (t *Table) DeleteView(ctx context.Context, ref Ref, v View, rev string, g Guard, out runtime.Object, extra ...clientv3.Op) error {
 	cmps, ops := t.compares(ref, v.Revision, g)
 	ops = append(ops, clientv3.OpDelete(t.Keys.View(ref)))
