@@ -1,5 +1,4 @@
-// Command infra-guest makes a Linux userland a guest: it serves ssh, applies user data
-// and ends the guest.
+// Command infra-guest is the guest agent. It serves SSH, applies user data and shuts the guest down.
 package main
 
 import (

@@ -1,4 +1,4 @@
-// infra-vm runs one virtual machine. The provider qemu starts it, once for each guest.
+// Command infra-vm runs one virtual machine. The qemu provider starts one process for each guest.
 package main
 
 import (
@@ -14,8 +14,8 @@ import (
 
 func main() {
 	c := vm.Config{Log: os.Stderr}
-	flag.StringVar(&c.Dir, "dir", "", "`directory` of the machine, with "+vm.File)
-	flag.StringVar(&c.Agent, "agent", "infra-guest", "`path` of the agent that goes into the machine")
+	flag.StringVar(&c.Dir, "dir", "", "`directory` of the virtual machine, which contains "+vm.File)
+	flag.StringVar(&c.Agent, "agent", "infra-guest", "`path` of the guest agent to install in the virtual machine")
 	flag.StringVar(&c.Accelerator, "accelerator", vm.KVM, vm.KVM+" or "+vm.Emulation)
 	flag.Parse()
 	if c.Dir == "" || flag.NArg() > 0 {

@@ -1,5 +1,5 @@
-// Command kubectl-infra is a kubectl plugin for deployments: with it on the PATH,
-// `kubectl infra` shows and moves them.
+// Command kubectl-infra is a kubectl plugin that inspects and manages deployments. Put it on the PATH
+// and run it as `kubectl infra`.
 package main
 
 import (

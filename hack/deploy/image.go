@@ -17,13 +17,13 @@ import (
 func buildImage(ctx context.Context, args []string) error {
 	flags := flag.NewFlagSet("deploy image", flag.ContinueOnError)
 	module := flags.String("module", ".", "directory of the server's module")
-	out := flags.String("out", "dist/image", "directory that becomes the OCI layout")
+	out := flags.String("out", "dist/image", "output directory for the OCI layout")
 	ldflags := flags.String("ldflags", "-s -w", "go build's -ldflags")
 	version := flags.String("version", "v0.0.0", "version of the image, and its name in the layout")
 	revision := flags.String("revision", "unknown", "commit that the image was built from")
-	created := flags.Int64("created", 0, "time that the image bears, in seconds since 1970")
-	programs := flags.String("programs", "", "directory that has the programs for the one architecture; empty: they are built")
-	architectures := flags.String("arch", "amd64,arm64", "architectures that the image is for")
+	created := flags.Int64("created", 0, "creation time of the image, in seconds since 1970")
+	programs := flags.String("programs", "", "directory of prebuilt binaries for a single architecture; if empty, they are built")
+	architectures := flags.String("arch", "amd64,arm64", "architectures to build the image for")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func buildImage(ctx context.Context, args []string) error {
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // what is left harms nobody
 	for arch := range strings.SplitSeq(*architectures, ",") {
-		fmt.Fprintf(os.Stderr, "building for linux/%s; the first time all that is imported is, too\n", arch)
+		fmt.Fprintf(os.Stderr, "building for linux/%s; the first build also compiles all dependencies\n", arch)
 		o.Programs[arch] = filepath.Join(dir, arch)
 		// No path of this machine is in a program, so that any machine builds the
 		// same ones.

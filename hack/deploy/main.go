@@ -1,8 +1,8 @@
-// Command deploy writes the kustomization of a deployment and the container image.
+// Command deploy generates the kustomization and builds the container image.
 //
-//	deploy manifests DIR    the objects of the kustomization, from the Helm chart
-//	deploy image …          the image as an OCI layout, see its -help
-//	deploy push LAYOUT NAME that image to a registry
+//	deploy manifests DIR     render the kustomization's objects from the Helm chart
+//	deploy image …           build the image as an OCI layout; see -help
+//	deploy push LAYOUT NAME  push the image to a registry
 package main
 
 import (
@@ -39,5 +39,5 @@ func run(ctx context.Context, args []string) error {
 		}
 		return err
 	}
-	return errors.New("say: deploy manifests DIR, deploy image -help, or deploy push LAYOUT NAME")
+	return errors.New("usage: deploy manifests DIR, deploy image -help, or deploy push LAYOUT NAME")
 }

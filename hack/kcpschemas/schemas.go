@@ -112,7 +112,7 @@ func apiResourceSchemas() ([]*apisv1alpha1.APIResourceSchema, error) {
 func apiResourceSchema(d definitions, kind, model string) (*apisv1alpha1.APIResourceSchema, error) {
 	short, ok := shortNames[kind]
 	if !ok {
-		return nil, errors.New("it has no short name")
+		return nil, errors.New("the kind has no short name")
 	}
 	schema, err := d.structural(model)
 	if err != nil {

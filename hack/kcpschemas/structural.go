@@ -166,5 +166,5 @@ func unknown(in *spec.Schema) error {
 	if err != nil {
 		return err
 	}
-	return fmt.Errorf("this is lost: %s", raw)
+	return fmt.Errorf("the conversion would drop %s", raw)
 }

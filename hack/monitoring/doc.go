@@ -1,8 +1,7 @@
-// Package monitoring checks artifacts/monitoring: it evaluates the alert rules with
-// Prometheus' own engine as their tests in rules_test.yaml say, and checks each
-// expression of the rules and of the dashboard against metrics.txt.
+// Package monitoring tests artifacts/monitoring. It runs the alert tests in rules_test.yaml on the
+// Prometheus engine, and checks every rule and dashboard expression against metrics.txt.
 //
-// It is a module of its own, so that what Prometheus needs isn't ours. promtool could
-// run rules_test.yaml too, but is four times as large: it is built from every service
-// discovery that Prometheus knows.
+// It is a separate module to keep the Prometheus dependencies out of the main one. promtool can also
+// run rules_test.yaml, but is four times as large because it includes every service discovery
+// mechanism.
 package monitoring

@@ -62,7 +62,7 @@ func (c *Client) CheckAuth(ctx context.Context) error {
 		return err
 	}
 	if out.DID != c.cfg.DID {
-		return fmt.Errorf("session at %s: %w: it is of account %q, not %q", c.cfg.PDS, ErrUnauthorized, out.DID, c.cfg.DID)
+		return fmt.Errorf("session at %s: %w: it belongs to account %q, not %q", c.cfg.PDS, ErrUnauthorized, out.DID, c.cfg.DID)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func DecodeRecord(id string, data []byte) (*Record, error) {
 		return nil, fmt.Errorf("%w: %w", ErrBadData, err)
 	}
 	if is != id {
-		return nil, fmt.Errorf("%w: the record of CID %s has CID %s", ErrBadData, clip(id), is)
+		return nil, fmt.Errorf("%w: expected record CID %s, got %s", ErrBadData, clip(id), is)
 	}
 	return decodeBlock(id, data), nil
 }

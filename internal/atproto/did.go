@@ -53,7 +53,7 @@ func (r *DIDResolver) Resolve(ctx context.Context, did string) (*identity.Identi
 		return nil, fmt.Errorf("DID document of %s: %w: %w", did, ErrBadData, err)
 	}
 	if doc.DID != d {
-		return nil, fmt.Errorf("DID document of %s: %w: it is of %q", did, ErrBadData, doc.DID)
+		return nil, fmt.Errorf("DID document of %s: %w: it belongs to %q", did, ErrBadData, doc.DID)
 	}
 	ident := identity.ParseIdentity(&doc)
 	return &ident, nil
@@ -79,7 +79,7 @@ func (r *DIDResolver) documentURL(did syntax.DID) (string, error) {
 		local := name == "localhost" || strings.HasSuffix(name, ".localhost")
 		_, ipErr := netip.ParseAddr(name)
 		if (found && !local) || ipErr == nil {
-			return "", fmt.Errorf("resolve %s: %w: a did:web is a host name without a port", did, ErrBadData)
+			return "", fmt.Errorf("resolve %s: %w: a did:web must be a host name without a port", did, ErrBadData)
 		}
 		scheme := "https"
 		if local {
@@ -116,7 +116,7 @@ func (r *DIDResolver) ResolveHandle(ctx context.Context, handle string) (*identi
 		return nil, err
 	}
 	if declared, err := ident.DeclaredHandle(); err != nil || declared != h {
-		return nil, fmt.Errorf("resolve handle %s: %w: the document of %s names another", h, ErrBadData, did)
+		return nil, fmt.Errorf("resolve handle %s: %w: the document of %s lists a different handle", h, ErrBadData, did)
 	}
 	ident.Handle = h
 	return ident, nil

@@ -1,10 +1,8 @@
-// Package atproto talks to one account's repository at its PDS.
+// Package atproto is a client for one account's repository at its PDS.
 //
-// [Repo] is the whole surface that the storage needs; [Client] is its
-// implementation over XRPC. It connects by package pdsnet, and package budget says
-// when it may send a request. Package events delivers what happens in
-// repositories, package recordcid computes what a record's CID will be.
+// [Repo] is the interface that the storage uses, and [Client] implements it over XRPC. Package pdsnet
+// provides the connections, package budget limits the request rate, package events delivers repository
+// events, and package recordcid computes record CIDs.
 //
-// Nothing here knows Kubernetes: errors are the sentinels of errors.go, and the
-// layer above maps them to API errors.
+// The package returns the sentinel errors in errors.go. Callers map them to Kubernetes API errors.
 package atproto

@@ -13,7 +13,7 @@ import (
 // hold a token or a password.
 var (
 	// ErrInvalidSwap: the record is not (any more) what the swap said.
-	ErrInvalidSwap = errors.New("swap not met")
+	ErrInvalidSwap = errors.New("swap precondition failed")
 	// ErrRecordNotFound: the repository exists, the record does not.
 	ErrRecordNotFound = errors.New("record not found")
 	// ErrRepoNotFound: the PDS doesn't host this account.

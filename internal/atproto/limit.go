@@ -21,7 +21,7 @@ func (l *limitedReader) Read(p []byte) (int, error) {
 		var one [1]byte
 		n, err := l.r.Read(one[:])
 		if n > 0 {
-			return 0, fmt.Errorf("%w: answer over the size limit", ErrBadData)
+			return 0, fmt.Errorf("%w: response exceeds the size limit", ErrBadData)
 		}
 		return 0, l.note(err)
 	}

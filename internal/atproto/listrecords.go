@@ -56,7 +56,7 @@ func (c *Client) ListRecords(ctx context.Context, collection, cursor string, lim
 		out.Cursor = ""
 	}
 	if out.Cursor != "" && out.Cursor == cursor {
-		return nil, "", fmt.Errorf("list %s at %s: %w: the cursor doesn't move", collection, c.cfg.PDS, ErrBadData)
+		return nil, "", fmt.Errorf("list %s at %s: %w: the cursor does not advance", collection, c.cfg.PDS, ErrBadData)
 	}
 	return records, out.Cursor, nil
 }

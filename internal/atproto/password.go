@@ -133,7 +133,7 @@ func (a *PasswordAuth) renew(ctx context.Context, generation uint64) error {
 // adopt takes a session if it is the configured account's.
 func (a *PasswordAuth) adopt(s session) error {
 	if s.DID != a.did || s.AccessJwt == "" || s.RefreshJwt == "" {
-		err := fmt.Errorf("%w: the session is of account %q, not %q", ErrUnauthorized, s.DID, a.did)
+		err := fmt.Errorf("%w: the session belongs to account %q, not %q", ErrUnauthorized, s.DID, a.did)
 		a.holdOff(err)
 		return err
 	}

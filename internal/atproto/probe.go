@@ -20,10 +20,11 @@ import (
 // null is no condition, and the client then finds another one. That record is deleted, too.
 func ProbeSwap(ctx context.Context, c *Client, collection string) (honoured bool, err error) {
 	key := Key{Collection: collection, RKey: "swap-probe-" + strings.ToLower(rand.Text())}
-	value := map[string]any{"$type": collection, "description": "Probe of the swap. It can be deleted."}
+	value := map[string]any{"$type": collection, "description": "Temporary record that tests compare-and-swap support. It can " +
+		"be deleted."}
 	id, err := recordcid.Of(map[string]any{"$type": collection})
 	if err != nil {
-		return false, fmt.Errorf("probe the swap of %s: %w", c.Host(), err)
+		return false, fmt.Errorf("probe swap support of %s: %w", c.Host(), err)
 	}
 	for _, found := range []*atomic.Bool{&c.nullIgnored, &c.commitUntold, &c.refusalUntold} {
 		found.Store(false)
@@ -33,7 +34,7 @@ func ProbeSwap(ctx context.Context, c *Client, collection string) (honoured bool
 		err = c.probeNull(ctx, key, value)
 	}
 	if err != nil {
-		return false, fmt.Errorf("probe the swap of %s, record %s may be left: %w", c.Host(), key.Path(), err)
+		return false, fmt.Errorf("probe swap support of %s (record %s may be left behind): %w", c.Host(), key.Path(), err)
 	}
 	return refused, nil
 }

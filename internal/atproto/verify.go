@@ -15,7 +15,7 @@ import (
 // ErrBadData: it is not; anything else: the key could not be had.
 func VerifySignature(ctx context.Context, keys KeyResolver, did string, commit *repo.Commit) error {
 	if commit.DID != did {
-		return fmt.Errorf("%w: the commit is of %q, not of %s", ErrBadData, clip(commit.DID), did)
+		return fmt.Errorf("%w: the commit belongs to %q, not to %s", ErrBadData, clip(commit.DID), did)
 	}
 	var err error
 	for _, fresh := range []bool{false, true} {

@@ -130,7 +130,7 @@ func (c *Client) seen(ctx context.Context, key Key, id string) (PutResult, error
 		return PutResult{}, fmt.Errorf("put %s: %w: %w", key.Path(), ErrUnknownOutcome, err)
 	}
 	if rec == nil || rec.CID != id { // somebody has written it since
-		return PutResult{}, fmt.Errorf("put %s: %w: the record is another by now", key.Path(), ErrUnknownOutcome)
+		return PutResult{}, fmt.Errorf("put %s: %w: the record has changed since the write", key.Path(), ErrUnknownOutcome)
 	}
 	return PutResult{CID: id, Commit: &at}, nil
 }
@@ -141,7 +141,7 @@ func (c *Client) DeleteRecord(ctx context.Context, key Key, swap Swap) (*Commit,
 		return nil, c.noAuth()
 	}
 	if !swap.Any && swap.CID == "" {
-		return nil, fmt.Errorf("delete %s: %w: there is no record to delete where none must exist", key.Path(), ErrInvalidSwap)
+		return nil, fmt.Errorf("delete %s: %w: a delete cannot require that the record does not exist", key.Path(), ErrInvalidSwap)
 	}
 	if err := checkKey(key); err != nil {
 		return nil, fmt.Errorf("delete: %w", err)

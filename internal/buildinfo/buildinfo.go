@@ -1,4 +1,4 @@
-// Package buildinfo says which version of the project runs.
+// Package buildinfo reports the version of the running binary.
 package buildinfo
 
 import "runtime/debug"

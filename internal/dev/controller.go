@@ -37,7 +37,7 @@ func startController(ctx context.Context, steps *Steps, server *rest.Config, dea
 			return "", ctx.Err()
 		case err := <-ended:
 			ended <- err
-			return "", fmt.Errorf("ended by itself: %w", err)
+			return "", fmt.Errorf("stopped unexpectedly: %w", err)
 		}
 	})
 	if err != nil {

@@ -1,19 +1,19 @@
-// Package dev runs everything in one process: an embedded etcd, an embedded PDS
-// (or somebody's own), the API server, and their credentials, all on loopback
-// and all under one data directory.
+// Package dev runs the whole system in one process: an embedded etcd, an embedded PDS (unless you
+// supply one) and the API server. They listen only locally and keep their data and credentials in one
+// directory.
 //
 //	d := dev.NewOptions()
 //	d.DataDir = ".infra"
 //	err := dev.Run(ctx, d) // returns nil when ctx ends
 //
-// The data directory holds
+// The data directory contains:
 //
 //	lock              held while a process uses the directory
-//	etcd/             the database of the API server
-//	pds/              the embedded PDS
-//	pki/              the certificate authority and what it signed
-//	credentials/      identifier, password and PDS of each AtprotoRepo
-//	admin.kubeconfig  system:masters, by client certificate
-//	server.log        what the command logs, but for errors
-//	pds.json          where the PDS is and whose account it has
+//	etcd/             the API server's database
+//	pds/              the embedded PDS's data
+//	pki/              the certificate authority and its certificates
+//	credentials/      the identifier, password and PDS of each AtprotoRepo
+//	admin.kubeconfig  a client certificate for system:masters
+//	server.log        the command's log, except for errors
+//	pds.json          the PDS's URL and account
 package dev

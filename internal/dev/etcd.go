@@ -111,7 +111,7 @@ func (e *Etcd) Close() error {
 	dir := e.socketDir
 	e.socketDir = ""
 	if err := os.RemoveAll(dir); err != nil {
-		klog.Background().Error(err, "Removing the sockets of etcd", "dir", dir)
+		klog.Background().Error(err, "Failed to remove the etcd sockets", "dir", dir)
 		return fmt.Errorf("etcd: %w", err)
 	}
 	return nil

@@ -58,7 +58,7 @@ func startGuests(ctx context.Context, steps *Steps, server *rest.Config, p *pds,
 		if err := g.ready(ctx); err != nil {
 			return "", err
 		}
-		return "are processes of this machine, hosted by " + p.bidder.did, published(ctx, server)
+		return "run as local processes, hosted by " + p.bidder.did, published(ctx, server)
 	})
 	if err != nil {
 		return nil, errors.Join(err, end())
@@ -192,7 +192,7 @@ func (g *guests) ready(ctx context.Context) error {
 			return ctx.Err()
 		case err := <-g.ended:
 			g.ended <- err
-			return fmt.Errorf("a controller ended by itself: %w", err)
+			return fmt.Errorf("a controller stopped unexpectedly: %w", err)
 		}
 	}
 	return nil

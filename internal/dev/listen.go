@@ -18,7 +18,7 @@ func listen(ctx context.Context, port int, flag string) (net.Listener, error) {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return nil, portTaken(port, flag)
 	case errors.Is(err, syscall.EACCES):
-		return nil, fmt.Errorf("%s %d: this user may not listen on it: choose a port from 1024 on (0: any free one)", flag, port)
+		return nil, fmt.Errorf("%s %d: permission denied: choose port 1024 or higher, or 0 for any free port", flag, port)
 	case err != nil:
 		return nil, fmt.Errorf("%s %d: %w", flag, port, err)
 	}
@@ -26,5 +26,6 @@ func listen(ctx context.Context, port int, flag string) (net.Listener, error) {
 }
 
 func portTaken(port int, flag string) error {
-	return fmt.Errorf("%s %d: the port is taken on 127.0.0.1: end what uses it, or choose another (0: any free one)", flag, port)
+	return fmt.Errorf("%s %d: the port is in use on 127.0.0.1: stop the process that uses it, or choose another port (0 for "+
+		"any free port)", flag, port)
 }

@@ -99,17 +99,24 @@ func NewOptions() *Options {
 // AddFlags binds the options to flags.
 func (o *Options) AddFlags(fs *pflag.FlagSet) {
 	o.given = fs.Changed
-	fs.StringVar(&o.DataDir, "data-dir", o.DataDir, "Directory that holds everything that is kept. One process can use it at a time.")
-	fs.IntVar(&o.Port, "secure-port", o.Port, "Port of the API server on 127.0.0.1. 0: any free one.")
-	fs.IntVar(&o.PDSPort, "pds-port", o.PDSPort, "Port of the embedded PDS on 127.0.0.1. 0: any free one.")
-	fs.BoolVar(&o.Workspaces, "workspaces", o.Workspaces, "Serve /clusters/<workspace>/apis/… too.")
+	fs.StringVar(&o.DataDir, "data-dir", o.DataDir, "Directory for all persistent data. Only one process can use it at a time.")
+	fs.IntVar(&o.Port, "secure-port", o.Port, "Port of the API server on 127.0.0.1. Use 0 for any free port.")
+	fs.IntVar(&o.PDSPort, "pds-port", o.PDSPort, "Port of the embedded PDS on 127.0.0.1. Use 0 for any free port.")
+	fs.BoolVar(&o.Workspaces, "workspaces", o.Workspaces, "Also serve /clusters/<workspace>/apis/….")
 	o.KCP.AddFlags(fs)
-	fs.BoolVar(&o.ComputeContracts, "serve-computecontracts", o.ComputeContracts, "Serve the kind ComputeContract. Off: it is served elsewhere.")
-	fs.BoolVar(&o.Controller, "controller", o.Controller, "Run the controller, which requests and releases contracts. It needs the kind ComputeContract.")
-	fs.StringVar(&o.Database, "database", o.Database, "A PostgreSQL to use in place of the embedded etcd: postgres://USER@HOST/DATABASE, or the whole path of a file that holds that.")
-	fs.StringVar(&o.Guests, "guests", o.Guests, "Host the guests of requested contracts: local, as processes of this machine, by a second account. Empty: they wait for a fulfiller of your own.")
-	fs.StringVar(&o.PDS, "pds", o.PDS, "Base URL of a PDS to use in place of the embedded one. Needs --identifier and --password-file.")
+	fs.BoolVar(&o.ComputeContracts, "serve-computecontracts", o.ComputeContracts,
+		"Serve the ComputeContract kind. Set to false if another server serves it.")
+	fs.BoolVar(&o.Controller, "controller", o.Controller, "Run the controller, which requests and releases contracts. Requires "+
+		"the ComputeContract kind.")
+	fs.StringVar(&o.Database, "database", o.Database, "PostgreSQL database to use instead of the embedded etcd: "+
+		"postgres://USER@HOST/DATABASE, or the absolute path of a file that contains that URL.")
+	fs.StringVar(&o.Guests, "guests", o.Guests, "How to host the guests of requested contracts. With local, a second account "+
+		"hosts them as processes on this machine. If empty, contracts wait for your own fulfiller.")
+	fs.StringVar(&o.PDS, "pds", o.PDS, "Base URL of a PDS to use instead of the embedded one. Requires --identifier and "+
+		"--password-file.")
 	fs.StringVar(&o.Identifier, "identifier", o.Identifier, "Handle or DID of the account at --pds.")
-	fs.StringVar(&o.PasswordFile, "password-file", o.PasswordFile, "File with the password, or an app password, of the account at --pds.")
-	fs.StringVar(&o.PLC, "plc-url", o.PLC, "The did:plc directory of the account at --pds. Empty: https://plc.directory, or the PDS's own word where it is on loopback.")
+	fs.StringVar(&o.PasswordFile, "password-file", o.PasswordFile,
+		"File that contains the password or an app password of the account at --pds.")
+	fs.StringVar(&o.PLC, "plc-url", o.PLC, "URL of the did:plc directory for the account at --pds. Defaults to "+
+		"https://plc.directory; a PDS on loopback is trusted to resolve its own accounts.")
 }

@@ -133,7 +133,7 @@ func loginPDS(ctx context.Context, o *Options) (*pds, error) {
 			return nil, err
 		}
 	case errors.Is(err, atproto.ErrUnauthorized):
-		return nil, fmt.Errorf("%w; --password-file must hold the password, or an app password, of --identifier", err)
+		return nil, fmt.Errorf("%w; --password-file must contain the password or an app password of --identifier", err)
 	default:
 		return nil, err
 	}

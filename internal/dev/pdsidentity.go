@@ -21,7 +21,7 @@ var _ repos.Identities = pdsIdentities{}
 
 // ResolveHandle implements repos.Identities. dev names its account by DID.
 func (pdsIdentities) ResolveHandle(_ context.Context, handle string) (*identity.Identity, error) {
-	return nil, fmt.Errorf("handle %s: %w: without --plc-url accounts are named by their DID", handle, atproto.ErrRepoNotFound)
+	return nil, fmt.Errorf("handle %s: %w: specify the account's DID, or set --plc-url", handle, atproto.ErrRepoNotFound)
 }
 
 func fromPDS(host, did string) (repos.Identities, atproto.KeyResolver, error) {

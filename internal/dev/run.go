@@ -133,7 +133,7 @@ func serve(ctx context.Context, o *Options, steps *Steps, etcd *Etcd, p *pds, l 
 		return fmt.Errorf("API server: %w", err)
 	}
 	if ctx.Err() == nil {
-		return errors.New("API server: ended by itself")
+		return errors.New("API server: stopped unexpectedly")
 	}
 	return nil
 }

@@ -116,8 +116,8 @@ func TestRefusals(t *testing.T) {
 		change func(*dev.Options)
 		want   []string
 	}{
-		"the API server's port is taken": {func(o *dev.Options) { o.Port = port }, []string{"--secure-port", "taken"}},
-		"the PDS's port is taken":        {func(o *dev.Options) { o.PDSPort = port }, []string{"--pds-port", "taken"}},
+		"the API server's port is taken": {func(o *dev.Options) { o.Port = port }, []string{"--secure-port", "in use"}},
+		"the PDS's port is taken":        {func(o *dev.Options) { o.PDSPort = port }, []string{"--pds-port", "in use"}},
 		"no port":                        {func(o *dev.Options) { o.Port = 70000 }, []string{"--secure-port"}},
 		"half a PDS":                     {func(o *dev.Options) { o.PDS = pds.URL }, []string{"--identifier", "--password-file"}},
 		"no data directory":              {func(o *dev.Options) { o.DataDir = "" }, []string{"--data-dir"}},

@@ -60,7 +60,7 @@ func seedRepo(ctx context.Context, repos typed.AtprotoRepoInterface, want *v1alp
 			return err
 		}
 		if r.Spec.DID != want.Spec.DID {
-			return fmt.Errorf("AtprotoRepo %s is of account %s, not %s: the data directory, or the database, belongs to another account", want.Name, r.Spec.DID, want.Spec.DID)
+			return fmt.Errorf("AtprotoRepo %s uses account %s, not %s: the data directory or database belongs to another account", want.Name, r.Spec.DID, want.Spec.DID)
 		}
 		if r.Spec.PDS == want.Spec.PDS {
 			return nil

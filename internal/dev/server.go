@@ -107,14 +107,14 @@ func authenticateBy(pki PKI, c *genericapiserver.Config) error {
 func waitReady(ctx context.Context, c *rest.Config, ended <-chan error) error {
 	t, err := rest.TransportFor(c)
 	if err != nil {
-		return fmt.Errorf("asking for readiness: %w", err)
+		return fmt.Errorf("checking readiness: %w", err)
 	}
 	client := &http.Client{Transport: t, Timeout: time.Second}
 	var last error
 	err = wait.PollUntilContextCancel(ctx, readyPoll, true, func(ctx context.Context) (bool, error) {
 		select {
 		case err := <-ended:
-			return false, fmt.Errorf("the server ended: %w", err)
+			return false, fmt.Errorf("the server stopped: %w", err)
 		default:
 		}
 		last = getReady(ctx, client, c.Host)

@@ -19,7 +19,7 @@ func (o *Options) Validate() error {
 	errs := o.checkPorts()
 	if o.PDS+o.Identifier+o.PasswordFile == "" {
 		if o.PLC != "" {
-			errs = append(errs, fmt.Errorf("--plc-url %q: is for the account at --pds: give that too, or leave it out", o.PLC))
+			errs = append(errs, fmt.Errorf("--plc-url %q: requires --pds: set --pds or remove --plc-url", o.PLC))
 		}
 	} else {
 		errs = append(errs, o.checkPDS()...)
@@ -27,9 +27,10 @@ func (o *Options) Validate() error {
 	errs = append(errs, o.KCP.Validate()...)
 	switch {
 	case o.Guests != "" && o.Guests != GuestsLocal:
-		errs = append(errs, fmt.Errorf("--guests %q: must be local, or empty", o.Guests))
+		errs = append(errs, fmt.Errorf("--guests %q: must be local or empty", o.Guests))
 	case o.Guests != "" && !(o.Controller && o.ComputeContracts):
-		errs = append(errs, errors.New("--guests local: needs the controller and the kind ComputeContract: leave --controller=false and --serve-computecontracts=false out"))
+		errs = append(errs, errors.New("--guests local: requires the controller and the ComputeContract kind: remove "+
+			"--controller=false and --serve-computecontracts=false"))
 	}
 	if o.Database != "" {
 		if _, err := pgetcd.Parse(o.Database); err != nil {
@@ -37,7 +38,7 @@ func (o *Options) Validate() error {
 		}
 	}
 	if o.DataDir == "" {
-		errs = append(errs, errors.New(`--data-dir "": must not be empty: name a directory, like `+DefaultDataDir))
+		errs = append(errs, errors.New(`--data-dir "": must not be empty: specify a directory, such as `+DefaultDataDir))
 	}
 	if len(errs) > 0 {
 		return errors.Join(errs...)
@@ -52,15 +53,15 @@ func (o *Options) checkPorts() []error {
 		port int
 	}{{"--secure-port", o.Port}, {"--pds-port", o.PDSPort}} {
 		if p.port < 0 || p.port > 65535 {
-			errs = append(errs, fmt.Errorf("%s %d: is not a port: give 1 to 65535, or 0 for any free one", p.flag, p.port))
+			errs = append(errs, fmt.Errorf("%s %d: invalid port: use 1 to 65535, or 0 for any free port", p.flag, p.port))
 		}
 	}
 	if o.Port == o.PDSPort && o.Port != 0 && o.PDS == "" {
-		errs = append(errs, fmt.Errorf("--secure-port and --pds-port are both %d: choose another for one of them (0: any free one)", o.Port))
+		errs = append(errs, fmt.Errorf("--secure-port and --pds-port are both %d: change one of them (0 for any free port)", o.Port))
 	}
 	given := o.PDSPort != DefaultPDSPort || o.given != nil && o.given("pds-port")
 	if o.PDS != "" && given && o.PDSPort > 0 && o.PDSPort <= 65535 {
-		errs = append(errs, fmt.Errorf("--pds-port %d: is of the embedded PDS, which --pds replaces: leave one of them out", o.PDSPort))
+		errs = append(errs, fmt.Errorf("--pds-port %d: applies only to the embedded PDS, which --pds replaces: remove one of the flags", o.PDSPort))
 	}
 	return errs
 }
@@ -71,10 +72,10 @@ func (o *Options) checkPDS() []error {
 	for _, f := range []struct{ flag, value, what string }{
 		{"--pds", o.PDS, "the base URL of the PDS"},
 		{"--identifier", o.Identifier, "the handle or DID of the account"},
-		{"--password-file", o.PasswordFile, "the file with its password"},
+		{"--password-file", o.PasswordFile, "the file that contains the password"},
 	} {
 		if f.value == "" {
-			errs = append(errs, fmt.Errorf("%s is missing: --pds, --identifier and --password-file go together, give %s", f.flag, f.what))
+			errs = append(errs, fmt.Errorf("%s is missing: --pds, --identifier and --password-file must be used together; specify %s", f.flag, f.what))
 		}
 	}
 	for _, f := range []struct{ flag, value string }{{"--pds", o.PDS}, {"--plc-url", o.PLC}} {
@@ -82,11 +83,12 @@ func (o *Options) checkPDS() []error {
 			continue
 		}
 		if _, err := pdsnet.NormalizeHost(f.value); err != nil {
-			errs = append(errs, fmt.Errorf("%s %q: not a base URL: write it like https://pds.example.com", f.flag, withoutPassword(f.value)))
+			errs = append(errs, fmt.Errorf("%s %q: not a base URL: use the form https://pds.example.com", f.flag, withoutPassword(f.value)))
 		}
 	}
 	if _, err := syntax.ParseAtIdentifier(o.Identifier); o.Identifier != "" && err != nil {
-		errs = append(errs, fmt.Errorf("--identifier %q: neither a handle nor a DID: write it like alice.example.com (without '@') or did:plc:ewvi7nxzyoun6zhxrhs64oiz", o.Identifier))
+		errs = append(errs, fmt.Errorf("--identifier %q: neither a handle nor a DID: use the form alice.example.com (without "+
+			"'@') or did:plc:ewvi7nxzyoun6zhxrhs64oiz", o.Identifier))
 	}
 	if o.PasswordFile != "" {
 		if _, err := readPassword(o.PasswordFile); err != nil {
@@ -100,11 +102,11 @@ func (o *Options) checkPDS() []error {
 func readPassword(file string) (string, error) {
 	b, err := os.ReadFile(file)
 	if err != nil {
-		return "", fmt.Errorf("--password-file %q: %w: name a file that can be read", file, cause(err))
+		return "", fmt.Errorf("--password-file %q: %w: specify a readable file", file, cause(err))
 	}
 	password := strings.TrimSpace(string(b))
 	if password == "" {
-		return "", fmt.Errorf("--password-file %q: is empty: write the password, or an app password, into it", file)
+		return "", fmt.Errorf("--password-file %q: the file is empty: write the password or an app password to it", file)
 	}
 	return password, nil
 }
@@ -112,7 +114,7 @@ func readPassword(file string) (string, error) {
 // checkDataDir makes the data directory and sees that it can be written.
 func checkDataDir(dir string) error {
 	refused := func(err error) error {
-		return fmt.Errorf("--data-dir %q: %w: name a directory that this user can write", dir, cause(err))
+		return fmt.Errorf("--data-dir %q: %w: specify a writable directory", dir, cause(err))
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return refused(err)

@@ -26,7 +26,7 @@ func listenAgain(ctx context.Context, c Config) (net.Listener, error) {
 	}
 	if err := os.WriteFile(file, []byte(ln.Addr().String()+"\n"), 0o600); err != nil {
 		_ = ln.Close()
-		return nil, fmt.Errorf("keep the address: %w", err)
+		return nil, fmt.Errorf("save the address: %w", err)
 	}
 	return ln, nil
 }

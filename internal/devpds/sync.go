@@ -80,7 +80,7 @@ func (s *Server) getRepo(r *request) (any, error) {
 	}
 	r.w.Header().Set("Content-Type", carType)
 	if err := snap.Export(r.w, r.params.Get("since")); err != nil {
-		klog.FromContext(r.ctx).V(4).Info("Embedded PDS: export was not read to its end", "err", err)
+		klog.FromContext(r.ctx).V(4).Info("Embedded PDS could not send the complete export", "err", err)
 	}
 	return handled{}, nil
 }

@@ -238,7 +238,7 @@ func writeJSON(w http.ResponseWriter, status int, v any) {
 	enc := json.NewEncoder(&buf)
 	enc.SetEscapeHTML(false)
 	if err := enc.Encode(v); err != nil {
-		klog.ErrorS(err, "Embedded PDS could not encode an answer")
+		klog.ErrorS(err, "Embedded PDS could not encode a response")
 		status = http.StatusInternalServerError
 	}
 	w.Header().Set("Content-Type", "application/json; charset=utf-8")

@@ -50,7 +50,7 @@ func ReadEnd(state string) (*End, error) {
 	}
 	var end End
 	if err := json.Unmarshal(data, &end); err != nil {
-		return nil, fmt.Errorf("guest's end: %w", err)
+		return nil, fmt.Errorf("guest's termination status: %w", err)
 	}
 	return &end, nil
 }
@@ -71,7 +71,7 @@ func readFile(path string) ([]byte, error) {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() || info.Size() > maxFile {
-		return nil, &fs.PathError{Op: "read", Path: path, Err: errors.New("it isn't a small file")}
+		return nil, &fs.PathError{Op: "read", Path: path, Err: errors.New("not a regular file, or too large")}
 	}
 	return io.ReadAll(io.LimitReader(f, maxFile))
 }

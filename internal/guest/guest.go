@@ -1,8 +1,8 @@
-// Package guest is what a guest and those who reach it tell each other: the
-// configuration that a requester sends, and what became of it.
+// Package guest defines the messages between a guest and its clients: the configuration that a
+// requester sends, and the resulting status.
 //
-// The agent, infra-guest, makes any Linux userland a guest. The packages below this one
-// are its parts; client is the requester's side.
+// The agent, infra-guest, turns any Linux system into a guest. The subpackages implement the agent,
+// except for package client, which is the requester's side.
 package guest
 
 import "time"

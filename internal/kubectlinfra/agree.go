@@ -17,9 +17,9 @@ func newAgree(f *factory, s Streams) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "agree (NAME | TYPE/NAME) CONTRACT",
-		Short: "Agree to who gets the Secret of a contract, after it was changed in the record",
-		Long: "Agree to who gets the Secret of a contract, after it was changed in the record. It shows who that is, and " +
-			"changes nothing without --yes. You need to be able to read the Secret.",
+		Short: "Approve the recipients of a contract's Secret after they changed in the record",
+		Long: "Approve the recipients of a contract's Secret after they changed in the record. Without --yes, the command only " +
+			"shows the recipients. You need read access to the Secret.",
 		Example: "  kubectl infra agree web front\n  kubectl infra agree web front --yes",
 		Args:    cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -31,7 +31,7 @@ func newAgree(f *factory, s Streams) *cobra.Command {
 		},
 		ValidArgsFunction: f.completeContracts(infras, ephemeralInfras),
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "Agree to what is shown.")
+	cmd.Flags().BoolVar(&yes, "yes", false, "Approve the recipients that are shown.")
 	return cmd
 }
 
@@ -92,8 +92,8 @@ func showRecipient(s Streams, e *v1alpha1.ContractSecret, c *v1alpha1.Contract) 
 	}
 	return table(s.Out, [][]string{
 		{"Secret:", e.SecretRef.Name},
-		{"Hosted by:", or(c.BidderDIDs, "whom the installation admits")},
-		{"Logs in:", or(said(c.SSHAuthorizedKeys...), "nobody by a key of the contract")},
+		{"Hosted by:", or(c.BidderDIDs, "any bidder that the installation allows")},
+		{"SSH keys:", or(said(c.SSHAuthorizedKeys...), "none in the contract")},
 		{"Image:", or(said(c.Image), none)},
 		{"User data:", or(said(c.UserData), none)},
 	})

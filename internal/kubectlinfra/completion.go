@@ -15,9 +15,9 @@ exec kubectl infra __complete "$@"
 func newCompletion(s Streams) *cobra.Command {
 	return &cobra.Command{
 		Use:   "completion",
-		Short: "Print the program by which kubectl completes the arguments of this plugin",
-		Long: "Print the program by which kubectl completes the arguments of this plugin, whatever the shell. " +
-			"It must be on the PATH, under the name kubectl_complete-infra; kubectl's own completion must be set up.",
+		Short: "Print the script that kubectl uses to complete this plugin's arguments",
+		Long: "Print the script that kubectl uses to complete this plugin's arguments in any shell. Install it on the PATH as " +
+			"kubectl_complete-infra. You must also set up kubectl's own completion.",
 		Example:           "  kubectl infra completion > ~/bin/kubectl_complete-infra\n  chmod +x ~/bin/kubectl_complete-infra",
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,

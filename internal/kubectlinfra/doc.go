@@ -1,8 +1,8 @@
-// Package kubectlinfra is the kubectl plugin `kubectl infra`: it shows a deployment
-// with all that belongs to it, moves contracts from state to state, compares an
-// object with its record and waits for phases.
+// Package kubectlinfra implements the `kubectl infra` plugin. It shows deployments and their related
+// objects, changes contract states, compares objects with their records, waits for phases and connects
+// to guests.
 //
-// It talks to the API alone, but for `record`, which reads the record from its PDS.
-// Its flags are client-go's own set of kubectl's. Nothing of cli-runtime is used: its
-// flags come with kustomize and a cache of discovery, and the kinds are known here.
+// Most commands use only the API server; some, such as `record` and `offers`, also read from a PDS.
+// The connection flags come from client-go. cli-runtime is not used because it brings in kustomize and
+// a discovery cache, and the plugin already knows its kinds.
 package kubectlinfra

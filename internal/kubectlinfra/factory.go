@@ -26,8 +26,8 @@ func newFactory(fs *pflag.FlagSet, warnings io.Writer) *factory {
 	f := &factory{warnings: warnings}
 	fs.StringVar(&f.kubeconfig, clientcmd.RecommendedConfigPathFlag, "", "Path to the kubeconfig file to use for CLI requests.")
 	fs.StringVar(&f.contractsKubeconfig, "contracts-kubeconfig", "",
-		"Path to the kubeconfig file of the cluster that serves the ComputeContracts, where it is another one.")
-	fs.BoolVar(&f.ephemeral, "ephemeral", false, "A plain NAME is an EphemeralInfra.")
+		"Path to the kubeconfig file of the cluster that serves ComputeContracts, if that is a different cluster.")
+	fs.BoolVar(&f.ephemeral, "ephemeral", false, "Treat a NAME without a type as an EphemeralInfra.")
 	clientcmd.BindOverrideFlags(&f.overrides, fs, clientcmd.RecommendedConfigOverrideFlags(""))
 	return f
 }

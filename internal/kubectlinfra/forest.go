@@ -142,7 +142,7 @@ func (f *forest) computeContract(c *v1alpha1.ComputeContract) *node {
 	}
 	if a := c.Status.Attempt; a != nil {
 		for _, b := range a.Bids {
-			bid := &node{name: "Bid/" + b.Bidder, detail: "costs " + b.Price + ", was taken"}
+			bid := &node{name: "Bid/" + b.Bidder, detail: "costs " + b.Price + ", accepted"}
 			if b.Lost != "" {
 				bid.detail = "lost: " + b.Lost
 			}

@@ -30,7 +30,7 @@ var (
 
 func parseGoals(wanted []string) ([]goal, error) {
 	if len(wanted) == 0 {
-		return nil, errors.New("--for says what to wait for: phase=PHASE, contract/CONTRACT=PHASE or delete")
+		return nil, errors.New("--for is required: phase=PHASE, contract/CONTRACT=PHASE or delete")
 	}
 	goals := make([]goal, len(wanted))
 	for i, w := range wanted {
@@ -53,7 +53,7 @@ func parseGoal(wanted string) (goal, error) {
 		phases = contractPhases
 	}
 	if !found || (what != "phase" && contract == "") || (what != "phase" && !ofContract) {
-		return goal{}, fmt.Errorf("unrecognized condition: %q: it is phase=PHASE, contract/CONTRACT=PHASE or delete", wanted)
+		return goal{}, fmt.Errorf("unrecognized condition: %q: must be phase=PHASE, contract/CONTRACT=PHASE or delete", wanted)
 	}
 	at := slices.IndexFunc(phases, func(p string) bool { return strings.EqualFold(p, phase) })
 	if at < 0 {

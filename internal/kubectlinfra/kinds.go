@@ -77,7 +77,7 @@ func (f *factory) target(arg string, allowed ...*kind) (target, error) {
 		}
 		known = append(known, k.singular)
 	}
-	return target{}, fmt.Errorf("%q is none of the resource types that this command takes: %s", typ, strings.Join(known, ", "))
+	return target{}, fmt.Errorf("unsupported resource type %q: must be one of %s", typ, strings.Join(known, ", "))
 }
 
 // called tells whether a type on the command line means this kind: its names, in any

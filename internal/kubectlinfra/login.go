@@ -120,7 +120,7 @@ func (d *deployment) over(contract string) error {
 			why = ": " + printable.Line(c.Message)
 		}
 	}
-	return fmt.Errorf("contract %s of %s is %s%s; to request it anew: kubectl infra stage %s %s, then request it", contract, d.plain(), phase, why, d.name, contract)
+	return fmt.Errorf("contract %s of %s is %s%s; to request it again: kubectl infra stage %s %s, then request it", contract, d.plain(), phase, why, d.name, contract)
 }
 
 // computeContract is the one that stands for a contract.
@@ -132,7 +132,7 @@ func (d *deployment) computeContract(contract string) (string, error) {
 	}
 	for _, name := range d.declared() {
 		if name == contract {
-			return "", fmt.Errorf("contract %s of %s isn't requested: kubectl infra request %s %s", contract, d.plain(), d.name, contract)
+			return "", fmt.Errorf("contract %s of %s is not requested: kubectl infra request %s %s", contract, d.plain(), d.name, contract)
 		}
 	}
 	return "", noSuchContract(d, fmt.Sprintf("%q", contract))

@@ -15,7 +15,7 @@ func newLogs(f *factory, s Streams) *cobra.Command {
 	var follow, raw bool
 	cmd := &cobra.Command{
 		Use:     "logs (NAME | TYPE/NAME) [CONTRACT]",
-		Short:   "Show what the user data of a guest has written, also after its end",
+		Short:   "Print the output of a guest's user data, even after the guest has stopped",
 		Example: "  kubectl infra logs web front\n  kubectl infra logs -f einf/batch job",
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -42,7 +42,7 @@ func newLogs(f *factory, s Streams) *cobra.Command {
 		},
 		ValidArgsFunction: f.completeContracts(infras, ephemeralInfras),
 	}
-	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "Go on until the user data has ended.")
+	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "Stream the log until the user data finishes.")
 	cmd.Flags().BoolVar(&raw, "raw", false, "Print the log unchanged. By default, control characters are escaped.")
 	return cmd
 }
@@ -77,7 +77,7 @@ func (c *client) keptLog(ctx context.Context, cc *v1alpha1.ComputeContract, s St
 	defer func() { _ = log.Close() }() // it was read
 	n, err := io.Copy(s.Out, log)
 	if n == 0 && err == nil {
-		_, err = fmt.Fprintf(s.Err, "No log: the user data has written nothing yet, or there is none. ComputeContract %s is %s\n", cc.Name, cc.Status.Phase)
+		_, err = fmt.Fprintf(s.Err, "No log: the guest has no user data, or it has produced no output yet. ComputeContract %s is %s\n", cc.Name, cc.Status.Phase)
 	}
 	return err
 }

@@ -23,9 +23,9 @@ type verb struct {
 }
 
 var verbs = []verb{
-	{"request", "requested", "Request contracts: a bidder is looked for", v1alpha1.ContractRequested},
-	{"stage", "staged", "Stage contracts: what was requested is given back, and can be requested anew", v1alpha1.ContractStaged},
-	{"release", "released", "Release contracts: they are given back", v1alpha1.ContractReleased},
+	{"request", "requested", "Request contracts, which starts the search for a bidder", v1alpha1.ContractRequested},
+	{"stage", "staged", "Stage contracts, which releases their guests and lets you request them again", v1alpha1.ContractStaged},
+	{"release", "released", "Release contracts and their guests", v1alpha1.ContractReleased},
 }
 
 // move is one call of a verb.
@@ -41,8 +41,9 @@ func newMove(f *factory, s Streams, v verb) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   v.name + " (NAME | TYPE/NAME) (CONTRACT... | --all)",
 		Short: v.short,
-		Long: v.short + ".\n\nNothing but the state of the contracts that are named is changed, and where somebody else " +
-			"changes the deployment at the same time, it is read again first.",
+		Long: v.short + ".\n\n" +
+			"Only the state of the named contracts changes. If another client changes the deployment at the same time, the " +
+			"command reads it again and retries.",
 		Example: fmt.Sprintf("  kubectl infra %[1]s web front back\n  kubectl infra %[1]s einf/batch --all", v.name),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
@@ -65,7 +66,7 @@ func newMove(f *factory, s Streams, v verb) *cobra.Command {
 		},
 		ValidArgsFunction: f.completeContracts(infras, ephemeralInfras),
 	}
-	cmd.Flags().BoolVar(&m.all, "all", false, "Every contract that the deployment declares.")
+	cmd.Flags().BoolVar(&m.all, "all", false, "Select all contracts that the deployment declares.")
 	cmd.Flags().StringVarP(&m.output, "output", "o", "", "Output format. One of: (json, name, yaml).")
 	cmd.Flags().StringVar(&m.dryRun, "dry-run", "none", `Must be "none", "server", or "client".`)
 	cmd.Flags().StringVar(&m.fieldManager, "field-manager", "kubectl-infra", "Name of the manager used to track field ownership.")
@@ -129,7 +130,7 @@ func (m *move) toChange(d *deployment, contracts []string) ([]string, error) {
 }
 
 func noSuchContract(d *deployment, quoted ...string) error {
-	return fmt.Errorf("%s has no contract %s: there are %s", d.plain(), strings.Join(quoted, ", "), strings.Join(d.declared(), ", "))
+	return fmt.Errorf("%s has no contract %s: its contracts are %s", d.plain(), strings.Join(quoted, ", "), strings.Join(d.declared(), ", "))
 }
 
 // send patches the states, on condition that the deployment is still what was read.

@@ -58,7 +58,7 @@ func testMove(t *testing.T, p plugin) {
 	p.observe(t, "move", func(s *v1alpha1.InfraStatus) {
 		s.Contracts = []v1alpha1.ContractStatus{{Name: "a", Phase: v1alpha1.ContractPhaseFailed}}
 	})
-	if r := p.do(t.Context(), "request", "move", "a"); r.code != 0 || r.err != "Warning: contract a is Failed, which is final: stage it first to request it anew\n" {
+	if r := p.do(t.Context(), "request", "move", "a"); r.code != 0 || r.err != "Warning: contract a is Failed, which is final: stage it first to request it again\n" {
 		t.Errorf("a request of a failed one: %+v", r)
 	}
 }
@@ -147,14 +147,14 @@ func testRefusals(t *testing.T, p plugin) {
 		{`error: required deployment not specified` + help, []string{"request"}},
 		{`error: required contract not specified` + help, []string{"request", "refusals"}},
 		{`error: contracts cannot be named when --all is set` + help, []string{"request", "refusals", "front", "--all"}},
-		{`error: "pods" is none of the resource types that this command takes: infra, ephemeralinfra`, []string{"record", "pods/web"}},
+		{`error: unsupported resource type "pods": must be one of infra, ephemeralinfra`, []string{"record", "pods/web"}},
 		{`error: arguments in resource/name form must have a single resource and name: "infra/"`, []string{"record", "infra/"}},
 		{"error: unknown flag: --al\nSee 'kubectl infra stage --help' for usage.", []string{"stage", "refusals", "--al"}},
-		{`error: unknown command "trees" for "kubectl infra": there is tree` + "\nSee 'kubectl infra -h' for help and examples", []string{"trees"}},
+		{`error: unknown command "trees" for "kubectl infra"; similar commands: tree` + "\nSee 'kubectl infra -h' for help and examples", []string{"trees"}},
 		{`error: unknown command "get" for "kubectl infra"` + "\nSee 'kubectl infra -h' for help and examples", []string{"get", "web"}},
 		{`error: context "none" does not exist`, []string{"tree", "refusals", "--context", "none"}},
 		{`error: unrecognized condition: "phase=Up": the phases are Staged, Deploying, Deployed, Releasing, Released, Degraded, Ending, Deleting`, []string{"wait", "refusals", "--for", "phase=Up"}},
-		{`error: unrecognized condition: "Deployed": it is phase=PHASE, contract/CONTRACT=PHASE or delete`, []string{"wait", "refusals", "--for", "Deployed"}},
+		{`error: unrecognized condition: "Deployed": must be phase=PHASE, contract/CONTRACT=PHASE or delete`, []string{"wait", "refusals", "--for", "Deployed"}},
 		{`error: infra refusals has no contract "db": there are front, back`, []string{"wait", "refusals", "--for", "contract/db=Deployed"}},
 	} {
 		p.fails(t, 1, c.want, c.args...)

@@ -51,7 +51,7 @@ func (m *move) warn(d *deployment, contracts []string) {
 	for _, name := range contracts {
 		switch phase := d.phaseOf(name); phase {
 		case v1alpha1.ContractPhaseReleased, v1alpha1.ContractPhaseFailed:
-			fmt.Fprintf(m.Err, "Warning: contract %s is %s, which is final: stage it first to request it anew\n", name, phase)
+			fmt.Fprintf(m.Err, "Warning: contract %s is %s, which is final: stage it first to request it again\n", name, phase)
 		}
 	}
 }

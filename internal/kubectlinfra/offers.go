@@ -23,14 +23,16 @@ func newOffers(f *factory, s Streams) *cobra.Command {
 	var plc string
 	cmd := &cobra.Command{
 		Use:   "offers [DID...]",
-		Short: "Show who offers guests, which ones, and how reliably",
-		Long: "Show who offers guests, which ones, and how reliably: of the accounts that are named, or else of all that the cluster has dealt " +
-			"with or that its contracts name.\n\nIt is read from their records, wherever they live. KEPT are the contracts that a bidder holds or has held to their end.",
+		Short: "List bidders, the guests they offer and their reliability",
+		Long: "List bidders, the guests they offer and their reliability. Without arguments, list all accounts that the " +
+			"cluster has dealt with or that its contracts name.\n\n" +
+			"The data comes from the records at each bidder's PDS. KEPT counts the contracts that a bidder still holds or " +
+			"held until they ended.",
 		Example: "  kubectl infra offers\n  kubectl infra offers did:plc:ewvi7nxzyoun6zhxrhs64oiz",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			for _, did := range args {
 				if _, err := syntax.ParseDID(did); err != nil {
-					return usage(cmd, "%q is no DID: write it like did:plc:ewvi7nxzyoun6zhxrhs64oiz", did)
+					return usage(cmd, "%q is not a DID: use the form did:plc:ewvi7nxzyoun6zhxrhs64oiz", did)
 				}
 			}
 			c, err := f.client()
@@ -44,7 +46,8 @@ func newOffers(f *factory, s Streams) *cobra.Command {
 			return showOffers(cmd.Context(), c, contracts, args, plc, s)
 		},
 	}
-	cmd.Flags().StringVar(&plc, "plc-url", "", "The did:plc directory of accounts that the cluster has no AtprotoRepo of. Empty: https://plc.directory.")
+	cmd.Flags().StringVar(&plc, "plc-url", "", "URL of the did:plc directory for accounts that have no AtprotoRepo in the "+
+		"cluster. Defaults to https://plc.directory.")
 	return cmd
 }
 
@@ -59,7 +62,7 @@ func showOffers(ctx context.Context, c, contracts *client, dids []string, plc st
 		}
 	}
 	if len(dids) == 0 {
-		return errors.New("no bidder is known here yet: name accounts, kubectl infra offers DID")
+		return errors.New("no bidders are known yet: specify accounts with kubectl infra offers DID")
 	}
 	rows := [][]string{{"BIDDER", "IMAGES", "LARGEST", "PRICE", "REGION", "SEEN", "KEPT", "FAILED"}}
 	var failed []error

@@ -19,19 +19,21 @@ func newRecord(f *factory, s Streams) *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use:   "record (NAME | TYPE/NAME)",
-		Short: "Show the record of a deployment beside the object, as its PDS has it",
-		Long: "Show the record of a deployment beside the object, as its PDS has it. The record is read past the API server, " +
-			"at the PDS that the AtprotoRepo's status names.\n\n" +
-			"'!' marks what differs. '+' marks what the record holds beyond the kind: it stays, and is no difference.\n\n" +
-			"With --exit-code, as of diff: 0 without differences, 1 with some, 2 on an error.",
-		Example: "  kubectl infra record web\n\n  # The raw record alone\n  kubectl infra record web -o json\n\n" +
-			"  # Tell by the exit code whether they are the same\n  kubectl infra record web --exit-code",
+		Short: "Compare a deployment with its record at the PDS",
+		Long: "Compare a deployment with its record at the PDS. The record is read directly from the PDS in the AtprotoRepo's " +
+			"status, bypassing the API server.\n\n" +
+			"'!' marks a difference. '+' marks a record field that the kind does not define; it is preserved and does not " +
+			"count as a difference.\n\n" +
+			"With --exit-code, the exit code is 0 for no differences, 1 for differences and 2 for an error, as with diff.",
+		Example: "  kubectl infra record web\n\n" +
+			"  # Print only the raw record\n  kubectl infra record web -o json\n\n" +
+			"  # Report differences through the exit code\n  kubectl infra record web --exit-code",
 		ValidArgsFunction: f.completeNames(1, infras, ephemeralInfras),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			differ, err := func() (bool, error) {
 				switch {
 				case len(args) != 1:
-					return false, usage(cmd, "exactly one deployment is required, %d are given", len(args))
+					return false, usage(cmd, "exactly one deployment is required, got %d", len(args))
 				case !slices.Contains([]string{"", "json"}, output):
 					return false, usage(cmd, "unable to match a printer suitable for the output format %q, allowed formats are: json", output)
 				}
@@ -53,7 +55,7 @@ func newRecord(f *factory, s Streams) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&exitCode, "exit-code", false, "Exit with 1 if record and object differ, and with 2 on an error.")
-	cmd.Flags().StringVarP(&output, "output", "o", "", "Output format: json, the raw record.")
+	cmd.Flags().StringVarP(&output, "output", "o", "", "Output format. The only format is json, which prints the raw record.")
 	completeFlag(cmd, "output", oneOf("json"))
 	return cmd
 }
@@ -93,4 +95,4 @@ func rawJSON(r *atproto.Record) ([]byte, error) {
 }
 
 // errPrivate is of a deployment that has no record.
-var errPrivate = errors.New("it is private: it has no record")
+var errPrivate = errors.New("the deployment is private and has no record")

@@ -50,8 +50,8 @@ func testRecord(t *testing.T, p plugin) {
 	}
 
 	p.change(t, "shown", func(o *v1alpha1.Infra) { o.Spec.Record = nil })
-	p.fails(t, 1, "error: infra shown: it is private: it has no record", "record", "shown")
-	p.fails(t, 2, "error: infra shown: it is private: it has no record", "record", "shown", "--exit-code")
+	p.fails(t, 1, "error: infra shown: the deployment is private and has no record", "record", "shown")
+	p.fails(t, 2, "error: infra shown: the deployment is private and has no record", "record", "shown", "--exit-code")
 }
 
 // testRecordBeyond: what is beyond the kind is marked, and is no difference.
@@ -62,7 +62,7 @@ func testRecordBeyond(t *testing.T, p plugin) {
 		r["contracts"].([]any)[0].(map[string]any)["colour"] = map[string]any{"r": int64(1)}
 	})
 	r := p.do(t.Context(), "record", "beyond", "--exit-code")
-	for _, want := range []string{`+ note `, `"<ours>"`, `+ contracts[0].colour.r`, "+ is beyond the kind: it stays in the record.\n"} {
+	for _, want := range []string{`+ note `, `"<ours>"`, `+ contracts[0].colour.r`, "+ marks a field that the kind does not define. It is preserved in the record.\n"} {
 		if !strings.Contains(r.out, want) {
 			t.Errorf("%q is missing:\n%s", want, r.out)
 		}

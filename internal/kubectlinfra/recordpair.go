@@ -59,7 +59,7 @@ func (c *client) pdsOf(ctx context.Context, repo string) (string, error) {
 		return "", err
 	}
 	if r.Status.PDS == "" {
-		return "", fmt.Errorf("atprotorepo %s: its PDS isn't known yet: see its conditions", repo)
+		return "", fmt.Errorf("atprotorepo %s: its PDS is not known yet: check its conditions", repo)
 	}
 	return r.Status.PDS, nil
 }

@@ -42,7 +42,7 @@ func (p *pair) print(out io.Writer, rows []row) error {
 func (p *pair) printNotes(out io.Writer, more bool) error {
 	var notes []string
 	if more {
-		notes = append(notes, "+ is beyond the kind: it stays in the record.")
+		notes = append(notes, "+ marks a field that the kind does not define. It is preserved in the record.")
 	}
 	if c := meta.FindStatusCondition(p.status.Conditions, v1alpha1.ConditionRecordValid); c != nil && c.Status == metav1.ConditionFalse {
 		notes = append(notes, v1alpha1.ConditionRecordValid+" is False: "+printable.Line(c.Message))

@@ -61,9 +61,9 @@ func newRoot(s Streams) *cobra.Command {
 	root := &cobra.Command{
 		Version: buildinfo.Version(),
 		Use:     "kubectl-infra",
-		Short:   "Show deployments with all that belongs to them, and move their contracts",
-		Long: "Show deployments with all that belongs to them, and move their contracts.\n\n" +
-			"A deployment is named as kubectl names objects: NAME is an Infra, einf/NAME an EphemeralInfra.",
+		Short:   "Inspect deployments, manage their contracts and connect to their guests",
+		Long: "Inspect deployments, manage their contracts and connect to their guests.\n\n" +
+			"Specify a deployment as NAME for an Infra, or as einf/NAME for an EphemeralInfra.",
 		Annotations:   map[string]string{cobra.CommandDisplayNameAnnotation: "kubectl infra"},
 		Args:          noCommand,
 		RunE:          func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
@@ -96,7 +96,7 @@ func noCommand(cmd *cobra.Command, args []string) error {
 	cmd.SuggestionsMinimumDistance = 2 // cobra's own
 	text := fmt.Sprintf("unknown command %q for %q", args[0], cmd.CommandPath())
 	if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
-		text += ": there is " + strings.Join(near, ", ")
+		text += "; similar commands: " + strings.Join(near, ", ")
 	}
 	return usage(cmd, "%s", text)
 }

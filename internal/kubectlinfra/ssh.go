@@ -17,10 +17,10 @@ func newSSH(f *factory, s Streams) *cobra.Command {
 	var noCommand bool
 	cmd := &cobra.Command{
 		Use:   "ssh (NAME | TYPE/NAME) [CONTRACT] [-- COMMAND...]",
-		Short: "Log in to the guest of a contract, or run a command there",
-		Long: "Log in to the guest of a contract, or run a command there, with OpenSSH's ssh.\n\n" +
-			"It takes no key of yours: one is made for this call, and the API signs it for ten minutes. " +
-			"The guest is known by the host key of its bidder's receipt.",
+		Short: "Log in to a contract's guest, or run a command in it",
+		Long: "Log in to a contract's guest, or run a command in it, using OpenSSH's ssh.\n\n" +
+			"You do not need your own key. The command generates one, and the API server signs a certificate that is valid " +
+			"for ten minutes. The guest is verified against the host key in the bidder's receipt.",
 		Example: "  kubectl infra ssh web front\n  kubectl infra ssh web front -- uname -a\n  kubectl infra ssh web front -L 8080:localhost:80 -N",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			target, command := args, []string(nil)
@@ -28,7 +28,7 @@ func newSSH(f *factory, s Streams) *cobra.Command {
 				target, command = args[:at], args[at:]
 			}
 			if len(target) == 0 || len(target) > 2 {
-				return usage(cmd, "name a deployment and a contract; a command follows after --")
+				return usage(cmd, "specify a deployment and a contract, and put any command after --")
 			}
 			var options []string
 			for flag, values := range map[string][]string{"-L": forward, "-R": remote, "-D": dynamic} {
@@ -46,10 +46,10 @@ func newSSH(f *factory, s Streams) *cobra.Command {
 		},
 		ValidArgsFunction: f.completeContracts(infras, ephemeralInfras),
 	}
-	cmd.Flags().StringArrayVarP(&forward, "local", "L", nil, "Forward a port of this machine to the guest, as of ssh: [ADDRESS:]PORT:HOST:PORT.")
-	cmd.Flags().StringArrayVarP(&remote, "remote", "R", nil, "Forward a port of the guest to this machine, as of ssh.")
-	cmd.Flags().StringArrayVarP(&dynamic, "dynamic", "D", nil, "Serve SOCKS at a port of this machine, as of ssh.")
-	cmd.Flags().BoolVarP(&noCommand, "no-command", "N", false, "Run nothing: forward ports only.")
+	cmd.Flags().StringArrayVarP(&forward, "local", "L", nil, "Forward a local port to the guest, like ssh -L: [ADDRESS:]PORT:HOST:PORT.")
+	cmd.Flags().StringArrayVarP(&remote, "remote", "R", nil, "Forward a port of the guest to this machine, like ssh -R.")
+	cmd.Flags().StringArrayVarP(&dynamic, "dynamic", "D", nil, "Run a SOCKS proxy on a local port, like ssh -D.")
+	cmd.Flags().BoolVarP(&noCommand, "no-command", "N", false, "Only forward ports; do not run a command.")
 	return cmd
 }
 
@@ -57,7 +57,7 @@ func newSSH(f *factory, s Streams) *cobra.Command {
 func newSFTP(f *factory, s Streams) *cobra.Command {
 	return &cobra.Command{
 		Use:     "sftp (NAME | TYPE/NAME) [CONTRACT]",
-		Short:   "Move files to and from the guest of a contract, by hand",
+		Short:   "Transfer files interactively to and from a contract's guest",
 		Example: "  kubectl infra sftp web front",
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -73,9 +73,10 @@ func newSFTP(f *factory, s Streams) *cobra.Command {
 func newSCP(f *factory, s Streams) *cobra.Command {
 	var recursive, preserve bool
 	cmd := &cobra.Command{
-		Use:     "scp SOURCE... TARGET",
-		Short:   "Copy files to and from the guest of a contract",
-		Long:    "Copy files to and from the guest of a contract, with OpenSSH's scp. A file of the guest is NAME/CONTRACT:PATH, or einf/NAME/CONTRACT:PATH.",
+		Use:   "scp SOURCE... TARGET",
+		Short: "Copy files to and from a contract's guest",
+		Long: "Copy files to and from a contract's guest, using OpenSSH's scp. Specify a file in the guest as " +
+			"NAME/CONTRACT:PATH or einf/NAME/CONTRACT:PATH.",
 		Example: "  kubectl infra scp site.tar web/front:/root/\n  kubectl infra scp -r web/front:/var/log .",
 		Args:    cobra.MinimumNArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -86,12 +87,12 @@ func newSCP(f *factory, s Streams) *cobra.Command {
 				case !isGuest:
 					continue
 				case guest != "" && guest != of:
-					return usage(cmd, "%s and %s are two guests: copy by way of this machine", guest, of)
+					return usage(cmd, "%s and %s are different guests: copy the files to this machine first", guest, of)
 				}
 				guest, args[i] = of, path
 			}
 			if guest == "" {
-				return usage(cmd, "no file is a guest's: write NAME/CONTRACT:PATH")
+				return usage(cmd, "no argument refers to a guest: use NAME/CONTRACT:PATH")
 			}
 			at := strings.LastIndexByte(guest, '/')
 			return f.withLogin(cmd.Context(), []string{guest[:at], guest[at+1:]}, func(l *login) error {
@@ -112,8 +113,8 @@ func newSCP(f *factory, s Streams) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "Copy directories with all that is in them.")
-	cmd.Flags().BoolVarP(&preserve, "preserve", "p", false, "Keep times and modes.")
+	cmd.Flags().BoolVarP(&recursive, "recursive", "r", false, "Copy directories recursively.")
+	cmd.Flags().BoolVarP(&preserve, "preserve", "p", false, "Preserve file times and modes.")
 	return cmd
 }
 
@@ -153,7 +154,7 @@ func (f *factory) contract(ctx context.Context, args []string) (c *client, d *de
 	case len(declared) == 1:
 		contract = declared[0]
 	default:
-		return nil, nil, "", fmt.Errorf("%s has several contracts, name one of them: %s", d.plain(), strings.Join(declared, ", "))
+		return nil, nil, "", fmt.Errorf("%s has several contracts; specify one of: %s", d.plain(), strings.Join(declared, ", "))
 	}
 	c, err = f.contracts(c)
 	return c, d, contract, err
@@ -185,7 +186,7 @@ func (s Streams) run(ctx context.Context, program string, args []string) error {
 		return &exit{code: max(ended.ExitCode(), 1)}
 	}
 	if errors.Is(err, exec.ErrNotFound) {
-		return fmt.Errorf("%s of OpenSSH isn't on the PATH: install its client (openssh-client)", program)
+		return fmt.Errorf("%s was not found on the PATH: install the OpenSSH client (openssh-client)", program)
 	}
 	return err
 }

@@ -19,10 +19,11 @@ func newTree(f *factory, s Streams) *cobra.Command {
 	return &cobra.Command{
 		Use:   "tree (NAME | TYPE/NAME)...",
 		Short: "Show a deployment with its contracts, ComputeContracts and receipts",
-		Long: "Show a deployment with its contracts, the ComputeContracts that stand for them, and the receipts of the bidders; " +
-			"or a collection with the deployments that it serves.\n\nConditions that somebody should know of follow the tree.",
-		Example: "  # An Infra, and an EphemeralInfra\n  kubectl infra tree web\n  kubectl infra tree einf/batch\n\n" +
-			"  # A collection and all that it serves\n  kubectl infra tree infcol/theirs",
+		Long: "Show a deployment with its contracts, their ComputeContracts and the bidders' receipts, or show a collection " +
+			"with the deployments that it serves.\n\n" +
+			"Conditions that need attention are listed below the tree.",
+		Example: "  # An Infra and an EphemeralInfra\n  kubectl infra tree web\n  kubectl infra tree einf/batch\n\n" +
+			"  # A collection and its deployments\n  kubectl infra tree infcol/theirs",
 		ValidArgsFunction: f.completeNames(0, allowed...),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
@@ -112,9 +113,9 @@ func (f *forest) findContracts(ctx context.Context, d *deployment) error {
 	// The tree is worth showing without them.
 	switch {
 	case apierrors.IsNotFound(err):
-		f.unserved = "ComputeContracts aren't served here: --contracts-kubeconfig names the cluster that serves them"
+		f.unserved = "this cluster does not serve ComputeContracts: use --contracts-kubeconfig to specify the cluster that does"
 	case apierrors.IsForbidden(err):
-		f.unserved = "ComputeContracts aren't shown: " + err.Error()
+		f.unserved = "ComputeContracts are not shown: " + err.Error()
 	default:
 		return err
 	}

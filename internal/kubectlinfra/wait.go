@@ -31,16 +31,16 @@ func newWait(f *factory, s Streams) *cobra.Command {
 	timeout := 30 * time.Second
 	cmd := &cobra.Command{
 		Use:   "wait (NAME | TYPE/NAME) --for=(phase=PHASE | contract/CONTRACT=PHASE | delete)",
-		Short: "Wait until a deployment or one of its contracts is in a phase, or until it is gone",
-		Long: "Wait until a deployment or one of its contracts is in a phase, or until it is gone. " +
-			"Of several --for each is waited for in turn.\n\n" +
-			"A phase that was observed before the last change of the deployment doesn't count.",
+		Short: "Wait for a deployment or contract to reach a phase, or for a deployment to be deleted",
+		Long: "Wait for a deployment or contract to reach a phase, or for a deployment to be deleted. If you repeat --for, the " +
+			"command waits for each condition in order.\n\n" +
+			"A phase that was observed before the deployment last changed is ignored.",
 		Example: "  kubectl infra wait web --for=phase=Deployed --timeout=5m\n" +
 			"  kubectl infra wait web --for=contract/front=Deployed\n  kubectl infra wait einf/batch --for=delete --timeout=1h",
 		ValidArgsFunction: f.completeNames(1, infras, ephemeralInfras),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
-				return usage(cmd, "exactly one deployment is required, %d are given", len(args))
+				return usage(cmd, "exactly one deployment is required, got %d", len(args))
 			}
 			goals, err := parseGoals(wanted)
 			if err != nil {

@@ -1,4 +1,4 @@
-// Package publicaddr knows which addresses are everybody's.
+// Package publicaddr reports whether an IP address is public.
 package publicaddr
 
 import "net/netip"

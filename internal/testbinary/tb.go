@@ -1,5 +1,5 @@
-// Package testbinary is for what the tests of one binary share: things that are made
-// once and end with the process, and its log.
+// Package testbinary manages what the tests in one binary share: the log, and fixtures that are
+// created once and last until the process exits.
 package testbinary
 
 import (

@@ -1,5 +1,5 @@
-// Package testetcd is the etcd of a package's tests, in their process, or, with TEST_STORE=postgres
-// in the environment, the store in PostgreSQL that has its place. They keep apart by their prefixes.
+// Package testetcd runs an in-process etcd for a package's tests, or the PostgreSQL store if
+// TEST_STORE=postgres is set. Key prefixes isolate the tests from each other.
 package testetcd
 
 import (

@@ -1,6 +1,5 @@
-// Package testguest starts guests for tests, as the local provider does. The test binary
-// itself is infra-guest there, so that nothing has to be built: a package's TestMain calls
-// RunAgent first.
+// Package testguest starts guests for tests in the same way as the local provider. The test binary
+// acts as infra-guest, so no build is required. Call RunAgent first in TestMain.
 package testguest
 
 import (

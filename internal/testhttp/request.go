@@ -1,6 +1,5 @@
-// Package testhttp sends plain HTTP requests to an API server, and reads its watches, in
-// tests. What it sends is sent once: unlike client-go's clients it neither waits for its
-// turn nor tries again, and shows every answer as it came.
+// Package testhttp sends plain HTTP requests to an API server and reads watch streams in tests. Unlike
+// client-go, it does not throttle or retry, and it returns responses unchanged.
 package testhttp
 
 import (

@@ -1,5 +1,5 @@
-// Package testinfra is what tests do with Infras and AtprotoRepos by typed clients, on
-// whichever server they run.
+// Package testinfra provides test helpers that manage Infras and AtprotoRepos on any server through
+// typed clients.
 package testinfra
 
 import (

@@ -1,5 +1,4 @@
-// Package testkcp stands for a kcp in tests: the workspace of an APIExport's provider and,
-// for each shard, the export's virtual workspace, over TLS. It answers as the source of kcp
-// v0.32 says that kcp does, also where that is odd, and fails as a test asks it to. What
-// only a real kcp can show isn't tested with it.
+// Package testkcp is a fake kcp for tests. It serves an APIExport's provider workspace and one virtual
+// workspace per shard over TLS. Its responses follow the kcp v0.32 source, including its quirks, and
+// tests can inject failures. It does not replace tests that require a real kcp.
 package testkcp

@@ -1,5 +1,5 @@
-// Package testotlp is an OpenTelemetry collector for tests: it takes spans over OTLP
-// and keeps them in memory.
+// Package testotlp is an OpenTelemetry collector for tests. It receives spans over OTLP and stores
+// them in memory.
 package testotlp
 
 import (

@@ -1,5 +1,4 @@
-// Package testport has ports of loopback for tests whose servers end and start again at
-// the same one.
+// Package testport allocates loopback ports for test servers that restart on the same port.
 package testport
 
 import (

@@ -1,6 +1,5 @@
-// Package testprovider is a provider of guests for tests: they are entries in memory, which
-// run at once. It keeps to the contract of package provider, and lets a test stand between
-// an order and what becomes of it.
+// Package testprovider is a fake guest provider. Its guests exist only in memory and start
+// immediately. It follows the contract of package provider and lets tests intercept provider calls.
 package testprovider
 
 import (

@@ -1,13 +1,10 @@
-// Package testproxy stands between a client and a PDS and does what networks and
-// PDSes do to them: connections that are refused, answers that are late, cut
-// short, forged or never come, limits, sessions that are revoked, event streams
-// that break or fall silent. What is wrong can change while it runs:
+// Package testproxy is a test proxy that injects faults between a client and a PDS: refused
+// connections; delayed, truncated, forged or missing responses; rate limits; revoked sessions; and
+// broken or stalled event streams. You can change the faults while it runs:
 //
 //	p, err := testproxy.New(pds.URL)
 //	defer p.Close()
 //	p.Set(testproxy.Fault{Kind: testproxy.Status500}, "com.atproto.repo.putRecord")
 //	…
 //	p.Clear()
-//
-// It is for tests alone.
 package testproxy

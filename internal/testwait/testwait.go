@@ -1,4 +1,4 @@
-// Package testwait waits in a test for what must come at some time.
+// Package testwait waits for conditions in tests.
 package testwait
 
 import (

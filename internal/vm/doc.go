@@ -1,13 +1,13 @@
-// Package vm runs one virtual machine with QEMU, as long as the process lives: infra-vm. It
-// needs no rights but, for speed, those on /dev/kvm.
+// Package vm implements infra-vm, which runs one QEMU virtual machine for the lifetime of the process.
+// It requires no privileges, but is faster with access to /dev/kvm.
 //
-// What the machine is stands in its directory, which is a guest's of package local:
+// The virtual machine is stored in a guest directory of package local:
 //
 //	machine.json    a Machine
-//	seed/meta-data  who it is, as for NoCloud
-//	disk.qcow2      its disk, over the image; with a kernel and an initrd disk.raw
-//	state/          what its agent has said: host key, and the end if it powered itself off
+//	seed/meta-data  its identity, in NoCloud format
+//	disk.qcow2      its disk, an overlay on the image (disk.raw with a kernel and an initrd)
+//	state/          the host key and termination status that its agent reported
 //
-// The agent in it is infra-guest. A kernel and an initrd start it as the first process; in a
-// cloud image cloud-init makes it a service, by a NoCloud disk that has the program, too.
+// The agent is infra-guest. With a kernel and an initrd, it is the first process. In a cloud image,
+// cloud-init installs it as a service from a NoCloud disk that also contains the binary.
 package vm

@@ -56,5 +56,5 @@ func boots(ctx context.Context, within time.Duration, accelerator, disk string) 
 	if errors.As(err, &exit) && exit.ExitCode() == 42<<1|1 {
 		return nil
 	}
-	return fmt.Errorf("%s with accel=%s doesn't boot: %w: %s", program, accelerator, err, said)
+	return fmt.Errorf("%s with accel=%s failed to boot: %w: %s", program, accelerator, err, said)
 }

@@ -85,7 +85,7 @@ func hold(dir string) (*os.File, error) {
 	case err := <-held:
 		return lock, err
 	case <-time.After(lockTime):
-		return nil, errors.New("a machine runs in this directory already") // the file stays open as long as somebody waits for it
+		return nil, errors.New("a virtual machine is already running in this directory") // the file stays open as long as somebody waits for it
 	}
 }
 

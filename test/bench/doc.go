@@ -1,4 +1,3 @@
-// Package bench measures the server against the PDS that it stands in front of,
-// each pair side by side in one run, and prints ratios. `make bench` runs it and
-// writes docs/benchmarks.md. Nothing here passes or fails by its time.
+// Package bench measures the server and its PDS side by side in one run, and prints the ratios. `make
+// bench` runs it and writes docs/benchmarks.md. Timings never cause a failure.
 package bench

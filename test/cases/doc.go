@@ -1,5 +1,4 @@
-// Package cases holds, by their kind, the failures of other API servers that keep
-// their objects in a store of their own, as tests of this one. They speak over
-// HTTP, as any client would: to dev, or, with the build tag e2e, through the aggregator
-// of a real control plane to two replicas.
+// Package cases tests this server for known failures of other API servers with custom storage, grouped
+// by category. The tests use HTTP like any client. They run against dev or, with the e2e build tag,
+// against two replicas behind the aggregator of a real control plane.
 package cases

@@ -21,7 +21,7 @@ func authorities() ([]byte, error) {
 		}
 		c, err := x509.ParseCertificate(root.Certificate)
 		if err != nil {
-			return nil, fmt.Errorf("authorities: %w", err)
+			return nil, fmt.Errorf("CA certificates: %w", err)
 		}
 		block := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})
 		entries = append(entries, slices.Concat([]byte("# "+c.Subject.String()+"\n"), block))

@@ -1,5 +1,4 @@
-// Package image builds the server's container image as an OCI layout, from nothing
-// but the static program, the authorities that browsers trust, and the names of two
-// users. It needs no container engine and no base image, and the same inputs make
-// the same bytes.
+// Package image builds the container image as an OCI layout. The image contains only the static
+// binaries, the CA certificates that browsers trust and entries for two users. The build is
+// reproducible and requires no container engine or base image.
 package image

@@ -88,7 +88,7 @@ func Index(o Options) (v1.ImageIndex, error) {
 	}
 	annotated, ok := mutate.Annotations(index, o.labels()).(v1.ImageIndex)
 	if !ok {
-		return nil, fmt.Errorf("image: %T is no index", index)
+		return nil, fmt.Errorf("image: %T is not an index", index)
 	}
 	return annotated, nil
 }
@@ -149,7 +149,7 @@ func build(dir string, platform v1.Platform, o Options) (v1.Image, error) {
 	}
 	annotated, ok := mutate.Annotations(img, o.labels()).(v1.Image)
 	if !ok {
-		return nil, fmt.Errorf("%T is no image", img)
+		return nil, fmt.Errorf("%T is not an image", img)
 	}
 	return annotated, nil
 }

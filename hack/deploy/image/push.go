@@ -43,7 +43,7 @@ func only(top v1.ImageIndex) (v1.Hash, error) {
 		return v1.Hash{}, err
 	}
 	if len(m.Manifests) != 1 {
-		return v1.Hash{}, fmt.Errorf("%d images in place of one", len(m.Manifests))
+		return v1.Hash{}, fmt.Errorf("expected one image, found %d", len(m.Manifests))
 	}
 	return m.Manifests[0].Digest, nil
 }

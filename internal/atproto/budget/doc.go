@@ -1,7 +1,7 @@
-// Package budget says when a request may be sent to a PDS.
+// Package budget limits the rate of requests to a PDS.
 //
-// All that this process asks of one host goes by its [Budget]: it keeps to a rate, lets tenants
-// take turns, and leaves the host alone after a 429 until the PDS's limit resets. A [Registry] has
-// the budgets of all hosts. Of each [Request], package atproto asks before it is sent
-// (Budget.Acquire), and tells afterwards what the PDS answered (Budget.Observe).
+// All requests from this process to one host share a [Budget], which enforces a rate, queues tenants
+// fairly, and pauses after a 429 until the PDS's limit resets. A [Registry] holds the budgets of all
+// hosts. Package atproto calls [Budget.Acquire] before it sends a [Request], and reports the response
+// to [Budget.Observe].
 package budget

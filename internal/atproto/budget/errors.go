@@ -16,5 +16,5 @@ type RefusedError struct {
 
 // Error implements error.
 func (e *RefusedError) Error() string {
-	return fmt.Sprintf("no request to %s for %s", e.Host, e.RetryAfter.Round(time.Second))
+	return fmt.Sprintf("requests to %s are paused for %s", e.Host, e.RetryAfter.Round(time.Second))
 }

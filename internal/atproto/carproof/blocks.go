@@ -1,8 +1,7 @@
-// Package carproof reads repositories and proofs in CAR form: a signed commit,
-// the nodes of a Merkle search tree (MST) and records
-// (https://atproto.com/specs/repository). It reads what a host that we don't
-// trust sent: every block is checked against its CID, and a tree is checked
-// while it is walked, so that no malformed one costs more than its size.
+// Package carproof reads repositories and proofs in CAR format: a signed commit, the nodes of a Merkle
+// search tree (MST) and records (https://atproto.com/specs/repository). The input is untrusted. Every
+// block is verified against its CID, and the tree is validated during the walk, so the cost of a
+// malformed tree is bounded by its size.
 package carproof
 
 import (

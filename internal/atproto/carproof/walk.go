@@ -14,7 +14,7 @@ import (
 func (b *Blocks) Lookup(root cid.Cid, path string) (*cid.Cid, error) {
 	key := []byte(path)
 	if !validKey(key) {
-		return nil, fmt.Errorf("%w: %q is no key", ErrInvalid, path)
+		return nil, fmt.Errorf("%w: %q is not a valid key", ErrInvalid, path)
 	}
 	want := mst.HeightForKey(key)
 	for c, height := root, anyHeight; ; {

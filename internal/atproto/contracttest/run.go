@@ -1,9 +1,8 @@
-// Package contracttest states what this project relies on of a PDS, as test
-// cases that any PDS can be run against: the reference PDS, which defines the
-// behaviour, and the embedded one, which must not differ.
+// Package contracttest is a conformance suite for the PDS behavior that this project relies on. It
+// runs against any PDS. The reference PDS defines the behavior, and the embedded PDS must match it.
 //
-// Each case says in its name what holds. Where a case fails on a PDS, the
-// storage is not safe on it, or the client misreads it.
+// Each case is named for the property that it checks. A failure means that the storage is unsafe on
+// that PDS, or that the client misinterprets its responses.
 package contracttest
 
 import (

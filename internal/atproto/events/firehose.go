@@ -153,7 +153,7 @@ func (f *Firehose) receive(ctx context.Context, frame []byte) error {
 	case err != nil:
 		// What it said is unknown, and whose it was.
 		f.lose("a frame could not be decoded", false)
-		f.complaints.log(ctx, f.o.Clock, err, "Firehose frame", "firehose", f.o.URL)
+		f.complaints.log(ctx, f.o.Clock, err, "Failed to decode a firehose frame", "firehose", f.o.URL)
 		return nil
 	}
 	f.process(ctx, m)

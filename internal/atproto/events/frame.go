@@ -30,7 +30,7 @@ type streamError struct {
 // Error implements error.
 func (e *streamError) Error() string { return fmt.Sprintf("stream error %s: %s", e.Name, e.Message) }
 
-var errBadFrame = errors.New("frame can't be decoded")
+var errBadFrame = errors.New("frame cannot be decoded")
 
 // message is a decoded frame of subscribeRepos. One field is set, or none where
 // the message is of a type that we don't know or need.

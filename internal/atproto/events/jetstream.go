@@ -206,7 +206,7 @@ func (j *Jetstream) receive(ctx context.Context, b []byte) {
 	var e jetstreamEvent
 	if err := json.Unmarshal(b, &e); err != nil {
 		j.hub.gapAll("an event could not be decoded")
-		j.complaints.log(ctx, j.o.Clock, err, "Jetstream event", "jetstream", j.o.URL)
+		j.complaints.log(ctx, j.o.Clock, err, "Failed to decode a Jetstream event", "jetstream", j.o.URL)
 		return
 	}
 	switch {

@@ -60,7 +60,7 @@ var _ Source = (*Poll)(nil)
 // NewPoll makes a Poll; Run starts it.
 func NewPoll(o PollOptions) (*Poll, error) {
 	if o.Latest == nil {
-		return nil, errors.New("poll: no way to ask for the latest commit")
+		return nil, errors.New("poll: a function that gets the latest commit is required")
 	}
 	if o.Interval <= 0 {
 		o.Interval = 5 * time.Second

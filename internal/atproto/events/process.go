@@ -74,7 +74,7 @@ func (f *Firehose) commit(ctx context.Context, c *comatproto.SyncSubscribeRepos_
 		return
 	}
 	if err := verify(ctx, c); err != nil {
-		f.complaints.log(ctx, f.o.Clock, err, "Commit in the event stream", "firehose", f.o.URL, "did", did, "rev", c.Rev)
+		f.complaints.log(ctx, f.o.Clock, err, "Failed to verify a commit in the event stream", "firehose", f.o.URL, "did", did, "rev", c.Rev)
 		f.gap(did, c.Rev, "a commit does not verify")
 		return
 	}

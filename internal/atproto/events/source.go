@@ -1,4 +1,4 @@
-// Package events delivers what happens in the repositories of one PDS.
+// Package events delivers events from the repositories of one PDS.
 package events
 
 import "context"

@@ -13,7 +13,7 @@ import (
 )
 
 // errUnverified: a commit is not what its operations say.
-var errUnverified = errors.New("the operations are not the commit's")
+var errUnverified = errors.New("the operations do not match the commit")
 
 // verify checks a #commit message: the blocks match their CIDs, the commit is the
 // message's, the record of each operation is at its place in the new tree, and the
@@ -30,7 +30,7 @@ func verify(ctx context.Context, msg *comatproto.SyncSubscribeRepos_Commit) erro
 		return fmt.Errorf("%w: %w", errUnverified, err)
 	}
 	if blocks.Root().String() != msg.Commit.String() {
-		return fmt.Errorf("%w: the blocks are of another commit", errUnverified)
+		return fmt.Errorf("%w: the blocks belong to another commit", errUnverified)
 	}
 	// Before indigo loads the tree: a malformed one could grow without end there.
 	if err := blocks.CheckPartial(commit.Data); err != nil {

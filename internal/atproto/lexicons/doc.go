@@ -1,9 +1,7 @@
-// Package lexicons checks records against the project's lexicons (package
-// lexicons at the root of the module) with indigo's validator.
+// Package lexicons validates records against the project's lexicons (package lexicons at the module
+// root), using indigo's validator.
 //
-// A lexicon is open: fields that it doesn't name, and values of an enumeration
-// that it doesn't know, are valid, because a newer client may write them. What a
-// field may not be is null, even when it is optional: absent is the only way to
-// leave it out. Rules that a lexicon can't state, such as unique contract names,
-// are the API's (pkg/apis/socialweb/validation).
+// Lexicons are open: unknown fields and enum values are valid, because a newer client may write them.
+// Null is never valid; an unset optional field must be omitted. Rules that a lexicon cannot express,
+// such as unique contract names, are in pkg/apis/socialweb/validation.
 package lexicons

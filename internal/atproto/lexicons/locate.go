@@ -20,7 +20,7 @@ func locate(cat lexicon.Catalog, nsid string, record map[string]any) (string, er
 	}
 	main, ok := def.Def.(lexicon.SchemaRecord)
 	if !ok {
-		return "$type", fmt.Errorf("lexicon %s is not of a record", nsid)
+		return "$type", fmt.Errorf("lexicon %s does not define a record", nsid)
 	}
 	w := walk{cat: cat}
 	path, err := w.object(nsid, main.Record, record, "")
@@ -35,7 +35,7 @@ type walk struct {
 // value checks one value; base is the NSID that local references start from.
 func (w walk) value(base string, def, v any, path string) (string, error) {
 	if v == nil {
-		return path, errors.New("null is not a value: leave the field out")
+		return path, errors.New("null is not allowed: omit the field")
 	}
 	switch s := def.(type) {
 	case lexicon.SchemaString:

@@ -13,7 +13,7 @@ import (
 )
 
 // ErrInvalid is what every error of [Validate] wraps.
-var ErrInvalid = errors.New("record doesn't follow its lexicon")
+var ErrInvalid = errors.New("record does not match its lexicon")
 
 // InvalidError says where a record breaks its lexicon. It wraps [ErrInvalid].
 type InvalidError struct {
@@ -69,7 +69,7 @@ func ValidateAs(nsid string, record map[string]any) error {
 		return &InvalidError{NSID: nsid, Field: "$type", Reason: fmt.Sprintf("must be %q, not %q", nsid, fmt.Sprint(record["$type"]))}
 	}
 	if !Known(nsid) {
-		return &InvalidError{NSID: nsid, Field: "$type", Reason: "no such lexicon here: known are " + strings.Join(schemas.Records(), ", ")}
+		return &InvalidError{NSID: nsid, Field: "$type", Reason: "unknown lexicon: must be one of " + strings.Join(schemas.Records(), ", ")}
 	}
 	cat, err := catalog()
 	if err != nil {

@@ -1,5 +1,4 @@
-// Package pdsnet connects to PDSes. Tenants name them, so that anything may be at the other
-// end: it says which URLs name a host, which addresses may be dialled, and how many
-// connections a host gets. What is sent on them is the business of package atproto, and of
-// its package events.
+// Package pdsnet connects to PDSes. Tenants choose the hosts, so the hosts are untrusted. The package
+// validates host URLs, restricts which addresses can be dialed and limits the connections per host.
+// Packages atproto and events send the requests.
 package pdsnet

@@ -1,8 +1,7 @@
-// Package socialweb holds the Go types of the record lexicons below
-// computer.socialweb, generated from the lexicons directory by
-// hack/update-lexicons.sh.
+// Package socialweb contains the Go types of the computer.socialweb record lexicons.
+// hack/update-lexicons.sh generates them from the lexicons directory.
 //
-// A typed record drops the fields that its lexicon doesn't name. Whoever reads a
-// record to write it back keeps it as a map in the atproto data model instead;
-// these types are for reading, for records that are written whole, and for tools.
+// A typed record drops fields that its lexicon does not define. To modify a record and write it back,
+// use a map in the atproto data model instead. Use these types for reading, for writing complete
+// records and in tools.
 package socialweb

@@ -36,7 +36,7 @@ func lease(t *testing.T, cluster *fake.Clientset) *coordinationv1.Lease {
 // Outside a pod somebody has to say where the cluster is.
 func TestNeedsAKubeconfig(t *testing.T) {
 	t.Setenv("KUBERNETES_SERVICE_HOST", "")
-	if err := Run(t.Context(), NewOptions()); err == nil || !strings.Contains(err.Error(), "--kubeconfig is empty") {
+	if err := Run(t.Context(), NewOptions()); err == nil || !strings.Contains(err.Error(), "--kubeconfig is required") {
 		t.Errorf("without a kubeconfig: %v", err)
 	}
 }

@@ -46,7 +46,7 @@ func (h *health) Ready(*http.Request) error {
 	case <-h.ready:
 		return nil
 	default:
-		return errors.New("not everything was seen yet")
+		return errors.New("caches have not synced yet")
 	}
 }
 
@@ -70,7 +70,7 @@ func (h *health) serve(ctx context.Context, address string) (end func(), err err
 	go func() {
 		defer close(done)
 		if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-			klog.FromContext(ctx).Error(err, "The health endpoint has ended")
+			klog.FromContext(ctx).Error(err, "Health endpoint stopped")
 		}
 	}()
 	klog.FromContext(ctx).Info("Serving health and metrics", "address", l.Addr().String())

@@ -12,14 +12,14 @@ func TestFlagsOfProviders(t *testing.T) {
 	const whole = "--controllers=hosting --kubernetes-guests-namespace=guests --kubernetes-guests-for=* --kubernetes-guests-agent-image=image"
 	for flags, want := range map[string]string{
 		whole: "",
-		whole + " --kubernetes-guests-restricted --kubernetes-guests-host-users": "leave out --kubernetes-guests-host-users",
+		whole + " --kubernetes-guests-restricted --kubernetes-guests-host-users": "remove --kubernetes-guests-host-users",
 
-		whole + " --kubernetes-guests-runtime-class=Kata": `--kubernetes-guests-runtime-class "Kata": no RuntimeClass has such a name`,
+		whole + " --kubernetes-guests-runtime-class=Kata": `--kubernetes-guests-runtime-class "Kata": invalid RuntimeClass name`,
 		whole + " --kubernetes-guests-for=alice":          `--kubernetes-guests-for "alice": not a DID`,
-		"--controllers=hosting":                           "there is no provider: give --qemu-guests-dir",
+		"--controllers=hosting":                           "no provider is enabled: set --qemu-guests-dir",
 		"--qemu-guests-address=host":                      `--qemu-guests-address "host": not an IP address`,
-		"--qemu-guests-reach=10.1.0.0":                    `--qemu-guests-reach "10.1.0.0": write it like 10.1.0.0/16`,
-		"--kubernetes-guests-namespace=guests":            "name the accounts that guests are run for by --kubernetes-guests-for",
+		"--qemu-guests-reach=10.1.0.0":                    `--qemu-guests-reach "10.1.0.0": must be a CIDR, such as 10.1.0.0/16`,
+		"--kubernetes-guests-namespace=guests":            "requires --kubernetes-guests-for",
 		"--kubernetes-guests-nameservers=cluster":         "--kubernetes-guests-nameservers",
 	} {
 		o := NewOptions()

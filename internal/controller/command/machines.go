@@ -29,7 +29,7 @@ func (m *Market) reach() ([]netip.Prefix, error) {
 	for _, text := range m.MachinesReach {
 		p, err := netip.ParsePrefix(text)
 		if err != nil {
-			errs = append(errs, fmt.Errorf("--qemu-guests-reach %q: write it like 10.1.0.0/16", text))
+			errs = append(errs, fmt.Errorf("--qemu-guests-reach %q: must be a CIDR, such as 10.1.0.0/16", text))
 		}
 		out = append(out, p)
 	}

@@ -1,5 +1,5 @@
-// Package command is the program infra-controller: its flags, its election and its
-// endpoint around the controller.
+// Package command implements the infra-controller command: its flags, leader election, and health and
+// metrics endpoint.
 package command
 
 import (
@@ -85,19 +85,31 @@ func NewOptions() *Options {
 
 // AddFlags binds the options to flags.
 func (o *Options) AddFlags(fs *pflag.FlagSet) {
-	fs.StringVar(&o.Kubeconfig, "kubeconfig", o.Kubeconfig, "kubeconfig file of the host cluster: of the Lease, of Events and, through its aggregator, of the API. Empty: that of the pod's service account.")
-	fs.StringVar(&o.ServerKubeconfig, "server-kubeconfig", o.ServerKubeconfig, "kubeconfig file of the API server, where it is reached directly. Empty: the host cluster.")
-	fs.StringVar(&o.ContractsKubeconfig, "contracts-kubeconfig", o.ContractsKubeconfig, "kubeconfig file of the server of the ComputeContracts, where another serves them. Empty: the server of the Infras.")
-	fs.BoolVar(&o.Workspaces, "workspaces", o.Workspaces, "Keep all workspaces, by /clusters/<workspace>/apis/…. Off: the one at /apis/….")
-	fs.StringVar(&o.KCPKubeconfig, "kcp-kubeconfig", o.KCPKubeconfig, "kubeconfig file of the workspace of kcp that has the APIExport: the objects of workspaces that don't bind it any more are kept, and nothing new is requested for them; a workspace of the WorkspaceType of the same name is released when it is deleted. Its user needs the rights that kcp init gives the ServiceAccount infra-apiserver there. Empty: no workspace goes away.")
-	fs.StringVar(&o.KCPExport, "kcp-export", o.KCPExport, "Name of the APIExport, and of its APIExportEndpointSlice.")
-	fs.StringSliceVar(&o.Controllers, "controllers", o.Controllers, "What to run: deployments requests and releases the contracts of Infras and EphemeralInfras; requester fulfils ComputeContracts over the market; bidder offers guests there; hosting runs them.")
+	fs.StringVar(&o.Kubeconfig, "kubeconfig", o.Kubeconfig, "Path to the kubeconfig file of the host cluster, used for the "+
+		"Lease, for Events and to reach the aggregated API. Defaults to the pod's service account.")
+	fs.StringVar(&o.ServerKubeconfig, "server-kubeconfig", o.ServerKubeconfig,
+		"Path to a kubeconfig file for connecting directly to the API server. Defaults to the host cluster.")
+	fs.StringVar(&o.ContractsKubeconfig, "contracts-kubeconfig", o.ContractsKubeconfig,
+		"Path to the kubeconfig file of the server that serves ComputeContracts. Defaults to the server that serves Infras.")
+	fs.BoolVar(&o.Workspaces, "workspaces", o.Workspaces, "Reconcile all workspaces through /clusters/<workspace>/apis/…. If "+
+		"false, reconcile only the workspace at /apis/….")
+	fs.StringVar(&o.KCPKubeconfig, "kcp-kubeconfig", o.KCPKubeconfig,
+		"Path to the kubeconfig file of the kcp workspace that contains the APIExport. When a workspace unbinds the "+
+			"export, its objects are kept but nothing new is requested for them. A workspace whose WorkspaceType has the "+
+			"export's name is released when it is deleted. Requires the permissions that kcp init grants to the "+
+			"ServiceAccount infra-apiserver. If empty, no workspace is treated as gone.")
+	fs.StringVar(&o.KCPExport, "kcp-export", o.KCPExport, "Name of the APIExport and its APIExportEndpointSlice.")
+	fs.StringSliceVar(&o.Controllers, "controllers", o.Controllers,
+		"Controllers to run: deployments requests and releases the contracts of Infras and EphemeralInfras; requester "+
+			"fulfills ComputeContracts through the market; bidder offers guests on the market; hosting runs guests.")
 	o.Market.addFlags(fs)
-	fs.IntVar(&o.Workers, "concurrent-syncs", o.Workers, "How many objects are reconciled at once.")
-	fs.Float32Var(&o.QPS, "kube-api-qps", o.QPS, "Calls a second to each server, on average.")
-	fs.IntVar(&o.Burst, "kube-api-burst", o.Burst, "Calls to each server at once.")
-	fs.BoolVar(&o.Events, "events", o.Events, "Write an Event to the host cluster for each change of a phase; none for workspaces of a kcp, whose users can't read it.")
-	fs.StringVar(&o.HealthAddress, "health-address", o.HealthAddress, "Address, like :8080, at which /livez, /readyz, /healthz and /metrics are served over HTTP. Empty: nowhere.")
+	fs.IntVar(&o.Workers, "concurrent-syncs", o.Workers, "Number of objects to reconcile concurrently.")
+	fs.Float32Var(&o.QPS, "kube-api-qps", o.QPS, "Maximum average number of requests per second to each API server.")
+	fs.IntVar(&o.Burst, "kube-api-burst", o.Burst, "Maximum burst of requests to each API server.")
+	fs.BoolVar(&o.Events, "events", o.Events, "Record an Event in the host cluster for each phase change. No Events are "+
+		"recorded for kcp workspaces, whose users cannot read them.")
+	fs.StringVar(&o.HealthAddress, "health-address", o.HealthAddress,
+		"Address, such as :8080, on which to serve /livez, /readyz, /healthz and /metrics over HTTP. If empty, they are not served.")
 	options.BindLeaderElectionFlags(&o.Election, fs)
 }
 
@@ -111,7 +123,8 @@ func (o *Options) Validate() error {
 		errs = append(errs, fmt.Errorf("--kube-api-qps %g, --kube-api-burst %d: both must be positive", o.QPS, o.Burst))
 	}
 	if o.KCPKubeconfig != "" && !o.Workspaces {
-		errs = append(errs, fmt.Errorf("--kcp-kubeconfig %q: needs --workspaces: without it the one at /apis/… is kept, which doesn't go away", o.KCPKubeconfig))
+		errs = append(errs, fmt.Errorf("--kcp-kubeconfig %q: requires --workspaces: otherwise only the workspace at /apis/… is "+
+			"reconciled, and kcp cannot remove it", o.KCPKubeconfig))
 	}
 	e := &o.Election
 	if !e.LeaderElect {
@@ -124,7 +137,8 @@ func (o *Options) Validate() error {
 		errs = append(errs, errors.New("--leader-elect-resource-name and --leader-elect-resource-namespace must not be empty"))
 	}
 	if e.RetryPeriod.Duration <= 0 || e.RenewDeadline.Duration <= e.RetryPeriod.Duration || e.LeaseDuration.Duration <= e.RenewDeadline.Duration {
-		errs = append(errs, fmt.Errorf("--leader-elect-lease-duration %s must be more than --leader-elect-renew-deadline %s, and that more than --leader-elect-retry-period %s",
+		errs = append(errs, fmt.Errorf("--leader-elect-lease-duration %s must be greater than --leader-elect-renew-deadline "+
+			"%s, which must be greater than --leader-elect-retry-period %s",
 			e.LeaseDuration.Duration, e.RenewDeadline.Duration, e.RetryPeriod.Duration))
 	}
 	return errors.Join(errs...)

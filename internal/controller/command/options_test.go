@@ -25,7 +25,7 @@ func TestOptionsOfKCP(t *testing.T) {
 	}{
 		{"", "", false, ""},
 		{good, "computecontracts", true, ""},
-		{good, "computecontracts", false, "needs --workspaces"},
+		{good, "computecontracts", false, "requires --workspaces"},
 		{none, "computecontracts", true, none},
 		{bad, "computecontracts", true, bad},
 		{good, "A", true, `"A"`},

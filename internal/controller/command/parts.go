@@ -73,22 +73,39 @@ type Market struct {
 }
 
 func (m *Market) addFlags(fs *pflag.FlagSet) {
-	fs.StringSliceVar(&m.Bidders, "bidders", m.Bidders, "requester: accounts (DIDs) whose bids are considered where a contract names none, or * for anybody's, who get no Secret then. Empty: nobody's.")
-	fs.StringVar(&m.MaxPrice, "max-price", m.MaxPrice, `requester: what a guest may cost at most, like "0.05 EUR/hour".`)
-	fs.BoolVar(&m.AllowPrivateGuests, "allow-private-guests", m.AllowPrivateGuests, "requester: take guests at loopback, link-local and private addresses too.")
-	fs.BoolVar(&m.AllowPrivatePDS, "allow-private-pds", m.AllowPrivatePDS, "requester, bidder: read accounts at PDSes with loopback, link-local and private addresses too.")
-	fs.StringVar(&m.Events, "market-events", m.Events, "requester, bidder: URL of a Jetstream that tells what everybody writes, like https://jetstream2.us-east.bsky.network. It is needed where * stands for anybody.")
-	fs.StringVar(&m.PLCURL, "plc-url", m.PLCURL, "requester, bidder: the did:plc directory. Empty: https://plc.directory.")
-	fs.StringVar(&m.SecretsNamespace, "secrets-namespace", m.SecretsNamespace, "requester: namespace of a contract's Secret whose reference names none; behind a kcp, of those in each workspace.")
-	fs.StringVar(&m.GuestsDir, "local-guests-dir", m.GuestsDir, "hosting: directory on this host that keeps the guests of the provider local, which are processes of it. Empty: there is no such provider.")
-	fs.StringSliceVar(&m.GuestsFor, "local-guests-for", m.GuestsFor, "hosting: accounts (DIDs) that the provider local runs guests for, and no others. Name your own alone: such a guest reaches all that listens on this host.")
-	fs.StringVar(&m.GuestsAddress, "local-guests-address", m.GuestsAddress, "hosting: address of this host that the guests of the provider local listen at.")
-	fs.StringVar(&m.MachinesDir, "qemu-guests-dir", m.MachinesDir, "hosting: directory on this host that keeps the guests of the provider qemu, which are virtual machines. Empty: there is no such provider.")
-	fs.StringVar(&m.MachinesAddress, "qemu-guests-address", m.MachinesAddress, "hosting: IP address of this host that the guests of the provider qemu are reached at.")
-	fs.StringSliceVar(&m.MachinesReach, "qemu-guests-reach", m.MachinesReach, "hosting: networks (CIDR) that the guests of the provider qemu may connect to, besides the internet: of private ones and of this host they reach nothing else.")
-	fs.StringVar(&m.GuestAgent, "guest-agent", m.GuestAgent, "hosting: path of the program infra-guest. Empty: it is on the PATH.")
+	fs.StringSliceVar(&m.Bidders, "bidders", m.Bidders, "requester: accounts (DIDs) whose bids are considered when a contract "+
+		"lists no bidders. * allows any account, but a bidder allowed only by * receives no Secrets. If empty, no bids "+
+		"are considered for such contracts.")
+	fs.StringVar(&m.MaxPrice, "max-price", m.MaxPrice, `requester: maximum price of a guest, such as "0.05 EUR/hour".`)
+	fs.BoolVar(&m.AllowPrivateGuests, "allow-private-guests", m.AllowPrivateGuests,
+		"requester: also accept guests at loopback, link-local and private addresses.")
+	fs.BoolVar(&m.AllowPrivatePDS, "allow-private-pds", m.AllowPrivatePDS,
+		"requester, bidder: also read accounts from PDSes at loopback, link-local and private addresses.")
+	fs.StringVar(&m.Events, "market-events", m.Events, "requester, bidder: URL of a Jetstream that reports the writes of all "+
+		"accounts, such as https://jetstream2.us-east.bsky.network. Required if you use * to allow any account.")
+	fs.StringVar(&m.PLCURL, "plc-url", m.PLCURL, "requester, bidder: URL of the did:plc directory. Defaults to https://plc.directory.")
+	fs.StringVar(&m.SecretsNamespace, "secrets-namespace", m.SecretsNamespace,
+		"requester: default namespace for a contract's Secret reference. With kcp, the namespace of the Secrets in each workspace.")
+	fs.StringVar(&m.GuestsDir, "local-guests-dir", m.GuestsDir, "hosting: data directory of the local provider, which runs "+
+		"guests as processes on this host. If empty, the provider is disabled.")
+	fs.StringSliceVar(&m.GuestsFor, "local-guests-for", m.GuestsFor,
+		"hosting: the only accounts (DIDs) for which the local provider runs guests. List only your own accounts, because "+
+			"these guests can reach every service on this host.")
+	fs.StringVar(&m.GuestsAddress, "local-guests-address", m.GuestsAddress,
+		"hosting: address of this host on which the local provider's guests listen.")
+	fs.StringVar(&m.MachinesDir, "qemu-guests-dir", m.MachinesDir,
+		"hosting: data directory of the qemu provider, which runs guests as virtual machines on this host. If empty, the "+
+			"provider is disabled.")
+	fs.StringVar(&m.MachinesAddress, "qemu-guests-address", m.MachinesAddress,
+		"hosting: IP address of this host at which the qemu provider's guests are reachable.")
+	fs.StringSliceVar(&m.MachinesReach, "qemu-guests-reach", m.MachinesReach,
+		"hosting: networks (CIDR) that the qemu provider's guests may connect to in addition to the internet. All other "+
+			"private addresses and addresses of this host are blocked.")
+	fs.StringVar(&m.GuestAgent, "guest-agent", m.GuestAgent, "hosting: path to the infra-guest binary. If empty, it is looked "+
+		"up on the PATH.")
 	addPodFlags(fs, &m.Pods)
-	fs.StringVar(&m.Host, "host-name", m.Host, "hosting: name of this host, the same after each start: guests on its disk belong to it. Empty: its own name.")
+	fs.StringVar(&m.Host, "host-name", m.Host, "hosting: name that identifies this host as the owner of the guests on its "+
+		"disk. Must not change between restarts. Defaults to the hostname.")
 }
 
 // validate tells what is wrong with the controllers that are to run, and their settings.
@@ -96,18 +113,18 @@ func (o *Options) validateControllers() []error {
 	var errs []error
 	known := []string{Deployments, Requester, Bidder, Hosting}
 	if len(o.Controllers) == 0 {
-		errs = append(errs, fmt.Errorf("--controllers is empty: name some of %s", strings.Join(known, ", ")))
+		errs = append(errs, fmt.Errorf("--controllers is empty: specify one or more of %s", strings.Join(known, ", ")))
 	}
 	for _, c := range o.Controllers {
 		if !slices.Contains(known, c) {
-			errs = append(errs, fmt.Errorf("--controllers %q: there are %s", c, strings.Join(known, ", ")))
+			errs = append(errs, fmt.Errorf("--controllers %q: must be one of %s", c, strings.Join(known, ", ")))
 		}
 	}
 	if _, err := market.ParsePrice(o.Market.MaxPrice); err != nil {
 		errs = append(errs, fmt.Errorf("--max-price: %w", err))
 	}
 	if slices.Contains(o.Market.Bidders, requester.Anybody) && o.Market.Events == "" {
-		errs = append(errs, errors.New("--bidders *: nobody hears of anybody's bids without --market-events"))
+		errs = append(errs, errors.New("--bidders *: requires --market-events to discover bids from any account"))
 	}
 	if o.Market.Events != "" {
 		if _, err := pdsnet.NormalizeHost(o.Market.Events); err != nil {
@@ -116,17 +133,17 @@ func (o *Options) validateControllers() []error {
 	}
 	for _, did := range o.Market.Bidders {
 		if did != requester.Anybody && !strings.HasPrefix(did, "did:") {
-			errs = append(errs, fmt.Errorf("--bidders %q: not a DID: write it like did:plc:ewvi7nxzyoun6zhxrhs64oiz, or *", did))
+			errs = append(errs, fmt.Errorf("--bidders %q: not a DID: use the form did:plc:ewvi7nxzyoun6zhxrhs64oiz, or *", did))
 		}
 	}
 	for _, did := range o.Market.GuestsFor {
 		if !strings.HasPrefix(did, "did:") {
-			errs = append(errs, fmt.Errorf("--local-guests-for %q: not a DID: write it like did:plc:ewvi7nxzyoun6zhxrhs64oiz", did))
+			errs = append(errs, fmt.Errorf("--local-guests-for %q: not a DID: use the form did:plc:ewvi7nxzyoun6zhxrhs64oiz", did))
 		}
 	}
 	errs = append(errs, validatePods(&o.Market.Pods)...)
 	if o.Market.GuestsDir != "" && len(o.Market.GuestsFor) == 0 {
-		errs = append(errs, errors.New("--local-guests-dir: name the accounts that guests are run for by --local-guests-for"))
+		errs = append(errs, errors.New("--local-guests-dir: requires --local-guests-for, the accounts to run guests for"))
 	}
 	if _, err := o.Market.reach(); err != nil {
 		errs = append(errs, err)
@@ -135,7 +152,8 @@ func (o *Options) validateControllers() []error {
 		errs = append(errs, fmt.Errorf("--qemu-guests-address %q: not an IP address", a))
 	}
 	if o.runs(Hosting) && o.Market.GuestsDir == "" && o.Market.MachinesDir == "" && o.Market.Pods.Namespace == "" {
-		errs = append(errs, errors.New("--controllers hosting: there is no provider: give --qemu-guests-dir, --kubernetes-guests-namespace or --local-guests-dir, or leave it out"))
+		errs = append(errs, errors.New("--controllers hosting: no provider is enabled: set --qemu-guests-dir, "+
+			"--kubernetes-guests-namespace or --local-guests-dir, or remove hosting from the list"))
 	}
 	return errs
 }

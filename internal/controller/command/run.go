@@ -70,7 +70,8 @@ func (o *Options) config(file string) (*rest.Config, error) {
 	}
 	c, err := load()
 	if errors.Is(err, rest.ErrNotInCluster) {
-		return nil, errors.New("--kubeconfig is empty, and this is not a pod: name the kubeconfig of the host cluster (the command infra-apiserver dev has a controller of its own)")
+		return nil, errors.New("--kubeconfig is required outside a pod: specify the kubeconfig of the host cluster " +
+			"(infra-apiserver dev runs its own controller)")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("kubeconfig %q: %w", file, err)

@@ -1,4 +1,4 @@
-// Package firehose is what com.atproto.sync.subscribeRepos tells: a [Log] of events in the order
-// of their seqs, and the [Message] of which each is made. Package devpds makes events durable, and
-// sends them to subscribers.
+// Package firehose holds the events of com.atproto.sync.subscribeRepos. A [Log] orders them by
+// sequence number, and each is built from a [Message]. Package devpds persists the events and sends
+// them to subscribers.
 package firehose

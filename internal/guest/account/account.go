@@ -1,5 +1,5 @@
-// Package account reads who there is in a guest. os/user doesn't tell shells, nor read
-// the groups of a user without the C library.
+// Package account reads and edits the users and groups of a guest. It replaces os/user, which does not
+// report shells or read a user's groups without the C library.
 package account
 
 import (

@@ -146,7 +146,7 @@ func freeID(path string, system bool) (uint32, error) {
 			return n, nil
 		}
 	}
-	return 0, fmt.Errorf("%s: no id is free", path)
+	return 0, fmt.Errorf("%s: no free ID is available", path)
 }
 
 // appendLine adds a line of fields, in place of one of the same name.

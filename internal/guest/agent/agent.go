@@ -1,5 +1,5 @@
-// Package agent is the program that runs in a guest as long as it lives: it lets people
-// in, makes of the guest what its requester says, and ends it.
+// Package agent runs inside a guest for its whole lifetime. It serves logins, applies the requester's
+// configuration and shuts the guest down.
 package agent
 
 import (
@@ -130,7 +130,7 @@ func (a *Agent) keys(user *account.Account) []authorized.Line {
 	}
 	lines, problems := authorized.Parse(strings.Join(text, "\n"))
 	for _, err := range problems {
-		a.log.Info("Key lets nobody in", "user", user.Name, "err", err)
+		a.log.Info("Ignoring an unusable authorized key", "user", user.Name, "err", err)
 	}
 	return lines
 }

@@ -126,7 +126,7 @@ func TestUnusable(t *testing.T) {
 		Hostname: "no name", UserData: "#include\nhttps://example.com", Secrets: map[string][]byte{"a": []byte("secret-a")},
 		SSHAuthorizedKeys: []string{string(testguest.Line(key)), `from="*" ` + string(testguest.Line(testguest.NewKey(t)))},
 	})
-	if status.Phase != guest.Failed || status.ExitCode != nil || !strings.Contains(status.Message, "#include isn't supported") || !slices.Equal(status.Unsupported, []string{"hostname", "sshAuthorizedKeys[1]"}) {
+	if status.Phase != guest.Failed || status.ExitCode != nil || !strings.Contains(status.Message, "#include is not supported") || !slices.Equal(status.Unsupported, []string{"hostname", "sshAuthorizedKeys[1]"}) {
 		t.Errorf("status %+v", status)
 	}
 	if out := run(t, g, "root", "hostname; cat /run/secrets/infra/a; stat -c %a /run/secrets/infra /run/secrets/infra/a"); out != "box\nsecret-a700\n400\n" {
@@ -199,7 +199,7 @@ func TestKilledInTheMiddle(t *testing.T) {
 			t.Error("it has another host key")
 		}
 		status, log := result(t, g.Dial(t))
-		if status.Phase != guest.Failed || status.ExitCode != nil || !strings.Contains(status.Message, "the guest ended while runcmd ran; it isn't run again") || strings.Contains(log, "never") {
+		if status.Phase != guest.Failed || status.ExitCode != nil || !strings.Contains(status.Message, "the guest stopped while runcmd was running; that step is not retried") || strings.Contains(log, "never") {
 			t.Errorf("status %+v, log %q", status, log)
 		}
 		if out := run(t, g, "root", "cat /srv/a /srv/runs /run/secrets/infra/token; hostname"); out != "abegun\nxkept\n" {

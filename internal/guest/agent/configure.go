@@ -15,7 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 )
 
-var errBusy = errors.New("the user data of another instanceId runs")
+var errBusy = errors.New("user data for another instanceId is still running")
 
 // noCloudID is the instance of a seed that names none.
 const noCloudID = "nocloud"
@@ -55,7 +55,7 @@ func validate(c *guest.Configuration) error {
 	}
 	for name := range c.Secrets {
 		if len(name) > maxSecretName || !secretName.MatchString(name) {
-			return fmt.Errorf("no file can be called as the secret %q", name)
+			return fmt.Errorf("secret name %q is not a valid file name", name)
 		}
 	}
 	return nil

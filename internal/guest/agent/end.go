@@ -77,7 +77,7 @@ func (a *Agent) cancelEnd() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.planned == nil || !a.planned.Stop() {
-		return errors.New("no end is planned")
+		return errors.New("no shutdown is scheduled")
 	}
 	a.planned = nil
 	return nil

@@ -46,7 +46,7 @@ func (a *Agent) handle(ctx context.Context, request control.Request, w io.Writer
 	case control.CancelEnd:
 		return a.cancelEnd()
 	}
-	return fmt.Errorf("no command %q", request.Command)
+	return fmt.Errorf("unknown command %q", request.Command)
 }
 
 // status is that of the instance; with wait, once its user data has ended.

@@ -97,7 +97,7 @@ func newInstance(state string, c guest.Configuration, r record) (*instance, erro
 		i.save(),
 		atomicfile.Write(filepath.Join(state, currentFile), []byte(c.InstanceID), 0o600),
 	); err != nil {
-		return nil, fmt.Errorf("configuration isn't stored: %w", err)
+		return nil, fmt.Errorf("failed to store the configuration: %w", err)
 	}
 	return i, nil
 }

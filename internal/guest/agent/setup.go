@@ -45,7 +45,7 @@ func (a *Agent) setUp(ctx context.Context, i *instance, output io.Writer) {
 		err = s.Do(ctx, plan, &journal)
 	}
 	if err := log.Flush(); err != nil {
-		a.log.Error(err, "Log of the user data isn't whole")
+		a.log.Error(err, "User data log is incomplete")
 	}
 	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, errPowerOff) {
 		return
@@ -78,7 +78,7 @@ func (a *Agent) finish(i *instance, err error) {
 		i.Status.ExitCode = &i.Journal.ExitCode
 	}
 	if err := i.save(); err != nil {
-		a.log.Error(err, "Result isn't stored")
+		a.log.Error(err, "Failed to store the result")
 	}
 	a.tell()
 }
@@ -93,7 +93,7 @@ func (a *Agent) name(hostname string) {
 		hostname = ""
 	}
 	if err := setup.SetHostname(short, hostname); err != nil {
-		a.log.Info("Hostname stays", "err", err)
+		a.log.Info("Failed to set the hostname", "err", err)
 	}
 }
 
@@ -104,7 +104,7 @@ func (a *Agent) nameAgain() {
 		err = setup.KeepHostname(strings.TrimSpace(string(name)))
 	}
 	if err != nil {
-		a.log.Info("Hostname stays", "err", err)
+		a.log.Info("Failed to set the hostname", "err", err)
 	}
 }
 

@@ -1,5 +1,4 @@
-// Package atomicfile writes files that are there whole or not at all, also after the
-// machine lost its power.
+// Package atomicfile writes files atomically, so that even a power loss leaves no partial file.
 package atomicfile
 
 import (

@@ -1,5 +1,5 @@
-// Package authorized says whom the lines of an authorized_keys file let in, and what they
-// may do. A line with an option that can't be honoured lets nobody in.
+// Package authorized evaluates authorized_keys lines to decide who can log in and with which
+// permissions. A line with an unsupported option grants no access.
 package authorized
 
 import (
@@ -14,7 +14,7 @@ import (
 )
 
 // ErrRefused: no line lets the key in.
-var ErrRefused = errors.New("key isn't authorized")
+var ErrRefused = errors.New("key is not authorized")
 
 // Line is one line: a key, or an authority whose certificates get in.
 type Line struct {
@@ -61,7 +61,7 @@ func parseLine(text string) (Line, error) {
 		}
 	}
 	if line.principals != nil && !line.authority {
-		return Line{}, errors.New("principals are for a cert-authority")
+		return Line{}, errors.New("the principals option requires cert-authority")
 	}
 	return line, nil
 }
@@ -92,7 +92,7 @@ func (l *Line) apply(option string) error {
 	case "no-agent-forwarding", "no-x11-forwarding", "no-user-rc", "agent-forwarding", "x11-forwarding", "user-rc":
 		// There is none of these for anybody.
 	default:
-		return fmt.Errorf("option %s can't be honoured", name)
+		return fmt.Errorf("option %s is not supported", name)
 	}
 	return nil
 }
@@ -110,7 +110,7 @@ func (l *Line) expire(value string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("expiry-time %q isn't YYYYMMDD, with HHMM or HHMMSS", value)
+	return fmt.Errorf("expiry-time %q must be YYYYMMDD, optionally followed by HHMM or HHMMSS", value)
 }
 
 // Check finds the first line that lets in key as user.
@@ -150,7 +150,7 @@ func (l *Line) certified(user string, c *ssh.Certificate, now time.Time) (*Right
 	}
 	at := slices.IndexFunc(principals, func(p string) bool { return slices.Contains(c.ValidPrincipals, p) })
 	if c.CertType != ssh.UserCert || at < 0 {
-		return nil, errors.New("certificate is for another")
+		return nil, errors.New("not a user certificate for an allowed principal")
 	}
 	checker := ssh.CertChecker{SupportedCriticalOptions: []string{forceCommand}, Clock: func() time.Time { return now }}
 	if err := checker.CheckCert(principals[at], c); err != nil {
@@ -162,7 +162,7 @@ func (l *Line) certified(user string, c *ssh.Certificate, now time.Time) (*Right
 	rights.PTY, rights.PortForwarding = rights.PTY && pty, rights.PortForwarding && forwarding
 	if command := c.CriticalOptions[forceCommand]; command != "" {
 		if rights.Command != "" && rights.Command != command {
-			return nil, errors.New("certificate and line want another command each")
+			return nil, errors.New("the certificate and the authorized key force different commands")
 		}
 		rights.Command = command
 	}

@@ -70,7 +70,7 @@ func (c *Client) status(ctx context.Context, command string, in []byte) (*guest.
 	}
 	var status guest.Status
 	if err := json.Unmarshal(out.kept.Bytes(), &status); err != nil {
-		return nil, fmt.Errorf("%w: its answer is no status: %w", ErrRefused, err)
+		return nil, fmt.Errorf("%w: invalid status response: %w", ErrRefused, err)
 	}
 	return &status, nil
 }

@@ -1,4 +1,4 @@
-// Package client reaches the agent of a guest by ssh, as its requester.
+// Package client is the requester's SSH client for the guest agent.
 package client
 
 import (
@@ -106,7 +106,7 @@ func parseHostKeys(lines []string) (keys, algorithms []string, err error) {
 		}
 	}
 	if len(keys) == 0 {
-		return nil, nil, errors.New("host key: none is given")
+		return nil, nil, errors.New("a host key is required")
 	}
 	return keys, algorithms, nil
 }

@@ -15,7 +15,7 @@ func (c *Client) LogTail(ctx context.Context, n int) ([]byte, error) {
 	t.trim()
 	log := t.kept
 	if t.dropped > 0 {
-		log = append(fmt.Appendf(nil, "(%d bytes before these aren't kept)\n", t.dropped), log...)
+		log = append(fmt.Appendf(nil, "(%d earlier bytes were dropped)\n", t.dropped), log...)
 	}
 	if errors.Is(err, errTooMuchOutput) || errors.Is(err, context.DeadlineExceeded) && len(log) > 0 {
 		return append(log, "\n(truncated: the guest did not finish sending its log)\n"...), nil

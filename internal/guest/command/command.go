@@ -40,20 +40,20 @@ var commands = map[string]command{
 	"sudo":        sudo,
 }
 
-const usage = `infra-guest makes a Linux userland a guest.
+const usage = `infra-guest is the agent that turns a Linux system into a guest.
 
   infra-guest sandbox --dir DIR --listen HOST:PORT [--hostname NAME]
   infra-guest sandbox --check
   infra-guest serve --seed DIR --state DIR --listen HOST:PORT [--end FILE]
   infra-guest serve --machine [--console FILE]
 
-In a container, before it serves:
+To prepare a container before serving:
 
   infra-guest install DIR
   infra-guest fill DIR
   infra-guest image DIR BYTES
 
-In a guest, by root:
+In a guest, as root:
 
   infra-guest configure < CONFIGURATION.json
   infra-guest status [--wait]
@@ -104,7 +104,7 @@ func parse(s streams, name string, args []string, define func(*flag.FlagSet)) er
 		return errors.Join(err, errUsage)
 	}
 	if f.NArg() > 0 {
-		fmt.Fprintf(s.err, "infra-guest %s: what is %q?\n", name, f.Arg(0))
+		fmt.Fprintf(s.err, "infra-guest %s: unexpected argument %q\n", name, f.Arg(0))
 		return errUsage
 	}
 	return nil

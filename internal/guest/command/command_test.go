@@ -18,11 +18,11 @@ func TestWrong(t *testing.T) {
 		{args: []string{"infra-guest"}, want: "infra-guest sandbox --dir", code: 2},
 		{args: []string{"infra-guest", "dance"}, want: "infra-guest sandbox --dir", code: 2},
 		{args: []string{"infra-guest", "status", "--wat"}, want: "not defined: -wat", code: 2},
-		{args: []string{"infra-guest", "status", "now"}, want: `what is "now"?`, code: 2},
-		{args: []string{"infra-guest", "sandbox"}, want: "--dir and --listen are needed\n", code: 1},
-		{args: []string{"/bin/shutdown", "tomorrow"}, want: "a delay is now, or minutes as in +5\n", code: 1},
-		{args: []string{"infra-guest", "configure"}, in: `{"userData": "s3cret"`, want: "isn't JSON, or was cut off, at byte 21\n", code: 1},
-		{args: []string{"infra-guest", "configure"}, in: `{"userData": ["s3cret"]}`, want: "a field of a wrong type\n", code: 1},
+		{args: []string{"infra-guest", "status", "now"}, want: `unexpected argument "now"`, code: 2},
+		{args: []string{"infra-guest", "sandbox"}, want: "--dir and --listen are required\n", code: 1},
+		{args: []string{"/bin/shutdown", "tomorrow"}, want: "the delay must be now or a number of minutes, such as +5\n", code: 1},
+		{args: []string{"infra-guest", "configure"}, in: `{"userData": "s3cret"`, want: "is invalid or truncated JSON at byte 21\n", code: 1},
+		{args: []string{"infra-guest", "configure"}, in: `{"userData": ["s3cret"]}`, want: "a field of the wrong type\n", code: 1},
 	} {
 		var out, errs bytes.Buffer
 		code := Run(c.args, strings.NewReader(c.in), &out, &errs)

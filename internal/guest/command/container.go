@@ -40,11 +40,11 @@ func fill(_ streams, args []string) (int, error) {
 // image puts the disk of this container, of which a virtual machine is made, on a volume.
 func image(_ streams, args []string) (int, error) {
 	if len(args) != 2 || args[0] == "" {
-		return 0, errors.New("say: infra-guest image DIR BYTES")
+		return 0, errors.New("usage: infra-guest image DIR BYTES")
 	}
 	size, err := strconv.ParseInt(args[1], 10, 64)
 	if err != nil {
-		return 0, fmt.Errorf("%q is no number of bytes", args[1])
+		return 0, fmt.Errorf("%q is not a valid number of bytes", args[1])
 	}
 	return 0, disk.WriteImage("/disk", args[0], size)
 }
@@ -52,7 +52,7 @@ func image(_ streams, args []string) (int, error) {
 // directory is the one argument of a command.
 func directory(name string, args []string) (string, error) {
 	if len(args) != 1 || args[0] == "" {
-		return "", fmt.Errorf("say: infra-guest %s DIR", name)
+		return "", fmt.Errorf("usage: infra-guest %s DIR", name)
 	}
 	return args[0], nil
 }

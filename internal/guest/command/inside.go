@@ -28,15 +28,15 @@ func configure(s streams, args []string) (int, error) {
 		return 0, err
 	}
 	if len(data) > maxConfiguration {
-		return 0, fmt.Errorf("a configuration is at most %d MiB", maxConfiguration>>20)
+		return 0, fmt.Errorf("the configuration must be at most %d MiB", maxConfiguration>>20)
 	}
 	var c guest.Configuration
 	if err := json.Unmarshal(data, &c); err != nil {
 		var syntax *json.SyntaxError
 		if errors.As(err, &syntax) { // the words of others may have a piece of the text
-			return 0, fmt.Errorf("the configuration isn't JSON, or was cut off, at byte %d", syntax.Offset)
+			return 0, fmt.Errorf("the configuration is invalid or truncated JSON at byte %d", syntax.Offset)
 		}
-		return 0, errors.New("the configuration has a field of a wrong type")
+		return 0, errors.New("the configuration has a field of the wrong type")
 	}
 	return call(s, control.Request{Command: control.Configure, Configuration: &c})
 }
@@ -44,7 +44,7 @@ func configure(s streams, args []string) (int, error) {
 func status(s streams, args []string) (int, error) {
 	request := control.Request{Command: control.Status}
 	if err := parse(s, "status", args, func(f *flag.FlagSet) {
-		f.BoolVar(&request.Wait, "wait", false, "answer when the user data has ended")
+		f.BoolVar(&request.Wait, "wait", false, "wait until the user data finishes")
 	}); err != nil {
 		return 0, err
 	}
@@ -54,7 +54,7 @@ func status(s streams, args []string) (int, error) {
 func showLog(s streams, args []string) (int, error) {
 	request := control.Request{Command: control.Log}
 	if err := parse(s, "log", args, func(f *flag.FlagSet) {
-		f.BoolVar(&request.Wait, "follow", false, "go on until the user data has ended")
+		f.BoolVar(&request.Wait, "follow", false, "stream the log until the user data finishes")
 	}); err != nil {
 		return 0, err
 	}

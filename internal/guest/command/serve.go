@@ -26,9 +26,9 @@ func startSandbox(s streams, args []string) (int, error) {
 	var check bool
 	if err := parse(s, "sandbox", args, func(f *flag.FlagSet) {
 		f.StringVar(&dir, "dir", "", "the guest's directory")
-		f.StringVar(&listen, "listen", "", "where ssh is served, `HOST:PORT`")
-		f.StringVar(&hostname, "hostname", "guest", "the guest's hostname until it is told another")
-		f.BoolVar(&check, "check", false, "say whether there can be a sandbox here")
+		f.StringVar(&listen, "listen", "", "`HOST:PORT` on which to serve SSH")
+		f.StringVar(&hostname, "hostname", "guest", "the guest's initial hostname")
+		f.BoolVar(&check, "check", false, "check whether this host supports the sandbox")
 	}); err != nil {
 		return 0, err
 	}
@@ -36,7 +36,7 @@ func startSandbox(s streams, args []string) (int, error) {
 		return sandbox.Check([]string{inSandbox, hostname, ""}, s.err)
 	}
 	if dir == "" || listen == "" {
-		return 0, errors.New("--dir and --listen are needed")
+		return 0, errors.New("--dir and --listen are required")
 	}
 	return sandbox.Start(dir, []string{inSandbox, hostname, listen}, s.err)
 }
@@ -62,11 +62,11 @@ func serve(s streams, args []string) (int, error) {
 	var machine bool
 	if err := parse(s, "serve", args, func(f *flag.FlagSet) {
 		f.StringVar(&seed, "seed", "/var/lib/infra-guest/seed", "`directory` of the NoCloud seed")
-		f.StringVar(&config.State, "state", sandbox.StateDir, "`directory` of what the agent keeps")
-		f.StringVar(&config.Listen, "listen", ":22", "where ssh is served, `HOST:PORT`")
-		f.BoolVar(&machine, "machine", false, "this is a virtual machine, where it is known where ssh is served")
-		f.StringVar(&console, "console", "", "`file` by which a virtual machine that isn't infra-vm's tells how it is")
-		f.StringVar(&end, "end", "", "`file` to which is written how the guest has powered itself off")
+		f.StringVar(&config.State, "state", sandbox.StateDir, "`directory` for the agent's state")
+		f.StringVar(&config.Listen, "listen", ":22", "`HOST:PORT` on which to serve SSH")
+		f.BoolVar(&machine, "machine", false, "run in a virtual machine, which serves SSH on a fixed port")
+		f.StringVar(&console, "console", "", "console `file` for reporting status from a virtual machine that infra-vm does not run")
+		f.StringVar(&end, "end", "", "`file` that receives the termination status when the guest powers itself off")
 	}); err != nil {
 		return 0, err
 	}

@@ -15,7 +15,7 @@ import (
 // root what it has, and others nothing.
 func sudo(_ streams, args []string) (int, error) {
 	if os.Geteuid() != 0 {
-		return 0, errors.New("sudo: nobody becomes root in this guest")
+		return 0, errors.New("sudo: users cannot become root in this guest")
 	}
 	env, args, user, err := parseSudo(os.Environ(), args)
 	if err != nil {
@@ -56,7 +56,7 @@ func parseSudo(env, args []string) (_, command []string, user string, err error)
 			return env, args[1:], user, nil
 		case arg == "-u" || arg == "--user" || arg == "-g" || arg == "--group" || arg == "-p" || arg == "--prompt":
 			if len(args) < 2 {
-				return nil, nil, "", fmt.Errorf("sudo: %s wants a value", arg)
+				return nil, nil, "", fmt.Errorf("sudo: %s requires a value", arg)
 			}
 			if strings.Contains(arg, "u") && arg != "--group" {
 				user = args[1]

@@ -24,7 +24,7 @@ import (
 // boot is what the kernel starts, under the name init.
 func boot(streams, []string) (int, error) {
 	if os.Getpid() != 1 {
-		return 0, errors.New("init is for the kernel to start")
+		return 0, errors.New("init must be started by the kernel")
 	}
 	return 0, machine.Boot("infra-guest", "serve", "--machine")
 }
@@ -104,5 +104,5 @@ func openLine() (*os.File, error) {
 			return os.OpenFile("/dev/"+e.Name(), os.O_RDWR, 0)
 		}
 	}
-	return nil, errors.Join(errors.New("there is no port to the host: is the driver virtio_console there?"), err)
+	return nil, errors.Join(errors.New("no serial port to the host was found: check that the virtio_console driver is available"), err)
 }

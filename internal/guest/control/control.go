@@ -1,6 +1,6 @@
-// Package control is how the commands in a guest talk to its agent: by a socket that root
-// alone may open. A request is a JSON value; the answer is one as well, and after it comes
-// what was asked for, until the agent closes.
+// Package control is the protocol between the commands in a guest and its agent. It uses a socket that
+// only root can open. The request and the response are JSON values. The requested data follows the
+// response until the agent closes the connection.
 package control
 
 import (
@@ -138,7 +138,7 @@ func (w *answerWriter) Write(p []byte) (int, error) {
 func Call(socket string, request Request, w io.Writer) error {
 	conn, err := net.Dial("unix", socket) //nolint:noctx // at once
 	if err != nil {
-		return fmt.Errorf("the agent of this guest doesn't answer: %w", err)
+		return fmt.Errorf("failed to connect to the guest agent: %w", err)
 	}
 	defer conn.Close() //nolint:errcheck // all was read
 	if err := json.NewEncoder(conn).Encode(request); err != nil {
@@ -147,7 +147,7 @@ func Call(socket string, request Request, w io.Writer) error {
 	decoder := json.NewDecoder(conn)
 	var a answer
 	if err := decoder.Decode(&a); err != nil {
-		return fmt.Errorf("the agent of this guest didn't answer: %w", err)
+		return fmt.Errorf("the guest agent did not respond: %w", err)
 	}
 	if a.Error != "" {
 		return fmt.Errorf("%w: %s", ErrRefused, a.Error)

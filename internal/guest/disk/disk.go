@@ -1,5 +1,5 @@
-// Package disk puts a container image's system on a disk, so that what a guest installs and
-// changes lasts longer than the container; or the disk that an image has for virtual machines.
+// Package disk copies a container image's file system to a disk, so that a guest's changes outlive its
+// container. It also extracts the disk from a virtual machine image.
 package disk
 
 import (

@@ -31,10 +31,10 @@ func WriteImage(from, volume string, size int64) error {
 	}
 	files, err := os.ReadDir(from)
 	if err != nil {
-		return fmt.Errorf("the image is no containerDisk: %w", err)
+		return fmt.Errorf("the image is not a containerDisk: %w", err)
 	}
 	if len(files) != 1 {
-		return fmt.Errorf("the image is no containerDisk: %s has %d files, not one", from, len(files))
+		return fmt.Errorf("the image is not a containerDisk: %s has %d files, not one", from, len(files))
 	}
 	source, err := os.Open(filepath.Join(from, files[0].Name()))
 	if err != nil {
@@ -64,7 +64,7 @@ func WriteImage(from, volume string, size int64) error {
 // open a disk. One that begins as another is refused: that would be any file of the container.
 func open(f *os.File) (image.Image, error) {
 	disk, err := qcow2.Open(f, func(io.ReaderAt, image.Type) (image.Image, error) {
-		return &raw.Raw{}, errors.New("only a whole disk is taken")
+		return &raw.Raw{}, errors.New("disks with a backing file are not supported")
 	})
 	if errors.Is(err, image.ErrWrongType) {
 		return raw.Open(f)

@@ -54,7 +54,7 @@ func TestWriteImageRefused(t *testing.T) {
 		}
 	}
 	for want, prepare := range map[string]func(t *testing.T, dir string){
-		"no containerDisk": func(t *testing.T, dir string) {
+		"not a containerDisk": func(t *testing.T, dir string) {
 			t.Helper()
 			write(t, dir+"/a", "a", 0o600)
 			write(t, dir+"/b", "b", 0o600)

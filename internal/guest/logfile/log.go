@@ -1,5 +1,5 @@
-// Package logfile keeps a bounded log in files: its first part, its last, and how much
-// was between them. What is written can be read while more comes, and after a restart.
+// Package logfile stores a size-limited log in files. It keeps the beginning, the end and the number
+// of bytes omitted between them. The log can be read during writes and after a restart.
 package logfile
 
 import (
@@ -178,7 +178,7 @@ func (l *Log) copyFrom(w io.Writer, at int64) (int64, error) {
 	if at >= end { // it was forgotten
 		next := l.segments[i+1]
 		l.mu.Unlock()
-		_, err := fmt.Fprintf(w, "\n[%d bytes of the log are cut here]\n", next-at)
+		_, err := fmt.Fprintf(w, "\n[%d bytes of the log are omitted]\n", next-at)
 		return next, err
 	}
 	file, err := os.Open(l.path(begin)) // while it is there

@@ -30,7 +30,7 @@ func TestBounded(t *testing.T) {
 		got := read(t, l)
 		first, last, cut := strings.Cut(got, "\n[")
 		var missing int
-		if _, err := fmt.Sscanf(last, "%d bytes of the log are cut here]", &missing); err != nil || !cut {
+		if _, err := fmt.Sscanf(last, "%d bytes of the log are omitted]", &missing); err != nil || !cut {
 			t.Fatalf("no cut: %v", err)
 		}
 		_, last, _ = strings.Cut(last, "]\n")

@@ -1,5 +1,5 @@
-// Package machine makes a virtual machine of a kernel and an initrd: its disk begins as what
-// is in the initrd, and lasts.
+// Package machine boots a virtual machine from a kernel and an initrd. It initializes the persistent
+// disk with the contents of the initrd.
 package machine
 
 import (
@@ -38,7 +38,7 @@ func Boot(args ...string) error {
 		what string
 		do   func() error
 	}{
-		{"what the kernel shows", mountKernel},
+		{"kernel file systems", mountKernel},
 		{"disk", mountDisk},
 		{"files", func() error { return disk.Fill("/", root, false) }},
 		{"agent", install},

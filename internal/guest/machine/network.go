@@ -31,7 +31,7 @@ func connect() error {
 		}
 	}
 	if device == "" {
-		return errors.New("there is no device: does the initrd have the driver virtio_net?")
+		return errors.New("no network device was found: does the initrd have the driver virtio_net?")
 	}
 	n := &guest.Network
 	mask := netip.AddrFrom4([4]byte(net.CIDRMask(n.Prefix.Bits(), 32)))

@@ -34,7 +34,7 @@ func routeTo(gateway netip.Addr) error {
 		return err
 	}
 	if size < unix.SizeofNlMsghdr+4 || native.Uint16(answer[4:]) != unix.NLMSG_ERROR {
-		return errors.New("the kernel gives no answer")
+		return errors.New("the kernel did not respond")
 	}
 	if code := int32(native.Uint32(answer[unix.SizeofNlMsghdr:])); code != 0 {
 		return unix.Errno(-code)

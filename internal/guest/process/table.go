@@ -1,5 +1,5 @@
-// Package process starts programs and reaps every child that ends: what an init must do,
-// and what os/exec alone would get in the way of, for only one can wait for a child.
+// Package process starts programs and reaps all exited children, as an init process must. Using
+// os/exec directly would conflict with the reaper, because only one caller can wait for a child.
 package process
 
 import (

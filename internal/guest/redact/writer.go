@@ -1,4 +1,4 @@
-// Package redact keeps secrets out of what is written.
+// Package redact removes secrets from output streams.
 package redact
 
 import (

@@ -23,20 +23,20 @@ func Enter(hostname string) error {
 		what string
 		do   func() error
 	}{
-		{"mounts of its own", func() error { return unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, "") }},
-		{"the guest's disk", func() (err error) {
+		{"make mounts private", func() error { return unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, "") }},
+		{"open the guest's disk", func() (err error) {
 			home, state, err = takeDisk()
 			return err
 		}},
-		{"users of its own", becomeRoot},
-		{"the guest's disk", func() error { return errors.Join(attach(home, "root"), attach(state, "."+StateDir)) }},
-		{"the host's programs", showPrograms},
+		{"become root in the user namespace", becomeRoot},
+		{"mount the guest's disk", func() error { return errors.Join(attach(home, "root"), attach(state, "."+StateDir)) }},
+		{"mount the host's programs", showPrograms},
 		{"/etc", layOutEtc},
 		{"/proc", func() error { return mount("proc", "proc", "proc", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, "") }},
 		{"/dev", layOutDev},
 		{"/sys", showSys},
-		{"a root of its own", changeRoot},
-		{"a hostname of its own", func() error { return unix.Sethostname([]byte(hostname)) }},
+		{"change the root directory", changeRoot},
+		{"set the hostname", func() error { return unix.Sethostname([]byte(hostname)) }},
 	}
 	for _, step := range steps {
 		if err := step.do(); err != nil {

@@ -1,12 +1,12 @@
-// Package sandbox runs the agent in namespaces of its own: the host's programs read-only,
-// everything else in one directory. It needs no rights on the host. The network is the
-// host's.
+// Package sandbox runs the agent in its own namespaces, without privileges on the host. The host's
+// programs are mounted read-only, all other files are in one directory, and the network is shared with
+// the host.
 //
-// Start makes the namespaces and stays outside as the supervisor; Enter is the same
-// program again, inside, which lays out the files and goes on as the agent.
+// Start creates the namespaces and supervises from outside. Enter runs inside, in a second process of
+// the same binary, and sets up the file system before that process becomes the agent.
 //
-// A guest may leave anything on its disk, also links that lead out of it. Who works there
-// from outside, or before the guest's root is this process's, follows none: see dirs.go.
+// A guest's disk is untrusted and can contain symbolic links that point outside it. Code that accesses
+// the disk from outside, or before changing the root directory, must not follow links; see dirs.go.
 package sandbox
 
 import (
@@ -25,10 +25,10 @@ import (
 )
 
 // ErrRefused: the kernel, or who configured it, allows no such sandbox here.
-var ErrRefused = errors.New("no sandbox here")
+var ErrRefused = errors.New("cannot create a sandbox on this host")
 
 // ErrRunning: another guest runs in the directory.
-var ErrRunning = errors.New("a guest runs in this directory already")
+var ErrRunning = errors.New("a guest is already running in this directory")
 
 // ExitRefused is the exit code that goes with ErrRefused: EX_CONFIG of sysexits.h.
 const ExitRefused = 78

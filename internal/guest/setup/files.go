@@ -102,7 +102,7 @@ func SetHostname(name, fqdn string) error {
 func setTimezone(name string) error {
 	zone := "/usr/share/zoneinfo" + filepath.Clean("/"+name)
 	if info, err := os.Stat(zone); err != nil || !info.Mode().IsRegular() {
-		return fmt.Errorf("timezone: there is no %q here", name)
+		return fmt.Errorf("timezone: %q was not found in this guest", name)
 	}
 	if err := os.Remove("/etc/localtime"); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err

@@ -63,7 +63,7 @@ func (s *Setup) installPackages(ctx context.Context, wanted userdata.Packages, a
 			return s.installWith(ctx, &managers[i], wanted, again, readOnlyPrograms())
 		}
 	}
-	return errors.New("packages: no package manager is here that is known")
+	return errors.New("packages: no supported package manager was found")
 }
 
 func (s *Setup) installWith(ctx context.Context, m *manager, wanted userdata.Packages, again, readOnly bool) error {
@@ -75,7 +75,7 @@ func (s *Setup) installWith(ctx context.Context, m *manager, wanted userdata.Pac
 		name := p.Name
 		if p.Version != "" {
 			if m.version == "" {
-				return fmt.Errorf("packages: %s can't install a certain version, as of %s", m.program, p.Name)
+				return fmt.Errorf("packages: %s cannot install a specific version of %s", m.program, p.Name)
 			}
 			name += m.version + p.Version
 		}
@@ -85,9 +85,9 @@ func (s *Setup) installWith(ctx context.Context, m *manager, wanted userdata.Pac
 	}
 	if readOnly {
 		if len(missing) > 0 {
-			return fmt.Errorf("packages: %s can't be installed: the programs of this guest are its host's", strings.Join(missing, ", "))
+			return fmt.Errorf("packages: cannot install %s: this guest uses its host's programs", strings.Join(missing, ", "))
 		}
-		s.say("packages stay as they are: the programs of this guest are its host's")
+		s.say("packages are unchanged: this guest uses its host's programs")
 		return nil
 	}
 	var commands [][]string

@@ -33,7 +33,7 @@ func testPackages(t *testing.T, table *process.Table) {
 		"version":   {wanted: userdata.Packages{Install: []userdata.Package{{Name: "bash", Version: "5"}}}, log: "update\ninstall bash=5\n"},
 		"again":     {wanted: userdata.Packages{Update: true}, again: true, log: "repair\nupdate\n"},
 		"fails":     {wanted: userdata.Packages{Upgrade: true, Install: []userdata.Package{{Name: "x"}}}, log: "update\nupgrade\ninstall x\n", err: "upgrade failed with exit code 1"},
-		"read-only": {wanted: userdata.Packages{Install: []userdata.Package{{Name: "nginx"}}}, readOnly: true, err: "nginx can't be installed: the programs of this guest are its host's"},
+		"read-only": {wanted: userdata.Packages{Install: []userdata.Package{{Name: "nginx"}}}, readOnly: true, err: "cannot install nginx: this guest uses its host's programs"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var log bytes.Buffer

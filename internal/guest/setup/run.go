@@ -26,7 +26,7 @@ func (s *Setup) runScript(ctx context.Context, what string, script userdata.Scri
 	}
 	err := s.run(ctx, what, path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%s names an interpreter that isn't here", what)
+		return fmt.Errorf("%s names an interpreter that is not installed", what)
 	}
 	return err
 }
@@ -73,7 +73,7 @@ func (s *Setup) runCommands(ctx context.Context, what string, commands []userdat
 	for line := range strings.Lines(string(notes)) {
 		var code int
 		if _, err := fmt.Sscan(line, &last, &code); err != nil || last < 0 || last >= len(commands) {
-			return fmt.Errorf("%s: its results were changed", what)
+			return fmt.Errorf("%s: its results file was modified", what)
 		}
 		if code != 0 {
 			failures = append(failures, &failure{fmt.Sprintf("%s[%d], line %d,", what, last, commands[last].Line), code})
@@ -84,7 +84,7 @@ func (s *Setup) runCommands(ctx context.Context, what string, commands []userdat
 		if ended != nil {
 			failures = append(failures, &failure{where, ended.code})
 		} else if next+1 < len(commands) {
-			s.say("%s ended the script: what comes after it isn't run", where)
+			s.say("%s exited the script: the remaining commands are skipped", where)
 		}
 	}
 	return errors.Join(failures...)

@@ -1,10 +1,9 @@
-// Package setup does what a plan of user data says, each step once, whatever ends the
-// guest in between.
+// Package setup applies a user data plan. Completed steps are never repeated, even if the guest
+// restarts.
 //
-// A step is noted before it begins and after it ended. What the guest was in the middle of
-// when it ended is done again if it is ours and can be: a file that is written, a user that
-// is made. A program of the user's is not run again, for nobody knows how far it came: the
-// user data has failed then, and says so.
+// A journal records the start and the end of each step. An interrupted built-in step, such as writing
+// a file or creating a user, is retried. An interrupted user program is not retried, because its
+// progress is unknown; the user data is reported as failed instead.
 package setup
 
 import (
@@ -21,7 +20,7 @@ import (
 
 // ErrEnding is the cause of a context that ends because somebody in the guest powers it
 // off or starts it again: the step that runs then counts as done.
-var ErrEnding = errors.New("the guest ends, as it was told from inside")
+var ErrEnding = errors.New("shutdown was requested from inside the guest")
 
 // Journal is what of a plan was done. It outlives the guest.
 type Journal struct {
@@ -56,7 +55,8 @@ func (s *Setup) Do(ctx context.Context, plan *userdata.Plan, journal *Journal) e
 		again := journal.Running == step.name
 		if again && step.once {
 			journal.Interrupted = true
-			journal.Failure = fmt.Sprintf("the guest ended while %s ran; it isn't run again, nor is what comes after it", step.name)
+			journal.Failure = fmt.Sprintf("the guest stopped while %s was running; that step is not retried and the remaining "+
+				"steps are skipped", step.name)
 			s.say("%s", journal.Failure)
 			return s.Save(*journal)
 		}

@@ -92,7 +92,7 @@ func (s *Setup) power(ctx context.Context, power *userdata.Power) error {
 		var failed *failure
 		err := s.run(ctx, "the condition of power_state", power.Condition...)
 		if errors.As(err, &failed) {
-			s.say("the condition of power_state isn't met: the guest stays")
+			s.say("the condition of power_state is not met: the guest keeps running")
 			return nil
 		}
 		if err != nil {

@@ -42,7 +42,7 @@ func (s *Setup) makeUser(u *userdata.User) error {
 			PasswordHash: u.PasswordHash, System: u.System, NoHome: u.NoHome, NoOwnGroup: u.NoOwnGroup,
 		})
 		if err == nil && a.UID == 0 {
-			s.say("user %s has the rights of root: there is one id alone in this guest", u.Name)
+			s.say("user %s has root privileges: this guest has only one user ID", u.Name)
 		}
 	}
 	if err != nil {

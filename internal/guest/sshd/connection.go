@@ -35,7 +35,7 @@ func (c *connection) open(channel ssh.NewChannel) {
 	case "direct-tcpip":
 		c.server.serving.Go(func() { c.forward(channel) })
 	default:
-		_ = channel.Reject(ssh.UnknownChannelType, "not served here")
+		_ = channel.Reject(ssh.UnknownChannelType, "unsupported channel type")
 	}
 }
 

@@ -29,11 +29,11 @@ func (a listenAddress) String() string { return net.JoinHostPort(a.Host, strconv
 func (c *connection) forward(channel ssh.NewChannel) {
 	var to channelAddresses
 	if !c.rights.PortForwarding {
-		_ = channel.Reject(ssh.Prohibited, "this key forwards no ports")
+		_ = channel.Reject(ssh.Prohibited, "port forwarding is not allowed for this key")
 		return
 	}
 	if err := ssh.Unmarshal(channel.ExtraData(), &to); err != nil || to.Port > 65535 {
-		_ = channel.Reject(ssh.ConnectionFailed, "no address")
+		_ = channel.Reject(ssh.ConnectionFailed, "invalid address")
 		return
 	}
 	conn, err := net.Dial("tcp", listenAddress{to.Host, to.Port}.String()) //nolint:noctx // it has a bound of the system's
@@ -80,7 +80,7 @@ func (c *connection) listen(payload []byte) (ok bool, answer []byte) {
 	}
 	listener, err := net.Listen("tcp", listenAddress{"localhost", want.Port}.String()) //nolint:noctx // at once
 	if err != nil {
-		c.log.V(1).Info("Port can't be forwarded", "err", err)
+		c.log.V(1).Info("Failed to forward a port", "err", err)
 		return false, nil
 	}
 	if want.Port == 0 {

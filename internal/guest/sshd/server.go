@@ -1,5 +1,5 @@
-// Package sshd serves ssh to those whom authorized keys let in: sessions with a shell, a
-// command or sftp, and forwarded ports.
+// Package sshd is the guest's SSH server. It authenticates with authorized keys and supports shells,
+// commands, SFTP and port forwarding.
 package sshd
 
 import (
@@ -136,7 +136,7 @@ func (s *Server) serve(ctx context.Context, raw net.Conn) {
 	defer conn.Close() //nolint:errcheck // the client has what it was told
 	user, err := account.Lookup(conn.User())
 	if err != nil {
-		log.Error(err, "User vanished")
+		log.Error(err, "Failed to look up the authenticated user")
 		return
 	}
 	c := &connection{

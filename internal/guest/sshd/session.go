@@ -79,7 +79,7 @@ func (s *session) handle(request *ssh.Request) error {
 		return nil
 	case "pty-req":
 		if !s.rights.PTY {
-			return errors.New("this key gets no terminal")
+			return errors.New("a terminal is not allowed for this key")
 		}
 		s.pty = &ptyRequest{}
 		return ssh.Unmarshal(request.Payload, s.pty)
@@ -101,7 +101,7 @@ func (s *session) handle(request *ssh.Request) error {
 			return err
 		}
 		if text.Text != "sftp" {
-			return fmt.Errorf("no subsystem %q", text.Text)
+			return fmt.Errorf("unknown subsystem %q", text.Text)
 		}
 		return s.run(s.server.SFTP[0], s.server.SFTP)
 	case "signal":
@@ -110,7 +110,7 @@ func (s *session) handle(request *ssh.Request) error {
 		}
 		return s.signal(text.Text)
 	}
-	return errors.New("not served")
+	return errors.New("unsupported request")
 }
 
 // start runs a command by the user's shell, or the shell alone.
@@ -130,7 +130,7 @@ func (s *session) run(path string, args []string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.process != nil || s.gone {
-		return errors.New("a session runs one program")
+		return errors.New("a session can run only one program")
 	}
 	cmd := &exec.Cmd{Path: path, Args: args, Env: s.environment(), Dir: s.user.Home}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Credential: s.user.Credential()}

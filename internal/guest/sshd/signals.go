@@ -27,7 +27,7 @@ func (s *session) signal(name string) error {
 	s.mu.Unlock()
 	signal, ok := signals[name]
 	if !ok || p == nil {
-		return fmt.Errorf("no signal %q", name)
+		return fmt.Errorf("unknown signal %q", name)
 	}
 	return p.Signal(signal)
 }

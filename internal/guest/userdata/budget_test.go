@@ -59,7 +59,7 @@ func TestBudget(t *testing.T) {
 		"nested multiparts":   {nested, "nested more than"},
 		"many headers":        {gzipped("MIME-Version: 1.0\n" + repeat("a: b\n", 1<<20) + "\n#!/bin/sh"), "headers are larger"},
 		"long header":         {message("text/"+repeat("s3cret", 20_000), "#!/bin/sh"), "headers are larger"},
-		"malformed header":    {"MIME-Version: 1.0\necho s3cret\n\n", "headers can't be read"},
+		"malformed header":    {"MIME-Version: 1.0\necho s3cret\n\n", "headers cannot be parsed"},
 		"tag prefix":          {configHeader + "%TAG ! " + repeat("x", 30_000) + "\n---\nruncmd: [" + repeat("!a b,", 5000) + "]", "%TAG"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -70,7 +70,7 @@ func (p *parser) names(hostname, fqdn string, preferFQDN bool) error {
 	}
 	for _, name := range []string{hostname, fqdn} {
 		if !ValidHostname(name) {
-			return unusable("hostname or fqdn is no name of a host: it has other signs than letters, digits, - . and _, or more than 64")
+			return unusable("hostname or fqdn is invalid: use at most 64 letters, digits, hyphens, periods and underscores")
 		}
 	}
 	p.plan.Hostname, p.plan.FQDN = hostname, fqdn
@@ -148,7 +148,7 @@ func (p *parser) packages(node *yaml.Node, path string) error {
 			return err
 		}
 		if len(values) == 0 || len(values) > 2 || slices.ContainsFunc(values, func(v string) bool { return v == "" || v[0] == '-' }) {
-			return unusable("%s, line %d: a package is wanted here, or [package, version]", indexed(path, i), item.Line)
+			return unusable("%s, line %d: expected a package name or [package, version]", indexed(path, i), item.Line)
 		}
 		values = append(values, "")
 		p.plan.Packages.Install = append(p.plan.Packages.Install, Package{values[0], values[1]})

@@ -30,7 +30,7 @@ func (b *budget) decode(data []byte) ([]byte, error) {
 		}
 		data = inner
 	}
-	return nil, unusable("it is packed more than %d times", maxLayers)
+	return nil, unusable("it has more than %d layers of compression or encoding", maxLayers)
 }
 
 // unwrap takes off one layer, and returns nil where there is none.

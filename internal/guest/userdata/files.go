@@ -36,7 +36,7 @@ func (p *parser) files(node *yaml.Node, path string) error {
 				mode, err := number(node, path, 8) // with quotes or without
 				file.Permissions = fs.FileMode(mode)
 				if err == nil && mode > 0o7777 {
-					err = unusable("%s, line %d: permissions are at most 7777", path, node.Line)
+					err = unusable("%s, line %d: permissions must be at most 7777", path, node.Line)
 				}
 				return err
 			},
@@ -44,7 +44,7 @@ func (p *parser) files(node *yaml.Node, path string) error {
 			return err
 		}
 		if !strings.HasPrefix(file.Path, "/") {
-			return unusable("%s, line %d: path has to begin with /", at, resolve(item).Line)
+			return unusable("%s, line %d: path must begin with /", at, resolve(item).Line)
 		}
 		if file.Content, err = p.budget.decodeContent(content, encoding); err != nil {
 			return unusable("%s, line %d: %w", at, resolve(item).Line, err)
@@ -64,12 +64,12 @@ func (b *budget) decodeContent(content, encoding string) ([]byte, error) {
 	case "gz", "gzip", "gz+b64", "gz+base64", "gzip+b64", "gzip+base64":
 		compressed = true
 	default:
-		return nil, errors.New("nobody knows its encoding; there are base64, gzip and gz+b64")
+		return nil, errors.New("unknown encoding: use base64, gzip or gz+b64")
 	}
 	if strings.Contains(encoding, "b64") || strings.Contains(encoding, "base64") {
 		var err error
 		if data, err = decodeBase64(content); err != nil {
-			return nil, errors.New("its content isn't base64")
+			return nil, errors.New("the content is not valid base64")
 		}
 	}
 	if !compressed {

@@ -37,18 +37,18 @@ const maxDepth = 20
 func toMapping(node *yaml.Node, depth int) (*mapping, error) {
 	node = resolve(node)
 	if node.Kind != yaml.MappingNode || depth > maxDepth {
-		return nil, unusable("line %d: names with values are wanted here", node.Line)
+		return nil, unusable("line %d: expected a mapping", node.Line)
 	}
 	m := &mapping{}
 	var merged []entry
 	for i := 0; i+1 < len(node.Content); i += 2 {
 		key, value := resolve(node.Content[i]), resolve(node.Content[i+1])
 		if key.Kind != yaml.ScalarNode {
-			return nil, unusable("line %d: a name is wanted here", key.Line)
+			return nil, unusable("line %d: expected a key name", key.Line)
 		}
 		if key.Tag != "!!merge" {
 			if m.get(key.Value) != nil {
-				return nil, unusable("line %d: a key is here again that was there before", key.Line)
+				return nil, unusable("line %d: duplicate key", key.Line)
 			}
 			m.set(entry{key.Value, value}, false)
 			continue
@@ -96,7 +96,7 @@ func (p *parser) merge(text []byte) error {
 		return unusable("#cloud-config: %w", err) // it names the line, and no text
 	}
 	if err := decoder.Decode(&yaml.Node{}); !errors.Is(err, io.EOF) {
-		return unusable("#cloud-config: there is more than one YAML document, or what follows the first isn't YAML")
+		return unusable("#cloud-config: found more than one YAML document, or invalid YAML after the first")
 	}
 	top := resolve(document.Content[0])
 	if top.Kind == yaml.ScalarNode && top.Tag == "!!null" {

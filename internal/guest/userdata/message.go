@@ -30,7 +30,7 @@ const (
 
 var errHeaders = unusable("its MIME headers are larger than %d KiB: check that an empty line follows them", maxHeaders>>10)
 
-var errCutOff = unusable("its MIME parts end too early: it may be cut off")
+var errCutOff = unusable("its MIME parts end too early: it may be truncated")
 
 // A message begins with its headers; one that went through a mailbox with a line before.
 var header = regexp.MustCompile(`^(From [^\n]*\n)?[A-Za-z][A-Za-z0-9-]*:`)
@@ -50,7 +50,7 @@ func (p *parser) message(text []byte) error {
 	}
 	m, err := mail.ReadMessage(bytes.NewReader(text))
 	if err != nil {
-		return unusable("its MIME headers can't be read: check that an empty line follows them") // err quotes the line
+		return unusable("its MIME headers cannot be parsed: check that an empty line follows them") // err quotes the line
 	}
 	return p.body(textproto.MIMEHeader(m.Header), m.Body)
 }
@@ -71,7 +71,7 @@ func (p *parser) body(headers textproto.MIMEHeader, body io.Reader) error {
 	number := p.parts + 1
 	kind, parameters, err := mime.ParseMediaType(headers.Get("Content-Type"))
 	if err != nil && headers.Get("Content-Type") != "" && !errors.Is(err, mime.ErrInvalidMediaParameter) {
-		return unusable("the Content-Type of part %d can't be read", number)
+		return unusable("the Content-Type of part %d cannot be parsed", number)
 	}
 	if strings.HasPrefix(kind, "multipart/") {
 		return p.multipart(multipart.NewReader(body, parameters["boundary"]))
@@ -90,7 +90,7 @@ func (p *parser) body(headers textproto.MIMEHeader, body io.Reader) error {
 		return errCutOff
 	}
 	if err != nil {
-		return unusable("part %d can't be read: %w", number, err)
+		return unusable("part %d cannot be read: %w", number, err)
 	}
 	p.parts = number
 	name := fmt.Sprintf("part-%03d", number)

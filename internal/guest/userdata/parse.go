@@ -21,13 +21,13 @@ var kinds = []kind{
 	{prefix: "#cloud-config-jsonp", mime: "text/cloud-config-jsonp", remedy: "write the result as #cloud-config"},
 	{prefix: "#cloud-config", mime: "text/cloud-config"},
 	{prefix: "#cloud-boothook", mime: "text/cloud-boothook", remedy: "put its commands into bootcmd"},
-	{prefix: "#include-once", mime: "text/x-include-once-url", remedy: "put in what the URLs lead to"},
-	{prefix: "#include", mime: "text/x-include-url", remedy: "put in what the URLs lead to"},
-	{prefix: "#part-handler", mime: "text/part-handler", remedy: "send what it makes of the other parts"},
+	{prefix: "#include-once", mime: "text/x-include-once-url", remedy: "include the content of the URLs directly"},
+	{prefix: "#include", mime: "text/x-include-url", remedy: "include the content of the URLs directly"},
+	{prefix: "#part-handler", mime: "text/part-handler", remedy: "send the handler's output instead"},
 	{prefix: "#upstart-job", mime: "text/upstart-job", remedy: "start the service in runcmd"},
-	{prefix: "## template:", mime: "text/jinja2", remedy: "fill in the template before it is sent"},
+	{prefix: "## template:", mime: "text/jinja2", remedy: "render the template before you send it"},
 	{prefix: "#ps1", remedy: "it is for Windows: write a shell script"},
-	{mime: "text/x-shellscript-per-boot", remedy: "it runs once as text/x-shellscript"},
+	{mime: "text/x-shellscript-per-boot", remedy: "use text/x-shellscript, which runs once"},
 }
 
 // once are further names of scripts that run once.
@@ -90,14 +90,14 @@ func (p *parser) part(data []byte, mime, name string) error {
 	switch k.mime {
 	case "text/x-shellscript":
 		if !bytes.HasPrefix(text, []byte("#!")) {
-			return unusable("the script %s doesn't begin with #! and its interpreter", name)
+			return unusable("the script %s does not begin with #! and its interpreter", name)
 		}
 		p.script(Script{Name: name, Content: text})
 		return nil
 	case "text/cloud-config":
 		return p.merge(text)
 	}
-	return unusable("%s isn't supported: %s", k.name(), k.remedy)
+	return unusable("%s is not supported: %s", k.name(), k.remedy)
 }
 
 // script adds one, under a name that no other has.
@@ -123,7 +123,7 @@ func kindOf(text []byte, mime string) (kind, error) {
 		}
 	}
 	if mime != "" && !slices.Contains(generic, mime) {
-		return kind{}, unusable("nobody knows a part of type %.*q", maxName, mime)
+		return kind{}, unusable("unknown part type %.*q", maxName, mime)
 	}
 	head := strings.ToLower(string(text[:min(len(text), 100)]))
 	head = strings.TrimSpace(strings.TrimPrefix(head, "---")) // some editors put it before #cloud-config

@@ -1,8 +1,7 @@
-// Package userdata reads user data as people have it for cloud-init, and says what is to
-// be done. It does nothing itself, and guesses nothing: what it doesn't know it names.
+// Package userdata parses cloud-init user data into a plan. It executes nothing, and reports
+// unsupported input instead of guessing.
 //
-// How the text was saved makes no difference: with a byte-order mark, in UTF-16, with the
-// line ends of Windows, gzipped, in base64, as a part of a MIME message.
+// It accepts byte-order marks, UTF-16, Windows line endings, gzip, base64 and MIME messages.
 package userdata
 
 import (
@@ -12,7 +11,7 @@ import (
 
 // ErrUnusable: the user data as a whole can't be used, and nothing of it is done. The words
 // beside it say why, and what to do.
-var ErrUnusable = errors.New("user data can't be used")
+var ErrUnusable = errors.New("invalid user data")
 
 // Plan is what user data asks for, in the order in which cloud-init does it.
 type Plan struct {

@@ -43,7 +43,7 @@ func (p *parser) power(node *yaml.Node, path string) error {
 	case "reboot":
 		power.Reboot = true
 	default:
-		return unusable("%s, line %d: mode is poweroff, halt or reboot", path, node.Line)
+		return unusable("%s, line %d: mode must be poweroff, halt or reboot", path, node.Line)
 	}
 	if power.DelayMinutes, err = ParseDelay(delay); err != nil {
 		return unusable("%s, line %d: %w", path, node.Line, err)
@@ -54,7 +54,7 @@ func (p *parser) power(node *yaml.Node, path string) error {
 	return nil
 }
 
-var errDelay = errors.New("a delay is now, or minutes as in +5")
+var errDelay = errors.New("the delay must be now or a number of minutes, such as +5")
 
 // ParseDelay reads when a guest is to end, as shutdown(8) wants it, in minutes from now.
 func ParseDelay(delay string) (minutes int, err error) {

@@ -73,12 +73,12 @@ func (p *parser) user(u User, at string, node *yaml.Node) error {
 	}
 	for _, name := range append([]string{u.Name}, u.Groups...) {
 		if !accountName.MatchString(name) {
-			return unusable("%s, line %d: no user or group can have that name", at, node.Line)
+			return unusable("%s, line %d: invalid user or group name", at, node.Line)
 		}
 	}
 	if u.PrimaryGroup != "" && !accountName.MatchString(u.PrimaryGroup) ||
 		strings.ContainsAny(u.FullName+u.Home+u.Shell+u.PasswordHash, ":\n") || strings.Contains(strings.Join(u.Sudo, ""), "\n") {
-		return unusable("%s, line %d: a colon or a new line can't be part of a user", at, node.Line)
+		return unusable("%s, line %d: user fields must not contain a colon or a newline", at, node.Line)
 	}
 	p.plan.Users = append(p.plan.Users, u)
 	return nil
@@ -118,7 +118,7 @@ func (p *parser) groups(node *yaml.Node, path string) error {
 		for _, g := range groups {
 			for _, name := range append([]string{g.Name}, g.Members...) {
 				if !accountName.MatchString(name) {
-					return unusable("%s, line %d: no user or group can have that name", at, item.Line)
+					return unusable("%s, line %d: invalid user or group name", at, item.Line)
 				}
 			}
 		}

@@ -12,7 +12,7 @@ import (
 func text(node *yaml.Node, path string) (string, error) {
 	node = resolve(node)
 	if node.Kind != yaml.ScalarNode {
-		return "", unusable("%s, line %d: a text is wanted here; quote it if it has a colon in it", path, node.Line)
+		return "", unusable("%s, line %d: expected a string; quote it if it contains a colon", path, node.Line)
 	}
 	switch node.Tag {
 	case "!!null":
@@ -20,7 +20,7 @@ func text(node *yaml.Node, path string) (string, error) {
 	case "!!binary":
 		data, err := decodeBase64(node.Value)
 		if err != nil {
-			return "", unusable("%s, line %d: it isn't the base64 that !!binary says", path, node.Line)
+			return "", unusable("%s, line %d: the !!binary value is not valid base64", path, node.Line)
 		}
 		return string(data), nil
 	}
@@ -39,7 +39,7 @@ func boolean(node *yaml.Node, path string) (bool, error) {
 	case "false", "no", "off", "0", "n", "":
 		return false, nil
 	}
-	return false, unusable("%s, line %d: true or false is wanted here", path, resolve(node).Line)
+	return false, unusable("%s, line %d: expected true or false", path, resolve(node).Line)
 }
 
 // number is a whole one, of base 10 or 8.
@@ -50,7 +50,7 @@ func number(node *yaml.Node, path string, base int) (uint32, error) {
 	}
 	n, err := strconv.ParseUint(strings.TrimPrefix(value, "0o"), base, 32)
 	if err != nil {
-		return 0, unusable("%s, line %d: a number is wanted here", path, resolve(node).Line)
+		return 0, unusable("%s, line %d: expected a number", path, resolve(node).Line)
 	}
 	return uint32(n), nil
 }
@@ -67,7 +67,7 @@ func items(node *yaml.Node, path string, single bool) ([]*yaml.Node, error) {
 	case single:
 		return []*yaml.Node{node}, nil
 	}
-	return nil, unusable("%s, line %d: a list is wanted here", path, node.Line)
+	return nil, unusable("%s, line %d: expected a list", path, node.Line)
 }
 
 // texts are a list of texts, or one.

@@ -19,7 +19,7 @@ func (p *Provider) Apply(ctx context.Context, d *provider.Deployment, plan *prov
 	}
 	o, err := p.admit(ctx, d.Ref, token, func(l *ledger) error {
 		if l.Deleting {
-			return provider.Refuse(provider.CodeIdentityUsed, errors.New("its guests were deleted"))
+			return provider.Refuse(provider.CodeIdentityUsed, errors.New("the guests of this identity were deleted"))
 		}
 		l.Applied = l.Applied && l.Fingerprint == fingerprint
 		l.Generation, l.Fingerprint, l.Plan = d.Generation, fingerprint, plan

@@ -1,39 +1,38 @@
-// Package kubernetes is the provider whose guests are pods of a cluster: of any OCI image, with
-// infra-guest as the first process; or virtual machines, where the cluster has KubeVirt.
+// Package kubernetes is the provider that runs guests in a cluster: as pods of any OCI image with
+// infra-guest as the first process, or as virtual machines if KubeVirt is installed.
 //
-// A guest is a Pod, a PersistentVolumeClaim with its system, a Service by which it is reached,
-// and a Secret with its host key; all of one name. There is no StatefulSet: that would start a
-// guest again which has powered itself off, and it would do so without an order. A pod is run
-// once. When it has ended the hosting controller is told, and orders another one.
+// A guest consists of four objects with the same name: a Pod, a PersistentVolumeClaim for its file
+// system, a Service, and a Secret for its host key. A StatefulSet is not used because it would restart
+// a guest that powered itself off, without a provider call. Each pod runs once. When it stops, the
+// hosting controller is notified and requests a new one.
 //
 // # Virtual machines
 //
-// Of an image for machines, a containerDisk of KubeVirt's, a guest is a VirtualMachineInstance in
-// place of the Pod. That is run once, too; there is no VirtualMachine, for the same reason. Its start
-// takes two orders. The first makes a pod that writes the image to the claim, as the raw disk that
-// KubeVirt takes; the second, once that has succeeded, the instance. The Secret is a disk of the
-// machine, by which cloud-init makes infra-guest its service, and so is infra-guest itself.
+// If the image is a KubeVirt containerDisk, a VirtualMachineInstance replaces the Pod. It also runs
+// once, so no VirtualMachine is used. Starting it requires two provider calls. The first creates a pod
+// that writes the image to the claim as a raw disk. After that pod succeeds, the second creates the
+// instance. The Secret and the infra-guest binary are attached as disks, from which cloud-init
+// installs the agent as a service.
 //
-// A pod says how it has ended as long as it is there. An instance doesn't say whether the guest wanted
-// its end, so an order finds that out and writes it on the claim: see end.go.
+// A pod's status reports how it terminated. An instance does not report whether the guest requested
+// the shutdown, so a provider call determines that and records it on the claim; see termination.go.
 //
-// # The fence
+// # Fencing
 //
-// The ledger is in a ConfigMap, the anchor, which stays after the deletion. An order begins with
-// an update of the anchor, by its resourceVersion, that raises the token and says "busy". It ends
-// with one that takes "busy" away. So at most one order at a time believes that it may go on, but
-// one that is paused after its first update would wake up and go on, too. It changes nothing, for
-// every object names a root as its owner, another ConfigMap:
+// The ledger is stored in a ConfigMap, the anchor, which is kept after deletion. A provider call
+// starts by updating the anchor, conditional on its resourceVersion, to raise the token and set
+// "busy". It clears "busy" when it finishes. Only one call is admitted at a time, but a call that
+// pauses after its first update can resume after another has started. To make the stale call harmless,
+// every object is owned by a second ConfigMap, the root:
 //
-//   - Who finds the anchor busy makes a new root, writes it into the anchor, has all objects name
-//     the new one, and then deletes the old one.
-//   - An order changes and deletes only objects that name its own root, by the uid and
-//     resourceVersion that it has read together with that name. What another order has taken over
-//     names another root; what was read before that has another resourceVersion now.
-//   - What an order makes names its root, by uid. If that isn't there any more, the cluster's
-//     garbage collector removes what was made.
+//   - A call that finds the anchor busy creates a new root, records it in the anchor, transfers all
+//     objects to it, and then deletes the old root.
+//   - A call updates and deletes only objects that its own root owns, conditional on the UID and
+//     resourceVersion that it read with the owner. A transfer changes both owner and resourceVersion.
+//   - A new object refers to the call's root by UID. If that root no longer exists, the cluster's
+//     garbage collector deletes the object.
 //
-// Who doesn't find the anchor busy keeps the root: every call of the orders before has ended.
+// If the anchor is not busy, all requests of earlier calls have finished and the root is reused.
 //
-// A deletion takes the root away in the end, and with it all that comes late.
+// Deletion removes the root last, so objects that are created late are also garbage collected.
 package kubernetes

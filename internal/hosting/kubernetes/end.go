@@ -74,7 +74,7 @@ func (o *order) writeEnds(ctx context.Context) error {
 			return err
 		}
 		if _, err := o.objects.Resource(claims).Namespace(disk.Namespace).Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{}); err != nil {
-			return fmt.Errorf("end of %s: %w", name, err)
+			return fmt.Errorf("termination status of %s: %w", name, err)
 		}
 	}
 	return nil

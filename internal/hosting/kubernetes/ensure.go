@@ -27,7 +27,8 @@ func (o *order) ensure(ctx context.Context, s *seen, name string) error {
 		machine = isMachine(is) // the disk stays what it is
 	}
 	if machine && s.machines == nil {
-		return provider.Refuse(provider.CodeImageUnknown, errors.New("it is for virtual machines, and the cluster has no KubeVirt"))
+		return provider.Refuse(provider.CodeImageUnknown, errors.New("the image is for virtual machines, but KubeVirt is not "+
+			"installed in the cluster"))
 	}
 	meta, err := o.guestMeta(name, machine)
 	if err != nil {

@@ -28,7 +28,7 @@ func (p *Provider) Observe(ctx context.Context, r provider.Ref) (*provider.Obser
 	}
 	for name, m := range s.machines {
 		if words := failure(m); words != "" {
-			klog.FromContext(ctx).V(2).Info("KubeVirt's words", "machine", name, "message", words)
+			klog.FromContext(ctx).V(2).Info("KubeVirt status message", "machine", name, "message", words)
 		}
 	}
 	for i := range l.Plan.Guests {

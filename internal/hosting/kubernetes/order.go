@@ -31,9 +31,9 @@ func (p *Provider) admit(ctx context.Context, r provider.Ref, token int64, begin
 		case err != nil:
 			return nil, err
 		case l.Ref != r:
-			return nil, provider.Refuse(provider.CodeIdentityTaken, fmt.Errorf("it is that of %s/%s", l.Workspace, l.Name))
+			return nil, provider.Refuse(provider.CodeIdentityTaken, fmt.Errorf("the identity belongs to %s/%s", l.Workspace, l.Name))
 		case token < l.Token:
-			return nil, fmt.Errorf("%w: %d, after %d", provider.ErrStaleToken, token, l.Token)
+			return nil, fmt.Errorf("%w: got %d, the ledger has %d", provider.ErrStaleToken, token, l.Token)
 		}
 		l.Token = token
 		if err := begin(l); err != nil {
@@ -77,7 +77,7 @@ func (o *order) end(ctx context.Context, failed error) error {
 func (o *order) save(ctx context.Context) error {
 	written, err := o.write(ctx, o.anchor, o.ledger)
 	if apierrors.IsConflict(err) {
-		return fmt.Errorf("%w: another order has begun", provider.ErrStaleToken)
+		return fmt.Errorf("%w: another provider call has started", provider.ErrStaleToken)
 	}
 	if err == nil {
 		o.anchor = written
@@ -92,7 +92,7 @@ func (o *order) current(ctx context.Context) error {
 		return err
 	}
 	if anchor == nil || anchor.ResourceVersion != o.anchor.ResourceVersion {
-		return fmt.Errorf("%w: %d, after %d", provider.ErrStaleToken, o.ledger.Token, l.Token)
+		return fmt.Errorf("%w: got %d, the ledger has %d", provider.ErrStaleToken, o.ledger.Token, l.Token)
 	}
 	return nil
 }

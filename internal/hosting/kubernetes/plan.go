@@ -16,18 +16,18 @@ const maxPlan = 960 << 10
 // Plan implements provider.Provider.
 func (p *Provider) Plan(d *provider.Deployment) (*provider.Plan, error) {
 	if !slices.Contains(p.config.Tenants, d.Tenant) && !slices.Contains(p.config.Tenants, AnyTenant) {
-		return nil, provider.Refuse(provider.CodeTenantRefused, fmt.Errorf("%s isn't one of the accounts that guests are run for", d.Tenant))
+		return nil, provider.Refuse(provider.CodeTenantRefused, fmt.Errorf("account %s is not allowed to run guests on this provider", d.Tenant))
 	}
 	if d.Region != "" {
-		return nil, provider.Refuse(provider.CodeRegionUnknown, fmt.Errorf("region %q: there are none", d.Region))
+		return nil, provider.Refuse(provider.CodeRegionUnknown, fmt.Errorf("region %q: this provider has no regions", d.Region))
 	}
 	for i := range d.Spec.Workloads {
 		for _, s := range d.Spec.Workloads[i].SecretReferences {
 			if s.Store != secretStore {
-				return nil, provider.Refuse(provider.CodeSecretUnknown, fmt.Errorf("secret store %q: there is %q only", s.Store, secretStore))
+				return nil, provider.Refuse(provider.CodeSecretUnknown, fmt.Errorf("secret store %q: only %q is supported", s.Store, secretStore))
 			}
 			if errs := validation.IsDNS1123Subdomain(s.Name); len(errs) > 0 {
-				return nil, provider.Refuse(provider.CodeSecretUnknown, fmt.Errorf("secret %q: a Secret has no such name: %s", s.Name, errs[0]))
+				return nil, provider.Refuse(provider.CodeSecretUnknown, fmt.Errorf("secret %q: invalid Secret name: %s", s.Name, errs[0]))
 			}
 		}
 	}
@@ -37,7 +37,8 @@ func (p *Provider) Plan(d *provider.Deployment) (*provider.Plan, error) {
 		return nil, err
 	}
 	if len(content) > maxPlan {
-		return nil, provider.Refuse(provider.CodeNoRoom, fmt.Errorf("the plan has %d bytes, and a ConfigMap room for %d: spread the guests over several deployments", len(content), maxPlan))
+		return nil, provider.Refuse(provider.CodeNoRoom, fmt.Errorf("the plan is %d bytes, but the limit for its ConfigMap is "+
+			"%d: spread the guests over several deployments", len(content), maxPlan))
 	}
 	return plan, nil
 }

@@ -71,10 +71,10 @@ func New(c Config) (*Provider, error) {
 		return nil, fmt.Errorf("kubernetes provider: namespace %q: %s", c.Namespace, errs[0])
 	}
 	if c.AgentImage == "" || c.Image == "" {
-		return nil, errors.New("kubernetes provider: it needs the image that has infra-guest, and one for guests that ask for none")
+		return nil, errors.New("kubernetes provider: an image that contains infra-guest and a default guest image are required")
 	}
 	if len(c.Nameservers) == 0 {
-		return nil, errors.New("kubernetes provider: it needs nameservers for the guests")
+		return nil, errors.New("kubernetes provider: nameservers for the guests are required")
 	}
 	if c.Clock == nil {
 		c.Clock = clock.RealClock{}

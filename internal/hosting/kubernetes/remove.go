@@ -23,7 +23,7 @@ const (
 
 // remove what isn't kept, and wait until it is gone. It returns what there is then.
 func (o *order) remove(ctx context.Context, keep func(*seen, object) bool) (*seen, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("not gone after %s", patience))
+	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("still exists after %s", patience))
 	defer cancel()
 	for pause := firstPause; ; pause = min(2*pause, lastPause) {
 		s, err := o.see(ctx, o.ledger)

@@ -103,7 +103,8 @@ func (o *order) checkSecrets(ctx context.Context) error {
 				return fmt.Errorf("secret %q: %w", wanted.Name, err)
 			}
 			if err != nil || !admits(is, o.ledger.Tenant) || wanted.Version != "" && wanted.Version != is.Annotations[annotationVersion] {
-				return provider.Refuse(provider.CodeSecretUnknown, fmt.Errorf("secret %q, version %q: there is none with annotation %s for %s",
+				return provider.Refuse(provider.CodeSecretUnknown, fmt.Errorf("secret %q, version %q: found no Secret with "+
+					"annotation %s for %s",
 					wanted.Name, wanted.Version, annotationTenants, o.ledger.Tenant))
 			}
 		}

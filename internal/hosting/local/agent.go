@@ -26,7 +26,7 @@ func FindProgram(name string) (string, error) {
 	}
 	path, err := exec.LookPath(name)
 	if err != nil {
-		return "", fmt.Errorf("there is no program %s beside this one or on the PATH: `make build` makes it", name)
+		return "", fmt.Errorf("%s was not found next to this binary or on the PATH: build it with `make build`", name)
 	}
 	return path, nil
 }

@@ -31,7 +31,7 @@ func (p *Provider) Apply(ctx context.Context, d *provider.Deployment, plan *prov
 		return err
 	}
 	if l.Deleting {
-		return provider.Refuse(provider.CodeIdentityUsed, errors.New("its guests were deleted"))
+		return provider.Refuse(provider.CodeIdentityUsed, errors.New("the guests of this identity were deleted"))
 	}
 	if err := os.MkdirAll(filepath.Join(p.config.Dir, "ports"), 0o700); err != nil {
 		return err

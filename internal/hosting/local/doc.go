@@ -1,16 +1,16 @@
-// Package local is the provider whose guests are processes of this host, one for each. By
-// itself it runs infra-guest in a sandbox, for one's own machine and for tests: such guests
-// share the host's network, and nothing bounds what they use. Another Kind, like that of
-// package qemu, runs them otherwise.
+// Package local is the provider that runs each guest as a process on this host. By default it runs
+// infra-guest in a sandbox, which is intended for your own machine and for tests: these guests share
+// the host's network and have no resource limits. Another Kind, such as the one in package qemu, can
+// run them differently.
 //
-// What is known of a deployment lies beside its guests, so that it is lost with them alone:
+// A deployment's state is stored next to its guests, so it is lost only if they are:
 //
-//	<dir>/deployments/<workspace>/<identity>/ledger.json        the highest token, and the plan
-//	<dir>/deployments/<workspace>/<identity>/lock               held while something is changed
+//	<dir>/deployments/<workspace>/<identity>/ledger.json        the highest token and the plan
+//	<dir>/deployments/<workspace>/<identity>/lock               held during changes
 //	<dir>/deployments/<workspace>/<identity>/guests/<name>.json the guest's ports and process
-//	<dir>/deployments/<workspace>/<identity>/guests/<name>/     its disk
-//	<dir>/ports/<port>                              whose the port is
+//	<dir>/deployments/<workspace>/<identity>/guests/<name>/     the guest's disk
+//	<dir>/ports/<port>                                          the port's owner
 //
-// Every controller with the same directory sees the same guests: one that takes over finds
-// the processes by these files and follows them.
+// Controllers that share the directory see the same guests. A controller that takes over uses these
+// files to find and monitor the processes.
 package local

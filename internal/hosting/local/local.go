@@ -69,7 +69,7 @@ var errClosed = errors.New("the provider is closed")
 // followed once a controller asks for them.
 func New(c Config) (*Provider, error) {
 	if c.Agent == "" {
-		return nil, errors.New("local provider: it needs the program infra-guest")
+		return nil, errors.New("local provider: the infra-guest binary is required")
 	}
 	return NewOf(&sandbox{agent: c.Agent, tenants: c.Tenants}, c)
 }
@@ -77,7 +77,7 @@ func New(c Config) (*Provider, error) {
 // NewOf makes a Provider whose guests are of a kind.
 func NewOf(k Kind, c Config) (*Provider, error) {
 	if c.Dir == "" {
-		return nil, errors.New("local provider: it needs a directory")
+		return nil, errors.New("local provider: a directory is required")
 	}
 	var err error
 	if c.Dir, err = filepath.Abs(c.Dir); err != nil {

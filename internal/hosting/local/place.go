@@ -27,7 +27,7 @@ type place struct {
 func (p *Provider) place(r provider.Ref) (place, error) {
 	for _, name := range []string{r.Workspace, r.Identity} {
 		if len(validation.IsDNS1123Label(name)) > 0 {
-			return place{}, fmt.Errorf("%q is no DNS label", name)
+			return place{}, fmt.Errorf("%q is not a DNS label", name)
 		}
 	}
 	return place{filepath.Join(p.config.Dir, "deployments", r.Workspace, r.Identity), p.step}, p.checkVolume()
@@ -59,9 +59,9 @@ func (at place) admit(r provider.Ref, token int64) (*provider.Ledger, error) {
 	case l == nil:
 		return &provider.Ledger{Ref: r, Token: token}, nil
 	case l.Ref != r:
-		return nil, provider.Refuse(provider.CodeIdentityTaken, fmt.Errorf("it is that of %s/%s", l.Workspace, l.Name))
+		return nil, provider.Refuse(provider.CodeIdentityTaken, fmt.Errorf("the identity belongs to %s/%s", l.Workspace, l.Name))
 	case token < l.Token:
-		return nil, fmt.Errorf("%w: %d, after %d", provider.ErrStaleToken, token, l.Token)
+		return nil, fmt.Errorf("%w: got %d, the ledger has %d", provider.ErrStaleToken, token, l.Token)
 	}
 	l.Token = token
 	return l, nil

@@ -127,7 +127,7 @@ func (p *process) end(gently bool) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("process %d doesn't end", p.PID)
+	return fmt.Errorf("process %d did not exit", p.PID)
 }
 
 // send a signal to the process that a handle is of. One that has ended needs none.

@@ -25,15 +25,15 @@ type sandbox struct {
 // Plan implements Kind.
 func (s *sandbox) Plan(d *provider.Deployment) (*provider.Plan, error) {
 	if !slices.Contains(s.tenants, d.Tenant) {
-		return nil, provider.Refuse(provider.CodeTenantRefused, fmt.Errorf("%s isn't one of the accounts that guests are run for", d.Tenant))
+		return nil, provider.Refuse(provider.CodeTenantRefused, fmt.Errorf("account %s is not allowed to run guests on this provider", d.Tenant))
 	}
 	if d.Region != "" {
-		return nil, provider.Refuse(provider.CodeRegionUnknown, fmt.Errorf("region %q: there are none", d.Region))
+		return nil, provider.Refuse(provider.CodeRegionUnknown, fmt.Errorf("region %q: this provider has no regions", d.Region))
 	}
 	for i := range d.Spec.Workloads {
 		w := &d.Spec.Workloads[i]
 		if w.Image != "" && w.Image != Image {
-			return nil, provider.Refuse(provider.CodeImageUnknown, fmt.Errorf("image %q: there is %q only", w.Image, Image))
+			return nil, provider.Refuse(provider.CodeImageUnknown, fmt.Errorf("image %q: only %q is supported", w.Image, Image))
 		}
 		if len(w.SecretReferences) > 0 {
 			return nil, provider.Refuse(provider.CodeSecretsUnsupported, nil)

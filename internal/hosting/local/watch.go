@@ -117,7 +117,7 @@ func greets(ctx context.Context, address string) bool {
 	defer context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Unix(1, 0)) })()
 	greeting := make([]byte, len("SSH-"))
 	if _, err := io.ReadFull(conn, greeting); err != nil {
-		klog.FromContext(ctx).V(4).Info("A guest doesn't answer yet", "address", address, "err", err)
+		klog.FromContext(ctx).V(4).Info("Guest is not responding yet", "address", address, "err", err)
 		return false
 	}
 	return bytes.Equal(greeting, []byte("SSH-"))

@@ -1,9 +1,7 @@
-// Package provider is what the hosting controller and those who run guests have in common:
-// the interface, the plan that follows from a ManagedDeployment, fingerprints, and the
-// errors that count.
+// Package provider defines the interface between the hosting controller and the providers that run
+// guests. It also contains the plan derived from a ManagedDeployment, fingerprints and error codes.
 //
-// A provider keeps a ledger where its guests are: the highest fencing token that it has
-// seen, and the plan that it was given. It compares the token before it changes anything,
-// and keeps the ledger after the guests are deleted, so that an order which comes late
-// makes nothing.
+// A provider stores a ledger with its guests. The ledger contains the plan and the highest fencing
+// token seen. The provider checks the token before every change, and keeps the ledger after the guests
+// are deleted so that a delayed call cannot recreate them.
 package provider

@@ -1,4 +1,4 @@
-// Package providertest holds every provider of guests to the contract of package provider.
+// Package providertest is the conformance suite for guest providers.
 package providertest
 
 import (

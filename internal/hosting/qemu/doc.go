@@ -1,7 +1,6 @@
-// Package qemu is the provider whose guests are virtual machines on this host, each run by
-// the program infra-vm. What is known of them lies beside them, as package local says, which
-// does all that isn't about machines. Images that were fetched are in <dir>/images, by the
-// sha256 of their bytes.
+// Package qemu is the provider that runs guests as virtual machines on this host, with one infra-vm
+// process each. Package local stores their state and handles everything that is not specific to
+// virtual machines. Downloaded images are cached in <dir>/images under their SHA-256 digest.
 package qemu
 
 // Name by which ManagedDeployments and ComputeOffers call the provider.

@@ -105,7 +105,7 @@ func (k *kind) read(ctx context.Context, i *image, out io.Writer) error {
 func check(ctx context.Context, path string) error {
 	said, err := exec.CommandContext(ctx, "qemu-img", "info", "--output=json", "-f", "qcow2", path).Output() //nolint:gosec // our own file
 	if err != nil {
-		return errors.New("it is no qcow2")
+		return errors.New("the image is not in qcow2 format")
 	}
 	var info struct {
 		Backing  string `json:"backing-filename"`
@@ -119,7 +119,7 @@ func check(ctx context.Context, path string) error {
 		return fmt.Errorf("qemu-img: %w", err)
 	}
 	if info.Backing != "" || info.Specific.Data.File != "" {
-		return errors.New("it is a part of a disk: it needs another file")
+		return errors.New("the image is not self-contained: it refers to another file")
 	}
 	return nil
 }

@@ -31,11 +31,12 @@ func parseImage(source string) (*image, error) {
 	u, err := url.Parse(source)
 	switch {
 	case err != nil:
-		return nil, errors.New("image: it is no URL") // the words of others may have a password in them
+		return nil, errors.New("image: not a valid URL") // the words of others may have a password in them
 	case u.Scheme == "file" && (u.Host != "" || !filepath.IsAbs(u.Path)), u.Scheme != "file" && u.Host == "":
-		return nil, fmt.Errorf("image %s: write it like https://example.com/debian-13.qcow2#sha256=… or file:///srv/images/debian-13.qcow2#sha256=…", u.Redacted())
+		return nil, fmt.Errorf("image %s: use the form https://example.com/debian-13.qcow2#sha256=… or "+
+			"file:///srv/images/debian-13.qcow2#sha256=…", u.Redacted())
 	case u.Scheme != "file" && u.Scheme != "https" && u.Scheme != "http":
-		return nil, fmt.Errorf("image %s: it is fetched by https, http and file alone", u.Redacted())
+		return nil, fmt.Errorf("image %s: the scheme must be https, http or file", u.Redacted())
 	}
 	sum := sha256Fragment.FindStringSubmatch(u.Fragment)
 	fragment := u.Fragment
@@ -46,5 +47,5 @@ func parseImage(source string) (*image, error) {
 	case u.Scheme == "file" && fragment == "" && !isFile(u.Path):
 		return &image{from: u}, nil
 	}
-	return nil, fmt.Errorf("image %s: say which bytes it has: end it with #sha256= and 64 digits of 0-9a-f", u.Redacted())
+	return nil, fmt.Errorf("image %s: a checksum is required: append #sha256= and 64 lowercase hexadecimal digits", u.Redacted())
 }

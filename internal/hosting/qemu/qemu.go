@@ -50,11 +50,11 @@ var programs = map[string]string{"qemu-system-x86_64": "qemu-system-x86", "qemu-
 // New makes the provider. It starts nothing.
 func New(c Config) (*local.Provider, error) {
 	if runtime.GOARCH != "amd64" {
-		return nil, fmt.Errorf("provider qemu: it runs on amd64, not on %s", runtime.GOARCH)
+		return nil, fmt.Errorf("provider qemu: only amd64 is supported, not %s", runtime.GOARCH)
 	}
 	for program, from := range programs {
 		if _, err := exec.LookPath(program); err != nil {
-			return nil, fmt.Errorf("provider qemu: %w: Debian has it in %s", err, from)
+			return nil, fmt.Errorf("provider qemu: %w: on Debian, install %s", err, from)
 		}
 	}
 	dir, err := filepath.Abs(c.Dir)
@@ -90,7 +90,8 @@ func (k *kind) image(source string) (*image, error) {
 		source = k.Image
 	}
 	if source == "" {
-		return nil, provider.Refuse(provider.CodeImageUnknown, errors.New("the workload names none, and there is none for those"))
+		return nil, provider.Refuse(provider.CodeImageUnknown, errors.New("the workload specifies no image, and the provider "+
+			"has no default image"))
 	}
 	i, err := parseImage(source)
 	if err != nil {
@@ -102,7 +103,7 @@ func (k *kind) image(source string) (*image, error) {
 // Plan implements local.Kind.
 func (k *kind) Plan(d *provider.Deployment) (*provider.Plan, error) {
 	if d.Region != "" {
-		return nil, provider.Refuse(provider.CodeRegionUnknown, fmt.Errorf("region %q: there are none", d.Region))
+		return nil, provider.Refuse(provider.CodeRegionUnknown, fmt.Errorf("region %q: this provider has no regions", d.Region))
 	}
 	for i := range d.Spec.Workloads {
 		w := &d.Spec.Workloads[i]

@@ -1,16 +1,14 @@
-// Package bindings tells which workspaces of a kcp bind an APIExport, and which don't any
-// more. kcp tells nobody when a workspace goes or unbinds: it just isn't shown from then
-// on. So all APIBindings are listed every minute, and the conclusion that one is gone is
-// drawn late, and from complete answers alone:
+// Package bindings tracks which kcp workspaces bind an APIExport. kcp sends no notification when a
+// workspace is deleted or unbinds; it only stops listing it. The Watcher therefore lists all
+// APIBindings every minute and applies conservative rules:
 //
-//   - a round is complete where the endpoint slice says that its export is valid and every
-//     shard has answered with its whole list. A shard that the slice names no more, as kcp
-//     does once its last workspace has unbound, is asked itself as long as a workspace was
-//     last seen there
-//   - a workspace is gone once two complete rounds, Apart from each other, have not shown
-//     it, and no round since the first of them, complete or not, has
-//   - one that is shown again is bound at once
+//   - A poll is complete if the endpoint slice reports a valid export and every shard returns its
+//     full list. kcp removes a shard from the slice when its last workspace unbinds, so a shard is
+//     still polled as long as any workspace was last seen there.
+//   - A workspace is gone when it is missing from two complete polls at least GracePeriod apart, and
+//     from every poll since the first of them, complete or not.
+//   - A workspace that reappears is bound immediately.
 //
-// Nothing is kept on disk: a Watcher that starts knows nothing of a workspace that isn't
-// shown, until it is Apart older. What was concluded before stays where it was written.
+// The Watcher persists nothing. After it starts, the state of an unlisted workspace is unknown for
+// GracePeriod. Results that were already written to objects remain.
 package bindings

@@ -56,7 +56,7 @@ func (w *Watcher) listAt(ctx context.Context, u string, shown map[string]string)
 	for i := range all {
 		ws := all[i].Annotations[export.ClusterAnnotation]
 		if ws == "" {
-			return fmt.Errorf("APIBinding %s doesn't say of which workspace it is", all[i].Name)
+			return fmt.Errorf("APIBinding %s does not identify its workspace", all[i].Name)
 		}
 		shown[ws] = u
 	}

@@ -112,7 +112,8 @@ func (w *Watcher) Look(ctx context.Context) {
 		return
 	}
 	if missing != nil {
-		klog.FromContext(ctx).Info("Not told of all workspaces that bind the export, will look again: no workspace counts as gone meanwhile that didn't before", "err", missing)
+		klog.FromContext(ctx).Info("Failed to list all workspaces that bind the export, will retry; no further workspaces are "+
+			"marked as gone until then", "err", missing)
 	}
 	changed := w.conclude(ctx, of, shown, begin, missing == nil)
 	for _, ws := range changed {
@@ -151,7 +152,7 @@ func (w *Watcher) conclude(ctx context.Context, of []string, shown map[string]st
 		if is != before[ws] {
 			changed = append(changed, ws)
 			if is == Gone || before[ws] == Gone {
-				klog.FromContext(ctx).Info("Workspace looked for", "workspace", ws, "gone", is == Gone)
+				klog.FromContext(ctx).Info("Checked workspace binding", "workspace", ws, "gone", is == Gone)
 			}
 		}
 		switch {

@@ -1,6 +1,6 @@
-// Package door names what the door for kcp's shards refuses for: the server says it as a
-// cause in the API status, and whoever sets a kcp up can tell from it that it is this
-// server that has answered, and what it lacks.
+// Package door defines the reasons for which the kcp shard endpoint rejects a request. The server
+// returns them as causes in the API status, so that setup tools can recognize this server and diagnose
+// its configuration.
 package door
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"

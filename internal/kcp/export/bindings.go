@@ -29,7 +29,7 @@ func (c *Client) BindingsIn(ctx context.Context, view, workspace string) ([]apis
 			return nil, fmt.Errorf("APIBindings of the APIExport %s: %w", c.export, err)
 		}
 		if page.Kind != "APIBindingList" {
-			return nil, fmt.Errorf("APIBindings of the APIExport %s: kcp answered with a %q", c.export, page.Kind)
+			return nil, fmt.Errorf("APIBindings of the APIExport %s: kcp returned unexpected kind %q", c.export, page.Kind)
 		}
 		for i := range page.Items {
 			if c.binds(&page.Items[i], provider) {

@@ -84,4 +84,4 @@ func clientOf(config *rest.Config) (*http.Client, error) {
 	}}, nil
 }
 
-var errRedirect = errors.New("it answered with a redirect, which is not followed")
+var errRedirect = errors.New("the server returned a redirect, which is not followed")

@@ -1,11 +1,11 @@
-// Package export reads what a kcp shows the provider of an APIExport: the addresses of
-// its virtual workspaces, one a shard, and what they serve of the workspaces that bind
-// it: their APIBindings, and the objects whose permission claim they have accepted.
+// Package export reads what kcp exposes to the provider of an APIExport: the URL of each shard's
+// virtual workspace, the APIBindings of the workspaces that bind the export, and the objects covered
+// by their accepted permission claims.
 //
 //	client, err := export.New(config, "computecontracts")
 //	slice, err := client.Slice(ctx)
 //	err = client.Get(ctx, slice.URLs[0]+"/clusters/*/apis/…", &list)
 //
-// It reads only, with plain HTTP: what is read may be secret, and is in no log and no
-// error of this package, however verbose.
+// The client uses net/http directly. Responses can contain secrets, so their content never appears in
+// this package's logs or errors at any verbosity.
 package export

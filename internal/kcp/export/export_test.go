@@ -99,8 +99,8 @@ func TestErrors(t *testing.T) {
 		{"a proxy's own status", func(w http.ResponseWriter) {
 			http.Error(w, `{"kind":"Status","status":"Failure","code":404}`, http.StatusBadGateway)
 		}, nil, true, ""},
-		{"no JSON", func(w http.ResponseWriter) { fmt.Fprint(w, secret) }, nil, false, "isn't the JSON"},
-		{"other JSON", func(w http.ResponseWriter) { fmt.Fprintf(w, `{"a":%q}`, secret) }, nil, false, "isn't the JSON"},
+		{"no JSON", func(w http.ResponseWriter) { fmt.Fprint(w, secret) }, nil, false, "not the expected JSON"},
+		{"other JSON", func(w http.ResponseWriter) { fmt.Fprintf(w, `{"a":%q}`, secret) }, nil, false, "not the expected JSON"},
 		{"too much", func(w http.ResponseWriter) { _, _ = w.Write(make([]byte, 33<<20)) }, nil, false, "larger than"},
 	} {
 		k.Fail(func(w http.ResponseWriter, _ *http.Request) bool {

@@ -65,14 +65,14 @@ func call(ctx context.Context, client *http.Client, method, at string, patch []b
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer+1))
 	if err != nil {
-		return fmt.Errorf("%s: reading its answer: %w", req.URL.Host, err)
+		return fmt.Errorf("%s: reading the response: %w", req.URL.Host, err)
 	}
 	if len(body) > maxAnswer {
-		return fmt.Errorf("%s: its answer is larger than %d bytes", req.URL.Host, maxAnswer)
+		return fmt.Errorf("%s: the response is larger than %d bytes", req.URL.Host, maxAnswer)
 	}
 	if json.Unmarshal(body, into) != nil {
 		// What the decoder complains of may be secret.
-		return fmt.Errorf("%s: its answer can't be read: it isn't the JSON that was asked for", req.URL.Host)
+		return fmt.Errorf("%s: the response is not the expected JSON", req.URL.Host)
 	}
 	return nil
 }

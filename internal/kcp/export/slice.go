@@ -28,19 +28,21 @@ func (c *Client) Slice(ctx context.Context) (*Slice, error) {
 	at := c.host + "/apis/" + apisv1alpha1.SchemeGroupVersion.String() + "/apiexportendpointslices/" + c.export
 	if err := get(ctx, c.provider, at, &s); err != nil {
 		if apierrors.IsNotFound(err) {
-			return nil, fmt.Errorf("there is no APIExportEndpointSlice %s in the workspace of the kubeconfig: make one of the APIExport %s, and see that the kubeconfig leads to its workspace (%s)",
+			return nil, fmt.Errorf("APIExportEndpointSlice %s was not found in the kubeconfig's workspace: create one for the "+
+				"APIExport %s, and check that the kubeconfig points to the export's workspace (%s)",
 				c.export, c.export, err.Error())
 		}
 		return nil, fmt.Errorf("APIExportEndpointSlice %s: %w", c.export, err)
 	}
 	if s.Spec.APIExport.Name != c.export {
-		return nil, fmt.Errorf("APIExportEndpointSlice %s is of the APIExport %q: name one of this APIExport like it", c.export, s.Spec.APIExport.Name)
+		return nil, fmt.Errorf("APIExportEndpointSlice %s refers to the APIExport %q: it must refer to the APIExport with the "+
+			"same name as the slice", c.export, s.Spec.APIExport.Name)
 	}
 	out := &Slice{Incomplete: settled(&s)}
 	for _, e := range s.Status.APIExportEndpoints {
 		u, err := url.Parse(e.URL)
 		if err != nil || u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" {
-			return nil, fmt.Errorf("APIExportEndpointSlice %s has an endpoint that isn't the https URL of a server", c.export)
+			return nil, fmt.Errorf("APIExportEndpointSlice %s has an endpoint that is not the https URL of a server", c.export)
 		}
 		out.URLs = append(out.URLs, strings.TrimRight(e.URL, "/"))
 	}

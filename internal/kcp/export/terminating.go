@@ -65,7 +65,7 @@ func (c *Client) Terminating(ctx context.Context) ([]Terminating, error) {
 		}
 		err := c.Get(ctx, logicalClusters(v.URL, AllWorkspaces), &all)
 		if err == nil && all.Kind != "LogicalClusterList" {
-			err = fmt.Errorf("kcp answered with a %q", all.Kind)
+			err = fmt.Errorf("kcp returned unexpected kind %q", all.Kind)
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("workspaces that are being deleted, at %s: %w", v.URL, err))
@@ -92,7 +92,7 @@ func (c *Client) Terminated(ctx context.Context, t *Terminating) error {
 		return fmt.Errorf("patch: %w", err)
 	}
 	if err := call(ctx, c.views, http.MethodPatch, logicalClusters(t.view, t.Workspace)+"/"+t.object.Name+"/status", patch, &logicalCluster{}); err != nil {
-		return fmt.Errorf("letting go of workspace %s: %w", t.Workspace, err)
+		return fmt.Errorf("removing the terminator from workspace %s: %w", t.Workspace, err)
 	}
 	return nil
 }

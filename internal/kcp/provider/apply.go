@@ -88,16 +88,16 @@ func (w *workspace) rehearse(ctx context.Context, obj *unstructured.Unstructured
 		return nil
 	case apierrors.IsConflict(err) && errors.As(err, &status):
 		return &Finding{
-			fmt.Sprintf("%s has fields that somebody else manages: %v", label(obj), err),
-			"look whether they may be changed (kubectl get --show-managed-fields), then run it with --force-conflicts",
+			fmt.Sprintf("%s has fields that another field manager owns: %v", label(obj), err),
+			"check that they can be overwritten (kubectl get --show-managed-fields), then rerun with --force-conflicts",
 		}
 	case apierrors.IsForbidden(err):
 		return &Finding{
-			fmt.Sprintf("%s is refused: %v", label(obj), err),
-			"run it as an administrator of the provider workspace, unless the message says something else",
+			fmt.Sprintf("%s was rejected: %v", label(obj), err),
+			"rerun as an administrator of the provider workspace, unless the message indicates another cause",
 		}
 	default:
-		return &Finding{fmt.Sprintf("%s can't be applied: %v", label(obj), err), "see the message"}
+		return &Finding{fmt.Sprintf("%s cannot be applied: %v", label(obj), err), "see the message"}
 	}
 }
 

@@ -80,11 +80,11 @@ func TestBound(t *testing.T) {
 		t.Error(got)
 	}
 	forbid.Store(true)
-	if got := w.bound(t.Context(), e); !strings.HasPrefix(got, "what is bound to it can't be seen (apibindings of all workspaces: ") {
+	if got := w.bound(t.Context(), e); !strings.HasPrefix(got, "failed to list its bindings and objects (apibindings of all workspaces: ") {
 		t.Error(got)
 	}
 	e.Name = "other"
-	if got := w.bound(t.Context(), e); got != "what is bound to it can't be seen (its APIExportEndpointSlice has no URLs)" {
+	if got := w.bound(t.Context(), e); got != "failed to list its bindings and objects (its APIExportEndpointSlice has no URLs)" {
 		t.Error(got)
 	}
 }
@@ -109,10 +109,10 @@ func TestEndpoints(t *testing.T) {
 	}{
 		"the same":              {"infra", Options{URLs: []string{b, a}}, false, "", ""},
 		"one more":              {"infra", Options{URLs: []string{a, b, c}}, false, "", ""},
-		"one less":              {"infra", Options{URLs: []string{a}}, false, "to " + b + ", which isn't given with --url; 2 workspaces bind it, with 3 infras", ""},
+		"one less":              {"infra", Options{URLs: []string{a}}, false, "to " + b + ", which is not listed in --url; 2 workspaces bind it, with 3 infras", ""},
 		"another":               {"infra", Options{URLs: []string{c}}, false, "to " + a + ", " + b + ", which", ""},
 		"by force":              {"infra", Options{URLs: []string{c}, Force: true}, false, "", ""},
-		"who knows":             {"infra", Options{URLs: []string{c}}, true, "", "whether tenants have objects there isn't known"},
+		"who knows":             {"infra", Options{URLs: []string{c}}, true, "", "cannot determine whether tenants have objects there"},
 		"an export isn't there": {"infra", Options{URLs: []string{c}, Export: "other"}, false, "", ""},
 		"the first time":        {"none", Options{URLs: []string{c}}, false, "", ""},
 	} {

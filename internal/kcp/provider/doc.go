@@ -1,19 +1,17 @@
-// Package provider sets up the provider workspace of a kcp: it applies the manifests of
-// artifacts/kcp there, and looks at everything that has to be as it is before a tenant's
-// request reaches our server.
+// Package provider sets up the provider workspace in kcp. It applies the manifests in artifacts/kcp
+// and checks the prerequisites for tenant requests to reach this server.
 //
-// Order of reading: Init is what happens and when; each check has a file of its own.
+// Start reading at Init, which runs the steps in order. Each check has its own file.
 //
-// # What kcp does, as of v0.32.3
+// # Behavior of kcp v0.32.3
 //
-//   - CachedResource is served in every workspace, also without the feature gate
-//     CacheAPIs. Without it nobody acts on one: it stays without any condition.
-//   - A shard takes the one endpoint of an InfraEndpointSlice whose url begins with the
-//     shard's --shard-virtual-workspace-url, compared as strings. None, or two, is an
-//     error for each request. The shard publishes that URL in the root workspace, as
-//     Shard.spec.virtualWorkspaceURL.
-//   - An APIResourceSchema can't be changed. Bindings that there are follow an APIExport
-//     to new schemas by themselves.
-//   - An APIExport's own condition is IdentityValid. VirtualWorkspaceURLsReady is there
-//     behind a deprecated feature gate alone.
+//   - CachedResource is served in every workspace, but is reconciled only with the CacheAPIs
+//     feature gate. Without the gate, it never gets a condition.
+//   - A shard uses the InfraEndpointSlice endpoint whose URL has the shard's
+//     --shard-virtual-workspace-url as a string prefix. Every request fails unless exactly one
+//     matches. The shard publishes that URL as Shard.spec.virtualWorkspaceURL in the root workspace.
+//   - An APIResourceSchema is immutable. Existing bindings automatically follow an APIExport to
+//     new schemas.
+//   - An APIExport reports the IdentityValid condition. VirtualWorkspaceURLsReady requires a
+//     deprecated feature gate.
 package provider

@@ -25,8 +25,8 @@ func (o *Options) checkEndpoints(ctx context.Context, w *workspace, manifest *un
 	if exists, err := w.get(ctx, apiExports, o.Export, &e); err != nil || !exists {
 		return err // nobody is bound
 	}
-	const remedy = "if this is the same server, by another URL, run it with --force-conflicts; else give the URL that is there too"
-	leads := fmt.Sprintf("%s leads shards to %s, which isn't given with --url", label(manifest), strings.Join(left, ", "))
+	const remedy = "if this is the same server at a new URL, rerun with --force-conflicts; otherwise also pass the existing URL"
+	leads := fmt.Sprintf("%s directs shards to %s, which is not listed in --url", label(manifest), strings.Join(left, ", "))
 	workspaces, objects, err := w.count(ctx, &e)
 	some := 0
 	for _, n := range objects {
@@ -35,7 +35,7 @@ func (o *Options) checkEndpoints(ctx context.Context, w *workspace, manifest *un
 	switch {
 	case errors.Is(err, errNoEndpoints): // no shard has a workspace that binds it
 	case err != nil:
-		r.unknown(Finding{fmt.Sprintf("%s; whether tenants have objects there isn't known: %v", leads, err), remedy})
+		r.unknown(Finding{fmt.Sprintf("%s; cannot determine whether tenants have objects there: %v", leads, err), remedy})
 	case some > 0:
 		r.fault(Finding{fmt.Sprintf("%s; %s", leads, inWords(workspaces, objects)), remedy})
 	}

@@ -56,18 +56,20 @@ func conflicts(have, want *apisv1alpha2.APIExport) []Finding {
 		case r.Group != group:
 			foreign = append(foreign, r.Name+"."+r.Group)
 		case !ours:
-			add(r.Name, "which this version doesn't serve", "run kcp init of the version that does, or take them out of the export")
+			add(r.Name, "which this version does not serve", "run kcp init from a version that serves them, or remove them from "+
+				"the export")
 		case v == nil:
-			add(r.Name, "whose objects are in kcp (storage.crd)", "move them first, and take the resources out of the export; or "+other)
+			add(r.Name, "whose objects are in kcp (storage.crd)", "migrate the objects first and remove the resources from the "+
+				"export; or "+other)
 		case reference(v) != reference(virtual):
-			add(r.Name, "which another server serves, by "+reference(v), other)
+			add(r.Name, "which another server serves through "+reference(v), other)
 		case v.IdentityHash != virtual.IdentityHash:
 			add(r.Name, fmt.Sprintf("with the identityHash %q, not %q", v.IdentityHash, virtual.IdentityHash),
-				"make it what it should be with kubectl edit, if this export is of this server; or "+other)
+				"if this export belongs to this server, correct the hash with kubectl edit; or "+other)
 		}
 	}
 	if len(foreign) > 0 && !managed(have) {
-		add(strings.Join(foreign, ", "), "and isn't of this program", other)
+		add(strings.Join(foreign, ", "), "and is not managed by this program", other)
 	}
 	var out []Finding
 	for f, names := range found {
@@ -91,7 +93,7 @@ func managed(e *apisv1alpha2.APIExport) bool {
 func (w *workspace) bound(ctx context.Context, e *apisv1alpha2.APIExport) string {
 	workspaces, objects, err := w.count(ctx, e)
 	if err != nil {
-		return fmt.Sprintf("what is bound to it can't be seen (%v)", err)
+		return fmt.Sprintf("failed to list its bindings and objects (%v)", err)
 	}
 	return inWords(workspaces, objects)
 }
@@ -105,7 +107,7 @@ func inWords(workspaces int, objects map[string]int) string {
 		}
 	}
 	if len(kinds) == 0 {
-		kinds = []string{"no objects of ours"}
+		kinds = []string{"no objects of this API"}
 	}
 	return fmt.Sprintf("%d workspaces bind it, with %s", workspaces, strings.Join(kinds, ", "))
 }

@@ -49,7 +49,7 @@ func TestConflicts(t *testing.T) {
 		"kinds beside ours": {func(e *apisv1alpha2.APIExport) { e.Spec.Resources = append(e.Spec.Resources, foreign); ownedByUs(e) }, nil},
 		"somebody else's": {
 			func(e *apisv1alpha2.APIExport) { e.Spec.Resources = []apisv1alpha2.ResourceSchema{foreign} },
-			[]string{"exports widgets.example.com, and isn't of this program"},
+			[]string{"exports widgets.example.com, and is not managed by this program"},
 		},
 		"in kcp": {
 			func(e *apisv1alpha2.APIExport) {
@@ -61,7 +61,7 @@ func TestConflicts(t *testing.T) {
 		},
 		"other slice": {
 			func(e *apisv1alpha2.APIExport) { e.Spec.Resources[0].Storage.Virtual.Reference.Name = "other" },
-			[]string{"exports atprotorepos, which another server serves, by InfraEndpointSlice.kcp.socialweb.computer other"},
+			[]string{"exports atprotorepos, which another server serves through InfraEndpointSlice.kcp.socialweb.computer other"},
 		},
 		"other kind of slice": {
 			func(e *apisv1alpha2.APIExport) {
@@ -81,7 +81,7 @@ func TestConflicts(t *testing.T) {
 				e.Spec.Resources = append(e.Spec.Resources, r)
 				ownedByUs(e)
 			},
-			[]string{"exports superinfras, which this version doesn't serve"},
+			[]string{"exports superinfras, which this version does not serve"},
 		},
 		"several": {
 			func(e *apisv1alpha2.APIExport) {

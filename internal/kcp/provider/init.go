@@ -12,7 +12,7 @@ var (
 	// ErrRefused: there are faults, and nothing was written.
 	ErrRefused = errors.New("nothing was written")
 	// ErrNotReady: everything was applied, and there are faults.
-	ErrNotReady = errors.New("everything is applied, and tenants can't use it yet")
+	ErrNotReady = errors.New("all manifests were applied, but tenants cannot use the export yet")
 )
 
 // Init sets up the provider workspace. Before it writes anything it looks at all that

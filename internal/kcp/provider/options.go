@@ -52,14 +52,15 @@ type Options struct {
 func (o *Options) Validate() error {
 	var errs []error
 	if len(o.URLs) == 0 {
-		errs = append(errs, errors.New("--url is needed: where the shards reach this server, like https://kcp.example.com/services/infra"))
+		errs = append(errs, errors.New("--url is required: the URL at which the shards reach this server, such as "+
+			"https://kcp.example.com/services/infra"))
 	}
 	for i, u := range o.URLs {
 		if err := validateURL(u); err != nil {
 			errs = append(errs, fmt.Errorf("--url %s: %w", u, err))
 		}
 		if slices.Contains(o.URLs[:i], u) {
-			errs = append(errs, fmt.Errorf("--url %s is there twice", u))
+			errs = append(errs, fmt.Errorf("--url %s is specified twice", u))
 		}
 	}
 	if msgs := validation.IsDNS1123Subdomain(o.Export); len(msgs) > 0 {
@@ -76,11 +77,11 @@ func validateURL(text string) error {
 	u, err := url.Parse(text)
 	switch {
 	case err != nil:
-		return errors.New("it is no URL") // which the error would repeat
+		return errors.New("not a valid URL") // which the error would repeat
 	case u.Scheme != "https" || u.Host == "":
 		return errors.New("it must begin with https:// and a host")
 	case u.User != nil || u.RawQuery != "" || u.ForceQuery || strings.Contains(text, "#"):
-		return errors.New("it must be a host and a path alone")
+		return errors.New("it must contain only a host and a path")
 	case strings.HasSuffix(u.Path, "/"):
 		return errors.New("it must not end with /: shards append /clusters/…")
 	case strings.Contains(u.Path+"/", "/clusters/"):

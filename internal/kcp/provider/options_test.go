@@ -15,13 +15,13 @@ func TestValidate(t *testing.T) {
 		change func(*Options)
 		want   string
 	}{
-		"no URL":        {func(o *Options) { o.URLs = nil }, "--url is needed"},
+		"no URL":        {func(o *Options) { o.URLs = nil }, "--url is required"},
 		"no scheme":     {func(o *Options) { o.URLs[0] = "kcp.example.com/services/infra" }, "https://"},
 		"plain":         {func(o *Options) { o.URLs[0] = "http://kcp.example.com/services/infra" }, "https://"},
 		"no host":       {func(o *Options) { o.URLs[0] = "https:///services/infra" }, "https://"},
-		"password":      {func(o *Options) { o.URLs[0] = "https://a:hunter2@kcp.example.com/services/infra" }, "a host and a path alone"},
-		"query":         {func(o *Options) { o.URLs[0] += "?a=b" }, "a host and a path alone"},
-		"fragment":      {func(o *Options) { o.URLs[0] += "#" }, "a host and a path alone"},
+		"password":      {func(o *Options) { o.URLs[0] = "https://a:hunter2@kcp.example.com/services/infra" }, "only a host and a path"},
+		"query":         {func(o *Options) { o.URLs[0] += "?a=b" }, "only a host and a path"},
+		"fragment":      {func(o *Options) { o.URLs[0] += "#" }, "only a host and a path"},
 		"slash":         {func(o *Options) { o.URLs[0] += "/" }, "must not end with /"},
 		"workspace":     {func(o *Options) { o.URLs[0] += "/clusters/root" }, "must not name a workspace"},
 		"all":           {func(o *Options) { o.URLs[0] += "/clusters" }, "must not name a workspace"},

@@ -54,14 +54,14 @@ func (w *workspace) established(name string) check {
 	return func(ctx context.Context) (*Finding, error) {
 		var crd apiextensionsv1.CustomResourceDefinition
 		if exists, err := w.get(ctx, crds, name, &crd); err != nil || !exists {
-			return &Finding{"the CustomResourceDefinition " + name + " is gone", "somebody deleted it meanwhile: run it again"}, err
+			return &Finding{"the CustomResourceDefinition " + name + " no longer exists", "it was deleted during setup: rerun this command"}, err
 		}
 		gvr := schema.GroupVersionResource{Group: crd.Spec.Group, Resource: crd.Spec.Names.Plural}
 		for _, v := range crd.Spec.Versions {
 			gvr.Version = v.Name
 		}
 		if _, err := w.dynamic.Resource(gvr).List(ctx, metav1.ListOptions{Limit: 1}); apierrors.IsNotFound(err) {
-			return &Finding{"the CustomResourceDefinition " + name + " isn't established", "see its conditions with kubectl describe"}, nil
+			return &Finding{"the CustomResourceDefinition " + name + " is not established", "see its conditions with kubectl describe"}, nil
 		} else if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
@@ -85,11 +85,12 @@ func cachedFault(what string, s *cachev1alpha1.CachedResourceStatus) *Finding {
 	switch {
 	case len(s.Conditions) == 0:
 		return &Finding{
-			what + " isn't looked at by anybody: shards don't learn where this server is",
+			what + " is not being reconciled: shards cannot discover this server",
 			"start every shard with " + flagGate,
 		}
 	case len(missing) > 0:
-		return &Finding{what + " isn't replicated: " + strings.Join(missing, ", "), "see the messages; the log of the shard says more"}
+		return &Finding{what + " is not replicated: " + strings.Join(missing, ", "),
+			"see the messages, and the shard's log for details"}
 	case s.Phase != cachev1alpha1.CachedResourcePhaseReady:
 		return &Finding{fmt.Sprintf("%s is %s", what, s.Phase), "see its conditions with kubectl describe"}
 	}
@@ -111,9 +112,10 @@ func exportFault(what string, s *apisv1alpha2.APIExportStatus) *Finding {
 	missing := lacking(s.Conditions, apisv1alpha2.APIExportIdentityValid)
 	switch {
 	case len(s.Conditions) == 0:
-		return &Finding{what + " isn't looked at by anybody", "look whether the shard of this workspace runs, and at its log"}
+		return &Finding{what + " is not being reconciled", "check that this workspace's shard is running, and read its log"}
 	case len(missing) > 0:
-		return &Finding{what + " can't be bound: " + strings.Join(missing, ", "), "see the messages; its identity is the Secret of spec.identity"}
+		return &Finding{what + " cannot be bound: " + strings.Join(missing, ", "),
+			"see the messages; the export's identity is in the Secret that spec.identity refers to"}
 	}
 	return nil
 }

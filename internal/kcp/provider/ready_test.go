@@ -33,7 +33,7 @@ func TestCachedFault(t *testing.T) {
 		want       string // "": it is ready
 	}{
 		"ready":        {all, "Ready", ""},
-		"nobody looks": {nil, "", "isn't looked at by anybody"},
+		"nobody looks": {nil, "", "is not being reconciled"},
 		"not started":  {all[:2], "Initializing", "ReplicationStarted=Unknown"},
 		"invalid":      {[]string{"ResourceValid=False", "IdentityValid=True"}, "Initializing", "ResourceValid=False Because of something, ReplicationStarted=Unknown"},
 		"goes":         {all, "Deleting", "is Deleting"},
@@ -54,7 +54,7 @@ func TestExportFault(t *testing.T) {
 		want       string
 	}{
 		"ready":        {[]string{"IdentityValid=True"}, ""},
-		"nobody looks": {nil, "isn't looked at by anybody"},
+		"nobody looks": {nil, "is not being reconciled"},
 		"no identity":  {[]string{"IdentityValid=False"}, "IdentityValid=False Because of something"},
 		"another one":  {[]string{"Other=True"}, "IdentityValid=Unknown"},
 	} {

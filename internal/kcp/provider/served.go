@@ -27,8 +27,8 @@ func (w *workspace) checkServed() ([]Finding, error) {
 		}
 		if !ok {
 			return []Finding{{
-				fmt.Sprintf("%s doesn't serve %s of %s: it is no workspace of kcp v%s or newer", w.config.Host, gvr.Resource, gvr.GroupVersion(), minVersion),
-				"give a kubeconfig or a --context whose URL ends with /clusters/<path of the provider workspace>",
+				fmt.Sprintf("%s does not serve %s of %s: it is not a workspace of kcp v%s or newer", w.config.Host, gvr.Resource, gvr.GroupVersion(), minVersion),
+				"use a kubeconfig or a --context whose URL ends with /clusters/<path of the provider workspace>",
 			}}, nil
 		}
 	}
@@ -46,8 +46,8 @@ func (w *workspace) checkServed() ([]Finding, error) {
 	}
 	if kind == "" {
 		out = append(out, Finding{
-			fmt.Sprintf("there is no %s of %s: shards could not learn where this server is", cachedResources.Resource, cachedResources.GroupVersion()),
-			fmt.Sprintf("kcp v%s or newer is needed, with %s on every shard", minVersion, flagGate),
+			fmt.Sprintf("%s of %s is not served: shards cannot discover this server", cachedResources.Resource, cachedResources.GroupVersion()),
+			fmt.Sprintf("kcp v%s or newer is required, with %s on every shard", minVersion, flagGate),
 		})
 	}
 	return out, nil
@@ -91,7 +91,7 @@ func checkVersion(told string) *Finding {
 		return nil
 	}
 	return &Finding{
-		fmt.Sprintf("kcp is v%s: its shards read no endpoint slice but kcp's own", v),
-		fmt.Sprintf("update kcp to v%s or newer; until v0.31.6 a shard would send its administrator's token to us", minVersion),
+		fmt.Sprintf("kcp is v%s: its shards read only kcp's own endpoint slices", v),
+		fmt.Sprintf("update kcp to v%s or newer; until v0.31.6 a shard would send its administrator's token to this server", minVersion),
 	}
 }

@@ -16,8 +16,9 @@ import (
 func (o *Options) checkShardCertificate(ctx context.Context, r *Report) error {
 	if o.ShardCertificate == nil {
 		r.unknown(Finding{
-			fmt.Sprintf("whether shards are let in at %s wasn't tried: there is no certificate of a shard", strings.Join(o.URLs, ", ")),
-			"run this command once more with --dry-run --shard-client-cert-file=FILE --shard-client-key-file=FILE, which are what a shard's own flags of these names say",
+			fmt.Sprintf("did not check whether %s accepts shards: no shard certificate was provided", strings.Join(o.URLs, ", ")),
+			"rerun this command with --dry-run --shard-client-cert-file=FILE --shard-client-key-file=FILE, using the values of " +
+				"the same flags on a shard",
 		})
 		return nil
 	}
@@ -33,8 +34,8 @@ func (o *Options) checkShardCertificate(ctx context.Context, r *Report) error {
 			return ctx.Err()
 		case err != nil:
 			r.unknown(Finding{
-				fmt.Sprintf("whether %s lets shards in isn't known: %v", u, err),
-				"look from where the shards are",
+				fmt.Sprintf("cannot determine whether %s accepts shards: %v", u, err),
+				"check from the shards' network",
 			})
 		default:
 			if f := o.shardFault(u, a); f != nil {
@@ -48,38 +49,40 @@ func (o *Options) checkShardCertificate(ctx context.Context, r *Report) error {
 // shardFault says what is wrong with an answer to a shard; nil: nothing.
 func (o *Options) shardFault(base string, a *told) *Finding {
 	name, issuer := subject(o.ShardCertificate)
-	names := fmt.Sprintf("--kcp-shard-allowed-names that %q fits", name)
-	authority := fmt.Sprintf("a --kcp-shard-client-ca-file that has the authority %q", issuer)
+	names := fmt.Sprintf("--kcp-shard-allowed-names that match %q", name)
+	authority := fmt.Sprintf("a --kcp-shard-client-ca-file that contains the CA %q", issuer)
 	switch door.Cause(a.failure) {
 	case door.CauseElsewhere:
 		return &Finding{
-			fmt.Sprintf("this server knows the shard %q, and its door isn't at %s", name, base),
-			"serve with " + flagPrefix(base) + ", or give --url with the prefix that it has; what is in front of this server must leave the path as it is",
+			fmt.Sprintf("this server recognizes the shard %q, but its shard endpoint is not at %s", name, base),
+			"serve with " + flagPrefix(base) + ", or use the server's current prefix in --url; a proxy in front of this server " +
+				"must preserve the path",
 		}
 	case door.CauseName:
-		return &Finding{fmt.Sprintf("%s doesn't let the name %q in", base, name), "serve with " + names}
+		return &Finding{fmt.Sprintf("%s does not allow the shard name %q", base, name), "serve with " + names}
 	case door.CauseShardsOnly:
 		return &Finding{
-			fmt.Sprintf("%s doesn't take the certificate of %q for one of a shard", base, name),
-			"serve with " + authority + ", and " + names + "; what is in front of this server must pass TLS through, or show such a certificate itself",
+			fmt.Sprintf("%s does not accept the certificate of %q as a shard certificate", base, name),
+			"serve with " + authority + ", and " + names + "; a proxy in front of this server must pass TLS through or present " +
+				"such a certificate itself",
 		}
 	}
 	switch {
 	case a.code == http.StatusUnauthorized || a.code == http.StatusForbidden:
 		return &Finding{
 			fmt.Sprintf("%s refuses the shard %q: %s", base, name, a.status),
-			"serve with " + authority + ", " + names + ", and " + flagPrefix(base) + "; " +
-				"what is in front of this server must pass TLS through, or show such a certificate itself",
+			"serve with " + authority + ", " + names + ", and " + flagPrefix(base) + "; a proxy in front of this server must " +
+				"pass TLS through or present such a certificate itself",
 		}
 	case a.code != http.StatusOK:
 		return &Finding{
-			fmt.Sprintf("%s answers a shard's discovery with %s", base, a.status),
-			"have the router send it to this server, with the path as it is; the log of the server says more",
+			fmt.Sprintf("%s responds to a shard's discovery request with %s", base, a.status),
+			"route the URL to this server with the path unchanged; see the server's log for details",
 		}
 	case !a.kinds:
 		return &Finding{
-			base + " answers a shard's discovery with something that isn't ours",
-			"have the router send it to this server, with the path as it is",
+			base + " responds to a shard's discovery request with something other than this API",
+			"route the URL to this server with the path unchanged",
 		}
 	}
 	return nil

@@ -40,14 +40,14 @@ func TestShardCertificate(t *testing.T) {
 		want string
 	}{
 		"our kinds":         {said{200, `{"kind":"APIResourceList","groupVersion":"socialweb.computer/v1alpha1","resources":[{"name":"infras"}]}`}, ""},
-		"others' kinds":     {said{200, `{"kind":"APIResourceList","groupVersion":"apps/v1","resources":[{"name":"deployments"}]}`}, "something that isn't ours"},
-		"a page":            {said{200, "<html></html>"}, "something that isn't ours"},
-		"another authority": {said{403, cause(403, door.CauseShardsOnly)}, "--kcp-shard-client-ca-file that has the authority"},
+		"others' kinds":     {said{200, `{"kind":"APIResourceList","groupVersion":"apps/v1","resources":[{"name":"deployments"}]}`}, "something other than this API"},
+		"a page":            {said{200, "<html></html>"}, "something other than this API"},
+		"another authority": {said{403, cause(403, door.CauseShardsOnly)}, "--kcp-shard-client-ca-file that contains the CA"},
 		"another name":      {said{403, cause(403, door.CauseName)}, "--kcp-shard-allowed-names"},
 		"another prefix":    {said{403, cause(403, door.CauseElsewhere)}, `--kcp-path-prefix="/services/infra"`},
 		"nobody's":          {said{401, ""}, "refuses the shard"},
 		"forbidden":         {said{403, ""}, "--kcp-shard-allowed-names"},
-		"not there":         {said{404, ""}, "answers a shard's discovery with 404"},
+		"not there":         {said{404, ""}, "responds to a shard's discovery request with 404"},
 		"away":              {said{503, ""}, "with 503"},
 	} {
 		now.Store(&c.said)
@@ -66,7 +66,7 @@ func TestShardCertificate(t *testing.T) {
 	}
 	o.ShardCertificate, r = nil, &Report{}
 	if err := o.checkShardCertificate(t.Context(), r); err != nil || len(r.Faults) > 0 ||
-		len(r.Unknown) != 1 || !strings.Contains(r.Unknown[0].Fault, "wasn't tried") || !strings.Contains(r.Unknown[0].Remedy, "--shard-client-cert-file=FILE") {
+		len(r.Unknown) != 1 || !strings.Contains(r.Unknown[0].Fault, "did not check") || !strings.Contains(r.Unknown[0].Remedy, "--shard-client-cert-file=FILE") {
 		t.Errorf("without a certificate: %v, %+v", err, r)
 	}
 }

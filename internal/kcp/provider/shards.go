@@ -26,11 +26,12 @@ func (w *workspace) checkShards(ctx context.Context, urls []string, r *Report) {
 	found, err := w.shards(ctx)
 	if err != nil || len(found) == 0 {
 		if err == nil {
-			err = errors.New("no shard tells one")
+			err = errors.New("no shard publishes a URL")
 		}
 		r.unknown(Finding{
-			fmt.Sprintf("whether %s begins with the shards' URLs of virtual workspaces isn't known: %v", strings.Join(urls, ", "), err),
-			"look yourself: kubectl get shards.core.kcp.io -o custom-columns=:.metadata.name,:.spec.virtualWorkspaceURL in the root workspace",
+			fmt.Sprintf("cannot determine whether %s begins with the shards' virtual workspace URLs: %v", strings.Join(urls, ", "), err),
+			"check manually: kubectl get shards.core.kcp.io -o custom-columns=:.metadata.name,:.spec.virtualWorkspaceURL in " +
+				"the root workspace",
 		})
 		return
 	}
@@ -52,14 +53,14 @@ func match(found []shard, urls []string) []Finding {
 		case 1:
 		case 0:
 			out = append(out, Finding{
-				fmt.Sprintf("%s takes its virtual workspaces from %s, which no --url begins with", s.name, s.prefix),
-				fmt.Sprintf("have a router send %[1]s/services/infra to this server and give --url=%[1]s/services/infra; "+
-					"or start the shard with a --shard-virtual-workspace-url that --url begins with", strings.TrimSuffix(s.prefix, "/")),
+				fmt.Sprintf("%s uses the virtual workspace URL %s, which no --url begins with", s.name, s.prefix),
+				fmt.Sprintf("route %[1]s/services/infra to this server and pass --url=%[1]s/services/infra; or start the shard "+
+					"with a --shard-virtual-workspace-url that --url begins with", strings.TrimSuffix(s.prefix, "/")),
 			})
 		default:
 			out = append(out, Finding{
-				fmt.Sprintf("%s can't tell which is meant for it of %s: all of them begin with %s", s.name, strings.Join(mine, ", "), s.prefix),
-				"give one --url for each URL of virtual workspaces",
+				fmt.Sprintf("%s cannot choose between %s: all of them begin with %s", s.name, strings.Join(mine, ", "), s.prefix),
+				"pass one --url for each virtual workspace URL",
 			})
 		}
 	}

@@ -20,10 +20,10 @@ func TestMatch(t *testing.T) {
 	}{
 		"one":                {one, []string{"https://kcp.example.com/services/infra"}, nil},
 		"one each":           {two, []string{"https://kcp.example.com/services/infra", "https://eu.example.com:6443/vw/services/infra"}, nil},
-		"another host":       {one, []string{"https://infra.example.com/services/infra"}, []string{"the shard root takes its virtual workspaces from https://kcp.example.com, which no --url begins with"}},
-		"a port":             {two, []string{"https://kcp.example.com/services/infra"}, []string{"the shard eu takes"}},
-		"outside the prefix": {two, []string{"https://kcp.example.com/services/infra", "https://eu.example.com:6443/services/infra"}, []string{"the shard eu takes"}},
-		"two for one":        {one, []string{"https://kcp.example.com/services/infra", "https://kcp.example.com/services/infra2"}, []string{"can't tell which is meant"}},
+		"another host":       {one, []string{"https://infra.example.com/services/infra"}, []string{"the shard root uses the virtual workspace URL https://kcp.example.com, which no --url begins with"}},
+		"a port":             {two, []string{"https://kcp.example.com/services/infra"}, []string{"the shard eu uses"}},
+		"outside the prefix": {two, []string{"https://kcp.example.com/services/infra", "https://eu.example.com:6443/services/infra"}, []string{"the shard eu uses"}},
+		"two for one":        {one, []string{"https://kcp.example.com/services/infra", "https://kcp.example.com/services/infra2"}, []string{"cannot choose between"}},
 		"neither":            {two, []string{"https://infra.example.com"}, []string{"the shard root", "the shard eu"}},
 	} {
 		found := match(c.shards, c.urls)

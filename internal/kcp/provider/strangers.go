@@ -61,7 +61,7 @@ func (o *Options) caller(shows *tls.Certificate) (*http.Client, error) {
 	if len(pem) == 0 {
 		files := rest.CopyConfig(o.Config)
 		if err := rest.LoadTLSFiles(files); err != nil {
-			return nil, fmt.Errorf("authorities of --url: %w", err)
+			return nil, fmt.Errorf("CA bundle for --url: %w", err)
 		}
 		pem = files.CAData
 	}
@@ -72,7 +72,7 @@ func (o *Options) caller(shows *tls.Certificate) (*http.Client, error) {
 	if len(pem) > 0 {
 		config.RootCAs = x509.NewCertPool()
 		if !config.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, errors.New("the authorities of --url hold no certificate")
+			return nil, errors.New("the CA bundle for --url contains no certificate")
 		}
 	}
 	return &http.Client{
@@ -92,7 +92,7 @@ func (o *Options) askAsStranger(ctx context.Context, client *http.Client, base s
 			return ctx.Err()
 		}
 		if wantsCertificate(err) {
-			o.notSeen(r, base, "who shows no certificate gets no answer at all")
+			o.notSeen(r, base, "clients without a certificate get no response")
 			return nil
 		}
 		r.unknown(*unreachable(base, err)) // the shards may reach it where this program doesn't
@@ -101,22 +101,22 @@ func (o *Options) askAsStranger(ctx context.Context, client *http.Client, base s
 	switch {
 	case a.code < http.StatusMultipleChoices:
 		r.fault(Finding{
-			fmt.Sprintf("%s answers whoever asks: %s without a certificate of a shard", base, a.status),
-			"serve with --kcp-shard-client-ca-file, and let nothing in front of it show a shard's certificate for others",
+			fmt.Sprintf("%s accepts unauthenticated requests: it returned %s without a shard certificate", base, a.status),
+			"serve with --kcp-shard-client-ca-file, and make sure that no proxy presents a shard certificate on behalf of other clients",
 		})
 	case a.code != http.StatusUnauthorized && a.code != http.StatusForbidden:
 		r.fault(Finding{
-			fmt.Sprintf("%s answers a stranger with %s, where this server says 401 or 403", base, a.status),
-			"have the router send it to this server, with the path as it is, and serve with --kcp-shard-client-ca-file and " + flagPrefix(base),
+			fmt.Sprintf("%s responds to an unauthenticated request with %s, but this server would return 401 or 403", base, a.status),
+			"route the URL to this server with the path unchanged, and serve with --kcp-shard-client-ca-file and " + flagPrefix(base),
 		})
 	case door.Cause(a.failure) == door.CauseShardsOnly: // it is our door, and refuses
 	case pathOf(base) != "" && a.failure != nil && strings.Contains(a.failure.Message, fmt.Sprintf("path %q", pathOf(base)+"/clusters/"+probeWorkspace+groupPath)):
 		r.fault(Finding{
-			base + " leads to a Kubernetes API server that has no door for shards there: to its RBAC it is a path like any other",
-			"if it is this server, serve with --kcp-shard-client-ca-file and " + flagPrefix(base) + ", or give --url with the prefix that it has; if it is kcp, have a router send the path to this server",
+			base + " points to a Kubernetes API server that has no shard endpoint there: its RBAC treats the URL as an ordinary path",
+			"if it is this server, serve with --kcp-shard-client-ca-file and " + flagPrefix(base) + ", or use the server's current prefix in --url; if it is kcp, route the path to this server",
 		})
 	default:
-		o.notSeen(r, base, "what refuses strangers there, as it must, doesn't say that it is this server's door: "+a.status)
+		o.notSeen(r, base, "unauthenticated requests are correctly rejected, but the response does not identify this server: "+a.status)
 	}
 	return nil
 }
@@ -126,8 +126,9 @@ func (o *Options) askAsStranger(ctx context.Context, client *http.Client, base s
 func (o *Options) notSeen(r *Report, base, why string) {
 	if o.ShardCertificate == nil {
 		r.unknown(Finding{
-			fmt.Sprintf("whether this server's door is at %s isn't known: %s", base, why),
-			"it may be something before the door, which ends TLS; or serve has another --kcp-path-prefix, or no --kcp-shard-client-ca-file. A shard's certificate tells",
+			fmt.Sprintf("cannot determine whether this server's shard endpoint is at %s: %s", base, why),
+			"a proxy may be terminating TLS, or serve has a different --kcp-path-prefix or no --kcp-shard-client-ca-file. " +
+				"Rerun with a shard certificate to find out",
 		})
 	}
 }
@@ -156,14 +157,15 @@ func unreachable(base string, err error) *Finding {
 	switch {
 	case errors.As(err, &unknown):
 		return &Finding{
-			base + " has a certificate of an unknown authority",
-			"give its authorities with --url-ca-file, and the same to each shard with --shard-virtual-workspace-ca-file",
+			base + " has a certificate signed by an unknown authority",
+			"pass its CA bundle with --url-ca-file, and to each shard with --shard-virtual-workspace-ca-file",
 		}
 	case errors.As(err, &hostname):
-		return &Finding{fmt.Sprintf("%s has a certificate for other names: %v", base, hostname), "have it one for the host of --url"}
+		return &Finding{fmt.Sprintf("%s has a certificate for other names: %v", base, hostname),
+			"issue a certificate for the host in --url"}
 	}
 	return &Finding{
-		fmt.Sprintf("%s isn't to be reached from here: %v", base, err),
-		"look from where the shards are; a shard whose calls don't arrive answers 502 for these kinds",
+		fmt.Sprintf("%s is unreachable from here: %v", base, err),
+		"check from the shards' network; a shard that cannot reach this server returns 502 for these kinds",
 	}
 }

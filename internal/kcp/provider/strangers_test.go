@@ -69,7 +69,7 @@ func cause(code int, c metav1.CauseType) string {
 
 func TestStrangers(t *testing.T) {
 	mutual := func(s *httptest.Server) { s.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert} }
-	const notKnown = "whether this server's door is at https://127.0.0.1:"
+	const notKnown = "cannot determine whether this server's shard endpoint is at https://127.0.0.1:"
 	for name, c := range map[string]struct {
 		code           int
 		body           string
@@ -78,15 +78,15 @@ func TestStrangers(t *testing.T) {
 	}{
 		"the door":                    {code: 401, body: cause(401, door.CauseShardsOnly)},
 		"the door, to a certificate":  {code: 403, body: cause(403, door.CauseShardsOnly)},
-		"an API server":               {code: 403, body: refusal(t, "/services/infra/clusters/"+probeWorkspace+groupPath), fault: "has no door for shards there"},
+		"an API server":               {code: 403, body: refusal(t, "/services/infra/clusters/"+probeWorkspace+groupPath), fault: "has no shard endpoint there"},
 		"of another path":             {code: 403, body: refusal(t, "/apis"), unknown: notKnown},
 		"unauthenticated":             {code: 401, body: cause(401, "Other"), unknown: notKnown},
 		"forbidden, by somebody else": {code: 403, body: "<html>No</html>", unknown: notKnown},
-		"no answer at all":            {code: 200, change: mutual, unknown: "who shows no certificate gets no answer"},
-		"lets them in":                {code: 200, fault: "answers whoever asks"},
-		"somebody else":               {code: 404, fault: "answers a stranger with 404"},
-		"leads elsewhere":             {code: 302, fault: "answers a stranger with 302"},
-		"is away":                     {code: 503, fault: "answers a stranger with 503"},
+		"no answer at all":            {code: 200, change: mutual, unknown: "clients without a certificate get no response"},
+		"lets them in":                {code: 200, fault: "accepts unauthenticated requests"},
+		"somebody else":               {code: 404, fault: "responds to an unauthenticated request with 404"},
+		"leads elsewhere":             {code: 302, fault: "responds to an unauthenticated request with 302"},
+		"is away":                     {code: 503, fault: "responds to an unauthenticated request with 503"},
 	} {
 		url, authority := answers(t, c.code, c.body, c.change)
 		o := Options{URLs: []string{url}, Authorities: authority, Config: &rest.Config{}}
@@ -104,7 +104,7 @@ func TestStrangers(t *testing.T) {
 	expect(t, "no authority of ours", &Options{URLs: []string{url}, Config: &rest.Config{}}, "", "unknown authority")
 	// All httptest servers have the same certificate: it is for 127.0.0.1 and example.com.
 	expect(t, "another name", &Options{URLs: []string{strings.Replace(url, "127.0.0.1", "localhost", 1)}, Authorities: other, Config: &rest.Config{}}, "", "for other names")
-	expect(t, "nobody there", &Options{URLs: []string{"https://127.0.0.1:1/services/infra"}, Authorities: other, Config: &rest.Config{}}, "", "isn't to be reached")
+	expect(t, "nobody there", &Options{URLs: []string{"https://127.0.0.1:1/services/infra"}, Authorities: other, Config: &rest.Config{}}, "", "is unreachable")
 
 	r := &Report{}
 	if err := (&Options{Authorities: []byte("nonsense"), Config: &rest.Config{}}).checkStrangers(t.Context(), r); err == nil {

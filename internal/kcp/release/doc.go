@@ -1,12 +1,17 @@
-// Package release gives back what a workspace holds that has gone away, and deletes its
-// objects. It talks to the API alone, at /clusters/<workspace>, and touches no other
-// workspace. Records are their accounts': none is deleted, and what they declare stays.
-// They are detached: they neither appear nor run where the workspace comes back, until
-// somebody binds them again.
+// Package release releases the contracts of a workspace that is gone and deletes its objects. It uses
+// only the API at /clusters/<workspace> and affects no other workspace. Records belong to their
+// accounts, so they are detached with their declarations unchanged. If the workspace returns, they are
+// not imported or run until a user binds them again.
 //
-// The order: no record appears by itself any more; collections go and their objects stay;
-// Infras and EphemeralInfras are set to retain their records and deleted, which has the
-// controller release their contracts first; ComputeContracts that nobody owns; then the
-// AtprotoRepos. What is next follows from what is there, so that a release which was
-// interrupted goes on where it was when it is called again.
+// A release has these steps:
+//
+//  1. Stop importing records automatically.
+//  2. Delete the collections and orphan their objects.
+//  3. Set Infras and EphemeralInfras to retain their records, and delete them. The controller
+//     releases their contracts first.
+//  4. Delete the ComputeContracts that have no owner.
+//  5. Delete the AtprotoRepos.
+//
+// The next step is derived from the remaining objects, so an interrupted release resumes when it is
+// run again.
 package release

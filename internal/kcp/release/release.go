@@ -42,7 +42,7 @@ type Options struct {
 }
 
 // ErrNotGone: nothing, or not everything, says that the workspace is gone.
-var ErrNotGone = errors.New("the workspace isn't told to be gone")
+var ErrNotGone = errors.New("the workspace is not marked as gone")
 
 // Run releases a workspace, and returns nil once it has no objects left. What it couldn't
 // end in time is an error that names what is left; called again it goes on.
@@ -79,9 +79,9 @@ func Run(ctx context.Context, o Options) error {
 func checkName(ws string) error {
 	switch {
 	case ws == defaultWorkspace:
-		return fmt.Errorf("workspace %q is the server's own, which no kcp can take away", ws)
+		return fmt.Errorf("workspace %q is the server's own workspace and is not managed by kcp", ws)
 	case !isLabel(ws):
-		return fmt.Errorf("workspace %q: write the name of one logical cluster, as kcp workspaces shows it", ws)
+		return fmt.Errorf("workspace %q: specify the name of one logical cluster, as listed by kcp workspaces", ws)
 	}
 	return nil
 }
@@ -105,10 +105,11 @@ func (r *run) refuse(has objects) error {
 	}, telling...)
 	switch {
 	case len(not) > 0:
-		return fmt.Errorf("%w: condition %s isn't False on %s; the controller sets it, on AtprotoRepos and collections the server (run with --workspaces and --kcp-kubeconfig); --force releases it all the same",
+		return fmt.Errorf("%w: condition %s is not False on %s; the server sets it on AtprotoRepos and collections, and the "+
+			"controller on other objects (run them with --workspaces and --kcp-kubeconfig); use --force to release it anyway",
 			ErrNotGone, v1alpha1.ConditionWorkspaceBound, some(not))
 	case !said && has.count(infras, ephemerals) == 0 && !r.begun(has):
-		return fmt.Errorf("%w: it has nothing that would say so; --force releases it all the same", ErrNotGone)
+		return fmt.Errorf("%w: it has no objects that report its binding; use --force to release it anyway", ErrNotGone)
 	}
 	return nil
 }
@@ -123,14 +124,14 @@ func (r *run) plan(has objects) {
 	has.each(func(resource string, o *item) {
 		switch {
 		case resource == repos:
-			r.say(title(resource, o), "would go last, once nothing is bound to it")
+			r.say(title(resource, o), "would be deleted last, once nothing is bound to it")
 		case resource == collections || resource == ephemeralCs:
-			r.say(title(resource, o), "would be deleted, its objects stay at first")
+			r.say(title(resource, o), "would be deleted before its objects")
 		case resource == contracts && v1alpha1.ControllerOf(o) != nil:
 		case resource == contracts:
 			r.say(title(resource, o), "would be released and deleted")
 		case uri(o) != "":
-			r.say(title(resource, o), "would release its contracts and be deleted; its record "+uri(o)+" stays")
+			r.say(title(resource, o), "would release its contracts and be deleted; its record "+uri(o)+" is kept")
 		default:
 			r.say(title(resource, o), "would release its contracts and be deleted")
 		}

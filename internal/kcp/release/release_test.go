@@ -73,7 +73,7 @@ func TestRelease(t *testing.T) {
 	s.listed()
 	before := s.versions("goes")
 	out, err := s.run(release.Options{DryRun: true})
-	if err != nil || !strings.Contains(out, "infra/web: would release its contracts and be deleted; its record at://"+s.bob.DID) || !strings.Contains(out, "atprotorepo/bob: would go last") {
+	if err != nil || !strings.Contains(out, "infra/web: would release its contracts and be deleted; its record at://"+s.bob.DID) || !strings.Contains(out, "atprotorepo/bob: would be deleted last") {
 		t.Errorf("dry run: %v\n%s", err, out)
 	}
 	if after := s.versions("goes"); !maps.Equal(before, after) {
@@ -85,7 +85,7 @@ func TestRelease(t *testing.T) {
 		cc, err := s.in("goes").ComputeContracts().Get(ctx, "infra-web-front", metav1.GetOptions{})
 		return err == nil && cc.Spec.Release, err
 	})
-	if err == nil || !strings.Contains(err.Error(), "interrupted; left: ") || !strings.Contains(err.Error(), "call it again") || !strings.Contains(err.Error(), "infra-web-front (Held)") {
+	if err == nil || !strings.Contains(err.Error(), "interrupted; remaining: ") || !strings.Contains(err.Error(), "rerun the command") || !strings.Contains(err.Error(), "infra-web-front (Held)") {
 		t.Errorf("what is held is not released: %v\n%s", err, out)
 	}
 	all := out
@@ -96,8 +96,8 @@ func TestRelease(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	for _, want := range []string{
-		"infracollection/alices: deleted; its objects stay at first", "infra/web: deleted", "infra/alices: deleted",
-		"computecontract/alone: deleted", "waits for ", "infra-web-front (Held)",
+		"infracollection/alices: deleted; its objects are kept for now", "infra/web: marked for deletion", "infra/alices: marked for deletion",
+		"computecontract/alone: marked for deletion", "waiting for ", "infra-web-front (Held)",
 	} {
 		if !strings.Contains(all+out, want) {
 			t.Errorf("it didn't say %q:\n%s", want, all+out)

@@ -52,7 +52,7 @@ func (r *run) loop(ctx context.Context) error {
 			err = r.step(limit, has)
 			r.wait(has)
 		} else if limit.Err() == nil {
-			r.say("workspace "+r.Workspace, "will be looked at again: "+err.Error())
+			r.say("workspace "+r.Workspace, "will be checked again: "+err.Error())
 		}
 		if limit.Err() == nil {
 			last = err
@@ -72,12 +72,12 @@ func (r *run) stopped(ctx context.Context, left []string, last error) error {
 		why = "interrupted"
 	}
 	if len(left) > 0 {
-		why += "; left: " + some(left)
+		why += "; remaining: " + some(left)
 	}
 	if r.waiting != "" {
 		why += "; " + r.waiting
 	}
-	err := errors.New("workspace " + r.Workspace + ": " + why + "; call it again to go on")
+	err := errors.New("workspace " + r.Workspace + ": " + why + "; rerun the command to continue")
 	return errors.Join(err, last)
 }
 
@@ -93,7 +93,7 @@ func (r *run) cameBack(has objects) error {
 	if r.Force || len(back) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w any more: %s. Stopped; what was deleted goes on to go", ErrNotGone, some(back))
+	return fmt.Errorf("%w anymore: %s. The release has stopped; deletions that already started will complete", ErrNotGone, some(back))
 }
 
 // step does what is due. One that fails holds no other up, but for what comes after all.
@@ -128,7 +128,7 @@ func (r *run) all(ctx context.Context, has objects, f func(context.Context, stri
 			if err == nil || ctx.Err() != nil {
 				return nil
 			}
-			r.say(title(resource, o), "will be tried again: "+err.Error())
+			r.say(title(resource, o), "will be retried: "+err.Error())
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			errs = append(errs, fmt.Errorf("%s: %w", title(resource, o), err))
@@ -153,7 +153,7 @@ func (r *run) quiet(ctx context.Context, resource string, o *item) error {
 	if err := r.Server.patch(ctx, r.Workspace, resource, o, change); err != nil {
 		return again(err)
 	}
-	r.say(title(resource, o), "its records appear by themselves no more, and its PDS may be away")
+	r.say(title(resource, o), "no longer imports records automatically, and allows stale reads")
 	return nil
 }
 
@@ -166,7 +166,7 @@ func (r *run) orphan(ctx context.Context, resource string, o *item) error {
 	if err := r.Server.remove(ctx, r.Workspace, resource, o, metav1.DeletePropagationOrphan); err != nil {
 		return again(err)
 	}
-	r.say(title(resource, o), "deleted; its objects stay at first")
+	r.say(title(resource, o), "deleted; its objects are kept for now")
 	return nil
 }
 
@@ -187,9 +187,9 @@ func (r *run) deployment(ctx context.Context, resource string, o *item) error {
 	if err := r.Server.remove(ctx, r.Workspace, resource, o, metav1.DeletePropagationBackground); err != nil {
 		return again(err)
 	}
-	what := "deleted, and goes once its contracts are released"
+	what := "marked for deletion once its contracts are released"
 	if at := uri(o); at != "" {
-		what += "; its record " + at + " stays"
+		what += "; its record " + at + " is kept"
 	}
 	r.say(title(resource, o), what)
 	return nil
@@ -203,7 +203,7 @@ func (r *run) contract(ctx context.Context, resource string, o *item) error {
 	if err := r.Server.remove(ctx, r.Workspace, resource, o, metav1.DeletePropagationBackground); err != nil {
 		return again(err)
 	}
-	r.say(title(resource, o), "deleted, and goes once it is released")
+	r.say(title(resource, o), "marked for deletion once it is released")
 	return nil
 }
 
@@ -246,12 +246,12 @@ func (r *run) wait(has objects) {
 		case resource == contracts:
 			on = append(on, fmt.Sprintf("%s (%s)", title(resource, o), o.Status.Phase))
 		case o.DeletionTimestamp == nil && !r.Force && bound(o) == "":
-			on = append(on, title(resource, o)+" (the controller hasn't said that its workspace is gone)")
+			on = append(on, title(resource, o)+" (the controller has not marked its workspace as gone)")
 		}
 	}, infras, ephemerals, contracts)
 	text := ""
 	if len(on) > 0 {
-		text = "waits for " + some(on)
+		text = "waiting for " + some(on)
 	}
 	if text != r.waiting && text != "" {
 		fmt.Fprintln(r.Out, text)

@@ -93,7 +93,7 @@ func (s *Server) list(ctx context.Context, workspace, resource, version string) 
 		Items    []item          `json:"items"`
 	}
 	if err := json.Unmarshal(body, &all); err != nil || !strings.HasSuffix(all.Kind, "List") {
-		return nil, "", fmt.Errorf("listing %s of workspace %s: the answer is no list", resource, workspace)
+		return nil, "", fmt.Errorf("listing %s of workspace %s: the response is not a list", resource, workspace)
 	}
 	return all.Items, all.Metadata.ResourceVersion, nil
 }
@@ -120,7 +120,7 @@ func (s *Server) patch(ctx context.Context, workspace, resource string, o *item,
 	}
 	var now item
 	if err := json.Unmarshal(body, &now); err != nil {
-		return fmt.Errorf("patch: the answer is no object: %w", err)
+		return fmt.Errorf("patch: the response is not an object: %w", err)
 	}
 	*o = now
 	return nil
@@ -156,9 +156,12 @@ func answer(r rest.Result) ([]byte, error) {
 func hint(err error) error {
 	switch {
 	case apierrors.IsNotFound(err):
-		return fmt.Errorf("%w: the kubeconfig must lead to infra-apiserver itself, run with --workspaces, not to a cluster that aggregates it", err)
+		return fmt.Errorf("%w: the kubeconfig must point to infra-apiserver itself, run with --workspaces, not to a cluster "+
+			"that aggregates it", err)
 	case apierrors.IsForbidden(err):
-		return fmt.Errorf("%w; the kubeconfig must lead to infra-apiserver itself, and its user needs the verb access on the path of the workspace (nonResourceURLs /clusters/WORKSPACE, or /clusters/* for all), beside the right to the objects", err)
+		return fmt.Errorf("%w; the kubeconfig must point to infra-apiserver itself, and its user needs the verb access on the "+
+			"path of the workspace (nonResourceURLs /clusters/WORKSPACE, or /clusters/* for all), in addition to permissions "+
+			"on the objects", err)
 	}
 	return err
 }

@@ -63,7 +63,7 @@ func (t *Terminator) look(ctx context.Context) {
 		group.Go(func() error {
 			if r.once(ctx) {
 				if err := t.Export.Terminated(ctx, &all[i]); err != nil {
-					r.say("workspace "+ws, "will be tried again: "+err.Error())
+					r.say("workspace "+ws, "will be retried: "+err.Error())
 				}
 			}
 			return nil
@@ -81,7 +81,7 @@ func (t *Terminator) tell(ctx context.Context, err error) {
 		t.said = ""
 	case err.Error() != t.said:
 		t.said = err.Error()
-		klog.FromContext(ctx).Error(err, "Not told of all workspaces that are being deleted, will look again: those wait")
+		klog.FromContext(ctx).Error(err, "Failed to list all workspaces that are being deleted, will retry; their deletion is delayed")
 	}
 }
 
@@ -95,7 +95,7 @@ func (r *run) once(ctx context.Context) bool {
 	switch {
 	case ctx.Err() != nil:
 	case err != nil:
-		r.say("workspace "+r.Workspace, "will be looked at again: "+err.Error())
+		r.say("workspace "+r.Workspace, "will be checked again: "+err.Error())
 	case has.count(Resources...) == 0:
 		r.say("workspace "+r.Workspace, "is released")
 		return true

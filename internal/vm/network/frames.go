@@ -27,7 +27,7 @@ func (n *Network) receive(wire net.Conn) error {
 		}
 		length := binary.BigEndian.Uint32(size[:])
 		if length > maxFrame {
-			return fmt.Errorf("network of the machine: a frame of %d bytes", length)
+			return fmt.Errorf("virtual machine network: invalid frame length of %d bytes", length)
 		}
 		frame := make([]byte, length)
 		if _, err := io.ReadFull(in, frame); err != nil {

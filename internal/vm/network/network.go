@@ -1,6 +1,6 @@
-// Package network is the network of one virtual machine: a TCP/IP stack of this process, so
-// that it takes no rights on the host. The machine has one address, and behind its gateway
-// whatever the host reaches and Config.Reach allows.
+// Package network connects one virtual machine through a user-space TCP/IP stack, so it requires no
+// privileges on the host. The machine has one address. Through its gateway, it can connect to the
+// destinations that the host can reach and Config.Reach allows.
 package network
 
 import (
@@ -72,7 +72,7 @@ func New(c Config) (*Network, error) {
 	}
 	for _, err := range errs {
 		if err != nil {
-			return nil, fmt.Errorf("network of the machine: %s", err)
+			return nil, fmt.Errorf("virtual machine network: %s", err)
 		}
 	}
 	subnet, err := tcpip.NewSubnet(tcpip.AddrFrom4(guest.Network.Prefix.Masked().Addr().As4()), tcpip.MaskFromBytes(net.CIDRMask(guest.Network.Prefix.Bits(), 32)))
@@ -109,4 +109,4 @@ func (n *Network) Run(ctx context.Context, wire net.Conn) error {
 }
 
 // errEnded: the machine has let go of the wire.
-var errEnded = errors.New("the machine has ended")
+var errEnded = errors.New("the virtual machine has stopped")

@@ -1,4 +1,4 @@
-// Package deploy installs the server on a real control plane as artifacts/deploy
-// says, and looks at what its accounts and its users may do. It has a plane of its
-// own, since it takes the APIService away from the plane's replicas.
+// Package deploy installs artifacts/deploy on a real control plane and checks the permissions of its
+// service accounts and users. It has its own control plane because it takes over the APIService from
+// the harness's replicas.
 package deploy

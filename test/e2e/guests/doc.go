@@ -1,5 +1,5 @@
-// Package guests has a requester's and a provider's installation on one control plane, with
-// their accounts at two PDSes, and real guests between them: processes of this machine. Each
-// installation is a process of infra-controller with its own service account, rights and
-// Lease, set up by the commands of docs/deploy.md as they stand there.
+// Package guests tests a requester's and a provider's installation on one control plane, with accounts
+// on two PDSes and real guests that run as local processes. Each installation is an infra-controller
+// process with its own service account, permissions and Lease, set up with the exact commands in
+// docs/deploy.md.
 package guests

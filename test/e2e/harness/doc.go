@@ -1,12 +1,12 @@
-// Package harness runs a real control plane for tests: etcd, kube-apiserver and
-// kube-controller-manager (bin/, built from test/controlplane), the reference PDS
-// behind a proxy that can cut it, replicas of bin/infra-apiserver behind a Service,
-// registered by an APIService, and bin/infra-controller where it is asked for. Everything is on loopback, in processes of
-// its own, and ends with the test binary, however that ends.
+// Package harness runs a real control plane for tests. It starts etcd, kube-apiserver and
+// kube-controller-manager (built into bin/ from test/controlplane), the reference PDS behind a fault
+// proxy, replicas of bin/infra-apiserver behind a Service and an APIService, and optionally
+// bin/infra-controller. The processes listen on loopback and stop when the test binary exits for any
+// reason.
 //
-// # A case
+// # Writing a test
 //
-// A package of cases has one plane, which TestMain starts:
+// Each test package has one control plane, which TestMain starts:
 //
 //	//go:build e2e
 //
@@ -18,35 +18,33 @@
 //
 //	func TestPatch(t *testing.T) {
 //		t.Parallel()
-//		name := plane.Infra(t) // a new one, with a name of its own; it goes with the test
+//		name := plane.Infra(t) // uniquely named, and deleted when the test ends
 //		k := plane.Kubectl(t)  // the real kubectl, as an admin
 //		k.Run(t, "patch", "infra", name, "--type=merge", "-p", `{"spec":{"description":"new"}}`)
 //	}
 //
-// Cases share the plane. So a case
+// Because tests share the control plane, each test must:
 //
-//   - calls t.Parallel unless it stops or counts what others use. A case without it
-//     runs while no other does;
-//   - uses names of its own (Name) and looks at nothing else;
-//   - waits by watches or Eventually, never for a time.
+//   - call t.Parallel, unless it stops or counts shared resources and must run alone;
+//   - use unique names (Name) and inspect only its own objects;
+//   - wait with watches or Eventually, and never sleep.
 //
-// A case that needs other flags of kube-apiserver, or that breaks more than it
-// mends, belongs to a package of its own below test/e2e, with its own plane. A plane
-// takes some 10 s to start and half a gigabyte, so there should be few.
+// Put a test in its own package under test/e2e if it needs different kube-apiserver flags or cannot
+// restore what it breaks. Keep such packages few: a control plane takes about 10 s to start and uses
+// half a gigabyte of memory.
 //
-// # What there is
+// # Helpers
 //
-//   - Who asks: Config, Kubectl (admin), ConfigFor, KubectlAs (any user and groups, by
-//     client certificate), Anonymous; Clients are typed clients of any config.
-//   - Where: through the aggregator, or straight at a Replica (Replica.Direct).
-//   - The PDS: PDS (URL, accounts), Proxy (faults), Repo (a client past both), Account
-//     (a plain XRPC client past both), NewRepo (an AtprotoRepo of an account).
-//   - A second PDS, for who deals with others: Options.Peers, PeerPDS, PeerLane (the way to
-//     it, which can be cut), AtPeer.
-//   - Contracts: Options.Controllers, Fulfiller; NewController is another installation.
-//   - Waiting: Eventually asks again and again; Await watches one object.
-//   - Breaking things: Replica.Stop, Kill, Start; Controller.Kill, Start; Balancer;
-//     Lane; Plane.APIServer and the other processes.
-//   - Logs: Log of each process, and where it stood (Mark); service.log tells when and
+//   - Identities: Config and Kubectl (admin), ConfigFor and KubectlAs (any user and groups, by client
+//     certificate), and Anonymous. Clients are the typed clients for any config.
+//   - Routing: through the aggregator, or directly to a Replica (Replica.Direct).
+//   - The PDS: PDS (URL, accounts), Proxy (faults) and NewRepo (an account's AtprotoRepo). Repo and
+//     Account (plain XRPC) are clients that bypass the server and the proxy.
+//   - A second PDS: Options.Peers, PeerPDS, PeerLane (a connection that tests can cut) and AtPeer.
+//   - Contracts: Options.Controllers and Fulfiller. NewController adds an installation.
+//   - Waiting: Eventually polls, and Await watches one object.
+//   - Faults: Replica.Stop, Kill and Start; Controller.Kill and Start; Balancer; Lane;
+//     Plane.APIServer and the other processes.
+//   - Logs: Log returns a process's log and Mark its current position. service.log records when and
 //     why a replica was not ready.
 package harness

@@ -1,5 +1,4 @@
-// Package kcp sets up a provider workspace on a real kube-apiserver that has the kinds of
-// kcp, with schemas that let everything pass but what the tests need. What kcp's own
-// controllers would do, the tests do. It has a plane of its own, since it takes the
-// APIService away: CustomResourceDefinitions made of our schemas serve the group instead.
+// Package kcp tests the provider workspace setup on a real kube-apiserver that serves kcp's kinds with
+// minimal validation. The tests simulate kcp's controllers. The package has its own control plane
+// because it replaces the APIService with CustomResourceDefinitions built from this project's schemas.
 package kcp

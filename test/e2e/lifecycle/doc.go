@@ -1,4 +1,3 @@
-// Package lifecycle tests how the server starts, is refused, rotates its
-// certificates and ends, on a control plane of its own: the cases take away what
-// others need.
+// Package lifecycle tests server startup, startup failures, certificate rotation and shutdown. It has
+// its own control plane because the tests are disruptive.
 package lifecycle

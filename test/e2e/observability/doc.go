@@ -1,3 +1,3 @@
-// Package observability tests what kube-apiserver and the server tell of one request
-// together: its trace, and its audit events. Its plane logs and exports everything.
+// Package observability tests the traces and audit events that kube-apiserver and the server produce
+// for the same request. Its control plane audits and traces every request.
 package observability

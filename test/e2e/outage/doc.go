@@ -1,3 +1,3 @@
-// Package outage tests what a cluster keeps when our replicas, or the PDS, are away,
-// and that all comes back without a restart.
+// Package outage tests what keeps working while the replicas or the PDS are unavailable, and that
+// everything recovers without a restart.
 package outage

@@ -1,5 +1,5 @@
-// Package soak has the cases that need minutes or hours, on a control plane of their
-// own: `make soak` runs them. Each logs its figures as rows of a table.
+// Package soak contains tests that run for minutes or hours on their own control plane. Run them with
+// `make soak`. Each test logs its measurements as table rows.
 //
 // On 2 cores at full size, with both replicas on a real control plane:
 //

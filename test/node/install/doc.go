@@ -1,4 +1,3 @@
-// Package install does on a real node what docs/deploy.md says, and then what happens to every
-// installation: a rolling update, and the loss of a replica and of etcd's pod. test/node/run.sh
-// makes the node.
+// Package install follows docs/deploy.md on a real node, and then tests a rolling update and the loss
+// of a replica and of the etcd pod. test/node/run.sh creates the node.
 package install

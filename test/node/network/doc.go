@@ -1,2 +1,2 @@
-// Package network tests what guests reach, on the node that test/node/run.sh makes.
+// Package network tests the network isolation of guests on the node that test/node/run.sh creates.
 package network
