@@ -81,7 +81,7 @@ func TestRelease(t *testing.T) {
 	}
 
 	s.pds.Stop()
-	out, err = s.interrupted("infra/alices: deleted", func(ctx context.Context) (bool, error) {
+	out, err = s.interrupted("infra/alices: marked for deletion", func(ctx context.Context) (bool, error) {
 		cc, err := s.in("goes").ComputeContracts().Get(ctx, "infra-web-front", metav1.GetOptions{})
 		return err == nil && cc.Spec.Release, err
 	})
