@@ -26,7 +26,7 @@ func TestKCPInitCommandLine(t *testing.T) {
 		args []string
 		want string
 	}{
-		"no URL":         {[]string{"--kubeconfig", kubeconfig}, "--url is needed"},
+		"no URL":         {[]string{"--kubeconfig", kubeconfig}, "--url is required"},
 		"no kubeconfig":  {[]string{"--kubeconfig", filepath.Join(dir, "none"), url}, "kubeconfig: "},
 		"no context":     {[]string{"--kubeconfig", kubeconfig, "--context", "c", url}, `context "c" does not exist`},
 		"no authorities": {[]string{"--kubeconfig", kubeconfig, url, "--url-ca-file", filepath.Join(dir, "none")}, "--url-ca-file: "},

@@ -141,26 +141,26 @@ func TestRefusalsOfDev(t *testing.T) {
 	}
 	const url, did = "https://pds.example", "did:plc:ewvi7nxzyoun6zhxrhs64oiz"
 	for _, r := range []refusal{
-		{with("--secure-port=70000"), []string{"--secure-port 70000", "is not a port", "0 for any free one"}},
-		{with("--pds-port=-1"), []string{"--pds-port -1", "is not a port"}},
-		{with("--secure-port=7777", "--pds-port=7777"), []string{"--secure-port and --pds-port", "7777", "choose another"}},
-		{with("--secure-port=" + port), []string{"--secure-port " + port, "taken", "choose another"}},
-		{with("--pds-port=" + port), []string{"--pds-port " + port, "taken", "choose another"}},
+		{with("--secure-port=70000"), []string{"--secure-port 70000", "invalid port", "0 for any free port"}},
+		{with("--pds-port=-1"), []string{"--pds-port -1", "invalid port"}},
+		{with("--secure-port=7777", "--pds-port=7777"), []string{"--secure-port and --pds-port", "7777", "change one of them"}},
+		{with("--secure-port=" + port), []string{"--secure-port " + port, "in use", "choose another"}},
+		{with("--pds-port=" + port), []string{"--pds-port " + port, "in use", "choose another"}},
 		{with("--data-dir="), []string{"--data-dir", "must not be empty"}},
-		{with("--data-dir=" + some), []string{"--data-dir", some, "not a directory", "can write"}},
-		{with("--data-dir=/proc/infra"), []string{"--data-dir", "/proc/infra", "can write"}},
+		{with("--data-dir=" + some), []string{"--data-dir", some, "not a directory", "writable directory"}},
+		{with("--data-dir=/proc/infra"), []string{"--data-dir", "/proc/infra", "writable directory"}},
 		{with("--plc-url=https://plc.example"), []string{"--plc-url", "https://plc.example", "--pds"}},
 		{with("--pds=" + url), []string{"--identifier is missing", "--password-file is missing"}},
 		{with("--identifier=" + did), []string{"--pds is missing", "--password-file is missing"}},
-		{pds("pds.example", did, some), []string{"--pds", `"pds.example"`, "write it like https://"}},
+		{pds("pds.example", did, some), []string{"--pds", `"pds.example"`, "use the form https://"}},
 		{pds("https://u:hunter2@pds.example", did, some), []string{"--pds", "pds.example"}},
 		{pds(url+"/xrpc", did, some), []string{"--pds", "/xrpc", "base URL"}},
 		{pds(url, "@alice.example", some), []string{"--identifier", `"@alice.example"`, "without '@'"}},
-		{pds(url, did, none), []string{"--password-file", none, "no such file", "can be read"}},
+		{pds(url, did, none), []string{"--password-file", none, "no such file", "readable file"}},
 		{pds(url, did, files), []string{"--password-file", files, "is a directory"}},
 		{pds(url, did, empty), []string{"--password-file", empty, "is empty"}},
 		{pds(url, did, some, "--pds-port=2583"), []string{"--pds-port 2583", "--pds replaces"}}, // the default's value, but said
-		{pds(url, did, some, "--pds-port=2600"), []string{"--pds-port 2600", "--pds replaces", "leave one of them out"}},
+		{pds(url, did, some, "--pds-port=2600"), []string{"--pds-port 2600", "--pds replaces", "remove one of the flags"}},
 		{pds(url, did, some, "--plc-url=plc"), []string{"--plc-url", `"plc"`, "base URL"}},
 	} {
 		r.check(t)

@@ -99,7 +99,7 @@ func TestTheGroupAsAUserSeesIt(t *testing.T) {
 	offers := w.dev.Hosting.ComputeOffers()
 	offer := &v1alpha1.ComputeOffer{ObjectMeta: metav1.ObjectMeta{Name: "small"}}
 	_, err = offers.Create(t.Context(), offer, metav1.CreateOptions{})
-	if !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "spec.images: Required value: give one at least") {
+	if !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "spec.images: Required value: specify at least one image") {
 		t.Errorf("an empty offer: %v", err)
 	}
 	offer.Spec = v1alpha1.ComputeOfferSpec{

@@ -36,7 +36,7 @@ func TestF24RefusedDeletionsMarkNothing(t *testing.T) {
 	}
 	unmarked("protected")
 	w.annotate("web", "2") // it has 1
-	if err := w.api.Delete(t.Context(), "web", metav1.DeleteOptions{}); !apierrors.IsConflict(err) || !strings.Contains(err.Error(), `delete-generation is "2", and metadata.generation is 1`) {
+	if err := w.api.Delete(t.Context(), "web", metav1.DeleteOptions{}); !apierrors.IsConflict(err) || !strings.Contains(err.Error(), `delete-generation is "2", but metadata.generation is 1`) {
 		t.Errorf("another generation: %v", err)
 	}
 	unmarked("another generation")

@@ -90,7 +90,7 @@ func (r *oneRoom) compete(ctx context.Context) error {
 		ended.Go(func() { refused[i] = r.create(ctx, &barrier{Interface: s, halt: halt}, fmt.Sprint(r.tenant, "-", i)) })
 	}
 	ended.Wait()
-	if text := fmt.Sprint(refused); (refused[0] == nil) == (refused[1] == nil) || !strings.Contains(text, "quota-guests-exceeded") || !strings.Contains(text, "2 of 2 used, 0 left, 1 more asked for") {
+	if text := fmt.Sprint(refused); (refused[0] == nil) == (refused[1] == nil) || !strings.Contains(text, "quota-guests-exceeded") || !strings.Contains(text, "2 of 2 used, 0 left, 1 more requested") {
 		return fmt.Errorf("want one refusal, got %s", text)
 	}
 	return nil

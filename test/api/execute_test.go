@@ -157,7 +157,7 @@ func TestFollowNeedsExecute(t *testing.T) {
 			}
 			return nil
 		})
-		refused("by the path of a workspace", owner, http.MethodPatch, "/clusters/default"+at, mergePatch, follow)
+		refused("through a workspace path", owner, http.MethodPatch, "/clusters/default"+at, mergePatch, follow)
 
 		expect("who may, dry run", true, owner, http.MethodPatch, at+"?dryRun=All", mergePatch, follow)
 		expect("afterwards", false, editor, http.MethodGet, at, json, "")

@@ -55,7 +55,7 @@ func TestCredentialsOfKCP(t *testing.T) {
 	if _, err := e.client.AtprotoRepos().Create(t.Context(), repo, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	e.authorized(t, metav1.ConditionFalse, "doesn't bind the export")
+	e.authorized(t, metav1.ConditionFalse, "does not bind the export")
 	kcp.Shard(1).Bind("tenant", true)
 	e.authorized(t, metav1.ConditionFalse, "no Secret infra/alice")
 	kcp.Fail(func(w http.ResponseWriter, r *http.Request) bool {

@@ -27,7 +27,7 @@ func TestManagersDontLockAnObject(t *testing.T) {
 	for n := 0; ; n++ {
 		a := apply(n)
 		if a.status == http.StatusRequestEntityTooLarge {
-			if n < 2 || contains(a.failure.Message, "etcd's limit") != nil {
+			if n < 2 || contains(a.failure.Message, "etcd's size limit") != nil {
 				t.Errorf("manager %d: %s", n, a.body)
 			}
 			break

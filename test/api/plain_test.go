@@ -225,7 +225,7 @@ func TestContractPhases(t *testing.T) {
 		{`{"phase":"Held","winner":"bob.example.com"}`, []string{"status.winner", "bob.example.com", "did:plc:"}},
 		{`{"phase":"Held","receipt":{"uri":"https://x"}}`, []string{"status.receipt.uri", "https://x", "at://"}},
 		{`{"phase":"Held","winner":"did:web:bob.example.com","receipt":{"uri":"at://did:web:bob.example.com/com.example.receipt/1"}}`, nil},
-		{`{"requestedAt":"2026-01-01T00:00:00Z"}`, []string{"status.requestedAt", "2026-01-01", "leave it out"}},
+		{`{"requestedAt":"2026-01-01T00:00:00Z"}`, []string{"status.requestedAt", "2026-01-01", "omit it"}},
 		{`{"phase":"Released","message":"over"}`, nil},
 		{`{"phase":"Failed"}`, []string{"status.phase", `"Failed"`, "Released", "create another"}},
 		{`{"winner":null}`, []string{"status.winner", "did:web:bob.example.com", "create another"}},

@@ -103,12 +103,12 @@ func TestTenantQuota(t *testing.T) {
 	red.fine(err)
 	red.used(2, "1")
 
-	red.refused(red.create("large", 4), "quota-guests-exceeded", "guests of tenant "+tenant+": 2 of 5 used, 3 left, 4 more asked for: ask for less")
+	red.refused(red.create("large", 4), "quota-guests-exceeded", "guests of tenant "+tenant+": 2 of 5 used, 3 left, 4 more requested: request less")
 	red.refused(red.create("rehearsed", 3, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}}), "quota-cpu-exceeded", "1 of 2 used, 1 left, 1500m more")
 	red.fine(red.create("second", 1))
 	red.used(3, "1500m")
 	red.refused(red.patch("second", `"replicas":3`), "quota-cpu-exceeded", "500m left, 1 more")
-	red.refused(red.patch("second", `"cpu":null`), "quota-cpu-unstated", `workload "main" doesn't say how much`)
+	red.refused(red.patch("second", `"cpu":null`), "quota-cpu-unstated", `workload "main" does not specify an amount`)
 	red.fine(red.patch("second", `"replicas":2`))
 	red.used(4, "2")
 

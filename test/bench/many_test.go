@@ -68,7 +68,7 @@ func (e *env) compared(b *testing.B) time.Duration {
 	if err != nil {
 		b.Fatal(err)
 	}
-	_, rest, found := strings.Cut(string(log), `"The repository was compared"`)
+	_, rest, found := strings.Cut(string(log), `"Finished a full resync of the repository"`)
 	line, _, _ := strings.Cut(rest, "\n")
 	_, took, _ := strings.Cut(line, `took="`)
 	took, _, _ = strings.Cut(took, `"`)

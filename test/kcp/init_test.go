@@ -21,7 +21,7 @@ func TestLookAtDoor(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const notTried = "whether shards are let in at "
+	const notTried = "did not check whether "
 	for name, c := range map[string]struct {
 		prefix  string
 		cert    *tls.Certificate
@@ -29,13 +29,13 @@ func TestLookAtDoor(t *testing.T) {
 		unknown []string
 	}{
 		"nobody":                          {prefix, nil, "", []string{notTried}},
-		"nobody, another prefix":          {"/services/other", nil, "", []string{"whether this server's door is at ", notTried}},
+		"nobody, another prefix":          {"/services/other", nil, "", []string{"cannot determine whether this server's shard endpoint is at ", notTried}},
 		"a shard":                         {prefix, e.ca.client(t, "system:kcp:shard:root"), "", nil},
 		"a shard, by the plain path":      {"", e.ca.client(t, "system:kcp:shard:root"), "", nil},
-		"a shard, another prefix":         {"/services/other", e.ca.client(t, "system:kcp:shard:root"), "its door isn't at " + e.dev.Server + "/services/other", nil},
-		"a shard, a name of kcp's":        {prefix, e.ca.client(t, "system:kcp:other"), "doesn't let the name", nil},
-		"a shard, of another authority":   {prefix, newAuthority(t, "kcp-client-ca").client(t, "system:kcp:shard:root"), "for one of a shard", nil},
-		"somebody else of that authority": {prefix, e.ca.client(t, "kcp-admin"), "for one of a shard", nil},
+		"a shard, another prefix":         {"/services/other", e.ca.client(t, "system:kcp:shard:root"), "its shard endpoint is not at " + e.dev.Server + "/services/other", nil},
+		"a shard, a name of kcp's":        {prefix, e.ca.client(t, "system:kcp:other"), "does not allow the shard name", nil},
+		"a shard, of another authority":   {prefix, newAuthority(t, "kcp-client-ca").client(t, "system:kcp:shard:root"), "as a shard certificate", nil},
+		"somebody else of that authority": {prefix, e.ca.client(t, "kcp-admin"), "as a shard certificate", nil},
 	} {
 		r, err := provider.LookAtDoor(t.Context(), provider.Options{
 			Config: &rest.Config{}, URLs: []string{e.dev.Server + c.prefix}, Authorities: authorities, ShardCertificate: c.cert,

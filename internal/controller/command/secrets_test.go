@@ -29,7 +29,7 @@ func TestSecretsOfWorkspaces(t *testing.T) {
 	}
 	t.Cleanup(client.CloseIdle)
 	secrets := NewOptions().secrets(&controller.Config{KCP: client}, fake.NewClientset())
-	for name, says := range map[string]string{"tls": "", "hidden": "labels", "none": "no Secret default/none", "account": "password of an account"} {
+	for name, says := range map[string]string{"tls": "", "hidden": "labels", "none": "no Secret default/none", "account": "account password"} {
 		data, err := secrets.Secret(t.Context(), "shop", v1alpha1.SecretReference{Name: name})
 		switch {
 		case says == "":

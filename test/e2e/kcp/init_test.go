@@ -25,22 +25,22 @@ func TestInit(t *testing.T) {
 		"apiexports.apis.kcp.io/v1alpha2=APIExport", "workspacetypes.tenancy.kcp.io/v1alpha1=WorkspaceType",
 	}
 
-	p.refused("it is no workspace of kcp v0.32.0", "URL ends with /clusters/").with(url)
+	p.refused("it is not a workspace of kcp v0.32.0", "URL ends with /clusters/").with(url)
 	define(t, p.k, apis...)
-	p.refused("there is no cachedresources of cache.kcp.io/v1alpha1", "--feature-gates=CacheAPIs=true on every shard").with(url)
+	p.refused("cachedresources of cache.kcp.io/v1alpha1 is not served", "--feature-gates=CacheAPIs=true on every shard").with(url)
 	define(t, p.k, "cachedresources.cache.kcp.io/v1alpha1=CachedResource")
-	if out := p.ok("--dry-run", "--url="+url); !strings.Contains(out, "? whether "+url+" begins with the shards' URLs of virtual workspaces isn't known") ||
+	if out := p.ok("--dry-run", "--url="+url); !strings.Contains(out, "? cannot determine whether "+url+" begins with the shards' virtual workspace URLs") ||
 		strings.Count(out, " created (dry run)\n") != p.objects() {
 		t.Errorf("a dry run without shards said\n%s", out)
 	}
 
 	define(t, p.k, "shards.core.kcp.io/v1alpha1=Shard")
 	p.shard("root", "https://other.example.com")
-	p.refused("the shard root takes its virtual workspaces from https://other.example.com, which no --url begins with",
+	p.refused("the shard root uses the virtual workspace URL https://other.example.com, which no --url begins with",
 		"--url=https://other.example.com/services/infra", "--shard-virtual-workspace-url").with(url)
 	open := p.open()
 	p.shard("root", open)
-	p.refused("answers whoever asks: 200 OK without a certificate of a shard", "--kcp-shard-client-ca-file").with(open)
+	p.refused("accepts unauthenticated requests: it returned 200 OK without a shard certificate", "--kcp-shard-client-ca-file").with(open)
 	p.shard("root", p.door)
 	if out := p.k.Fails(t, "", "get", "crd", "infraendpointslices.kcp.socialweb.computer"); !strings.Contains(out, "NotFound") {
 		t.Errorf("something was written: %s", out)
@@ -48,8 +48,8 @@ func TestInit(t *testing.T) {
 
 	out := p.fails("--url="+url, "--timeout=1s")
 	for _, want := range []string{
-		"- the CachedResource infraendpointslices isn't looked at by anybody", "  start every shard with --feature-gates=CacheAPIs=true\n",
-		"- the APIExport computecontracts isn't looked at by anybody", "everything is applied, and tenants can't use it yet",
+		"- the CachedResource infraendpointslices is not being reconciled", "  start every shard with --feature-gates=CacheAPIs=true\n",
+		"- the APIExport computecontracts is not being reconciled", "all manifests were applied, but tenants cannot use the export yet",
 	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("%q is missing:\n%s", want, out)
@@ -61,7 +61,7 @@ func TestInit(t *testing.T) {
 	p.status("cachedresource/infraendpointslices", `{"conditions": [{"type": "ResourceValid", "status": "True"}, {"type": "IdentityValid", "status": "True"},
 		{"type": "ReplicationStarted", "status": "False", "reason": "Later", "message": "the cache server is away"}]}`)
 	p.status("apiexport/computecontracts", `{"identityHash": "abc", "conditions": [{"type": "IdentityValid", "status": "True"}]}`)
-	if out := p.fails("--url="+url, "--timeout=1s"); !strings.Contains(out, "isn't replicated: ReplicationStarted=False Later the cache server is away") {
+	if out := p.fails("--url="+url, "--timeout=1s"); !strings.Contains(out, "is not replicated: ReplicationStarted=False Later the cache server is away") {
 		t.Error(out)
 	}
 	p.status("cachedresource/infraendpointslices", `{"phase": "Ready", "conditions": [{"type": "ReplicationStarted", "status": "True"},
@@ -80,7 +80,7 @@ func (p *provider) again(url string) {
 	p.k.RunIn(p.T, others, "apply", "--server-side", "--field-manager=other", "-f", "-")
 	all := p.ok("--url=" + url)
 	if n := strings.Count(all, " unchanged\n"); n != p.objects() || strings.Count(all, "\n") != n+3 || !strings.HasSuffix(all, "workspaces can bind computecontracts\n") ||
-		!strings.Contains(all, "? whether shards are let in at "+url+" wasn't tried") || !strings.Contains(all, "--dry-run --shard-client-cert-file=FILE --shard-client-key-file=FILE") {
+		!strings.Contains(all, "? did not check whether "+url+" accepts shards") || !strings.Contains(all, "--dry-run --shard-client-cert-file=FILE --shard-client-key-file=FILE") {
 		p.Errorf("a second run said\n%s", all)
 	}
 	if out := p.ok("--url="+url, "--dry-run"); strings.Count(out, " unchanged (dry run)\n") != p.objects() {
@@ -89,7 +89,7 @@ func (p *provider) again(url string) {
 	p.shard("eu", "https://127.0.0.2:1")
 	out := p.ok("--url="+url, "--url=https://127.0.0.2:1/services/infra")
 	if !strings.Contains(out, "infraendpointslice.kcp.socialweb.computer/infra configured\n") || strings.Count(out, " unchanged\n") != p.objects()-1 ||
-		!strings.Contains(out, "? https://127.0.0.2:1/services/infra isn't to be reached from here") {
+		!strings.Contains(out, "? https://127.0.0.2:1/services/infra is unreachable from here") {
 		p.Errorf("with another URL it said\n%s", out)
 	}
 	p.k.Run(p.T, "delete", "shards.core.kcp.io", "eu")
@@ -102,7 +102,7 @@ func (p *provider) again(url string) {
 	}
 	p.k.RunIn(p.T, strings.ReplaceAll(others, `"configmaps", "verbs": ["get"]`, `"secrets", "verbs": ["get", "list"]`),
 		"apply", "--server-side", "--field-manager=other", "--force-conflicts", "-f", "-")
-	p.refused("apiexport.apis.kcp.io/computecontracts has fields that somebody else manages", `conflict with "other"`, "--force-conflicts").with(url)
+	p.refused("apiexport.apis.kcp.io/computecontracts has fields that another field manager owns", `conflict with "other"`, "--force-conflicts").with(url)
 	if out := p.ok("--url="+url, "--force-conflicts"); !strings.Contains(out, "apiexport.apis.kcp.io/computecontracts configured\n") {
 		p.Error(out)
 	}
@@ -146,7 +146,7 @@ func (p *provider) exports(url string) {
 		"in-kcp":         {"infras", "socialweb.computer", `{"crd": {}}`, "exports infras, whose objects are in kcp (storage.crd)"},
 		"other-slice":    {"infras", "socialweb.computer", fmt.Sprintf(virtual, "other", "infra-apiserver"), "exports infras, which another server serves"},
 		"other-identity": {"infras", "socialweb.computer", fmt.Sprintf(virtual, "infra", "x"), `exports infras, with the identityHash "x", not "infra-apiserver"`},
-		"not-ours":       {"widgets", "example.com", `{"crd": {}}`, "exports widgets.example.com, and isn't of this program"},
+		"not-ours":       {"widgets", "example.com", `{"crd": {}}`, "exports widgets.example.com, and is not managed by this program"},
 	} {
 		p.k.RunIn(p.T, fmt.Sprintf(export, name, c.resource, c.group, c.storage), "create", "-f", "-")
 		before := p.k.Run(p.T, "get", "apiexports", name, "-o", "jsonpath={.metadata.resourceVersion}")
@@ -168,15 +168,15 @@ func (p *provider) tried(url string) {
 		p.Fatal(err)
 	}
 	shard := p.shows(shardAuthority, "system:kcp:shard:root")
-	p.refused(`doesn't take the certificate of "system:kcp:shard:root" for one of a shard`, `the authority "nobody"`).with(url, p.shows(stranger, "system:kcp:shard:root")...)
-	p.refused(`doesn't take the certificate of "admin" for one of a shard`, "--kcp-shard-allowed-names").with(url, p.shows(shardAuthority, "admin")...)
+	p.refused(`does not accept the certificate of "system:kcp:shard:root" as a shard certificate`, `the CA "nobody"`).with(url, p.shows(stranger, "system:kcp:shard:root")...)
+	p.refused(`does not accept the certificate of "admin" as a shard certificate`, "--kcp-shard-allowed-names").with(url, p.shows(shardAuthority, "admin")...)
 	if out := p.ok(append(shard, "--url="+url)...); strings.Contains(out, "\n? ") {
 		p.Errorf("with a shard's certificate it said\n%s", out)
 	}
 	// Another prefix shows without a certificate, and with one.
 	other := p.door + "/services/other"
-	p.refused(other+" leads to a Kubernetes API server that has no door for shards there", `--kcp-path-prefix="/services/other"`).with(other)
-	p.refused(`this server knows the shard "system:kcp:shard:root", and its door isn't at `+other, `--kcp-path-prefix="/services/other"`).with(other, shard...)
+	p.refused(other+" points to a Kubernetes API server that has no shard endpoint there", `--kcp-path-prefix="/services/other"`).with(other)
+	p.refused(`this server recognizes the shard "system:kcp:shard:root", but its shard endpoint is not at `+other, `--kcp-path-prefix="/services/other"`).with(other, shard...)
 }
 
 // shows are the flags of a certificate that a shard has.

@@ -72,7 +72,7 @@ func TestHiddenCRDs(t *testing.T) {
 		}
 	}
 
-	_, fix, _ := strings.Cut(said, "mend it: ")
+	_, fix, _ := strings.Cut(said, "to fix: ")
 	fix, _, _ = strings.Cut(fix, "; then")
 	plane.Shell(t, fix)
 	harness.Eventually(t, g.Ready)

@@ -93,7 +93,7 @@ func remedies(said string) []string {
 	said = strings.ReplaceAll(said, "; Role", ";\nRole")
 	said = strings.ReplaceAll(said, "; ClusterRole", ";\nClusterRole")
 	var out []string
-	for _, m := range regexp.MustCompile(`mend it: (kubectl .*)`).FindAllStringSubmatch(said, -1) {
+	for _, m := range regexp.MustCompile(`to fix: (kubectl .*)`).FindAllStringSubmatch(said, -1) {
 		out = append(out, strings.TrimSuffix(m[1], ";"))
 	}
 	return out

@@ -27,7 +27,7 @@ func TestStartOrder(t *testing.T) {
 			t.Errorf("livez %s: %d %s %v", when, status, body, err)
 		}
 	}
-	waitsFor(t, g, "etcd", "etcd doesn't answer", "[-]kube-apiserver failed: kube-apiserver can't be asked yet")
+	waitsFor(t, g, "etcd", "etcd is not responding", "[-]kube-apiserver failed: kube-apiserver is not available yet")
 	alive("without both")
 	if said := waitsFor(t, g, "etcd"); strings.Contains(said, "127.") {
 		t.Errorf("readyz tells addresses: %s", said)
@@ -71,7 +71,7 @@ func TestEndWhileWaiting(t *testing.T) {
 	if err := g.Process.Err(); err != nil {
 		t.Errorf("ended with %v", err)
 	}
-	if log := plane.Log(t, g.Name); !strings.Contains(log, `"Told to end before the start"`) {
+	if log := plane.Log(t, g.Name); !strings.Contains(log, `"Shutdown requested during startup"`) {
 		t.Errorf("the log doesn't say why it ended:\n%s", log)
 	}
 }
