@@ -122,7 +122,7 @@ func TestCommitsOfALifecycle(t *testing.T) {
 		}, "staged staged", 2},
 		{"requested", func() {
 			l.patch("web", `{"spec":{"contracts":[{"name":"front","state":"Requested"}]}}`)
-		}, "deploying requesting", 2},
+		}, "deploying requesting", 3}, // The account's first request also writes the executor claim.
 		{"held", func() {
 			eventually(t, "the ComputeContract", func(context.Context) (bool, error) { return len(l.contracts()) == 1, nil })
 			l.fulfil(name, `{"phase":"Requesting"}`)

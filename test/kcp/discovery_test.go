@@ -26,7 +26,7 @@ func TestDiscovery(t *testing.T) {
 				t.Errorf("%s: %s is namespaced", cluster, r.Name)
 			}
 		}
-		if a.status != http.StatusOK || l.Kind != "APIResourceList" || l.GroupVersion != "socialweb.computer/v1alpha1" || len(verbs) != 15 {
+		if a.status != http.StatusOK || l.Kind != "APIResourceList" || l.GroupVersion != "socialweb.computer/v1alpha1" || len(verbs) != 21 {
 			t.Errorf("%s: %d %s", cluster, a.status, a.body)
 		}
 		for _, name := range []string{"infras", "ephemeralinfras", "infracollections", "ephemeralinfracollections", "computecontracts", "atprotorepos"} {

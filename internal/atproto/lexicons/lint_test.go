@@ -116,7 +116,7 @@ func TestEveryReferenceResolves(t *testing.T) {
 			descend(sf.ID, def.Inner)
 		}
 	}
-	if refs != 21 {
-		t.Errorf("%d references were followed, want 21", refs)
+	if refs != 22 {
+		t.Errorf("%d references were followed, want 22", refs)
 	}
 }
