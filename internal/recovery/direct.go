@@ -2,15 +2,16 @@ package recovery
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// maxPages limits a listing to 200,000 records. The reference PDS's daily write limit allows
-// fewer awards than that in the 30 days for which they are kept.
-const maxPages = 2000
+// Limits of a listing, because a tenant chooses the PDS. The reference PDS's daily write limit
+// allows fewer awards than this in the 30 days for which they are kept.
+const maxPages, maxListBytes = 2000, 128 << 20
 
 // AccountOf returns an Account that calls the PDS directly. Only the API server can do that.
 func AccountOf(repo atproto.Repo, holder string) Account {
@@ -46,11 +47,18 @@ func conflictOr(err error, key atproto.Key) error {
 }
 
 func (d direct) List(ctx context.Context, collection string) (map[string]*atproto.Record, error) {
-	records, cursor := map[string]*atproto.Record{}, ""
+	records, cursor, size := map[string]*atproto.Record{}, "", 0
 	for range maxPages {
 		page, next, err := d.repo.ListRecords(ctx, collection, cursor, 100)
 		if err != nil {
 			return nil, err
+		}
+		encoded, err := json.Marshal(page)
+		if err != nil {
+			return nil, err
+		}
+		if size += len(encoded); size > maxListBytes {
+			break
 		}
 		for i := range page {
 			records[page[i].RKey] = &page[i].Record
@@ -59,5 +67,5 @@ func (d direct) List(ctx context.Context, collection string) (map[string]*atprot
 			return records, nil
 		}
 	}
-	return nil, fmt.Errorf("%w: %s has more than %d pages", atproto.ErrBadData, collection, maxPages)
+	return nil, fmt.Errorf("%w: %s has more than %d pages or %d bytes", atproto.ErrBadData, collection, maxPages, maxListBytes)
 }

@@ -172,6 +172,6 @@ func told(name string, err error) error {
 	case errors.Is(err, ErrFenced):
 		return apierrors.NewResourceExpired(fmt.Sprintf("%s %q: %v: acquire a new lease", resource, name, err))
 	}
-	// The store can't say. A lease that was given all the same runs out.
-	return apierrors.NewServerTimeout(resource, "create", 1)
+	// The outcome is unknown. If the lease was granted anyway, it expires.
+	return apierrors.NewTimeoutError(fmt.Sprintf("lease of %s %q: %v", resource, name, err), 1)
 }

@@ -117,7 +117,7 @@ func (r *REST) lock(ctx context.Context) (unlock func(), err error) {
 	ws, _ := workspaces.From(ctx)
 	unlock, err = r.locker.Lock(ctx, "atprotorepos/"+ws)
 	if err != nil {
-		return nil, apierrors.NewServerTimeout(socialweb.Resource("atprotorepos"), "write", 1)
+		return nil, apierrors.NewTimeoutError(err.Error(), 1)
 	}
 	return unlock, nil
 }
