@@ -21,10 +21,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
+type adoptOptions struct {
+	award   string
+	force   bool
+	timeout time.Duration
+}
+
 // newAdopt returns `kubectl infra adopt`.
 func newAdopt(f *factory, s Streams) *cobra.Command {
-	var award string
-	var timeout time.Duration
+	var o adoptOptions
 	cmd := &cobra.Command{
 		Use:   "adopt (NAME | TYPE/NAME) CONTRACT",
 		Short: "Bind an orphaned guest to a contract",
@@ -37,20 +42,21 @@ func newAdopt(f *factory, s Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := f.adopt(cmd.Context(), c, t, args[1], award, timeout); err != nil {
+			if err := f.adopt(cmd.Context(), c, t, args[1], o); err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(s.Out, "%s contract/%s adopted\n", t, args[1])
+			_, err = fmt.Fprintf(s.Out, "%s contract/%s adopted and requested\n", t, args[1])
 			return err
 		},
 		ValidArgsFunction: f.completeContracts(infras, ephemeralInfras),
 	}
-	cmd.Flags().StringVar(&award, "award", "", "The orphan's award, as 'kubectl infra orphans' lists it. Defaults to the orphan that was requested for this contract.")
-	cmd.Flags().DurationVar(&timeout, "timeout", time.Minute, "How long to wait until you can log in to the guest. Zero means not to wait.")
+	cmd.Flags().StringVar(&o.award, "award", "", "The orphan's award, as 'kubectl infra orphans' lists it. Defaults to the orphan that was requested for this contract.")
+	cmd.Flags().BoolVar(&o.force, "force", false, "Adopt an orphan that was requested for a different contract. This cannot be undone.")
+	cmd.Flags().DurationVar(&o.timeout, "timeout", time.Minute, "How long to wait until you can log in to the guest. Zero means not to wait.")
 	return cmd
 }
 
-func (f *factory) adopt(ctx context.Context, c *client, t target, contract, award string, timeout time.Duration) error {
+func (f *factory) adopt(ctx context.Context, c *client, t target, contract string, o adoptOptions) error {
 	d, err := c.deployment(ctx, t)
 	if err != nil {
 		return err
@@ -63,6 +69,7 @@ func (f *factory) adopt(ctx context.Context, c *client, t target, contract, awar
 	if err != nil {
 		return err
 	}
+	award := o.award
 	if award == "" {
 		if award, err = awardOf(d, contract, guests); err != nil {
 			return err
@@ -71,6 +78,9 @@ func (f *factory) adopt(ctx context.Context, c *client, t target, contract, awar
 	orphan, err := findAward(guests, award)
 	if err != nil {
 		return err
+	}
+	if s := orphan.Subject; !o.force && s != nil && s.Record != "" && (d.status.Record == nil || !orphan.For(d.status.Record.URI, contract)) {
+		return fmt.Errorf("award %q was requested for contract %q of %s: adopt it there, or use --force", award, s.Contract, s.Record)
 	}
 	if err := c.recovery().Adopt(ctx, orphan.repo, recovery.AdoptRequest{Award: award, Kind: t.kind.name, Name: t.name, Contract: contract}); err != nil {
 		return err
@@ -81,10 +91,10 @@ func (f *factory) adopt(ctx context.Context, c *client, t target, contract, awar
 			return fmt.Errorf("the guest was adopted, but you must still run `kubectl infra request`: %w", err)
 		}
 	}
-	if timeout == 0 {
+	if o.timeout == 0 {
 		return nil
 	}
-	return awaitAdopted(ctx, c, t, contract, award, timeout)
+	return awaitAdopted(ctx, c, t, contract, award, o.timeout)
 }
 
 // awardOf finds the one orphan that was requested for a contract. An award of an older version
@@ -131,7 +141,7 @@ func awaitAdopted(ctx context.Context, c *client, t target, contract, award stri
 		return d.phaseOf(contract) == v1alpha1.ContractPhaseDeployed, nil
 	})
 	if err != nil {
-		return fmt.Errorf("the guest was adopted but is not ready (see `kubectl infra tree`): %w", err)
+		return fmt.Errorf("the guest was adopted but is not ready (see `kubectl infra tree`, and check that a requester is running): %w", err)
 	}
 	return nil
 }

@@ -56,6 +56,14 @@ func (t target) String() string { return t.kind.singular + "." + socialweb.Group
 // plain is how an error calls an object.
 func (t target) plain() string { return t.kind.singular + " " + t.name }
 
+// arg returns the object as an argument of the plugin's commands.
+func (t target) arg() string {
+	if t.kind == infras {
+		return t.name
+	}
+	return t.kind.short + "/" + t.name
+}
+
 // plural is how kubectl wait calls an object.
 func (t target) plural() string { return t.kind.resource + "/" + t.name }
 

@@ -1,6 +1,7 @@
 package kubectlinfra
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/rand"
@@ -55,7 +56,7 @@ func (c *client) login(ctx context.Context, d *deployment, contract string) (*lo
 	}
 	s := &answer.Status
 	if s.Endpoint == nil {
-		return nil, fmt.Errorf("contract %s of %s has no guest yet: kubectl infra wait %s --for=contract/%s=Deployed", contract, d.plain(), d.name, contract)
+		return nil, fmt.Errorf("contract %s of %s has no guest yet: kubectl infra wait %s --for=contract/%s=Deployed", contract, d.plain(), d.arg(), contract)
 	}
 	dir, err := os.MkdirTemp("", "kubectl-infra-")
 	if err != nil {
@@ -114,13 +115,16 @@ func (d *deployment) over(contract string) error {
 	if phase != v1alpha1.ContractPhaseFailed && phase != v1alpha1.ContractPhaseReleased {
 		return nil
 	}
+	if err := d.managedElsewhere(); err != nil {
+		return err
+	}
 	why := ""
 	for i := range d.status.Contracts {
 		if c := &d.status.Contracts[i]; c.Name == contract && c.Message != "" {
 			why = ": " + printable.Line(c.Message)
 		}
 	}
-	return fmt.Errorf("contract %s of %s is %s%s; to request it again: kubectl infra stage %s %s, then request it", contract, d.plain(), phase, why, d.name, contract)
+	return fmt.Errorf("contract %s of %s is %s%s; to request it again: kubectl infra stage %s %s, then request it", contract, d.plain(), phase, why, d.arg(), contract)
 }
 
 // computeContract is the one that stands for a contract.
@@ -132,8 +136,20 @@ func (d *deployment) computeContract(contract string) (string, error) {
 	}
 	for _, name := range d.declared() {
 		if name == contract {
-			return "", fmt.Errorf("contract %s of %s is not requested: kubectl infra request %s %s", contract, d.plain(), d.name, contract)
+			return "", cmp.Or(d.managedElsewhere(), d.over(contract),
+				fmt.Errorf("contract %s of %s is not requested: kubectl infra request %s %s", contract, d.plain(), d.arg(), contract))
 		}
 	}
 	return "", noSuchContract(d, fmt.Sprintf("%q", contract))
+}
+
+// managedElsewhere returns an error if the deployment may have guests that this installation does
+// not manage. Advice to stage or request a contract would then be wrong.
+func (d *deployment) managedElsewhere() error {
+	for _, c := range d.status.Conditions {
+		if c.Reason == v1alpha1.ReasonUnknownGuest || c.Reason == v1alpha1.ReasonOtherExecutor {
+			return fmt.Errorf("%s: %s", d.plain(), c.Message)
+		}
+	}
+	return nil
 }

@@ -1,6 +1,8 @@
 package mapping
 
 import (
+	"strings"
+
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -39,9 +41,12 @@ func (t *Translator) ShowHold(obj runtime.Object, st objectdb.Stamp) {
 	if st.Missing() {
 		state, accepting = "no longer contains the record", "delete the deployment and its guests"
 	}
+	collection := t.mapper.Collection()
+	name, _ := meta.NewAccessor().Name(obj) // Every stored object has metadata.
+	target := strings.ToLower(collection[strings.LastIndexByte(collection, '.')+1:]) + "/" + name
 	t.SetCondition(obj, metav1.Condition{
 		Type: conditionOnHold, Status: metav1.ConditionTrue, Reason: reasonRolledBack,
 		Message: "the repository was rolled back and " + state +
-			". Run `kubectl infra resume` with --republish to write this object to the repository, or with --accept to " + accepting,
+			". Run `kubectl infra resume " + target + "` with --republish to write this object to the repository, or with --accept to " + accepting,
 	})
 }

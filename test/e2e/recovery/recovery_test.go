@@ -63,6 +63,9 @@ func TestGuestSurvivesRestoresAndLoss(t *testing.T) {
 	k.offline(restoreStore)
 	k.await("infra/web", reasonOf(v1alpha1.ConditionOnHold), v1alpha1.ReasonUnknownGuest)
 	k.await("arepo/default", reasonOf(v1alpha1.ConditionOrphans), v1alpha1.ReasonUnknownGuest)
+	require.Contains(t, k.Run(t, "get", "infra", "web"), "Deployed,OnHold")
+	require.Contains(t, k.Run(t, "infra", "tree", "web"), "kubectl infra adopt")
+	require.Contains(t, k.Fails(t, "", "infra", "ssh", "web", "front", "--", "true"), "kubectl infra adopt")
 	require.Regexp(t, award+` +default +infra/web +front +did:\S+ +0 +\d`, k.follow("The store was restored"))
 	recovered()
 

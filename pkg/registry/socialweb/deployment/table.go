@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
@@ -29,6 +30,9 @@ func columns(p parts) registry.Columns {
 		Narrow: []registry.Column{
 			{Name: "Phase", Description: "Summary of the contracts' phases.", Cell: func(o runtime.Object) string {
 				_, status := p(o)
+				if meta.IsStatusConditionTrue(status.Conditions, v1alpha1.ConditionOnHold) {
+					return registry.OrNone(string(status.Phase)) + ",OnHold"
+				}
 				return registry.OrNone(string(status.Phase))
 			}},
 			{Name: "Contracts", Description: "Deployed contracts out of declared contracts.", Cell: func(o runtime.Object) string {
