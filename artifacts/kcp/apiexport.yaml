@@ -21,7 +21,7 @@ spec:
   resources:
   - group: socialweb.computer
     name: atprotorepos
-    schema: v1alpha1-9d32afa6.atprotorepos.socialweb.computer
+    schema: v1alpha1-3422c3a6.atprotorepos.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -31,7 +31,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: computecontracts
-    schema: v1alpha1-26438453.computecontracts.socialweb.computer
+    schema: v1alpha1-80d76fe1.computecontracts.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -41,7 +41,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: ephemeralinfracollections
-    schema: v1alpha1-430570a1.ephemeralinfracollections.socialweb.computer
+    schema: v1alpha1-b100f3d0.ephemeralinfracollections.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -51,7 +51,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: ephemeralinfras
-    schema: v1alpha1-ebafff63.ephemeralinfras.socialweb.computer
+    schema: v1alpha1-4d308fea.ephemeralinfras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -61,7 +61,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: infracollections
-    schema: v1alpha1-0f3890f9.infracollections.socialweb.computer
+    schema: v1alpha1-aa436d13.infracollections.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver
@@ -71,7 +71,7 @@ spec:
           name: infra
   - group: socialweb.computer
     name: infras
-    schema: v1alpha1-3de7ecfd.infras.socialweb.computer
+    schema: v1alpha1-b6bdab7a.infras.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver

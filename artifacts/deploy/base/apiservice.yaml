@@ -1,7 +1,7 @@
 # Written by `make generate` from the Helm chart.
-# Hands the group over to the server. Without a caBundle the cluster trusts only
-# public authorities, so nothing is served until whoever keeps the certificate has
-# written its authority here. The priorities are those of a CRD.
+# Registers the API group with the aggregator. Without a caBundle, the cluster trusts only public
+# CAs, so the group is unavailable until the server or cert-manager injects the CA. The priorities
+# match those of a CRD.
 apiVersion: apiregistration.k8s.io/v1
 kind: APIService
 metadata:
@@ -19,7 +19,7 @@ spec:
   version: v1alpha1
   versionPriority: 100
 ---
-# The same for the group of those who run guests for others.
+# Registers the hosting API group in the same way.
 apiVersion: apiregistration.k8s.io/v1
 kind: APIService
 metadata:

@@ -9,8 +9,8 @@ metadata:
   name: infra-controller
   namespace: "infra-system"
 ---
-# Reads what is declared, writes how far it has come, and makes, releases and deletes
-# the ComputeContracts.
+# Allows the controller to read deployments, update their status, and create, release and delete
+# ComputeContracts.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -76,6 +76,12 @@ rules:
   - computecontracts/status
   verbs:
   - patch
+- apiGroups:
+  - socialweb.computer
+  resources:
+  - atprotorepos/evidence
+  verbs:
+  - create
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -93,9 +99,9 @@ subjects:
   name: infra-controller
   namespace: "infra-system"
 ---
-# For --controllers=requester: it fulfils ComputeContracts, and writes records of the
-# market by the accounts of AtprotoRepos. Bound to nobody: see docs/deploy.md. Secrets
-# for guests are allowed by a Role in their namespace.
+# For --controllers=requester, which fulfills ComputeContracts and writes market records through
+# AtprotoRepos. Not bound by default; see docs/deploy.md. To grant access to Secrets for guests,
+# create a Role in their namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -118,6 +124,7 @@ rules:
 - apiGroups:
   - socialweb.computer
   resources:
+  - atprotorepos/status
   - computecontracts/log
   - computecontracts/status
   verbs:
@@ -125,6 +132,7 @@ rules:
 - apiGroups:
   - socialweb.computer
   resources:
+  - atprotorepos/evidence
   - computecontracts/ssh
   verbs:
   - create
@@ -136,8 +144,8 @@ rules:
   - create
   - get
 ---
-# For --controllers=bidder,hosting: it offers guests to others, and runs them. Bound to
-# nobody: see docs/deploy.md.
+# For --controllers=bidder,hosting, which offer guests to other accounts and run them. Not bound
+# by default; see docs/deploy.md.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -195,8 +203,8 @@ rules:
   verbs:
   - create
 ---
-# For --kubernetes-guests-namespace: guests as pods and as virtual machines. Bound to nobody, and
-# only to be bound in that namespace: see docs/deploy.md.
+# For --kubernetes-guests-namespace, which runs guests as pods or virtual machines. Not bound by
+# default. Bind it only in that namespace; see docs/deploy.md.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -280,8 +288,8 @@ rules:
   verbs:
   - get
 ---
-# One replica acts at a time, and which one that is a Lease says. (A rule that names an
-# object can't allow to create it.)
+# Leader election uses a Lease. The create verb needs its own rule, because it cannot be
+# restricted by resource name.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -332,7 +340,7 @@ subjects:
   name: infra-controller
   namespace: "infra-system"
 ---
-# Events of objects without a namespace are in this one.
+# Events for cluster-scoped objects are stored in this namespace.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -1,6 +1,6 @@
 # Written by `make generate` from the Helm chart.
-# Has contracts fulfilled. One replica acts, the other takes over. It isn't of the
-# server's priority: nothing of the cluster waits for it.
+# The controller reconciles contracts. One replica is the leader and the other is on standby. It
+# does not need the server's priority class, because no cluster operation depends on it.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -70,7 +70,7 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       serviceAccountName: infra-controller
-      # To finish what it does, and to give up its Lease.
+      # Time to finish current work and release the Lease.
       terminationGracePeriodSeconds: 30
       topologySpreadConstraints:
       - labelSelector:
@@ -92,7 +92,7 @@ spec:
         topologyKey: topology.kubernetes.io/zone
         whenUnsatisfiable: ScheduleAnyway
 ---
-# For Prometheus alone: that is how it finds the pods.
+# Used only by Prometheus to discover the pods.
 apiVersion: v1
 kind: Service
 metadata:
@@ -128,7 +128,7 @@ spec:
       app.kubernetes.io/name: infra-apiserver
   unhealthyPodEvictionPolicy: AlwaysAllow
 ---
-# It reaches the cluster's API, whose address no policy could name.
+# The controller connects to the cluster's API server, whose address a policy cannot select.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -42,7 +42,7 @@ spec:
         - name: ETCD_SERVERS
           value: "https://etcd.example.com:2379"
         image: "registry.example.com/infra-apiserver:latest"
-        # It leaves etcd out: a restart doesn't bring it back.
+        # The liveness probe excludes etcd, because restarting the server does not fix an etcd outage.
         livenessProbe:
           failureThreshold: 3
           httpGet:
@@ -76,8 +76,8 @@ spec:
             drop:
             - ALL
           readOnlyRootFilesystem: true
-        # A start has five minutes. The server answers at once, also while it waits for etcd or
-        # the cluster: /readyz and its log say what for.
+        # Allow five minutes for startup. The server responds immediately, even while it waits for etcd or
+        # the cluster. /readyz and the log report what it is waiting for.
         startupProbe:
           failureThreshold: 60
           httpGet:
@@ -99,10 +99,10 @@ spec:
         seccompProfile:
           type: RuntimeDefault
       serviceAccountName: infra-apiserver
-      # Endpoints and aggregators learn within 10 s that a pod leaves, which serves them
-      # meanwhile; then watches have 10 s and requests in flight 60.
+      # A terminating pod keeps serving for 10 s while endpoints and aggregators are updated. Watches
+      # then have 10 s to finish, and in-flight requests have 60 s.
       terminationGracePeriodSeconds: 90
-      # Replicas of one revision are kept apart where the cluster has room.
+      # Spread the replicas of a revision if the cluster has capacity.
       topologySpreadConstraints:
       - labelSelector:
           matchLabels:

@@ -1,6 +1,6 @@
 # Written by `make generate` from the Helm chart.
-# Holds the credentials of accounts as Secrets <workspace>.<name>. The server may
-# read every Secret here, so keep nothing else here.
+# Contains account credentials as Secrets named <workspace>.<name>. The server can read every
+# Secret in this namespace, so store nothing else here.
 apiVersion: v1
 kind: Namespace
 metadata:

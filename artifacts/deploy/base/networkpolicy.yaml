@@ -1,8 +1,7 @@
 # Written by `make generate` from the Helm chart.
-# The cluster's control plane has no address that a policy could name, so the one
-# port is open to all; the server authenticates whoever comes. It reaches etcd, the
-# cluster, admission webhooks and any PDS, but no link-local address such as a
-# cloud's metadata service, DNS aside.
+# A policy cannot select the control plane's address, so the serving port is open to all sources.
+# The server authenticates every client. It can connect to etcd, the cluster, admission webhooks
+# and any PDS. Link-local addresses, such as a cloud metadata service, are blocked except for DNS.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

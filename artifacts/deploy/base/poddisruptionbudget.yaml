@@ -1,5 +1,5 @@
 # Written by `make generate` from the Helm chart.
-# One replica at a time. A pod that isn't ready doesn't hold up a drain.
+# Evict one replica at a time. A pod that is not ready does not block a drain.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -1,6 +1,6 @@
 # Written by `make generate` from the Helm chart.
-# Some clusters admit pods of a system priority only where a quota allows for them.
-# Until this server is back, nobody's namespace can be deleted: hence the priority.
+# Some clusters admit pods with a system priority class only if a quota covers them. The server
+# needs that priority because no namespace can be deleted while it is down.
 apiVersion: v1
 kind: ResourceQuota
 metadata:

@@ -1,5 +1,5 @@
 # Written by `make generate` from the Helm chart.
-# Asks the cluster who a client is and what it may do.
+# Delegates authentication and authorization to the cluster.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
@@ -16,8 +16,7 @@ subjects:
   name: infra-apiserver
   namespace: "infra-system"
 ---
-# Reads the one ConfigMap that names the authorities of client certificates and of
-# the front proxy. Without it nobody's identity could be believed.
+# Allows reading the ConfigMap that contains the client and front proxy CAs. Authentication requires it.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
@@ -35,7 +34,7 @@ subjects:
   name: infra-apiserver
   namespace: "infra-system"
 ---
-# What the stock admission plug-ins, and priority and fairness, watch in the cluster.
+# Resources that the standard admission plugins and API Priority and Fairness watch.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -97,7 +96,7 @@ subjects:
   name: infra-apiserver
   namespace: "infra-system"
 ---
-# The credentials of accounts: each is read by its name, when it is needed.
+# Allows reading account credentials. The server gets each Secret by name when it needs it.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:

@@ -1,5 +1,5 @@
 # Written by `make generate` from the Helm chart.
-# Part of the cluster's view role, and so of edit and admin.
+# Aggregated to the view, edit and admin roles.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -35,12 +35,12 @@ rules:
 - apiGroups:
   - socialweb.computer
   resources:
+  - atprotorepos/guests
   - computecontracts/log
   verbs:
   - get
 ---
-# Part of the cluster's edit role, and so of admin. Who may write a deployment may log
-# in to its guests.
+# Aggregated to the edit and admin roles. Users who can write a deployment can also log in to its guests.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -71,10 +71,9 @@ rules:
   verbs:
   - create
 ---
-# Part of the cluster's admin role. An AtprotoRepo says with which credentials the
-# server writes where, so editors may not write it. Whoever may execute lets what
-# somebody else's records declare run here. What is offered to others binds the account
-# that offers it. TenantQuotas bound these users too, who may not write them.
+# Aggregated to the admin role. Editors lack these permissions: an AtprotoRepo controls where the
+# server writes and with which credentials, the execute verb runs another account's contracts, and
+# an offer is binding on its account. Admins are subject to TenantQuotas and cannot write them.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -102,6 +101,14 @@ rules:
   - infracollections
   verbs:
   - execute
+- apiGroups:
+  - socialweb.computer
+  resources:
+  - atprotorepos/adopt
+  - atprotorepos/release
+  - atprotorepos/takeover
+  verbs:
+  - create
 - apiGroups:
   - hosting.socialweb.computer
   resources:

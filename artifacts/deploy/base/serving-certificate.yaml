@@ -1,6 +1,6 @@
 # Written by `make generate` from the Helm chart.
-# The server fills it in. It is here, empty, so that the server needn't be allowed to
-# create Secrets: that can't be limited to one name.
+# The server populates this Secret. It is created empty so that the server does not need
+# permission to create Secrets, which cannot be restricted to one name.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -49,7 +49,7 @@ subjects:
   name: infra-apiserver
   namespace: "infra-system"
 ---
-# The server writes the authority of its certificate into the caBundles.
+# Allows the server to write its CA certificate to the caBundle fields.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-9d32afa6.atprotorepos.socialweb.computer
+  name: v1alpha1-3422c3a6.atprotorepos.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -20,8 +20,8 @@ spec:
   versions:
   - name: v1alpha1
     schema:
-      description: 'AtprotoRepo is the repository of one atproto account: where it
-        is, which credentials open it and what may be done with it.'
+      description: 'AtprotoRepo configures the repository of one atproto account:
+        its location, credentials and level of access.'
       properties:
         apiVersion:
           description: 'APIVersion defines the versioned schema of this representation
@@ -36,17 +36,17 @@ spec:
         metadata:
           type: object
         spec:
-          description: spec is what is wanted of the repository.
+          description: spec is the desired state of the repository.
           properties:
             access:
               default: ReadWrite
               description: |-
-                access to the repository: ReadWrite (the default), Read or None. status.access says what is granted in effect.
+                access is the requested level of access to the repository: ReadWrite (the default), Read or None. status.access reports the effective level.
 
                 Possible enum values:
-                 - `"None"` withdraws the access: nothing is read or written.
+                 - `"None"` allows neither reads nor writes.
                  - `"Read"` reads the repository and never writes to it.
-                 - `"ReadWrite"` reads and writes the repository. It needs credentials, and a PDS that honours swapRecord.
+                 - `"ReadWrite"` reads and writes the repository. It requires credentials and a PDS that enforces swapRecord.
               enum:
               - None
               - Read
@@ -54,8 +54,7 @@ spec:
               type: string
             credentialsRef:
               description: credentialsRef names the credentials of the account in
-                the server's credential provider. Without it the repository can be
-                read only.
+                the server's credential provider. If omitted, the repository is read-only.
               properties:
                 name:
                   description: name of the credentials.
@@ -64,22 +63,23 @@ spec:
               - name
               type: object
             default:
-              description: default makes this the repository of objects that name
-                none. At most one AtprotoRepo of a workspace can be the default.
+              description: default makes this the repository for objects that do not
+                specify one. At most one AtprotoRepo of a workspace can be the default.
               type: boolean
             did:
-              description: did of the account, a did:plc or did:web, for example did:plc:ewvi7nxzyoun6zhxrhs64oiz.
-                It can't change once it is set.
+              description: did is the DID of the account, a did:plc or did:web, for
+                example did:plc:ewvi7nxzyoun6zhxrhs64oiz. It is immutable once it
+                is set.
               type: string
             eventSource:
               default: Firehose
               description: |-
-                eventSource says where changes are learnt from: Firehose (the default), Jetstream or Poll.
+                eventSource selects how the server detects changes: Firehose (the default), Jetstream or Poll.
 
                 Possible enum values:
                  - `"Firehose"` subscribes to the PDS (com.atproto.sync.subscribeRepos).
                  - `"Jetstream"` subscribes to a Jetstream server.
-                 - `"Poll"` asks the PDS for its latest commit in turns.
+                 - `"Poll"` periodically polls the PDS for its latest commit.
               enum:
               - Firehose
               - Jetstream
@@ -87,61 +87,61 @@ spec:
               type: string
             execution:
               description: |-
-                execution says whether the contracts of the repository's records run: Follow or ObserveOnly. Absent: Follow with access ReadWrite, else ObserveOnly.
+                execution controls whether the contracts of the repository's records run: Follow or ObserveOnly. Defaults to Follow if access is ReadWrite, and to ObserveOnly otherwise.
 
                 Possible enum values:
                  - `"Follow"` runs the contracts that the records request.
-                 - `"ObserveOnly"` shows the records and runs nothing.
+                 - `"ObserveOnly"` serves the records but does not run their contracts.
               enum:
               - Follow
               - ObserveOnly
               type: string
             handle:
-              description: 'handle of the account, for example alice.example.com:
-                resolved once, to status.did. It can''t change while did is empty.
-                Beside a did it is not looked up.'
+              description: handle of the account, for example alice.example.com. It
+                is resolved once, and the result is stored in status.did. It is immutable
+                while did is empty, and is not resolved if did is set.
               type: string
             jetstreamURL:
-              description: 'jetstreamURL is the address of the Jetstream server, a
-                wss or ws URL without a path, for the event source Jetstream only.
-                Empty: the server''s own, if it has one.'
+              description: jetstreamURL is the address of the Jetstream server, a
+                wss or ws URL without a path. It is allowed only if eventSource is
+                Jetstream. Defaults to the server's --jetstream-url, if set.
               type: string
             pds:
-              description: 'pds is the base URL of the account''s PDS. Empty: the
-                one that the account''s DID document names.'
+              description: pds is the base URL of the account's PDS. Defaults to the
+                PDS in the account's DID document.
               type: string
             staleReads:
               default: Deny
               description: |-
-                staleReads says what a consistent read answers while the PDS can't be reached: Deny (the default) answers 503, Allow answers what was known last, with a warning.
+                staleReads controls the result of a consistent read while the PDS is unreachable. Deny (the default) returns 503. Allow returns the last known state with a warning.
 
                 Possible enum values:
-                 - `"Allow"` answers what was known last, with a Warning header.
-                 - `"Deny"` answers 503 Service Unavailable.
+                 - `"Allow"` returns the last known state, with a Warning header.
+                 - `"Deny"` returns 503 Service Unavailable.
               enum:
               - Allow
               - Deny
               type: string
           type: object
         status:
-          description: status is what was observed of the repository.
+          description: status is the observed state of the repository.
           properties:
             access:
               description: |-
-                access that is granted in effect: less than spec.access where credentials are missing or the PDS ignores swapRecord.
+                access is the effective level of access. It is lower than spec.access if credentials are missing or the PDS ignores swapRecord.
 
                 Possible enum values:
-                 - `"None"` withdraws the access: nothing is read or written.
+                 - `"None"` allows neither reads nor writes.
                  - `"Read"` reads the repository and never writes to it.
-                 - `"ReadWrite"` reads and writes the repository. It needs credentials, and a PDS that honours swapRecord.
+                 - `"ReadWrite"` reads and writes the repository. It requires credentials and a PDS that enforces swapRecord.
               enum:
               - None
               - Read
               - ReadWrite
               type: string
             conditions:
-              description: 'conditions of the repository: Ready, Reachable, Authorized,
-                Streaming and SwapSupported among others.'
+              description: conditions of the repository, including Ready, Reachable,
+                Authorized, Streaming and SwapSupported.
               items:
                 description: Condition contains details for one aspect of the current
                   state of this API Resource.
@@ -191,11 +191,11 @@ spec:
               - type
               x-kubernetes-list-type: map
             did:
-              description: did of the account.
+              description: did is the DID of the account.
               type: string
             executeGranted:
-              description: executeGranted says that somebody who has the verb execute
-                asked for spec.execution Follow. Only the server writes it.
+              description: executeGranted is true if a user with the execute verb
+                set spec.execution to Follow. Only the server writes it.
               type: boolean
             executor:
               description: executor identifies the installation that requests guests
@@ -218,27 +218,27 @@ spec:
                   type: string
               type: object
             handle:
-              description: handle of the account, as its DID document names it.
+              description: handle of the account, according to its DID document.
               type: string
             ingestedRev:
               description: ingestedRev is the revision up to which the repository's
                 records are served.
               type: string
             lagSeconds:
-              description: 'lagSeconds is how far ingestedRev is behind rev, in seconds.
-                Absent: unknown.'
+              description: lagSeconds is how far ingestedRev is behind rev, in seconds.
+                It is absent if the lag is unknown.
               format: int64
               type: integer
             observedGeneration:
               description: observedGeneration is the metadata.generation that was
-                acted on last.
+                most recently reconciled.
               format: int64
               type: integer
             pds:
               description: pds is the base URL of the PDS in use.
               type: string
             rev:
-              description: rev is the latest revision of the repository that was seen.
+              description: rev is the latest observed revision of the repository.
               type: string
           type: object
       type: object

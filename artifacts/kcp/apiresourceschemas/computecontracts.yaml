@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-26438453.computecontracts.socialweb.computer
+  name: v1alpha1-80d76fe1.computecontracts.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -20,9 +20,10 @@ spec:
   versions:
   - name: v1alpha1
     schema:
-      description: ComputeContract asks for one guest. A fulfiller takes it on by
-        moving its phase from Pending to Requesting, with the resourceVersion that
-        it read, finds a bidder and reports what became of it in the status.
+      description: ComputeContract is a request for one guest. A fulfiller (a controller
+        such as the built-in requester) claims it by changing its phase from Pending
+        to Requesting, using the resourceVersion that it read. The fulfiller then
+        finds a bidder and reports the result in the status.
       properties:
         apiVersion:
           description: 'APIVersion defines the versioned schema of this representation
@@ -37,29 +38,33 @@ spec:
         metadata:
           type: object
         spec:
-          description: spec is what is asked for. It can't change, but for release.
+          description: spec describes the requested guest. It is immutable, except
+            for release.
           properties:
             bidderDids:
-              description: 'bidderDids are the accounts (DIDs) whose bids are considered.
-                Empty: anyone''s. At most 64, each at most 2048 bytes, none twice.'
+              description: bidderDids are the accounts (DIDs) whose bids are considered.
+                If empty, the contract does not restrict bidders. At most 64 unique
+                entries are allowed, each at most 2048 bytes.
               items:
                 type: string
               type: array
               x-kubernetes-list-type: atomic
             denyBidderDids:
-              description: denyBidderDids are the accounts (DIDs) whose bids are refused.
-                At most 64, each at most 2048 bytes, none twice, none that is in bidderDids.
+              description: denyBidderDids are the accounts (DIDs) whose bids are rejected.
+                At most 64 unique entries are allowed, each at most 2048 bytes. An
+                entry must not also be in bidderDids.
               items:
                 type: string
               type: array
               x-kubernetes-list-type: atomic
             image:
-              description: 'image that the guest starts from, at most 2048 bytes.
-                Empty: the fulfiller''s own.'
+              description: image is the image that the guest starts from, at most
+                2048 bytes. If empty, the fulfiller uses its default image.
               type: string
             policy:
-              description: 'policy is the name of the policy that chooses among the
-                bids, at most 253 bytes. Empty: the fulfiller''s own.'
+              description: policy is the name of the policy that chooses among the
+                bids, at most 253 bytes. If empty, the fulfiller uses its default
+                policy.
               type: string
             policyArgs:
               description: 'policyArgs are the arguments of the policy, in order:
@@ -69,16 +74,17 @@ spec:
               type: array
               x-kubernetes-list-type: atomic
             ports:
-              description: 'ports that the guest serves beside ssh, over TCP: at most
-                32, their names unique. Each is reached at the endpoint of its name.'
+              description: ports lists the TCP ports that the guest exposes in addition
+                to SSH, at most 32, with unique names. Each port is reachable at the
+                endpoint with the same name.
               items:
-                description: ContractPort is a port that a guest serves.
+                description: ContractPort is a port that a guest exposes.
                 properties:
                   name:
                     description: 'name of the port: a DNS-1123 label other than ssh.'
                     type: string
                   port:
-                    description: port within the guest, 1 to 65535.
+                    description: port is the port number inside the guest, 1 to 65535.
                     format: int32
                     type: integer
                 required:
@@ -90,17 +96,18 @@ spec:
               - name
               x-kubernetes-list-type: map
             release:
-              description: release gives the contract back. Once true it stays true.
+              description: release releases the contract and its guest if true. It
+                cannot be changed back to false.
               type: boolean
             resources:
-              description: 'resources that the guest needs. Absent, in whole or in
-                part: the fulfiller''s own choice.'
+              description: resources specifies the resources that the guest requires.
+                The fulfiller chooses any omitted value.
               properties:
                 cpu:
                   anyOf:
                   - type: integer
                   - type: string
-                  description: cpu cores, 1m to 4096.
+                  description: cpu is the number of CPU cores, 1m to 4096.
                   pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                   x-kubernetes-int-or-string: true
                 memory:
@@ -119,66 +126,70 @@ spec:
                   x-kubernetes-int-or-string: true
               type: object
             secretsRef:
-              description: secretsRef names the Secret whose data the guest gets.
+              description: secretsRef names the Secret whose data is delivered to
+                the guest.
               properties:
                 name:
                   description: name of the Secret.
                   type: string
                 namespace:
-                  description: 'namespace of the Secret. Empty: the fulfiller''s own
-                    namespace.'
+                  description: namespace of the Secret. Defaults to the fulfiller's
+                    namespace.
                   type: string
               required:
               - name
               type: object
             sshAuthorizedKeys:
-              description: sshAuthorizedKeys are public keys, in the form of a line
-                of an authorized_keys file, that may log in to the guest. At most
-                64, each at most 8192 bytes.
+              description: sshAuthorizedKeys lists the public keys that can log in
+                to the guest, in authorized_keys format. At most 64 keys are allowed,
+                each at most 8192 bytes.
               items:
                 type: string
               type: array
               x-kubernetes-list-type: atomic
             ttlSecondsAfterFinished:
-              description: 'ttlSecondsAfterFinished is how long the object stays after
-                it was Released or has Failed, in seconds, 0 to 315360000. Absent:
-                until somebody deletes it.'
+              description: ttlSecondsAfterFinished is how long the object is kept
+                after it becomes Released or Failed, in seconds, 0 to 315360000. If
+                omitted, the object is kept until you delete it.
               format: int32
               type: integer
             userData:
-              description: userData is handed to the guest at its first start (cloud-init),
-                at most 65536 bytes.
+              description: userData is the cloud-init data that the guest receives
+                on first boot, at most 65536 bytes.
               type: string
             vmName:
-              description: 'vmName is the name that the guest shall have, at most
-                253 bytes: a DNS-1123 subdomain.'
+              description: vmName is the name of the guest, a DNS-1123 subdomain of
+                at most 253 bytes.
               type: string
             vmReadyTimeoutSec:
-              description: 'vmReadyTimeoutSec is how long the guest may take to become
-                ready, in seconds, 1 to 86400. Absent: the fulfiller''s own limit.'
+              description: vmReadyTimeoutSec is how long the guest may take to become
+                ready, in seconds, 1 to 86400. If omitted, the fulfiller uses its
+                default timeout.
               format: int32
               type: integer
           type: object
         status:
-          description: status is what became of it. The fulfiller writes it.
+          description: status is the observed state of the contract. The fulfiller
+            writes it.
           properties:
             attempt:
-              description: attempt is the requester's own memory of the bidder that
-                it looks for, or has found. It is never published.
+              description: attempt is the requester's internal state for the current
+                attempt to find a bidder. It is never published.
               properties:
                 authorizedKey:
-                  description: authorizedKey is the line of an authorized_keys file
-                    that opens the guest, of this attempt alone.
+                  description: authorizedKey is the authorized_keys line that grants
+                    access to the guest. It is unique to this attempt.
                   type: string
                 awardedAt:
-                  description: awardedAt is when the bid was taken.
+                  description: awardedAt is when the bid was accepted.
                   format: date-time
                   type: string
                 bid:
-                  description: 'bid that was taken. Absent: none was yet.'
+                  description: bid is the accepted bid. It is absent until a bid is
+                    accepted.
                   properties:
                     cid:
-                      description: cid is the content identifier of the state.
+                      description: cid is the content identifier of the record version.
                       type: string
                     uri:
                       description: uri is the record's at-uri.
@@ -188,20 +199,21 @@ spec:
                   - uri
                   type: object
                 bids:
-                  description: 'bids that were considered, and why they lost, for
-                    people: at most 64.'
+                  description: bids lists the bids that were considered and why they
+                    lost, at most 64. It is informational.
                   items:
-                    description: ConsideredBid is a bid as it was judged.
+                    description: ConsideredBid is the result of evaluating a bid.
                     properties:
                       bidder:
-                        description: bidder is the account (DID) that made it.
+                        description: bidder is the account (DID) that made the bid.
                         type: string
                       lost:
-                        description: 'lost says why it wasn''t taken, at most 1024
-                          bytes. Empty: it was.'
+                        description: lost is the reason why the bid was not accepted,
+                          at most 1024 bytes. It is empty for the accepted bid.
                         type: string
                       price:
-                        description: price in words, as the bid has it.
+                        description: price is the price of the bid in human-readable
+                          form.
                         type: string
                     required:
                     - bidder
@@ -209,43 +221,43 @@ spec:
                   type: array
                   x-kubernetes-list-type: atomic
                 closedAt:
-                  description: closedAt is when the attempt was given up, or the guest
-                    given back.
+                  description: closedAt is when the attempt was abandoned or the guest
+                    was released.
                   format: date-time
                   type: string
                 closedBecause:
-                  description: closedBecause says why, at most 1024 bytes. It is public.
+                  description: closedBecause is the reason why the attempt was closed,
+                    at most 1024 bytes. It is public.
                   type: string
                 did:
-                  description: did is the account of repo.
+                  description: did is the DID of the AtprotoRepo's account.
                   type: string
                 failedBidders:
-                  description: failedBidders are the accounts (DIDs) that have failed
-                    this contract, in this attempt and before. They aren't asked again.
-                    At most 64.
+                  description: failedBidders lists the accounts (DIDs) that failed
+                    to fulfill the contract in this or an earlier attempt, at most
+                    64. They are excluded from later attempts.
                   items:
                     type: string
                   type: array
                   x-kubernetes-list-type: atomic
                 holder:
-                  description: holder is the key of the record that is the requester's
-                    sign of life.
+                  description: holder is the key of the requester's heartbeat record.
                   type: string
                 number:
-                  description: number of the attempt, from 1 on.
+                  description: number of the attempt, starting at 1.
                   format: int32
                   type: integer
                 outcome:
                   description: |-
-                    outcome that the contract has once the closed attempt has come to rest: Released or Failed. Empty: another attempt follows, if there is somebody left to ask.
+                    outcome is the phase that the contract enters when the attempt finishes closing: Released or Failed. If empty, another attempt follows, provided that an eligible bidder remains.
 
                     Possible enum values:
-                     - `"Failed"` says that the contract was not fulfilled, and that nothing of it runs. It is final.
-                     - `"Held"` says that a bidder holds the contract: the guest runs.
-                     - `"Pending"` says that no fulfiller has taken the contract on.
-                     - `"Released"` says that the contract was given back, and that nothing of it runs any more. It is final.
-                     - `"Releasing"` says that the contract is being given back.
-                     - `"Requesting"` says that a fulfiller looks for a bidder.
+                     - `"Failed"` means that the contract was not fulfilled and has no running guest. This phase is final.
+                     - `"Held"` means that a bidder holds the contract and the guest is running.
+                     - `"Pending"` means that no fulfiller has claimed the contract.
+                     - `"Released"` means that the contract was released and has no running guest. This phase is final.
+                     - `"Releasing"` means that the contract is being released.
+                     - `"Requesting"` means that a fulfiller is searching for a bidder.
                   enum:
                   - Failed
                   - Held
@@ -255,19 +267,19 @@ spec:
                   - Requesting
                   type: string
                 readyWithinSeconds:
-                  description: readyWithinSeconds is how long bids are waited for,
-                    and then the guest.
+                  description: readyWithinSeconds is how long the requester waits
+                    for bids, and then how long it waits for the guest.
                   format: int32
                   type: integer
                 repo:
-                  description: repo is the AtprotoRepo that the records are written
-                    by.
+                  description: repo is the AtprotoRepo through which the records are
+                    written.
                   type: string
                 rfp:
                   description: rfp is the request for proposals.
                   properties:
                     cid:
-                      description: cid is the content identifier of the state.
+                      description: cid is the content identifier of the record version.
                       type: string
                     uri:
                       description: uri is the record's at-uri.
@@ -316,8 +328,8 @@ spec:
                 and it is immutable.
               type: string
             conditions:
-              description: conditions of the contract. WorkspaceBound is the companion
-                controller's.
+              description: conditions of the contract. The deployment controller sets
+                WorkspaceBound.
               items:
                 description: Condition contains details for one aspect of the current
                   state of this API Resource.
@@ -367,23 +379,24 @@ spec:
               - type
               x-kubernetes-list-type: map
             endpoint:
-              description: endpoint at which the guest is reached, at most 2048 bytes.
+              description: endpoint is the address of the guest, at most 2048 bytes.
               type: string
             endpoints:
-              description: 'endpoints at which the guest is reached: the one named
-                ssh, and one for each of spec.ports.'
+              description: 'endpoints lists the guest''s addresses: one named ssh,
+                and one for each entry in spec.ports.'
               items:
-                description: ContractEndpoint is where a port of a guest is reached.
+                description: ContractEndpoint is the address at which a port of a
+                  guest is reachable.
                 properties:
                   address:
                     description: address is a host name or an IP address, at most
                       253 bytes.
                     type: string
                   name:
-                    description: 'name of the port: ssh, or as spec.ports has it.'
+                    description: 'name of the port: ssh, or a name from spec.ports.'
                     type: string
                   port:
-                    description: port at the address, 1 to 65535.
+                    description: port is the port number at the address, 1 to 65535.
                     format: int32
                     type: integer
                 required:
@@ -396,38 +409,39 @@ spec:
               - name
               x-kubernetes-list-type: map
             exitCode:
-              description: exitCode of the user data, once it has ended.
+              description: exitCode is the exit code of the user data, set once it
+                has finished.
               format: int32
               type: integer
             finishedAt:
-              description: finishedAt is when it was Released or had Failed.
+              description: finishedAt is when the contract became Released or Failed.
               format: date-time
               type: string
             heldAt:
-              description: heldAt is when a bidder began to hold it.
+              description: heldAt is when the contract became Held.
               format: date-time
               type: string
             message:
-              description: 'message says in words what the phase doesn''t, at most
-                1024 bytes. Nothing secret belongs in it: it is published in the deployment''s
-                record.'
+              description: message gives human-readable details about the phase, at
+                most 1024 bytes. It must not contain secrets, because it is published
+                in the deployment's record.
               type: string
             observedGeneration:
               description: observedGeneration is the metadata.generation that the
-                fulfiller acted on last.
+                fulfiller most recently reconciled.
               format: int64
               type: integer
             phase:
               description: |-
-                phase of the contract: Pending, Requesting, Held, Releasing, Released or Failed. It never goes back, and Released and Failed are final.
+                phase of the contract: Pending, Requesting, Held, Releasing, Released or Failed. It never returns to an earlier phase, and Released and Failed are final.
 
                 Possible enum values:
-                 - `"Failed"` says that the contract was not fulfilled, and that nothing of it runs. It is final.
-                 - `"Held"` says that a bidder holds the contract: the guest runs.
-                 - `"Pending"` says that no fulfiller has taken the contract on.
-                 - `"Released"` says that the contract was given back, and that nothing of it runs any more. It is final.
-                 - `"Releasing"` says that the contract is being given back.
-                 - `"Requesting"` says that a fulfiller looks for a bidder.
+                 - `"Failed"` means that the contract was not fulfilled and has no running guest. This phase is final.
+                 - `"Held"` means that a bidder holds the contract and the guest is running.
+                 - `"Pending"` means that no fulfiller has claimed the contract.
+                 - `"Released"` means that the contract was released and has no running guest. This phase is final.
+                 - `"Releasing"` means that the contract is being released.
+                 - `"Requesting"` means that a fulfiller is searching for a bidder.
               enum:
               - Failed
               - Held
@@ -441,8 +455,8 @@ spec:
                 contract.
               properties:
                 cid:
-                  description: cid is the content identifier of the record as it was
-                    confirmed.
+                  description: cid is the content identifier of the confirmed version
+                    of the record.
                   type: string
                 uri:
                   description: uri is the record's at-uri.
@@ -451,12 +465,12 @@ spec:
               - uri
               type: object
             requestedAt:
-              description: requestedAt is when a fulfiller took the contract on.
+              description: requestedAt is when a fulfiller claimed the contract.
               format: date-time
               type: string
             sshHostKeys:
-              description: sshHostKeys are the public host keys of the guest, as its
-                bidder's receipt had them when it was accepted.
+              description: sshHostKeys are the public host keys of the guest, taken
+                from the accepted version of the bidder's receipt.
               items:
                 type: string
               type: array

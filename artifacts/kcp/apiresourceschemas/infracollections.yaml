@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-0f3890f9.infracollections.socialweb.computer
+  name: v1alpha1-aa436d13.infracollections.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -36,28 +36,28 @@ spec:
         metadata:
           type: object
         spec:
-          description: spec is what is to be served.
+          description: spec selects the records to serve.
           properties:
             execution:
               description: |-
-                execution says whether the contracts of the records run: Follow or ObserveOnly. Absent: Follow where the repository can be written, else ObserveOnly. Follow on a repository that can't be written needs the RBAC verb execute on the collection: the records are somebody else's, what runs is paid here.
+                execution controls whether the contracts of the records run: Follow or ObserveOnly. Defaults to Follow if the repository is writable, and to ObserveOnly otherwise. Follow on a read-only repository requires the RBAC verb execute on the collection, because you pay for the guests that another account's records request.
 
                 Possible enum values:
                  - `"Follow"` runs the contracts that the records request.
-                 - `"ObserveOnly"` shows the records and runs nothing.
+                 - `"ObserveOnly"` serves the records but does not run their contracts.
               enum:
               - Follow
               - ObserveOnly
               type: string
             maxItems:
               default: 1000
-              description: maxItems bounds how many records are served, 1 to 10000,
-                1000 by default. The condition Truncated says that there are more.
+              description: maxItems limits how many records are served, 1 to 10000,
+                1000 by default. The Truncated condition is True if there are more.
               format: int32
               type: integer
             repoRef:
               description: repoRef names the AtprotoRepo whose records are served.
-                It can't change.
+                It is immutable.
               properties:
                 name:
                   description: name of the AtprotoRepo.
@@ -69,17 +69,17 @@ spec:
           - repoRef
           type: object
         status:
-          description: status is what is served.
+          description: status reports the records that are served.
           properties:
             children:
-              description: 'children are the records, in the order of their URIs:
-                as many of them as fit into 1,000,000 bytes of JSON.'
+              description: children lists the records, sorted by URI. The list is
+                truncated to 1,000,000 bytes of JSON.
               items:
                 description: CollectionChild is one record of a collection.
                 properties:
                   boundBy:
-                    description: boundBy is the object that the record is bound to
-                      without the collection.
+                    description: boundBy is the object that is bound to the record
+                      independently of the collection.
                     type: string
                   cid:
                     description: cid is the content identifier of the record that
@@ -87,17 +87,17 @@ spec:
                     type: string
                   conflict:
                     description: |-
-                      conflict is why the record isn't served: NameConflict says that another object has its name.
+                      conflict is the reason why the record is not served. NameConflict means that another object already uses its name.
 
                       Possible enum values:
-                       - `"NameConflict"` says that another object has the record's name.
+                       - `"NameConflict"` means that another object already uses the record's name.
                     enum:
                     - NameConflict
                     type: string
                   name:
-                    description: 'name of the object that the collection serves for
-                      the record. Empty: it serves none, and boundBy or conflict says
-                      why.'
+                    description: name of the object that the collection serves for
+                      the record. If empty, the collection does not serve the record,
+                      and boundBy or conflict gives the reason.
                     type: string
                   uri:
                     description: uri is the record's at-uri.
@@ -158,17 +158,18 @@ spec:
               - type
               x-kubernetes-list-type: map
             executeGranted:
-              description: executeGranted says that somebody who has the verb execute
-                asked for spec.execution Follow. Only the server writes it.
+              description: executeGranted is true if a user with the execute verb
+                set spec.execution to Follow. Only the server writes it.
               type: boolean
             items:
-              description: items is how many of the repository's records are served
-                in this workspace, whoever serves them.
+              description: items is the number of the repository's records that are
+                served in this workspace, including records served independently of
+                this collection.
               format: int64
               type: integer
             observedGeneration:
               description: observedGeneration is the metadata.generation that was
-                acted on last.
+                most recently reconciled.
               format: int64
               type: integer
           type: object

@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-3de7ecfd.infras.socialweb.computer
+  name: v1alpha1-b6bdab7a.infras.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -20,9 +20,9 @@ spec:
   versions:
   - name: v1alpha1
     schema:
-      description: 'Infra is a deployment: a set of contracts for compute that are
-        declared, requested and released together. Its declaration is a record of
-        the collection computer.socialweb.infra, which either side may edit.'
+      description: 'Infra is a deployment: a set of compute contracts that are declared,
+        requested and released together. Its declaration is a record of the collection
+        computer.socialweb.infra, which you can edit through this API or at the PDS.'
       properties:
         apiVersion:
           description: 'APIVersion defines the versioned schema of this representation
@@ -37,22 +37,24 @@ spec:
         metadata:
           type: object
         spec:
-          description: spec is what is wanted. Its description and contracts are the
-            declaration and are published in the record.
+          description: spec is the desired state. Its description and contracts are
+            the declaration and are published in the record.
           properties:
             contracts:
               description: contracts of the deployment, at most 128, with unique names.
-                Published in the record. They are merged and owned by name. Together
-                with the description they may take 400,000 bytes of JSON.
+                Published in the record. Server-side apply merges contracts and tracks
+                their ownership by name. The contracts and description together are
+                limited to 400,000 bytes of JSON.
               items:
-                description: 'Contract declares one contract of a deployment. All
-                  of it is published in the record: nothing secret belongs here, see
-                  spec.secrets.'
+                description: Contract declares one contract of a deployment. All of
+                  its fields are published in the record, so use spec.secrets for
+                  confidential data.
                 properties:
                   bidderDids:
-                    description: 'bidderDids are the accounts (DIDs) whose bids are
-                      considered. Empty: those that the installation admits. At most
-                      64, each at most 2048 bytes, none twice.'
+                    description: bidderDids are the accounts (DIDs) whose bids are
+                      considered. If empty, all bidders that the installation allows
+                      are considered. At most 64 unique entries are allowed, each
+                      at most 2048 bytes.
                     items:
                       type: string
                     type: array
@@ -64,16 +66,16 @@ spec:
                     type: string
                   denyBidderDids:
                     description: denyBidderDids are the accounts (DIDs) whose bids
-                      are refused. At most 64, each at most 2048 bytes, none twice,
-                      none that is in bidderDids.
+                      are rejected. At most 64 unique entries are allowed, each at
+                      most 2048 bytes. An entry must not also be in bidderDids.
                     items:
                       type: string
                     type: array
                     x-kubernetes-list-type: atomic
                   image:
-                    description: 'image that the guest starts from, by the name that
-                      bidders offer it by, at most 2048 bytes. Empty: the bidder''s
-                      first.'
+                    description: image is the name of the guest's image in the bidder's
+                      offering, at most 2048 bytes. Defaults to the bidder's first
+                      image.
                     type: string
                   name:
                     description: 'name of the contract, unique within the deployment:
@@ -82,30 +84,31 @@ spec:
                     type: string
                   policy:
                     description: 'policy is the name of the policy that chooses among
-                      the bids, at most 253 bytes: first (the default), cheapest or
-                      prefer, or another fulfiller''s own.'
+                      the bids, at most 253 bytes: first (the default), cheapest,
+                      prefer, or a policy that another fulfiller implements.'
                     type: string
                   policyArgs:
                     description: 'policyArgs are the arguments of the policy, in order:
-                      at most 64 strings, each at most 1024 bytes. What they mean
-                      is the policy''s affair.'
+                      at most 64 strings, each at most 1024 bytes. Their meaning depends
+                      on the policy.'
                     items:
                       type: string
                     type: array
                     x-kubernetes-list-type: atomic
                   ports:
-                    description: 'ports that the guest serves beside ssh, over TCP:
-                      at most 32, their names unique. Each is reached at the endpoint
-                      of its name.'
+                    description: ports lists the TCP ports that the guest exposes
+                      in addition to SSH, at most 32, with unique names. Each port
+                      is reachable at the endpoint with the same name.
                     items:
-                      description: ContractPort is a port that a guest serves.
+                      description: ContractPort is a port that a guest exposes.
                       properties:
                         name:
                           description: 'name of the port: a DNS-1123 label other than
                             ssh.'
                           type: string
                         port:
-                          description: port within the guest, 1 to 65535.
+                          description: port is the port number inside the guest, 1
+                            to 65535.
                           format: int32
                           type: integer
                       required:
@@ -118,26 +121,26 @@ spec:
                     x-kubernetes-list-type: map
                   replace:
                     description: |-
-                      replace says after what another guest follows, which begins with a new disk: Never (the default), OnFailure, for instance because the bidder has drained the host, at most once in 10 minutes, or OnChange: after a failure, too, and when the contract is declared otherwise than it was requested. The guest of before then stays until the next is ready.
+                      replace controls when the guest is replaced. The new guest starts with a new disk. Never (the default) disables replacement. OnFailure replaces the guest after a failure, such as a drained host, at most once every 10 minutes. OnChange also replaces it when the contract changes, and keeps the old guest until the new one is ready.
 
                       Possible enum values:
-                       - `"Never"` leaves a contract that has failed, or was declared otherwise, as it is.
-                       - `"OnChange"` does so, too, once it is declared otherwise: the guest of before goes when the next is ready.
-                       - `"OnFailure"` requests it anew once it has failed.
+                       - `"Never"` never replaces the guest, even if the contract fails or changes.
+                       - `"OnChange"` requests a new guest when the contract fails or changes. After a change, the old guest is deleted when the new one is ready.
+                       - `"OnFailure"` requests a new guest when the contract fails.
                     enum:
                     - Never
                     - OnChange
                     - OnFailure
                     type: string
                   resources:
-                    description: 'resources that the guest needs at least. Absent,
-                      in whole or in part: the bidder''s choice.'
+                    description: resources specifies the minimum resources of the
+                      guest. The bidder chooses any omitted value.
                     properties:
                       cpu:
                         anyOf:
                         - type: integer
                         - type: string
-                        description: cpu cores, 1m to 4096.
+                        description: cpu is the number of CPU cores, 1m to 4096.
                         pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                         x-kubernetes-int-or-string: true
                       memory:
@@ -156,9 +159,9 @@ spec:
                         x-kubernetes-int-or-string: true
                     type: object
                   sshAuthorizedKeys:
-                    description: sshAuthorizedKeys are public keys, in the form of
-                      a line of an authorized_keys file, that may log in to the guest.
-                      At most 64, each at most 8192 bytes.
+                    description: sshAuthorizedKeys lists the public keys that can
+                      log in to the guest, in authorized_keys format. At most 64 keys
+                      are allowed, each at most 8192 bytes.
                     items:
                       type: string
                     type: array
@@ -166,30 +169,30 @@ spec:
                   state:
                     default: Staged
                     description: |-
-                      state that is wanted: Staged (the default) declares the contract and sends nothing, Requested looks for a bidder, Released gives the contract back.
+                      state is the desired state. Staged (the default) declares the contract without requesting a guest. Requested starts the search for a bidder. Released releases the contract and its guest.
 
                       Possible enum values:
-                       - `"Released"` gives the contract back.
-                       - `"Requested"` asks for the contract: a ComputeContract exists for it.
-                       - `"Staged"` declares a contract without asking for it: no ComputeContract exists and no request for proposals is sent.
+                       - `"Released"` releases the contract and its guest.
+                       - `"Requested"` requests the contract by creating a ComputeContract.
+                       - `"Staged"` declares a contract without requesting it. No ComputeContract exists and no request for proposals is sent.
                     enum:
                     - Released
                     - Requested
                     - Staged
                     type: string
                   userData:
-                    description: 'userData is handed to the guest at its first start
-                      (cloud-init), at most 65536 bytes. It is public: everybody can
+                    description: 'userData is the cloud-init data that the guest receives
+                      on first boot, at most 65536 bytes. It is public: anyone can
                       read it in the record.'
                     type: string
                   vmName:
-                    description: 'vmName is the name that the guest shall have, at
-                      most 253 bytes: a DNS-1123 subdomain.'
+                    description: vmName is the name of the guest, a DNS-1123 subdomain
+                      of at most 253 bytes.
                     type: string
                   vmReadyTimeoutSec:
-                    description: 'vmReadyTimeoutSec is how long the guest may take
-                      to become ready, in seconds, 1 to 86400. Absent: the fulfiller''s
-                      own limit.'
+                    description: vmReadyTimeoutSec is how long the guest may take
+                      to become ready, in seconds, 1 to 86400. If omitted, the fulfiller
+                      uses its default timeout.
                     format: int32
                     type: integer
                 required:
@@ -200,37 +203,38 @@ spec:
               - name
               x-kubernetes-list-type: map
             description:
-              description: description for people, at most 4096 bytes. Published in
-                the record.
+              description: description is a human-readable description, at most 4096
+                bytes. Published in the record.
               type: string
             private:
-              description: private says that the object has no record. Set later it
-                deletes the record, unless that is to be retained. Guests are asked
-                for in public all the same. The server sets it on each object without
-                one, so that the object stays private wherever it is made again. Binding
-                it to a record ends it.
+              description: private is true if the object has no record. Setting it
+                on an existing object deletes the record, unless the deletion policy
+                is Retain. Requests for guests are still public. The server sets this
+                field on every object without a record, so that the object remains
+                private wherever you recreate it. Binding the object to a record clears
+                it.
               type: boolean
             record:
-              description: 'record binds the object to a record. Absent at creation:
-                the workspace''s default repository, if there is one. Removing it
-                later unbinds the object: the record stays, and the object lives on
-                without it. So does null at creation: the object is private.'
+              description: record binds the object to a record. If omitted at creation,
+                it defaults to the workspace's default repository, if there is one.
+                An explicit null at creation makes the object private. Removing the
+                field later unbinds the object and keeps both the object and the record.
               properties:
                 deletionPolicy:
                   default: Delete
                   description: |-
-                    deletionPolicy says what happens to the record when the object is deleted: Delete (the default) or Retain.
+                    deletionPolicy controls what happens to the record when the object is deleted: Delete (the default) or Retain.
 
                     Possible enum values:
                      - `"Delete"` deletes the record with its object.
-                     - `"Retain"` keeps the record. It is then on the detached list and is not served again until it is bound anew.
+                     - `"Retain"` keeps the record. The record is marked as detached and is not served until an object is bound to it again.
                   enum:
                   - Delete
                   - Retain
                   type: string
                 repoRef:
                   description: repoRef names the AtprotoRepo whose repository holds
-                    the record. It can't change while the object is bound.
+                    the record. It is immutable while the object is bound.
                   properties:
                     name:
                       description: name of the AtprotoRepo.
@@ -239,10 +243,10 @@ spec:
                   - name
                   type: object
                 uri:
-                  description: 'uri is the at-uri of an existing record to follow,
-                    with a DID as its authority. Empty: the object has a record of
-                    its own, whose key is the object''s name. It can''t change once
-                    it is set.'
+                  description: uri is the at-uri of an existing record to follow,
+                    with a DID as its authority. If empty, the object has its own
+                    record, whose key is the object's name. It is immutable once it
+                    is set.
                   type: string
               required:
               - repoRef
@@ -256,8 +260,8 @@ spec:
               format: int32
               type: integer
             secrets:
-              description: secrets name a Secret for each contract that needs one.
-                They are never published.
+              description: secrets names a Secret for each contract that needs one.
+                This field is never published.
               items:
                 description: ContractSecret names the Secret of one contract. It is
                   never published.
@@ -266,22 +270,23 @@ spec:
                     description: contract is the name of the contract in spec.contracts.
                     type: string
                   recipient:
-                    description: 'recipient is a fingerprint of who was agreed to
-                      get the Secret: the contract''s bidders, keys, user data, policy
-                      and image. The server sets it where a write through the API
-                      binds the Secret or changes those. Where the record was changed
-                      elsewhere it is another than the contract''s, and the contract
-                      waits.'
+                    description: 'recipient is a fingerprint of the approved recipient
+                      of the Secret: the contract''s bidders, keys, user data, policy
+                      and image. The server sets it when an API write attaches the
+                      Secret or changes those fields. If an external edit of the record
+                      changes them, the fingerprint no longer matches and the contract
+                      is blocked.'
                     type: string
                   secretRef:
-                    description: secretRef is the Secret whose data the guest gets.
+                    description: secretRef is the Secret whose data is delivered to
+                      the guest.
                     properties:
                       name:
                         description: name of the Secret.
                         type: string
                       namespace:
-                        description: 'namespace of the Secret. Empty: the fulfiller''s
-                          own namespace.'
+                        description: namespace of the Secret. Defaults to the fulfiller's
+                          namespace.
                         type: string
                     required:
                     - name
@@ -296,12 +301,12 @@ spec:
               x-kubernetes-list-type: map
           type: object
         status:
-          description: status is what was observed. Its phase and contracts are published
+          description: status is the observed state. Its phase and contracts are published
             in the record.
           properties:
             conditions:
-              description: 'conditions of the object: Ready, RecordValid, SyncConflict
-                and StatusContested among others.'
+              description: conditions of the object, including Ready, RecordValid,
+                SyncConflict and StatusContested.
               items:
                 description: Condition contains details for one aspect of the current
                   state of this API Resource.
@@ -351,15 +356,15 @@ spec:
               - type
               x-kubernetes-list-type: map
             contracts:
-              description: contracts is what became of each contract. Published in
-                the record.
+              description: contracts is the observed state of each contract. Published
+                in the record.
               items:
-                description: ContractStatus is what became of one declared contract.
-                  It is published in the record.
+                description: ContractStatus is the observed state of one declared
+                  contract. It is published in the record.
                 properties:
                   message:
-                    description: message says in words what the phase doesn't, at
-                      most 1024 bytes. Nothing secret belongs in it.
+                    description: message gives human-readable details about the phase,
+                      at most 1024 bytes. It must not contain secrets.
                     type: string
                   name:
                     description: name of the contract in spec.contracts.
@@ -369,12 +374,12 @@ spec:
                       phase of the contract: Staged, Requesting, Deployed, Releasing, Released or Failed.
 
                       Possible enum values:
-                       - `"Deployed"` says that a bidder holds the contract.
-                       - `"Failed"` says that no bidder fulfilled the contract. It is final until the contract is staged again.
-                       - `"Released"` says that the contract was given back. It is final until the contract is staged again.
-                       - `"Releasing"` says that the contract is being given back.
-                       - `"Requesting"` says that a bidder is being looked for.
-                       - `"Staged"` says that the contract is declared only.
+                       - `"Deployed"` means that a bidder holds the contract.
+                       - `"Failed"` means that no bidder fulfilled the contract. It is final until the contract is staged again.
+                       - `"Released"` means that the contract was released. It is final until the contract is staged again.
+                       - `"Releasing"` means that the contract is being released.
+                       - `"Requesting"` means that the search for a bidder is in progress.
+                       - `"Staged"` means that the contract is declared but not requested.
                     enum:
                     - Deployed
                     - Failed
@@ -412,19 +417,19 @@ spec:
                     description: 'endpoints of the guest: one named ssh, and one for
                       each of the contract''s ports.'
                     items:
-                      description: ContractEndpoint is where a port of a guest is
-                        reached.
+                      description: ContractEndpoint is the address at which a port
+                        of a guest is reachable.
                       properties:
                         address:
                           description: address is a host name or an IP address, at
                             most 253 bytes.
                           type: string
                         name:
-                          description: 'name of the port: ssh, or as spec.ports has
-                            it.'
+                          description: 'name of the port: ssh, or a name from spec.ports.'
                           type: string
                         port:
-                          description: port at the address, 1 to 65535.
+                          description: port is the port number at the address, 1 to
+                            65535.
                           format: int32
                           type: integer
                       required:
@@ -441,22 +446,22 @@ spec:
               x-kubernetes-list-type: atomic
             observedGeneration:
               description: observedGeneration is the metadata.generation that the
-                controller acted on last.
+                controller most recently reconciled.
               format: int64
               type: integer
             phase:
               description: |-
-                phase sums up the contracts: Staged, Deploying, Deployed, Releasing, Released, Degraded, Ending or Deleting. Published in the record.
+                phase summarizes the contracts: Staged, Deploying, Deployed, Releasing, Released, Degraded, Ending or Deleting. Published in the record.
 
                 Possible enum values:
-                 - `"Degraded"` says that one contract at least failed.
-                 - `"Deleting"` says that the object is being deleted and gives its contracts back first.
-                 - `"Deployed"` says that a contract is deployed, and of those that are requested none is looked for and none has failed.
-                 - `"Deploying"` says that a bidder is being looked for, for one contract at least.
-                 - `"Ending"` says that an EphemeralInfra came to its end and gives its contracts back.
-                 - `"Released"` says that every contract was given back.
-                 - `"Releasing"` says that contracts are being given back.
-                 - `"Staged"` says that every contract is staged.
+                 - `"Degraded"` means that at least one contract failed.
+                 - `"Deleting"` means that the object will be deleted once its contracts are released.
+                 - `"Deployed"` means that at least one contract is deployed, and no requested contract has failed or is waiting for a bidder.
+                 - `"Deploying"` means that at least one contract is waiting for a bidder.
+                 - `"Ending"` means that an EphemeralInfra has ended and its contracts are being released.
+                 - `"Released"` means that every contract was released.
+                 - `"Releasing"` means that contracts are being released.
+                 - `"Staged"` means that every contract is staged.
               enum:
               - Degraded
               - Deleting
@@ -468,27 +473,27 @@ spec:
               - Staged
               type: string
             record:
-              description: record is what the server knows of the object's record.
-                Only the server writes it.
+              description: record is the observed state of the object's record. Only
+                the server writes it.
               properties:
                 cid:
-                  description: 'cid is the content identifier of the record that this
-                    object reflects. Empty: the record is gone.'
+                  description: cid is the content identifier of the record that this
+                    object reflects. It is empty if the record was deleted.
                   type: string
                 declarationHash:
-                  description: 'declarationHash is the sha256, in hex, of the canonical
-                    JSON (RFC 8785) of the declaration: the part of the record that
-                    either side may change.'
+                  description: 'declarationHash is the hex-encoded SHA-256 hash of
+                    the canonical JSON (RFC 8785) of the declaration: the part of
+                    the record that you can edit through this API or at the PDS.'
                   type: string
                 direction:
                   description: |-
-                    direction says which way the declaration went last: Created, Pushed, Pulled, or InSync once nothing is left to write.
+                    direction is the direction in which the declaration was last synchronized: Created, Pushed, Pulled, or InSync once no writes are pending.
 
                     Possible enum values:
-                     - `"Created"` says that the object's creation created the record.
-                     - `"InSync"` says that the record holds the declaration and the observed status, and that nothing is left to write.
-                     - `"Pulled"` says that the object took over what the record held.
-                     - `"Pushed"` says that a write to the API was written to the record.
+                     - `"Created"` means that the record was created together with the object.
+                     - `"InSync"` means that the record contains the declaration and the observed status, and no writes are pending.
+                     - `"Pulled"` means that the object was updated from the record.
+                     - `"Pushed"` means that an API write was applied to the record.
                   enum:
                   - Created
                   - InSync
@@ -500,7 +505,7 @@ spec:
                     record was read or written.
                   type: string
                 syncedAt:
-                  description: syncedAt is when direction last became what it is.
+                  description: syncedAt is when direction last changed.
                   format: date-time
                   type: string
                 uri:
@@ -508,13 +513,14 @@ spec:
                   type: string
               type: object
             replacements:
-              description: 'replacements are ComputeContracts beside those, of contracts
-                that are being replaced: the next one until its guest is ready, then
-                the one of before, superseded, until it is gone. Not published.'
+              description: replacements lists the additional ComputeContract of each
+                contract that is being replaced. An entry refers to the new ComputeContract
+                until its guest is ready, and then to the superseded one until it
+                is deleted. Not published.
               items:
-                description: 'ContractRequest is the controller''s own memory of a
-                  ComputeContract: which one stands for a contract, from before it
-                  is created until after it is gone. It is never published.'
+                description: ContractRequest is internal controller state that links
+                  a contract to its ComputeContract. It exists from before the ComputeContract
+                  is created until after it is deleted. It is never published.
                 properties:
                   computeContract:
                     description: computeContract is the name of the ComputeContract.
@@ -523,13 +529,14 @@ spec:
                     description: contract is the name of the contract in spec.contracts.
                     type: string
                   superseded:
-                    description: 'superseded says that the contract was staged, dropped
-                      or replaced since: the ComputeContract is released, goes once
-                      it is finished, and the contract can then be requested anew.'
+                    description: superseded is true if the contract was staged, removed
+                      or replaced after this request. The ComputeContract is released,
+                      and is deleted when it finishes. The contract can then be requested
+                      again.
                     type: boolean
                   uid:
-                    description: 'uid of the ComputeContract. Empty: it may not have
-                      been created yet.'
+                    description: uid of the ComputeContract. If empty, the ComputeContract
+                      may not have been created yet.
                     type: string
                 required:
                 - computeContract
@@ -548,12 +555,12 @@ spec:
                 writes this field.
               type: object
             requests:
-              description: requests are the ComputeContracts that stand for the contracts.
-                Not published.
+              description: requests lists the ComputeContract of each contract. Not
+                published.
               items:
-                description: 'ContractRequest is the controller''s own memory of a
-                  ComputeContract: which one stands for a contract, from before it
-                  is created until after it is gone. It is never published.'
+                description: ContractRequest is internal controller state that links
+                  a contract to its ComputeContract. It exists from before the ComputeContract
+                  is created until after it is deleted. It is never published.
                 properties:
                   computeContract:
                     description: computeContract is the name of the ComputeContract.
@@ -562,13 +569,14 @@ spec:
                     description: contract is the name of the contract in spec.contracts.
                     type: string
                   superseded:
-                    description: 'superseded says that the contract was staged, dropped
-                      or replaced since: the ComputeContract is released, goes once
-                      it is finished, and the contract can then be requested anew.'
+                    description: superseded is true if the contract was staged, removed
+                      or replaced after this request. The ComputeContract is released,
+                      and is deleted when it finishes. The contract can then be requested
+                      again.
                     type: boolean
                   uid:
-                    description: 'uid of the ComputeContract. Empty: it may not have
-                      been created yet.'
+                    description: uid of the ComputeContract. If empty, the ComputeContract
+                      may not have been created yet.
                     type: string
                 required:
                 - computeContract

@@ -15,15 +15,15 @@ func init() {
 
 type MarketAward struct {
 	LexiconTypeID string `json:"$type" cborgen:"$type,const=computer.socialweb.market.award"`
-	// bid: The bid that was taken. Absent: none was, and the request is closed.
+	// bid: The accepted bid. If absent, the request was closed without accepting a bid.
 	Bid *comatproto.RepoStrongRef `json:"bid,omitempty" cborgen:"bid,omitempty"`
-	// createdAt: When the request was made, as the requester says. Nothing is decided by it.
+	// createdAt: When the request was made, according to the requester. It is informational only.
 	CreatedAt string `json:"createdAt" cborgen:"createdAt"`
-	// holder: The key of the record computer.socialweb.market.requester whose sign of life counts for the guest.
+	// holder: The key of the computer.socialweb.market.requester record that serves as the heartbeat for the guest.
 	Holder string `json:"holder" cborgen:"holder"`
 	// price: The price of the bid, for display only.
 	Price *string `json:"price,omitempty" cborgen:"price,omitempty"`
-	// release: The guest is given back, or the request closed. It is final.
+	// release: Releases the guest or closes the request. This cannot be undone.
 	Release *MarketAward_Release      `json:"release,omitempty" cborgen:"release,omitempty"`
 	Rfp     *comatproto.RepoStrongRef `json:"rfp" cborgen:"rfp"`
 	// subject: The contract for which the guest was requested. An installation does not request a contract that has an award it does not know.
@@ -35,7 +35,7 @@ type MarketAward_Release struct {
 	At string `json:"at" cborgen:"at"`
 	// outcome: How the contract finished. It is absent if the guest was released on request, or before it could receive user data.
 	Outcome *string `json:"outcome,omitempty" cborgen:"outcome,omitempty"`
-	// reason: Why, in a few public words.
+	// reason: A short, public explanation.
 	Reason *string `json:"reason,omitempty" cborgen:"reason,omitempty"`
 }
 

@@ -15,21 +15,21 @@ func init() {
 
 type MarketBid struct {
 	LexiconTypeID string `json:"$type" cborgen:"$type,const=computer.socialweb.market.bid"`
-	// createdAt: When it was made, as the bidder says. Nothing is decided by it.
+	// createdAt: When the bid was made, according to the bidder. It is informational only.
 	CreatedAt string           `json:"createdAt" cborgen:"createdAt"`
 	Price     *MarketBid_Price `json:"price" cborgen:"price"`
-	// rfp: The request, as the bidder read it.
+	// rfp: The version of the request that the bidder read.
 	Rfp *comatproto.RepoStrongRef `json:"rfp" cborgen:"rfp"`
 }
 
 // MarketBid_Price is a "price" in the computer.socialweb.market.bid schema.
 //
-// What a guest costs for the time that it is held.
+// The price of a guest for the time that it is held.
 type MarketBid_Price struct {
-	// amount: A decimal number without a sign: up to 12 digits, and up to 9 after a point. '0': it is free.
+	// amount: An unsigned decimal number with up to 12 digits before the point and 9 after it. '0' means free.
 	Amount string `json:"amount" cborgen:"amount"`
 	// currency: An ISO 4217 code in upper case.
 	Currency string `json:"currency" cborgen:"currency"`
-	// per: The time that the amount is for. A day has 24 hours and a month 730.
+	// per: The period that the amount covers. A day has 24 hours and a month 730.
 	Per string `json:"per" cborgen:"per"`
 }

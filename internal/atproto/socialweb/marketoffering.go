@@ -14,17 +14,17 @@ func init() {
 
 type MarketOffering struct {
 	LexiconTypeID string `json:"$type" cborgen:"$type,const=computer.socialweb.market.offering"`
-	// images: What a guest can start from. The first is taken where a request names none.
+	// images: The available guest images. The first is the default.
 	Images []*MarketOffering_Image `json:"images" cborgen:"images"`
-	// keepUnreachableSeconds: How long a guest is kept whose requester can't be read: from then on it may be ended.
+	// keepUnreachableSeconds: How long a guest is kept while its requester's repository is unreadable. After that, the bidder may delete the guest.
 	KeepUnreachableSeconds int64 `json:"keepUnreachableSeconds" cborgen:"keepUnreachableSeconds"`
-	// largestGuest: How large a guest can be. What is absent isn't bounded.
+	// largestGuest: The maximum size of a guest. An omitted resource is unlimited.
 	LargestGuest *MarketRfp_Size `json:"largestGuest,omitempty" cborgen:"largestGuest,omitempty"`
-	// price: What a guest costs. A bid says it for the guest that is asked for. Absent: it is free.
+	// price: The price of a guest. Each bid states the price of the requested guest. If omitted, guests are free.
 	Price *MarketBid_Price `json:"price,omitempty" cborgen:"price,omitempty"`
-	// refreshedAt: When it was written last.
+	// refreshedAt: When the record was last written.
 	RefreshedAt string `json:"refreshedAt" cborgen:"refreshedAt"`
-	// region: Where the guests are, in the bidder's words.
+	// region: The location of the guests, as named by the bidder.
 	Region *string `json:"region,omitempty" cborgen:"region,omitempty"`
 }
 

@@ -16,22 +16,22 @@ func init() {
 type MarketReceipt struct {
 	LexiconTypeID string                    `json:"$type" cborgen:"$type,const=computer.socialweb.market.receipt"`
 	Bid           *comatproto.RepoStrongRef `json:"bid" cborgen:"bid"`
-	// claimant: Who of the bidder's account has claimed the award: a random name of the installation. Another one of the same account leaves the award alone.
+	// claimant: A random identifier of the installation that claimed the award. Other installations of the bidder's account ignore the award.
 	Claimant string `json:"claimant" cborgen:"claimant"`
-	// createdAt: When the award was claimed, as the bidder says. Nothing is decided by it.
+	// createdAt: When the award was claimed, according to the bidder. It is informational only.
 	CreatedAt string `json:"createdAt" cborgen:"createdAt"`
-	// endpoints: Where the guest is reached, from 'held' on: one is named 'ssh', the others as the request names its ports.
+	// endpoints: The guest's addresses, set once the state is 'held'. One is named 'ssh', and the others are named after the ports in the request.
 	Endpoints []*MarketReceipt_Endpoint `json:"endpoints,omitempty" cborgen:"endpoints,omitempty"`
-	// endsAt: When the bidder will end the guest: its notice, given beforehand. In a final state: when it became so.
+	// endsAt: Advance notice of when the bidder will delete the guest. In a final state, the time at which that state was reached.
 	EndsAt *string `json:"endsAt,omitempty" cborgen:"endsAt,omitempty"`
-	// exitCode: Of what the guest was to do, where it ended by itself and the bidder knows it.
+	// exitCode: The exit code of the guest's task, if the guest stopped itself and the bidder knows the code.
 	ExitCode *int64 `json:"exitCode,omitempty" cborgen:"exitCode,omitempty"`
-	// reason: Why it is in this state, in a few public words.
+	// reason: A short, public explanation of the state.
 	Reason *string                   `json:"reason,omitempty" cborgen:"reason,omitempty"`
 	Rfp    *comatproto.RepoStrongRef `json:"rfp" cborgen:"rfp"`
 	// sshHostKeys: The public host keys of the guest, each as 'type base64'.
 	SshHostKeys []string `json:"sshHostKeys,omitempty" cborgen:"sshHostKeys,omitempty"`
-	// state: 'claimed': the guest is being made. 'held': it answers ssh. The others are final: 'released' by its requester, 'ended' by itself, 'failed'. Nothing of the guest runs then.
+	// state: 'claimed' means that the guest is being created, and 'held' that it accepts SSH connections. The other states are final, and the guest no longer runs: 'released' (by its requester), 'ended' (the guest stopped itself) and 'failed'.
 	State string `json:"state" cborgen:"state"`
 }
 

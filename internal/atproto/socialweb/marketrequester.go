@@ -14,8 +14,8 @@ func init() {
 
 type MarketRequester struct {
 	LexiconTypeID string `json:"$type" cborgen:"$type,const=computer.socialweb.market.requester"`
-	// refreshedAt: When it was written last. A bidder counts from when it saw it change.
+	// refreshedAt: When the record was last written. A bidder measures from the time at which it observed the change.
 	RefreshedAt string `json:"refreshedAt" cborgen:"refreshedAt"`
-	// termSeconds: How long it stands without being written again.
+	// termSeconds: How long the heartbeat remains valid without being renewed.
 	TermSeconds int64 `json:"termSeconds" cborgen:"termSeconds"`
 }

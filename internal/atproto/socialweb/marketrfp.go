@@ -14,35 +14,35 @@ func init() {
 
 type MarketRfp struct {
 	LexiconTypeID string `json:"$type" cborgen:"$type,const=computer.socialweb.market.rfp"`
-	// authorizedKey: The one line of the guest's authorized_keys file, for its user root. It is of this request alone, and as a rule a certificate authority with a principal.
+	// authorizedKey: The only line in the authorized_keys file of the guest's root user. It is unique to this request, and is usually a certificate authority with a principal.
 	AuthorizedKey string `json:"authorizedKey" cborgen:"authorizedKey"`
-	// bidderDids: The accounts whose bids are considered. Absent or empty: anyone's that the requester admits.
+	// bidderDids: The accounts whose bids are considered. If omitted or empty, all bidders that the requester allows are considered.
 	BidderDids []string `json:"bidderDids,omitempty" cborgen:"bidderDids,omitempty"`
-	// createdAt: When it was asked for, as the requester says. Nothing is decided by it.
+	// createdAt: When the request was made, according to the requester. It is informational only.
 	CreatedAt string `json:"createdAt" cborgen:"createdAt"`
-	// denyBidderDids: The accounts whose bids are refused.
+	// denyBidderDids: The accounts whose bids are rejected.
 	DenyBidderDids []string `json:"denyBidderDids,omitempty" cborgen:"denyBidderDids,omitempty"`
-	// image: What the guest starts from: the name of an image in the bidder's offering. Absent: the first of them.
+	// image: The name of the guest's image in the bidder's offering. Defaults to the bidder's first image.
 	Image *string `json:"image,omitempty" cborgen:"image,omitempty"`
-	// ports: What the guest serves beside ssh. Their names are unique, and none is 'ssh'.
+	// ports: The ports that the guest exposes in addition to SSH. Names must be unique and must not be 'ssh'.
 	Ports []*MarketRfp_Port `json:"ports,omitempty" cborgen:"ports,omitempty"`
-	// readyWithinSeconds: How long after the award the requester waits for the guest to answer ssh.
+	// readyWithinSeconds: How long after the award the requester waits for the guest to accept SSH connections.
 	ReadyWithinSeconds int64 `json:"readyWithinSeconds" cborgen:"readyWithinSeconds"`
-	// size: What the guest needs at least. What is absent is the bidder's choice.
+	// size: The minimum resources of the guest. The bidder chooses any omitted value.
 	Size *MarketRfp_Size `json:"size,omitempty" cborgen:"size,omitempty"`
 }
 
 // MarketRfp_Port is a "port" in the computer.socialweb.market.rfp schema.
 type MarketRfp_Port struct {
-	// name: Lower case letters, digits and '-', a letter or digit at either end.
+	// name: Lower case letters, digits and '-', starting and ending with a letter or digit.
 	Name string `json:"name" cborgen:"name"`
-	// port: Within the guest, over TCP.
+	// port: The TCP port number inside the guest.
 	Port int64 `json:"port" cborgen:"port"`
 }
 
 // MarketRfp_Size is a "size" in the computer.socialweb.market.rfp schema.
 //
-// How large a guest is.
+// The size of a guest.
 type MarketRfp_Size struct {
 	// cpuMillis: CPU cores, in thousandths.
 	CpuMillis    *int64 `json:"cpuMillis,omitempty" cborgen:"cpuMillis,omitempty"`

@@ -16,28 +16,28 @@ type EphemeralInfra struct {
 	LexiconTypeID string `json:"$type" cborgen:"$type,const=computer.socialweb.ephemeralInfra"`
 	// contracts: The contracts of the deployment. Their names are unique within it.
 	Contracts []*Infra_Contract `json:"contracts,omitempty" cborgen:"contracts,omitempty"`
-	// createdAt: When the deployment was created, as its creator says.
+	// createdAt: When the deployment was created, according to its creator.
 	CreatedAt *string `json:"createdAt,omitempty" cborgen:"createdAt,omitempty"`
-	// description: A description for people.
+	// description: A human-readable description.
 	Description *string `json:"description,omitempty" cborgen:"description,omitempty"`
-	// endWhen: What ends the deployment: 'complete', when every requested contract is released or failed, at the deadline at the latest; or 'deadline'.
+	// endWhen: When the deployment ends. 'complete' ends it when every requested contract is released or failed, or at the deadline if that is earlier. 'deadline' ends it only at the deadline.
 	EndWhen *string `json:"endWhen,omitempty" cborgen:"endWhen,omitempty"`
-	// status: What was observed. Written by the service that runs the deployment; an edit made elsewhere is written back.
+	// status: The observed state. The service that runs the deployment writes it and overwrites edits by other clients.
 	Status *EphemeralInfra_Status `json:"status,omitempty" cborgen:"status,omitempty"`
-	// ttlSeconds: How long the deployment may live, in seconds, counted from its creation.
+	// ttlSeconds: The maximum lifetime of the deployment in seconds, measured from its creation.
 	TtlSeconds *int64 `json:"ttlSeconds,omitempty" cborgen:"ttlSeconds,omitempty"`
-	// ttlSecondsAfterFinished: How long the deployment stays after its end, in seconds, for the logs of its guests. Absent: it goes at once.
+	// ttlSecondsAfterFinished: How long the deployment is kept after it ends, in seconds, so that guest logs remain readable. If omitted, it is deleted immediately.
 	TtlSecondsAfterFinished *int64 `json:"ttlSecondsAfterFinished,omitempty" cborgen:"ttlSecondsAfterFinished,omitempty"`
 }
 
 // EphemeralInfra_Status is a "status" in the computer.socialweb.ephemeralInfra schema.
 //
-// What was observed of a deployment that ends.
+// The observed state of an ephemeral deployment.
 type EphemeralInfra_Status struct {
-	// contracts: What became of each contract.
+	// contracts: The observed state of each contract.
 	Contracts []*Infra_ContractStatus `json:"contracts,omitempty" cborgen:"contracts,omitempty"`
-	// expiresAt: The deadline: creation plus ttlSeconds, fixed when the service first sees the record.
+	// expiresAt: The deadline: the creation time plus ttlSeconds, fixed when the service first sees the record.
 	ExpiresAt *string `json:"expiresAt,omitempty" cborgen:"expiresAt,omitempty"`
-	// phase: The phases of the contracts, summed up.
+	// phase: A summary of the phases of the contracts.
 	Phase *string `json:"phase,omitempty" cborgen:"phase,omitempty"`
 }

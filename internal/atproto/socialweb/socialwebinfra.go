@@ -16,59 +16,59 @@ type Infra struct {
 	LexiconTypeID string `json:"$type" cborgen:"$type,const=computer.socialweb.infra"`
 	// contracts: The contracts of the deployment. Their names are unique within it.
 	Contracts []*Infra_Contract `json:"contracts,omitempty" cborgen:"contracts,omitempty"`
-	// createdAt: When the deployment was created, as its creator says.
+	// createdAt: When the deployment was created, according to its creator.
 	CreatedAt *string `json:"createdAt,omitempty" cborgen:"createdAt,omitempty"`
-	// description: A description for people.
+	// description: A human-readable description.
 	Description *string `json:"description,omitempty" cborgen:"description,omitempty"`
-	// status: What was observed. Written by the service that runs the deployment; an edit made elsewhere is written back.
+	// status: The observed state. The service that runs the deployment writes it and overwrites edits by other clients.
 	Status *Infra_Status `json:"status,omitempty" cborgen:"status,omitempty"`
 }
 
 // Infra_Contract is a "contract" in the computer.socialweb.infra schema.
 //
-// One contract of a deployment, as it is declared. Everything in it is public.
+// The declaration of one contract of a deployment. All of its fields are public.
 type Infra_Contract struct {
-	// bidderDids: The accounts whose bids are considered, none twice. Absent or empty: anyone's.
+	// bidderDids: The accounts whose bids are considered, without duplicates. If omitted or empty, the contract does not restrict bidders.
 	BidderDids []string `json:"bidderDids,omitempty" cborgen:"bidderDids,omitempty"`
 	// computeKind: The kind of guest. The default is 'vm'. A contract of any other kind is not requested.
 	ComputeKind *string `json:"computeKind,omitempty" cborgen:"computeKind,omitempty"`
-	// denyBidderDids: The accounts whose bids are refused, none twice, none that is in bidderDids.
+	// denyBidderDids: The accounts whose bids are rejected, without duplicates. An entry must not also be in bidderDids.
 	DenyBidderDids []string `json:"denyBidderDids,omitempty" cborgen:"denyBidderDids,omitempty"`
-	// image: What the guest starts from, by the name that bidders offer it by. Absent: the bidder's first.
+	// image: The name of the guest's image in the bidder's offering. Defaults to the bidder's first image.
 	Image *string `json:"image,omitempty" cborgen:"image,omitempty"`
-	// name: The name of the contract, unique within the deployment: lower case letters, digits and '-', a letter or digit at either end.
+	// name: The name of the contract, unique within the deployment: lower case letters, digits and '-', starting and ending with a letter or digit.
 	Name string `json:"name" cborgen:"name"`
-	// policy: The name of the policy that chooses among the bids. Absent: the service's own.
+	// policy: The name of the policy that chooses among the bids. If omitted, the service uses its default policy.
 	Policy *string `json:"policy,omitempty" cborgen:"policy,omitempty"`
 	// policyArgs: The arguments of the policy, in order.
 	PolicyArgs []string `json:"policyArgs,omitempty" cborgen:"policyArgs,omitempty"`
-	// ports: What the guest serves beside ssh. Their names are unique, and none is 'ssh'.
+	// ports: The ports that the guest exposes in addition to SSH. Names must be unique and must not be 'ssh'.
 	Ports []*Infra_Port `json:"ports,omitempty" cborgen:"ports,omitempty"`
-	// replace: After what another guest follows: 'never', which is the default, 'onfailure', or 'onchange': after a failure, too, and when the contract has changed since it was requested, the new guest ready before the old one goes.
+	// replace: When the guest is replaced. 'never' is the default. 'onfailure' replaces it after a failure. 'onchange' also replaces it when the contract changes, and keeps the old guest until the new one is ready.
 	Replace *string `json:"replace,omitempty" cborgen:"replace,omitempty"`
-	// resources: What the guest needs at least. Absent, in whole or in part: the bidder's choice.
+	// resources: The minimum resources of the guest. The bidder chooses any omitted value.
 	Resources *Infra_Resources `json:"resources,omitempty" cborgen:"resources,omitempty"`
-	// sshAuthorizedKeys: Public keys that may log in to the guest, each in the form of a line of an authorized_keys file.
+	// sshAuthorizedKeys: Public keys that can log in to the guest, in authorized_keys format.
 	SshAuthorizedKeys []string `json:"sshAuthorizedKeys,omitempty" cborgen:"sshAuthorizedKeys,omitempty"`
-	// state: What is wanted: 'staged' declares the contract and sends nothing, 'requested' looks for a bidder, 'released' gives the contract back.
+	// state: The desired state. 'staged' declares the contract without requesting a guest, 'requested' starts the search for a bidder, and 'released' releases the contract and its guest.
 	State string `json:"state" cborgen:"state"`
-	// userData: What the guest is given at its first start (cloud-init). It is public.
+	// userData: The cloud-init data that the guest receives on first boot. It is public.
 	UserData *string `json:"userData,omitempty" cborgen:"userData,omitempty"`
-	// vmName: The name that the guest shall have: a DNS name in lower case.
+	// vmName: The name of the guest, a lowercase DNS name.
 	VmName *string `json:"vmName,omitempty" cborgen:"vmName,omitempty"`
-	// vmReadyTimeoutSec: How long the guest may take to become ready, in seconds. Absent: the service's own limit.
+	// vmReadyTimeoutSec: How long the guest may take to become ready, in seconds. If omitted, the service uses its default timeout.
 	VmReadyTimeoutSec *int64 `json:"vmReadyTimeoutSec,omitempty" cborgen:"vmReadyTimeoutSec,omitempty"`
 }
 
 // Infra_ContractStatus is a "contractStatus" in the computer.socialweb.infra schema.
 //
-// What became of one contract.
+// The observed state of one contract.
 type Infra_ContractStatus struct {
-	// message: What the phase doesn't say, in words.
+	// message: Human-readable details about the phase.
 	Message *string `json:"message,omitempty" cborgen:"message,omitempty"`
 	// name: The name of the contract.
 	Name string `json:"name" cborgen:"name"`
-	// phase: How far the contract is.
+	// phase: The lifecycle phase of the contract.
 	Phase string `json:"phase" cborgen:"phase"`
 	// receipt: The record in which the bidder confirms the contract.
 	Receipt *string `json:"receipt,omitempty" cborgen:"receipt,omitempty"`
@@ -78,17 +78,17 @@ type Infra_ContractStatus struct {
 
 // Infra_Port is a "port" in the computer.socialweb.infra schema.
 //
-// A TCP port that the guest serves.
+// A TCP port that the guest exposes.
 type Infra_Port struct {
-	// name: Lower case letters, digits and '-', a letter or digit at either end.
+	// name: Lower case letters, digits and '-', starting and ending with a letter or digit.
 	Name string `json:"name" cborgen:"name"`
-	// port: Within the guest.
+	// port: The port number inside the guest.
 	Port int64 `json:"port" cborgen:"port"`
 }
 
 // Infra_Resources is a "resources" in the computer.socialweb.infra schema.
 //
-// What a guest needs, each as a Kubernetes quantity: '500m', '2', '512Mi', '10Gi'.
+// The resources that a guest requires, each as a Kubernetes quantity: '500m', '2', '512Mi', '10Gi'.
 type Infra_Resources struct {
 	// cpu: CPU cores.
 	Cpu *string `json:"cpu,omitempty" cborgen:"cpu,omitempty"`
@@ -100,10 +100,10 @@ type Infra_Resources struct {
 
 // Infra_Status is a "status" in the computer.socialweb.infra schema.
 //
-// What was observed of a deployment.
+// The observed state of a deployment.
 type Infra_Status struct {
-	// contracts: What became of each contract.
+	// contracts: The observed state of each contract.
 	Contracts []*Infra_ContractStatus `json:"contracts,omitempty" cborgen:"contracts,omitempty"`
-	// phase: The phases of the contracts, summed up.
+	// phase: A summary of the phases of the contracts.
 	Phase *string `json:"phase,omitempty" cborgen:"phase,omitempty"`
 }

@@ -2828,7 +2828,7 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOffer(ref common.ReferenceCallback)
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "ComputeOffer says which guests an account offers to others, and to whom. The bidder publishes it, bids by it, and makes a ManagedDeployment of each bid that is awarded.",
+				Description: "ComputeOffer describes the guests that an account offers and who can request them. The bidder publishes the offer, bids on matching requests, and creates a ManagedDeployment for each awarded bid.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"kind": {
@@ -2854,14 +2854,14 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOffer(ref common.ReferenceCallback)
 					},
 					"spec": {
 						SchemaProps: spec.SchemaProps{
-							Description: "spec is what is offered.",
+							Description: "spec defines the offer.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(v1alpha1.ComputeOfferSpec{}.OpenAPIModelName()),
 						},
 					},
 					"status": {
 						SchemaProps: spec.SchemaProps{
-							Description: "status is what was made of it. The bidder writes it.",
+							Description: "status is the observed state of the offer. The bidder writes it.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(v1alpha1.ComputeOfferStatus{}.OpenAPIModelName()),
 						},
@@ -2904,7 +2904,7 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferList(ref common.ReferenceCallb
 					},
 					"items": {
 						SchemaProps: spec.SchemaProps{
-							Description: "items of the list.",
+							Description: "items is the list of objects.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -2928,12 +2928,12 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferSpec(ref common.ReferenceCallb
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "ComputeOfferSpec is what is offered.",
+				Description: "ComputeOfferSpec defines an offer.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"repoRef": {
 						SchemaProps: spec.SchemaProps{
-							Description: "repoRef names the AtprotoRepo whose account offers. It can't change.",
+							Description: "repoRef names the AtprotoRepo whose account makes the offer. It is immutable.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(v1alpha1.RepoReference{}.OpenAPIModelName()),
 						},
@@ -2948,7 +2948,7 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferSpec(ref common.ReferenceCallb
 					},
 					"region": {
 						SchemaProps: spec.SchemaProps{
-							Description: "region of the provider, a DNS-1123 label. Empty: the provider has one only.",
+							Description: "region is the provider's region, a DNS-1123 label. Leave it empty if the provider has only one region.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -2965,7 +2965,7 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferSpec(ref common.ReferenceCallb
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "images that a guest can start from, 1 to 64, with unique names. The first is for those who ask for none.",
+							Description: "images lists the available guest images, 1 to 64, with unique names. The first is the default.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -2978,25 +2978,25 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferSpec(ref common.ReferenceCallb
 					},
 					"capacity": {
 						SchemaProps: spec.SchemaProps{
-							Description: "capacity is what all guests of the offer may have together. Absent, in whole or in part: there is no bound.",
+							Description: "capacity limits the total resources of all guests of the offer. An omitted resource is unlimited.",
 							Ref:         ref(v1alpha1.OfferedCapacity{}.OpenAPIModelName()),
 						},
 					},
 					"largestGuest": {
 						SchemaProps: spec.SchemaProps{
-							Description: "largestGuest is what one guest may have. Absent, in whole or in part: as much as capacity.",
+							Description: "largestGuest limits the resources of a single guest. An omitted resource is limited only by capacity.",
 							Ref:         ref(v1alpha1.GuestSize{}.OpenAPIModelName()),
 						},
 					},
 					"price": {
 						SchemaProps: spec.SchemaProps{
-							Description: "price of a guest. Absent: it costs nothing.",
+							Description: "price is the price of one guest. If omitted, guests are free.",
 							Ref:         ref(v1alpha1.Price{}.OpenAPIModelName()),
 						},
 					},
 					"address": {
 						SchemaProps: spec.SchemaProps{
-							Description: "address at which the guests are reached: a host name or an IP address. Empty: the provider's own.",
+							Description: "address is the host name or IP address at which guests are reachable. Defaults to the provider's address.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -3008,7 +3008,7 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferSpec(ref common.ReferenceCallb
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "requesters are the accounts (DIDs) that may have guests, or \"*\" for anyone. Empty: nobody. At most 1024.",
+							Description: "requesters lists the accounts (DIDs) that can request guests, at most 1024. Use \"*\" to allow any account. If empty, no account is allowed.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -3022,7 +3022,7 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferSpec(ref common.ReferenceCallb
 					},
 					"guestsPerRequester": {
 						SchemaProps: spec.SchemaProps{
-							Description: "guestsPerRequester is how many guests each account may have at once, 1 to 10000.",
+							Description: "guestsPerRequester is the maximum number of concurrent guests per account, 1 to 10000.",
 							Default:     10,
 							Type:        []string{"integer"},
 							Format:      "int32",
@@ -3030,7 +3030,7 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferSpec(ref common.ReferenceCallb
 					},
 					"keepUnreachableSeconds": {
 						SchemaProps: spec.SchemaProps{
-							Description: "keepUnreachableSeconds is how long a guest is kept whose requester can't be reached, in seconds: 604800 (7 days) to 315360000, 2592000 (30 days) by default.",
+							Description: "keepUnreachableSeconds is how long a guest is kept while its requester is unreachable, in seconds: 604800 (7 days) to 315360000, 2592000 (30 days) by default.",
 							Default:     2.592e+06,
 							Type:        []string{"integer"},
 							Format:      "int32",
@@ -3038,7 +3038,7 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferSpec(ref common.ReferenceCallb
 					},
 					"drain": {
 						SchemaProps: spec.SchemaProps{
-							Description: "drain takes no more guests, and ends those that there are at a time that their requesters are told beforehand. Absent: they stay.",
+							Description: "drain stops accepting new guests and schedules the deletion of existing guests. Their requesters are notified in advance. If omitted, guests keep running.",
 							Ref:         ref(v1alpha1.Drain{}.OpenAPIModelName()),
 						},
 					},
@@ -3055,19 +3055,19 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferStatus(ref common.ReferenceCal
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "ComputeOfferStatus is what was made of an offer.",
+				Description: "ComputeOfferStatus is the observed state of an offer.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"observedGeneration": {
 						SchemaProps: spec.SchemaProps{
-							Description: "observedGeneration is the metadata.generation that was published last.",
+							Description: "observedGeneration is the metadata.generation that was most recently published.",
 							Type:        []string{"integer"},
 							Format:      "int64",
 						},
 					},
 					"did": {
 						SchemaProps: spec.SchemaProps{
-							Description: "did of the account that offers.",
+							Description: "did is the DID of the account that makes the offer.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -3080,7 +3080,7 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferStatus(ref common.ReferenceCal
 					},
 					"guests": {
 						SchemaProps: spec.SchemaProps{
-							Description: "guests is how many guests the offer has.",
+							Description: "guests is the current number of guests of the offer.",
 							Type:        []string{"integer"},
 							Format:      "int32",
 						},
@@ -3120,18 +3120,18 @@ func schema_pkg_apis_hosting_v1alpha1_Drain(ref common.ReferenceCallback) common
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "Drain is the announced end of all guests of an offer.",
+				Description: "Drain schedules the deletion of all guests of an offer.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"at": {
 						SchemaProps: spec.SchemaProps{
-							Description: "at is when the guests are ended.",
+							Description: "at is the time at which the guests are deleted.",
 							Ref:         ref(v1.Time{}.OpenAPIModelName()),
 						},
 					},
 					"reason": {
 						SchemaProps: spec.SchemaProps{
-							Description: "reason that their requesters are told, in public records, at most 256 bytes.",
+							Description: "reason explains the drain to requesters, at most 256 bytes. It is published in public records.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -3149,12 +3149,12 @@ func schema_pkg_apis_hosting_v1alpha1_GuestEndpoint(ref common.ReferenceCallback
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "GuestEndpoint is an address at which a guest is reached.",
+				Description: "GuestEndpoint is an address at which a guest is reachable.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"name": {
 						SchemaProps: spec.SchemaProps{
-							Description: "name of the port, ssh for that of ssh.",
+							Description: "name of the port. The SSH port is named ssh.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -3170,7 +3170,7 @@ func schema_pkg_apis_hosting_v1alpha1_GuestEndpoint(ref common.ReferenceCallback
 					},
 					"port": {
 						SchemaProps: spec.SchemaProps{
-							Description: "port, 1 to 65535.",
+							Description: "port is the port number, 1 to 65535.",
 							Default:     0,
 							Type:        []string{"integer"},
 							Format:      "int32",
@@ -3187,12 +3187,12 @@ func schema_pkg_apis_hosting_v1alpha1_GuestSize(ref common.ReferenceCallback) co
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "GuestSize is what a guest has.",
+				Description: "GuestSize describes the resources of one guest.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"cpu": {
 						SchemaProps: spec.SchemaProps{
-							Description: "cpu cores, 1m to 4096.",
+							Description: "cpu is the number of CPU cores, 1m to 4096.",
 							Ref:         ref(resource.Quantity{}.OpenAPIModelName()),
 						},
 					},
@@ -3220,12 +3220,12 @@ func schema_pkg_apis_hosting_v1alpha1_GuestStatus(ref common.ReferenceCallback) 
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "GuestStatus is what was observed of a guest.",
+				Description: "GuestStatus is the observed state of a guest.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"name": {
 						SchemaProps: spec.SchemaProps{
-							Description: "name of the guest: identity, workload and replica.",
+							Description: "name of the guest, composed of the identity, workload and replica.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -3233,21 +3233,21 @@ func schema_pkg_apis_hosting_v1alpha1_GuestStatus(ref common.ReferenceCallback) 
 					},
 					"workload": {
 						SchemaProps: spec.SchemaProps{
-							Description: "workload that the guest is of.",
+							Description: "workload is the name of the workload that the guest belongs to.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"replica": {
 						SchemaProps: spec.SchemaProps{
-							Description: "replica of the workload that the guest is, from 0.",
+							Description: "replica is the zero-based index of the guest in its workload.",
 							Type:        []string{"integer"},
 							Format:      "int32",
 						},
 					},
 					"phase": {
 						SchemaProps: spec.SchemaProps{
-							Description: "phase of the guest: Starting, Running, Ended or Lost.\n\nPossible enum values:\n - `\"Ended\"` says that the guest has powered itself off. It is never started again.\n - `\"Lost\"` says that the guest was stopped from outside, and will be started again with its disk; or that its disk is gone, if the deployment has Failed.\n - `\"Running\"` says that the guest answers ssh.\n - `\"Starting\"` says that the guest was started and doesn't answer yet.",
+							Description: "phase of the guest: Starting, Running, Ended or Lost.\n\nPossible enum values:\n - `\"Ended\"` means that the guest has powered itself off. It is never started again.\n - `\"Lost\"` means that the guest was stopped externally and will be restarted with its disk. If the deployment is Failed, the disk is lost.\n - `\"Running\"` means that the guest accepts SSH connections.\n - `\"Starting\"` means that the guest was started but is not responding yet.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"Ended", "Lost", "Running", "Starting"},
@@ -3265,7 +3265,7 @@ func schema_pkg_apis_hosting_v1alpha1_GuestStatus(ref common.ReferenceCallback) 
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "endpoints at which the guest is reached: ssh, and one for each port.",
+							Description: "endpoints lists the guest's addresses: one named ssh, and one for each port.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -3283,7 +3283,7 @@ func schema_pkg_apis_hosting_v1alpha1_GuestStatus(ref common.ReferenceCallback) 
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "sshHostKeys are the public keys by which the guest is known, as lines of an authorized_keys file.",
+							Description: "sshHostKeys lists the guest's public host keys, in authorized_keys format.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -3297,21 +3297,21 @@ func schema_pkg_apis_hosting_v1alpha1_GuestStatus(ref common.ReferenceCallback) 
 					},
 					"exitCode": {
 						SchemaProps: spec.SchemaProps{
-							Description: "exitCode of what the guest was for, once it has Ended. Absent: there was nothing.",
+							Description: "exitCode is the exit code of the guest's task, set once the guest is Ended. It is absent if the guest had no task.",
 							Type:        []string{"integer"},
 							Format:      "int32",
 						},
 					},
 					"reason": {
 						SchemaProps: spec.SchemaProps{
-							Description: "reason in one word of a guest that has Ended, is Lost or can't start.",
+							Description: "reason is a machine-readable reason why the guest is Ended, is Lost or cannot start.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"endsAt": {
 						SchemaProps: spec.SchemaProps{
-							Description: "endsAt is when the provider will end the guest, where it gives notice.",
+							Description: "endsAt is the time at which the provider will stop the guest, if the provider has given notice.",
 							Ref:         ref(v1.Time{}.OpenAPIModelName()),
 						},
 					},
@@ -3328,7 +3328,7 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeployment(ref common.ReferenceCall
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "ManagedDeployment is what a provider is to run for a tenant. The hosting controller keeps it so.",
+				Description: "ManagedDeployment describes the guests that a provider runs for a tenant. The hosting controller reconciles it.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"kind": {
@@ -3354,14 +3354,14 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeployment(ref common.ReferenceCall
 					},
 					"spec": {
 						SchemaProps: spec.SchemaProps{
-							Description: "spec is what is wanted.",
+							Description: "spec is the desired state.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(v1alpha1.ManagedDeploymentSpec{}.OpenAPIModelName()),
 						},
 					},
 					"status": {
 						SchemaProps: spec.SchemaProps{
-							Description: "status is what was observed. The hosting controller writes it.",
+							Description: "status is the observed state. The hosting controller writes it.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(v1alpha1.ManagedDeploymentStatus{}.OpenAPIModelName()),
 						},
@@ -3378,7 +3378,7 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentLease(ref common.Referenc
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "ManagedDeploymentLease asks for the right to tell a provider what a ManagedDeployment wants, renews it or gives it back. It is sent to the subresource lease, and isn't kept as an object: it lasts by the clock of the server's store.",
+				Description: "ManagedDeploymentLease acquires, renews or releases the exclusive right to call the provider for a ManagedDeployment. You send it to the lease subresource, and it is not stored as an object. The clock of the server's store determines when the lease expires.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"kind": {
@@ -3397,21 +3397,21 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentLease(ref common.Referenc
 					},
 					"metadata": {
 						SchemaProps: spec.SchemaProps{
-							Description: "Standard object's metadata. Its name may be left out.",
+							Description: "Standard object's metadata. The name is optional.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(v1.ObjectMeta{}.OpenAPIModelName()),
 						},
 					},
 					"spec": {
 						SchemaProps: spec.SchemaProps{
-							Description: "spec is what is asked for.",
+							Description: "spec contains the parameters of the request.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(v1alpha1.ManagedDeploymentLeaseSpec{}.OpenAPIModelName()),
 						},
 					},
 					"status": {
 						SchemaProps: spec.SchemaProps{
-							Description: "status is what was granted.",
+							Description: "status describes the granted lease.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(v1alpha1.ManagedDeploymentLeaseStatus{}.OpenAPIModelName()),
 						},
@@ -3428,12 +3428,12 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentLeaseSpec(ref common.Refe
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "ManagedDeploymentLeaseSpec is what is asked for.",
+				Description: "ManagedDeploymentLeaseSpec contains the parameters of a lease request.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"holder": {
 						SchemaProps: spec.SchemaProps{
-							Description: "holder says who asks, for those who have to wait: at most 253 bytes.",
+							Description: "holder identifies the caller, at most 253 bytes. It is reported to other callers that wait for the lease.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -3441,7 +3441,7 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentLeaseSpec(ref common.Refe
 					},
 					"host": {
 						SchemaProps: spec.SchemaProps{
-							Description: "host that the holder can reach the disks of, at most 253 bytes. It must be the deployment's status.host, where that is set.",
+							Description: "host is the host whose disks the holder can access, at most 253 bytes. It must match the deployment's status.host if that field is set.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -3455,14 +3455,14 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentLeaseSpec(ref common.Refe
 					},
 					"fencingToken": {
 						SchemaProps: spec.SchemaProps{
-							Description: "fencingToken of the lease that is to be renewed or given back. Absent: another one is asked for.",
+							Description: "fencingToken identifies the lease to renew or release. Omit it to acquire a new lease.",
 							Type:        []string{"integer"},
 							Format:      "int64",
 						},
 					},
 					"release": {
 						SchemaProps: spec.SchemaProps{
-							Description: "release gives the lease back.",
+							Description: "release releases the lease if true.",
 							Type:        []string{"boolean"},
 							Format:      "",
 						},
@@ -3478,19 +3478,19 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentLeaseStatus(ref common.Re
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "ManagedDeploymentLeaseStatus is what was granted.",
+				Description: "ManagedDeploymentLeaseStatus describes a granted lease.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"fencingToken": {
 						SchemaProps: spec.SchemaProps{
-							Description: "fencingToken of the lease. No other lease of the deployment ever has it.",
+							Description: "fencingToken is the token of the lease. It is unique among all leases of the deployment.",
 							Type:        []string{"integer"},
 							Format:      "int64",
 						},
 					},
 					"durationSeconds": {
 						SchemaProps: spec.SchemaProps{
-							Description: "durationSeconds is how long the lease lasts from when it was asked for, unless it is renewed.",
+							Description: "durationSeconds is how long the lease lasts from the time of the request, unless it is renewed.",
 							Type:        []string{"integer"},
 							Format:      "int32",
 						},
@@ -3531,7 +3531,7 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentList(ref common.Reference
 					},
 					"items": {
 						SchemaProps: spec.SchemaProps{
-							Description: "items of the list.",
+							Description: "items is the list of objects.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -3555,12 +3555,12 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentSpec(ref common.Reference
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "ManagedDeploymentSpec is what is wanted of a provider.",
+				Description: "ManagedDeploymentSpec is the desired state of a ManagedDeployment.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"tenant": {
 						SchemaProps: spec.SchemaProps{
-							Description: "tenant is the account (DID) that the guests are for. It can't change.",
+							Description: "tenant is the account (DID) that uses the guests. It is immutable.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -3568,7 +3568,7 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentSpec(ref common.Reference
 					},
 					"provider": {
 						SchemaProps: spec.SchemaProps{
-							Description: "provider is the name of the provider that runs the guests, a DNS-1123 label. It can't change.",
+							Description: "provider is the name of the provider that runs the guests, a DNS-1123 label. It is immutable.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -3576,14 +3576,14 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentSpec(ref common.Reference
 					},
 					"region": {
 						SchemaProps: spec.SchemaProps{
-							Description: "region of the provider, a DNS-1123 label. Empty: the provider has one only. It can't change.",
+							Description: "region is the provider's region, a DNS-1123 label. Leave it empty if the provider has only one region. It is immutable.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"identity": {
 						SchemaProps: spec.SchemaProps{
-							Description: "identity is what the provider knows the guests by, and what their names begin with: a DNS-1123 label of at most 40 characters. It can't change, and is used once: an identity whose guests were deleted never gets others.",
+							Description: "identity identifies the guests to the provider and is the prefix of their names. It is a DNS-1123 label of at most 40 characters. It is immutable and cannot be reused after its guests are deleted.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -3591,14 +3591,14 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentSpec(ref common.Reference
 					},
 					"paused": {
 						SchemaProps: spec.SchemaProps{
-							Description: "paused leaves the guests as they are: nothing is made, changed or started again until it is false. A deletion goes on.",
+							Description: "paused prevents guests from being created, changed or restarted. It does not prevent deletion.",
 							Type:        []string{"boolean"},
 							Format:      "",
 						},
 					},
 					"deleteProtection": {
 						SchemaProps: spec.SchemaProps{
-							Description: "deleteProtection refuses to delete the deployment, until it is false, or the annotation hosting.socialweb.computer/delete-generation names its metadata.generation.",
+							Description: "deleteProtection prevents the deletion of the deployment, unless the annotation hosting.socialweb.computer/delete-generation equals its metadata.generation.",
 							Type:        []string{"boolean"},
 							Format:      "",
 						},
@@ -3610,7 +3610,7 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentSpec(ref common.Reference
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "sshAuthorizedKeys are lines of an authorized_keys file: who may log in to the guests. At most 64, each at most 8192 bytes.",
+							Description: "sshAuthorizedKeys lists the public keys that can log in to the guests, in authorized_keys format. At most 64 keys are allowed, each at most 8192 bytes.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -3634,7 +3634,7 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentSpec(ref common.Reference
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "workloads are the kinds of guests, 1 to 32, with unique names. All together have 1024 guests at most.",
+							Description: "workloads lists groups of identical guests, 1 to 32, with unique names. They can contain at most 1024 guests in total.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -3658,19 +3658,19 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentStatus(ref common.Referen
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "ManagedDeploymentStatus is what was observed of the guests.",
+				Description: "ManagedDeploymentStatus is the observed state of the guests.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"observedGeneration": {
 						SchemaProps: spec.SchemaProps{
-							Description: "observedGeneration is the metadata.generation that the provider has carried out last.",
+							Description: "observedGeneration is the metadata.generation that the provider most recently applied.",
 							Type:        []string{"integer"},
 							Format:      "int64",
 						},
 					},
 					"phase": {
 						SchemaProps: spec.SchemaProps{
-							Description: "phase of the deployment: Pending, Provisioning, Ready, Degraded, Ended or Failed.\n\nPossible enum values:\n - `\"Degraded\"` says that guests which were there don't answer now.\n - `\"Ended\"` says that every guest has powered itself off, which is final.\n - `\"Failed\"` says that the guests can't be made, or are lost: status.diagnosticCode says why.\n - `\"Pending\"` says that no provider has been told yet.\n - `\"Provisioning\"` says that a provider makes the guests.\n - `\"Ready\"` says that every guest runs and answers.",
+							Description: "phase of the deployment: Pending, Provisioning, Ready, Degraded, Ended or Failed.\n\nPossible enum values:\n - `\"Degraded\"` means that existing guests have stopped responding.\n - `\"Ended\"` means that every guest has powered itself off. This phase is final.\n - `\"Failed\"` means that the guests cannot be created or are lost. See status.diagnosticCode for the cause.\n - `\"Pending\"` means that no provider has been called yet.\n - `\"Provisioning\"` means that the provider is creating the guests.\n - `\"Ready\"` means that every guest is running and responding.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"Degraded", "Ended", "Failed", "Pending", "Provisioning", "Ready"},
@@ -3678,28 +3678,28 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentStatus(ref common.Referen
 					},
 					"fencingToken": {
 						SchemaProps: spec.SchemaProps{
-							Description: "fencingToken is that of the last lease. A write of the status must name it as it is, and a provider refuses any lower one than it has seen.",
+							Description: "fencingToken is the token of the most recent lease. A status update must include the current value. A provider rejects any token lower than the highest it has seen.",
 							Type:        []string{"integer"},
 							Format:      "int64",
 						},
 					},
 					"host": {
 						SchemaProps: spec.SchemaProps{
-							Description: "host whose own disk the guests are on. Once it is set, only the controller of that host gets the lease.",
+							Description: "host is the host whose local disk stores the guests. Once it is set, only the controller of that host can acquire the lease.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"planFingerprint": {
 						SchemaProps: spec.SchemaProps{
-							Description: "planFingerprint is that of the plan that the provider was given last.",
+							Description: "planFingerprint is the fingerprint of the plan most recently sent to the provider.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"diagnosticCode": {
 						SchemaProps: spec.SchemaProps{
-							Description: "diagnosticCode says in one word what keeps the deployment from being Ready. What a provider said stands in the controller's log alone.",
+							Description: "diagnosticCode is a machine-readable reason why the deployment is not Ready. The provider's error message appears only in the controller's log.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -3716,7 +3716,7 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentStatus(ref common.Referen
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "guests of the deployment, by name.",
+							Description: "guests lists the status of each guest by name.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -3762,12 +3762,12 @@ func schema_pkg_apis_hosting_v1alpha1_OfferedCapacity(ref common.ReferenceCallba
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "OfferedCapacity is what all guests of an offer may have together.",
+				Description: "OfferedCapacity limits the total resources of all guests of an offer.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"cpu": {
 						SchemaProps: spec.SchemaProps{
-							Description: "cpu cores, 1m to 1M.",
+							Description: "cpu is the total number of CPU cores, 1m to 1M.",
 							Ref:         ref(resource.Quantity{}.OpenAPIModelName()),
 						},
 					},
@@ -3785,7 +3785,7 @@ func schema_pkg_apis_hosting_v1alpha1_OfferedCapacity(ref common.ReferenceCallba
 					},
 					"guests": {
 						SchemaProps: spec.SchemaProps{
-							Description: "guests, 0 to 100000. 0 takes no more, and keeps those that are there.",
+							Description: "guests is the maximum number of guests, 0 to 100000. Set it to 0 to refuse new guests and keep existing ones.",
 							Type:        []string{"integer"},
 							Format:      "int32",
 						},
@@ -3802,12 +3802,12 @@ func schema_pkg_apis_hosting_v1alpha1_OfferedImage(ref common.ReferenceCallback)
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "OfferedImage is what a guest can start from.",
+				Description: "OfferedImage is an image that guests can start from.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"name": {
 						SchemaProps: spec.SchemaProps{
-							Description: "name that a contract asks for by its image, at most 253 bytes without spaces.",
+							Description: "name is the value that selects this image in a contract's image field, at most 253 bytes without spaces.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -3815,14 +3815,14 @@ func schema_pkg_apis_hosting_v1alpha1_OfferedImage(ref common.ReferenceCallback)
 					},
 					"source": {
 						SchemaProps: spec.SchemaProps{
-							Description: "source of the image, as the provider calls it, at most 2048 bytes. Empty: the provider's own.",
+							Description: "source is the provider-specific image reference, at most 2048 bytes. If empty, the provider uses its default image.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"description": {
 						SchemaProps: spec.SchemaProps{
-							Description: "description for people, at most 1024 bytes.",
+							Description: "description is a human-readable description, at most 1024 bytes.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -3838,12 +3838,12 @@ func schema_pkg_apis_hosting_v1alpha1_Price(ref common.ReferenceCallback) common
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "Price of a guest.",
+				Description: "Price is the price of one guest.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"amount": {
 						SchemaProps: spec.SchemaProps{
-							Description: "amount in the currency, like \"0.05\": at most 12 digits before the point and 9 after it.",
+							Description: "amount is a decimal number such as \"0.05\", with at most 12 digits before the point and 9 after it.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -3851,7 +3851,7 @@ func schema_pkg_apis_hosting_v1alpha1_Price(ref common.ReferenceCallback) common
 					},
 					"currency": {
 						SchemaProps: spec.SchemaProps{
-							Description: "currency by its three letters (ISO 4217), like EUR.",
+							Description: "currency is a three-letter ISO 4217 code, such as EUR.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -3859,7 +3859,7 @@ func schema_pkg_apis_hosting_v1alpha1_Price(ref common.ReferenceCallback) common
 					},
 					"per": {
 						SchemaProps: spec.SchemaProps{
-							Description: "per is what the amount is for: Hour, Day or Month.\n\nPossible enum values:\n - `\"Day\"` is for each day.\n - `\"Hour\"` is for each hour.\n - `\"Month\"` is for each month.",
+							Description: "per is the period that the amount covers: Hour, Day or Month.\n\nPossible enum values:\n - `\"Day\"` is a daily price.\n - `\"Hour\"` is an hourly price.\n - `\"Month\"` is a monthly price.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -3877,7 +3877,7 @@ func schema_pkg_apis_hosting_v1alpha1_RecordReference(ref common.ReferenceCallba
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "RecordReference names a record as it was at some time.",
+				Description: "RecordReference identifies a specific version of a record.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"uri": {
@@ -3928,12 +3928,12 @@ func schema_pkg_apis_hosting_v1alpha1_SecretReference(ref common.ReferenceCallba
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "SecretReference names a secret in a store of the provider.",
+				Description: "SecretReference names a secret in one of the provider's secret stores.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"store": {
 						SchemaProps: spec.SchemaProps{
-							Description: "store of the secret, a DNS-1123 subdomain.",
+							Description: "store is the name of the secret store, a DNS-1123 subdomain.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -3949,7 +3949,7 @@ func schema_pkg_apis_hosting_v1alpha1_SecretReference(ref common.ReferenceCallba
 					},
 					"version": {
 						SchemaProps: spec.SchemaProps{
-							Description: "version of the secret, at most 253 bytes. Empty: the newest.",
+							Description: "version of the secret, at most 253 bytes. Defaults to the latest version.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -3965,7 +3965,7 @@ func schema_pkg_apis_hosting_v1alpha1_TenantQuota(ref common.ReferenceCallback) 
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "TenantQuota bounds what all ManagedDeployments of a tenant may have together. Its name is the tenant: the account (DID) that stands in their spec.tenant. A tenant without one has no bound.",
+				Description: "TenantQuota limits the total resources of a tenant's ManagedDeployments. Its name is the tenant's DID, as set in their spec.tenant. A tenant without a TenantQuota has no limits.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"kind": {
@@ -3991,14 +3991,14 @@ func schema_pkg_apis_hosting_v1alpha1_TenantQuota(ref common.ReferenceCallback) 
 					},
 					"spec": {
 						SchemaProps: spec.SchemaProps{
-							Description: "spec is what the tenant may have.",
+							Description: "spec defines the tenant's limits.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(v1alpha1.TenantQuotaSpec{}.OpenAPIModelName()),
 						},
 					},
 					"status": {
 						SchemaProps: spec.SchemaProps{
-							Description: "status is what the tenant has. The server writes it.",
+							Description: "status is the tenant's current usage. The server writes it.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(v1alpha1.TenantQuotaStatus{}.OpenAPIModelName()),
 						},
@@ -4041,7 +4041,7 @@ func schema_pkg_apis_hosting_v1alpha1_TenantQuotaList(ref common.ReferenceCallba
 					},
 					"items": {
 						SchemaProps: spec.SchemaProps{
-							Description: "items of the list.",
+							Description: "items is the list of objects.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -4065,12 +4065,12 @@ func schema_pkg_apis_hosting_v1alpha1_TenantQuotaSpec(ref common.ReferenceCallba
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "TenantQuotaSpec is what a tenant may have.",
+				Description: "TenantQuotaSpec defines a tenant's limits.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"hard": {
 						SchemaProps: spec.SchemaProps{
-							Description: "hard bounds what is taken. Where it is lowered below what the tenant has, that stays, and nothing is added.",
+							Description: "hard is the set of enforced limits. If you lower a limit below current usage, existing guests are kept, but usage cannot increase.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(v1alpha1.TenantResources{}.OpenAPIModelName()),
 						},
@@ -4087,12 +4087,12 @@ func schema_pkg_apis_hosting_v1alpha1_TenantQuotaStatus(ref common.ReferenceCall
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "TenantQuotaStatus is what a tenant has.",
+				Description: "TenantQuotaStatus is a tenant's current usage.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"used": {
 						SchemaProps: spec.SchemaProps{
-							Description: "used is what the tenant's ManagedDeployments take, also those that are being deleted.",
+							Description: "used is the total usage of the tenant's ManagedDeployments, including those that are being deleted.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(v1alpha1.TenantResources{}.OpenAPIModelName()),
 						},
@@ -4109,31 +4109,31 @@ func schema_pkg_apis_hosting_v1alpha1_TenantResources(ref common.ReferenceCallba
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "TenantResources are those of all guests of a tenant.",
+				Description: "TenantResources are the total resources of all guests of a tenant.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"guests": {
 						SchemaProps: spec.SchemaProps{
-							Description: "guests is how many there are. Absent in hard: there is no bound.",
+							Description: "guests is the number of guests. If omitted from spec.hard, it is unlimited.",
 							Type:        []string{"integer"},
 							Format:      "int32",
 						},
 					},
 					"cpu": {
 						SchemaProps: spec.SchemaProps{
-							Description: "cpu cores. Absent in hard: there is no bound. Else each workload has to state its own.",
+							Description: "cpu is the number of CPU cores. If omitted from spec.hard, it is unlimited. If limited, every workload must specify it.",
 							Ref:         ref(resource.Quantity{}.OpenAPIModelName()),
 						},
 					},
 					"memory": {
 						SchemaProps: spec.SchemaProps{
-							Description: "memory in bytes. Absent in hard: there is no bound. Else each workload has to state its own.",
+							Description: "memory in bytes. If omitted from spec.hard, it is unlimited. If limited, every workload must specify it.",
 							Ref:         ref(resource.Quantity{}.OpenAPIModelName()),
 						},
 					},
 					"storage": {
 						SchemaProps: spec.SchemaProps{
-							Description: "storage in bytes. Absent in hard: there is no bound. Else each workload has to state its own.",
+							Description: "storage in bytes. If omitted from spec.hard, it is unlimited. If limited, every workload must specify it.",
 							Ref:         ref(resource.Quantity{}.OpenAPIModelName()),
 						},
 					},
@@ -4149,7 +4149,7 @@ func schema_pkg_apis_hosting_v1alpha1_Workload(ref common.ReferenceCallback) com
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "Workload is a number of guests that are alike.",
+				Description: "Workload is a group of identical guests.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"name": {
@@ -4162,14 +4162,14 @@ func schema_pkg_apis_hosting_v1alpha1_Workload(ref common.ReferenceCallback) com
 					},
 					"image": {
 						SchemaProps: spec.SchemaProps{
-							Description: "image that the guests start from, as the provider calls it, at most 2048 bytes. Empty: the provider's own.",
+							Description: "image is the provider-specific reference to the guests' image, at most 2048 bytes. If empty, the provider uses its default image.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"replicas": {
 						SchemaProps: spec.SchemaProps{
-							Description: "replicas is how many guests there are, 1 to 256.",
+							Description: "replicas is the number of guests, 1 to 256.",
 							Default:     1,
 							Type:        []string{"integer"},
 							Format:      "int32",
@@ -4177,19 +4177,19 @@ func schema_pkg_apis_hosting_v1alpha1_Workload(ref common.ReferenceCallback) com
 					},
 					"cpu": {
 						SchemaProps: spec.SchemaProps{
-							Description: "cpu cores of each guest, 1m to 4096. Absent: the provider's own choice.",
+							Description: "cpu is the number of CPU cores of each guest, 1m to 4096. If omitted, the provider chooses.",
 							Ref:         ref(resource.Quantity{}.OpenAPIModelName()),
 						},
 					},
 					"memory": {
 						SchemaProps: spec.SchemaProps{
-							Description: "memory of each guest in bytes, 1Mi to 64Ti. Absent: the provider's own choice.",
+							Description: "memory of each guest in bytes, 1Mi to 64Ti. If omitted, the provider chooses.",
 							Ref:         ref(resource.Quantity{}.OpenAPIModelName()),
 						},
 					},
 					"storage": {
 						SchemaProps: spec.SchemaProps{
-							Description: "storage of each guest in bytes, 1Mi to 1Pi. Absent: the provider's own choice.",
+							Description: "storage of each guest in bytes, 1Mi to 1Pi. If omitted, the provider chooses.",
 							Ref:         ref(resource.Quantity{}.OpenAPIModelName()),
 						},
 					},
@@ -4205,7 +4205,7 @@ func schema_pkg_apis_hosting_v1alpha1_Workload(ref common.ReferenceCallback) com
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "ports of each guest that are reachable from outside, beside that of ssh: at most 32, with unique names and numbers.",
+							Description: "ports lists the ports that each guest exposes in addition to SSH, at most 32, with unique names and numbers.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -4223,7 +4223,7 @@ func schema_pkg_apis_hosting_v1alpha1_Workload(ref common.ReferenceCallback) com
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "secretReferences name secrets in a store of the provider, which it gives to each guest. No value of one ever stands here. At most 32.",
+							Description: "secretReferences lists secrets in the provider's secret stores, at most 32. The provider delivers them to each guest. This field never contains secret values.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -4277,7 +4277,7 @@ func schema_pkg_apis_socialweb_v1alpha1_AtprotoRepo(ref common.ReferenceCallback
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "AtprotoRepo is the repository of one atproto account: where it is, which credentials open it and what may be done with it.",
+				Description: "AtprotoRepo configures the repository of one atproto account: its location, credentials and level of access.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"kind": {
@@ -4303,14 +4303,14 @@ func schema_pkg_apis_socialweb_v1alpha1_AtprotoRepo(ref common.ReferenceCallback
 					},
 					"spec": {
 						SchemaProps: spec.SchemaProps{
-							Description: "spec is what is wanted of the repository.",
+							Description: "spec is the desired state of the repository.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(socialwebv1alpha1.AtprotoRepoSpec{}.OpenAPIModelName()),
 						},
 					},
 					"status": {
 						SchemaProps: spec.SchemaProps{
-							Description: "status is what was observed of the repository.",
+							Description: "status is the observed state of the repository.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(socialwebv1alpha1.AtprotoRepoStatus{}.OpenAPIModelName()),
 						},
@@ -4353,7 +4353,7 @@ func schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoList(ref common.ReferenceCall
 					},
 					"items": {
 						SchemaProps: spec.SchemaProps{
-							Description: "items of the list.",
+							Description: "items is the list of objects.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -4377,7 +4377,7 @@ func schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoMarketOptions(ref common.Refe
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "AtprotoRepoMarketOptions is the query of a call to the market subresource of an AtprotoRepo.",
+				Description: "AtprotoRepoMarketOptions contains the query parameters of a call to the market subresource of an AtprotoRepo.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"kind": {
@@ -4396,7 +4396,7 @@ func schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoMarketOptions(ref common.Refe
 					},
 					"path": {
 						SchemaProps: spec.SchemaProps{
-							Description: "path is the method that is called, com.atproto.repo.putRecord for example.",
+							Description: "path is the method to call, for example com.atproto.repo.putRecord.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -4411,39 +4411,39 @@ func schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoSpec(ref common.ReferenceCall
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "AtprotoRepoSpec is what is wanted of a repository. One of did and handle is required.",
+				Description: "AtprotoRepoSpec is the desired state of a repository. Either did or handle is required.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"did": {
 						SchemaProps: spec.SchemaProps{
-							Description: "did of the account, a did:plc or did:web, for example did:plc:ewvi7nxzyoun6zhxrhs64oiz. It can't change once it is set.",
+							Description: "did is the DID of the account, a did:plc or did:web, for example did:plc:ewvi7nxzyoun6zhxrhs64oiz. It is immutable once it is set.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"handle": {
 						SchemaProps: spec.SchemaProps{
-							Description: "handle of the account, for example alice.example.com: resolved once, to status.did. It can't change while did is empty. Beside a did it is not looked up.",
+							Description: "handle of the account, for example alice.example.com. It is resolved once, and the result is stored in status.did. It is immutable while did is empty, and is not resolved if did is set.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"pds": {
 						SchemaProps: spec.SchemaProps{
-							Description: "pds is the base URL of the account's PDS. Empty: the one that the account's DID document names.",
+							Description: "pds is the base URL of the account's PDS. Defaults to the PDS in the account's DID document.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"credentialsRef": {
 						SchemaProps: spec.SchemaProps{
-							Description: "credentialsRef names the credentials of the account in the server's credential provider. Without it the repository can be read only.",
+							Description: "credentialsRef names the credentials of the account in the server's credential provider. If omitted, the repository is read-only.",
 							Ref:         ref(socialwebv1alpha1.CredentialsReference{}.OpenAPIModelName()),
 						},
 					},
 					"access": {
 						SchemaProps: spec.SchemaProps{
-							Description: "access to the repository: ReadWrite (the default), Read or None. status.access says what is granted in effect.\n\nPossible enum values:\n - `\"None\"` withdraws the access: nothing is read or written.\n - `\"Read\"` reads the repository and never writes to it.\n - `\"ReadWrite\"` reads and writes the repository. It needs credentials, and a PDS that honours swapRecord.",
+							Description: "access is the requested level of access to the repository: ReadWrite (the default), Read or None. status.access reports the effective level.\n\nPossible enum values:\n - `\"None\"` allows neither reads nor writes.\n - `\"Read\"` reads the repository and never writes to it.\n - `\"ReadWrite\"` reads and writes the repository. It requires credentials and a PDS that enforces swapRecord.",
 							Default:     "ReadWrite",
 							Type:        []string{"string"},
 							Format:      "",
@@ -4452,14 +4452,14 @@ func schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoSpec(ref common.ReferenceCall
 					},
 					"default": {
 						SchemaProps: spec.SchemaProps{
-							Description: "default makes this the repository of objects that name none. At most one AtprotoRepo of a workspace can be the default.",
+							Description: "default makes this the repository for objects that do not specify one. At most one AtprotoRepo of a workspace can be the default.",
 							Type:        []string{"boolean"},
 							Format:      "",
 						},
 					},
 					"eventSource": {
 						SchemaProps: spec.SchemaProps{
-							Description: "eventSource says where changes are learnt from: Firehose (the default), Jetstream or Poll.\n\nPossible enum values:\n - `\"Firehose\"` subscribes to the PDS (com.atproto.sync.subscribeRepos).\n - `\"Jetstream\"` subscribes to a Jetstream server.\n - `\"Poll\"` asks the PDS for its latest commit in turns.",
+							Description: "eventSource selects how the server detects changes: Firehose (the default), Jetstream or Poll.\n\nPossible enum values:\n - `\"Firehose\"` subscribes to the PDS (com.atproto.sync.subscribeRepos).\n - `\"Jetstream\"` subscribes to a Jetstream server.\n - `\"Poll\"` periodically polls the PDS for its latest commit.",
 							Default:     "Firehose",
 							Type:        []string{"string"},
 							Format:      "",
@@ -4468,14 +4468,14 @@ func schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoSpec(ref common.ReferenceCall
 					},
 					"jetstreamURL": {
 						SchemaProps: spec.SchemaProps{
-							Description: "jetstreamURL is the address of the Jetstream server, a wss or ws URL without a path, for the event source Jetstream only. Empty: the server's own, if it has one.",
+							Description: "jetstreamURL is the address of the Jetstream server, a wss or ws URL without a path. It is allowed only if eventSource is Jetstream. Defaults to the server's --jetstream-url, if set.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"staleReads": {
 						SchemaProps: spec.SchemaProps{
-							Description: "staleReads says what a consistent read answers while the PDS can't be reached: Deny (the default) answers 503, Allow answers what was known last, with a warning.\n\nPossible enum values:\n - `\"Allow\"` answers what was known last, with a Warning header.\n - `\"Deny\"` answers 503 Service Unavailable.",
+							Description: "staleReads controls the result of a consistent read while the PDS is unreachable. Deny (the default) returns 503. Allow returns the last known state with a warning.\n\nPossible enum values:\n - `\"Allow\"` returns the last known state, with a Warning header.\n - `\"Deny\"` returns 503 Service Unavailable.",
 							Default:     "Deny",
 							Type:        []string{"string"},
 							Format:      "",
@@ -4484,7 +4484,7 @@ func schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoSpec(ref common.ReferenceCall
 					},
 					"execution": {
 						SchemaProps: spec.SchemaProps{
-							Description: "execution says whether the contracts of the repository's records run: Follow or ObserveOnly. Absent: Follow with access ReadWrite, else ObserveOnly.\n\nPossible enum values:\n - `\"Follow\"` runs the contracts that the records request.\n - `\"ObserveOnly\"` shows the records and runs nothing.",
+							Description: "execution controls whether the contracts of the repository's records run: Follow or ObserveOnly. Defaults to Follow if access is ReadWrite, and to ObserveOnly otherwise.\n\nPossible enum values:\n - `\"Follow\"` runs the contracts that the records request.\n - `\"ObserveOnly\"` serves the records but does not run their contracts.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"Follow", "ObserveOnly"},
@@ -4502,26 +4502,26 @@ func schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoStatus(ref common.ReferenceCa
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "AtprotoRepoStatus is what was observed of a repository.",
+				Description: "AtprotoRepoStatus is the observed state of a repository.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"observedGeneration": {
 						SchemaProps: spec.SchemaProps{
-							Description: "observedGeneration is the metadata.generation that was acted on last.",
+							Description: "observedGeneration is the metadata.generation that was most recently reconciled.",
 							Type:        []string{"integer"},
 							Format:      "int64",
 						},
 					},
 					"did": {
 						SchemaProps: spec.SchemaProps{
-							Description: "did of the account.",
+							Description: "did is the DID of the account.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"handle": {
 						SchemaProps: spec.SchemaProps{
-							Description: "handle of the account, as its DID document names it.",
+							Description: "handle of the account, according to its DID document.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -4535,7 +4535,7 @@ func schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoStatus(ref common.ReferenceCa
 					},
 					"rev": {
 						SchemaProps: spec.SchemaProps{
-							Description: "rev is the latest revision of the repository that was seen.",
+							Description: "rev is the latest observed revision of the repository.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -4549,14 +4549,14 @@ func schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoStatus(ref common.ReferenceCa
 					},
 					"lagSeconds": {
 						SchemaProps: spec.SchemaProps{
-							Description: "lagSeconds is how far ingestedRev is behind rev, in seconds. Absent: unknown.",
+							Description: "lagSeconds is how far ingestedRev is behind rev, in seconds. It is absent if the lag is unknown.",
 							Type:        []string{"integer"},
 							Format:      "int64",
 						},
 					},
 					"access": {
 						SchemaProps: spec.SchemaProps{
-							Description: "access that is granted in effect: less than spec.access where credentials are missing or the PDS ignores swapRecord.\n\nPossible enum values:\n - `\"None\"` withdraws the access: nothing is read or written.\n - `\"Read\"` reads the repository and never writes to it.\n - `\"ReadWrite\"` reads and writes the repository. It needs credentials, and a PDS that honours swapRecord.",
+							Description: "access is the effective level of access. It is lower than spec.access if credentials are missing or the PDS ignores swapRecord.\n\nPossible enum values:\n - `\"None\"` allows neither reads nor writes.\n - `\"Read\"` reads the repository and never writes to it.\n - `\"ReadWrite\"` reads and writes the repository. It requires credentials and a PDS that enforces swapRecord.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"None", "Read", "ReadWrite"},
@@ -4564,7 +4564,7 @@ func schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoStatus(ref common.ReferenceCa
 					},
 					"executeGranted": {
 						SchemaProps: spec.SchemaProps{
-							Description: "executeGranted says that somebody who has the verb execute asked for spec.execution Follow. Only the server writes it.",
+							Description: "executeGranted is true if a user with the execute verb set spec.execution to Follow. Only the server writes it.",
 							Type:        []string{"boolean"},
 							Format:      "",
 						},
@@ -4581,7 +4581,7 @@ func schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoStatus(ref common.ReferenceCa
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "conditions of the repository: Ready, Reachable, Authorized, Streaming and SwapSupported among others.",
+							Description: "conditions of the repository, including Ready, Reachable, Authorized, Streaming and SwapSupported.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -4659,7 +4659,7 @@ func schema_pkg_apis_socialweb_v1alpha1_CollectionChild(ref common.ReferenceCall
 					},
 					"name": {
 						SchemaProps: spec.SchemaProps{
-							Description: "name of the object that the collection serves for the record. Empty: it serves none, and boundBy or conflict says why.",
+							Description: "name of the object that the collection serves for the record. If empty, the collection does not serve the record, and boundBy or conflict gives the reason.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -4673,14 +4673,14 @@ func schema_pkg_apis_socialweb_v1alpha1_CollectionChild(ref common.ReferenceCall
 					},
 					"boundBy": {
 						SchemaProps: spec.SchemaProps{
-							Description: "boundBy is the object that the record is bound to without the collection.",
+							Description: "boundBy is the object that is bound to the record independently of the collection.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"conflict": {
 						SchemaProps: spec.SchemaProps{
-							Description: "conflict is why the record isn't served: NameConflict says that another object has its name.\n\nPossible enum values:\n - `\"NameConflict\"` says that another object has the record's name.",
+							Description: "conflict is the reason why the record is not served. NameConflict means that another object already uses its name.\n\nPossible enum values:\n - `\"NameConflict\"` means that another object already uses the record's name.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"NameConflict"},
@@ -4697,7 +4697,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContract(ref common.ReferenceCall
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "ComputeContract asks for one guest. A fulfiller takes it on by moving its phase from Pending to Requesting, with the resourceVersion that it read, finds a bidder and reports what became of it in the status.",
+				Description: "ComputeContract is a request for one guest. A fulfiller (a controller such as the built-in requester) claims it by changing its phase from Pending to Requesting, using the resourceVersion that it read. The fulfiller then finds a bidder and reports the result in the status.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"kind": {
@@ -4723,14 +4723,14 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContract(ref common.ReferenceCall
 					},
 					"spec": {
 						SchemaProps: spec.SchemaProps{
-							Description: "spec is what is asked for. It can't change, but for release.",
+							Description: "spec describes the requested guest. It is immutable, except for release.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(socialwebv1alpha1.ComputeContractSpec{}.OpenAPIModelName()),
 						},
 					},
 					"status": {
 						SchemaProps: spec.SchemaProps{
-							Description: "status is what became of it. The fulfiller writes it.",
+							Description: "status is the observed state of the contract. The fulfiller writes it.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(socialwebv1alpha1.ComputeContractStatus{}.OpenAPIModelName()),
 						},
@@ -4773,7 +4773,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractList(ref common.Reference
 					},
 					"items": {
 						SchemaProps: spec.SchemaProps{
-							Description: "items of the list.",
+							Description: "items is the list of objects.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -4797,12 +4797,12 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractSpec(ref common.Reference
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "ComputeContractSpec is what is asked for. The fields up to vmReadyTimeoutSec are those of a deployment's contract, with the same bounds.",
+				Description: "ComputeContractSpec describes the requested guest. Fields that it shares with a deployment's contract have the same meaning and limits.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"vmName": {
 						SchemaProps: spec.SchemaProps{
-							Description: "vmName is the name that the guest shall have, at most 253 bytes: a DNS-1123 subdomain.",
+							Description: "vmName is the name of the guest, a DNS-1123 subdomain of at most 253 bytes.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -4814,7 +4814,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractSpec(ref common.Reference
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "bidderDids are the accounts (DIDs) whose bids are considered. Empty: anyone's. At most 64, each at most 2048 bytes, none twice.",
+							Description: "bidderDids are the accounts (DIDs) whose bids are considered. If empty, the contract does not restrict bidders. At most 64 unique entries are allowed, each at most 2048 bytes.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -4833,7 +4833,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractSpec(ref common.Reference
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "denyBidderDids are the accounts (DIDs) whose bids are refused. At most 64, each at most 2048 bytes, none twice, none that is in bidderDids.",
+							Description: "denyBidderDids are the accounts (DIDs) whose bids are rejected. At most 64 unique entries are allowed, each at most 2048 bytes. An entry must not also be in bidderDids.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -4852,7 +4852,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractSpec(ref common.Reference
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "sshAuthorizedKeys are public keys, in the form of a line of an authorized_keys file, that may log in to the guest. At most 64, each at most 8192 bytes.",
+							Description: "sshAuthorizedKeys lists the public keys that can log in to the guest, in authorized_keys format. At most 64 keys are allowed, each at most 8192 bytes.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -4866,14 +4866,14 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractSpec(ref common.Reference
 					},
 					"userData": {
 						SchemaProps: spec.SchemaProps{
-							Description: "userData is handed to the guest at its first start (cloud-init), at most 65536 bytes.",
+							Description: "userData is the cloud-init data that the guest receives on first boot, at most 65536 bytes.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"policy": {
 						SchemaProps: spec.SchemaProps{
-							Description: "policy is the name of the policy that chooses among the bids, at most 253 bytes. Empty: the fulfiller's own.",
+							Description: "policy is the name of the policy that chooses among the bids, at most 253 bytes. If empty, the fulfiller uses its default policy.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -4899,26 +4899,26 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractSpec(ref common.Reference
 					},
 					"vmReadyTimeoutSec": {
 						SchemaProps: spec.SchemaProps{
-							Description: "vmReadyTimeoutSec is how long the guest may take to become ready, in seconds, 1 to 86400. Absent: the fulfiller's own limit.",
+							Description: "vmReadyTimeoutSec is how long the guest may take to become ready, in seconds, 1 to 86400. If omitted, the fulfiller uses its default timeout.",
 							Type:        []string{"integer"},
 							Format:      "int32",
 						},
 					},
 					"secretsRef": {
 						SchemaProps: spec.SchemaProps{
-							Description: "secretsRef names the Secret whose data the guest gets.",
+							Description: "secretsRef names the Secret whose data is delivered to the guest.",
 							Ref:         ref(socialwebv1alpha1.SecretReference{}.OpenAPIModelName()),
 						},
 					},
 					"resources": {
 						SchemaProps: spec.SchemaProps{
-							Description: "resources that the guest needs. Absent, in whole or in part: the fulfiller's own choice.",
+							Description: "resources specifies the resources that the guest requires. The fulfiller chooses any omitted value.",
 							Ref:         ref(socialwebv1alpha1.ComputeResources{}.OpenAPIModelName()),
 						},
 					},
 					"image": {
 						SchemaProps: spec.SchemaProps{
-							Description: "image that the guest starts from, at most 2048 bytes. Empty: the fulfiller's own.",
+							Description: "image is the image that the guest starts from, at most 2048 bytes. If empty, the fulfiller uses its default image.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -4933,7 +4933,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractSpec(ref common.Reference
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "ports that the guest serves beside ssh, over TCP: at most 32, their names unique. Each is reached at the endpoint of its name.",
+							Description: "ports lists the TCP ports that the guest exposes in addition to SSH, at most 32, with unique names. Each port is reachable at the endpoint with the same name.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -4946,14 +4946,14 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractSpec(ref common.Reference
 					},
 					"release": {
 						SchemaProps: spec.SchemaProps{
-							Description: "release gives the contract back. Once true it stays true.",
+							Description: "release releases the contract and its guest if true. It cannot be changed back to false.",
 							Type:        []string{"boolean"},
 							Format:      "",
 						},
 					},
 					"ttlSecondsAfterFinished": {
 						SchemaProps: spec.SchemaProps{
-							Description: "ttlSecondsAfterFinished is how long the object stays after it was Released or has Failed, in seconds, 0 to 315360000. Absent: until somebody deletes it.",
+							Description: "ttlSecondsAfterFinished is how long the object is kept after it becomes Released or Failed, in seconds, 0 to 315360000. If omitted, the object is kept until you delete it.",
 							Type:        []string{"integer"},
 							Format:      "int32",
 						},
@@ -4970,19 +4970,19 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractStatus(ref common.Referen
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "ComputeContractStatus is what became of a contract.",
+				Description: "ComputeContractStatus is the observed state of a contract.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"observedGeneration": {
 						SchemaProps: spec.SchemaProps{
-							Description: "observedGeneration is the metadata.generation that the fulfiller acted on last.",
+							Description: "observedGeneration is the metadata.generation that the fulfiller most recently reconciled.",
 							Type:        []string{"integer"},
 							Format:      "int64",
 						},
 					},
 					"phase": {
 						SchemaProps: spec.SchemaProps{
-							Description: "phase of the contract: Pending, Requesting, Held, Releasing, Released or Failed. It never goes back, and Released and Failed are final.\n\nPossible enum values:\n - `\"Failed\"` says that the contract was not fulfilled, and that nothing of it runs. It is final.\n - `\"Held\"` says that a bidder holds the contract: the guest runs.\n - `\"Pending\"` says that no fulfiller has taken the contract on.\n - `\"Released\"` says that the contract was given back, and that nothing of it runs any more. It is final.\n - `\"Releasing\"` says that the contract is being given back.\n - `\"Requesting\"` says that a fulfiller looks for a bidder.",
+							Description: "phase of the contract: Pending, Requesting, Held, Releasing, Released or Failed. It never returns to an earlier phase, and Released and Failed are final.\n\nPossible enum values:\n - `\"Failed\"` means that the contract was not fulfilled and has no running guest. This phase is final.\n - `\"Held\"` means that a bidder holds the contract and the guest is running.\n - `\"Pending\"` means that no fulfiller has claimed the contract.\n - `\"Released\"` means that the contract was released and has no running guest. This phase is final.\n - `\"Releasing\"` means that the contract is being released.\n - `\"Requesting\"` means that a fulfiller is searching for a bidder.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"Failed", "Held", "Pending", "Released", "Releasing", "Requesting"},
@@ -5003,33 +5003,33 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractStatus(ref common.Referen
 					},
 					"endpoint": {
 						SchemaProps: spec.SchemaProps{
-							Description: "endpoint at which the guest is reached, at most 2048 bytes.",
+							Description: "endpoint is the address of the guest, at most 2048 bytes.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"message": {
 						SchemaProps: spec.SchemaProps{
-							Description: "message says in words what the phase doesn't, at most 1024 bytes. Nothing secret belongs in it: it is published in the deployment's record.",
+							Description: "message gives human-readable details about the phase, at most 1024 bytes. It must not contain secrets, because it is published in the deployment's record.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"requestedAt": {
 						SchemaProps: spec.SchemaProps{
-							Description: "requestedAt is when a fulfiller took the contract on.",
+							Description: "requestedAt is when a fulfiller claimed the contract.",
 							Ref:         ref(v1.Time{}.OpenAPIModelName()),
 						},
 					},
 					"heldAt": {
 						SchemaProps: spec.SchemaProps{
-							Description: "heldAt is when a bidder began to hold it.",
+							Description: "heldAt is when the contract became Held.",
 							Ref:         ref(v1.Time{}.OpenAPIModelName()),
 						},
 					},
 					"finishedAt": {
 						SchemaProps: spec.SchemaProps{
-							Description: "finishedAt is when it was Released or had Failed.",
+							Description: "finishedAt is when the contract became Released or Failed.",
 							Ref:         ref(v1.Time{}.OpenAPIModelName()),
 						},
 					},
@@ -5043,7 +5043,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractStatus(ref common.Referen
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "endpoints at which the guest is reached: the one named ssh, and one for each of spec.ports.",
+							Description: "endpoints lists the guest's addresses: one named ssh, and one for each entry in spec.ports.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -5061,7 +5061,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractStatus(ref common.Referen
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "sshHostKeys are the public host keys of the guest, as its bidder's receipt had them when it was accepted.",
+							Description: "sshHostKeys are the public host keys of the guest, taken from the accepted version of the bidder's receipt.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -5075,14 +5075,14 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractStatus(ref common.Referen
 					},
 					"exitCode": {
 						SchemaProps: spec.SchemaProps{
-							Description: "exitCode of the user data, once it has ended.",
+							Description: "exitCode is the exit code of the user data, set once it has finished.",
 							Type:        []string{"integer"},
 							Format:      "int32",
 						},
 					},
 					"attempt": {
 						SchemaProps: spec.SchemaProps{
-							Description: "attempt is the requester's own memory of the bidder that it looks for, or has found. It is never published.",
+							Description: "attempt is the requester's internal state for the current attempt to find a bidder. It is never published.",
 							Ref:         ref(socialwebv1alpha1.ContractAttempt{}.OpenAPIModelName()),
 						},
 					},
@@ -5098,7 +5098,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractStatus(ref common.Referen
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "conditions of the contract. WorkspaceBound is the companion controller's.",
+							Description: "conditions of the contract. The deployment controller sets WorkspaceBound.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -5128,12 +5128,12 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeResources(ref common.ReferenceCal
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "ComputeResources are what a guest needs.",
+				Description: "ComputeResources specifies the resources that a guest requires.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"cpu": {
 						SchemaProps: spec.SchemaProps{
-							Description: "cpu cores, 1m to 4096.",
+							Description: "cpu is the number of CPU cores, 1m to 4096.",
 							Ref:         ref(resource.Quantity{}.OpenAPIModelName()),
 						},
 					},
@@ -5161,12 +5161,12 @@ func schema_pkg_apis_socialweb_v1alpha1_ConsideredBid(ref common.ReferenceCallba
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "ConsideredBid is a bid as it was judged.",
+				Description: "ConsideredBid is the result of evaluating a bid.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"bidder": {
 						SchemaProps: spec.SchemaProps{
-							Description: "bidder is the account (DID) that made it.",
+							Description: "bidder is the account (DID) that made the bid.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -5174,14 +5174,14 @@ func schema_pkg_apis_socialweb_v1alpha1_ConsideredBid(ref common.ReferenceCallba
 					},
 					"price": {
 						SchemaProps: spec.SchemaProps{
-							Description: "price in words, as the bid has it.",
+							Description: "price is the price of the bid in human-readable form.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"lost": {
 						SchemaProps: spec.SchemaProps{
-							Description: "lost says why it wasn't taken, at most 1024 bytes. Empty: it was.",
+							Description: "lost is the reason why the bid was not accepted, at most 1024 bytes. It is empty for the accepted bid.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -5197,7 +5197,7 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "Contract declares one contract of a deployment. All of it is published in the record: nothing secret belongs here, see spec.secrets.",
+				Description: "Contract declares one contract of a deployment. All of its fields are published in the record, so use spec.secrets for confidential data.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"name": {
@@ -5210,7 +5210,7 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 					},
 					"state": {
 						SchemaProps: spec.SchemaProps{
-							Description: "state that is wanted: Staged (the default) declares the contract and sends nothing, Requested looks for a bidder, Released gives the contract back.\n\nPossible enum values:\n - `\"Released\"` gives the contract back.\n - `\"Requested\"` asks for the contract: a ComputeContract exists for it.\n - `\"Staged\"` declares a contract without asking for it: no ComputeContract exists and no request for proposals is sent.",
+							Description: "state is the desired state. Staged (the default) declares the contract without requesting a guest. Requested starts the search for a bidder. Released releases the contract and its guest.\n\nPossible enum values:\n - `\"Released\"` releases the contract and its guest.\n - `\"Requested\"` requests the contract by creating a ComputeContract.\n - `\"Staged\"` declares a contract without requesting it. No ComputeContract exists and no request for proposals is sent.",
 							Default:     "Staged",
 							Type:        []string{"string"},
 							Format:      "",
@@ -5219,7 +5219,7 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 					},
 					"vmName": {
 						SchemaProps: spec.SchemaProps{
-							Description: "vmName is the name that the guest shall have, at most 253 bytes: a DNS-1123 subdomain.",
+							Description: "vmName is the name of the guest, a DNS-1123 subdomain of at most 253 bytes.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -5231,7 +5231,7 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "bidderDids are the accounts (DIDs) whose bids are considered. Empty: those that the installation admits. At most 64, each at most 2048 bytes, none twice.",
+							Description: "bidderDids are the accounts (DIDs) whose bids are considered. If empty, all bidders that the installation allows are considered. At most 64 unique entries are allowed, each at most 2048 bytes.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -5250,7 +5250,7 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "denyBidderDids are the accounts (DIDs) whose bids are refused. At most 64, each at most 2048 bytes, none twice, none that is in bidderDids.",
+							Description: "denyBidderDids are the accounts (DIDs) whose bids are rejected. At most 64 unique entries are allowed, each at most 2048 bytes. An entry must not also be in bidderDids.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -5269,7 +5269,7 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "sshAuthorizedKeys are public keys, in the form of a line of an authorized_keys file, that may log in to the guest. At most 64, each at most 8192 bytes.",
+							Description: "sshAuthorizedKeys lists the public keys that can log in to the guest, in authorized_keys format. At most 64 keys are allowed, each at most 8192 bytes.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -5283,14 +5283,14 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 					},
 					"userData": {
 						SchemaProps: spec.SchemaProps{
-							Description: "userData is handed to the guest at its first start (cloud-init), at most 65536 bytes. It is public: everybody can read it in the record.",
+							Description: "userData is the cloud-init data that the guest receives on first boot, at most 65536 bytes. It is public: anyone can read it in the record.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"policy": {
 						SchemaProps: spec.SchemaProps{
-							Description: "policy is the name of the policy that chooses among the bids, at most 253 bytes: first (the default), cheapest or prefer, or another fulfiller's own.",
+							Description: "policy is the name of the policy that chooses among the bids, at most 253 bytes: first (the default), cheapest, prefer, or a policy that another fulfiller implements.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -5302,7 +5302,7 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "policyArgs are the arguments of the policy, in order: at most 64 strings, each at most 1024 bytes. What they mean is the policy's affair.",
+							Description: "policyArgs are the arguments of the policy, in order: at most 64 strings, each at most 1024 bytes. Their meaning depends on the policy.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -5316,27 +5316,27 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 					},
 					"vmReadyTimeoutSec": {
 						SchemaProps: spec.SchemaProps{
-							Description: "vmReadyTimeoutSec is how long the guest may take to become ready, in seconds, 1 to 86400. Absent: the fulfiller's own limit.",
+							Description: "vmReadyTimeoutSec is how long the guest may take to become ready, in seconds, 1 to 86400. If omitted, the fulfiller uses its default timeout.",
 							Type:        []string{"integer"},
 							Format:      "int32",
 						},
 					},
 					"resources": {
 						SchemaProps: spec.SchemaProps{
-							Description: "resources that the guest needs at least. Absent, in whole or in part: the bidder's choice.",
+							Description: "resources specifies the minimum resources of the guest. The bidder chooses any omitted value.",
 							Ref:         ref(socialwebv1alpha1.ComputeResources{}.OpenAPIModelName()),
 						},
 					},
 					"image": {
 						SchemaProps: spec.SchemaProps{
-							Description: "image that the guest starts from, by the name that bidders offer it by, at most 2048 bytes. Empty: the bidder's first.",
+							Description: "image is the name of the guest's image in the bidder's offering, at most 2048 bytes. Defaults to the bidder's first image.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"replace": {
 						SchemaProps: spec.SchemaProps{
-							Description: "replace says after what another guest follows, which begins with a new disk: Never (the default), OnFailure, for instance because the bidder has drained the host, at most once in 10 minutes, or OnChange: after a failure, too, and when the contract is declared otherwise than it was requested. The guest of before then stays until the next is ready.\n\nPossible enum values:\n - `\"Never\"` leaves a contract that has failed, or was declared otherwise, as it is.\n - `\"OnChange\"` does so, too, once it is declared otherwise: the guest of before goes when the next is ready.\n - `\"OnFailure\"` requests it anew once it has failed.",
+							Description: "replace controls when the guest is replaced. The new guest starts with a new disk. Never (the default) disables replacement. OnFailure replaces the guest after a failure, such as a drained host, at most once every 10 minutes. OnChange also replaces it when the contract changes, and keeps the old guest until the new one is ready.\n\nPossible enum values:\n - `\"Never\"` never replaces the guest, even if the contract fails or changes.\n - `\"OnChange\"` requests a new guest when the contract fails or changes. After a change, the old guest is deleted when the new one is ready.\n - `\"OnFailure\"` requests a new guest when the contract fails.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"Never", "OnChange", "OnFailure"},
@@ -5352,7 +5352,7 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "ports that the guest serves beside ssh, over TCP: at most 32, their names unique. Each is reached at the endpoint of its name.",
+							Description: "ports lists the TCP ports that the guest exposes in addition to SSH, at most 32, with unique names. Each port is reachable at the endpoint with the same name.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -5383,12 +5383,12 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractAttempt(ref common.ReferenceCall
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "ContractAttempt is one request for proposals and what was decided about it. Every decision stands here before it stands in a record.",
+				Description: "ContractAttempt is one request for proposals and the decisions made about it. Each decision is persisted here before it is written to a record.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"number": {
 						SchemaProps: spec.SchemaProps{
-							Description: "number of the attempt, from 1 on.",
+							Description: "number of the attempt, starting at 1.",
 							Default:     0,
 							Type:        []string{"integer"},
 							Format:      "int32",
@@ -5396,7 +5396,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractAttempt(ref common.ReferenceCall
 					},
 					"repo": {
 						SchemaProps: spec.SchemaProps{
-							Description: "repo is the AtprotoRepo that the records are written by.",
+							Description: "repo is the AtprotoRepo through which the records are written.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -5404,7 +5404,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractAttempt(ref common.ReferenceCall
 					},
 					"did": {
 						SchemaProps: spec.SchemaProps{
-							Description: "did is the account of repo.",
+							Description: "did is the DID of the AtprotoRepo's account.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -5412,7 +5412,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractAttempt(ref common.ReferenceCall
 					},
 					"holder": {
 						SchemaProps: spec.SchemaProps{
-							Description: "holder is the key of the record that is the requester's sign of life.",
+							Description: "holder is the key of the requester's heartbeat record.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -5426,7 +5426,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractAttempt(ref common.ReferenceCall
 					},
 					"readyWithinSeconds": {
 						SchemaProps: spec.SchemaProps{
-							Description: "readyWithinSeconds is how long bids are waited for, and then the guest.",
+							Description: "readyWithinSeconds is how long the requester waits for bids, and then how long it waits for the guest.",
 							Default:     0,
 							Type:        []string{"integer"},
 							Format:      "int32",
@@ -5434,7 +5434,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractAttempt(ref common.ReferenceCall
 					},
 					"authorizedKey": {
 						SchemaProps: spec.SchemaProps{
-							Description: "authorizedKey is the line of an authorized_keys file that opens the guest, of this attempt alone.",
+							Description: "authorizedKey is the authorized_keys line that grants access to the guest. It is unique to this attempt.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -5449,32 +5449,32 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractAttempt(ref common.ReferenceCall
 					},
 					"bid": {
 						SchemaProps: spec.SchemaProps{
-							Description: "bid that was taken. Absent: none was yet.",
+							Description: "bid is the accepted bid. It is absent until a bid is accepted.",
 							Ref:         ref(socialwebv1alpha1.RecordReference{}.OpenAPIModelName()),
 						},
 					},
 					"awardedAt": {
 						SchemaProps: spec.SchemaProps{
-							Description: "awardedAt is when the bid was taken.",
+							Description: "awardedAt is when the bid was accepted.",
 							Ref:         ref(v1.Time{}.OpenAPIModelName()),
 						},
 					},
 					"closedAt": {
 						SchemaProps: spec.SchemaProps{
-							Description: "closedAt is when the attempt was given up, or the guest given back.",
+							Description: "closedAt is when the attempt was abandoned or the guest was released.",
 							Ref:         ref(v1.Time{}.OpenAPIModelName()),
 						},
 					},
 					"closedBecause": {
 						SchemaProps: spec.SchemaProps{
-							Description: "closedBecause says why, at most 1024 bytes. It is public.",
+							Description: "closedBecause is the reason why the attempt was closed, at most 1024 bytes. It is public.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"outcome": {
 						SchemaProps: spec.SchemaProps{
-							Description: "outcome that the contract has once the closed attempt has come to rest: Released or Failed. Empty: another attempt follows, if there is somebody left to ask.\n\nPossible enum values:\n - `\"Failed\"` says that the contract was not fulfilled, and that nothing of it runs. It is final.\n - `\"Held\"` says that a bidder holds the contract: the guest runs.\n - `\"Pending\"` says that no fulfiller has taken the contract on.\n - `\"Released\"` says that the contract was given back, and that nothing of it runs any more. It is final.\n - `\"Releasing\"` says that the contract is being given back.\n - `\"Requesting\"` says that a fulfiller looks for a bidder.",
+							Description: "outcome is the phase that the contract enters when the attempt finishes closing: Released or Failed. If empty, another attempt follows, provided that an eligible bidder remains.\n\nPossible enum values:\n - `\"Failed\"` means that the contract was not fulfilled and has no running guest. This phase is final.\n - `\"Held\"` means that a bidder holds the contract and the guest is running.\n - `\"Pending\"` means that no fulfiller has claimed the contract.\n - `\"Released\"` means that the contract was released and has no running guest. This phase is final.\n - `\"Releasing\"` means that the contract is being released.\n - `\"Requesting\"` means that a fulfiller is searching for a bidder.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"Failed", "Held", "Pending", "Released", "Releasing", "Requesting"},
@@ -5487,7 +5487,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractAttempt(ref common.ReferenceCall
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "bids that were considered, and why they lost, for people: at most 64.",
+							Description: "bids lists the bids that were considered and why they lost, at most 64. It is informational.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -5505,7 +5505,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractAttempt(ref common.ReferenceCall
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "failedBidders are the accounts (DIDs) that have failed this contract, in this attempt and before. They aren't asked again. At most 64.",
+							Description: "failedBidders lists the accounts (DIDs) that failed to fulfill the contract in this or an earlier attempt, at most 64. They are excluded from later attempts.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -5536,12 +5536,12 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractEndpoint(ref common.ReferenceCal
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "ContractEndpoint is where a port of a guest is reached.",
+				Description: "ContractEndpoint is the address at which a port of a guest is reachable.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"name": {
 						SchemaProps: spec.SchemaProps{
-							Description: "name of the port: ssh, or as spec.ports has it.",
+							Description: "name of the port: ssh, or a name from spec.ports.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -5557,7 +5557,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractEndpoint(ref common.ReferenceCal
 					},
 					"port": {
 						SchemaProps: spec.SchemaProps{
-							Description: "port at the address, 1 to 65535.",
+							Description: "port is the port number at the address, 1 to 65535.",
 							Default:     0,
 							Type:        []string{"integer"},
 							Format:      "int32",
@@ -5616,7 +5616,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractPort(ref common.ReferenceCallbac
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "ContractPort is a port that a guest serves.",
+				Description: "ContractPort is a port that a guest exposes.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"name": {
@@ -5629,7 +5629,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractPort(ref common.ReferenceCallbac
 					},
 					"port": {
 						SchemaProps: spec.SchemaProps{
-							Description: "port within the guest, 1 to 65535.",
+							Description: "port is the port number inside the guest, 1 to 65535.",
 							Default:     0,
 							Type:        []string{"integer"},
 							Format:      "int32",
@@ -5659,7 +5659,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractReceipt(ref common.ReferenceCall
 					},
 					"cid": {
 						SchemaProps: spec.SchemaProps{
-							Description: "cid is the content identifier of the record as it was confirmed.",
+							Description: "cid is the content identifier of the confirmed version of the record.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -5675,7 +5675,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractRequest(ref common.ReferenceCall
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "ContractRequest is the controller's own memory of a ComputeContract: which one stands for a contract, from before it is created until after it is gone. It is never published.",
+				Description: "ContractRequest is internal controller state that links a contract to its ComputeContract. It exists from before the ComputeContract is created until after it is deleted. It is never published.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"contract": {
@@ -5696,14 +5696,14 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractRequest(ref common.ReferenceCall
 					},
 					"uid": {
 						SchemaProps: spec.SchemaProps{
-							Description: "uid of the ComputeContract. Empty: it may not have been created yet.",
+							Description: "uid of the ComputeContract. If empty, the ComputeContract may not have been created yet.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"superseded": {
 						SchemaProps: spec.SchemaProps{
-							Description: "superseded says that the contract was staged, dropped or replaced since: the ComputeContract is released, goes once it is finished, and the contract can then be requested anew.",
+							Description: "superseded is true if the contract was staged, removed or replaced after this request. The ComputeContract is released, and is deleted when it finishes. The contract can then be requested again.",
 							Type:        []string{"boolean"},
 							Format:      "",
 						},
@@ -5732,14 +5732,14 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractSecret(ref common.ReferenceCallb
 					},
 					"secretRef": {
 						SchemaProps: spec.SchemaProps{
-							Description: "secretRef is the Secret whose data the guest gets.",
+							Description: "secretRef is the Secret whose data is delivered to the guest.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(socialwebv1alpha1.SecretReference{}.OpenAPIModelName()),
 						},
 					},
 					"recipient": {
 						SchemaProps: spec.SchemaProps{
-							Description: "recipient is a fingerprint of who was agreed to get the Secret: the contract's bidders, keys, user data, policy and image. The server sets it where a write through the API binds the Secret or changes those. Where the record was changed elsewhere it is another than the contract's, and the contract waits.",
+							Description: "recipient is a fingerprint of the approved recipient of the Secret: the contract's bidders, keys, user data, policy and image. The server sets it when an API write attaches the Secret or changes those fields. If an external edit of the record changes them, the fingerprint no longer matches and the contract is blocked.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -5757,7 +5757,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractStatus(ref common.ReferenceCallb
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "ContractStatus is what became of one declared contract. It is published in the record.",
+				Description: "ContractStatus is the observed state of one declared contract. It is published in the record.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"name": {
@@ -5770,7 +5770,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractStatus(ref common.ReferenceCallb
 					},
 					"phase": {
 						SchemaProps: spec.SchemaProps{
-							Description: "phase of the contract: Staged, Requesting, Deployed, Releasing, Released or Failed.\n\nPossible enum values:\n - `\"Deployed\"` says that a bidder holds the contract.\n - `\"Failed\"` says that no bidder fulfilled the contract. It is final until the contract is staged again.\n - `\"Released\"` says that the contract was given back. It is final until the contract is staged again.\n - `\"Releasing\"` says that the contract is being given back.\n - `\"Requesting\"` says that a bidder is being looked for.\n - `\"Staged\"` says that the contract is declared only.",
+							Description: "phase of the contract: Staged, Requesting, Deployed, Releasing, Released or Failed.\n\nPossible enum values:\n - `\"Deployed\"` means that a bidder holds the contract.\n - `\"Failed\"` means that no bidder fulfilled the contract. It is final until the contract is staged again.\n - `\"Released\"` means that the contract was released. It is final until the contract is staged again.\n - `\"Releasing\"` means that the contract is being released.\n - `\"Requesting\"` means that the search for a bidder is in progress.\n - `\"Staged\"` means that the contract is declared but not requested.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -5793,7 +5793,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractStatus(ref common.ReferenceCallb
 					},
 					"message": {
 						SchemaProps: spec.SchemaProps{
-							Description: "message says in words what the phase doesn't, at most 1024 bytes. Nothing secret belongs in it.",
+							Description: "message gives human-readable details about the phase, at most 1024 bytes. It must not contain secrets.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -5809,7 +5809,7 @@ func schema_pkg_apis_socialweb_v1alpha1_CredentialsReference(ref common.Referenc
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "CredentialsReference names credentials in the server's credential provider. It is read within the workspace of the object that holds it.",
+				Description: "CredentialsReference names credentials in the server's credential provider. The name is resolved in the workspace of the referring object.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"name": {
@@ -5831,7 +5831,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfra(ref common.ReferenceCallb
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "EphemeralInfra is a deployment that ends by itself, releases its contracts and goes. Its declaration is a record of the collection computer.socialweb.ephemeralInfra, which either side may edit.",
+				Description: "EphemeralInfra is a deployment that ends automatically. When it ends, its contracts are released and it is deleted. Its declaration is a record of the collection computer.socialweb.ephemeralInfra, which you can edit through this API or at the PDS.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"kind": {
@@ -5857,14 +5857,14 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfra(ref common.ReferenceCallb
 					},
 					"spec": {
 						SchemaProps: spec.SchemaProps{
-							Description: "spec is what is wanted. Its description, contracts, ttlSeconds and endWhen are the declaration and are published in the record.",
+							Description: "spec is the desired state. Its description, contracts, ttlSeconds and endWhen are the declaration and are published in the record.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(socialwebv1alpha1.EphemeralInfraSpec{}.OpenAPIModelName()),
 						},
 					},
 					"status": {
 						SchemaProps: spec.SchemaProps{
-							Description: "status is what was observed. Its phase, contracts and expiresAt are published in the record.",
+							Description: "status is the observed state. Its phase, contracts and expiresAt are published in the record.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(socialwebv1alpha1.EphemeralInfraStatus{}.OpenAPIModelName()),
 						},
@@ -5907,14 +5907,14 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraCollection(ref common.Refe
 					},
 					"spec": {
 						SchemaProps: spec.SchemaProps{
-							Description: "spec is what is to be served.",
+							Description: "spec selects the records to serve.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(socialwebv1alpha1.InfraCollectionSpec{}.OpenAPIModelName()),
 						},
 					},
 					"status": {
 						SchemaProps: spec.SchemaProps{
-							Description: "status is what is served.",
+							Description: "status reports the records that are served.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(socialwebv1alpha1.InfraCollectionStatus{}.OpenAPIModelName()),
 						},
@@ -5957,7 +5957,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraCollectionList(ref common.
 					},
 					"items": {
 						SchemaProps: spec.SchemaProps{
-							Description: "items of the list.",
+							Description: "items is the list of objects.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -6007,7 +6007,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraList(ref common.ReferenceC
 					},
 					"items": {
 						SchemaProps: spec.SchemaProps{
-							Description: "items of the list.",
+							Description: "items is the list of objects.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -6031,12 +6031,12 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref common.ReferenceC
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "EphemeralInfraSpec is what is wanted of a deployment that ends.",
+				Description: "EphemeralInfraSpec is the desired state of an EphemeralInfra.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"description": {
 						SchemaProps: spec.SchemaProps{
-							Description: "description for people, at most 4096 bytes. Published in the record.",
+							Description: "description is a human-readable description, at most 4096 bytes. Published in the record.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -6053,7 +6053,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref common.ReferenceC
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "contracts of the deployment, at most 128, with unique names. Published in the record. They are merged and owned by name. Together with the description they may take 400,000 bytes of JSON.",
+							Description: "contracts of the deployment, at most 128, with unique names. Published in the record. Server-side apply merges contracts and tracks their ownership by name. The contracts and description together are limited to 400,000 bytes of JSON.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -6076,7 +6076,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref common.ReferenceC
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "secrets name a Secret for each contract that needs one. They are never published.",
+							Description: "secrets names a Secret for each contract that needs one. This field is never published.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -6089,13 +6089,13 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref common.ReferenceC
 					},
 					"record": {
 						SchemaProps: spec.SchemaProps{
-							Description: "record binds the object to a record. Absent at creation: the workspace's default repository, if there is one. Removing it later unbinds the object: the record stays, and the object lives on without it. So does null at creation: the object is private.",
+							Description: "record binds the object to a record. If omitted at creation, it defaults to the workspace's default repository, if there is one. An explicit null at creation makes the object private. Removing the field later unbinds the object and keeps both the object and the record.",
 							Ref:         ref(socialwebv1alpha1.RecordBinding{}.OpenAPIModelName()),
 						},
 					},
 					"private": {
 						SchemaProps: spec.SchemaProps{
-							Description: "private says that the object has no record. Set later it deletes the record, unless that is to be retained. Guests are asked for in public all the same. The server sets it on each object without one, so that the object stays private wherever it is made again. Binding it to a record ends it.",
+							Description: "private is true if the object has no record. Setting it on an existing object deletes the record, unless the deletion policy is Retain. Requests for guests are still public. The server sets this field on every object without a record, so that the object remains private wherever you recreate it. Binding the object to a record clears it.",
 							Type:        []string{"boolean"},
 							Format:      "",
 						},
@@ -6109,7 +6109,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref common.ReferenceC
 					},
 					"ttlSeconds": {
 						SchemaProps: spec.SchemaProps{
-							Description: "ttlSeconds is how long the deployment may live, counted from its creation: 60 to 315360000 seconds, 3600 by default. Published in the record.",
+							Description: "ttlSeconds is the maximum lifetime of the deployment, measured from its creation: 60 to 315360000 seconds, 3600 by default. Published in the record.",
 							Default:     3600,
 							Type:        []string{"integer"},
 							Format:      "int32",
@@ -6117,14 +6117,14 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraSpec(ref common.ReferenceC
 					},
 					"ttlSecondsAfterFinished": {
 						SchemaProps: spec.SchemaProps{
-							Description: "ttlSecondsAfterFinished is how long the object stays after its end, so that the logs of its guests can be read: 0 to 315360000 seconds. Absent: it goes at once. Published in the record.",
+							Description: "ttlSecondsAfterFinished is how long the object is kept after it ends, so that you can read the logs of its guests: 0 to 315360000 seconds. If omitted, the object is deleted immediately. Published in the record.",
 							Type:        []string{"integer"},
 							Format:      "int32",
 						},
 					},
 					"endWhen": {
 						SchemaProps: spec.SchemaProps{
-							Description: "endWhen says what ends the deployment: Complete (the default), when every requested contract is Released or Failed, at the deadline at the latest; or Deadline. Published in the record.\n\nPossible enum values:\n - `\"Complete\"` ends it as soon as every requested contract is Released or Failed, at the deadline at the latest.\n - `\"Deadline\"` ends it at the deadline only.",
+							Description: "endWhen controls when the deployment ends. Complete (the default) ends it when every requested contract is Released or Failed, or at the deadline if that is earlier. Deadline ends it only at the deadline. Published in the record.\n\nPossible enum values:\n - `\"Complete\"` ends the deployment as soon as every requested contract is Released or Failed, or at the deadline if that is earlier.\n - `\"Deadline\"` ends the deployment only at the deadline.",
 							Default:     "Complete",
 							Type:        []string{"string"},
 							Format:      "",
@@ -6143,19 +6143,19 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref common.Referenc
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "EphemeralInfraStatus is what was observed of a deployment that ends.",
+				Description: "EphemeralInfraStatus is the observed state of an EphemeralInfra.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"observedGeneration": {
 						SchemaProps: spec.SchemaProps{
-							Description: "observedGeneration is the metadata.generation that the controller acted on last.",
+							Description: "observedGeneration is the metadata.generation that the controller most recently reconciled.",
 							Type:        []string{"integer"},
 							Format:      "int64",
 						},
 					},
 					"phase": {
 						SchemaProps: spec.SchemaProps{
-							Description: "phase sums up the contracts: Staged, Deploying, Deployed, Releasing, Released, Degraded, Ending or Deleting. Published in the record.\n\nPossible enum values:\n - `\"Degraded\"` says that one contract at least failed.\n - `\"Deleting\"` says that the object is being deleted and gives its contracts back first.\n - `\"Deployed\"` says that a contract is deployed, and of those that are requested none is looked for and none has failed.\n - `\"Deploying\"` says that a bidder is being looked for, for one contract at least.\n - `\"Ending\"` says that an EphemeralInfra came to its end and gives its contracts back.\n - `\"Released\"` says that every contract was given back.\n - `\"Releasing\"` says that contracts are being given back.\n - `\"Staged\"` says that every contract is staged.",
+							Description: "phase summarizes the contracts: Staged, Deploying, Deployed, Releasing, Released, Degraded, Ending or Deleting. Published in the record.\n\nPossible enum values:\n - `\"Degraded\"` means that at least one contract failed.\n - `\"Deleting\"` means that the object will be deleted once its contracts are released.\n - `\"Deployed\"` means that at least one contract is deployed, and no requested contract has failed or is waiting for a bidder.\n - `\"Deploying\"` means that at least one contract is waiting for a bidder.\n - `\"Ending\"` means that an EphemeralInfra has ended and its contracts are being released.\n - `\"Released\"` means that every contract was released.\n - `\"Releasing\"` means that contracts are being released.\n - `\"Staged\"` means that every contract is staged.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"Degraded", "Deleting", "Deployed", "Deploying", "Ending", "Released", "Releasing", "Staged"},
@@ -6173,7 +6173,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref common.Referenc
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "contracts is what became of each contract. Published in the record.",
+							Description: "contracts is the observed state of each contract. Published in the record.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -6196,7 +6196,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref common.Referenc
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "requests are the ComputeContracts that stand for the contracts. Not published.",
+							Description: "requests lists the ComputeContract of each contract. Not published.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -6219,7 +6219,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref common.Referenc
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "replacements are ComputeContracts beside those, of contracts that are being replaced: the next one until its guest is ready, then the one of before, superseded, until it is gone. Not published.",
+							Description: "replacements lists the additional ComputeContract of each contract that is being replaced. An entry refers to the new ComputeContract until its guest is ready, and then to the superseded one until it is deleted. Not published.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -6260,7 +6260,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref common.Referenc
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "conditions of the object: Ready, RecordValid, SyncConflict and StatusContested among others.",
+							Description: "conditions of the object, including Ready, RecordValid, SyncConflict and StatusContested.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -6273,7 +6273,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref common.Referenc
 					},
 					"record": {
 						SchemaProps: spec.SchemaProps{
-							Description: "record is what the server knows of the object's record. Only the server writes it.",
+							Description: "record is the observed state of the object's record. Only the server writes it.",
 							Ref:         ref(socialwebv1alpha1.RecordStatus{}.OpenAPIModelName()),
 						},
 					},
@@ -6294,7 +6294,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref common.Referenc
 					},
 					"expiresAt": {
 						SchemaProps: spec.SchemaProps{
-							Description: "expiresAt is the deadline: creation plus ttlSeconds, fixed when the object is first seen. Published in the record.",
+							Description: "expiresAt is the deadline: the creation time plus ttlSeconds. It is fixed when the object is first observed. Published in the record.",
 							Ref:         ref(v1.Time{}.OpenAPIModelName()),
 						},
 					},
@@ -6306,7 +6306,7 @@ func schema_pkg_apis_socialweb_v1alpha1_EphemeralInfraStatus(ref common.Referenc
 					},
 					"endReason": {
 						SchemaProps: spec.SchemaProps{
-							Description: "endReason says why it ended: Complete or Deadline.\n\nPossible enum values:\n - `\"Complete\"` says that every requested contract was Released or Failed.\n - `\"Deadline\"` says that status.expiresAt had come.",
+							Description: "endReason is the reason why the deployment ended: Complete or Deadline.\n\nPossible enum values:\n - `\"Complete\"` means that every requested contract was Released or Failed.\n - `\"Deadline\"` means that status.expiresAt was reached.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"Complete", "Deadline"},
@@ -6358,7 +6358,7 @@ func schema_pkg_apis_socialweb_v1alpha1_Infra(ref common.ReferenceCallback) comm
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "Infra is a deployment: a set of contracts for compute that are declared, requested and released together. Its declaration is a record of the collection computer.socialweb.infra, which either side may edit.",
+				Description: "Infra is a deployment: a set of compute contracts that are declared, requested and released together. Its declaration is a record of the collection computer.socialweb.infra, which you can edit through this API or at the PDS.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"kind": {
@@ -6384,14 +6384,14 @@ func schema_pkg_apis_socialweb_v1alpha1_Infra(ref common.ReferenceCallback) comm
 					},
 					"spec": {
 						SchemaProps: spec.SchemaProps{
-							Description: "spec is what is wanted. Its description and contracts are the declaration and are published in the record.",
+							Description: "spec is the desired state. Its description and contracts are the declaration and are published in the record.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(socialwebv1alpha1.InfraSpec{}.OpenAPIModelName()),
 						},
 					},
 					"status": {
 						SchemaProps: spec.SchemaProps{
-							Description: "status is what was observed. Its phase and contracts are published in the record.",
+							Description: "status is the observed state. Its phase and contracts are published in the record.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(socialwebv1alpha1.InfraStatus{}.OpenAPIModelName()),
 						},
@@ -6434,14 +6434,14 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraCollection(ref common.ReferenceCall
 					},
 					"spec": {
 						SchemaProps: spec.SchemaProps{
-							Description: "spec is what is to be served.",
+							Description: "spec selects the records to serve.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(socialwebv1alpha1.InfraCollectionSpec{}.OpenAPIModelName()),
 						},
 					},
 					"status": {
 						SchemaProps: spec.SchemaProps{
-							Description: "status is what is served.",
+							Description: "status reports the records that are served.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(socialwebv1alpha1.InfraCollectionStatus{}.OpenAPIModelName()),
 						},
@@ -6484,7 +6484,7 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraCollectionList(ref common.Reference
 					},
 					"items": {
 						SchemaProps: spec.SchemaProps{
-							Description: "items of the list.",
+							Description: "items is the list of objects.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -6508,19 +6508,19 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraCollectionSpec(ref common.Reference
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "InfraCollectionSpec is what a collection serves.",
+				Description: "InfraCollectionSpec selects the records that a collection serves.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"repoRef": {
 						SchemaProps: spec.SchemaProps{
-							Description: "repoRef names the AtprotoRepo whose records are served. It can't change.",
+							Description: "repoRef names the AtprotoRepo whose records are served. It is immutable.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(socialwebv1alpha1.RepoReference{}.OpenAPIModelName()),
 						},
 					},
 					"execution": {
 						SchemaProps: spec.SchemaProps{
-							Description: "execution says whether the contracts of the records run: Follow or ObserveOnly. Absent: Follow where the repository can be written, else ObserveOnly. Follow on a repository that can't be written needs the RBAC verb execute on the collection: the records are somebody else's, what runs is paid here.\n\nPossible enum values:\n - `\"Follow\"` runs the contracts that the records request.\n - `\"ObserveOnly\"` shows the records and runs nothing.",
+							Description: "execution controls whether the contracts of the records run: Follow or ObserveOnly. Defaults to Follow if the repository is writable, and to ObserveOnly otherwise. Follow on a read-only repository requires the RBAC verb execute on the collection, because you pay for the guests that another account's records request.\n\nPossible enum values:\n - `\"Follow\"` runs the contracts that the records request.\n - `\"ObserveOnly\"` serves the records but does not run their contracts.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"Follow", "ObserveOnly"},
@@ -6528,7 +6528,7 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraCollectionSpec(ref common.Reference
 					},
 					"maxItems": {
 						SchemaProps: spec.SchemaProps{
-							Description: "maxItems bounds how many records are served, 1 to 10000, 1000 by default. The condition Truncated says that there are more.",
+							Description: "maxItems limits how many records are served, 1 to 10000, 1000 by default. The Truncated condition is True if there are more.",
 							Default:     1000,
 							Type:        []string{"integer"},
 							Format:      "int32",
@@ -6547,26 +6547,26 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraCollectionStatus(ref common.Referen
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "InfraCollectionStatus is what a collection serves.",
+				Description: "InfraCollectionStatus reports the records that a collection serves.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"observedGeneration": {
 						SchemaProps: spec.SchemaProps{
-							Description: "observedGeneration is the metadata.generation that was acted on last.",
+							Description: "observedGeneration is the metadata.generation that was most recently reconciled.",
 							Type:        []string{"integer"},
 							Format:      "int64",
 						},
 					},
 					"executeGranted": {
 						SchemaProps: spec.SchemaProps{
-							Description: "executeGranted says that somebody who has the verb execute asked for spec.execution Follow. Only the server writes it.",
+							Description: "executeGranted is true if a user with the execute verb set spec.execution to Follow. Only the server writes it.",
 							Type:        []string{"boolean"},
 							Format:      "",
 						},
 					},
 					"items": {
 						SchemaProps: spec.SchemaProps{
-							Description: "items is how many of the repository's records are served in this workspace, whoever serves them.",
+							Description: "items is the number of the repository's records that are served in this workspace, including records served independently of this collection.",
 							Type:        []string{"integer"},
 							Format:      "int64",
 						},
@@ -6578,7 +6578,7 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraCollectionStatus(ref common.Referen
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "children are the records, in the order of their URIs: as many of them as fit into 1,000,000 bytes of JSON.",
+							Description: "children lists the records, sorted by URI. The list is truncated to 1,000,000 bytes of JSON.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -6650,7 +6650,7 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraList(ref common.ReferenceCallback) 
 					},
 					"items": {
 						SchemaProps: spec.SchemaProps{
-							Description: "items of the list.",
+							Description: "items is the list of objects.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -6674,12 +6674,12 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraSpec(ref common.ReferenceCallback) 
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "InfraSpec is what is wanted of a deployment.",
+				Description: "InfraSpec is the desired state of a deployment.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"description": {
 						SchemaProps: spec.SchemaProps{
-							Description: "description for people, at most 4096 bytes. Published in the record.",
+							Description: "description is a human-readable description, at most 4096 bytes. Published in the record.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -6696,7 +6696,7 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraSpec(ref common.ReferenceCallback) 
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "contracts of the deployment, at most 128, with unique names. Published in the record. They are merged and owned by name. Together with the description they may take 400,000 bytes of JSON.",
+							Description: "contracts of the deployment, at most 128, with unique names. Published in the record. Server-side apply merges contracts and tracks their ownership by name. The contracts and description together are limited to 400,000 bytes of JSON.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -6719,7 +6719,7 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraSpec(ref common.ReferenceCallback) 
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "secrets name a Secret for each contract that needs one. They are never published.",
+							Description: "secrets names a Secret for each contract that needs one. This field is never published.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -6732,13 +6732,13 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraSpec(ref common.ReferenceCallback) 
 					},
 					"record": {
 						SchemaProps: spec.SchemaProps{
-							Description: "record binds the object to a record. Absent at creation: the workspace's default repository, if there is one. Removing it later unbinds the object: the record stays, and the object lives on without it. So does null at creation: the object is private.",
+							Description: "record binds the object to a record. If omitted at creation, it defaults to the workspace's default repository, if there is one. An explicit null at creation makes the object private. Removing the field later unbinds the object and keeps both the object and the record.",
 							Ref:         ref(socialwebv1alpha1.RecordBinding{}.OpenAPIModelName()),
 						},
 					},
 					"private": {
 						SchemaProps: spec.SchemaProps{
-							Description: "private says that the object has no record. Set later it deletes the record, unless that is to be retained. Guests are asked for in public all the same. The server sets it on each object without one, so that the object stays private wherever it is made again. Binding it to a record ends it.",
+							Description: "private is true if the object has no record. Setting it on an existing object deletes the record, unless the deletion policy is Retain. Requests for guests are still public. The server sets this field on every object without a record, so that the object remains private wherever you recreate it. Binding the object to a record clears it.",
 							Type:        []string{"boolean"},
 							Format:      "",
 						},
@@ -6762,19 +6762,19 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraStatus(ref common.ReferenceCallback
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "InfraStatus is what was observed of a deployment.",
+				Description: "InfraStatus is the observed state of a deployment.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"observedGeneration": {
 						SchemaProps: spec.SchemaProps{
-							Description: "observedGeneration is the metadata.generation that the controller acted on last.",
+							Description: "observedGeneration is the metadata.generation that the controller most recently reconciled.",
 							Type:        []string{"integer"},
 							Format:      "int64",
 						},
 					},
 					"phase": {
 						SchemaProps: spec.SchemaProps{
-							Description: "phase sums up the contracts: Staged, Deploying, Deployed, Releasing, Released, Degraded, Ending or Deleting. Published in the record.\n\nPossible enum values:\n - `\"Degraded\"` says that one contract at least failed.\n - `\"Deleting\"` says that the object is being deleted and gives its contracts back first.\n - `\"Deployed\"` says that a contract is deployed, and of those that are requested none is looked for and none has failed.\n - `\"Deploying\"` says that a bidder is being looked for, for one contract at least.\n - `\"Ending\"` says that an EphemeralInfra came to its end and gives its contracts back.\n - `\"Released\"` says that every contract was given back.\n - `\"Releasing\"` says that contracts are being given back.\n - `\"Staged\"` says that every contract is staged.",
+							Description: "phase summarizes the contracts: Staged, Deploying, Deployed, Releasing, Released, Degraded, Ending or Deleting. Published in the record.\n\nPossible enum values:\n - `\"Degraded\"` means that at least one contract failed.\n - `\"Deleting\"` means that the object will be deleted once its contracts are released.\n - `\"Deployed\"` means that at least one contract is deployed, and no requested contract has failed or is waiting for a bidder.\n - `\"Deploying\"` means that at least one contract is waiting for a bidder.\n - `\"Ending\"` means that an EphemeralInfra has ended and its contracts are being released.\n - `\"Released\"` means that every contract was released.\n - `\"Releasing\"` means that contracts are being released.\n - `\"Staged\"` means that every contract is staged.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"Degraded", "Deleting", "Deployed", "Deploying", "Ending", "Released", "Releasing", "Staged"},
@@ -6792,7 +6792,7 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraStatus(ref common.ReferenceCallback
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "contracts is what became of each contract. Published in the record.",
+							Description: "contracts is the observed state of each contract. Published in the record.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -6815,7 +6815,7 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraStatus(ref common.ReferenceCallback
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "requests are the ComputeContracts that stand for the contracts. Not published.",
+							Description: "requests lists the ComputeContract of each contract. Not published.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -6838,7 +6838,7 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraStatus(ref common.ReferenceCallback
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "replacements are ComputeContracts beside those, of contracts that are being replaced: the next one until its guest is ready, then the one of before, superseded, until it is gone. Not published.",
+							Description: "replacements lists the additional ComputeContract of each contract that is being replaced. An entry refers to the new ComputeContract until its guest is ready, and then to the superseded one until it is deleted. Not published.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -6879,7 +6879,7 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraStatus(ref common.ReferenceCallback
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "conditions of the object: Ready, RecordValid, SyncConflict and StatusContested among others.",
+							Description: "conditions of the object, including Ready, RecordValid, SyncConflict and StatusContested.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -6892,7 +6892,7 @@ func schema_pkg_apis_socialweb_v1alpha1_InfraStatus(ref common.ReferenceCallback
 					},
 					"record": {
 						SchemaProps: spec.SchemaProps{
-							Description: "record is what the server knows of the object's record. Only the server writes it.",
+							Description: "record is the observed state of the object's record. Only the server writes it.",
 							Ref:         ref(socialwebv1alpha1.RecordStatus{}.OpenAPIModelName()),
 						},
 					},
@@ -6928,21 +6928,21 @@ func schema_pkg_apis_socialweb_v1alpha1_RecordBinding(ref common.ReferenceCallba
 				Properties: map[string]spec.Schema{
 					"repoRef": {
 						SchemaProps: spec.SchemaProps{
-							Description: "repoRef names the AtprotoRepo whose repository holds the record. It can't change while the object is bound.",
+							Description: "repoRef names the AtprotoRepo whose repository holds the record. It is immutable while the object is bound.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(socialwebv1alpha1.RepoReference{}.OpenAPIModelName()),
 						},
 					},
 					"uri": {
 						SchemaProps: spec.SchemaProps{
-							Description: "uri is the at-uri of an existing record to follow, with a DID as its authority. Empty: the object has a record of its own, whose key is the object's name. It can't change once it is set.",
+							Description: "uri is the at-uri of an existing record to follow, with a DID as its authority. If empty, the object has its own record, whose key is the object's name. It is immutable once it is set.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"deletionPolicy": {
 						SchemaProps: spec.SchemaProps{
-							Description: "deletionPolicy says what happens to the record when the object is deleted: Delete (the default) or Retain.\n\nPossible enum values:\n - `\"Delete\"` deletes the record with its object.\n - `\"Retain\"` keeps the record. It is then on the detached list and is not served again until it is bound anew.",
+							Description: "deletionPolicy controls what happens to the record when the object is deleted: Delete (the default) or Retain.\n\nPossible enum values:\n - `\"Delete\"` deletes the record with its object.\n - `\"Retain\"` keeps the record. The record is marked as detached and is not served until an object is bound to it again.",
 							Default:     "Delete",
 							Type:        []string{"string"},
 							Format:      "",
@@ -6962,7 +6962,7 @@ func schema_pkg_apis_socialweb_v1alpha1_RecordReference(ref common.ReferenceCall
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "RecordReference is a record at one of its states.",
+				Description: "RecordReference identifies a specific version of a record.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"uri": {
@@ -6975,7 +6975,7 @@ func schema_pkg_apis_socialweb_v1alpha1_RecordReference(ref common.ReferenceCall
 					},
 					"cid": {
 						SchemaProps: spec.SchemaProps{
-							Description: "cid is the content identifier of the state.",
+							Description: "cid is the content identifier of the record version.",
 							Default:     "",
 							Type:        []string{"string"},
 							Format:      "",
@@ -6992,7 +6992,7 @@ func schema_pkg_apis_socialweb_v1alpha1_RecordStatus(ref common.ReferenceCallbac
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "RecordStatus is what the server knows of the object's record.",
+				Description: "RecordStatus is the observed state of the object's record.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"uri": {
@@ -7004,7 +7004,7 @@ func schema_pkg_apis_socialweb_v1alpha1_RecordStatus(ref common.ReferenceCallbac
 					},
 					"cid": {
 						SchemaProps: spec.SchemaProps{
-							Description: "cid is the content identifier of the record that this object reflects. Empty: the record is gone.",
+							Description: "cid is the content identifier of the record that this object reflects. It is empty if the record was deleted.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -7018,14 +7018,14 @@ func schema_pkg_apis_socialweb_v1alpha1_RecordStatus(ref common.ReferenceCallbac
 					},
 					"declarationHash": {
 						SchemaProps: spec.SchemaProps{
-							Description: "declarationHash is the sha256, in hex, of the canonical JSON (RFC 8785) of the declaration: the part of the record that either side may change.",
+							Description: "declarationHash is the hex-encoded SHA-256 hash of the canonical JSON (RFC 8785) of the declaration: the part of the record that you can edit through this API or at the PDS.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"direction": {
 						SchemaProps: spec.SchemaProps{
-							Description: "direction says which way the declaration went last: Created, Pushed, Pulled, or InSync once nothing is left to write.\n\nPossible enum values:\n - `\"Created\"` says that the object's creation created the record.\n - `\"InSync\"` says that the record holds the declaration and the observed status, and that nothing is left to write.\n - `\"Pulled\"` says that the object took over what the record held.\n - `\"Pushed\"` says that a write to the API was written to the record.",
+							Description: "direction is the direction in which the declaration was last synchronized: Created, Pushed, Pulled, or InSync once no writes are pending.\n\nPossible enum values:\n - `\"Created\"` means that the record was created together with the object.\n - `\"InSync\"` means that the record contains the declaration and the observed status, and no writes are pending.\n - `\"Pulled\"` means that the object was updated from the record.\n - `\"Pushed\"` means that an API write was applied to the record.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"Created", "InSync", "Pulled", "Pushed"},
@@ -7033,7 +7033,7 @@ func schema_pkg_apis_socialweb_v1alpha1_RecordStatus(ref common.ReferenceCallbac
 					},
 					"syncedAt": {
 						SchemaProps: spec.SchemaProps{
-							Description: "syncedAt is when direction last became what it is.",
+							Description: "syncedAt is when direction last changed.",
 							Ref:         ref(v1.Time{}.OpenAPIModelName()),
 						},
 					},
@@ -7071,7 +7071,7 @@ func schema_pkg_apis_socialweb_v1alpha1_SSHCertificateRequest(ref common.Referen
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "SSHCertificateRequest has a key signed that logs in to the guest of a ComputeContract, for some minutes.",
+				Description: "SSHCertificateRequest requests a short-lived SSH certificate for logging in to the guest of a ComputeContract.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"kind": {
@@ -7097,14 +7097,14 @@ func schema_pkg_apis_socialweb_v1alpha1_SSHCertificateRequest(ref common.Referen
 					},
 					"spec": {
 						SchemaProps: spec.SchemaProps{
-							Description: "spec is what is asked for.",
+							Description: "spec contains the parameters of the request.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(socialwebv1alpha1.SSHCertificateRequestSpec{}.OpenAPIModelName()),
 						},
 					},
 					"status": {
 						SchemaProps: spec.SchemaProps{
-							Description: "status is the answer.",
+							Description: "status is the result of the request.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(socialwebv1alpha1.SSHCertificateRequestStatus{}.OpenAPIModelName()),
 						},
@@ -7121,12 +7121,12 @@ func schema_pkg_apis_socialweb_v1alpha1_SSHCertificateRequestSpec(ref common.Ref
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "SSHCertificateRequestSpec is what is asked for.",
+				Description: "SSHCertificateRequestSpec contains the parameters of a certificate request.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"publicKey": {
 						SchemaProps: spec.SchemaProps{
-							Description: "publicKey to be signed, in the form of a line of an authorized_keys file, at most 8192 bytes. Empty: nothing is signed.",
+							Description: "publicKey is the key to sign, in authorized_keys format, at most 8192 bytes. If empty, no certificate is issued.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -7141,25 +7141,25 @@ func schema_pkg_apis_socialweb_v1alpha1_SSHCertificateRequestStatus(ref common.R
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
 			SchemaProps: spec.SchemaProps{
-				Description: "SSHCertificateRequestStatus is the answer to a request.",
+				Description: "SSHCertificateRequestStatus is the result of a certificate request.",
 				Type:        []string{"object"},
 				Properties: map[string]spec.Schema{
 					"certificate": {
 						SchemaProps: spec.SchemaProps{
-							Description: "certificate for publicKey, in the form of a line of an authorized_keys file.",
+							Description: "certificate is the certificate for publicKey, in authorized_keys format.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
 					},
 					"expirationTimestamp": {
 						SchemaProps: spec.SchemaProps{
-							Description: "expirationTimestamp is when the certificate ends to be valid. Who is logged in then stays.",
+							Description: "expirationTimestamp is when the certificate expires. Open sessions are not affected.",
 							Ref:         ref(v1.Time{}.OpenAPIModelName()),
 						},
 					},
 					"authority": {
 						SchemaProps: spec.SchemaProps{
-							Description: "authority is the public key that signs for this ComputeContract, and no other, as 'type base64'.",
+							Description: "authority is the public key of the certificate authority, in the form 'type base64'. The authority is unique to this ComputeContract.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -7173,7 +7173,7 @@ func schema_pkg_apis_socialweb_v1alpha1_SSHCertificateRequestStatus(ref common.R
 					},
 					"endpoint": {
 						SchemaProps: spec.SchemaProps{
-							Description: "endpoint of the guest's ssh. Absent: there is no guest yet.",
+							Description: "endpoint is the guest's SSH endpoint. It is absent until the guest exists.",
 							Ref:         ref(socialwebv1alpha1.ContractEndpoint{}.OpenAPIModelName()),
 						},
 					},
@@ -7221,7 +7221,7 @@ func schema_pkg_apis_socialweb_v1alpha1_SecretReference(ref common.ReferenceCall
 					},
 					"namespace": {
 						SchemaProps: spec.SchemaProps{
-							Description: "namespace of the Secret. Empty: the fulfiller's own namespace.",
+							Description: "namespace of the Secret. Defaults to the fulfiller's namespace.",
 							Type:        []string{"string"},
 							Format:      "",
 						},

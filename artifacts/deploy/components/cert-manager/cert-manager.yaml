@@ -1,5 +1,5 @@
 # Written by `make generate` from the Helm chart.
-# Signs the authority, once.
+# Signs the CA certificate once.
 apiVersion: cert-manager.io/v1
 kind: Issuer
 metadata:
@@ -11,7 +11,7 @@ metadata:
 spec:
   selfSigned: {}
 ---
-# The authority. Its key stays, so that the caBundle does.
+# The CA. Its key is not rotated, so that the caBundle remains valid.
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:
@@ -46,7 +46,7 @@ spec:
   ca:
     secretName: infra-apiserver-ca
 ---
-# The serving certificate. The server takes a renewed one up without a restart.
+# The serving certificate. The server loads a renewed certificate without a restart.
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:

@@ -9,7 +9,7 @@ metadata:
   name: infra-apiserver-etcd
   namespace: "infra-system"
 ---
-# Authority, certificate and key of etcd. The pod's first container fills it in.
+# The CA, certificate and key for etcd. The init container populates this Secret.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -20,7 +20,7 @@ metadata:
   namespace: "infra-system"
 type: Opaque
 ---
-# What the API server shows to etcd. The pod's first container fills it in.
+# The API server's client certificate for etcd. The init container populates this Secret.
 apiVersion: v1
 kind: Secret
 metadata:
@@ -88,9 +88,9 @@ spec:
     app.kubernetes.io/component: etcd
     app.kubernetes.io/name: infra-apiserver
 ---
-# One member: while its node is away there are no reads and no writes. For more,
-# run etcd yourself and use the component external-etcd. A change of the pod takes effect
-# when you delete it.
+# A single-member etcd. Reads and writes fail while its node is unavailable. For more members, run
+# your own etcd and use the external-etcd component. Changes to the pod template take effect when
+# you delete the pod.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -119,7 +119,7 @@ spec:
         - --data-dir=/var/lib/etcd/data
         - --listen-client-urls=https://0.0.0.0:2379
         - "--advertise-client-urls=https://infra-apiserver-etcd.infra-system.svc:2379"
-        # One member has no peers.
+        # A single member has no peers.
         - --listen-peer-urls=http://127.0.0.1:2380
         - --initial-advertise-peer-urls=http://127.0.0.1:2380
         - --initial-cluster=infra-apiserver-etcd=http://127.0.0.1:2380
@@ -182,8 +182,8 @@ spec:
           readOnly: true
         - mountPath: /var/lib/etcd
           name: data
-      # It makes what is missing of the two Secrets, and leaves etcd's part in a volume: a
-      # Secret's volume would be there before the Secret is filled in.
+      # Generates any missing data in the two Secrets and copies etcd's files to a volume. A Secret
+      # volume would be mounted before the Secret is populated.
       initContainers:
       - args:
         - etcd-certificates
@@ -217,21 +217,21 @@ spec:
         fsGroup: 65532
         runAsGroup: 65532
         runAsUser: 65532
-        # Once the files are etcd's, no group shall read them.
+        # Do not make the files group-readable once etcd owns them.
         fsGroupChangePolicy: OnRootMismatch
         runAsNonRoot: true
         seccompProfile:
           type: RuntimeDefault
       serviceAccountName: infra-apiserver-etcd
-      # Told to end, etcd takes no calls, and waits 7 s for watches that never end. What it has
-      # acknowledged is on the disk.
+      # On SIGTERM, etcd rejects requests and waits 7 s for watches that never finish. Acknowledged
+      # writes are already on disk.
       terminationGracePeriodSeconds: 2
       volumes:
       - emptyDir:
           medium: Memory
           sizeLimit: 1Mi
         name: certificates
-      # The first container reads with it the key of etcd's authority, which etcd needn't have.
+      # The init container uses this token to read the CA key, which etcd does not need.
       - name: token
         projected:
           sources:
@@ -243,8 +243,8 @@ spec:
               - key: ca.crt
                 path: ca.crt
               name: kube-root-ca.crt
-  # There is one member, and its pod has the server's image: an update of the server would
-  # restart it.
+  # The pod uses the server's image, so a rolling update would restart the only etcd member on every
+  # server upgrade.
   updateStrategy:
     type: OnDelete
   volumeClaimTemplates:
@@ -257,7 +257,7 @@ spec:
         requests:
           storage: "8Gi"
 ---
-# The API server, and probes.
+# Allows traffic from the API server and probes.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -14,15 +14,15 @@ import (
 // AtprotoRepoApplyConfiguration represents a declarative configuration of the AtprotoRepo type for use
 // with apply.
 //
-// AtprotoRepo is the repository of one atproto account: where it is, which
-// credentials open it and what may be done with it.
+// AtprotoRepo configures the repository of one atproto account: its location, credentials and level of
+// access.
 type AtprotoRepoApplyConfiguration struct {
 	v1.TypeMetaApplyConfiguration `json:""`
 	// Standard object's metadata.
 	*v1.ObjectMetaApplyConfiguration `json:"metadata,omitempty"`
-	// spec is what is wanted of the repository.
+	// spec is the desired state of the repository.
 	Spec *AtprotoRepoSpecApplyConfiguration `json:"spec,omitempty"`
-	// status is what was observed of the repository.
+	// status is the observed state of the repository.
 	Status *AtprotoRepoStatusApplyConfiguration `json:"status,omitempty"`
 }
 

@@ -9,41 +9,35 @@ import (
 // AtprotoRepoSpecApplyConfiguration represents a declarative configuration of the AtprotoRepoSpec type for use
 // with apply.
 //
-// AtprotoRepoSpec is what is wanted of a repository. One of did and handle is
-// required.
+// AtprotoRepoSpec is the desired state of a repository. Either did or handle is required.
 type AtprotoRepoSpecApplyConfiguration struct {
-	// did of the account, a did:plc or did:web, for example
-	// did:plc:ewvi7nxzyoun6zhxrhs64oiz. It can't change once it is set.
+	// did is the DID of the account, a did:plc or did:web, for example did:plc:ewvi7nxzyoun6zhxrhs64oiz.
+	// It is immutable once it is set.
 	DID *string `json:"did,omitempty"`
-	// handle of the account, for example alice.example.com: resolved once, to
-	// status.did. It can't change while did is empty. Beside a did it is not looked
-	// up.
+	// handle of the account, for example alice.example.com. It is resolved once, and the result is stored
+	// in status.did. It is immutable while did is empty, and is not resolved if did is set.
 	Handle *string `json:"handle,omitempty"`
-	// pds is the base URL of the account's PDS. Empty: the one that the account's
-	// DID document names.
+	// pds is the base URL of the account's PDS. Defaults to the PDS in the account's DID document.
 	PDS *string `json:"pds,omitempty"`
-	// credentialsRef names the credentials of the account in the server's
-	// credential provider. Without it the repository can be read only.
+	// credentialsRef names the credentials of the account in the server's credential provider. If omitted,
+	// the repository is read-only.
 	CredentialsRef *CredentialsReferenceApplyConfiguration `json:"credentialsRef,omitempty"`
-	// access to the repository: ReadWrite (the default), Read or None. status.access
-	// says what is granted in effect.
+	// access is the requested level of access to the repository: ReadWrite (the default), Read or None.
+	// status.access reports the effective level.
 	Access *socialwebv1alpha1.RepoAccess `json:"access,omitempty"`
-	// default makes this the repository of objects that name none. At most one
-	// AtprotoRepo of a workspace can be the default.
+	// default makes this the repository for objects that do not specify one. At most one AtprotoRepo of a
+	// workspace can be the default.
 	Default *bool `json:"default,omitempty"`
-	// eventSource says where changes are learnt from: Firehose (the default),
-	// Jetstream or Poll.
+	// eventSource selects how the server detects changes: Firehose (the default), Jetstream or Poll.
 	EventSource *socialwebv1alpha1.EventSourceType `json:"eventSource,omitempty"`
-	// jetstreamURL is the address of the Jetstream server, a wss or ws URL without a
-	// path, for the event source Jetstream only. Empty: the server's own, if it has
-	// one.
+	// jetstreamURL is the address of the Jetstream server, a wss or ws URL without a path. It is allowed
+	// only if eventSource is Jetstream. Defaults to the server's --jetstream-url, if set.
 	JetstreamURL *string `json:"jetstreamURL,omitempty"`
-	// staleReads says what a consistent read answers while the PDS can't be
-	// reached: Deny (the default) answers 503, Allow answers what was known last,
-	// with a warning.
+	// staleReads controls the result of a consistent read while the PDS is unreachable. Deny (the default)
+	// returns 503. Allow returns the last known state with a warning.
 	StaleReads *socialwebv1alpha1.StaleReadsPolicy `json:"staleReads,omitempty"`
-	// execution says whether the contracts of the repository's records run: Follow
-	// or ObserveOnly. Absent: Follow with access ReadWrite, else ObserveOnly.
+	// execution controls whether the contracts of the repository's records run: Follow or ObserveOnly.
+	// Defaults to Follow if access is ReadWrite, and to ObserveOnly otherwise.
 	Execution *socialwebv1alpha1.ExecutionPolicy `json:"execution,omitempty"`
 }
 

@@ -10,30 +10,29 @@ import (
 // AtprotoRepoStatusApplyConfiguration represents a declarative configuration of the AtprotoRepoStatus type for use
 // with apply.
 //
-// AtprotoRepoStatus is what was observed of a repository.
+// AtprotoRepoStatus is the observed state of a repository.
 type AtprotoRepoStatusApplyConfiguration struct {
-	// observedGeneration is the metadata.generation that was acted on last.
+	// observedGeneration is the metadata.generation that was most recently reconciled.
 	ObservedGeneration *int64 `json:"observedGeneration,omitempty"`
-	// did of the account.
+	// did is the DID of the account.
 	DID *string `json:"did,omitempty"`
-	// handle of the account, as its DID document names it.
+	// handle of the account, according to its DID document.
 	Handle *string `json:"handle,omitempty"`
 	// pds is the base URL of the PDS in use.
 	PDS *string `json:"pds,omitempty"`
-	// rev is the latest revision of the repository that was seen.
+	// rev is the latest observed revision of the repository.
 	Rev *string `json:"rev,omitempty"`
 	// ingestedRev is the revision up to which the repository's records are served.
 	IngestedRev *string `json:"ingestedRev,omitempty"`
-	// lagSeconds is how far ingestedRev is behind rev, in seconds. Absent: unknown.
+	// lagSeconds is how far ingestedRev is behind rev, in seconds. It is absent if the lag is unknown.
 	LagSeconds *int64 `json:"lagSeconds,omitempty"`
-	// access that is granted in effect: less than spec.access where credentials are
-	// missing or the PDS ignores swapRecord.
+	// access is the effective level of access. It is lower than spec.access if credentials are missing or
+	// the PDS ignores swapRecord.
 	Access *socialwebv1alpha1.RepoAccess `json:"access,omitempty"`
-	// executeGranted says that somebody who has the verb execute asked for
-	// spec.execution Follow. Only the server writes it.
+	// executeGranted is true if a user with the execute verb set spec.execution to Follow. Only the server
+	// writes it.
 	ExecuteGranted *bool `json:"executeGranted,omitempty"`
-	// conditions of the repository: Ready, Reachable, Authorized, Streaming and
-	// SwapSupported among others.
+	// conditions of the repository, including Ready, Reachable, Authorized, Streaming and SwapSupported.
 	Conditions []v1.ConditionApplyConfiguration `json:"conditions,omitempty"`
 	// executor identifies the installation that requests guests for the account's records.
 	// It is absent until an installation claims the account.

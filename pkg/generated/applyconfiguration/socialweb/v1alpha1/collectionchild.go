@@ -13,15 +13,15 @@ import (
 type CollectionChildApplyConfiguration struct {
 	// uri is the record's at-uri.
 	URI *string `json:"uri,omitempty"`
-	// name of the object that the collection serves for the record. Empty: it serves
-	// none, and boundBy or conflict says why.
+	// name of the object that the collection serves for the record. If empty, the collection does not
+	// serve the record, and boundBy or conflict gives the reason.
 	Name *string `json:"name,omitempty"`
 	// cid is the content identifier of the record that the object reflects.
 	CID *string `json:"cid,omitempty"`
-	// boundBy is the object that the record is bound to without the collection.
+	// boundBy is the object that is bound to the record independently of the collection.
 	BoundBy *string `json:"boundBy,omitempty"`
-	// conflict is why the record isn't served: NameConflict says that another object
-	// has its name.
+	// conflict is the reason why the record is not served. NameConflict means that another object already
+	// uses its name.
 	Conflict *socialwebv1alpha1.ChildConflict `json:"conflict,omitempty"`
 }
 

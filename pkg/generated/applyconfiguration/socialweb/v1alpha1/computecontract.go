@@ -14,16 +14,16 @@ import (
 // ComputeContractApplyConfiguration represents a declarative configuration of the ComputeContract type for use
 // with apply.
 //
-// ComputeContract asks for one guest. A fulfiller takes it on by moving its phase
-// from Pending to Requesting, with the resourceVersion that it read, finds a bidder
-// and reports what became of it in the status.
+// ComputeContract is a request for one guest. A fulfiller (a controller such as the built-in
+// requester) claims it by changing its phase from Pending to Requesting, using the resourceVersion
+// that it read. The fulfiller then finds a bidder and reports the result in the status.
 type ComputeContractApplyConfiguration struct {
 	v1.TypeMetaApplyConfiguration `json:""`
 	// Standard object's metadata.
 	*v1.ObjectMetaApplyConfiguration `json:"metadata,omitempty"`
-	// spec is what is asked for. It can't change, but for release.
+	// spec describes the requested guest. It is immutable, except for release.
 	Spec *ComputeContractSpecApplyConfiguration `json:"spec,omitempty"`
-	// status is what became of it. The fulfiller writes it.
+	// status is the observed state of the contract. The fulfiller writes it.
 	Status *ComputeContractStatusApplyConfiguration `json:"status,omitempty"`
 }
 

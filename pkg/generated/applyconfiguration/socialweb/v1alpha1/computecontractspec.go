@@ -5,49 +5,45 @@ package v1alpha1
 // ComputeContractSpecApplyConfiguration represents a declarative configuration of the ComputeContractSpec type for use
 // with apply.
 //
-// ComputeContractSpec is what is asked for. The fields up to vmReadyTimeoutSec are
-// those of a deployment's contract, with the same bounds.
+// ComputeContractSpec describes the requested guest. Fields that it shares with a deployment's
+// contract have the same meaning and limits.
 type ComputeContractSpecApplyConfiguration struct {
-	// vmName is the name that the guest shall have, at most 253 bytes: a DNS-1123
-	// subdomain.
+	// vmName is the name of the guest, a DNS-1123 subdomain of at most 253 bytes.
 	VMName *string `json:"vmName,omitempty"`
-	// bidderDids are the accounts (DIDs) whose bids are considered. Empty: anyone's.
-	// At most 64, each at most 2048 bytes, none twice.
+	// bidderDids are the accounts (DIDs) whose bids are considered. If empty, the contract does not
+	// restrict bidders. At most 64 unique entries are allowed, each at most 2048 bytes.
 	BidderDIDs []string `json:"bidderDids,omitempty"`
-	// denyBidderDids are the accounts (DIDs) whose bids are refused. At most 64,
-	// each at most 2048 bytes, none twice, none that is in bidderDids.
+	// denyBidderDids are the accounts (DIDs) whose bids are rejected. At most 64 unique entries are
+	// allowed, each at most 2048 bytes. An entry must not also be in bidderDids.
 	DenyBidderDIDs []string `json:"denyBidderDids,omitempty"`
-	// sshAuthorizedKeys are public keys, in the form of a line of an
-	// authorized_keys file, that may log in to the guest. At most 64, each at most
-	// 8192 bytes.
+	// sshAuthorizedKeys lists the public keys that can log in to the guest, in authorized_keys format. At
+	// most 64 keys are allowed, each at most 8192 bytes.
 	SSHAuthorizedKeys []string `json:"sshAuthorizedKeys,omitempty"`
-	// userData is handed to the guest at its first start (cloud-init), at most
-	// 65536 bytes.
+	// userData is the cloud-init data that the guest receives on first boot, at most 65536 bytes.
 	UserData *string `json:"userData,omitempty"`
-	// policy is the name of the policy that chooses among the bids, at most 253
-	// bytes. Empty: the fulfiller's own.
+	// policy is the name of the policy that chooses among the bids, at most 253 bytes. If empty, the
+	// fulfiller uses its default policy.
 	Policy *string `json:"policy,omitempty"`
 	// policyArgs are the arguments of the policy, in order: at most 64 strings,
 	// each at most 1024 bytes.
 	PolicyArgs []string `json:"policyArgs,omitempty"`
-	// vmReadyTimeoutSec is how long the guest may take to become ready, in
-	// seconds, 1 to 86400. Absent: the fulfiller's own limit.
+	// vmReadyTimeoutSec is how long the guest may take to become ready, in seconds, 1 to 86400. If
+	// omitted, the fulfiller uses its default timeout.
 	VMReadyTimeoutSec *int32 `json:"vmReadyTimeoutSec,omitempty"`
-	// secretsRef names the Secret whose data the guest gets.
+	// secretsRef names the Secret whose data is delivered to the guest.
 	SecretsRef *SecretReferenceApplyConfiguration `json:"secretsRef,omitempty"`
-	// resources that the guest needs. Absent, in whole or in part: the fulfiller's
-	// own choice.
+	// resources specifies the resources that the guest requires. The fulfiller chooses any omitted value.
 	Resources *ComputeResourcesApplyConfiguration `json:"resources,omitempty"`
-	// image that the guest starts from, at most 2048 bytes. Empty: the fulfiller's
-	// own.
+	// image is the image that the guest starts from, at most 2048 bytes. If empty, the fulfiller uses its
+	// default image.
 	Image *string `json:"image,omitempty"`
-	// ports that the guest serves beside ssh, over TCP: at most 32, their names unique.
-	// Each is reached at the endpoint of its name.
+	// ports lists the TCP ports that the guest exposes in addition to SSH, at most 32, with unique names.
+	// Each port is reachable at the endpoint with the same name.
 	Ports []ContractPortApplyConfiguration `json:"ports,omitempty"`
-	// release gives the contract back. Once true it stays true.
+	// release releases the contract and its guest if true. It cannot be changed back to false.
 	Release *bool `json:"release,omitempty"`
-	// ttlSecondsAfterFinished is how long the object stays after it was Released or
-	// has Failed, in seconds, 0 to 315360000. Absent: until somebody deletes it.
+	// ttlSecondsAfterFinished is how long the object is kept after it becomes Released or Failed, in
+	// seconds, 0 to 315360000. If omitted, the object is kept until you delete it.
 	TTLSecondsAfterFinished *int32 `json:"ttlSecondsAfterFinished,omitempty"`
 }
 

@@ -11,41 +11,39 @@ import (
 // ComputeContractStatusApplyConfiguration represents a declarative configuration of the ComputeContractStatus type for use
 // with apply.
 //
-// ComputeContractStatus is what became of a contract.
+// ComputeContractStatus is the observed state of a contract.
 type ComputeContractStatusApplyConfiguration struct {
-	// observedGeneration is the metadata.generation that the fulfiller acted on
-	// last.
+	// observedGeneration is the metadata.generation that the fulfiller most recently reconciled.
 	ObservedGeneration *int64 `json:"observedGeneration,omitempty"`
-	// phase of the contract: Pending, Requesting, Held, Releasing, Released or
-	// Failed. It never goes back, and Released and Failed are final.
+	// phase of the contract: Pending, Requesting, Held, Releasing, Released or Failed. It never returns to
+	// an earlier phase, and Released and Failed are final.
 	Phase *socialwebv1alpha1.ComputeContractPhase `json:"phase,omitempty"`
 	// winner is the account (DID) of the bidder that holds the contract.
 	Winner *string `json:"winner,omitempty"`
 	// receipt is the record in which the bidder confirms the contract.
 	Receipt *ContractReceiptApplyConfiguration `json:"receipt,omitempty"`
-	// endpoint at which the guest is reached, at most 2048 bytes.
+	// endpoint is the address of the guest, at most 2048 bytes.
 	Endpoint *string `json:"endpoint,omitempty"`
-	// message says in words what the phase doesn't, at most 1024 bytes. Nothing
-	// secret belongs in it: it is published in the deployment's record.
+	// message gives human-readable details about the phase, at most 1024 bytes. It must not contain
+	// secrets, because it is published in the deployment's record.
 	Message *string `json:"message,omitempty"`
-	// requestedAt is when a fulfiller took the contract on.
+	// requestedAt is when a fulfiller claimed the contract.
 	RequestedAt *v1.Time `json:"requestedAt,omitempty"`
-	// heldAt is when a bidder began to hold it.
+	// heldAt is when the contract became Held.
 	HeldAt *v1.Time `json:"heldAt,omitempty"`
-	// finishedAt is when it was Released or had Failed.
+	// finishedAt is when the contract became Released or Failed.
 	FinishedAt *v1.Time `json:"finishedAt,omitempty"`
-	// endpoints at which the guest is reached: the one named ssh, and one for each of
-	// spec.ports.
+	// endpoints lists the guest's addresses: one named ssh, and one for each entry in spec.ports.
 	Endpoints []ContractEndpointApplyConfiguration `json:"endpoints,omitempty"`
-	// sshHostKeys are the public host keys of the guest, as its bidder's receipt had
-	// them when it was accepted.
+	// sshHostKeys are the public host keys of the guest, taken from the accepted version of the bidder's
+	// receipt.
 	SSHHostKeys []string `json:"sshHostKeys,omitempty"`
-	// exitCode of the user data, once it has ended.
+	// exitCode is the exit code of the user data, set once it has finished.
 	ExitCode *int32 `json:"exitCode,omitempty"`
-	// attempt is the requester's own memory of the bidder that it looks for, or has
-	// found. It is never published.
+	// attempt is the requester's internal state for the current attempt to find a bidder. It is never
+	// published.
 	Attempt *ContractAttemptApplyConfiguration `json:"attempt,omitempty"`
-	// conditions of the contract. WorkspaceBound is the companion controller's.
+	// conditions of the contract. The deployment controller sets WorkspaceBound.
 	Conditions []metav1.ConditionApplyConfiguration `json:"conditions,omitempty"`
 	// authorityID is set if the guest was adopted. It is the UID of the ComputeContract that
 	// requested the guest, from which the guest's SSH authority is derived. Only the server

@@ -9,9 +9,9 @@ import (
 // ComputeResourcesApplyConfiguration represents a declarative configuration of the ComputeResources type for use
 // with apply.
 //
-// ComputeResources are what a guest needs.
+// ComputeResources specifies the resources that a guest requires.
 type ComputeResourcesApplyConfiguration struct {
-	// cpu cores, 1m to 4096.
+	// cpu is the number of CPU cores, 1m to 4096.
 	CPU *resource.Quantity `json:"cpu,omitempty"`
 	// memory in bytes, 1Mi to 64Ti.
 	Memory *resource.Quantity `json:"memory,omitempty"`

@@ -5,13 +5,14 @@ package v1alpha1
 // ConsideredBidApplyConfiguration represents a declarative configuration of the ConsideredBid type for use
 // with apply.
 //
-// ConsideredBid is a bid as it was judged.
+// ConsideredBid is the result of evaluating a bid.
 type ConsideredBidApplyConfiguration struct {
-	// bidder is the account (DID) that made it.
+	// bidder is the account (DID) that made the bid.
 	Bidder *string `json:"bidder,omitempty"`
-	// price in words, as the bid has it.
+	// price is the price of the bid in human-readable form.
 	Price *string `json:"price,omitempty"`
-	// lost says why it wasn't taken, at most 1024 bytes. Empty: it was.
+	// lost is the reason why the bid was not accepted, at most 1024 bytes. It is empty for the accepted
+	// bid.
 	Lost *string `json:"lost,omitempty"`
 }
 

@@ -9,54 +9,50 @@ import (
 // ContractApplyConfiguration represents a declarative configuration of the Contract type for use
 // with apply.
 //
-// Contract declares one contract of a deployment. All of it is published in the
-// record: nothing secret belongs here, see spec.secrets.
+// Contract declares one contract of a deployment. All of its fields are published in the record, so
+// use spec.secrets for confidential data.
 type ContractApplyConfiguration struct {
 	// name of the contract, unique within the deployment: a DNS-1123 label (lower
 	// case letters, digits and '-', at most 63 characters).
 	Name *string `json:"name,omitempty"`
-	// state that is wanted: Staged (the default) declares the contract and sends
-	// nothing, Requested looks for a bidder, Released gives the contract back.
+	// state is the desired state. Staged (the default) declares the contract without requesting a guest.
+	// Requested starts the search for a bidder. Released releases the contract and its guest.
 	State *socialwebv1alpha1.ContractState `json:"state,omitempty"`
-	// vmName is the name that the guest shall have, at most 253 bytes: a DNS-1123
-	// subdomain.
+	// vmName is the name of the guest, a DNS-1123 subdomain of at most 253 bytes.
 	VMName *string `json:"vmName,omitempty"`
-	// bidderDids are the accounts (DIDs) whose bids are considered. Empty: those
-	// that the installation admits.
-	// At most 64, each at most 2048 bytes, none twice.
+	// bidderDids are the accounts (DIDs) whose bids are considered. If empty, all bidders that the
+	// installation allows are considered. At most 64 unique entries are allowed, each at most 2048 bytes.
 	BidderDIDs []string `json:"bidderDids,omitempty"`
-	// denyBidderDids are the accounts (DIDs) whose bids are refused. At most 64,
-	// each at most 2048 bytes, none twice, none that is in bidderDids.
+	// denyBidderDids are the accounts (DIDs) whose bids are rejected. At most 64 unique entries are
+	// allowed, each at most 2048 bytes. An entry must not also be in bidderDids.
 	DenyBidderDIDs []string `json:"denyBidderDids,omitempty"`
-	// sshAuthorizedKeys are public keys, in the form of a line of an
-	// authorized_keys file, that may log in to the guest. At most 64, each at most
-	// 8192 bytes.
+	// sshAuthorizedKeys lists the public keys that can log in to the guest, in authorized_keys format. At
+	// most 64 keys are allowed, each at most 8192 bytes.
 	SSHAuthorizedKeys []string `json:"sshAuthorizedKeys,omitempty"`
-	// userData is handed to the guest at its first start (cloud-init), at most
-	// 65536 bytes. It is public: everybody can read it in the record.
+	// userData is the cloud-init data that the guest receives on first boot, at most 65536 bytes. It is
+	// public: anyone can read it in the record.
 	UserData *string `json:"userData,omitempty"`
-	// policy is the name of the policy that chooses among the bids, at most 253
-	// bytes: first (the default), cheapest or prefer, or another fulfiller's own.
+	// policy is the name of the policy that chooses among the bids, at most 253 bytes: first (the
+	// default), cheapest, prefer, or a policy that another fulfiller implements.
 	Policy *string `json:"policy,omitempty"`
-	// policyArgs are the arguments of the policy, in order: at most 64 strings,
-	// each at most 1024 bytes. What they mean is the policy's affair.
+	// policyArgs are the arguments of the policy, in order: at most 64 strings, each at most 1024 bytes.
+	// Their meaning depends on the policy.
 	PolicyArgs []string `json:"policyArgs,omitempty"`
-	// vmReadyTimeoutSec is how long the guest may take to become ready, in
-	// seconds, 1 to 86400. Absent: the fulfiller's own limit.
+	// vmReadyTimeoutSec is how long the guest may take to become ready, in seconds, 1 to 86400. If
+	// omitted, the fulfiller uses its default timeout.
 	VMReadyTimeoutSec *int32 `json:"vmReadyTimeoutSec,omitempty"`
-	// resources that the guest needs at least. Absent, in whole or in part: the
-	// bidder's choice.
+	// resources specifies the minimum resources of the guest. The bidder chooses any omitted value.
 	Resources *ComputeResourcesApplyConfiguration `json:"resources,omitempty"`
-	// image that the guest starts from, by the name that bidders offer it by, at most
-	// 2048 bytes. Empty: the bidder's first.
+	// image is the name of the guest's image in the bidder's offering, at most 2048 bytes. Defaults to the
+	// bidder's first image.
 	Image *string `json:"image,omitempty"`
-	// replace says after what another guest follows, which begins with a new disk: Never (the
-	// default), OnFailure, for instance because the bidder has drained the host, at most once in
-	// 10 minutes, or OnChange: after a failure, too, and when the contract is declared otherwise
-	// than it was requested. The guest of before then stays until the next is ready.
+	// replace controls when the guest is replaced. The new guest starts with a new disk. Never (the
+	// default) disables replacement. OnFailure replaces the guest after a failure, such as a drained host,
+	// at most once every 10 minutes. OnChange also replaces it when the contract changes, and keeps the
+	// old guest until the new one is ready.
 	Replace *socialwebv1alpha1.ReplacePolicy `json:"replace,omitempty"`
-	// ports that the guest serves beside ssh, over TCP: at most 32, their names unique.
-	// Each is reached at the endpoint of its name.
+	// ports lists the TCP ports that the guest exposes in addition to SSH, at most 32, with unique names.
+	// Each port is reachable at the endpoint with the same name.
 	Ports []ContractPortApplyConfiguration `json:"ports,omitempty"`
 	// computeKind is the kind of guest, at most 64 bytes. Only vm, the default, is supported. A
 	// contract of any other kind is shown but not requested.

@@ -10,41 +10,42 @@ import (
 // ContractAttemptApplyConfiguration represents a declarative configuration of the ContractAttempt type for use
 // with apply.
 //
-// ContractAttempt is one request for proposals and what was decided about it. Every
-// decision stands here before it stands in a record.
+// ContractAttempt is one request for proposals and the decisions made about it. Each decision is
+// persisted here before it is written to a record.
 type ContractAttemptApplyConfiguration struct {
-	// number of the attempt, from 1 on.
+	// number of the attempt, starting at 1.
 	Number *int32 `json:"number,omitempty"`
-	// repo is the AtprotoRepo that the records are written by.
+	// repo is the AtprotoRepo through which the records are written.
 	Repo *string `json:"repo,omitempty"`
-	// did is the account of repo.
+	// did is the DID of the AtprotoRepo's account.
 	DID *string `json:"did,omitempty"`
-	// holder is the key of the record that is the requester's sign of life.
+	// holder is the key of the requester's heartbeat record.
 	Holder *string `json:"holder,omitempty"`
 	// startedAt is when the attempt began.
 	StartedAt *v1.Time `json:"startedAt,omitempty"`
-	// readyWithinSeconds is how long bids are waited for, and then the guest.
+	// readyWithinSeconds is how long the requester waits for bids, and then how long it waits for the
+	// guest.
 	ReadyWithinSeconds *int32 `json:"readyWithinSeconds,omitempty"`
-	// authorizedKey is the line of an authorized_keys file that opens the guest, of this
-	// attempt alone.
+	// authorizedKey is the authorized_keys line that grants access to the guest. It is unique to this
+	// attempt.
 	AuthorizedKey *string `json:"authorizedKey,omitempty"`
 	// rfp is the request for proposals.
 	RFP *RecordReferenceApplyConfiguration `json:"rfp,omitempty"`
-	// bid that was taken. Absent: none was yet.
+	// bid is the accepted bid. It is absent until a bid is accepted.
 	Bid *RecordReferenceApplyConfiguration `json:"bid,omitempty"`
-	// awardedAt is when the bid was taken.
+	// awardedAt is when the bid was accepted.
 	AwardedAt *v1.Time `json:"awardedAt,omitempty"`
-	// closedAt is when the attempt was given up, or the guest given back.
+	// closedAt is when the attempt was abandoned or the guest was released.
 	ClosedAt *v1.Time `json:"closedAt,omitempty"`
-	// closedBecause says why, at most 1024 bytes. It is public.
+	// closedBecause is the reason why the attempt was closed, at most 1024 bytes. It is public.
 	ClosedBecause *string `json:"closedBecause,omitempty"`
-	// outcome that the contract has once the closed attempt has come to rest: Released or
-	// Failed. Empty: another attempt follows, if there is somebody left to ask.
+	// outcome is the phase that the contract enters when the attempt finishes closing: Released or Failed.
+	// If empty, another attempt follows, provided that an eligible bidder remains.
 	Outcome *socialwebv1alpha1.ComputeContractPhase `json:"outcome,omitempty"`
-	// bids that were considered, and why they lost, for people: at most 64.
+	// bids lists the bids that were considered and why they lost, at most 64. It is informational.
 	Bids []ConsideredBidApplyConfiguration `json:"bids,omitempty"`
-	// failedBidders are the accounts (DIDs) that have failed this contract, in this
-	// attempt and before. They aren't asked again. At most 64.
+	// failedBidders lists the accounts (DIDs) that failed to fulfill the contract in this or an earlier
+	// attempt, at most 64. They are excluded from later attempts.
 	FailedBidders []string `json:"failedBidders,omitempty"`
 	// subject identifies the contract in the award. It is absent if no deployment owns the
 	// ComputeContract.

@@ -5,13 +5,13 @@ package v1alpha1
 // ContractEndpointApplyConfiguration represents a declarative configuration of the ContractEndpoint type for use
 // with apply.
 //
-// ContractEndpoint is where a port of a guest is reached.
+// ContractEndpoint is the address at which a port of a guest is reachable.
 type ContractEndpointApplyConfiguration struct {
-	// name of the port: ssh, or as spec.ports has it.
+	// name of the port: ssh, or a name from spec.ports.
 	Name *string `json:"name,omitempty"`
 	// address is a host name or an IP address, at most 253 bytes.
 	Address *string `json:"address,omitempty"`
-	// port at the address, 1 to 65535.
+	// port is the port number at the address, 1 to 65535.
 	Port *int32 `json:"port,omitempty"`
 }
 

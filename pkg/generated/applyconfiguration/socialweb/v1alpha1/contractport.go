@@ -5,11 +5,11 @@ package v1alpha1
 // ContractPortApplyConfiguration represents a declarative configuration of the ContractPort type for use
 // with apply.
 //
-// ContractPort is a port that a guest serves.
+// ContractPort is a port that a guest exposes.
 type ContractPortApplyConfiguration struct {
 	// name of the port: a DNS-1123 label other than ssh.
 	Name *string `json:"name,omitempty"`
-	// port within the guest, 1 to 65535.
+	// port is the port number inside the guest, 1 to 65535.
 	Port *int32 `json:"port,omitempty"`
 }
 

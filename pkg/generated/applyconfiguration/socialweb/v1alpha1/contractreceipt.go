@@ -9,7 +9,7 @@ package v1alpha1
 type ContractReceiptApplyConfiguration struct {
 	// uri is the record's at-uri.
 	URI *string `json:"uri,omitempty"`
-	// cid is the content identifier of the record as it was confirmed.
+	// cid is the content identifier of the confirmed version of the record.
 	CID *string `json:"cid,omitempty"`
 }
 

@@ -9,19 +9,18 @@ import (
 // ContractRequestApplyConfiguration represents a declarative configuration of the ContractRequest type for use
 // with apply.
 //
-// ContractRequest is the controller's own memory of a ComputeContract: which one
-// stands for a contract, from before it is created until after it is gone. It is
-// never published.
+// ContractRequest is internal controller state that links a contract to its ComputeContract. It exists
+// from before the ComputeContract is created until after it is deleted. It is never published.
 type ContractRequestApplyConfiguration struct {
 	// contract is the name of the contract in spec.contracts.
 	Contract *string `json:"contract,omitempty"`
 	// computeContract is the name of the ComputeContract.
 	ComputeContract *string `json:"computeContract,omitempty"`
-	// uid of the ComputeContract. Empty: it may not have been created yet.
+	// uid of the ComputeContract. If empty, the ComputeContract may not have been created yet.
 	UID *types.UID `json:"uid,omitempty"`
-	// superseded says that the contract was staged, dropped or replaced since: the
-	// ComputeContract is released, goes once it is finished, and the contract can
-	// then be requested anew.
+	// superseded is true if the contract was staged, removed or replaced after this request. The
+	// ComputeContract is released, and is deleted when it finishes. The contract can then be requested
+	// again.
 	Superseded *bool `json:"superseded,omitempty"`
 }
 

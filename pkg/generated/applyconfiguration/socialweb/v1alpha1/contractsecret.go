@@ -9,12 +9,12 @@ package v1alpha1
 type ContractSecretApplyConfiguration struct {
 	// contract is the name of the contract in spec.contracts.
 	Contract *string `json:"contract,omitempty"`
-	// secretRef is the Secret whose data the guest gets.
+	// secretRef is the Secret whose data is delivered to the guest.
 	SecretRef *SecretReferenceApplyConfiguration `json:"secretRef,omitempty"`
-	// recipient is a fingerprint of who was agreed to get the Secret: the contract's
-	// bidders, keys, user data, policy and image. The server sets it where a write through
-	// the API binds the Secret or changes those. Where the record was changed elsewhere it
-	// is another than the contract's, and the contract waits.
+	// recipient is a fingerprint of the approved recipient of the Secret: the contract's bidders, keys,
+	// user data, policy and image. The server sets it when an API write attaches the Secret or changes
+	// those fields. If an external edit of the record changes them, the fingerprint no longer matches and
+	// the contract is blocked.
 	Recipient *string `json:"recipient,omitempty"`
 }
 

@@ -9,8 +9,7 @@ import (
 // ContractStatusApplyConfiguration represents a declarative configuration of the ContractStatus type for use
 // with apply.
 //
-// ContractStatus is what became of one declared contract. It is published in the
-// record.
+// ContractStatus is the observed state of one declared contract. It is published in the record.
 type ContractStatusApplyConfiguration struct {
 	// name of the contract in spec.contracts.
 	Name *string `json:"name,omitempty"`
@@ -22,8 +21,8 @@ type ContractStatusApplyConfiguration struct {
 	// receipt is the at-uri of the record in which the bidder confirms the
 	// contract.
 	Receipt *string `json:"receipt,omitempty"`
-	// message says in words what the phase doesn't, at most 1024 bytes. Nothing
-	// secret belongs in it.
+	// message gives human-readable details about the phase, at most 1024 bytes. It must not contain
+	// secrets.
 	Message *string `json:"message,omitempty"`
 }
 

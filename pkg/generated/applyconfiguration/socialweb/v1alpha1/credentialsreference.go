@@ -5,8 +5,8 @@ package v1alpha1
 // CredentialsReferenceApplyConfiguration represents a declarative configuration of the CredentialsReference type for use
 // with apply.
 //
-// CredentialsReference names credentials in the server's credential provider. It
-// is read within the workspace of the object that holds it.
+// CredentialsReference names credentials in the server's credential provider. The name is resolved in
+// the workspace of the referring object.
 type CredentialsReferenceApplyConfiguration struct {
 	// name of the credentials.
 	Name *string `json:"name,omitempty"`

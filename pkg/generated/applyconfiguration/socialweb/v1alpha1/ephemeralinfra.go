@@ -14,18 +14,17 @@ import (
 // EphemeralInfraApplyConfiguration represents a declarative configuration of the EphemeralInfra type for use
 // with apply.
 //
-// EphemeralInfra is a deployment that ends by itself, releases its contracts and
-// goes. Its declaration is a record of the collection
-// computer.socialweb.ephemeralInfra, which either side may edit.
+// EphemeralInfra is a deployment that ends automatically. When it ends, its contracts are released and
+// it is deleted. Its declaration is a record of the collection computer.socialweb.ephemeralInfra,
+// which you can edit through this API or at the PDS.
 type EphemeralInfraApplyConfiguration struct {
 	v1.TypeMetaApplyConfiguration `json:""`
 	// Standard object's metadata.
 	*v1.ObjectMetaApplyConfiguration `json:"metadata,omitempty"`
-	// spec is what is wanted. Its description, contracts, ttlSeconds and endWhen
-	// are the declaration and are published in the record.
+	// spec is the desired state. Its description, contracts, ttlSeconds and endWhen are the declaration
+	// and are published in the record.
 	Spec *EphemeralInfraSpecApplyConfiguration `json:"spec,omitempty"`
-	// status is what was observed. Its phase, contracts and expiresAt are
-	// published in the record.
+	// status is the observed state. Its phase, contracts and expiresAt are published in the record.
 	Status *EphemeralInfraStatusApplyConfiguration `json:"status,omitempty"`
 }
 

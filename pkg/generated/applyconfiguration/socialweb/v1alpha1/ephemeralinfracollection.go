@@ -21,9 +21,9 @@ type EphemeralInfraCollectionApplyConfiguration struct {
 	v1.TypeMetaApplyConfiguration `json:""`
 	// Standard object's metadata.
 	*v1.ObjectMetaApplyConfiguration `json:"metadata,omitempty"`
-	// spec is what is to be served.
+	// spec selects the records to serve.
 	Spec *InfraCollectionSpecApplyConfiguration `json:"spec,omitempty"`
-	// status is what is served.
+	// status reports the records that are served.
 	Status *InfraCollectionStatusApplyConfiguration `json:"status,omitempty"`
 }
 

@@ -9,19 +9,19 @@ import (
 // EphemeralInfraSpecApplyConfiguration represents a declarative configuration of the EphemeralInfraSpec type for use
 // with apply.
 //
-// EphemeralInfraSpec is what is wanted of a deployment that ends.
+// EphemeralInfraSpec is the desired state of an EphemeralInfra.
 type EphemeralInfraSpecApplyConfiguration struct {
 	InfraSpecApplyConfiguration `json:""`
-	// ttlSeconds is how long the deployment may live, counted from its creation:
-	// 60 to 315360000 seconds, 3600 by default. Published in the record.
+	// ttlSeconds is the maximum lifetime of the deployment, measured from its creation: 60 to 315360000
+	// seconds, 3600 by default. Published in the record.
 	TTLSeconds *int32 `json:"ttlSeconds,omitempty"`
-	// ttlSecondsAfterFinished is how long the object stays after its end, so that the logs
-	// of its guests can be read: 0 to 315360000 seconds. Absent: it goes at once. Published
-	// in the record.
+	// ttlSecondsAfterFinished is how long the object is kept after it ends, so that you can read the logs
+	// of its guests: 0 to 315360000 seconds. If omitted, the object is deleted immediately. Published in
+	// the record.
 	TTLSecondsAfterFinished *int32 `json:"ttlSecondsAfterFinished,omitempty"`
-	// endWhen says what ends the deployment: Complete (the default), when every
-	// requested contract is Released or Failed, at the deadline at the latest; or
-	// Deadline. Published in the record.
+	// endWhen controls when the deployment ends. Complete (the default) ends it when every requested
+	// contract is Released or Failed, or at the deadline if that is earlier. Deadline ends it only at the
+	// deadline. Published in the record.
 	EndWhen *socialwebv1alpha1.EndWhen `json:"endWhen,omitempty"`
 }
 

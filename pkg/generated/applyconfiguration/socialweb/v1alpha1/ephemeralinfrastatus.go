@@ -11,15 +11,15 @@ import (
 // EphemeralInfraStatusApplyConfiguration represents a declarative configuration of the EphemeralInfraStatus type for use
 // with apply.
 //
-// EphemeralInfraStatus is what was observed of a deployment that ends.
+// EphemeralInfraStatus is the observed state of an EphemeralInfra.
 type EphemeralInfraStatusApplyConfiguration struct {
 	InfraStatusApplyConfiguration `json:""`
-	// expiresAt is the deadline: creation plus ttlSeconds, fixed when the object
-	// is first seen. Published in the record.
+	// expiresAt is the deadline: the creation time plus ttlSeconds. It is fixed when the object is first
+	// observed. Published in the record.
 	ExpiresAt *v1.Time `json:"expiresAt,omitempty"`
 	// endedAt is when the deployment ended.
 	EndedAt *v1.Time `json:"endedAt,omitempty"`
-	// endReason says why it ended: Complete or Deadline.
+	// endReason is the reason why the deployment ended: Complete or Deadline.
 	EndReason *socialwebv1alpha1.EndReason `json:"endReason,omitempty"`
 }
 

@@ -14,18 +14,17 @@ import (
 // InfraApplyConfiguration represents a declarative configuration of the Infra type for use
 // with apply.
 //
-// Infra is a deployment: a set of contracts for compute that are declared,
-// requested and released together. Its declaration is a record of the collection
-// computer.socialweb.infra, which either side may edit.
+// Infra is a deployment: a set of compute contracts that are declared, requested and released
+// together. Its declaration is a record of the collection computer.socialweb.infra, which you can edit
+// through this API or at the PDS.
 type InfraApplyConfiguration struct {
 	v1.TypeMetaApplyConfiguration `json:""`
 	// Standard object's metadata.
 	*v1.ObjectMetaApplyConfiguration `json:"metadata,omitempty"`
-	// spec is what is wanted. Its description and contracts are the declaration
-	// and are published in the record.
+	// spec is the desired state. Its description and contracts are the declaration and are published in
+	// the record.
 	Spec *InfraSpecApplyConfiguration `json:"spec,omitempty"`
-	// status is what was observed. Its phase and contracts are published in the
-	// record.
+	// status is the observed state. Its phase and contracts are published in the record.
 	Status *InfraStatusApplyConfiguration `json:"status,omitempty"`
 }
 

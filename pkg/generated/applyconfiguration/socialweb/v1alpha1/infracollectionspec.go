@@ -9,18 +9,17 @@ import (
 // InfraCollectionSpecApplyConfiguration represents a declarative configuration of the InfraCollectionSpec type for use
 // with apply.
 //
-// InfraCollectionSpec is what a collection serves.
+// InfraCollectionSpec selects the records that a collection serves.
 type InfraCollectionSpecApplyConfiguration struct {
-	// repoRef names the AtprotoRepo whose records are served. It can't change.
+	// repoRef names the AtprotoRepo whose records are served. It is immutable.
 	RepoRef *RepoReferenceApplyConfiguration `json:"repoRef,omitempty"`
-	// execution says whether the contracts of the records run: Follow or
-	// ObserveOnly. Absent: Follow where the repository can be written, else
-	// ObserveOnly. Follow on a repository that can't be written needs the RBAC verb
-	// execute on the collection: the records are somebody else's, what runs is paid
-	// here.
+	// execution controls whether the contracts of the records run: Follow or ObserveOnly. Defaults to
+	// Follow if the repository is writable, and to ObserveOnly otherwise. Follow on a read-only repository
+	// requires the RBAC verb execute on the collection, because you pay for the guests that another
+	// account's records request.
 	Execution *socialwebv1alpha1.ExecutionPolicy `json:"execution,omitempty"`
-	// maxItems bounds how many records are served, 1 to 10000, 1000 by default. The
-	// condition Truncated says that there are more.
+	// maxItems limits how many records are served, 1 to 10000, 1000 by default. The Truncated condition is
+	// True if there are more.
 	MaxItems *int32 `json:"maxItems,omitempty"`
 }
 

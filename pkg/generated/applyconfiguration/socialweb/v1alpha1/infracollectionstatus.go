@@ -9,18 +9,17 @@ import (
 // InfraCollectionStatusApplyConfiguration represents a declarative configuration of the InfraCollectionStatus type for use
 // with apply.
 //
-// InfraCollectionStatus is what a collection serves.
+// InfraCollectionStatus reports the records that a collection serves.
 type InfraCollectionStatusApplyConfiguration struct {
-	// observedGeneration is the metadata.generation that was acted on last.
+	// observedGeneration is the metadata.generation that was most recently reconciled.
 	ObservedGeneration *int64 `json:"observedGeneration,omitempty"`
-	// executeGranted says that somebody who has the verb execute asked for
-	// spec.execution Follow. Only the server writes it.
+	// executeGranted is true if a user with the execute verb set spec.execution to Follow. Only the server
+	// writes it.
 	ExecuteGranted *bool `json:"executeGranted,omitempty"`
-	// items is how many of the repository's records are served in this workspace,
-	// whoever serves them.
+	// items is the number of the repository's records that are served in this workspace, including records
+	// served independently of this collection.
 	Items *int64 `json:"items,omitempty"`
-	// children are the records, in the order of their URIs: as many of them as fit
-	// into 1,000,000 bytes of JSON.
+	// children lists the records, sorted by URI. The list is truncated to 1,000,000 bytes of JSON.
 	Children []CollectionChildApplyConfiguration `json:"children,omitempty"`
 	// conditions of the collection: Ready, Truncated and WorkspaceBound.
 	Conditions []v1.ConditionApplyConfiguration `json:"conditions,omitempty"`

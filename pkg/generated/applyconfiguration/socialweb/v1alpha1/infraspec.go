@@ -5,26 +5,24 @@ package v1alpha1
 // InfraSpecApplyConfiguration represents a declarative configuration of the InfraSpec type for use
 // with apply.
 //
-// InfraSpec is what is wanted of a deployment.
+// InfraSpec is the desired state of a deployment.
 type InfraSpecApplyConfiguration struct {
-	// description for people, at most 4096 bytes. Published in the record.
+	// description is a human-readable description, at most 4096 bytes. Published in the record.
 	Description *string `json:"description,omitempty"`
-	// contracts of the deployment, at most 128, with unique names. Published in
-	// the record. They are merged and owned by name. Together with the description
-	// they may take 400,000 bytes of JSON.
+	// contracts of the deployment, at most 128, with unique names. Published in the record. Server-side
+	// apply merges contracts and tracks their ownership by name. The contracts and description together
+	// are limited to 400,000 bytes of JSON.
 	Contracts []ContractApplyConfiguration `json:"contracts,omitempty"`
-	// secrets name a Secret for each contract that needs one. They are never
-	// published.
+	// secrets names a Secret for each contract that needs one. This field is never published.
 	Secrets []ContractSecretApplyConfiguration `json:"secrets,omitempty"`
-	// record binds the object to a record. Absent at creation: the workspace's
-	// default repository, if there is one. Removing it later unbinds the object:
-	// the record stays, and the object lives on without it. So does null at creation:
-	// the object is private.
+	// record binds the object to a record. If omitted at creation, it defaults to the workspace's default
+	// repository, if there is one. An explicit null at creation makes the object private. Removing the
+	// field later unbinds the object and keeps both the object and the record.
 	Record *RecordBindingApplyConfiguration `json:"record,omitempty"`
-	// private says that the object has no record. Set later it deletes the record, unless
-	// that is to be retained. Guests are asked for in public all the same.
-	// The server sets it on each object without one, so that the object stays private
-	// wherever it is made again. Binding it to a record ends it.
+	// private is true if the object has no record. Setting it on an existing object deletes the record,
+	// unless the deletion policy is Retain. Requests for guests are still public. The server sets this
+	// field on every object without a record, so that the object remains private wherever you recreate it.
+	// Binding the object to a record clears it.
 	Private *bool `json:"private,omitempty"`
 	// replaceUnreachableAfterSeconds replaces a guest that has been unreachable for this
 	// long, 60 to 31536000, if its contract sets replace to OnFailure or OnChange. This

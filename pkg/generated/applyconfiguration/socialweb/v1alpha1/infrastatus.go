@@ -10,29 +10,26 @@ import (
 // InfraStatusApplyConfiguration represents a declarative configuration of the InfraStatus type for use
 // with apply.
 //
-// InfraStatus is what was observed of a deployment.
+// InfraStatus is the observed state of a deployment.
 type InfraStatusApplyConfiguration struct {
-	// observedGeneration is the metadata.generation that the controller acted on
-	// last.
+	// observedGeneration is the metadata.generation that the controller most recently reconciled.
 	ObservedGeneration *int64 `json:"observedGeneration,omitempty"`
-	// phase sums up the contracts: Staged, Deploying, Deployed, Releasing,
-	// Released, Degraded, Ending or Deleting. Published in the record.
+	// phase summarizes the contracts: Staged, Deploying, Deployed, Releasing, Released, Degraded, Ending
+	// or Deleting. Published in the record.
 	Phase *socialwebv1alpha1.DeploymentPhase `json:"phase,omitempty"`
-	// contracts is what became of each contract. Published in the record.
+	// contracts is the observed state of each contract. Published in the record.
 	Contracts []ContractStatusApplyConfiguration `json:"contracts,omitempty"`
-	// requests are the ComputeContracts that stand for the contracts. Not published.
+	// requests lists the ComputeContract of each contract. Not published.
 	Requests []ContractRequestApplyConfiguration `json:"requests,omitempty"`
-	// replacements are ComputeContracts beside those, of contracts that are being replaced: the
-	// next one until its guest is ready, then the one of before, superseded, until it is gone.
-	// Not published.
+	// replacements lists the additional ComputeContract of each contract that is being replaced. An entry
+	// refers to the new ComputeContract until its guest is ready, and then to the superseded one until it
+	// is deleted. Not published.
 	Replacements []ContractRequestApplyConfiguration `json:"replacements,omitempty"`
 	// guests lists the endpoints of each contract that has a guest. Not published.
 	Guests []ContractGuestApplyConfiguration `json:"guests,omitempty"`
-	// conditions of the object: Ready, RecordValid, SyncConflict and
-	// StatusContested among others.
+	// conditions of the object, including Ready, RecordValid, SyncConflict and StatusContested.
 	Conditions []v1.ConditionApplyConfiguration `json:"conditions,omitempty"`
-	// record is what the server knows of the object's record. Only the server
-	// writes it.
+	// record is the observed state of the object's record. Only the server writes it.
 	Record *RecordStatusApplyConfiguration `json:"record,omitempty"`
 	// requestedSince maps each requested contract to the revision of the repository at
 	// which the current request began. Finished awards for earlier revisions belong to

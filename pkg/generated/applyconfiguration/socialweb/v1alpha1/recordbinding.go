@@ -11,15 +11,14 @@ import (
 //
 // RecordBinding binds an object to a record of an atproto repository.
 type RecordBindingApplyConfiguration struct {
-	// repoRef names the AtprotoRepo whose repository holds the record. It can't
-	// change while the object is bound.
+	// repoRef names the AtprotoRepo whose repository holds the record. It is immutable while the object is
+	// bound.
 	RepoRef *RepoReferenceApplyConfiguration `json:"repoRef,omitempty"`
-	// uri is the at-uri of an existing record to follow, with a DID as its
-	// authority. Empty: the object has a record of its own, whose key is the
-	// object's name. It can't change once it is set.
+	// uri is the at-uri of an existing record to follow, with a DID as its authority. If empty, the object
+	// has its own record, whose key is the object's name. It is immutable once it is set.
 	URI *string `json:"uri,omitempty"`
-	// deletionPolicy says what happens to the record when the object is deleted:
-	// Delete (the default) or Retain.
+	// deletionPolicy controls what happens to the record when the object is deleted: Delete (the default)
+	// or Retain.
 	DeletionPolicy *socialwebv1alpha1.DeletionPolicy `json:"deletionPolicy,omitempty"`
 }
 

@@ -5,11 +5,11 @@ package v1alpha1
 // RecordReferenceApplyConfiguration represents a declarative configuration of the RecordReference type for use
 // with apply.
 //
-// RecordReference is a record at one of its states.
+// RecordReference identifies a specific version of a record.
 type RecordReferenceApplyConfiguration struct {
 	// uri is the record's at-uri.
 	URI *string `json:"uri,omitempty"`
-	// cid is the content identifier of the state.
+	// cid is the content identifier of the record version.
 	CID *string `json:"cid,omitempty"`
 }
 

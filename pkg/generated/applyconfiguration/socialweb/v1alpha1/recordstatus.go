@@ -10,23 +10,23 @@ import (
 // RecordStatusApplyConfiguration represents a declarative configuration of the RecordStatus type for use
 // with apply.
 //
-// RecordStatus is what the server knows of the object's record.
+// RecordStatus is the observed state of the object's record.
 type RecordStatusApplyConfiguration struct {
 	// uri is the record's at-uri.
 	URI *string `json:"uri,omitempty"`
-	// cid is the content identifier of the record that this object reflects.
-	// Empty: the record is gone.
+	// cid is the content identifier of the record that this object reflects. It is empty if the record was
+	// deleted.
 	CID *string `json:"cid,omitempty"`
 	// rev is the revision of the repository at which the record was read or
 	// written.
 	Rev *string `json:"rev,omitempty"`
-	// declarationHash is the sha256, in hex, of the canonical JSON (RFC 8785) of
-	// the declaration: the part of the record that either side may change.
+	// declarationHash is the hex-encoded SHA-256 hash of the canonical JSON (RFC 8785) of the declaration:
+	// the part of the record that you can edit through this API or at the PDS.
 	DeclarationHash *string `json:"declarationHash,omitempty"`
-	// direction says which way the declaration went last: Created, Pushed, Pulled,
-	// or InSync once nothing is left to write.
+	// direction is the direction in which the declaration was last synchronized: Created, Pushed, Pulled,
+	// or InSync once no writes are pending.
 	Direction *socialwebv1alpha1.SyncDirection `json:"direction,omitempty"`
-	// syncedAt is when direction last became what it is.
+	// syncedAt is when direction last changed.
 	SyncedAt *v1.Time `json:"syncedAt,omitempty"`
 }
 

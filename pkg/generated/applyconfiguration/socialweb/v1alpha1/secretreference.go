@@ -9,7 +9,7 @@ package v1alpha1
 type SecretReferenceApplyConfiguration struct {
 	// name of the Secret.
 	Name *string `json:"name,omitempty"`
-	// namespace of the Secret. Empty: the fulfiller's own namespace.
+	// namespace of the Secret. Defaults to the fulfiller's namespace.
 	Namespace *string `json:"namespace,omitempty"`
 }
 

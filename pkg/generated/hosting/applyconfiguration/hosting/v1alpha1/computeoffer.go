@@ -14,15 +14,16 @@ import (
 // ComputeOfferApplyConfiguration represents a declarative configuration of the ComputeOffer type for use
 // with apply.
 //
-// ComputeOffer says which guests an account offers to others, and to whom. The bidder
-// publishes it, bids by it, and makes a ManagedDeployment of each bid that is awarded.
+// ComputeOffer describes the guests that an account offers and who can request them. The bidder
+// publishes the offer, bids on matching requests, and creates a ManagedDeployment for each awarded
+// bid.
 type ComputeOfferApplyConfiguration struct {
 	v1.TypeMetaApplyConfiguration `json:""`
 	// Standard object's metadata.
 	*v1.ObjectMetaApplyConfiguration `json:"metadata,omitempty"`
-	// spec is what is offered.
+	// spec defines the offer.
 	Spec *ComputeOfferSpecApplyConfiguration `json:"spec,omitempty"`
-	// status is what was made of it. The bidder writes it.
+	// status is the observed state of the offer. The bidder writes it.
 	Status *ComputeOfferStatusApplyConfiguration `json:"status,omitempty"`
 }
 

@@ -5,38 +5,37 @@ package v1alpha1
 // ComputeOfferSpecApplyConfiguration represents a declarative configuration of the ComputeOfferSpec type for use
 // with apply.
 //
-// ComputeOfferSpec is what is offered.
+// ComputeOfferSpec defines an offer.
 type ComputeOfferSpecApplyConfiguration struct {
-	// repoRef names the AtprotoRepo whose account offers. It can't change.
+	// repoRef names the AtprotoRepo whose account makes the offer. It is immutable.
 	RepoRef *RepoReferenceApplyConfiguration `json:"repoRef,omitempty"`
 	// provider is the name of the provider that runs the guests, a DNS-1123 label.
 	Provider *string `json:"provider,omitempty"`
-	// region of the provider, a DNS-1123 label. Empty: the provider has one only.
+	// region is the provider's region, a DNS-1123 label. Leave it empty if the provider has only one
+	// region.
 	Region *string `json:"region,omitempty"`
-	// images that a guest can start from, 1 to 64, with unique names. The first is for
-	// those who ask for none.
+	// images lists the available guest images, 1 to 64, with unique names. The first is the default.
 	Images []OfferedImageApplyConfiguration `json:"images,omitempty"`
-	// capacity is what all guests of the offer may have together. Absent, in whole or in
-	// part: there is no bound.
+	// capacity limits the total resources of all guests of the offer. An omitted resource is unlimited.
 	Capacity *OfferedCapacityApplyConfiguration `json:"capacity,omitempty"`
-	// largestGuest is what one guest may have. Absent, in whole or in part: as much as
+	// largestGuest limits the resources of a single guest. An omitted resource is limited only by
 	// capacity.
 	LargestGuest *GuestSizeApplyConfiguration `json:"largestGuest,omitempty"`
-	// price of a guest. Absent: it costs nothing.
+	// price is the price of one guest. If omitted, guests are free.
 	Price *PriceApplyConfiguration `json:"price,omitempty"`
-	// address at which the guests are reached: a host name or an IP address. Empty: the
-	// provider's own.
+	// address is the host name or IP address at which guests are reachable. Defaults to the provider's
+	// address.
 	Address *string `json:"address,omitempty"`
-	// requesters are the accounts (DIDs) that may have guests, or "*" for anyone. Empty:
-	// nobody. At most 1024.
+	// requesters lists the accounts (DIDs) that can request guests, at most 1024. Use "*" to allow any
+	// account. If empty, no account is allowed.
 	Requesters []string `json:"requesters,omitempty"`
-	// guestsPerRequester is how many guests each account may have at once, 1 to 10000.
+	// guestsPerRequester is the maximum number of concurrent guests per account, 1 to 10000.
 	GuestsPerRequester *int32 `json:"guestsPerRequester,omitempty"`
-	// keepUnreachableSeconds is how long a guest is kept whose requester can't be
-	// reached, in seconds: 604800 (7 days) to 315360000, 2592000 (30 days) by default.
+	// keepUnreachableSeconds is how long a guest is kept while its requester is unreachable, in seconds:
+	// 604800 (7 days) to 315360000, 2592000 (30 days) by default.
 	KeepUnreachableSeconds *int32 `json:"keepUnreachableSeconds,omitempty"`
-	// drain takes no more guests, and ends those that there are at a time that their
-	// requesters are told beforehand. Absent: they stay.
+	// drain stops accepting new guests and schedules the deletion of existing guests. Their requesters are
+	// notified in advance. If omitted, guests keep running.
 	Drain *DrainApplyConfiguration `json:"drain,omitempty"`
 }
 

@@ -9,15 +9,15 @@ import (
 // ComputeOfferStatusApplyConfiguration represents a declarative configuration of the ComputeOfferStatus type for use
 // with apply.
 //
-// ComputeOfferStatus is what was made of an offer.
+// ComputeOfferStatus is the observed state of an offer.
 type ComputeOfferStatusApplyConfiguration struct {
-	// observedGeneration is the metadata.generation that was published last.
+	// observedGeneration is the metadata.generation that was most recently published.
 	ObservedGeneration *int64 `json:"observedGeneration,omitempty"`
-	// did of the account that offers.
+	// did is the DID of the account that makes the offer.
 	DID *string `json:"did,omitempty"`
 	// offering is the record in which the offer is published.
 	Offering *RecordReferenceApplyConfiguration `json:"offering,omitempty"`
-	// guests is how many guests the offer has.
+	// guests is the current number of guests of the offer.
 	Guests *int32 `json:"guests,omitempty"`
 	// conditions of the offer: Ready.
 	Conditions []v1.ConditionApplyConfiguration `json:"conditions,omitempty"`

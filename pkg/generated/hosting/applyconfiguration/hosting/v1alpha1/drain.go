@@ -9,11 +9,11 @@ import (
 // DrainApplyConfiguration represents a declarative configuration of the Drain type for use
 // with apply.
 //
-// Drain is the announced end of all guests of an offer.
+// Drain schedules the deletion of all guests of an offer.
 type DrainApplyConfiguration struct {
-	// at is when the guests are ended.
+	// at is the time at which the guests are deleted.
 	At *v1.Time `json:"at,omitempty"`
-	// reason that their requesters are told, in public records, at most 256 bytes.
+	// reason explains the drain to requesters, at most 256 bytes. It is published in public records.
 	Reason *string `json:"reason,omitempty"`
 }
 

@@ -5,13 +5,13 @@ package v1alpha1
 // GuestEndpointApplyConfiguration represents a declarative configuration of the GuestEndpoint type for use
 // with apply.
 //
-// GuestEndpoint is an address at which a guest is reached.
+// GuestEndpoint is an address at which a guest is reachable.
 type GuestEndpointApplyConfiguration struct {
-	// name of the port, ssh for that of ssh.
+	// name of the port. The SSH port is named ssh.
 	Name *string `json:"name,omitempty"`
 	// address is a host name or an IP address.
 	Address *string `json:"address,omitempty"`
-	// port, 1 to 65535.
+	// port is the port number, 1 to 65535.
 	Port *int32 `json:"port,omitempty"`
 }
 

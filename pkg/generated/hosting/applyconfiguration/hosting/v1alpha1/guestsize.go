@@ -9,9 +9,9 @@ import (
 // GuestSizeApplyConfiguration represents a declarative configuration of the GuestSize type for use
 // with apply.
 //
-// GuestSize is what a guest has.
+// GuestSize describes the resources of one guest.
 type GuestSizeApplyConfiguration struct {
-	// cpu cores, 1m to 4096.
+	// cpu is the number of CPU cores, 1m to 4096.
 	CPU *resource.Quantity `json:"cpu,omitempty"`
 	// memory in bytes, 1Mi to 64Ti.
 	Memory *resource.Quantity `json:"memory,omitempty"`

@@ -10,26 +10,26 @@ import (
 // GuestStatusApplyConfiguration represents a declarative configuration of the GuestStatus type for use
 // with apply.
 //
-// GuestStatus is what was observed of a guest.
+// GuestStatus is the observed state of a guest.
 type GuestStatusApplyConfiguration struct {
-	// name of the guest: identity, workload and replica.
+	// name of the guest, composed of the identity, workload and replica.
 	Name *string `json:"name,omitempty"`
-	// workload that the guest is of.
+	// workload is the name of the workload that the guest belongs to.
 	Workload *string `json:"workload,omitempty"`
-	// replica of the workload that the guest is, from 0.
+	// replica is the zero-based index of the guest in its workload.
 	Replica *int32 `json:"replica,omitempty"`
 	// phase of the guest: Starting, Running, Ended or Lost.
 	Phase *hostingv1alpha1.GuestPhase `json:"phase,omitempty"`
-	// endpoints at which the guest is reached: ssh, and one for each port.
+	// endpoints lists the guest's addresses: one named ssh, and one for each port.
 	Endpoints []GuestEndpointApplyConfiguration `json:"endpoints,omitempty"`
-	// sshHostKeys are the public keys by which the guest is known, as lines of an
-	// authorized_keys file.
+	// sshHostKeys lists the guest's public host keys, in authorized_keys format.
 	SSHHostKeys []string `json:"sshHostKeys,omitempty"`
-	// exitCode of what the guest was for, once it has Ended. Absent: there was nothing.
+	// exitCode is the exit code of the guest's task, set once the guest is Ended. It is absent if the
+	// guest had no task.
 	ExitCode *int32 `json:"exitCode,omitempty"`
-	// reason in one word of a guest that has Ended, is Lost or can't start.
+	// reason is a machine-readable reason why the guest is Ended, is Lost or cannot start.
 	Reason *string `json:"reason,omitempty"`
-	// endsAt is when the provider will end the guest, where it gives notice.
+	// endsAt is the time at which the provider will stop the guest, if the provider has given notice.
 	EndsAt *v1.Time `json:"endsAt,omitempty"`
 }
 

@@ -14,15 +14,15 @@ import (
 // ManagedDeploymentApplyConfiguration represents a declarative configuration of the ManagedDeployment type for use
 // with apply.
 //
-// ManagedDeployment is what a provider is to run for a tenant. The hosting controller
-// keeps it so.
+// ManagedDeployment describes the guests that a provider runs for a tenant. The hosting controller
+// reconciles it.
 type ManagedDeploymentApplyConfiguration struct {
 	v1.TypeMetaApplyConfiguration `json:""`
 	// Standard object's metadata.
 	*v1.ObjectMetaApplyConfiguration `json:"metadata,omitempty"`
-	// spec is what is wanted.
+	// spec is the desired state.
 	Spec *ManagedDeploymentSpecApplyConfiguration `json:"spec,omitempty"`
-	// status is what was observed. The hosting controller writes it.
+	// status is the observed state. The hosting controller writes it.
 	Status *ManagedDeploymentStatusApplyConfiguration `json:"status,omitempty"`
 }
 

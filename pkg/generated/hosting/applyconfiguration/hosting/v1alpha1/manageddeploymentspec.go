@@ -5,31 +5,28 @@ package v1alpha1
 // ManagedDeploymentSpecApplyConfiguration represents a declarative configuration of the ManagedDeploymentSpec type for use
 // with apply.
 //
-// ManagedDeploymentSpec is what is wanted of a provider.
+// ManagedDeploymentSpec is the desired state of a ManagedDeployment.
 type ManagedDeploymentSpecApplyConfiguration struct {
-	// tenant is the account (DID) that the guests are for. It can't change.
+	// tenant is the account (DID) that uses the guests. It is immutable.
 	Tenant *string `json:"tenant,omitempty"`
-	// provider is the name of the provider that runs the guests, a DNS-1123 label. It
-	// can't change.
+	// provider is the name of the provider that runs the guests, a DNS-1123 label. It is immutable.
 	Provider *string `json:"provider,omitempty"`
-	// region of the provider, a DNS-1123 label. Empty: the provider has one only. It
-	// can't change.
+	// region is the provider's region, a DNS-1123 label. Leave it empty if the provider has only one
+	// region. It is immutable.
 	Region *string `json:"region,omitempty"`
-	// identity is what the provider knows the guests by, and what their names begin
-	// with: a DNS-1123 label of at most 40 characters. It can't change, and is used
-	// once: an identity whose guests were deleted never gets others.
+	// identity identifies the guests to the provider and is the prefix of their names. It is a DNS-1123
+	// label of at most 40 characters. It is immutable and cannot be reused after its guests are deleted.
 	Identity *string `json:"identity,omitempty"`
-	// paused leaves the guests as they are: nothing is made, changed or started again
-	// until it is false. A deletion goes on.
+	// paused prevents guests from being created, changed or restarted. It does not prevent deletion.
 	Paused *bool `json:"paused,omitempty"`
-	// deleteProtection refuses to delete the deployment, until it is false, or the annotation
-	// hosting.socialweb.computer/delete-generation names its metadata.generation.
+	// deleteProtection prevents the deletion of the deployment, unless the annotation
+	// hosting.socialweb.computer/delete-generation equals its metadata.generation.
 	DeleteProtection *bool `json:"deleteProtection,omitempty"`
-	// sshAuthorizedKeys are lines of an authorized_keys file: who may log in to the
-	// guests. At most 64, each at most 8192 bytes.
+	// sshAuthorizedKeys lists the public keys that can log in to the guests, in authorized_keys format. At
+	// most 64 keys are allowed, each at most 8192 bytes.
 	SSHAuthorizedKeys []string `json:"sshAuthorizedKeys,omitempty"`
-	// workloads are the kinds of guests, 1 to 32, with unique names. All together have
-	// 1024 guests at most.
+	// workloads lists groups of identical guests, 1 to 32, with unique names. They can contain at most
+	// 1024 guests in total.
 	Workloads []WorkloadApplyConfiguration `json:"workloads,omitempty"`
 }
 

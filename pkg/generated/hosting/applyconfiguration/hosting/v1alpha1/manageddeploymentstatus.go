@@ -10,25 +10,24 @@ import (
 // ManagedDeploymentStatusApplyConfiguration represents a declarative configuration of the ManagedDeploymentStatus type for use
 // with apply.
 //
-// ManagedDeploymentStatus is what was observed of the guests.
+// ManagedDeploymentStatus is the observed state of the guests.
 type ManagedDeploymentStatusApplyConfiguration struct {
-	// observedGeneration is the metadata.generation that the provider has carried out
-	// last.
+	// observedGeneration is the metadata.generation that the provider most recently applied.
 	ObservedGeneration *int64 `json:"observedGeneration,omitempty"`
 	// phase of the deployment: Pending, Provisioning, Ready, Degraded, Ended or Failed.
 	Phase *hostingv1alpha1.DeploymentPhase `json:"phase,omitempty"`
-	// fencingToken is that of the last lease. A write of the status must name it as it
-	// is, and a provider refuses any lower one than it has seen.
+	// fencingToken is the token of the most recent lease. A status update must include the current value.
+	// A provider rejects any token lower than the highest it has seen.
 	FencingToken *int64 `json:"fencingToken,omitempty"`
-	// host whose own disk the guests are on. Once it is set, only the controller of that
-	// host gets the lease.
+	// host is the host whose local disk stores the guests. Once it is set, only the controller of that
+	// host can acquire the lease.
 	Host *string `json:"host,omitempty"`
-	// planFingerprint is that of the plan that the provider was given last.
+	// planFingerprint is the fingerprint of the plan most recently sent to the provider.
 	PlanFingerprint *string `json:"planFingerprint,omitempty"`
-	// diagnosticCode says in one word what keeps the deployment from being Ready. What a
-	// provider said stands in the controller's log alone.
+	// diagnosticCode is a machine-readable reason why the deployment is not Ready. The provider's error
+	// message appears only in the controller's log.
 	DiagnosticCode *string `json:"diagnosticCode,omitempty"`
-	// guests of the deployment, by name.
+	// guests lists the status of each guest by name.
 	Guests []GuestStatusApplyConfiguration `json:"guests,omitempty"`
 	// conditions of the deployment: Ready.
 	Conditions []v1.ConditionApplyConfiguration `json:"conditions,omitempty"`

@@ -9,15 +9,16 @@ import (
 // OfferedCapacityApplyConfiguration represents a declarative configuration of the OfferedCapacity type for use
 // with apply.
 //
-// OfferedCapacity is what all guests of an offer may have together.
+// OfferedCapacity limits the total resources of all guests of an offer.
 type OfferedCapacityApplyConfiguration struct {
-	// cpu cores, 1m to 1M.
+	// cpu is the total number of CPU cores, 1m to 1M.
 	CPU *resource.Quantity `json:"cpu,omitempty"`
 	// memory in bytes, 1Mi to 1Ei.
 	Memory *resource.Quantity `json:"memory,omitempty"`
 	// storage in bytes, 1Mi to 1Ei.
 	Storage *resource.Quantity `json:"storage,omitempty"`
-	// guests, 0 to 100000. 0 takes no more, and keeps those that are there.
+	// guests is the maximum number of guests, 0 to 100000. Set it to 0 to refuse new guests and keep
+	// existing ones.
 	Guests *int32 `json:"guests,omitempty"`
 }
 

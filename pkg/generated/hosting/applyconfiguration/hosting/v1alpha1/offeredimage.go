@@ -5,14 +5,15 @@ package v1alpha1
 // OfferedImageApplyConfiguration represents a declarative configuration of the OfferedImage type for use
 // with apply.
 //
-// OfferedImage is what a guest can start from.
+// OfferedImage is an image that guests can start from.
 type OfferedImageApplyConfiguration struct {
-	// name that a contract asks for by its image, at most 253 bytes without spaces.
+	// name is the value that selects this image in a contract's image field, at most 253 bytes without
+	// spaces.
 	Name *string `json:"name,omitempty"`
-	// source of the image, as the provider calls it, at most 2048 bytes. Empty: the
-	// provider's own.
+	// source is the provider-specific image reference, at most 2048 bytes. If empty, the provider uses its
+	// default image.
 	Source *string `json:"source,omitempty"`
-	// description for people, at most 1024 bytes.
+	// description is a human-readable description, at most 1024 bytes.
 	Description *string `json:"description,omitempty"`
 }
 

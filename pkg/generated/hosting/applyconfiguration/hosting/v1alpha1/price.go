@@ -9,14 +9,13 @@ import (
 // PriceApplyConfiguration represents a declarative configuration of the Price type for use
 // with apply.
 //
-// Price of a guest.
+// Price is the price of one guest.
 type PriceApplyConfiguration struct {
-	// amount in the currency, like "0.05": at most 12 digits before the point and 9
-	// after it.
+	// amount is a decimal number such as "0.05", with at most 12 digits before the point and 9 after it.
 	Amount *string `json:"amount,omitempty"`
-	// currency by its three letters (ISO 4217), like EUR.
+	// currency is a three-letter ISO 4217 code, such as EUR.
 	Currency *string `json:"currency,omitempty"`
-	// per is what the amount is for: Hour, Day or Month.
+	// per is the period that the amount covers: Hour, Day or Month.
 	Per *hostingv1alpha1.PricePeriod `json:"per,omitempty"`
 }
 

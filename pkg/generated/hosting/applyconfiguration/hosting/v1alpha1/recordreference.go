@@ -5,7 +5,7 @@ package v1alpha1
 // RecordReferenceApplyConfiguration represents a declarative configuration of the RecordReference type for use
 // with apply.
 //
-// RecordReference names a record as it was at some time.
+// RecordReference identifies a specific version of a record.
 type RecordReferenceApplyConfiguration struct {
 	// uri is the record's at-uri.
 	URI *string `json:"uri,omitempty"`

@@ -5,13 +5,13 @@ package v1alpha1
 // SecretReferenceApplyConfiguration represents a declarative configuration of the SecretReference type for use
 // with apply.
 //
-// SecretReference names a secret in a store of the provider.
+// SecretReference names a secret in one of the provider's secret stores.
 type SecretReferenceApplyConfiguration struct {
-	// store of the secret, a DNS-1123 subdomain.
+	// store is the name of the secret store, a DNS-1123 subdomain.
 	Store *string `json:"store,omitempty"`
 	// name of the secret in the store, at most 253 bytes.
 	Name *string `json:"name,omitempty"`
-	// version of the secret, at most 253 bytes. Empty: the newest.
+	// version of the secret, at most 253 bytes. Defaults to the latest version.
 	Version *string `json:"version,omitempty"`
 }
 

@@ -14,16 +14,15 @@ import (
 // TenantQuotaApplyConfiguration represents a declarative configuration of the TenantQuota type for use
 // with apply.
 //
-// TenantQuota bounds what all ManagedDeployments of a tenant may have together. Its name is
-// the tenant: the account (DID) that stands in their spec.tenant. A tenant without one has no
-// bound.
+// TenantQuota limits the total resources of a tenant's ManagedDeployments. Its name is the tenant's
+// DID, as set in their spec.tenant. A tenant without a TenantQuota has no limits.
 type TenantQuotaApplyConfiguration struct {
 	v1.TypeMetaApplyConfiguration `json:""`
 	// Standard object's metadata. The name is the DID of the tenant.
 	*v1.ObjectMetaApplyConfiguration `json:"metadata,omitempty"`
-	// spec is what the tenant may have.
+	// spec defines the tenant's limits.
 	Spec *TenantQuotaSpecApplyConfiguration `json:"spec,omitempty"`
-	// status is what the tenant has. The server writes it.
+	// status is the tenant's current usage. The server writes it.
 	Status *TenantQuotaStatusApplyConfiguration `json:"status,omitempty"`
 }
 

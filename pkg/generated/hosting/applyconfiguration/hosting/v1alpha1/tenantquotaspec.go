@@ -5,10 +5,10 @@ package v1alpha1
 // TenantQuotaSpecApplyConfiguration represents a declarative configuration of the TenantQuotaSpec type for use
 // with apply.
 //
-// TenantQuotaSpec is what a tenant may have.
+// TenantQuotaSpec defines a tenant's limits.
 type TenantQuotaSpecApplyConfiguration struct {
-	// hard bounds what is taken. Where it is lowered below what the tenant has, that stays,
-	// and nothing is added.
+	// hard is the set of enforced limits. If you lower a limit below current usage, existing guests are
+	// kept, but usage cannot increase.
 	Hard *TenantResourcesApplyConfiguration `json:"hard,omitempty"`
 }
 

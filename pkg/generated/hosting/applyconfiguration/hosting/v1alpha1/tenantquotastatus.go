@@ -5,9 +5,9 @@ package v1alpha1
 // TenantQuotaStatusApplyConfiguration represents a declarative configuration of the TenantQuotaStatus type for use
 // with apply.
 //
-// TenantQuotaStatus is what a tenant has.
+// TenantQuotaStatus is a tenant's current usage.
 type TenantQuotaStatusApplyConfiguration struct {
-	// used is what the tenant's ManagedDeployments take, also those that are being deleted.
+	// used is the total usage of the tenant's ManagedDeployments, including those that are being deleted.
 	Used *TenantResourcesApplyConfiguration `json:"used,omitempty"`
 }
 

@@ -9,17 +9,18 @@ import (
 // TenantResourcesApplyConfiguration represents a declarative configuration of the TenantResources type for use
 // with apply.
 //
-// TenantResources are those of all guests of a tenant.
+// TenantResources are the total resources of all guests of a tenant.
 type TenantResourcesApplyConfiguration struct {
-	// guests is how many there are. Absent in hard: there is no bound.
+	// guests is the number of guests. If omitted from spec.hard, it is unlimited.
 	Guests *int32 `json:"guests,omitempty"`
-	// cpu cores. Absent in hard: there is no bound. Else each workload has to state its own.
+	// cpu is the number of CPU cores. If omitted from spec.hard, it is unlimited. If limited, every
+	// workload must specify it.
 	CPU *resource.Quantity `json:"cpu,omitempty"`
-	// memory in bytes. Absent in hard: there is no bound. Else each workload has to state
-	// its own.
+	// memory in bytes. If omitted from spec.hard, it is unlimited. If limited, every workload must specify
+	// it.
 	Memory *resource.Quantity `json:"memory,omitempty"`
-	// storage in bytes. Absent in hard: there is no bound. Else each workload has to state
-	// its own.
+	// storage in bytes. If omitted from spec.hard, it is unlimited. If limited, every workload must
+	// specify it.
 	Storage *resource.Quantity `json:"storage,omitempty"`
 }
 

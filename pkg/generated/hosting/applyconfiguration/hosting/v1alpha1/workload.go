@@ -9,26 +9,26 @@ import (
 // WorkloadApplyConfiguration represents a declarative configuration of the Workload type for use
 // with apply.
 //
-// Workload is a number of guests that are alike.
+// Workload is a group of identical guests.
 type WorkloadApplyConfiguration struct {
 	// name of the workload, a DNS-1123 label of at most 16 characters.
 	Name *string `json:"name,omitempty"`
-	// image that the guests start from, as the provider calls it, at most 2048 bytes.
-	// Empty: the provider's own.
+	// image is the provider-specific reference to the guests' image, at most 2048 bytes. If empty, the
+	// provider uses its default image.
 	Image *string `json:"image,omitempty"`
-	// replicas is how many guests there are, 1 to 256.
+	// replicas is the number of guests, 1 to 256.
 	Replicas *int32 `json:"replicas,omitempty"`
-	// cpu cores of each guest, 1m to 4096. Absent: the provider's own choice.
+	// cpu is the number of CPU cores of each guest, 1m to 4096. If omitted, the provider chooses.
 	CPU *resource.Quantity `json:"cpu,omitempty"`
-	// memory of each guest in bytes, 1Mi to 64Ti. Absent: the provider's own choice.
+	// memory of each guest in bytes, 1Mi to 64Ti. If omitted, the provider chooses.
 	Memory *resource.Quantity `json:"memory,omitempty"`
-	// storage of each guest in bytes, 1Mi to 1Pi. Absent: the provider's own choice.
+	// storage of each guest in bytes, 1Mi to 1Pi. If omitted, the provider chooses.
 	Storage *resource.Quantity `json:"storage,omitempty"`
-	// ports of each guest that are reachable from outside, beside that of ssh: at most
-	// 32, with unique names and numbers.
+	// ports lists the ports that each guest exposes in addition to SSH, at most 32, with unique names and
+	// numbers.
 	Ports []WorkloadPortApplyConfiguration `json:"ports,omitempty"`
-	// secretReferences name secrets in a store of the provider, which it gives to each
-	// guest. No value of one ever stands here. At most 32.
+	// secretReferences lists secrets in the provider's secret stores, at most 32. The provider delivers
+	// them to each guest. This field never contains secret values.
 	SecretReferences []SecretReferenceApplyConfiguration `json:"secretReferences,omitempty"`
 }
 
