@@ -55,17 +55,17 @@ func BenchmarkDeployments(b *testing.B) {
 	took := func(s float64) string { return each(time.Duration(s * float64(time.Second))) }
 	plain := func(f float64) string { return fmt.Sprintf("%.2f", f) }
 	n := float64(contractsEach)
-	row("Time until all are Deployed, a contract", "≤ 1.25", fmt.Sprintf("in all %s for %d contracts: requests, the fulfiller's two status writes and the controller's on the same two cores; the PDS takes the statuses meanwhile", all.deployed.Round(100*time.Millisecond), manyDeployments*contractsEach),
+	row("Time until all are Deployed, per contract", "≤ 1.25", fmt.Sprintf("in all %s for %d contracts: requests, the fulfiller's two status writes and the controller's on the same two cores; the PDS takes the statuses meanwhile", all.deployed.Round(100*time.Millisecond), manyDeployments*contractsEach),
 		func(c *converged) float64 { return seconds(c.deployed) / (n * float64(c.size)) }, took)
-	row("Time until all records say so, a deployment", "≤ 1.25", fmt.Sprintf("in all %s: one putRecord at a time for an account, by its PDS", all.published.Round(100*time.Millisecond)),
+	row("Time until all statuses are published, per deployment", "≤ 1.25", fmt.Sprintf("in all %s: one putRecord at a time for an account, by its PDS", all.published.Round(100*time.Millisecond)),
 		func(c *converged) float64 { return seconds(c.published) / float64(c.size) }, took)
-	row("Requests to the API, a contract", "≤ 1.1", "the fulfiller's two status writes are among them; watches aren't",
+	row("Requests to the API, per contract", "≤ 1.1", "the fulfiller's two status writes are among them; watches aren't",
 		func(c *converged) float64 { return c.api / (n * float64(c.size)) }, plain)
-	row("Requests to the PDS, a contract", "≤ 1.1", "status publications, and what checks them; the looks at the head aren't among them",
+	row("Requests to the PDS, per contract", "≤ 1.1", "status publications, and what checks them; polls of the head are excluded",
 		func(c *converged) float64 { return c.pds / (n * float64(c.size)) }, plain)
-	row("Commits of the repository, a deployment", "—", "publications of a deployment's status: the more its contracts hurry, the fewer",
+	row("Repository commits, per deployment", "—", "status publications; faster contracts need fewer",
 		func(c *converged) float64 { return c.puts / float64(c.size) }, plain)
-	row("Resident memory, a deployment with its contracts", "≤ 1.25", "server, controller, embedded etcd: objects in watch caches and informers, and room for garbage. In all "+strconv.FormatInt(all.memory>>20, 10)+" MiB",
+	row("Resident memory, per deployment with its contracts", "≤ 1.25", "server, controller, embedded etcd: objects in watch caches and informers, and uncollected garbage. In all "+strconv.FormatInt(all.memory>>20, 10)+" MiB",
 		func(c *converged) float64 { return float64(c.memory-c.empty) / float64(c.size) }, func(f float64) string { return fmt.Sprintf("%.1f KiB", f/1024) })
 }
 

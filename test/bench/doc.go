@@ -1,3 +1,4 @@
-// Package bench measures the server and its PDS side by side in one run, and prints the ratios. `make
-// bench` runs it and writes docs/benchmarks.md. Timings never cause a failure.
+// Package bench compares the server with direct calls to its PDS and prints the ratios. Both sides
+// are measured in the same run. `make bench` runs the package and writes docs/benchmarks.md.
+// Timings never fail a benchmark.
 package bench

@@ -73,9 +73,9 @@ func BenchmarkGuests(b *testing.B) {
 		},
 		measure.Timed(func(ctx context.Context, i int) error { return runGuest(ctx, alone, i) }))
 	row(measure.Row{
-		What: "Contract requested, until its guest has answered ssh and `kubectl infra ssh` knows where", Ours: times[0].String(), Theirs: "the provider alone: " + times[1].String(),
+		What: "Time from requesting a contract until `kubectl infra ssh` can reach its guest", Ours: times[0].String(), Theirs: "provider only: " + times[1].String(),
 		Ratio: times[0].Median().Seconds() / times[1].Median().Seconds(), Goal: "≤ 3",
-		Where: "five records by their PDSes, each a commit; the proofs of the other side's; status writes of contract, deployment and guest; the guest's start itself",
+		Where: "five record commits and their proofs; status writes for the contract, deployment and guest; starting the guest",
 	})
 
 	begin := time.Now()
@@ -85,7 +85,7 @@ func BenchmarkGuests(b *testing.B) {
 	took := time.Since(begin)
 	row(measure.Row{
 		What: fmt.Sprintf("%d contracts requested at once, until all are held", manyGuests), Ours: measure.Round(took).String(), Theirs: "one: " + held.String(),
-		Ratio: took.Seconds() / held.Median().Seconds(), Goal: "≤ 30", Where: "the same for each, on two cores",
+		Ratio: took.Seconds() / held.Median().Seconds(), Goal: "≤ 30", Where: "each contract requires the same work, and all share two cores",
 	})
 	if err := e.allow(b.Context(), 2*heldGuests); err != nil {
 		b.Fatal(err)
@@ -98,7 +98,7 @@ func BenchmarkGuests(b *testing.B) {
 	}
 	settled := e.idle(b)
 	row(measure.Row{
-		What: fmt.Sprintf("CPU of the server and its controllers at rest, with more than %d held guests", heldGuests), Ours: settled.cpu.String(), Theirs: "with none: " + idle.cpu.String(),
+		What: fmt.Sprintf("Idle CPU time of the server and its controllers, with more than %d held guests", heldGuests), Ours: settled.cpu.String(), Theirs: "with none: " + idle.cpu.String(),
 		Ratio: settled.cpu.Seconds() / idle.cpu.Seconds(), Goal: "≤ 1.2", Where: fmt.Sprintf("the probes of the next row, in %s; puts to the PDS meanwhile: %.0f", restTime, settled.puts),
 	})
 	// All CPU time that the guests add at rest is attributed to probing, so this is an upper bound.
@@ -259,7 +259,7 @@ func (e *env) cpu(b *testing.B) time.Duration {
 func guestsSection() *measure.Section {
 	return &measure.Section{
 		Title: measure.Guests,
-		Intro: fmt.Sprintf("Measured on %s:\n`infra-apiserver dev --guests=local`, as `make run` has it.", machine),
+		Intro: fmt.Sprintf("Measured on %s:\n`infra-apiserver dev --guests=local`, as started by `make run`.", machine),
 		Rows:  guests,
 	}
 }

@@ -71,12 +71,12 @@ func BenchmarkHosting(b *testing.B) {
 	after := h.idle(b, e)
 	among, _ := single("among")
 	row(measure.Row{
-		What: fmt.Sprintf("A ManagedDeployment created, until it is Ready, with %d others at rest", hostedDeployments), Ours: among.String(), Theirs: "with none: " + alone.String(),
+		What: fmt.Sprintf("Time until a new ManagedDeployment is Ready, with %d others idle", hostedDeployments), Ours: among.String(), Theirs: "with none: " + alone.String(),
 		Ratio: among.Median().Seconds() / alone.Median().Seconds(), Goal: "≤ 1.2",
-		Where: fmt.Sprintf("a lease, three writes of the status; %s for each where %d are created at once", measure.Round(each), creators),
+		Where: fmt.Sprintf("one lease and three status writes; %s each when %d are created at once", measure.Round(each), creators),
 	})
 	row(measure.Row{
-		What: fmt.Sprintf("CPU of server and controller, with %d at rest", hostedDeployments), Ours: after.String(), Theirs: "with none: " + before.String(),
+		What: fmt.Sprintf("CPU time of the server and controller, with %d idle ManagedDeployments", hostedDeployments), Ours: after.String(), Theirs: "with none: " + before.String(),
 		Ratio: after.Seconds() / before.Seconds(), Goal: "≤ 1.2", Where: fmt.Sprintf("in %s", restTime),
 	})
 	var names []string
@@ -87,8 +87,8 @@ func BenchmarkHosting(b *testing.B) {
 	h.lose(names...)
 	took := time.Since(begin)
 	row(measure.Row{
-		What: fmt.Sprintf("A node with %d guests lost, until all are started again", lostGuests), Ours: measure.Round(took).String(), Theirs: "one guest: " + one.String(),
-		Ratio: took.Seconds() / one.Median().Seconds(), Goal: fmt.Sprintf("≤ %d", lostGuests), Where: "a lease and two writes of the status for each",
+		What: fmt.Sprintf("Time to restart %d guests of a lost node", lostGuests), Ours: measure.Round(took).String(), Theirs: "one guest: " + one.String(),
+		Ratio: took.Seconds() / one.Median().Seconds(), Goal: fmt.Sprintf("≤ %d", lostGuests), Where: "one lease and two status writes per guest",
 	})
 }
 

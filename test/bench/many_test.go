@@ -53,11 +53,11 @@ func (e *env) benchStart(b *testing.B) {
 	}
 	add(b, result{
 		what: fmt.Sprintf("Views rebuilt from %d records", many), ours: rebuilt.String(), theirs: "one getRepo: " + theirs.String(), goal: "≤ 3",
-		where: "the export, its blocks' hashes and its tree; each object is written to etcd in a transaction of its own, 32 at once, and decoded by the watch cache",
+		where: "exporting and verifying the repository, one etcd transaction per object (32 in parallel), and decoding in the watch cache",
 	}, ratio(rebuilt.median(), theirs.median()))
 	add(b, result{
 		what: fmt.Sprintf("First start over %d records, to the first consistent list", many), ours: ours.String(), theirs: "one getRepo: " + theirs.String(), goal: "—",
-		where: "the row above; before it process, etcd, the session with the PDS, certificates and the API server; after it the list of all",
+		where: "starting the process, etcd, PDS session, certificates and API server; rebuilding the views; one full list",
 	}, ratio(ours.median(), theirs.median()))
 }
 
@@ -107,7 +107,7 @@ func (e *env) benchList(b *testing.B) {
 	})
 	add(b, result{
 		what: fmt.Sprintf("Consistent LIST of %d objects", many), ours: ours.String(), theirs: "paging listRecords: " + theirs.String(), goal: "≤ 0.033 (30 times faster)",
-		where: "JSON, most of it decoded in the client: the goal is 2 µs an object, and encoding/json takes ten times that to decode one",
+		where: "mostly JSON decoding in the client; the goal allows 2 µs per object, and encoding/json takes ten times as long",
 	}, ratio(ours.median(), theirs.median()))
 	add(b, result{
 		what: fmt.Sprintf("The same without decoding: %d objects as bytes", many), ours: rawOurs.String(), theirs: "paging listRecords, undecoded: " + rawTheirs.String(), goal: "—",
@@ -145,7 +145,7 @@ func (e *env) benchMemory(b *testing.B, empty int64) {
 	size := len(mustJSON(b, record("record 0")))
 	add(b, result{
 		what: "Resident memory per object (server, cache and embedded etcd)", ours: fmt.Sprintf("%.1f KiB (%d MiB in all)", perObject/1024, full>>20),
-		theirs: fmt.Sprintf("its record as JSON: %d B", size), goal: "—", where: "the watch cache's object, etcd's page cache, room of the last list's garbage",
+		theirs: fmt.Sprintf("its record as JSON: %d B", size), goal: "—", where: "the watch cache's object, etcd's page cache, uncollected garbage from the last list",
 	}, perObject/float64(size))
 }
 

@@ -23,7 +23,7 @@ func BenchmarkGet(b *testing.B) {
 	})
 	add(b, result{
 		what: "GET of one object", ours: ours.String(), theirs: "raw getRecord: " + theirs.String(), goal: "≤ 1.3",
-		where: "the getRecord itself, and what a GET with resourceVersion=0 takes, which can't overlap it",
+		where: "the getRecord call plus the cost of a GET with resourceVersion=0, which cannot overlap",
 	}, ratio(ours.median(), theirs.median()))
 }
 
@@ -62,8 +62,8 @@ func BenchmarkGetBusy(b *testing.B) {
 		b.Fatal(err)
 	}
 	add(b, result{
-		what: "GET of one object, another record written all the time", ours: ours.String(), theirs: "raw getRecord: " + theirs.String(), goal: "—",
-		where: "as above: the answer is about this record, whatever else moves. Both wait for the puts in the PDS",
+		what: "GET of one object, during continuous writes to another record", ours: ours.String(), theirs: "raw getRecord: " + theirs.String(), goal: "—",
+		where: "as above, because only this record is read. Both sides wait for the writes in the PDS",
 	}, ratio(ours.median(), theirs.median()))
 }
 
@@ -85,7 +85,7 @@ func BenchmarkGetCached(b *testing.B) {
 	})
 	add(b, result{
 		what: "GET with resourceVersion=0", ours: ours.String(), theirs: "raw getRecord: " + theirs.String(), goal: "—",
-		where: "HTTP/2, TLS, authentication, JSON: nobody is asked. The floor of the row above",
+		where: "HTTP/2, TLS, authentication, JSON, without backend calls. This is the lower bound for a GET",
 	}, ratio(ours.median(), theirs.median()))
 }
 
@@ -109,7 +109,7 @@ func BenchmarkPatch(b *testing.B) {
 	})
 	add(b, result{
 		what: "PATCH of the declaration", ours: ours.String(), theirs: "raw putRecord with swap: " + theirs.String(), goal: "≤ 1.5",
-		where: "the putRecord itself; the intent and the view are two etcd writes",
+		where: "the putRecord call plus two etcd writes, for the intent and the view",
 	}, ratio(ours.median(), theirs.median()))
 }
 
@@ -129,6 +129,6 @@ func BenchmarkPatchPrivate(b *testing.B) {
 	})
 	add(b, result{
 		what: "PATCH of a label", ours: ours.String(), theirs: "raw putRecord with swap: " + theirs.String(), goal: "—",
-		where: "one etcd transaction: the PDS isn't asked",
+		where: "one etcd transaction: the PDS is not contacted",
 	}, ratio(ours.median(), theirs.median()))
 }

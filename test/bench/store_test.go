@@ -62,8 +62,8 @@ func storeCalls() []storeCall {
 	}
 	return []storeCall{
 		{"A put", 300, 1, "≤ 1.5", "the flush of the log", put},
-		{fmt.Sprintf("A put, where %d are made at once", storeCallers), 4000, storeCallers, "≤ 1.25 (0.8 of the throughput)", "a flush for all that wait", put},
-		{fmt.Sprintf("A get and a transaction that compares, %d at once", storeCallers), 3000, storeCallers, "≤ 1.5", "the same", func(ctx context.Context, c storeSide, i int) error {
+		{fmt.Sprintf("A put, %d in parallel", storeCallers), 4000, storeCallers, "≤ 1.25 (0.8 of the throughput)", "one flush for all waiting writes", put},
+		{fmt.Sprintf("A get and a conditional transaction, %d at once", storeCallers), 3000, storeCallers, "≤ 1.5", "the same", func(ctx context.Context, c storeSide, i int) error {
 			r, err := c.Get(ctx, storeKey(i))
 			if err != nil {
 				return err
@@ -72,8 +72,8 @@ func storeCalls() []storeCall {
 				Then(clientv3.OpPut(storeKey(i), kibibyte)).Else(clientv3.OpGet(storeKey(i))).Commit()
 			return err
 		}},
-		{"A get", 1000, 1, "≤ 1.5", "a question to PostgreSQL, whether somebody has written", get},
-		{fmt.Sprintf("A get, where %d are made at once", storeCallers), 8000, storeCallers, "≤ 1.5", "one such question for all that wait", get},
+		{"A get", 1000, 1, "≤ 1.5", "one PostgreSQL query that checks for new writes", get},
+		{fmt.Sprintf("A get, %d in parallel", storeCallers), 8000, storeCallers, "≤ 1.5", "one such query for all waiting reads", get},
 		{fmt.Sprintf("A list of %d", storeList), 50, 1, "≤ 1.5", "gRPC", func(ctx context.Context, c storeSide, _ int) error { return list(ctx, c) }},
 		{"The same at a past revision", 50, 1, "≤ 1.5", "gRPC", func(ctx context.Context, c storeSide, _ int) error {
 			now, err := c.Get(ctx, storeKey(0))
@@ -82,8 +82,8 @@ func storeCalls() []storeCall {
 			}
 			return list(ctx, c, clientv3.WithRev(now.Header.Revision-10))
 		}},
-		{"A put, until a watch has it", 300, 1, "≤ 1.5", "the put", func(ctx context.Context, c storeSide, _ int) error { return putToWatch(ctx, c, c.seen) }},
-		{"The same by another server", 300, 1, "—", "PostgreSQL's notification, and a question for what is new; compared with the one etcd", func(ctx context.Context, c storeSide, _ int) error { return putToWatch(ctx, c, c.elsewhere) }},
+		{"A put, until its watch event arrives", 300, 1, "≤ 1.5", "the put", func(ctx context.Context, c storeSide, _ int) error { return putToWatch(ctx, c, c.seen) }},
+		{"The same with the watch on another server", 300, 1, "—", "PostgreSQL's notification, and a query for new rows; compared with a single etcd member", func(ctx context.Context, c storeSide, _ int) error { return putToWatch(ctx, c, c.elsewhere) }},
 	}
 }
 
@@ -221,7 +221,7 @@ func storeSection() *measure.Section {
 	return &measure.Section{
 		Title: measure.Store,
 		Intro: fmt.Sprintf("Measured on %s:\n"+
-			"PostgreSQL 15 with two servers on it, and an etcd of one member, on the same disk. %d keys with values of 1 KiB.", machine, storeKeys+storeList),
+			"PostgreSQL 15 with two API servers, and a single-member etcd, on the same disk. %d keys with values of 1 KiB.", machine, storeKeys+storeList),
 		Rows: stored,
 	}
 }

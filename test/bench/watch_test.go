@@ -44,7 +44,7 @@ func BenchmarkWatchBusy(b *testing.B) {
 			theirs, ours = append(theirs, t[0]), append(ours, t[1])
 		}
 	}
-	add(b, watchResult("busy", ours, theirs, "≤ 1.5", "the event; one etcd transaction to look, one to write; the watch cache"), ratio(ours.median(), max(theirs.median(), time.Microsecond)))
+	add(b, watchResult("busy", ours, theirs, "≤ 1.5", "the event; one etcd transaction to read, one to write; the watch cache"), ratio(ours.median(), max(theirs.median(), time.Microsecond)))
 }
 
 // warmPuts are made before it is measured.
@@ -65,12 +65,12 @@ func BenchmarkWatchIdle(b *testing.B) {
 	w := e.watch(b)
 	defer w.Stop()
 	ours := e.putTimes(b, n, pause, &cid, func(text string) time.Time { return awaitDescription(w, text) })
-	add(b, watchResult("idle", ours, theirs, "≤ 0.5", "the look at getLatestCommit comes around (10 a second), then a second firehose connection brings the event"),
+	add(b, watchResult("idle", ours, theirs, "≤ 0.5", "the next getLatestCommit poll (10 a second), then a second firehose connection brings the event"),
 		ratio(ours.median(), max(theirs.median(), time.Microsecond)))
 }
 
 func watchResult(kind string, ours, theirs times, goal, where string) result {
-	return result{what: "Foreign put to watch event, " + kind, ours: ours.String(), theirs: "bare firehose: " + theirs.String(), goal: goal, where: where}
+	return result{what: "External write to watch event, " + kind, ours: ours.String(), theirs: "bare firehose: " + theirs.String(), goal: goal, where: where}
 }
 
 func (e *env) watch(b *testing.B) watch.Interface {

@@ -69,10 +69,10 @@ func BenchmarkWorkspaces(b *testing.B) {
 
 	rows := t.footprintRows(b, fewSize, allSize, cpu, requests, max(opening, start.conns))
 	rows = append(rows,
-		row("Start, until all are ready", start.ready, start.exports, "their exports, 8 at once", "—",
-			fmt.Sprintf("each is compared at a start: head, export, views. It took %.1f s of CPU, %.1f ms for each. All lists were answered after %s; %d connections at once at most",
+		row("Startup time until all workspaces are ready", start.ready, start.exports, "their exports, 8 at once", "—",
+			fmt.Sprintf("each repository is resynced at startup: head, export, views. It took %.1f s of CPU, %.1f ms for each. All lists were answered after %s; %d connections at once at most",
 				start.cpu, start.cpu*1000/float64(n), measure.Round(start.listed), start.conns)),
-		timesRow("AtprotoRepo created, to the first consistent list", many, few, "≤ 1.5", "identity, session, probe of the swap, export, one transaction an object"))
+		timesRow("Time from creating an AtprotoRepo to the first consistent list", many, few, "≤ 1.5", "identity, session, probe of the swap, export, one transaction an object"))
 	for i, what := range timed {
 		rows = append(rows, timesRow(what.name, allTimes[i], fewTimes[i], "≤ 1.5", what.where))
 	}
@@ -103,13 +103,13 @@ func (t *tenants) footprintRows(b *testing.B, few, all footprint, cpu, requests 
 	}
 	return []measure.Row{
 		memory("Live memory of an idle workspace", func(f footprint) float64 { return f.live }, fmt.Sprintf("heap and stacks of server and embedded etcd: %d infras and an AtprotoRepo in watch caches, etcd's index, the mount with its session", infrasEach)),
-		memory("Resident memory of an idle workspace", func(f footprint) float64 { return f.resident }, "the same, etcd's page cache, and room for garbage"),
+		memory("Resident memory of an idle workspace", func(f footprint) float64 { return f.resident }, "the same, etcd's page cache, and uncollected garbage"),
 		count("Goroutines of an idle server", all.goroutines, few.goroutines, "≤ 1.1", fmt.Sprintf("%.3f for each further workspace", (all.goroutines-few.goroutines)/n)),
 		count("Event streams of an idle server", float64(all.streams), float64(few.streams), "≤ 1", "one for the PDS host"),
-		count("Connections to the PDS of an idle server, beside the streams", float64(all.conns), float64(few.conns), "≤ 2", fmt.Sprintf("at most %d at once, while all were read", most)),
+		count("PDS connections of an idle server, excluding streams", float64(all.conns), float64(few.conns), "≤ 2", fmt.Sprintf("at most %d at once, while all were read", most)),
 		{
-			What: "CPU of an idle server, of a core", Ours: fmt.Sprintf("%.2f %%", cpu*100), Theirs: "—", Goal: "—",
-			Where: fmt.Sprintf("%.1f requests a second to the PDS, of which the looks at a quiet host's heads are 10", requests),
+			What: "CPU of an idle server, as a share of one core", Ours: fmt.Sprintf("%.2f %%", cpu*100), Theirs: "—", Goal: "—",
+			Where: fmt.Sprintf("%.1f requests a second to the PDS, of which 10 poll the heads of idle repositories", requests),
 		},
 	}
 }
@@ -147,7 +147,7 @@ var timed = []struct{ name, where string }{
 	{"Consistent LIST of a workspace", "one getLatestCommit"},
 	{"Create in a workspace", "putRecord, two etcd writes"},
 	{"PATCH of the declaration in a workspace", "putRecord, two etcd writes"},
-	{"Foreign put to watch event in a workspace", "the event; two etcd transactions; the watch cache"},
+	{"External write to watch event in a workspace", "the event; two etcd transactions; the watch cache"},
 }
 
 // times of what is timed, in the first workspace.

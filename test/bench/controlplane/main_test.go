@@ -16,9 +16,9 @@ import (
 
 var (
 	reportPath = flag.String("report", "", "file to write the results to, as Markdown, if all is measured")
-	objects    = flag.Int("objects", 10000, "objects of each side; the lists of a tenth of them are measured too")
+	objects    = flag.Int("objects", 10000, "number of objects on each side; lists of a tenth as many are also measured")
 	watchers   = flag.Int("watchers", 1000, "watchers of each side")
-	events     = flag.Int("events", 50, "changes that each watcher is told of")
+	events     = flag.Int("events", 50, "number of events that each watcher receives")
 	times      = flag.Int("times", 200, "how often single requests are measured")
 )
 
@@ -78,7 +78,7 @@ func section() *measure.Section {
 	return &measure.Section{
 		Title: measure.AgainstCRD,
 		Intro: fmt.Sprintf("Measured on %s:\n"+
-			"one replica, asked through the aggregator, beside a CRD of the same schema on the same kube-apiserver and etcd,\nwith copies of its objects (%s each in a list).", machine, kib(float64(objectSize))),
+			"one replica, accessed through the aggregator and compared with a CRD of the same schema on the same kube-apiserver and etcd,\nwhich holds copies of the same objects (%s each in a list).", machine, kib(float64(objectSize))),
 		Rows: rows,
 	}
 }

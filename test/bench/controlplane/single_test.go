@@ -25,7 +25,7 @@ func withinCall(b *testing.B, r measure.Row, call string, t []measure.Times) {
 	r.Ours = t[0].String()
 	r.Theirs = fmt.Sprintf("CRD: %s; %s: %s", t[1], call, t[2])
 	r.Ratio = float64(ours) / float64(crd+raw)
-	r.Goal = fmt.Sprintf("≤ 1 (the sum of both; to the CRD alone %.2f)", float64(ours)/float64(crd))
+	r.Goal = fmt.Sprintf("≤ 1 (against the sum of both; against only the CRD %.2f)", float64(ours)/float64(crd))
 	add(b, r)
 }
 
@@ -49,7 +49,7 @@ func (e *env) benchGetCached(b *testing.B) {
 	direct := measure.Turns(b, warm, *times, measure.Timed(func(ctx context.Context, _ int) error { return e.direct.get(ctx, name(0), query) }))
 	add(b, measure.Row{
 		What: "GET with resourceVersion=0", Ours: t[0].String(), Theirs: "CRD: " + t[1].String(), Ratio: float64(t[0].Median()) / float64(t[1].Median()), Goal: "—",
-		Where: fmt.Sprintf("%s. Without the aggregator, straight at our port: %s", where, direct[0]),
+		Where: fmt.Sprintf("%s. Without the aggregator, directly to the server: %s", where, direct[0]),
 	})
 }
 
@@ -59,7 +59,7 @@ func (e *env) benchPatchLabel(b *testing.B) {
 	}
 	w := e.within(b, "PATCH", "")
 	t := measure.Turns(b, warm, *times, w.during(patch(e.ours)), patch(e.crd), measure.Timed(e.pds.put))
-	withinCall(b, measure.Row{What: "Merge-patch of a label", Where: w.where(b) + ". The PDS isn't asked"}, "raw putRecord with swap", t)
+	withinCall(b, measure.Row{What: "Merge-patch of a label", Where: w.where(b) + ". The PDS is not contacted"}, "raw putRecord with swap", t)
 }
 
 func (e *env) benchPatchDeclaration(b *testing.B) {
@@ -78,9 +78,9 @@ func (e *env) benchWatch(b *testing.B) {
 	ours, crd := e.events(b, e.ours), e.events(b, e.crd)
 	t := measure.Turns(b, warm, *times, ours, crd)
 	add(b, measure.Row{
-		What: "Patch of a label sent, to its watch event", Ours: t[0].String(), Theirs: "CRD: " + t[1].String(),
+		What: "Time from a label patch to its watch event", Ours: t[0].String(), Theirs: "CRD: " + t[1].String(),
 		Ratio: float64(t[0].Median()) / float64(t[1].Median()), Goal: "≤ 1.15",
-		Where: "the write, as in the row of the patch; etcd's watch and the cache, the same code on both sides; the event passes the aggregator",
+		Where: "the patch itself, the etcd watch and cache (the same code on both sides), and proxying the event through the aggregator",
 	})
 }
 

@@ -37,18 +37,18 @@ func (e *env) benchWatchers(b *testing.B) {
 		return (d / time.Duration(rounds+1) / time.Duration(n)).Round(100)
 	}
 	add(b, measure.Row{
-		What: fmt.Sprintf("Events to %d watchers, by %d patches", *watchers, *events),
+		What: fmt.Sprintf("Events to %d watchers, from %d patches", *watchers, *events),
 		Ours: fmt.Sprintf("%.0f a second", rate(t[0])), Theirs: fmt.Sprintf("CRD: %.0f a second", rate(t[1])),
 		Ratio: float64(t[0].Median()) / float64(t[1].Median()), Goal: "—",
-		Where: fmt.Sprintf("writing to %d streams, for ours twice; CPU of one event to one watcher: ours %s and kube-apiserver's %s to pass it on, for the CRD %s. The ratio is that of the times",
+		Where: fmt.Sprintf("writing to %d streams, for ours twice; CPU of one event to one watcher: ours %s and kube-apiserver's %s for proxying, for the CRD %s. The ratio is that of the times",
 			*watchers, each(ourCPU.ours), each(ourCPU.kube), each(crdCPU.kube)),
 	})
 	w := float64(*watchers)
 	add(b, measure.Row{
-		What: "Live memory of a watcher", Ours: kib((between.ours.live-before.ours.live)/w) + ", and kube-apiserver's " + kib((between.kube.live-before.kube.live)/w) + " to pass it on",
+		What: "Live memory of a watcher", Ours: kib((between.ours.live-before.ours.live)/w) + ", and kube-apiserver's " + kib((between.kube.live-before.kube.live)/w) + " for proxying",
 		Theirs: "CRD: " + kib((after.kube.live-between.kube.live)/w), Goal: "—",
 		Ratio: (between.ours.live - before.ours.live) / (after.kube.live - between.kube.live),
-		Where: fmt.Sprintf("goroutines, buffers and channels of the stream; %d share a connection. The ratio is that of our server alone. Resident: ours %s, from %s, kube-apiserver with both crowds %s, from %s",
+		Where: fmt.Sprintf("goroutines, buffers and channels of the stream; %d share a connection. The ratio is that of our server alone. Resident: ours %s, from %s, kube-apiserver with both sets of watchers %s, from %s",
 			perConnection, mib(between.ours.resident), mib(before.ours.resident), mib(after.kube.resident), mib(before.kube.resident)),
 	})
 }

@@ -20,7 +20,7 @@ const (
 	Guests      = "Guests"
 	Hosting     = "Hosting"
 	Workspaces  = "Workspaces"
-	Store       = "PostgreSQL beside etcd"
+	Store       = "PostgreSQL compared with etcd"
 	AgainstCRD  = "Against a CRD, through the aggregator"
 )
 
@@ -28,8 +28,8 @@ var titles = []string{AgainstPDS, Deployments, Guests, Hosting, Workspaces, Stor
 
 const head = `# Benchmarks
 
-` + "`make bench`" + ` writes this page, and prints where the time of each row goes. What a row compares was measured in one
-run, taking turns. Times are medians; the output has the 95th percentiles, too. A ratio below 1 means that ours is faster
+` + "`make bench`" + ` writes this page, and prints a breakdown of each row. Both sides of a row are measured alternately in one
+run. Times are medians, and the output also includes 95th percentiles. A ratio below 1 means that this server is faster
 or smaller.
 `
 
@@ -98,7 +98,7 @@ type Section struct {
 func (s *Section) markdown() string {
 	var out strings.Builder
 	fmt.Fprintf(&out, "## %s\n\n%s\n\n", s.Title, strings.TrimSpace(s.Intro))
-	out.WriteString("| what | ours | compared with | ratio | goal |\n|---|---|---|---|---|\n")
+	out.WriteString("| Measurement | Result | Baseline | Ratio | Goal |\n|---|---|---|---|---|\n")
 	var missed strings.Builder
 	for _, r := range s.Rows {
 		ratio := fmt.Sprintf("%.2f", r.Ratio)
@@ -111,7 +111,7 @@ func (s *Section) markdown() string {
 		}
 	}
 	if missed.Len() > 0 {
-		fmt.Fprintf(&out, "\nWhat misses its goal, and why:\n\n%s", missed.String())
+		fmt.Fprintf(&out, "\nWhere the time goes in the rows that miss their goal:\n\n%s", missed.String())
 	}
 	if notes := strings.TrimSpace(s.Notes); notes != "" {
 		fmt.Fprintf(&out, "\n%s\n", notes)
