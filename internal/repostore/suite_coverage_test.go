@@ -122,19 +122,16 @@ func suiteDocument(functions map[string]string) []byte {
 
 Kubernetes tests its own storage with the functions of
 %[1]sk8s.io/apiserver/pkg/storage/testing%[1]s: %[2]d of %[1]sstore_tests.go%[1]s and %[3]d of
-%[1]swatcher_tests.go%[1]s. They run against %[1]sinternal/repostore%[1]s, over a real etcd and a
-real PDS, all but those that a reason below excludes (the three benchmarks of the
-package are no tests): *raw*, against the %[1]sStore%[1]s itself, and *cached*, behind the
-Cacher and its delegator as the server wires them, with the Cacher's consistency
-check on. The objects are example Pods whose spec is a record: a namespace is a
-workspace with an account of its own, and every call is made in its workspace, so
-that barriers run.
+%[1]swatcher_tests.go%[1]s. The upstream tests run against %[1]sinternal/repostore%[1]s with a real etcd and PDS,
+except for three benchmarks and the cases excluded below. Each runs in two modes: *raw*
+uses the %[1]sStore%[1]s directly, and *cached* adds the Cacher and its delegator as the server
+does, with the consistency check enabled. The objects are example Pods whose spec is a
+record. Each namespace is a workspace with its own account, so calls exercise the barrier.
 
-What a case gives some seconds of the real clock, for a bookmark, a read that the
-Cacher has to catch up for, or an account that has to be made, is waited for on a busy
-machine: %[1]ssuite_clock_test.go%[1]s and %[1]ssuite_unhurried_test.go%[1]s say how. What it asserts stays.
+Some cases allow only a few seconds for a bookmark, a cache update or a new account.
+The harness waits longer on a busy machine, without changing any assertion.
 
-Run them with %[1]sgo test ./internal/repostore -run TestStorageSuite%[1]s. A function that
+Run the suite with %[1]sgo test ./internal/repostore -run TestStorageSuite%[1]s. A function that
 upstream adds fails %[1]sTestStorageSuiteIsCovered%[1]s until it is covered. This file is
 written by %[1]s%[4]s=1 go test ./internal/repostore -run TestStorageSuiteDoc%[1]s.
 

@@ -13,12 +13,12 @@ import (
 
 // Why a case can't apply, or what is particular about it.
 const (
-	noTTL          = "a record can't vanish by a lease, so a ttl is refused with 422 (ErrTTL), which TestTTLIsRefused asserts"
+	noTTL          = "records cannot expire, so a TTL is refused with 422 (ErrTTL), which TestTTLIsRefused asserts"
 	cacheDecoded   = "the case corrupts values in etcd; the Cacher answers from objects that it decoded before"
-	cacheUnlimited = "the case needs a continue token of a list at resourceVersion 0, which the Cacher answers whole, whatever the limit"
-	cacheHistory   = "the Cacher watches from its own history, which a compaction of etcd doesn't shorten; all before that step runs"
+	cacheUnlimited = "the case needs a continue token of a list at resourceVersion 0, for which the Cacher ignores the limit"
+	cacheHistory   = "the Cacher watches from its own history, which a compaction of etcd doesn't shorten; the earlier steps run"
 	cacheProgress  = "the Cacher turns etcd's progress into bookmarks of its own and ignores ProgressNotify"
-	misnamed       = "without the consistency check: its objects are not what their keys say"
+	misnamed       = "without the consistency check: its objects do not match their keys"
 	stockBookmarks = "the stock store sends no bookmarks of its own; the Cacher makes them"
 )
 
@@ -28,7 +28,7 @@ func storeCases() []suiteCase {
 		{function: "RunTestCreate", run: func(ctx context.Context, t *testing.T, r suiteRun) { st.RunTestCreate(ctx, t, r.s, r.stored) }},
 		{function: "RunTestCreateWithTTL", notRaw: noTTL, notCached: noTTL},
 		{function: "RunTestCreateWithKeyExist", run: plain(st.RunTestCreateWithKeyExist)},
-		{function: "RunTestGet", note: "one of its updates asks for a ttl, of an object that is read at once: left out", run: func(ctx context.Context, t *testing.T, r suiteRun) { st.RunTestGet(ctx, t, withoutTTL{r.s}) }},
+		{function: "RunTestGet", note: "the TTL of one update is omitted; that object is read immediately", run: func(ctx context.Context, t *testing.T, r suiteRun) { st.RunTestGet(ctx, t, withoutTTL{r.s}) }},
 		{function: "RunTestUnconditionalDelete", run: plain(st.RunTestUnconditionalDelete)},
 		{function: "RunTestConditionalDelete", run: plain(st.RunTestConditionalDelete)},
 		{function: "RunTestDeleteWithSuggestion", run: plain(st.RunTestDeleteWithSuggestion)},

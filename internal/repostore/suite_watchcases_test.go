@@ -17,7 +17,7 @@ func watchCases() []suiteCase {
 			st.RunTestWatchFromZero(ctx, t, r.s, r.compact)
 		}},
 		{function: "RunTestWatchFromZero", variant: "up to the compaction",
-			note: "go test shows it as skipped: upstream says so when all before that step has passed", notRaw: "the whole case runs raw", run: func(ctx context.Context, t *testing.T, r suiteRun) {
+			note: "go test shows it as skipped: upstream skips it after the earlier steps pass", notRaw: "the whole case runs raw", run: func(ctx context.Context, t *testing.T, r suiteRun) {
 				st.RunTestWatchFromZero(ctx, t, r.s, nil)
 			}},
 		{function: "RunTestDeleteTriggerWatch", run: plain(st.RunTestDeleteTriggerWatch)},
