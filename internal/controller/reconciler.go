@@ -35,3 +35,9 @@ func (r *reconciler) reconcile(ctx context.Context, k Key) (time.Time, error) {
 	}
 	return r.reconcileDeployment(ctx, k)
 }
+
+// NewReconciler returns the controller's reconcile function without informers, a queue or events,
+// so that a simulation can schedule it.
+func NewReconciler(api API, cache Cache, c clock.PassiveClock) func(context.Context, Key) (time.Time, error) {
+	return (&reconciler{api: api, cache: cache, clock: c, tell: newTeller(nil)}).reconcile
+}

@@ -216,7 +216,7 @@ func (c *Controller) gone(o any) {
 func (c *Controller) repo(was, is any) {
 	r := is.(*v1alpha1.AtprotoRepo)
 	before, _ := was.(*v1alpha1.AtprotoRepo)
-	if before != nil && needsAudit(before, r) {
+	if before != nil && NeedsAudit(before, r) {
 		c.queue.Add(Key{Workspace: reconcile.WorkspaceOf(r), Repo: r.Name})
 	}
 	if before == nil || before.Status.Access != r.Status.Access {

@@ -129,9 +129,9 @@ func (r *Reconciler) setCensus(k Key, census orphanCensus) {
 	}
 }
 
-// needsAudit reports whether a change to an AtprotoRepo suggests that its records no longer match
+// NeedsAudit reports whether a change to an AtprotoRepo suggests that its records no longer match
 // the contracts: after a takeover, an outage or a rollback, or after a commit while it has orphans.
-func needsAudit(old, repo *v1alpha1.AtprotoRepo) bool {
+func NeedsAudit(old, repo *v1alpha1.AtprotoRepo) bool {
 	reachable := func(r *v1alpha1.AtprotoRepo) bool {
 		return meta.IsStatusConditionTrue(r.Status.Conditions, v1alpha1.ConditionReachable)
 	}
