@@ -66,6 +66,12 @@ func (r *Reconciler) tidy(ctx context.Context, k Key, own market.Own) (open int,
 	if err != nil {
 		return 0, err
 	}
+	// A guest whose receipt was lost in a restore gets no event, and the loops below do not find it.
+	for _, d := range r.API.Guests(k) {
+		if did, key := market.SplitURI(d.Annotations[market.AnnotationRFP]); did != "" && receipts[d.Name] == nil {
+			r.Wake(Key{k.Workspace, k.Offer, did, key.RKey})
+		}
+	}
 	var writeErr error
 	look := func(rfp *market.Ref) {
 		if did, key := market.SplitURI(rfp.Uri); did != "" {
