@@ -81,6 +81,9 @@ func Questions(d *Deployment, gate Verdict) []Question {
 // settled tells whether the outcome of a request is recorded: nothing that is found
 // changes it.
 func settled(d *Deployment, r *v1alpha1.ContractRequest) bool {
+	if next := d.replacement(r.Contract); next != nil && !next.Superseded {
+		return false // The guest ended during a hold, and its replacement has yet to take over.
+	}
 	return r.UID != "" && !r.Superseded && terminal(d.lastPhase(r.Contract)) && !d.replaces(r.Contract)
 }
 

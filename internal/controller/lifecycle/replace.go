@@ -30,7 +30,8 @@ func (d *Deployment) replaces(contract string) bool {
 // replaced tells whether it is time for that. The failure was recorded before, so that it was
 // seen. Whoever declares it otherwise, perhaps for it can't succeed as it is, doesn't wait.
 func (s step) replaced() bool {
-	if !s.known || s.paused || !s.Deployment.replaces(s.name) {
+	// After an exchange last is nil, because the recorded failure is that of the previous guest.
+	if !s.known || s.paused || s.last == nil || !s.Deployment.replaces(s.name) {
 		return false
 	}
 	c := s.Deployment.contract(s.name)
