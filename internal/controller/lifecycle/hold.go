@@ -151,6 +151,8 @@ func (o *Observed) dropDiverged(contract string) {
 		d.Status.Requests, o.Found[contract] = append(d.Status.Requests, *next), o.Beside[contract]
 		d.Status.Replacements = slices.DeleteFunc(d.Status.Replacements, func(r v1alpha1.ContractRequest) bool { return r.Contract == contract })
 		o.dropDiverged(contract)
+	case reason == v1alpha1.ReasonOtherExecutor && !o.observer():
+		entry.Superseded = true // The claim has returned. The next request needs this one's name.
 	case reason == v1alpha1.ReasonOtherExecutor:
 		o.reset(contract, nil)
 	default:
