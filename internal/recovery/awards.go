@@ -216,15 +216,22 @@ func (a Account) Release(ctx context.Context, rkey, reason string, now time.Time
 }
 
 // AwardLost reports whether the repository lacks the award of a guest that runs for one of the
-// contracts. Awards are not deleted while their guests run, so this indicates a rollback.
+// contracts. Awards are not deleted while their guests run, so this indicates a rollback. So does
+// an award whose subject differs from the contract's; see [RewrittenRev].
 func (a Account) AwardLost(ctx context.Context, contracts []v1alpha1.ComputeContract) (bool, error) {
 	for i := range contracts {
 		status := &contracts[i].Status
-		if status.Attempt == nil || status.Attempt.DID != a.DID || status.Receipt == nil || status.Attempt.ClosedAt != nil || status.Phase.Finished() {
+		awarded := status.Receipt != nil || status.AuthorityID != "" // An adopted guest has data before its first login.
+		if status.Attempt == nil || status.Attempt.DID != a.DID || !awarded || status.Attempt.ClosedAt != nil || status.Phase.Finished() {
 			continue
 		}
-		if record, err := a.Records.Get(ctx, AwardKey(KeyOf(status.Attempt))); err != nil || record == nil {
+		record, err := a.Records.Get(ctx, AwardKey(KeyOf(status.Attempt)))
+		if err != nil || record == nil {
 			return err == nil, err
+		}
+		// An adoption writes its subject before it accepts the receipt.
+		if status.Receipt != nil && status.Attempt.Subject != nil && !ptr.Equal(SubjectIn(record), status.Attempt.Subject) {
+			return true, nil
 		}
 	}
 	return false, nil

@@ -48,6 +48,9 @@ func Decide(r *Rules, s *Sight) Next {
 	d := decision{Rules: r, Sight: s, status: s.Contract.Status.DeepCopy()}
 	d.a = d.status.Attempt
 	d.status.ObservedGeneration = s.Contract.Generation
+	if s.AwardRev != "" {
+		d.a.Subject.Rev = s.AwardRev
+	}
 	d.reportHealth()
 	switch {
 	case d.status.Phase.Finished():

@@ -65,6 +65,9 @@ func compareAward(ctx context.Context, own market.Own, c *v1alpha1.ComputeContra
 		return nil, unknownGuest("the award was released without this store's knowledge"), nil
 	case award.Holder != a.Holder:
 		return nil, unknownGuest("another installation holds the award"), nil
+	case !adopted(c) && award.Subject != nil && a.Subject != nil && !recovery.SameSubject(recovery.SubjectIn(current), a.Subject):
+		// Only an adoption changes the subject. The guest may now serve another deployment.
+		return nil, unknownGuest("the guest was adopted without this store's knowledge"), nil
 	case ourBid || mayHoldData(c):
 		return want, nil, nil
 	case !leaving(c):
@@ -102,6 +105,30 @@ func (r *Reconciler) prepareAward(ctx context.Context, k Key, own market.Own, c 
 	award.Release = &socialweb.MarketAward_Release{At: stamp(metav1.NewTime(r.Clock.Now()))}
 	closed, err := record(lexicons.MarketAward, want.Key.RKey, award)
 	return &closed, diverged, err
+}
+
+// markRewrite returns the record that replaces a running guest's missing or changed award, and
+// the revision in its subject. It returns any other record unchanged. See [recovery.RewrittenRev].
+func (r *Reconciler) markRewrite(ctx context.Context, k Key, own market.Own, c *v1alpha1.ComputeContract, want *Record) (*Record, string, error) {
+	a := c.Status.Attempt
+	if c.Status.Receipt == nil || a.ClosedAt != nil || a.Subject == nil || a.Subject.Rev == "" {
+		return want, "", nil
+	}
+	current, err := own.Get(ctx, want.Key)
+	if err == nil && current != nil { // prepareAward has done this for a missing award.
+		_, err = r.API.Evidence(ctx, k.Workspace, a.Repo, recovery.Query{Sync: true})
+	}
+	if err != nil {
+		return nil, "", err
+	}
+	rev := recovery.RewrittenRev(a.Subject.Rev)
+	if subject := recovery.SubjectIn(current); recovery.SameSubject(subject, a.Subject) {
+		rev = max(rev, subject.Rev)
+	}
+	award := awardOf(c)
+	award.Subject.Rev = &rev
+	marked, err := record(lexicons.MarketAward, want.Key.RKey, award)
+	return &marked, rev, err
 }
 
 // restoreRFP writes a running guest's lost rfp again, because an adoption would need it.

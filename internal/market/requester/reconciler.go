@@ -136,7 +136,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (again time.Time, err
 		}
 		sight.Contract, sight.Now = c, r.Clock.Now()
 		sight.Late, sight.Diverged = stand.wrote && c.Status.Attempt.ClosedAt == nil, stand.diverged
-		sight.Guest, sight.GuestErr = answer, nil
+		sight.Guest, sight.GuestErr, sight.AwardRev = answer, nil, stand.awardRev
 		r.observeHealth(k, sight)
 		next, err := r.decideChecked(ctx, k, sight)
 		if err != nil {

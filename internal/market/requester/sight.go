@@ -44,6 +44,8 @@ type Sight struct {
 	Late bool
 	// Diverged is set if the repository contradicts the contract's status.
 	Diverged *Divergence
+	// AwardRev is set if the award was rewritten with this revision in its subject.
+	AwardRev string
 	// Withdrawn tells that the bid that was taken isn't there any more as it was.
 	Withdrawn bool
 	// Guest as it answered; nil: it wasn't asked. GuestErr: it couldn't be.

@@ -20,6 +20,8 @@ type standing struct {
 	wrote, replaced bool
 	// diverged is set if the repository contradicts the status.
 	diverged *Divergence
+	// awardRev is set if the award was rewritten with this revision in its subject.
+	awardRev string
 }
 
 // write brings the contract's records into line with its status. Records that an earlier
@@ -46,7 +48,7 @@ func (r *Reconciler) write(ctx context.Context, k Key, c *v1alpha1.ComputeContra
 			}
 		}
 	}
-	s.wrote, s.replaced = false, false
+	s.wrote, s.replaced, s.awardRev = false, false, ""
 	for i := range records {
 		want := &records[i]
 		was, read := s.cids[want.Key]
@@ -60,6 +62,9 @@ func (r *Reconciler) write(ctx context.Context, k Key, c *v1alpha1.ComputeContra
 			want, s.diverged, err = r.prepareAward(ctx, k, own, c, want, read)
 		}
 		if err != nil || want == nil {
+			return err
+		}
+		if want, s.awardRev, err = r.markRewrite(ctx, k, own, c, want); err != nil {
 			return err
 		}
 		if err := own.Put(ctx, want.Key, want.Value, was); err != nil {
