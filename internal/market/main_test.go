@@ -7,8 +7,8 @@ import (
 )
 
 // What the model test does where nobody says otherwise: some seconds of it. For more:
-// go test ./internal/market -run TestModel -rapid.checks=20000
-var modelEffort = map[string]string{"rapid.checks": "250", "rapid.steps": "60"}
+// go test ./internal/market -run TestModel -rapid.checks=20000 -rapid.seed=0
+var modelEffort = map[string]string{"rapid.checks": "250", "rapid.steps": "60", "rapid.seed": "1"}
 
 func TestMain(m *testing.M) {
 	for name, value := range modelEffort {

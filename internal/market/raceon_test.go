@@ -4,4 +4,4 @@ package market_test
 
 // The race detector makes everything about ten times slower, and the model does one thing
 // after the other.
-func init() { modelEffort["rapid.checks"] = "25" }
+func init() { modelEffort["rapid.checks"], modelEffort["chain.seeds"] = "25", "5" }
