@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"syscall"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -117,7 +116,7 @@ func (m *Machine) run(ctx context.Context, c *Config, lock *os.File, wires *netw
 	// The child is told of the end of the thread that made it, not of the process.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = killWithParent()
 	err = cmd.Start()
 	for _, f := range cmd.ExtraFiles[:len(ours)] {
 		_ = f.Close() // QEMU has it
@@ -166,7 +165,7 @@ func stopWith(ctx, running context.Context, l *line, qemu *os.Process) error {
 
 // pair of connected sockets: one for this process, one for QEMU.
 func pair() (here net.Conn, there *os.File, err error) {
-	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	fds, err := socketpair()
 	if err != nil {
 		return nil, nil, err
 	}

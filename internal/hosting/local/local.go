@@ -79,6 +79,9 @@ func NewOf(k Kind, c Config) (*Provider, error) {
 	if c.Dir == "" {
 		return nil, errors.New("local provider: a directory is required")
 	}
+	if !havePidfd {
+		return nil, errors.New("the local and qemu providers require Linux")
+	}
 	var err error
 	if c.Dir, err = filepath.Abs(c.Dir); err != nil {
 		return nil, fmt.Errorf("local provider: %w", err)

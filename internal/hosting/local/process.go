@@ -55,7 +55,7 @@ func (p *process) open() (*os.File, error) {
 	if p == nil || p.PID <= 0 {
 		return nil, nil
 	}
-	fd, err := unix.PidfdOpen(p.PID, unix.PIDFD_NONBLOCK)
+	fd, err := pidfdOpen(p.PID)
 	if errors.Is(err, unix.ESRCH) || errors.Is(err, unix.EINVAL) {
 		return nil, nil
 	}
@@ -99,7 +99,7 @@ func await(handle *os.File) bool {
 	err = conn.Read(func(fd uintptr) bool {
 		n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
 		if ended = err == nil && n > 0; ended {
-			_ = unix.Waitid(unix.P_PIDFD, int(fd), nil, unix.WEXITED|unix.WNOHANG, nil) // another's child is buried by its parent
+			_ = pidfdReap(int(fd)) // fails if another process is the parent
 		}
 		return ended
 	})
@@ -137,7 +137,7 @@ func send(handle *os.File, signal unix.Signal) error {
 		return err
 	}
 	var sent error
-	if err := conn.Control(func(fd uintptr) { sent = unix.PidfdSendSignal(int(fd), signal, nil, 0) }); err != nil {
+	if err := conn.Control(func(fd uintptr) { sent = pidfdSignal(int(fd), signal) }); err != nil {
 		return err
 	}
 	if errors.Is(sent, unix.ESRCH) {
