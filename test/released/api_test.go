@@ -1,5 +1,4 @@
-// Package released holds what a release was, by its commit: a dev server's data, objects, OpenAPI
-// document and flags, which tests elsewhere compare, and here its exported Go API.
+// Package released checks compatibility with earlier releases. See README.md.
 package released
 
 import (
@@ -17,14 +16,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"socialweb.computer/infra-apiserver/internal/testbinary"
 )
 
-var write = flag.String("write", "", "Write the API to this file, as that of a new release.")
+var write = flag.String("write", "", "Write the current API to this file, to record a new release.")
 
-// Programs that were written against a release compile. What is new there may be added, but no
-// method to an interface, which others may implement.
+// Programs that were written for a release must still compile. Additions are allowed, except for
+// new methods on interfaces, which other programs may implement.
 func TestReleasedGoAPI(t *testing.T) {
 	api := exported(t, "socialweb.computer/infra-apiserver/pkg/...")
 	if *write != "" {
@@ -37,11 +34,12 @@ func TestReleasedGoAPI(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no releases: %v", err)
 	}
+	withCurrentNames := readMoves(t)
 	for _, file := range files {
 		lines := linesOf(t, file)
 		for _, line := range lines {
-			if !api[line] {
-				t.Errorf("%s: gone, or another: %s", file, line)
+			if !api[withCurrentNames(line)] {
+				t.Errorf("%s: removed or changed (if an internal type moved, update moves.txt): %s", file, line)
 			}
 		}
 		if len(lines) < 1000 {
@@ -68,12 +66,9 @@ func linesOf(t *testing.T, file string) []string {
 	return strings.Split(strings.TrimSpace(string(all)), "\n")
 }
 
-// exported is a line for each thing that a program can use of these packages.
+// exported returns one line for each exported declaration of the packages.
 func exported(t *testing.T, pattern string) map[string]bool {
 	t.Helper()
-	if err := testbinary.ReadSources("../.."); err != nil {
-		t.Fatal(err)
-	}
 	list := exec.CommandContext(t.Context(), "go", "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}} {{if not .DepOnly}}{{.Dir}}{{end}}", pattern)
 	list.Stderr = os.Stderr
 	out, err := list.Output()
@@ -87,16 +82,12 @@ func exported(t *testing.T, pattern string) map[string]bool {
 			continue
 		}
 		ours = append(ours, f[0])
-		// go test keeps a result as long as what was opened in the module is the same.
-		if _, err := os.ReadDir(f[2]); err != nil {
-			t.Fatal(err)
-		}
 	}
 	from := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) { return os.Open(files[path]) })
 	api := map[string]bool{}
 	for _, path := range ours {
 		if files[path] == "" {
-			continue // it has tests alone
+			continue // the package contains only tests
 		}
 		p, err := from.Import(path)
 		if err != nil {
@@ -148,7 +139,7 @@ func describe(name string, o types.Object, add func(format string, args ...any))
 	}
 }
 
-// typeOf leaves the names of parameters out.
+// typeOf formats a type without parameter names.
 func typeOf(t types.Type) string {
 	switch t := t.(type) {
 	case *types.Signature:

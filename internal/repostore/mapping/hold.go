@@ -17,14 +17,6 @@ const (
 	reasonRolledBack = "RepositoryRolledBack"
 )
 
-// StatusFollower is a Mapper whose objects can show a status that another writer published.
-type StatusFollower interface {
-	// FollowStatus copies the relevant part of a record's status to obj, and reports whether it
-	// copied anything. observer is true if another installation is the executor. unseen is true
-	// if the status was written while this store was not watching the record.
-	FollowStatus(record map[string]any, obj runtime.Object, observer, unseen bool) bool
-}
-
 // ShowHold makes the condition OnHold agree with the stamp.
 func (t *Translator) ShowHold(obj runtime.Object, st objectdb.Stamp) {
 	conditions := t.mapper.Conditions(obj)

@@ -26,7 +26,7 @@ func (t *Translator) Pull(obj runtime.Object, st *objectdb.Stamp, rec *atproto.R
 	switch {
 	case errors.As(err, &invalid):
 		metrics.DecodeError(t.mapper.Collection())
-		invalid = invalid.clipped()
+		invalid = clipped(invalid)
 		st.Invalid = invalid.Error()
 		t.SetCondition(obj, invalidCondition(rec.CID, invalid))
 		return t.SetRecordStatus(obj, *st, Pulled)

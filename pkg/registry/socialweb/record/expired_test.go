@@ -7,7 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"socialweb.computer/infra-apiserver/internal/repostore/mapping"
+	"socialweb.computer/infra-apiserver/internal/atproto/recordmap"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
@@ -18,17 +18,17 @@ func TestExpiredAtFirstSight(t *testing.T) {
 	before, after := created.Add(time.Hour-time.Second), created.Add(time.Hour)
 	rec := parse(t, `{"$type":"computer.socialweb.ephemeralInfra","contracts":[],"ttlSeconds":3600}`)
 	for name, c := range map[string]struct {
-		mapper mapping.Mapper
-		sight  mapping.Sight
+		mapper recordmap.Mapper
+		sight  recordmap.Sight
 		want   bool
 	}{
-		"in time":                     {EphemeralInfra(), mapping.Sight{Record: rec, Now: before, First: before}, false},
-		"too late":                    {EphemeralInfra(), mapping.Sight{Record: rec, Now: after, First: after}, true},
-		"rebuilt, seen in time":       {EphemeralInfra(), mapping.Sight{Record: rec, Ours: true, Now: after, First: before}, false},
-		"rebuilt, seen too late":      {EphemeralInfra(), mapping.Sight{Record: rec, Ours: true, Now: after.Add(time.Hour), First: after}, true},
-		"rebuilt, nobody knows since": {EphemeralInfra(), mapping.Sight{Record: rec, Ours: true, Now: after}, false},
-		"created by the API":          {EphemeralInfra(), mapping.Sight{Now: after, First: after}, false},
-		"an Infra":                    {Infra(), mapping.Sight{Record: rec, Now: after, First: after}, false},
+		"in time":                     {EphemeralInfra(), recordmap.Sight{Record: rec, Now: before, First: before}, false},
+		"too late":                    {EphemeralInfra(), recordmap.Sight{Record: rec, Now: after, First: after}, true},
+		"rebuilt, seen in time":       {EphemeralInfra(), recordmap.Sight{Record: rec, Ours: true, Now: after, First: before}, false},
+		"rebuilt, seen too late":      {EphemeralInfra(), recordmap.Sight{Record: rec, Ours: true, Now: after.Add(time.Hour), First: after}, true},
+		"rebuilt, nobody knows since": {EphemeralInfra(), recordmap.Sight{Record: rec, Ours: true, Now: after}, false},
+		"created by the API":          {EphemeralInfra(), recordmap.Sight{Now: after, First: after}, false},
+		"an Infra":                    {Infra(), recordmap.Sight{Record: rec, Now: after, First: after}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			obj := c.mapper.New()
@@ -76,7 +76,7 @@ func TestValidAgain(t *testing.T) {
 		if _, err := EphemeralInfra().Decode(rec, o); err != nil {
 			t.Fatal(err)
 		}
-		EphemeralInfra().FirstSight(o, mapping.Sight{Record: rec, Late: true, Now: c.now, First: c.now})
+		EphemeralInfra().FirstSight(o, recordmap.Sight{Record: rec, Late: true, Now: c.now, First: c.now})
 		if o.Status.ExpiresAt == nil || !o.Status.ExpiresAt.Time.Equal(c.want) ||
 			meta.IsStatusConditionTrue(o.Status.Conditions, socialweb.ConditionExpiredAtFirstSight) != c.shown {
 			t.Errorf("%s: %+v", c.name, o.Status)

@@ -9,7 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
-	"socialweb.computer/infra-apiserver/internal/repostore/mapping"
+	"socialweb.computer/infra-apiserver/internal/atproto/recordmap"
 )
 
 // How much of what is wrong with a record is told. It goes into a condition.
@@ -65,7 +65,7 @@ func invalid(faults field.ErrorList) error {
 	if more := len(faults) - maxFaults; more > 0 {
 		told = append(told, fmt.Sprintf("and %d more", more))
 	}
-	return &mapping.InvalidRecordError{Field: faults[0].Field, Reason: strings.Join(told, "; ")}
+	return &recordmap.InvalidRecordError{Field: faults[0].Field, Reason: strings.Join(told, "; ")}
 }
 
 // shorten keeps a value that is shown in bounds.

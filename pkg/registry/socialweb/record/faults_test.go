@@ -10,16 +10,16 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"socialweb.computer/infra-apiserver/internal/repostore/mapping"
+	"socialweb.computer/infra-apiserver/internal/atproto/recordmap"
 )
 
 var update = flag.Bool("update", false, "write testdata/messages.txt anew")
 
 // refusal is what a user is told of a record.
-func refusal(t *testing.T, m mapping.Mapper, record map[string]any) string {
+func refusal(t *testing.T, m recordmap.Mapper, record map[string]any) string {
 	t.Helper()
 	_, err := m.Decode(record, m.New())
-	var invalid *mapping.InvalidRecordError
+	var invalid *recordmap.InvalidRecordError
 	if !errors.As(err, &invalid) {
 		t.Fatalf("got %v, want an InvalidRecordError", err)
 	}

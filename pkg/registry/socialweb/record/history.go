@@ -5,13 +5,13 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"socialweb.computer/infra-apiserver/internal/repostore/mapping"
+	"socialweb.computer/infra-apiserver/internal/atproto/recordmap"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-var _ mapping.StatusFollower = mapper{}
+var _ recordmap.StatusFollower = mapper{}
 
-// FollowStatus implements mapping.StatusFollower. An observer shows the whole status. An executor
+// FollowStatus implements recordmap.StatusFollower. An observer shows the whole status. An executor
 // takes only evidence that a requested contract has run, or is running, without its knowledge.
 func (m mapper) FollowStatus(record map[string]any, obj runtime.Object, observer, unseen bool) bool {
 	p := m.parts(obj)

@@ -1,15 +1,15 @@
 package record
 
 import (
-	"socialweb.computer/infra-apiserver/internal/repostore/mapping"
+	"socialweb.computer/infra-apiserver/internal/atproto/recordmap"
 	schemas "socialweb.computer/infra-apiserver/lexicons"
 )
 
-var _ mapping.Indexed = mapper{}
+var _ recordmap.Indexed = mapper{}
 
-// IsIndexKey implements mapping.Indexed. The owner's software lists the deployments of both
+// IsIndexKey implements recordmap.Indexed. The owner's software lists the deployments of both
 // kinds in one record of the Infra collection.
 func (m mapper) IsIndexKey(rkey string) bool { return m.collection == schemas.Infra && rkey == "self" }
 
-// IsIndex implements mapping.Indexed.
+// IsIndex implements recordmap.Indexed.
 func (mapper) IsIndex(record map[string]any) bool { return record["index"] != nil }

@@ -12,15 +12,14 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/lexicons"
-	"socialweb.computer/infra-apiserver/internal/repostore"
-	"socialweb.computer/infra-apiserver/internal/repostore/mapping"
+	"socialweb.computer/infra-apiserver/internal/atproto/recordmap"
 	schemas "socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
 )
 
 // Infra maps the kind Infra to the collection computer.socialweb.infra.
-func Infra() repostore.RecordMapper {
+func Infra() recordmap.Mapper {
 	return mapper{
 		collection: schemas.Infra,
 		new:        func() runtime.Object { return &socialweb.Infra{} },
@@ -33,7 +32,7 @@ func Infra() repostore.RecordMapper {
 
 // EphemeralInfra maps the kind EphemeralInfra to the collection
 // computer.socialweb.ephemeralInfra.
-func EphemeralInfra() repostore.RecordMapper {
+func EphemeralInfra() recordmap.Mapper {
 	return mapper{
 		collection: schemas.EphemeralInfra,
 		new:        func() runtime.Object { return &socialweb.EphemeralInfra{} },
@@ -62,23 +61,23 @@ type mapper struct {
 	parts      func(runtime.Object) parts
 }
 
-var _ mapping.Mapper = mapper{}
+var _ recordmap.Mapper = mapper{}
 
-// Collection implements mapping.Mapper.
+// Collection implements recordmap.Mapper.
 func (m mapper) Collection() string { return m.collection }
 
-// New implements mapping.Mapper.
+// New implements recordmap.Mapper.
 func (m mapper) New() runtime.Object { return m.new() }
 
-// ManagesGeneration implements mapping.Mapper.
+// ManagesGeneration implements recordmap.Mapper.
 func (m mapper) ManagesGeneration() bool { return true }
 
-// Declaration implements mapping.Mapper.
+// Declaration implements recordmap.Mapper.
 func (m mapper) Declaration(obj runtime.Object) (map[string]any, error) {
 	return declaration(m.parts(obj), nil), nil
 }
 
-// Encode implements mapping.Mapper. The record follows our lexicon or the owner's, or
+// Encode implements recordmap.Mapper. The record follows our lexicon or the owner's, or
 // the error is an atproto.ErrInvalidRecord.
 func (m mapper) Encode(obj runtime.Object, rest map[string]any) (map[string]any, error) {
 	p, r := m.parts(obj), readRemainder(rest)
@@ -103,10 +102,10 @@ func (m mapper) Encode(obj runtime.Object, rest map[string]any) (map[string]any,
 	return out, nil
 }
 
-// Decode implements mapping.Mapper.
+// Decode implements recordmap.Mapper.
 func (m mapper) Decode(record map[string]any, obj runtime.Object) (map[string]any, error) {
 	if index, _ := record["index"].(map[string]any); m.collection == schemas.Infra && index["updatedAt"] != nil {
-		return nil, &mapping.InvalidRecordError{Field: "index", Reason: "a record with an index is not a deployment"}
+		return nil, &recordmap.InvalidRecordError{Field: "index", Reason: "a record with an index is not a deployment"}
 	}
 	clean := withoutNulls(record)
 	dialect := dialectOf(clean)
@@ -121,7 +120,7 @@ func (m mapper) Decode(record map[string]any, obj runtime.Object) (map[string]an
 		}
 		faults = mergeFaults(shapeFaults(m.collection, clean), faults)
 		if len(faults) == 0 { // a fault that the lexicon's validator alone knows
-			return nil, &mapping.InvalidRecordError{Field: broken.Field, Reason: broken.Reason}
+			return nil, &recordmap.InvalidRecordError{Field: broken.Field, Reason: broken.Reason}
 		}
 	}
 	if len(faults) > 0 {
@@ -138,10 +137,10 @@ func (m mapper) Decode(record map[string]any, obj runtime.Object) (map[string]an
 	return r.value(), nil
 }
 
-// FirstSight implements mapping.Mapper. The expiry is fixed here, once:
+// FirstSight implements recordmap.Mapper. The expiry is fixed here, once:
 // by what we had published ourselves, else by the creation time. A record that had
 // expired when it was first seen is somebody else's: the API makes none.
-func (m mapper) FirstSight(obj runtime.Object, s mapping.Sight) {
+func (m mapper) FirstSight(obj runtime.Object, s recordmap.Sight) {
 	p := m.parts(obj)
 	if s.AbsentAt != nil {
 		p.status.RequestedSince = nil
@@ -178,23 +177,23 @@ func fixExpiry(p parts, now time.Time) {
 	p.ephemeralStatus.ExpiresAt = &at
 }
 
-// Conditions implements mapping.Mapper.
+// Conditions implements recordmap.Mapper.
 func (m mapper) Conditions(obj runtime.Object) *[]metav1.Condition {
 	return &m.parts(obj).status.Conditions
 }
 
-// Binding implements mapping.Mapper.
-func (m mapper) Binding(obj runtime.Object) mapping.Binding {
+// Binding implements recordmap.Mapper.
+func (m mapper) Binding(obj runtime.Object) recordmap.Binding {
 	spec := m.parts(obj).spec
 	b := spec.Record
 	if b == nil {
-		return mapping.Binding{Private: ptr.Deref(spec.Private, false)}
+		return recordmap.Binding{Private: ptr.Deref(spec.Private, false)}
 	}
-	return mapping.Binding{RepoName: b.RepoRef.Name, URI: b.URI, Retain: b.DeletionPolicy == socialweb.DeletionRetain}
+	return recordmap.Binding{RepoName: b.RepoRef.Name, URI: b.URI, Retain: b.DeletionPolicy == socialweb.DeletionRetain}
 }
 
-// SetBinding implements mapping.Mapper.
-func (m mapper) SetBinding(obj runtime.Object, b mapping.Binding) {
+// SetBinding implements recordmap.Mapper.
+func (m mapper) SetBinding(obj runtime.Object, b recordmap.Binding) {
 	spec := m.parts(obj).spec
 	spec.Private = nil
 	if b.RepoName == "" {
@@ -210,14 +209,14 @@ func (m mapper) SetBinding(obj runtime.Object, b mapping.Binding) {
 	spec.Record = &socialweb.RecordBinding{RepoRef: socialweb.RepoReference{Name: b.RepoName}, URI: b.URI, DeletionPolicy: policy}
 }
 
-// RecordStatus implements mapping.Mapper.
-func (m mapper) RecordStatus(obj runtime.Object) *mapping.RecordStatus {
+// RecordStatus implements recordmap.Mapper.
+func (m mapper) RecordStatus(obj runtime.Object) *recordmap.RecordStatus {
 	r := m.parts(obj).status.Record
 	if r == nil {
 		return nil
 	}
-	out := &mapping.RecordStatus{
-		URI: r.URI, CID: r.CID, Rev: r.Rev, DeclarationHash: r.DeclarationHash, Direction: mapping.Direction(r.Direction),
+	out := &recordmap.RecordStatus{
+		URI: r.URI, CID: r.CID, Rev: r.Rev, DeclarationHash: r.DeclarationHash, Direction: recordmap.Direction(r.Direction),
 	}
 	if r.SyncedAt != nil {
 		out.SyncedAt = *r.SyncedAt
@@ -225,8 +224,8 @@ func (m mapper) RecordStatus(obj runtime.Object) *mapping.RecordStatus {
 	return out
 }
 
-// SetRecordStatus implements mapping.Mapper.
-func (m mapper) SetRecordStatus(obj runtime.Object, r *mapping.RecordStatus) {
+// SetRecordStatus implements recordmap.Mapper.
+func (m mapper) SetRecordStatus(obj runtime.Object, r *recordmap.RecordStatus) {
 	status := m.parts(obj).status
 	if r == nil {
 		status.Record, status.RequestedSince = nil, nil

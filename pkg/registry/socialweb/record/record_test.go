@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"socialweb.computer/infra-apiserver/internal/repostore/mapping"
+	"socialweb.computer/infra-apiserver/internal/atproto/recordmap"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
@@ -27,7 +27,7 @@ func parse(t testing.TB, s string) map[string]any {
 }
 
 // mapperFor reads the kind off an entry's name.
-func mapperFor(name string) mapping.Mapper {
+func mapperFor(name string) recordmap.Mapper {
 	if strings.HasPrefix(name, "ephemeral") {
 		return EphemeralInfra()
 	}
@@ -43,7 +43,7 @@ func TestInvalidCorpus(t *testing.T) {
 			obj := m.New()
 			before := obj.DeepCopyObject()
 			_, err := m.Decode(c.Record, obj)
-			var invalid *mapping.InvalidRecordError
+			var invalid *recordmap.InvalidRecordError
 			if !errors.As(err, &invalid) {
 				t.Fatalf("got %v, want an InvalidRecordError", err)
 			}
@@ -174,7 +174,7 @@ func TestStatusRoundTrip(t *testing.T) {
 	if _, err := m.Decode(out, back); err != nil {
 		t.Fatal(err)
 	}
-	m.FirstSight(back, mapping.Sight{Record: out, Ours: true, Now: time.Now()})
+	m.FirstSight(back, recordmap.Sight{Record: out, Ours: true, Now: time.Now()})
 	if !back.Status.ExpiresAt.Equal(&expires) {
 		t.Errorf("expiresAt %v, want %v", back.Status.ExpiresAt, expires)
 	}
@@ -197,7 +197,7 @@ func TestForeignStatusIsNotOurs(t *testing.T) {
 	if _, err := m.Decode(rec, obj); err != nil {
 		t.Fatal(err)
 	}
-	m.FirstSight(obj, mapping.Sight{Record: rec, Now: time.Now()})
+	m.FirstSight(obj, recordmap.Sight{Record: rec, Now: time.Now()})
 	if obj.Status.Phase != "" {
 		t.Errorf("took over phase %q", obj.Status.Phase)
 	}
@@ -275,7 +275,7 @@ func FuzzDecode(f *testing.F) {
 		if err != nil {
 			return
 		}
-		for _, m := range []mapping.Mapper{Infra(), EphemeralInfra()} {
+		for _, m := range []recordmap.Mapper{Infra(), EphemeralInfra()} {
 			checkRoundTrip(t, m, record)
 		}
 	})
@@ -283,11 +283,11 @@ func FuzzDecode(f *testing.F) {
 
 // checkRoundTrip: a record is refused with a typed error, or what it declares
 // survives our own writing of it.
-func checkRoundTrip(t *testing.T, m mapping.Mapper, record map[string]any) {
+func checkRoundTrip(t *testing.T, m recordmap.Mapper, record map[string]any) {
 	var obj runtime.Object = m.New()
 	rest, err := m.Decode(record, obj)
 	if err != nil {
-		var invalid *mapping.InvalidRecordError
+		var invalid *recordmap.InvalidRecordError
 		if !errors.As(err, &invalid) {
 			t.Fatalf("untyped error %v for %v", err, record)
 		}

@@ -5,13 +5,13 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"socialweb.computer/infra-apiserver/internal/repostore/mapping"
+	"socialweb.computer/infra-apiserver/internal/atproto/recordmap"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-var _ mapping.Releaser = mapper{}
+var _ recordmap.Releaser = mapper{}
 
-// Releases implements mapping.Releaser.
+// Releases implements recordmap.Releaser.
 func (m mapper) Releases(old, updated runtime.Object) bool {
 	requested := func(obj runtime.Object, name string) bool {
 		return slices.ContainsFunc(m.parts(obj).spec.Contracts, func(c socialweb.Contract) bool {

@@ -1,0 +1,20 @@
+package main
+
+import (
+	"os/exec"
+	"strings"
+	"testing"
+)
+
+// The linter checks only direct imports. The storage layer is recognized by its dependencies.
+func TestPluginDoesNotImportStorage(t *testing.T) {
+	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", ".").CombinedOutput()
+	if err != nil {
+		t.Fatalf("go list: %v: %s", err, out)
+	}
+	for path := range strings.FieldsSeq(string(out)) {
+		if strings.HasPrefix(path, "go.etcd.io/") || path == "k8s.io/apiserver/pkg/storage" {
+			t.Errorf("the plugin imports %s", path)
+		}
+	}
+}

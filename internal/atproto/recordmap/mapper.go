@@ -1,0 +1,122 @@
+package recordmap
+
+import (
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+)
+
+// Mapper converts between the objects of one kind and their records. Its methods do not retain
+// or share their arguments.
+type Mapper interface {
+	// Collection returns the NSID of the kind's records.
+	Collection() string
+	// New returns an empty object.
+	New() runtime.Object
+
+	// Declaration returns the part of obj's record that both API clients and PDS clients may
+	// change, in the atproto data model. An update that does not change the declaration does not
+	// require a write to the PDS.
+	Declaration(obj runtime.Object) (map[string]any, error)
+	// Encode returns the complete record of obj: its declaration, its observed status and the
+	// remainder that Decode returned.
+	Encode(obj runtime.Object, remainder map[string]any) (map[string]any, error)
+	// Decode copies the record's declaration to obj and applies the kind's defaults. It returns
+	// the remainder: the other content that later writes must preserve, such as unknown fields and
+	// createdAt. It does not change the rest of obj, and changes nothing if it fails. It returns
+	// an *InvalidRecordError if the record is not valid for this kind.
+	Decode(record map[string]any, obj runtime.Object) (remainder map[string]any, err error)
+	// FirstSight initializes an object that was created through the API, or decoded from its first
+	// valid record. It sets the values that are computed only once, such as the expiry, and does
+	// what the kind's strategy does on creation.
+	FirstSight(obj runtime.Object, s Sight)
+
+	// Binding returns the record that obj asks for. The zero value means no record.
+	Binding(obj runtime.Object) Binding
+	// SetBinding sets the binding of obj.
+	SetBinding(obj runtime.Object, b Binding)
+	// RecordStatus returns status.record, or nil if it is not set.
+	RecordStatus(obj runtime.Object) *RecordStatus
+	// SetRecordStatus sets status.record.
+	SetRecordStatus(obj runtime.Object, rs *RecordStatus)
+	// Conditions returns the object's conditions, or nil if the kind does not have conditions.
+	Conditions(obj runtime.Object) *[]metav1.Condition
+	// ManagesGeneration reports whether metadata.generation counts changes to the kind's spec.
+	ManagesGeneration() bool
+}
+
+// Binding represents spec.record, which selects the repository of an object's record.
+type Binding struct {
+	// RepoName names an AtprotoRepo in the object's workspace. It is empty for an unbound object.
+	RepoName string
+	// URI is an existing record to follow. If empty, a record is published under the object's name.
+	URI string
+	// Retain keeps the record when the object is deleted.
+	Retain bool
+	// Private means that the object has no record, even if there is a default repository.
+	Private bool
+}
+
+// Sight describes the first observation of an object.
+type Sight struct {
+	// Record is the source of the object. It is nil if the object is created through the API.
+	Record map[string]any
+	// Ours is true if the record was served before and its views were lost. This server then
+	// published the record's status, so the status is restored.
+	Ours bool
+	// Now is the time of the observation.
+	Now time.Time
+	// First is when the record was first observed. It is earlier than Now if the views were lost,
+	// and zero if it is unknown.
+	First time.Time
+	// Late is true if the object already exists and its record was invalid until now. Values that
+	// were computed from an earlier valid record are kept.
+	Late bool
+	// AbsentAt is set if the record appeared by itself. Nothing that the store knows about
+	// earlier objects with the same record key is newer than this revision.
+	AbsentAt *string
+}
+
+// Direction is the direction of the last change to a declaration.
+type Direction string
+
+const (
+	// Created means that an API write created the record.
+	Created Direction = "Created"
+	// Pushed means that an API write changed the record.
+	Pushed Direction = "Pushed"
+	// Pulled means that an external edit of the record changed the object.
+	Pulled Direction = "Pulled"
+	// InSync means that nothing remains to be written to the record.
+	InSync Direction = "InSync"
+)
+
+// RecordStatus represents status.record. The storage layer sets it whenever the view's stamp
+// changes, and ignores values that clients send.
+type RecordStatus struct {
+	// URI and CID identify the record that the object reflects, and Rev the repository revision.
+	URI, CID, Rev string
+	// DeclarationHash is the hexadecimal SHA-256 hash of the declaration's RFC 8785 JSON.
+	DeclarationHash string
+	// Direction is the direction of the last change.
+	Direction Direction
+	// SyncedAt is when the object was last synchronized with its record.
+	SyncedAt metav1.Time
+}
+
+// InvalidRecordError explains why a record cannot be served as its kind.
+type InvalidRecordError struct {
+	// Field is the path in the record, such as contracts[0].name.
+	Field string
+	// Reason names the invalid value and describes the valid ones.
+	Reason string
+}
+
+// Error implements error.
+func (e *InvalidRecordError) Error() string {
+	if e.Field == "" {
+		return e.Reason
+	}
+	return e.Field + ": " + e.Reason
+}
