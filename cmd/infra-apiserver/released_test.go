@@ -69,10 +69,11 @@ func offered(t *testing.T, command []string) []string {
 		fs := pflag.NewFlagSet("", pflag.ContinueOnError)
 		controllercommand.NewOptions().AddFlags(fs)
 		fs.VisitAll(add)
-		return out
+		return append(out, "--version") // cobra adds it to the root command
 	}
 	root := newRoot(t.Context())
 	root.InitDefaultHelpCmd()
+	root.InitDefaultVersionFlag()
 	root.InitDefaultCompletionCmd()
 	cmd, _, err := root.Find(command[1:])
 	if err != nil {

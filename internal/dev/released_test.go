@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -24,7 +25,9 @@ import (
 const releases = "../../test/released"
 
 // What was stored with a release opens, whole, and its routes and fields are there.
-func TestReleasedDataAndAPI(t *testing.T) {
+func TestReleasedDataAndAPI(t *testing.T) { testReleases(t, false) }
+
+func testReleases(t *testing.T, postgres bool) {
 	found, err := os.ReadDir(releases)
 	if err != nil || len(found) == 0 {
 		t.Fatalf("no releases: %v", err)
@@ -33,9 +36,7 @@ func TestReleasedDataAndAPI(t *testing.T) {
 		if !release.IsDir() {
 			continue
 		}
-		for store, postgres := range map[string]bool{"etcd": false, "PostgreSQL": true} {
-			t.Run(release.Name()+" on "+store, func(t *testing.T) { testRelease(t, filepath.Join(releases, release.Name()), postgres) })
-		}
+		t.Run(release.Name(), func(t *testing.T) { testRelease(t, filepath.Join(releases, release.Name()), postgres) })
 	}
 }
 
@@ -53,16 +54,23 @@ func testRelease(t *testing.T, from string, postgres bool) {
 		wantObject(t, client, &stored.Items[i])
 	}
 
-	body, err := d.Client.Discovery().RESTClient().Get().AbsPath("/openapi/v3/apis/socialweb.computer/v1alpha1").DoRaw(t.Context())
-	if err != nil {
-		t.Fatal(err)
+	documents, err := filepath.Glob(filepath.Join(from, "*.openapi.json.gz"))
+	if err != nil || len(documents) == 0 {
+		t.Fatalf("no OpenAPI documents: %v", err)
 	}
-	var was, is openAPI
-	read(t, filepath.Join(from, "openapi.json.gz"), &was)
-	if err := json.Unmarshal(body, &is); err != nil {
-		t.Fatal(err)
+	for _, document := range documents {
+		group := strings.TrimSuffix(filepath.Base(document), ".openapi.json.gz")
+		body, err := d.Client.Discovery().RESTClient().Get().AbsPath("/openapi/v3/apis", group, "v1alpha1").DoRaw(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		var was, is openAPI
+		read(t, document, &was)
+		if err := json.Unmarshal(body, &is); err != nil {
+			t.Fatal(err)
+		}
+		is.wantAll(t, &was)
 	}
-	is.wantAll(t, &was)
 }
 
 // wantObject compares what a user has stored; statuses go on.
@@ -71,6 +79,7 @@ func wantObject(t *testing.T, client dynamic.Interface, was *unstructured.Unstru
 	resource := map[string]string{
 		"Infra": "infras", "EphemeralInfra": "ephemeralinfras", "InfraCollection": "infracollections",
 		"ComputeContract": "computecontracts", "AtprotoRepo": "atprotorepos",
+		"ComputeOffer": "computeoffers", "ManagedDeployment": "manageddeployments",
 	}[was.GetKind()]
 	gv, err := schema.ParseGroupVersion(was.GetAPIVersion())
 	if err != nil {
@@ -148,7 +157,7 @@ func (is *openAPI) wantAll(t *testing.T, was *openAPI) {
 			}
 		}
 	}
-	if len(was.Paths) < 20 || fields < 100 {
+	if len(was.Paths) < 8 || fields < 100 {
 		t.Errorf("the release had %d routes and %d fields: its document is another", len(was.Paths), fields)
 	}
 }
