@@ -1,5 +1,4 @@
-# The front door: `make help` lists the targets. Everything here works offline
-# once Go's module cache and npm's have what go.mod and package-lock.json name.
+# Run `make help` to list the targets. CONTRIBUTING.md explains which tests to run.
 
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
@@ -7,29 +6,29 @@ SHELL := bash
 .DELETE_ON_ERROR:
 
 GO ?= go
-# cgo is off but for the race detector: one build cache then serves the project
-# and the Kubernetes programs that its tests use, and gcc doesn't matter to it.
+# cgo is disabled so that you do not need a C compiler, and so that the project shares its build
+# cache with the Kubernetes programs that the tests use.
 export CGO_ENABLED := 0
 
-# What `make test`, `make race` and `make lint` look at, and further arguments.
+# The packages to test or lint, and extra arguments for the target's command.
 PKGS ?= ./...
 ARGS ?=
 
-# Of the Kubernetes programs, and of the API machinery that /version tells.
+# The version of the Kubernetes programs. The API server also reports it at /version.
 KUBE_VERSION := v1.37.2
 KUBE_LDFLAGS := -s -w -X k8s.io/component-base/version.gitVersion=$(KUBE_VERSION) \
 	-X k8s.io/component-base/version.gitMajor=1 -X k8s.io/component-base/version.gitMinor=37 \
 	-X k8s.io/component-base/version.gitTreeState=clean -X k8s.io/component-base/version.buildDate=1970-01-01T00:00:00Z
 
-# What --version and infra_apiserver_build_info tell.
+# Sets the version that --version and infra_apiserver_build_info report.
 OWN_LDFLAGS = $(KUBE_LDFLAGS) -X socialweb.computer/infra-apiserver/internal/buildinfo.version=$(shell git describe --tags --always --dirty 2>/dev/null)
 
 KUBE_PROGRAMS := bin/etcd bin/kube-apiserver bin/kube-controller-manager bin/kubectl
-# And those of the node that guests run on.
+# The additional programs of the test node.
 NODE_PROGRAMS := bin/kubelet bin/kube-scheduler bin/kube-proxy
 NODE_RUNTIME := bin/containerd bin/containerd-shim-runc-v2 bin/ctr bin/runc bin/kube-router
 
-# npm's own lock of what is installed: as new as the last complete install.
+# npm writes this file at the end of a successful installation.
 REFERENCE_PDS := test/pds/node_modules/.package-lock.json
 
 ##@ Develop
@@ -40,16 +39,19 @@ help: ## List the targets
 	  /^##@/ {printf "\n%s\n", substr($$0, 5)} \
 	  /^[a-z0-9-]+:.*## / {printf "  %-19s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
+# The server is useful without guests, so blocked user namespaces cause only a warning.
 .PHONY: run
 run: build ## Start the dev server: etcd, PDS, API server, controllers and guests in one process (ARGS="--pds …")
+	@hack/check-user-namespaces.sh || true
 	@exec bin/infra-apiserver dev --guests=local $(ARGS)
 
 .PHONY: build
 build: ## Build bin/infra-apiserver, bin/infra-controller, bin/infra-guest, bin/infra-vm and bin/kubectl-infra
+	@test -e bin/infra-apiserver || echo "The first build downloads and compiles the Kubernetes libraries, which takes several minutes."
 	$(GO) build -ldflags '$(OWN_LDFLAGS)' -o bin/ ./cmd/infra-apiserver ./cmd/infra-controller ./cmd/kubectl-infra
 	GOOS=linux $(GO) build -ldflags '-s -w' -o bin/ ./cmd/infra-guest ./cmd/infra-vm
 
-# Nothing of this machine is in it: every checkout of a commit makes the same bytes.
+# The image is reproducible: every checkout of a commit builds the same bytes.
 ARCH ?= amd64,arm64
 
 .PHONY: image
@@ -62,48 +64,51 @@ push: ## Push dist/image to a registry, as docker or podman would (IMAGE=registr
 	cd hack/deploy && $(GO) run . push $(CURDIR)/dist/image $(IMAGE)
 
 .PHONY: generate
-generate: ## Write all generated code again
+generate: ## Regenerate the code, the manifests and the reference pages
 	hack/update-lexicons.sh
 	hack/update-codegen.sh
 	cd hack/deploy && $(GO) run . manifests $(CURDIR)/artifacts/deploy
+	@$(MAKE) --no-print-directory reference
+
+.PHONY: reference
+reference: build ## Regenerate only the field and flag references in docs/reference
+	$(GO) run ./hack/refdocs bin docs/reference
 
 .PHONY: clean
-clean: ## Remove what was built and the dev server's data; Go's caches stay
+clean: ## Remove the build output and the dev server's data, but not Go's caches
 	rm -rf bin dist hack/bin .cache .infra test/pds/node_modules
 
 ##@ Test
 
-# What has the objects of most tests: etcd, or postgres.
+# The store that most tests use: etcd or postgres.
 STORE ?= etcd
 export TEST_STORE := $(STORE)
 
-# Packages at a time. The smallest machine has two cores; one of three packages waits
-# for a PDS or for a clock, as a rule.
+# The number of packages to test in parallel. Tests often wait, so three packages fit on two cores.
 PACKAGES := 3
 
-# Ours run under the race detector, but for the program, whose tests run it as a process, the
-# kubectl plugin, which makes one call after the other, and what is slow under it and runs in
-# the tests of others: the PDSes, their client's contract tests, and the local provider. The
-# simulations of repostore run without it, too: more of them in the same time.
+# The race detector skips the server command, whose tests start it as a process, and the kubectl
+# plugin, which is sequential. It also skips slow packages that other tests exercise: the PDS
+# implementations, the PDS client's contract tests, and the local provider.
 RACE_PKGS = $$($(GO) list ./cmd/... ./internal/... ./pkg/apis/... ./pkg/apiserver/... ./pkg/registry/... | grep -vE '/internal/(testpds|devpds|kubectlinfra|atproto/contracttest|hosting/local)|/cmd/infra-apiserver')
 
-# Those of the storage run on PostgreSQL, too: upstream's suite, the crash matrix, and the failures
+# These tests run on both stores: the upstream storage suite, the crash matrix, and the failures
 # that guests must survive.
 STORE_PKGS := ./internal/repostore ./internal/usage ./internal/watchresume ./internal/hosting ./pkg/apiserver
 STORE_TESTS := ^Test(StorageSuite|Crash|Order|Resum|Count|Compacted|Bound|F[0-9])
 
 # Compilers, linkers and most tests are short processes, so trade memory for less garbage collection.
-verify test race fuzz e2e e2e-guests e2e-control-planes e2e-qemu node: export GOGC := 400
+verify cross test test-postgres race fuzz e2e e2e-guests e2e-control-planes e2e-qemu node: export GOGC := 400
 
 # Results are never cached, because Go cannot see the programs and scripts that a test starts.
 # `make lint` runs go vet, so the tests do not run it again.
 GO_TEST = $(GO) test -count=1 -vet=off
 
-GATE := verify test e2e-guests
-SLOW := verify-monitoring race fuzz e2e-control-planes e2e-qemu node
+GATE := verify test test-postgres e2e-guests
+SLOW := verify-monitoring cross race fuzz e2e-control-planes e2e-qemu node
 
 .PHONY: gate
-gate: needs-test needs-e2e ## Run what every change must pass: verify, test and e2e-guests
+gate: needs-gate user-namespaces ## Run what every change must pass: verify, test, test-postgres and e2e-guests
 	@hack/run-targets.sh $(GATE)
 
 .PHONY: test-all
@@ -114,15 +119,26 @@ test-all: needs-all ## Run the gate and all slow suites, and continue after a fa
 needs-%:
 	@hack/packages.sh check $*
 
+.PHONY: user-namespaces
+user-namespaces:
+	@hack/check-user-namespaces.sh --all-users
+
+ON_POSTGRES := $(filter postgres,$(STORE))
+
 # The tests start every service that they need, on loopback.
 .PHONY: test
-test: $(if $(filter ./...,$(PKGS)),needs-test) bin/kubectl $(REFERENCE_PDS) ## Run the unit and integration tests, with fuzz seeds (PKGS=…, ARGS="-run …")
-	$(GO_TEST) -p $(PACKAGES) -timeout 25m $(ARGS) $(PKGS)
-ifeq ($(PKGS) $(STORE),./... etcd)
-	TEST_STORE=postgres $(GO_TEST) -p $(PACKAGES) -timeout 25m -run '$(STORE_TESTS)' $(ARGS) $(STORE_PKGS)
-endif
+test: $(if $(filter ./...,$(PKGS)),needs-test user-namespaces) $(if $(ON_POSTGRES),needs-postgres)
+test: ## Run the unit and integration tests, with fuzz seeds (PKGS=…, ARGS="-run …", STORE=postgres)
+	@test -e bin/kubectl || echo "The first run installs the reference PDS and builds kubectl, which takes several minutes."
+	@$(MAKE) --no-print-directory --silent $(REFERENCE_PDS) bin/kubectl
+	$(GO_TEST) $(if $(ON_POSTGRES),-tags postgres) -p $(PACKAGES) -timeout 25m $(ARGS) $(PKGS)
 
-# Those that need a node with a kubelet. test/node/run.sh makes one for all of them.
+.PHONY: test-postgres
+test-postgres: needs-postgres user-namespaces $(REFERENCE_PDS) ## Run the tests that require PostgreSQL, and the storage tests on PostgreSQL
+	hack/test-tagged.sh postgres $(GO_TEST) -timeout 25m $(ARGS)
+	TEST_STORE=postgres $(GO_TEST) -p $(PACKAGES) -timeout 25m -run '$(STORE_TESTS)' $(ARGS) $(STORE_PKGS)
+
+# These packages require a node with a kubelet. test/node/run.sh creates one that they share.
 NODE_PKGS := ./test/node/install ./test/node/network ./internal/hosting/kubernetes
 ON_NODE = $(if $(filter ./...,$(PKGS)),$(NODE_PKGS),$(filter $(NODE_PKGS),$(PKGS)))
 
@@ -150,19 +166,19 @@ e2e-control-planes: $(CONTROL_PLANE) ## Run the other tests on real control plan
 	$(E2E_TEST) ./test/cases $$($(GO) list -tags e2e ./test/e2e/... | grep -vE '/(guests|recovery)$$') ./test/kubectl
 
 .PHONY: e2e-qemu
-e2e-qemu: needs-qemu build bin/machine/initrd ## Run guests as QEMU virtual machines
-	$(E2E_TEST) ./internal/hosting/qemu
+e2e-qemu: needs-qemu build bin/machine/initrd ## Run guests as QEMU virtual machines, and test disk image conversion
+	$(E2E_TEST) ./internal/hosting/qemu ./internal/guest/disk
 
-# There is no way out of the node: what the tests are built from has to be here before.
+# The node has no external network, so `go list` downloads the tests' modules first.
 .PHONY: node
 node: needs-node build $(KUBE_PROGRAMS) $(REFERENCE_PDS) $(NODE_PROGRAMS) $(NODE_RUNTIME) bin/kubevirt/definition.yaml bin/machine/disk.qcow2 ## Run guests as pods and KubeVirt machines on a real node (requires root)
 	cd hack/deploy && $(GO) run . image -programs $(CURDIR)/bin -arch $$($(GO) env GOARCH) -out $(CURDIR)/dist/node
 	$(GO) list -tags e2e -deps -test $(ON_NODE) >/dev/null
 	NODE_KUBEVIRT=1 test/node/run.sh $(GO_TEST) -tags e2e -p 1 -parallel 16 -timeout 15m $(ARGS) $(ON_NODE)
 
-# Minutes and hours of quiet and load, with figures: two and a half hours as it stands.
+# Measures idle and loaded servers. With the default arguments, this takes about 2.5 hours.
 .PHONY: soak
-soak: build $(KUBE_PROGRAMS) $(REFERENCE_PDS) bin/machine/cloud.qcow2 ## Run the cases that need hours (ARGS="-idle 10m -quiet 1m -load 10s")
+soak: build $(KUBE_PROGRAMS) $(REFERENCE_PDS) bin/machine/cloud.qcow2 ## Run the tests that take hours (ARGS="-idle 10m -quiet 1m -load 10s")
 	INFRA_SOAK=1 $(GO) test -tags e2e -count=1 -v -timeout 30m -run '^TestRollingRestart$$' ./test/e2e/lifecycle
 	INFRA_SOAK=1 $(GO) test -count=1 -v -timeout 30m -run '^Test(ProbesMakeNoSeries|WatchesLeaveNothing)$$' ./test/api
 	$(GO) test -tags e2e,soak -count=1 -v -run '^TestCloudImage$$' ./internal/hosting/qemu
@@ -171,10 +187,10 @@ soak: build $(KUBE_PROGRAMS) $(REFERENCE_PDS) bin/machine/cloud.qcow2 ## Run the
 	$(GO) test -tags e2e,soak -count=1 -v -timeout 4h ./test/e2e/soak $(ARGS)
 
 .PHONY: race
-race: $(if $(filter ./...,$(PKGS)),needs-race) bin/kubectl $(REFERENCE_PDS) ## Run our packages, or some, under the race detector (PKGS=./internal/…)
-	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO_TEST) -race -p $(PACKAGES) -timeout 40m $(ARGS) $(if $(filter ./...,$(PKGS)),$(RACE_PKGS),$(PKGS))
+race: $(if $(filter ./...,$(PKGS)),needs-race) bin/kubectl $(REFERENCE_PDS) ## Run the tests with the race detector (PKGS=./internal/…)
+	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO_TEST) -race -tags postgres -p $(PACKAGES) -timeout 40m $(ARGS) $(if $(filter ./...,$(PKGS)),$(RACE_PKGS),$(PKGS))
 
-# A count, not a time: what a run does is then the same on a busy machine.
+# A count instead of a duration makes a run do the same work on a busy machine.
 FUZZTIME ?= 2000x
 
 .PHONY: fuzz
@@ -183,23 +199,36 @@ fuzz: $(REFERENCE_PDS) ## Run each fuzz target with mutated inputs (FUZZTIME=1m 
 
 BENCH_PKGS = $(if $(filter ./...,$(PKGS)),./test/bench ./test/bench/controlplane,$(PKGS))
 
-# One package at a time: each measures, and writes its section of the report alone.
+# Packages run one at a time, so that they do not disturb each other's measurements.
 .PHONY: bench
-bench: build $(KUBE_PROGRAMS) $(REFERENCE_PDS) ## Measure against the PDS and against a CRD, and write docs/benchmarks.md (PKGS=…, ARGS=…)
+bench: needs-postgres build $(KUBE_PROGRAMS) $(REFERENCE_PDS) ## Compare performance with a PDS and a CRD, and write docs/benchmarks.md (PKGS=…, ARGS=…)
 	$(GO) test -tags e2e -run '^$$' -bench . -benchtime 1x -p 1 -timeout 60m $(BENCH_PKGS) -report $(CURDIR)/docs/benchmarks.md $(ARGS)
 
 ##@ Check
 
 # The cheap checks come first, so that it fails fast. go vet is one of the linters.
 .PHONY: verify
-verify: ## Everything that needs no running test: formats, sizes, modules, generated code, vet, lint
+verify: ## Check formatting, file sizes, modules and generated files, and run the linters
 	hack/verify-files.sh
 	hack/verify-modules.sh
 	$(GO) mod tidy -diff
 	hack/verify-lexicons.sh
 	hack/verify-codegen.sh
 	cd hack/deploy && $(GO) mod tidy -diff && $(GO_TEST) ./...
-	@$(MAKE) --no-print-directory lint
+	@$(MAKE) --no-print-directory verify-reference lint
+
+# The end-to-end tests use the same programs, so the gate builds them only once.
+.PHONY: verify-reference
+verify-reference: build
+	$(GO) run ./hack/refdocs bin .cache/reference
+	@for page in fields.md flags.md; do \
+	  diff -u docs/reference/$$page .cache/reference/$$page || { echo "docs/reference is out of date: run make reference" >&2; exit 1; }; \
+	done
+
+.PHONY: cross
+cross: ## Check that the server, controller and plugin compile for macOS, and the plugin for Windows
+	GOOS=darwin GOARCH=arm64 $(GO) build -o /dev/null ./cmd/infra-apiserver ./cmd/infra-controller ./cmd/kubectl-infra
+	GOOS=windows GOARCH=amd64 $(GO) build -o /dev/null ./cmd/kubectl-infra
 
 .PHONY: lint
 lint: bin/golangci-lint ## Run golangci-lint (PKGS=./internal/…)
@@ -209,13 +238,12 @@ ifeq ($(PKGS),./...)
 endif
 
 .PHONY: verify-monitoring
-verify-monitoring: bin/golangci-lint ## Test the alert rules, and check them and the dashboard against the metrics that there are
+verify-monitoring: bin/golangci-lint ## Test the alert rules, and check that they and the dashboard use only existing metrics
 	cd hack/monitoring && $(GO_TEST) ./...
 	cd hack/monitoring && $(CURDIR)/bin/golangci-lint run --config $(CURDIR)/.golangci.yml
 
-# Tools are built from source, at the versions that their modules pin.
-# go run keeps what it linked in the build cache, which go build doesn't: a fresh
-# checkout with a warm cache links nothing.
+# Tools are built from source at the versions that their modules pin. Unlike `go build`, `go run`
+# caches the linked program, so a fresh checkout with a warm cache does not link it again.
 
 bin/golangci-lint: hack/tools/go.mod hack/tools/go.sum
 	@mkdir -p bin
@@ -231,13 +259,13 @@ $(KUBE_PROGRAMS) $(NODE_PROGRAMS): test/controlplane/go.mod test/controlplane/go
 bin/containerd bin/containerd-shim-runc-v2 bin/ctr: PROGRAM = github.com/containerd/containerd/v2/cmd/$(@F)
 bin/kube-router: PROGRAM := github.com/cloudnativelabs/kube-router/v2/cmd/kube-router
 bin/runc: PROGRAM := github.com/opencontainers/runc
-# A part of runc is C; that needs pkg-config and libseccomp-dev.
+# runc contains C code, which requires pkg-config and libseccomp-dev.
 bin/runc: export CGO_ENABLED := 1
 $(NODE_RUNTIME): test/node/programs/go.mod test/node/programs/go.sum
 	@mkdir -p bin
 	cd test/node/programs && $(GO) run -tags seccomp -ldflags '-s -w' -exec 'cp --remove-destination' $(PROGRAM) $(CURDIR)/$@
 
-# What NODE_KUBEVIRT=1 gives the node.
+# The files that NODE_KUBEVIRT=1 installs on the node.
 bin/kubevirt/definition.yaml: test/node/kubevirt.sh test/node/kubevirt/go.mod test/node/kubevirt/go.sum
 	test/node/kubevirt.sh
 

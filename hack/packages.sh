@@ -6,12 +6,14 @@
 set -euo pipefail
 
 usage() {
-  echo "usage: $0 check|install SUITE... (suites: test race e2e qemu node all)" >&2
+  echo "usage: $0 check|install SUITE... (suites: test postgres e2e gate race qemu node all)" >&2
   exit 2
 }
-[[ "$*" =~ ^(check|install)( (test|race|e2e|qemu|node|all))+$ ]] || usage
+[[ "$*" =~ ^(check|install)( (test|postgres|e2e|gate|race|qemu|node|all))+$ ]] || usage
 action=$1
 shift
+wanted=$*
+wanted=${wanted//gate/test postgres e2e}
 
 # found reports whether any argument is a program on the PATH or an existing absolute path.
 found() {
@@ -25,7 +27,7 @@ found() {
 # Each row has a package, the suites that require it, and the files that show that it is installed.
 missing=()
 while read -r package suites files; do
-  for suite in "$@"; do
+  for suite in $wanted; do
     # shellcheck disable=SC2086 # the files are a list of patterns
     if [[ ",all,$suites," = *",$suite,"* ]] && ! found $files; then
       missing+=("$package")
@@ -33,29 +35,29 @@ while read -r package suites files; do
     fi
   done
 done <<'END'
-openssh-client               test,race,e2e,qemu,node  ssh
-postgresql                   test,race                initdb /usr/lib/postgresql/*/bin/initdb
-pgbouncer                    test,race                pgbouncer /usr/sbin/pgbouncer
-qemu-utils                   test,race,qemu,node      qemu-img
-gcc                          race,node                gcc
-qemu-system-x86              qemu,node                qemu-system-x86_64
-e2fsprogs                    qemu,node                mke2fs /sbin/mke2fs
-containernetworking-plugins  node                     /usr/lib/cni/bridge
-iptables                     node                     iptables
-ipset                        node                     ipset
-conntrack                    node                     conntrack
-busybox-static               node                     busybox
-iproute2                     node                     ip
-openssl                      e2e,node                 openssl
-mmdebstrap                   node                     mmdebstrap
-libcap2-bin                  node                     setcap
-fdisk                        node                     sfdisk
-dosfstools                   node                     mkfs.vfat
-mtools                       node                     mcopy
-syslinux                     node                     syslinux
-syslinux-common              node                     /usr/lib/syslinux/mbr/mbr.bin
-pkg-config                   node                     pkg-config
-libseccomp-dev               node                     /usr/include/seccomp.h
+openssh-client               test,postgres,race,e2e,qemu,node  ssh
+postgresql                   postgres,race                     initdb /usr/lib/postgresql/*/bin/initdb
+pgbouncer                    postgres,race                     pgbouncer /usr/sbin/pgbouncer
+qemu-utils                   qemu,node                         qemu-img
+gcc                          race,node                         gcc
+qemu-system-x86              qemu,node                         qemu-system-x86_64
+e2fsprogs                    qemu,node                         mke2fs /sbin/mke2fs
+containernetworking-plugins  node                              /usr/lib/cni/bridge
+iptables                     node                              iptables
+ipset                        node                              ipset
+conntrack                    node                              conntrack
+busybox-static               node                              busybox
+iproute2                     node                              ip
+openssl                      e2e,node                          openssl
+mmdebstrap                   node                              mmdebstrap
+libcap2-bin                  node                              setcap
+fdisk                        node                              sfdisk
+dosfstools                   node                              mkfs.vfat
+mtools                       node                              mcopy
+syslinux                     node                              syslinux
+syslinux-common              node                              /usr/lib/syslinux/mbr/mbr.bin
+pkg-config                   node                              pkg-config
+libseccomp-dev               node                              /usr/include/seccomp.h
 END
 
 [ ${#missing[@]} -gt 0 ] || exit 0

@@ -1,7 +1,6 @@
 #!/usr/bin/env bash
-# A cloud image as distributions make them, for tests: Debian with systemd and cloud-init,
-# from its packages. It needs root, and Debian's mmdebstrap, fdisk, dosfstools, mtools,
-# syslinux and qemu-utils.
+# Builds a typical cloud image for tests: Debian with systemd and cloud-init. Requires root and the
+# Debian packages mmdebstrap, fdisk, dosfstools, mtools, syslinux and qemu-utils.
 #
 #   hack/test-cloud-image.sh FILE.qcow2
 set -euo pipefail
@@ -12,8 +11,8 @@ cd "$work"
 
 mmdebstrap --quiet --variant=minbase --include=linux-image-cloud-amd64,systemd-sysv,udev,dbus,cloud-init,iproute2,ifupdown,netplan.io,cloud-guest-utils,e2fsprogs \
   bookworm root.tar
-# The boot loader and the kernel have a file system of their own: no disk has to be written
-# to while it is in use.
+# The boot loader and the kernel use a separate file system, so that syslinux does not have to
+# write to a mounted disk.
 truncate -s 80M boot.img
 mkfs.vfat -F 32 boot.img >/dev/null
 truncate -s 1700M root.img

@@ -1,9 +1,8 @@
 #!/usr/bin/env bash
-# The smallest machine that infra-vm can run, for tests: Debian's kernel for clouds, and an
-# initrd with busybox and the drivers that the agent asks for. Both come as Debian's packages,
-# which aren't installed.
+# Builds a minimal test machine for infra-vm: Debian's cloud kernel, and an initrd with busybox and
+# the drivers that the guest agent loads. The packages are downloaded but not installed.
 #
-#   hack/test-machine.sh DIR    makes DIR/vmlinuz and DIR/initrd
+#   hack/test-machine.sh DIR    creates DIR/vmlinuz and DIR/initrd
 set -euo pipefail
 out=$(realpath -m "$1")
 work=$(mktemp -d)
@@ -22,7 +21,7 @@ mkdir -p root/{bin,sbin,etc,root}
 cp "$busybox" root/bin/busybox
 for name in sh cat df echo free head hostname id ls mount nc nslookup ps sleep sync test true uname wget; do ln -s busybox "root/bin/$name"; done
 ln -s ../bin/busybox root/sbin/modprobe
-# With what they need: depmod says it.
+# Copy each driver with the dependencies that depmod lists.
 "$busybox" depmod -b files "$version"
 modules=files/lib/modules/$version
 for driver in virtio_pci virtio_blk virtio_net virtio_console virtio-rng isofs; do

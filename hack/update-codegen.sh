@@ -1,11 +1,10 @@
 #!/usr/bin/env bash
-# Writes everything that is generated from the Go API types: deep copies,
-# defaults, conversions, OpenAPI definitions with their model names, clientset,
-# listers, informers, apply configurations and the schemas for kcp. Works offline,
-# from the module cache, at the versions that go.mod names.
+# Generates code from the Go API types: deep copies, defaults, conversions, OpenAPI definitions,
+# clientsets, listers, informers, apply configurations and the schemas for kcp. It uses the
+# generator versions in go.mod, and works offline if they are in the module cache.
 #
-#   hack/update-codegen.sh            writes into the tree
-#   ROOT=DIR hack/update-codegen.sh   writes into a copy of it (see verify-codegen.sh)
+#   hack/update-codegen.sh            updates the repository
+#   ROOT=DIR hack/update-codegen.sh   updates a copy (see verify-codegen.sh)
 set -euo pipefail
 cd "${ROOT:-$(dirname "${BASH_SOURCE[0]}")/..}"
 
@@ -32,7 +31,7 @@ SCHEMA=$(mktemp)
 trap 'rm -f "$SCHEMA"' EXIT
 go run ./hack/openapischema > "$SCHEMA"
 
-# Each group has clients of its own: the interfaces of those that were released can't grow.
+# Each group has its own clientset, because adding a method to a released interface is a breaking change.
 clients() {
   kube::codegen::gen_client --with-watch --with-applyconfig \
     --applyconfig-openapi-schema "$SCHEMA" --one-input-api "$1" \

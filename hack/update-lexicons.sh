@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Writes the Go types of the record lexicons: lexgen (of indigo, at the version
-# of go.mod) makes the structs, cborgen their encoders.
+# Generates Go types from the record lexicons. indigo's lexgen generates the structs, and cborgen
+# generates their encoders.
 #
-#   hack/update-lexicons.sh            writes into the tree
-#   ROOT=DIR hack/update-lexicons.sh   writes into a copy of it (see verify-lexicons.sh)
+#   hack/update-lexicons.sh            updates the repository
+#   ROOT=DIR hack/update-lexicons.sh   updates a copy (see verify-lexicons.sh)
 set -euo pipefail
 cd "${ROOT:-$(dirname "${BASH_SOURCE[0]}")/..}"
 
@@ -11,12 +11,11 @@ export CGO_ENABLED=0
 OUT=internal/atproto/socialweb
 rm -f "$OUT"/socialweb*.go "$OUT"/market*.go "$OUT"/zz_generated.cbor.go
 
-# lexgen narrates on its standard output; a failure shows on the other.
+# lexgen prints progress to standard output and errors to standard error.
 go tool lexgen --build-file hack/lexgen.json --external-lexicons lexicons/com lexicons/computer > /dev/null
 
-# What lexgen writes registers the records as CBOR types, so it compiles only
-# with encoders, and cborgen needs the compiled types to write them: start it
-# with empty ones.
+# The structs do not compile without encoders, but cborgen requires the compiled structs.
+# Temporary empty encoders break this cycle.
 cat > "$OUT/zz_generated.cbor.go" <<'STUB'
 package socialweb
 

@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
-# Fails with a diff when the generated Go code isn't what hack/update-codegen.sh
-# would write.
+# Fails with a diff if hack/update-codegen.sh would change the generated code.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 

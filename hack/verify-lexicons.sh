@@ -1,6 +1,5 @@
 #!/usr/bin/env bash
-# Fails with a diff when the Go types of the lexicons aren't what
-# hack/update-lexicons.sh would write.
+# Fails with a diff if hack/update-lexicons.sh would change the generated code.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 

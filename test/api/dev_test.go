@@ -29,9 +29,6 @@ import (
 
 // binary is the command, built once.
 var binary = sync.OnceValues(func() (string, error) {
-	if err := testbinary.ReadSources("../.."); err != nil {
-		return "", err
-	}
 	path := filepath.Join(shared.dir, "infra-apiserver")
 	cmd := exec.Command("go", "build", "-ldflags", "-s -w", "-o", path, "../../cmd/infra-apiserver")
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")

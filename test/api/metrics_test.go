@@ -1,3 +1,5 @@
+//go:build postgres
+
 package api
 
 import (
@@ -183,39 +185,6 @@ func checkMetricsFile(t *testing.T, shown map[string]family) {
 			t.Fatal(err)
 		}
 	default:
-		t.Errorf("%s is not what /metrics has: go test ./test/api -run TestMetrics -update-metrics", metricsFile)
+		t.Errorf("%s is not what /metrics has: go test -tags postgres ./test/api -run TestMetrics -update-metrics", metricsFile)
 	}
-}
-
-// TestSeriesGoWithTheirRepository: an AtprotoRepo's series are there while it is
-// mounted, and no longer.
-func TestSeriesGoWithTheirRepository(t *testing.T) {
-	t.Parallel()
-	e := newEnv(t, onEmbedded(t))
-	has := func() bool {
-		return slices.ContainsFunc(e.scrape(t)["infra_apiserver_repository_reachable"].series,
-			func(s series) bool { return s.labels["atprotorepo"] == "short-lived" })
-	}
-	repo := &v1alpha1.AtprotoRepo{
-		ObjectMeta: metav1.ObjectMeta{Name: "short-lived"},
-		Spec:       v1alpha1.AtprotoRepoSpec{DID: e.account.DID, PDS: e.proxy.URL(), Access: v1alpha1.AccessRead},
-	}
-	if _, err := e.client.AtprotoRepos().Create(t.Context(), repo, metav1.CreateOptions{}); err != nil {
-		t.Fatal(err)
-	}
-	waitFor(t, "its series", func() error {
-		if !has() {
-			return errors.New("there are none")
-		}
-		return nil
-	})
-	if err := e.client.AtprotoRepos().Delete(t.Context(), repo.Name, metav1.DeleteOptions{}); err != nil {
-		t.Fatal(err)
-	}
-	waitFor(t, "the end of its series", func() error {
-		if has() {
-			return errors.New("they are there")
-		}
-		return nil
-	})
 }

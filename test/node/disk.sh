@@ -1,11 +1,10 @@
 #!/usr/bin/env bash
-# The smallest disk that KubeVirt makes a guest of, for tests: what hack/test-machine.sh has made,
-# with a boot loader, and a script in place of cloud-init and systemd.
+# Builds a minimal test disk for KubeVirt guests. It contains the output of hack/test-machine.sh,
+# a boot loader, and scripts that replace cloud-init and systemd.
 #
-#   test/node/disk.sh DIR    makes DIR/disk.qcow2 of DIR/vmlinuz and DIR/initrd
+#   test/node/disk.sh DIR    creates DIR/disk.qcow2 from DIR/vmlinuz and DIR/initrd
 #
-# It needs Debian's packages e2fsprogs, fdisk, dosfstools, mtools, syslinux, syslinux-common, qemu-utils
-# and busybox-static.
+# To install the required Debian packages, run hack/packages.sh install node.
 set -euo pipefail
 dir=$(realpath "$1")
 work=$(mktemp -d)
@@ -24,7 +23,7 @@ exec busybox switch_root /mnt /sbin/init
 END
 cat >root/sbin/init <<'END'
 #!/bin/busybox sh
-# cloud-init's part: the network, and the bootcmd of the disk that is called cidata.
+# Replaces cloud-init: configures the network and runs the bootcmd from the cidata disk.
 export PATH=/usr/local/sbin:/usr/bin:/sbin:/bin:/applets
 busybox mkdir -p /applets
 /bin/busybox --install -s /applets
@@ -54,7 +53,7 @@ for address in $dns; do echo nameserver $address; done >/etc/resolv.conf
 END
 cat >root/sbin/systemctl <<'END'
 #!/bin/busybox sh
-# systemd's: it starts the only service, and ends the machine.
+# Replaces systemd: starts the only service, and powers off or reboots the machine.
 case $1 in
 enable) $(sed -n 's/^ExecStart=//p' /etc/systemd/system/infra-guest.service) & ;;
 poweroff) sync; busybox poweroff -f ;;

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Makes bin/kubevirt, from which run.sh installs KubeVirt where NODE_KUBEVIRT=1 is set:
+# Builds bin/kubevirt, from which run.sh installs KubeVirt if NODE_KUBEVIRT=1 is set:
 #
-#   image             the files of one image for all its parts: its programs, built from the module
-#                     that test/node/kubevirt pins, and libvirt and QEMU as Debian's packages
-#   definition.yaml   the kind KubeVirt, and what its operator may do
+#   image             the file system of one image for all components. It contains the KubeVirt
+#                     version that test/node/kubevirt pins, and Debian's libvirt and QEMU.
+#   definition.yaml   the KubeVirt CustomResourceDefinition and the operator's RBAC rules
 #
-# It needs root, gcc and, on Debian, the packages libcap2-bin and mmdebstrap.
+# Requires root and the Debian packages gcc, libcap2-bin and mmdebstrap.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/kubevirt"
 out=$(realpath -m ../../../bin/kubevirt) image=$out/image
@@ -28,14 +28,14 @@ gcc -static -O2 -s -o "$image/usr/bin/container-disk" "$source/cmd/container-dis
 install -m 644 "$source"/cmd/virt-launcher/{qemu,virtqemud}.conf "$image/etc/libvirt/"
 sed 's/{{.Namespace}}/kubevirt/' "$source"/manifests/generated/{kv-resource.yaml,rbac-operator.authorization.k8s.yaml.in} >"$out/definition.yaml"
 
-# Debian's libvirt has one daemon for all hypervisors, with a socket of another name.
+# Debian's libvirt has one daemon for all hypervisors, and its socket has a different name.
 mv "$image/usr/sbin/libvirtd" "$image/usr/lib/libvirt/virtqemud"
 cat >"$image/usr/sbin/virtqemud" <<'EOF'
 #!/bin/sh
 ln -sf libvirt-sock /run/libvirt/virtqemud-sock
 exec /usr/lib/libvirt/virtqemud "$@"
 EOF
-# What virt-handler has to know of a node. libvirt would tell it, but not where /dev/kvm is broken.
+# Give virt-handler fixed node capabilities, because libvirt cannot detect them if /dev/kvm is broken.
 cat >"$image/usr/bin/node-labeller.sh" <<'EOF'
 #!/bin/sh
 cd /var/lib/kubevirt-node-labeller

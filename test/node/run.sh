@@ -1,34 +1,35 @@
 #!/usr/bin/env bash
-# Runs a command on a Kubernetes node of its own, with nothing else on it:
+# Runs a command on a temporary single-node Kubernetes cluster:
 #
 #   test/node/run.sh go test -tags e2e ./internal/hosting/kubernetes
 #
-# `make e2e` does that, and builds the programs first.
+# `make node` builds the required programs and then calls this script.
 #
-# etcd, control plane, containerd and kubelet live in new namespaces (network, mounts, processes)
-# with the command, have no way out of them, and end with it. The command finds:
+# etcd, the control plane, containerd, the kubelet and the command share new network, mount and PID
+# namespaces. They cannot reach external networks, and they stop when the command exits. The command
+# receives these environment variables:
 #
-#   KUBECONFIG      an admin's
-#   NODE_ADDRESS    where NodePorts are reached
-#   NODE_DIR        a directory that ends with the node
-#   NODE_LOGS       one in it with the logs of all programs
-#   NODE_INTERNET   HOST:PORT of a server outside, at an address that stands for the internet's
-#   NODE_CLOSED     those of servers that are nobody's business: outside in a private network and as the
-#                   metadata service of a cloud, the host's own, and a Service of the cluster
-#   CONTAINERD_…    for ctr, which imports images
-#   images          localhost/infra-guest:node (the agent) and localhost/guest:node (a busybox)
+#   KUBECONFIG      an administrator's kubeconfig
+#   NODE_ADDRESS    the address for NodePorts
+#   NODE_DIR        a directory that is deleted with the node
+#   NODE_LOGS       a subdirectory with the logs of all programs
+#   NODE_INTERNET   HOST:PORT of a simulated internet server
+#   NODE_CLOSED     HOST:PORT of each server that guests must not reach: a simulated private server,
+#                   a simulated cloud metadata service, the node itself, and a cluster Service
+#   CONTAINERD_…    the settings for ctr, which imports images
 #
-# With NODE_KUBEVIRT=1 the node gets KubeVirt, too, whose machines are emulated, and an image for them,
-# localhost/machine:node. That takes a minute. NODE_CLOUD_IMAGE names a file that becomes localhost/cloud:node.
+# The node has the images localhost/infra-guest:node (the agent) and localhost/guest:node (busybox).
 #
-# It needs root and, on Debian, the packages containernetworking-plugins iptables ipset conntrack
-# busybox-static iproute2 openssl.
+# NODE_KUBEVIRT=1 also installs KubeVirt in emulation mode and the image localhost/machine:node, which
+# takes about a minute. NODE_CLOUD_IMAGE names a disk file to import as localhost/cloud:node.
+#
+# Requires root. To install the required Debian packages, run hack/packages.sh install node.
 set -euo pipefail
 ROOT=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd) BIN=$ROOT/bin
 export NODE_ADDRESS=10.77.0.2
 PODS=10.77.1.0/24 SERVICES=10.77.128.0/20 API=https://$NODE_ADDRESS:6443
 export NODE_INTERNET=198.51.100.1:80 NODE_CLOSED="10.99.0.1:80 169.254.169.254:80 $NODE_ADDRESS:6443 ${SERVICES%.0/*}.1:443"
-# kubelet sets these for the whole machine.
+# The kubelet changes these settings for the whole machine, so the script restores them.
 SYSCTLS=(vm.overcommit_memory vm.panic_on_oom kernel.panic kernel.panic_on_oops)
 
 outside() {
@@ -36,22 +37,22 @@ outside() {
   for program in /usr/lib/cni/bridge iptables ipset conntrack busybox ip openssl "$BIN"/{etcd,kubectl,kubelet,infra-guest,containerd,containerd-shim-runc-v2,ctr,runc,kube-router} "$BIN"/kube-{apiserver,controller-manager,scheduler,proxy}; do
     command -v "$program" >/dev/null || missing+=("$program")
   done
-  [ ${#missing[@]} = 0 ] || { echo "missing: ${missing[*]}; see the packages in $0, and run \`make e2e\`, which builds what is in bin" >&2; exit 1; }
+  [ ${#missing[@]} = 0 ] || { echo "missing: ${missing[*]}; run \`make node\`, which names the missing packages and builds the programs" >&2; exit 1; }
   NODE_DIR=$(mktemp -d /var/tmp/infra-node-XXXXXX)
   export NODE_DIR
-  chmod 711 "$NODE_DIR" # root of a pod is somebody else outside
+  chmod 711 "$NODE_DIR" # a pod's root user has a different UID on the host
   sysctls=$(sysctl "${SYSCTLS[@]}")
   unshare --net --mount --pid --fork --kill-child --mount-proc "$0" "$@" &
   trap 'exit 1' INT TERM
   trap end EXIT
   wait $!
 }
-end() { # leaves the machine as it was
-  trap '' INT TERM # timeout sends two
+end() { # stops the node and undoes its changes to the host
+  trap '' INT TERM # timeout(1) sends the signal twice
   kill -KILL $! 2>/dev/null && wait $! || true
   sysctl -q -p - <<<"$sysctls"
   find /sys/fs/cgroup -path '*/kubepods*' -depth -type d -exec rmdir {} + 2>/dev/null || true
-  rmdir /tmp/hostpath_pv 2>/dev/null || true # where volumes were mounted
+  rmdir /tmp/hostpath_pv 2>/dev/null || true # the mount point for volumes
   rm -rf "$NODE_DIR"
 }
 if [ -z "${NODE_DIR:-}" ]; then
@@ -69,12 +70,12 @@ start() { # PROGRAM ARGS…
 await() { # COMMAND…
   local end=$((SECONDS + 60))
   until "$@" >/dev/null 2>&1; do
-    ((SECONDS < end)) || { echo "still fails: $*" >&2; tail -n 5 "$D"/log/* >&2; exit 1; }
+    ((SECONDS < end)) || { echo "timed out waiting for: $*" >&2; tail -n 5 "$D"/log/* >&2; exit 1; }
     sleep 0.1
   done
 }
 
-cert() { # NAME SUBJECT: certificate and kubeconfig of a user
+cert() { # NAME SUBJECT: creates a user's certificate and kubeconfig
   openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout "$D/pki/$1.key" -subj "$2" 2>/dev/null |
     openssl x509 -req -CA "$D/pki/ca.crt" -CAkey "$D/pki/ca.key" -days 2 -out "$D/pki/$1.crt" -extfile <(echo "subjectAltName=IP:$NODE_ADDRESS,IP:${SERVICES%.0/*}.1") 2>/dev/null
   cat >"$D/$1.kubeconfig" <<END
@@ -160,7 +161,7 @@ images() {
   busybox --list | grep -vx busybox | xargs -I{} ln -s busybox "$root/bin/{}"
   echo 'root:x:0:0:root:/root:/bin/sh' >"$root/etc/passwd"
   echo 'root:x:0:' >"$root/etc/group"
-  # What root needs capabilities for, as distributions have it.
+  # Like a real distribution, the image has files that root can access only with capabilities.
   install -m 0 /dev/null "$root/etc/shadow"
   install -d -o 42 -m 700 "$root/var/closed"
   chmod 555 "$root/usr/bin"
@@ -177,7 +178,7 @@ disk() { # NAME FILE: imports a containerDisk
   image "$1" '[]' "$D/machine"
 }
 
-kubevirt() { # installs it, and disks for machines
+kubevirt() { # installs KubeVirt and imports the machine disks
   disk localhost/machine:node "$BIN/machine/disk.qcow2"
   [ -z "${NODE_CLOUD_IMAGE:-}" ] || disk localhost/cloud:node "$NODE_CLOUD_IMAGE"
   image localhost/virt-operator:node '[]' "$BIN/kubevirt/image" 1001
@@ -193,7 +194,7 @@ for dir in /run /var/lib /var/log /tmp/hostpath_pv; do
   mkdir -p "$dir"
   mount -t tmpfs node "$dir"
 done
-mkdir -p "$D/kubelet" /var/lib/kubelet # where kubelet and KubeVirt look
+mkdir -p "$D/kubelet" /var/lib/kubelet # the path that the kubelet and KubeVirt expect
 mount --bind "$D/kubelet" /var/lib/kubelet
 ip link set lo up
 ip netns add outside
@@ -238,11 +239,11 @@ kind: RuntimeClass
 metadata: {name: other}
 handler: other
 END
-# Volumes of this kind heed no fsGroup, so they are opened to all, as other provisioners of directories do.
+# hostPath volumes ignore fsGroup, so make them world-writable, as other directory provisioners do.
 kubectl get persistentvolumes --watch -o jsonpath='{.spec.hostPath.path}{"\n"}' | xargs -n 1 chmod -f 777 &
 await "$BIN/kubectl" wait --for=condition=Ready node/node --timeout=1s
-# One after the other: nobody restarts a kube-proxy that has ended over a change of its Node, and kubelet,
-# kube-proxy and kube-router each begin by writing iptables.
+# Start these programs in sequence. kube-proxy exits if its Node changes, and nothing restarts it.
+# Also, the kubelet, kube-proxy and kube-router all write iptables rules at startup.
 start "$BIN/kube-proxy" --config="$D/proxy.yaml"
 await iptables -t nat -C PREROUTING -m comment --comment 'kubernetes service portals' -j KUBE-SERVICES
 await kubectl --server="https://${SERVICES%.0/*}.1" --request-timeout=1s get --raw /readyz

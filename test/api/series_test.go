@@ -1,0 +1,44 @@
+package api
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// TestSeriesGoWithTheirRepository: an AtprotoRepo's series are there while it is
+// mounted, and no longer.
+func TestSeriesGoWithTheirRepository(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t, onEmbedded(t))
+	has := func() bool {
+		return slices.ContainsFunc(e.scrape(t)["infra_apiserver_repository_reachable"].series,
+			func(s series) bool { return s.labels["atprotorepo"] == "short-lived" })
+	}
+	repo := &v1alpha1.AtprotoRepo{
+		ObjectMeta: metav1.ObjectMeta{Name: "short-lived"},
+		Spec:       v1alpha1.AtprotoRepoSpec{DID: e.account.DID, PDS: e.proxy.URL(), Access: v1alpha1.AccessRead},
+	}
+	if _, err := e.client.AtprotoRepos().Create(t.Context(), repo, metav1.CreateOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, "its series", func() error {
+		if !has() {
+			return errors.New("there are none")
+		}
+		return nil
+	})
+	if err := e.client.AtprotoRepos().Delete(t.Context(), repo.Name, metav1.DeleteOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, "the end of its series", func() error {
+		if has() {
+			return errors.New("they are there")
+		}
+		return nil
+	})
+}
