@@ -3,7 +3,6 @@ package controller
 import (
 	"context"
 	"errors"
-	"sync"
 
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/events"
@@ -16,8 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/reconcile"
 )
 
-// DefaultWorkers is how many objects are reconciled at once.
-const DefaultWorkers = 8
+// DefaultWorkers is the default for Config.Workers.
+const DefaultWorkers = reconcile.DefaultWorkers
 
 // Config of a Controller.
 type Config struct {
@@ -44,9 +43,7 @@ type Config struct {
 type Controller struct {
 	informers  *informers
 	reconciler *reconciler
-	queue      *reconcile.Queue[Key]
-	workers    int
-	ready      chan struct{}
+	runner     *reconcile.Runner[Key]
 	bindings   *bindings.Watcher   // nil: no workspace goes
 	terminator *release.Terminator // beside bindings
 }
@@ -58,9 +55,6 @@ func New(c Config) (*Controller, error) {
 	}
 	if c.Clock == nil {
 		c.Clock = clock.RealClock{}
-	}
-	if c.Workers == 0 {
-		c.Workers = DefaultWorkers
 	}
 	deployments, err := reconcile.NewClients(c.Server, c.Workspaces)
 	if err != nil {
@@ -76,51 +70,37 @@ func New(c Config) (*Controller, error) {
 	if err != nil {
 		return nil, err
 	}
-	made := &Controller{
+	ctrl := &Controller{
 		informers: seen,
-		queue:     reconcile.NewQueue[Key]("infra_controller", c.Clock),
-		workers:   c.Workers,
-		ready:     make(chan struct{}),
+		runner:    reconcile.NewRunner[Key]("infra_controller", c.Workers, c.Clock),
 		reconciler: &reconciler{
 			api: &calls{deployments, contracts}, cache: seen, clock: c.Clock, tell: newTeller(c.Recorder),
 		},
 	}
 	registerMetrics()
 	if c.KCP != nil {
-		if err := made.lookAfterWorkspaces(&c); err != nil {
+		if err := ctrl.lookAfterWorkspaces(&c); err != nil {
 			return nil, err
 		}
 	}
-	return made, nil
+	return ctrl, nil
 }
 
-// Ready is closed once everything was seen, so that it is at work.
-func (c *Controller) Ready() <-chan struct{} { return c.ready }
+// Ready returns a channel that is closed when the caches have synced.
+func (c *Controller) Ready() <-chan struct{} { return c.runner.Ready() }
 
-// Run keeps the deployments until ctx ends, and returns when all has ended. It can
-// be called once.
+// Run runs the controller until ctx is canceled, and waits for it to stop. Guests keep running.
+// Call it only once.
 func (c *Controller) Run(ctx context.Context) error {
 	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithName("infra-controller"))
-	if err := c.wake().register(); err != nil {
-		return err
-	}
-	informing, stop := context.WithCancel(ctx)
-	wait := c.informers.run(informing)
-	defer wait()
-	defer stop()
-	defer c.queue.ShutDown()
-	if !c.informers.synced(ctx) {
-		return nil // it was ended before
-	}
-	close(c.ready)
+	var tasks []func(context.Context)
 	if c.bindings != nil {
-		var looking sync.WaitGroup
-		looking.Go(func() { c.bindings.Run(informing) })
-		looking.Go(func() { c.terminator.Run(informing) })
-		defer looking.Wait()
-		defer stop()
+		tasks = append(tasks, c.bindings.Run, c.terminator.Run)
 	}
-	klog.FromContext(ctx).V(1).Info("At work", "workers", c.workers)
-	c.queue.Run(ctx, c.workers, c.reconciler.reconcile)
-	return nil
+	return c.runner.Run(ctx, &reconcile.Loop[Key]{
+		Factories: []reconcile.InformerFactory{c.informers.deployments, c.informers.contracts},
+		Watches:   c.wake().watches(),
+		Tasks:     tasks,
+		Reconcile: c.reconciler.reconcile,
+	})
 }

@@ -97,9 +97,9 @@ func (c phaseChange) note(uri string) string {
 	return cut(out+uri, maxNote)
 }
 
-func cut(s string, most int) string {
-	if most = max(most, 0); len(s) > most {
-		s = strings.ToValidUTF8(s[:most], "")
+func cut(s string, limit int) string {
+	if limit = max(limit, 0); len(s) > limit {
+		s = strings.ToValidUTF8(s[:limit], "")
 	}
 	return s
 }

@@ -1,9 +1,6 @@
 package controller
 
 import (
-	"errors"
-	"fmt"
-
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
@@ -20,32 +17,16 @@ type wake struct {
 	add func(Key)
 }
 
-// register the handlers, before the informers run.
-func (w wake) register() error {
-	var errs []error
-	on := func(informer cache.SharedIndexInformer, changed func(was, is any)) {
-		_, err := informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
-			AddFunc:    func(o any) { changed(nil, o) },
-			UpdateFunc: changed,
-			DeleteFunc: func(o any) {
-				if gone, ok := o.(cache.DeletedFinalStateUnknown); ok {
-					o = gone.Obj
-				}
-				changed(o, nil)
-			},
-		})
-		errs = append(errs, err)
+// watches pairs each informer with its handler.
+func (w wake) watches() []reconcile.Watch {
+	return []reconcile.Watch{
+		reconcile.OnChange(w.infras, w.deployment),
+		reconcile.OnChange(w.ephemerals, w.deployment),
+		reconcile.OnChange(w.computeContracts, w.contract),
+		reconcile.OnChange(w.repos, w.repo),
+		reconcile.OnChange(w.collections, w.collection),
+		reconcile.OnChange(w.ephemeralCs, w.collection),
 	}
-	on(w.infras, w.deployment)
-	on(w.ephemerals, w.deployment)
-	on(w.computeContracts, w.contract)
-	on(w.repos, w.repo)
-	on(w.collections, w.collection)
-	on(w.ephemeralCs, w.collection)
-	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("event handlers: %w", err)
-	}
-	return nil
 }
 
 // deployment: itself, and those of its ComputeContracts that may wait for it: that

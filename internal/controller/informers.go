@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"context"
 	"fmt"
 
 	"k8s.io/apimachinery/pkg/types"
@@ -49,11 +48,6 @@ func newInformers(deployments, contracts *reconcile.Clients) (*informers, error)
 	i.repos = ours.AtprotoRepos().Informer()
 	i.collections, i.ephemeralCs = ours.InfraCollections().Informer(), ours.EphemeralInfraCollections().Informer()
 	i.computeContracts = i.contracts.Socialweb().V1alpha1().ComputeContracts().Informer()
-	for _, informer := range i.all() {
-		if err := informer.SetWatchErrorHandlerWithContext(reconcile.WatchFailed); err != nil {
-			return nil, fmt.Errorf("informer: %w", err)
-		}
-	}
 	for _, informer := range []cache.SharedIndexInformer{i.infras, i.ephemerals} {
 		if err := informer.AddIndexers(cache.Indexers{indexRepo: byRepo}); err != nil {
 			return nil, fmt.Errorf("index: %w", err)
@@ -67,25 +61,6 @@ func newInformers(deployments, contracts *reconcile.Clients) (*informers, error)
 
 func (i *informers) all() []cache.SharedIndexInformer {
 	return []cache.SharedIndexInformer{i.infras, i.ephemerals, i.computeContracts, i.repos, i.collections, i.ephemeralCs}
-}
-
-// run the informers until ctx ends. The caller must call wait then.
-func (i *informers) run(ctx context.Context) (wait func()) {
-	i.deployments.StartWithContext(ctx)
-	i.contracts.StartWithContext(ctx)
-	return func() {
-		i.deployments.Shutdown()
-		i.contracts.Shutdown()
-	}
-}
-
-// synced returns when everything was seen once, or ctx has ended.
-func (i *informers) synced(ctx context.Context) bool {
-	var checkers []cache.DoneChecker
-	for _, informer := range i.all() {
-		checkers = append(checkers, informer.HasSyncedChecker())
-	}
-	return cache.WaitFor(ctx, "", checkers...)
 }
 
 // Deployment implements Cache.

@@ -43,7 +43,7 @@ func (c *Controller) lookAfterWorkspaces(of *Config) error {
 	return nil
 }
 
-func (c *Controller) wake() wake { return wake{c.informers, c.queue.Add} }
+func (c *Controller) wake() wake { return wake{c.informers, c.runner.Queue.Add} }
 
 // workspaces that have objects, but for the server's own.
 func (i *informers) workspaces() []string {

@@ -3,8 +3,6 @@ package hosting
 import (
 	"context"
 	"errors"
-	"fmt"
-	"sync"
 
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/rest"
@@ -16,9 +14,6 @@ import (
 	"socialweb.computer/infra-apiserver/internal/reconcile"
 	"socialweb.computer/infra-apiserver/pkg/generated/hosting/informers/externalversions"
 )
-
-// DefaultWorkers is how many deployments are reconciled at once.
-const DefaultWorkers = 8
 
 // Config of a Controller.
 type Config struct {
@@ -44,11 +39,9 @@ type Controller struct {
 	factory    externalversions.SharedInformerFactory
 	informer   cache.SharedIndexInformer
 	reconciler *Reconciler
-	queue      *reconcile.Queue[Key]
+	runner     *reconcile.Runner[Key]
 	orphans    *orphans
 	suspects   *reconcile.Queue[hosted] // may have become orphans, or ceased to be
-	workers    int
-	ready      chan struct{}
 }
 
 // New makes a Controller. Nothing is asked of the server yet.
@@ -62,9 +55,6 @@ func New(c Config) (*Controller, error) {
 	if c.Clock == nil {
 		c.Clock = clock.RealClock{}
 	}
-	if c.Workers == 0 {
-		c.Workers = DefaultWorkers
-	}
 	clients, err := reconcile.NewClients(c.Server, c.Workspaces)
 	if err != nil {
 		return nil, err
@@ -73,23 +63,20 @@ func New(c Config) (*Controller, error) {
 	if err != nil {
 		return nil, err
 	}
-	made := &Controller{
+	ctrl := &Controller{
 		factory: externalversions.NewSharedInformerFactoryWithOptions(seen, 0, reconcile.HostingInformerOptions()...),
-		queue:   reconcile.NewQueue[Key]("infra_hosting", c.Clock), workers: c.Workers, ready: make(chan struct{}),
+		runner:  reconcile.NewRunner[Key]("infra_hosting", c.Workers, c.Clock),
 	}
-	made.informer = made.factory.Hosting().V1alpha1().ManagedDeployments().Informer()
-	if err := made.informer.SetWatchErrorHandlerWithContext(reconcile.WatchFailed); err != nil {
-		return nil, fmt.Errorf("informer: %w", err)
-	}
-	made.reconciler = NewReconciler(&calls{clients}, made.cached, made.keys, c.Providers, c.Host, c.Clock)
+	ctrl.informer = ctrl.factory.Hosting().V1alpha1().ManagedDeployments().Informer()
+	ctrl.reconciler = NewReconciler(&calls{clients}, ctrl.cached, ctrl.keys, c.Providers, c.Host, c.Clock)
 	RegisterMetrics()
-	made.orphans = &orphans{cached: made.cached, providers: c.Providers, known: sets.New[hosted]()}
-	made.suspects = reconcile.NewQueue[hosted]("infra_hosting_orphans", c.Clock)
-	return made, nil
+	ctrl.orphans = &orphans{cached: ctrl.cached, providers: c.Providers, known: sets.New[hosted]()}
+	ctrl.suspects = reconcile.NewQueue[hosted]("infra_hosting_orphans", c.Clock)
+	return ctrl, nil
 }
 
-// Ready is closed once everything was seen, so that it is at work.
-func (c *Controller) Ready() <-chan struct{} { return c.ready }
+// Ready returns a channel that is closed when the caches have synced.
+func (c *Controller) Ready() <-chan struct{} { return c.runner.Ready() }
 
 // listen to the providers until stop is called.
 func (c *Controller) listen() (stop func()) {
@@ -97,7 +84,7 @@ func (c *Controller) listen() (stop func()) {
 	for name, p := range c.reconciler.providers {
 		stops = append(stops, p.Notify(func(r provider.Ref) {
 			k := Key{r.Workspace, r.Name}
-			c.queue.Add(k)
+			c.runner.Queue.Add(k)
 			c.suspects.Add(hosted{k, name, r})
 		}))
 	}
@@ -108,31 +95,16 @@ func (c *Controller) listen() (stop func()) {
 	}
 }
 
-// Run keeps the deployments until ctx ends, and returns when all has ended. It can be called
-// once. Guests go on.
+// Run runs the controller until ctx is canceled, and waits for it to stop. Guests keep running.
+// Call it only once.
 func (c *Controller) Run(ctx context.Context) error {
 	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithName("infra-hosting"))
-	if _, err := c.informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
-		AddFunc:    func(is any) { c.changed(nil, is) },
-		UpdateFunc: c.changed,
-		DeleteFunc: func(was any) { c.changed(was, nil) },
-	}); err != nil {
-		return fmt.Errorf("event handler: %w", err)
-	}
-	informing, stop := context.WithCancel(ctx)
-	c.factory.StartWithContext(informing)
-	defer c.factory.Shutdown()
-	defer stop()
-	defer c.queue.ShutDown()
 	defer c.suspects.ShutDown()
-	if !cache.WaitFor(ctx, "", c.informer.HasSyncedChecker()) {
-		return nil // it was ended before
-	}
-	defer c.listen()() // before the first look: what changes after it is told
-	close(c.ready)
-	var checking sync.WaitGroup
-	defer checking.Wait()
-	checking.Go(func() { c.suspects.Run(ctx, 1, c.orphans.check) })
-	c.queue.Run(ctx, c.workers, c.reconciler.Reconcile)
-	return nil
+	return c.runner.Run(ctx, &reconcile.Loop[Key]{
+		Factories: []reconcile.InformerFactory{c.factory},
+		Watches:   []reconcile.Watch{reconcile.OnChange(c.informer, c.changed)},
+		Setup:     c.listen,
+		Tasks:     []func(context.Context){func(ctx context.Context) { c.suspects.Run(ctx, 1, c.orphans.check) }},
+		Reconcile: c.reconciler.Reconcile,
+	})
 }

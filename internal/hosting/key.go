@@ -3,8 +3,6 @@ package hosting
 import (
 	"strings"
 
-	"k8s.io/client-go/tools/cache"
-
 	"socialweb.computer/infra-apiserver/internal/reconcile"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
@@ -24,9 +22,6 @@ func (k Key) GetName() string { return k.Name }
 // changed looks at an object of the informer again; nil: there was none, or is none. After a gap
 // in the watch the two may have no more in common than their name.
 func (c *Controller) changed(was, is any) {
-	if gone, ok := was.(cache.DeletedFinalStateUnknown); ok {
-		was = gone.Obj
-	}
 	var named []hosted
 	for _, o := range []any{was, is} {
 		if d, ok := o.(*v1alpha1.ManagedDeployment); ok {
@@ -34,11 +29,11 @@ func (c *Controller) changed(was, is any) {
 		}
 	}
 	if len(named) == 2 && named[0] == named[1] {
-		c.queue.Add(named[0].Key)
+		c.runner.Queue.Add(named[0].Key)
 		return
 	}
 	for _, h := range named {
-		c.queue.Add(h.Key)
+		c.runner.Queue.Add(h.Key)
 		c.suspects.Add(h)
 	}
 }

@@ -28,8 +28,8 @@ func (r *Reconciler) observe(ctx context.Context, k Key, d *v1alpha1.ManagedDepl
 	o := &decision.Observed{Deployment: d, Host: r.host, OwnDisk: p.OwnDisk(), Now: r.clock.Now()}
 	o.Failed, o.NotBefore = r.memory.failed(k, d)
 	o.Since = r.memory.since(k, d, o.Now)
-	told := deploymentOf(k, d)
-	plan, err := p.Plan(told)
+	desired := deploymentOf(k, d)
+	plan, err := p.Plan(desired)
 	if err == nil {
 		o.Fingerprint, err = provider.Fingerprint(plan)
 	}
@@ -40,7 +40,7 @@ func (r *Reconciler) observe(ctx context.Context, k Key, d *v1alpha1.ManagedDepl
 		o.Seen = &provider.Observed{}
 		return o, nil
 	}
-	o.Seen, err = p.Observe(ctx, told.Ref)
+	o.Seen, err = p.Observe(ctx, desired.Ref)
 	if err == nil && o.Seen.Ledger == nil && o.OwnDisk && !decision.ExpectsLedger(d) {
 		err = r.checkStorage(ctx, d.Spec.Provider, p)
 	}

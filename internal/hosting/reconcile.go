@@ -169,14 +169,14 @@ func (r *Reconciler) order(ctx context.Context, k Key, d *v1alpha1.ManagedDeploy
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	told := deploymentOf(k, d)
+	desired := deploymentOf(k, d)
 	var err error
 	if do == decision.Delete {
-		err = p.Delete(ctx, told.Ref, token)
+		err = p.Delete(ctx, desired.Ref, token)
 	} else {
 		var plan *provider.Plan
-		if plan, err = p.Plan(told); err == nil {
-			err = p.Apply(ctx, told, plan, token)
+		if plan, err = p.Plan(desired); err == nil {
+			err = p.Apply(ctx, desired, plan, token)
 		}
 	}
 	switch {

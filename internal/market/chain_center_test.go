@@ -74,7 +74,7 @@ func (h *center) restore(dump centerDump) {
 func (h *center) restart() {
 	h.note("%s restarts", short(h.pds.did))
 	following := false
-	launch(h.bidder, (&bidder.Reconciler{
+	launch(h.bidder, bidder.NewReconciler(&bidder.Environment{
 		API: h, Others: &network{h.world, map[string]place{}}, Clock: skewed{world: h.world}, Wake: func(k bidder.Key) { h.bidder.enqueue(k) },
 		Follow: func(bidder.Key, []string) {
 			if !following {

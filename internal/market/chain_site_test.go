@@ -107,7 +107,7 @@ func (s *site) restartControllers() {
 		rules.Bidders = append(rules.Bidders, h.pds.did)
 	}
 	launch(s.controller, controller.NewReconciler(controllerAPI{s}, controllerCache{s}, skewed{world: s.world}))
-	launch(s.requester, (&requester.Reconciler{
+	launch(s.requester, requester.NewReconciler(&requester.Environment{
 		API: requesterAPI{s}, Others: &network{s.world, map[string]place{}}, Guests: s, Rules: rules, Clock: skewed{world: s.world},
 		Follow: func(k requester.Key, rkey string, dids []string) { s.follows[k] = followed{rkey, dids} },
 		Wake:   func(k requester.Key) { s.requester.enqueue(k) },

@@ -16,7 +16,7 @@ const Everybody = events.Everybody
 // FollowEverybody tells wake of each record of these collections that anybody writes, with
 // the account (DID), and with an empty one that some may have been missed. It returns once
 // ctx has ended, or at once where there is no Jetstream.
-func (n *Network) FollowEverybody(ctx context.Context, wake func(did string, key atproto.Key), collections ...string) {
+func (n *Network) FollowEverybody(ctx context.Context, notify func(did string, key atproto.Key), collections ...string) {
 	if n.Jetstream == "" {
 		return
 	}
@@ -29,10 +29,10 @@ func (n *Network) FollowEverybody(ctx context.Context, wake func(did string, key
 	}
 	cancel := source.Subscribe(Everybody, func(e events.Event) {
 		if e.Kind == events.Gap {
-			wake("", atproto.Key{})
+			notify("", atproto.Key{})
 		}
 		for _, op := range e.Ops {
-			wake(e.DID, atproto.Key{Collection: op.Collection, RKey: op.RKey})
+			notify(e.DID, atproto.Key{Collection: op.Collection, RKey: op.RKey})
 		}
 	})
 	defer cancel()

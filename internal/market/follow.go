@@ -32,11 +32,11 @@ type streams struct {
 // Follow tells wake of each record of the market that an account changes, by its key, and
 // with an empty one that some may have been missed: at first, and after each outage. It
 // returns once ctx has ended. What is told is a hint: records decide.
-func (n *Network) Follow(ctx context.Context, did string, wake func(atproto.Key)) {
+func (n *Network) Follow(ctx context.Context, did string, notify func(atproto.Key)) {
 	for wait := time.Second; ; {
 		c, err := n.client(ctx, did, false)
 		if err == nil {
-			n.followAt(ctx, c.Host(), did, wake)
+			n.followAt(ctx, c.Host(), did, notify)
 			wait = time.Second
 		} else if ctx.Err() == nil {
 			klog.FromContext(ctx).V(1).Info("Account not followed, will try again", "did", did, "err", err)
@@ -51,7 +51,7 @@ func (n *Network) Follow(ctx context.Context, did string, wake func(atproto.Key)
 }
 
 // followAt follows an account at a PDS until ctx has ended, or it lives elsewhere.
-func (n *Network) followAt(ctx context.Context, host, did string, wake func(atproto.Key)) {
+func (n *Network) followAt(ctx context.Context, host, did string, notify func(atproto.Key)) {
 	source, release, err := n.hold(ctx, host)
 	if err != nil {
 		klog.FromContext(ctx).Error(err, "The events of a PDS can't be followed", "pds", host)
@@ -62,7 +62,7 @@ func (n *Network) followAt(ctx context.Context, host, did string, wake func(atpr
 	cancel := source.Subscribe(did, func(e events.Event) {
 		n.heard(did)
 		if e.Kind != events.Commit {
-			wake(atproto.Key{})
+			notify(atproto.Key{})
 		}
 		if e.Kind == events.Account || e.Kind == events.Identity {
 			select {
@@ -72,7 +72,7 @@ func (n *Network) followAt(ctx context.Context, host, did string, wake func(atpr
 		}
 		for _, op := range e.Ops {
 			if strings.HasPrefix(op.Collection, lexicons.Market) {
-				wake(atproto.Key{Collection: op.Collection, RKey: op.RKey})
+				notify(atproto.Key{Collection: op.Collection, RKey: op.RKey})
 			}
 		}
 	})

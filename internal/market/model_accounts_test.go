@@ -190,7 +190,7 @@ func (n *network) Read(ctx context.Context, did string, key atproto.Key) (out *a
 	return out, err
 }
 
-func (n *network) ReadAnew(ctx context.Context, did string, key atproto.Key) (out *atproto.Record, err error) {
+func (n *network) ReadFresh(ctx context.Context, did string, key atproto.Key) (out *atproto.Record, err error) {
 	err = n.read(ctx, key.Path()+" anew", did, true, func(r records) { out = r[key] })
 	return out, err
 }

@@ -68,7 +68,7 @@ func (a *asking) start() {
 	a.runs, a.follows = nil, map[requester.Key]followed{}
 	a.queue = queue[requester.Key]{}
 	a.network = &network{a.world, map[string]place{}}
-	a.Reconciler = &requester.Reconciler{
+	a.Reconciler = requester.NewReconciler(&requester.Environment{
 		API: a, Others: a.network, Guests: a, Rules: &a.rules, Clock: a.clock,
 		Follow: func(k requester.Key, rkey string, dids []string) {
 			if a.follows[k] = (followed{rkey, dids}); len(dids) == 0 {
@@ -76,7 +76,7 @@ func (a *asking) start() {
 			}
 		},
 		Wake: func(k requester.Key) { a.queue.add(k, a.now) }, Announced: a.announced,
-	}
+	})
 	a.catchUp()
 	for _, k := range a.keys() {
 		a.queue.add(k, a.now)

@@ -67,7 +67,7 @@ func (b *bidding) start() {
 	b.runs, b.follows = nil, nil
 	b.queue = queue[bidder.Key]{}
 	b.network = &network{b.world, map[string]place{}}
-	b.Reconciler = &bidder.Reconciler{
+	b.Reconciler = bidder.NewReconciler(&bidder.Environment{
 		API: b, Others: b.network, Clock: b.clock, Wake: func(k bidder.Key) { b.queue.add(k, b.now) },
 		Follow: func(offer bidder.Key, dids []string) {
 			for _, did := range dids {
@@ -77,7 +77,7 @@ func (b *bidding) start() {
 			}
 			b.follows = dids
 		},
-	}
+	})
 	b.catchUp()
 	b.queue.add(offerKey, b.now)
 	for _, name := range slices.Sorted(maps.Keys(b.deployments)) {

@@ -85,9 +85,9 @@ func (n *Network) Read(ctx context.Context, did string, key atproto.Key) (*atpro
 	return n.read(ctx, did, key, false)
 }
 
-// ReadAnew is Read after the DID document was read again: an old copy of an account that
+// ReadFresh is Read after the DID document was read again: an old copy of an account that
 // has moved may be served still.
-func (n *Network) ReadAnew(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error) {
+func (n *Network) ReadFresh(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error) {
 	return n.read(ctx, did, key, true)
 }
 

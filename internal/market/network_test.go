@@ -76,7 +76,7 @@ func TestNetwork(t *testing.T) {
 		t.Errorf("a PDS that is away: %v", each)
 	}
 	before := sent.sent.Load()
-	if _, err := n.ReadAnew(t.Context(), alice.DID, key); !errors.Is(err, atproto.ErrUnavailable) || sent.sent.Load() != before {
+	if _, err := n.ReadFresh(t.Context(), alice.DID, key); !errors.Is(err, atproto.ErrUnavailable) || sent.sent.Load() != before {
 		t.Errorf("%v, after %d requests", err, sent.sent.Load()-before)
 	}
 	sent.down.Store(false)

@@ -27,9 +27,6 @@ import (
 // at once.
 const countWithin = 3 * time.Second
 
-// DefaultWorkers is how many requests are reconciled at once.
-const DefaultWorkers = 8
-
 // Config of a Controller.
 type Config struct {
 	// Server of the ComputeOffers and ManagedDeployments.
@@ -49,11 +46,9 @@ type Config struct {
 type Controller struct {
 	factory    externalversions.SharedInformerFactory
 	api        *calls
-	queue      *reconcile.Queue[Key]
+	runner     *reconcile.Runner[Key]
 	reconciler *Reconciler
 	network    *market.Network
-	workers    int
-	ready      chan struct{}
 
 	mu        sync.Mutex // guards what follows
 	base      context.Context
@@ -69,9 +64,6 @@ func New(c Config) (*Controller, error) {
 	if c.Clock == nil {
 		c.Clock = clock.RealClock{}
 	}
-	if c.Workers == 0 {
-		c.Workers = DefaultWorkers
-	}
 	clients, err := reconcile.NewClients(c.Server, c.Workspaces)
 	if err != nil {
 		return nil, err
@@ -80,60 +72,43 @@ func New(c Config) (*Controller, error) {
 	if err != nil {
 		return nil, err
 	}
-	made := &Controller{
+	ctrl := &Controller{
 		factory: externalversions.NewSharedInformerFactoryWithOptions(seen, 0, reconcile.HostingInformerOptions()...),
-		queue:   reconcile.NewQueue[Key]("infra_bidder", c.Clock), network: c.Network, workers: c.Workers,
-		ready: make(chan struct{}), following: map[Key]context.CancelFunc{},
+		runner:  reconcile.NewRunner[Key]("infra_bidder", c.Workers, c.Clock), network: c.Network, following: map[Key]context.CancelFunc{},
 	}
-	kinds := made.factory.Hosting().V1alpha1()
-	made.api = &calls{clients: clients, offers: kinds.ComputeOffers().Informer(), deployments: kinds.ManagedDeployments().Informer()}
-	for _, i := range []cache.SharedIndexInformer{made.api.offers, made.api.deployments} {
-		if err := i.SetWatchErrorHandlerWithContext(reconcile.WatchFailed); err != nil {
-			return nil, fmt.Errorf("informer: %w", err)
-		}
-	}
-	if err := made.api.deployments.AddIndexers(cache.Indexers{indexOffer: byOffer}); err != nil {
+	kinds := ctrl.factory.Hosting().V1alpha1()
+	ctrl.api = &calls{clients: clients, offers: kinds.ComputeOffers().Informer(), deployments: kinds.ManagedDeployments().Informer()}
+	if err := ctrl.api.deployments.AddIndexers(cache.Indexers{indexOffer: byOffer}); err != nil {
 		return nil, fmt.Errorf("index: %w", err)
 	}
-	made.reconciler = &Reconciler{
-		API: made.api, Others: c.Network, Clock: c.Clock, Wake: func(k Key) { made.queue.Add(k) }, Follow: made.follow,
+	ctrl.reconciler = NewReconciler(&Environment{
+		API: ctrl.api, Others: c.Network, Clock: c.Clock, Wake: func(k Key) { ctrl.runner.Queue.Add(k) }, Follow: ctrl.follow,
 		NamedOnly: c.Network.Jetstream == "",
-	}
-	return made, nil
+	})
+	return ctrl, nil
 }
 
-// Ready is closed once everything was seen, so that it is at work.
-func (c *Controller) Ready() <-chan struct{} { return c.ready }
+// Ready returns a channel that is closed when the caches have synced.
+func (c *Controller) Ready() <-chan struct{} { return c.runner.Ready() }
 
-// Run bids until ctx ends, and returns when all has ended. It can be called once. Guests
-// go on.
+// Run runs the controller until ctx is canceled, and waits for it to stop. Guests keep running.
+// Call it only once.
 func (c *Controller) Run(ctx context.Context) error {
 	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithName("infra-bidder"))
-	handler := cache.ResourceEventHandlerFuncs{AddFunc: c.added, DeleteFunc: c.changed, UpdateFunc: func(was, is any) {
-		if tells(was, is) {
-			c.changed(is)
+	c.mu.Lock()
+	c.base = ctx
+	c.mu.Unlock()
+	defer c.wg.Wait()
+	handler := cache.ResourceEventHandlerFuncs{AddFunc: c.added, DeleteFunc: c.changed, UpdateFunc: func(old, current any) {
+		if tells(old, current) {
+			c.changed(current)
 		}
 	}}
-	for _, i := range []cache.SharedIndexInformer{c.api.offers, c.api.deployments} {
-		if _, err := i.AddEventHandler(handler); err != nil {
-			return fmt.Errorf("event handler: %w", err)
-		}
-	}
-	informing, stop := context.WithCancel(ctx)
-	c.mu.Lock()
-	c.base = informing
-	c.mu.Unlock()
-	c.factory.StartWithContext(informing)
-	defer c.factory.Shutdown()
-	defer c.wg.Wait()
-	defer stop()
-	defer c.queue.ShutDown()
-	if !cache.WaitFor(ctx, "", c.api.offers.HasSyncedChecker(), c.api.deployments.HasSyncedChecker()) {
-		return nil // it was ended before
-	}
-	close(c.ready)
-	c.queue.Run(ctx, c.workers, c.reconciler.Reconcile)
-	return nil
+	return c.runner.Run(ctx, &reconcile.Loop[Key]{
+		Factories: []reconcile.InformerFactory{c.factory},
+		Watches:   []reconcile.Watch{{Informer: c.api.offers, Handler: handler}, {Informer: c.api.deployments, Handler: handler}},
+		Reconcile: c.reconciler.Reconcile,
+	})
 }
 
 // isNew tells of a deployment that no hosting controller has done anything for.
@@ -161,7 +136,7 @@ func tells(was, is any) bool {
 // tell its requester.
 func (c *Controller) added(o any) {
 	if d, ok := o.(*v1alpha1.ManagedDeployment); ok && isNew(d) && !awaitsLedger(d) && d.DeletionTimestamp == nil && d.Labels[v1alpha1.LabelOffer] != "" {
-		c.queue.AddWithin(Key{Workspace: reconcile.WorkspaceOf(d), Offer: d.Labels[v1alpha1.LabelOffer]}, countWithin)
+		c.runner.Queue.AddWithin(Key{Workspace: reconcile.WorkspaceOf(d), Offer: d.Labels[v1alpha1.LabelOffer]}, countWithin)
 		return
 	}
 	c.changed(o)
@@ -174,28 +149,28 @@ func (c *Controller) changed(o any) {
 	}
 	switch o := o.(type) {
 	case *v1alpha1.ComputeOffer:
-		c.queue.Add(Key{Workspace: reconcile.WorkspaceOf(o), Offer: o.Name})
+		c.runner.Queue.Add(Key{Workspace: reconcile.WorkspaceOf(o), Offer: o.Name})
 	case *v1alpha1.ManagedDeployment:
 		k := Key{Workspace: reconcile.WorkspaceOf(o), Offer: o.Labels[v1alpha1.LabelOffer]}
 		if k.Offer == "" {
 			if len(o.Name) == len(market.BidKey("")) { // an operator may have recreated a guest of the market
 				for _, offer := range c.api.Offers(k.Workspace) {
-					c.queue.Add(Key{Workspace: k.Workspace, Offer: offer.Name, Requester: o.Spec.Tenant})
+					c.runner.Queue.Add(Key{Workspace: k.Workspace, Offer: offer.Name, Requester: o.Spec.Tenant})
 				}
 			}
 			return
 		}
 		if o.DeletionTimestamp != nil {
-			c.queue.Add(k) // the offer counts its guests
+			c.runner.Queue.Add(k) // the offer counts its guests
 		} else {
-			c.queue.AddWithin(k, countWithin)
+			c.runner.Queue.AddWithin(k, countWithin)
 		}
 		did, key := market.SplitURI(o.Annotations[market.AnnotationRFP])
 		if k.Requester, k.RKey = did, key.RKey; did != "" {
 			if o.DeletionTimestamp != nil {
 				c.reconciler.deletions.add(k, false)
 			}
-			c.queue.Add(k)
+			c.runner.Queue.Add(k)
 		}
 	}
 }
@@ -223,14 +198,14 @@ func (c *Controller) follow(offer Key, dids []string) {
 				c.followEverybody(ctx, offer)
 				return
 			}
-			c.queue.Add(k) // a stream that cannot connect reports nothing
+			c.runner.Queue.Add(k) // a stream that cannot connect reports nothing
 			c.network.Follow(ctx, did, func(changed atproto.Key) {
 				if changed.RKey != "" && changed.Collection != lexicons.MarketRFP && changed.Collection != lexicons.MarketAward {
 					return // it is a bidder, too, or tells that it lives
 				}
 				k := k
 				k.RKey = changed.RKey // empty: all of them are looked at
-				c.queue.Add(k)
+				c.runner.Queue.Add(k)
 			})
 		})
 	}
@@ -240,11 +215,11 @@ func (c *Controller) follow(offer Key, dids []string) {
 func (c *Controller) followEverybody(ctx context.Context, offer Key) {
 	c.network.FollowEverybody(ctx, func(did string, changed atproto.Key) {
 		if did != "" {
-			c.queue.Add(Key{Workspace: offer.Workspace, Offer: offer.Offer, Requester: did, RKey: changed.RKey})
+			c.runner.Queue.Add(Key{Workspace: offer.Workspace, Offer: offer.Offer, Requester: did, RKey: changed.RKey})
 			return
 		}
 		for _, d := range c.api.Guests(offer) { // they may have been given back meanwhile
-			c.queue.Add(Key{Workspace: offer.Workspace, Offer: offer.Offer, Requester: d.Spec.Tenant})
+			c.runner.Queue.Add(Key{Workspace: offer.Workspace, Offer: offer.Offer, Requester: d.Spec.Tenant})
 		}
 	}, lexicons.MarketRFP, lexicons.MarketAward)
 }

@@ -13,7 +13,7 @@ import (
 const openMost = 48 * time.Hour
 
 // Decide what is next for a request.
-func Decide(s *Sight) Next {
+func Decide(s *Observed) Next {
 	n := s.decide()
 	if drain := s.Offer.Spec.Drain; drain != nil && s.Deployment != nil && s.Now.Before(drain.At.Time) && (n.Again.IsZero() || drain.At.Time.Before(n.Again)) {
 		n.Again = drain.At.Time
@@ -26,24 +26,24 @@ func Decide(s *Sight) Next {
 
 // decide what is next but for the time. What follows from our own records and the deployment
 // alone comes first: it needs no answer of the requester.
-func (s *Sight) decide() Next {
+func (s *Observed) decide() Next {
 	r, d := s.Receipt, s.Deployment
 	switch {
 	case s.Unlinked != nil:
 		return s.link()
-	case d != nil && awaitsLedger(d) && (r == nil || !final(r.Value.State)):
+	case d != nil && awaitsLedger(d) && (r == nil || !market.IsFinal(r.Value.State)):
 		return Next{Problem: reasonDeploymentMissing}
 	case r != nil && r.Value.Claimant != claimant(s.Offer):
 		return s.leave()
-	case r != nil && final(r.Value.State):
+	case r != nil && market.IsFinal(r.Value.State):
 		return Next{Delete: d != nil && d.DeletionTimestamp == nil}
 	case d != nil && d.DeletionTimestamp != nil:
 		return Next{} // it is being ended: the receipt follows once it is gone
 	case r == nil && d != nil:
 		return s.restore()
-	case d == nil && r != nil && r.Value.State == held && !s.Deleted:
+	case d == nil && r != nil && r.Value.State == market.ReceiptHeld && !s.Deleted:
 		return s.recreate()
-	case d == nil && r != nil && r.Value.State == held:
+	case d == nil && r != nil && r.Value.State == market.ReceiptHeld:
 		return s.lost()
 	case d != nil:
 		if n := s.run(); n != nil {
@@ -54,7 +54,7 @@ func (s *Sight) decide() Next {
 }
 
 // decideByAward decides what depends on the requester's records.
-func (s *Sight) decideByAward() Next {
+func (s *Observed) decideByAward() Next {
 	if s.Heard == nil {
 		return Next{Listen: true}
 	}
@@ -76,9 +76,9 @@ func (s *Sight) decideByAward() Next {
 
 // run a guest: its receipt says how it is, and one that can't be run or whose time has come is
 // ended once that says so. Nil: its requester decides what is next.
-func (s *Sight) run() *Next {
+func (s *Observed) run() *Next {
 	r, drain := s.Receipt.Value, s.drain()
-	if r.State == held && s.Deployment.Status.DiagnosticCode == codeIdentityUsed {
+	if r.State == market.ReceiptHeld && s.Deployment.Status.DiagnosticCode == codeIdentityUsed {
 		return &Next{Delete: true} // the ledger shows that the guest was already deleted
 	}
 	if n := s.tell(r.EndsAt, r.Reason); n.Receipt != nil {
@@ -95,7 +95,7 @@ func claimant(o *v1alpha1.ComputeOffer) string { return string(o.UID) }
 
 // leave a request to another installation of the account, which has claimed it. A guest of
 // ours is there only if our claim was lost with a backup: it may be the one that is used.
-func (s *Sight) leave() Next {
+func (s *Observed) leave() Next {
 	switch {
 	case s.Deployment == nil && s.predatesOffer():
 		return Next{Problem: reasonUnknownClaimant, Again: s.Now.Add(noticeAgain)}
@@ -112,29 +112,29 @@ func (s *Sight) leave() Next {
 		return Next{Delete: true}
 	}
 	// Nothing can be announced: the receipt isn't ours.
-	why, patience := s.trouble(s.Heard)
+	why, timeout := s.trouble(s.Heard)
 	switch {
 	case why == "":
 		return Next{}
-	case s.Now.Sub(s.Heard.Since) >= patience:
+	case s.Now.Sub(s.Heard.Since) >= timeout:
 		return Next{Delete: true}
 	}
 	return Next{Again: s.Now.Add(noticeAgain)}
 }
 
 // giveBack ends the guest of an award that was released, and then says so.
-func (s *Sight) giveBack() Next {
+func (s *Observed) giveBack() Next {
 	switch {
 	case s.Deployment != nil:
 		return Next{Delete: true}
 	case s.Receipt != nil:
-		return s.say(released, "")
+		return s.say(market.ReceiptReleased, "")
 	}
 	return Next{Withdraw: s.Bid != nil}
 }
 
 // bid for a request that nobody has been awarded yet, or take the bid back.
-func (s *Sight) bid() Next {
+func (s *Observed) bid() Next {
 	h := s.Heard
 	if h.Err != nil {
 		if s.Bid != nil && s.old(s.Bid.Value.CreatedAt) {
@@ -155,58 +155,58 @@ func (s *Sight) bid() Next {
 }
 
 // claim an award of our bid. The guest is made once the claim stands, and the award still.
-func (s *Sight) claim() Next {
+func (s *Observed) claim() Next {
 	h := s.Heard
 	switch {
 	case h.RFP == nil || !market.Same(s.Bid.Value.Rfp, &h.RFP.Ref) || !market.Same(h.Award.Value.Rfp, &h.RFP.Ref):
-		return s.say(failed, "the request has changed since the bid")
+		return s.say(market.ReceiptFailed, "the request has changed since the bid")
 	case s.Offer.DeletionTimestamp != nil || s.Offer.Spec.Drain != nil:
-		return s.say(failed, "the offer ends")
+		return s.say(market.ReceiptFailed, "the offer ends")
 	case h.Full != "":
-		return s.say(failed, h.Full)
+		return s.say(market.ReceiptFailed, h.Full)
 	}
-	return s.say(claimed, "")
+	return s.say(market.ReceiptClaimed, "")
 }
 
 // make the guest of a claim, if the award still stands.
-func (s *Sight) make() Next {
+func (s *Observed) make() Next {
 	h, r := s.Heard, s.Receipt.Value
 	switch {
 	case s.Refused != "":
-		return s.say(failed, s.Refused)
+		return s.say(market.ReceiptFailed, s.Refused)
 	case s.Offer.DeletionTimestamp != nil || s.Offer.Spec.Drain != nil:
-		return s.say(failed, "the offer ends")
+		return s.say(market.ReceiptFailed, "the offer ends")
 	case h.Err != nil || h.Award == nil || h.RFP == nil:
 		if s.old(r.CreatedAt) {
-			return s.say(failed, "the award can't be read")
+			return s.say(market.ReceiptFailed, "the award can't be read")
 		}
 		return Next{Retry: true}
 	case !market.Same(h.Award.Value.Bid, r.Bid) || !market.Same(&h.RFP.Ref, r.Rfp) || imageOf(s.Offer, h.RFP.Value) == nil:
-		return s.say(failed, "the award, the request or the offer has changed")
+		return s.say(market.ReceiptFailed, "the award, the request or the offer has changed")
 	}
 	return Next{Create: Deployment(s.Offer, s.Requester, h.RFP.Value, r)}
 }
 
 // restore the receipt of a guest that runs: it was lost with a backup of our account.
-func (s *Sight) restore() Next {
+func (s *Observed) restore() Next {
 	rfp, bid := refsOf(s.Deployment, s.DID)
 	if rfp == nil {
 		return Next{} // it isn't of the market
 	}
-	return Next{Receipt: &socialweb.MarketReceipt{Claimant: claimant(s.Offer), State: claimed, CreatedAt: s.stamp(), Rfp: rfp, Bid: bid}}
+	return Next{Receipt: &socialweb.MarketReceipt{Claimant: claimant(s.Offer), State: market.ReceiptClaimed, CreatedAt: s.stamp(), Rfp: rfp, Bid: bid}}
 }
 
 // old tells whether something of ours has stood for longer than anybody waits.
-func (s *Sight) old(createdAt string) bool {
+func (s *Observed) old(createdAt string) bool {
 	at, err := time.Parse(time.RFC3339, createdAt)
 	return err != nil || s.Now.Sub(at) > openMost
 }
 
-func (s *Sight) stamp() string { return s.Now.UTC().Format(time.RFC3339) }
+func (s *Observed) stamp() string { return s.Now.UTC().Format(time.RFC3339) }
 
 // say makes the next receipt. What it is about, and since when, stays. A final one tells
 // when it became so.
-func (s *Sight) say(state, reason string) Next {
+func (s *Observed) say(state, reason string) Next {
 	r := &socialweb.MarketReceipt{Claimant: claimant(s.Offer), State: state, CreatedAt: s.stamp()}
 	if s.Receipt != nil {
 		r.Rfp, r.Bid, r.CreatedAt = s.Receipt.Value.Rfp, s.Receipt.Value.Bid, s.Receipt.Value.CreatedAt
@@ -219,7 +219,7 @@ func (s *Sight) say(state, reason string) Next {
 	if reason != "" {
 		r.Reason = &reason
 	}
-	if final(state) {
+	if market.IsFinal(state) {
 		r.EndsAt = new(s.stamp())
 	}
 	return Next{Receipt: r}

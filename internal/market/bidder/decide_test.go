@@ -36,7 +36,7 @@ func did(n Next) string {
 
 type wanted struct {
 	name string
-	s    *Sight
+	s    *Observed
 	want string
 }
 
@@ -49,69 +49,69 @@ func check(t *testing.T, all []wanted) {
 	}
 }
 
-func (s *Sight) but(change func(*Sight)) *Sight {
+func (s *Observed) but(change func(*Observed)) *Observed {
 	change(s)
 	return s
 }
 
 func TestBidding(t *testing.T) {
-	old := func(s *Sight) { s.Heard, s.Now = &Heard{Err: errAway}, start.Add(3*24*time.Hour) }
+	old := func(s *Observed) { s.Heard, s.Now = &Heard{Err: errAway}, start.Add(3*24*time.Hour) }
 	check(t, []wanted{
 		{"a request", request(), "bid"},
-		{"of somebody who isn't admitted", request().but(func(s *Sight) { s.Requester = bob }), "nothing"},
-		{"without room", request().but(func(s *Sight) { s.Heard.Full = "full" }), "nothing"},
-		{"that isn't read yet", request().but(func(s *Sight) { s.Heard = nil }), "listen"},
-		{"that can't be read", request().but(func(s *Sight) { s.Heard = &Heard{Err: errAway} }), "retry"},
-		{"that is gone", request().but(func(s *Sight) { s.Heard = &Heard{} }), "nothing"},
+		{"of somebody who isn't admitted", request().but(func(s *Observed) { s.Requester = bob }), "nothing"},
+		{"without room", request().but(func(s *Observed) { s.Heard.Full = "full" }), "nothing"},
+		{"that isn't read yet", request().but(func(s *Observed) { s.Heard = nil }), "listen"},
+		{"that can't be read", request().but(func(s *Observed) { s.Heard = &Heard{Err: errAway} }), "retry"},
+		{"that is gone", request().but(func(s *Observed) { s.Heard = &Heard{} }), "nothing"},
 		{"with our bid", request().withBid(t), "nothing"},
-		{"with our bid, and room no more", request().withBid(t).but(func(s *Sight) { s.Heard.Full = "full" }), "withdraw"},
-		{"that has changed since our bid", request().withBid(t).but(func(s *Sight) { s.Heard.RFP.Ref.Cid = "other" }), "bid"},
-		{"that is gone, with our bid", request().withBid(t).but(func(s *Sight) { s.Heard = &Heard{} }), "withdraw"},
+		{"with our bid, and room no more", request().withBid(t).but(func(s *Observed) { s.Heard.Full = "full" }), "withdraw"},
+		{"that has changed since our bid", request().withBid(t).but(func(s *Observed) { s.Heard.RFP.Ref.Cid = "other" }), "bid"},
+		{"that is gone, with our bid", request().withBid(t).but(func(s *Observed) { s.Heard = &Heard{} }), "withdraw"},
 		{"nobody answers for our bid", request().withBid(t).but(old), "withdraw"},
 		{"closed without an award", request().withBid(t).award(nil).but(release), "withdraw"},
 		{"awarded to somebody else", request().withBid(t).award(&market.Ref{Uri: "other"}), "withdraw"},
 	})
 }
 
-func release(s *Sight) { s.Heard.Award.Value.Release = &socialweb.MarketAward_Release{} }
+func release(s *Observed) { s.Heard.Award.Value.Release = &socialweb.MarketAward_Release{} }
 
 func TestClaiming(t *testing.T) {
-	awarded := func() *Sight {
+	awarded := func() *Observed {
 		s := request().withBid(t)
 		return s.award(&s.Bid.Ref)
 	}
-	claim := func() *Sight { return awarded().stand(t) }
-	ending := func(s *Sight) { s.Offer.DeletionTimestamp = new(metav1.NewTime(start)) }
+	claim := func() *Observed { return awarded().stand(t) }
+	ending := func(s *Observed) { s.Offer.DeletionTimestamp = new(metav1.NewTime(start)) }
 	check(t, []wanted{
 		{"our bid is awarded", awarded(), "claimed"},
-		{"there is no room any more", awarded().but(func(s *Sight) { s.Heard.Full = "no room" }), "failed: no room"},
-		{"the request has changed", awarded().but(func(s *Sight) { s.Heard.RFP.Ref.Cid = "other" }), "failed: the request has changed since the bid"},
+		{"there is no room any more", awarded().but(func(s *Observed) { s.Heard.Full = "no room" }), "failed: no room"},
+		{"the request has changed", awarded().but(func(s *Observed) { s.Heard.RFP.Ref.Cid = "other" }), "failed: the request has changed since the bid"},
 		{"the offer ends", awarded().but(ending), "failed: the offer ends"},
 		{"the claim stands", claim(), "create"},
-		{"the claim stands, and nobody was asked again", claim().but(func(s *Sight) { s.Heard = nil }), "listen"},
-		{"the claim of another installation", claim().but(func(s *Sight) { s.Receipt.Value.Claimant = "other" }), "nothing"},
+		{"the claim stands, and nobody was asked again", claim().but(func(s *Observed) { s.Heard = nil }), "listen"},
+		{"the claim of another installation", claim().but(func(s *Observed) { s.Receipt.Value.Claimant = "other" }), "nothing"},
 		{"released before the guest was made", claim().but(release), "released"},
-		{"the requester is away", claim().but(func(s *Sight) { s.Heard = &Heard{Err: errAway} }), "retry"},
-		{"the requester is away for good", claim().but(func(s *Sight) { s.Heard, s.Now = &Heard{Err: errAway}, start.Add(3*24*time.Hour) }), "failed: the award can't be read"},
-		{"the award is another's", claim().but(func(s *Sight) { s.Heard.Award.Value.Bid = nil }), "failed: the award, the request or the offer has changed"},
+		{"the requester is away", claim().but(func(s *Observed) { s.Heard = &Heard{Err: errAway} }), "retry"},
+		{"the requester is away for good", claim().but(func(s *Observed) { s.Heard, s.Now = &Heard{Err: errAway}, start.Add(3*24*time.Hour) }), "failed: the award can't be read"},
+		{"the award is another's", claim().but(func(s *Observed) { s.Heard.Award.Value.Bid = nil }), "failed: the award, the request or the offer has changed"},
 		{"the offer ends before the guest is made", claim().but(ending), "failed: the offer ends"},
 	})
 }
 
 func TestGuests(t *testing.T) {
-	status := func(change func(*v1alpha1.ManagedDeploymentStatus)) func(*Sight) {
-		return func(s *Sight) { change(&s.Deployment.Status) }
+	status := func(change func(*v1alpha1.ManagedDeploymentStatus)) func(*Observed) {
+		return func(s *Observed) { change(&s.Deployment.Status) }
 	}
-	deleting := func(s *Sight) { s.Deployment.DeletionTimestamp = new(metav1.NewTime(start)) }
+	deleting := func(s *Observed) { s.Deployment.DeletionTimestamp = new(metav1.NewTime(start)) }
 	check(t, []wanted{
 		{"it runs, and the receipt says so", runs(t), "nothing"},
-		{"the offer is another provider's now", runs(t).but(func(s *Sight) {
+		{"the offer is another provider's now", runs(t).but(func(s *Observed) {
 			s.Offer.Spec.Provider, s.Offer.Spec.Images = "kubernetes", []v1alpha1.OfferedImage{{Name: "other"}}
 		}), "nothing"},
 		{"it is released", runs(t).but(release), "delete"},
 		{"it is being deleted", runs(t).but(release).but(deleting), "nothing"},
-		{"it was released and is gone", runs(t).but(release).but(func(s *Sight) { s.Deployment, s.Deleted = nil, true }), "released"},
-		{"it is gone, and nobody has asked for that", runs(t).but(func(s *Sight) { s.Deployment, s.Deleted = nil, true }), "failed: the guest is lost"},
+		{"it was released and is gone", runs(t).but(release).but(func(s *Observed) { s.Deployment, s.Deleted = nil, true }), "released"},
+		{"it is gone, and nobody has asked for that", runs(t).but(func(s *Observed) { s.Deployment, s.Deleted = nil, true }), "failed: the guest is lost"},
 		{"it was started again elsewhere", runs(t).but(status(func(d *v1alpha1.ManagedDeploymentStatus) { d.Guests[0].Endpoints[0].Port = 23 })), "held"},
 		{"it is being started again", runs(t).but(status(func(d *v1alpha1.ManagedDeploymentStatus) { d.Guests[0].Phase = v1alpha1.GuestLost })), "nothing"},
 		{"it has powered itself off", runs(t).but(status(func(d *v1alpha1.ManagedDeploymentStatus) {
@@ -120,20 +120,20 @@ func TestGuests(t *testing.T) {
 		// What may run still isn't said to have failed before it is gone.
 		{"it is broken", runs(t).but(status(broken)), "held: the guest can't be run: DiskLost"},
 		{"it is broken, and the receipt says so", runs(t).but(status(broken)).stand(t), "delete"},
-		{"it was broken, and is gone", runs(t).but(status(broken)).stand(t).but(func(s *Sight) { s.Deployment, s.Deleted = nil, true }), "failed: the guest can't be run: DiskLost"},
-		{"our receipt is lost", runs(t).but(func(s *Sight) { s.Receipt, s.Bid = nil, nil }), "claimed"},
-		{"our claim is lost, and another has made one", runs(t).but(func(s *Sight) { s.Receipt.Value.Claimant, s.Receipt.Value.SshHostKeys = "other", []string{"x"} }), "nothing"},
-		{"the same, and it is released", runs(t).but(func(s *Sight) { s.Receipt.Value.Claimant, s.Receipt.Value.SshHostKeys = "other", []string{"x"} }).but(release), "delete"},
+		{"it was broken, and is gone", runs(t).but(status(broken)).stand(t).but(func(s *Observed) { s.Deployment, s.Deleted = nil, true }), "failed: the guest can't be run: DiskLost"},
+		{"our receipt is lost", runs(t).but(func(s *Observed) { s.Receipt, s.Bid = nil, nil }), "claimed"},
+		{"our claim is lost, and another has made one", runs(t).but(func(s *Observed) { s.Receipt.Value.Claimant, s.Receipt.Value.SshHostKeys = "other", []string{"x"} }), "nothing"},
+		{"the same, and it is released", runs(t).but(func(s *Observed) { s.Receipt.Value.Claimant, s.Receipt.Value.SshHostKeys = "other", []string{"x"} }).but(release), "delete"},
 	})
 }
 
 // A drained offer takes nobody, and ends its guests when it has said that it would.
 func TestDrain(t *testing.T) {
 	at := start.Add(48 * time.Hour)
-	drained := func(s *Sight) { s.Offer.Spec.Drain = &v1alpha1.Drain{At: metav1.NewTime(at), Reason: "new disks"} }
-	told := func() *Sight { return runs(t).but(drained).stand(t) }
-	over := func(s *Sight) { s.Now = at }
-	awarded := func() *Sight {
+	drained := func(s *Observed) { s.Offer.Spec.Drain = &v1alpha1.Drain{At: metav1.NewTime(at), Reason: "new disks"} }
+	told := func() *Observed { return runs(t).but(drained).stand(t) }
+	over := func(s *Observed) { s.Now = at }
+	awarded := func() *Observed {
 		s := request().withBid(t)
 		return s.award(&s.Bid.Ref)
 	}
@@ -145,10 +145,10 @@ func TestDrain(t *testing.T) {
 		{"a guest", runs(t).but(drained), "held: new disks"},
 		{"a guest whose requester was told", told(), "nothing"},
 		{"the time has come", told().but(over), "delete"},
-		{"the guest is gone", told().but(over).but(func(s *Sight) { s.Deployment, s.Deleted = nil, true }), "failed: new disks"},
-		{"a restore brings back a cancelled drain", runs(t).but(drained).but(func(s *Sight) { s.Now = at.Add(time.Hour) }), "nothing"},
-		{"an announced drain is carried out late", told().but(func(s *Sight) { s.Now = at.Add(time.Hour) }), "delete"},
-		{"it is called off", told().but(func(s *Sight) { s.Offer.Spec.Drain = nil }), "held"},
+		{"the guest is gone", told().but(over).but(func(s *Observed) { s.Deployment, s.Deleted = nil, true }), "failed: new disks"},
+		{"a restore brings back a cancelled drain", runs(t).but(drained).but(func(s *Observed) { s.Now = at.Add(time.Hour) }), "nothing"},
+		{"an announced drain is carried out late", told().but(func(s *Observed) { s.Now = at.Add(time.Hour) }), "delete"},
+		{"it is called off", told().but(func(s *Observed) { s.Offer.Spec.Drain = nil }), "held"},
 	})
 	s := told()
 	if n := Decide(s); !n.Again.Equal(at) || *s.Receipt.Value.EndsAt != "2026-12-03T00:00:00Z" {
@@ -163,16 +163,16 @@ func broken(d *v1alpha1.ManagedDeploymentStatus) {
 // F17: silence ends a guest only after it was announced, and was listened to for a day.
 func TestF17Silence(t *testing.T) {
 	for name, c := range map[string]struct {
-		change   func(*Sight)
+		change   func(*Observed)
 		why      string
 		patience time.Duration
 	}{
-		"it can't be read": {func(s *Sight) { s.Heard = &Heard{Err: errAway} }, "the requester can't be read", 30 * 24 * time.Hour},
-		"it is empty":      {func(s *Sight) { s.Heard = &Heard{} }, "the requester has no award for it", 30 * 24 * time.Hour},
-		"no sign of life":  {func(s *Sight) { s.Heard.Sign = nil }, "the requester has no sign of life", 30 * 24 * time.Hour},
-		"an old sign": {func(s *Sight) { s.Heard.Sign.Value.RefreshedAt = "2026-11-20T00:00:00Z" },
+		"it can't be read": {func(s *Observed) { s.Heard = &Heard{Err: errAway} }, "the requester can't be read", 30 * 24 * time.Hour},
+		"it is empty":      {func(s *Observed) { s.Heard = &Heard{} }, "the requester has no award for it", 30 * 24 * time.Hour},
+		"no sign of life":  {func(s *Observed) { s.Heard.Sign = nil }, "the requester has no sign of life", 30 * 24 * time.Hour},
+		"an old sign": {func(s *Observed) { s.Heard.Sign.Value.RefreshedAt = "2026-11-20T00:00:00Z" },
 			"the requester gives no sign of life since 2026-11-20T00:00:00Z", 8 * 24 * time.Hour},
-		"a sign of the future": {func(s *Sight) { s.Heard.Sign.Value.RefreshedAt = "2036-11-20T00:00:00Z" },
+		"a sign of the future": {func(s *Observed) { s.Heard.Sign.Value.RefreshedAt = "2036-11-20T00:00:00Z" },
 			"the requester gives no sign of life since 2036-11-20T00:00:00Z", 8 * 24 * time.Hour},
 	} {
 		s := runs(t).but(c.change)

@@ -61,7 +61,7 @@ func (d *deletions) names(offer Key) map[string]bool {
 
 // countGuests counts an offer's guests, including those that still need a final receipt. The count
 // keeps the offer's AtprotoRepo from being deleted.
-func (r *Reconciler) countGuests(offer Key) int32 {
+func (r *offerReconciler) countGuests(offer Key) int32 {
 	names := r.deletions.names(offer)
 	for _, d := range r.API.Guests(offer) {
 		names[d.Name] = true
@@ -70,14 +70,14 @@ func (r *Reconciler) countGuests(offer Key) int32 {
 }
 
 // forgetDeletion is called when a request needs no further receipt.
-func (r *Reconciler) forgetDeletion(k Key) {
+func (r *Environment) forgetDeletion(k Key) {
 	if r.deletions.forget(k) {
 		r.Wake(k.offerKey())
 	}
 }
 
 // deleteDeployment deletes the deployment of a request.
-func (r *Reconciler) deleteDeployment(ctx context.Context, k Key, d *v1alpha1.ManagedDeployment, byRelease bool) error {
+func (r *requestReconciler) deleteDeployment(ctx context.Context, k Key, d *v1alpha1.ManagedDeployment, byRelease bool) error {
 	err := r.API.Delete(ctx, k.Workspace, d)
 	if err == nil {
 		r.deletions.add(k, byRelease)
@@ -87,7 +87,7 @@ func (r *Reconciler) deleteDeployment(ctx context.Context, k Key, d *v1alpha1.Ma
 
 // stopIfReleased deletes the deployment of a released award. It does not use the offer's account,
 // so it works while that account is rate limited or unavailable.
-func (r *Reconciler) stopIfReleased(ctx context.Context, k Key) error {
+func (r *requestReconciler) stopIfReleased(ctx context.Context, k Key) error {
 	d := named(r.API.Guests(k), market.BidKey(k.rfpURI()))
 	if d == nil || d.DeletionTimestamp != nil || awaitsLedger(d) {
 		return nil

@@ -54,7 +54,7 @@ func (e *ears) forget(k Key) {
 
 // forgive takes back what receipts announce. A bidder that was away doesn't know whether
 // its requesters were, all the time: whoever is silent still is given notice anew.
-func (r *Reconciler) forgive(ctx context.Context, o *v1alpha1.ComputeOffer, did string, own market.Own) error {
+func (r *offerReconciler) forgive(ctx context.Context, o *v1alpha1.ComputeOffer, did string, own market.Own) error {
 	receipts, err := own.List(ctx, lexicons.MarketReceipt)
 	if err != nil {
 		return err
@@ -62,7 +62,7 @@ func (r *Reconciler) forgive(ctx context.Context, o *v1alpha1.ComputeOffer, did 
 	for _, rkey := range slices.Sorted(maps.Keys(receipts)) {
 		key := atproto.Key{Collection: lexicons.MarketReceipt, RKey: rkey}
 		v, err := market.Decode[socialweb.MarketReceipt](key.Collection, receipts[rkey])
-		if err != nil || final(v.State) || v.EndsAt == nil || v.Claimant != claimant(o) {
+		if err != nil || market.IsFinal(v.State) || v.EndsAt == nil || v.Claimant != claimant(o) {
 			continue // nothing is announced by us
 		}
 		if drain := o.Spec.Drain; drain != nil && *v.EndsAt == drain.At.UTC().Format(time.RFC3339) {

@@ -116,7 +116,7 @@ func Full(o *v1alpha1.ComputeOffer, requester string, size *socialweb.MarketRfp_
 			of++
 		}
 	}
-	if most := o.Spec.GuestsPerRequester; most != nil && of >= int(*most) {
+	if limit := o.Spec.GuestsPerRequester; limit != nil && of >= int(*limit) {
 		return fmt.Sprintf("the requester has %d guests already, which is as many as the offer allows", of)
 	}
 	c := o.Spec.Capacity

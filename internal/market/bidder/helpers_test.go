@@ -41,15 +41,15 @@ func aRequest() *socialweb.MarketRfp {
 }
 
 // request as it is seen, before anybody has bid.
-func request() *Sight {
-	return &Sight{
+func request() *Observed {
+	return &Observed{
 		Offer: anOffer(), Now: start, DID: us, Requester: alice, stands: map[string]string{},
 		Heard: &Heard{RFP: &Record[socialweb.MarketRfp]{market.Ref{Uri: rfpURI, Cid: someCID}, aRequest()}},
 	}
 }
 
 // bid of ours, as Decide makes it.
-func (s *Sight) withBid(t *testing.T) *Sight {
+func (s *Observed) withBid(t *testing.T) *Observed {
 	n := Decide(s)
 	if n.Bid == nil {
 		t.Fatalf("no bid: %+v", n)
@@ -60,14 +60,14 @@ func (s *Sight) withBid(t *testing.T) *Sight {
 	return s
 }
 
-func (s *Sight) award(bid *market.Ref) *Sight {
+func (s *Observed) award(bid *market.Ref) *Observed {
 	s.Heard.Award = &Record[socialweb.MarketAward]{market.Ref{}, &socialweb.MarketAward{Holder: "h", Rfp: new(s.Heard.RFP.Ref), Bid: bid}}
 	s.Heard.Sign = &Record[socialweb.MarketRequester]{market.Ref{}, &socialweb.MarketRequester{RefreshedAt: s.stamp(), TermSeconds: 7 * 24 * 3600}}
 	return s
 }
 
 // stand writes the receipt that Decide wants.
-func (s *Sight) stand(t *testing.T) *Sight {
+func (s *Observed) stand(t *testing.T) *Observed {
 	n := Decide(s)
 	if n.Receipt == nil {
 		t.Fatalf("no receipt: %+v", n)
@@ -81,7 +81,7 @@ func (s *Sight) stand(t *testing.T) *Sight {
 }
 
 // runs has the guest of a claim, which answers, and a receipt that says so.
-func runs(t *testing.T) *Sight {
+func runs(t *testing.T) *Observed {
 	s := request().withBid(t)
 	s.award(&s.Bid.Ref).stand(t)
 	s.Deployment = Decide(s).Create

@@ -22,7 +22,7 @@ const (
 )
 
 // young tells whether a guest was made lately.
-func (s *Sight) young() bool {
+func (s *Observed) young() bool {
 	at, err := time.Parse(time.RFC3339, s.Receipt.Value.CreatedAt)
 	return err == nil && s.Now.Sub(at).Abs() < silentFor
 }
@@ -30,8 +30,8 @@ func (s *Sight) young() bool {
 // keep a guest that runs. That nothing is heard of its requester ends it only in the end,
 // and the receipt announces it: so the time is known to whoever comes after us, too, and
 // the requester can object by writing what is missing.
-func (s *Sight) keep() Next {
-	why, patience := s.trouble(s.Heard)
+func (s *Observed) keep() Next {
+	why, timeout := s.trouble(s.Heard)
 	if why == "" {
 		next := s.tell(nil, nil)
 		if s.Heard.Err != nil && next.Receipt == nil {
@@ -41,7 +41,7 @@ func (s *Sight) keep() Next {
 	}
 	r := s.Receipt.Value
 	if r.EndsAt == nil || r.Reason == nil || *r.Reason != why {
-		return s.tell(new(s.Now.Add(patience).UTC().Format(time.RFC3339)), &why)
+		return s.tell(new(s.Now.Add(timeout).UTC().Format(time.RFC3339)), &why)
 	}
 	at, err := time.Parse(time.RFC3339, *r.EndsAt)
 	if err == nil && !s.Now.Before(at) && s.Now.Sub(s.Heard.Since) >= noticeDay {
@@ -56,7 +56,7 @@ func (s *Sight) keep() Next {
 // trouble says what isn't heard of a guest's requester, and how long that is borne; "":
 // all is well. The requester's clock only tells when to begin to count: a sign of life that
 // it writes anew is another trouble, or none.
-func (s *Sight) trouble(h *Heard) (why string, patience time.Duration) {
+func (s *Observed) trouble(h *Heard) (why string, timeout time.Duration) {
 	unheard := time.Duration(*s.Offer.Spec.KeepUnreachableSeconds) * time.Second
 	switch {
 	case s.young():
@@ -68,17 +68,17 @@ func (s *Sight) trouble(h *Heard) (why string, patience time.Duration) {
 	case h.Sign == nil:
 		return "the requester has no sign of life", unheard
 	}
-	sign := h.Sign.Value
-	term := time.Duration(sign.TermSeconds) * time.Second
-	at, err := time.Parse(time.RFC3339, sign.RefreshedAt)
+	heartbeat := h.Sign.Value
+	term := time.Duration(heartbeat.TermSeconds) * time.Second
+	at, err := time.Parse(time.RFC3339, heartbeat.RefreshedAt)
 	if err == nil && s.Now.Sub(at).Abs() < term/2 {
 		return "", 0
 	}
-	return "the requester gives no sign of life since " + sign.RefreshedAt, term + noticeDay
+	return "the requester gives no sign of life since " + heartbeat.RefreshedAt, term + noticeDay
 }
 
 // bidOf the guest: what its receipt says, or its deployment where the receipt isn't ours.
-func (s *Sight) bidOf() *market.Ref {
+func (s *Observed) bidOf() *market.Ref {
 	if s.Receipt.Value.Claimant == claimant(s.Offer) {
 		return s.Receipt.Value.Bid
 	}
@@ -87,28 +87,28 @@ func (s *Sight) bidOf() *market.Ref {
 }
 
 // lost says why there is no guest any more that was held.
-func (s *Sight) lost() Next {
+func (s *Observed) lost() Next {
 	if s.Released {
-		return s.say(released, "")
+		return s.say(market.ReceiptReleased, "")
 	}
 	r := s.Receipt.Value
 	if r.EndsAt != nil && r.Reason != nil {
 		if at, err := time.Parse(time.RFC3339, *r.EndsAt); err == nil && !s.Now.Before(at) {
-			return s.say(failed, *r.Reason)
+			return s.say(market.ReceiptFailed, *r.Reason)
 		}
 	}
 	if s.Heard == nil {
 		return Next{Listen: true}
 	}
 	if a := s.Heard.Award; a != nil && a.Value.Release != nil {
-		return s.say(released, "")
+		return s.say(market.ReceiptReleased, "")
 	}
-	return s.say(failed, "the guest is lost")
+	return s.say(market.ReceiptFailed, "the guest is lost")
 }
 
 // tell how the guest is, where the receipt says otherwise. What the provider announces comes
 // before our notice.
-func (s *Sight) tell(endsAt, reason *string) Next {
+func (s *Observed) tell(endsAt, reason *string) Next {
 	r, d := *s.Receipt.Value, s.Deployment
 	r.EndsAt, r.Reason = endsAt, reason
 	if len(d.Status.Guests) > 0 {
@@ -128,8 +128,8 @@ func (s *Sight) tell(endsAt, reason *string) Next {
 	}
 	if d.Status.Phase == v1alpha1.DeploymentFailed {
 		why := "the guest can't be run: " + d.Status.DiagnosticCode
-		if r.State != held {
-			return s.say(failed, why) // it was an empty box at most
+		if r.State != market.ReceiptHeld {
+			return s.say(market.ReceiptFailed, why) // it was an empty box at most
 		}
 		// It may run still: that it has ended is said once it has.
 		if r.Reason = &why; s.Receipt.Value.Reason != nil && *s.Receipt.Value.Reason == why {
@@ -151,8 +151,8 @@ func drainReason(d *v1alpha1.Drain) string {
 }
 
 // describe a guest that answers.
-func (s *Sight) describe(r *socialweb.MarketReceipt, g *v1alpha1.GuestStatus) {
-	r.State, r.SshHostKeys, r.Endpoints = held, g.SSHHostKeys, nil
+func (s *Observed) describe(r *socialweb.MarketReceipt, g *v1alpha1.GuestStatus) {
+	r.State, r.SshHostKeys, r.Endpoints = market.ReceiptHeld, g.SSHHostKeys, nil
 	for _, e := range g.Endpoints {
 		address := e.Address
 		if s.Offer.Spec.Address != "" {
@@ -162,8 +162,8 @@ func (s *Sight) describe(r *socialweb.MarketReceipt, g *v1alpha1.GuestStatus) {
 	}
 }
 
-func (s *Sight) sayEnded(g *v1alpha1.GuestStatus) Next {
-	n := s.say(ended, g.Reason)
+func (s *Observed) sayEnded(g *v1alpha1.GuestStatus) Next {
+	n := s.say(market.ReceiptEnded, g.Reason)
 	if g.ExitCode != nil {
 		n.Receipt.ExitCode = new(int64(*g.ExitCode))
 	}

@@ -16,8 +16,8 @@ import (
 type getter func(context.Context, atproto.Key) (*atproto.Record, error)
 
 // look at our own records, and at the deployment.
-func (r *Reconciler) look(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, own market.Own) (*Sight, error) {
-	s := &Sight{Offer: o, DID: o.Status.DID, Requester: k.Requester, stands: map[string]string{}}
+func (r *requestReconciler) look(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, own market.Own) (*Observed, error) {
+	s := &Observed{Offer: o, DID: o.Status.DID, Requester: k.Requester, stands: map[string]string{}}
 	ours := market.BidKey(k.rfpURI())
 	get := func(ctx context.Context, key atproto.Key) (*atproto.Record, error) {
 		rec, err := own.Get(ctx, key)
@@ -30,7 +30,7 @@ func (r *Reconciler) look(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, 
 	if s.Receipt, err = read[socialweb.MarketReceipt](ctx, get, s.DID, atproto.Key{Collection: lexicons.MarketReceipt, RKey: ours}); err != nil {
 		return nil, err
 	}
-	if s.Receipt == nil || final(s.Receipt.Value.State) {
+	if s.Receipt == nil || market.IsFinal(s.Receipt.Value.State) {
 		r.giveBack(k)
 	}
 	if !s.counting() {
@@ -57,7 +57,7 @@ func (r *Reconciler) look(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, 
 		s.Deployment, s.Unlinked = nil, d
 	}
 	switch {
-	case s.Receipt == nil || final(s.Receipt.Value.State) || s.Receipt.Value.Claimant != claimant(o):
+	case s.Receipt == nil || market.IsFinal(s.Receipt.Value.State) || s.Receipt.Value.Claimant != claimant(o):
 		r.forgetDeletion(k)
 	case s.Deployment != nil && d.DeletionTimestamp != nil:
 		r.deletions.add(k, false)
@@ -76,13 +76,13 @@ func named(all []*v1alpha1.ManagedDeployment, name string) *v1alpha1.ManagedDepl
 
 // counting tells whether it matters for how long the requester isn't heard: the end of a guest
 // is announced, or can't be.
-func (s *Sight) counting() bool {
+func (s *Observed) counting() bool {
 	return s.Receipt != nil && (s.Receipt.Value.EndsAt != nil || s.Receipt.Value.Claimant != claimant(s.Offer))
 }
 
 // listen to what the requester says of the request. Before a guest is made it is read where
 // the requester lives now.
-func (r *Reconciler) listen(ctx context.Context, k Key, s *Sight) *Heard {
+func (r *requestReconciler) listen(ctx context.Context, k Key, s *Observed) *Heard {
 	h := r.ask(ctx, k, s)
 	if s.counting() {
 		why, _ := s.trouble(h)
@@ -91,7 +91,7 @@ func (r *Reconciler) listen(ctx context.Context, k Key, s *Sight) *Heard {
 	return h
 }
 
-func (r *Reconciler) ask(ctx context.Context, k Key, s *Sight) *Heard {
+func (r *requestReconciler) ask(ctx context.Context, k Key, s *Observed) *Heard {
 	h := &Heard{}
 	from := func(ctx context.Context, key atproto.Key) (*atproto.Record, error) {
 		return r.Others.Read(ctx, k.Requester, key)
@@ -99,7 +99,7 @@ func (r *Reconciler) ask(ctx context.Context, k Key, s *Sight) *Heard {
 	first := from
 	if s.Receipt != nil && s.Deployment == nil {
 		first = func(ctx context.Context, key atproto.Key) (*atproto.Record, error) {
-			return r.Others.ReadAnew(ctx, k.Requester, key)
+			return r.Others.ReadFresh(ctx, k.Requester, key)
 		}
 	}
 	if h.Award, h.Err = read[socialweb.MarketAward](ctx, first, k.Requester, atproto.Key{Collection: lexicons.MarketAward, RKey: k.RKey}); h.Err != nil {

@@ -1,11 +1,13 @@
 package bidder
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -39,8 +41,25 @@ const (
 	reasonNoProvider     = "NoProvider"
 )
 
+// offerReconciler publishes an offer, maintains its status and deletes its expired records.
+type offerReconciler struct {
+	*Environment
+
+	upkeep  upkeep
+	silence silence
+}
+
+// Reconcile reconciles an offer, which is nil if it was deleted, and reports rate limits in its status.
+func (r *offerReconciler) Reconcile(ctx context.Context, k Key, o *v1alpha1.ComputeOffer) (requeueAt time.Time, err error) {
+	requeueAt, err = r.offer(ctx, k, o)
+	if o != nil && apierrors.IsTooManyRequests(err) {
+		err = cmp.Or(r.tell(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) { setReady(s, o, false, reasonRateLimited, messageRateLimited) }), err)
+	}
+	return requeueAt, err
+}
+
 // offer keeps an offer published, and its records tidy.
-func (r *Reconciler) offer(ctx context.Context, k Key, o *v1alpha1.ComputeOffer) (again time.Time, err error) {
+func (r *offerReconciler) offer(ctx context.Context, k Key, o *v1alpha1.ComputeOffer) (requeueAt time.Time, err error) {
 	if o == nil {
 		r.rest(k)
 		r.turned.forget(k)
@@ -88,20 +107,20 @@ func (r *Reconciler) offer(ctx context.Context, k Key, o *v1alpha1.ComputeOffer)
 		return time.Time{}, r.end(ctx, k, o, own, len(guests))
 	}
 	waits, soon := untaken(o, guests, now)
-	again, err = r.offered(ctx, k, o, did, own, waits)
+	requeueAt, err = r.offered(ctx, k, o, did, own, waits)
 	if waits == "" && isReady(o).Reason == reasonNoProvider {
 		r.wake(r.turned.changed(k))
 	}
-	if !soon.IsZero() && soon.Before(again) {
-		again = soon
+	if !soon.IsZero() && soon.Before(requeueAt) {
+		requeueAt = soon
 	}
-	return again, err
+	return requeueAt, err
 }
 
 // offered keeps an offer published that stands. One of its guests waits for a provider; "": none.
-func (r *Reconciler) offered(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, did string, own market.Own, waits string) (again time.Time, err error) {
+func (r *offerReconciler) offered(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, did string, own market.Own, waits string) (requeueAt time.Time, err error) {
 	now, ref := r.Clock.Now(), o.Status.Offering
-	due, tidied := r.upkeep.due(k, o.Generation), false
+	due, collected := r.upkeep.due(k, o.Generation), false
 	if !now.Before(due) { // else a guest has come or gone
 		published, err := r.publish(ctx, o, did, own)
 		if err != nil {
@@ -109,7 +128,7 @@ func (r *Reconciler) offered(ctx context.Context, k Key, o *v1alpha1.ComputeOffe
 		}
 		ref = &v1alpha1.RecordReference{URI: published.Uri, CID: published.Cid}
 		// Requests are dropped until the cache shows the DID. That update enqueues the offer.
-		if due, tidied = now.Add(tidyEvery), o.Status.DID != ""; tidied {
+		if due, collected = now.Add(tidyEvery), o.Status.DID != ""; collected {
 			if _, err := r.tidy(ctx, k, own); err != nil {
 				return time.Time{}, err
 			}
@@ -126,7 +145,7 @@ func (r *Reconciler) offered(ctx context.Context, k Key, o *v1alpha1.ComputeOffe
 			setReady(s, o, true, reasonPublished, "")
 		}
 	})
-	if err == nil && tidied {
+	if err == nil && collected {
 		r.upkeep.done(k, o.Generation, due)
 	}
 	return due, err
@@ -134,7 +153,7 @@ func (r *Reconciler) offered(ctx context.Context, k Key, o *v1alpha1.ComputeOffe
 
 // followed returns the accounts whose events an offer needs: those that it admits, and those that
 // still have guests to release.
-func (r *Reconciler) followed(k Key, o *v1alpha1.ComputeOffer) []string {
+func (r *Environment) followed(k Key, o *v1alpha1.ComputeOffer) []string {
 	dids := slices.Clone(o.Spec.Requesters)
 	if r.NamedOnly || !slices.Contains(dids, Anyone) {
 		for _, d := range r.API.Guests(k) {
@@ -147,7 +166,7 @@ func (r *Reconciler) followed(k Key, o *v1alpha1.ComputeOffer) []string {
 
 // first is the offer that an account has beside this one, which has to give way: an account has
 // one offering, and bids once for a request. nil: there is none.
-func (r *Reconciler) first(k Key, o *v1alpha1.ComputeOffer) *v1alpha1.ComputeOffer {
+func (r *offerReconciler) first(k Key, o *v1alpha1.ComputeOffer) *v1alpha1.ComputeOffer {
 	if len(r.API.Guests(k)) > 0 {
 		return nil // they are kept to their end
 	}
@@ -164,7 +183,7 @@ func (r *Reconciler) first(k Key, o *v1alpha1.ComputeOffer) *v1alpha1.ComputeOff
 }
 
 // giveWay to the first offer of the account, whose records stay as they are.
-func (r *Reconciler) giveWay(ctx context.Context, k Key, o, first *v1alpha1.ComputeOffer) error {
+func (r *offerReconciler) giveWay(ctx context.Context, k Key, o, first *v1alpha1.ComputeOffer) error {
 	r.rest(k)
 	if o.DeletionTimestamp != nil {
 		return r.API.LetGo(ctx, k.Workspace, o)
@@ -180,13 +199,13 @@ func (r *Reconciler) giveWay(ctx context.Context, k Key, o, first *v1alpha1.Comp
 }
 
 // rest an offer: nobody is listened to for its sake.
-func (r *Reconciler) rest(k Key) {
+func (r *offerReconciler) rest(k Key) {
 	r.Follow(k, nil)
 	r.upkeep.forget(k)
 }
 
 // publish the offering, if it says something else or is getting old.
-func (r *Reconciler) publish(ctx context.Context, o *v1alpha1.ComputeOffer, did string, own market.Own) (market.Ref, error) {
+func (r *offerReconciler) publish(ctx context.Context, o *v1alpha1.ComputeOffer, did string, own market.Own) (market.Ref, error) {
 	was := ""
 	is, err := read[socialweb.MarketOffering](ctx, func(ctx context.Context, key atproto.Key) (*atproto.Record, error) {
 		rec, err := own.Get(ctx, key)
@@ -238,7 +257,7 @@ func offering(o *v1alpha1.ComputeOffer) *socialweb.MarketOffering {
 }
 
 // end an offer that was deleted, once it has no guests and no claims.
-func (r *Reconciler) end(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, own market.Own, guests int) error {
+func (r *offerReconciler) end(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, own market.Own, guests int) error {
 	open, err := r.tidy(ctx, k, own)
 	if err != nil {
 		return err
@@ -262,7 +281,7 @@ func (r *Reconciler) end(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, o
 }
 
 // tell writes the status of an offer, where it changes.
-func (r *Reconciler) tell(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, change func(*v1alpha1.ComputeOfferStatus)) error {
+func (r *offerReconciler) tell(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, change func(*v1alpha1.ComputeOfferStatus)) error {
 	next := o.DeepCopy()
 	change(&next.Status)
 	r.setProblems(k, o, &next.Status)

@@ -90,10 +90,10 @@ func (p *provider) Own(string, string) (market.Own, error) { return p.own, nil }
 func TestSecondOfferOfAnAccount(t *testing.T) {
 	p := &provider{offers: map[string]*v1alpha1.ComputeOffer{}, guests: map[string][]*v1alpha1.ManagedDeployment{}, own: records{}}
 	var woken []Key
-	r := &Reconciler{
+	r := NewReconciler(&Environment{
 		API: p, Clock: clocktesting.NewFakePassiveClock(start),
 		Wake: func(k Key) { woken = append(woken, k) }, Follow: func(Key, []string) {},
-	}
+	})
 	look := func(names ...string) {
 		t.Helper()
 		for _, name := range names {
@@ -158,7 +158,7 @@ func TestOfferWithoutAnAccount(t *testing.T) {
 		o := anOffer()
 		o.Status.DID = published
 		p := &provider{offers: map[string]*v1alpha1.ComputeOffer{o.Name: o}, away: true}
-		r := &Reconciler{API: p, Clock: clocktesting.NewFakePassiveClock(start), Wake: func(Key) {}, Follow: func(Key, []string) {}}
+		r := NewReconciler(&Environment{API: p, Clock: clocktesting.NewFakePassiveClock(start), Wake: func(Key) {}, Follow: func(Key, []string) {}})
 		for _, deleted := range []bool{false, true} {
 			if deleted {
 				p.offers[o.Name].DeletionTimestamp = new(metav1.NewTime(start))
@@ -176,7 +176,7 @@ func TestOfferToAnybodyNobodyHears(t *testing.T) {
 		o := anOffer()
 		o.Spec.Requesters = []string{us, Anyone}
 		p := &provider{offers: map[string]*v1alpha1.ComputeOffer{o.Name: o}, own: records{}}
-		r := &Reconciler{API: p, Clock: clocktesting.NewFakePassiveClock(start), Wake: func(Key) {}, Follow: func(Key, []string) {}, NamedOnly: named}
+		r := NewReconciler(&Environment{API: p, Clock: clocktesting.NewFakePassiveClock(start), Wake: func(Key) {}, Follow: func(Key, []string) {}, NamedOnly: named})
 		if _, err := r.Reconcile(t.Context(), Key{Offer: o.Name}); err != nil {
 			t.Fatal(err)
 		}
@@ -193,7 +193,7 @@ func TestOfferOfAProviderThatIsNotThere(t *testing.T) {
 	p := &provider{offers: map[string]*v1alpha1.ComputeOffer{o.Name: o}, guests: map[string][]*v1alpha1.ManagedDeployment{o.Name: {guest}}, own: records{}}
 	clock := clocktesting.NewFakePassiveClock(start)
 	var woken []Key
-	r := &Reconciler{API: p, Clock: clock, Wake: func(k Key) { woken = append(woken, k) }, Follow: func(Key, []string) {}}
+	r := NewReconciler(&Environment{API: p, Clock: clock, Wake: func(k Key) { woken = append(woken, k) }, Follow: func(Key, []string) {}})
 	request := Key{Offer: o.Name, Requester: alice, RKey: "x-1"}
 	for _, step := range []struct {
 		after  time.Duration

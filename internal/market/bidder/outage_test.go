@@ -60,7 +60,7 @@ func newInstallation(t *testing.T, isReleased bool) *installation {
 		account: flakyAccount{records: records{}}, requester: flakyAccount{records: records{}},
 		provider: &provider{offers: map[string]*v1alpha1.ComputeOffer{"offer": s.Offer}, guests: map[string][]*v1alpha1.ManagedDeployment{"offer": {s.Deployment}}},
 	}
-	in.r = &Reconciler{API: in, Others: in, Clock: in.clock, Wake: func(Key) {}, Follow: func(_ Key, dids []string) { in.following = dids }}
+	in.r = NewReconciler(&Environment{API: in, Others: in, Clock: in.clock, Wake: func(Key) {}, Follow: func(_ Key, dids []string) { in.following = dids }})
 	award := s.Heard.Award.Value
 	if award.CreatedAt = s.stamp(); isReleased {
 		award.Release = &socialweb.MarketAward_Release{At: s.stamp()}
@@ -84,7 +84,7 @@ func (in *installation) Read(ctx context.Context, _ string, key atproto.Key) (*a
 	return in.requester.Get(ctx, key)
 }
 
-func (in *installation) ReadAnew(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error) {
+func (in *installation) ReadFresh(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error) {
 	return in.Read(ctx, did, key)
 }
 

@@ -69,7 +69,7 @@ func (p *problems) forget(offer Key) {
 }
 
 // report records what blocks a key, and enqueues the offer if that has changed.
-func (r *Reconciler) report(k Key, reason string) {
+func (r *Environment) report(k Key, reason string) {
 	if r.problems.set(k, reason) {
 		r.Wake(k.offerKey())
 	}
@@ -77,7 +77,7 @@ func (r *Reconciler) report(k Key, reason string) {
 
 // setProblems adds the problems of an offer's requests to its status. The messages contain no
 // text from a requester's records or PDS.
-func (r *Reconciler) setProblems(k Key, o *v1alpha1.ComputeOffer, s *v1alpha1.ComputeOfferStatus) {
+func (r *offerReconciler) setProblems(k Key, o *v1alpha1.ComputeOffer, s *v1alpha1.ComputeOfferStatus) {
 	found := r.problems.of(k)
 	switch private := found[reasonPrivatePDS]; {
 	case found[reasonRateLimited] != nil:

@@ -20,7 +20,7 @@ const (
 
 // recreate handles a held receipt whose deployment is missing. Only the provider's ledger shows
 // whether the guest exists, so the receipt stays held while a placeholder retrieves the answer.
-func (s *Sight) recreate() Next {
+func (s *Observed) recreate() Next {
 	if s.Refused != "" {
 		return Next{Problem: reasonDeploymentMissing, Retry: true}
 	}
@@ -35,12 +35,12 @@ func awaitsLedger(d *v1alpha1.ManagedDeployment) bool {
 
 // link attaches a recreated deployment to the offer, if a receipt or the award shows that the
 // offer's account hosts it.
-func (s *Sight) link() Next {
+func (s *Observed) link() Next {
 	d := s.Unlinked.DeepCopy()
 	switch r := s.Receipt; {
 	case d.Spec.Tenant != s.Requester:
 		return Next{}
-	case r != nil && r.Value.State == failed:
+	case r != nil && r.Value.State == market.ReceiptFailed:
 		return Next{} // linking would delete a disk that the operator has just recovered
 	case r != nil:
 		market.Link(d, s.Offer.Name, r.Value.Rfp, r.Value.Bid)
@@ -60,16 +60,16 @@ func (s *Sight) link() Next {
 }
 
 // predatesOffer reports whether a held receipt may belong to a lost predecessor of the offer.
-func (s *Sight) predatesOffer() bool {
+func (s *Observed) predatesOffer() bool {
 	at, err := time.Parse(time.RFC3339, s.Receipt.Value.CreatedAt)
-	return err == nil && s.Receipt.Value.State == held && !at.After(s.Offer.CreationTimestamp.Time)
+	return err == nil && s.Receipt.Value.State == market.ReceiptHeld && !at.After(s.Offer.CreationTimestamp.Time)
 }
 
 // hostsReceiptGuest reports whether the deployment's guest is the one that the receipt describes.
 // The host keys prove it, even if a recreated offer has changed the claimant.
-func (s *Sight) hostsReceiptGuest() bool {
+func (s *Observed) hostsReceiptGuest() bool {
 	r, guests := s.Receipt.Value, s.Deployment.Status.Guests
-	return r.State == held && len(guests) > 0 && len(r.SshHostKeys) > 0 && slices.Equal(guests[0].SSHHostKeys, r.SshHostKeys)
+	return r.State == market.ReceiptHeld && len(guests) > 0 && len(r.SshHostKeys) > 0 && slices.Equal(guests[0].SSHHostKeys, r.SshHostKeys)
 }
 
 // drainGrace is how late a drain may be announced and still be carried out.
@@ -77,16 +77,16 @@ const drainGrace = 15 * time.Minute
 
 // drainMissed reports whether the time of a drain has passed without an announcement in the
 // receipt. A restored offer can contain a drain that was cancelled after the backup.
-func (s *Sight) drainMissed() bool {
+func (s *Observed) drainMissed() bool {
 	drain, r := s.Offer.Spec.Drain, s.Receipt
-	if drain == nil || s.Deployment == nil || r == nil || final(r.Value.State) || s.Now.Sub(drain.At.Time) < drainGrace {
+	if drain == nil || s.Deployment == nil || r == nil || market.IsFinal(r.Value.State) || s.Now.Sub(drain.At.Time) < drainGrace {
 		return false
 	}
 	return r.Value.EndsAt == nil || *r.Value.EndsAt != drain.At.UTC().Format(time.RFC3339)
 }
 
 // drain returns the drain that applies to the guest, or nil.
-func (s *Sight) drain() *v1alpha1.Drain {
+func (s *Observed) drain() *v1alpha1.Drain {
 	if s.drainMissed() {
 		return nil
 	}

@@ -8,9 +8,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// Sight is what was seen for one request, in this order: our own records, the deployment,
+// Observed is what was seen for one request, in this order: our own records, the deployment,
 // then what the requester says.
-type Sight struct {
+type Observed struct {
 	Offer *v1alpha1.ComputeOffer
 	Now   time.Time
 	// DID of the offer's account, and Requester that of the request.
@@ -80,14 +80,3 @@ type Next struct {
 	// Again is when to look, should nothing happen before; zero: never.
 	Again time.Time
 }
-
-// States of a receipt.
-const (
-	claimed  = "claimed"
-	held     = "held"
-	released = "released"
-	ended    = "ended"
-	failed   = "failed"
-)
-
-func final(state string) bool { return state == released || state == ended || state == failed }

@@ -11,7 +11,6 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/lexicons"
-	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
 // keepEnded is how long a bid and its receipt stay after the end of the guest: they are the
@@ -57,7 +56,7 @@ func (u *upkeep) forget(k Key) {
 
 // tidy the records of an offer: each claim and each open bid is looked at, what has ended
 // long ago goes. It returns how many of them aren't final.
-func (r *Reconciler) tidy(ctx context.Context, k Key, own market.Own) (open int, err error) {
+func (r *offerReconciler) tidy(ctx context.Context, k Key, own market.Own) (open int, err error) {
 	receipts, err := own.List(ctx, lexicons.MarketReceipt)
 	if err != nil {
 		return 0, err
@@ -86,7 +85,7 @@ func (r *Reconciler) tidy(ctx context.Context, k Key, own market.Own) (open int,
 		if err != nil {
 			continue // somebody wrote something else there
 		}
-		if !final(v.State) {
+		if !market.IsFinal(v.State) {
 			look(v.Rfp)
 			continue
 		}
@@ -110,51 +109,11 @@ func (r *Reconciler) tidy(ctx context.Context, k Key, own market.Own) (open int,
 }
 
 // past tells whether a guest has ended long ago, by our own clock.
-func (r *Reconciler) past(v *socialweb.MarketReceipt) bool {
+func (r *offerReconciler) past(v *socialweb.MarketReceipt) bool {
 	when := v.CreatedAt
 	if v.EndsAt != nil {
 		when = *v.EndsAt
 	}
 	at, err := time.Parse(time.RFC3339, when)
 	return err == nil && r.Clock.Now().Sub(at) > keepEnded
-}
-
-// missed looks at what may have happened unseen in the account of a requester: requests
-// that are open, awards that may be ours, and guests that were given back or whose award is
-// gone. Of guests that are held there is nothing to see.
-func (r *Reconciler) missed(ctx context.Context, k Key) error {
-	rfps, err := r.Others.List(ctx, k.Requester, lexicons.MarketRFP)
-	if err != nil {
-		return err
-	}
-	awards, err := r.Others.List(ctx, k.Requester, lexicons.MarketAward)
-	if err != nil {
-		return err
-	}
-	seen := map[string]bool{}
-	for _, g := range r.API.Guests(Key{Workspace: k.Workspace, Offer: k.Offer}) {
-		did, key := market.SplitURI(g.Annotations[market.AnnotationRFP])
-		if did != k.Requester {
-			continue
-		}
-		seen[key.RKey] = true
-		if a := awards[key.RKey]; a == nil || a.Value["release"] != nil {
-			r.Wake(Key{k.Workspace, k.Offer, did, key.RKey})
-		}
-	}
-	unlinked := map[string]bool{}
-	for _, d := range r.API.Guests(Key{Workspace: k.Workspace}) {
-		unlinked[d.Name] = d.Labels[v1alpha1.LabelOffer] == ""
-	}
-	for _, rkey := range slices.Sorted(maps.Keys(awards)) {
-		if request := (Key{k.Workspace, k.Offer, k.Requester, rkey}); unlinked[market.BidKey(request.rfpURI())] {
-			r.Wake(request)
-		}
-	}
-	for _, rkey := range slices.Sorted(maps.Keys(rfps)) {
-		if a := awards[rkey]; !seen[rkey] && (a == nil || a.Value["release"] == nil) {
-			r.Wake(Key{k.Workspace, k.Offer, k.Requester, rkey})
-		}
-	}
-	return nil
 }

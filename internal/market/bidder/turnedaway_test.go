@@ -20,7 +20,7 @@ func (r requesters) Read(ctx context.Context, _ string, key atproto.Key) (*atpro
 	return r.Get(ctx, key)
 }
 
-func (r requesters) ReadAnew(ctx context.Context, _ string, key atproto.Key) (*atproto.Record, error) {
+func (r requesters) ReadFresh(ctx context.Context, _ string, key atproto.Key) (*atproto.Record, error) {
 	return r.Get(ctx, key)
 }
 
@@ -47,9 +47,9 @@ func TestRoomThatBecomesFree(t *testing.T) {
 			t.Fatal(err)
 		}
 		var woken []Key
-		r := &Reconciler{
+		r := NewReconciler(&Environment{
 			API: p, Others: others, Clock: clocktesting.NewFakePassiveClock(start), Wake: func(k Key) { woken = append(woken, k) }, Follow: func(Key, []string) {},
-		}
+		})
 		look := func(keys ...Key) {
 			t.Helper()
 			for _, k := range keys {

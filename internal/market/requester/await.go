@@ -15,20 +15,6 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// States of a receipt.
-const (
-	receiptClaimed  = "claimed"
-	receiptHeld     = "held"
-	receiptReleased = "released"
-	receiptEnded    = "ended"
-	receiptFailed   = "failed"
-)
-
-// final tells that nothing of the guest runs any more.
-func final(state string) bool {
-	return slices.Contains([]string{receiptReleased, receiptEnded, receiptFailed}, state)
-}
-
 const portSSH = "ssh"
 
 // awaitGuest waits for the receipt of the bid that was taken, and accepts it.
@@ -47,11 +33,11 @@ func (d *decision) awaitGuest() {
 		if late {
 			d.fail("has confirmed another bid or request, and not this one")
 		}
-	case r != nil && final(r.Value.State):
+	case r != nil && market.IsFinal(r.Value.State):
 		d.endedBeforeAcceptance(r.Value)
 	case d.LoginErr != nil:
 		d.awaitLogin(late)
-	case r != nil && r.Value.State == receiptHeld:
+	case r != nil && r.Value.State == market.ReceiptHeld:
 		if bad := d.accept(r); bad != "" {
 			d.fail("has a guest that can't be used: " + bad)
 		}
@@ -68,7 +54,7 @@ func (d *decision) awaitGuest() {
 func (d *decision) endedBeforeAcceptance(r *socialweb.MarketReceipt) {
 	why := "has not made the guest" + reasonOf(r.Reason)
 	switch {
-	case r.State == receiptEnded && r.ExitCode != nil && d.Contract.Spec.UserData != "":
+	case r.State == market.ReceiptEnded && r.ExitCode != nil && d.Contract.Spec.UserData != "":
 		d.followReceipt() // the user data ran, so this status was restored from a backup
 	case d.awardDelayed():
 		d.close("the award was published late, and "+d.status.Winner+" "+why, "")

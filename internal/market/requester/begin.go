@@ -119,9 +119,9 @@ func (d *decision) excluded(did string) string {
 
 // clip escapes control characters and truncates s to the size limit of a message.
 func clip(s string) string {
-	const most = 1000
-	if s = printable.Line(s); len(s) <= most {
+	const limit = 1000
+	if s = printable.Line(s); len(s) <= limit {
 		return s
 	}
-	return strings.ToValidUTF8(s[:most], "") + "…"
+	return strings.ToValidUTF8(s[:limit], "") + "…"
 }

@@ -3,9 +3,7 @@ package requester
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
-	"sync"
 
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
@@ -19,9 +17,6 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/generated/informers/externalversions"
 )
-
-// DefaultWorkers is how many contracts are reconciled at once.
-const DefaultWorkers = 8
 
 // Config of a Controller.
 type Config struct {
@@ -49,13 +44,11 @@ type Config struct {
 // Controller fulfils the ComputeContracts of a server.
 type Controller struct {
 	api        *calls
-	factories  []externalversions.SharedInformerFactory
-	queue      *reconcile.Queue[Key]
+	factories  []reconcile.InformerFactory
+	runner     *reconcile.Runner[Key]
 	reconciler *Reconciler
 	followers  *market.Followers[Key]
 	prober     *prober
-	workers    int
-	ready      chan struct{}
 }
 
 // Key names a ComputeContract, or an AtprotoRepo whose records of the market are looked
@@ -84,9 +77,6 @@ func New(c Config) (*Controller, error) {
 	if c.Clock == nil {
 		c.Clock = clock.RealClock{}
 	}
-	if c.Workers == 0 {
-		c.Workers = DefaultWorkers
-	}
 	if c.Secrets == nil {
 		c.Secrets = noSecrets{}
 	}
@@ -102,90 +92,64 @@ func New(c Config) (*Controller, error) {
 		}
 	}
 	RegisterMetrics()
-	made := &Controller{api: api, queue: reconcile.NewQueue[Key]("infra_requester", c.Clock), workers: c.Workers, ready: make(chan struct{})}
-	if err := made.inform(); err != nil {
+	ctrl := &Controller{api: api, runner: reconcile.NewRunner[Key]("infra_requester", c.Workers, c.Clock)}
+	if err := ctrl.inform(); err != nil {
 		return nil, err
 	}
-	wake := func(k Key) { made.queue.Add(k) }
-	api.wake = wake
-	made.followers = market.NewFollowers(c.Network, wake)
+	enqueue := func(k Key) { ctrl.runner.Queue.Add(k) }
+	api.wake = enqueue
+	ctrl.followers = market.NewFollowers(c.Network, enqueue)
 	dialer := pdsnet.NewDialer(c.Rules.AllowPrivate)
-	made.prober = newProber(c.Clock, dialer, wake)
-	made.reconciler = &Reconciler{
-		API: api, Others: c.Network, Guests: visitor{api, c.Secrets, dialer}, Rules: &c.Rules, Clock: c.Clock, Follow: made.followers.Follow, Announced: made.followers.Announced, Wake: wake,
-		Recorder: c.Recorder, Secrets: c.Secrets, Reachable: made.prober.reachable, AddressRefused: c.Network.AddressRefused,
-	}
-	return made, nil
+	ctrl.prober = newProber(c.Clock, dialer, enqueue)
+	ctrl.reconciler = NewReconciler(&Environment{
+		API: api, Others: c.Network, Guests: visitor{api, c.Secrets, dialer}, Rules: &c.Rules, Clock: c.Clock, Follow: ctrl.followers.Follow, Announced: ctrl.followers.Announced, Wake: enqueue,
+		Recorder: c.Recorder, Secrets: c.Secrets, Reachable: ctrl.prober.reachable, AddressRefused: c.Network.AddressRefused,
+	})
+	return ctrl, nil
 }
 
 // inform makes the informers, which may be of two servers.
 func (c *Controller) inform() error {
+	var factories []externalversions.SharedInformerFactory
 	for _, of := range slices.Compact([]*reconcile.Clients{c.api.repos, c.api.contracts}) {
 		seen, err := of.Seeing()
 		if err != nil {
 			return err
 		}
-		c.factories = append(c.factories, externalversions.NewSharedInformerFactoryWithOptions(seen, 0, reconcile.InformerOptions()...))
+		factory := externalversions.NewSharedInformerFactoryWithOptions(seen, 0, reconcile.InformerOptions()...)
+		factories, c.factories = append(factories, factory), append(c.factories, factory)
 	}
-	c.api.seenRepos = c.factories[0].Socialweb().V1alpha1().AtprotoRepos().Informer()
-	c.api.seenContracts = c.factories[len(c.factories)-1].Socialweb().V1alpha1().ComputeContracts().Informer()
-	for _, i := range []cache.SharedIndexInformer{c.api.seenRepos, c.api.seenContracts} {
-		if err := i.SetWatchErrorHandlerWithContext(reconcile.WatchFailed); err != nil {
-			return fmt.Errorf("informer: %w", err)
-		}
-	}
+	c.api.seenRepos = factories[0].Socialweb().V1alpha1().AtprotoRepos().Informer()
+	c.api.seenContracts = factories[len(factories)-1].Socialweb().V1alpha1().ComputeContracts().Informer()
 	return nil
 }
 
-// Ready is closed once everything was seen, so that it is at work.
-func (c *Controller) Ready() <-chan struct{} { return c.ready }
+// Ready returns a channel that is closed when the caches have synced.
+func (c *Controller) Ready() <-chan struct{} { return c.runner.Ready() }
 
-// Run fulfils the contracts until ctx ends, and returns when all has ended. It can be
-// called once. What is held stays held.
+// Run runs the controller until ctx is canceled, and waits for it to stop. Guests keep running.
+// Call it only once.
 func (c *Controller) Run(ctx context.Context) error {
 	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithName("infra-requester"))
-	for i, handler := range map[cache.SharedIndexInformer]cache.ResourceEventHandlerFuncs{
-		c.api.seenContracts: {AddFunc: c.contract, UpdateFunc: c.changed, DeleteFunc: c.gone},
-		c.api.seenRepos:     {AddFunc: func(is any) { c.repo(nil, is) }, UpdateFunc: c.repo, DeleteFunc: c.accessChanged},
-	} {
-		if _, err := i.AddEventHandler(handler); err != nil {
-			return fmt.Errorf("event handler: %w", err)
-		}
-	}
-	if _, err := c.api.seenContracts.AddEventHandler(c.prober.handler(ctx)); err != nil {
-		return fmt.Errorf("event handler: %w", err)
-	}
 	defer c.prober.running.Wait()
-	informing, stop := context.WithCancel(ctx)
-	for _, f := range c.factories {
-		f.StartWithContext(informing)
-	}
-	defer c.shutdown()
-	defer stop()
-	defer c.queue.ShutDown()
-	var following sync.WaitGroup
-	following.Go(func() { c.followers.Run(informing) })
-	defer following.Wait()
-	defer stop()
-	if !cache.WaitFor(ctx, "", c.api.seenContracts.HasSyncedChecker(), c.api.seenRepos.HasSyncedChecker()) {
-		return nil // it was ended before
-	}
-	close(c.ready)
-	c.queue.Run(ctx, c.workers, c.reconciler.Reconcile)
-	return nil
-}
-
-// shutdown waits for the informers.
-func (c *Controller) shutdown() {
-	for _, f := range c.factories {
-		f.Shutdown()
-	}
+	return c.runner.Run(ctx, &reconcile.Loop[Key]{
+		Factories: c.factories,
+		Watches: []reconcile.Watch{
+			{Informer: c.api.seenContracts, Handler: cache.ResourceEventHandlerFuncs{AddFunc: c.contract, UpdateFunc: c.changed, DeleteFunc: c.gone}},
+			{Informer: c.api.seenContracts, Handler: c.prober.handler(ctx)},
+			{Informer: c.api.seenRepos, Handler: cache.ResourceEventHandlerFuncs{
+				AddFunc: func(o any) { c.repo(nil, o) }, UpdateFunc: c.repo, DeleteFunc: c.accessChanged,
+			}},
+		},
+		Tasks:     []func(context.Context){c.followers.Run},
+		Reconcile: c.reconciler.Reconcile,
+	})
 }
 
 // contract looks at a ComputeContract of the informer again.
 func (c *Controller) contract(o any) {
 	cc := o.(*v1alpha1.ComputeContract)
-	c.queue.Add(keyOfContract(cc))
+	c.runner.Queue.Add(keyOfContract(cc))
 }
 
 func keyOfContract(cc *v1alpha1.ComputeContract) Key {
@@ -207,7 +171,7 @@ func (c *Controller) gone(o any) {
 	}
 	c.contract(o)
 	if cc := o.(*v1alpha1.ComputeContract); !cc.Status.Phase.Finished() && cc.Status.Attempt != nil {
-		c.queue.Add(Key{Workspace: reconcile.WorkspaceOf(cc), Repo: cc.Status.Attempt.Repo})
+		c.runner.Queue.Add(Key{Workspace: reconcile.WorkspaceOf(cc), Repo: cc.Status.Attempt.Repo})
 	}
 }
 
@@ -217,7 +181,7 @@ func (c *Controller) repo(was, is any) {
 	r := is.(*v1alpha1.AtprotoRepo)
 	before, _ := was.(*v1alpha1.AtprotoRepo)
 	if before != nil && NeedsAudit(before, r) {
-		c.queue.Add(Key{Workspace: reconcile.WorkspaceOf(r), Repo: r.Name})
+		c.runner.Queue.Add(Key{Workspace: reconcile.WorkspaceOf(r), Repo: r.Name})
 	}
 	if before == nil || before.Status.Access != r.Status.Access {
 		c.accessChanged(r)
@@ -227,7 +191,7 @@ func (c *Controller) repo(was, is any) {
 		return
 	}
 	workspace := reconcile.WorkspaceOf(r)
-	c.queue.Add(Key{Workspace: workspace, Repo: r.Name})
+	c.runner.Queue.Add(Key{Workspace: workspace, Repo: r.Name})
 	waiting, err := c.api.seenContracts.GetIndexer().ByIndex(cache.NamespaceIndex, workspace)
 	if err != nil {
 		return // there is such an index

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -33,7 +34,7 @@ const (
 	releasedOnRequest = "released by its requester"
 )
 
-// Next is what follows of a Sight.
+// Next is what follows of a Observed.
 type Next struct {
 	// Status to be written, and looked at anew; nil: it stays.
 	Status *v1alpha1.ComputeContractStatus
@@ -44,8 +45,8 @@ type Next struct {
 }
 
 // Decide what becomes of a contract.
-func Decide(r *Rules, s *Sight) Next {
-	d := decision{Rules: r, Sight: s, status: s.Contract.Status.DeepCopy()}
+func Decide(r *Rules, s *Observed) Next {
+	d := decision{Rules: r, Observed: s, status: s.Contract.Status.DeepCopy()}
 	d.a = d.status.Attempt
 	d.status.ObservedGeneration = s.Contract.Generation
 	if s.AwardRev != "" {
@@ -82,7 +83,7 @@ func Decide(r *Rules, s *Sight) Next {
 // decision is one call of Decide.
 type decision struct {
 	*Rules
-	*Sight
+	*Observed
 	status *v1alpha1.ComputeContractStatus
 	a      *v1alpha1.ContractAttempt // of status; nil: there is none
 	ask    bool
@@ -146,7 +147,7 @@ const maxFailed = 64
 func (d *decision) closed() {
 	accepted := mayHoldData(d.Contract)
 	ended := d.a.Bid == nil || d.Receipt == nil && d.ReceiptRead && !accepted ||
-		d.Receipt != nil && d.ours(d.Receipt) && final(d.Receipt.Value.State)
+		d.Receipt != nil && d.ours(d.Receipt) && market.IsFinal(d.Receipt.Value.State)
 	if leaving(d.Contract) && d.a.Outcome == "" {
 		d.a.Outcome = v1alpha1.ComputeReleased
 	}
@@ -204,7 +205,7 @@ func (d *decision) followReceipt() {
 		state = "" // it is about something else, and ends nothing
 	}
 	switch state {
-	case receiptEnded:
+	case market.ReceiptEnded:
 		if d.status.Phase == v1alpha1.ComputeRequesting {
 			d.status.HeldAt = d.now() // the guest ran, although Held was never written
 		}
@@ -217,7 +218,7 @@ func (d *decision) followReceipt() {
 		} else {
 			d.close("the guest has ended by itself", v1alpha1.ComputeReleased)
 		}
-	case receiptFailed, receiptReleased:
+	case market.ReceiptFailed, market.ReceiptReleased:
 		d.status.Phase = v1alpha1.ComputeReleasing
 		d.close("the bidder has ended the guest"+reasonOf(v.Reason), v1alpha1.ComputeFailed)
 	default:

@@ -10,6 +10,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -26,16 +27,16 @@ func TestReceiptsThatAreNotTaken(t *testing.T) {
 		"at no address":        {func(_ *story, r *socialweb.MarketReceipt) { r.Endpoints[0].Address = "a b" }, "neither an IP address nor a host name"},
 		"with a bad key":       {func(_ *story, r *socialweb.MarketReceipt) { r.SshHostKeys[0] = "ssh-ed25519 x" }, "malformed host key"},
 		"with two lines":       {func(_ *story, r *socialweb.MarketReceipt) { r.SshHostKeys[0] += "\n" + hostKey }, "malformed host key"},
-		"with escapes":         {func(_ *story, r *socialweb.MarketReceipt) { r.State, r.Reason = receiptFailed, new("\x1b[2J\n") }, `: "\x1b[2J\n"`},
+		"with escapes":         {func(_ *story, r *socialweb.MarketReceipt) { r.State, r.Reason = market.ReceiptFailed, new("\x1b[2J\n") }, `: "\x1b[2J\n"`},
 		"without ssh":          {func(_ *story, r *socialweb.MarketReceipt) { r.Endpoints = nil }, "its receipt has no endpoint ssh"},
 		"without a port": {func(s *story, _ *socialweb.MarketReceipt) {
 			s.Contract.Spec.Ports = []v1alpha1.ContractPort{{Name: "http", Port: 80}}
 		}, "its receipt has no endpoint http"},
 		"without a key":   {func(_ *story, r *socialweb.MarketReceipt) { r.SshHostKeys = nil }, "its receipt has no host key"},
-		"that has failed": {func(_ *story, r *socialweb.MarketReceipt) { r.State, r.Reason = receiptFailed, new("no room") }, "has not made the guest: no room"},
+		"that has failed": {func(_ *story, r *socialweb.MarketReceipt) { r.State, r.Reason = market.ReceiptFailed, new("no room") }, "has not made the guest: no room"},
 	} {
 		s := awarded(t)
-		c.change(s, s.receipt(receiptHeld).Value)
+		c.change(s, s.receipt(market.ReceiptHeld).Value)
 		s.decide()
 		a := s.Contract.Status.Attempt
 		if a.ClosedAt == nil || !strings.Contains(a.ClosedBecause, c.want) || s.Contract.Status.Receipt != nil {
@@ -51,7 +52,7 @@ func TestReceiptsThatAreNotTaken(t *testing.T) {
 // What is about something else is waited out: the bidder may still write the right one.
 func TestReceiptOfSomethingElse(t *testing.T) {
 	s := awarded(t)
-	s.receipt(receiptFailed).Value.Bid.Cid = "other"
+	s.receipt(market.ReceiptFailed).Value.Bid.Cid = "other"
 	if n := s.decide(); n.Status != nil {
 		t.Errorf("%+v", n.Status)
 	}
@@ -64,7 +65,7 @@ func TestReceiptOfSomethingElse(t *testing.T) {
 func TestPrivateAddressesWhereTheyAreAllowed(t *testing.T) {
 	s := awarded(t)
 	s.AllowPrivate = true
-	s.receipt(receiptHeld).Value.Endpoints[0].Address = "127.0.0.1"
+	s.receipt(market.ReceiptHeld).Value.Endpoints[0].Address = "127.0.0.1"
 	if s.decide(); s.Contract.Status.Endpoint != "127.0.0.1:22" {
 		t.Errorf("%+v", s.Contract.Status)
 	}
@@ -79,13 +80,13 @@ func TestHeldEnds(t *testing.T) {
 	}{
 		"its receipt is gone":         {func(s *story) { s.Receipt = nil }, v1alpha1.ComputeHeld, ""},
 		"the bidder is silent":        {func(s *story) { s.Receipt, s.ReceiptRead = nil, false }, v1alpha1.ComputeHeld, ""},
-		"a copied receipt says ended": {func(s *story) { s.receipt(receiptEnded).Value.Rfp.Cid = "other" }, v1alpha1.ComputeHeld, ""},
-		"power-off":                   {func(s *story) { s.receipt(receiptEnded) }, v1alpha1.ComputeReleased, "the guest has ended by itself"},
+		"a copied receipt says ended": {func(s *story) { s.receipt(market.ReceiptEnded).Value.Rfp.Cid = "other" }, v1alpha1.ComputeHeld, ""},
+		"power-off":                   {func(s *story) { s.receipt(market.ReceiptEnded) }, v1alpha1.ComputeReleased, "the guest has ended by itself"},
 		"power-off after a failure": {func(s *story) {
-			s.receipt(receiptEnded).Value.ExitCode = new(int64(3))
+			s.receipt(market.ReceiptEnded).Value.ExitCode = new(int64(3))
 		}, v1alpha1.ComputeFailed, "exit code 3"},
-		"the bidder ends it": {func(s *story) { s.receipt(receiptFailed).Value.Reason = new("disk lost") }, v1alpha1.ComputeFailed, "the bidder has ended the guest: disk lost"},
-		"it is released":     {func(s *story) { s.Contract.Spec.Release = true; s.receipt(receiptReleased) }, v1alpha1.ComputeReleased, "released by its requester"},
+		"the bidder ends it": {func(s *story) { s.receipt(market.ReceiptFailed).Value.Reason = new("disk lost") }, v1alpha1.ComputeFailed, "the bidder has ended the guest: disk lost"},
+		"it is released":     {func(s *story) { s.Contract.Spec.Release = true; s.receipt(market.ReceiptReleased) }, v1alpha1.ComputeReleased, "released by its requester"},
 	} {
 		s := held(t)
 		c.change(s)
@@ -125,7 +126,7 @@ func TestUnconfirmedEnd(t *testing.T) {
 // A guest that waits for a Secret says for which, and goes on once that is there.
 func TestMissingSecret(t *testing.T) {
 	s := awarded(t)
-	s.receipt(receiptHeld)
+	s.receipt(market.ReceiptHeld)
 	s.decide()
 	s.GuestErr = fmt.Errorf("%w: there is no Secret infra-system/tls", ErrNoSecret)
 	s.decide()
@@ -146,7 +147,7 @@ func TestMissingSecret(t *testing.T) {
 // The name of a missing Secret stays out of the message and the award, which are public.
 func TestNameOfAMissingSecretStaysPrivate(t *testing.T) {
 	s := awarded(t)
-	s.receipt(receiptHeld)
+	s.receipt(market.ReceiptHeld)
 	s.decide()
 	s.Now = s.Now.Add(defaultReady)
 	s.GuestErr = fmt.Errorf("%w: there is no Secret infra-system/tls", ErrNoSecret)
@@ -160,17 +161,17 @@ func TestNameOfAMissingSecretStaysPrivate(t *testing.T) {
 // An edited receipt is a condition and gets nothing; so is a notice, which may be taken back.
 func TestReceiptThatChanges(t *testing.T) {
 	s := held(t)
-	s.receipt(receiptHeld).Value.Endpoints[0].Address = "other.ann.test"
+	s.receipt(market.ReceiptHeld).Value.Endpoints[0].Address = "other.ann.test"
 	s.decide()
 	if c := condition(s.Contract.Status.Conditions, v1alpha1.ConditionReceiptCurrent); c == nil || c.Reason != v1alpha1.ReasonReceiptChanged || s.Contract.Status.Endpoint != "guest.ann.test:22" {
 		t.Errorf("%+v", s.Contract.Status)
 	}
-	s.receipt(receiptHeld).Value.EndsAt = new("2027-01-01T00:00:00Z")
+	s.receipt(market.ReceiptHeld).Value.EndsAt = new("2027-01-01T00:00:00Z")
 	s.decide()
 	if c := condition(s.Contract.Status.Conditions, v1alpha1.ConditionEnding); c == nil || !strings.Contains(c.Message, "2027-01-01T00:00:00Z") {
 		t.Errorf("%+v", s.Contract.Status.Conditions)
 	}
-	s.receipt(receiptHeld)
+	s.receipt(market.ReceiptHeld)
 	if s.decide(); condition(s.Contract.Status.Conditions, v1alpha1.ConditionEnding) != nil {
 		t.Error("a notice that was taken back is shown")
 	}
@@ -179,9 +180,9 @@ func TestReceiptThatChanges(t *testing.T) {
 // A notice ends with its contract.
 func TestNoticeEnds(t *testing.T) {
 	s := held(t)
-	s.receipt(receiptHeld).Value.EndsAt = new("2027-01-01T00:00:00Z")
+	s.receipt(market.ReceiptHeld).Value.EndsAt = new("2027-01-01T00:00:00Z")
 	s.decide()
-	s.receipt(receiptFailed)
+	s.receipt(market.ReceiptFailed)
 	s.decide()
 	s.decide()
 	if c := &s.Contract.Status; !c.Phase.Finished() || condition(c.Conditions, v1alpha1.ConditionEnding) != nil {
@@ -211,7 +212,7 @@ func TestLateRecords(t *testing.T) {
 // The user data is followed until it has ended, and then nobody asks any more.
 func TestUserData(t *testing.T) {
 	s := awarded(t)
-	s.receipt(receiptHeld)
+	s.receipt(market.ReceiptHeld)
 	if s.decide(); !s.decide().Ask {
 		t.Fatal("the guest isn't asked")
 	}

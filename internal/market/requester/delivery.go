@@ -28,7 +28,7 @@ func acceptsReceipt(c *v1alpha1.ComputeContract, next *v1alpha1.ComputeContractS
 }
 
 // decide calls Decide, and lets it accept a receipt only after a successful login to the guest.
-func (r *Reconciler) decide(ctx context.Context, s *Sight) (Next, error) {
+func (r *contractReconciler) decide(ctx context.Context, s *Observed) (Next, error) {
 	s.LoginErr = nil
 	next := Decide(r.Rules, s)
 	if !acceptsReceipt(s.Contract, next.Status) {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -16,17 +17,17 @@ func TestGuestEndsBeforeHeld(t *testing.T) {
 		code     *int64
 		want     v1alpha1.ComputeContractPhase
 	}{
-		"job succeeded":            {true, receiptEnded, new(int64(0)), v1alpha1.ComputeReleased},
-		"job failed":               {true, receiptEnded, new(int64(3)), v1alpha1.ComputeFailed},
-		"no exit code":             {true, receiptEnded, nil, v1alpha1.ComputeReleased},
-		"bidder lost the guest":    {true, receiptFailed, nil, v1alpha1.ComputeFailed},
-		"status from an old store": {false, receiptEnded, new(int64(0)), v1alpha1.ComputeReleased},
+		"job succeeded":            {true, market.ReceiptEnded, new(int64(0)), v1alpha1.ComputeReleased},
+		"job failed":               {true, market.ReceiptEnded, new(int64(3)), v1alpha1.ComputeFailed},
+		"no exit code":             {true, market.ReceiptEnded, nil, v1alpha1.ComputeReleased},
+		"bidder lost the guest":    {true, market.ReceiptFailed, nil, v1alpha1.ComputeFailed},
+		"status from an old store": {false, market.ReceiptEnded, new(int64(0)), v1alpha1.ComputeReleased},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := awarded(t)
 			s.Contract.Spec.UserData = "#!/bin/sh"
 			if c.accepted {
-				s.receipt(receiptHeld)
+				s.receipt(market.ReceiptHeld)
 				s.decide()
 			}
 			s.receipt(c.state).Value.ExitCode = c.code
@@ -44,10 +45,10 @@ func TestGuestEndsBeforeHeld(t *testing.T) {
 // An older requester closed an attempt without an outcome after it had accepted the receipt.
 func TestNoAttemptFollowsAnAcceptedReceipt(t *testing.T) {
 	s := awarded(t)
-	s.receipt(receiptHeld)
+	s.receipt(market.ReceiptHeld)
 	s.decide()
 	s.Contract.Status.Attempt.ClosedAt = s.Contract.Status.Attempt.AwardedAt
-	s.receipt(receiptReleased)
+	s.receipt(market.ReceiptReleased)
 	if s.decide(); s.Contract.Status.Phase != v1alpha1.ComputeFailed {
 		t.Errorf("got %+v, want Failed", s.Contract.Status)
 	}
@@ -55,7 +56,7 @@ func TestNoAttemptFollowsAnAcceptedReceipt(t *testing.T) {
 
 func TestGuestThatNeverAcceptsALoginIsReplaced(t *testing.T) {
 	s := awarded(t)
-	s.receipt(receiptHeld)
+	s.receipt(market.ReceiptHeld)
 	s.LoginErr = errAway
 	if s.decide(); s.Contract.Status.Receipt != nil || s.Contract.Status.Attempt.ClosedAt != nil {
 		t.Fatalf("got %+v, want an open attempt without a receipt", s.Contract.Status)

@@ -83,7 +83,7 @@ func compareAward(ctx context.Context, own market.Own, c *v1alpha1.ComputeContra
 // prepareAward runs the checks that precede creating an award, and returns the award to write.
 // earlier is true if an earlier reconcile decided on the award, so that a rollback may have
 // removed it.
-func (r *Reconciler) prepareAward(ctx context.Context, k Key, own market.Own, c *v1alpha1.ComputeContract, want *Record, earlier bool) (*Record, *Divergence, error) {
+func (r *contractReconciler) prepareAward(ctx context.Context, k Key, own market.Own, c *v1alpha1.ComputeContract, want *Record, earlier bool) (*Record, *Divergence, error) {
 	a := c.Status.Attempt
 	if mayHoldData(c) {
 		if _, err := r.API.Evidence(ctx, k.Workspace, a.Repo, recovery.Query{Sync: true}); err != nil {
@@ -109,7 +109,7 @@ func (r *Reconciler) prepareAward(ctx context.Context, k Key, own market.Own, c 
 
 // markRewrite returns the record that replaces a running guest's missing or changed award, and
 // the revision in its subject. It returns any other record unchanged. See [recovery.RewrittenRev].
-func (r *Reconciler) markRewrite(ctx context.Context, k Key, own market.Own, c *v1alpha1.ComputeContract, want *Record) (*Record, string, error) {
+func (r *contractReconciler) markRewrite(ctx context.Context, k Key, own market.Own, c *v1alpha1.ComputeContract, want *Record) (*Record, string, error) {
 	a := c.Status.Attempt
 	if c.Status.Receipt == nil || a.ClosedAt != nil || a.Subject == nil || a.Subject.Rev == "" {
 		return want, "", nil
@@ -145,7 +145,7 @@ func restoreRFP(ctx context.Context, own market.Own, c *v1alpha1.ComputeContract
 }
 
 // checkAttempt returns why attempt a must not get a guest, or nil if it may.
-func (r *Reconciler) checkAttempt(ctx context.Context, k Key, c *v1alpha1.ComputeContract, a *v1alpha1.ContractAttempt, query recovery.Query) (*Divergence, error) {
+func (r *contractReconciler) checkAttempt(ctx context.Context, k Key, c *v1alpha1.ComputeContract, a *v1alpha1.ContractAttempt, query recovery.Query) (*Divergence, error) {
 	subject := ptr.Deref(a.Subject, v1alpha1.AwardSubject{})
 	query.UID, query.Record, query.Contract = c.UID, subject.Record, subject.Contract
 	evidence, err := r.API.Evidence(ctx, k.Workspace, a.Repo, query)
@@ -183,7 +183,7 @@ func (r *Reconciler) checkAttempt(ctx context.Context, k Key, c *v1alpha1.Comput
 
 // decideChecked decides the next status, and ends the contract instead if the repository shows
 // that the decision rests on an outdated status.
-func (r *Reconciler) decideChecked(ctx context.Context, k Key, s *Sight) (Next, error) {
+func (r *contractReconciler) decideChecked(ctx context.Context, k Key, s *Observed) (Next, error) {
 	next, err := r.decide(ctx, s)
 	if err != nil || s.Diverged != nil {
 		return next, err
@@ -195,7 +195,7 @@ func (r *Reconciler) decideChecked(ctx context.Context, k Key, s *Sight) (Next, 
 }
 
 // checkTransition returns why the next status must not be written, or nil if it may.
-func (r *Reconciler) checkTransition(ctx context.Context, k Key, s *Sight, next *v1alpha1.ComputeContractStatus) (*Divergence, error) {
+func (r *contractReconciler) checkTransition(ctx context.Context, k Key, s *Observed, next *v1alpha1.ComputeContractStatus) (*Divergence, error) {
 	c, last := s.Contract, s.Contract.Status.Attempt
 	if next == nil || next.Attempt == nil {
 		return nil, nil
@@ -227,13 +227,13 @@ func (d *decision) awaitAdopted() {
 	why := "waiting for the receipt of the adopted guest"
 	switch r := d.Receipt; {
 	case r == nil || !d.ours(r) || d.InvalidReceipt:
-	case final(r.Value.State): // The outcome is not Failed, which could trigger a replacement.
+	case market.IsFinal(r.Value.State): // The outcome is not Failed, which could trigger a replacement.
 		d.status.Phase = v1alpha1.ComputeReleasing
 		d.close("the guest had already ended"+reasonOf(r.Value.Reason), v1alpha1.ComputeReleased)
 		return
 	case d.LoginErr != nil:
 		why = "waiting to log in to the adopted guest: " + describeGuestError(d.LoginErr)
-	case r.Value.State == receiptHeld:
+	case r.Value.State == market.ReceiptHeld:
 		if why = d.accept(r); why == "" {
 			return
 		}

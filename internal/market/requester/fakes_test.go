@@ -30,7 +30,7 @@ type storyWorld struct {
 
 func newStoryWorld(s *story) *storyWorld {
 	w := &storyWorld{s: s, clock: testingclock.NewFakePassiveClock(start), repo: storyRepo{records: map[atproto.Key]*atproto.Record{}}}
-	w.r = &Reconciler{API: w, Others: w, Guests: w, Rules: s.Rules, Clock: w.clock, Follow: func(Key, string, []string) {}, Wake: func(Key) {}}
+	w.r = NewReconciler(&Environment{API: w, Others: w, Guests: w, Rules: s.Rules, Clock: w.clock, Follow: func(Key, string, []string) {}, Wake: func(Key) {}})
 	return w
 }
 
@@ -84,7 +84,7 @@ func (w *storyWorld) Read(_ context.Context, _ string, key atproto.Key) (*atprot
 	return &atproto.Record{CID: cid, Value: value}, err
 }
 
-func (w *storyWorld) ReadAnew(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error) {
+func (w *storyWorld) ReadFresh(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error) {
 	return w.Read(ctx, did, key)
 }
 

@@ -16,7 +16,7 @@ import (
 )
 
 // observeHealth adds the probe result and the AtprotoRepo's access to s. It does no I/O.
-func (r *Reconciler) observeHealth(k Key, s *Sight) {
+func (r *contractReconciler) observeHealth(k Key, s *Observed) {
 	if r.Reachable != nil {
 		s.Reachable = r.Reachable(k, s.Contract)
 	}
@@ -27,11 +27,11 @@ func (r *Reconciler) observeHealth(k Key, s *Sight) {
 
 // writeFailed reports a failure to write the contract's records in its status. It returns
 // writeErr unchanged, so that the queue sees any suggested delay.
-func (r *Reconciler) writeFailed(ctx context.Context, k Key, c *v1alpha1.ComputeContract, writeErr error) error {
+func (r *contractReconciler) writeFailed(ctx context.Context, k Key, c *v1alpha1.ComputeContract, writeErr error) error {
 	if ctx.Err() != nil || apierrors.IsConflict(writeErr) {
 		return writeErr
 	}
-	s := &Sight{Contract: c, Now: r.Clock.Now(), WriteErr: writeErr}
+	s := &Observed{Contract: c, Now: r.Clock.Now(), WriteErr: writeErr}
 	r.observeHealth(k, s)
 	if status := Decide(r.Rules, s).Status; status != nil {
 		next := c.DeepCopy()
@@ -115,7 +115,7 @@ func (c *Controller) accessChanged(o any) {
 		o = last.Obj
 	}
 	repo := o.(*v1alpha1.AtprotoRepo)
-	c.queue.Add(Key{Workspace: reconcile.WorkspaceOf(repo), Repo: repo.Name})
+	c.runner.Queue.Add(Key{Workspace: reconcile.WorkspaceOf(repo), Repo: repo.Name})
 	contracts, _ := c.api.seenContracts.GetIndexer().ByIndex(cache.NamespaceIndex, reconcile.WorkspaceOf(repo)) // the index exists
 	for _, o := range contracts {
 		if a := o.(*v1alpha1.ComputeContract).Status.Attempt; a != nil && a.Repo == repo.Name {

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -96,7 +97,7 @@ func TestRejectedReceiptMovesToTheNextBidder(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := awarded(t)
-			s.receipt(receiptHeld)
+			s.receipt(market.ReceiptHeld)
 			w := newStoryWorld(s)
 			c.change(w)
 			if err := w.reconcileAt(0); err != nil || s.Contract.Status.Attempt.Number != c.attempt {

@@ -38,13 +38,13 @@ func must[T any](v T, err error) T {
 type story struct {
 	t *testing.T
 	*Rules
-	*Sight
+	*Observed
 }
 
 func newStory(t *testing.T, spec *v1alpha1.ComputeContractSpec, bidders ...string) *story {
 	c := &v1alpha1.ComputeContract{Spec: *spec}
 	c.Name, c.UID, c.Status.Phase = "c", "uid", v1alpha1.ComputePending
-	return &story{t, &Rules{Bidders: bidders, MaxPrice: fiveCents}, &Sight{
+	return &story{t, &Rules{Bidders: bidders, MaxPrice: fiveCents}, &Observed{
 		Contract: c, Now: start, Account: &Account{Repo: "repo", DID: us, Holder: "holder"}, Authority: "ssh-ed25519 AAAA", ReceiptRead: true,
 	}}
 }
@@ -52,7 +52,7 @@ func newStory(t *testing.T, spec *v1alpha1.ComputeContractSpec, bidders ...strin
 // decide once, and go on from there. It returns what was decided.
 func (s *story) decide() Next {
 	s.t.Helper()
-	n := Decide(s.Rules, s.Sight)
+	n := Decide(s.Rules, s.Observed)
 	if n.Status != nil {
 		s.Contract.Status = *n.Status
 	}
@@ -103,7 +103,7 @@ func (s *story) receipt(state string) *Receipt {
 // held by ann.
 func held(t *testing.T) *story {
 	s := awarded(t)
-	s.receipt(receiptHeld)
+	s.receipt(market.ReceiptHeld)
 	s.decide()
 	s.Guest = &guest.Status{Phase: guest.Done}
 	if s.decide(); s.Contract.Status.Phase != v1alpha1.ComputeHeld {

@@ -15,12 +15,12 @@ import (
 // follow the records that the open attempt waits for, before anything is written that they may
 // answer. It tells whether each of them wakes us that is written or deleted from the last look
 // on: a bidder that nobody has named was followed by what is said of all.
-func (r *Reconciler) follow(k Key, c *v1alpha1.ComputeContract) (wakes bool) {
+func (r *contractReconciler) follow(k Key, c *v1alpha1.ComputeContract) (wakes bool) {
 	a := c.Status.Attempt
 	if a == nil {
 		return false
 	}
-	d := decision{Rules: r.Rules, Sight: &Sight{Contract: c}, a: a}
+	d := decision{Rules: r.Rules, Observed: &Observed{Contract: c}, a: a}
 	asked, key := d.asked(), market.BidKey(a.RFP.URI)
 	switch {
 	case a.Bid != nil:
@@ -37,8 +37,8 @@ func (r *Reconciler) follow(k Key, c *v1alpha1.ComputeContract) (wakes bool) {
 }
 
 // look at what others say, as far as it matters now.
-func (r *Reconciler) look(ctx context.Context, c *v1alpha1.ComputeContract) (s *Sight, err error) {
-	s = &Sight{Contract: c, Now: r.Clock.Now(), ReceiptRead: true}
+func (r *contractReconciler) look(ctx context.Context, c *v1alpha1.ComputeContract) (s *Observed, err error) {
+	s = &Observed{Contract: c, Now: r.Clock.Now(), ReceiptRead: true}
 	a := c.Status.Attempt
 	if a == nil || a.ClosedAt != nil { // a new attempt may follow
 		if s.Account, s.NoAccount, err = r.API.Account(ctx, c); err != nil {
@@ -64,11 +64,11 @@ func (r *Reconciler) look(ctx context.Context, c *v1alpha1.ComputeContract) (s *
 
 // lookAtWinner reads what became of the award. Once an attempt is closed, the next depends
 // on it: then the receipt is looked for where the bidder lives now.
-func (r *Reconciler) lookAtWinner(ctx context.Context, c *v1alpha1.ComputeContract, s *Sight) error {
+func (r *contractReconciler) lookAtWinner(ctx context.Context, c *v1alpha1.ComputeContract, s *Observed) error {
 	a, did := c.Status.Attempt, c.Status.Winner
 	read := r.Others.Read
 	if a.ClosedAt != nil {
-		read = r.Others.ReadAnew
+		read = r.Others.ReadFresh
 	}
 	key := atproto.Key{Collection: lexicons.MarketReceipt, RKey: market.BidKey(a.RFP.URI)}
 	rec, err := read(ctx, did, key)
@@ -95,9 +95,9 @@ func (r *Reconciler) lookAtWinner(ctx context.Context, c *v1alpha1.ComputeContra
 
 // lookForBids reads those of the bidders that are known; who hasn't bid for some time may
 // say why by what it offers.
-func (r *Reconciler) lookForBids(ctx context.Context, c *v1alpha1.ComputeContract, s *Sight) {
+func (r *contractReconciler) lookForBids(ctx context.Context, c *v1alpha1.ComputeContract, s *Observed) {
 	a := c.Status.Attempt
-	d := decision{Rules: r.Rules, Sight: s, a: a}
+	d := decision{Rules: r.Rules, Observed: s, a: a}
 	key := atproto.Key{Collection: lexicons.MarketBid, RKey: market.BidKey(a.RFP.URI)}
 	asked := d.asked()
 	if d.anybody() {

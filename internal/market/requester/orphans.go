@@ -89,7 +89,7 @@ func (a *account) guestEnded(ctx context.Context, award recovery.Award) bool {
 		return false
 	}
 	state, _ := receipt.Value["state"].(string)
-	return final(state)
+	return market.IsFinal(state)
 }
 
 // condition returns the AtprotoRepo's Orphans condition, or nil if there is nothing to report.
@@ -111,14 +111,14 @@ func (c orphanCensus) condition(now time.Time) *metav1.Condition {
 	return out
 }
 
-func (r *Reconciler) census(k Key) orphanCensus {
+func (r *accountReconciler) census(k Key) orphanCensus {
 	stored, _ := r.censuses.Load(k)
 	census, _ := stored.(orphanCensus)
 	return census
 }
 
 // setCensus updates the metrics. The queue never reconciles one key twice at the same time.
-func (r *Reconciler) setCensus(k Key, census orphanCensus) {
+func (r *accountReconciler) setCensus(k Key, census orphanCensus) {
 	previous := r.census(k)
 	orphanedGuests.Add(float64(len(census.checked) - len(previous.checked)))
 	abandonedGuests.Add(float64(census.abandoned - previous.abandoned))

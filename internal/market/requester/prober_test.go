@@ -51,7 +51,7 @@ func TestProbingAThousandGuests(t *testing.T) {
 		p = newProber(clock.RealClock{}, &guests, func(k Key) {
 			reconciles.Add(1)
 			c := contracts[k]
-			if status := Decide(s.Rules, &Sight{Contract: c, Now: time.Now(), Reachable: p.reachable(k, c)}).Status; status != nil {
+			if status := Decide(s.Rules, &Observed{Contract: c, Now: time.Now(), Reachable: p.reachable(k, c)}).Status; status != nil {
 				writes.Add(1)
 				c.Status = *status
 				p.track(t.Context(), k, c)
@@ -91,7 +91,7 @@ func TestHostNameOfAPrivateAddressIsNotDialed(t *testing.T) {
 	defer func() { _ = l.Close() }()
 	endpoint := "localhost:" + strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
 	c := must(New(Config{Server: &rest.Config{Host: "http://" + l.Addr().String()}, Network: market.NewNetwork(market.NetworkConfig{})}))
-	defer c.queue.ShutDown()
+	defer c.runner.Queue.ShutDown()
 	if err := c.prober.probe(t.Context(), endpoint); !errors.Is(err, pdsnet.ErrAddressRefused) {
 		t.Errorf("probe: got %v", err)
 	}

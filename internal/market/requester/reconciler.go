@@ -2,19 +2,15 @@ package requester
 
 import (
 	"context"
-	"sync"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/events"
-	"k8s.io/klog/v2"
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/market"
-	"socialweb.computer/infra-apiserver/internal/reconcile"
 	"socialweb.computer/infra-apiserver/internal/recovery"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -47,8 +43,8 @@ type API interface {
 type Others interface {
 	// Read a record; nil: it is proven that there is none.
 	Read(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error)
-	// ReadAnew reads it where its account lives now.
-	ReadAnew(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error)
+	// ReadFresh reads it where its account lives now.
+	ReadFresh(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error)
 	// ReadEach reads it in each of these accounts. Who hasn't answered isn't in the map.
 	ReadEach(ctx context.Context, dids []string, key atproto.Key) map[string]*atproto.Record
 }
@@ -61,8 +57,9 @@ type Guests interface {
 	Ask(ctx context.Context, k Key, c *v1alpha1.ComputeContract) (*guest.Status, error)
 }
 
-// Reconciler carries out what is decided. Recorder and the fields after it are optional.
-type Reconciler struct {
+// Environment holds the dependencies and the state that the reconcilers share.
+// Recorder and the fields after it are optional.
+type Environment struct {
 	API    API
 	Others Others
 	Guests Guests
@@ -85,13 +82,12 @@ type Reconciler struct {
 	// AddressRefused reports whether an account is unreadable because it is at a private address.
 	AddressRefused func(did string) bool
 
-	signs    signs
-	records  market.Memory
-	censuses sync.Map // Key of an AtprotoRepo → orphanCensus
+	signs   signs
+	records market.Memory
 }
 
 // own records of an account.
-func (r *Reconciler) own(workspace, repo string) (market.Own, error) {
+func (r *Environment) own(workspace, repo string) (market.Own, error) {
 	own, err := r.API.Own(workspace, repo)
 	if err != nil {
 		return nil, err
@@ -99,79 +95,27 @@ func (r *Reconciler) own(workspace, repo string) (market.Own, error) {
 	return r.records.Of(own, workspace+"/"+repo, r.Clock), nil
 }
 
-// passes bounds how often a contract is looked at in one go.
-const passes = 16
+// Reconciler routes each key to the reconciler for its job. The reconcilers share one queue.
+type Reconciler struct {
+	*Environment
 
-// Reconcile a contract until nothing more follows of what is there, or an account.
-func (r *Reconciler) Reconcile(ctx context.Context, k Key) (again time.Time, err error) {
+	contractReconciler *contractReconciler
+	accountReconciler  *accountReconciler
+}
+
+// NewReconciler returns a Reconciler that uses env.
+func NewReconciler(env *Environment) *Reconciler {
+	return &Reconciler{
+		Environment:        env,
+		contractReconciler: &contractReconciler{Environment: env},
+		accountReconciler:  &accountReconciler{Environment: env},
+	}
+}
+
+// Reconcile reconciles a key and returns the time of its next reconcile. Zero means no requeue.
+func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
 	if k.Repo != "" {
-		return r.tidy(ctx, k)
+		return r.accountReconciler.tidy(ctx, k)
 	}
-	c, err := r.API.Contract(ctx, k)
-	if reconcile.IsGone(err) {
-		r.Follow(k, "", nil)
-		return time.Time{}, nil
-	}
-	if err != nil {
-		return time.Time{}, err
-	}
-	stand := &standing{}
-	var sight *Sight
-	var answer *guest.Status
-	for range passes {
-		if c.Status.Phase.Finished() {
-			r.Follow(k, "", nil)
-			return time.Time{}, nil
-		}
-		wakes := r.follow(k, c)
-		if err := r.write(ctx, k, c, stand); err != nil {
-			return time.Time{}, r.writeFailed(ctx, k, c, err)
-		}
-		// What others say is looked at after each write that they may have answered. Nobody has
-		// answered a record that is new, and who does wakes us.
-		if sight == nil || stand.wrote && (stand.replaced || !wakes) {
-			if sight, err = r.look(ctx, c); err != nil {
-				return time.Time{}, err
-			}
-		}
-		sight.Contract, sight.Now = c, r.Clock.Now()
-		sight.Late, sight.Diverged = stand.wrote && c.Status.Attempt.ClosedAt == nil, stand.diverged
-		sight.Guest, sight.GuestErr, sight.AwardRev = answer, nil, stand.awardRev
-		r.observeHealth(k, sight)
-		next, err := r.decideChecked(ctx, k, sight)
-		if err != nil {
-			return time.Time{}, err
-		}
-		answer = nil // it is told once
-		if next.Status == nil && next.Ask {
-			sight.Guest, sight.GuestErr = r.Guests.Ask(ctx, k, c)
-			if ctx.Err() != nil {
-				return time.Time{}, ctx.Err()
-			}
-			answer = sight.Guest
-			next = Decide(r.Rules, sight)
-		}
-		if next.Status == nil {
-			return next.Again, nil
-		}
-		was := c
-		c = c.DeepCopy()
-		c.Status = *next.Status
-		c, err = r.API.UpdateStatus(ctx, c)
-		if apierrors.IsInvalid(err) && acceptsReceipt(was, next.Status) {
-			klog.FromContext(ctx).Info("The API server rejected the contents of a receipt", "err", err)
-			c, sight.InvalidReceipt = was, true
-			continue
-		}
-		sight.InvalidReceipt = false // it does not apply to the next attempt
-		if err != nil {
-			return time.Time{}, err
-		}
-		observePhase(was.Status.Phase, c.Status.Phase)
-		if a := c.Status.Attempt; a != nil && (sight.Diverged != nil || adopted(c) && was.Status.Phase != c.Status.Phase) {
-			r.Wake(Key{Workspace: k.Workspace, Repo: a.Repo}) // The set of orphans has changed.
-		}
-		tell(reconcile.RecorderFor(k.Workspace, r.Recorder), klog.FromContext(ctx), was, c)
-	}
-	return r.Clock.Now(), nil
+	return r.contractReconciler.Reconcile(ctx, k)
 }

@@ -20,9 +20,9 @@ type Rules struct {
 	AllowPrivate bool
 }
 
-// Sight is what was seen for one contract, after the records that its status has decided
+// Observed is what was seen for one contract, after the records that its status has decided
 // were written.
-type Sight struct {
+type Observed struct {
 	Contract *v1alpha1.ComputeContract
 	Now      time.Time
 	// Account by which the contract asks; nil: there is none, NoAccount says why.

@@ -63,7 +63,7 @@ func (s *signs) any(account Key) bool {
 // live keeps the sign of life of an attempt's holder fresh. It stands before the first
 // award does, and tidy refreshes it. Whoever trusts doesn't read it again where it was seen
 // to be fresh.
-func (r *Reconciler) live(ctx context.Context, own market.Own, workspace string, a *v1alpha1.ContractAttempt, trust bool) error {
+func (r *Environment) live(ctx context.Context, own market.Own, workspace string, a *v1alpha1.ContractAttempt, trust bool) error {
 	k, now := signKey{Key{Workspace: workspace, Repo: a.Repo}, a.Holder}, r.Clock.Now()
 	fresh := func(at time.Time) bool { return now.Sub(at).Abs() < signTerm/2 }
 	if trust && fresh(r.signs.get(k)) {
@@ -95,7 +95,7 @@ func (r *Reconciler) live(ctx context.Context, own market.Own, workspace string,
 }
 
 // seen a sign of life. The first time that a contract needs it, tidy begins to look after it.
-func (r *Reconciler) seen(k signKey, at time.Time, first bool) {
+func (r *Environment) seen(k signKey, at time.Time, first bool) {
 	r.signs.set(k, at)
 	if first {
 		r.Wake(k.Key)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
@@ -25,9 +26,16 @@ const (
 	tidyEvery = 24 * time.Hour
 )
 
+// accountReconciler maintains the market records of one AtprotoRepo.
+type accountReconciler struct {
+	*Environment
+
+	censuses sync.Map // Key of an AtprotoRepo → orphanCensus
+}
+
 // account is one whose records are being tidied.
 type account struct {
-	*Reconciler
+	*accountReconciler
 	*Account
 	own          market.Own
 	rfps, awards map[string]*atproto.Record
@@ -36,13 +44,13 @@ type account struct {
 
 // tidy reconciles the records of an account. It refreshes heartbeats, reports orphans, deletes the
 // records of guests that ended long ago, and enqueues contracts whose records were lost.
-func (r *Reconciler) tidy(ctx context.Context, k Key) (again time.Time, err error) {
+func (r *accountReconciler) tidy(ctx context.Context, k Key) (requeueAt time.Time, err error) {
 	who := r.API.AccountOf(k.Workspace, k.Repo)
 	if who == nil {
 		r.setCensus(k, orphanCensus{})
 		return time.Time{}, nil
 	}
-	a := &account{Reconciler: r, Account: who, now: r.Clock.Now()}
+	a := &account{accountReconciler: r, Account: who, now: r.Clock.Now()}
 	if a.own, err = r.own(k.Workspace, k.Repo); err != nil {
 		return time.Time{}, err
 	}
@@ -158,5 +166,5 @@ func (a *account) confirmed(ctx context.Context, award *socialweb.MarketAward) b
 		return err == nil
 	}
 	v, err := market.Decode[socialweb.MarketReceipt](key.Collection, rec)
-	return err == nil && final(v.State)
+	return err == nil && market.IsFinal(v.State)
 }

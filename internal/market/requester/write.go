@@ -26,7 +26,7 @@ type standing struct {
 
 // write brings the contract's records into line with its status. Records that an earlier
 // reconcile decided on are read first. Later ones are new, and the swap proves that.
-func (r *Reconciler) write(ctx context.Context, k Key, c *v1alpha1.ComputeContract, s *standing) error {
+func (r *contractReconciler) write(ctx context.Context, k Key, c *v1alpha1.ComputeContract, s *standing) error {
 	a := c.Status.Attempt
 	records, err := RecordsOf(c)
 	if err != nil || a == nil {
