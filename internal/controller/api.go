@@ -11,62 +11,54 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// API is what a server is asked and told. Nothing of it is answered by a cache. Errors
-// are those of the API machinery: what isn't there is NotFound.
+// API is the controller's client. It bypasses the cache, and returns Kubernetes API errors such as NotFound.
 type API interface {
-	// Deployment reads one.
+	// Deployment reads a deployment from the server, bypassing the cache.
 	Deployment(ctx context.Context, k Key) (*lifecycle.Deployment, error)
-	// UpdateStatus writes the status of a deployment, provided that it has the
-	// resourceVersion that is given: else it is a Conflict. It returns what is there
-	// then. A status that is the same already is a proof of the resourceVersion.
+	// UpdateStatus writes the status and returns the updated deployment. A stale resourceVersion causes a
+	// Conflict, so writing an unchanged status verifies that the deployment is current.
 	UpdateStatus(ctx context.Context, d *lifecycle.Deployment) (*lifecycle.Deployment, error)
-	// Hold puts the finalizer on a deployment of the given resourceVersion, and returns
-	// what is there then.
-	Hold(ctx context.Context, d *lifecycle.Deployment) (*lifecycle.Deployment, error)
-	// LetGo takes the finalizer off a deployment of the given resourceVersion.
-	LetGo(ctx context.Context, d *lifecycle.Deployment) error
-	// End deletes a deployment of the given uid.
-	End(ctx context.Context, d *lifecycle.Deployment) error
+	// AddFinalizer adds the finalizer if the resourceVersion is current, and returns the updated deployment.
+	AddFinalizer(ctx context.Context, d *lifecycle.Deployment) (*lifecycle.Deployment, error)
+	// RemoveFinalizer removes the deployment's finalizer if the resourceVersion is current.
+	RemoveFinalizer(ctx context.Context, d *lifecycle.Deployment) error
+	// DeleteDeployment deletes a deployment if its UID matches.
+	DeleteDeployment(ctx context.Context, d *lifecycle.Deployment) error
 	// Evidence returns what an AtprotoRepo's repository says about earlier requests.
 	Evidence(ctx context.Context, workspace, repo string, query recovery.Query) (*recovery.Evidence, error)
 
 	// Contract reads a ComputeContract.
 	Contract(ctx context.Context, workspace, name string) (*v1alpha1.ComputeContract, error)
-	// ContractsOf lists those that have the labels of a deployment. Some may belong to
-	// another owner.
+	// ContractsOf lists the ComputeContracts with a deployment's labels. Some may belong to another owner.
 	ContractsOf(ctx context.Context, d *lifecycle.Deployment) ([]*v1alpha1.ComputeContract, error)
-	// Create applies a ComputeContract for a deployment, not by force. Where another
-	// owner has the name it is a Conflict or Invalid.
+	// Create applies a ComputeContract without forcing. It returns Conflict or Invalid if another owner
+	// uses the name.
 	Create(ctx context.Context, d *lifecycle.Deployment, a *lifecycle.Action) error
-	// Release sets spec.release of a ComputeContract of the given uid.
+	// Release sets spec.release on a ComputeContract if its UID matches.
 	Release(ctx context.Context, workspace, name string, uid types.UID) error
-	// Delete deletes a ComputeContract of the given uid.
+	// Delete deletes a ComputeContract if its UID matches.
 	Delete(ctx context.Context, workspace, name string, uid types.UID) error
-	// Withdraw makes a ComputeContract Released, provided that it has the
-	// resourceVersion that is given.
+	// Withdraw sets a ComputeContract's phase to Released if the resourceVersion is current.
 	Withdraw(ctx context.Context, c *v1alpha1.ComputeContract) error
-	// Tell writes the conditions of a ComputeContract, provided that it has the
-	// resourceVersion that is given.
-	Tell(ctx context.Context, c *v1alpha1.ComputeContract, conditions []metav1.Condition) error
-	// Disown takes the owner reference off a ComputeContract whose owner is another server's, and
-	// tells whether there was one.
+	// SetConditions writes a ComputeContract's conditions if the resourceVersion is current.
+	SetConditions(ctx context.Context, c *v1alpha1.ComputeContract, conditions []metav1.Condition) error
+	// Disown replaces an owner reference to another server with an annotation, and reports whether it did so.
 	Disown(ctx context.Context, c *v1alpha1.ComputeContract) (bool, error)
-	// Free takes the finalizer off a ComputeContract of the given resourceVersion.
-	Free(ctx context.Context, c *v1alpha1.ComputeContract) error
+	// RemoveContractFinalizer removes a ComputeContract's finalizer if the resourceVersion is current.
+	RemoveContractFinalizer(ctx context.Context, c *v1alpha1.ComputeContract) error
 }
 
-// Cache is what has been seen. It may be behind by any time. What it returns is not
-// to be changed; nil: it has none.
+// Cache reads from informers, and may be arbitrarily stale. Its methods return nil for missing
+// objects. Do not modify the results.
 type Cache interface {
-	// Deployment of a key.
+	// Deployment returns an Infra or an EphemeralInfra.
 	Deployment(k Key) *lifecycle.Deployment
-	// Contract of a key.
+	// Contract returns a ComputeContract.
 	Contract(k Key) *v1alpha1.ComputeContract
-	// ContractsOf are those that a deployment of the uid controls.
+	// ContractsOf returns the ComputeContracts that a deployment controls.
 	ContractsOf(owner types.UID) []*v1alpha1.ComputeContract
-	// Repo is an AtprotoRepo.
+	// Repo returns an AtprotoRepo.
 	Repo(workspace, name string) *v1alpha1.AtprotoRepo
-	// Collection is an InfraCollection, or an EphemeralInfraCollection for the kind
-	// EphemeralInfra.
+	// Collection returns an InfraCollection, or an EphemeralInfraCollection if kind is EphemeralInfra.
 	Collection(kind, workspace, name string) *lifecycle.Collection
 }

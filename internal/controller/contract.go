@@ -10,9 +10,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// reconcileContract takes the next step of a ComputeContract by itself: what nobody
-// has taken on is released at once, what is being deleted is released first, what is
-// finished goes in its time.
+// reconcileContract handles the end of a ComputeContract's life. It withdraws an unwanted contract
+// that no fulfiller has claimed, releases a contract before its deletion, and deletes a finished one
+// after its TTL.
 func (r *reconciler) reconcileContract(ctx context.Context, k Key) (time.Time, error) {
 	cc := r.cache.Contract(k)
 	if cc == nil {
@@ -34,9 +34,9 @@ func (r *reconciler) reconcileContract(ctx context.Context, k Key) (time.Time, e
 	case lifecycle.Remove:
 		err = r.api.Delete(ctx, k.Workspace, cc.Name, cc.UID)
 	case lifecycle.Free:
-		err = r.api.Free(ctx, cc)
+		err = r.api.RemoveContractFinalizer(ctx, cc)
 	default:
-		return at, r.flag(ctx, k, cc)
+		return at, r.syncWorkspaceCondition(ctx, k, cc)
 	}
 	if err = reconcile.IgnoreGone(err); err != nil {
 		return time.Time{}, fmt.Errorf("%s: %w", verb, err)
@@ -44,21 +44,19 @@ func (r *reconciler) reconcileContract(ctx context.Context, k Key) (time.Time, e
 	return at, nil
 }
 
-// flag says on a ComputeContract that its workspace is gone, or is back. It comes last:
-// nothing that ends one waits for it.
-func (r *reconciler) flag(ctx context.Context, k Key, cc *v1alpha1.ComputeContract) error {
+// syncWorkspaceCondition updates a ComputeContract's WorkspaceBound condition. It runs last, so that it cannot delay a release.
+func (r *reconciler) syncWorkspaceCondition(ctx context.Context, k Key, cc *v1alpha1.ComputeContract) error {
 	conditions, changed := lifecycle.ContractConditions(cc, r.workspace(k.Workspace), r.clock.Now())
 	if !changed {
 		return nil
 	}
-	if err := reconcile.IgnoreGone(r.api.Tell(ctx, cc, conditions)); err != nil {
+	if err := reconcile.IgnoreGone(r.api.SetConditions(ctx, cc, conditions)); err != nil {
 		return fmt.Errorf("conditions: %w", err)
 	}
 	return nil
 }
 
-// holder says who stands behind a ComputeContract. That somebody is gone takes a
-// live read.
+// holder returns the state of a ComputeContract's owner. It confirms a missing owner with a live read.
 func (r *reconciler) holder(ctx context.Context, cc *v1alpha1.ComputeContract) (lifecycle.Holder, error) {
 	ref := lifecycle.OwnerOf(cc)
 	if ref == nil {

@@ -14,7 +14,7 @@ import (
 )
 
 // Contract implements API.
-func (c *calls) Contract(ctx context.Context, workspace, name string) (*v1alpha1.ComputeContract, error) {
+func (c *apiClient) Contract(ctx context.Context, workspace, name string) (*v1alpha1.ComputeContract, error) {
 	client, err := c.contracts.Socialweb(workspace)
 	if err != nil {
 		return nil, err
@@ -22,12 +22,12 @@ func (c *calls) Contract(ctx context.Context, workspace, name string) (*v1alpha1
 	return client.ComputeContracts().Get(ctx, name, metav1.GetOptions{})
 }
 
-// elsewhere tells whether the contracts are another server's than the deployments.
-func (c *calls) elsewhere() bool { return c.contracts != c.deployments }
+// elsewhere reports whether the contracts and the deployments are on different servers.
+func (c *apiClient) elsewhere() bool { return c.contracts != c.deployments }
 
-// Disown implements API. Such a contract was made by an earlier version: the other server's
-// garbage collector may look for the owner, and delete what has none.
-func (c *calls) Disown(ctx context.Context, cc *v1alpha1.ComputeContract) (bool, error) {
+// Disown implements API. Earlier versions set owner references across servers. The other server's
+// garbage collector could fail to find the owner and delete the contract.
+func (c *apiClient) Disown(ctx context.Context, cc *v1alpha1.ComputeContract) (bool, error) {
 	ref := metav1.GetControllerOfNoCopy(cc)
 	if !c.elsewhere() || ref == nil || lifecycle.OwnerOf(cc) == nil {
 		return false, nil
@@ -47,7 +47,7 @@ func (c *calls) Disown(ctx context.Context, cc *v1alpha1.ComputeContract) (bool,
 }
 
 // ContractsOf implements API.
-func (c *calls) ContractsOf(ctx context.Context, d *lifecycle.Deployment) ([]*v1alpha1.ComputeContract, error) {
+func (c *apiClient) ContractsOf(ctx context.Context, d *lifecycle.Deployment) ([]*v1alpha1.ComputeContract, error) {
 	client, err := c.contracts.Socialweb(reconcile.WorkspaceOf(d))
 	if err != nil {
 		return nil, err
@@ -64,26 +64,25 @@ func (c *calls) ContractsOf(ctx context.Context, d *lifecycle.Deployment) ([]*v1
 }
 
 // Create implements API.
-func (c *calls) Create(ctx context.Context, d *lifecycle.Deployment, a *lifecycle.Action) error {
+func (c *apiClient) Create(ctx context.Context, d *lifecycle.Deployment, a *lifecycle.Action) error {
 	client, err := c.contracts.Socialweb(reconcile.WorkspaceOf(d))
 	if err != nil {
 		return err
 	}
-	_, err = client.ComputeContracts().Apply(ctx, lifecycle.Application(d, a, c.elsewhere()), metav1.ApplyOptions{FieldManager: lifecycle.FieldManager(d.UID)})
+	_, err = client.ComputeContracts().Apply(ctx, lifecycle.ApplyConfiguration(d, a, c.elsewhere()), metav1.ApplyOptions{FieldManager: lifecycle.FieldManager(d.UID)})
 	return err
 }
 
-// Release implements API. It is a patch of the one field: an apply would have to
-// repeat all that the manager has applied, and one that comes late, without the
-// release, would take it back.
-func (c *calls) Release(ctx context.Context, workspace, name string, uid types.UID) error {
+// Release implements API with a patch of one field. An apply would have to repeat all managed fields,
+// and a delayed apply without the field would undo the release.
+func (c *apiClient) Release(ctx context.Context, workspace, name string, uid types.UID) error {
 	p := metaPatch{Spec: map[string]any{"release": true}}
 	p.Metadata.UID = uid
 	return c.patch(ctx, workspace, name, &p)
 }
 
 // Delete implements API.
-func (c *calls) Delete(ctx context.Context, workspace, name string, uid types.UID) error {
+func (c *apiClient) Delete(ctx context.Context, workspace, name string, uid types.UID) error {
 	client, err := c.contracts.Socialweb(workspace)
 	if err != nil {
 		return err
@@ -92,17 +91,17 @@ func (c *calls) Delete(ctx context.Context, workspace, name string, uid types.UI
 }
 
 // Withdraw implements API.
-func (c *calls) Withdraw(ctx context.Context, cc *v1alpha1.ComputeContract) error {
+func (c *apiClient) Withdraw(ctx context.Context, cc *v1alpha1.ComputeContract) error {
 	return c.patchStatus(ctx, cc, map[string]any{"phase": v1alpha1.ComputeReleased})
 }
 
-// Tell implements API.
-func (c *calls) Tell(ctx context.Context, cc *v1alpha1.ComputeContract, conditions []metav1.Condition) error {
+// SetConditions implements API.
+func (c *apiClient) SetConditions(ctx context.Context, cc *v1alpha1.ComputeContract, conditions []metav1.Condition) error {
 	return c.patchStatus(ctx, cc, map[string]any{"conditions": conditions})
 }
 
-// Free implements API.
-func (c *calls) Free(ctx context.Context, cc *v1alpha1.ComputeContract) error {
+// RemoveContractFinalizer implements API.
+func (c *apiClient) RemoveContractFinalizer(ctx context.Context, cc *v1alpha1.ComputeContract) error {
 	client, err := c.contracts.Socialweb(reconcile.WorkspaceOf(cc))
 	if err != nil {
 		return err
@@ -115,15 +114,15 @@ func (c *calls) Free(ctx context.Context, cc *v1alpha1.ComputeContract) error {
 	return err
 }
 
-// patchStatus changes fields of the status of what has not changed since.
-func (c *calls) patchStatus(ctx context.Context, cc *v1alpha1.ComputeContract, status map[string]any) error {
+// patchStatus patches status fields if the resourceVersion is current.
+func (c *apiClient) patchStatus(ctx context.Context, cc *v1alpha1.ComputeContract, status map[string]any) error {
 	p := metaPatch{Status: status}
 	p.Metadata.UID, p.Metadata.ResourceVersion = cc.UID, cc.ResourceVersion
 	return c.patch(ctx, reconcile.WorkspaceOf(cc), cc.Name, &p, "status")
 }
 
-// patch sends only what changes: fields that this version doesn't know stay.
-func (c *calls) patch(ctx context.Context, workspace, name string, p *metaPatch, subresources ...string) error {
+// patch sends only the changed fields, which preserves fields that this version does not know.
+func (c *apiClient) patch(ctx context.Context, workspace, name string, p *metaPatch, subresources ...string) error {
 	client, err := c.contracts.Socialweb(workspace)
 	if err != nil {
 		return err

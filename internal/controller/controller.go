@@ -18,28 +18,27 @@ import (
 // DefaultWorkers is the default for Config.Workers.
 const DefaultWorkers = reconcile.DefaultWorkers
 
-// Config of a Controller.
+// Config configures a Controller.
 type Config struct {
-	// Server of the deployments, repositories and collections.
+	// Server is the API server that has the deployments, repositories and collections.
 	Server *rest.Config
-	// Contracts is the server of the ComputeContracts; nil: the same.
+	// Contracts is the API server that has the ComputeContracts. It defaults to Server.
 	Contracts *rest.Config
-	// Workspaces says that the servers have a door /clusters/<workspace> for each
-	// workspace, and that all are to be kept.
+	// Workspaces makes the controller manage all workspaces, through the endpoints /clusters/<workspace>.
 	Workspaces bool
-	// KCP is the APIExport that the workspaces bind, beside Workspaces: the objects of one
-	// that doesn't any more are kept, and nothing new is requested for them, and one whose
-	// deletion waits for it is released. nil: no workspace goes.
+	// KCP is the client for the APIExport, or nil without kcp. It requires Workspaces. A workspace that no
+	// longer binds the export keeps its objects but gets no new guests. A workspace whose deletion waits
+	// for the controller is released.
 	KCP *export.Client
-	// Workers; 0: DefaultWorkers.
+	// Workers is the number of workers. It defaults to reconcile.DefaultWorkers.
 	Workers int
-	// Recorder takes Events; nil: changes are logged only.
+	// Recorder records Events. If it is nil, changes are only logged.
 	Recorder events.EventRecorder
-	// Clock of deadlines; nil: the real one.
+	// Clock defaults to the real clock.
 	Clock clock.WithTicker
 }
 
-// Controller keeps the deployments of a server.
+// Controller reconciles the deployments of a server.
 type Controller struct {
 	informers  *informers
 	reconciler *reconciler
@@ -48,7 +47,7 @@ type Controller struct {
 	terminator *release.Terminator // beside bindings
 }
 
-// New makes a Controller. Nothing is asked of the server yet.
+// New returns a Controller. It does not contact the server.
 func New(c Config) (*Controller, error) {
 	if c.Server == nil {
 		return nil, errors.New("controller: no server")
@@ -74,12 +73,12 @@ func New(c Config) (*Controller, error) {
 		informers: seen,
 		runner:    reconcile.NewRunner[Key]("infra_controller", c.Workers, c.Clock),
 		reconciler: &reconciler{
-			api: &calls{deployments, contracts}, cache: seen, clock: c.Clock, tell: newTeller(c.Recorder),
+			api: &apiClient{deployments, contracts}, cache: seen, clock: c.Clock, report: newChangeReporter(c.Recorder),
 		},
 	}
 	registerMetrics()
 	if c.KCP != nil {
-		if err := ctrl.lookAfterWorkspaces(&c); err != nil {
+		if err := ctrl.watchWorkspaces(&c); err != nil {
 			return nil, err
 		}
 	}
@@ -99,7 +98,7 @@ func (c *Controller) Run(ctx context.Context) error {
 	}
 	return c.runner.Run(ctx, &reconcile.Loop[Key]{
 		Factories: []reconcile.InformerFactory{c.informers.deployments, c.informers.contracts},
-		Watches:   c.wake().watches(),
+		Watches:   c.handlers().watches(),
 		Tasks:     tasks,
 		Reconcile: c.reconciler.reconcile,
 	})

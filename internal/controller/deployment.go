@@ -14,9 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/reconcile"
 )
 
-// reconcileDeployment takes the next step of a deployment: it looks, decides, writes
-// the status that follows, and acts. It returns when to look again; zero: when
-// something happens.
+// reconcileDeployment observes a deployment, decides, writes the status, and applies the actions. It
+// returns the time of the next reconcile, or zero for no requeue.
 func (r *reconciler) reconcileDeployment(ctx context.Context, k Key) (time.Time, error) {
 	d := r.cache.Deployment(k)
 	if d == nil {
@@ -36,36 +35,35 @@ func (r *reconciler) reconcileDeployment(ctx context.Context, k Key) (time.Time,
 	if err != nil {
 		return time.Time{}, err
 	}
-	if err := r.actAll(ctx, k, d, decision.Actions); err != nil {
+	if err := r.applyAll(ctx, k, d, decision.Actions); err != nil {
 		return time.Time{}, err
 	}
 	if o.EvidenceErr != nil {
 		return time.Time{}, fmt.Errorf("check the executor claim and the awards: %w", o.EvidenceErr)
 	}
-	return decision.At, nil
+	return decision.RequeueAt, nil
 }
 
-// actAll carries out the actions. One that is refused, by a quota perhaps, and for
-// long, keeps no other contract from being released; only the deployment's own end waits.
-// The status says what was refused.
-func (r *reconciler) actAll(ctx context.Context, k Key, d *lifecycle.Deployment, actions []lifecycle.Action) error {
+// applyAll applies the actions and reports refusals in the status. A failed action, such as one that
+// exceeds a quota, does not block other contracts. It blocks only the deletion of the deployment.
+func (r *reconciler) applyAll(ctx context.Context, k Key, d *lifecycle.Deployment, actions []lifecycle.Action) error {
 	var errs []error
 	var refusals []lifecycle.Refusal
 	for i := range actions {
 		a := &actions[i]
-		if len(errs) > 0 && (a.Do == lifecycle.LetGo || a.Do == lifecycle.End) {
+		if len(errs) > 0 && (a.Do == lifecycle.RemoveFinalizer || a.Do == lifecycle.End) {
 			continue
 		}
-		if err := r.act(ctx, k, d, a); err != nil {
-			errs = append(errs, fmt.Errorf("%s %s: %w", a.Do, a.Name, d.Hide(err))) // it is logged
+		if err := r.apply(ctx, k, d, a); err != nil {
+			errs = append(errs, fmt.Errorf("%s %s: %w", a.Do, a.Name, d.Redact(err))) // it is logged
 			refusals = append(refusals, refusalsOf(a.Do, a.Contract, err)...)
 		}
 	}
-	return errors.Join(append(errs, r.refuse(ctx, k, d, refusals))...)
+	return errors.Join(append(errs, r.reportRefusals(ctx, k, d, refusals))...)
 }
 
-// refuse writes what was refused to the status, unless it says so already.
-func (r *reconciler) refuse(ctx context.Context, k Key, d *lifecycle.Deployment, refusals []lifecycle.Refusal) error {
+// reportRefusals writes refusals to the status unless it already contains them.
+func (r *reconciler) reportRefusals(ctx context.Context, k Key, d *lifecycle.Deployment, refusals []lifecycle.Refusal) error {
 	status, changed := lifecycle.Refuse(d, refusals, r.clock.Now())
 	if !changed {
 		return nil
@@ -76,22 +74,21 @@ func (r *reconciler) refuse(ctx context.Context, k Key, d *lifecycle.Deployment,
 	if err != nil {
 		return fmt.Errorf("status: %w", err)
 	}
-	r.tell(ctx, k, d, written)
+	r.report(ctx, k, d, written)
 	return nil
 }
 
-// confirm writes the status that was decided, under the finalizer if it takes that.
-// Where that changes nothing, it is written only if an action depends on the
-// deployment's being as it was read.
+// confirm adds the finalizer if necessary, and writes the decided status. It writes an unchanged
+// status only if an action requires proof that the deployment is current.
 func (r *reconciler) confirm(ctx context.Context, k Key, d *lifecycle.Deployment, decision *lifecycle.Decision) (*lifecycle.Deployment, error) {
 	held := d
-	if decision.Hold {
+	if decision.AddFinalizer {
 		var err error
-		if held, err = r.api.Hold(ctx, d); err != nil {
-			// Nothing of the decision may be written without it but what it says of itself.
+		if held, err = r.api.AddFinalizer(ctx, d); err != nil {
+			// Without the finalizer, only the decision's conditions may be written.
 			said := *d
 			said.Status.Conditions = decision.Status.Conditions
-			return nil, errors.Join(fmt.Errorf("finalizer: %w", err), r.refuse(ctx, k, &said, refusalsOf(lifecycle.Hold, "", err)))
+			return nil, errors.Join(fmt.Errorf("finalizer: %w", err), r.reportRefusals(ctx, k, &said, refusalsOf(lifecycle.AddFinalizer, "", err)))
 		}
 	}
 	next := *held
@@ -106,13 +103,13 @@ func (r *reconciler) confirm(ctx context.Context, k Key, d *lifecycle.Deployment
 		return nil, fmt.Errorf("status: %w", err)
 	}
 	if decision.Changed {
-		r.tell(ctx, k, d, written)
+		r.report(ctx, k, d, written)
 	}
 	return written, nil
 }
 
-// act carries out one action.
-func (r *reconciler) act(ctx context.Context, k Key, d *lifecycle.Deployment, a *lifecycle.Action) error {
+// apply performs one action.
+func (r *reconciler) apply(ctx context.Context, k Key, d *lifecycle.Deployment, a *lifecycle.Action) error {
 	switch a.Do {
 	case lifecycle.Create:
 		return r.api.Create(ctx, d, a)
@@ -121,20 +118,20 @@ func (r *reconciler) act(ctx context.Context, k Key, d *lifecycle.Deployment, a 
 	case lifecycle.Delete:
 		return reconcile.IgnoreGone(r.api.Delete(ctx, k.Workspace, a.Name, a.UID))
 	case lifecycle.Forget:
-		return reconcile.IgnoreGone(r.api.Free(ctx, a.Seen))
-	case lifecycle.LetGo:
-		return reconcile.IgnoreGone(r.api.LetGo(ctx, d))
+		return reconcile.IgnoreGone(r.api.RemoveContractFinalizer(ctx, a.Seen))
+	case lifecycle.RemoveFinalizer:
+		return reconcile.IgnoreGone(r.api.RemoveFinalizer(ctx, d))
 	case lifecycle.End:
 		return r.end(ctx, k, d)
 	}
 	return fmt.Errorf("unknown action %q", a.Do)
 }
 
-// end deletes a deployment that has ended. One of a record that is somebody else's can't
-// be: it stays, ended, and goes with its record or its collection. That it may be
-// deleted after all is told by its repository.
+// end deletes a deployment that has ended. If its record belongs to another party, the deployment
+// remains until the record or its collection is deleted. A change in the AtprotoRepo's access triggers
+// a retry.
 func (r *reconciler) end(ctx context.Context, k Key, d *lifecycle.Deployment) error {
-	err := r.api.End(ctx, d)
+	err := r.api.DeleteDeployment(ctx, d)
 	if d.Spec.Record != nil && apierrors.IsForbidden(err) {
 		klog.FromContext(ctx).V(1).Info("It has ended, and stays", "kind", k.Kind, "object", klog.KObj(k), "err", err)
 		return nil

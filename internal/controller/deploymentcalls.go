@@ -15,16 +15,16 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// fieldManager of everything but the applies.
+// fieldManager is the field manager for all writes except server-side applies.
 const fieldManager = "infra-controller"
 
-// calls implements API with the generated clients. Contracts may be another server's.
-type calls struct{ deployments, contracts *reconcile.Clients }
+// apiClient implements API with the generated clients. The contracts may be on another server.
+type apiClient struct{ deployments, contracts *reconcile.Clients }
 
-var _ API = (*calls)(nil)
+var _ API = (*apiClient)(nil)
 
 // Deployment implements API.
-func (c *calls) Deployment(ctx context.Context, k Key) (*lifecycle.Deployment, error) {
+func (c *apiClient) Deployment(ctx context.Context, k Key) (*lifecycle.Deployment, error) {
 	client, err := c.deployments.Socialweb(k.Workspace)
 	if err != nil {
 		return nil, err
@@ -44,7 +44,7 @@ func (c *calls) Deployment(ctx context.Context, k Key) (*lifecycle.Deployment, e
 }
 
 // UpdateStatus implements API.
-func (c *calls) UpdateStatus(ctx context.Context, d *lifecycle.Deployment) (*lifecycle.Deployment, error) {
+func (c *apiClient) UpdateStatus(ctx context.Context, d *lifecycle.Deployment) (*lifecycle.Deployment, error) {
 	client, err := c.deployments.Socialweb(reconcile.WorkspaceOf(d))
 	if err != nil {
 		return nil, err
@@ -64,18 +64,18 @@ func (c *calls) UpdateStatus(ctx context.Context, d *lifecycle.Deployment) (*lif
 	return lifecycle.FromInfra(o), nil
 }
 
-// Hold implements API.
-func (c *calls) Hold(ctx context.Context, d *lifecycle.Deployment) (*lifecycle.Deployment, error) {
+// AddFinalizer implements API.
+func (c *apiClient) AddFinalizer(ctx context.Context, d *lifecycle.Deployment) (*lifecycle.Deployment, error) {
 	return c.setFinalizers(ctx, d, append(slices.Clone(d.Finalizers), v1alpha1.FinalizerRelease))
 }
 
-// LetGo implements API.
-func (c *calls) LetGo(ctx context.Context, d *lifecycle.Deployment) error {
+// RemoveFinalizer implements API.
+func (c *apiClient) RemoveFinalizer(ctx context.Context, d *lifecycle.Deployment) error {
 	_, err := c.setFinalizers(ctx, d, withoutOurs(d.Finalizers))
 	return err
 }
 
-func (c *calls) setFinalizers(ctx context.Context, d *lifecycle.Deployment, to []string) (*lifecycle.Deployment, error) {
+func (c *apiClient) setFinalizers(ctx context.Context, d *lifecycle.Deployment, to []string) (*lifecycle.Deployment, error) {
 	client, err := c.deployments.Socialweb(reconcile.WorkspaceOf(d))
 	if err != nil {
 		return nil, err
@@ -99,8 +99,8 @@ func (c *calls) setFinalizers(ctx context.Context, d *lifecycle.Deployment, to [
 	return lifecycle.FromInfra(o), nil
 }
 
-// End implements API.
-func (c *calls) End(ctx context.Context, d *lifecycle.Deployment) error {
+// DeleteDeployment implements API.
+func (c *apiClient) DeleteDeployment(ctx context.Context, d *lifecycle.Deployment) error {
 	client, err := c.deployments.Socialweb(reconcile.WorkspaceOf(d))
 	if err != nil {
 		return err
@@ -112,7 +112,7 @@ func (c *calls) End(ctx context.Context, d *lifecycle.Deployment) error {
 }
 
 // Evidence implements API.
-func (c *calls) Evidence(ctx context.Context, workspace, repo string, query recovery.Query) (*recovery.Evidence, error) {
+func (c *apiClient) Evidence(ctx context.Context, workspace, repo string, query recovery.Query) (*recovery.Evidence, error) {
 	client, err := c.deployments.Socialweb(workspace)
 	if err != nil {
 		return nil, err
@@ -124,7 +124,7 @@ func ofUID(uid types.UID) metav1.DeleteOptions {
 	return metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &uid}}
 }
 
-// metaPatch is a merge patch of what an object must be, and of what it shall become.
+// metaPatch is a merge patch with optional UID and resourceVersion preconditions.
 type metaPatch struct {
 	Metadata struct {
 		UID             types.UID `json:"uid,omitempty"`
@@ -135,15 +135,14 @@ type metaPatch struct {
 	Status map[string]any `json:"status,omitempty"`
 }
 
-// finalizersPatch sets the finalizers of an object, provided that it is as it was
-// read.
+// finalizersPatch returns a patch that sets the finalizers if the object has not changed.
 func finalizersPatch(m *metav1.ObjectMeta, to []string) ([]byte, error) {
 	var p metaPatch
 	p.Metadata.UID, p.Metadata.ResourceVersion, p.Metadata.Finalizers = m.UID, m.ResourceVersion, &to
 	return json.Marshal(p)
 }
 
-// withoutOurs are the finalizers of others. It is never nil, for null is no list.
+// withoutOurs returns the finalizers of other controllers. The result is never nil, so it is encoded as a list.
 func withoutOurs(finalizers []string) []string {
 	return slices.DeleteFunc(append([]string{}, finalizers...), func(f string) bool { return f == v1alpha1.FinalizerRelease })
 }

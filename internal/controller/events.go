@@ -18,16 +18,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/scheme"
 )
 
-// actionReconcile is what the controller was doing when an event came about.
+// actionReconcile is the action field of every Event.
 const actionReconcile = "Reconcile"
 
-// teller tells what a status write has changed.
-type teller func(ctx context.Context, k Key, was, is *lifecycle.Deployment)
+// changeReporter reports the changes that a status write made.
+type changeReporter func(ctx context.Context, k Key, was, is *lifecycle.Deployment)
 
-// newTeller writes each change of a phase, and what is refused, to the log, and to Events
-// where there is somebody to take them. Events of one reason about one object are one, which
-// is counted up.
-func newTeller(all events.EventRecorder) teller {
+// newChangeReporter returns a reporter that logs phase changes and refusals, and emits Events if there is a
+// recorder. The recorder aggregates Events with the same reason and object.
+func newChangeReporter(all events.EventRecorder) changeReporter {
 	return func(ctx context.Context, k Key, was, is *lifecycle.Deployment) {
 		recorder := reconcile.RecorderFor(k.Workspace, all)
 		log := klog.FromContext(ctx).WithValues("kind", k.Kind, "object", klog.KObj(k), "record", recordURI(is))
@@ -55,7 +54,7 @@ func newTeller(all events.EventRecorder) teller {
 	}
 }
 
-// refused is the condition of a deployment that says that something is; nil: nothing.
+// refused returns the ContractsAdmitted condition if it is False, and nil otherwise.
 func refused(d *lifecycle.Deployment) *metav1.Condition {
 	c := meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionContractsAdmitted)
 	if c == nil || c.Status != metav1.ConditionFalse {
@@ -64,7 +63,7 @@ func refused(d *lifecycle.Deployment) *metav1.Condition {
 	return c
 }
 
-// withRecord adds the record's uri to a note, which is cut for it.
+// withRecord appends the record's URI to a note, and truncates the note to fit.
 func withRecord(note, uri string) string {
 	if uri != "" {
 		uri = " (" + uri + ")"
@@ -72,13 +71,13 @@ func withRecord(note, uri string) string {
 	return cut(cut(note, maxNote-len(uri))+uri, maxNote)
 }
 
-// phaseChange of a deployment, or of one of its contracts.
+// phaseChange is a transition of a deployment or of one of its contracts.
 type phaseChange struct{ contract, from, to, message string }
 
-// maxNote bounds the note of an Event, in bytes: a longer one is refused.
+// maxNote is the API's size limit for the note of an Event, in bytes.
 const maxNote = 1024
 
-// note says it in a sentence. Of one that is too long the message is cut.
+// note describes the transition. It truncates the message to fit maxNote.
 func (c phaseChange) note(uri string) string {
 	out := "deployment"
 	if c.contract != "" {
@@ -121,7 +120,7 @@ func phaseChanges(was, is *lifecycle.Deployment) []phaseChange {
 	return out
 }
 
-// recordURI of a deployment; "": it isn't bound.
+// recordURI returns the URI of a deployment's record, or "" if it is unbound.
 func recordURI(d *lifecycle.Deployment) string {
 	if d.Status.Record == nil {
 		return ""
@@ -129,8 +128,8 @@ func recordURI(d *lifecycle.Deployment) string {
 	return d.Status.Record.URI
 }
 
-// regarding is what an event is about: a deployment, or one of its contracts, as a kubelet's are
-// about one container of a pod. Events of one reason about the same are one.
+// regarding returns the subject of an Event. A field path identifies a contract, as it does a
+// container in a Pod, so that the Events of different contracts are not aggregated.
 func regarding(d *lifecycle.Deployment, contract string) runtime.Object {
 	var obj runtime.Object = d.Infra()
 	if d.Kind == lifecycle.KindEphemeralInfra {

@@ -35,7 +35,7 @@ func TestAKindThatIsNotServedSaysNothingOfItsObjects(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	api := &calls{clients, clients}
+	api := &apiClient{clients, clients}
 	ask := func() (contract, deployment error) {
 		_, contract = api.Contract(t.Context(), "default", "infra-web-front")
 		_, deployment = api.Deployment(t.Context(), Key{lifecycle.KindInfra, "default", "web"})

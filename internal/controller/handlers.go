@@ -11,14 +11,14 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// wake says what each change makes worth a look.
-type wake struct {
+// eventHandlers maps informer events to the keys that they affect.
+type eventHandlers struct {
 	*informers
-	add func(Key)
+	enqueue func(Key)
 }
 
 // watches pairs each informer with its handler.
-func (w wake) watches() []reconcile.Watch {
+func (w eventHandlers) watches() []reconcile.Watch {
 	return []reconcile.Watch{
 		reconcile.OnChange(w.infras, w.deployment),
 		reconcile.OnChange(w.ephemerals, w.deployment),
@@ -29,44 +29,44 @@ func (w wake) watches() []reconcile.Watch {
 	}
 }
 
-// deployment: itself, and those of its ComputeContracts that may wait for it: that
-// it knows how they ended, or is gone.
-func (w wake) deployment(was, is any) {
+// deployment enqueues a deployment, and the ComputeContracts that may be waiting for it to record
+// their outcome or to be deleted.
+func (w eventHandlers) deployment(was, is any) {
 	o := is
 	if is == nil {
 		o = was
 	}
 	d := deploymentOf(o)
-	w.add(keyOfDeployment(d))
+	w.enqueue(keyOfDeployment(d))
 	for _, cc := range w.ContractsOf(d.UID) {
 		if is == nil || cc.DeletionTimestamp != nil {
-			w.add(keyOf(kindContract, cc))
+			w.enqueue(keyOf(kindContract, cc))
 		}
 	}
 }
 
-// contract: itself, and its deployment. Where that was taken from it the labels tell,
-// if its name is short enough for one.
-func (w wake) contract(was, is any) {
+// contract enqueues a ComputeContract and its deployment. Without an owner reference it uses the
+// labels, which works if the deployment's name fits in a label.
+func (w eventHandlers) contract(was, is any) {
 	for _, o := range []any{was, is} {
 		cc, ok := o.(*v1alpha1.ComputeContract)
 		if !ok {
 			continue
 		}
-		w.add(keyOf(kindContract, cc))
+		w.enqueue(keyOf(kindContract, cc))
 		kind, name := cc.Labels[v1alpha1.LabelKind], cc.Labels[v1alpha1.LabelName]
 		if ref := lifecycle.OwnerOf(cc); ref != nil {
 			kind, name = ref.Kind, ref.Name
 		}
 		if kind == lifecycle.KindInfra || kind == lifecycle.KindEphemeralInfra {
-			w.add(Key{kind, reconcile.WorkspaceOf(cc), name})
+			w.enqueue(Key{kind, reconcile.WorkspaceOf(cc), name})
 		}
 	}
 }
 
-// repo: what is bound to it, once it may run or may not any more. Most changes of an
-// AtprotoRepo tell of commits.
-func (w wake) repo(was, is any) {
+// repo enqueues the deployments of an AtprotoRepo when a change can affect whether they run. It
+// ignores the frequent updates that only report commits.
+func (w eventHandlers) repo(was, is any) {
 	a, _ := was.(*v1alpha1.AtprotoRepo)
 	b, _ := is.(*v1alpha1.AtprotoRepo)
 	if a != nil && b != nil && a.Spec.Execution == b.Spec.Execution && a.Status.Access == b.Status.Access && a.Status.ExecuteGranted == b.Status.ExecuteGranted &&
@@ -85,8 +85,8 @@ func orphansOf(repo *v1alpha1.AtprotoRepo) string {
 	return ptr.Deref(meta.FindStatusCondition(repo.Status.Conditions, v1alpha1.ConditionOrphans), metav1.Condition{}).Message
 }
 
-// collection: what is bound to its repository.
-func (w wake) collection(was, is any) {
+// collection enqueues the deployments that are bound to a collection's repository.
+func (w eventHandlers) collection(was, is any) {
 	a, b := collectionSpec(was), collectionSpec(is)
 	if a != nil && b != nil && *a == *b {
 		return
@@ -98,32 +98,32 @@ func (w wake) collection(was, is any) {
 	w.boundTo(o.(metav1.Object), c.repo)
 }
 
-// gateOf is what counts of a collection.
-type gateOf struct {
+// gateInputs holds the fields of a collection that affect execution.
+type gateInputs struct {
 	repo      string
 	execution v1alpha1.ExecutionPolicy
 	granted   bool
 }
 
-func collectionSpec(o any) *gateOf {
+func collectionSpec(o any) *gateInputs {
 	switch o := o.(type) {
 	case *v1alpha1.InfraCollection:
-		return &gateOf{o.Spec.RepoRef.Name, o.Spec.Execution, o.Status.ExecuteGranted}
+		return &gateInputs{o.Spec.RepoRef.Name, o.Spec.Execution, o.Status.ExecuteGranted}
 	case *v1alpha1.EphemeralInfraCollection:
-		return &gateOf{o.Spec.RepoRef.Name, o.Spec.Execution, o.Status.ExecuteGranted}
+		return &gateInputs{o.Spec.RepoRef.Name, o.Spec.Execution, o.Status.ExecuteGranted}
 	}
 	return nil
 }
 
-// boundTo wakes the deployments of a repository in the workspace of o.
-func (w wake) boundTo(o metav1.Object, repo string) {
+// boundTo enqueues the deployments of a repository in the workspace of o.
+func (w eventHandlers) boundTo(o metav1.Object, repo string) {
 	for _, informer := range []cache.SharedIndexInformer{w.infras, w.ephemerals} {
 		objs, err := informer.GetIndexer().ByIndex(indexRepo, reconcile.WorkspaceOf(o)+"/"+repo)
 		if err != nil {
 			continue // there is such an index
 		}
 		for _, o := range objs {
-			w.add(keyOfDeployment(deploymentOf(o)))
+			w.enqueue(keyOfDeployment(deploymentOf(o)))
 		}
 	}
 }

@@ -18,7 +18,7 @@ const (
 	indexRepo  = "repo"  // deployments by workspace/AtprotoRepo
 )
 
-// informers implement Cache with the generated informers.
+// informers implements Cache with the generated informers.
 type informers struct {
 	deployments, contracts externalversions.SharedInformerFactory
 
@@ -31,14 +31,14 @@ type informers struct {
 var _ Cache = (*informers)(nil)
 
 func newInformers(deployments, contracts *reconcile.Clients) (*informers, error) {
-	seen, err := deployments.Seeing()
+	seen, err := deployments.InformerClient()
 	if err != nil {
 		return nil, err
 	}
 	i := &informers{deployments: externalversions.NewSharedInformerFactoryWithOptions(seen, 0, reconcile.InformerOptions()...)}
 	i.contracts = i.deployments
 	if contracts != deployments {
-		if seen, err = contracts.Seeing(); err != nil {
+		if seen, err = contracts.InformerClient(); err != nil {
 			return nil, err
 		}
 		i.contracts = externalversions.NewSharedInformerFactoryWithOptions(seen, 0, reconcile.InformerOptions()...)
@@ -77,7 +77,7 @@ func (i *informers) Deployment(k Key) *lifecycle.Deployment {
 	return nil
 }
 
-// deploymentOf an object of an informer.
+// deploymentOf converts a cached Infra or EphemeralInfra.
 func deploymentOf(o any) *lifecycle.Deployment {
 	var d *lifecycle.Deployment
 	switch o := o.(type) {
@@ -86,7 +86,7 @@ func deploymentOf(o any) *lifecycle.Deployment {
 	case *v1alpha1.EphemeralInfra:
 		d = lifecycle.FromEphemeralInfra(o)
 	}
-	d.ObjectMeta = reconcile.Unplaced(d.ObjectMeta)
+	d.ObjectMeta = reconcile.WithoutNamespace(d.ObjectMeta)
 	return d
 }
 
@@ -100,7 +100,7 @@ func contractOf(o *v1alpha1.ComputeContract) *v1alpha1.ComputeContract {
 		return nil
 	}
 	cc := *o
-	cc.ObjectMeta = reconcile.Unplaced(cc.ObjectMeta)
+	cc.ObjectMeta = reconcile.WithoutNamespace(cc.ObjectMeta)
 	return &cc
 }
 

@@ -7,34 +7,33 @@ import (
 	"socialweb.computer/infra-apiserver/internal/reconcile"
 )
 
-// kindContract beside the kinds of deployments.
+// kindContract is the only kind of Key that is not a deployment.
 const kindContract = "ComputeContract"
 
 // Key names an object to reconcile.
 type Key struct {
 	// Kind is Infra, EphemeralInfra or ComputeContract.
 	Kind string
-	// Workspace and Name of the object.
+	// Workspace and Name identify the object.
 	Workspace, Name string
 }
 
-// String is for logs.
+// String formats the key for logs.
 func (k Key) String() string { return k.Kind + " " + k.Workspace + "/" + k.Name }
 
-// GetNamespace makes a Key an object to klog: the workspace stands where a namespace
-// does.
+// GetNamespace returns the workspace, which takes the place of a namespace in logs.
 func (k Key) GetNamespace() string { return k.Workspace }
 
-// GetName makes a Key an object to klog.
+// GetName implements klog.KMetadata.
 func (k Key) GetName() string { return k.Name }
 
-// GetKind is for the queue.
+// GetKind returns the kind of the object, for logging.
 func (k Key) GetKind() string { return k.Kind }
 
 func (k Key) cacheKey() string { return k.Workspace + "/" + k.Name }
 
-// keyOf an object of a kind.
+// keyOf returns the key of an object.
 func keyOf(kind string, o metav1.Object) Key { return Key{kind, reconcile.WorkspaceOf(o), o.GetName()} }
 
-// keyOfDeployment is the key of a deployment.
+// keyOfDeployment returns the key of a deployment.
 func keyOfDeployment(d *lifecycle.Deployment) Key { return keyOf(d.Kind, d) }

@@ -21,8 +21,7 @@ var (
 	registered sync.Once
 )
 
-// registerMetrics makes them part of the process's registry. They are there without a
-// kcp too, so that an alert on them has something to look at.
+// registerMetrics registers the metrics even without kcp, so that alerts always have a series to evaluate.
 func registerMetrics() {
 	registered.Do(func() {
 		legacyregistry.MustRegister(workspaceStates, workspaceRounds)

@@ -118,7 +118,7 @@ func (a *steppedAPI) UpdateStatus(_ context.Context, d *lifecycle.Deployment) (o
 	return out, err
 }
 
-func (a *steppedAPI) Hold(_ context.Context, d *lifecycle.Deployment) (out *lifecycle.Deployment, err error) {
+func (a *steppedAPI) AddFinalizer(_ context.Context, d *lifecycle.Deployment) (out *lifecycle.Deployment, err error) {
 	err = a.call("hold "+d.Name, func() error {
 		is, err := a.current(d)
 		if err != nil {
@@ -135,7 +135,7 @@ func (a *steppedAPI) Hold(_ context.Context, d *lifecycle.Deployment) (out *life
 	return out, err
 }
 
-func (a *steppedAPI) LetGo(_ context.Context, d *lifecycle.Deployment) error {
+func (a *steppedAPI) RemoveFinalizer(_ context.Context, d *lifecycle.Deployment) error {
 	return a.call("let go "+d.Name, func() error {
 		is, err := a.current(d)
 		if err != nil {
@@ -148,7 +148,7 @@ func (a *steppedAPI) LetGo(_ context.Context, d *lifecycle.Deployment) error {
 	})
 }
 
-func (a *steppedAPI) End(_ context.Context, d *lifecycle.Deployment) error {
+func (a *steppedAPI) DeleteDeployment(_ context.Context, d *lifecycle.Deployment) error {
 	return a.call("end "+d.Name, func() error {
 		k := keyOfDeployment(d)
 		is := a.at().deployments[k]
@@ -234,7 +234,7 @@ func (a *steppedAPI) Withdraw(_ context.Context, cc *v1alpha1.ComputeContract) e
 	})
 }
 
-func (a *steppedAPI) Tell(_ context.Context, cc *v1alpha1.ComputeContract, conditions []metav1.Condition) error {
+func (a *steppedAPI) SetConditions(_ context.Context, cc *v1alpha1.ComputeContract, conditions []metav1.Condition) error {
 	return a.changeContract("tell", cc.Name, cc.UID, cc.ResourceVersion, func(cc *v1alpha1.ComputeContract) {
 		cc.Status.Conditions = conditions
 	})
@@ -244,7 +244,7 @@ func (a *steppedAPI) Disown(context.Context, *v1alpha1.ComputeContract) (bool, e
 	return false, nil // there is one server
 }
 
-func (a *steppedAPI) Free(_ context.Context, cc *v1alpha1.ComputeContract) error {
+func (a *steppedAPI) RemoveContractFinalizer(_ context.Context, cc *v1alpha1.ComputeContract) error {
 	return a.changeContract("free", cc.Name, cc.UID, cc.ResourceVersion, func(cc *v1alpha1.ComputeContract) {
 		cc.Finalizers = withoutOurs(cc.Finalizers)
 	})

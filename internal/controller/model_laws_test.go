@@ -236,7 +236,7 @@ func (l *laws) workspaceWritten(was, is *lifecycle.Deployment, saw lifecycle.Wor
 	}
 	right := false
 	switch saw {
-	case lifecycle.WorkspaceStays:
+	case lifecycle.WorkspaceStatic:
 		right = b == nil
 	case lifecycle.WorkspaceUnknown:
 		right = equality.Semantic.DeepEqual(a, b)

@@ -86,7 +86,7 @@ func (m *model) begin(c *modelController, k Key) *modelRun {
 		r.api.pause = yield
 		worker := &reconciler{
 			api: r.api, cache: c.cache, clock: modelClock{m.world},
-			tell: func(context.Context, Key, *lifecycle.Deployment, *lifecycle.Deployment) {},
+			report: func(context.Context, Key, *lifecycle.Deployment, *lifecycle.Deployment) {},
 			workspaces: func(string) lifecycle.Workspace {
 				r.api.saw = c.sees
 				return c.sees
@@ -272,7 +272,7 @@ func (m *model) change(t *rapid.T) {
 func (m *model) workspace(t *rapid.T) {
 	i := rapid.IntRange(0, 1).Draw(t, "controller")
 	sees := pick(t, "sees", []lifecycle.Workspace{
-		lifecycle.WorkspaceStays, lifecycle.WorkspaceUnknown, lifecycle.WorkspaceBound, lifecycle.WorkspaceBound, lifecycle.WorkspaceGone,
+		lifecycle.WorkspaceStatic, lifecycle.WorkspaceUnknown, lifecycle.WorkspaceBound, lifecycle.WorkspaceBound, lifecycle.WorkspaceGone,
 	})
 	m.note("controller %d: workspace %d", i, sees)
 	m.controllers[i].sees = sees

@@ -12,13 +12,13 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// observe gathers what a decision on a deployment, read already, depends on. What
-// can't be read is an error: nothing is decided on half of the truth.
+// observe collects the inputs of a decision about d. It fails if any read fails, so that no decision
+// uses partial state.
 func (r *reconciler) observe(ctx context.Context, k Key, d *lifecycle.Deployment) (*lifecycle.Observed, error) {
 	w := r.workspace(k.Workspace)
-	o := &lifecycle.Observed{Deployment: d, Now: r.clock.Now(), Workspace: w, Gate: r.gate(k, d, w), Found: map[string]*v1alpha1.ComputeContract{}, Beside: map[string]*v1alpha1.ComputeContract{}}
+	o := &lifecycle.Observed{Deployment: d, Now: r.clock.Now(), Workspace: w, Gate: r.gate(k, d, w), Found: map[string]*v1alpha1.ComputeContract{}, Replacements: map[string]*v1alpha1.ComputeContract{}}
 	cached := r.cache.ContractsOf(d.UID)
-	questions := lifecycle.Questions(d, o.Gate)
+	questions := lifecycle.Lookups(d, o.Gate)
 	live, err := r.findMany(ctx, d, questions, cached)
 	if err != nil {
 		return nil, err
@@ -30,8 +30,8 @@ func (r *reconciler) observe(ctx context.Context, k Key, d *lifecycle.Deployment
 				return nil, err
 			}
 		}
-		if q.Beside {
-			o.Beside[q.Contract] = cc
+		if q.Replacement {
+			o.Replacements[q.Contract] = cc
 			continue
 		}
 		o.Found[q.Contract] = cc
@@ -39,13 +39,13 @@ func (r *reconciler) observe(ctx context.Context, k Key, d *lifecycle.Deployment
 	return o, r.findUnnamed(ctx, o, cached)
 }
 
-// many is how many ComputeContracts are rather listed than read one by one.
-const many = 5
+// listThreshold is the number of ComputeContracts at which one list replaces individual reads.
+const listThreshold = 5
 
-// findMany reads the ComputeContracts of a deployment by name, all at once, where a cache shows
-// many that it has just requested: it doesn't know them by their uid yet, so a cache is no answer.
-// What isn't among them has to be asked for all the same.
-func (r *reconciler) findMany(ctx context.Context, d *lifecycle.Deployment, questions []lifecycle.Question, cached []*v1alpha1.ComputeContract) (map[string]*v1alpha1.ComputeContract, error) {
+// findMany lists a deployment's ComputeContracts by name if many were just created. The status does
+// not contain their UIDs yet, so the cache cannot be trusted. A contract that the list omits must
+// still be read individually.
+func (r *reconciler) findMany(ctx context.Context, d *lifecycle.Deployment, questions []lifecycle.Lookup, cached []*v1alpha1.ComputeContract) (map[string]*v1alpha1.ComputeContract, error) {
 	seen := make(map[string]bool, len(cached))
 	for _, cc := range cached {
 		seen[cc.Name] = true
@@ -56,7 +56,7 @@ func (r *reconciler) findMany(ctx context.Context, d *lifecycle.Deployment, ques
 			n++
 		}
 	}
-	if n < many {
+	if n < listThreshold {
 		return nil, nil
 	}
 	list, err := r.api.ContractsOf(ctx, d)
@@ -70,8 +70,8 @@ func (r *reconciler) findMany(ctx context.Context, d *lifecycle.Deployment, ques
 	return live, nil
 }
 
-// find answers a question, from the cache if that will do.
-func (r *reconciler) find(ctx context.Context, workspace string, q lifecycle.Question, cached []*v1alpha1.ComputeContract) (*v1alpha1.ComputeContract, error) {
+// find performs a lookup. It uses the cache if the UID is known.
+func (r *reconciler) find(ctx context.Context, workspace string, q lifecycle.Lookup, cached []*v1alpha1.ComputeContract) (*v1alpha1.ComputeContract, error) {
 	if q.UID != "" {
 		for _, cc := range cached {
 			if cc.UID == q.UID {
@@ -89,13 +89,13 @@ func (r *reconciler) find(ctx context.Context, workspace string, q lifecycle.Que
 	return cc, nil
 }
 
-// findUnnamed looks for ComputeContracts of the deployment that it knows nothing of.
+// findUnnamed finds the ComputeContracts that the deployment owns but does not track in its status.
 func (r *reconciler) findUnnamed(ctx context.Context, o *lifecycle.Observed, cached []*v1alpha1.ComputeContract) error {
 	d := o.Deployment
 	note := func(cc *v1alpha1.ComputeContract) {
-		known := slices.ContainsFunc(o.Unnamed, func(u *v1alpha1.ComputeContract) bool { return u.UID == cc.UID })
-		if !known && d.Owns(cc) && !d.Names(cc) {
-			o.Unnamed = append(o.Unnamed, cc)
+		known := slices.ContainsFunc(o.Untracked, func(u *v1alpha1.ComputeContract) bool { return u.UID == cc.UID })
+		if !known && d.Owns(cc) && !d.Tracks(cc) {
+			o.Untracked = append(o.Untracked, cc)
 		}
 	}
 	if lifecycle.NeedsList(d) {
@@ -109,11 +109,11 @@ func (r *reconciler) findUnnamed(ctx context.Context, o *lifecycle.Observed, cac
 		o.Listed = true
 	}
 	for _, cc := range cached {
-		if d.Names(cc) {
+		if d.Tracks(cc) {
 			continue
 		}
-		// A cache is no proof that it is there still.
-		live, err := r.find(ctx, reconcile.WorkspaceOf(d), lifecycle.Question{Name: cc.Name}, nil)
+		// The cached object may have been deleted.
+		live, err := r.find(ctx, reconcile.WorkspaceOf(d), lifecycle.Lookup{Name: cc.Name}, nil)
 		if err != nil {
 			return err
 		}
@@ -124,7 +124,7 @@ func (r *reconciler) findUnnamed(ctx context.Context, o *lifecycle.Observed, cac
 	return nil
 }
 
-// gate judges the execution of a deployment.
+// gate decides whether a deployment may request guests.
 func (r *reconciler) gate(k Key, d *lifecycle.Deployment, w lifecycle.Workspace) lifecycle.Verdict {
 	if d.Spec.Record == nil {
 		return lifecycle.Gate(d, w, nil, nil)
@@ -138,8 +138,8 @@ func (r *reconciler) gate(k Key, d *lifecycle.Deployment, w lifecycle.Workspace)
 	return lifecycle.Gate(d, w, r.cache.Repo(k.Workspace, d.Spec.Record.RepoRef.Name), collection)
 }
 
-// collectionOf is the name of the collection that serves a deployment; "": none does.
-// The label may be a hash of it, the owner reference never is.
+// collectionOf returns the name of the collection that serves a deployment, or "". It prefers the
+// owner reference, because the label may contain a hash.
 func collectionOf(d *lifecycle.Deployment) string {
 	label := d.Labels[v1alpha1.LabelCollection]
 	if label == "" {

@@ -42,8 +42,8 @@ func TestManyContractsAreListed(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ requested, gone, reads, lists int }{
 		{requested: 1, reads: 1},
-		{requested: many - 1, reads: many - 1},
-		{requested: many, lists: 1},
+		{requested: listThreshold - 1, reads: listThreshold - 1},
+		{requested: listThreshold, lists: 1},
 		{requested: 100, lists: 1},
 		{requested: 100, gone: 2, reads: 2, lists: 1},
 	} {

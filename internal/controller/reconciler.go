@@ -9,26 +9,25 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/lifecycle"
 )
 
-// reconciler does the work. It keeps nothing between two calls: what it must
-// remember is in the status of the deployments.
+// reconciler is stateless. All durable state is in the status of the deployments.
 type reconciler struct {
-	api   API
-	cache Cache
-	clock clock.PassiveClock
-	tell  teller
-	// workspaces tells of those that may go; nil: none does.
+	api    API
+	cache  Cache
+	clock  clock.PassiveClock
+	report changeReporter
+	// workspaces returns the state of a kcp workspace. It is nil without kcp.
 	workspaces func(name string) lifecycle.Workspace
 }
 
-// workspace is what is known of one.
+// workspace returns the state of a workspace.
 func (r *reconciler) workspace(name string) lifecycle.Workspace {
 	if r.workspaces == nil {
-		return lifecycle.WorkspaceStays
+		return lifecycle.WorkspaceStatic
 	}
 	return r.workspaces(name)
 }
 
-// reconcile takes the next step of an object.
+// reconcile routes a key to the reconcile function for its kind.
 func (r *reconciler) reconcile(ctx context.Context, k Key) (time.Time, error) {
 	if k.Kind == kindContract {
 		return r.reconcileContract(ctx, k)
@@ -39,5 +38,5 @@ func (r *reconciler) reconcile(ctx context.Context, k Key) (time.Time, error) {
 // NewReconciler returns the controller's reconcile function without informers, a queue or events,
 // so that a simulation can schedule it.
 func NewReconciler(api API, cache Cache, c clock.PassiveClock) func(context.Context, Key) (time.Time, error) {
-	return (&reconciler{api: api, cache: cache, clock: c, tell: newTeller(nil)}).reconcile
+	return (&reconciler{api: api, cache: cache, clock: c, report: newChangeReporter(nil)}).reconcile
 }

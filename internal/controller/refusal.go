@@ -12,9 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// refusalsOf is the refusal that an error is; none where it isn't one. What a proxy says in
-// an API's place, an outage, a conflict and a limit of rates are none: they pass, or are
-// for the operator.
+// refusalsOf converts an error to a refusal, or returns nil. Proxy errors, outages, conflicts and rate
+// limits are not refusals, because they are temporary or concern only the operator.
 func refusalsOf(do lifecycle.Verb, contract string, err error) []lifecycle.Refusal {
 	var said apierrors.APIStatus
 	if !errors.As(err, &said) || apierrors.HasStatusCause(err, metav1.CauseTypeUnexpectedServerResponse) {
@@ -28,8 +27,8 @@ func refusalsOf(do lifecycle.Verb, contract string, err error) []lifecycle.Refus
 	return []lifecycle.Refusal{{Do: do, Contract: contract, Reason: reason, Text: s.Message}}
 }
 
-// refusalReason of an answer; "": it is no refusal. A quota, a webhook and a policy are
-// told by the words that Kubernetes has for them: their codes are others', or any.
+// refusalReason classifies an API error, or returns "" if it is not a refusal. Quotas, webhooks and
+// policies have no status code of their own, so it matches the messages that Kubernetes uses.
 func refusalReason(code int32, text string) string {
 	says := func(words string) bool { return strings.Contains(text, words) }
 	switch {

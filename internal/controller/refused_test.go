@@ -61,7 +61,7 @@ func (a *refusing) UpdateStatus(_ context.Context, d *lifecycle.Deployment) (*li
 	return d, nil
 }
 
-func (a *refusing) Hold(_ context.Context, d *lifecycle.Deployment) (*lifecycle.Deployment, error) {
+func (a *refusing) AddFinalizer(_ context.Context, d *lifecycle.Deployment) (*lifecycle.Deployment, error) {
 	return nil, apierrors.NewForbidden(v1alpha1.Resource("infras"), d.Name, errors.New("no right"))
 }
 
@@ -75,7 +75,7 @@ func (a *refusing) Release(_ context.Context, _, name string, _ types.UID) error
 	return nil
 }
 
-func (a *refusing) End(_ context.Context, d *lifecycle.Deployment) error {
+func (a *refusing) DeleteDeployment(_ context.Context, d *lifecycle.Deployment) error {
 	a.ends++
 	return apierrors.NewForbidden(v1alpha1.Resource("ephemeralinfras"), d.Name, errors.New("its record can't be deleted"))
 }
@@ -96,7 +96,7 @@ func TestForeignEphemeralInfraStaysEnded(t *testing.T) {
 		s := &refusing{}
 		r := &reconciler{
 			api: s, cache: &seenOne{deployment: d}, clock: testclock.NewFakePassiveClock(now),
-			tell: func(context.Context, Key, *lifecycle.Deployment, *lifecycle.Deployment) {},
+			report: func(context.Context, Key, *lifecycle.Deployment, *lifecycle.Deployment) {},
 		}
 		next, err := r.reconcile(t.Context(), Key{lifecycle.KindEphemeralInfra, reconcile.DefaultWorkspace, "job"})
 		if s.ends != 1 || apierrors.IsForbidden(err) == foreign || !next.IsZero() {
@@ -124,7 +124,7 @@ func TestRefusedContractHoldsNothingUp(t *testing.T) {
 	s := &refusing{}
 	seen := &seenOne{deployment: d, contracts: []*v1alpha1.ComputeContract{standing("infra-web-b", "7")}}
 	told, clock := events.NewFakeRecorder(10), testclock.NewFakePassiveClock(time.Now())
-	r := &reconciler{api: s, cache: seen, clock: clock, tell: newTeller(told)}
+	r := &reconciler{api: s, cache: seen, clock: clock, report: newChangeReporter(told)}
 	look := func() error {
 		_, err := r.reconcile(t.Context(), Key{lifecycle.KindInfra, reconcile.DefaultWorkspace, "web"})
 		seen.deployment = s.written
@@ -171,7 +171,7 @@ func TestRefusedFinalizer(t *testing.T) {
 	d := &lifecycle.Deployment{Kind: lifecycle.KindInfra, ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "1"}}
 	d.Spec.Contracts = []v1alpha1.Contract{{Name: "a", State: v1alpha1.ContractRequested}}
 	s, seen := &refusing{}, &seenOne{deployment: d}
-	r := &reconciler{api: s, cache: seen, clock: testclock.NewFakePassiveClock(time.Now()), tell: newTeller(nil)}
+	r := &reconciler{api: s, cache: seen, clock: testclock.NewFakePassiveClock(time.Now()), report: newChangeReporter(nil)}
 	for range 3 {
 		if _, err := r.reconcile(t.Context(), Key{lifecycle.KindInfra, reconcile.DefaultWorkspace, "web"}); !apierrors.IsForbidden(err) {
 			t.Errorf("%v, want the refusal", err)
@@ -202,7 +202,7 @@ func TestErrorTellsNoSecret(t *testing.T) {
 	d.Spec.Secrets = []v1alpha1.ContractSecret{{Contract: "a", SecretRef: v1alpha1.SecretReference{Name: "web-tls"}}}
 	d.Status.Requests = []v1alpha1.ContractRequest{{Contract: "a", ComputeContract: "infra-web-a"}}
 	d.Status.Contracts = []v1alpha1.ContractStatus{{Name: "a", Phase: v1alpha1.ContractPhaseRequesting}}
-	r := &reconciler{api: &quoting{}, cache: &seenOne{deployment: d}, clock: testclock.NewFakePassiveClock(time.Now()), tell: newTeller(nil)}
+	r := &reconciler{api: &quoting{}, cache: &seenOne{deployment: d}, clock: testclock.NewFakePassiveClock(time.Now()), report: newChangeReporter(nil)}
 	_, err := r.reconcile(t.Context(), Key{lifecycle.KindInfra, reconcile.DefaultWorkspace, "web"})
 	if !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "too short") || strings.Contains(err.Error(), "hunter2") || strings.Contains(err.Error(), "web-tls") {
 		t.Errorf("%v", err)

@@ -14,9 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// lookAfterWorkspaces makes the controller tell workspaces that are gone, and release those
-// whose deletion waits for it.
-func (c *Controller) lookAfterWorkspaces(of *Config) error {
+// watchWorkspaces sets up the detection of unbound workspaces, and the release of workspaces that
+// are being deleted.
+func (c *Controller) watchWorkspaces(of *Config) error {
 	server, err := release.NewServer(of.Server)
 	if err != nil {
 		return err
@@ -25,12 +25,12 @@ func (c *Controller) lookAfterWorkspaces(of *Config) error {
 	c.bindings = bindings.New(bindings.Config{
 		Export: of.KCP, Clock: of.Clock,
 		Workspaces: c.informers.workspaces,
-		Changed:    func(ws string) { c.wake().workspace(ws, c.bindings.State(ws)) },
+		Changed:    func(ws string) { c.handlers().workspace(ws, c.bindings.State(ws)) },
 		Observe:    observeWorkspaces,
 	})
 	c.reconciler.workspaces = func(ws string) lifecycle.Workspace {
 		if ws == reconcile.DefaultWorkspace {
-			return lifecycle.WorkspaceStays // it is no kcp's
+			return lifecycle.WorkspaceStatic // it is no kcp's
 		}
 		switch c.bindings.State(ws) {
 		case bindings.Bound:
@@ -43,9 +43,9 @@ func (c *Controller) lookAfterWorkspaces(of *Config) error {
 	return nil
 }
 
-func (c *Controller) wake() wake { return wake{c.informers, c.runner.Queue.Add} }
+func (c *Controller) handlers() eventHandlers { return eventHandlers{c.informers, c.runner.Queue.Add} }
 
-// workspaces that have objects, but for the server's own.
+// workspaces returns the workspaces that contain objects, except for the default one.
 func (i *informers) workspaces() []string {
 	var out []string
 	for _, informer := range i.all() {
@@ -55,25 +55,25 @@ func (i *informers) workspaces() []string {
 	return slices.DeleteFunc(slices.Compact(out), func(ws string) bool { return ws == reconcile.DefaultWorkspace })
 }
 
-// workspace: its deployments and ComputeContracts, once it is gone; once it is back, those
-// that say that it was gone.
-func (w wake) workspace(ws string, is bindings.State) {
+// workspace enqueues all deployments and ComputeContracts of a workspace that is gone. For any other
+// state, it enqueues those with a WorkspaceBound condition.
+func (w eventHandlers) workspace(ws string, is bindings.State) {
 	for _, informer := range []cache.SharedIndexInformer{w.infras, w.ephemerals, w.computeContracts} {
 		objs, err := informer.GetIndexer().ByIndex(cache.NamespaceIndex, ws)
 		if err != nil {
 			continue // there is such an index
 		}
 		for _, o := range objs {
-			k, conditions := flagged(o)
+			k, conditions := keyAndConditions(o)
 			if is == bindings.Gone || meta.FindStatusCondition(conditions, v1alpha1.ConditionWorkspaceBound) != nil {
-				w.add(k)
+				w.enqueue(k)
 			}
 		}
 	}
 }
 
-// flagged is what says that its workspace is gone, and the conditions in which it does.
-func flagged(o any) (Key, []metav1.Condition) {
+// keyAndConditions returns the key and the conditions of a deployment or a ComputeContract.
+func keyAndConditions(o any) (Key, []metav1.Condition) {
 	if cc, ok := o.(*v1alpha1.ComputeContract); ok {
 		return keyOf(kindContract, cc), cc.Status.Conditions
 	}

@@ -1,5 +1,5 @@
-// Package fairly works off queues of many workspaces, so that one whose work takes long,
-// as that of a PDS which accepts and never answers does, holds up nobody but itself.
+// Package fairly provides a worker pool that workspaces share fairly. A workspace with slow items, for
+// example because its PDS hangs, does not block the other workspaces.
 package fairly
 
 import (
@@ -11,46 +11,44 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// patience is how long a worker waits for its item. Work that is done by asking a server
-// that answers takes far less.
-const patience = 500 * time.Millisecond
+// defaultDetachAfter is much longer than an item takes when the servers that it calls are healthy.
+const defaultDetachAfter = 500 * time.Millisecond
 
-// Crew works a queue off. Its workers begin one item after the other, and an item that
-// takes longer than their patience is left to itself. So that no workspace has more at
-// once than all workers of one without any, its further items wait until one of them is
-// done. Fields don't change after Run was called, once.
-type Crew[K comparable] struct {
-	// Queue of the items. Run ends when it was shut down.
+// WorkerPool processes a queue. When an item takes longer than DetachAfter, it continues in the background
+// and its worker starts the next item. Each workspace runs at most Workers items at a time, and its
+// other items wait. Call Run only once, and do not change the fields afterward.
+type WorkerPool[K comparable] struct {
+	// Queue supplies the items. Shut it down to stop Run.
 	Queue workqueue.TypedInterface[K]
-	// Workspace whose item it is.
+	// Workspace returns the workspace of an item.
 	Workspace func(K) string
-	// Do the work of an item. It may add the item again, and must not call Done.
+	// Do processes an item. It may requeue the item, but must not call Done.
 	Do func(context.Context, K)
-	// Workers begin items, and each workspace has so many at once at most.
+	// Workers is the number of workers, and the limit on running items per workspace.
 	Workers int
-	// Clock of the patience.
+	// Clock measures DetachAfter.
 	Clock clock.WithTicker
-	// Patience; 0: half a second.
-	Patience time.Duration
+	// DetachAfter is how long a worker waits for an item. The default is half a second.
+	DetachAfter time.Duration
 
-	begun   sync.WaitGroup
-	mu      sync.Mutex          // guards what follows
-	busy    map[string]int      // workspace → items begun and not done; none: no entry
-	waiting map[string]*line[K] // workspace → items that wait; none: no entry
+	inFlight sync.WaitGroup
+	mu       sync.Mutex              // guards what follows
+	busy     map[string]int          // workspace → items begun and not done; none: no entry
+	waiting  map[string]*waitList[K] // workspace → items that wait; none: no entry
 }
 
-// line is items that wait, each once, oldest first.
-type line[K comparable] struct {
+// waitList is a FIFO list without duplicates.
+type waitList[K comparable] struct {
 	order []K
 	in    map[K]bool
 }
 
-// Run works until the queue was shut down and every item that was begun is done.
-func (c *Crew[K]) Run(ctx context.Context) {
-	if c.Patience == 0 {
-		c.Patience = patience
+// Run processes items until the queue is shut down and all running items have finished.
+func (c *WorkerPool[K]) Run(ctx context.Context) {
+	if c.DetachAfter == 0 {
+		c.DetachAfter = defaultDetachAfter
 	}
-	c.busy, c.waiting = map[string]int{}, map[string]*line[K]{}
+	c.busy, c.waiting = map[string]int{}, map[string]*waitList[K]{}
 	var workers sync.WaitGroup
 	for range c.Workers {
 		workers.Go(func() {
@@ -59,27 +57,27 @@ func (c *Crew[K]) Run(ctx context.Context) {
 		})
 	}
 	workers.Wait()
-	c.begun.Wait()
+	c.inFlight.Wait()
 }
 
-// next begins one item; false: the queue has ended.
-func (c *Crew[K]) next(ctx context.Context) bool {
+// next starts one item. It returns false if the queue is shut down.
+func (c *WorkerPool[K]) next(ctx context.Context) bool {
 	k, ended := c.Queue.Get()
 	if ended {
 		return false
 	}
-	if !c.begin(k) {
+	if !c.acquire(k) {
 		c.Queue.Done(k)
 		return true
 	}
 	done := make(chan struct{})
-	c.begun.Go(func() {
-		defer c.end(k)
+	c.inFlight.Go(func() {
+		defer c.release(k)
 		defer c.Queue.Done(k)
 		defer close(done)
 		c.Do(ctx, k)
 	})
-	timer := c.Clock.NewTimer(c.Patience)
+	timer := c.Clock.NewTimer(c.DetachAfter)
 	defer timer.Stop()
 	select {
 	case <-done:
@@ -88,9 +86,9 @@ func (c *Crew[K]) next(ctx context.Context) bool {
 	return true
 }
 
-// begin takes one of the workspace's places for an item; false: there is none, and the
-// item waits for one.
-func (c *Crew[K]) begin(k K) bool {
+// acquire takes one of the workspace's slots. If none is free, it adds the item to the wait list and
+// returns false.
+func (c *WorkerPool[K]) acquire(k K) bool {
 	ws := c.Workspace(k)
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -100,7 +98,7 @@ func (c *Crew[K]) begin(k K) bool {
 	}
 	l := c.waiting[ws]
 	if l == nil {
-		l = &line[K]{in: map[K]bool{}}
+		l = &waitList[K]{in: map[K]bool{}}
 		c.waiting[ws] = l
 	}
 	if !l.in[k] {
@@ -110,8 +108,8 @@ func (c *Crew[K]) begin(k K) bool {
 	return false
 }
 
-// end gives the place back, and queues the item that has waited longest for one.
-func (c *Crew[K]) end(k K) {
+// release frees a slot and requeues the item that has waited longest.
+func (c *WorkerPool[K]) release(k K) {
 	ws := c.Workspace(k)
 	c.mu.Lock()
 	defer c.mu.Unlock()

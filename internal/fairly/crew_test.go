@@ -21,7 +21,7 @@ const workers = 3
 
 // bench is a crew whose items of workspace "slow" hang until they are let go.
 type bench struct {
-	*Crew[string]
+	*WorkerPool[string]
 	let  chan struct{}
 	done chan string // items of other workspaces
 
@@ -32,10 +32,10 @@ type bench struct {
 
 func start(t *testing.T) *bench {
 	b := &bench{let: make(chan struct{}), done: make(chan string, 100), ended: map[string]int{}}
-	b.Crew = &Crew[string]{
+	b.WorkerPool = &WorkerPool[string]{
 		Queue:     workqueue.NewTyped[string](),
 		Workspace: func(k string) string { ws, _, _ := strings.Cut(k, "/"); return ws },
-		Do:        b.do, Workers: workers, Clock: clock.RealClock{}, Patience: time.Millisecond,
+		Do:        b.do, Workers: workers, Clock: clock.RealClock{}, DetachAfter: time.Millisecond,
 	}
 	var run sync.WaitGroup
 	run.Go(func() { b.Run(t.Context()) })

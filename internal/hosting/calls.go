@@ -12,27 +12,27 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// fieldManager of everything that is written.
+// fieldManager is the field manager for this controller's writes.
 const fieldManager = "infra-hosting"
 
-// API is the client of the ManagedDeployments. Errors are those of the API machinery.
+// API is the client for ManagedDeployments. It returns Kubernetes API errors.
 type API interface {
 	leaseAPI
-	// Get reads a deployment, not from a cache.
+	// Get reads a deployment from the server, bypassing the cache.
 	Get(ctx context.Context, k Key) (*v1alpha1.ManagedDeployment, error)
-	// UpdateStatus of a deployment that has the given resourceVersion and fencing token.
+	// UpdateStatus writes the status if the resourceVersion and the fencing token are current.
 	UpdateStatus(ctx context.Context, d *v1alpha1.ManagedDeployment) (*v1alpha1.ManagedDeployment, error)
-	// RemoveFinalizer takes the finalizer off a deployment of the given resourceVersion.
+	// RemoveFinalizer removes the deployment's finalizer if the resourceVersion is current.
 	RemoveFinalizer(ctx context.Context, d *v1alpha1.ManagedDeployment) error
 	// Rebuild writes the workloads, sshAuthorizedKeys and paused of a deployment of the given
 	// resourceVersion, and removes AnnotationRebuild.
 	Rebuild(ctx context.Context, d *v1alpha1.ManagedDeployment) error
 }
 
-// calls implements API with the generated clients.
-type calls struct{ clients *reconcile.Clients }
+// apiClient implements API with the generated clients.
+type apiClient struct{ clients *reconcile.Clients }
 
-func (c *calls) Get(ctx context.Context, k Key) (*v1alpha1.ManagedDeployment, error) {
+func (c *apiClient) Get(ctx context.Context, k Key) (*v1alpha1.ManagedDeployment, error) {
 	client, err := c.clients.Hosting(k.Workspace)
 	if err != nil {
 		return nil, err
@@ -40,7 +40,7 @@ func (c *calls) Get(ctx context.Context, k Key) (*v1alpha1.ManagedDeployment, er
 	return client.ManagedDeployments().Get(ctx, k.Name, metav1.GetOptions{})
 }
 
-func (c *calls) UpdateStatus(ctx context.Context, d *v1alpha1.ManagedDeployment) (*v1alpha1.ManagedDeployment, error) {
+func (c *apiClient) UpdateStatus(ctx context.Context, d *v1alpha1.ManagedDeployment) (*v1alpha1.ManagedDeployment, error) {
 	client, err := c.clients.Hosting(reconcile.WorkspaceOf(d))
 	if err != nil {
 		return nil, err
@@ -48,19 +48,19 @@ func (c *calls) UpdateStatus(ctx context.Context, d *v1alpha1.ManagedDeployment)
 	return client.ManagedDeployments().UpdateStatus(ctx, d, metav1.UpdateOptions{FieldManager: fieldManager})
 }
 
-func (c *calls) RemoveFinalizer(ctx context.Context, d *v1alpha1.ManagedDeployment) error {
+func (c *apiClient) RemoveFinalizer(ctx context.Context, d *v1alpha1.ManagedDeployment) error {
 	left := slices.DeleteFunc(append([]string{}, d.Finalizers...), func(f string) bool { return f == v1alpha1.FinalizerGuests })
 	return c.patch(ctx, d, map[string]any{"metadata": map[string]any{"uid": d.UID, "resourceVersion": d.ResourceVersion, "finalizers": left}})
 }
 
-func (c *calls) Rebuild(ctx context.Context, d *v1alpha1.ManagedDeployment) error {
+func (c *apiClient) Rebuild(ctx context.Context, d *v1alpha1.ManagedDeployment) error {
 	return c.patch(ctx, d, map[string]any{
 		"metadata": map[string]any{"uid": d.UID, "resourceVersion": d.ResourceVersion, "annotations": map[string]any{v1alpha1.AnnotationRebuild: nil}},
 		"spec":     map[string]any{"workloads": d.Spec.Workloads, "sshAuthorizedKeys": d.Spec.SSHAuthorizedKeys, "paused": d.Spec.Paused},
 	})
 }
 
-func (c *calls) patch(ctx context.Context, d *v1alpha1.ManagedDeployment, fields map[string]any) error {
+func (c *apiClient) patch(ctx context.Context, d *v1alpha1.ManagedDeployment, fields map[string]any) error {
 	client, err := c.clients.Hosting(reconcile.WorkspaceOf(d))
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func (c *calls) patch(ctx context.Context, d *v1alpha1.ManagedDeployment, fields
 	return err
 }
 
-func (c *calls) Lease(ctx context.Context, k Key, spec v1alpha1.ManagedDeploymentLeaseSpec) (v1alpha1.ManagedDeploymentLeaseStatus, error) {
+func (c *apiClient) Lease(ctx context.Context, k Key, spec v1alpha1.ManagedDeploymentLeaseSpec) (v1alpha1.ManagedDeploymentLeaseStatus, error) {
 	client, err := c.clients.Hosting(k.Workspace)
 	if err != nil {
 		return v1alpha1.ManagedDeploymentLeaseStatus{}, err

@@ -15,36 +15,35 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/hosting/informers/externalversions"
 )
 
-// Config of a Controller.
+// Config configures a Controller.
 type Config struct {
-	// Server of the ManagedDeployments.
+	// Server is the API server that has the ManagedDeployments.
 	Server *rest.Config
-	// Workspaces says that the server has a door /clusters/<workspace> for each workspace,
-	// and that all are to be kept.
+	// Workspaces makes the controller manage all workspaces, through the endpoints /clusters/<workspace>.
 	Workspaces bool
-	// Providers by the name that ManagedDeployments call them by. Those of others are left
-	// to other controllers.
+	// Providers maps spec.provider to an implementation. Deployments with other providers are left to
+	// other controllers.
 	Providers map[string]provider.Provider
-	// Host is the name of this machine, or of the disk that the guests are on: the same
-	// after each start, and no other controller's.
+	// Host identifies this machine, or the disk that holds the guests. It must be unique, and stable
+	// across restarts.
 	Host string
-	// Clock of everything but leases; nil: the real one.
+	// Clock is used for everything except leases. It defaults to the real clock.
 	Clock clock.WithTicker
-	// Workers; 0: DefaultWorkers.
+	// Workers is the number of workers. It defaults to reconcile.DefaultWorkers.
 	Workers int
 }
 
-// Controller keeps the ManagedDeployments of a server.
+// Controller reconciles the ManagedDeployments of a server.
 type Controller struct {
-	factory    externalversions.SharedInformerFactory
-	informer   cache.SharedIndexInformer
-	reconciler *Reconciler
-	runner     *reconcile.Runner[Key]
-	orphans    *orphans
-	suspects   *reconcile.Queue[hosted] // may have become orphans, or ceased to be
+	factory     externalversions.SharedInformerFactory
+	informer    cache.SharedIndexInformer
+	reconciler  *Reconciler
+	runner      *reconcile.Runner[Key]
+	orphans     *orphanReconciler
+	orphanQueue *reconcile.Queue[hostedKey] // may have become orphans, or ceased to be
 }
 
-// New makes a Controller. Nothing is asked of the server yet.
+// New returns a Controller. It does not contact the server.
 func New(c Config) (*Controller, error) {
 	switch {
 	case c.Server == nil:
@@ -59,7 +58,7 @@ func New(c Config) (*Controller, error) {
 	if err != nil {
 		return nil, err
 	}
-	seen, err := clients.SeeingHosting()
+	seen, err := clients.HostingInformerClient()
 	if err != nil {
 		return nil, err
 	}
@@ -68,24 +67,25 @@ func New(c Config) (*Controller, error) {
 		runner:  reconcile.NewRunner[Key]("infra_hosting", c.Workers, c.Clock),
 	}
 	ctrl.informer = ctrl.factory.Hosting().V1alpha1().ManagedDeployments().Informer()
-	ctrl.reconciler = NewReconciler(&calls{clients}, ctrl.cached, ctrl.keys, c.Providers, c.Host, c.Clock)
+	ctrl.reconciler = NewReconciler(&apiClient{clients}, ctrl.cached, ctrl.keys, c.Providers, c.Host, c.Clock)
 	RegisterMetrics()
-	ctrl.orphans = &orphans{cached: ctrl.cached, providers: c.Providers, known: sets.New[hosted]()}
-	ctrl.suspects = reconcile.NewQueue[hosted]("infra_hosting_orphans", c.Clock)
+	ctrl.orphans = &orphanReconciler{cached: ctrl.cached, providers: c.Providers, known: sets.New[hostedKey]()}
+	ctrl.orphanQueue = reconcile.NewQueue[hostedKey]("infra_hosting_orphans", c.Clock)
 	return ctrl, nil
 }
 
 // Ready returns a channel that is closed when the caches have synced.
 func (c *Controller) Ready() <-chan struct{} { return c.runner.Ready() }
 
-// listen to the providers until stop is called.
-func (c *Controller) listen() (stop func()) {
+// watchProviders enqueues the deployments that providers report as changed, until stop is called. It must be
+// called before the first reconcile, so that no change is missed.
+func (c *Controller) watchProviders() (stop func()) {
 	var stops []func()
 	for name, p := range c.reconciler.providers {
 		stops = append(stops, p.Notify(func(r provider.Ref) {
 			k := Key{r.Workspace, r.Name}
 			c.runner.Queue.Add(k)
-			c.suspects.Add(hosted{k, name, r})
+			c.orphanQueue.Add(hostedKey{k, name, r})
 		}))
 	}
 	return func() {
@@ -99,12 +99,12 @@ func (c *Controller) listen() (stop func()) {
 // Call it only once.
 func (c *Controller) Run(ctx context.Context) error {
 	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithName("infra-hosting"))
-	defer c.suspects.ShutDown()
+	defer c.orphanQueue.ShutDown()
 	return c.runner.Run(ctx, &reconcile.Loop[Key]{
 		Factories: []reconcile.InformerFactory{c.factory},
 		Watches:   []reconcile.Watch{reconcile.OnChange(c.informer, c.changed)},
-		Setup:     c.listen,
-		Tasks:     []func(context.Context){func(ctx context.Context) { c.suspects.Run(ctx, 1, c.orphans.check) }},
+		Setup:     c.watchProviders,
+		Tasks:     []func(context.Context){func(ctx context.Context) { c.orphanQueue.Run(ctx, 1, c.orphans.Reconcile) }},
 		Reconcile: c.reconciler.Reconcile,
 	})
 }

@@ -1,21 +1,20 @@
-// Package hosting keeps ManagedDeployments: it has providers run the guests that they ask
-// for, and writes down how these are.
+// Package hosting reconciles ManagedDeployments. It calls providers to run their guests, and reports
+// the state of the guests in the status.
 //
-// What is to be done is decided in package decision. Here it is carried out: reconcile.go
-// looks, decides, writes the status that follows, and then tells the provider, under a lease
-// that term.go renews while it lasts. Two controllers at once are safe: the later lease has a
-// higher fencing token, with which the object and the provider refuse the earlier one.
+// The reconciler observes the guests, gets a decision from package decision, writes the status, and
+// then calls the provider. It holds a lease during provider calls. Concurrent controllers are safe
+// because each lease has a higher fencing token than the previous one. The server rejects a status
+// write without the latest token, and a provider rejects a token lower than one it has seen.
 //
-// A lease is a ManagedDeploymentLease, sent to manageddeployments/NAME/lease. It lasts 15 s,
-// unless it is renewed. While one lasts others get 409; another host than that of the guests'
-// disks gets 403; a renewal that comes too late gets 410. The server refuses a write of the
-// status without the last token, the provider any lower one than it has seen. A deletion goes
-// the same way: the provider keeps a tombstone, so that a late order to make the guests does
-// nothing. Whoever comes after a crash finds the intent in the status, and the guests by their
+// A controller acquires a lease by posting a ManagedDeploymentLease to manageddeployments/NAME/lease.
+// The lease expires after 15 seconds unless it is renewed. The server returns 409 while another
+// controller holds the lease, 403 if the guests' disks are on another host, and 410 for a late
+// renewal.
+//
+// After a deletion the provider keeps a tombstone, so that a delayed call cannot recreate the guests.
+// After a crash, the next controller reads the intent from the status and finds the guests by their
 // identity.
 //
-// Guests that no ManagedDeployment names are reported, and left alone: orphans.go. A
-// deployment that disagrees with its ledger is left unchanged too: decision/ledger.go.
-//
-// The failures that this survives are numbered: `grep -rn TestF` finds their tests, F1 to F26.
+// Guests without a ManagedDeployment are reported but not deleted (orphans.go). A deployment that
+// disagrees with its ledger is also left unchanged (decision/ledger.go).
 package hosting

@@ -10,22 +10,22 @@ import (
 // Key names a ManagedDeployment.
 type Key struct{ Workspace, Name string }
 
-// GetKind is for the queue.
+// GetKind returns the kind of the object, for logging.
 func (Key) GetKind() string { return "ManagedDeployment" }
 
-// GetNamespace makes a Key an object to klog: the workspace stands where a namespace does.
+// GetNamespace returns the workspace, which takes the place of a namespace in logs.
 func (k Key) GetNamespace() string { return k.Workspace }
 
-// GetName makes a Key an object to klog.
+// GetName implements klog.KMetadata.
 func (k Key) GetName() string { return k.Name }
 
-// changed looks at an object of the informer again; nil: there was none, or is none. After a gap
-// in the watch the two may have no more in common than their name.
+// changed enqueues a deployment after an informer event. Either argument may be nil. After a gap in
+// the watch, the two may be different objects with the same name.
 func (c *Controller) changed(was, is any) {
-	var named []hosted
+	var named []hostedKey
 	for _, o := range []any{was, is} {
 		if d, ok := o.(*v1alpha1.ManagedDeployment); ok {
-			named = append(named, hostedOf(Key{reconcile.WorkspaceOf(d), d.Name}, d))
+			named = append(named, hostedKeyOf(Key{reconcile.WorkspaceOf(d), d.Name}, d))
 		}
 	}
 	if len(named) == 2 && named[0] == named[1] {
@@ -34,18 +34,18 @@ func (c *Controller) changed(was, is any) {
 	}
 	for _, h := range named {
 		c.runner.Queue.Add(h.Key)
-		c.suspects.Add(h)
+		c.orphanQueue.Add(h)
 	}
 }
 
-// cached is what the informer has; nil: nothing. It may be behind.
+// cached returns a deployment from the informer's cache, or nil. The result may be stale.
 func (c *Controller) cached(k Key) *v1alpha1.ManagedDeployment {
 	o := reconcile.Get[*v1alpha1.ManagedDeployment](c.informer, k.Workspace+"/"+k.Name)
 	if o == nil {
 		return nil
 	}
 	d := *o
-	d.ObjectMeta = reconcile.Unplaced(d.ObjectMeta)
+	d.ObjectMeta = reconcile.WithoutNamespace(d.ObjectMeta)
 	return &d
 }
 

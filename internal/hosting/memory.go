@@ -11,84 +11,83 @@ import (
 )
 
 const (
-	// firstPause and lastPause bound the time until a provider that has failed is asked
-	// again; refusalPause is for what it has refused.
-	firstPause   = 100 * time.Millisecond
-	lastPause    = 30 * time.Second
-	refusalPause = 5 * time.Minute
+	// minBackoff and maxBackoff limit the delay before a failed provider call is retried. refusalBackoff
+	// applies when the provider has refused the call.
+	minBackoff     = 100 * time.Millisecond
+	maxBackoff     = 30 * time.Second
+	refusalBackoff = 5 * time.Minute
 )
 
-// memory of what is wanted, and of what providers have failed at. It is lost with the
-// process, at the cost of one more attempt.
-type memory struct {
+// retryTracker tracks failed provider calls. It is not persisted, so a restart costs one extra attempt.
+type retryTracker struct {
 	mu     sync.Mutex
-	wanted map[Key]wanted
+	states map[Key]retryState
 }
 
-// wanted is what a generation of a deployment asks for, or its deletion.
-type wanted struct {
+// retryState belongs to one generation of a deployment, or to its deletion.
+type retryState struct {
 	uid        types.UID
 	generation int64
 	deleting   bool
 	since      time.Time
 
-	// err is what the provider has answered last; it isn't asked again before until.
+	// err is the provider's last error. The call is not retried before until.
 	err   error
 	pause time.Duration
 	until time.Time
 }
 
-func newMemory() *memory { return &memory{wanted: map[Key]wanted{}} }
+func newRetryTracker() *retryTracker { return &retryTracker{states: map[Key]retryState{}} }
 
-// of a deployment. The caller holds the lock.
-func (m *memory) of(k Key, d *v1alpha1.ManagedDeployment) wanted {
-	f := m.wanted[k]
+// of returns the state for a deployment. The caller must hold the lock.
+func (m *retryTracker) of(k Key, d *v1alpha1.ManagedDeployment) retryState {
+	f := m.states[k]
 	if f.uid == d.UID && f.generation == d.Generation && f.deleting == (d.DeletionTimestamp != nil) {
 		return f
 	}
-	return wanted{uid: d.UID, generation: d.Generation, deleting: d.DeletionTimestamp != nil}
+	return retryState{uid: d.UID, generation: d.Generation, deleting: d.DeletionTimestamp != nil}
 }
 
-// since when it is known what d wants.
-func (m *memory) since(k Key, d *v1alpha1.ManagedDeployment, now time.Time) time.Time {
+// since returns when the controller first saw the current generation or the deletion of d.
+func (m *retryTracker) since(k Key, d *v1alpha1.ManagedDeployment, now time.Time) time.Time {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	f := m.of(k, d)
 	if f.since.IsZero() {
 		f.since = now
-		m.wanted[k] = f
+		m.states[k] = f
 	}
 	return f.since
 }
 
-// failed is the last failure that counts for d, and until when nothing is asked.
-func (m *memory) failed(k Key, d *v1alpha1.ManagedDeployment) (error, time.Time) { //nolint:revive,staticcheck // the error is what is remembered
+// failed returns the last error that applies to d, and the earliest time for a retry.
+func (m *retryTracker) failed(k Key, d *v1alpha1.ManagedDeployment) (error, time.Time) { //nolint:revive,staticcheck // the error is what is remembered
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	f := m.of(k, d)
 	return f.err, f.until
 }
 
-// note what a provider has answered.
-func (m *memory) note(k Key, d *v1alpha1.ManagedDeployment, err error, now time.Time) {
+// record stores the result of a provider call and updates the backoff.
+func (m *retryTracker) record(k Key, d *v1alpha1.ManagedDeployment, err error, now time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	f := m.of(k, d)
 	if f.err = err; err == nil {
 		f.pause, f.until = 0, time.Time{}
-		m.wanted[k] = f
+		m.states[k] = f
 		return
 	}
-	f.pause = min(max(2*f.pause, firstPause), lastPause)
+	f.pause = min(max(2*f.pause, minBackoff), maxBackoff)
 	if _, refused := provider.CodeOf(err); refused {
-		f.pause = refusalPause
+		f.pause = refusalBackoff
 	}
 	f.until = now.Add(f.pause)
-	m.wanted[k] = f
+	m.states[k] = f
 }
 
-func (m *memory) forget(k Key) {
+func (m *retryTracker) forget(k Key) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	delete(m.wanted, k)
+	delete(m.states, k)
 }

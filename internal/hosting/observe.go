@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// errUnseen: the provider can't say how the guests are. Nothing is decided then.
-var errUnseen = errors.New("the provider can't say how the guests are: its words are in the log at -v=2")
+// errObserveFailed replaces the provider's error, which may contain secrets.
+var errObserveFailed = errors.New("the provider can't say how the guests are: its words are in the log at -v=2")
 
 func deploymentOf(k Key, d *v1alpha1.ManagedDeployment) *provider.Deployment {
 	return &provider.Deployment{
@@ -23,11 +23,11 @@ func deploymentOf(k Key, d *v1alpha1.ManagedDeployment) *provider.Deployment {
 	}
 }
 
-// observe gathers what a decision depends on.
+// observe collects the inputs of a decision.
 func (r *Reconciler) observe(ctx context.Context, k Key, d *v1alpha1.ManagedDeployment, p provider.Provider) (*decision.Observed, error) {
 	o := &decision.Observed{Deployment: d, Host: r.host, OwnDisk: p.OwnDisk(), Now: r.clock.Now()}
-	o.Failed, o.NotBefore = r.memory.failed(k, d)
-	o.Since = r.memory.since(k, d, o.Now)
+	o.Failed, o.NotBefore = r.retries.failed(k, d)
+	o.Since = r.retries.since(k, d, o.Now)
 	desired := deploymentOf(k, d)
 	plan, err := p.Plan(desired)
 	if err == nil {
@@ -36,7 +36,7 @@ func (r *Reconciler) observe(ctx context.Context, k Key, d *v1alpha1.ManagedDepl
 	if o.Refused = err; err != nil {
 		klog.FromContext(ctx).V(2).Info("The provider can't do it", "err", err)
 	}
-	if decision.Elsewhere(d, r.host) {
+	if decision.OnOtherHost(d, r.host) {
 		o.Seen = &provider.Observed{}
 		return o, nil
 	}
@@ -49,7 +49,7 @@ func (r *Reconciler) observe(ctx context.Context, k Key, d *v1alpha1.ManagedDepl
 		o.Seen, o.StorageUnavailable = &provider.Observed{}, true
 	case err != nil:
 		klog.FromContext(ctx).V(2).Info("The provider's words", "err", err)
-		return nil, errUnseen
+		return nil, errObserveFailed
 	}
 	return o, nil
 }
@@ -76,13 +76,13 @@ func (r *Reconciler) checkStorage(ctx context.Context, name string, p provider.P
 	return missing
 }
 
-// unprovided reconciles a deployment whose provider this controller does not have.
-func (r *Reconciler) unprovided(ctx context.Context, k Key, d *v1alpha1.ManagedDeployment) (time.Time, error) {
+// reconcileWithoutProvider reconciles a deployment whose provider this controller does not have.
+func (r *Reconciler) reconcileWithoutProvider(ctx context.Context, k Key, d *v1alpha1.ManagedDeployment) (time.Time, error) {
 	now := r.clock.Now()
-	next := decision.WithoutProvider(&decision.Observed{Deployment: d, Now: now, Since: r.memory.since(k, d, now)})
-	if next.Do == decision.LetGo {
+	next := decision.WithoutProvider(&decision.Observed{Deployment: d, Now: now, Since: r.retries.since(k, d, now)})
+	if next.Do == decision.RemoveFinalizer {
 		return time.Time{}, reconcile.IgnoreGone(r.api.RemoveFinalizer(ctx, d))
 	}
-	_, err := r.write(ctx, d, &next)
-	return next.At, err
+	_, err := r.updateStatus(ctx, d, &next)
+	return next.RequeueAt, err
 }

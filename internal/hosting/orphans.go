@@ -21,24 +21,24 @@ var orphanCount = metrics.NewGauge(&metrics.GaugeOpts{
 	StabilityLevel: metrics.ALPHA,
 })
 
-// RegisterMetrics makes them part of the process's registry, also where no hosting controller runs:
-// an alert has something to look at then.
+// RegisterMetrics registers the package's metrics. Call it even if the controller is disabled, so that
+// alerts always have a series to evaluate.
 var RegisterMetrics = sync.OnceFunc(func() { legacyregistry.MustRegister(orphanCount) })
 
-// hosted names the guests of a deployment at their provider. Several can have one Key: a name
-// is free again once its ManagedDeployment is gone.
-type hosted struct {
+// hostedKey identifies a deployment's guests at their provider. Several can share a Key, because the name
+// of a deleted ManagedDeployment can be reused.
+type hostedKey struct {
 	Key
 	provider string
 	ref      provider.Ref
 }
 
-func hostedOf(k Key, d *v1alpha1.ManagedDeployment) hosted {
-	return hosted{k, d.Spec.Provider, deploymentOf(k, d).Ref}
+func hostedKeyOf(k Key, d *v1alpha1.ManagedDeployment) hostedKey {
+	return hostedKey{k, d.Spec.Provider, deploymentOf(k, d).Ref}
 }
 
 // rebuildCommand returns the command that recreates the ManagedDeployment from the ledger.
-func (h hosted) rebuildCommand() string {
+func (h hostedKey) rebuildCommand() string {
 	command := fmt.Sprintf("kubectl infra rebuild %s --provider %s --tenant %s --identity %s", h.Name, h.provider, h.ref.Tenant, h.ref.Identity)
 	if h.ref.Region != "" {
 		command += " --region " + h.ref.Region
@@ -46,18 +46,18 @@ func (h hosted) rebuildCommand() string {
 	return command
 }
 
-// orphans are guests without a ManagedDeployment, as after the store was restored or a finalizer
-// was removed by hand. They are reported and never removed: that an object is absent is nobody's order.
-type orphans struct {
+// orphanReconciler reports guests that have no ManagedDeployment, for example after a restore or the manual
+// removal of a finalizer. It never deletes them, because a missing object is not an instruction.
+type orphanReconciler struct {
 	cached    func(Key) *v1alpha1.ManagedDeployment
 	providers map[string]provider.Provider
 
 	mu    sync.Mutex
-	known sets.Set[hosted]
+	known sets.Set[hostedKey]
 }
 
-// check whether guests are orphans, and report it if that is news.
-func (o *orphans) check(ctx context.Context, h hosted) (time.Time, error) {
+// Reconcile checks whether guests are orphaned, and logs any change.
+func (o *orphanReconciler) Reconcile(ctx context.Context, h hostedKey) (time.Time, error) {
 	is, err := o.isOrphan(ctx, h)
 	if err != nil {
 		return time.Time{}, err
@@ -79,15 +79,15 @@ func (o *orphans) check(ctx context.Context, h hosted) (time.Time, error) {
 	return time.Time{}, nil
 }
 
-func (o *orphans) isOrphan(ctx context.Context, h hosted) (bool, error) {
+func (o *orphanReconciler) isOrphan(ctx context.Context, h hostedKey) (bool, error) {
 	p := o.providers[h.provider]
-	if d := o.cached(h.Key); p == nil || d != nil && hostedOf(h.Key, d) == h {
+	if d := o.cached(h.Key); p == nil || d != nil && hostedKeyOf(h.Key, d) == h {
 		return false, nil
 	}
 	seen, err := p.Observe(ctx, h.ref)
 	if err != nil {
 		klog.FromContext(ctx).V(2).Info("The provider's words", "err", err)
-		return false, errUnseen
+		return false, errObserveFailed
 	}
 	return seen.Ledger != nil && !seen.Ledger.Deleted, nil
 }

@@ -17,11 +17,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// maxRounds bounds what is done under one lease: an order, and a look at what became of it,
-// are two.
+// maxRounds limits the iterations under one lease. A provider call takes two: one to make the call and
+// one to observe the result.
 const maxRounds = 10
 
-// Reconciler does the work. What it must remember is in the status and in the ledgers.
+// Reconciler reconciles ManagedDeployments. All durable state is in their status and in the ledgers.
 type Reconciler struct {
 	api       API
 	cached    func(Key) *v1alpha1.ManagedDeployment
@@ -29,8 +29,8 @@ type Reconciler struct {
 	providers map[string]provider.Provider
 	host      string
 	clock     clock.PassiveClock
-	terms     *terms
-	memory    *memory
+	leases    *leaseManager
+	retries   *retryTracker
 }
 
 // NewReconciler returns the Reconciler of a host. cached and keys read a cache of the
@@ -38,21 +38,21 @@ type Reconciler struct {
 func NewReconciler(api API, cached func(Key) *v1alpha1.ManagedDeployment, keys iter.Seq[Key], providers map[string]provider.Provider, host string, c clock.PassiveClock) *Reconciler {
 	return &Reconciler{
 		api: api, cached: cached, keys: keys, providers: providers, host: host, clock: c,
-		terms: &terms{api: api, holder: holder(host), host: host}, memory: newMemory(),
+		leases: &leaseManager{api: api, holder: holder(host), host: host}, retries: newRetryTracker(),
 	}
 }
 
-// Reconcile takes the next steps of a deployment. Where there is nothing for the provider to
-// do it takes no lease, and where nothing has changed it writes nothing.
+// Reconcile moves a deployment toward its spec. It acquires a lease only for provider calls, and
+// writes the status only if it has changed.
 func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
 	d := r.cached(k)
 	if d == nil {
-		r.memory.forget(k)
+		r.retries.forget(k)
 		return time.Time{}, nil
 	}
 	p := r.providers[d.Spec.Provider]
 	if p == nil {
-		return r.unprovided(ctx, k, d)
+		return r.reconcileWithoutProvider(ctx, k, d)
 	}
 	o, err := r.observe(ctx, k, d, p)
 	if err != nil {
@@ -67,19 +67,19 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
 	}
 	next := decision.Decide(o)
 	switch next.Do {
-	case decision.Rest, decision.Rebuild:
-		if d, err = r.write(ctx, d, &next); err != nil {
+	case decision.Wait, decision.Rebuild:
+		if d, err = r.updateStatus(ctx, d, &next); err != nil {
 			return time.Time{}, err
 		}
 		return r.finish(ctx, d, o, &next)
-	case decision.LetGo:
+	case decision.RemoveFinalizer:
 		return time.Time{}, reconcile.IgnoreGone(r.api.RemoveFinalizer(ctx, d))
 	}
 	var seen int64
 	if l := o.Seen.Ledger; l != nil && l.Token > d.Status.FencingToken {
 		seen = l.Token
 	}
-	return r.lead(ctx, k, p, seen)
+	return r.reconcileWithLease(ctx, k, p, seen)
 }
 
 // finish completes a decision that requires no provider call, after its status was written.
@@ -87,10 +87,10 @@ func (r *Reconciler) finish(ctx context.Context, d *v1alpha1.ManagedDeployment, 
 	if next.Do == decision.Rebuild {
 		return time.Time{}, r.rebuild(ctx, d, o.Seen.Ledger.Plan)
 	}
-	if next.Status.DiagnosticCode == provider.CodeLedgerMissing && !decision.Elsewhere(d, r.host) {
+	if next.Status.DiagnosticCode == provider.CodeLedgerMissing && !decision.OnOtherHost(d, r.host) {
 		return time.Time{}, provider.ErrStorageUnavailable // retried with backoff
 	}
-	return next.At, nil
+	return next.RequeueAt, nil
 }
 
 // rebuild replaces the spec of a deployment with the one that produces the ledger's plan.
@@ -108,36 +108,36 @@ func (r *Reconciler) rebuild(ctx context.Context, d *v1alpha1.ManagedDeployment,
 	return nil
 }
 
-// lead the provider, under a lease.
-func (r *Reconciler) lead(ctx context.Context, k Key, p provider.Provider, seen int64) (time.Time, error) {
-	held, term, err := r.terms.take(ctx, k, seen)
+// reconcileWithLease holds the deployment's lease while it runs converge.
+func (r *Reconciler) reconcileWithLease(ctx context.Context, k Key, p provider.Provider, seen int64) (time.Time, error) {
+	held, term, err := r.leases.acquire(ctx, k, seen)
 	if err != nil {
 		return time.Time{}, reconcile.IgnoreGone(err)
 	}
-	defer term.end(ctx)
-	at, err := r.steps(held, k, p, term.token)
-	if lost := context.Cause(held); err != nil && errors.Is(lost, errLost) {
+	defer term.release(ctx)
+	at, err := r.converge(held, k, p, term.token)
+	if lost := context.Cause(held); err != nil && errors.Is(lost, errLeaseLost) {
 		return time.Time{}, lost
 	}
 	return at, err
 }
 
-// steps of a deployment, until there is nothing to do but to wait.
-func (r *Reconciler) steps(ctx context.Context, k Key, p provider.Provider, token int64) (time.Time, error) {
+// converge observes, decides and applies until no further provider call is needed.
+func (r *Reconciler) converge(ctx context.Context, k Key, p provider.Provider, token int64) (time.Time, error) {
 	d, err := r.api.Get(ctx, k)
 	if err != nil {
 		return time.Time{}, reconcile.IgnoreGone(err)
 	}
 	for range maxRounds {
 		if d.Status.FencingToken != token {
-			return time.Time{}, errLost
+			return time.Time{}, errLeaseLost
 		}
 		o, err := r.observe(ctx, k, d, p)
 		if err != nil {
 			return time.Time{}, err
 		}
 		next := decision.Decide(o)
-		written, err := r.write(ctx, d, &next)
+		written, err := r.updateStatus(ctx, d, &next)
 		if apierrors.IsConflict(err) { // somebody wants something else: what was done is seen again
 			d, err = r.api.Get(ctx, k)
 			if err != nil {
@@ -150,12 +150,12 @@ func (r *Reconciler) steps(ctx context.Context, k Key, p provider.Provider, toke
 		}
 		d = written
 		switch next.Do {
-		case decision.Rest, decision.Rebuild:
+		case decision.Wait, decision.Rebuild:
 			return r.finish(ctx, d, o, &next)
-		case decision.LetGo:
+		case decision.RemoveFinalizer:
 			return time.Time{}, reconcile.IgnoreGone(r.api.RemoveFinalizer(ctx, d))
 		case decision.Apply, decision.Delete:
-			if err := r.order(ctx, k, d, p, next.Do, token); err != nil {
+			if err := r.apply(ctx, k, d, p, next.Do, token); err != nil {
 				return time.Time{}, err
 			}
 		}
@@ -163,9 +163,9 @@ func (r *Reconciler) steps(ctx context.Context, k Key, p provider.Provider, toke
 	return time.Time{}, fmt.Errorf("not at rest after %d rounds", maxRounds)
 }
 
-// order has the provider do something. A failure of its own is remembered, for the status; an
-// error is that nothing more may be done.
-func (r *Reconciler) order(ctx context.Context, k Key, d *v1alpha1.ManagedDeployment, p provider.Provider, do decision.Verb, token int64) error {
+// apply calls the provider and records any failure for the status. It returns an error only if the
+// reconcile must stop.
+func (r *Reconciler) apply(ctx context.Context, k Key, d *v1alpha1.ManagedDeployment, p provider.Provider, do decision.Verb, token int64) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -185,13 +185,13 @@ func (r *Reconciler) order(ctx context.Context, k Key, d *v1alpha1.ManagedDeploy
 	case errors.Is(err, provider.ErrStaleToken):
 		return provider.ErrStaleToken
 	}
-	r.memory.note(k, d, err, r.clock.Now())
-	r.tell(ctx, do, err)
+	r.retries.record(k, d, err, r.clock.Now())
+	r.logProviderCall(ctx, do, err)
 	return nil
 }
 
-// tell the log. What a provider says may hold what nobody should read who reads logs.
-func (r *Reconciler) tell(ctx context.Context, do decision.Verb, err error) {
+// logProviderCall logs the result of a call. Provider errors may contain secrets, so their text is logged only at -v=2.
+func (r *Reconciler) logProviderCall(ctx context.Context, do decision.Verb, err error) {
 	log := klog.FromContext(ctx)
 	if err == nil {
 		log.V(1).Info("The provider was told", "do", do)
@@ -202,8 +202,8 @@ func (r *Reconciler) tell(ctx context.Context, do decision.Verb, err error) {
 	log.V(2).Info("The provider's words", "do", do, "err", err)
 }
 
-// write the status that was decided, if it is another.
-func (r *Reconciler) write(ctx context.Context, d *v1alpha1.ManagedDeployment, next *decision.Decision) (*v1alpha1.ManagedDeployment, error) {
+// updateStatus writes the decided status if it has changed.
+func (r *Reconciler) updateStatus(ctx context.Context, d *v1alpha1.ManagedDeployment, next *decision.Decision) (*v1alpha1.ManagedDeployment, error) {
 	if !next.Changed {
 		return d, nil
 	}

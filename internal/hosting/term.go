@@ -14,47 +14,46 @@ import (
 )
 
 const (
-	// trustMargin is how much sooner a lease counts as lost here than at the server, for
-	// clocks that run at another speed.
+	// trustMargin is how much earlier than the server the controller treats a lease as expired. It allows
+	// for clock drift.
 	trustMargin = 3 * time.Second
-	// renewalsATerm is how often a lease is renewed before it would end.
-	renewalsATerm = 3
-	// renewalPause is between two attempts of which the first has failed.
+	// renewalsPerLease is the number of renewals within one lease duration.
+	renewalsPerLease = 3
+	// renewalPause is the delay before a failed renewal is retried.
 	renewalPause = time.Second
-	// releaseTimeout bounds how long a lease is given back.
+	// releaseTimeout is the timeout for releasing a lease.
 	releaseTimeout = 5 * time.Second
 )
 
-// errLost: the lease may be another's by now.
-var errLost = errors.New("the lease was lost")
+// errLeaseLost means that another controller may now hold the lease.
+var errLeaseLost = errors.New("the lease was lost")
 
-// leaseAPI is the subresource lease.
+// leaseAPI is the client for the lease subresource.
 type leaseAPI interface {
 	Lease(ctx context.Context, k Key, spec v1alpha1.ManagedDeploymentLeaseSpec) (v1alpha1.ManagedDeploymentLeaseStatus, error)
 }
 
-// terms takes leases.
-type terms struct {
+// leaseManager acquires leases.
+type leaseManager struct {
 	api          leaseAPI
 	holder, host string
 }
 
-// holder names a controller. Nothing depends on it but what others are told.
+// holder returns a unique name for a controller. The name is only informational.
 func holder(host string) string { return host + "_" + string(uuid.NewUUID()) }
 
-// term is a lease that is renewed until it is ended.
-type term struct {
-	token int64
-	terms *terms
-	key   Key
-	stop  context.CancelFunc
-	ended chan struct{}
+// heldLease is a lease that is renewed until it is released.
+type heldLease struct {
+	token   int64
+	manager *leaseManager
+	key     Key
+	stop    context.CancelFunc
+	ended   chan struct{}
 }
 
-// take a lease whose token is above ledger, the highest that the provider knows. What is done
-// under it is done with the context that is returned: it ends before the lease can be
-// another's.
-func (t *terms) take(ctx context.Context, k Key, ledger int64) (context.Context, *term, error) {
+// acquire gets a lease whose token is greater than ledger, the highest token that the provider has seen.
+// Use the returned context for all work under the lease. It is canceled before the lease can expire.
+func (t *leaseManager) acquire(ctx context.Context, k Key, ledger int64) (context.Context, *heldLease, error) {
 	begun := time.Now()
 	got, err := t.api.Lease(ctx, k, v1alpha1.ManagedDeploymentLeaseSpec{Holder: t.holder, Host: t.host, LedgerToken: ledger})
 	if err != nil {
@@ -62,7 +61,7 @@ func (t *terms) take(ctx context.Context, k Key, ledger int64) (context.Context,
 	}
 	trusted, lose := context.WithCancelCause(ctx)
 	renewing, stop := context.WithCancel(trusted)
-	m := &term{token: got.FencingToken, terms: t, key: k, stop: stop, ended: make(chan struct{})}
+	m := &heldLease{token: got.FencingToken, manager: t, key: k, stop: stop, ended: make(chan struct{})}
 	go func() {
 		defer close(m.ended)
 		m.renew(renewing, begun, time.Duration(got.DurationSeconds)*time.Second, lose)
@@ -70,12 +69,12 @@ func (t *terms) take(ctx context.Context, k Key, ledger int64) (context.Context,
 	return trusted, m, nil
 }
 
-// renew the lease until ctx ends. It lasts from when it was asked for, not from when the
-// answer came. An answer that doesn't come ends the trust in time.
-func (m *term) renew(ctx context.Context, begun time.Time, lasts time.Duration, lose context.CancelCauseFunc) {
-	lost := time.AfterFunc(time.Until(begun.Add(lasts-trustMargin)), func() { lose(errLost) })
+// renew renews the lease until ctx is canceled. The duration counts from the request, not from the
+// response. If a renewal hangs, lose is still called before the lease expires.
+func (m *heldLease) renew(ctx context.Context, begun time.Time, lasts time.Duration, lose context.CancelCauseFunc) {
+	lost := time.AfterFunc(time.Until(begun.Add(lasts-trustMargin)), func() { lose(errLeaseLost) })
 	defer lost.Stop()
-	pause := lasts / renewalsATerm
+	pause := lasts / renewalsPerLease
 	for {
 		select {
 		case <-ctx.Done():
@@ -83,13 +82,13 @@ func (m *term) renew(ctx context.Context, begun time.Time, lasts time.Duration, 
 		case <-time.After(pause):
 		}
 		begun = time.Now()
-		_, err := m.terms.api.Lease(ctx, m.key, v1alpha1.ManagedDeploymentLeaseSpec{Holder: m.terms.holder, Host: m.terms.host, FencingToken: m.token})
+		_, err := m.manager.api.Lease(ctx, m.key, v1alpha1.ManagedDeploymentLeaseSpec{Holder: m.manager.holder, Host: m.manager.host, FencingToken: m.token})
 		switch {
 		case err == nil:
 			lost.Reset(time.Until(begun.Add(lasts - trustMargin)))
-			pause = lasts / renewalsATerm
+			pause = lasts / renewalsPerLease
 		case apierrors.IsResourceExpired(err):
-			lose(errLost)
+			lose(errLeaseLost)
 			return
 		case ctx.Err() == nil:
 			klog.FromContext(ctx).Info("A lease was not renewed, will try again", "err", err)
@@ -98,13 +97,13 @@ func (m *term) renew(ctx context.Context, begun time.Time, lasts time.Duration, 
 	}
 }
 
-// end gives the lease back. One that can't be runs out.
-func (m *term) end(ctx context.Context) {
+// release stops renewing the lease and releases it. If that fails, the lease expires.
+func (m *heldLease) release(ctx context.Context) {
 	m.stop()
 	<-m.ended
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
-	_, err := m.terms.api.Lease(ctx, m.key, v1alpha1.ManagedDeploymentLeaseSpec{Holder: m.terms.holder, Host: m.terms.host, FencingToken: m.token, Release: true})
+	_, err := m.manager.api.Lease(ctx, m.key, v1alpha1.ManagedDeploymentLeaseSpec{Holder: m.manager.holder, Host: m.manager.host, FencingToken: m.token, Release: true})
 	if err != nil && !apierrors.IsResourceExpired(err) {
 		klog.FromContext(ctx).V(2).Info("A lease was not given back and will run out", "err", err)
 	}

@@ -35,15 +35,15 @@ func blackhole(ctx context.Context) error {
 func TestF5ARenewalThatHangsEndsTheWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, begun := newStore(), time.Now()
-		ctx, term, err := (&terms{api: unheard{s}, holder: "a"}).take(t.Context(), web, 0)
+		ctx, term, err := (&leaseManager{api: unheard{s}, holder: "a"}).acquire(t.Context(), web, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
 		<-ctx.Done()
-		if !errors.Is(context.Cause(ctx), errLost) || !time.Now().Before(s.expiry) {
+		if !errors.Is(context.Cause(ctx), errLeaseLost) || !time.Now().Before(s.expiry) {
 			t.Errorf("ended after %s by %v, and the lease after %s", time.Since(begun), context.Cause(ctx), s.expiry.Sub(begun))
 		}
-		term.end(t.Context())
+		term.release(t.Context())
 	})
 }
 
@@ -70,13 +70,13 @@ func TestF6TrustBeginsWithTheQuestion(t *testing.T) {
 			time.Sleep(late)
 			return nil
 		}
-		ctx, term, err := (&terms{api: s, holder: "a"}).take(t.Context(), web, 0)
+		ctx, term, err := (&leaseManager{api: s, holder: "a"}).acquire(t.Context(), web, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
 		<-ctx.Done()
 		ended := time.Now()
-		term.end(t.Context())
+		term.release(t.Context())
 		if want := asked[0].Add(leaseLasts - trustMargin); !ended.Equal(want) {
 			t.Errorf("trusted until %s after the question, want %s", ended.Sub(asked[0]), want.Sub(asked[0]))
 		}
@@ -96,7 +96,7 @@ func TestF8NothingIsDoneAfterTheLoss(t *testing.T) {
 			return nil
 		}
 		_, err := newReconciler(s, s, p).Reconcile(t.Context(), web)
-		if !errors.Is(err, errLost) {
+		if !errors.Is(err, errLeaseLost) {
 			t.Errorf("the work ended with %v", err)
 		}
 		if n := len(p.Orders()); n != 1 || s.writes != writes {

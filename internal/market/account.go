@@ -12,8 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// Account is that of an AtprotoRepo, whose records of the market are read and written
-// through the API. A 429 or 503 is returned at once; apierrors.SuggestsClientDelay gives its delay.
+// Account reads and writes the market records of an AtprotoRepo through the API server. It returns a
+// 429 or 503 without retrying; apierrors.SuggestsClientDelay gives the delay.
 type Account struct {
 	// API is the client of the AtprotoRepo's workspace.
 	API rest.Interface
@@ -21,7 +21,7 @@ type Account struct {
 	Repo string
 }
 
-// ownRecord is a record as the subresource answers it.
+// ownRecord is a record in a response from the market subresource.
 type ownRecord struct {
 	URI   string          `json:"uri"`
 	CID   string          `json:"cid"`
@@ -32,9 +32,9 @@ func (a Account) path(method string) []string {
 	return []string{"market", "com.atproto.repo." + method}
 }
 
-// Get reads a record; nil: it isn't there.
+// Get returns a record, or nil if it does not exist.
 func (a Account) Get(ctx context.Context, key atproto.Key) (*atproto.Record, error) {
-	raw, err := answer(a.API.Get().Resource("atprotorepos").Name(a.Repo).SubResource(a.path("getRecord")...).
+	raw, err := responseBody(a.API.Get().Resource("atprotorepos").Name(a.Repo).SubResource(a.path("getRecord")...).
 		Param("collection", key.Collection).Param("rkey", key.RKey).MaxRetries(0).Do(ctx))
 	if isNoRecord(err) {
 		return nil, nil
@@ -49,11 +49,11 @@ func (a Account) Get(ctx context.Context, key atproto.Key) (*atproto.Record, err
 	return out.record()
 }
 
-// List reads all records of a collection, by their keys.
+// List returns the records of a collection by record key.
 func (a Account) List(ctx context.Context, collection string) (map[string]*atproto.Record, error) {
 	records := map[string]*atproto.Record{}
 	for cursor := ""; ; {
-		raw, err := answer(a.API.Get().Resource("atprotorepos").Name(a.Repo).SubResource(a.path("listRecords")...).
+		raw, err := responseBody(a.API.Get().Resource("atprotorepos").Name(a.Repo).SubResource(a.path("listRecords")...).
 			Param("collection", collection).Param("limit", "100").Param("cursor", cursor).MaxRetries(0).Do(ctx))
 		if err != nil {
 			return nil, fmt.Errorf("own records %s: %w", collection, err)
@@ -77,13 +77,12 @@ func (a Account) List(ctx context.Context, collection string) (map[string]*atpro
 	}
 }
 
-// Put writes a record over the state that it has, whose CID is was; "": there is none. A
-// Conflict: it has another.
+// Put replaces the record whose CID is was, or creates the record if was is empty. A mismatch causes a Conflict.
 func (a Account) Put(ctx context.Context, key atproto.Key, value map[string]any, was string) error {
 	return a.post(ctx, "putRecord", key, map[string]any{"record": value, "swapRecord": orNull(was)})
 }
 
-// Delete a record of the CID was. A Conflict: it has another.
+// Delete deletes the record whose CID is was. A mismatch causes a Conflict.
 func (a Account) Delete(ctx context.Context, key atproto.Key, was string) error {
 	return a.post(ctx, "deleteRecord", key, map[string]any{"swapRecord": was})
 }
@@ -102,8 +101,8 @@ func (a Account) post(ctx context.Context, method string, key atproto.Key, in ma
 	return nil
 }
 
-// answer is the body of one; the error has what the server said.
-func answer(r rest.Result) ([]byte, error) {
+// responseBody returns the body of a response, or an error with the server's message.
+func responseBody(r rest.Result) ([]byte, error) {
 	if err := r.Error(); err != nil {
 		return nil, err
 	}
@@ -125,7 +124,7 @@ func orNull(cid string) any {
 	return cid
 }
 
-// isNoRecord tells that a record isn't there from an AtprotoRepo that isn't.
+// isNoRecord distinguishes a missing record from a missing AtprotoRepo.
 func isNoRecord(err error) bool {
 	if !apierrors.IsNotFound(err) {
 		return false

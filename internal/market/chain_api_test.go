@@ -137,7 +137,7 @@ func (a controllerAPI) UpdateStatus(ctx context.Context, d *lifecycle.Deployment
 	})
 }
 
-func (a controllerAPI) Hold(ctx context.Context, d *lifecycle.Deployment) (*lifecycle.Deployment, error) {
+func (a controllerAPI) AddFinalizer(ctx context.Context, d *lifecycle.Deployment) (*lifecycle.Deployment, error) {
 	return a.update(ctx, d, func(v *view) error {
 		next := v.clone()
 		next.SetFinalizers([]string{v1alpha1.FinalizerRelease})
@@ -146,12 +146,12 @@ func (a controllerAPI) Hold(ctx context.Context, d *lifecycle.Deployment) (*life
 	})
 }
 
-func (a controllerAPI) LetGo(ctx context.Context, d *lifecycle.Deployment) error {
+func (a controllerAPI) RemoveFinalizer(ctx context.Context, d *lifecycle.Deployment) error {
 	_, err := a.update(ctx, d, a.purge)
 	return err
 }
 
-func (a controllerAPI) End(ctx context.Context, d *lifecycle.Deployment) error {
+func (a controllerAPI) DeleteDeployment(ctx context.Context, d *lifecycle.Deployment) error {
 	_, err := a.update(ctx, d, a.deleteView)
 	return err
 }
@@ -165,7 +165,7 @@ func (a controllerAPI) ContractsOf(ctx context.Context, d *lifecycle.Deployment)
 }
 
 func (a controllerAPI) Create(ctx context.Context, d *lifecycle.Deployment, action *lifecycle.Action) error {
-	data, err := json.Marshal(lifecycle.Application(d, action, false))
+	data, err := json.Marshal(lifecycle.ApplyConfiguration(d, action, false))
 	a.must(err)
 	c := &contract{Status: v1alpha1.ComputeContractStatus{Phase: v1alpha1.ComputePending}}
 	a.must(json.Unmarshal(data, c))
@@ -187,12 +187,12 @@ func (a controllerAPI) Withdraw(ctx context.Context, c *contract) error {
 	return err
 }
 
-func (a controllerAPI) Tell(ctx context.Context, c *contract, conditions []metav1.Condition) error {
+func (a controllerAPI) SetConditions(ctx context.Context, c *contract, conditions []metav1.Condition) error {
 	return a.contracts.patch(ctx, c, func(c *contract) { c.Status.Conditions = conditions })
 }
 
 func (controllerAPI) Disown(context.Context, *contract) (bool, error) { return false, nil }
 
-func (a controllerAPI) Free(ctx context.Context, c *contract) error {
+func (a controllerAPI) RemoveContractFinalizer(ctx context.Context, c *contract) error {
 	return a.contracts.removeFinalizer(ctx, c)
 }

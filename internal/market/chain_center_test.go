@@ -75,7 +75,7 @@ func (h *center) restart() {
 	h.note("%s restarts", short(h.pds.did))
 	following := false
 	launch(h.bidder, bidder.NewReconciler(&bidder.Environment{
-		API: h, Others: &network{h.world, map[string]place{}}, Clock: skewed{world: h.world}, Wake: func(k bidder.Key) { h.bidder.enqueue(k) },
+		API: h, Remote: &network{h.world, map[string]place{}}, Clock: skewed{world: h.world}, Enqueue: func(k bidder.Key) { h.bidder.enqueue(k) },
 		Follow: func(bidder.Key, []string) {
 			if !following {
 				following = true
@@ -174,7 +174,9 @@ func (h *center) UpdateOffer(ctx context.Context, _ string, o *hostingv1.Compute
 	})
 }
 
-func (h *center) LetGo(context.Context, string, *hostingv1.ComputeOffer) error { return nil }
+func (h *center) RemoveOfferFinalizer(context.Context, string, *hostingv1.ComputeOffer) error {
+	return nil
+}
 
 func (h *center) Own(string, string) (market.Own, error) { return h.pds, nil }
 

@@ -72,7 +72,7 @@ func (c *chain) missesAward(name string) bool {
 	for _, s := range c.sites {
 		for _, cc := range s.contracts.items {
 			used := (cc.Status.Receipt != nil || cc.Status.AuthorityID != "") && cc.Status.Attempt.ClosedAt == nil && !lifecycle.Finished(cc)
-			if v := s.views[name]; used && v != nil && v.Names(cc) {
+			if v := s.views[name]; used && v != nil && v.Tracks(cc) {
 				subject := recovery.SubjectIn(c.alice.current()[recovery.AwardKey(keyOf(cc))])
 				if subject == nil || cc.Status.Receipt != nil && *subject != *cc.Status.Attempt.Subject {
 					return true

@@ -128,8 +128,8 @@ func (c *chain) Check(ctx context.Context, cc *contract) error {
 	return err
 }
 
-// Ask implements requester.Guests. Like the agent, a guest applies only its first configuration.
-func (s *site) Ask(ctx context.Context, _ requester.Key, cc *contract) (*guest.Status, error) {
+// Sync implements requester.Guests. Like the agent, a guest applies only its first configuration.
+func (s *site) Sync(ctx context.Context, _ requester.Key, cc *contract) (*guest.Status, error) {
 	return answer(ctx, "configure", func() (*guest.Status, error) {
 		g, err := s.login(cc)
 		switch {

@@ -108,9 +108,9 @@ func (s *site) restartControllers() {
 	}
 	launch(s.controller, controller.NewReconciler(controllerAPI{s}, controllerCache{s}, skewed{world: s.world}))
 	launch(s.requester, requester.NewReconciler(&requester.Environment{
-		API: requesterAPI{s}, Others: &network{s.world, map[string]place{}}, Guests: s, Rules: rules, Clock: skewed{world: s.world},
-		Follow: func(k requester.Key, rkey string, dids []string) { s.follows[k] = followed{rkey, dids} },
-		Wake:   func(k requester.Key) { s.requester.enqueue(k) },
+		API: requesterAPI{s}, Remote: &network{s.world, map[string]place{}}, Guests: s, Rules: rules, Clock: skewed{world: s.world},
+		Follow:  func(k requester.Key, rkey string, dids []string) { s.follows[k] = followed{rkey, dids} },
+		Enqueue: func(k requester.Key) { s.requester.enqueue(k) },
 	}).Reconcile)
 	s.enqueueAll()
 }

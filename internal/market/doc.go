@@ -1,7 +1,6 @@
-// Package market is what requesters and bidders have in common: the records by which they
-// deal, and how these are read and written. docs/market.md tells the rules.
+// Package market contains the records, prices and clients that requesters and bidders share.
+// docs/market.md describes the protocol.
 //
-// What one writes goes through the API, by the subresource market of an AtprotoRepo
-// ([Account]); what others wrote is read at their own PDSes, with proof ([Network]).
-// Packages requester and bidder decide.
+// [Account] accesses an installation's own records through the market subresource of an AtprotoRepo.
+// [Network] reads the records of other accounts from their PDSes and verifies the proofs.
 package market

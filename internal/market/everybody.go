@@ -10,12 +10,12 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/events"
 )
 
-// Everybody stands for all accounts, also those that nobody names.
+// Everybody is the wildcard that matches all accounts.
 const Everybody = events.Everybody
 
-// FollowEverybody tells wake of each record of these collections that anybody writes, with
-// the account (DID), and with an empty one that some may have been missed. It returns once
-// ctx has ended, or at once where there is no Jetstream.
+// FollowEverybody calls notify for each record that any account changes in the collections. An empty
+// DID means that events may have been missed. It returns when ctx is canceled, or immediately if no
+// Jetstream is configured.
 func (n *Network) FollowEverybody(ctx context.Context, notify func(did string, key atproto.Key), collections ...string) {
 	if n.Jetstream == "" {
 		return
@@ -42,12 +42,12 @@ func (n *Network) FollowEverybody(ctx context.Context, notify func(did string, k
 }
 
 const (
-	// keysAnnounced bounds of how many keys it is remembered who has a record, and
-	// eachAnnounced how many accounts of each: anybody may write them.
+	// keysAnnounced limits the stored record keys, and eachAnnounced limits the accounts per key, because
+	// any account can write such records.
 	keysAnnounced, eachAnnounced = 4096, 64
 )
 
-// announced remembers which accounts have written a record of a key, the latest keys alone.
+// announced stores which accounts have written each recent record key.
 type announced struct {
 	by     map[string][]string
 	latest []string // the keys, oldest first

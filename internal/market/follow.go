@@ -13,11 +13,10 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// movedEvery is how often it is looked whether a followed account lives elsewhere, if its PDS
-// doesn't say that it has changed.
-const movedEvery = time.Hour
+// migrationCheckInterval is how often a followed account's DID is resolved again, in case it has moved without an event.
+const migrationCheckInterval = time.Hour
 
-// stream is the events of one PDS, as long as somebody follows an account there.
+// stream is the event stream of one PDS. It runs while any account on that PDS is followed.
 type stream struct {
 	events.Source
 	followers int
@@ -29,9 +28,9 @@ type streams struct {
 	running map[string]*stream // by PDS
 }
 
-// Follow tells wake of each record of the market that an account changes, by its key, and
-// with an empty one that some may have been missed: at first, and after each outage. It
-// returns once ctx has ended. What is told is a hint: records decide.
+// Follow calls notify with the key of each market record that an account changes, until ctx is
+// canceled. An empty key means that events may have been missed, as happens at the start and after an
+// outage. Events are only hints, so callers must read the records.
 func (n *Network) Follow(ctx context.Context, did string, notify func(atproto.Key)) {
 	for wait := time.Second; ; {
 		c, err := n.client(ctx, did, false)
@@ -50,9 +49,9 @@ func (n *Network) Follow(ctx context.Context, did string, notify func(atproto.Ke
 	}
 }
 
-// followAt follows an account at a PDS until ctx has ended, or it lives elsewhere.
+// followAt follows an account on one PDS until ctx is canceled or the account moves.
 func (n *Network) followAt(ctx context.Context, host, did string, notify func(atproto.Key)) {
-	source, release, err := n.hold(ctx, host)
+	source, release, err := n.acquireStream(ctx, host)
 	if err != nil {
 		klog.FromContext(ctx).Error(err, "The events of a PDS can't be followed", "pds", host)
 		return
@@ -60,7 +59,7 @@ func (n *Network) followAt(ctx context.Context, host, did string, notify func(at
 	defer release()
 	changed := make(chan struct{}, 1)
 	cancel := source.Subscribe(did, func(e events.Event) {
-		n.heard(did)
+		n.recordEvent(did)
 		if e.Kind != events.Commit {
 			notify(atproto.Key{})
 		}
@@ -82,7 +81,7 @@ func (n *Network) followAt(ctx context.Context, host, did string, notify func(at
 		case <-ctx.Done():
 			return
 		case <-changed:
-		case <-n.Clock.After(movedEvery):
+		case <-n.Clock.After(migrationCheckInterval):
 		}
 		if c, err := n.client(ctx, did, true); err == nil && c.Host() != host {
 			return
@@ -90,8 +89,8 @@ func (n *Network) followAt(ctx context.Context, host, did string, notify func(at
 	}
 }
 
-// hold the events of a PDS until release is called.
-func (n *Network) hold(ctx context.Context, host string) (source events.Source, release func(), err error) {
+// acquireStream returns the shared event stream of a PDS. Call release when you no longer need it.
+func (n *Network) acquireStream(ctx context.Context, host string) (source events.Source, release func(), err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	s := n.streams.running[host]
@@ -102,7 +101,7 @@ func (n *Network) hold(ctx context.Context, host string) (source events.Source, 
 		if err != nil {
 			return nil, nil, err
 		}
-		// Beyond the first follower, to the last.
+		// The stream outlives its first follower, and stops when the last one releases it.
 		running, stop := context.WithCancel(context.WithoutCancel(ctx))
 		s = &stream{Source: source, stop: stop}
 		n.streams.running[host] = s
@@ -125,5 +124,5 @@ func (n *Network) release(host string, s *stream) {
 	}
 }
 
-// Wait until nothing is followed any more.
+// Wait blocks until all streams have stopped.
 func (n *Network) Wait() { n.streams.wg.Wait() }

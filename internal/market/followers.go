@@ -9,18 +9,18 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// Followers wake whoever depends on a record that some accounts may write: each account
-// is followed once, for as long as anybody does.
+// Followers enqueues keys when the records that they depend on change. All keys share one subscription
+// per account.
 type Followers[K comparable] struct {
 	network *Network
-	wake    func(K)
+	enqueue func(K)
 
-	mu       sync.Mutex // guards what follows
-	base     context.Context
-	accounts map[string]*followed[K]
-	follows  map[K][]string
-	said     announced
-	wg       sync.WaitGroup
+	mu        sync.Mutex // guards what follows
+	base      context.Context
+	accounts  map[string]*followed[K]
+	follows   map[K][]string
+	announced announced
+	wg        sync.WaitGroup
 }
 
 type followed[K comparable] struct {
@@ -28,12 +28,12 @@ type followed[K comparable] struct {
 	stop context.CancelFunc
 }
 
-// NewFollowers makes them; wake must return at once.
+// NewFollowers returns an empty set of subscriptions. The callback must not block.
 func NewFollowers[K comparable](n *Network, wake func(K)) *Followers[K] {
-	return &Followers[K]{network: n, wake: wake, accounts: map[string]*followed[K]{}, follows: map[K][]string{}}
+	return &Followers[K]{network: n, enqueue: wake, accounts: map[string]*followed[K]{}, follows: map[K][]string{}}
 }
 
-// Run follows until ctx ends, and returns when all has ended.
+// Run follows the accounts until ctx is canceled, and waits for the subscriptions to stop.
 func (f *Followers[K]) Run(ctx context.Context) {
 	f.mu.Lock()
 	f.base = ctx
@@ -45,16 +45,16 @@ func (f *Followers[K]) Run(ctx context.Context) {
 	f.wg.Wait()
 }
 
-// Announced are the accounts that have written a bid of that key lately, while somebody
-// follows Everybody.
+// Announced returns the accounts that recently wrote a bid with the record key. Bids are collected
+// only while a key follows Everybody.
 func (f *Followers[K]) Announced(rkey string) []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return slices.Clone(f.said.by[rkey])
+	return slices.Clone(f.announced.by[rkey])
 }
 
-// Follow makes k depend on the records of that key in these accounts, and no others. Of
-// Everybody it is the bids.
+// Follow subscribes k to a record key in the given accounts, replacing its previous subscription.
+// Everybody matches only bids.
 func (f *Followers[K]) Follow(k K, rkey string, dids []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -76,7 +76,7 @@ func (f *Followers[K]) Follow(k K, rkey string, dids []string) {
 	}
 }
 
-// dropLocked ends that k depends on an account, unless it does still.
+// dropLocked unsubscribes k from an account that it no longer follows.
 func (f *Followers[K]) dropLocked(k K, did string) {
 	for _, still := range f.follows[k] {
 		if still == did {
@@ -103,7 +103,7 @@ func (f *Followers[K]) startLocked(did string, a *followed[K]) {
 	wakeLocked := func(changed atproto.Key) {
 		for k, rkey := range a.by {
 			if changed.RKey == "" || changed.RKey == rkey {
-				f.wake(k)
+				f.enqueue(k)
 			}
 		}
 	}
@@ -114,7 +114,7 @@ func (f *Followers[K]) startLocked(did string, a *followed[K]) {
 				f.mu.Lock()
 				defer f.mu.Unlock()
 				if by != "" {
-					f.said.add(by, changed.RKey)
+					f.announced.add(by, changed.RKey)
 				}
 				wakeLocked(changed)
 			}, lexicons.MarketBid)

@@ -69,13 +69,13 @@ func (a *asking) start() {
 	a.queue = queue[requester.Key]{}
 	a.network = &network{a.world, map[string]place{}}
 	a.Reconciler = requester.NewReconciler(&requester.Environment{
-		API: a, Others: a.network, Guests: a, Rules: &a.rules, Clock: a.clock,
+		API: a, Remote: a.network, Guests: a, Rules: &a.rules, Clock: a.clock,
 		Follow: func(k requester.Key, rkey string, dids []string) {
 			if a.follows[k] = (followed{rkey, dids}); len(dids) == 0 {
 				delete(a.follows, k)
 			}
 		},
-		Wake: func(k requester.Key) { a.queue.add(k, a.now) }, Announced: a.announced,
+		Enqueue: func(k requester.Key) { a.queue.add(k, a.now) }, Announced: a.announced,
 	})
 	a.catchUp()
 	for _, k := range a.keys() {
@@ -330,7 +330,7 @@ func (a *asker) Check(ctx context.Context, c *contract) error {
 	})
 }
 
-func (a *asker) Ask(ctx context.Context, _ requester.Key, c *v1alpha1.ComputeContract) (out *guest.Status, err error) {
+func (a *asker) Sync(ctx context.Context, _ requester.Key, c *v1alpha1.ComputeContract) (out *guest.Status, err error) {
 	err = call(ctx, "ask "+c.Status.Endpoint, func() error {
 		g, err := a.login(c)
 		if err != nil {

@@ -68,7 +68,7 @@ func (b *bidding) start() {
 	b.queue = queue[bidder.Key]{}
 	b.network = &network{b.world, map[string]place{}}
 	b.Reconciler = bidder.NewReconciler(&bidder.Environment{
-		API: b, Others: b.network, Clock: b.clock, Wake: func(k bidder.Key) { b.queue.add(k, b.now) },
+		API: b, Remote: b.network, Clock: b.clock, Enqueue: func(k bidder.Key) { b.queue.add(k, b.now) },
 		Follow: func(offer bidder.Key, dids []string) {
 			for _, did := range dids {
 				if did != bidder.Anyone && !slices.Contains(b.follows, did) { // a subscription begins with a gap
@@ -280,6 +280,8 @@ func (h *host) UpdateOffer(ctx context.Context, _ string, o *v1alpha1.ComputeOff
 	})
 }
 
-func (h *host) LetGo(context.Context, string, *v1alpha1.ComputeOffer) error { return nil }
+func (h *host) RemoveOfferFinalizer(context.Context, string, *v1alpha1.ComputeOffer) error {
+	return nil
+}
 
 func (h *host) Own(string, string) (market.Own, error) { return ownRecords{h.account}, nil }

@@ -19,18 +19,16 @@ import (
 )
 
 const (
-	// resolveAfter is how long it is believed where an account lives. Who begins something
-	// that can't be undone asks anew.
+	// resolveAfter is how long an account's PDS address is cached. Use ReadFresh before an irreversible step.
 	resolveAfter = 5 * time.Minute
-	// firstSilence and lastSilence bound how long an account isn't asked again whose PDS
-	// has not answered. One that hangs would hold up everybody else's requests.
-	firstSilence, lastSilence = time.Second, time.Minute
-	// together is how many accounts are read at once, and eachTimeout how long they are
-	// waited for: the others' answers are of use without them.
-	together, eachTimeout = 16, 2 * time.Second
+	// minBackoff and maxBackoff limit how long calls to an account fail fast after its PDS was
+	// unavailable. A PDS that hangs would otherwise delay other requests.
+	minBackoff, maxBackoff = time.Second, time.Minute
+	// maxConcurrentReads and eachTimeout limit ReadEach, whose result is useful even without the slow accounts.
+	maxConcurrentReads, eachTimeout = 16, 2 * time.Second
 )
 
-// NetworkConfig of a Network.
+// NetworkConfig configures a Network.
 type NetworkConfig struct {
 	// Identities reads DID documents.
 	Identities atproto.IdentitySource
@@ -39,54 +37,55 @@ type NetworkConfig struct {
 	// HTTP and Dialer reach the PDSes; they decide which addresses are allowed.
 	HTTP   *http.Client
 	Dialer pdsnet.Dialer
-	// Jetstream (a URL) tells what everybody writes; "": only those are heard who are named.
+	// Jetstream is the URL of an event stream for all accounts. If it is empty, only listed accounts can
+	// be followed.
 	Jetstream string
-	// Clock; nil: the real one.
+	// Clock defaults to the real clock.
 	Clock clock.WithTicker
 }
 
-// Network is the accounts of others, wherever they live.
+// Network reads and follows other accounts on their own PDSes.
 type Network struct {
 	NetworkConfig
 	budgets *budget.Registry
 	refused *lru.Cache // set of DIDs; see AddressRefused
 
 	mu       sync.Mutex // guards what follows
-	accounts map[string]*place
+	accounts map[string]*accountLocation
 	streams  streams
 }
 
-// place is where an account was found.
-type place struct {
+// accountLocation caches the PDS of an account and its availability.
+type accountLocation struct {
 	client *atproto.Client
 	at     time.Time
-	// silent is the last answer of a PDS that gave none, until when it isn't asked again.
-	silent error
-	until  time.Time
-	wait   time.Duration
-	// heard is when its PDS last told of it by itself.
-	heard time.Time
+	// lastErr is the error of an unavailable PDS. Calls return it until the backoff expires.
+	lastErr error
+	until   time.Time
+	wait    time.Duration
+	// lastEvent is when the PDS last sent an event for the account.
+	lastEvent time.Time
 }
 
-// NewNetwork makes one. Nothing is asked yet.
+// NewNetwork returns a Network. It opens no connections.
 func NewNetwork(c NetworkConfig) *Network {
 	if c.Clock == nil {
 		c.Clock = clock.RealClock{}
 	}
 	return &Network{
 		NetworkConfig: c, budgets: budget.NewRegistry(budget.Options{Clock: c.Clock}), refused: lru.New(maxRefused),
-		accounts: map[string]*place{}, streams: streams{running: map[string]*stream{}},
+		accounts: map[string]*accountLocation{}, streams: streams{running: map[string]*stream{}},
 	}
 }
 
-// Read a record of an account at its PDS. nil: it is proven that there is none. Any error
-// says nothing of the record.
+// Read returns a record from an account's PDS, or nil if the PDS proves that it does not exist. An
+// error never means that the record is absent.
 func (n *Network) Read(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error) {
 	return n.read(ctx, did, key, false)
 }
 
-// ReadFresh is Read after the DID document was read again: an old copy of an account that
-// has moved may be served still.
+// ReadFresh is like Read, but first resolves the DID again. After an account moves, its old PDS may
+// still serve a stale copy.
 func (n *Network) ReadFresh(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error) {
 	return n.read(ctx, did, key, true)
 }
@@ -98,19 +97,19 @@ func (n *Network) read(ctx context.Context, did string, key atproto.Key, anew bo
 		return nil, err
 	}
 	r, _, err := c.ProveRecord(ctx, key)
-	n.answered(ctx, did, begun, err)
+	n.recordResult(ctx, did, begun, err)
 	return r, err
 }
 
-// ReadEach reads the record of a key in each of these accounts, all at once. Who hasn't
-// answered isn't in the map; a nil record is proven not to be there.
+// ReadEach reads a record from several accounts concurrently. The result omits accounts that did not
+// respond. A nil record is proven to be absent.
 func (n *Network) ReadEach(ctx context.Context, dids []string, key atproto.Key) map[string]*atproto.Record {
 	ctx, cancel := context.WithTimeout(ctx, eachTimeout)
 	defer cancel()
 	var mu sync.Mutex // guards found
 	found := make(map[string]*atproto.Record, len(dids))
 	var readers errgroup.Group
-	readers.SetLimit(together)
+	readers.SetLimit(maxConcurrentReads)
 	for _, did := range dids {
 		readers.Go(func() error {
 			r, err := n.Read(ctx, did, key)
@@ -127,8 +126,8 @@ func (n *Network) ReadEach(ctx context.Context, dids []string, key atproto.Key) 
 	return found
 }
 
-// List the records of a collection of an account, by their keys. The result is only a hint:
-// it is unproven, and partial if the collection exceeds the limits of ListLimited.
+// List returns the records of an account's collection by record key. The result is only a hint: it is
+// unproven, and partial if the collection exceeds the limits of ListLimited.
 func (n *Network) List(ctx context.Context, did, collection string) (map[string]*atproto.Record, error) {
 	c, err := n.client(ctx, did, false)
 	if err != nil {
@@ -136,14 +135,14 @@ func (n *Network) List(ctx context.Context, did, collection string) (map[string]
 	}
 	begun := n.Clock.Now()
 	records, complete, err := ListLimited(ctx, c, collection)
-	if n.answered(ctx, did, begun, err); err == nil && !complete {
+	if n.recordResult(ctx, did, begun, err); err == nil && !complete {
 		klog.FromContext(ctx).Info("Listed only part of an oversized collection", "did", did, "collection", collection, "records", len(records))
 	}
 	return records, err
 }
 
-// answered keeps whether an account can be asked, by what became of a call.
-func (n *Network) answered(ctx context.Context, did string, begun time.Time, err error) {
+// recordResult updates an account's backoff after a call.
+func (n *Network) recordResult(ctx context.Context, did string, begun time.Time, err error) {
 	n.noteRefusal(ctx, did, err)
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -153,41 +152,41 @@ func (n *Network) answered(ctx context.Context, did string, begun time.Time, err
 	case errors.Is(err, atproto.ErrRepoNotFound), errors.Is(err, atproto.ErrRepoInactive):
 		delete(n.accounts, did) // it may have moved
 	case err == nil:
-		p.silent, p.wait = nil, 0
-	case begun.Before(p.heard): // it is back since
+		p.lastErr, p.wait = nil, 0
+	case begun.Before(p.lastEvent): // it is back since
 	case errors.Is(err, atproto.ErrUnavailable) && !errors.Is(ctx.Err(), context.Canceled):
-		p.wait = min(max(2*p.wait, firstSilence), lastSilence)
-		p.silent, p.until = err, n.Clock.Now().Add(p.wait)
+		p.wait = min(max(2*p.wait, minBackoff), maxBackoff)
+		p.lastErr, p.until = err, n.Clock.Now().Add(p.wait)
 	}
 }
 
-// heard an account's PDS tell of it: it can be asked again. What it tells after an outage is
-// told once, so whoever looks then must not get the outage for an answer.
-func (n *Network) heard(did string) {
+// recordEvent clears an account's backoff. An event is delivered only once, so the read that it triggers
+// must not fail with a cached error.
+func (n *Network) recordEvent(did string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if p := n.accounts[did]; p != nil {
-		p.silent, p.wait, p.heard = nil, 0, n.Clock.Now()
+		p.lastErr, p.wait, p.lastEvent = nil, 0, n.Clock.Now()
 	}
 }
 
-// known is where an account was found; without a client: it wasn't yet.
-func (n *Network) known(did string) place {
+// known returns the cached location of an account, or the zero value.
+func (n *Network) known(did string) accountLocation {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if p := n.accounts[did]; p != nil {
 		return *p
 	}
-	return place{}
+	return accountLocation{}
 }
 
-// client of an account at the PDS that its DID document names.
+// client returns a client for the PDS in an account's DID document.
 func (n *Network) client(ctx context.Context, did string, anew bool) (*atproto.Client, error) {
 	now, was := n.Clock.Now(), n.known(did)
-	if was.silent != nil && now.Before(was.until) {
-		return nil, was.silent
+	if was.lastErr != nil && now.Before(was.until) {
+		return nil, was.lastErr
 	}
-	if was.client != nil && was.silent == nil && !anew && now.Sub(was.at) < resolveAfter {
+	if was.client != nil && was.lastErr == nil && !anew && now.Sub(was.at) < resolveAfter {
 		return was.client, nil
 	}
 	id, err := n.Identities.Resolve(ctx, did)
@@ -199,9 +198,9 @@ func (n *Network) client(ctx context.Context, did string, anew bool) (*atproto.C
 	if err != nil {
 		return nil, fmt.Errorf("account %s: its DID document names no PDS: %w", did, atproto.ErrRepoNotFound)
 	}
-	found := &place{at: now}
+	found := &accountLocation{at: now}
 	if was.client != nil && was.client.Host() == host {
-		found.client, found.wait, found.heard = was.client, was.wait, was.heard
+		found.client, found.wait, found.lastEvent = was.client, was.wait, was.lastEvent
 	} else if found.client, err = atproto.NewClient(atproto.Config{
 		PDS: host, DID: did, HTTP: n.HTTP, Keys: n.Keys, Budget: n.budgets.For(host), Clock: n.Clock, UserAgent: "infra-controller",
 	}); err != nil {

@@ -13,30 +13,29 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/recordcid"
 )
 
-// Own are the records of the market in an account of ours.
+// Own reads and writes the market records of one of the installation's accounts.
 type Own interface {
-	// Get a record; nil: it isn't there.
+	// Get returns a record, or nil if it does not exist.
 	Get(ctx context.Context, key atproto.Key) (*atproto.Record, error)
-	// Put a record over the state of that CID; "": over none. A Conflict: it has another.
+	// Put replaces the record whose CID is was, or creates the record if was is empty. A mismatch causes a Conflict.
 	Put(ctx context.Context, key atproto.Key, value map[string]any, was string) error
-	// Delete a record of that CID.
+	// Delete deletes the record whose CID is was. A mismatch causes a Conflict.
 	Delete(ctx context.Context, key atproto.Key, was string) error
-	// List the records of a collection, by their keys.
+	// List returns the records of a collection by record key.
 	List(ctx context.Context, collection string) (map[string]*atproto.Record, error)
 }
 
 const (
-	// believedFor is how long a record of our own is believed to stand as it was read or
-	// written last. Each write names the state that it replaces, so what somebody else has
-	// written meanwhile makes it a Conflict, and is read then.
-	believedFor = time.Minute
-	// mostBelieved bounds how many are remembered.
-	mostBelieved = 4096
+	// recordCacheTTL is how long a record is cached after a read or a write. Every write is a
+	// compare-and-swap, so a stale entry causes a Conflict and is then read again.
+	recordCacheTTL = time.Minute
+	// maxCachedRecords limits the size of the cache.
+	maxCachedRecords = 4096
 )
 
-// Memory remembers the records of accounts of ours, each for a short time: a request is
-// looked at several times in its first seconds. The zero value is ready.
-type Memory struct {
+// RecordCache briefly caches the installation's own records, because a request is reconciled several times
+// in its first seconds. The zero value is ready to use.
+type RecordCache struct {
 	once     sync.Once
 	seen     *lru.Cache // ownKey → seen
 	listings sync.Map   // account → *atomic.Int64
@@ -47,20 +46,20 @@ type ownKey struct {
 	atproto.Key
 }
 
-type seen struct {
+type cacheEntry struct {
 	record  *atproto.Record // nil: it wasn't there
 	at      time.Time
 	listing int64 // how many listings preceded it
 }
 
-// Of gives the records of an account, which is known by any name that is its own.
-func (m *Memory) Of(own Own, account string, c clock.PassiveClock) Own {
-	m.once.Do(func() { m.seen = lru.New(mostBelieved) })
+// Of wraps own with the cache. account is any name that uniquely identifies the account.
+func (m *RecordCache) Of(own Own, account string, c clock.PassiveClock) Own {
+	m.once.Do(func() { m.seen = lru.New(maxCachedRecords) })
 	listings, _ := m.listings.LoadOrStore(account, new(atomic.Int64))
-	return &remembered{own, m.seen, account, c, listings.(*atomic.Int64)}
+	return &cachedRecords{own, m.seen, account, c, listings.(*atomic.Int64)}
 }
 
-type remembered struct {
+type cachedRecords struct {
 	Own
 	seen     *lru.Cache
 	account  string
@@ -69,20 +68,20 @@ type remembered struct {
 }
 
 // Get implements Own.
-func (r *remembered) Get(ctx context.Context, key atproto.Key) (*atproto.Record, error) {
+func (r *cachedRecords) Get(ctx context.Context, key atproto.Key) (*atproto.Record, error) {
 	now, listing := r.clock.Now(), r.listings.Load()
-	if was, ok := r.seen.Get(ownKey{r.account, key}); ok && was.(seen).listing == listing && now.Sub(was.(seen).at).Abs() < believedFor {
-		return was.(seen).record, nil
+	if was, ok := r.seen.Get(ownKey{r.account, key}); ok && was.(cacheEntry).listing == listing && now.Sub(was.(cacheEntry).at).Abs() < recordCacheTTL {
+		return was.(cacheEntry).record, nil
 	}
 	is, err := r.Own.Get(ctx, key)
 	if err == nil {
-		r.seen.Add(ownKey{r.account, key}, seen{is, now, listing})
+		r.seen.Add(ownKey{r.account, key}, cacheEntry{is, now, listing})
 	}
 	return is, err
 }
 
 // Put implements Own.
-func (r *remembered) Put(ctx context.Context, key atproto.Key, value map[string]any, was string) error {
+func (r *cachedRecords) Put(ctx context.Context, key atproto.Key, value map[string]any, was string) error {
 	now, listing := r.clock.Now(), r.listings.Load()
 	cid, err := recordcid.Of(value)
 	if err == nil {
@@ -92,19 +91,19 @@ func (r *remembered) Put(ctx context.Context, key atproto.Key, value map[string]
 		r.seen.Remove(ownKey{r.account, key}) // it may be written all the same
 		return err
 	}
-	r.seen.Add(ownKey{r.account, key}, seen{&atproto.Record{CID: cid, Value: value}, now, listing})
+	r.seen.Add(ownKey{r.account, key}, cacheEntry{&atproto.Record{CID: cid, Value: value}, now, listing})
 	return nil
 }
 
 // List implements Own. It also forgets the account's remembered records, because a listing can
 // reveal a rollback.
-func (r *remembered) List(ctx context.Context, collection string) (map[string]*atproto.Record, error) {
+func (r *cachedRecords) List(ctx context.Context, collection string) (map[string]*atproto.Record, error) {
 	defer r.listings.Add(1)
 	return r.Own.List(ctx, collection)
 }
 
 // Delete implements Own.
-func (r *remembered) Delete(ctx context.Context, key atproto.Key, was string) error {
+func (r *cachedRecords) Delete(ctx context.Context, key atproto.Key, was string) error {
 	r.seen.Remove(ownKey{r.account, key})
 	return r.Own.Delete(ctx, key, was)
 }

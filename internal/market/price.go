@@ -9,7 +9,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 )
 
-// hours of the periods that a price may be for.
+// hours maps each billing period to its length in hours.
 var hours = map[string]int64{"hour": 1, "day": 24, "month": 730}
 
 var (
@@ -17,13 +17,13 @@ var (
 	currencies = regexp.MustCompile(`^[A-Z]{3}$`)
 )
 
-// Price is what a guest costs an hour.
+// Price is the hourly cost of a guest.
 type Price struct {
 	PerHour  *big.Rat
 	Currency string // "": it is free
 }
 
-// ReadPrice reads a price of a record; nil is free.
+// ReadPrice parses the price in a record. A nil price means that the guest is free.
 func ReadPrice(p *socialweb.MarketBid_Price) (Price, error) {
 	if p == nil {
 		return Price{PerHour: new(big.Rat)}, nil
@@ -44,7 +44,7 @@ func ReadPrice(p *socialweb.MarketBid_Price) (Price, error) {
 	return Price{amount.Quo(amount, new(big.Rat).SetInt64(per)), p.Currency}, nil
 }
 
-// ParsePrice reads what a flag says: "0", or "0.05 EUR/hour".
+// ParsePrice parses a flag value such as "0" or "0.05 EUR/hour".
 func ParsePrice(s string) (Price, error) {
 	if s == "0" || s == "" {
 		return Price{PerHour: new(big.Rat)}, nil
@@ -58,7 +58,7 @@ func ParsePrice(s string) (Price, error) {
 	return p, nil
 }
 
-// Exceeds says why p isn't to be paid where limit is allowed; "": it is.
+// Exceeds returns why p is not within limit, or "" if it is.
 func (p Price) Exceeds(limit Price) string {
 	switch {
 	case p.PerHour.Sign() == 0:
@@ -73,7 +73,7 @@ func (p Price) Exceeds(limit Price) string {
 	return ""
 }
 
-// String is the price for people.
+// String formats the price for display.
 func (p Price) String() string {
 	if p.Currency == "" {
 		return "0"
@@ -82,7 +82,7 @@ func (p Price) String() string {
 	return amount + " " + p.Currency + "/hour"
 }
 
-// clip keeps words of others short.
+// clip truncates untrusted text for an error message.
 func clip(s string) string {
 	if len(s) <= 80 {
 		return s

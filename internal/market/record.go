@@ -17,18 +17,16 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/recordcid"
 )
 
-// Ref is a record at one of its states.
+// Ref refers to one version of a record.
 type Ref = comatproto.RepoStrongRef
 
-// Same tells whether two references are of the same state of the same record. A missing
-// one is like no other.
+// Same reports whether two references have the same URI and CID. A nil reference matches nothing.
 func Same(a, b *Ref) bool { return a != nil && b != nil && a.Uri == b.Uri && a.Cid == b.Cid }
 
-// URI of a record.
+// URI returns the AT URI of a record.
 func URI(did string, key atproto.Key) string { return "at://" + did + "/" + key.Path() }
 
-// SplitURI takes the at-uri of a record apart: its account, and its key there. What is no
-// such uri gives an empty account.
+// SplitURI returns the DID and the key in a record's AT URI. The DID is empty if the URI is malformed.
 func SplitURI(uri string) (did string, key atproto.Key) {
 	parts := strings.Split(strings.TrimPrefix(uri, "at://"), "/")
 	if len(parts) != 3 || !strings.HasPrefix(uri, "at://did:") {
@@ -37,13 +35,12 @@ func SplitURI(uri string) (did string, key atproto.Key) {
 	return parts[0], atproto.Key{Collection: parts[1], RKey: parts[2]}
 }
 
-// Putter writes records of one account. A Conflict: the record has another CID than was.
+// Putter writes the records of one account. Put returns a Conflict if the current CID differs from was.
 type Putter interface {
 	Put(ctx context.Context, key atproto.Key, value map[string]any, was string) error
 }
 
-// Put writes a record over the one whose CID is was; "": over none. It gives the reference
-// that it has then.
+// Put replaces the record whose CID is was, or creates it if was is empty. It returns the new reference.
 func Put(ctx context.Context, own Putter, did string, key atproto.Key, v Typed, was string) (Ref, error) {
 	value, cid, err := Encode(v)
 	if err != nil {
@@ -52,8 +49,8 @@ func Put(ctx context.Context, own Putter, did string, key atproto.Key, v Typed, 
 	return Ref{Uri: URI(did, key), Cid: cid}, own.Put(ctx, key, value, was)
 }
 
-// BidKey is the record key of the bid for a request, and of its receipt: whoever knows the
-// request and the bidder finds both.
+// BidKey returns the record key of the bid and the receipt for an rfp. The key is deterministic, so
+// readers need no listing.
 func BidKey(rfpURI string) string {
 	sum := sha256.Sum256([]byte(rfpURI))
 	return hex.EncodeToString(sum[:16])
@@ -65,7 +62,7 @@ type Typed interface {
 	UnmarshalCBOR(r io.Reader) error
 }
 
-// Encode gives a record in the data model, and the CID that it will have.
+// Encode converts a record to the atproto data model and computes its CID.
 func Encode(r Typed) (value map[string]any, cid string, err error) {
 	var b bytes.Buffer
 	if err := r.MarshalCBOR(&b); err != nil {
@@ -80,8 +77,7 @@ func Encode(r Typed) (value map[string]any, cid string, err error) {
 	return value, cid, nil
 }
 
-// Decode reads a record of a collection, once it follows its lexicon: whoever wrote it may
-// have written anything.
+// Decode validates an untrusted record against its collection's lexicon, and decodes it.
 func Decode[T any, P interface {
 	*T
 	Typed

@@ -9,11 +9,11 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 )
 
-// Free is no price.
+// Free is the price of a guest that costs nothing.
 var Free = Price{PerHour: new(big.Rat)}
 
-// TooLarge says what of a guest is beyond what one may have; "": nothing. What either side
-// leaves out isn't bounded.
+// TooLarge describes a resource in which a guest exceeds the limit, or returns "". It skips resources
+// that either side omits.
 func TooLarge(guest, limit *socialweb.MarketRfp_Size) string {
 	if guest == nil || limit == nil {
 		return ""

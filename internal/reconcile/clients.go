@@ -20,24 +20,22 @@ import (
 	hosting "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
 )
 
-// Clients of one server: one for each workspace, over the same connections and within
-// the same limit.
+// Clients provides a client for each workspace of one server. The clients share connections and a rate limit.
 type Clients struct {
 	config rest.Config
 	http   *http.Client
-	// workspaces says that the server has a door for each.
-	workspaces bool
-	made       *lru.Cache // workspace → *inWorkspace
+	// workspaces is true if the server has an endpoint for each workspace.
+	workspaces  bool
+	byWorkspace *lru.Cache // workspace → *inWorkspace
 }
 
-// clientsKept bounds the workspaces whose clients are kept, those that were worked in
-// last: workspaces come and go. Another is made at no cost but memory.
-const clientsKept = 4096
+// maxCachedClients limits how many workspaces have cached clients. An evicted client is cheap to recreate.
+const maxCachedClients = 4096
 
-// NewClients makes them. workspaces says that the server has a door /clusters/<workspace>
-// for each workspace, and that all are meant.
+// NewClients returns the clients for a server. If workspaces is true, they use the endpoints
+// /clusters/<workspace>, and informers watch all workspaces.
 func NewClients(config *rest.Config, workspaces bool) (*Clients, error) {
-	c := &Clients{config: *config, workspaces: workspaces, made: lru.New(clientsKept)}
+	c := &Clients{config: *config, workspaces: workspaces, byWorkspace: lru.New(maxCachedClients)}
 	if c.config.UserAgent == "" {
 		c.config.UserAgent = rest.DefaultKubernetesUserAgent()
 	}
@@ -51,13 +49,13 @@ func NewClients(config *rest.Config, workspaces bool) (*Clients, error) {
 	return c, nil
 }
 
-// inWorkspace are the clients of a workspace, one for each group.
-type inWorkspace struct {
+// workspaceClients holds one client per API group.
+type workspaceClients struct {
 	socialweb *socialweb.SocialwebV1alpha1Client
 	hosting   *hosting.HostingV1alpha1Client
 }
 
-// Socialweb is the client of socialweb.computer in a workspace.
+// Socialweb returns the client for socialweb.computer in a workspace.
 func (c *Clients) Socialweb(workspace string) (socialweb.SocialwebV1alpha1Interface, error) {
 	made, err := c.in(workspace)
 	if err != nil {
@@ -66,7 +64,7 @@ func (c *Clients) Socialweb(workspace string) (socialweb.SocialwebV1alpha1Interf
 	return made.socialweb, nil
 }
 
-// Hosting is the client of hosting.socialweb.computer in a workspace.
+// Hosting returns the client for hosting.socialweb.computer in a workspace.
 func (c *Clients) Hosting(workspace string) (hosting.HostingV1alpha1Interface, error) {
 	made, err := c.in(workspace)
 	if err != nil {
@@ -75,12 +73,12 @@ func (c *Clients) Hosting(workspace string) (hosting.HostingV1alpha1Interface, e
 	return made.hosting, nil
 }
 
-func (c *Clients) in(workspace string) (*inWorkspace, error) {
+func (c *Clients) in(workspace string) (*workspaceClients, error) {
 	if !c.workspaces {
 		workspace = ""
 	}
-	if made, ok := c.made.Get(workspace); ok {
-		return made.(*inWorkspace), nil
+	if made, ok := c.byWorkspace.Get(workspace); ok {
+		return made.(*workspaceClients), nil
 	}
 	ours, err := c.rest(workspace, v1alpha1.SchemeGroupVersion, scheme.Codecs.WithoutConversion())
 	if err != nil {
@@ -90,15 +88,14 @@ func (c *Clients) in(workspace string) (*inWorkspace, error) {
 	if err != nil {
 		return nil, err
 	}
-	made := &inWorkspace{socialweb.New(noRetry{ours}), hosting.New(noRetry{hosted})}
-	c.made.Add(workspace, made)
+	made := &workspaceClients{socialweb.New(noRetry{ours}), hosting.New(noRetry{hosted})}
+	c.byWorkspace.Add(workspace, made)
 	return made, nil
 }
 
-// Seeing is the client of the informers: it sees all workspaces, and each object at
-// its workspace.
-func (c *Clients) Seeing() (versioned.Interface, error) {
-	r, err := c.rest(c.all(), v1alpha1.SchemeGroupVersion, placingCodecs{scheme.Codecs.WithoutConversion()})
+// InformerClient returns a client that reads all workspaces and sets each object's namespace to its workspace.
+func (c *Clients) InformerClient() (versioned.Interface, error) {
+	r, err := c.rest(c.all(), v1alpha1.SchemeGroupVersion, namespacingCodecs{scheme.Codecs.WithoutConversion()})
 	if err != nil {
 		return nil, err
 	}
@@ -108,9 +105,9 @@ func (c *Clients) Seeing() (versioned.Interface, error) {
 	}{Interface: versioned.New(r)}, nil
 }
 
-// SeeingHosting is Seeing for the group hosting.socialweb.computer.
-func (c *Clients) SeeingHosting() (hostingversioned.Interface, error) {
-	r, err := c.rest(c.all(), hostingv1alpha1.SchemeGroupVersion, placingCodecs{hostingscheme.Codecs.WithoutConversion()})
+// HostingInformerClient is like InformerClient, for the group hosting.socialweb.computer.
+func (c *Clients) HostingInformerClient() (hostingversioned.Interface, error) {
+	r, err := c.rest(c.all(), hostingv1alpha1.SchemeGroupVersion, namespacingCodecs{hostingscheme.Codecs.WithoutConversion()})
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +117,7 @@ func (c *Clients) SeeingHosting() (hostingversioned.Interface, error) {
 	}{Interface: hostingversioned.New(r)}, nil
 }
 
-// all is the workspace in which informers look.
+// all returns the workspace that informers watch.
 func (c *Clients) all() string {
 	if c.workspaces {
 		return allWorkspaces
@@ -128,11 +125,11 @@ func (c *Clients) all() string {
 	return ""
 }
 
-// cachedReads keeps informers from streaming their first list: that is a consistent
-// read, which fails while a PDS is away. They list what the server has in its cache.
+// cachedReads makes informers list from the server's cache. A streaming list is a consistent read,
+// which fails while a PDS is unavailable.
 type cachedReads struct{}
 
-// IsWatchListSemanticsUnSupported is asked by reflectors.
+// IsWatchListSemanticsUnSupported disables streaming lists in reflectors.
 func (cachedReads) IsWatchListSemanticsUnSupported() bool { return true }
 
 func (c *Clients) rest(workspace string, gv schema.GroupVersion, codecs runtime.NegotiatedSerializer) (rest.Interface, error) {

@@ -19,7 +19,7 @@ func TestClientsOfWorkspacesThatAreGone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i := range clientsKept + 100 {
+	for i := range maxCachedClients + 100 {
 		if _, err := c.Socialweb(fmt.Sprint("ws-", i)); err != nil {
 			t.Fatal(err)
 		}
@@ -27,7 +27,7 @@ func TestClientsOfWorkspacesThatAreGone(t *testing.T) {
 			t.Fatalf("another client of a workspace in use: %v", err)
 		}
 	}
-	if n := c.made.Len(); n != clientsKept {
-		t.Errorf("%d clients are kept, want %d", n, clientsKept)
+	if n := c.byWorkspace.Len(); n != maxCachedClients {
+		t.Errorf("%d clients are kept, want %d", n, maxCachedClients)
 	}
 }

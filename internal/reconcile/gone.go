@@ -5,15 +5,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// IsGone tells whether a server says that an object isn't there. A 404 that it didn't
-// write itself says less: a kind that isn't served (any more, or in this workspace), an
-// API that is away from the aggregator, a proxy that knows no way. What was held may run
-// on behind it.
+// IsGone reports whether the API server itself answered that an object does not exist. Other 404
+// responses can come from a proxy, from the aggregator, or from a server that does not serve the kind.
+// They do not prove that the object or its guest is gone.
 func IsGone(err error) bool {
 	return apierrors.IsNotFound(err) && !apierrors.HasStatusCause(err, metav1.CauseTypeUnexpectedServerResponse)
 }
 
-// IgnoreGone is for what is done once its object isn't there any more.
+// IgnoreGone returns nil if IsGone(err) is true, and err otherwise.
 func IgnoreGone(err error) error {
 	if IsGone(err) {
 		return nil

@@ -13,23 +13,22 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/informers/externalversions"
 )
 
-// WatchFailed tells of a list or a watch that has ended and will be tried again: an
-// outage, which is no fault of ours, or our own end.
-func WatchFailed(ctx context.Context, _ *cache.Reflector, err error) {
+// logWatchError logs a failed list or watch, except during shutdown. The reflector retries it.
+func logWatchError(ctx context.Context, _ *cache.Reflector, err error) {
 	if ctx.Err() == nil && !errors.Is(err, io.EOF) {
 		klog.FromContext(ctx).Info("Not watching, will try again", "err", err)
 	}
 }
 
-// InformerOptions make informers list from the server's cache, also after a watch
-// was too old to go on, and keep no managed fields.
+// InformerOptions returns options that make informers drop managed fields and always list from the
+// server's cache, even after a watch has expired.
 func InformerOptions() []externalversions.SharedInformerOption {
 	return []externalversions.SharedInformerOption{
 		externalversions.WithTweakListOptions(fromCache), externalversions.WithTransform(withoutManagedFields),
 	}
 }
 
-// HostingInformerOptions are InformerOptions for the group hosting.socialweb.computer.
+// HostingInformerOptions is like InformerOptions, for the group hosting.socialweb.computer.
 func HostingInformerOptions() []hosting.SharedInformerOption {
 	return []hosting.SharedInformerOption{hosting.WithTweakListOptions(fromCache), hosting.WithTransform(withoutManagedFields)}
 }
@@ -47,7 +46,7 @@ func withoutManagedFields(o any) (any, error) {
 	return o, nil
 }
 
-// Get an object of a cache; nil: it has none.
+// Get returns an object from an informer's cache, or nil if it is not cached.
 func Get[T any](informer cache.SharedIndexInformer, key string) (none T) {
 	o, ok, err := informer.GetIndexer().GetByKey(key)
 	if err != nil || !ok {

@@ -5,25 +5,23 @@ import (
 	"time"
 )
 
-// looks remember when each object is to be looked at next, as its last look has it. The timers
-// of the looks before it go off all the same: in its first seconds an object has several, each
-// for a state that is past.
-type looks[K comparable] struct {
+// schedule stores the requeue time that each key's last reconcile returned. Timers from earlier
+// reconciles cannot be canceled, so the queue uses the schedule to ignore them.
+type schedule[K comparable] struct {
 	mu sync.Mutex // guards at
-	// at is zero during a look. There is no entry once something happens to the object, or
-	// where it waits for nothing.
+	// at is zero during a reconcile. A key has no entry after an event, or if it has no requeue time.
 	at map[K]time.Time
 }
 
-// wake an object: it is looked at whatever the time.
-func (l *looks[K]) wake(k K) {
+// markDue makes a key due immediately.
+func (l *schedule[K]) markDue(k K) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.at, k)
 }
 
-// wakeAt a time: the next look isn't later.
-func (l *looks[K]) wakeAt(k K, t time.Time) {
+// markDueBy makes a key due no later than t.
+func (l *schedule[K]) markDueBy(k K, t time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch at, quiet := l.at[k]; {
@@ -34,8 +32,8 @@ func (l *looks[K]) wakeAt(k K, t time.Time) {
 	}
 }
 
-// begin a look. Not zero: it is due only then, and nothing has happened since the last.
-func (l *looks[K]) begin(k K, now time.Time) (due time.Time) {
+// begin starts a reconcile and returns zero. If the key is not due yet, it returns the due time instead.
+func (l *schedule[K]) begin(k K, now time.Time) (due time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if at := l.at[k]; now.Before(at) {
@@ -48,8 +46,8 @@ func (l *looks[K]) begin(k K, now time.Time) (due time.Time) {
 	return time.Time{}
 }
 
-// end a look. The next is due then; zero: once something happens, or at any retry.
-func (l *looks[K]) end(k K, next time.Time) {
+// end finishes a reconcile. If next is zero, the next event or retry is processed immediately.
+func (l *schedule[K]) end(k K, next time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if _, quiet := l.at[k]; !quiet {

@@ -7,40 +7,40 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// placingCodecs decode objects so that their workspace is their namespace. The kinds
-// have none, and an informer knows its objects by namespace and name: without it two
-// workspaces' objects of one name would be one.
-type placingCodecs struct{ runtime.NegotiatedSerializer }
+// namespacingCodecs sets the namespace of each decoded object to its workspace. The kinds are
+// cluster-scoped and informers key objects by namespace and name, so equal names in two workspaces
+// would otherwise collide.
+type namespacingCodecs struct{ runtime.NegotiatedSerializer }
 
 // DecoderToVersion implements runtime.NegotiatedSerializer.
-func (c placingCodecs) DecoderToVersion(d runtime.Decoder, gv runtime.GroupVersioner) runtime.Decoder {
-	return placingDecoder{c.NegotiatedSerializer.DecoderToVersion(d, gv)}
+func (c namespacingCodecs) DecoderToVersion(d runtime.Decoder, gv runtime.GroupVersioner) runtime.Decoder {
+	return namespacingDecoder{c.NegotiatedSerializer.DecoderToVersion(d, gv)}
 }
 
-type placingDecoder struct{ runtime.Decoder }
+type namespacingDecoder struct{ runtime.Decoder }
 
 // Decode implements runtime.Decoder.
-func (d placingDecoder) Decode(data []byte, defaults *schema.GroupVersionKind, into runtime.Object) (runtime.Object, *schema.GroupVersionKind, error) {
+func (d namespacingDecoder) Decode(data []byte, defaults *schema.GroupVersionKind, into runtime.Object) (runtime.Object, *schema.GroupVersionKind, error) {
 	obj, gvk, err := d.Decoder.Decode(data, defaults, into)
 	if err != nil {
 		return obj, gvk, err
 	}
 	if meta.IsListType(obj) {
-		return obj, gvk, meta.EachListItem(obj, place)
+		return obj, gvk, meta.EachListItem(obj, setNamespace)
 	}
-	return obj, gvk, place(obj)
+	return obj, gvk, setNamespace(obj)
 }
 
-// place an object. What has no metadata of its own, such as a Status, stays as it is.
-func place(obj runtime.Object) error {
+// setNamespace sets an object's namespace to its workspace. It ignores objects without metadata, such as a Status.
+func setNamespace(obj runtime.Object) error {
 	if m, ok := obj.(metav1.Object); ok {
 		m.SetNamespace(WorkspaceOf(m))
 	}
 	return nil
 }
 
-// Unplaced is the metadata of an object of an informer as the server knows it.
-func Unplaced(m metav1.ObjectMeta) metav1.ObjectMeta {
+// WithoutNamespace returns the metadata of a cached object in the form that the server expects.
+func WithoutNamespace(m metav1.ObjectMeta) metav1.ObjectMeta {
 	m.Namespace = ""
 	return m
 }

@@ -15,56 +15,55 @@ import (
 )
 
 const (
-	// firstRetry and lastRetry bound the time until an object that failed is tried
-	// again. An outage then costs little, and its end is noticed soon.
-	firstRetry = 10 * time.Millisecond
-	lastRetry  = 30 * time.Second
-	// endGrace is how long calls may take after the end.
-	endGrace = time.Second
+	// minRetryDelay and maxRetryDelay limit the backoff after a failure. The maximum keeps retries cheap
+	// during an outage, and still detects the recovery quickly.
+	minRetryDelay = 10 * time.Millisecond
+	maxRetryDelay = 30 * time.Second
+	// shutdownGrace is how long running reconciles may continue after shutdown begins.
+	shutdownGrace = time.Second
 )
 
-// Key names an object to reconcile. To klog it is an object whose namespace is its
-// workspace.
+// Key identifies an object to reconcile. GetNamespace returns its workspace.
 type Key interface {
 	comparable
 	klog.KMetadata
-	// GetKind of the object.
+	// GetKind returns the kind of the object, for logging.
 	GetKind() string
 }
 
-// Queue is the objects that wait to be reconciled.
+// Queue holds the keys that are waiting to be reconciled.
 type Queue[K Key] struct {
 	workqueue.TypedRateLimitingInterface[K]
-	clock   clock.WithTicker
-	looks   looks[K]
-	backoff workqueue.TypedRateLimiter[K]
+	clock    clock.WithTicker
+	schedule schedule[K]
+	backoff  workqueue.TypedRateLimiter[K]
 }
 
-// NewQueue makes one, whose metrics have the name.
+// NewQueue returns a queue whose metrics have the given name.
 func NewQueue[K Key](name string, c clock.WithTicker) *Queue[K] {
-	limiter := workqueue.NewTypedItemExponentialFailureRateLimiter[K](firstRetry, lastRetry)
+	limiter := workqueue.NewTypedItemExponentialFailureRateLimiter[K](minRetryDelay, maxRetryDelay)
 	return &Queue[K]{clock: c, backoff: limiter, TypedRateLimitingInterface: workqueue.NewTypedRateLimitingQueueWithConfig(limiter,
 		workqueue.TypedRateLimitingQueueConfig[K]{Name: name, Clock: c})}
 }
 
-// Add queues an object that something has happened to.
+// Add enqueues a key for an immediate reconcile.
 func (q *Queue[K]) Add(k K) {
-	q.looks.wake(k)
+	q.schedule.markDue(k)
 	q.TypedRateLimitingInterface.Add(k)
 }
 
-// AddWithin queues an object that is looked at within a time, once for all that happens until then.
+// AddWithin enqueues a key with a delay of at most d, so that one reconcile handles a burst of events.
 func (q *Queue[K]) AddWithin(k K, d time.Duration) {
-	q.looks.wakeAt(k, q.clock.Now().Add(d))
+	q.schedule.markDueBy(k, q.clock.Now().Add(d))
 	q.AddAfter(k, d)
 }
 
-// Run reconciles with n workers, fairly to all workspaces, until ctx ends and the last
-// call has returned. Calls that are under way then have a short time to end by themselves.
+// Run reconciles keys with n workers, which the workspaces share fairly. After ctx is canceled, it
+// gives running reconciles a short grace period and waits for them to return.
 func (q *Queue[K]) Run(ctx context.Context, n int, reconcile func(context.Context, K) (time.Time, error)) {
 	calls, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	crew := &fairly.Crew[K]{Queue: q, Workspace: func(k K) string { return k.GetNamespace() }, Workers: n, Clock: q.clock}
+	crew := &fairly.WorkerPool[K]{Queue: q, Workspace: func(k K) string { return k.GetNamespace() }, Workers: n, Clock: q.clock}
 	crew.Do = func(calls context.Context, k K) {
 		if ctx.Err() == nil {
 			q.work(calls, k, reconcile)
@@ -74,7 +73,7 @@ func (q *Queue[K]) Run(ctx context.Context, n int, reconcile func(context.Contex
 	working.Go(func() { crew.Run(calls) })
 	<-ctx.Done()
 	q.ShutDown()
-	late := time.AfterFunc(endGrace, cancel)
+	late := time.AfterFunc(shutdownGrace, cancel)
 	defer late.Stop()
 	working.Wait()
 }
@@ -82,19 +81,19 @@ func (q *Queue[K]) Run(ctx context.Context, n int, reconcile func(context.Contex
 // work reconciles one object.
 func (q *Queue[K]) work(ctx context.Context, k K, reconcile func(context.Context, K) (time.Time, error)) {
 	defer utilruntime.HandleCrashWithContext(ctx)
-	if due := q.looks.begin(k, q.clock.Now()); !due.IsZero() {
+	if due := q.schedule.begin(k, q.clock.Now()); !due.IsZero() {
 		q.AddAfter(k, due.Sub(q.clock.Now()))
 		return
 	}
 	var next time.Time
-	defer func() { q.looks.end(k, next) }()
+	defer func() { q.schedule.end(k, next) }()
 	log := klog.FromContext(ctx).WithValues("kind", k.GetKind(), "object", klog.KObj(k))
 	at, err := reconcile(klog.NewContext(ctx, log), k)
 	switch {
 	case ctx.Err() != nil:
 		return
 	case apierrors.IsConflict(err):
-		// Somebody wrote meanwhile, or the cache is behind: no fault.
+		// A concurrent write or a stale cache is expected, and is not logged as a failure.
 		log.V(4).Info("Will look again", "err", err)
 		q.AddRateLimited(k)
 		return

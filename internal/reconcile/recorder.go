@@ -2,8 +2,8 @@ package reconcile
 
 import "k8s.io/client-go/tools/events"
 
-// RecorderFor a workspace; nil: its Events aren't recorded. They would be the host cluster's,
-// which tenants can't read.
+// RecorderFor returns r for the default workspace and nil for the others. Events go to the host
+// cluster, where tenants cannot read them.
 func RecorderFor(workspace string, r events.EventRecorder) events.EventRecorder {
 	if workspace != DefaultWorkspace {
 		return nil

@@ -64,7 +64,7 @@ func (r *Runner[K]) Run(ctx context.Context, loop *Loop[K]) error {
 	defer r.Queue.ShutDown()
 	synced := make([]cache.DoneChecker, 0, len(loop.Watches))
 	for _, w := range loop.Watches {
-		if err := w.Informer.SetWatchErrorHandlerWithContext(WatchFailed); err != nil {
+		if err := w.Informer.SetWatchErrorHandlerWithContext(logWatchError); err != nil {
 			return fmt.Errorf("set watch error handler: %w", err)
 		}
 		if _, err := w.Informer.AddEventHandler(w.Handler); err != nil {

@@ -87,8 +87,8 @@ func (m *Manager) collected(k key) bool {
 }
 
 // collectionCrew reconciles collections.
-func (m *Manager) collectionCrew(n int) *fairly.Crew[collectionKey] {
-	return &fairly.Crew[collectionKey]{
+func (m *Manager) collectionCrew(n int) *fairly.WorkerPool[collectionKey] {
+	return &fairly.WorkerPool[collectionKey]{
 		Queue: m.collectionQueue, Workspace: func(k collectionKey) string { return k.workspace }, Do: m.workCollection, Workers: n, Clock: m.Clock,
 	}
 }

@@ -162,8 +162,8 @@ func (m *Manager) shutDown() {
 }
 
 // crew reconciles AtprotoRepos.
-func (m *Manager) crew(n int) *fairly.Crew[key] {
-	return &fairly.Crew[key]{Queue: m.queue, Workspace: func(k key) string { return k.workspace }, Do: m.work, Workers: n, Clock: m.Clock}
+func (m *Manager) crew(n int) *fairly.WorkerPool[key] {
+	return &fairly.WorkerPool[key]{Queue: m.queue, Workspace: func(k key) string { return k.workspace }, Do: m.work, Workers: n, Clock: m.Clock}
 }
 
 // work reconciles an AtprotoRepo of the queue.

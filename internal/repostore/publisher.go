@@ -43,7 +43,7 @@ func (h *Hub) publishing(ctx context.Context) error {
 	queue := workqueue.NewTypedRateLimitingQueueWithConfig(
 		workqueue.NewTypedItemExponentialFailureRateLimiter[item](200*time.Millisecond, time.Minute),
 		workqueue.TypedRateLimitingQueueConfig[item]{Clock: h.clock})
-	crew := &fairly.Crew[item]{
+	crew := &fairly.WorkerPool[item]{
 		Queue: queue, Workspace: func(it item) string { return it.ref.Workspace }, Workers: publishAtOnce, Clock: h.clock,
 		Do: func(ctx context.Context, it item) { h.publishItem(ctx, queue, it) },
 	}

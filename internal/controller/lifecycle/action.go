@@ -6,43 +6,41 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Verb is what an Action does.
+// Verb is the type of an Action.
 type Verb string
 
 const (
-	// Create applies a ComputeContract, never by force.
+	// Create applies a ComputeContract without forcing.
 	Create Verb = "Create"
 	// Release sets spec.release of a ComputeContract.
 	Release Verb = "Release"
-	// Delete deletes a ComputeContract of that uid.
+	// Delete deletes a ComputeContract if its UID matches.
 	Delete Verb = "Delete"
-	// Forget takes the finalizer off a ComputeContract that has finished and is
-	// being deleted.
+	// Forget removes the finalizer from a finished ComputeContract that is being deleted.
 	Forget Verb = "Forget"
-	// LetGo takes the finalizer off the deployment.
-	LetGo Verb = "LetGo"
-	// End deletes the deployment of that uid.
+	// RemoveFinalizer removes the deployment's finalizer.
+	RemoveFinalizer Verb = "LetGo"
+	// End deletes the deployment if its UID matches.
 	End Verb = "End"
-	// Hold puts the finalizer on the deployment. It is no Action: it comes before the
-	// status.
-	Hold Verb = "Hold"
+	// AddFinalizer adds the deployment's finalizer. It precedes the status write, so it never appears in an Action.
+	AddFinalizer Verb = "Hold"
 )
 
-// Action is something to be done once the next status is written.
+// Action is an API call to make after the next status is written.
 type Action struct {
-	// Do says what.
+	// Do is the type of the action.
 	Do Verb
-	// Name of the ComputeContract; "" for LetGo and End.
+	// Name is the name of the ComputeContract. It is empty for RemoveFinalizer and End.
 	Name string
-	// UID of the ComputeContract; "" for Create.
+	// UID is the UID of the ComputeContract. It is empty for Create.
 	UID types.UID
-	// Contract that it stands for.
+	// Contract is the name of the contract in the deployment.
 	Contract string
-	// Spec to create.
+	// Spec is the spec for Create.
 	Spec *v1alpha1.ComputeContractSpec
-	// Confirm says that the deployment must be what it was read as: where no status
-	// has been written by this decision, one is written unchanged.
+	// Confirm requires proof that the deployment is current. The caller must write the status first, even
+	// if it is unchanged.
 	Confirm bool
-	// Seen is the ComputeContract as it was seen, for Forget.
+	// Seen is the observed ComputeContract, for Forget.
 	Seen *v1alpha1.ComputeContract
 }

@@ -69,7 +69,7 @@ func (o *Observed) makeRoomForAdopted(contract string) {
 	if cc := o.Found[contract]; cc != nil && !Finished(cc) && o.Deployment.Owns(cc) {
 		return
 	}
-	if slices.ContainsFunc(o.Unnamed, func(cc *v1alpha1.ComputeContract) bool {
+	if slices.ContainsFunc(o.Untracked, func(cc *v1alpha1.ComputeContract) bool {
 		return adoptedGuest(cc) && cc.Labels[v1alpha1.LabelContract] == contract
 	}) {
 		o.reset(contract, nil)

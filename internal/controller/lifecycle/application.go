@@ -8,20 +8,20 @@ import (
 	apply "socialweb.computer/infra-apiserver/pkg/generated/applyconfiguration/socialweb/v1alpha1"
 )
 
-// Labels are on every ComputeContract of a deployment. Another deployment whose name
-// is as long may share them: the owner reference decides.
+// Labels returns the labels of a deployment's ComputeContracts. Deployments with long names can share
+// them, so only the owner reference proves ownership.
 func Labels(d *Deployment) map[string]string {
 	return map[string]string{v1alpha1.LabelKind: d.Kind, v1alpha1.LabelName: v1alpha1.LabelValue(d.Name)}
 }
 
-// OwnerAnnotation names a deployment where an owner reference can't.
+// OwnerAnnotation identifies an owner on another server, where an owner reference cannot be used.
 func OwnerAnnotation(kind, name string, uid types.UID) map[string]string {
 	return map[string]string{v1alpha1.AnnotationOwner: kind + "/" + name + "/" + string(uid)}
 }
 
-// Application is what is applied for an action Create. elsewhere says that the server isn't
-// the deployment's.
-func Application(d *Deployment, a *Action, elsewhere bool) *apply.ComputeContractApplyConfiguration {
+// ApplyConfiguration returns the object to apply for a Create action. elsewhere is true if the deployment is
+// on another server.
+func ApplyConfiguration(d *Deployment, a *Action, elsewhere bool) *apply.ComputeContractApplyConfiguration {
 	s := a.Spec
 	spec := apply.ComputeContractSpec().
 		WithBidderDIDs(s.BidderDIDs...).
@@ -60,7 +60,7 @@ func Application(d *Deployment, a *Action, elsewhere bool) *apply.ComputeContrac
 		WithController(true).WithBlockOwnerDeletion(true))
 }
 
-// setText leaves a field out where it is empty.
+// setText sets an optional field unless s is empty.
 func setText(field **string, s string) {
 	if s != "" {
 		*field = &s

@@ -6,13 +6,13 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A contract that is declared otherwise and says OnChange has two ComputeContracts for a while:
-// its own, which status.requests names, and one beside, which status.replacements does. That is
-// the next one first. Once it is ready they change places in one status write, and the one of
-// before goes. There is no third until the one beside is gone.
+// An edited contract with replace OnChange temporarily has two ComputeContracts: the current one in
+// status.requests and the new one in status.replacements. When the new guest is ready, one status
+// write swaps the entries, and the old ComputeContract is released. No further replacement starts
+// until it is deleted.
 
-// exchanged is the step with both in each other's place, where the next one is ready or the
-// contract's own has ended. An end that nobody has recorded is none: the contract goes on.
+// exchanged swaps the two entries if the replacement is ready or the current ComputeContract has
+// ended. An end that was not yet recorded does not finish the contract.
 func (s step) exchanged() step {
 	if s.other == nil || s.other.Superseded || s.entry == nil || s.entry.Superseded || s.want != wantRequested || !s.known || s.paused {
 		return s
@@ -21,9 +21,9 @@ func (s step) exchanged() step {
 	if c.Replace != v1alpha1.ReplaceOnChange {
 		return s
 	}
-	ended := !s.stands(s.entry, s.found) || Finished(s.found)
-	switch next := s.beside; {
-	case !s.stands(s.other, next):
+	ended := !s.matches(s.entry, s.found) || Finished(s.found)
+	switch next := s.replacement; {
+	case !s.matches(s.other, next):
 		if !ended || next != nil || s.other.UID != "" {
 			return s
 		}
@@ -33,17 +33,17 @@ func (s step) exchanged() step {
 	}
 	before := *s.entry
 	before.Superseded = true
-	s.entry, s.found, s.other, s.beside = s.other, s.beside, &before, s.found
+	s.entry, s.found, s.other, s.replacement = s.other, s.replacement, &before, s.found
 	s.last = nil // it told of the other
 	return s
 }
 
-// stands tells whether a ComputeContract is that of an entry. One that was orphaned still is.
-func (s step) stands(r *v1alpha1.ContractRequest, cc *v1alpha1.ComputeContract) bool {
+// matches reports whether a ComputeContract belongs to an entry, even if its owner reference was removed.
+func (s step) matches(r *v1alpha1.ContractRequest, cc *v1alpha1.ComputeContract) bool {
 	return cc != nil && (s.Deployment.Owns(cc) && (r.UID == "" || r.UID == cc.UID) || r.UID == cc.UID && OwnerOf(cc) == nil)
 }
 
-// replace decides on the ComputeContract beside that of a contract, once that is decided on.
+// replace decides about the replacement, after the decision about the current ComputeContract.
 func (s step) replace(r *result) {
 	c := s.Deployment.contract(s.name)
 	r.replaced = r.stale && s.want == wantRequested && c.Replace == v1alpha1.ReplaceOnChange && s.Deployment.unrunnable(s.name) == ""
@@ -51,41 +51,41 @@ func (s step) replace(r *result) {
 		s.next(r)
 		return
 	}
-	cc, other := s.beside, *s.other
+	cc, other := s.replacement, *s.other
 	if s.paused && s.want == wantRequested && !other.Superseded {
 		r.other = &other
 		return
 	}
 	other.Superseded = other.Superseded || !r.replaced
-	if !s.stands(&other, cc) {
+	if !s.matches(&other, cc) {
 		if other.UID != "" || other.Superseded {
 			return // it is gone, or never came
 		}
 		r.other = &other
 		if cc != nil {
-			r.taken, r.again = true, true
+			r.taken, r.requeue = true, true
 			return
 		}
 		r.acts = append(r.acts, s.create(other.ComputeContract))
 		return
 	}
-	other.UID, r.other, r.beside = cc.UID, &other, cc
-	why := spoiled(cc)
+	other.UID, r.other, r.replacement = cc.UID, &other, cc
+	why := replacementFailure(cc)
 	other.Superseded = other.Superseded || !current(s.Deployment, c, cc) || why != "" && Finished(cc) && s.due(cc)
-	r.again = r.again || !other.Superseded && (why != "" || cc.Status.Phase == v1alpha1.ComputeHeld) || OwnerOf(cc) == nil
+	r.requeue = r.requeue || !other.Superseded && (why != "" || cc.Status.Phase == v1alpha1.ComputeHeld) || OwnerOf(cc) == nil
 	switch {
 	case other.Superseded:
-		r.acts = append(r.acts, s.giveBack(cc)...)
+		r.acts = append(r.acts, s.retire(cc)...)
 	case why != "":
-		r.spoiled = why
+		r.replacementFailure = why
 		if !Finished(cc) && !cc.Spec.Release {
 			r.acts = append(r.acts, Action{Do: Release, Contract: s.name, Name: cc.Name, UID: cc.UID, Confirm: true})
 		}
 	}
 }
 
-// next begins a replacement: its entry is written before anybody looks whether its name is
-// free. What ends already isn't replaced, and what nobody knew of has to go first.
+// next starts a replacement by adding its entry. The name is checked in a later reconcile. A guest
+// that is being released is not replaced, and untracked ComputeContracts must be deleted first.
 func (s step) next(r *result) {
 	stray := func(cc *v1alpha1.ComputeContract) bool {
 		return cc.Labels[v1alpha1.LabelContract] == s.name && (r.entry == nil || cc.UID != r.entry.UID)
@@ -96,7 +96,7 @@ func (s step) next(r *result) {
 		r.blocked = true
 	case s.Deployment.withheld(s.name):
 		r.withheld = true
-	case s.aside && !slices.ContainsFunc(s.Unnamed, stray):
+	case s.canReplace && !slices.ContainsFunc(s.Untracked, stray):
 		r.other = &v1alpha1.ContractRequest{Contract: s.name, ComputeContract: NextName(s.Deployment, s.name, r.entry.ComputeContract)}
 	}
 }

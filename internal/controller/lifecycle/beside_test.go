@@ -95,8 +95,8 @@ func TestExchange(t *testing.T) {
 		}
 		o := &Observed{
 			Deployment: d, Now: now, Gate: Verdict{Allowed: true},
-			Found:  map[string]*v1alpha1.ComputeContract{"front": asks(contract(c.found), c.was, "infra-web-front")},
-			Beside: map[string]*v1alpha1.ComputeContract{"front": next8},
+			Found:        map[string]*v1alpha1.ComputeContract{"front": asks(contract(c.found), c.was, "infra-web-front")},
+			Replacements: map[string]*v1alpha1.ComputeContract{"front": next8},
 		}
 		expect(t, c.name, toldBeside(Decide(o)), c.want)
 	}
@@ -109,8 +109,8 @@ func exchanging(seven, eight string) *Observed {
 	d.Spec.Contracts[0].Replace = v1alpha1.ReplaceOnChange
 	return &Observed{
 		Deployment: d, Now: now, Gate: Verdict{Allowed: true},
-		Found:  map[string]*v1alpha1.ComputeContract{"front": asks(contract(seven), "old", "infra-web-front")},
-		Beside: map[string]*v1alpha1.ComputeContract{"front": asks(contract(eight), "vm", hashed)},
+		Found:        map[string]*v1alpha1.ComputeContract{"front": asks(contract(seven), "old", "infra-web-front")},
+		Replacements: map[string]*v1alpha1.ComputeContract{"front": asks(contract(eight), "vm", hashed)},
 	}
 }
 
@@ -128,15 +128,15 @@ func TestExchangeWaitsForTheUserData(t *testing.T) {
 		{metav1.ConditionFalse, time.Second, "Release?; beside NEXT/8; ReplacementFailed"},
 	} {
 		o := exchanging("7:Held", "8:Held")
-		next := o.Beside["front"]
+		next := o.Replacements["front"]
 		next.Status.HeldAt, next.Status.RequestedAt = at(-c.held), at(-c.held)
 		next.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionConfigured, Status: c.status, Reason: "Said", Message: "so"}}
 		got := Decide(o)
 		_, is, _ := strings.Cut(toldBeside(got), "/")
 		_, is, _ = strings.Cut(is, "; ")
 		expect(t, string(c.status)+" for "+c.held.String(), is, c.want)
-		if waits := strings.Contains(c.want, "NEXT"); waits == got.At.IsZero() {
-			t.Errorf("%s for %s: it looks again at %s", c.status, c.held, got.At)
+		if waits := strings.Contains(c.want, "NEXT"); waits == got.RequeueAt.IsZero() {
+			t.Errorf("%s for %s: it looks again at %s", c.status, c.held, got.RequeueAt)
 		}
 		current := meta.FindStatusCondition(got.Status.Conditions, v1alpha1.ConditionContractsCurrent)
 		if failed := c.status == metav1.ConditionFalse; failed != strings.Contains(current.Message, "front (Said: so)") {
@@ -154,7 +154,7 @@ func TestExchangeFails(t *testing.T) {
 	} {
 		for _, taken := range []bool{true, false} {
 			o := exchanging("7:Held", "8:Failed")
-			next := o.Beside["front"]
+			next := o.Replacements["front"]
 			next.CreationTimestamp = *at(-since)
 			if taken {
 				next.Status.RequestedAt, next.CreationTimestamp = at(-since), *at(-time.Hour)
@@ -170,7 +170,7 @@ func TestExchangeKnowsWhatWasAskedFor(t *testing.T) {
 	d.Spec.Contracts[0].Replace = v1alpha1.ReplaceOnChange
 	asked := contractSpec(d, &d.Spec.Contracts[0])
 	cc := asks(contract("7:Held"), "mutated", "infra-web-front")
-	cc.Annotations = Application(d, &Action{Name: cc.Name, Contract: "front", Spec: asked}, false).Annotations
+	cc.Annotations = ApplyConfiguration(d, &Action{Name: cc.Name, Contract: "front", Spec: asked}, false).Annotations
 	o := &Observed{Deployment: d, Now: now, Gate: Verdict{Allowed: true}, Found: map[string]*v1alpha1.ComputeContract{"front": cc}}
 	expect(t, "as it was asked for", toldBeside(Decide(o)), "Deployed; Deployed; front/7; beside -; AsRequested")
 	d.Spec.Contracts[0].UserData = "new"
@@ -202,7 +202,7 @@ func TestExchangeIsHeldBack(t *testing.T) {
 func TestExchangeIsForgotten(t *testing.T) {
 	o := exchanging("7:Held", "8:Requesting")
 	o.Deployment.Status.Requests, o.Deployment.Status.Replacements = nil, nil
-	o.Unnamed, o.Listed = []*v1alpha1.ComputeContract{o.Beside["front"], o.Found["front"]}, true
-	o.Found, o.Beside = nil, nil
+	o.Untracked, o.Listed = []*v1alpha1.ComputeContract{o.Replacements["front"], o.Found["front"]}, true
+	o.Found, o.Replacements = nil, nil
 	expect(t, "forgotten", toldBeside(Decide(o)), "Deployed; Deployed; front/7; Release?; beside -; Replacing")
 }

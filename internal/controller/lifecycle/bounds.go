@@ -9,24 +9,22 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A status that the API doesn't take is recorded by no part, and nothing is released
-// that isn't recorded. So nothing that others say may make one: a fulfiller whose
-// ComputeContracts another server has taken unchecked, bidders with long names, an
-// account that declares other contracts again and again.
+// If the API server rejects a status, nothing is recorded and therefore nothing is released. These
+// limits keep external input from making the status invalid, such as unvalidated ComputeContracts on
+// another server, long bidder DIDs, or a record whose contracts keep changing.
 
 const (
-	// maxRequests is how many ComputeContracts a deployment has at once, those that are
-	// still being released counted: as many as it may declare. Together with what it
-	// declares its status never lists more than it may.
+	// maxRequests limits a deployment's entries, including those that are being released. It equals the
+	// limit on declared contracts, so the two together fit in the status.
 	maxRequests = 128
-	// maxStatusBytes bounds what a status says of all contracts, in bytes of JSON.
+	// maxStatusBytes limits the size of status.contracts as JSON.
 	maxStatusBytes = 300_000
-	// maxDID and maxURI bound one of them, in bytes.
+	// maxDID and maxURI are the size limits of a winner and a receipt, in bytes.
 	maxDID = 2048
 	maxURI = 8192
 )
 
-// admissible leaves out of a contract's status what the API would not take.
+// admissible removes the values that the API server would reject from a contract's status.
 func admissible(s v1alpha1.ContractStatus) v1alpha1.ContractStatus {
 	if _, err := syntax.ParseDID(s.Winner); err != nil || len(s.Winner) > maxDID {
 		s.Winner = ""
@@ -34,7 +32,7 @@ func admissible(s v1alpha1.ContractStatus) v1alpha1.ContractStatus {
 	if !isRecord(s.Receipt) {
 		s.Receipt = ""
 	}
-	s.Message = bounded(s.Message)
+	s.Message = truncateMessage(s.Message)
 	return s
 }
 
@@ -47,11 +45,11 @@ func isRecord(uri string) bool {
 	return err == nil && u.Collection() != "" && u.RecordKey() != ""
 }
 
-// nameable tells whether a contract may have the name. That of a label, or of a
-// record's status, may be no contract's.
-func nameable(name string) bool { return len(content.IsDNS1123Label(name)) == 0 }
+// validName reports whether name is a valid contract name. Names from labels or from a record's status
+// may be invalid.
+func validName(name string) bool { return len(content.IsDNS1123Label(name)) == 0 }
 
-// fit shortens what is too long together: words go first, then receipts, then winners.
+// fit shrinks the statuses to maxStatusBytes. It drops messages first, then receipts, then winners.
 func fit(contracts []v1alpha1.ContractStatus) {
 	for _, leaveOut := range []func(*v1alpha1.ContractStatus){
 		func(s *v1alpha1.ContractStatus) { s.Message = "" },

@@ -44,7 +44,7 @@ func TestManyDroppedContracts(t *testing.T) {
 		}
 		for range 3 {
 			o := &Observed{Deployment: d, Now: now, Gate: Verdict{Allowed: true}, Found: map[string]*v1alpha1.ComputeContract{}}
-			for _, q := range Questions(d, o.Gate) {
+			for _, q := range Lookups(d, o.Gate) {
 				o.Found[q.Contract] = standing[q.Name]
 			}
 			got := Decide(o)
@@ -80,7 +80,7 @@ func TestManyDroppedContracts(t *testing.T) {
 	delete(standing, first)
 	o := &Observed{Deployment: d, Now: now, Gate: Verdict{Allowed: true}, Found: map[string]*v1alpha1.ComputeContract{}}
 	for range 2 {
-		for _, q := range Questions(d, o.Gate) {
+		for _, q := range Lookups(d, o.Gate) {
 			o.Found[q.Contract] = standing[q.Name]
 		}
 		d.Status = Decide(o).Status
@@ -141,7 +141,7 @@ func TestNamesThatNoContractHas(t *testing.T) {
 		if deleted {
 			d.DeletionTimestamp = at(0)
 		}
-		got := Decide(&Observed{Deployment: d, Now: now, Unnamed: []*v1alpha1.ComputeContract{cc}, Listed: true})
+		got := Decide(&Observed{Deployment: d, Now: now, Untracked: []*v1alpha1.ComputeContract{cc}, Listed: true})
 		taken(t, "a name", d, got.Status)
 		if len(got.Actions) != 1 || got.Actions[0].Do != Release || len(got.Status.Requests) > 0 {
 			t.Errorf("deleted %t: %+v", deleted, got.Actions)

@@ -9,59 +9,58 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// ContractVerb is what becomes of a ComputeContract by itself.
+// ContractVerb is the action that DecideContract chooses.
 type ContractVerb string
 
 const (
-	// Leave it as it is.
+	// Leave makes no change.
 	Leave ContractVerb = "Leave"
-	// Withdraw makes a Pending one Released: nobody has taken it on. It takes the
-	// resourceVersion, for a fulfiller may just do so.
+	// Withdraw moves an unclaimed contract from Pending to Released. It requires the resourceVersion,
+	// because a fulfiller may claim the contract concurrently.
 	Withdraw ContractVerb = "Withdraw"
 	// Return sets spec.release.
 	Return ContractVerb = "Return"
-	// Remove deletes it.
+	// Remove deletes the ComputeContract.
 	Remove ContractVerb = "Remove"
-	// Free takes the finalizer off.
+	// Free removes the finalizer.
 	Free ContractVerb = "Free"
 )
 
-// Holder is who stands behind a ComputeContract.
+// Holder is the state of a ComputeContract's owner.
 type Holder int
 
 const (
-	// HolderNone: no deployment, somebody made it by hand.
+	// HolderNone means that no deployment owns the ComputeContract.
 	HolderNone Holder = iota
-	// HolderUnaware: a deployment that hasn't recorded its outcome.
+	// HolderUnaware means that the deployment has not recorded the outcome yet.
 	HolderUnaware
-	// HolderKnows: a deployment that has.
+	// HolderKnows means that the deployment has recorded the outcome or does not need it.
 	HolderKnows
-	// HolderGone: a deployment that isn't there any more.
+	// HolderGone means that the deployment no longer exists.
 	HolderGone
 )
 
-// HolderOf is what a deployment is to a ComputeContract that it owns.
+// HolderOf returns the state of d as the owner of cc.
 func HolderOf(d *Deployment, cc *v1alpha1.ComputeContract) Holder {
 	for i := range d.Status.Requests {
 		r := &d.Status.Requests[i]
 		if r.UID != cc.UID {
 			continue
 		}
-		// Nobody asks any more how one ended that was staged or dropped. One that goes
-		// with its deployment counts to the end.
+		// The outcome of a staged or removed contract is not needed, unless the deployment is being deleted.
 		if terminal(d.lastPhase(r.Contract)) || r.Superseded && d.DeletionTimestamp == nil {
 			return HolderKnows
 		}
 	}
-	// Nor how one ended that was replaced, or was to replace another.
+	// The outcome of an entry in status.replacements is not needed either.
 	if slices.ContainsFunc(d.Status.Replacements, func(r v1alpha1.ContractRequest) bool { return r.UID == cc.UID }) {
 		return HolderKnows
 	}
 	return HolderUnaware
 }
 
-// DecideContract says what becomes of a ComputeContract, and when to look again;
-// zero: when something happens.
+// DecideContract returns the action for a ComputeContract and the time of its next reconcile. Zero
+// means no requeue.
 func DecideContract(cc *v1alpha1.ComputeContract, h Holder, now time.Time) (verb ContractVerb, at time.Time) {
 	deleting := cc.DeletionTimestamp != nil
 	if !Finished(cc) {
@@ -93,8 +92,7 @@ func DecideContract(cc *v1alpha1.ComputeContract, h Holder, now time.Time) (verb
 	return Leave, at
 }
 
-// HolderUID is the uid of the deployment that controls a ComputeContract; "": none
-// does.
+// HolderUID returns the UID of the deployment that controls a ComputeContract, or "".
 func HolderUID(cc *v1alpha1.ComputeContract) types.UID {
 	if ref := OwnerOf(cc); ref != nil {
 		return ref.UID

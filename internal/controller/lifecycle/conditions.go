@@ -16,8 +16,7 @@ import (
 // shownNames is how many contracts a condition's message names.
 const shownNames = 5
 
-// condition that holds or doesn't since a time; generation 0: it is no answer to what is
-// declared.
+// condition builds a condition. Use generation 0 if the condition does not depend on the spec.
 func condition(kind string, is bool, reason, message string, generation int64, now time.Time) metav1.Condition {
 	status := metav1.ConditionFalse
 	if is {
@@ -29,8 +28,7 @@ func condition(kind string, is bool, reason, message string, generation int64, n
 	}
 }
 
-// conditions of the deployment: ours are set, the storage's are kept. next is what will
-// be done.
+// conditions returns the deployment's next conditions. It preserves those that the storage layer owns.
 func (o *Observed) conditions(m mode, results []result, next *Decision) []metav1.Condition {
 	out := slices.Clone(o.Deployment.Status.Conditions)
 	set := func(kind string, is bool, reason, message string) {
@@ -56,7 +54,7 @@ func (o *Observed) conditions(m mode, results []result, next *Decision) []metav1
 	awaited := func(r result) bool { return applies(r) && !applied(r) && !o.over(m, r) }
 	switch failed := explained(results, func(r result) bool { return r.configured == metav1.ConditionFalse }, result.why); {
 	case len(failed) > 0:
-		set(v1alpha1.ConditionContractsConfigured, false, "Failed", "the user data isn't applied: "+some(failed))
+		set(v1alpha1.ConditionContractsConfigured, false, "Failed", "the user data isn't applied: "+joinNames(failed))
 	case slices.ContainsFunc(results, applied) && !slices.ContainsFunc(results, awaited):
 		set(v1alpha1.ConditionContractsConfigured, true, "Applied", "")
 	default:
@@ -82,8 +80,8 @@ func (o *Observed) conditions(m mode, results []result, next *Decision) []metav1
 	return out
 }
 
-// outdated says which contracts are declared otherwise than they were requested, and what
-// follows; "": none is.
+// outdated describes the contracts that changed after they were requested. The reason is empty if
+// there are none.
 func outdated(results []result) (reason, message string) {
 	var said []string
 	for _, of := range []struct {
@@ -91,23 +89,23 @@ func outdated(results []result) (reason, message string) {
 		is              func(result) bool
 	}{
 		{"Changed", "; stage and request them again to have it so", func(r result) bool { return !r.replaced }},
-		{"ReplacementFailed", "; the next guest has failed, and that of before stays. Another is requested 10 minutes after it was, or once the contract is declared otherwise", func(r result) bool { return r.replaced && r.spoiled != "" }},
-		{"Replacing", "; the guest of before goes once the next is ready", func(r result) bool { return r.replaced && r.spoiled == "" }},
+		{"ReplacementFailed", "; the next guest has failed, and that of before stays. Another is requested 10 minutes after it was, or once the contract is declared otherwise", func(r result) bool { return r.replaced && r.replacementFailure != "" }},
+		{"Replacing", "; the guest of before goes once the next is ready", func(r result) bool { return r.replaced && r.replacementFailure == "" }},
 	} {
-		names := explained(results, func(r result) bool { return r.stale && of.is(r) }, func(r result) string { return r.spoiled })
+		names := explained(results, func(r result) bool { return r.stale && of.is(r) }, func(r result) string { return r.replacementFailure })
 		if len(names) == 0 {
 			continue
 		}
 		if reason == "" {
 			reason = of.reason
 		}
-		said = append(said, "declared otherwise than they were requested: "+some(names)+of.follows)
+		said = append(said, "declared otherwise than they were requested: "+joinNames(names)+of.follows)
 	}
 	return reason, strings.Join(said, ". ")
 }
 
-// ready tells whether every contract is in the phase that its state asks for, and the record
-// asks for nothing else.
+// ready computes the Ready condition. It requires every contract to be in its desired phase, and the
+// record to be valid.
 func (o *Observed) ready(m mode, results []result) (is bool, reason, message string) {
 	switch m {
 	case modeDeleting:
@@ -125,7 +123,7 @@ func (o *Observed) ready(m mode, results []result) (is bool, reason, message str
 	case o.onHold():
 		return false, v1alpha1.ConditionOnHold, "the store and the repository disagree: see condition OnHold"
 	case other == "" && len(unreachable) > 0:
-		return false, v1alpha1.ReasonGuestUnreachable, "these guests do not answer SSH: " + some(unreachable)
+		return false, v1alpha1.ReasonGuestUnreachable, "these guests do not answer SSH: " + joinNames(unreachable)
 	case other == "" && meta.IsStatusConditionFalse(o.Deployment.Status.Conditions, v1alpha1.ConditionRecordValid):
 		return false, "RecordInvalid", "it is as its record said before: see condition RecordValid"
 	case other == "":
@@ -137,7 +135,7 @@ func (o *Observed) ready(m mode, results []result) (is bool, reason, message str
 	default:
 		reason = "InProgress"
 	}
-	message = "not in the phase that is asked for: " + some(explained(results, func(r result) bool { return !o.asAsked(m, r) }, result.why))
+	message = "not in the phase that is asked for: " + joinNames(explained(results, func(r result) bool { return !o.asAsked(m, r) }, result.why))
 	if over != "" {
 		message += "; over, stage and request again to have them anew: " + over
 	}
@@ -147,12 +145,12 @@ func (o *Observed) ready(m mode, results []result) (is bool, reason, message str
 	return false, reason, message
 }
 
-// renewed tells whether a contract is requested anew by itself.
+// renewed reports whether a contract will be requested again automatically.
 func (o *Observed) renewed(r result) bool {
 	return renews(o.Deployment.contract(r.name), r.status.Phase) && r.status.Message != messageVanished
 }
 
-// over tells of a contract that is still requested, and in a phase that is final.
+// over reports whether a contract is still requested but has reached a terminal phase.
 func (o *Observed) over(m mode, r result) bool {
 	return r.status != nil && m.want(o.Deployment.contract(r.name)) == wantRequested &&
 		(r.status.Phase == v1alpha1.ContractPhaseReleased || r.status.Phase == v1alpha1.ContractPhaseFailed)
@@ -178,7 +176,7 @@ func (o *Observed) asAsked(m mode, r result) bool {
 	return r.entry == nil
 }
 
-// namesOf the contracts that are so; "": none.
+// namesOf joins the names of the matching contracts. It returns "" if none match.
 func namesOf(results []result, so func(result) bool) string {
 	var names []string
 	for _, r := range results {
@@ -186,10 +184,10 @@ func namesOf(results []result, so func(result) bool) string {
 			names = append(names, r.name)
 		}
 	}
-	return some(names)
+	return joinNames(names)
 }
 
-// why a contract isn't as it is asked for; "": nothing is known.
+// why returns the reason that a contract is not in its desired phase, or "" if it is unknown.
 func (r result) why() string {
 	if r.missing == "" && r.status != nil {
 		return cmp.Or(r.waitsFor(), r.status.Message)
@@ -197,7 +195,7 @@ func (r result) why() string {
 	return r.missing
 }
 
-// explained are the contracts that are so, each with what is known of why.
+// explained returns the names of the matching contracts, each with its reason if one is known.
 func explained(results []result, so func(result) bool, known func(result) string) []string {
 	var out []string
 	for _, r := range results {
@@ -216,11 +214,11 @@ func explained(results []result, so func(result) bool, known func(result) string
 	return out
 }
 
-// shownWhy is how many bytes are told of why a contract isn't as it is asked for.
+// shownWhy limits the length of each contract's reason in a message, in bytes.
 const shownWhy = 300
 
-// some of the names, and how many more there are.
-func some(names []string) string {
+// joinNames joins the first few names and appends the number of the others.
+func joinNames(names []string) string {
 	if n := len(names) - shownNames; n > 0 {
 		names = append(names[:shownNames], fmt.Sprintf("and %d more", n))
 	}

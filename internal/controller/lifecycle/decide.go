@@ -12,25 +12,25 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// retryTaken is how long until a name that belongs to another is looked at again.
+// retryTaken is the requeue interval for states that end without an event, such as a name collision.
 const retryTaken = time.Minute
 
-// Decision is what is to be done.
+// Decision is the result of Decide.
 type Decision struct {
-	// Hold says that the deployment lacks the finalizer. It has to be put on before the
-	// status is written: what has an entry may have a ComputeContract.
-	Hold bool
-	// Status that the deployment shall have. It shares memory with the old one.
+	// AddFinalizer is true if the finalizer must be added before the status is written, because any entry may have
+	// a ComputeContract.
+	AddFinalizer bool
+	// Status is the next status. It shares memory with the current one.
 	Status v1alpha1.EphemeralInfraStatus
-	// Changed says that Status isn't what it was: it has to be written first.
+	// Changed is true if Status differs from the current status and must be written first.
 	Changed bool
-	// Actions to take then, in this order.
+	// Actions are applied in order after the status is written.
 	Actions []Action
-	// At is when to look again though nothing has happened; zero: never.
-	At time.Time
+	// RequeueAt is the time of the next reconcile. Zero means no requeue.
+	RequeueAt time.Time
 }
 
-// Decide what becomes of a deployment.
+// Decide returns the next status and the actions for a deployment.
 func Decide(o *Observed) Decision {
 	d := o.Deployment
 	if d.shownOnly() {
@@ -70,7 +70,7 @@ func (o *Observed) decide() Decision {
 		if r.other != nil {
 			status.Replacements = append(status.Replacements, *r.other)
 		}
-		if r.status != nil && nameable(r.name) {
+		if r.status != nil && validName(r.name) {
 			status.Contracts = append(status.Contracts, admissible(*r.status))
 		}
 	}
@@ -85,7 +85,7 @@ func (o *Observed) decide() Decision {
 	return out
 }
 
-// ends tells why a deployment ends now; "": it doesn't.
+// ends returns why a deployment ends now, or "" if it continues.
 func (o *Observed) ends(m mode, results []result) v1alpha1.EndReason {
 	switch {
 	case m != modeLive:
@@ -98,36 +98,34 @@ func (o *Observed) ends(m mode, results []result) v1alpha1.EndReason {
 	return ""
 }
 
-// follow adds to a decision what follows from its status: what to do, and when to look
-// again.
+// follow adds the actions and the requeue time to a decision.
 func (o *Observed) follow(out *Decision, m mode, results []result, strays []*v1alpha1.ComputeContract) {
 	d := o.Deployment
 	for _, r := range results {
 		out.Actions = append(out.Actions, r.acts...)
 	}
 	for _, cc := range strays {
-		out.Actions = append(out.Actions, sendAway(cc)...)
+		out.Actions = append(out.Actions, retireOrphan(cc)...)
 	}
 	requests, held := len(out.Status.Requests)+len(out.Status.Replacements), slices.Contains(d.Finalizers, v1alpha1.FinalizerRelease)
-	out.Hold = !held && m != modeDeleting && requests > 0
+	out.AddFinalizer = !held && m != modeDeleting && requests > 0
 	switch {
-	case m == modeDeleting && o.Listed && len(o.Unnamed) == 0 && requests == 0 && held:
-		out.Actions = append(out.Actions, Action{Do: LetGo})
+	case m == modeDeleting && o.Listed && len(o.Untracked) == 0 && requests == 0 && held:
+		out.Actions = append(out.Actions, Action{Do: RemoveFinalizer})
 	case m == modeEnding && !slices.ContainsFunc(results, result.busy):
-		if out.At = stays(d, out.Status.EndedAt); !out.At.After(o.Now) {
-			out.At, out.Actions = time.Time{}, append(out.Actions, Action{Do: End})
+		if out.RequeueAt = retainUntil(d, out.Status.EndedAt); !out.RequeueAt.After(o.Now) {
+			out.RequeueAt, out.Actions = time.Time{}, append(out.Actions, Action{Do: End})
 		}
 	case m == modeLive && d.Kind == KindEphemeralInfra && d.Status.ExpiresAt != nil:
-		out.At = d.Status.ExpiresAt.Time
+		out.RequeueAt = d.Status.ExpiresAt.Time
 	}
 	again := o.Now.Add(retryTaken)
-	if slices.ContainsFunc(results, func(r result) bool { return r.again }) && (out.At.IsZero() || again.Before(out.At)) {
-		out.At = again
+	if slices.ContainsFunc(results, func(r result) bool { return r.requeue }) && (out.RequeueAt.IsZero() || again.Before(out.RequeueAt)) {
+		out.RequeueAt = again
 	}
 }
 
-// steps decides each contract: the declared ones in their order, then those that are
-// declared no more.
+// steps decides each contract: first the declared ones in order, then the removed ones.
 func (o *Observed) steps(m mode, adopted []v1alpha1.ContractRequest) []result {
 	d := o.Deployment
 	entries := map[string]*v1alpha1.ContractRequest{}
@@ -141,11 +139,11 @@ func (o *Observed) steps(m mode, adopted []v1alpha1.ContractRequest) []result {
 	room, aside := maxRequests-len(entries), maxRequests-len(d.Status.Replacements)
 	for _, name := range d.names(entries) {
 		s := step{Observed: o, mode: m, want: m.want(d.contract(name)), name: name, entry: entries[name], last: d.last(name)}
-		s.room = room > 0 || s.entry != nil
+		s.canRequest = room > 0 || s.entry != nil
 		if s.found, s.known = o.Found[name]; s.entry != nil && d.request(name) == nil {
 			s.found, s.known = o.unnamed(s.entry.UID), true // just adopted
 		}
-		s.other, s.beside, s.aside = d.replacement(name), o.Beside[name], aside > 0
+		s.other, s.replacement, s.canReplace = d.replacement(name), o.Replacements[name], aside > 0
 		s = s.exchanged()
 		r := s.decide()
 		s.replace(&r)
@@ -160,7 +158,7 @@ func (o *Observed) steps(m mode, adopted []v1alpha1.ContractRequest) []result {
 	return out
 }
 
-// names of the contracts that are declared, requested or shown.
+// names returns the names of all contracts in the spec and the status.
 func (d *Deployment) names(entries map[string]*v1alpha1.ContractRequest) []string {
 	var declared, others []string
 	for i := range d.Spec.Contracts {
@@ -185,7 +183,7 @@ func (d *Deployment) names(entries map[string]*v1alpha1.ContractRequest) []strin
 }
 
 func (o *Observed) unnamed(uid types.UID) *v1alpha1.ComputeContract {
-	for _, cc := range o.Unnamed {
+	for _, cc := range o.Untracked {
 		if cc.UID == uid {
 			return cc
 		}
@@ -193,12 +191,12 @@ func (o *Observed) unnamed(uid types.UID) *v1alpha1.ComputeContract {
 	return nil
 }
 
-// busy tells whether a ComputeContract of the contract may not be finished.
+// busy reports whether the contract may have an unfinished ComputeContract.
 func (r result) busy() bool {
 	return r.other != nil || r.entry != nil && (r.entry.Superseded && r.notDeleted() || r.status != nil && !terminal(r.status.Phase))
 }
 
-// notDeleted is where a superseded ComputeContract still has to be released.
+// notDeleted reports whether a superseded ComputeContract is not yet ready for deletion.
 func (r result) notDeleted() bool {
 	return !slices.ContainsFunc(r.acts, func(a Action) bool { return a.Do == Delete })
 }

@@ -12,20 +12,19 @@ const (
 	KindEphemeralInfra = "EphemeralInfra"
 )
 
-// Deployment is an Infra or an EphemeralInfra. Fields that only the latter has are
-// empty in the former. It shares memory with the object that it was made of: nobody
-// changes it in place.
+// Deployment represents an Infra or an EphemeralInfra. For an Infra, the ephemeral fields are empty.
+// It shares memory with the source object, so do not modify it in place.
 type Deployment struct {
 	// Kind is KindInfra or KindEphemeralInfra.
 	Kind string
 	metav1.ObjectMeta
-	// Spec is what is wanted.
+	// Spec is the desired state.
 	Spec v1alpha1.EphemeralInfraSpec
-	// Status is what was observed.
+	// Status is the observed state.
 	Status v1alpha1.EphemeralInfraStatus
 }
 
-// FromInfra makes a Deployment of an Infra.
+// FromInfra converts an Infra to a Deployment.
 func FromInfra(o *v1alpha1.Infra) *Deployment {
 	return &Deployment{
 		Kind: KindInfra, ObjectMeta: o.ObjectMeta,
@@ -34,22 +33,22 @@ func FromInfra(o *v1alpha1.Infra) *Deployment {
 	}
 }
 
-// FromEphemeralInfra makes a Deployment of an EphemeralInfra.
+// FromEphemeralInfra converts an EphemeralInfra to a Deployment.
 func FromEphemeralInfra(o *v1alpha1.EphemeralInfra) *Deployment {
 	return &Deployment{Kind: KindEphemeralInfra, ObjectMeta: o.ObjectMeta, Spec: o.Spec, Status: o.Status}
 }
 
-// Infra is the object again, of a Deployment of KindInfra.
+// Infra converts a Deployment of KindInfra back to its API type.
 func (d *Deployment) Infra() *v1alpha1.Infra {
 	return &v1alpha1.Infra{ObjectMeta: d.ObjectMeta, Spec: d.Spec.InfraSpec, Status: d.Status.InfraStatus}
 }
 
-// EphemeralInfra is the object again, of a Deployment of KindEphemeralInfra.
+// EphemeralInfra converts a Deployment of KindEphemeralInfra back to its API type.
 func (d *Deployment) EphemeralInfra() *v1alpha1.EphemeralInfra {
 	return &v1alpha1.EphemeralInfra{ObjectMeta: d.ObjectMeta, Spec: d.Spec, Status: d.Status}
 }
 
-// contract of the spec; nil: it declares none of that name.
+// contract returns the named contract from the spec, or nil.
 func (d *Deployment) contract(name string) *v1alpha1.Contract {
 	for i := range d.Spec.Contracts {
 		if d.Spec.Contracts[i].Name == name {
@@ -59,7 +58,7 @@ func (d *Deployment) contract(name string) *v1alpha1.Contract {
 	return nil
 }
 
-// request is the entry of a contract; nil: there is none.
+// request returns a contract's entry in status.requests, or nil.
 func (d *Deployment) request(contract string) *v1alpha1.ContractRequest {
 	for i := range d.Status.Requests {
 		if d.Status.Requests[i].Contract == contract {
@@ -69,7 +68,7 @@ func (d *Deployment) request(contract string) *v1alpha1.ContractRequest {
 	return nil
 }
 
-// replacement is the entry beside that of a contract; nil: it isn't being replaced.
+// replacement returns a contract's entry in status.replacements, or nil.
 func (d *Deployment) replacement(contract string) *v1alpha1.ContractRequest {
 	for i := range d.Status.Replacements {
 		if d.Status.Replacements[i].Contract == contract {
@@ -79,7 +78,7 @@ func (d *Deployment) replacement(contract string) *v1alpha1.ContractRequest {
 	return nil
 }
 
-// last is what the status says of a contract; nil: nothing.
+// last returns a contract's recorded status, or nil.
 func (d *Deployment) last(contract string) *v1alpha1.ContractStatus {
 	for i := range d.Status.Contracts {
 		if d.Status.Contracts[i].Name == contract {
@@ -89,7 +88,7 @@ func (d *Deployment) last(contract string) *v1alpha1.ContractStatus {
 	return nil
 }
 
-// lastPhase of a contract; "": none.
+// lastPhase returns a contract's recorded phase, or "".
 func (d *Deployment) lastPhase(contract string) v1alpha1.ContractPhase {
 	if s := d.last(contract); s != nil {
 		return s.Phase
@@ -97,8 +96,8 @@ func (d *Deployment) lastPhase(contract string) v1alpha1.ContractPhase {
 	return ""
 }
 
-// withheld tells whether a contract was changed in the record since it was agreed who gets
-// its Secret. What was bound by a version that kept no agreement goes on.
+// withheld reports whether a contract changed in the record after the recipient of its Secret was
+// approved. Bindings from versions that stored no recipient are never withheld.
 func (d *Deployment) withheld(contract string) bool {
 	c := d.contract(contract)
 	for i := range d.Spec.Secrets {

@@ -39,7 +39,7 @@ func TestDeletion(t *testing.T) {
 		d.DeletionTimestamp = at(0)
 		o := &Observed{Deployment: d, Now: now, Found: map[string]*v1alpha1.ComputeContract{"front": contract(c.found)}, Listed: c.listed != "-"}
 		if cc := contract(c.listed); c.listed != "-" && cc != nil {
-			o.Unnamed = []*v1alpha1.ComputeContract{cc}
+			o.Untracked = []*v1alpha1.ComputeContract{cc}
 		}
 		if needs := NeedsList(d); needs != (c.entry == "") {
 			t.Errorf("%s: NeedsList %t", c.name, needs)
@@ -90,8 +90,8 @@ func TestEphemeralEnd(t *testing.T) {
 		if c.ended && !got.Status.EndedAt.Equal(at(-time.Hour)) {
 			t.Errorf("%s: endedAt was rewritten: %s", c.name, got.Status.EndedAt)
 		}
-		if live := c.reason == ""; live != got.At.Equal(now.Add(c.expires)) {
-			t.Errorf("%s: looks again at %s", c.name, got.At)
+		if live := c.reason == ""; live != got.RequeueAt.Equal(now.Add(c.expires)) {
+			t.Errorf("%s: looks again at %s", c.name, got.RequeueAt)
 		}
 	}
 }
@@ -103,7 +103,7 @@ func TestExpiredAtFirstSight(t *testing.T) {
 	d.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionExpiredAtFirstSight, Status: metav1.ConditionTrue}}
 	got := Decide(&Observed{Deployment: d, Now: now, Gate: Verdict{Allowed: true}})
 	expect(t, "expired", told(got), "Released; Released; -")
-	if got.Status.EndedAt != nil || !got.At.IsZero() {
+	if got.Status.EndedAt != nil || !got.RequeueAt.IsZero() {
 		t.Errorf("it ends: %+v", got)
 	}
 	d.DeletionTimestamp = at(0)

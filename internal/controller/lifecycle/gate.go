@@ -8,37 +8,40 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Verdict says whether the contracts of a deployment may be requested.
+// Verdict is the result of Gate.
 type Verdict struct {
-	// Allowed to be requested.
+	// Allowed is true if the deployment may request guests.
 	Allowed bool
-	// Reason is one word, and Message a sentence, why they may not.
+	// Reason and Message explain why it may not.
 	Reason, Message string
 	// Claimed is true if each request also requires the account's executor claim.
 	Claimed bool
 }
 
-// Collection is what counts of an InfraCollection or EphemeralInfraCollection.
+// Collection holds the fields of an InfraCollection or EphemeralInfraCollection that affect execution.
 type Collection struct {
-	// Name of it.
+	// Name is the name of the ComputeContract.
 	Name string
-	// Repo is the AtprotoRepo whose records it serves; "": there is no such collection.
+	// Repo is the AtprotoRepo whose records it serves. It is empty if the collection does not exist.
 	Repo string
-	// Execution of its spec.
+	// Execution is spec.execution.
 	Execution v1alpha1.ExecutionPolicy
-	// Granted of its status.
+	// Granted is status.executeGranted.
 	Granted bool
 }
 
-// Gate judges the execution of a deployment. A record is written by its account,
-// running it spends ours: what is bound runs where we write the repository too, or
-// where somebody who may asked for it. Nil stands for what isn't there. A collection
-// counts for what it serves: whoever may write a deployment can name any on it, and the
-// grant for one account's records is none for another's. One that is named and isn't
-// there may not have been seen yet, and may say ObserveOnly. An unbound deployment is
-// its owner's here and runs. Whose workspace is gone has nobody who would want it to run.
+// Gate decides whether a deployment may request guests. repo and collection may be nil.
+//
+// The record's account writes the spec, but this installation pays for the guests. A bound deployment
+// therefore runs only if the installation can write the repository, or if an authorized user has
+// allowed execution. An unbound deployment needs no such permission. No deployment requests guests in
+// a workspace that is gone.
+//
+// A collection's policy applies only to its own repository, because any editor of a deployment can
+// name any collection. A missing collection blocks execution, because it may be ObserveOnly and not
+// yet cached.
 func Gate(d *Deployment, w Workspace, repo *v1alpha1.AtprotoRepo, collection *Collection) Verdict {
-	if d.forsaken(w) {
+	if d.workspaceGone(w) {
 		return Verdict{Reason: v1alpha1.ReasonWorkspaceGone, Message: messageGone}
 	}
 	if d.Spec.Record == nil {

@@ -28,12 +28,12 @@ func guestsOf(results []result) []v1alpha1.ContractGuest {
 	var guests []v1alpha1.ContractGuest
 	size := 0
 	for _, r := range results {
-		if r.live == nil || !nameable(r.name) {
+		if r.live == nil || !validName(r.name) {
 			continue
 		}
 		g := v1alpha1.ContractGuest{Contract: r.name}
 		for _, e := range r.live.Status.Endpoints {
-			if !nameable(e.Name) || e.Address == "" || len(e.Address) > maxAddress || e.Port < 1 || e.Port > 65535 {
+			if !validName(e.Name) || e.Address == "" || len(e.Address) > maxAddress || e.Port < 1 || e.Port > 65535 {
 				continue
 			}
 			if size += len(e.Name) + len(e.Address) + endpointOverhead; size <= maxGuestsBytes && len(g.Endpoints) < maxEndpoints {
@@ -73,7 +73,7 @@ func mirrorGuestConditions(out *[]metav1.Condition, set func(kind string, is boo
 			reason = m.reasons[0]
 		}
 		set(m.kind, m.status == metav1.ConditionTrue, reason,
-			some(explained(results, affected, func(r result) string { return r.condition(m.kind, m.status).Message })))
+			joinNames(explained(results, affected, func(r result) string { return r.condition(m.kind, m.status).Message })))
 	}
 }
 
@@ -82,7 +82,7 @@ func mirrorGuestConditions(out *[]metav1.Condition, set func(kind string, is boo
 func (r result) condition(kind string, status metav1.ConditionStatus) *metav1.Condition {
 	from := []*v1alpha1.ComputeContract{r.live}
 	if kind == v1alpha1.ConditionRecordsWritable {
-		from = append(from, r.beside)
+		from = append(from, r.replacement)
 	}
 	for _, cc := range from {
 		if cc != nil && meta.IsStatusConditionPresentAndEqual(cc.Status.Conditions, kind, status) {
@@ -119,5 +119,5 @@ func (r result) waitsFor() string {
 
 // waitingContracts lists the blocked contracts with their reasons.
 func waitingContracts(results []result) string {
-	return some(explained(results, func(r result) bool { return r.waitsFor() != "" }, result.waitsFor))
+	return joinNames(explained(results, func(r result) bool { return r.waitsFor() != "" }, result.waitsFor))
 }

@@ -148,7 +148,7 @@ func (o *Observed) dropDiverged(contract string) {
 	case next != nil && !next.Superseded:
 		// The backup was taken during a replacement, and the next guest has taken over since.
 		o.reset(contract, nil)
-		d.Status.Requests, o.Found[contract] = append(d.Status.Requests, *next), o.Beside[contract]
+		d.Status.Requests, o.Found[contract] = append(d.Status.Requests, *next), o.Replacements[contract]
 		d.Status.Replacements = slices.DeleteFunc(d.Status.Replacements, func(r v1alpha1.ContractRequest) bool { return r.Contract == contract })
 		o.dropDiverged(contract)
 	case reason == v1alpha1.ReasonOtherExecutor && !o.observer():
@@ -164,15 +164,15 @@ func (o *Observed) dropDiverged(contract string) {
 func (o *Observed) unaccounted(contract string) bool {
 	entry := o.Deployment.request(contract)
 	return (entry == nil || entry.UID == "") && !slices.ContainsFunc(o.known(), func(cc *v1alpha1.ComputeContract) bool {
-		return cc.Labels[v1alpha1.LabelContract] == contract && cc != o.Beside[contract]
+		return cc.Labels[v1alpha1.LabelContract] == contract && cc != o.Replacements[contract]
 	})
 }
 
 // known returns the deployment's observed ComputeContracts that have not diverged.
 func (o *Observed) known() []*v1alpha1.ComputeContract {
-	all := slices.Concat(o.Unnamed, slices.Collect(maps.Values(o.Found)), slices.Collect(maps.Values(o.Beside)))
+	all := slices.Concat(o.Untracked, slices.Collect(maps.Values(o.Found)), slices.Collect(maps.Values(o.Replacements)))
 	return slices.DeleteFunc(all, func(cc *v1alpha1.ComputeContract) bool {
-		return cc == nil || divergence(cc) != "" || !o.Deployment.Owns(cc) && !o.Deployment.Names(cc)
+		return cc == nil || divergence(cc) != "" || !o.Deployment.Owns(cc) && !o.Deployment.Tracks(cc)
 	})
 }
 
@@ -230,7 +230,7 @@ func (o *Observed) replacementReleased() bool {
 	if o.Evidence == nil {
 		return false
 	}
-	for _, cc := range o.Beside {
+	for _, cc := range o.Replacements {
 		if cc != nil && cc.Status.Phase == v1alpha1.ComputeHeld && cc.Status.Attempt != nil &&
 			slices.ContainsFunc(o.Evidence.Awards, func(a recovery.Award) bool { return a.Released && a.Key == recovery.KeyOf(cc.Status.Attempt) }) {
 			return true
@@ -242,7 +242,7 @@ func (o *Observed) replacementReleased() bool {
 // displayOnly reports whether the deployment only shows a status that another writer published.
 func (o *Observed) displayOnly() bool {
 	d := o.Deployment
-	return modeOf(d) == modeLive && len(d.Status.Requests)+len(d.Status.Replacements)+len(o.Unnamed) == 0 &&
+	return modeOf(d) == modeLive && len(d.Status.Requests)+len(d.Status.Replacements)+len(o.Untracked) == 0 &&
 		(o.observer() || len(o.unknown) > 0 && !overdue(d, o.Now))
 }
 
@@ -258,7 +258,7 @@ func (o *Observed) decideDisplayOnly() Decision {
 	out.Status.ObservedGeneration, out.Status.Guests = d.Generation, nil
 	out.Status.Conditions = o.conditions(modeLive, results, &out)
 	if d.Status.ExpiresAt != nil && !o.observer() {
-		out.At = d.Status.ExpiresAt.Time
+		out.RequeueAt = d.Status.ExpiresAt.Time
 	}
 	return out
 }
@@ -273,10 +273,10 @@ func (o *Observed) reportHold(out *Decision) {
 	default:
 		message := fmt.Sprintf("the repository shows guests that this installation does not manage: %s. "+
 			"Run `kubectl infra adopt %s/%s CONTRACT` to use a guest again. If `kubectl infra orphans` lists none, run `kubectl infra stage` to forget it",
-			some(slices.Clone(o.unknown)), strings.ToLower(d.Kind), d.Name)
+			joinNames(slices.Clone(o.unknown)), strings.ToLower(d.Kind), d.Name)
 		meta.SetStatusCondition(&out.Status.Conditions, condition(v1alpha1.ConditionOnHold, true, v1alpha1.ReasonUnknownGuest, message, d.Generation, o.Now))
-		if at := o.Now.Add(recheckHold); out.At.IsZero() || at.Before(out.At) {
-			out.At = at
+		if at := o.Now.Add(recheckHold); out.RequeueAt.IsZero() || at.Before(out.RequeueAt) {
+			out.RequeueAt = at
 		}
 	}
 }

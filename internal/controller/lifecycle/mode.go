@@ -9,7 +9,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// mode says whose word counts: the contracts' states, or the deployment's end.
+// mode determines whether the contracts' declared states apply, or the end of the deployment overrides them.
 type mode int
 
 const (
@@ -33,7 +33,7 @@ func modeOf(d *Deployment) mode {
 	return modeLive
 }
 
-// want is what is to become of a contract.
+// want is the effective desired state of a contract.
 type want int
 
 const (
@@ -57,13 +57,13 @@ func (m mode) want(c *v1alpha1.Contract) want {
 	return wantStaged
 }
 
-// overdue tells whether the deadline of a live EphemeralInfra has come.
+// overdue reports whether an EphemeralInfra has reached its deadline.
 func overdue(d *Deployment, now time.Time) bool {
 	return d.Kind == KindEphemeralInfra && d.Status.ExpiresAt != nil && !d.Status.ExpiresAt.After(now)
 }
 
-// complete tells whether every contract that is asked for has come to its end, and
-// one at least is. One that was staged again waits to be asked for anew.
+// complete reports whether at least one contract is not staged, and all such contracts have finished.
+// A superseded request does not count as finished.
 func complete(d *Deployment, results []result) bool {
 	if d.Kind != KindEphemeralInfra || d.Spec.EndWhen == v1alpha1.EndDeadline {
 		return false
@@ -82,8 +82,8 @@ func complete(d *Deployment, results []result) bool {
 	return asked
 }
 
-// stays is until when an EphemeralInfra that has ended is kept.
-func stays(d *Deployment, ended *metav1.Time) time.Time {
+// retainUntil returns when an EphemeralInfra that has ended is due for deletion.
+func retainUntil(d *Deployment, ended *metav1.Time) time.Time {
 	if ttl := d.Spec.TTLSecondsAfterFinished; ttl != nil && ended != nil {
 		return ended.Add(time.Duration(*ttl) * time.Second)
 	}

@@ -9,12 +9,11 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 )
 
-// hashLen is how many hex digits of a sha256 stand for what doesn't fit a name.
+// hashLen is the number of hexadecimal SHA-256 digits in a hashed name.
 const hashLen = 12
 
-// ContractName is the name of the ComputeContract that stands for a contract:
-// infra-<infra>-<contract>, einfra-… for an EphemeralInfra. One of more than 253
-// bytes ends with a hash.
+// ContractName returns the name of a contract's ComputeContract: infra-<infra>-<contract>, with the
+// prefix einfra for an EphemeralInfra. A name longer than 253 bytes is shortened with a hash.
 func ContractName(d *Deployment, contract string) string {
 	name := plainName(d, contract)
 	if len(name) > validation.DNS1123SubdomainMaxLength {
@@ -23,15 +22,15 @@ func ContractName(d *Deployment, contract string) string {
 	return name
 }
 
-// HashedName is the name where the plain one belongs to another owner: the names of
-// (a-b, c) and (a, b-c) are the same, and an owner of before may have left its own
-// behind. The hash is of the deployment's uid and the contract, so no two share it.
+// HashedName returns the name to use if another owner has the plain name. For example, (a-b, c) and
+// (a, b-c) collide, and a deleted owner may have left a ComputeContract behind. The hash covers the
+// deployment's UID and the contract, so it is unique.
 func HashedName(d *Deployment, contract string) string {
 	return shorten(plainName(d, contract), validation.DNS1123SubdomainMaxLength, string(d.UID)+"/"+contract)
 }
 
-// NextName is the name of the ComputeContract that is to replace the one of a name: the
-// hashed one or, where that has it, another of its kind. No contract has a slash.
+// NextName returns the name for a replacement. It alternates between two hashed names, which cannot
+// collide with those of other contracts because contract names contain no slash.
 func NextName(d *Deployment, contract, replaces string) string {
 	if name := HashedName(d, contract); name != replaces {
 		return name
@@ -47,18 +46,17 @@ func plainName(d *Deployment, contract string) string {
 	return prefix + d.Name + "-" + contract
 }
 
-// shorten keeps what fits of a name before the hash of a text.
+// shorten appends a hash of text to name, and truncates name to fit the limit.
 func shorten(name string, limit int, text string) string {
 	sum := sha256.Sum256([]byte(text))
 	keep := limit - 1 - hashLen
 	if len(name) < keep {
 		keep = len(name)
 	}
-	// No label of a name ends with a dash, and none is empty.
+	// A DNS label must not be empty or end with a dash.
 	return strings.TrimRight(name[:keep], "-.") + "-" + hex.EncodeToString(sum[:])[:hashLen]
 }
 
-// FieldManager applies the ComputeContracts of one deployment. It has a manager of
-// its own: two deployments that meet in a name then conflict, where one manager's
-// applies would merge.
+// FieldManager returns the field manager for one deployment's ComputeContracts. With separate
+// managers, two deployments that use the same name get a conflict instead of a merged object.
 func FieldManager(uid types.UID) string { return "infra-controller/" + string(uid) }

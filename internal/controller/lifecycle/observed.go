@@ -10,27 +10,26 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Observed is all that a decision depends on. The deployment must have been read
-// before everything else: what the status write then proves is that no other caller
-// has changed it since, so that a ComputeContract which was seen afterwards and has
-// no entry was made by a caller that came too late.
+// Observed contains all inputs of a decision. Read the deployment first. A successful status write
+// then proves that it did not change during the other reads, so a ComputeContract without an entry was
+// created by a stale caller.
 type Observed struct {
-	// Deployment as it was read, perhaps from a cache.
+	// Deployment is the object to reconcile. It may come from a cache.
 	Deployment *Deployment
 	// Now is the time of the decision.
 	Now time.Time
-	// Gate is the verdict on its execution.
+	// Gate determines whether the deployment may request guests.
 	Gate Verdict
-	// Workspace of the deployment, as the gate has it.
+	// Workspace is the workspace state that was passed to Gate.
 	Workspace Workspace
-	// Found by contract: the answers to Questions. Nil: nothing stands there.
+	// Found holds the results of Lookups by contract. A nil value means that the ComputeContract does not exist.
 	Found map[string]*v1alpha1.ComputeContract
-	// Beside are the answers to Questions of that kind.
-	Beside map[string]*v1alpha1.ComputeContract
-	// Unnamed are the ComputeContracts which the deployment owns, which no entry
-	// names, and which a live read has shown to be there.
-	Unnamed []*v1alpha1.ComputeContract
-	// Listed says that Unnamed is complete, by a live list.
+	// Replacements is like Found, for the entries in status.replacements.
+	Replacements map[string]*v1alpha1.ComputeContract
+	// Untracked lists the ComputeContracts that the deployment owns but has no entry for. A live read has
+	// confirmed each one.
+	Untracked []*v1alpha1.ComputeContract
+	// Listed is true if Untracked comes from a live list and is therefore complete.
 	Listed bool
 	// Evidence is the answer to EvidenceQuery, and EvidenceErr the reason why there is none. Both
 	// are nil if the repository was not asked.
@@ -43,43 +42,41 @@ type Observed struct {
 	paused bool
 }
 
-// Question asks for a ComputeContract.
-type Question struct {
-	// Contract that it stands, or would stand, for.
+// Lookup identifies a ComputeContract that the caller must read.
+type Lookup struct {
+	// Contract is the name of the contract in the deployment.
 	Contract string
-	// Name of it.
+	// Name is the name of the ComputeContract.
 	Name string
-	// UID of it; "": whatever has the name, and a cache won't do. With a UID an
-	// object of a cache is an answer, but that there is none is not.
+	// UID allows a cached object with that UID to be used. A cache miss or an empty UID requires a live read.
 	UID types.UID
-	// Beside says that it is that of status.replacements.
-	Beside bool
+	// Replacement is true for an entry in status.replacements.
+	Replacement bool
 }
 
-// Questions are what has to be known of single ComputeContracts for a decision.
-func Questions(d *Deployment, gate Verdict) []Question {
-	var out []Question
+// Lookups returns the ComputeContracts that must be read before a decision.
+func Lookups(d *Deployment, gate Verdict) []Lookup {
+	var out []Lookup
 	m := modeOf(d)
 	for _, r := range d.Status.Requests {
 		if w := m.want(d.contract(r.Contract)); settled(d, &r) && w != wantStaged && w != wantDropped {
 			continue
 		}
-		out = append(out, Question{Contract: r.Contract, Name: r.ComputeContract, UID: r.UID})
+		out = append(out, Lookup{Contract: r.Contract, Name: r.ComputeContract, UID: r.UID})
 	}
 	for _, r := range d.Status.Replacements {
-		out = append(out, Question{Contract: r.Contract, Name: r.ComputeContract, UID: r.UID, Beside: true})
+		out = append(out, Lookup{Contract: r.Contract, Name: r.ComputeContract, UID: r.UID, Replacement: true})
 	}
 	for i := range d.Spec.Contracts {
 		c := &d.Spec.Contracts[i]
 		if d.request(c.Name) == nil && m.want(c) == wantRequested && startable(d.lastPhase(c.Name)) && gate.Allowed && !d.withheld(c.Name) {
-			out = append(out, Question{Contract: c.Name, Name: ContractName(d, c.Name)})
+			out = append(out, Lookup{Contract: c.Name, Name: ContractName(d, c.Name)})
 		}
 	}
 	return out
 }
 
-// settled tells whether the outcome of a request is recorded: nothing that is found
-// changes it.
+// settled reports whether a request's outcome is recorded and can no longer change.
 func settled(d *Deployment, r *v1alpha1.ContractRequest) bool {
 	if next := d.replacement(r.Contract); next != nil && !next.Superseded {
 		return false // The guest ended during a hold, and its replacement has yet to take over.
@@ -87,12 +84,12 @@ func settled(d *Deployment, r *v1alpha1.ContractRequest) bool {
 	return r.UID != "" && !r.Superseded && terminal(d.lastPhase(r.Contract)) && !d.replaces(r.Contract)
 }
 
-// startable is the phase of a contract that may be requested.
+// startable reports whether a contract in the phase can be requested.
 func startable(p v1alpha1.ContractPhase) bool { return p == "" || p == v1alpha1.ContractPhaseStaged }
 
-// NeedsList tells whether a decision takes a live list of the deployment's
-// ComputeContracts: before it lets go of the last, and where its status tells of one
-// that has no entry (its private part was lost).
+// NeedsList reports whether a decision requires a live list of the deployment's ComputeContracts. It
+// does before the finalizer is removed, and when an active contract has no entry because the private
+// status was lost.
 func NeedsList(d *Deployment) bool {
 	if modeOf(d) == modeDeleting && len(d.Status.Requests)+len(d.Status.Replacements) == 0 {
 		return true
@@ -105,8 +102,8 @@ func NeedsList(d *Deployment) bool {
 	return false
 }
 
-// Names tells whether an entry stands for a ComputeContract of the deployment.
-func (d *Deployment) Names(c *v1alpha1.ComputeContract) bool {
+// Tracks reports whether the status has an entry for a ComputeContract.
+func (d *Deployment) Tracks(c *v1alpha1.ComputeContract) bool {
 	names := func(r v1alpha1.ContractRequest) bool {
 		return r.UID == c.UID || r.UID == "" && r.ComputeContract == c.Name
 	}

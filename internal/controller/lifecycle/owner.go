@@ -7,8 +7,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// OwnerOf is the reference to the deployment that controls a ComputeContract; nil:
-// no deployment does.
+// OwnerOf returns the reference to the deployment that controls a ComputeContract, or nil.
 func OwnerOf(c *v1alpha1.ComputeContract) *metav1.OwnerReference {
 	ref := v1alpha1.ControllerOf(c)
 	if ref == nil || (ref.Kind != KindInfra && ref.Kind != KindEphemeralInfra) {
@@ -20,7 +19,7 @@ func OwnerOf(c *v1alpha1.ComputeContract) *metav1.OwnerReference {
 	return ref
 }
 
-// Owns tells whether the deployment controls a ComputeContract.
+// Owns reports whether the deployment controls a ComputeContract.
 func (d *Deployment) Owns(c *v1alpha1.ComputeContract) bool {
 	ref := OwnerOf(c)
 	return ref != nil && ref.UID == d.UID

@@ -2,8 +2,8 @@ package lifecycle
 
 import "socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 
-// contractPhases of the phases of a ComputeContract. One that has none yet is
-// Pending: where the kind is a CRD nobody sets it at creation.
+// contractPhases maps the phases of a ComputeContract to those of a contract. An empty phase counts as
+// Pending, because a CRD does not set it on creation.
 var contractPhases = map[v1alpha1.ComputeContractPhase]v1alpha1.ContractPhase{
 	"":                         v1alpha1.ContractPhaseRequesting,
 	v1alpha1.ComputePending:    v1alpha1.ContractPhaseRequesting,
@@ -14,23 +14,22 @@ var contractPhases = map[v1alpha1.ComputeContractPhase]v1alpha1.ContractPhase{
 	v1alpha1.ComputeFailed:     v1alpha1.ContractPhaseFailed,
 }
 
-// terminal tells whether nothing follows a phase until the contract is staged again.
+// terminal reports whether a phase is final until the contract is staged again.
 func terminal(p v1alpha1.ContractPhase) bool {
 	return p == v1alpha1.ContractPhaseReleased || p == v1alpha1.ContractPhaseFailed
 }
 
-// active tells whether a phase says that a ComputeContract is at work.
+// active reports whether a phase implies an unfinished ComputeContract.
 func active(p v1alpha1.ContractPhase) bool {
 	return p == v1alpha1.ContractPhaseRequesting || p == v1alpha1.ContractPhaseDeployed || p == v1alpha1.ContractPhaseReleasing
 }
 
-// Finished tells whether a ComputeContract is Released or has Failed: nothing of it
-// runs, and it never changes again.
+// Finished reports whether a ComputeContract is Released or Failed. Both phases are final.
 func Finished(c *v1alpha1.ComputeContract) bool {
 	return c.Status.Phase.Finished()
 }
 
-// deploymentPhase sums up: the first that fits.
+// deploymentPhase derives the deployment's phase from its contracts. The first matching rule applies.
 func deploymentPhase(m mode, contracts []v1alpha1.ContractStatus) v1alpha1.DeploymentPhase {
 	switch m {
 	case modeDeleting:

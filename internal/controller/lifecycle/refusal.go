@@ -12,39 +12,38 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Refusal is an act that the API doesn't let be done, and won't until somebody changes
-// something. (What only failed is tried again, and nobody is told.)
+// Refusal is an action that the API server rejects until a user changes something. Temporary failures
+// are retried and do not appear in the status.
 type Refusal struct {
-	// Do is what was refused.
+	// Do is the refused action.
 	Do Verb
-	// Contract that it was for; "": the deployment itself.
+	// Contract is the affected contract. It is empty for an action on the deployment.
 	Contract string
-	// Reason is one of those of ContractsAdmitted.
+	// Reason is a reason of the ContractsAdmitted condition.
 	Reason string
-	// Text is what the API says.
+	// Text is the API server's error message.
 	Text string
 }
 
-// retell is how long what was said of a refusal stays, though the API says something
-// else by now: words that differ each time would else make a status write of each try,
-// and a try of each write.
-const retell = 30 * time.Second
+// refusalUpdateInterval is the minimum time between updates to a refusal's message. Without it, an error that differs
+// on each attempt would cause an endless loop of status writes and retries.
+const refusalUpdateInterval = 30 * time.Second
 
-// messageNames is what is said where names are taken.
+// messageNames reports a name collision.
 const messageNames = "the names for its ComputeContract belong to other objects; rename it, or delete them"
 
-// refused is how the message begins that tells of a refusal. By it the next decision
-// knows what was refused.
+// refused returns the prefix of a refusal's message. Later decisions identify the refused action by
+// the stored prefix, so keep the wording stable.
 func (v Verb) refused() string {
 	what := map[Verb]string{
 		Create: "creation", Release: "release", Delete: "deletion", Forget: "removal of the finalizer",
-		LetGo: "end of the deployment's finalizer", End: "deletion of the deployment", Hold: "the deployment's finalizer",
+		RemoveFinalizer: "end of the deployment's finalizer", End: "deletion of the deployment", AddFinalizer: "the deployment's finalizer",
 	}
 	return what[v] + " refused: "
 }
 
-// Refuse says in the status of a deployment what was refused; it says one thing, for as
-// many contracts as it is true of. changed is false where the status says so already.
+// Refuse returns a status that reports the first refusal, with all contracts that share it. changed is
+// false if no write is needed.
 func Refuse(d *Deployment, refusals []Refusal, now time.Time) (status v1alpha1.EphemeralInfraStatus, changed bool) {
 	status = d.Status
 	if len(refusals) == 0 {
@@ -59,23 +58,23 @@ func Refuse(d *Deployment, refusals []Refusal, now time.Time) (status v1alpha1.E
 	}
 	ours := first.Do.refused()
 	if len(names) > 0 {
-		ours += some(names) + ": "
+		ours += joinNames(names) + ": "
 	}
-	next := condition(v1alpha1.ConditionContractsAdmitted, false, first.Reason, bounded(ours+d.hideSecrets(first.Text)), d.Generation, now)
+	next := condition(v1alpha1.ConditionContractsAdmitted, false, first.Reason, truncateMessage(ours+d.hideSecrets(first.Text)), d.Generation, now)
 	if last := meta.FindStatusCondition(status.Conditions, next.Type); last != nil && last.ObservedGeneration == next.ObservedGeneration {
 		same := last.Reason == next.Reason && strings.HasPrefix(last.Message, ours) && shape(last.Message) == shape(next.Message)
-		if same || now.Before(last.LastTransitionTime.Add(retell)) {
+		if same || now.Before(last.LastTransitionTime.Add(refusalUpdateInterval)) {
 			return status, false
 		}
 	}
-	// Another refusal than before counts as a transition: its time bounds the next.
+	// A different refusal counts as a transition, which restarts refusalUpdateInterval.
 	status.Conditions = slices.DeleteFunc(slices.Clone(status.Conditions), func(c metav1.Condition) bool { return c.Type == next.Type })
 	status.Conditions = append(status.Conditions, next)
 	return status, true
 }
 
-// admittedCondition keeps what is said of a refusal while the like of it is still to be
-// done, which tells anew. Names that are taken are known without asking.
+// admittedCondition keeps a reported refusal while the refused action is still being retried. It also
+// reports name collisions.
 func (o *Observed) admittedCondition(conditions *[]metav1.Condition, set func(kind string, is bool, reason, message string), results []result, next *Decision) {
 	const kind = v1alpha1.ConditionContractsAdmitted
 	taken := namesOf(results, func(r result) bool { return r.taken })
@@ -88,29 +87,28 @@ func (o *Observed) admittedCondition(conditions *[]metav1.Condition, set func(ki
 	}
 }
 
-// asks tells whether a decision does what a message says was refused.
+// asks reports whether the decision contains the action that a refusal's message refers to.
 func (d *Decision) asks(message string) bool {
-	return d.Hold && strings.HasPrefix(message, Hold.refused()) ||
+	return d.AddFinalizer && strings.HasPrefix(message, AddFinalizer.refused()) ||
 		slices.ContainsFunc(d.Actions, func(a Action) bool { return strings.HasPrefix(message, a.Do.refused()) })
 }
 
 var (
-	// figures are the words that differ from one refusal to the next: amounts, times, ids.
+	// figures matches the words that vary between refusals, such as amounts, times and IDs.
 	figures = regexp.MustCompile(`\w*\d\w*`)
-	// values are those of fields, as errors of validation quote them.
+	// values matches the field values that validation errors quote.
 	values = regexp.MustCompile(`(?s)value: ("(?:\\.|[^"\\])*"|\{.*\}|\[.*\]|map\[.*\])`)
-	// words are what the name of a Secret may be in a text.
+	// words matches any word that could be the name of a Secret.
 	words = regexp.MustCompile(`[\w.-]*\w`)
 )
 
-// shape of a text, without its figures.
+// shape normalizes the variable words in a message, for comparison.
 func shape(text string) string { return figures.ReplaceAllString(text, "0") }
 
-// hidden stands for what isn't told.
+// hidden replaces redacted text.
 const hidden = "(hidden)"
 
-// hideSecrets takes out of what an API says the names of the deployment's Secrets, and
-// the values of fields.
+// hideSecrets removes field values and the names of the deployment's Secrets from a message.
 func (d *Deployment) hideSecrets(text string) string {
 	text = values.ReplaceAllString(text, "value: "+hidden)
 	return words.ReplaceAllStringFunc(text, func(word string) string {
@@ -123,17 +121,17 @@ func (d *Deployment) hideSecrets(text string) string {
 	})
 }
 
-// Hide is err without the names of the deployment's Secrets and the values of fields: what
-// an API says of a ComputeContract may repeat what was sent.
-func (d *Deployment) Hide(err error) error { return &hiding{err, d.hideSecrets(err.Error())} }
+// Redact wraps err to hide field values and the names of the deployment's Secrets, because an API error
+// can repeat the request.
+func (d *Deployment) Redact(err error) error { return &redactedError{err, d.hideSecrets(err.Error())} }
 
-// hiding is an error with another text.
-type hiding struct {
+// redactedError replaces the message of an error.
+type redactedError struct {
 	err  error
 	text string
 }
 
-func (h *hiding) Error() string { return h.text }
+func (h *redactedError) Error() string { return h.text }
 
-// Unwrap is the error itself.
-func (h *hiding) Unwrap() error { return h.err }
+// Unwrap returns the original error.
+func (h *redactedError) Unwrap() error { return h.err }

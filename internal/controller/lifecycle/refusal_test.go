@@ -87,7 +87,7 @@ func TestRefusalsOfManyContracts(t *testing.T) {
 	}{
 		"of several the first":     {all, "release refused: r: no"},
 		"those that are alike":     {all[1:], "creation refused: c0, c1, c2, c3, c4, and 4 more: éé"},
-		"the deployment's own":     {[]Refusal{{Do: Hold, Reason: v1alpha1.ReasonForbidden, Text: "no"}}, "the deployment's finalizer refused: no"},
+		"the deployment's own":     {[]Refusal{{Do: AddFinalizer, Reason: v1alpha1.ReasonForbidden, Text: "no"}}, "the deployment's finalizer refused: no"},
 		"the end, which is no end": {[]Refusal{{Do: End, Reason: v1alpha1.ReasonDenied, Text: "no"}}, "deletion of the deployment refused: no"},
 	} {
 		status, changed := Refuse(d, c.refusals, now)
@@ -109,7 +109,7 @@ func TestRefusalLasts(t *testing.T) {
 	}
 	unheld := infra(requested)
 	unheld.Finalizers = nil
-	unheld.refuse(Hold, v1alpha1.ReasonForbidden, "no", 0, "")
+	unheld.refuse(AddFinalizer, v1alpha1.ReasonForbidden, "no", 0, "")
 	both := refusedOne(requested, "infra-web-front/")
 	both.Spec.Contracts = append(both.Spec.Contracts, v1alpha1.Contract{Name: "back", State: requested})
 	both.Status.Requests = append(both.Status.Requests, v1alpha1.ContractRequest{Contract: "back", ComputeContract: HashedName(both, "back")})
@@ -131,7 +131,7 @@ func TestRefusalLasts(t *testing.T) {
 		{"and that alone", both, map[string]*v1alpha1.ComputeContract{"front": contract("7:Pending"), "back": others}, v1alpha1.ReasonNameTaken},
 	} {
 		o := &Observed{Deployment: c.d, Now: now, Gate: Verdict{Allowed: true}, Found: map[string]*v1alpha1.ComputeContract{}}
-		for _, q := range Questions(c.d, o.Gate) {
+		for _, q := range Lookups(c.d, o.Gate) {
 			o.Found[q.Contract] = c.found[q.Contract]
 		}
 		next := *c.d

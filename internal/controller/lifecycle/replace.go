@@ -9,17 +9,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// replaceAfter is between two ComputeContracts of a contract at least, where the first has
-// failed and the declaration is the same.
+// replaceAfter is the minimum time between two requests for a failed contract whose spec has not changed.
 const replaceAfter = 10 * time.Minute
 
-// renews tells whether a contract in that phase is to be requested anew.
+// renews reports whether the replace policy requests a contract in the phase again.
 func renews(c *v1alpha1.Contract, p v1alpha1.ContractPhase) bool {
 	return c != nil && (c.Replace == v1alpha1.ReplaceOnFailure || c.Replace == v1alpha1.ReplaceOnChange) && p == v1alpha1.ContractPhaseFailed
 }
 
-// replaces tells whether another ComputeContract follows the one of a contract, which has
-// failed.
+// replaces reports whether a failed contract will get a new ComputeContract.
 func (d *Deployment) replaces(contract string) bool {
 	c := d.contract(contract)
 	// The guest of a ComputeContract that vanished may still be running, as an orphan.
@@ -27,8 +25,8 @@ func (d *Deployment) replaces(contract string) bool {
 		modeOf(d) == modeLive && modeLive.want(c) == wantRequested
 }
 
-// replaced tells whether it is time for that. The failure was recorded before, so that it was
-// seen. Whoever declares it otherwise, perhaps for it can't succeed as it is, doesn't wait.
+// replaced reports whether to replace a failed contract now. The failure is recorded first, so that
+// users can see it. With OnChange, an edit skips the delay, because it may fix the failure.
 func (s step) replaced() bool {
 	// After an exchange last is nil, because the recorded failure is that of the previous guest.
 	if !s.known || s.paused || s.last == nil || !s.Deployment.replaces(s.name) {
@@ -38,8 +36,8 @@ func (s step) replaced() bool {
 	return s.found == nil || s.due(s.found) || c.Replace == v1alpha1.ReplaceOnChange && !current(s.Deployment, c, s.found)
 }
 
-// due tells whether another may follow a ComputeContract that has failed. One that nobody has
-// taken on counts from its creation.
+// due reports whether replaceAfter has passed since a ComputeContract was requested, or since its
+// creation if it was never claimed.
 func (s step) due(cc *v1alpha1.ComputeContract) bool {
 	since := cc.Status.RequestedAt
 	if since == nil {
@@ -48,10 +46,10 @@ func (s step) due(cc *v1alpha1.ComputeContract) bool {
 	return !s.Now.Before(since.Add(replaceAfter))
 }
 
-// ready tells whether the guest of a ComputeContract can take over: it has applied its user
-// data, or is still at it after a time that no set-up takes. It may have ended by itself since.
+// ready reports whether a new guest can take over. It must have applied its user data, or have been
+// held for replaceAfter. A guest that has since powered itself off also counts.
 func (s step) ready(cc *v1alpha1.ComputeContract) bool {
-	if cc.Spec.Release || spoils(cc) != "" {
+	if cc.Spec.Release || configurationFailure(cc) != "" {
 		return false
 	}
 	held := cc.Status.HeldAt
@@ -65,8 +63,8 @@ func (s step) ready(cc *v1alpha1.ComputeContract) bool {
 	return c == nil || c.Status == metav1.ConditionTrue || held != nil && !s.Now.Before(held.Add(replaceAfter))
 }
 
-// spoils tells why a guest that runs, or did, is of no use; "": it is.
-func spoils(cc *v1alpha1.ComputeContract) string {
+// configurationFailure returns why the configuration of a guest that was held has failed, or "".
+func configurationFailure(cc *v1alpha1.ComputeContract) string {
 	c := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionConfigured)
 	if c == nil || c.Status != metav1.ConditionFalse || cc.Status.Phase != v1alpha1.ComputeHeld && cc.Status.HeldAt == nil {
 		return "" // before it is held, a Secret that is missing may still come
@@ -74,9 +72,9 @@ func spoils(cc *v1alpha1.ComputeContract) string {
 	return c.Reason + ": " + c.Message
 }
 
-// spoiled tells why the guest of a ComputeContract never takes over; "": it may.
-func spoiled(cc *v1alpha1.ComputeContract) string {
-	switch why := spoils(cc); {
+// replacementFailure returns why a new guest can never take over, or "" if it still can.
+func replacementFailure(cc *v1alpha1.ComputeContract) string {
+	switch why := configurationFailure(cc); {
 	case why != "":
 		return why
 	case Finished(cc) && cc.Status.Message != "":

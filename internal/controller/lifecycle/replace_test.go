@@ -42,14 +42,14 @@ func TestReplace(t *testing.T) {
 			cc.Status.RequestedAt = at(-c.since)
 		}
 		o := &Observed{Deployment: c.d, Now: now, Gate: Verdict{Allowed: true}, Found: map[string]*v1alpha1.ComputeContract{}}
-		for _, q := range Questions(c.d, o.Gate) {
+		for _, q := range Lookups(c.d, o.Gate) {
 			o.Found[q.Contract] = cc
 		}
 		got := Decide(o)
 		expect(t, name, told(got), c.want)
 		ready := meta.FindStatusCondition(got.Status.Conditions, v1alpha1.ConditionReady)
-		if waits := name == "a moment ago" || name == "seen as it was"; waits == got.At.IsZero() || waits != strings.Contains(ready.Message, "requested anew within 10 minutes: front") {
-			t.Errorf("%s: it looks again at %s, and says %s", name, got.At, ready.Message)
+		if waits := name == "a moment ago" || name == "seen as it was"; waits == got.RequeueAt.IsZero() || waits != strings.Contains(ready.Message, "requested anew within 10 minutes: front") {
+			t.Errorf("%s: it looks again at %s, and says %s", name, got.RequeueAt, ready.Message)
 		}
 	}
 }
@@ -77,7 +77,7 @@ func TestReplaceInAnEphemeralInfra(t *testing.T) {
 		cc := contract("7:Failed")
 		cc.OwnerReferences[0].Kind, cc.Status.RequestedAt = KindEphemeralInfra, at(-time.Minute)
 		o := &Observed{Deployment: d, Now: now, Gate: Verdict{Allowed: true}, Found: map[string]*v1alpha1.ComputeContract{}}
-		for _, q := range Questions(d, o.Gate) {
+		for _, q := range Lookups(d, o.Gate) {
 			o.Found[q.Contract] = cc
 		}
 		if got := Decide(o).Status.EndedAt != nil; got != want {

@@ -74,17 +74,17 @@ func TestGate(t *testing.T) {
 		repo.Spec.Execution, repo.Status.Access, repo.Status.ExecuteGranted = c.execution, c.access, c.granted
 		d := infra(requested)
 		d.Spec.Record = &v1alpha1.RecordBinding{RepoRef: v1alpha1.RepoReference{Name: "r"}}
-		v := Gate(d, WorkspaceStays, repo, c.collection)
+		v := Gate(d, WorkspaceStatic, repo, c.collection)
 		if v.Reason != c.want || v.Allowed != (c.want == "") || (v.Message == "") != v.Allowed {
 			t.Errorf("%s: %+v", c.name, v)
 		}
 	}
 	d := infra(requested)
-	if v := Gate(d, WorkspaceStays, nil, nil); !v.Allowed {
+	if v := Gate(d, WorkspaceStatic, nil, nil); !v.Allowed {
 		t.Errorf("unbound: %+v", v)
 	}
 	d.Spec.Record = &v1alpha1.RecordBinding{}
-	if v := Gate(d, WorkspaceStays, nil, nil); v.Allowed {
+	if v := Gate(d, WorkspaceStatic, nil, nil); v.Allowed {
 		t.Errorf("bound to nothing: %+v", v)
 	}
 }
@@ -196,7 +196,7 @@ func TestLostEntries(t *testing.T) {
 		d := infra(c.state).withPhase(c.last)
 		o := &Observed{Deployment: d, Now: now, Listed: true}
 		if cc := contract(c.one); cc != nil {
-			o.Unnamed = []*v1alpha1.ComputeContract{cc}
+			o.Untracked = []*v1alpha1.ComputeContract{cc}
 		}
 		if needs := NeedsList(d); needs != active(c.last) {
 			t.Errorf("%s: NeedsList %t", c.last, needs)

@@ -10,7 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// contractSpec is what a ComputeContract asks for on behalf of a contract.
+// contractSpec returns the spec of the ComputeContract for a contract.
 func contractSpec(d *Deployment, c *v1alpha1.Contract) *v1alpha1.ComputeContractSpec {
 	spec := &v1alpha1.ComputeContractSpec{
 		VMName: c.VMName, BidderDIDs: c.BidderDIDs, DenyBidderDIDs: c.DenyBidderDIDs, SSHAuthorizedKeys: c.SSHAuthorizedKeys,
@@ -25,7 +25,7 @@ func contractSpec(d *Deployment, c *v1alpha1.Contract) *v1alpha1.ComputeContract
 	return spec.DeepCopy()
 }
 
-// fingerprint of what is asked for.
+// fingerprint returns a hash of a spec.
 func fingerprint(spec *v1alpha1.ComputeContractSpec) string {
 	text, err := json.Marshal(spec)
 	if err != nil {
@@ -35,9 +35,9 @@ func fingerprint(spec *v1alpha1.ComputeContractSpec) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// current tells whether a ComputeContract asks for what the contract declares now.
-// What no contract can declare is not looked at. A webhook or a schema may have changed
-// what was applied: its fingerprint tells that it was the same.
+// current reports whether a ComputeContract matches the contract's current spec, ignoring fields that
+// a contract cannot set. It checks the fingerprint first, because a webhook or a schema may have
+// changed the applied object.
 func current(d *Deployment, c *v1alpha1.Contract, cc *v1alpha1.ComputeContract) bool {
 	now := contractSpec(d, c)
 	if cc.Annotations[v1alpha1.AnnotationRequested] == fingerprint(now) ||

@@ -9,7 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Messages of contracts. They are published.
+// Messages of contracts, which are published in the record. Do not reword messageVanished: it is
+// compared with stored statuses to prevent a second guest.
 const (
 	messageVanished = "its ComputeContract vanished before it was Released or Failed; stage the contract to be able to request it again"
 	messageTaken    = "the names for its ComputeContract belong to other objects"
@@ -19,10 +20,10 @@ const (
 	messageFull     = "requested once ComputeContracts of contracts that were dropped are gone: there are too many"
 )
 
-// maxMessage bounds what a contract's status says in words, in bytes.
+// maxMessage limits the length of a contract's message, in bytes.
 const maxMessage = 1024
 
-// step is one contract of a deployment, and what is known of it.
+// step contains the inputs of the decision about one contract.
 type step struct {
 	*Observed
 	mode  mode
@@ -30,50 +31,50 @@ type step struct {
 	name  string
 	entry *v1alpha1.ContractRequest
 	last  *v1alpha1.ContractStatus
-	// found stands at the entry's name, or the name that it would have; known says
-	// that somebody has looked.
+	// found is the ComputeContract with the entry's name, or with the name that a new entry would get.
+	// known is true if that name was looked up.
 	found *v1alpha1.ComputeContract
 	known bool
-	// room says that another attempt may begin.
-	room bool
-	// other is the entry beside, and beside what stands there. aside says that there is room for
-	// one.
-	other  *v1alpha1.ContractRequest
-	beside *v1alpha1.ComputeContract
-	aside  bool
+	// canRequest is false if a new entry would exceed maxRequests.
+	canRequest bool
+	// other is the entry in status.replacements, and replacement is its ComputeContract. canReplace is
+	// false if that list is full.
+	other       *v1alpha1.ContractRequest
+	replacement *v1alpha1.ComputeContract
+	canReplace  bool
 }
 
-// result is what becomes of a contract.
+// result is the decision about one contract.
 type result struct {
 	name   string
 	entry  *v1alpha1.ContractRequest // nil: none
 	other  *v1alpha1.ContractRequest // of status.replacements; nil: none
 	status *v1alpha1.ContractStatus  // nil: none is shown
 	acts   []Action
-	// stale: the ComputeContract was made of another declaration.
+	// stale is true if the contract changed after its ComputeContract was created.
 	stale bool
-	// replaced: that follows by itself. spoiled: why it hasn't.
-	replaced bool
-	spoiled  string
-	// blocked: it is requested and may not be executed.
+	// replaced is true if a stale guest is replaced automatically. replacementFailure is why that has failed.
+	replaced           bool
+	replacementFailure string
+	// blocked is true if the contract is requested but the gate is closed.
 	blocked bool
-	// withheld: its Secret was agreed to go elsewhere.
+	// withheld is true if the contract's Secret was approved for a different recipient.
 	withheld bool
-	// taken: the names for its ComputeContract belong to others.
+	// taken is true if other objects use the names for its ComputeContract.
 	taken bool
-	// again: nothing will tell when it can go on.
-	again bool
-	// missing is what the guest waits for, or why it failed; "": nothing that is known.
+	// requeue is true if no event will signal that the contract can proceed.
+	requeue bool
+	// missing is why the guest is not configured, if that is known.
 	missing string
-	// configured is what the ComputeContract says of the user data; "": nothing yet.
+	// configured is the status of the ComputeContract's Configured condition, or empty.
 	configured metav1.ConditionStatus
 	// live is the unfinished ComputeContract that status mirrors, or nil.
 	live *v1alpha1.ComputeContract
-	// beside is the ComputeContract of other, or nil.
-	beside *v1alpha1.ComputeContract
+	// replacement is the ComputeContract of other, or nil.
+	replacement *v1alpha1.ComputeContract
 }
 
-// decide finds the phase of the lifecycle that the contract is in.
+// decide selects the handler for the contract's stage in the lifecycle.
 func (s step) decide() result {
 	if s.entry == nil {
 		return s.unrequested()
@@ -86,13 +87,12 @@ func (s step) decide() result {
 		return s.keep()
 	case cc != nil && s.Deployment.Owns(cc) && (entry.UID == "" || entry.UID == cc.UID):
 		entry.UID = cc.UID
-		return s.standing(cc)
+		return s.existing(cc)
 	case cc != nil && entry.UID == cc.UID && OwnerOf(cc) == nil:
-		// Its owner reference was taken away: a garbage collector does so where the
-		// deployment is deleted with orphans. What it holds has to be given back all the
-		// same, and nothing tells surely of its changes any more.
-		r := s.standing(cc)
-		r.again = true
+		// The garbage collector removes the owner reference when the deployment is deleted with the orphan
+		// policy. The guest must still be released. Events may no longer reach the deployment, so poll.
+		r := s.existing(cc)
+		r.requeue = true
 		return r
 	case entry.UID != "":
 		return s.gone()
@@ -100,7 +100,7 @@ func (s step) decide() result {
 	return s.uncreated()
 }
 
-// unrequested has no entry: nothing stands for the contract.
+// unrequested handles a contract that has no entry.
 func (s step) unrequested() result {
 	last := s.phase()
 	switch {
@@ -130,7 +130,7 @@ func (s step) unrequested() result {
 		r := s.show(v1alpha1.ContractPhaseStaged, messageWithheld)
 		r.withheld = true
 		return r
-	case !s.room:
+	case !s.canRequest:
 		return s.show(v1alpha1.ContractPhaseStaged, messageFull)
 	case s.other != nil:
 		return s.show(v1alpha1.ContractPhaseStaged, messageLeaves)
@@ -138,7 +138,7 @@ func (s step) unrequested() result {
 	return s.request()
 }
 
-// request begins an attempt: its entry is written before anything is sent.
+// request starts a request. Its entry is written before the ComputeContract is created.
 func (s step) request() result {
 	s.entry = &v1alpha1.ContractRequest{Contract: s.name, ComputeContract: ContractName(s.Deployment, s.name)}
 	switch cc := s.found; {
@@ -146,12 +146,13 @@ func (s step) request() result {
 		return s.show(v1alpha1.ContractPhaseRequesting, "")
 	case cc != nil && s.Deployment.Owns(cc):
 		s.entry.UID = cc.UID
-		return s.standing(cc)
+		return s.existing(cc)
 	}
 	return s.uncreated()
 }
 
-// uncreated has an entry and no ComputeContract: what may be found is another's.
+// uncreated handles an entry whose ComputeContract does not exist yet. Any object with its name
+// belongs to another owner.
 func (s step) uncreated() result {
 	if s.want == wantReleased || s.entry.Superseded || s.Deployment.unrunnable(s.name) != "" {
 		return s.over(v1alpha1.ContractPhaseReleased)
@@ -167,7 +168,7 @@ func (s step) uncreated() result {
 	if hashed := HashedName(s.Deployment, s.name); s.found != nil {
 		if s.entry.ComputeContract == hashed {
 			r := s.show(v1alpha1.ContractPhaseRequesting, messageTaken)
-			r.taken, r.again = true, true
+			r.taken, r.requeue = true, true
 			return r
 		}
 		s.entry.ComputeContract = hashed
@@ -178,19 +179,19 @@ func (s step) uncreated() result {
 	return r
 }
 
-// create a ComputeContract of what is declared.
+// create returns the action that creates a ComputeContract from the contract's spec.
 func (s step) create(name string) Action {
 	return Action{Do: Create, Contract: s.name, Name: name, Confirm: true, Spec: contractSpec(s.Deployment, s.Deployment.contract(s.name))}
 }
 
-// standing has a ComputeContract.
-func (s step) standing(cc *v1alpha1.ComputeContract) result {
+// existing handles an entry whose ComputeContract exists.
+func (s step) existing(cc *v1alpha1.ComputeContract) result {
 	if s.entry.Superseded {
 		return s.leaving(cc)
 	}
 	if terminal(s.phase()) && !Finished(cc) {
 		r := s.keep() // recorded: what is seen is older
-		r.again = s.Deployment.replaces(s.name)
+		r.requeue = s.Deployment.replaces(s.name)
 		return r
 	}
 	r := s.mirror(cc, contractPhases[cc.Status.Phase])
@@ -200,21 +201,20 @@ func (s step) standing(cc *v1alpha1.ComputeContract) result {
 		}
 	}
 	if Finished(cc) {
-		r.again = s.Deployment.replaces(s.name)
+		r.requeue = s.Deployment.replaces(s.name)
 		return r
 	}
 	c := s.Deployment.contract(s.name)
-	r.again = !s.unreachableDeadline().IsZero()
+	r.requeue = !s.unreachableDeadline().IsZero()
 	r.stale = c != nil && !current(s.Deployment, c, cc)
 	if s.want == wantReleased && !cc.Spec.Release {
-		// What the state says may have changed since it was read. An end doesn't.
+		// A declared state may have changed since it was read, so confirm it. The end of a deployment is irreversible.
 		r.acts = []Action{{Do: Release, Contract: s.name, Name: cc.Name, UID: cc.UID, Confirm: s.mode == modeLive}}
 	}
 	return r
 }
 
-// leaving has a ComputeContract that the contract no longer stands behind: it is
-// released, then deleted.
+// leaving handles a superseded ComputeContract, which is released and then deleted.
 func (s step) leaving(cc *v1alpha1.ComputeContract) result {
 	phase := v1alpha1.ContractPhaseReleasing
 	if Finished(cc) && s.mode == modeDeleting {
@@ -224,12 +224,12 @@ func (s step) leaving(cc *v1alpha1.ComputeContract) result {
 	if s.mode == modeDeleting && terminal(s.phase()) {
 		r = s.keep() // recorded: what is seen may be older
 	}
-	r.acts = s.giveBack(cc)
+	r.acts = s.retire(cc)
 	return r
 }
 
-// giveBack a ComputeContract that is superseded.
-func (s step) giveBack(cc *v1alpha1.ComputeContract) []Action {
+// retire returns the next action to release or delete a superseded ComputeContract.
+func (s step) retire(cc *v1alpha1.ComputeContract) []Action {
 	switch {
 	case Finished(cc) && cc.DeletionTimestamp == nil:
 		return []Action{{Do: Delete, Contract: s.name, Name: cc.Name, UID: cc.UID}}
@@ -239,7 +239,7 @@ func (s step) giveBack(cc *v1alpha1.ComputeContract) []Action {
 	return nil
 }
 
-// gone had a ComputeContract, which isn't there any more.
+// gone handles an entry whose ComputeContract was deleted.
 func (s step) gone() result {
 	switch {
 	case !s.entry.Superseded && terminal(s.phase()):
@@ -249,15 +249,15 @@ func (s step) gone() result {
 	case s.mode != modeDeleting || terminal(s.phase()):
 		return s.over(s.phase())
 	case s.phase() != v1alpha1.ContractPhaseReleasing:
-		// It was at work, and nothing says how it ended.
+		// The contract was active, and its outcome is unknown.
 		s.entry = nil
 		return s.show(v1alpha1.ContractPhaseFailed, messageVanished)
 	}
 	return s.over(v1alpha1.ContractPhaseReleased)
 }
 
-// over ends an attempt: the entry goes, and the contract is as if it had never been
-// requested. Where its state doesn't count any more, it stays what it was at last.
+// over removes the entry and treats the contract as never requested. If the deployment is being
+// deleted, the contract shows the given phase instead.
 func (s step) over(at v1alpha1.ContractPhase) result {
 	s.entry = nil
 	if s.mode == modeDeleting {
@@ -279,9 +279,9 @@ func (s step) keep() result {
 	return result{name: s.name, entry: s.entry, status: s.last}
 }
 
-// show a phase. What else is known of the attempt stays known while it lasts.
+// show returns a result with the given phase. It preserves the winner and the receipt of the current request.
 func (s step) show(p v1alpha1.ContractPhase, message string) result {
-	next := &v1alpha1.ContractStatus{Name: s.name, Phase: p, Message: bounded(message)}
+	next := &v1alpha1.ContractStatus{Name: s.name, Phase: p, Message: truncateMessage(message)}
 	if s.last != nil && (terminal(p) || active(p)) && s.phase() != v1alpha1.ContractPhaseStaged {
 		next.Winner, next.Receipt = s.last.Winner, s.last.Receipt
 		if message == "" && terminal(p) {
@@ -291,9 +291,9 @@ func (s step) show(p v1alpha1.ContractPhase, message string) result {
 	return result{name: s.name, entry: s.entry, status: next}
 }
 
-// mirror shows a phase with what the ComputeContract says.
+// mirror returns a result with the given phase and the ComputeContract's winner, receipt and message.
 func (s step) mirror(cc *v1alpha1.ComputeContract, p v1alpha1.ContractPhase) result {
-	next := &v1alpha1.ContractStatus{Name: s.name, Phase: p, Winner: cc.Status.Winner, Message: bounded(cc.Status.Message)}
+	next := &v1alpha1.ContractStatus{Name: s.name, Phase: p, Winner: cc.Status.Winner, Message: truncateMessage(cc.Status.Message)}
 	if cc.Status.Receipt != nil {
 		next.Receipt = cc.Status.Receipt.URI
 	}
@@ -304,8 +304,8 @@ func (s step) mirror(cc *v1alpha1.ComputeContract, p v1alpha1.ContractPhase) res
 	return r
 }
 
-// bounded cuts a message that a status would not take.
-func bounded(message string) string {
+// truncateMessage shortens a message to maxMessage bytes of valid UTF-8.
+func truncateMessage(message string) string {
 	if len(message) > maxMessage {
 		message = message[:maxMessage]
 	}

@@ -6,14 +6,14 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// adopt gives an entry to each ComputeContract that has lost its own, one a contract,
-// and returns the others. Two things lose an entry: views that were built again from
-// their records, and a caller that created it after another had ended the attempt.
-// That the entry is missing now is proven by the status write.
+// adopt creates entries for untracked ComputeContracts, at most one per contract, and returns the
+// rest. An entry is missing if the view was rebuilt from its record, or if a stale caller created the
+// ComputeContract after the request had ended. The status write confirms that the entry is still
+// missing.
 func adopt(o *Observed, m mode) (adopted []v1alpha1.ContractRequest, strays []*v1alpha1.ComputeContract) {
 	d := o.Deployment
-	// Of two that were being exchanged, the one whose guest runs stands for the contract.
-	unnamed := slices.Clone(o.Unnamed)
+	// If a replacement was in progress, prefer the ComputeContract whose guest is running.
+	unnamed := slices.Clone(o.Untracked)
 	runs := func(cc *v1alpha1.ComputeContract) bool {
 		return cc.Status.Phase == v1alpha1.ComputeHeld && !cc.Spec.Release
 	}
@@ -29,13 +29,13 @@ func adopt(o *Observed, m mode) (adopted []v1alpha1.ContractRequest, strays []*v
 	for _, cc := range unnamed {
 		name := cc.Labels[v1alpha1.LabelContract]
 		taken := d.request(name) != nil || slices.ContainsFunc(adopted, func(r v1alpha1.ContractRequest) bool { return r.Contract == name })
-		// What came to its end isn't requested again: this one was sent too late.
+		// A finished contract is not requested again, so a stale caller created this ComputeContract.
 		late := terminal(d.lastPhase(name))
 		w := m.want(d.contract(name))
 		if adoptedGuest(cc) && m == modeLive && w != wantDropped && (taken || w != wantRequested) {
 			continue // An adopted guest waits until its contract is requested and has no other guest.
 		}
-		if !nameable(name) || taken || late || divergence(cc) != "" {
+		if !validName(name) || taken || late || divergence(cc) != "" {
 			strays = append(strays, cc)
 			continue
 		}
@@ -47,8 +47,8 @@ func adopt(o *Observed, m mode) (adopted []v1alpha1.ContractRequest, strays []*v
 	return adopted, strays
 }
 
-// sendAway ends a ComputeContract that nothing stands behind.
-func sendAway(cc *v1alpha1.ComputeContract) []Action {
+// retireOrphan returns the next action to release or delete a ComputeContract that no contract needs.
+func retireOrphan(cc *v1alpha1.ComputeContract) []Action {
 	a := Action{Name: cc.Name, UID: cc.UID, Contract: cc.Labels[v1alpha1.LabelContract], Confirm: true}
 	switch {
 	case !Finished(cc) && cc.Spec.Release:

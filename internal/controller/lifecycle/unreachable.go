@@ -18,7 +18,7 @@ func (r result) unreachable() bool {
 func (s step) unreachableDeadline() time.Time {
 	after := s.Deployment.Spec.ReplaceUnreachableAfterSeconds
 	if after == nil || s.want != wantRequested || !renews(s.Deployment.contract(s.name), v1alpha1.ContractPhaseFailed) ||
-		terminal(s.phase()) || !s.stands(s.entry, s.found) || contractPhases[s.found.Status.Phase] == v1alpha1.ContractPhaseReleasing || Finished(s.found) {
+		terminal(s.phase()) || !s.matches(s.entry, s.found) || contractPhases[s.found.Status.Phase] == v1alpha1.ContractPhaseReleasing || Finished(s.found) {
 		return time.Time{}
 	}
 	c := meta.FindStatusCondition(s.found.Status.Conditions, v1alpha1.ConditionGuestReachable)

@@ -35,7 +35,7 @@ func TestReplacingAnUnreachableGuestIsOptIn(t *testing.T) {
 		c.change(o, &cc.Status)
 		got := Decide(o)
 		expect(t, name, told(got), c.want)
-		if name == "too early" && got.At.IsZero() {
+		if name == "too early" && got.RequeueAt.IsZero() {
 			t.Error("the deployment is not requeued for the replacement")
 		}
 	}

@@ -64,7 +64,7 @@ func (o *Observed) setContractsSupported(conditions *[]metav1.Condition, m mode)
 		meta.RemoveStatusCondition(conditions, v1alpha1.ConditionContractsSupported)
 		return
 	}
-	message := "no guest is requested for " + some(names) + ": set computeKind to vm, or use software that supports that kind"
+	message := "no guest is requested for " + joinNames(names) + ": set computeKind to vm, or use software that supports that kind"
 	meta.SetStatusCondition(conditions,
 		condition(v1alpha1.ConditionContractsSupported, false, v1alpha1.ReasonUnsupportedComputeKind, message, d.Generation, o.Now))
 }

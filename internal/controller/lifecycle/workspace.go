@@ -10,31 +10,30 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// messageGone is what is said of what is in a workspace that is gone. Of a deployment it is
-// published.
+// messageGone is the message for objects whose workspace is gone. For a deployment, it is published.
 const messageGone = "its workspace doesn't bind the APIExport any more, or isn't there"
 
-// Workspace is what is known of the workspace of a deployment.
+// Workspace is the state of a deployment's workspace.
 type Workspace int
 
 const (
-	// WorkspaceStays: no workspace comes or goes here, or nobody looks.
-	WorkspaceStays Workspace = iota
-	// WorkspaceUnknown: nobody knows yet, and what was said last counts.
+	// WorkspaceStatic means that the workspace is not managed by kcp, or is not monitored.
+	WorkspaceStatic Workspace = iota
+	// WorkspaceUnknown means that the state is not known yet, so the stored condition applies.
 	WorkspaceUnknown
-	// WorkspaceBound: it is there.
+	// WorkspaceBound means that the workspace binds the APIExport.
 	WorkspaceBound
-	// WorkspaceGone: it isn't there any more, or has no use for its objects.
+	// WorkspaceGone means that the workspace was deleted or no longer binds the APIExport.
 	WorkspaceGone
 )
 
-// forsaken tells whether the workspace of the deployment is gone.
-func (d *Deployment) forsaken(w Workspace) bool {
+// workspaceGone reports whether the deployment's workspace is gone.
+func (d *Deployment) workspaceGone(w Workspace) bool {
 	return w == WorkspaceGone || w == WorkspaceUnknown && meta.IsStatusConditionFalse(d.Status.Conditions, v1alpha1.ConditionWorkspaceBound)
 }
 
-// workspaceCondition says that the workspace is gone, or is back. Of one that never went
-// nothing is said: each object would have to be written for it.
+// workspaceCondition updates the WorkspaceBound condition. The condition is absent until the workspace
+// is first gone, which saves a write for every object.
 func workspaceCondition(is Workspace, conditions *[]metav1.Condition, gone string, set func(kind string, is bool, reason, message string)) {
 	const kind = v1alpha1.ConditionWorkspaceBound
 	switch is {
@@ -44,14 +43,14 @@ func workspaceCondition(is Workspace, conditions *[]metav1.Condition, gone strin
 		if meta.FindStatusCondition(*conditions, kind) != nil {
 			set(kind, true, v1alpha1.ReasonWorkspaceBound, "")
 		}
-	case WorkspaceStays:
+	case WorkspaceStatic:
 		meta.RemoveStatusCondition(conditions, kind)
 	case WorkspaceUnknown:
 	}
 }
 
-// ContractConditions are those of a ComputeContract with what is known of its workspace.
-// changed tells whether it says otherwise now.
+// ContractConditions returns a ComputeContract's conditions with WorkspaceBound updated, and whether
+// they changed.
 func ContractConditions(cc *v1alpha1.ComputeContract, is Workspace, now time.Time) (out []metav1.Condition, changed bool) {
 	out = slices.Clone(cc.Status.Conditions)
 	workspaceCondition(is, &out, "it is kept until somebody releases the workspace", func(kind string, is bool, reason, message string) {

@@ -46,7 +46,7 @@ func TestWorkspaceGoesAndComes(t *testing.T) {
 		want   string
 		runs   bool
 	}{
-		{"no kcp", "", WorkspaceStays, "", true},
+		{"no kcp", "", WorkspaceStatic, "", true},
 		{"not known yet", "", WorkspaceUnknown, "", true},
 		{"there", "", WorkspaceBound, "", true},
 		{"goes", "", WorkspaceGone, "False WorkspaceGone", false},
@@ -55,7 +55,7 @@ func TestWorkspaceGoesAndComes(t *testing.T) {
 		{"comes back", metav1.ConditionFalse, WorkspaceBound, "True Bound", true},
 		{"is back, and not known", metav1.ConditionTrue, WorkspaceUnknown, "True Bound", true},
 		{"goes again", metav1.ConditionTrue, WorkspaceGone, "False WorkspaceGone", false},
-		{"the kcp was taken away", metav1.ConditionFalse, WorkspaceStays, "", true},
+		{"the kcp was taken away", metav1.ConditionFalse, WorkspaceStatic, "", true},
 	} {
 		d := infra(requested)
 		if c.before != "" {

@@ -1,5 +1,5 @@
-// Package decision says what is to be done for a ManagedDeployment, from what was observed
-// of it and of its guests. It has no I/O, no clock and no memory.
+// Package decision computes the next status and action for a ManagedDeployment from its observed
+// state. It does no I/O, reads no clock and keeps no state.
 package decision
 
 import (
@@ -12,123 +12,117 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// Verb is what is to be done, once the status is written.
+// Verb is the action to take after the status is written.
 type Verb string
 
 const (
-	// Rest: nothing.
-	Rest Verb = "Rest"
-	// Apply the plan.
+	// Wait means that no action is needed now.
+	Wait Verb = "Rest"
+	// Apply makes the provider apply the plan.
 	Apply Verb = "Apply"
-	// Delete the guests.
+	// Delete makes the provider delete the guests.
 	Delete Verb = "Delete"
-	// Rebuild the spec from the ledger.
+	// Rebuild restores the spec from the ledger.
 	Rebuild Verb = "Rebuild"
-	// LetGo of the object: nothing of its guests is left.
-	LetGo Verb = "LetGo"
+	// RemoveFinalizer completes the deletion after the guests are gone.
+	RemoveFinalizer Verb = "LetGo"
 )
 
-// Observed is all that a decision depends on.
+// Observed contains all inputs of a decision.
 type Observed struct {
-	// Deployment as it was read.
+	// Deployment is the object to reconcile. It may come from a cache.
 	Deployment *v1alpha1.ManagedDeployment
-	// Host is the controller's own, and OwnDisk says that the provider's guests are on its
-	// disk.
+	// Host is the controller's host. OwnDisk is true if the provider stores guests on that host's disk.
 	Host    string
 	OwnDisk bool
-	// Plan that follows from the spec has the Fingerprint; Refused is why there is none.
+	// Fingerprint identifies the plan for the spec. Refused is set if the provider cannot make a plan.
 	Fingerprint string
 	Refused     error
-	// Seen are the guests.
+	// Seen is the provider's report on the guests.
 	Seen *provider.Observed
 	// StorageUnavailable means that the provider cannot reach its ledgers. Seen is then empty.
 	StorageUnavailable bool
-	// Failed is what the provider has answered last to an order for this generation, which
-	// it isn't given again before NotBefore. Nil: it did as it was told.
+	// Failed is the error of the last provider call for this generation, or nil. The call is not retried
+	// before NotBefore.
 	Failed    error
 	NotBefore time.Time
-	// Since is when the controller first saw what is wanted now.
+	// Since is when the controller first saw the current generation or the deletion.
 	Since time.Time
 	// Now is the controller's time.
 	Now time.Time
 }
 
-// Decision on a deployment.
+// Decision is the result of Decide.
 type Decision struct {
-	// Do it once the status is written.
+	// Do is the action to take after the status is written.
 	Do Verb
-	// Status to write, if it has Changed.
+	// Status is the next status. It is written only if Changed is true.
 	Status  v1alpha1.ManagedDeploymentStatus
 	Changed bool
-	// At is when to look again; zero: when something happens.
-	At time.Time
+	// RequeueAt is the time of the next reconcile. Zero means no requeue.
+	RequeueAt time.Time
 }
 
-// Decide what is to be done.
+// Decide returns the next status and action for a deployment.
 func Decide(observed *Observed) Decision {
 	copied := *observed
 	o, d := &copied, observed.Deployment
-	out := Decision{Do: Rest, Status: *d.Status.DeepCopy()}
+	out := Decision{Do: Wait, Status: *d.Status.DeepCopy()}
 	switch {
-	case Elsewhere(d, o.Host):
-		out.decideElsewhere(o)
+	case OnOtherHost(d, o.Host):
+		out.decideOnOtherHost(o)
 		return out
 	case d.DeletionTimestamp != nil:
-		out.decideEnd(o)
+		out.decideDeletion(o)
 	default:
 		out.decideWork(o)
-		out.observe(o)
+		out.recordGuests(o)
 	}
 	switch {
-	case out.Do == Rest, out.Do == Rebuild:
+	case out.Do == Wait, out.Do == Rebuild:
 		o.Failed = nil // it was carried out all the same, or isn't wanted any more
-	case out.Do != LetGo && o.Now.Before(o.NotBefore):
-		out.Do, out.At = Rest, o.NotBefore
+	case out.Do != RemoveFinalizer && o.Now.Before(o.NotBefore):
+		out.Do, out.RequeueAt = Wait, o.NotBefore
 	}
 	if out.Do == Apply {
-		out.intend(o)
+		out.recordIntent(o)
 	}
-	out.conclude(o)
+	out.summarize(o)
 	out.Changed = !equality.Semantic.DeepEqual(out.Status, d.Status)
-	if at := o.Since.Add(startPatience); out.Changed && out.starts(d) && o.Now.Before(at) {
+	if at := o.Since.Add(startupStatusDelay); out.Changed && out.stillProvisioning(d) && o.Now.Before(at) {
 		out.Changed = false
-		if out.At.IsZero() || at.Before(out.At) {
-			out.At = at
+		if out.RequeueAt.IsZero() || at.Before(out.RequeueAt) {
+			out.RequeueAt = at
 		}
 	}
 	return out
 }
 
-// startPatience is how long guests may take to start before it is written how far they are. Most
-// run sooner, and the status says so at once.
-const startPatience = time.Second
+// startupStatusDelay delays progress updates while guests start. Most guests are running sooner, which saves a write.
+const startupStatusDelay = time.Second
 
-// starts tells whether the status would say no more than that guests are on their way, as the
-// last has announced.
-func (out *Decision) starts(d *v1alpha1.ManagedDeployment) bool {
+// stillProvisioning reports whether the next status would only repeat that the guests are starting.
+func (out *Decision) stillProvisioning(d *v1alpha1.ManagedDeployment) bool {
 	provisioning := out.Status.Phase == v1alpha1.DeploymentProvisioning && d.Status.Phase == v1alpha1.DeploymentProvisioning
-	return out.Do == Rest && provisioning && out.Status.DiagnosticCode == d.Status.DiagnosticCode && d.DeletionTimestamp == nil
+	return out.Do == Wait && provisioning && out.Status.DiagnosticCode == d.Status.DiagnosticCode && d.DeletionTimestamp == nil
 }
 
-// Elsewhere tells whether the guests are on the disk of another host, whose controller alone
-// may touch them.
-func Elsewhere(d *v1alpha1.ManagedDeployment, host string) bool {
+// OnOtherHost reports whether the guests are on another host's disk. Only that host's controller may change them.
+func OnOtherHost(d *v1alpha1.ManagedDeployment, host string) bool {
 	return d.Status.Host != "" && d.Status.Host != host
 }
 
-// hostPatience is how long another host may take to do what is wanted before it counts as
-// lost.
-const hostPatience = 5 * time.Minute
+// hostTimeout is how long another host may take to apply a change before it is reported as lost.
+const hostTimeout = 5 * time.Minute
 
-// decideElsewhere of a deployment that another host has: nothing is done in its place. Where
-// it doesn't do what is wanted for long, that is said.
-func (out *Decision) decideElsewhere(o *Observed) {
+// decideOnOtherHost never acts for the other host. It only reports when that host exceeds hostTimeout.
+func (out *Decision) decideOnOtherHost(o *Observed) {
 	d := o.Deployment
 	if d.DeletionTimestamp == nil && (d.Status.ObservedGeneration == d.Generation || d.Spec.Paused || d.Status.DiagnosticCode != "") {
 		return
 	}
-	if at := o.Since.Add(hostPatience); o.Now.Before(at) {
-		out.At = at
+	if at := o.Since.Add(hostTimeout); o.Now.Before(at) {
+		out.RequeueAt = at
 		return
 	}
 	out.Status.DiagnosticCode = provider.CodeHostLost
@@ -136,26 +130,26 @@ func (out *Decision) decideElsewhere(o *Observed) {
 	out.Changed = !equality.Semantic.DeepEqual(out.Status, d.Status)
 }
 
-// decideEnd of a deployment that is being deleted. The provider is always told, also of
-// guests that it knows nothing of: an order to make them may be late.
-func (out *Decision) decideEnd(o *Observed) {
+// decideDeletion handles a deployment that is being deleted. It calls the provider even if there are no
+// guests, because a delayed call could still create them.
+func (out *Decision) decideDeletion(o *Observed) {
 	switch {
 	case !slices.Contains(o.Deployment.Finalizers, v1alpha1.FinalizerGuests):
 	case ledgerMissing(o): // a deletion would succeed without stopping the guests
 	case o.Seen.Ledger != nil && o.Seen.Ledger.Deleted, isTaken(o.Failed):
-		out.Do = LetGo
+		out.Do = RemoveFinalizer
 	default:
 		out.Do = Delete
 	}
 }
 
-// isTaken tells whether the identity is another deployment's: this one never had guests.
+// isTaken reports whether the identity belongs to another deployment, in which case this one never had guests.
 func isTaken(failed error) bool {
 	code, _ := provider.CodeOf(failed)
 	return code == provider.CodeIdentityTaken
 }
 
-// decideWork of a deployment that shall have guests.
+// decideWork handles a deployment that is not being deleted.
 func (out *Decision) decideWork(o *Observed) {
 	l := o.Seen.Ledger
 	switch {
@@ -174,18 +168,18 @@ func (out *Decision) decideWork(o *Observed) {
 			switch {
 			case !g.Down || g.DiskLost:
 			case !o.Now.Before(g.NotBefore):
-				out.Do, out.At = Apply, time.Time{}
+				out.Do, out.RequeueAt = Apply, time.Time{}
 				return
-			case out.At.IsZero() || g.NotBefore.Before(out.At):
-				out.At = g.NotBefore
+			case out.RequeueAt.IsZero() || g.NotBefore.Before(out.RequeueAt):
+				out.RequeueAt = g.NotBefore
 			}
 		}
 	}
 }
 
-// intend writes down what the provider is about to be told. A controller that ends before
-// it has heard the answer leaves this, and the next one finds the same guests by it.
-func (out *Decision) intend(o *Observed) {
+// recordIntent records the plan and the host before the provider is called. If the controller crashes during
+// the call, its successor uses them to find the same guests.
+func (out *Decision) recordIntent(o *Observed) {
 	out.Status.PlanFingerprint = o.Fingerprint
 	if o.OwnDisk {
 		out.Status.Host = o.Host

@@ -76,48 +76,48 @@ func TestDecide(t *testing.T) {
 		at         time.Duration
 	}{
 		{name: "new", is: observed(), do: Apply, phase: v1alpha1.DeploymentProvisioning},
-		{name: "starting", is: observed(ledger(2, "new", guest(v1alpha1.GuestStarting))), do: Rest, phase: v1alpha1.DeploymentProvisioning, generation: 2},
-		{name: "running", is: observed(ledger(2, "new", running)), do: Rest, phase: v1alpha1.DeploymentReady, generation: 2},
-		{name: "a change that is nothing to the guests", is: observed(ledger(1, "new", running)), do: Rest, phase: v1alpha1.DeploymentReady, generation: 2},
+		{name: "starting", is: observed(ledger(2, "new", guest(v1alpha1.GuestStarting))), do: Wait, phase: v1alpha1.DeploymentProvisioning, generation: 2},
+		{name: "running", is: observed(ledger(2, "new", running)), do: Wait, phase: v1alpha1.DeploymentReady, generation: 2},
+		{name: "a change that is nothing to the guests", is: observed(ledger(1, "new", running)), do: Wait, phase: v1alpha1.DeploymentReady, generation: 2},
 		{name: "a change", is: observed(ledger(1, "old", running), was(v1alpha1.DeploymentReady, 1)), do: Apply, phase: v1alpha1.DeploymentReady, generation: 1},
-		{name: "a restored store", is: observed(ledger(7, "old", running), was(v1alpha1.DeploymentReady, 1)), do: Rest, phase: v1alpha1.DeploymentReady, generation: 1, code: provider.CodeLedgerAhead},
-		{name: "restored, and edited up to the ledger's generation", is: observed(ledger(2, "old", running)), do: Rest, phase: v1alpha1.DeploymentReady, code: provider.CodeLedgerAhead},
-		{name: "restored, and edited past the ledger's generation", is: observed(ledger(1, "old", running), func(o *Observed) { o.Seen.Ledger.Token = 5 }), do: Rest, phase: v1alpha1.DeploymentReady, code: provider.CodeLedgerAhead},
-		{name: "restored, with a lost disk", is: observed(ledger(7, "old", guest(v1alpha1.GuestLost, lost)), was(v1alpha1.DeploymentReady, 1)), do: Rest, phase: v1alpha1.DeploymentDegraded, generation: 1, code: provider.CodeLedgerAhead},
-		{name: "restored after the guests were deleted", is: observed(was(v1alpha1.DeploymentReady, 2), func(o *Observed) { o.Seen.Ledger = &provider.Ledger{Token: 5, Deleting: true, Deleted: true} }), do: Rest, phase: v1alpha1.DeploymentFailed, generation: 2, code: provider.CodeIdentityUsed},
+		{name: "a restored store", is: observed(ledger(7, "old", running), was(v1alpha1.DeploymentReady, 1)), do: Wait, phase: v1alpha1.DeploymentReady, generation: 1, code: provider.CodeLedgerAhead},
+		{name: "restored, and edited up to the ledger's generation", is: observed(ledger(2, "old", running)), do: Wait, phase: v1alpha1.DeploymentReady, code: provider.CodeLedgerAhead},
+		{name: "restored, and edited past the ledger's generation", is: observed(ledger(1, "old", running), func(o *Observed) { o.Seen.Ledger.Token = 5 }), do: Wait, phase: v1alpha1.DeploymentReady, code: provider.CodeLedgerAhead},
+		{name: "restored, with a lost disk", is: observed(ledger(7, "old", guest(v1alpha1.GuestLost, lost)), was(v1alpha1.DeploymentReady, 1)), do: Wait, phase: v1alpha1.DeploymentDegraded, generation: 1, code: provider.CodeLedgerAhead},
+		{name: "restored after the guests were deleted", is: observed(was(v1alpha1.DeploymentReady, 2), func(o *Observed) { o.Seen.Ledger = &provider.Ledger{Token: 5, Deleting: true, Deleted: true} }), do: Wait, phase: v1alpha1.DeploymentFailed, generation: 2, code: provider.CodeIdentityUsed},
 		{name: "a rebuild without a ledger", is: observed(func(o *Observed) {
 			o.Refused, o.Deployment.Annotations = refused, map[string]string{v1alpha1.AnnotationRebuild: "true"}
-		}), do: Rest, phase: v1alpha1.DeploymentPending, code: provider.CodeLedgerMissing},
+		}), do: Wait, phase: v1alpha1.DeploymentPending, code: provider.CodeLedgerMissing},
 		{name: "half applied", is: observed(ledger(2, "new", running), func(o *Observed) { o.Seen.Ledger.Applied = false }), do: Apply, phase: v1alpha1.DeploymentReady},
-		{name: "paused", is: observed(paused), do: Rest, phase: v1alpha1.DeploymentPending},
+		{name: "paused", is: observed(paused), do: Wait, phase: v1alpha1.DeploymentPending},
 		{name: "stopped", is: observed(ledger(2, "new", guest(v1alpha1.GuestLost, down(0))), was(v1alpha1.DeploymentReady, 2)), do: Apply, phase: v1alpha1.DeploymentDegraded, generation: 2},
-		{name: "stopped, rests", is: observed(ledger(2, "new", guest(v1alpha1.GuestLost, down(time.Minute))), was(v1alpha1.DeploymentReady, 2)), do: Rest, phase: v1alpha1.DeploymentDegraded, generation: 2, at: time.Minute},
-		{name: "stopped, paused", is: observed(ledger(2, "new", guest(v1alpha1.GuestLost, down(0))), was(v1alpha1.DeploymentReady, 2), paused), do: Rest, phase: v1alpha1.DeploymentDegraded, generation: 2},
-		{name: "ended", is: observed(ledger(2, "new", ended)), do: Rest, phase: v1alpha1.DeploymentEnded, generation: 2},
-		{name: "one of two ended", is: observed(ledger(2, "new", ended, running)), do: Rest, phase: v1alpha1.DeploymentReady, generation: 2},
-		{name: "disk lost", is: observed(ledger(2, "new", guest(v1alpha1.GuestLost, lost)), was(v1alpha1.DeploymentReady, 2)), do: Rest, phase: v1alpha1.DeploymentFailed, generation: 2, code: provider.CodeDiskLost},
-		{name: "one disk of two lost", is: observed(ledger(2, "new", guest(v1alpha1.GuestLost, lost), running), was(v1alpha1.DeploymentReady, 2)), do: Rest, phase: v1alpha1.DeploymentDegraded, generation: 2, code: provider.CodeDiskLost},
+		{name: "stopped, rests", is: observed(ledger(2, "new", guest(v1alpha1.GuestLost, down(time.Minute))), was(v1alpha1.DeploymentReady, 2)), do: Wait, phase: v1alpha1.DeploymentDegraded, generation: 2, at: time.Minute},
+		{name: "stopped, paused", is: observed(ledger(2, "new", guest(v1alpha1.GuestLost, down(0))), was(v1alpha1.DeploymentReady, 2), paused), do: Wait, phase: v1alpha1.DeploymentDegraded, generation: 2},
+		{name: "ended", is: observed(ledger(2, "new", ended)), do: Wait, phase: v1alpha1.DeploymentEnded, generation: 2},
+		{name: "one of two ended", is: observed(ledger(2, "new", ended, running)), do: Wait, phase: v1alpha1.DeploymentReady, generation: 2},
+		{name: "disk lost", is: observed(ledger(2, "new", guest(v1alpha1.GuestLost, lost)), was(v1alpha1.DeploymentReady, 2)), do: Wait, phase: v1alpha1.DeploymentFailed, generation: 2, code: provider.CodeDiskLost},
+		{name: "one disk of two lost", is: observed(ledger(2, "new", guest(v1alpha1.GuestLost, lost), running), was(v1alpha1.DeploymentReady, 2)), do: Wait, phase: v1alpha1.DeploymentDegraded, generation: 2, code: provider.CodeDiskLost},
 		{name: "ledger missing", is: observed(was(v1alpha1.DeploymentReady, 2), func(o *Observed) {
 			o.Deployment.Status.Guests = []v1alpha1.GuestStatus{running.GuestStatus}
-		}), do: Rest, phase: v1alpha1.DeploymentDegraded, generation: 2, code: provider.CodeLedgerMissing},
-		{name: "identity used", is: observed(func(o *Observed) { o.Seen.Ledger = &provider.Ledger{Deleting: true} }), do: Rest, phase: v1alpha1.DeploymentFailed, code: provider.CodeIdentityUsed},
-		{name: "no such image", is: observed(func(o *Observed) { o.Refused = refused }), do: Rest, phase: v1alpha1.DeploymentFailed, code: provider.CodeImageUnknown},
-		{name: "no such image any more", is: observed(ledger(1, "old", running), was(v1alpha1.DeploymentReady, 1), func(o *Observed) { o.Refused = refused }), do: Rest, phase: v1alpha1.DeploymentReady, generation: 1, code: provider.CodeImageUnknown},
-		{name: "failed", is: observed(failed(errors.New("x"), time.Second)), do: Rest, phase: v1alpha1.DeploymentProvisioning, code: provider.CodeFailed, at: time.Second},
+		}), do: Wait, phase: v1alpha1.DeploymentDegraded, generation: 2, code: provider.CodeLedgerMissing},
+		{name: "identity used", is: observed(func(o *Observed) { o.Seen.Ledger = &provider.Ledger{Deleting: true} }), do: Wait, phase: v1alpha1.DeploymentFailed, code: provider.CodeIdentityUsed},
+		{name: "no such image", is: observed(func(o *Observed) { o.Refused = refused }), do: Wait, phase: v1alpha1.DeploymentFailed, code: provider.CodeImageUnknown},
+		{name: "no such image any more", is: observed(ledger(1, "old", running), was(v1alpha1.DeploymentReady, 1), func(o *Observed) { o.Refused = refused }), do: Wait, phase: v1alpha1.DeploymentReady, generation: 1, code: provider.CodeImageUnknown},
+		{name: "failed", is: observed(failed(errors.New("x"), time.Second)), do: Wait, phase: v1alpha1.DeploymentProvisioning, code: provider.CodeFailed, at: time.Second},
 		{name: "failed before", is: observed(failed(errors.New("x"), 0)), do: Apply, phase: v1alpha1.DeploymentProvisioning, code: provider.CodeFailed},
-		{name: "failed, and carried out", is: observed(failed(errors.New("x"), time.Second), ledger(2, "new", running)), do: Rest, phase: v1alpha1.DeploymentReady, generation: 2},
+		{name: "failed, and carried out", is: observed(failed(errors.New("x"), time.Second), ledger(2, "new", running)), do: Wait, phase: v1alpha1.DeploymentReady, generation: 2},
 		{name: "deleted", is: observed(deleting, ledger(2, "new", running), was(v1alpha1.DeploymentReady, 2)), do: Delete, phase: v1alpha1.DeploymentReady, generation: 2},
 		{name: "deleted at once", is: observed(deleting), do: Delete, phase: v1alpha1.DeploymentPending},
 		{name: "deleted, paused", is: observed(deleting, paused), do: Delete, phase: v1alpha1.DeploymentPending},
 		{name: "half deleted", is: observed(deleting, func(o *Observed) { o.Seen.Ledger = &provider.Ledger{Deleting: true} }), do: Delete, phase: v1alpha1.DeploymentPending},
-		{name: "nothing left", is: observed(deleting, func(o *Observed) { o.Seen.Ledger = &provider.Ledger{Deleting: true, Deleted: true} }), do: LetGo, phase: v1alpha1.DeploymentPending},
-		{name: "deleted, and its identity is another's", is: observed(deleting, failed(provider.Refuse(provider.CodeIdentityTaken, nil), time.Minute)), do: LetGo, phase: v1alpha1.DeploymentPending, code: provider.CodeIdentityTaken},
-		{name: "a guest that doesn't last", is: observed(ledger(2, "new", guest(v1alpha1.GuestLost, down(time.Minute), func(g *provider.Guest) { g.Reason = provider.CodeStopsAtOnce }))), do: Rest, phase: v1alpha1.DeploymentProvisioning, generation: 2, at: time.Minute, code: provider.CodeStopsAtOnce},
-		{name: "somebody else's finalizer", is: observed(deleting, func(o *Observed) { o.Deployment.Finalizers = []string{"a/b"} }), do: Rest, phase: v1alpha1.DeploymentPending},
-		{name: "lost host", is: observed(elsewhere, was(v1alpha1.DeploymentReady, 1), func(o *Observed) { o.Since = now.Add(-hostPatience) }), do: Rest, phase: v1alpha1.DeploymentReady, generation: 1, code: provider.CodeHostLost},
-		{name: "lost host, deleted", is: observed(elsewhere, deleting, func(o *Observed) { o.Since = now.Add(-hostPatience) }), do: Rest, phase: v1alpha1.DeploymentPending, code: provider.CodeHostLost},
-		{name: "slow host", is: observed(elsewhere, was(v1alpha1.DeploymentReady, 1)), do: Rest, phase: v1alpha1.DeploymentReady, generation: 1, at: hostPatience},
-		{name: "on another host", is: observed(elsewhere, was(v1alpha1.DeploymentReady, 2)), do: Rest, phase: v1alpha1.DeploymentReady, generation: 2},
+		{name: "nothing left", is: observed(deleting, func(o *Observed) { o.Seen.Ledger = &provider.Ledger{Deleting: true, Deleted: true} }), do: RemoveFinalizer, phase: v1alpha1.DeploymentPending},
+		{name: "deleted, and its identity is another's", is: observed(deleting, failed(provider.Refuse(provider.CodeIdentityTaken, nil), time.Minute)), do: RemoveFinalizer, phase: v1alpha1.DeploymentPending, code: provider.CodeIdentityTaken},
+		{name: "a guest that doesn't last", is: observed(ledger(2, "new", guest(v1alpha1.GuestLost, down(time.Minute), func(g *provider.Guest) { g.Reason = provider.CodeStopsAtOnce }))), do: Wait, phase: v1alpha1.DeploymentProvisioning, generation: 2, at: time.Minute, code: provider.CodeStopsAtOnce},
+		{name: "somebody else's finalizer", is: observed(deleting, func(o *Observed) { o.Deployment.Finalizers = []string{"a/b"} }), do: Wait, phase: v1alpha1.DeploymentPending},
+		{name: "lost host", is: observed(elsewhere, was(v1alpha1.DeploymentReady, 1), func(o *Observed) { o.Since = now.Add(-hostTimeout) }), do: Wait, phase: v1alpha1.DeploymentReady, generation: 1, code: provider.CodeHostLost},
+		{name: "lost host, deleted", is: observed(elsewhere, deleting, func(o *Observed) { o.Since = now.Add(-hostTimeout) }), do: Wait, phase: v1alpha1.DeploymentPending, code: provider.CodeHostLost},
+		{name: "slow host", is: observed(elsewhere, was(v1alpha1.DeploymentReady, 1)), do: Wait, phase: v1alpha1.DeploymentReady, generation: 1, at: hostTimeout},
+		{name: "on another host", is: observed(elsewhere, was(v1alpha1.DeploymentReady, 2)), do: Wait, phase: v1alpha1.DeploymentReady, generation: 2},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			before := c.is.Deployment.DeepCopy()
@@ -126,13 +126,13 @@ func TestDecide(t *testing.T) {
 			if got.Do != c.do || s.Phase != c.phase || s.ObservedGeneration != c.generation || s.DiagnosticCode != c.code {
 				t.Errorf("%s, phase %s, generation %d, code %q; want %s, %s, %d, %q", got.Do, s.Phase, s.ObservedGeneration, s.DiagnosticCode, c.do, c.phase, c.generation, c.code)
 			}
-			if want := c.at; (want == 0) != got.At.IsZero() || want != 0 && !got.At.Equal(now.Add(want)) {
-				t.Errorf("looks again at %s", got.At)
+			if want := c.at; (want == 0) != got.RequeueAt.IsZero() || want != 0 && !got.RequeueAt.Equal(now.Add(want)) {
+				t.Errorf("looks again at %s", got.RequeueAt)
 			}
 			if got.Do == Apply && (s.Host != "here" || s.PlanFingerprint != "new") {
 				t.Errorf("the intent isn't written down: %+v", s)
 			}
-			if ready := meta.IsStatusConditionTrue(s.Conditions, v1alpha1.ConditionReady); ready != (c.phase == v1alpha1.DeploymentReady && c.generation == 2 && c.code == "" && c.do == Rest && s.Host != "there") {
+			if ready := meta.IsStatusConditionTrue(s.Conditions, v1alpha1.ConditionReady); ready != (c.phase == v1alpha1.DeploymentReady && c.generation == 2 && c.code == "" && c.do == Wait && s.Host != "there") {
 				t.Errorf("conditions %+v", s.Conditions)
 			}
 			if !metaEqual(before, c.is.Deployment) {

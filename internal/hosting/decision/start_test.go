@@ -30,11 +30,11 @@ func TestAStartIsWrittenOnceItTakesAWhile(t *testing.T) {
 			o := observed(was(c.was, 0), ledger(2, "new", c.guest))
 			o.Now = now.Add(c.after)
 			got := Decide(o)
-			if got.Do != Rest || got.Changed != c.changed {
+			if got.Do != Wait || got.Changed != c.changed {
 				t.Errorf("%s, changed %t, want %t", got.Do, got.Changed, c.changed)
 			}
-			if (c.at == 0) != got.At.IsZero() || c.at != 0 && !got.At.Equal(now.Add(c.at)) {
-				t.Errorf("looks again at %s", got.At)
+			if (c.at == 0) != got.RequeueAt.IsZero() || c.at != 0 && !got.RequeueAt.Equal(now.Add(c.at)) {
+				t.Errorf("looks again at %s", got.RequeueAt)
 			}
 		})
 	}

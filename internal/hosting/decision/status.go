@@ -8,8 +8,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// observe writes down how the guests are.
-func (out *Decision) observe(o *Observed) {
+// recordGuests copies the state of the guests into the status.
+func (out *Decision) recordGuests(o *Observed) {
 	s, l := &out.Status, o.Seen.Ledger
 	if ledgerMissing(o) {
 		for i := range s.Guests {
@@ -38,8 +38,8 @@ func (out *Decision) observe(o *Observed) {
 	}
 }
 
-// conclude sums up: the phase, what stands in the way, and the condition of both.
-func (out *Decision) conclude(o *Observed) {
+// summarize sets the diagnostic code, the phase and the Ready condition.
+func (out *Decision) summarize(o *Observed) {
 	s := &out.Status
 	s.DiagnosticCode = out.code(o)
 	if o.Deployment.DeletionTimestamp == nil {
@@ -48,7 +48,7 @@ func (out *Decision) conclude(o *Observed) {
 	out.ready(o)
 }
 
-// ready is the condition that says whether all is as it is wanted, and why not.
+// ready sets the Ready condition.
 func (out *Decision) ready(o *Observed) {
 	s := &out.Status
 	ready := metav1.Condition{
@@ -68,7 +68,7 @@ func (out *Decision) ready(o *Observed) {
 	meta.SetStatusCondition(&s.Conditions, ready)
 }
 
-// code of what stands in the way; "": nothing.
+// code returns the diagnostic code, or "" if there is no problem.
 func (out *Decision) code(o *Observed) string {
 	deleting, l := o.Deployment.DeletionTimestamp != nil, o.Seen.Ledger
 	switch {
@@ -98,7 +98,7 @@ func (out *Decision) code(o *Observed) string {
 	return ""
 }
 
-// phase that the guests make.
+// phase derives the deployment's phase from its guests.
 func (out *Decision) phase(o *Observed) v1alpha1.DeploymentPhase {
 	n := map[v1alpha1.GuestPhase]int{}
 	for i := range out.Status.Guests {
@@ -110,7 +110,7 @@ func (out *Decision) phase(o *Observed) v1alpha1.DeploymentPhase {
 	switch {
 	case all == 0 && stuck && !ledgerMissing(o):
 		return v1alpha1.DeploymentFailed
-	case all == 0 && out.Do == Rest && o.Seen.Ledger == nil && o.Failed == nil:
+	case all == 0 && out.Do == Wait && o.Seen.Ledger == nil && o.Failed == nil:
 		return v1alpha1.DeploymentPending
 	case all == 0:
 		return v1alpha1.DeploymentProvisioning
@@ -126,8 +126,7 @@ func (out *Decision) phase(o *Observed) v1alpha1.DeploymentPhase {
 	return v1alpha1.DeploymentProvisioning
 }
 
-// remedies say of each code what it means, and after a colon what can be done. docs/hosting.md
-// has them.
+// remedies maps each diagnostic code to "cause: remedy". The table in docs/hosting.md is generated from it.
 var remedies = map[string]string{
 	provider.CodeFailed:             "the provider has failed and is asked again: the log of the hosting controller has its words at -v=2",
 	provider.CodeIdentityUsed:       "the guests of this identity were deleted, and it never gets others: create a ManagedDeployment with another identity",

@@ -16,25 +16,25 @@ const providerTimeout = 5 * time.Second
 // only Deployment, Since and Now.
 func WithoutProvider(o *Observed) Decision {
 	d := o.Deployment
-	out := Decision{Do: Rest, Status: *d.Status.DeepCopy()}
+	out := Decision{Do: Wait, Status: *d.Status.DeepCopy()}
 	deleting := d.DeletionTimestamp != nil && slices.Contains(d.Finalizers, v1alpha1.FinalizerGuests)
 	untouched := d.Status.FencingToken == 0 && len(d.Status.Guests) == 0
 	var timeout time.Duration
 	switch {
 	case deleting && untouched && d.Status.DiagnosticCode == provider.CodeProviderUnknown:
-		out.Do = LetGo
+		out.Do = RemoveFinalizer
 		return out
 	case untouched && len(d.Status.Conditions) == 0:
 		timeout = providerTimeout
 	case deleting && untouched && d.Status.DiagnosticCode != provider.CodeLedgerMissing:
 		timeout = time.Minute // another controller has responded before
 	case deleting && d.Status.DiagnosticCode == "":
-		timeout = hostPatience
+		timeout = hostTimeout
 	default:
 		return out
 	}
 	if at := o.Since.Add(timeout); o.Now.Before(at) {
-		out.At = at
+		out.RequeueAt = at
 		return out
 	}
 	out.Status.DiagnosticCode, out.Changed = provider.CodeProviderUnknown, true

@@ -17,14 +17,14 @@ import (
 	socialwebv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// fieldManager of everything that is written.
+// fieldManager is the field manager for this controller's writes.
 const fieldManager = "infra-bidder"
 
 // indexOffer finds deployments by workspace and offer.
 const indexOffer = "offer"
 
-// calls implement API with the generated clients and informers.
-type calls struct {
+// apiClient implements API with the generated clients and informers.
+type apiClient struct {
 	clients     *reconcile.Clients
 	offers      cache.SharedIndexInformer
 	deployments cache.SharedIndexInformer
@@ -36,18 +36,18 @@ func byOffer(o any) ([]string, error) {
 }
 
 // Offer implements API.
-func (c *calls) Offer(k Key) *v1alpha1.ComputeOffer {
+func (c *apiClient) Offer(k Key) *v1alpha1.ComputeOffer {
 	o := reconcile.Get[*v1alpha1.ComputeOffer](c.offers, k.Workspace+"/"+k.Offer)
 	if o == nil {
 		return nil
 	}
 	out := *o
-	out.ObjectMeta = reconcile.Unplaced(out.ObjectMeta)
+	out.ObjectMeta = reconcile.WithoutNamespace(out.ObjectMeta)
 	return &out
 }
 
 // Offers implements API.
-func (c *calls) Offers(workspace string) (out []*v1alpha1.ComputeOffer) {
+func (c *apiClient) Offers(workspace string) (out []*v1alpha1.ComputeOffer) {
 	for _, o := range c.offers.GetStore().List() {
 		if o := o.(*v1alpha1.ComputeOffer); reconcile.WorkspaceOf(o) == workspace {
 			out = append(out, o)
@@ -57,7 +57,7 @@ func (c *calls) Offers(workspace string) (out []*v1alpha1.ComputeOffer) {
 }
 
 // Guests implements API.
-func (c *calls) Guests(k Key) []*v1alpha1.ManagedDeployment {
+func (c *apiClient) Guests(k Key) []*v1alpha1.ManagedDeployment {
 	found, err := c.deployments.GetIndexer().ByIndex(indexOffer, k.Workspace+"/"+k.Offer)
 	if err != nil {
 		return nil // there is such an index
@@ -70,7 +70,7 @@ func (c *calls) Guests(k Key) []*v1alpha1.ManagedDeployment {
 }
 
 // Deployment implements API.
-func (c *calls) Deployment(ctx context.Context, workspace, name string) (*v1alpha1.ManagedDeployment, error) {
+func (c *apiClient) Deployment(ctx context.Context, workspace, name string) (*v1alpha1.ManagedDeployment, error) {
 	client, err := c.clients.Hosting(workspace)
 	if err != nil {
 		return nil, err
@@ -79,7 +79,7 @@ func (c *calls) Deployment(ctx context.Context, workspace, name string) (*v1alph
 }
 
 // Create implements API.
-func (c *calls) Create(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error {
+func (c *apiClient) Create(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error {
 	client, err := c.clients.Hosting(workspace)
 	if err != nil {
 		return err
@@ -89,7 +89,7 @@ func (c *calls) Create(ctx context.Context, workspace string, d *v1alpha1.Manage
 }
 
 // Link implements API.
-func (c *calls) Link(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error {
+func (c *apiClient) Link(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error {
 	client, err := c.clients.Hosting(workspace)
 	if err != nil {
 		return err
@@ -103,7 +103,7 @@ func (c *calls) Link(ctx context.Context, workspace string, d *v1alpha1.ManagedD
 }
 
 // Delete implements API.
-func (c *calls) Delete(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error {
+func (c *apiClient) Delete(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error {
 	client, err := c.clients.Hosting(workspace)
 	if err != nil {
 		return err
@@ -112,7 +112,7 @@ func (c *calls) Delete(ctx context.Context, workspace string, d *v1alpha1.Manage
 }
 
 // Account implements API.
-func (c *calls) Account(ctx context.Context, workspace, repo string) (did, reason string, err error) {
+func (c *apiClient) Account(ctx context.Context, workspace, repo string) (did, reason string, err error) {
 	client, err := c.clients.Socialweb(workspace)
 	if err != nil {
 		return "", "", err
@@ -128,7 +128,7 @@ func (c *calls) Account(ctx context.Context, workspace, repo string) (did, reaso
 }
 
 // UpdateOffer implements API.
-func (c *calls) UpdateOffer(ctx context.Context, workspace string, o *v1alpha1.ComputeOffer) error {
+func (c *apiClient) UpdateOffer(ctx context.Context, workspace string, o *v1alpha1.ComputeOffer) error {
 	client, err := c.clients.Hosting(workspace)
 	if err != nil {
 		return err
@@ -137,8 +137,8 @@ func (c *calls) UpdateOffer(ctx context.Context, workspace string, o *v1alpha1.C
 	return err
 }
 
-// LetGo implements API.
-func (c *calls) LetGo(ctx context.Context, workspace string, o *v1alpha1.ComputeOffer) error {
+// RemoveOfferFinalizer implements API.
+func (c *apiClient) RemoveOfferFinalizer(ctx context.Context, workspace string, o *v1alpha1.ComputeOffer) error {
 	client, err := c.clients.Hosting(workspace)
 	if err != nil {
 		return err
@@ -153,7 +153,7 @@ func (c *calls) LetGo(ctx context.Context, workspace string, o *v1alpha1.Compute
 }
 
 // Own implements API.
-func (c *calls) Own(workspace, repo string) (market.Own, error) {
+func (c *apiClient) Own(workspace, repo string) (market.Own, error) {
 	client, err := c.clients.Socialweb(workspace)
 	if err != nil {
 		return nil, err

@@ -23,29 +23,28 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/hosting/informers/externalversions"
 )
 
-// countWithin is how soon an offer counts its new guests. Nobody waits for that, and many may come
-// at once.
+// countWithin is the maximum delay before an offer's guest count is updated. The delay batches the
+// writes for a burst of guests.
 const countWithin = 3 * time.Second
 
-// Config of a Controller.
+// Config configures a Controller.
 type Config struct {
-	// Server of the ComputeOffers and ManagedDeployments.
+	// Server is the API server that has the ComputeOffers and ManagedDeployments.
 	Server *rest.Config
-	// Workspaces says that the server has a door /clusters/<workspace> for each workspace,
-	// and that all are to be kept.
+	// Workspaces makes the controller manage all workspaces, through the endpoints /clusters/<workspace>.
 	Workspaces bool
-	// Network reaches the requesters.
+	// Network reads the requesters' records.
 	Network *market.Network
-	// Clock; nil: the real one.
+	// Clock defaults to the real clock.
 	Clock clock.WithTicker
-	// Workers; 0: DefaultWorkers.
+	// Workers is the number of workers. It defaults to reconcile.DefaultWorkers.
 	Workers int
 }
 
 // Controller bids for the ComputeOffers of a server.
 type Controller struct {
 	factory    externalversions.SharedInformerFactory
-	api        *calls
+	api        *apiClient
 	runner     *reconcile.Runner[Key]
 	reconciler *Reconciler
 	network    *market.Network
@@ -56,7 +55,7 @@ type Controller struct {
 	wg        sync.WaitGroup
 }
 
-// New makes a Controller. Nothing is asked yet.
+// New returns a Controller. It does not contact the server.
 func New(c Config) (*Controller, error) {
 	if c.Server == nil || c.Network == nil {
 		return nil, errors.New("bidder: no server, or no network")
@@ -68,7 +67,7 @@ func New(c Config) (*Controller, error) {
 	if err != nil {
 		return nil, err
 	}
-	seen, err := clients.SeeingHosting()
+	seen, err := clients.HostingInformerClient()
 	if err != nil {
 		return nil, err
 	}
@@ -77,12 +76,12 @@ func New(c Config) (*Controller, error) {
 		runner:  reconcile.NewRunner[Key]("infra_bidder", c.Workers, c.Clock), network: c.Network, following: map[Key]context.CancelFunc{},
 	}
 	kinds := ctrl.factory.Hosting().V1alpha1()
-	ctrl.api = &calls{clients: clients, offers: kinds.ComputeOffers().Informer(), deployments: kinds.ManagedDeployments().Informer()}
+	ctrl.api = &apiClient{clients: clients, offers: kinds.ComputeOffers().Informer(), deployments: kinds.ManagedDeployments().Informer()}
 	if err := ctrl.api.deployments.AddIndexers(cache.Indexers{indexOffer: byOffer}); err != nil {
 		return nil, fmt.Errorf("index: %w", err)
 	}
 	ctrl.reconciler = NewReconciler(&Environment{
-		API: ctrl.api, Others: c.Network, Clock: c.Clock, Wake: func(k Key) { ctrl.runner.Queue.Add(k) }, Follow: ctrl.follow,
+		API: ctrl.api, Remote: c.Network, Clock: c.Clock, Enqueue: func(k Key) { ctrl.runner.Queue.Add(k) }, Follow: ctrl.follow,
 		NamedOnly: c.Network.Jetstream == "",
 	})
 	return ctrl, nil
@@ -100,7 +99,7 @@ func (c *Controller) Run(ctx context.Context) error {
 	c.mu.Unlock()
 	defer c.wg.Wait()
 	handler := cache.ResourceEventHandlerFuncs{AddFunc: c.added, DeleteFunc: c.changed, UpdateFunc: func(old, current any) {
-		if tells(old, current) {
+		if isRelevantUpdate(old, current) {
 			c.changed(current)
 		}
 	}}
@@ -111,14 +110,14 @@ func (c *Controller) Run(ctx context.Context) error {
 	})
 }
 
-// isNew tells of a deployment that no hosting controller has done anything for.
+// isNew reports whether no hosting controller has started to provision the deployment.
 func isNew(d *v1alpha1.ManagedDeployment) bool {
 	return d.Status.Phase == "" || d.Status.Phase == v1alpha1.DeploymentPending
 }
 
-// tells whether what has changed can matter to an offer or a request: of a deployment it is
-// its end, and what becomes of its guest.
-func tells(was, is any) bool {
+// isRelevantUpdate reports whether an update can affect an offer or a request. It ignores the progress of a
+// deployment that is still provisioning.
+func isRelevantUpdate(was, is any) bool {
 	before, ok := was.(*v1alpha1.ManagedDeployment)
 	if !ok {
 		return true
@@ -132,8 +131,7 @@ func tells(was, is any) bool {
 		(before.Status.Phase != d.Status.Phase || before.Status.DiagnosticCode != d.Status.DiagnosticCode || !equality.Semantic.DeepEqual(before.Status.Guests, d.Status.Guests))
 }
 
-// added is an offer, or a deployment. Of one that nobody has taken on yet there is nothing to
-// tell its requester.
+// added handles a new offer or deployment. A pending deployment only changes the offer's guest count.
 func (c *Controller) added(o any) {
 	if d, ok := o.(*v1alpha1.ManagedDeployment); ok && isNew(d) && !awaitsLedger(d) && d.DeletionTimestamp == nil && d.Labels[v1alpha1.LabelOffer] != "" {
 		c.runner.Queue.AddWithin(Key{Workspace: reconcile.WorkspaceOf(d), Offer: d.Labels[v1alpha1.LabelOffer]}, countWithin)
@@ -142,7 +140,7 @@ func (c *Controller) added(o any) {
 	c.changed(o)
 }
 
-// changed looks at an offer again, or at the request that a deployment was made of.
+// changed enqueues an offer, or the offer and the request of a deployment.
 func (c *Controller) changed(o any) {
 	if gone, ok := o.(cache.DeletedFinalStateUnknown); ok {
 		o = gone.Obj
@@ -175,7 +173,7 @@ func (c *Controller) changed(o any) {
 	}
 }
 
-// follow the requesters of an offer, and no others.
+// follow sets the requesters whose events an offer receives. The list may include Anyone.
 func (c *Controller) follow(offer Key, dids []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -211,7 +209,7 @@ func (c *Controller) follow(offer Key, dids []string) {
 	}
 }
 
-// followEverybody looks at whatever anybody requests of an offer.
+// followEverybody enqueues the requests of all accounts for an offer.
 func (c *Controller) followEverybody(ctx context.Context, offer Key) {
 	c.network.FollowEverybody(ctx, func(did string, changed atproto.Key) {
 		if did != "" {

@@ -12,9 +12,9 @@ import (
 )
 
 // did names what is next.
-func did(n Next) string {
+func did(n Decision) string {
 	switch {
-	case n.Listen:
+	case n.ReadRequester:
 		return "listen"
 	case n.Bid != nil:
 		return "bid"
@@ -55,25 +55,25 @@ func (s *Observed) but(change func(*Observed)) *Observed {
 }
 
 func TestBidding(t *testing.T) {
-	old := func(s *Observed) { s.Heard, s.Now = &Heard{Err: errAway}, start.Add(3*24*time.Hour) }
+	old := func(s *Observed) { s.Remote, s.Now = &RequesterState{Err: errAway}, start.Add(3*24*time.Hour) }
 	check(t, []wanted{
 		{"a request", request(), "bid"},
 		{"of somebody who isn't admitted", request().but(func(s *Observed) { s.Requester = bob }), "nothing"},
-		{"without room", request().but(func(s *Observed) { s.Heard.Full = "full" }), "nothing"},
-		{"that isn't read yet", request().but(func(s *Observed) { s.Heard = nil }), "listen"},
-		{"that can't be read", request().but(func(s *Observed) { s.Heard = &Heard{Err: errAway} }), "retry"},
-		{"that is gone", request().but(func(s *Observed) { s.Heard = &Heard{} }), "nothing"},
+		{"without room", request().but(func(s *Observed) { s.Remote.Full = "full" }), "nothing"},
+		{"that isn't read yet", request().but(func(s *Observed) { s.Remote = nil }), "listen"},
+		{"that can't be read", request().but(func(s *Observed) { s.Remote = &RequesterState{Err: errAway} }), "retry"},
+		{"that is gone", request().but(func(s *Observed) { s.Remote = &RequesterState{} }), "nothing"},
 		{"with our bid", request().withBid(t), "nothing"},
-		{"with our bid, and room no more", request().withBid(t).but(func(s *Observed) { s.Heard.Full = "full" }), "withdraw"},
-		{"that has changed since our bid", request().withBid(t).but(func(s *Observed) { s.Heard.RFP.Ref.Cid = "other" }), "bid"},
-		{"that is gone, with our bid", request().withBid(t).but(func(s *Observed) { s.Heard = &Heard{} }), "withdraw"},
+		{"with our bid, and room no more", request().withBid(t).but(func(s *Observed) { s.Remote.Full = "full" }), "withdraw"},
+		{"that has changed since our bid", request().withBid(t).but(func(s *Observed) { s.Remote.RFP.Ref.Cid = "other" }), "bid"},
+		{"that is gone, with our bid", request().withBid(t).but(func(s *Observed) { s.Remote = &RequesterState{} }), "withdraw"},
 		{"nobody answers for our bid", request().withBid(t).but(old), "withdraw"},
 		{"closed without an award", request().withBid(t).award(nil).but(release), "withdraw"},
 		{"awarded to somebody else", request().withBid(t).award(&market.Ref{Uri: "other"}), "withdraw"},
 	})
 }
 
-func release(s *Observed) { s.Heard.Award.Value.Release = &socialweb.MarketAward_Release{} }
+func release(s *Observed) { s.Remote.Award.Value.Release = &socialweb.MarketAward_Release{} }
 
 func TestClaiming(t *testing.T) {
 	awarded := func() *Observed {
@@ -84,16 +84,16 @@ func TestClaiming(t *testing.T) {
 	ending := func(s *Observed) { s.Offer.DeletionTimestamp = new(metav1.NewTime(start)) }
 	check(t, []wanted{
 		{"our bid is awarded", awarded(), "claimed"},
-		{"there is no room any more", awarded().but(func(s *Observed) { s.Heard.Full = "no room" }), "failed: no room"},
-		{"the request has changed", awarded().but(func(s *Observed) { s.Heard.RFP.Ref.Cid = "other" }), "failed: the request has changed since the bid"},
+		{"there is no room any more", awarded().but(func(s *Observed) { s.Remote.Full = "no room" }), "failed: no room"},
+		{"the request has changed", awarded().but(func(s *Observed) { s.Remote.RFP.Ref.Cid = "other" }), "failed: the request has changed since the bid"},
 		{"the offer ends", awarded().but(ending), "failed: the offer ends"},
 		{"the claim stands", claim(), "create"},
-		{"the claim stands, and nobody was asked again", claim().but(func(s *Observed) { s.Heard = nil }), "listen"},
+		{"the claim stands, and nobody was asked again", claim().but(func(s *Observed) { s.Remote = nil }), "listen"},
 		{"the claim of another installation", claim().but(func(s *Observed) { s.Receipt.Value.Claimant = "other" }), "nothing"},
 		{"released before the guest was made", claim().but(release), "released"},
-		{"the requester is away", claim().but(func(s *Observed) { s.Heard = &Heard{Err: errAway} }), "retry"},
-		{"the requester is away for good", claim().but(func(s *Observed) { s.Heard, s.Now = &Heard{Err: errAway}, start.Add(3*24*time.Hour) }), "failed: the award can't be read"},
-		{"the award is another's", claim().but(func(s *Observed) { s.Heard.Award.Value.Bid = nil }), "failed: the award, the request or the offer has changed"},
+		{"the requester is away", claim().but(func(s *Observed) { s.Remote = &RequesterState{Err: errAway} }), "retry"},
+		{"the requester is away for good", claim().but(func(s *Observed) { s.Remote, s.Now = &RequesterState{Err: errAway}, start.Add(3*24*time.Hour) }), "failed: the award can't be read"},
+		{"the award is another's", claim().but(func(s *Observed) { s.Remote.Award.Value.Bid = nil }), "failed: the award, the request or the offer has changed"},
 		{"the offer ends before the guest is made", claim().but(ending), "failed: the offer ends"},
 	})
 }
@@ -151,8 +151,8 @@ func TestDrain(t *testing.T) {
 		{"it is called off", told().but(func(s *Observed) { s.Offer.Spec.Drain = nil }), "held"},
 	})
 	s := told()
-	if n := Decide(s); !n.Again.Equal(at) || *s.Receipt.Value.EndsAt != "2026-12-03T00:00:00Z" {
-		t.Errorf("it looks again at %s, and the receipt says %s", n.Again, *s.Receipt.Value.EndsAt)
+	if n := Decide(s); !n.RequeueAt.Equal(at) || *s.Receipt.Value.EndsAt != "2026-12-03T00:00:00Z" {
+		t.Errorf("it looks again at %s, and the receipt says %s", n.RequeueAt, *s.Receipt.Value.EndsAt)
 	}
 }
 
@@ -167,44 +167,44 @@ func TestF17Silence(t *testing.T) {
 		why      string
 		patience time.Duration
 	}{
-		"it can't be read": {func(s *Observed) { s.Heard = &Heard{Err: errAway} }, "the requester can't be read", 30 * 24 * time.Hour},
-		"it is empty":      {func(s *Observed) { s.Heard = &Heard{} }, "the requester has no award for it", 30 * 24 * time.Hour},
-		"no sign of life":  {func(s *Observed) { s.Heard.Sign = nil }, "the requester has no sign of life", 30 * 24 * time.Hour},
-		"an old sign": {func(s *Observed) { s.Heard.Sign.Value.RefreshedAt = "2026-11-20T00:00:00Z" },
+		"it can't be read": {func(s *Observed) { s.Remote = &RequesterState{Err: errAway} }, "the requester can't be read", 30 * 24 * time.Hour},
+		"it is empty":      {func(s *Observed) { s.Remote = &RequesterState{} }, "the requester has no award for it", 30 * 24 * time.Hour},
+		"no sign of life":  {func(s *Observed) { s.Remote.Heartbeat = nil }, "the requester has no sign of life", 30 * 24 * time.Hour},
+		"an old sign": {func(s *Observed) { s.Remote.Heartbeat.Value.RefreshedAt = "2026-11-20T00:00:00Z" },
 			"the requester gives no sign of life since 2026-11-20T00:00:00Z", 8 * 24 * time.Hour},
-		"a sign of the future": {func(s *Observed) { s.Heard.Sign.Value.RefreshedAt = "2036-11-20T00:00:00Z" },
+		"a sign of the future": {func(s *Observed) { s.Remote.Heartbeat.Value.RefreshedAt = "2036-11-20T00:00:00Z" },
 			"the requester gives no sign of life since 2036-11-20T00:00:00Z", 8 * 24 * time.Hour},
 	} {
 		s := runs(t).but(c.change)
 		if n := Decide(s); did(n) != "nothing" {
 			t.Errorf("%s: of a guest that was made just now: %s", name, did(n))
 		}
-		s.Now = start.Add(silentFor)
+		s.Now = start.Add(livenessGrace)
 		end := s.Now.Add(c.patience)
 		if n := Decide(s); did(n) != "held: "+c.why || *n.Receipt.EndsAt != end.Format(time.RFC3339) {
 			t.Errorf("%s: %s until %v", name, did(n), n.Receipt)
 			continue
 		}
 		s.stand(t)
-		s.Now, s.Heard.Since = end.Add(-time.Second), start
-		again := noticeAgain
-		if s.Heard.Err != nil { // it may have given the guest back
-			again = outageAgain
+		s.Now, s.Remote.Since = end.Add(-time.Second), start
+		again := noticeInterval
+		if s.Remote.Err != nil { // it may have given the guest back
+			again = maxOutageBackoff
 		}
-		if n := Decide(s); did(n) != "nothing" || !n.Again.Equal(s.Now.Add(again)) {
-			t.Errorf("%s: before its time: %s, again at %s", name, did(n), n.Again)
+		if n := Decide(s); did(n) != "nothing" || !n.RequeueAt.Equal(s.Now.Add(again)) {
+			t.Errorf("%s: before its time: %s, again at %s", name, did(n), n.RequeueAt)
 		}
-		s.Now, s.Heard.Since = end, end.Add(-time.Hour)
+		s.Now, s.Remote.Since = end, end.Add(-time.Hour)
 		if n := Decide(s); did(n) != "nothing" {
 			t.Errorf("%s: listened to for an hour: %s", name, did(n))
 		}
-		s.Heard.Since = end.Add(-24 * time.Hour)
+		s.Remote.Since = end.Add(-24 * time.Hour)
 		if n := Decide(s); did(n) != "delete" {
 			t.Errorf("%s: in the end: %s", name, did(n))
 		}
 		heard := *s
-		heard.Heard = runs(t).Heard
-		heard.Heard.Sign.Value.RefreshedAt = heard.stamp()
+		heard.Remote = runs(t).Remote
+		heard.Remote.Heartbeat.Value.RefreshedAt = heard.stamp()
 		if n := Decide(&heard); did(n) != "held" || n.Receipt.EndsAt != nil {
 			t.Errorf("%s: it is heard again: %s", name, did(n))
 		}

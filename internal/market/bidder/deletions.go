@@ -72,7 +72,7 @@ func (r *offerReconciler) countGuests(offer Key) int32 {
 // forgetDeletion is called when a request needs no further receipt.
 func (r *Environment) forgetDeletion(k Key) {
 	if r.deletions.forget(k) {
-		r.Wake(k.offerKey())
+		r.Enqueue(k.offerKey())
 	}
 }
 
@@ -93,7 +93,7 @@ func (r *requestReconciler) stopIfReleased(ctx context.Context, k Key) error {
 		return nil
 	}
 	award, err := read[socialweb.MarketAward](ctx, func(ctx context.Context, key atproto.Key) (*atproto.Record, error) {
-		return r.Others.Read(ctx, k.Requester, key)
+		return r.Remote.Read(ctx, k.Requester, key)
 	}, k.Requester, atproto.Key{Collection: lexicons.MarketAward, RKey: k.RKey})
 	if err != nil || award == nil || award.Value.Release == nil {
 		return err

@@ -1,9 +1,11 @@
-// Package bidder offers guests on the market: it publishes ComputeOffers, bids for what is
-// asked for, and makes a ManagedDeployment of each award.
+// Package bidder offers guests on the market. It publishes ComputeOffers, bids on requests, and
+// creates a ManagedDeployment for each award.
 //
-// [Decide] says what is next for one request, of what was seen and without I/O. What must
-// outlast a crash stands in the records and the deployment alone, which are written one at
-// a time: a bidder that ends between any two goes on from there. Its own records are read
-// first and the requester's after, so that a claim stands before the award behind it is
-// looked at for the last time.
+// Three reconcilers share one queue: one for offers (offer.go), one for requests (request.go), and one
+// that resyncs a requester after missed events (resync.go).
+//
+// [Decide] chooses the next action for a request and does no I/O. All durable state is in the records
+// and the deployment. They are written one at a time, so the bidder can resume after a crash between
+// any two writes. The bidder reads its own records before the requester's, so a claim is always
+// persisted before the final check of the award.
 package bidder

@@ -14,47 +14,47 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// awayAfter is how old an offering is whose bidder was away.
-const awayAfter = 2 * tidyEvery
+// downtimeThreshold is the age of an offering above which the bidder is assumed to have been down.
+const downtimeThreshold = 2 * gcInterval
 
-// ears remember since when each look at a requester has found the same trouble. What a
-// crash forgets is counted anew: the guest stays longer.
-type ears struct {
-	mu    sync.Mutex // guards looks
-	looks map[Key]looks
+// livenessTracker tracks how long each request has had the same liveness problem. A restart resets it, which only
+// keeps guests longer.
+type livenessTracker struct {
+	mu      sync.Mutex // guards looks
+	streaks map[Key]livenessStreak
 }
 
-type looks struct {
+type livenessStreak struct {
 	why         string
 	first, last time.Time
 }
 
-// heard a trouble, and since when it is the same. Looks that are far apart don't say what
-// was in between.
-func (e *ears) heard(k Key, now time.Time, why string) time.Time {
+// record notes a problem and returns when it was first observed. A long gap between observations
+// restarts the count.
+func (e *livenessTracker) record(k Key, now time.Time, why string) time.Time {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.looks == nil {
-		e.looks = map[Key]looks{}
+	if e.streaks == nil {
+		e.streaks = map[Key]livenessStreak{}
 	}
-	l := e.looks[k]
-	if l.why != why || now.Sub(l.last) > 2*noticeAgain {
+	l := e.streaks[k]
+	if l.why != why || now.Sub(l.last) > 2*noticeInterval {
 		l.why, l.first = why, now
 	}
 	l.last = now
-	e.looks[k] = l
+	e.streaks[k] = l
 	return l.first
 }
 
-func (e *ears) forget(k Key) {
+func (e *livenessTracker) forget(k Key) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	delete(e.looks, k)
+	delete(e.streaks, k)
 }
 
-// forgive takes back what receipts announce. A bidder that was away doesn't know whether
-// its requesters were, all the time: whoever is silent still is given notice anew.
-func (r *offerReconciler) forgive(ctx context.Context, o *v1alpha1.ComputeOffer, did string, own market.Own) error {
+// cancelNotices removes pending notices from the receipts. After downtime, the bidder cannot know whether a
+// requester was absent the whole time. A requester that is still absent gets a new notice.
+func (r *offerReconciler) cancelNotices(ctx context.Context, o *v1alpha1.ComputeOffer, did string, own market.Own) error {
 	receipts, err := own.List(ctx, lexicons.MarketReceipt)
 	if err != nil {
 		return err

@@ -14,13 +14,13 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// Anyone stands in an offer's requesters for everybody.
+// Anyone is the entry in spec.requesters that admits all accounts.
 const Anyone = market.Everybody
 
-// workload of a deployment of ours: it has one.
+// workload is the name of the only workload in a deployment that the bidder creates.
 const workload = "guest"
 
-// Unfit says why an offer doesn't bid for a request; "": it may, if there is room.
+// Unfit returns why an offer cannot bid on a request, or "". It does not check capacity.
 func Unfit(o *v1alpha1.ComputeOffer, did, requester string, rfp *socialweb.MarketRfp) string {
 	switch {
 	case o.DeletionTimestamp != nil:
@@ -37,12 +37,12 @@ func Unfit(o *v1alpha1.ComputeOffer, did, requester string, rfp *socialweb.Marke
 	return market.TooLarge(sizeOf(new(effectiveSize(o.Spec.Provider, requestedSize(rfp.Size)))), sizeOf(o.Spec.LargestGuest))
 }
 
-// admits tells whether a request admits a bidder, which no offer changes.
+// admits reports whether a request allows a bidder.
 func admits(rfp *socialweb.MarketRfp, did string) bool {
 	return (len(rfp.BidderDids) == 0 || slices.Contains(rfp.BidderDids, did)) && !slices.Contains(rfp.DenyBidderDids, did)
 }
 
-// imageOf a request; nil: the offer has none of that name.
+// imageOf returns the offered image that a request selects, or nil if there is none.
 func imageOf(o *v1alpha1.ComputeOffer, rfp *socialweb.MarketRfp) *v1alpha1.OfferedImage {
 	for i := range o.Spec.Images {
 		if rfp.Image == nil || o.Spec.Images[i].Name == *rfp.Image {
@@ -69,8 +69,8 @@ func sizeOf(s *v1alpha1.GuestSize) *socialweb.MarketRfp_Size {
 	return out
 }
 
-// priceOf a guest, as records have it. One that is free has the code XXX, which is ISO 4217's
-// for no currency.
+// priceOf converts the offer's price to its record form. A free guest has the currency XXX, the ISO
+// 4217 code for no currency.
 func priceOf(o *v1alpha1.ComputeOffer) *socialweb.MarketBid_Price {
 	if p := o.Spec.Price; p != nil {
 		return &socialweb.MarketBid_Price{Amount: p.Amount, Currency: p.Currency, Per: strings.ToLower(string(p.Per))}
@@ -78,8 +78,8 @@ func priceOf(o *v1alpha1.ComputeOffer) *socialweb.MarketBid_Price {
 	return &socialweb.MarketBid_Price{Amount: "0", Currency: "XXX", Per: "month"}
 }
 
-// Deployment is what is hosted for a request, by a claim. Its identity follows from the
-// request, so that whoever makes it again finds the same guest.
+// Deployment returns the ManagedDeployment for a claimed request. Its identity is derived from the
+// request, so a retry finds the same guest.
 func Deployment(o *v1alpha1.ComputeOffer, requester string, rfp *socialweb.MarketRfp, claim *socialweb.MarketReceipt) *v1alpha1.ManagedDeployment {
 	id := market.BidKey(claim.Rfp.Uri)
 	w := v1alpha1.Workload{Name: workload, Image: imageOf(o, rfp).Source}
@@ -98,7 +98,7 @@ func Deployment(o *v1alpha1.ComputeOffer, requester string, rfp *socialweb.Marke
 	return d
 }
 
-// refsOf are the request and the bid that a deployment was made of; nil: there are none.
+// refsOf returns the rfp and the bid from which a deployment was created, or nil if it has none.
 func refsOf(d *v1alpha1.ManagedDeployment, did string) (rfp, bid *market.Ref) {
 	uri := d.Annotations[market.AnnotationRFP]
 	if uri == "" || d.Annotations[market.AnnotationRFPCID] == "" || d.Annotations[market.AnnotationBidCID] == "" {
@@ -108,7 +108,7 @@ func refsOf(d *v1alpha1.ManagedDeployment, did string) (rfp, bid *market.Ref) {
 	return &market.Ref{Uri: uri, Cid: d.Annotations[market.AnnotationRFPCID]}, &market.Ref{Uri: market.URI(did, key), Cid: d.Annotations[market.AnnotationBidCID]}
 }
 
-// Full says what an offer lacks for one more guest beside those that it has; "": nothing.
+// Full returns why an offer cannot host one more guest, or "" if it can.
 func Full(o *v1alpha1.ComputeOffer, requester string, size *socialweb.MarketRfp_Size, guests []*v1alpha1.ManagedDeployment) string {
 	of := 0
 	for _, g := range guests {

@@ -45,10 +45,10 @@ func TestRooms(t *testing.T) {
 	o.Spec.GuestsPerRequester = new(int32(2))
 	one := &socialweb.MarketRfp_Size{CpuMillis: new(int64(1000))}
 	key := func(did, rkey string) Key { return Key{"w", "offer", did, rkey} }
-	var r rooms
+	var r reservations
 	take := func(k Key, size *socialweb.MarketRfp_Size, want bool, guests ...*v1alpha1.ManagedDeployment) {
 		t.Helper()
-		if got := r.take(k, o, size, guests); got != want {
+		if got := r.reserve(k, o, size, guests); got != want {
 			t.Errorf("%s gets room: %t", k.GetName(), got)
 		}
 	}
@@ -58,7 +58,7 @@ func TestRooms(t *testing.T) {
 	take(key(alice, "3"), one, false) // two are as many as each gets
 	take(key(bob, "1"), &socialweb.MarketRfp_Size{CpuMillis: new(int64(1001))}, false)
 	take(Key{"w", "another offer", bob, "1"}, one, true)
-	r.giveBack(key(alice, "2"))
+	r.release(key(alice, "2"))
 	take(key(bob, "2"), one, true)
 	// The guest of the first claim is seen: it is the same room.
 	seen := &v1alpha1.ManagedDeployment{Spec: v1alpha1.ManagedDeploymentSpec{Tenant: alice, Workloads: []v1alpha1.Workload{{CPU: quantity("1")}}}}
@@ -79,9 +79,9 @@ func TestCapacityCountsTheEffectiveSize(t *testing.T) {
 	}{{"qemu", nil, 2}, {"qemu", cpu(1), 2}, {"kubernetes", nil, 2}, {"kubernetes", cpu(500), 4}, {"kubernetes", cpu(1), 5}} {
 		o := anOffer()
 		o.Spec.Provider, o.Spec.Capacity = c.provider, &v1alpha1.OfferedCapacity{CPU: quantity("2"), Storage: quantity("50Gi")}
-		var r rooms
+		var r reservations
 		got := 0
-		for got < 10 && r.take(Key{RKey: fmt.Sprint(got)}, o, c.size, nil) {
+		for got < 10 && r.reserve(Key{RKey: fmt.Sprint(got)}, o, c.size, nil) {
 			got++
 		}
 		if got != c.want {

@@ -43,8 +43,8 @@ func aRequest() *socialweb.MarketRfp {
 // request as it is seen, before anybody has bid.
 func request() *Observed {
 	return &Observed{
-		Offer: anOffer(), Now: start, DID: us, Requester: alice, stands: map[string]string{},
-		Heard: &Heard{RFP: &Record[socialweb.MarketRfp]{market.Ref{Uri: rfpURI, Cid: someCID}, aRequest()}},
+		Offer: anOffer(), Now: start, DID: us, Requester: alice, cids: map[string]string{},
+		Remote: &RequesterState{RFP: &Record[socialweb.MarketRfp]{market.Ref{Uri: rfpURI, Cid: someCID}, aRequest()}},
 	}
 }
 
@@ -61,8 +61,8 @@ func (s *Observed) withBid(t *testing.T) *Observed {
 }
 
 func (s *Observed) award(bid *market.Ref) *Observed {
-	s.Heard.Award = &Record[socialweb.MarketAward]{market.Ref{}, &socialweb.MarketAward{Holder: "h", Rfp: new(s.Heard.RFP.Ref), Bid: bid}}
-	s.Heard.Sign = &Record[socialweb.MarketRequester]{market.Ref{}, &socialweb.MarketRequester{RefreshedAt: s.stamp(), TermSeconds: 7 * 24 * 3600}}
+	s.Remote.Award = &Record[socialweb.MarketAward]{market.Ref{}, &socialweb.MarketAward{Holder: "h", Rfp: new(s.Remote.RFP.Ref), Bid: bid}}
+	s.Remote.Heartbeat = &Record[socialweb.MarketRequester]{market.Ref{}, &socialweb.MarketRequester{RefreshedAt: s.stamp(), TermSeconds: 7 * 24 * 3600}}
 	return s
 }
 

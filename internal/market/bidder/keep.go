@@ -9,54 +9,54 @@ import (
 )
 
 const (
-	// noticeDay is how long a requester can still be heard after the term of its sign of
-	// life has passed, and for how long it is listened to without a break before the end.
-	noticeDay = 24 * time.Hour
-	// noticeAgain is how often a guest is looked at while its end is announced.
-	noticeAgain = 6 * time.Hour
-	// silentFor is how old a guest is before its requester's silence means anything.
-	silentFor = time.Hour
-	// outageAgain is the maximum backoff while the requester of a guest is unreadable. The
+	// noticePeriod is the grace period after a heartbeat expires. The bidder must also observe a problem
+	// continuously for this long before it deletes the guest.
+	noticePeriod = 24 * time.Hour
+	// noticeInterval is the requeue interval while a guest is under notice.
+	noticeInterval = 6 * time.Hour
+	// livenessGrace is the age at which a guest becomes subject to liveness checks.
+	livenessGrace = time.Hour
+	// maxOutageBackoff is the maximum backoff while the requester of a guest is unreadable. The
 	// requester may have released the guest.
-	outageAgain = 15 * time.Minute
+	maxOutageBackoff = 15 * time.Minute
 )
 
-// young tells whether a guest was made lately.
+// young reports whether the guest was claimed less than livenessGrace ago.
 func (s *Observed) young() bool {
 	at, err := time.Parse(time.RFC3339, s.Receipt.Value.CreatedAt)
-	return err == nil && s.Now.Sub(at).Abs() < silentFor
+	return err == nil && s.Now.Sub(at).Abs() < livenessGrace
 }
 
-// keep a guest that runs. That nothing is heard of its requester ends it only in the end,
-// and the receipt announces it: so the time is known to whoever comes after us, too, and
-// the requester can object by writing what is missing.
-func (s *Observed) keep() Next {
-	why, timeout := s.trouble(s.Heard)
+// checkLiveness gives notice when the requester appears to be gone, and deletes the guest when the notice
+// expires. The deadline is in the receipt, so it survives a restart. The requester can cancel the
+// notice by writing the missing record.
+func (s *Observed) checkLiveness() Decision {
+	why, timeout := s.livenessProblem(s.Remote)
 	if why == "" {
-		next := s.tell(nil, nil)
-		if s.Heard.Err != nil && next.Receipt == nil {
-			next.Again = s.Now.Add(outageAgain)
+		next := s.syncReceipt(nil, nil)
+		if s.Remote.Err != nil && next.Receipt == nil {
+			next.RequeueAt = s.Now.Add(maxOutageBackoff)
 		}
 		return next
 	}
 	r := s.Receipt.Value
 	if r.EndsAt == nil || r.Reason == nil || *r.Reason != why {
-		return s.tell(new(s.Now.Add(timeout).UTC().Format(time.RFC3339)), &why)
+		return s.syncReceipt(new(s.Now.Add(timeout).UTC().Format(time.RFC3339)), &why)
 	}
 	at, err := time.Parse(time.RFC3339, *r.EndsAt)
-	if err == nil && !s.Now.Before(at) && s.Now.Sub(s.Heard.Since) >= noticeDay {
-		return Next{Delete: true}
+	if err == nil && !s.Now.Before(at) && s.Now.Sub(s.Remote.Since) >= noticePeriod {
+		return Decision{Delete: true}
 	}
-	if s.Heard.Err != nil {
-		return Next{Again: s.Now.Add(outageAgain)}
+	if s.Remote.Err != nil {
+		return Decision{RequeueAt: s.Now.Add(maxOutageBackoff)}
 	}
-	return Next{Again: s.Now.Add(noticeAgain)}
+	return Decision{RequeueAt: s.Now.Add(noticeInterval)}
 }
 
-// trouble says what isn't heard of a guest's requester, and how long that is borne; "":
-// all is well. The requester's clock only tells when to begin to count: a sign of life that
-// it writes anew is another trouble, or none.
-func (s *Observed) trouble(h *Heard) (why string, timeout time.Duration) {
+// livenessProblem returns why the requester appears to be gone and how long to tolerate that, or "" if it is
+// alive. The requester's clock only determines when the notice starts. A new heartbeat restarts or
+// cancels the notice.
+func (s *Observed) livenessProblem(h *RequesterState) (why string, timeout time.Duration) {
 	unheard := time.Duration(*s.Offer.Spec.KeepUnreachableSeconds) * time.Second
 	switch {
 	case s.young():
@@ -65,19 +65,20 @@ func (s *Observed) trouble(h *Heard) (why string, timeout time.Duration) {
 		return "the requester can't be read", unheard
 	case h.Award == nil || !market.Same(h.Award.Value.Bid, s.bidOf()):
 		return "the requester has no award for it", unheard
-	case h.Sign == nil:
+	case h.Heartbeat == nil:
 		return "the requester has no sign of life", unheard
 	}
-	heartbeat := h.Sign.Value
+	heartbeat := h.Heartbeat.Value
 	term := time.Duration(heartbeat.TermSeconds) * time.Second
 	at, err := time.Parse(time.RFC3339, heartbeat.RefreshedAt)
 	if err == nil && s.Now.Sub(at).Abs() < term/2 {
 		return "", 0
 	}
-	return "the requester gives no sign of life since " + heartbeat.RefreshedAt, term + noticeDay
+	return "the requester gives no sign of life since " + heartbeat.RefreshedAt, term + noticePeriod
 }
 
-// bidOf the guest: what its receipt says, or its deployment where the receipt isn't ours.
+// bidOf returns the guest's bid from the receipt, or from the deployment if another installation owns
+// the receipt.
 func (s *Observed) bidOf() *market.Ref {
 	if s.Receipt.Value.Claimant == claimant(s.Offer) {
 		return s.Receipt.Value.Bid
@@ -86,35 +87,35 @@ func (s *Observed) bidOf() *market.Ref {
 	return bid
 }
 
-// lost says why there is no guest any more that was held.
-func (s *Observed) lost() Next {
+// lost chooses the final receipt for a held guest whose deployment was deleted.
+func (s *Observed) lost() Decision {
 	if s.Released {
-		return s.say(market.ReceiptReleased, "")
+		return s.setState(market.ReceiptReleased, "")
 	}
 	r := s.Receipt.Value
 	if r.EndsAt != nil && r.Reason != nil {
 		if at, err := time.Parse(time.RFC3339, *r.EndsAt); err == nil && !s.Now.Before(at) {
-			return s.say(market.ReceiptFailed, *r.Reason)
+			return s.setState(market.ReceiptFailed, *r.Reason)
 		}
 	}
-	if s.Heard == nil {
-		return Next{Listen: true}
+	if s.Remote == nil {
+		return Decision{ReadRequester: true}
 	}
-	if a := s.Heard.Award; a != nil && a.Value.Release != nil {
-		return s.say(market.ReceiptReleased, "")
+	if a := s.Remote.Award; a != nil && a.Value.Release != nil {
+		return s.setState(market.ReceiptReleased, "")
 	}
-	return s.say(market.ReceiptFailed, "the guest is lost")
+	return s.setState(market.ReceiptFailed, "the guest is lost")
 }
 
-// tell how the guest is, where the receipt says otherwise. What the provider announces comes
-// before our notice.
-func (s *Observed) tell(endsAt, reason *string) Next {
+// syncReceipt updates the receipt to match the guest. A notice from the provider takes precedence over the
+// bidder's notice.
+func (s *Observed) syncReceipt(endsAt, reason *string) Decision {
 	r, d := *s.Receipt.Value, s.Deployment
 	r.EndsAt, r.Reason = endsAt, reason
 	if len(d.Status.Guests) > 0 {
 		g := &d.Status.Guests[0]
 		if g.Phase == v1alpha1.GuestEnded {
-			return s.sayEnded(g)
+			return s.setEnded(g)
 		}
 		if g.Phase == v1alpha1.GuestRunning {
 			s.describe(&r, g)
@@ -129,18 +130,19 @@ func (s *Observed) tell(endsAt, reason *string) Next {
 	if d.Status.Phase == v1alpha1.DeploymentFailed {
 		why := "the guest can't be run: " + d.Status.DiagnosticCode
 		if r.State != market.ReceiptHeld {
-			return s.say(market.ReceiptFailed, why) // it was an empty box at most
+			return s.setState(market.ReceiptFailed, why) // it was an empty box at most
 		}
-		// It may run still: that it has ended is said once it has.
+		// The guest may still be running, so the receipt becomes final only after the deletion. The reason is
+		// compared with the stored one, so keep its wording stable.
 		if r.Reason = &why; s.Receipt.Value.Reason != nil && *s.Receipt.Value.Reason == why {
-			return Next{}
+			return Decision{}
 		}
 		r.EndsAt = new(s.stamp())
 	}
 	if _, cid, err := market.Encode(&r); err == nil && cid == s.Receipt.Ref.Cid {
-		return Next{}
+		return Decision{}
 	}
-	return Next{Receipt: &r}
+	return Decision{Receipt: &r}
 }
 
 func drainReason(d *v1alpha1.Drain) string {
@@ -150,7 +152,7 @@ func drainReason(d *v1alpha1.Drain) string {
 	return d.Reason
 }
 
-// describe a guest that answers.
+// describe marks the receipt as held, and adds the guest's host keys and endpoints.
 func (s *Observed) describe(r *socialweb.MarketReceipt, g *v1alpha1.GuestStatus) {
 	r.State, r.SshHostKeys, r.Endpoints = market.ReceiptHeld, g.SSHHostKeys, nil
 	for _, e := range g.Endpoints {
@@ -162,8 +164,8 @@ func (s *Observed) describe(r *socialweb.MarketReceipt, g *v1alpha1.GuestStatus)
 	}
 }
 
-func (s *Observed) sayEnded(g *v1alpha1.GuestStatus) Next {
-	n := s.say(market.ReceiptEnded, g.Reason)
+func (s *Observed) setEnded(g *v1alpha1.GuestStatus) Decision {
+	n := s.setState(market.ReceiptEnded, g.Reason)
 	if g.ExitCode != nil {
 		n.Receipt.ExitCode = new(int64(*g.ExitCode))
 	}

@@ -15,14 +15,14 @@ import (
 // getter reads a record of one account.
 type getter func(context.Context, atproto.Key) (*atproto.Record, error)
 
-// look at our own records, and at the deployment.
-func (r *requestReconciler) look(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, own market.Own) (*Observed, error) {
-	s := &Observed{Offer: o, DID: o.Status.DID, Requester: k.Requester, stands: map[string]string{}}
+// observe reads the bidder's own records and the deployment.
+func (r *requestReconciler) observe(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, own market.Own) (*Observed, error) {
+	s := &Observed{Offer: o, DID: o.Status.DID, Requester: k.Requester, cids: map[string]string{}}
 	ours := market.BidKey(k.rfpURI())
 	get := func(ctx context.Context, key atproto.Key) (*atproto.Record, error) {
 		rec, err := own.Get(ctx, key)
 		if rec != nil {
-			s.stands[key.Collection] = rec.CID
+			s.cids[key.Collection] = rec.CID
 		}
 		return rec, err
 	}
@@ -31,10 +31,10 @@ func (r *requestReconciler) look(ctx context.Context, k Key, o *v1alpha1.Compute
 		return nil, err
 	}
 	if s.Receipt == nil || market.IsFinal(s.Receipt.Value.State) {
-		r.giveBack(k)
+		r.releaseCapacity(k)
 	}
-	if !s.counting() {
-		r.ears.forget(k)
+	if !s.tracksLiveness() {
+		r.liveness.forget(k)
 	}
 	if s.Receipt == nil { // else the receipt says which bid it was
 		if s.Bid, err = read[socialweb.MarketBid](ctx, get, s.DID, atproto.Key{Collection: lexicons.MarketBid, RKey: ours}); err != nil {
@@ -74,32 +74,32 @@ func named(all []*v1alpha1.ManagedDeployment, name string) *v1alpha1.ManagedDepl
 	return nil
 }
 
-// counting tells whether it matters for how long the requester isn't heard: the end of a guest
-// is announced, or can't be.
-func (s *Observed) counting() bool {
+// tracksLiveness reports whether the duration of a liveness problem matters: the guest is under notice, or
+// another installation owns its receipt.
+func (s *Observed) tracksLiveness() bool {
 	return s.Receipt != nil && (s.Receipt.Value.EndsAt != nil || s.Receipt.Value.Claimant != claimant(s.Offer))
 }
 
-// listen to what the requester says of the request. Before a guest is made it is read where
-// the requester lives now.
-func (r *requestReconciler) listen(ctx context.Context, k Key, s *Observed) *Heard {
-	h := r.ask(ctx, k, s)
-	if s.counting() {
-		why, _ := s.trouble(h)
-		h.Since = r.ears.heard(k, s.Now, why)
+// observeRequester reads the requester's records. Before a guest is created, the requester's DID is resolved
+// again in case the account has moved.
+func (r *requestReconciler) observeRequester(ctx context.Context, k Key, s *Observed) *RequesterState {
+	h := r.readRequester(ctx, k, s)
+	if s.tracksLiveness() {
+		why, _ := s.livenessProblem(h)
+		h.Since = r.liveness.record(k, s.Now, why)
 	}
 	return h
 }
 
-func (r *requestReconciler) ask(ctx context.Context, k Key, s *Observed) *Heard {
-	h := &Heard{}
+func (r *requestReconciler) readRequester(ctx context.Context, k Key, s *Observed) *RequesterState {
+	h := &RequesterState{}
 	from := func(ctx context.Context, key atproto.Key) (*atproto.Record, error) {
-		return r.Others.Read(ctx, k.Requester, key)
+		return r.Remote.Read(ctx, k.Requester, key)
 	}
 	first := from
 	if s.Receipt != nil && s.Deployment == nil {
 		first = func(ctx context.Context, key atproto.Key) (*atproto.Record, error) {
-			return r.Others.ReadFresh(ctx, k.Requester, key)
+			return r.Remote.ReadFresh(ctx, k.Requester, key)
 		}
 	}
 	if h.Award, h.Err = read[socialweb.MarketAward](ctx, first, k.Requester, atproto.Key{Collection: lexicons.MarketAward, RKey: k.RKey}); h.Err != nil {
@@ -109,31 +109,31 @@ func (r *requestReconciler) ask(ctx context.Context, k Key, s *Observed) *Heard 
 	case h.Award != nil && (h.Award.Value.Release != nil || s.Bid == nil && s.Receipt == nil):
 	case s.Deployment != nil && (h.Award == nil || s.young()):
 	case s.Deployment != nil:
-		h.Sign, h.Err = read[socialweb.MarketRequester](ctx, from, k.Requester, atproto.Key{Collection: lexicons.MarketRequester, RKey: h.Award.Value.Holder})
+		h.Heartbeat, h.Err = read[socialweb.MarketRequester](ctx, from, k.Requester, atproto.Key{Collection: lexicons.MarketRequester, RKey: h.Award.Value.Holder})
 	case s.Deployment == nil:
 		if h.Award != nil {
-			h.RFP = r.requests.get(k, h.Award.Value.Rfp)
+			h.RFP = r.rfps.get(k, h.Award.Value.Rfp)
 		}
 		if h.RFP == nil {
 			h.RFP, h.Err = read[socialweb.MarketRfp](ctx, from, k.Requester, atproto.Key{Collection: lexicons.MarketRFP, RKey: k.RKey})
 		}
 		if h.RFP != nil {
-			r.requests.keep(k, h.RFP)
+			r.rfps.add(k, h.RFP)
 			guests := r.API.Guests(k)
-			if h.Full = r.rooms.full(k, s.Offer, h.RFP.Value.Size, guests); h.Full == "" && s.Bid == nil && h.Award == nil {
-				if waits, _ := untaken(s.Offer, guests, s.Now); waits != "" {
+			if h.Full = r.reservations.full(k, s.Offer, h.RFP.Value.Size, guests); h.Full == "" && s.Bid == nil && h.Award == nil {
+				if waits, _ := stalledGuest(s.Offer, guests, s.Now); waits != "" {
 					h.Full = "no hosting controller takes its guests on"
 				}
 			}
 		}
 	}
 	if h.Err != nil {
-		return &Heard{Err: h.Err}
+		return &RequesterState{Err: h.Err}
 	}
 	return h
 }
 
-// read a record and its reference. One that doesn't follow its lexicon is none.
+// read returns a record with its reference. A record that violates its lexicon is treated as absent.
 func read[T any, P interface {
 	*T
 	market.Typed

@@ -20,10 +20,10 @@ import (
 )
 
 const (
-	// tidyEvery is how often an offering is written again where nothing changes, as the sign
-	// of life of its guests, and all that the offer has is looked at.
-	tidyEvery = 24 * time.Hour
-	// refreshAfter is when an offering is old enough for that.
+	// gcInterval is how often an offer's records are checked and its offering is refreshed. The offering is
+	// the bidder's heartbeat.
+	gcInterval = 24 * time.Hour
+	// refreshAfter is the age at which an unchanged offering is rewritten.
 	refreshAfter = 20 * time.Hour
 	// accountWait is the maximum backoff while the account cannot be written.
 	accountWait = 15 * time.Second
@@ -45,36 +45,36 @@ const (
 type offerReconciler struct {
 	*Environment
 
-	upkeep  upkeep
-	silence silence
+	gc      gcSchedule
+	backoff outageBackoff
 }
 
 // Reconcile reconciles an offer, which is nil if it was deleted, and reports rate limits in its status.
 func (r *offerReconciler) Reconcile(ctx context.Context, k Key, o *v1alpha1.ComputeOffer) (requeueAt time.Time, err error) {
-	requeueAt, err = r.offer(ctx, k, o)
+	requeueAt, err = r.sync(ctx, k, o)
 	if o != nil && apierrors.IsTooManyRequests(err) {
-		err = cmp.Or(r.tell(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) { setReady(s, o, false, reasonRateLimited, messageRateLimited) }), err)
+		err = cmp.Or(r.updateStatus(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) { setReady(s, o, false, reasonRateLimited, messageRateLimited) }), err)
 	}
 	return requeueAt, err
 }
 
-// offer keeps an offer published, and its records tidy.
-func (r *offerReconciler) offer(ctx context.Context, k Key, o *v1alpha1.ComputeOffer) (requeueAt time.Time, err error) {
+// sync publishes or finalizes an offer.
+func (r *offerReconciler) sync(ctx context.Context, k Key, o *v1alpha1.ComputeOffer) (requeueAt time.Time, err error) {
 	if o == nil {
-		r.rest(k)
-		r.turned.forget(k)
+		r.deactivate(k)
+		r.declined.forget(k)
 		r.problems.forget(k)
-		r.silence.over(k)
+		r.backoff.reset(k)
 		for _, other := range r.API.Offers(k.Workspace) {
 			if other.Status.DID == "" { // perhaps for the sake of this one
-				r.Wake(Key{Workspace: k.Workspace, Offer: other.Name})
+				r.Enqueue(Key{Workspace: k.Workspace, Offer: other.Name})
 			}
 		}
 		return time.Time{}, nil
 	}
-	r.wake(r.turned.look(k, o, r.API.Guests(k)))
-	if first := r.first(k, o); first != nil {
-		return time.Time{}, r.giveWay(ctx, k, o, first)
+	r.enqueueAll(r.declined.observe(k, o, r.API.Guests(k)))
+	if first := r.conflictingOffer(k, o); first != nil {
+		return time.Time{}, r.yieldTo(ctx, k, o, first)
 	}
 	if o.Status.DID != "" { // releases must arrive even if the offer is deleted or cannot write
 		r.Follow(k, r.followed(k, o))
@@ -88,28 +88,28 @@ func (r *offerReconciler) offer(ctx context.Context, k Key, o *v1alpha1.ComputeO
 		return time.Time{}, err
 	}
 	if did == "" && o.DeletionTimestamp != nil && (o.Status.DID == "" || gone) && len(r.API.Guests(k)) == 0 {
-		r.rest(k)
-		return time.Time{}, r.API.LetGo(ctx, k.Workspace, o) // nothing was ever offered, or nobody can take it back
+		r.deactivate(k)
+		return time.Time{}, r.API.RemoveOfferFinalizer(ctx, k.Workspace, o) // nothing was ever offered, or nobody can take it back
 	}
 	if did == "" {
-		return r.silence.between(k, r.Clock.Now(), retryFirst, accountWait), r.tell(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) {
+		return r.backoff.between(k, r.Clock.Now(), retryFirst, accountWait), r.updateStatus(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) {
 			s.Guests = int32(len(r.API.Guests(k))) // no receipt can be written
 			setReady(s, o, false, reasonNoAccount, why)
 		})
 	}
-	r.silence.over(k)
+	r.backoff.reset(k)
 	own, err := r.own(k, o)
 	if err != nil {
 		return time.Time{}, err
 	}
 	guests, now := r.API.Guests(k), r.Clock.Now()
 	if o.DeletionTimestamp != nil {
-		return time.Time{}, r.end(ctx, k, o, own, len(guests))
+		return time.Time{}, r.finalize(ctx, k, o, own, len(guests))
 	}
-	waits, soon := untaken(o, guests, now)
-	requeueAt, err = r.offered(ctx, k, o, did, own, waits)
-	if waits == "" && isReady(o).Reason == reasonNoProvider {
-		r.wake(r.turned.changed(k))
+	waits, soon := stalledGuest(o, guests, now)
+	requeueAt, err = r.syncPublished(ctx, k, o, did, own, waits)
+	if waits == "" && readyCondition(o).Reason == reasonNoProvider {
+		r.enqueueAll(r.declined.changed(k))
 	}
 	if !soon.IsZero() && soon.Before(requeueAt) {
 		requeueAt = soon
@@ -117,10 +117,11 @@ func (r *offerReconciler) offer(ctx context.Context, k Key, o *v1alpha1.ComputeO
 	return requeueAt, err
 }
 
-// offered keeps an offer published that stands. One of its guests waits for a provider; "": none.
-func (r *offerReconciler) offered(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, did string, own market.Own, waits string) (requeueAt time.Time, err error) {
+// syncPublished publishes an active offer and collects its garbage when that is due. waits names a
+// deployment that no provider has picked up, or is empty.
+func (r *offerReconciler) syncPublished(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, did string, own market.Own, waits string) (requeueAt time.Time, err error) {
 	now, ref := r.Clock.Now(), o.Status.Offering
-	due, collected := r.upkeep.due(k, o.Generation), false
+	due, collected := r.gc.due(k, o.Generation), false
 	if !now.Before(due) { // else a guest has come or gone
 		published, err := r.publish(ctx, o, did, own)
 		if err != nil {
@@ -128,13 +129,13 @@ func (r *offerReconciler) offered(ctx context.Context, k Key, o *v1alpha1.Comput
 		}
 		ref = &v1alpha1.RecordReference{URI: published.Uri, CID: published.Cid}
 		// Requests are dropped until the cache shows the DID. That update enqueues the offer.
-		if due, collected = now.Add(tidyEvery), o.Status.DID != ""; collected {
-			if _, err := r.tidy(ctx, k, own); err != nil {
+		if due, collected = now.Add(gcInterval), o.Status.DID != ""; collected {
+			if _, err := r.collectGarbage(ctx, k, own); err != nil {
 				return time.Time{}, err
 			}
 		}
 	}
-	err = r.tell(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) {
+	err = r.updateStatus(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) {
 		s.ObservedGeneration, s.DID, s.Guests, s.Offering = o.Generation, did, r.countGuests(k), ref
 		switch {
 		case waits != "":
@@ -146,7 +147,7 @@ func (r *offerReconciler) offered(ctx context.Context, k Key, o *v1alpha1.Comput
 		}
 	})
 	if err == nil && collected {
-		r.upkeep.done(k, o.Generation, due)
+		r.gc.done(k, o.Generation, due)
 	}
 	return due, err
 }
@@ -164,9 +165,9 @@ func (r *Environment) followed(k Key, o *v1alpha1.ComputeOffer) []string {
 	return slices.Compact(dids)
 }
 
-// first is the offer that an account has beside this one, which has to give way: an account has
-// one offering, and bids once for a request. nil: there is none.
-func (r *offerReconciler) first(k Key, o *v1alpha1.ComputeOffer) *v1alpha1.ComputeOffer {
+// conflictingOffer returns another offer of the same account that takes precedence over o, or nil. An account has
+// only one offering, and one bid per request.
+func (r *offerReconciler) conflictingOffer(k Key, o *v1alpha1.ComputeOffer) *v1alpha1.ComputeOffer {
 	if len(r.API.Guests(k)) > 0 {
 		return nil // they are kept to their end
 	}
@@ -182,29 +183,29 @@ func (r *offerReconciler) first(k Key, o *v1alpha1.ComputeOffer) *v1alpha1.Compu
 	return nil
 }
 
-// giveWay to the first offer of the account, whose records stay as they are.
-func (r *offerReconciler) giveWay(ctx context.Context, k Key, o, first *v1alpha1.ComputeOffer) error {
-	r.rest(k)
+// yieldTo deactivates o in favor of first. It does not change the account's records.
+func (r *offerReconciler) yieldTo(ctx context.Context, k Key, o, first *v1alpha1.ComputeOffer) error {
+	r.deactivate(k)
 	if o.DeletionTimestamp != nil {
-		return r.API.LetGo(ctx, k.Workspace, o)
+		return r.API.RemoveOfferFinalizer(ctx, k.Workspace, o)
 	}
 	if o.Status.DID != "" { // it had guests, and the first has waited for their end
-		r.Wake(Key{Workspace: k.Workspace, Offer: first.Name})
+		r.Enqueue(Key{Workspace: k.Workspace, Offer: first.Name})
 	}
-	return r.tell(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) {
+	return r.updateStatus(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) {
 		s.ObservedGeneration, s.DID, s.Guests, s.Offering = o.Generation, "", 0, nil
 		setReady(s, o, false, reasonAlreadyOffered, fmt.Sprintf(
 			"ComputeOffer %q offers by the same AtprotoRepo %q: delete one of the two, or make this one anew with another account", first.Name, o.Spec.RepoRef.Name))
 	})
 }
 
-// rest an offer: nobody is listened to for its sake.
-func (r *offerReconciler) rest(k Key) {
+// deactivate stops following an offer's requesters and clears its garbage collection schedule.
+func (r *offerReconciler) deactivate(k Key) {
 	r.Follow(k, nil)
-	r.upkeep.forget(k)
+	r.gc.forget(k)
 }
 
-// publish the offering, if it says something else or is getting old.
+// publish writes the offering if it has changed or needs a refresh.
 func (r *offerReconciler) publish(ctx context.Context, o *v1alpha1.ComputeOffer, did string, own market.Own) (market.Ref, error) {
 	was := ""
 	is, err := read[socialweb.MarketOffering](ctx, func(ctx context.Context, key atproto.Key) (*atproto.Record, error) {
@@ -226,10 +227,10 @@ func (r *offerReconciler) publish(ctx context.Context, o *v1alpha1.ComputeOffer,
 		if err == nil && eerr == nil && cid == is.Ref.Cid && now.Sub(at).Abs() < refreshAfter {
 			return is.Ref, nil
 		}
-		away = err != nil || now.Sub(at).Abs() > awayAfter
+		away = err != nil || now.Sub(at).Abs() > downtimeThreshold
 	}
 	if away { // before the offering says that we are back
-		if err := r.forgive(ctx, o, did, own); err != nil {
+		if err := r.cancelNotices(ctx, o, did, own); err != nil {
 			return market.Ref{}, err
 		}
 	}
@@ -237,7 +238,7 @@ func (r *offerReconciler) publish(ctx context.Context, o *v1alpha1.ComputeOffer,
 	return market.Put(ctx, own, did, offeringKey, v, was)
 }
 
-// offering is an offer as others see it.
+// offering returns the public record for an offer.
 func offering(o *v1alpha1.ComputeOffer) *socialweb.MarketOffering {
 	v := &socialweb.MarketOffering{LargestGuest: sizeOf(o.Spec.LargestGuest), KeepUnreachableSeconds: int64(*o.Spec.KeepUnreachableSeconds)}
 	for _, i := range o.Spec.Images {
@@ -256,14 +257,14 @@ func offering(o *v1alpha1.ComputeOffer) *socialweb.MarketOffering {
 	return v
 }
 
-// end an offer that was deleted, once it has no guests and no claims.
-func (r *offerReconciler) end(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, own market.Own, guests int) error {
-	open, err := r.tidy(ctx, k, own)
+// finalize removes the offering and the finalizer of a deleted offer once it has no guests, claims or open bids.
+func (r *offerReconciler) finalize(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, own market.Own, guests int) error {
+	open, err := r.collectGarbage(ctx, k, own)
 	if err != nil {
 		return err
 	}
 	if left := max(guests, open); left > 0 {
-		return r.tell(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) {
+		return r.updateStatus(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) {
 			s.Guests = r.countGuests(k)
 			setReady(s, o, false, reasonEnding, fmt.Sprintf("it is deleted once its %d guests have ended", left))
 		})
@@ -277,15 +278,15 @@ func (r *offerReconciler) end(ctx context.Context, k Key, o *v1alpha1.ComputeOff
 			return err
 		}
 	}
-	return r.API.LetGo(ctx, k.Workspace, o)
+	return r.API.RemoveOfferFinalizer(ctx, k.Workspace, o)
 }
 
-// tell writes the status of an offer, where it changes.
-func (r *offerReconciler) tell(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, change func(*v1alpha1.ComputeOfferStatus)) error {
+// updateStatus applies change to the offer's status, and writes the status if it differs.
+func (r *offerReconciler) updateStatus(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, change func(*v1alpha1.ComputeOfferStatus)) error {
 	next := o.DeepCopy()
 	change(&next.Status)
 	r.setProblems(k, o, &next.Status)
-	if c, was := meta.FindStatusCondition(next.Status.Conditions, v1alpha1.ConditionReady), isReady(o); c != nil && c.Status == was.Status {
+	if c, was := meta.FindStatusCondition(next.Status.Conditions, v1alpha1.ConditionReady), readyCondition(o); c != nil && c.Status == was.Status {
 		c.LastTransitionTime = was.LastTransitionTime // setProblems may have reverted a transition
 	}
 	if sameStatus(&next.Status, &o.Status) {
@@ -294,20 +295,20 @@ func (r *offerReconciler) tell(ctx context.Context, k Key, o *v1alpha1.ComputeOf
 	return r.API.UpdateOffer(ctx, k.Workspace, next)
 }
 
-// takenWithin is how long a hosting controller may take to look at a new guest.
-const takenWithin = time.Minute
+// pickupTimeout is how long a hosting controller may take to pick up a new deployment.
+const pickupTimeout = time.Minute
 
-// untaken is a guest by the offer's provider that no hosting controller has looked at in time; "":
-// there is none. soon is when to look again; zero: no guest is waited for.
-func untaken(o *v1alpha1.ComputeOffer, guests []*v1alpha1.ManagedDeployment, now time.Time) (name string, soon time.Time) {
+// stalledGuest returns the name of a deployment of the offer's provider that has exceeded pickupTimeout, or
+// "". soon is when to check again, or zero if no deployment is waiting.
+func stalledGuest(o *v1alpha1.ComputeOffer, guests []*v1alpha1.ManagedDeployment, now time.Time) (name string, soon time.Time) {
 	for _, g := range guests {
 		taken := len(g.Status.Conditions) > 0 && g.Status.DiagnosticCode != codeProviderUnknown
 		if taken || !isNew(g) || g.DeletionTimestamp != nil || g.Spec.Provider != o.Spec.Provider {
 			continue
 		}
-		at := g.CreationTimestamp.Add(takenWithin)
+		at := g.CreationTimestamp.Add(pickupTimeout)
 		if !now.Before(at) {
-			name, at = g.Name, now.Add(takenWithin)
+			name, at = g.Name, now.Add(pickupTimeout)
 		}
 		if soon.IsZero() || at.Before(soon) {
 			soon = at
@@ -316,8 +317,8 @@ func untaken(o *v1alpha1.ComputeOffer, guests []*v1alpha1.ManagedDeployment, now
 	return name, soon
 }
 
-// isReady is the condition of an offer.
-func isReady(o *v1alpha1.ComputeOffer) metav1.Condition {
+// readyCondition returns the offer's Ready condition, or the zero value.
+func readyCondition(o *v1alpha1.ComputeOffer) metav1.Condition {
 	if c := meta.FindStatusCondition(o.Status.Conditions, v1alpha1.ConditionReady); c != nil {
 		return *c
 	}

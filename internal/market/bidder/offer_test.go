@@ -78,7 +78,7 @@ func (p *provider) UpdateOffer(_ context.Context, _ string, o *v1alpha1.ComputeO
 	return nil
 }
 
-func (p *provider) LetGo(_ context.Context, _ string, o *v1alpha1.ComputeOffer) error {
+func (p *provider) RemoveOfferFinalizer(_ context.Context, _ string, o *v1alpha1.ComputeOffer) error {
 	delete(p.offers, o.Name)
 	return nil
 }
@@ -92,7 +92,7 @@ func TestSecondOfferOfAnAccount(t *testing.T) {
 	var woken []Key
 	r := NewReconciler(&Environment{
 		API: p, Clock: clocktesting.NewFakePassiveClock(start),
-		Wake: func(k Key) { woken = append(woken, k) }, Follow: func(Key, []string) {},
+		Enqueue: func(k Key) { woken = append(woken, k) }, Follow: func(Key, []string) {},
 	})
 	look := func(names ...string) {
 		t.Helper()
@@ -158,7 +158,7 @@ func TestOfferWithoutAnAccount(t *testing.T) {
 		o := anOffer()
 		o.Status.DID = published
 		p := &provider{offers: map[string]*v1alpha1.ComputeOffer{o.Name: o}, away: true}
-		r := NewReconciler(&Environment{API: p, Clock: clocktesting.NewFakePassiveClock(start), Wake: func(Key) {}, Follow: func(Key, []string) {}})
+		r := NewReconciler(&Environment{API: p, Clock: clocktesting.NewFakePassiveClock(start), Enqueue: func(Key) {}, Follow: func(Key, []string) {}})
 		for _, deleted := range []bool{false, true} {
 			if deleted {
 				p.offers[o.Name].DeletionTimestamp = new(metav1.NewTime(start))
@@ -176,7 +176,7 @@ func TestOfferToAnybodyNobodyHears(t *testing.T) {
 		o := anOffer()
 		o.Spec.Requesters = []string{us, Anyone}
 		p := &provider{offers: map[string]*v1alpha1.ComputeOffer{o.Name: o}, own: records{}}
-		r := NewReconciler(&Environment{API: p, Clock: clocktesting.NewFakePassiveClock(start), Wake: func(Key) {}, Follow: func(Key, []string) {}, NamedOnly: named})
+		r := NewReconciler(&Environment{API: p, Clock: clocktesting.NewFakePassiveClock(start), Enqueue: func(Key) {}, Follow: func(Key, []string) {}, NamedOnly: named})
 		if _, err := r.Reconcile(t.Context(), Key{Offer: o.Name}); err != nil {
 			t.Fatal(err)
 		}
@@ -193,7 +193,7 @@ func TestOfferOfAProviderThatIsNotThere(t *testing.T) {
 	p := &provider{offers: map[string]*v1alpha1.ComputeOffer{o.Name: o}, guests: map[string][]*v1alpha1.ManagedDeployment{o.Name: {guest}}, own: records{}}
 	clock := clocktesting.NewFakePassiveClock(start)
 	var woken []Key
-	r := NewReconciler(&Environment{API: p, Clock: clock, Wake: func(k Key) { woken = append(woken, k) }, Follow: func(Key, []string) {}})
+	r := NewReconciler(&Environment{API: p, Clock: clock, Enqueue: func(k Key) { woken = append(woken, k) }, Follow: func(Key, []string) {}})
 	request := Key{Offer: o.Name, Requester: alice, RKey: "x-1"}
 	for _, step := range []struct {
 		after  time.Duration
@@ -202,11 +202,11 @@ func TestOfferOfAProviderThatIsNotThere(t *testing.T) {
 		reason string
 		again  time.Duration // at most
 	}{
-		{0, "local", v1alpha1.DeploymentPending, reasonPublished, takenWithin},
-		{takenWithin, "local", v1alpha1.DeploymentPending, reasonNoProvider, takenWithin},
-		{takenWithin, "local", v1alpha1.DeploymentProvisioning, reasonPublished, tidyEvery},
-		{takenWithin, "local", v1alpha1.DeploymentPending, reasonNoProvider, takenWithin},
-		{0, "another", v1alpha1.DeploymentPending, reasonPublished, tidyEvery},
+		{0, "local", v1alpha1.DeploymentPending, reasonPublished, pickupTimeout},
+		{pickupTimeout, "local", v1alpha1.DeploymentPending, reasonNoProvider, pickupTimeout},
+		{pickupTimeout, "local", v1alpha1.DeploymentProvisioning, reasonPublished, gcInterval},
+		{pickupTimeout, "local", v1alpha1.DeploymentPending, reasonNoProvider, pickupTimeout},
+		{0, "another", v1alpha1.DeploymentPending, reasonPublished, gcInterval},
 	} {
 		p.offers[o.Name].Spec.Provider = step.offers
 		clock.SetTime(clock.Now().Add(step.after))
@@ -215,10 +215,10 @@ func TestOfferOfAProviderThatIsNotThere(t *testing.T) {
 		if err != nil || again.IsZero() || again.Sub(clock.Now()) > step.again {
 			t.Errorf("%s: again at %s, %v", step.phase, again, err)
 		}
-		if c := isReady(p.offers[o.Name]); c.Reason != step.reason {
+		if c := readyCondition(p.offers[o.Name]); c.Reason != step.reason {
 			t.Errorf("%s: %+v, want %s", step.phase, c, step.reason)
 		}
-		r.turned.add(request, r.turned.now(request))
+		r.declined.add(request, r.declined.version(request))
 	}
 	if !slices.Equal(woken, []Key{request, request}) {
 		t.Errorf("woken are %v", woken)

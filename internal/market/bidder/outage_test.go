@@ -60,8 +60,8 @@ func newInstallation(t *testing.T, isReleased bool) *installation {
 		account: flakyAccount{records: records{}}, requester: flakyAccount{records: records{}},
 		provider: &provider{offers: map[string]*v1alpha1.ComputeOffer{"offer": s.Offer}, guests: map[string][]*v1alpha1.ManagedDeployment{"offer": {s.Deployment}}},
 	}
-	in.r = NewReconciler(&Environment{API: in, Others: in, Clock: in.clock, Wake: func(Key) {}, Follow: func(_ Key, dids []string) { in.following = dids }})
-	award := s.Heard.Award.Value
+	in.r = NewReconciler(&Environment{API: in, Remote: in, Clock: in.clock, Enqueue: func(Key) {}, Follow: func(_ Key, dids []string) { in.following = dids }})
+	award := s.Remote.Award.Value
 	if award.CreatedAt = s.stamp(); isReleased {
 		award.Release = &socialweb.MarketAward_Release{At: s.stamp()}
 	}
@@ -99,7 +99,7 @@ func (in *installation) ready(keys ...Key) metav1.Condition {
 			in.t.Fatal(err)
 		}
 	}
-	return isReady(in.offers["offer"])
+	return readyCondition(in.offers["offer"])
 }
 
 var errLimited = apierrors.NewTooManyRequests("no write points", 3000)
@@ -144,8 +144,8 @@ func TestBackoff(t *testing.T) {
 		fault func(*installation)
 		last  time.Duration
 	}{
-		"requester unavailable": {guestKey, func(in *installation) { in.requester.readErr = errAway }, outageAgain},
-		"and rate limited":      {guestKey, func(in *installation) { in.requester.readErr, in.account.readErr = errAway, errLimited }, outageAgain},
+		"requester unavailable": {guestKey, func(in *installation) { in.requester.readErr = errAway }, maxOutageBackoff},
+		"and rate limited":      {guestKey, func(in *installation) { in.requester.readErr, in.account.readErr = errAway, errLimited }, maxOutageBackoff},
 		"AtprotoRepo missing":   {guestKey.offerKey(), func(in *installation) { in.away = true }, accountWait},
 	} {
 		in := newInstallation(t, true)
@@ -170,7 +170,7 @@ func TestPrivateRequesterIsReported(t *testing.T) {
 	defer directory.Close()
 	const did = "did:plc:ewvi7nxzyoun6zhxrhs64oiz"
 	in := newInstallation(t, false)
-	in.r.Others = market.NewNetwork(market.NetworkConfig{Identities: &atproto.DIDResolver{PLCURL: directory.URL, HTTP: pdsnet.NewHTTPClient(false)}})
+	in.r.Remote = market.NewNetwork(market.NetworkConfig{Identities: &atproto.DIDResolver{PLCURL: directory.URL, HTTP: pdsnet.NewHTTPClient(false)}})
 	k := Key{Offer: "offer", Requester: did}
 	if c := in.ready(k); c.Reason != reasonPublished {
 		t.Errorf("an account that the offer does not name changed its status: %+v", c)

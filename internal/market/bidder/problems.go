@@ -71,7 +71,7 @@ func (p *problems) forget(offer Key) {
 // report records what blocks a key, and enqueues the offer if that has changed.
 func (r *Environment) report(k Key, reason string) {
 	if r.problems.set(k, reason) {
-		r.Wake(k.offerKey())
+		r.Enqueue(k.offerKey())
 	}
 }
 

@@ -8,8 +8,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// overQuota tells a requester why its quota refuses a deployment; "": it doesn't. That stays so
-// for longer than a requester waits.
+// overQuota returns the reason for a receipt if a TenantQuota has rejected the deployment, and ""
+// otherwise. Such a rejection usually outlasts the requester's timeout, so it is not retried.
 func overQuota(err error) string {
 	var status apierrors.APIStatus
 	if !apierrors.IsForbidden(err) || !errors.As(err, &status) || status.Status().Details == nil {

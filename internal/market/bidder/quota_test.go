@@ -24,7 +24,7 @@ func TestOverQuota(t *testing.T) {
 	claim := request().withBid(t)
 	claim = claim.award(&claim.Bid.Ref).stand(t)
 	act := func(err error) (bool, error) {
-		return NewReconciler(&Environment{API: refusing{err: err}}).requestReconciler.act(t.Context(), Key{}, claim, Decide(claim), nil)
+		return NewReconciler(&Environment{API: refusing{err: err}}).requestReconciler.apply(t.Context(), Key{}, claim, Decide(claim), nil)
 	}
 	forbidden := apierrors.NewForbidden(v1alpha1.Resource("manageddeployments"), "x", errors.New("no right"))
 	if more, err := act(forbidden); more || err == nil {

@@ -13,20 +13,21 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// Key names a request for an offer, or the offer itself: without a requester.
+// Key identifies an offer, a requester of that offer (if Requester is set), or one request (if RKey is
+// also set).
 type Key struct {
 	Workspace, Offer string
-	// Requester is the account (DID) of the request, and RKey its record key there.
+	// Requester is the requester's DID, and RKey is the record key of its rfp.
 	Requester, RKey string
 }
 
-// GetKind is for the queue.
+// GetKind returns the kind of the object, for logging.
 func (Key) GetKind() string { return "ComputeOffer" }
 
-// GetNamespace makes a Key an object to klog: the workspace stands where a namespace does.
+// GetNamespace returns the workspace, which takes the place of a namespace in logs.
 func (k Key) GetNamespace() string { return k.Workspace }
 
-// GetName makes a Key an object to klog.
+// GetName implements klog.KMetadata.
 func (k Key) GetName() string {
 	if k.Requester == "" {
 		return k.Offer
@@ -50,63 +51,62 @@ func (k Key) rfpURI() string {
 	return market.URI(k.Requester, atproto.Key{Collection: lexicons.MarketRFP, RKey: k.RKey})
 }
 
-// Others are the records of everybody else. An error says nothing of a record.
-type Others interface {
-	// Read a record; nil: it is proven that there is none.
+// RemoteRecords reads the records of other accounts. An error never means that a record is absent.
+type RemoteRecords interface {
+	// Read returns a record, or nil if the PDS proves that it does not exist.
 	Read(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error)
-	// ReadFresh reads it where its account lives now.
+	// ReadFresh is like Read, but first resolves the account's DID again.
 	ReadFresh(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error)
-	// List the records of a collection, by their keys.
+	// List returns the records of a collection by record key.
 	List(ctx context.Context, did, collection string) (map[string]*atproto.Record, error)
 }
 
-// API is the server of the offers and deployments. What isn't there is NotFound.
+// API is the client for offers and deployments. A missing object results in a NotFound error.
 type API interface {
-	// Offer of a key, from a cache; nil: there is none.
+	// Offer returns the cached offer of a key, or nil.
 	Offer(k Key) *v1alpha1.ComputeOffer
-	// Offers of a workspace, from a cache.
+	// Offers returns the cached offers of a workspace.
 	Offers(workspace string) []*v1alpha1.ComputeOffer
-	// Guests of an offer, from a cache. A key without an offer selects the deployments that
-	// belong to none.
+	// Guests returns the cached deployments of an offer. A key without an offer selects the deployments
+	// that belong to none.
 	Guests(k Key) []*v1alpha1.ManagedDeployment
-	// Deployment reads one.
+	// Deployment reads a deployment from the server, bypassing the cache.
 	Deployment(ctx context.Context, workspace, name string) (*v1alpha1.ManagedDeployment, error)
-	// Create a deployment.
+	// Create creates a deployment.
 	Create(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error
 	// Link writes the labels and annotations of a deployment of the given resourceVersion.
 	Link(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error
-	// Delete a deployment that is this one.
+	// Delete deletes a deployment if its UID matches.
 	Delete(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error
-	// Account (DID) of an AtprotoRepo that can be written; "": it can't be, for the reason.
-	// One that isn't there is NotFound.
+	// Account returns the DID of a writable AtprotoRepo, or the reason why it is not writable.
 	Account(ctx context.Context, workspace, repo string) (did, reason string, err error)
-	// UpdateOffer writes the status of an offer of the given resourceVersion.
+	// UpdateOffer writes an offer's status if the resourceVersion is current.
 	UpdateOffer(ctx context.Context, workspace string, o *v1alpha1.ComputeOffer) error
-	// LetGo takes the finalizer off an offer of the given resourceVersion.
-	LetGo(ctx context.Context, workspace string, o *v1alpha1.ComputeOffer) error
-	// Own records of an offer's account.
+	// RemoveOfferFinalizer removes an offer's finalizer if the resourceVersion is current.
+	RemoveOfferFinalizer(ctx context.Context, workspace string, o *v1alpha1.ComputeOffer) error
+	// Own returns a client for the market records of an AtprotoRepo.
 	Own(workspace, repo string) (market.Own, error)
 }
 
 // Environment holds the dependencies and the state that the reconcilers share.
 type Environment struct {
 	API    API
-	Others Others
+	Remote RemoteRecords
 	Clock  clock.PassiveClock
-	// Wake looks at a key again.
-	Wake func(Key)
-	// Follow the requesters of an offer, Anyone perhaps, and no others.
+	// Enqueue schedules a reconcile of a key.
+	Enqueue func(Key)
+	// Follow sets the requesters whose events an offer receives. The list may include Anyone.
 	Follow func(offer Key, dids []string)
-	// NamedOnly: requesters are heard where an offer names them, and nobody else.
+	// NamedOnly is true if events arrive only from the requesters that an offer lists by DID.
 	NamedOnly bool
 
-	records   market.Memory
-	turned    turnedAway
+	records   market.RecordCache
+	declined  declinedRequests
 	deletions deletions
 	problems  problems
 }
 
-// own records of an offer's account.
+// own returns a caching client for the account's market records.
 func (r *Environment) own(k Key, o *v1alpha1.ComputeOffer) (market.Own, error) {
 	own, err := r.API.Own(k.Workspace, o.Spec.RepoRef.Name)
 	if err != nil {
@@ -145,13 +145,13 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
 		r.forgetDeletion(k)
 		return time.Time{}, nil // it isn't published, or gone with all its guests
 	case k.RKey == "":
-		return r.resyncReconciler.resync(ctx, k, o), ctx.Err()
+		return r.resyncReconciler.Reconcile(ctx, k, o), ctx.Err()
 	}
 	return r.requestReconciler.Reconcile(ctx, k, o)
 }
 
-func (r *Environment) wake(keys []Key) {
+func (r *Environment) enqueueAll(keys []Key) {
 	for _, k := range keys {
-		r.Wake(k)
+		r.Enqueue(k)
 	}
 }

@@ -20,11 +20,11 @@ const (
 
 // recreate handles a held receipt whose deployment is missing. Only the provider's ledger shows
 // whether the guest exists, so the receipt stays held while a placeholder retrieves the answer.
-func (s *Observed) recreate() Next {
+func (s *Observed) recreate() Decision {
 	if s.Refused != "" {
-		return Next{Problem: reasonDeploymentMissing, Retry: true}
+		return Decision{Problem: reasonDeploymentMissing, Retry: true}
 	}
-	return Next{Create: market.PlaceholderFor(s.Offer, s.Receipt.Value)}
+	return Decision{Create: market.PlaceholderFor(s.Offer, s.Receipt.Value)}
 }
 
 // awaitsLedger reports whether d is a placeholder whose ledger has not been found yet.
@@ -35,28 +35,28 @@ func awaitsLedger(d *v1alpha1.ManagedDeployment) bool {
 
 // link attaches a recreated deployment to the offer, if a receipt or the award shows that the
 // offer's account hosts it.
-func (s *Observed) link() Next {
+func (s *Observed) link() Decision {
 	d := s.Unlinked.DeepCopy()
 	switch r := s.Receipt; {
 	case d.Spec.Tenant != s.Requester:
-		return Next{}
+		return Decision{}
 	case r != nil && r.Value.State == market.ReceiptFailed:
-		return Next{} // linking would delete a disk that the operator has just recovered
+		return Decision{} // linking would delete a disk that the operator has just recovered
 	case r != nil:
 		market.Link(d, s.Offer.Name, r.Value.Rfp, r.Value.Bid)
-		return Next{Link: d}
-	case s.Heard == nil:
-		return Next{Listen: true}
-	case s.Heard.Award == nil:
-		return Next{Retry: s.Heard.Err != nil}
+		return Decision{Link: d}
+	case s.Remote == nil:
+		return Decision{ReadRequester: true}
+	case s.Remote.Award == nil:
+		return Decision{Retry: s.Remote.Err != nil}
 	}
-	award := s.Heard.Award.Value
+	award := s.Remote.Award.Value
 	ourBid := market.URI(s.DID, atproto.Key{Collection: lexicons.MarketBid, RKey: d.Name})
 	if award.Bid == nil || award.Bid.Uri != ourBid || market.BidKey(award.Rfp.Uri) != d.Name {
-		return Next{}
+		return Decision{}
 	}
 	market.Link(d, s.Offer.Name, award.Rfp, award.Bid)
-	return Next{Link: d}
+	return Decision{Link: d}
 }
 
 // predatesOffer reports whether a held receipt may belong to a lost predecessor of the offer.

@@ -17,18 +17,18 @@ import (
 type requestReconciler struct {
 	*Environment
 
-	rooms    rooms
-	ears     ears
-	requests requests
-	silence  silence
+	reservations reservations
+	liveness     livenessTracker
+	rfps         rfpCache
+	backoff      outageBackoff
 }
 
-// passes bounds how much is done for a request in one go.
-const passes = 8
+// maxPasses limits the number of decisions in one reconcile.
+const maxPasses = 8
 
 // Reconcile reconciles one request. A released guest is stopped even if the other steps fail.
 func (r *requestReconciler) Reconcile(ctx context.Context, k Key, o *v1alpha1.ComputeOffer) (requeueAt time.Time, err error) {
-	requeueAt, err = r.request(ctx, k, o)
+	requeueAt, err = r.converge(ctx, k, o)
 	if err == nil || ctx.Err() != nil || apierrors.IsConflict(err) {
 		return requeueAt, err
 	}
@@ -38,32 +38,32 @@ func (r *requestReconciler) Reconcile(ctx context.Context, k Key, o *v1alpha1.Co
 	}
 	if stopped := r.stopIfReleased(ctx, k) == nil; !stopped && limited {
 		// The delay of the 429 can be an hour, which is too long to miss a release.
-		return r.silence.between(k, r.Clock.Now(), time.Second, outageAgain), nil
+		return r.backoff.between(k, r.Clock.Now(), time.Second, maxOutageBackoff), nil
 	}
 	return time.Time{}, err
 }
 
-// request reconciles one request.
-func (r *requestReconciler) request(ctx context.Context, k Key, o *v1alpha1.ComputeOffer) (time.Time, error) {
+// converge observes a request, and then decides and applies until no action remains.
+func (r *requestReconciler) converge(ctx context.Context, k Key, o *v1alpha1.ComputeOffer) (time.Time, error) {
 	own, err := r.own(k, o)
 	if err != nil {
 		return time.Time{}, err
 	}
-	since := r.turned.now(k)
-	s, err := r.look(ctx, k, o, own)
+	since := r.declined.version(k)
+	s, err := r.observe(ctx, k, o, own)
 	if err != nil {
 		return time.Time{}, err
 	}
-	for range passes {
+	for range maxPasses {
 		s.Now = r.Clock.Now()
 		n := Decide(s)
-		if n.Listen {
-			if s.Heard = r.listen(ctx, k, s); ctx.Err() != nil {
+		if n.ReadRequester {
+			if s.Remote = r.observeRequester(ctx, k, s); ctx.Err() != nil {
 				return time.Time{}, ctx.Err()
 			}
 			continue
 		}
-		more, err := r.act(ctx, k, s, n, own)
+		more, err := r.apply(ctx, k, s, n, own)
 		if err != nil {
 			return time.Time{}, err
 		}
@@ -73,60 +73,60 @@ func (r *requestReconciler) request(ctx context.Context, k Key, o *v1alpha1.Comp
 		r.report(k, n.Problem)
 		switch {
 		case n.Retry:
-			return r.silence.next(k, s.Now), nil
-		case s.Deployment != nil && s.Heard != nil && s.Heard.Err != nil:
+			return r.backoff.next(k, s.Now), nil
+		case s.Deployment != nil && s.Remote != nil && s.Remote.Err != nil:
 			// The event that caused this reconcile may have been the release, and is not repeated.
-			if retry := r.silence.between(k, s.Now, time.Second, outageAgain); n.Again.IsZero() || retry.Before(n.Again) {
+			if retry := r.backoff.between(k, s.Now, time.Second, maxOutageBackoff); n.RequeueAt.IsZero() || retry.Before(n.RequeueAt) {
 				return retry, nil
 			}
-			return n.Again, nil
+			return n.RequeueAt, nil
 		}
-		r.silence.over(k)
-		if n.TurnedAway && !r.turned.add(k, since) {
+		r.backoff.reset(k)
+		if n.Declined && !r.declined.add(k, since) {
 			return s.Now, nil
 		}
-		return n.Again, nil
+		return n.RequeueAt, nil
 	}
 	return r.Clock.Now(), nil
 }
 
-// giveBack room that no guest took, and look again at who was turned away meanwhile.
-func (r *requestReconciler) giveBack(k Key) {
-	if r.rooms.giveBack(k) {
-		r.wake(r.turned.changed(k))
+// releaseCapacity cancels a reservation and enqueues the requests that were declined in the meantime.
+func (r *requestReconciler) releaseCapacity(k Key) {
+	if r.reservations.release(k) {
+		r.enqueueAll(r.declined.changed(k))
 	}
 }
 
-// act does the one thing that is next, and tells whether more may follow of it.
-func (r *requestReconciler) act(ctx context.Context, k Key, s *Observed, n Next, own market.Own) (more bool, err error) {
+// apply performs the decided action, and reports whether to decide again.
+func (r *requestReconciler) apply(ctx context.Context, k Key, s *Observed, n Decision, own market.Own) (more bool, err error) {
 	key := func(collection string) atproto.Key {
 		return atproto.Key{Collection: collection, RKey: market.BidKey(k.rfpURI())}
 	}
 	switch {
 	case n.Bid != nil:
-		_, err := market.Put(ctx, own, s.DID, key(lexicons.MarketBid), n.Bid, s.stands[lexicons.MarketBid])
+		_, err := market.Put(ctx, own, s.DID, key(lexicons.MarketBid), n.Bid, s.cids[lexicons.MarketBid])
 		return false, err // the award wakes us
 	case n.Receipt != nil:
 		claims := s.Receipt == nil && s.Deployment == nil && n.Receipt.State == market.ReceiptClaimed
-		if claims && !r.rooms.take(k, s.Offer, s.Heard.RFP.Value.Size, r.API.Guests(k)) {
-			s.Heard = nil // another request was faster
+		if claims && !r.reservations.reserve(k, s.Offer, s.Remote.RFP.Value.Size, r.API.Guests(k)) {
+			s.Remote = nil // another request was faster
 			return true, nil
 		}
-		ref, err := market.Put(ctx, own, s.DID, key(lexicons.MarketReceipt), n.Receipt, s.stands[lexicons.MarketReceipt])
+		ref, err := market.Put(ctx, own, s.DID, key(lexicons.MarketReceipt), n.Receipt, s.cids[lexicons.MarketReceipt])
 		if err != nil {
 			return false, err
 		}
-		s.Receipt, s.stands[lexicons.MarketReceipt] = &Record[socialweb.MarketReceipt]{ref, n.Receipt}, ref.Cid
+		s.Receipt, s.cids[lexicons.MarketReceipt] = &Record[socialweb.MarketReceipt]{ref, n.Receipt}, ref.Cid
 		if claims { // the award is read again, now that the claim stands
-			s.Heard = nil
+			s.Remote = nil
 		}
 		if market.IsFinal(n.Receipt.State) {
-			r.giveBack(k)
+			r.releaseCapacity(k)
 			r.forgetDeletion(k)
 		}
 		return true, nil
 	case n.Withdraw:
-		return false, own.Delete(ctx, key(lexicons.MarketBid), s.stands[lexicons.MarketBid])
+		return false, own.Delete(ctx, key(lexicons.MarketBid), s.cids[lexicons.MarketBid])
 	case n.Create != nil:
 		err := r.API.Create(ctx, k.Workspace, n.Create)
 		if w := &n.Create.Spec.Workloads[0]; apierrors.HasStatusCause(err, "quota-cpu-unstated") {
@@ -144,7 +144,7 @@ func (r *requestReconciler) act(ctx context.Context, k Key, s *Observed, n Next,
 	case n.Link != nil:
 		return false, r.API.Link(ctx, k.Workspace, n.Link) // the deployment enqueues the request
 	case n.Delete:
-		return false, r.deleteDeployment(ctx, k, s.Deployment, s.Heard != nil && s.Heard.Award != nil && s.Heard.Award.Value.Release != nil)
+		return false, r.deleteDeployment(ctx, k, s.Deployment, s.Remote != nil && s.Remote.Award != nil && s.Remote.Award.Value.Release != nil)
 	}
 	return false, nil
 }

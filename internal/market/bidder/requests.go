@@ -9,23 +9,23 @@ import (
 	"socialweb.computer/infra-apiserver/internal/market"
 )
 
-// requestsKept bounds how many requests are remembered. One that isn't is read again.
-const requestsKept = 4096
+// maxCachedRFPs limits the size of the cache. An evicted rfp is read again.
+const maxCachedRFPs = 4096
 
-// requests remember what was proven to be asked for. Whoever awards a bid names the request by
-// its CID, which no other content has, so it needn't be read again. The zero value is ready.
-type requests struct {
+// rfpCache stores verified rfps. An award refers to its rfp by CID, so a cached rfp with that CID is
+// never stale. The zero value is ready to use.
+type rfpCache struct {
 	once sync.Once
 	seen *lru.Cache // Key → *Record[socialweb.MarketRfp]
 }
 
-func (r *requests) cache() *lru.Cache {
-	r.once.Do(func() { r.seen = lru.New(requestsKept) })
+func (r *rfpCache) cache() *lru.Cache {
+	r.once.Do(func() { r.seen = lru.New(maxCachedRFPs) })
 	return r.seen
 }
 
-// get the request as that reference names it; nil: it isn't remembered so.
-func (r *requests) get(k Key, as *market.Ref) *Record[socialweb.MarketRfp] {
+// get returns the cached rfp if it matches the reference, and nil otherwise.
+func (r *rfpCache) get(k Key, as *market.Ref) *Record[socialweb.MarketRfp] {
 	if was, ok := r.cache().Get(k); ok {
 		if rfp := was.(*Record[socialweb.MarketRfp]); market.Same(&rfp.Ref, as) {
 			return rfp
@@ -34,4 +34,4 @@ func (r *requests) get(k Key, as *market.Ref) *Record[socialweb.MarketRfp] {
 	return nil
 }
 
-func (r *requests) keep(k Key, rfp *Record[socialweb.MarketRfp]) { r.cache().Add(k, rfp) }
+func (r *rfpCache) add(k Key, rfp *Record[socialweb.MarketRfp]) { r.cache().Add(k, rfp) }

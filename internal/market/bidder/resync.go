@@ -17,34 +17,33 @@ import (
 type resyncReconciler struct {
 	*Environment
 
-	silence silence
+	backoff outageBackoff
 }
 
-// resync enqueues the requests of an account whose events may have been missed, and returns when
+// Reconcile enqueues the requests of an account whose events may have been missed, and returns when
 // to retry.
-func (r *resyncReconciler) resync(ctx context.Context, k Key, o *v1alpha1.ComputeOffer) time.Time {
-	err := r.missed(ctx, k)
+func (r *resyncReconciler) Reconcile(ctx context.Context, k Key, o *v1alpha1.ComputeOffer) time.Time {
+	err := r.enqueueMissed(ctx, k)
 	problem := ""
 	if errors.Is(err, pdsnet.ErrAddressRefused) && slices.Contains(r.followed(k, o), k.Requester) {
 		problem = reasonPrivatePDS
 	}
 	r.report(k, problem)
 	if err != nil {
-		return r.silence.next(k, r.Clock.Now())
+		return r.backoff.next(k, r.Clock.Now())
 	}
-	r.silence.over(k)
+	r.backoff.reset(k)
 	return time.Time{}
 }
 
-// missed looks at what may have happened unseen in the account of a requester: requests
-// that are open, awards that may be ours, and guests that were given back or whose award is
-// gone. Of guests that are held there is nothing to see.
-func (r *resyncReconciler) missed(ctx context.Context, k Key) error {
-	rfps, err := r.Others.List(ctx, k.Requester, lexicons.MarketRFP)
+// enqueueMissed enqueues the requests that may have changed unnoticed: open rfps, awards without a guest, and
+// guests whose award was released or removed. It skips guests with a live award.
+func (r *resyncReconciler) enqueueMissed(ctx context.Context, k Key) error {
+	rfps, err := r.Remote.List(ctx, k.Requester, lexicons.MarketRFP)
 	if err != nil {
 		return err
 	}
-	awards, err := r.Others.List(ctx, k.Requester, lexicons.MarketAward)
+	awards, err := r.Remote.List(ctx, k.Requester, lexicons.MarketAward)
 	if err != nil {
 		return err
 	}
@@ -56,7 +55,7 @@ func (r *resyncReconciler) missed(ctx context.Context, k Key) error {
 		}
 		seen[key.RKey] = true
 		if a := awards[key.RKey]; a == nil || a.Value["release"] != nil {
-			r.Wake(Key{k.Workspace, k.Offer, did, key.RKey})
+			r.Enqueue(Key{k.Workspace, k.Offer, did, key.RKey})
 		}
 	}
 	unlinked := map[string]bool{}
@@ -65,12 +64,12 @@ func (r *resyncReconciler) missed(ctx context.Context, k Key) error {
 	}
 	for _, rkey := range slices.Sorted(maps.Keys(awards)) {
 		if request := (Key{k.Workspace, k.Offer, k.Requester, rkey}); unlinked[market.BidKey(request.rfpURI())] {
-			r.Wake(request)
+			r.Enqueue(request)
 		}
 	}
 	for _, rkey := range slices.Sorted(maps.Keys(rfps)) {
 		if a := awards[rkey]; !seen[rkey] && (a == nil || a.Value["release"] == nil) {
-			r.Wake(Key{k.Workspace, k.Offer, k.Requester, rkey})
+			r.Enqueue(Key{k.Workspace, k.Offer, k.Requester, rkey})
 		}
 	}
 	return nil

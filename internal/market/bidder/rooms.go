@@ -8,21 +8,21 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// rooms count the guests that were claimed and that the cache of deployments doesn't show
-// yet, so that two claims at once don't take the same room.
-type rooms struct {
+// reservations tracks claimed guests that are not in the deployment cache yet, so that concurrent claims
+// cannot exceed the capacity.
+type reservations struct {
 	mu    sync.Mutex // guards taken
 	taken map[Key]*v1alpha1.ManagedDeployment
 }
 
-// full is Full, with what was claimed.
-func (r *rooms) full(k Key, o *v1alpha1.ComputeOffer, size *socialweb.MarketRfp_Size, guests []*v1alpha1.ManagedDeployment) string {
+// full is like Full, but also counts reservations.
+func (r *reservations) full(k Key, o *v1alpha1.ComputeOffer, size *socialweb.MarketRfp_Size, guests []*v1alpha1.ManagedDeployment) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.fullLocked(k, o, size, guests)
 }
 
-func (r *rooms) fullLocked(k Key, o *v1alpha1.ComputeOffer, size *socialweb.MarketRfp_Size, guests []*v1alpha1.ManagedDeployment) string {
+func (r *reservations) fullLocked(k Key, o *v1alpha1.ComputeOffer, size *socialweb.MarketRfp_Size, guests []*v1alpha1.ManagedDeployment) string {
 	seen := make(map[string]bool, len(guests))
 	for _, g := range guests {
 		seen[g.Name] = true
@@ -39,8 +39,8 @@ func (r *rooms) fullLocked(k Key, o *v1alpha1.ComputeOffer, size *socialweb.Mark
 	return Full(o, k.Requester, size, all)
 }
 
-// take room for a guest, if there is some.
-func (r *rooms) take(k Key, o *v1alpha1.ComputeOffer, size *socialweb.MarketRfp_Size, guests []*v1alpha1.ManagedDeployment) bool {
+// reserve reserves capacity for a guest, and reports whether enough was available.
+func (r *reservations) reserve(k Key, o *v1alpha1.ComputeOffer, size *socialweb.MarketRfp_Size, guests []*v1alpha1.ManagedDeployment) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.fullLocked(k, o, size, guests) != "" {
@@ -56,8 +56,8 @@ func (r *rooms) take(k Key, o *v1alpha1.ComputeOffer, size *socialweb.MarketRfp_
 	return true
 }
 
-// giveBack room that no guest took; false: none was taken.
-func (r *rooms) giveBack(k Key) bool {
+// release cancels a reservation, and reports whether it existed.
+func (r *reservations) release(k Key) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	taken := r.taken[k] != nil

@@ -8,17 +8,17 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// Observed is what was seen for one request, in this order: our own records, the deployment,
-// then what the requester says.
+// Observed contains the inputs of a decision about one request. They are read in this order: the
+// bidder's records, the deployment, and the requester's records.
 type Observed struct {
 	Offer *v1alpha1.ComputeOffer
 	Now   time.Time
-	// DID of the offer's account, and Requester that of the request.
+	// DID is the offer's account, and Requester is the account that wrote the rfp.
 	DID, Requester string
-	// Bid and Receipt are ours; nil: there is none.
+	// Bid and Receipt are the bidder's own records. Each is nil if it does not exist.
 	Bid     *Record[socialweb.MarketBid]
 	Receipt *Record[socialweb.MarketReceipt]
-	// Deployment that was made of the award; nil: there is none.
+	// Deployment is the deployment for the award, or nil.
 	Deployment *v1alpha1.ManagedDeployment
 	// Unlinked is a deployment with the request's name that belongs to no offer, because an
 	// operator has recreated it. Deployment is then nil.
@@ -26,57 +26,56 @@ type Observed struct {
 	// Deleted means that this process has seen the deployment being deleted, and Released that
 	// it deleted the deployment because the award was released.
 	Deleted, Released bool
-	// Refused says why there can't be a deployment; "": none was refused.
+	// Refused is why the API server rejected the deployment, or empty.
 	Refused string
-	// Heard is what the requester says; nil: it wasn't listened to yet.
-	Heard *Heard
+	// Remote holds the requester's records. It is nil until they are read.
+	Remote *RequesterState
 
-	// stands is the CID of each of our records as it is there, by its collection: also of
-	// what can't be read as one.
-	stands map[string]string
+	// cids maps a collection to the CID of the bidder's record in it, even if that record is invalid.
+	cids map[string]string
 }
 
-// Heard is what a requester says of its request.
-type Heard struct {
-	// Err of a requester that can't be read: nothing is known then. Else what is nil is
-	// proven not to be there.
+// RequesterState holds the requester's records for one request.
+type RequesterState struct {
+	// Err is set if the requester is unreadable. Otherwise, a record that was read and is nil is proven to
+	// be absent.
 	Err   error
 	RFP   *Record[socialweb.MarketRfp]
 	Award *Record[socialweb.MarketAward]
-	// Sign of life of the award's holder. It is looked for where there is a guest.
-	Sign *Record[socialweb.MarketRequester]
-	// Since when each look has found this, where a guest's end is announced.
+	// Heartbeat belongs to the award's holder. It is read only if a guest exists.
+	Heartbeat *Record[socialweb.MarketRequester]
+	// Since is when the current liveness problem was first observed. It is set only if tracksLiveness is true.
 	Since time.Time
-	// Full says why the offer has no room for the guest; "": it has.
+	// Full is why the offer has no capacity for the guest, or empty.
 	Full string
 }
 
-// Record is one with its reference.
+// Record is a decoded record with its reference.
 type Record[T any] struct {
 	Ref   market.Ref
 	Value *T
 }
 
-// Next is what is to be done, one thing at a time.
-type Next struct {
-	// Listen to what the requester says, and decide again.
-	Listen bool
-	// Bid or Receipt to be written over the one that is there.
+// Decision is the result of Decide. It contains at most one action.
+type Decision struct {
+	// ReadRequester asks the caller to read the requester's records and decide again.
+	ReadRequester bool
+	// Bid or Receipt is a record to write in place of the current one.
 	Bid     *socialweb.MarketBid
 	Receipt *socialweb.MarketReceipt
 	// Withdraw deletes the bid.
 	Withdraw bool
-	// Create or Delete the deployment.
+	// Create is a deployment to create. Delete deletes the existing one.
 	Create *v1alpha1.ManagedDeployment
 	Delete bool
 	// Link is the Unlinked deployment with the labels and annotations to write.
 	Link *v1alpha1.ManagedDeployment
 	// Problem is the reason to report on the offer. Empty means that there is none.
 	Problem string
-	// Retry soon: the requester is waited for, and can't be read.
+	// Retry requeues the request with backoff, for example because the requester is unreadable.
 	Retry bool
-	// TurnedAway: the offer doesn't bid, and may once it has more room, or something else.
-	TurnedAway bool
-	// Again is when to look, should nothing happen before; zero: never.
-	Again time.Time
+	// Declined means that the offer does not bid now, but may bid when its spec or free capacity changes.
+	Declined bool
+	// RequeueAt is the time of the next reconcile. Zero means no requeue.
+	RequeueAt time.Time
 }

@@ -5,23 +5,23 @@ import (
 	"time"
 )
 
-// Bounds of the time between two looks at a requester that can't be read: that it is back
-// is told by its events as well.
+// Limits of the backoff for an unreadable requester. The maximum can be long, because the requester's
+// events also signal its recovery.
 const retryFirst, retryLast = 100 * time.Millisecond, time.Hour
 
-// silence remembers since when what is waited for can't be read.
-type silence struct {
+// outageBackoff computes retry times from the duration of each key's outage.
+type outageBackoff struct {
 	mu    sync.Mutex // guards since
 	since map[Key]time.Time
 }
 
-// next is when to look again. It takes longer the longer it lasts.
-func (s *silence) next(k Key, now time.Time) time.Time {
+// next returns the time of the next retry. The delay grows with the outage.
+func (s *outageBackoff) next(k Key, now time.Time) time.Time {
 	return s.between(k, now, retryFirst, retryLast)
 }
 
 // between is next with a given minimum and maximum delay.
-func (s *silence) between(k Key, now time.Time, shortest, longest time.Duration) time.Time {
+func (s *outageBackoff) between(k Key, now time.Time, shortest, longest time.Duration) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.since == nil {
@@ -33,8 +33,8 @@ func (s *silence) between(k Key, now time.Time, shortest, longest time.Duration)
 	return now.Add(min(max(now.Sub(s.since[k])/4, shortest), longest))
 }
 
-// over: it was read, or isn't waited for any more.
-func (s *silence) over(k Key) {
+// reset ends the outage of a key.
+func (s *outageBackoff) reset(k Key) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.since, k)

@@ -13,24 +13,23 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// keepEnded is how long a bid and its receipt stay after the end of the guest: they are the
-// track record of both sides.
-const keepEnded = 30 * 24 * time.Hour
+// recordRetention is how long a bid and its receipt are kept after the guest ends. They are the track record
+// of both parties.
+const recordRetention = 30 * 24 * time.Hour
 
-// upkeep remembers when each offer's records are looked at next, and as of which generation
-// they were.
-type upkeep struct {
+// gcSchedule stores when each offer's records are next checked, and for which generation.
+type gcSchedule struct {
 	mu sync.Mutex // guards of
-	of map[Key]kept
+	of map[Key]gcEntry
 }
 
-type kept struct {
+type gcEntry struct {
 	generation int64
 	due        time.Time
 }
 
-// due is when an offer is looked after next; zero: now.
-func (u *upkeep) due(k Key, generation int64) time.Time {
+// due returns the time of an offer's next garbage collection. Zero means now.
+func (u *gcSchedule) due(k Key, generation int64) time.Time {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if is := u.of[k]; is.generation == generation {
@@ -39,24 +38,24 @@ func (u *upkeep) due(k Key, generation int64) time.Time {
 	return time.Time{}
 }
 
-func (u *upkeep) done(k Key, generation int64, due time.Time) {
+func (u *gcSchedule) done(k Key, generation int64, due time.Time) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.of == nil {
-		u.of = map[Key]kept{}
+		u.of = map[Key]gcEntry{}
 	}
-	u.of[k] = kept{generation, due}
+	u.of[k] = gcEntry{generation, due}
 }
 
-func (u *upkeep) forget(k Key) {
+func (u *gcSchedule) forget(k Key) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	delete(u.of, k)
 }
 
-// tidy the records of an offer: each claim and each open bid is looked at, what has ended
-// long ago goes. It returns how many of them aren't final.
-func (r *offerReconciler) tidy(ctx context.Context, k Key, own market.Own) (open int, err error) {
+// collectGarbage deletes an offer's expired records, and enqueues every open bid and every receipt that is not
+// final. It returns the number of enqueued requests.
+func (r *offerReconciler) collectGarbage(ctx context.Context, k Key, own market.Own) (open int, err error) {
 	receipts, err := own.List(ctx, lexicons.MarketReceipt)
 	if err != nil {
 		return 0, err
@@ -68,14 +67,14 @@ func (r *offerReconciler) tidy(ctx context.Context, k Key, own market.Own) (open
 	// A guest whose receipt was lost in a restore gets no event, and the loops below do not find it.
 	for _, d := range r.API.Guests(k) {
 		if did, key := market.SplitURI(d.Annotations[market.AnnotationRFP]); did != "" && receipts[d.Name] == nil {
-			r.Wake(Key{k.Workspace, k.Offer, did, key.RKey})
+			r.Enqueue(Key{k.Workspace, k.Offer, did, key.RKey})
 		}
 	}
 	var writeErr error
 	look := func(rfp *market.Ref) {
 		if did, key := market.SplitURI(rfp.Uri); did != "" {
 			open++
-			r.Wake(Key{k.Workspace, k.Offer, did, key.RKey})
+			r.Enqueue(Key{k.Workspace, k.Offer, did, key.RKey})
 		}
 	}
 	for _, rkey := range slices.Sorted(maps.Keys(receipts)) {
@@ -89,7 +88,7 @@ func (r *offerReconciler) tidy(ctx context.Context, k Key, own market.Own) (open
 			look(v.Rfp)
 			continue
 		}
-		if !r.past(v) {
+		if !r.expired(v) {
 			continue
 		}
 		// After a failed write the loop continues, so that every open request is enqueued.
@@ -108,12 +107,12 @@ func (r *offerReconciler) tidy(ctx context.Context, k Key, own market.Own) (open
 	return open, writeErr
 }
 
-// past tells whether a guest has ended long ago, by our own clock.
-func (r *offerReconciler) past(v *socialweb.MarketReceipt) bool {
+// expired reports whether a final receipt is older than recordRetention by the bidder's clock.
+func (r *offerReconciler) expired(v *socialweb.MarketReceipt) bool {
 	when := v.CreatedAt
 	if v.EndsAt != nil {
 		when = *v.EndsAt
 	}
 	at, err := time.Parse(time.RFC3339, when)
-	return err == nil && r.Clock.Now().Sub(at) > keepEnded
+	return err == nil && r.Clock.Now().Sub(at) > recordRetention
 }

@@ -6,65 +6,64 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// turnedAwayMost bounds how many requests of an offer are remembered: anybody may ask.
-const turnedAwayMost = 256
+// maxDeclined limits the declined requests stored per offer, because any account can send requests.
+const maxDeclined = 256
 
-// turnedAway are requests that an offer didn't bid for, for want of room or of something else
-// that it may have later. They are looked at again once it has changed or a guest has gone. The
-// start of a controller looks at all of them. The zero value is ready.
-type turnedAway struct {
+// declinedRequests stores the requests on which an offer did not bid. They are enqueued when the offer
+// changes or a guest is deleted. A restart resyncs all requests. The zero value is ready to use.
+type declinedRequests struct {
 	mu sync.Mutex // guards of
-	of map[Key]*turnedAwayOf
+	of map[Key]*declinedByOffer
 }
 
-// turnedAwayOf one offer.
-type turnedAwayOf struct {
+// declinedByOffer is the state for one offer.
+type declinedByOffer struct {
 	requests map[Key]bool
-	// changes count how often there may have been more to offer than before.
+	// changes counts the events that may have made a bid possible.
 	changes int
-	// generation and guests are those of the last look.
+	// generation and guests are from the offer's last reconcile.
 	generation int64
 	guests     map[string]bool
 }
 
-func (t *turnedAway) lockedOf(k Key) *turnedAwayOf {
+func (t *declinedRequests) lockedOf(k Key) *declinedByOffer {
 	offer := Key{Workspace: k.Workspace, Offer: k.Offer}
 	if t.of == nil {
-		t.of = map[Key]*turnedAwayOf{}
+		t.of = map[Key]*declinedByOffer{}
 	}
 	if t.of[offer] == nil {
-		t.of[offer] = &turnedAwayOf{requests: map[Key]bool{}}
+		t.of[offer] = &declinedByOffer{requests: map[Key]bool{}}
 	}
 	return t.of[offer]
 }
 
-// now is the moment of a look at a request.
-func (t *turnedAway) now(k Key) int {
+// version returns the offer's change counter. Read it before observing a request, and pass it to add.
+func (t *declinedRequests) version(k Key) int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.lockedOf(k).changes
 }
 
-// add a request by what was seen since a moment; false: there may be more to offer since.
-func (t *turnedAway) add(k Key, since int) bool {
+// add stores a declined request. It returns false if the offer has changed since the given version.
+func (t *declinedRequests) add(k Key, since int) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	o := t.lockedOf(k)
-	if o.changes == since && len(o.requests) < turnedAwayMost {
+	if o.changes == since && len(o.requests) < maxDeclined {
 		o.requests[k] = true
 	}
 	return o.changes == since
 }
 
-// changed tells which requests to look at again now that there may be more to offer.
-func (t *turnedAway) changed(k Key) []Key {
+// changed records a change to the offer, and returns the requests to enqueue.
+func (t *declinedRequests) changed(k Key) []Key {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.lockedOf(k).take()
 }
 
-// look at an offer and its guests: what is changed if it has changed, or a guest has gone.
-func (t *turnedAway) look(k Key, o *v1alpha1.ComputeOffer, guests []*v1alpha1.ManagedDeployment) []Key {
+// observe returns the requests to enqueue if the offer has a new generation or has lost a guest.
+func (t *declinedRequests) observe(k Key, o *v1alpha1.ComputeOffer, guests []*v1alpha1.ManagedDeployment) []Key {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	of, are := t.lockedOf(k), make(map[string]bool, len(guests))
@@ -83,14 +82,14 @@ func (t *turnedAway) look(k Key, o *v1alpha1.ComputeOffer, guests []*v1alpha1.Ma
 	return of.take()
 }
 
-// forget an offer that is gone.
-func (t *turnedAway) forget(k Key) {
+// forget drops the state of a deleted offer.
+func (t *declinedRequests) forget(k Key) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.of, k)
 }
 
-func (o *turnedAwayOf) take() []Key {
+func (o *declinedByOffer) take() []Key {
 	o.changes++
 	out := make([]Key, 0, len(o.requests))
 	for k := range o.requests {

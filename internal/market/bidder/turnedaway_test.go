@@ -48,7 +48,7 @@ func TestRoomThatBecomesFree(t *testing.T) {
 		}
 		var woken []Key
 		r := NewReconciler(&Environment{
-			API: p, Others: others, Clock: clocktesting.NewFakePassiveClock(start), Wake: func(k Key) { woken = append(woken, k) }, Follow: func(Key, []string) {},
+			API: p, Remote: others, Clock: clocktesting.NewFakePassiveClock(start), Enqueue: func(k Key) { woken = append(woken, k) }, Follow: func(Key, []string) {},
 		})
 		look := func(keys ...Key) {
 			t.Helper()
@@ -76,26 +76,26 @@ func TestRoomThatBecomesFree(t *testing.T) {
 // A request that names other bidders takes no place among those that wait: anybody may write one.
 func TestRequestsOfOthersDoNotWait(t *testing.T) {
 	s := request()
-	s.Heard.Full = "no room"
-	if n := Decide(s); !n.TurnedAway {
+	s.Remote.Full = "no room"
+	if n := Decide(s); !n.Declined {
 		t.Errorf("one that finds no room: %+v", n)
 	}
-	s.Heard.RFP.Value.BidderDids = []string{bob}
-	if n := Decide(s); n.TurnedAway {
+	s.Remote.RFP.Value.BidderDids = []string{bob}
+	if n := Decide(s); n.Declined {
 		t.Errorf("one for others: %+v", n)
 	}
 }
 
 // A request is looked at again at once where there may be more room since it was looked at.
 func TestRoomWhileLooking(t *testing.T) {
-	var turned turnedAway
+	var turned declinedRequests
 	k := Key{Offer: "offer", Requester: alice, RKey: "x-1"}
-	since := turned.now(k)
+	since := turned.version(k)
 	turned.changed(k)
 	if turned.add(k, since) {
 		t.Error("it waits for the next change")
 	}
-	if !turned.add(k, turned.now(k)) || !slices.Equal(turned.changed(k), []Key{k}) || len(turned.changed(k)) > 0 {
+	if !turned.add(k, turned.version(k)) || !slices.Equal(turned.changed(k), []Key{k}) || len(turned.changed(k)) > 0 {
 		t.Error("it doesn't wait, or is told twice")
 	}
 }

@@ -17,14 +17,14 @@ import (
 
 const portSSH = "ssh"
 
-// awaitGuest waits for the receipt of the bid that was taken, and accepts it.
-func (d *decision) awaitGuest() {
+// awaitGuest waits for the winner's receipt and accepts it.
+func (d *decider) awaitGuest() {
 	if d.Late && d.Now.Sub(d.a.AwardedAt.Time) > bidWindow { // its time begins when it can know
 		d.a.AwardedAt = d.now()
 	}
-	limit := d.timeoutStart(d.a.AwardedAt.Time).Add(d.ready())
-	d.wake(limit)
-	d.lookSoon()
+	limit := d.timeoutStart(d.a.AwardedAt.Time).Add(d.readyTimeout())
+	d.requeueBy(limit)
+	d.retryUnreadReceipt()
 	late := !d.Now.Before(limit)
 	switch r := d.Receipt; {
 	case d.InvalidReceipt:
@@ -46,12 +46,12 @@ func (d *decision) awaitGuest() {
 	case r == nil && d.Withdrawn:
 		d.fail("has withdrawn or changed its bid")
 	case late:
-		d.fail(fmt.Sprintf("had no guest within %s", d.ready()))
+		d.fail(fmt.Sprintf("had no guest within %s", d.readyTimeout()))
 	}
 }
 
 // endedBeforeAcceptance closes an attempt whose receipt became final before it was accepted.
-func (d *decision) endedBeforeAcceptance(r *socialweb.MarketReceipt) {
+func (d *decider) endedBeforeAcceptance(r *socialweb.MarketReceipt) {
 	why := "has not made the guest" + reasonOf(r.Reason)
 	switch {
 	case r.State == market.ReceiptEnded && r.ExitCode != nil && d.Contract.Spec.UserData != "":
@@ -63,14 +63,14 @@ func (d *decision) endedBeforeAcceptance(r *socialweb.MarketReceipt) {
 	}
 }
 
-// ours tells whether a receipt is for what was awarded.
-func (d *decision) ours(r *Receipt) bool {
+// ours reports whether a receipt refers to the awarded rfp and bid.
+func (d *decider) ours(r *Receipt) bool {
 	return market.Same(r.Value.Rfp, refOf(&d.a.RFP)) && market.Same(r.Value.Bid, refOf(d.a.Bid))
 }
 
-// accept keeps where the guest is, and by which keys it is known: from now on they count,
-// whatever becomes of the record. It says what is wrong with them.
-func (d *decision) accept(r *Receipt) string {
+// accept pins the guest's endpoints and host keys in the status, so that later edits to the receipt
+// have no effect. It returns why they are unusable, or "".
+func (d *decider) accept(r *Receipt) string {
 	endpoints, bad := d.endpoints(r.Value)
 	switch {
 	case bad != "":
@@ -90,9 +90,8 @@ func (d *decision) accept(r *Receipt) string {
 	return ""
 }
 
-// endpoints of a receipt: ssh, and all that was asked for, each at an address that may be
-// used.
-func (d *decision) endpoints(r *socialweb.MarketReceipt) (out []v1alpha1.ContractEndpoint, bad string) {
+// endpoints returns the endpoints for SSH and every requested port, or why one is missing or not allowed.
+func (d *decider) endpoints(r *socialweb.MarketReceipt) (out []v1alpha1.ContractEndpoint, bad string) {
 	wanted := []string{portSSH}
 	for _, p := range d.Contract.Spec.Ports {
 		wanted = append(wanted, p.Name)
@@ -111,19 +110,19 @@ func (d *decision) endpoints(r *socialweb.MarketReceipt) (out []v1alpha1.Contrac
 	return out, ""
 }
 
-// compare tells where a receipt says other than what was accepted: it gets nothing.
-func (d *decision) compare() {
+// compare sets conditions if the receipt has changed since it was accepted, or contains a notice.
+func (d *decider) compare() {
 	endpoints, bad := d.endpoints(d.Receipt.Value)
 	same := bad == "" && slices.Equal(endpoints, d.status.Endpoints) && slices.Equal(d.Receipt.Value.SshHostKeys, d.status.SSHHostKeys) && d.ours(d.Receipt)
 	switch {
 	case !same:
-		d.set(v1alpha1.ConditionReceiptCurrent, metav1.ConditionFalse, v1alpha1.ReasonReceiptChanged,
+		d.setCondition(v1alpha1.ConditionReceiptCurrent, metav1.ConditionFalse, v1alpha1.ReasonReceiptChanged,
 			"the bidder's receipt says otherwise than when it was accepted: what it said then counts")
 	case condition(d.status.Conditions, v1alpha1.ConditionReceiptCurrent) != nil:
-		d.set(v1alpha1.ConditionReceiptCurrent, metav1.ConditionTrue, v1alpha1.ReasonReceiptCurrent, "")
+		d.setCondition(v1alpha1.ConditionReceiptCurrent, metav1.ConditionTrue, v1alpha1.ReasonReceiptCurrent, "")
 	}
 	if at := d.Receipt.Value.EndsAt; at != nil && d.ours(d.Receipt) {
-		d.set(v1alpha1.ConditionEnding, metav1.ConditionTrue, v1alpha1.ReasonNotice, "the bidder will end the guest at "+clip(*at)+reasonOf(d.Receipt.Value.Reason))
+		d.setCondition(v1alpha1.ConditionEnding, metav1.ConditionTrue, v1alpha1.ReasonNotice, "the bidder will end the guest at "+clip(*at)+reasonOf(d.Receipt.Value.Reason))
 	} else {
 		meta.RemoveStatusCondition(&d.status.Conditions, v1alpha1.ConditionEnding)
 	}

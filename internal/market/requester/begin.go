@@ -20,21 +20,20 @@ import (
 
 // Policies that choose among the bids.
 const (
-	// PolicyFirst takes the first bid that may be taken. It is the default.
+	// PolicyFirst accepts the first eligible bid. It is the default.
 	PolicyFirst = "first"
-	// PolicyCheapest takes the cheapest.
+	// PolicyCheapest accepts the cheapest eligible bid.
 	PolicyCheapest = "cheapest"
-	// PolicyPrefer takes the bid of whoever comes first in the arguments, which are DIDs;
-	// the others' after them.
+	// PolicyPrefer ranks bidders by the order of the DIDs in the policy's arguments. Unlisted bidders come last.
 	PolicyPrefer = "prefer"
 )
 
 // Anybody admits every bidder.
 const Anybody = market.Everybody
 
-// first takes the contract on, if it can be fulfilled here.
-func (d *decision) first() {
-	if d.status.Phase != v1alpha1.ComputePending || leaving(d.Contract) {
+// claim starts the first attempt if this requester can fulfill the contract.
+func (d *decider) claim() {
+	if d.status.Phase != v1alpha1.ComputePending || releaseRequested(d.Contract) {
 		return // another fulfiller's, or nobody's any more
 	}
 	switch {
@@ -42,35 +41,35 @@ func (d *decision) first() {
 		d.refuse(v1alpha1.ReasonUnknownPolicy, fmt.Sprintf("policy %q isn't one of this fulfiller's, which are first, cheapest and prefer: another may take the contract on, or request it anew", clip(d.Contract.Spec.Policy)))
 	case d.Account == nil:
 		d.refuse(v1alpha1.ReasonNoAccount, d.NoAccount)
-	case len(d.asked()) == 0 && !d.anybody():
+	case len(d.namedBidders()) == 0 && !d.admitsAnyBidder():
 		d.refuse(v1alpha1.ReasonNobodyAsked, "nobody is asked: name bidders in bidderDids, or let the installation admit some (--bidders)")
 	case d.SecretErr != nil:
 		d.refuse(v1alpha1.ReasonSecretMissing, "no guest is requested until the Secret can be read")
-		d.set(v1alpha1.ConditionConfigured, metav1.ConditionFalse, v1alpha1.ReasonSecretMissing, d.SecretErr.Error())
-		d.wake(d.Now.Add(max(time.Second, askAgain(&d.Contract.CreationTimestamp, d.Now))))
+		d.setCondition(v1alpha1.ConditionConfigured, metav1.ConditionFalse, v1alpha1.ReasonSecretMissing, d.SecretErr.Error())
+		d.requeueBy(d.Now.Add(max(time.Second, pollInterval(&d.Contract.CreationTimestamp, d.Now))))
 	default:
 		meta.RemoveStatusCondition(&d.status.Conditions, v1alpha1.ConditionConfigured)
 		d.begin(1, nil)
 	}
 }
 
-// refuse leaves the contract to others, and says why.
-func (d *decision) refuse(reason, message string) {
-	d.set(v1alpha1.ConditionBidderFound, metav1.ConditionFalse, reason, message)
+// refuse leaves the contract Pending for other fulfillers, and sets a condition with the reason.
+func (d *decider) refuse(reason, message string) {
+	d.setCondition(v1alpha1.ConditionBidderFound, metav1.ConditionFalse, reason, message)
 }
 
-// begin an attempt: from now on its records are written.
-func (d *decision) begin(number int32, failed []string) {
+// begin starts an attempt. Its records are written after the status is persisted.
+func (d *decider) begin(number int32, failed []string) {
 	who := d.Account
 	if was := d.a; was != nil { // the contract stays with its account
 		who = &Account{Repo: was.Repo, DID: was.DID, Holder: was.Holder}
 	}
-	// The time, for a contract that was restored from a backup and begins anew.
+	// The time keeps the key unique if a restored contract repeats an attempt number.
 	key := fmt.Sprintf("%s-%d-%s", d.Contract.UID, number, strconv.FormatInt(d.Now.Unix(), 36))
 	a := &v1alpha1.ContractAttempt{
 		Number: number, Repo: who.Repo, DID: who.DID, Holder: who.Holder, StartedAt: *d.now(),
 		AuthorizedKey:      `cert-authority,principals="` + key + `" ` + d.Authority,
-		ReadyWithinSeconds: int32(d.ready().Seconds()), FailedBidders: failed, Subject: recovery.SubjectOf(d.Contract),
+		ReadyWithinSeconds: int32(d.readyTimeout().Seconds()), FailedBidders: failed, Subject: recovery.SubjectOf(d.Contract),
 		RFP: v1alpha1.RecordReference{URI: market.URI(who.DID, atproto.Key{Collection: lexicons.MarketRFP, RKey: key})},
 	}
 	r, err := record(lexicons.MarketRFP, key, requestOf(d.Contract, a))
@@ -82,11 +81,11 @@ func (d *decision) begin(number int32, failed []string) {
 	d.a, d.status.Attempt = a, a
 	d.status.Phase, d.status.Winner = v1alpha1.ComputeRequesting, ""
 	d.status.Receipt, d.status.Endpoint, d.status.Endpoints, d.status.SSHHostKeys = nil, "", nil, nil
-	d.say(v1alpha1.ReasonAsking, "")
+	d.setProgress(v1alpha1.ReasonAsking, "")
 }
 
-// asked are the bidders whose bids are looked for by name.
-func (d *decision) asked() []string {
+// namedBidders returns the eligible bidders that the contract or the installation lists by DID.
+func (d *decider) namedBidders() []string {
 	from := d.Contract.Spec.BidderDIDs
 	if len(from) == 0 {
 		from = d.Bidders
@@ -100,14 +99,14 @@ func (d *decision) asked() []string {
 	return out
 }
 
-// anybody tells whether bids of those that nobody names are considered too. No Secret goes
-// to them.
-func (d *decision) anybody() bool {
+// admitsAnyBidder reports whether bids from unlisted accounts are considered. That is never the case for a
+// contract with a Secret.
+func (d *decider) admitsAnyBidder() bool {
 	return len(d.Contract.Spec.BidderDIDs) == 0 && slices.Contains(d.Bidders, Anybody) && d.Contract.Spec.SecretsRef == nil
 }
 
-// excluded says why nobody wants to hear of a bidder; "": somebody may.
-func (d *decision) excluded(did string) string {
+// excluded returns why a bidder is excluded from the contract, or "".
+func (d *decider) excluded(did string) string {
 	switch {
 	case slices.Contains(d.Contract.Spec.DenyBidderDIDs, did):
 		return "it is in denyBidderDids"

@@ -10,17 +10,16 @@ import (
 )
 
 const (
-	// bindingFor is how long it is believed in which AtprotoRepo the record of a deployment is.
-	// Contracts that are requested at once ask for it one after the other, and get a whole
-	// deployment for an answer. One that is bound elsewhere just then has asked by the account
-	// before: as it would have, had it come a moment sooner.
-	bindingFor = time.Second
-	// bindingsKept bounds the deployments of which it is remembered.
-	bindingsKept = 256
+	// bindingTTL is how long a deployment's AtprotoRepo name is cached. Without the cache, each contract
+	// in a burst would read the whole deployment. A stale entry has the same effect as a request that was
+	// made a moment earlier.
+	bindingTTL = time.Second
+	// maxCachedBindings limits the size of the cache.
+	maxCachedBindings = 256
 )
 
-// bindings remember in which AtprotoRepos the records of deployments are.
-type bindings struct {
+// bindingCache stores which AtprotoRepo contains each deployment's record.
+type bindingCache struct {
 	clock  clock.PassiveClock
 	flight singleflight.Group
 	seen   *lru.Cache // uid → binding
@@ -31,15 +30,15 @@ type binding struct {
 	at   time.Time
 }
 
-func newBindings(c clock.PassiveClock) *bindings {
-	return &bindings{clock: c, seen: lru.New(bindingsKept)}
+func newBindingCache(c clock.PassiveClock) *bindingCache {
+	return &bindingCache{clock: c, seen: lru.New(maxCachedBindings)}
 }
 
-// of a deployment: the name of its AtprotoRepo, as read tells it where it isn't known.
-func (b *bindings) of(uid types.UID, read func() (string, error)) (string, error) {
+// of returns the name of a deployment's AtprotoRepo. It calls read on a cache miss.
+func (b *bindingCache) of(uid types.UID, read func() (string, error)) (string, error) {
 	repo, err, _ := b.flight.Do(string(uid), func() (any, error) {
 		now := b.clock.Now()
-		if was, ok := b.seen.Get(uid); ok && now.Sub(was.(binding).at).Abs() < bindingFor {
+		if was, ok := b.seen.Get(uid); ok && now.Sub(was.(binding).at).Abs() < bindingTTL {
 			return was.(binding).repo, nil
 		}
 		repo, err := read()

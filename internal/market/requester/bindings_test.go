@@ -16,7 +16,7 @@ import (
 func TestBindings(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		b := newBindings(clock.RealClock{})
+		b := newBindingCache(clock.RealClock{})
 		var reads atomic.Int32
 		ask := func(repo string, err error) {
 			t.Helper()
@@ -36,7 +36,7 @@ func TestBindings(t *testing.T) {
 		}
 		all.Wait()
 		ask("one", nil)
-		time.Sleep(bindingFor)
+		time.Sleep(bindingTTL)
 		ask("another", nil)
 		if n := reads.Load(); n != 3 {
 			t.Errorf("%d reads, want 3", n)

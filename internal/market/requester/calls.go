@@ -16,30 +16,31 @@ import (
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
 
-// fieldManager of the statuses that are written.
+// fieldManager is the field manager for this controller's writes.
 const fieldManager = "infra-requester"
 
-// calls implement API with the generated clients and informers.
-type calls struct {
-	repos         *reconcile.Clients // of the server of the Infras and AtprotoRepos
-	contracts     *reconcile.Clients
-	seenRepos     cache.SharedIndexInformer
-	seenContracts cache.SharedIndexInformer
-	written       *written
-	bindings      *bindings
-	// wake looks at a contract again that somebody else has changed.
-	wake func(Key)
+// apiClient implements API with the generated clients and informers.
+type apiClient struct {
+	repos            *reconcile.Clients // of the server of the Infras and AtprotoRepos
+	contracts        *reconcile.Clients
+	repoInformer     cache.SharedIndexInformer
+	contractInformer cache.SharedIndexInformer
+	written          *writeTracker
+	bindings         *bindingCache
+	// enqueue is called for a contract that another writer has changed.
+	enqueue func(Key)
 }
 
-// cached reads what the server has in its cache, and doesn't ask a PDS.
+// cached reads from the server's cache, which avoids a call to the PDS.
 var cached = metav1.GetOptions{ResourceVersion: "0"}
 
-// Contract implements API. What was written last needn't be read again, nor one of which nothing
-// was decided: its first status is a Conflict if there is more to know.
-func (c *calls) Contract(ctx context.Context, k Key) (*v1alpha1.ComputeContract, error) {
-	if seen := reconcile.Get[*v1alpha1.ComputeContract](c.seenContracts, k.Workspace+"/"+k.Name); seen != nil && (seen.Status.Attempt == nil || c.written.is(k, seen.ResourceVersion)) {
+// Contract implements API. It uses the cache if that contains this controller's last write, or if the
+// contract has no attempt yet. In the second case, a stale object causes a Conflict on the first
+// status write.
+func (c *apiClient) Contract(ctx context.Context, k Key) (*v1alpha1.ComputeContract, error) {
+	if seen := reconcile.Get[*v1alpha1.ComputeContract](c.contractInformer, k.Workspace+"/"+k.Name); seen != nil && (seen.Status.Attempt == nil || c.written.is(k, seen.ResourceVersion)) {
 		out := *seen
-		out.ObjectMeta = reconcile.Unplaced(out.ObjectMeta)
+		out.ObjectMeta = reconcile.WithoutNamespace(out.ObjectMeta)
 		return &out, nil
 	}
 	client, err := c.contracts.Socialweb(k.Workspace)
@@ -50,7 +51,7 @@ func (c *calls) Contract(ctx context.Context, k Key) (*v1alpha1.ComputeContract,
 }
 
 // Contracts implements API.
-func (c *calls) Contracts(ctx context.Context, workspace string) ([]v1alpha1.ComputeContract, error) {
+func (c *apiClient) Contracts(ctx context.Context, workspace string) ([]v1alpha1.ComputeContract, error) {
 	client, err := c.contracts.Socialweb(workspace)
 	if err != nil {
 		return nil, err
@@ -63,7 +64,7 @@ func (c *calls) Contracts(ctx context.Context, workspace string) ([]v1alpha1.Com
 }
 
 // UpdateStatus implements API.
-func (c *calls) UpdateStatus(ctx context.Context, cc *v1alpha1.ComputeContract) (*v1alpha1.ComputeContract, error) {
+func (c *apiClient) UpdateStatus(ctx context.Context, cc *v1alpha1.ComputeContract) (*v1alpha1.ComputeContract, error) {
 	client, err := c.contracts.Socialweb(reconcile.WorkspaceOf(cc))
 	if err != nil {
 		return nil, err
@@ -75,14 +76,14 @@ func (c *calls) UpdateStatus(ctx context.Context, cc *v1alpha1.ComputeContract) 
 		version = written.ResourceVersion
 	}
 	if c.written.end(k, version) {
-		c.wake(k)
+		c.enqueue(k)
 	}
 	return written, err
 }
 
-// Account implements API: that of the deployment's record, or of the workspace's default
-// AtprotoRepo where there is no record, or somebody else's.
-func (c *calls) Account(ctx context.Context, cc *v1alpha1.ComputeContract) (*Account, string, error) {
+// Account implements API. It returns the account of the deployment's record. If there is no record, or
+// the record belongs to another party, it uses the workspace's default AtprotoRepo.
+func (c *apiClient) Account(ctx context.Context, cc *v1alpha1.ComputeContract) (*Account, string, error) {
 	client, err := c.repos.Socialweb(reconcile.WorkspaceOf(cc))
 	if err != nil {
 		return nil, "", err
@@ -94,11 +95,11 @@ func (c *calls) Account(ctx context.Context, cc *v1alpha1.ComputeContract) (*Acc
 	if err != nil {
 		return nil, "", err
 	}
-	repos, err := c.seenRepos.GetIndexer().ByIndex(cache.NamespaceIndex, reconcile.WorkspaceOf(cc))
+	repos, err := c.repoInformer.GetIndexer().ByIndex(cache.NamespaceIndex, reconcile.WorkspaceOf(cc))
 	if err != nil {
 		return nil, "", err
 	}
-	by, found := askingRepo(repos, name)
+	by, found := requestingRepo(repos, name)
 	switch {
 	case !found:
 		return nil, fmt.Sprintf("there is no AtprotoRepo %q, by whose account it would ask", name), nil
@@ -110,9 +111,9 @@ func (c *calls) Account(ctx context.Context, cc *v1alpha1.ComputeContract) (*Acc
 	return accountOf(by), "", nil
 }
 
-// askingRepo is the AtprotoRepo by whose account a contract asks whose record is in the one of
-// that name, "" for none; nil: there is none. found: there is one of the name.
-func askingRepo(repos []any, name string) (by *v1alpha1.AtprotoRepo, found bool) {
+// requestingRepo returns the named AtprotoRepo if it is configured for writing, and otherwise the default
+// one or nil. found is false if name is set and no such AtprotoRepo exists.
+func requestingRepo(repos []any, name string) (by *v1alpha1.AtprotoRepo, found bool) {
 	found = name == ""
 	for _, o := range repos {
 		r := o.(*v1alpha1.AtprotoRepo)
@@ -124,7 +125,7 @@ func askingRepo(repos []any, name string) (by *v1alpha1.AtprotoRepo, found bool)
 	return by, found
 }
 
-// ours tells whether an AtprotoRepo is to be written, though it may not be able to now.
+// ours reports whether an AtprotoRepo is configured for writing, even if it is currently unavailable.
 func ours(r *v1alpha1.AtprotoRepo) bool {
 	return r.Spec.CredentialsRef != nil && r.Spec.Access != v1alpha1.AccessRead && r.Spec.Access != v1alpha1.AccessNone
 }
@@ -134,15 +135,15 @@ func accountOf(r *v1alpha1.AtprotoRepo) *Account {
 }
 
 // AccountOf implements API.
-func (c *calls) AccountOf(workspace, repo string) *Account {
-	r := reconcile.Get[*v1alpha1.AtprotoRepo](c.seenRepos, workspace+"/"+repo)
+func (c *apiClient) AccountOf(workspace, repo string) *Account {
+	r := reconcile.Get[*v1alpha1.AtprotoRepo](c.repoInformer, workspace+"/"+repo)
 	if r == nil || r.Status.Access != v1alpha1.AccessReadWrite {
 		return nil
 	}
 	return accountOf(r)
 }
 
-// repoOf is the AtprotoRepo of the record of a deployment; "": it has none.
+// repoOf returns the name of the AtprotoRepo to which a deployment is bound, or "".
 func repoOf(ctx context.Context, client typed.SocialwebV1alpha1Interface, owner *metav1.OwnerReference) (string, error) {
 	var binding *v1alpha1.RecordBinding
 	switch owner.Kind {
@@ -166,7 +167,7 @@ func repoOf(ctx context.Context, client typed.SocialwebV1alpha1Interface, owner 
 }
 
 // Authority implements API.
-func (c *calls) Authority(ctx context.Context, cc *v1alpha1.ComputeContract) (string, error) {
+func (c *apiClient) Authority(ctx context.Context, cc *v1alpha1.ComputeContract) (string, error) {
 	answer, err := c.sign(ctx, cc, "")
 	if err != nil {
 		return "", err
@@ -174,8 +175,8 @@ func (c *calls) Authority(ctx context.Context, cc *v1alpha1.ComputeContract) (st
 	return answer.Status.Authority, nil
 }
 
-// sign has a key signed for the guest of a contract; without one it tells the authority.
-func (c *calls) sign(ctx context.Context, cc *v1alpha1.ComputeContract, key string) (*v1alpha1.SSHCertificateRequest, error) {
+// sign requests an SSH certificate for a contract's guest. With an empty key, it returns only the authority.
+func (c *apiClient) sign(ctx context.Context, cc *v1alpha1.ComputeContract, key string) (*v1alpha1.SSHCertificateRequest, error) {
 	client, err := c.contracts.Socialweb(reconcile.WorkspaceOf(cc))
 	if err != nil {
 		return nil, err
@@ -186,8 +187,8 @@ func (c *calls) sign(ctx context.Context, cc *v1alpha1.ComputeContract, key stri
 	return answer, err
 }
 
-// keepLog of a guest with its contract.
-func (c *calls) keepLog(ctx context.Context, cc *v1alpha1.ComputeContract, log []byte) error {
+// keepLog stores the guest's log with the contract, so that the log outlives the guest.
+func (c *apiClient) keepLog(ctx context.Context, cc *v1alpha1.ComputeContract, log []byte) error {
 	client, err := c.contracts.Socialweb(reconcile.WorkspaceOf(cc))
 	if err != nil {
 		return err
@@ -197,7 +198,7 @@ func (c *calls) keepLog(ctx context.Context, cc *v1alpha1.ComputeContract, log [
 }
 
 // Own implements API.
-func (c *calls) Own(workspace, repo string) (market.Own, error) {
+func (c *apiClient) Own(workspace, repo string) (market.Own, error) {
 	client, err := c.repos.Socialweb(workspace)
 	if err != nil {
 		return nil, err
@@ -206,7 +207,7 @@ func (c *calls) Own(workspace, repo string) (market.Own, error) {
 }
 
 // Evidence implements API.
-func (c *calls) Evidence(ctx context.Context, workspace, repo string, query recovery.Query) (*recovery.Evidence, error) {
+func (c *apiClient) Evidence(ctx context.Context, workspace, repo string, query recovery.Query) (*recovery.Evidence, error) {
 	client, err := c.repos.Socialweb(workspace)
 	if err != nil {
 		return nil, err
@@ -215,7 +216,7 @@ func (c *calls) Evidence(ctx context.Context, workspace, repo string, query reco
 }
 
 // SetOrphansCondition implements API.
-func (c *calls) SetOrphansCondition(ctx context.Context, workspace, repo string, next *metav1.Condition) error {
+func (c *apiClient) SetOrphansCondition(ctx context.Context, workspace, repo string, next *metav1.Condition) error {
 	client, err := c.repos.Socialweb(workspace)
 	if err != nil {
 		return err

@@ -21,16 +21,16 @@ func TestAskingRepo(t *testing.T) {
 	}
 	for range 2 {
 		for name, want := range map[string]string{"": "default", "followed": "default", "read": "default", "own": "own", "default": "default"} {
-			if by, found := askingRepo(repos, name); !found || by == nil || by.Name != want {
+			if by, found := requestingRepo(repos, name); !found || by == nil || by.Name != want {
 				t.Errorf("%q asks by %v, found %t", name, by, found)
 			}
 		}
 		slices.Reverse(repos)
 	}
-	if _, found := askingRepo(repos, "none"); found {
+	if _, found := requestingRepo(repos, "none"); found {
 		t.Error("an AtprotoRepo that isn't there was found")
 	}
-	if by, _ := askingRepo(repos[3:], "followed"); by != nil {
+	if by, _ := requestingRepo(repos[3:], "followed"); by != nil {
 		t.Errorf("without a default it asks by %v", by)
 	}
 }

@@ -12,21 +12,21 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// bidWindow is how long a policy that compares waits for those that were asked.
+// bidWindow is how long a policy that compares bids waits for them.
 const bidWindow = 3 * time.Second
 
-// candidate is a bid that may be taken.
+// candidate is an eligible bid.
 type candidate struct {
 	Bid
 	price market.Price
 }
 
-// choose takes a bid, or says why there is none.
-func (d *decision) choose() {
+// choose awards a bid, or reports why none can be awarded.
+func (d *decider) choose() {
 	var open []candidate
 	var considered []v1alpha1.ConsideredBid
 	for _, b := range d.Bids {
-		price, lost := d.judge(b)
+		price, lost := d.evaluate(b)
 		if lost == "" {
 			open = append(open, candidate{b, price})
 		}
@@ -42,15 +42,15 @@ func (d *decision) choose() {
 				b.Lost = "another bid was taken"
 			}
 		}
-		d.say(v1alpha1.ReasonAwarded, "")
+		d.setProgress(v1alpha1.ReasonAwarded, "")
 		return
 	}
 	if len(open) > 0 {
-		d.wake(started.Add(bidWindow))
+		d.requeueBy(started.Add(bidWindow))
 		return
 	}
-	limit := started.Add(d.ready())
-	message, hopeless := d.nobody()
+	limit := started.Add(d.readyTimeout())
+	message, hopeless := d.explainNoBid()
 	if hopeless { // somebody may just have begun to offer something
 		limit = started.Add(bidWindow)
 	}
@@ -62,24 +62,24 @@ func (d *decision) choose() {
 		d.close(message, v1alpha1.ComputeFailed)
 		return
 	}
-	d.wake(limit)
+	d.requeueBy(limit)
 	if !d.Now.Before(started.Add(bidWindow)) {
-		d.say(v1alpha1.ReasonNoBid, message)
-		d.wake(d.Now.Add(max(outageWait, d.Now.Sub(started)/8))) // an offer may change, and a PDS come back
+		d.setProgress(v1alpha1.ReasonNoBid, message)
+		d.requeueBy(d.Now.Add(max(outageWait, d.Now.Sub(started)/8))) // an offer may change, and a PDS come back
 	} else {
-		d.wake(started.Add(bidWindow))
+		d.requeueBy(started.Add(bidWindow))
 	}
 }
 
-// judge says why a bid isn't to be taken; "": it may be.
-func (d *decision) judge(b Bid) (price market.Price, lost string) {
+// evaluate returns a bid's price, and why the bid is not eligible or "".
+func (d *decider) evaluate(b Bid) (price market.Price, lost string) {
 	price, err := market.ReadPrice(b.Value.Price)
 	switch {
 	case err != nil:
 		return market.Price{PerHour: market.Free.PerHour}, "its price can't be read: " + err.Error()
 	case d.excluded(b.DID) != "":
 		return price, d.excluded(b.DID)
-	case !slices.Contains(d.asked(), b.DID) && !d.anybody():
+	case !slices.Contains(d.namedBidders(), b.DID) && !d.admitsAnyBidder():
 		return price, "it isn't admitted"
 	case !market.Same(b.Value.Rfp, refOf(&d.a.RFP)):
 		return price, "it is for another request"
@@ -87,12 +87,12 @@ func (d *decision) judge(b Bid) (price market.Price, lost string) {
 	return price, price.Exceeds(d.MaxPrice)
 }
 
-// pick by the contract's policy; nil: not yet.
-func (d *decision) pick(open []candidate) *candidate {
+// pick selects a bid by the contract's policy. It returns nil to keep waiting.
+func (d *decider) pick(open []candidate) *candidate {
 	if len(open) == 0 {
 		return nil
 	}
-	waited := !d.Now.Before(d.timeoutStart(d.a.StartedAt.Time).Add(bidWindow)) || len(d.Bids) >= len(d.asked()) && !d.anybody()
+	waited := !d.Now.Before(d.timeoutStart(d.a.StartedAt.Time).Add(bidWindow)) || len(d.Bids) >= len(d.namedBidders()) && !d.admitsAnyBidder()
 	switch d.Contract.Spec.Policy {
 	case PolicyCheapest:
 		if !waited {
@@ -116,14 +116,14 @@ func (d *decision) pick(open []candidate) *candidate {
 	return &open[0]
 }
 
-// nobody says why nobody has bid, or no bid can be taken. hopeless: waiting wouldn't help.
-func (d *decision) nobody() (message string, hopeless bool) {
+// explainNoBid describes why there is no eligible bid. hopeless is true if waiting would not help.
+func (d *decider) explainNoBid() (message string, hopeless bool) {
 	var reasons []string
-	hopeless = !d.anybody()
+	hopeless = !d.admitsAnyBidder()
 	for _, b := range d.a.Bids {
 		reasons = append(reasons, b.Bidder+": "+b.Lost)
 	}
-	for _, did := range d.asked() {
+	for _, did := range d.namedBidders() {
 		if slices.ContainsFunc(d.Bids, func(b Bid) bool { return b.DID == did }) {
 			continue
 		}
@@ -149,8 +149,8 @@ func (d *decision) nobody() (message string, hopeless bool) {
 	return clip("no bid can be taken. " + strings.Join(reasons, "; ")), hopeless
 }
 
-// unfit says what an offering lacks for the contract; "": nothing.
-func (d *decision) unfit(o *socialweb.MarketOffering) string {
+// unfit returns why an offering does not satisfy the contract, or "".
+func (d *decider) unfit(o *socialweb.MarketOffering) string {
 	if image := d.Contract.Spec.Image; image != "" {
 		var names []string
 		for _, i := range o.Images {

@@ -67,8 +67,8 @@ func TestPolicies(t *testing.T) {
 			t.Errorf("%s: at once %q wins", name, got)
 		}
 		if s.Contract.Status.Winner == "" {
-			if !n.Again.Equal(start.Add(bidWindow)) {
-				t.Errorf("%s: it is looked at again at %s", name, n.Again)
+			if !n.RequeueAt.Equal(start.Add(bidWindow)) {
+				t.Errorf("%s: it is looked at again at %s", name, n.RequeueAt)
 			}
 			s.Now = start.Add(bidWindow)
 			s.decide()

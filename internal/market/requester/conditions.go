@@ -8,17 +8,17 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// say how far the contract is: in its message, which is public, and in a condition.
-func (d *decision) say(reason, message string) {
+// setProgress sets the BidderFound condition and status.message, which is public.
+func (d *decider) setProgress(reason, message string) {
 	d.status.Message = clip(message)
 	status := metav1.ConditionFalse
 	if reason == v1alpha1.ReasonAwarded || reason == v1alpha1.ReasonHeld {
 		status = metav1.ConditionTrue
 	}
-	d.set(v1alpha1.ConditionBidderFound, status, reason, message)
+	d.setCondition(v1alpha1.ConditionBidderFound, status, reason, message)
 }
 
-func (d *decision) set(kind string, status metav1.ConditionStatus, reason, message string) {
+func (d *decider) setCondition(kind string, status metav1.ConditionStatus, reason, message string) {
 	meta.SetStatusCondition(&d.status.Conditions, metav1.Condition{
 		Type: kind, Status: status, Reason: reason, Message: clip(message),
 		ObservedGeneration: d.Contract.Generation, LastTransitionTime: *d.now(),
@@ -29,7 +29,7 @@ func condition(all []metav1.Condition, kind string) *metav1.Condition {
 	return meta.FindStatusCondition(all, kind)
 }
 
-// sameStatus tells whether a status says nothing new. That it was looked at again is none.
+// sameStatus reports whether two statuses are equal, ignoring observed generations.
 func sameStatus(a, b *v1alpha1.ComputeContractStatus) bool {
 	x, y := a.DeepCopy(), b.DeepCopy()
 	for _, s := range []*v1alpha1.ComputeContractStatus{x, y} {

@@ -14,10 +14,10 @@ import (
 // contractReconciler takes one ComputeContract from the rfp to the release of its guest.
 type contractReconciler struct{ *Environment }
 
-// passes bounds how often a contract is looked at in one go.
-const passes = 16
+// maxPasses limits the number of decisions in one reconcile.
+const maxPasses = 16
 
-// Reconcile a contract until nothing more follows of what is there, or an account.
+// Reconcile advances a contract until its status no longer changes.
 func (r *contractReconciler) Reconcile(ctx context.Context, k Key) (requeueAt time.Time, err error) {
 	c, err := r.API.Contract(ctx, k)
 	if reconcile.IsGone(err) {
@@ -27,22 +27,22 @@ func (r *contractReconciler) Reconcile(ctx context.Context, k Key) (requeueAt ti
 	if err != nil {
 		return time.Time{}, err
 	}
-	records := &standing{}
+	records := &recordState{}
 	var observed *Observed
 	var answer *guest.Status
-	for range passes {
+	for range maxPasses {
 		if c.Status.Phase.Finished() {
 			r.Follow(k, "", nil)
 			return time.Time{}, nil
 		}
 		notified := r.follow(k, c)
-		if err := r.write(ctx, k, c, records); err != nil {
+		if err := r.applyRecords(ctx, k, c, records); err != nil {
 			return time.Time{}, r.writeFailed(ctx, k, c, err)
 		}
-		// What others say is looked at after each write that they may have answered. Nobody has
-		// answered a record that is new, and who does wakes us.
+		// Observe again after a write that bidders may already have responded to. A new record has no
+		// responses yet, and a later response enqueues the contract.
 		if observed == nil || records.wrote && (records.replaced || !notified) {
-			if observed, err = r.look(ctx, c); err != nil {
+			if observed, err = r.observe(ctx, c); err != nil {
 				return time.Time{}, err
 			}
 		}
@@ -55,8 +55,8 @@ func (r *contractReconciler) Reconcile(ctx context.Context, k Key) (requeueAt ti
 			return time.Time{}, err
 		}
 		answer = nil // it is told once
-		if next.Status == nil && next.Ask {
-			observed.Guest, observed.GuestErr = r.Guests.Ask(ctx, k, c)
+		if next.Status == nil && next.SyncGuest {
+			observed.Guest, observed.GuestErr = r.Guests.Sync(ctx, k, c)
 			if ctx.Err() != nil {
 				return time.Time{}, ctx.Err()
 			}
@@ -64,7 +64,7 @@ func (r *contractReconciler) Reconcile(ctx context.Context, k Key) (requeueAt ti
 			next = Decide(r.Rules, observed)
 		}
 		if next.Status == nil {
-			return next.Again, nil
+			return next.RequeueAt, nil
 		}
 		was := c
 		c = c.DeepCopy()
@@ -81,9 +81,9 @@ func (r *contractReconciler) Reconcile(ctx context.Context, k Key) (requeueAt ti
 		}
 		observePhase(was.Status.Phase, c.Status.Phase)
 		if a := c.Status.Attempt; a != nil && (observed.Diverged != nil || adopted(c) && was.Status.Phase != c.Status.Phase) {
-			r.Wake(Key{Workspace: k.Workspace, Repo: a.Repo}) // The set of orphans has changed.
+			r.Enqueue(Key{Workspace: k.Workspace, Repo: a.Repo}) // The set of orphans has changed.
 		}
-		tell(reconcile.RecorderFor(k.Workspace, r.Recorder), klog.FromContext(ctx), was, c)
+		recordEvents(reconcile.RecorderFor(k.Workspace, r.Recorder), klog.FromContext(ctx), was, c)
 	}
 	return r.Clock.Now(), nil
 }

@@ -18,32 +18,31 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/informers/externalversions"
 )
 
-// Config of a Controller.
+// Config configures a Controller.
 type Config struct {
-	// Server of the deployments and AtprotoRepos.
+	// Server is the API server that has the deployments and AtprotoRepos.
 	Server *rest.Config
-	// Contracts is the server of the ComputeContracts; nil: the same.
+	// Contracts is the API server that has the ComputeContracts. It defaults to Server.
 	Contracts *rest.Config
-	// Workspaces says that the servers have a door /clusters/<workspace> for each workspace,
-	// and that all are to be kept.
+	// Workspaces makes the controller manage all workspaces, through the endpoints /clusters/<workspace>.
 	Workspaces bool
-	// Rules of the installation.
+	// Rules defines the bidders, prices and addresses that the installation allows.
 	Rules Rules
-	// Network reaches the bidders.
+	// Network reads the bidders' records.
 	Network *market.Network
-	// Secrets that guests get; nil: none.
+	// Secrets is the source of the guests' Secrets. It may be nil.
 	Secrets Secrets
-	// Recorder of Events; nil: none are told.
+	// Recorder records Events. If it is nil, changes are only logged.
 	Recorder events.EventRecorder
-	// Clock of deadlines; nil: the real one.
+	// Clock defaults to the real clock.
 	Clock clock.WithTicker
-	// Workers; 0: DefaultWorkers.
+	// Workers is the number of workers. It defaults to reconcile.DefaultWorkers.
 	Workers int
 }
 
-// Controller fulfils the ComputeContracts of a server.
+// Controller fulfills the ComputeContracts of a server.
 type Controller struct {
-	api        *calls
+	api        *apiClient
 	factories  []reconcile.InformerFactory
 	runner     *reconcile.Runner[Key]
 	reconciler *Reconciler
@@ -51,11 +50,10 @@ type Controller struct {
 	prober     *prober
 }
 
-// Key names a ComputeContract, or an AtprotoRepo whose records of the market are looked
-// after.
+// Key identifies a ComputeContract by Name, or an AtprotoRepo by Repo.
 type Key struct{ Workspace, Name, Repo string }
 
-// GetKind is for the queue.
+// GetKind returns the kind of the object, for logging.
 func (k Key) GetKind() string {
 	if k.Repo != "" {
 		return "AtprotoRepo"
@@ -63,13 +61,13 @@ func (k Key) GetKind() string {
 	return "ComputeContract"
 }
 
-// GetNamespace makes a Key an object to klog: the workspace stands where a namespace does.
+// GetNamespace returns the workspace, which takes the place of a namespace in logs.
 func (k Key) GetNamespace() string { return k.Workspace }
 
-// GetName makes a Key an object to klog.
+// GetName implements klog.KMetadata.
 func (k Key) GetName() string { return k.Name + k.Repo }
 
-// New makes a Controller. Nothing is asked yet.
+// New returns a Controller. It does not contact the server.
 func New(c Config) (*Controller, error) {
 	if c.Server == nil || c.Network == nil {
 		return nil, errors.New("requester: no server, or no network")
@@ -80,7 +78,7 @@ func New(c Config) (*Controller, error) {
 	if c.Secrets == nil {
 		c.Secrets = noSecrets{}
 	}
-	api := &calls{written: newWritten(), bindings: newBindings(c.Clock)}
+	api := &apiClient{written: newWriteTracker(), bindings: newBindingCache(c.Clock)}
 	var err error
 	if api.repos, err = reconcile.NewClients(c.Server, c.Workspaces); err != nil {
 		return nil, err
@@ -93,34 +91,34 @@ func New(c Config) (*Controller, error) {
 	}
 	RegisterMetrics()
 	ctrl := &Controller{api: api, runner: reconcile.NewRunner[Key]("infra_requester", c.Workers, c.Clock)}
-	if err := ctrl.inform(); err != nil {
+	if err := ctrl.createInformers(); err != nil {
 		return nil, err
 	}
 	enqueue := func(k Key) { ctrl.runner.Queue.Add(k) }
-	api.wake = enqueue
+	api.enqueue = enqueue
 	ctrl.followers = market.NewFollowers(c.Network, enqueue)
 	dialer := pdsnet.NewDialer(c.Rules.AllowPrivate)
 	ctrl.prober = newProber(c.Clock, dialer, enqueue)
 	ctrl.reconciler = NewReconciler(&Environment{
-		API: api, Others: c.Network, Guests: visitor{api, c.Secrets, dialer}, Rules: &c.Rules, Clock: c.Clock, Follow: ctrl.followers.Follow, Announced: ctrl.followers.Announced, Wake: enqueue,
+		API: api, Remote: c.Network, Guests: sshGuests{api, c.Secrets, dialer}, Rules: &c.Rules, Clock: c.Clock, Follow: ctrl.followers.Follow, Announced: ctrl.followers.Announced, Enqueue: enqueue,
 		Recorder: c.Recorder, Secrets: c.Secrets, Reachable: ctrl.prober.reachable, AddressRefused: c.Network.AddressRefused,
 	})
 	return ctrl, nil
 }
 
-// inform makes the informers, which may be of two servers.
-func (c *Controller) inform() error {
+// createInformers sets up the informers, which may watch two different servers.
+func (c *Controller) createInformers() error {
 	var factories []externalversions.SharedInformerFactory
 	for _, of := range slices.Compact([]*reconcile.Clients{c.api.repos, c.api.contracts}) {
-		seen, err := of.Seeing()
+		seen, err := of.InformerClient()
 		if err != nil {
 			return err
 		}
 		factory := externalversions.NewSharedInformerFactoryWithOptions(seen, 0, reconcile.InformerOptions()...)
 		factories, c.factories = append(factories, factory), append(c.factories, factory)
 	}
-	c.api.seenRepos = factories[0].Socialweb().V1alpha1().AtprotoRepos().Informer()
-	c.api.seenContracts = factories[len(factories)-1].Socialweb().V1alpha1().ComputeContracts().Informer()
+	c.api.repoInformer = factories[0].Socialweb().V1alpha1().AtprotoRepos().Informer()
+	c.api.contractInformer = factories[len(factories)-1].Socialweb().V1alpha1().ComputeContracts().Informer()
 	return nil
 }
 
@@ -135,10 +133,10 @@ func (c *Controller) Run(ctx context.Context) error {
 	return c.runner.Run(ctx, &reconcile.Loop[Key]{
 		Factories: c.factories,
 		Watches: []reconcile.Watch{
-			{Informer: c.api.seenContracts, Handler: cache.ResourceEventHandlerFuncs{AddFunc: c.contract, UpdateFunc: c.changed, DeleteFunc: c.gone}},
-			{Informer: c.api.seenContracts, Handler: c.prober.handler(ctx)},
-			{Informer: c.api.seenRepos, Handler: cache.ResourceEventHandlerFuncs{
-				AddFunc: func(o any) { c.repo(nil, o) }, UpdateFunc: c.repo, DeleteFunc: c.accessChanged,
+			{Informer: c.api.contractInformer, Handler: cache.ResourceEventHandlerFuncs{AddFunc: c.enqueueContract, UpdateFunc: c.contractChanged, DeleteFunc: c.contractDeleted}},
+			{Informer: c.api.contractInformer, Handler: c.prober.handler(ctx)},
+			{Informer: c.api.repoInformer, Handler: cache.ResourceEventHandlerFuncs{
+				AddFunc: func(o any) { c.repoChanged(nil, o) }, UpdateFunc: c.repoChanged, DeleteFunc: c.accessChanged,
 			}},
 		},
 		Tasks:     []func(context.Context){c.followers.Run},
@@ -146,8 +144,8 @@ func (c *Controller) Run(ctx context.Context) error {
 	})
 }
 
-// contract looks at a ComputeContract of the informer again.
-func (c *Controller) contract(o any) {
+// enqueueContract enqueues a ComputeContract from the informer.
+func (c *Controller) enqueueContract(o any) {
 	cc := o.(*v1alpha1.ComputeContract)
 	c.runner.Queue.Add(keyOfContract(cc))
 }
@@ -156,28 +154,28 @@ func keyOfContract(cc *v1alpha1.ComputeContract) Key {
 	return Key{Workspace: reconcile.WorkspaceOf(cc), Name: cc.Name}
 }
 
-// changed looks at a ComputeContract again that somebody else has changed.
-func (c *Controller) changed(_, is any) {
-	if cc := is.(*v1alpha1.ComputeContract); c.api.written.tells(keyOfContract(cc), cc.ResourceVersion) {
-		c.contract(cc)
+// contractChanged enqueues a ComputeContract unless the update is this controller's own write.
+func (c *Controller) contractChanged(_, is any) {
+	if cc := is.(*v1alpha1.ComputeContract); c.api.written.isNew(keyOfContract(cc), cc.ResourceVersion) {
+		c.enqueueContract(cc)
 	}
 }
 
-// gone is a ComputeContract that isn't there any more. One that was taken away by force has
-// left an award behind.
-func (c *Controller) gone(o any) {
+// contractDeleted enqueues a deleted ComputeContract. A forced deletion leaves an award behind, so it also
+// enqueues the account.
+func (c *Controller) contractDeleted(o any) {
 	if last, ok := o.(cache.DeletedFinalStateUnknown); ok {
 		o = last.Obj
 	}
-	c.contract(o)
+	c.enqueueContract(o)
 	if cc := o.(*v1alpha1.ComputeContract); !cc.Status.Phase.Finished() && cc.Status.Attempt != nil {
 		c.runner.Queue.Add(Key{Workspace: reconcile.WorkspaceOf(cc), Repo: cc.Status.Attempt.Repo})
 	}
 }
 
-// repo looks after the records of an AtprotoRepo once it can be asked by, and at the
-// contracts that may have waited for that.
-func (c *Controller) repo(was, is any) {
+// repoChanged enqueues an AtprotoRepo that needs an audit or has become writable, and the Pending contracts
+// that may be waiting for it.
+func (c *Controller) repoChanged(was, is any) {
 	r := is.(*v1alpha1.AtprotoRepo)
 	before, _ := was.(*v1alpha1.AtprotoRepo)
 	if before != nil && NeedsAudit(before, r) {
@@ -192,13 +190,13 @@ func (c *Controller) repo(was, is any) {
 	}
 	workspace := reconcile.WorkspaceOf(r)
 	c.runner.Queue.Add(Key{Workspace: workspace, Repo: r.Name})
-	waiting, err := c.api.seenContracts.GetIndexer().ByIndex(cache.NamespaceIndex, workspace)
+	waiting, err := c.api.contractInformer.GetIndexer().ByIndex(cache.NamespaceIndex, workspace)
 	if err != nil {
 		return // there is such an index
 	}
 	for _, o := range waiting {
 		if o.(*v1alpha1.ComputeContract).Status.Phase == v1alpha1.ComputePending {
-			c.contract(o)
+			c.enqueueContract(o)
 		}
 	}
 }

@@ -16,37 +16,37 @@ import (
 )
 
 const (
-	// defaultReady is how long bids are waited for, and then the guest, where a contract
-	// doesn't say.
+	// defaultReady is the default timeout for bids, and then for the guest.
 	defaultReady = 10 * time.Minute
-	// releaseWait bounds how long a bidder is waited for that has to end a guest.
+	// releaseWait is how long to wait for a bidder to confirm that a guest has ended.
 	releaseWait = 10 * time.Minute
-	// lookAgain is for events that were lost: nothing else is asked of a guest at rest.
-	lookAgain = 24 * time.Hour
-	// outageAtRest is between two looks at a guest that runs while its bidder's PDS doesn't
-	// answer. Events tell sooner that it does again.
-	outageAtRest = 15 * time.Minute
-	// outageWait is between two looks at a PDS that doesn't answer.
+	// resyncInterval is how often a held contract is reconciled in case an event was lost.
+	resyncInterval = 24 * time.Hour
+	// heldOutageInterval is the retry interval for a held contract while its bidder's PDS is unavailable. Events
+	// usually signal the recovery sooner.
+	heldOutageInterval = 15 * time.Minute
+	// outageWait is the retry interval for other contracts while a PDS is unavailable.
 	outageWait = 5 * time.Second
-	// maxAttempts of a contract.
+	// maxAttempts limits the attempts of one contract.
 	maxAttempts = 10
-	// releasedOnRequest is the public reason for a release that the user asked for.
+	// releasedOnRequest is the public reason for a release that the user asked for. outcomeOf compares it
+	// with stored statuses, so do not reword it.
 	releasedOnRequest = "released by its requester"
 )
 
-// Next is what follows of a Observed.
-type Next struct {
-	// Status to be written, and looked at anew; nil: it stays.
+// Decision is the result of Decide.
+type Decision struct {
+	// Status is the status to write before deciding again. It is nil if nothing has changed.
 	Status *v1alpha1.ComputeContractStatus
-	// Ask the guest: to take its configuration, or how far it is.
-	Ask bool
-	// Again is when to look, should nothing happen before; zero: never.
-	Again time.Time
+	// SyncGuest asks the caller to deliver the guest's configuration and read its progress.
+	SyncGuest bool
+	// RequeueAt is the time of the next reconcile. Zero means no requeue.
+	RequeueAt time.Time
 }
 
-// Decide what becomes of a contract.
-func Decide(r *Rules, s *Observed) Next {
-	d := decision{Rules: r, Observed: s, status: s.Contract.Status.DeepCopy()}
+// Decide returns the next status of a contract.
+func Decide(r *Rules, s *Observed) Decision {
+	d := decider{Rules: r, Observed: s, status: s.Contract.Status.DeepCopy()}
 	d.a = d.status.Attempt
 	d.status.ObservedGeneration = s.Contract.Generation
 	if s.AwardRev != "" {
@@ -55,15 +55,15 @@ func Decide(r *Rules, s *Observed) Next {
 	d.reportHealth()
 	switch {
 	case d.status.Phase.Finished():
-		return Next{}
+		return Decision{}
 	case d.WriteErr != nil:
 	case d.Diverged != nil:
 		d.diverge()
 	case d.a == nil:
-		d.first()
+		d.claim()
 	case d.a.ClosedAt != nil:
 		d.closed()
-	case leaving(d.Contract):
+	case releaseRequested(d.Contract):
 		d.status.Phase = v1alpha1.ComputeReleasing
 		d.close(releasedOnRequest, v1alpha1.ComputeReleased)
 	case d.a.Bid == nil:
@@ -80,78 +80,78 @@ func Decide(r *Rules, s *Observed) Next {
 	return d.next()
 }
 
-// decision is one call of Decide.
-type decision struct {
+// decider holds the state of one call to Decide.
+type decider struct {
 	*Rules
 	*Observed
-	status *v1alpha1.ComputeContractStatus
-	a      *v1alpha1.ContractAttempt // of status; nil: there is none
-	ask    bool
-	again  time.Time
+	status    *v1alpha1.ComputeContractStatus
+	a         *v1alpha1.ContractAttempt // of status; nil: there is none
+	syncGuest bool
+	requeueAt time.Time
 }
 
-// next is the result: a status only where it says more than before.
-func (d *decision) next() Next {
-	n := Next{Ask: d.ask && !d.guestUnreachable(), Again: d.again}
+// next returns the Decision. It includes the status only if that has changed.
+func (d *decider) next() Decision {
+	n := Decision{SyncGuest: d.syncGuest && !d.guestUnreachable(), RequeueAt: d.requeueAt}
 	if !sameStatus(d.status, &d.Contract.Status) {
 		n.Status = d.status
 	}
 	return n
 }
 
-func (d *decision) wake(at time.Time) {
-	if d.again.IsZero() || at.Before(d.again) {
-		d.again = at
+func (d *decider) requeueBy(at time.Time) {
+	if d.requeueAt.IsZero() || at.Before(d.requeueAt) {
+		d.requeueAt = at
 	}
 }
 
-// lookSoon is for a bidder whose PDS doesn't answer: nobody tells when it does.
-func (d *decision) lookSoon() {
+// retryUnreadReceipt schedules a retry if the receipt could not be read.
+func (d *decider) retryUnreadReceipt() {
 	if !d.ReceiptRead {
-		d.wake(d.Now.Add(outageWait))
+		d.requeueBy(d.Now.Add(outageWait))
 	}
 }
 
-func (d *decision) now() *metav1.Time { return new(metav1.NewTime(d.Now).Rfc3339Copy()) }
+func (d *decider) now() *metav1.Time { return new(metav1.NewTime(d.Now).Rfc3339Copy()) }
 
-// ready is how long bids are waited for, and then the guest.
-func (d *decision) ready() time.Duration {
+// readyTimeout returns the timeout for bids, and then for the guest.
+func (d *decider) readyTimeout() time.Duration {
 	if s := d.Contract.Spec.VMReadyTimeoutSec; s != nil {
 		return time.Duration(*s) * time.Second
 	}
 	return defaultReady
 }
 
-// close the attempt. With an outcome the contract ends by it.
-func (d *decision) close(why string, outcome v1alpha1.ComputeContractPhase) {
+// close closes the attempt. If outcome is set, the contract ends in that phase.
+func (d *decider) close(why string, outcome v1alpha1.ComputeContractPhase) {
 	d.a.ClosedAt, d.a.ClosedBecause, d.a.Outcome = d.now(), clip(why), outcome
-	d.say(v1alpha1.ReasonClosing, why)
+	d.setProgress(v1alpha1.ReasonClosing, why)
 }
 
-// fail the attempt by its bidder, who isn't asked again.
-func (d *decision) fail(why string) {
+// fail closes the attempt and excludes its bidder from later attempts.
+func (d *decider) fail(why string) {
 	if !slices.Contains(d.a.FailedBidders, d.status.Winner) && len(d.a.FailedBidders) < maxFailed {
 		d.a.FailedBidders = append(d.a.FailedBidders, d.status.Winner)
 	}
 	d.close(d.status.Winner+" "+why, "")
 }
 
-// maxFailed bidders are remembered.
+// maxFailed limits the lists of bidders in an attempt.
 const maxFailed = 64
 
-// closed begins the next attempt or ends the contract. The award says since before the look
-// that the attempt is closed, so that no guest is begun any more whose claim wasn't seen.
+// closed starts the next attempt or ends the contract. The release was written before the receipt was
+// read, so the bidder cannot start a guest whose claim was not observed.
 //
-// A guest whose receipt was never accepted is an empty box: the next one needn't wait for
-// its end. One that was accepted may be at work, and what it does must not be done twice.
-func (d *decision) closed() {
+// A guest whose receipt was never accepted has no data, so the next attempt does not wait for it to
+// end. An accepted guest may have run its user data, which must not run twice.
+func (d *decider) closed() {
 	accepted := mayHoldData(d.Contract)
 	ended := d.a.Bid == nil || d.Receipt == nil && d.ReceiptRead && !accepted ||
 		d.Receipt != nil && d.ours(d.Receipt) && market.IsFinal(d.Receipt.Value.State)
-	if leaving(d.Contract) && d.a.Outcome == "" {
+	if releaseRequested(d.Contract) && d.a.Outcome == "" {
 		d.a.Outcome = v1alpha1.ComputeReleased
 	}
-	another := !accepted && d.a.Outcome == "" && d.a.Number < maxAttempts && (len(d.asked()) > 0 || d.anybody())
+	another := !accepted && d.a.Outcome == "" && d.a.Number < maxAttempts && (len(d.namedBidders()) > 0 || d.admitsAnyBidder())
 	limit := d.timeoutStart(d.a.ClosedAt.Time).Add(releaseWait)
 	why, outcome := d.a.ClosedBecause, d.a.Outcome
 	switch {
@@ -159,8 +159,8 @@ func (d *decision) closed() {
 		d.begin(d.a.Number+1, d.a.FailedBidders)
 		return
 	case !ended && d.Now.Before(limit):
-		d.wake(limit)
-		d.lookSoon()
+		d.requeueBy(limit)
+		d.retryUnreadReceipt()
 		return
 	case !ended:
 		why = fmt.Sprintf("%s; %s has not confirmed within %s that the guest has ended", why, d.status.Winner, releaseWait)
@@ -171,31 +171,31 @@ func (d *decision) closed() {
 	d.end(outcome, why)
 }
 
-// end the contract. It is final.
-func (d *decision) end(phase v1alpha1.ComputeContractPhase, why string) {
+// end moves the contract to a terminal phase.
+func (d *decider) end(phase v1alpha1.ComputeContractPhase, why string) {
 	d.status.Phase = phase
 	for _, kind := range []string{v1alpha1.ConditionEnding, v1alpha1.ConditionGuestReachable, v1alpha1.ConditionRecordsWritable} {
 		meta.RemoveStatusCondition(&d.status.Conditions, kind)
 	}
 	if phase == v1alpha1.ComputeReleased {
-		d.say(v1alpha1.ReasonReleased, why)
+		d.setProgress(v1alpha1.ReasonReleased, why)
 	} else {
-		d.say(v1alpha1.ReasonFailed, why)
+		d.setProgress(v1alpha1.ReasonFailed, why)
 	}
 }
 
-// held follows a guest that runs.
-func (d *decision) held() {
-	d.wake(d.Now.Add(lookAgain))
-	d.told()
+// held monitors a running guest.
+func (d *decider) held() {
+	d.requeueBy(d.Now.Add(resyncInterval))
+	d.recordGuestStatus()
 	if !d.ReceiptRead {
-		d.wake(d.Now.Add(outageAtRest))
+		d.requeueBy(d.Now.Add(heldOutageInterval))
 	}
 	d.followReceipt()
 }
 
 // followReceipt closes the attempt when the receipt reports that the guest has ended.
-func (d *decision) followReceipt() {
+func (d *decider) followReceipt() {
 	if d.Receipt == nil {
 		return // silence ends nothing, nor does a PDS that was restored
 	}
@@ -226,21 +226,21 @@ func (d *decision) followReceipt() {
 	}
 }
 
-// told keeps what the guest says of its user data, and asks on while that runs.
-func (d *decision) told() {
+// recordGuestStatus records the progress of the user data, and keeps polling until it has finished.
+func (d *decider) recordGuestStatus() {
 	if c := condition(d.status.Conditions, v1alpha1.ConditionConfigured); c != nil && c.Status != metav1.ConditionUnknown && c.Reason != v1alpha1.ReasonSecretMissing {
 		return
 	}
 	if d.Guest == nil {
-		d.ask = true
-		d.wake(d.Now.Add(askAgain(d.status.HeldAt, d.Now)))
+		d.syncGuest = true
+		d.requeueBy(d.Now.Add(pollInterval(d.status.HeldAt, d.Now)))
 		return
 	}
 	if d.Guest.ExitCode != nil {
 		d.status.ExitCode = new(int32(*d.Guest.ExitCode))
 	}
 	set := func(status metav1.ConditionStatus, reason, message string) {
-		d.set(v1alpha1.ConditionConfigured, status, reason, message)
+		d.setCondition(v1alpha1.ConditionConfigured, status, reason, message)
 	}
 	if adopted(d.Contract) && d.Guest.Phase == guest.Unconfigured {
 		set(metav1.ConditionFalse, v1alpha1.ReasonUserDataFailed, "the guest was adopted before it received its user data; stage and request the contract to get a configured guest")
@@ -257,12 +257,12 @@ func (d *decision) told() {
 		set(metav1.ConditionFalse, v1alpha1.ReasonUserDataFailed, d.Guest.Message)
 	default:
 		set(metav1.ConditionUnknown, v1alpha1.ReasonUserDataRuns, "the user data is being applied")
-		d.wake(d.Now.Add(askAgain(d.status.HeldAt, d.Now)))
+		d.requeueBy(d.Now.Add(pollInterval(d.status.HeldAt, d.Now)))
 	}
 }
 
-// askAgain grows with the time that the user data takes.
-func askAgain(since *metav1.Time, now time.Time) time.Duration {
+// pollInterval returns a delay that grows with the time that has elapsed.
+func pollInterval(since *metav1.Time, now time.Time) time.Duration {
 	if since == nil {
 		return 200 * time.Millisecond
 	}

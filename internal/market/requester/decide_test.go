@@ -100,12 +100,12 @@ func TestHeldEnds(t *testing.T) {
 // While the bidder of a guest can't be read, its receipt may say that the guest has ended.
 func TestHeldWhileTheBidderIsAway(t *testing.T) {
 	s := held(t)
-	if n := s.decide(); !n.Again.Equal(start.Add(lookAgain)) {
-		t.Errorf("at rest it is looked at again at %s", n.Again)
+	if n := s.decide(); !n.RequeueAt.Equal(start.Add(resyncInterval)) {
+		t.Errorf("at rest it is looked at again at %s", n.RequeueAt)
 	}
 	s.Receipt, s.ReceiptRead = nil, false
-	if n := s.decide(); !n.Again.Equal(start.Add(outageAtRest)) {
-		t.Errorf("while the bidder is away, at %s", n.Again)
+	if n := s.decide(); !n.RequeueAt.Equal(start.Add(heldOutageInterval)) {
+		t.Errorf("while the bidder is away, at %s", n.RequeueAt)
 	}
 }
 
@@ -134,7 +134,7 @@ func TestMissingSecret(t *testing.T) {
 	if c == nil || c.Reason != v1alpha1.ReasonSecretMissing || !strings.Contains(c.Message, "infra-system/tls") {
 		t.Fatalf("nobody is told what is missing: %+v", c)
 	}
-	if n := s.decide(); n.Status != nil || !n.Ask {
+	if n := s.decide(); n.Status != nil || !n.SyncGuest {
 		t.Errorf("the guest isn't asked again, or the same is written again: %+v", n)
 	}
 	s.GuestErr, s.Guest = nil, &guest.Status{Phase: guest.Done}
@@ -204,7 +204,7 @@ func TestLateRecords(t *testing.T) {
 	s.Now, s.Late = start.Add(time.Hour), true
 	s.decide()
 	s.Late = false
-	if n := s.decide(); n.Status != nil || !n.Again.After(s.Now) {
+	if n := s.decide(); n.Status != nil || !n.RequeueAt.After(s.Now) {
 		t.Errorf("the bidder has failed: %+v", n.Status)
 	}
 }
@@ -213,7 +213,7 @@ func TestLateRecords(t *testing.T) {
 func TestUserData(t *testing.T) {
 	s := awarded(t)
 	s.receipt(market.ReceiptHeld)
-	if s.decide(); !s.decide().Ask {
+	if s.decide(); !s.decide().SyncGuest {
 		t.Fatal("the guest isn't asked")
 	}
 	s.Guest = &guest.Status{Phase: "Running"}
@@ -221,7 +221,7 @@ func TestUserData(t *testing.T) {
 	if c := condition(s.Contract.Status.Conditions, v1alpha1.ConditionConfigured); c == nil || c.Reason != v1alpha1.ReasonUserDataRuns {
 		t.Errorf("%+v", c)
 	}
-	if s.Guest = nil; !s.decide().Ask {
+	if s.Guest = nil; !s.decide().SyncGuest {
 		t.Error("nobody asks how far it is")
 	}
 	s.Guest = &guest.Status{Phase: guest.Failed, Message: "runcmd", ExitCode: new(2)}
@@ -230,7 +230,7 @@ func TestUserData(t *testing.T) {
 		t.Errorf("%+v", s.Contract.Status)
 	}
 	s.Guest = nil
-	if n := s.decide(); n.Ask || n.Status != nil || n.Again.Before(s.Now.Add(time.Hour)) {
+	if n := s.decide(); n.SyncGuest || n.Status != nil || n.RequeueAt.Before(s.Now.Add(time.Hour)) {
 		t.Errorf("a guest at rest is asked: %+v", n)
 	}
 }

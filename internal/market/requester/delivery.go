@@ -28,7 +28,7 @@ func acceptsReceipt(c *v1alpha1.ComputeContract, next *v1alpha1.ComputeContractS
 }
 
 // decide calls Decide, and lets it accept a receipt only after a successful login to the guest.
-func (r *contractReconciler) decide(ctx context.Context, s *Observed) (Next, error) {
+func (r *contractReconciler) decide(ctx context.Context, s *Observed) (Decision, error) {
 	s.LoginErr = nil
 	next := Decide(r.Rules, s)
 	if !acceptsReceipt(s.Contract, next.Status) {
@@ -38,45 +38,45 @@ func (r *contractReconciler) decide(ctx context.Context, s *Observed) (Next, err
 	candidate.Status = *next.Status
 	s.LoginErr = r.Guests.Check(ctx, &candidate)
 	if errors.Is(s.LoginErr, errNoCertificate) {
-		return Next{}, s.LoginErr
+		return Decision{}, s.LoginErr
 	}
 	s.Now = r.Clock.Now()
 	return Decide(r.Rules, s), ctx.Err()
 }
 
 // awaitLogin handles a failed login to a guest that has not been sent anything.
-func (d *decision) awaitLogin(timedOut bool) {
+func (d *decider) awaitLogin(timedOut bool) {
 	if errors.Is(d.LoginErr, pdsnet.ErrAddressRefused) {
 		d.fail("has a guest that can't be used: its host name does not resolve to a public address: " + privateRemedy)
 		return
 	}
 	why := describeGuestError(d.LoginErr)
 	if timedOut {
-		d.fail(fmt.Sprintf("had no guest within %s that takes its configuration: %s", d.ready(), why))
+		d.fail(fmt.Sprintf("had no guest within %s that takes its configuration: %s", d.readyTimeout(), why))
 		return
 	}
 	if d.status.Message == "" {
-		d.say(v1alpha1.ReasonAwarded, "waiting to log in to the guest: "+why)
+		d.setProgress(v1alpha1.ReasonAwarded, "waiting to log in to the guest: "+why)
 	}
 	d.retryGuest()
 }
 
 // configure delivers the configuration. The contract is Held once the guest confirms it.
-func (d *decision) configure() {
+func (d *decider) configure() {
 	if d.followReceipt(); d.a.ClosedAt != nil {
 		return
 	}
 	if d.Guest != nil {
 		d.status.Phase = v1alpha1.ComputeHeld
-		d.say(v1alpha1.ReasonHeld, "")
-		d.told()
+		d.setProgress(v1alpha1.ReasonHeld, "")
+		d.recordGuestStatus()
 		return
 	}
-	d.ask = true
+	d.syncGuest = true
 	d.retryGuest()
 	switch {
 	case errors.Is(d.GuestErr, ErrNoSecret):
-		d.set(v1alpha1.ConditionConfigured, metav1.ConditionFalse, v1alpha1.ReasonSecretMissing, d.GuestErr.Error())
+		d.setCondition(v1alpha1.ConditionConfigured, metav1.ConditionFalse, v1alpha1.ReasonSecretMissing, d.GuestErr.Error())
 	case d.GuestErr != nil:
 		why := describeGuestError(d.GuestErr)
 		if errors.Is(d.GuestErr, client.ErrRefused) {
@@ -85,14 +85,14 @@ func (d *decision) configure() {
 		if c := condition(d.status.Conditions, v1alpha1.ConditionConfigured); c != nil && c.Reason == v1alpha1.ReasonDeliveryUnconfirmed {
 			return // a guest that varies its answer must not cause a write each time
 		}
-		d.set(v1alpha1.ConditionConfigured, metav1.ConditionUnknown, v1alpha1.ReasonDeliveryUnconfirmed,
+		d.setCondition(v1alpha1.ConditionConfigured, metav1.ConditionUnknown, v1alpha1.ReasonDeliveryUnconfirmed,
 			"the guest has not confirmed its configuration, and is kept because it may be running the user data; release the contract to give up: "+why)
 	}
 }
 
 // retryGuest schedules the next login. The delay grows from a second to a minute.
-func (d *decision) retryGuest() {
-	d.wake(d.Now.Add(min(max(d.Now.Sub(d.a.AwardedAt.Time)/16, time.Second), time.Minute)))
+func (d *decider) retryGuest() {
+	d.requeueBy(d.Now.Add(min(max(d.Now.Sub(d.a.AwardedAt.Time)/16, time.Second), time.Minute)))
 }
 
 // describeGuestError returns a fixed text that is safe to publish. The error itself can contain

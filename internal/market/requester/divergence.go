@@ -31,7 +31,9 @@ func unknownGuest(what string) *Divergence {
 	return &Divergence{v1alpha1.ReasonUnknownGuest, what + "; `kubectl infra orphans` lists any guest that still runs"}
 }
 
-func leaving(c *v1alpha1.ComputeContract) bool { return c.Spec.Release || c.DeletionTimestamp != nil }
+func releaseRequested(c *v1alpha1.ComputeContract) bool {
+	return c.Spec.Release || c.DeletionTimestamp != nil
+}
 
 func adopted(c *v1alpha1.ComputeContract) bool { return c.Status.AuthorityID != "" }
 
@@ -39,8 +41,8 @@ func adopted(c *v1alpha1.ComputeContract) bool { return c.Status.AuthorityID != 
 func mayHoldData(c *v1alpha1.ComputeContract) bool { return c.Status.Receipt != nil || adopted(c) }
 
 // diverge ends the contract and leaves its award as it is.
-func (d *decision) diverge() {
-	d.set(v1alpha1.ConditionDiverged, metav1.ConditionTrue, d.Diverged.Reason, d.Diverged.Message)
+func (d *decider) diverge() {
+	d.setCondition(v1alpha1.ConditionDiverged, metav1.ConditionTrue, d.Diverged.Reason, d.Diverged.Message)
 	d.end(v1alpha1.ComputeFailed, d.Diverged.Message)
 }
 
@@ -59,7 +61,7 @@ func compareAward(ctx context.Context, own market.Own, c *v1alpha1.ComputeContra
 	ourBid := award.Bid == nil || market.Same(award.Bid, refOf(a.Bid))
 	switch {
 	case award.Release != nil:
-		if leaving(c) || a.ClosedAt != nil && ourBid && (award.Release.Outcome == nil || mayHoldData(c)) {
+		if releaseRequested(c) || a.ClosedAt != nil && ourBid && (award.Release.Outcome == nil || mayHoldData(c)) {
 			return nil, nil, nil
 		}
 		return nil, unknownGuest("the award was released without this store's knowledge"), nil
@@ -70,7 +72,7 @@ func compareAward(ctx context.Context, own market.Own, c *v1alpha1.ComputeContra
 		return nil, unknownGuest("the guest was adopted without this store's knowledge"), nil
 	case ourBid || mayHoldData(c):
 		return want, nil, nil
-	case !leaving(c):
+	case !releaseRequested(c):
 		return nil, unknownGuest("the repository contains an award that this store does not know"), nil
 	case a.ClosedAt == nil:
 		return nil, nil, nil // The attempt is about to be closed.
@@ -92,14 +94,14 @@ func (r *contractReconciler) prepareAward(ctx context.Context, k Key, own market
 		if err := restoreRFP(ctx, own, c); err != nil {
 			return nil, nil, err
 		}
-		return want, nil, r.live(ctx, own, k.Workspace, a, true)
+		return want, nil, r.refreshHeartbeat(ctx, own, k.Workspace, a, true)
 	}
 	diverged, err := r.checkAttempt(ctx, k, c, a, recovery.Query{Claim: recovery.NeedsClaim(a.Subject, a.DID), Sync: earlier})
 	if err != nil {
 		return nil, nil, err
 	}
 	if diverged == nil {
-		return want, nil, r.live(ctx, own, k.Workspace, a, true)
+		return want, nil, r.refreshHeartbeat(ctx, own, k.Workspace, a, true)
 	}
 	award := awardOf(c) // Close the rfp, so that bidders free their capacity.
 	award.Release = &socialweb.MarketAward_Release{At: stamp(metav1.NewTime(r.Clock.Now()))}
@@ -183,7 +185,7 @@ func (r *contractReconciler) checkAttempt(ctx context.Context, k Key, c *v1alpha
 
 // decideChecked decides the next status, and ends the contract instead if the repository shows
 // that the decision rests on an outdated status.
-func (r *contractReconciler) decideChecked(ctx context.Context, k Key, s *Observed) (Next, error) {
+func (r *contractReconciler) decideChecked(ctx context.Context, k Key, s *Observed) (Decision, error) {
 	next, err := r.decide(ctx, s)
 	if err != nil || s.Diverged != nil {
 		return next, err
@@ -223,7 +225,7 @@ func (r *contractReconciler) checkTransition(ctx context.Context, k Key, s *Obse
 
 // awaitAdopted accepts the receipt of an adopted guest. No timeout applies, because the guest
 // holds data.
-func (d *decision) awaitAdopted() {
+func (d *decider) awaitAdopted() {
 	why := "waiting for the receipt of the adopted guest"
 	switch r := d.Receipt; {
 	case r == nil || !d.ours(r) || d.InvalidReceipt:
@@ -238,6 +240,6 @@ func (d *decision) awaitAdopted() {
 			return
 		}
 	}
-	d.say(v1alpha1.ReasonAwarded, why)
+	d.setProgress(v1alpha1.ReasonAwarded, why)
 	d.retryGuest()
 }

@@ -1,10 +1,13 @@
-// Package requester fulfils ComputeContracts over the market: it asks for bids, takes one,
-// hands the guest what it is for, and gives it back.
+// Package requester fulfills ComputeContracts on the market. It requests bids, awards one, configures
+// the guest, and eventually releases it.
 //
-// [Decide] makes the next status of a contract of what was seen, without I/O. What stands
-// in records follows from the status alone ([RecordsOf]), so that nothing is ever written
-// that wasn't decided before, and whatever becomes of a record, it is written again as it
-// was decided. A pass goes round in this order: the records as the status has them; a look
-// at what others say; the next status. Whoever writes first and looks then never misses
-// the other side, which does the same.
+// Two reconcilers share one queue: one for contracts (contract.go), and one for the heartbeats,
+// orphans and expired records of accounts (account.go).
+//
+// [Decide] computes a contract's next status and does no I/O. The records are derived from the
+// persisted status ([RecordsOf]), so nothing is published before it is decided, and a lost record can
+// be written again.
+//
+// Each pass writes the records, observes the bidders, and then writes the next status. Requester and
+// bidder both write before they read, so at least one of them sees the other's write.
 package requester

@@ -18,7 +18,7 @@ import (
 // storyWorld lets a Reconciler continue a story.
 type storyWorld struct {
 	API
-	Others
+	RemoteRecords
 	s      *story
 	repo   storyRepo
 	clock  *testingclock.FakePassiveClock
@@ -30,7 +30,7 @@ type storyWorld struct {
 
 func newStoryWorld(s *story) *storyWorld {
 	w := &storyWorld{s: s, clock: testingclock.NewFakePassiveClock(start), repo: storyRepo{records: map[atproto.Key]*atproto.Record{}}}
-	w.r = NewReconciler(&Environment{API: w, Others: w, Guests: w, Rules: s.Rules, Clock: w.clock, Follow: func(Key, string, []string) {}, Wake: func(Key) {}})
+	w.r = NewReconciler(&Environment{API: w, Remote: w, Guests: w, Rules: s.Rules, Clock: w.clock, Follow: func(Key, string, []string) {}, Enqueue: func(Key) {}})
 	return w
 }
 
@@ -67,7 +67,7 @@ func (w *storyWorld) Own(_, _ string) (market.Own, error) { return &w.repo, nil 
 
 func (w *storyWorld) Check(context.Context, *v1alpha1.ComputeContract) error { return w.checkErr }
 
-func (w *storyWorld) Ask(context.Context, Key, *v1alpha1.ComputeContract) (*guest.Status, error) {
+func (w *storyWorld) Sync(context.Context, Key, *v1alpha1.ComputeContract) (*guest.Status, error) {
 	return &guest.Status{Phase: guest.Done}, nil
 }
 

@@ -19,21 +19,21 @@ import (
 )
 
 const (
-	// askTimeout bounds one visit to a guest.
-	askTimeout = 20 * time.Second
-	// maxLog is how much of a guest's log is kept, in bytes: its end.
+	// guestTimeout limits the duration of one connection to a guest.
+	guestTimeout = 20 * time.Second
+	// maxLog is the number of bytes that are kept from the end of a guest's log.
 	maxLog = 1_000_000
 )
 
-// visitor implements Guests by ssh, each time with a key of its own that the API signs.
-type visitor struct {
-	api     *calls
+// sshGuests implements Guests over SSH. Each connection uses a new key that the API server signs.
+type sshGuests struct {
+	api     *apiClient
 	secrets Secrets
 	dialer  pdsnet.Dialer
 }
 
 // login connects to the guest of a contract.
-func (v visitor) login(ctx context.Context, c *v1alpha1.ComputeContract) (*client.Client, error) {
+func (v sshGuests) login(ctx context.Context, c *v1alpha1.ComputeContract) (*client.Client, error) {
 	signer, err := v.key(ctx, c)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errNoCertificate, err)
@@ -42,8 +42,8 @@ func (v visitor) login(ctx context.Context, c *v1alpha1.ComputeContract) (*clien
 }
 
 // Check implements Guests.
-func (v visitor) Check(ctx context.Context, c *v1alpha1.ComputeContract) error {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+func (v sshGuests) Check(ctx context.Context, c *v1alpha1.ComputeContract) error {
+	ctx, cancel := context.WithTimeout(ctx, guestTimeout)
 	defer cancel()
 	g, err := v.login(ctx, c)
 	if err != nil {
@@ -54,9 +54,9 @@ func (v visitor) Check(ctx context.Context, c *v1alpha1.ComputeContract) error {
 	return err
 }
 
-// Ask implements Guests.
-func (v visitor) Ask(ctx context.Context, k Key, c *v1alpha1.ComputeContract) (*guest.Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+// Sync implements Guests.
+func (v sshGuests) Sync(ctx context.Context, k Key, c *v1alpha1.ComputeContract) (*guest.Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, guestTimeout)
 	defer cancel()
 	var secrets map[string][]byte
 	if c.Status.Phase == v1alpha1.ComputeRequesting {
@@ -85,16 +85,16 @@ func (v visitor) Ask(ctx context.Context, k Key, c *v1alpha1.ComputeContract) (*
 	if !status.Finished() || c.Spec.UserData == "" && !adopted(c) {
 		return status, nil
 	}
-	// The log first: a guest that has powered itself off goes once this is acknowledged.
+	// Save the log first. A guest that has powered itself off is deleted after the acknowledgment.
 	if err := v.keepLog(ctx, c, g); err != nil {
 		return nil, err
 	}
 	return status, g.Acknowledge(ctx)
 }
 
-// keepLog of the user data where it outlives the guest.
-func (v visitor) keepLog(ctx context.Context, c *v1alpha1.ComputeContract, g *client.Client) error {
-	reading, cancel := context.WithTimeout(ctx, askTimeout/2) // leaves time to store the log
+// keepLog stores the guest's log with the contract, so that the log outlives the guest.
+func (v sshGuests) keepLog(ctx context.Context, c *v1alpha1.ComputeContract, g *client.Client) error {
+	reading, cancel := context.WithTimeout(ctx, guestTimeout/2) // leaves time to store the log
 	defer cancel()
 	kept, err := g.LogTail(reading, maxLog)
 	if err != nil {
@@ -103,8 +103,8 @@ func (v visitor) keepLog(ctx context.Context, c *v1alpha1.ComputeContract, g *cl
 	return v.api.keepLog(ctx, c, kept)
 }
 
-// key that opens the guest for some minutes.
-func (v visitor) key(ctx context.Context, c *v1alpha1.ComputeContract) (ssh.Signer, error) {
+// key returns a new key with a short-lived certificate for the guest.
+func (v sshGuests) key(ctx context.Context, c *v1alpha1.ComputeContract) (ssh.Signer, error) {
 	_, private, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		return nil, err
@@ -128,7 +128,7 @@ func (v visitor) key(ctx context.Context, c *v1alpha1.ComputeContract) (ssh.Sign
 	return ssh.NewCertSigner(cert, signer)
 }
 
-// hostname that the guest gets: the one that was asked for, or that of its contract.
+// hostname returns spec.vmName, or a name derived from the contract.
 func hostname(c *v1alpha1.ComputeContract) string {
 	if c.Spec.VMName != "" {
 		return c.Spec.VMName

@@ -40,14 +40,14 @@ func (r *contractReconciler) writeFailed(ctx context.Context, k Key, c *v1alpha1
 		if err != nil {
 			return err // retry soon, not after the suggested delay
 		}
-		tell(reconcile.RecorderFor(k.Workspace, r.Recorder), klog.FromContext(ctx), c, written)
+		recordEvents(reconcile.RecorderFor(k.Workspace, r.Recorder), klog.FromContext(ctx), c, written)
 	}
 	return writeErr
 }
 
 // reportHealth sets GuestReachable and RecordsWritable. Both are absent until the first fault.
 // The messages are constant, so a lasting fault causes only one write.
-func (d *decision) reportHealth() {
+func (d *decider) reportHealth() {
 	if d.a == nil {
 		return
 	}
@@ -56,7 +56,7 @@ func (d *decision) reportHealth() {
 	case *d.Reachable:
 		d.recovered(v1alpha1.ConditionGuestReachable, v1alpha1.ReasonGuestReachable)
 	default:
-		d.set(v1alpha1.ConditionGuestReachable, metav1.ConditionFalse, v1alpha1.ReasonGuestUnreachable,
+		d.setCondition(v1alpha1.ConditionGuestReachable, metav1.ConditionFalse, v1alpha1.ReasonGuestUnreachable,
 			"the guest does not answer SSH at "+d.status.Endpoint+"; check the guest, its host and the requester's network")
 	}
 	var reason, why string
@@ -72,25 +72,25 @@ func (d *decision) reportHealth() {
 		return
 	}
 	action := "request"
-	if d.status.Receipt != nil || d.a.ClosedAt != nil || leaving(d.Contract) {
+	if d.status.Receipt != nil || d.a.ClosedAt != nil || releaseRequested(d.Contract) {
 		action = "release"
 	}
-	d.set(v1alpha1.ConditionRecordsWritable, metav1.ConditionFalse, reason, fmt.Sprintf("cannot %s the guest while AtprotoRepo %q %s", action, d.a.Repo, why))
+	d.setCondition(v1alpha1.ConditionRecordsWritable, metav1.ConditionFalse, reason, fmt.Sprintf("cannot %s the guest while AtprotoRepo %q %s", action, d.a.Repo, why))
 	if d.WriteErr != nil && d.a.Bid == nil && d.a.ClosedAt == nil {
-		d.say(v1alpha1.ReasonAsking, "") // the bidders may not be able to see the request
+		d.setProgress(v1alpha1.ReasonAsking, "") // the bidders may not be able to see the request
 	}
 }
 
 // recovered sets a condition to True if it is False.
-func (d *decision) recovered(kind, reason string) {
+func (d *decider) recovered(kind, reason string) {
 	if meta.IsStatusConditionFalse(d.status.Conditions, kind) {
-		d.set(kind, metav1.ConditionTrue, reason, "")
+		d.setCondition(kind, metav1.ConditionTrue, reason, "")
 	}
 }
 
 // timeoutStart returns t, or the time when the records became writable again if that is later.
 // A bidder cannot answer a record that has not been written.
-func (d *decision) timeoutStart(t time.Time) time.Time {
+func (d *decider) timeoutStart(t time.Time) time.Time {
 	c := condition(d.status.Conditions, v1alpha1.ConditionRecordsWritable)
 	if c != nil && c.Status == metav1.ConditionTrue && c.LastTransitionTime.After(t) {
 		return c.LastTransitionTime.Time
@@ -99,13 +99,13 @@ func (d *decision) timeoutStart(t time.Time) time.Time {
 }
 
 // awardDelayed reports whether the records were unwritable after the bid was chosen.
-func (d *decision) awardDelayed() bool {
+func (d *decider) awardDelayed() bool {
 	c := condition(d.status.Conditions, v1alpha1.ConditionRecordsWritable)
 	return c != nil && !c.LastTransitionTime.Before(d.a.AwardedAt)
 }
 
 // guestUnreachable reports whether probes fail. A login would then only block a worker.
-func (d *decision) guestUnreachable() bool {
+func (d *decider) guestUnreachable() bool {
 	return meta.IsStatusConditionFalse(d.status.Conditions, v1alpha1.ConditionGuestReachable)
 }
 
@@ -116,10 +116,10 @@ func (c *Controller) accessChanged(o any) {
 	}
 	repo := o.(*v1alpha1.AtprotoRepo)
 	c.runner.Queue.Add(Key{Workspace: reconcile.WorkspaceOf(repo), Repo: repo.Name})
-	contracts, _ := c.api.seenContracts.GetIndexer().ByIndex(cache.NamespaceIndex, reconcile.WorkspaceOf(repo)) // the index exists
+	contracts, _ := c.api.contractInformer.GetIndexer().ByIndex(cache.NamespaceIndex, reconcile.WorkspaceOf(repo)) // the index exists
 	for _, o := range contracts {
 		if a := o.(*v1alpha1.ComputeContract).Status.Attempt; a != nil && a.Repo == repo.Name {
-			c.contract(o)
+			c.enqueueContract(o)
 		}
 	}
 }

@@ -50,7 +50,7 @@ func newStory(t *testing.T, spec *v1alpha1.ComputeContractSpec, bidders ...strin
 }
 
 // decide once, and go on from there. It returns what was decided.
-func (s *story) decide() Next {
+func (s *story) decide() Decision {
 	s.t.Helper()
 	n := Decide(s.Rules, s.Observed)
 	if n.Status != nil {

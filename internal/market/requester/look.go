@@ -12,23 +12,23 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// follow the records that the open attempt waits for, before anything is written that they may
-// answer. It tells whether each of them wakes us that is written or deleted from the last look
-// on: a bidder that nobody has named was followed by what is said of all.
+// follow subscribes to the records that the attempt waits for. Call it before writing a record that
+// bidders respond to. It reports whether every change since the last observation enqueues the
+// contract, which is not guaranteed for an unlisted winner.
 func (r *contractReconciler) follow(k Key, c *v1alpha1.ComputeContract) (wakes bool) {
 	a := c.Status.Attempt
 	if a == nil {
 		return false
 	}
-	d := decision{Rules: r.Rules, Observed: &Observed{Contract: c}, a: a}
-	asked, key := d.asked(), market.BidKey(a.RFP.URI)
+	d := decider{Rules: r.Rules, Observed: &Observed{Contract: c}, a: a}
+	asked, key := d.namedBidders(), market.BidKey(a.RFP.URI)
 	switch {
 	case a.Bid != nil:
 		r.Follow(k, key, []string{c.Status.Winner})
 		return a.ClosedAt == nil && slices.Contains(asked, c.Status.Winner)
 	case a.ClosedAt != nil:
 		return false // what the next attempt needs is looked up
-	case d.anybody():
+	case d.admitsAnyBidder():
 		r.Follow(k, key, append(asked, Anybody))
 	default:
 		r.Follow(k, key, asked)
@@ -36,8 +36,8 @@ func (r *contractReconciler) follow(k Key, c *v1alpha1.ComputeContract) (wakes b
 	return true
 }
 
-// look at what others say, as far as it matters now.
-func (r *contractReconciler) look(ctx context.Context, c *v1alpha1.ComputeContract) (s *Observed, err error) {
+// observe reads the state that the contract's current step depends on.
+func (r *contractReconciler) observe(ctx context.Context, c *v1alpha1.ComputeContract) (s *Observed, err error) {
 	s = &Observed{Contract: c, Now: r.Clock.Now(), ReceiptRead: true}
 	a := c.Status.Attempt
 	if a == nil || a.ClosedAt != nil { // a new attempt may follow
@@ -55,20 +55,20 @@ func (r *contractReconciler) look(ctx context.Context, c *v1alpha1.ComputeContra
 		}
 		return s, nil
 	case a.Bid != nil:
-		return s, r.lookAtWinner(ctx, c, s)
+		return s, r.observeWinner(ctx, c, s)
 	case a.ClosedAt == nil:
-		r.lookForBids(ctx, c, s)
+		r.observeBids(ctx, c, s)
 	}
 	return s, ctx.Err()
 }
 
-// lookAtWinner reads what became of the award. Once an attempt is closed, the next depends
-// on it: then the receipt is looked for where the bidder lives now.
-func (r *contractReconciler) lookAtWinner(ctx context.Context, c *v1alpha1.ComputeContract, s *Observed) error {
+// observeWinner reads the winner's receipt and bid. For a closed attempt it resolves the winner's DID
+// again, because the next attempt depends on the result.
+func (r *contractReconciler) observeWinner(ctx context.Context, c *v1alpha1.ComputeContract, s *Observed) error {
 	a, did := c.Status.Attempt, c.Status.Winner
-	read := r.Others.Read
+	read := r.Remote.Read
 	if a.ClosedAt != nil {
-		read = r.Others.ReadFresh
+		read = r.Remote.ReadFresh
 	}
 	key := atproto.Key{Collection: lexicons.MarketReceipt, RKey: market.BidKey(a.RFP.URI)}
 	rec, err := read(ctx, did, key)
@@ -87,24 +87,24 @@ func (r *contractReconciler) lookAtWinner(ctx context.Context, c *v1alpha1.Compu
 		return nil
 	}
 	key.Collection = lexicons.MarketBid
-	if bid, err := r.Others.Read(ctx, did, key); err == nil {
+	if bid, err := r.Remote.Read(ctx, did, key); err == nil {
 		s.Withdrawn = bid == nil || bid.CID != a.Bid.CID
 	}
 	return ctx.Err()
 }
 
-// lookForBids reads those of the bidders that are known; who hasn't bid for some time may
-// say why by what it offers.
-func (r *contractReconciler) lookForBids(ctx context.Context, c *v1alpha1.ComputeContract, s *Observed) {
+// observeBids reads the bids of the known bidders. After bidWindow, it also reads the offerings of
+// those that have not bid, to explain why.
+func (r *contractReconciler) observeBids(ctx context.Context, c *v1alpha1.ComputeContract, s *Observed) {
 	a := c.Status.Attempt
-	d := decision{Rules: r.Rules, Observed: s, a: a}
+	d := decider{Rules: r.Rules, Observed: s, a: a}
 	key := atproto.Key{Collection: lexicons.MarketBid, RKey: market.BidKey(a.RFP.URI)}
-	asked := d.asked()
-	if d.anybody() {
+	asked := d.namedBidders()
+	if d.admitsAnyBidder() {
 		asked = append(asked, r.Announced(key.RKey)...)
 	}
 	var silent []string
-	bids := r.Others.ReadEach(ctx, asked, key)
+	bids := r.Remote.ReadEach(ctx, asked, key)
 	for _, did := range asked {
 		rec, read := bids[did]
 		delete(bids, did) // it may be named twice
@@ -124,7 +124,7 @@ func (r *contractReconciler) lookForBids(ctx context.Context, c *v1alpha1.Comput
 		return
 	}
 	s.Offerings = map[string]*socialweb.MarketOffering{}
-	for did, rec := range r.Others.ReadEach(ctx, silent, atproto.Key{Collection: lexicons.MarketOffering, RKey: "self"}) {
+	for did, rec := range r.Remote.ReadEach(ctx, silent, atproto.Key{Collection: lexicons.MarketOffering, RKey: "self"}) {
 		s.Offerings[did] = nil
 		if rec != nil {
 			s.Offerings[did], _ = market.Decode[socialweb.MarketOffering](lexicons.MarketOffering, rec)

@@ -28,8 +28,8 @@ var (
 	registered sync.Once
 )
 
-// RegisterMetrics makes them part of the process's registry, also where the requester does not run: an alert
-// has something to look at then.
+// RegisterMetrics registers the package's metrics. Call it even if the controller is disabled, so that
+// alerts always have a series to evaluate.
 func RegisterMetrics() {
 	registered.Do(func() {
 		legacyregistry.MustRegister(outcomes, orphanedGuests, abandonedGuests)

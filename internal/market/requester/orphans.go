@@ -34,7 +34,7 @@ type orphanCensus struct {
 
 // keepOrphans sends the heartbeats of the live awards that have no ComputeContract, and reports
 // them. It releases an orphan only when the bidder says that the guest no longer exists.
-func (a *account) keepOrphans(ctx context.Context, k Key) error {
+func (a *accountPass) keepOrphans(ctx context.Context, k Key) error {
 	account := recovery.Account{Records: a.own, DID: a.DID, Holder: a.Holder}
 	var guests []recovery.Guest
 	if slices.ContainsFunc(recovery.Summarize(a.awards), recovery.Award.Live) {
@@ -63,7 +63,7 @@ func (a *account) keepOrphans(ctx context.Context, k Key) error {
 				if err := account.Release(ctx, guest.Key, "the bidder reports that the guest has ended", a.now); err != nil {
 					errs = append(errs, err)
 				} else {
-					a.Wake(k)
+					a.Enqueue(k)
 				}
 				continue
 			}
@@ -75,16 +75,16 @@ func (a *account) keepOrphans(ctx context.Context, k Key) error {
 		holders.Insert(guest.Holder)
 	}
 	for _, holder := range sets.List(holders) {
-		errs = append(errs, a.live(ctx, a.own, k.Workspace, &v1alpha1.ContractAttempt{Repo: k.Repo, DID: a.DID, Holder: holder}, false))
+		errs = append(errs, a.refreshHeartbeat(ctx, a.own, k.Workspace, &v1alpha1.ContractAttempt{Repo: k.Repo, DID: a.DID, Holder: holder}, false))
 	}
 	a.setCensus(k, census)
 	return errors.Join(append(errs, a.API.SetOrphansCondition(ctx, k.Workspace, k.Repo, census.condition(a.now)))...)
 }
 
 // guestEnded reports whether an award has a final receipt. A missing receipt proves nothing.
-func (a *account) guestEnded(ctx context.Context, award recovery.Award) bool {
+func (a *accountPass) guestEnded(ctx context.Context, award recovery.Award) bool {
 	rfp := market.URI(a.DID, atproto.Key{Collection: lexicons.MarketRFP, RKey: award.Key})
-	receipt, err := a.Others.Read(ctx, award.Bidder, atproto.Key{Collection: lexicons.MarketReceipt, RKey: market.BidKey(rfp)})
+	receipt, err := a.Remote.Read(ctx, award.Bidder, atproto.Key{Collection: lexicons.MarketReceipt, RKey: market.BidKey(rfp)})
 	if err != nil || receipt == nil {
 		return false
 	}

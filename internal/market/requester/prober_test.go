@@ -95,7 +95,7 @@ func TestHostNameOfAPrivateAddressIsNotDialed(t *testing.T) {
 	if err := c.prober.probe(t.Context(), endpoint); !errors.Is(err, pdsnet.ErrAddressRefused) {
 		t.Errorf("probe: got %v", err)
 	}
-	if _, err := c.reconciler.Guests.(visitor).dialer.DialContext(t.Context(), "tcp", endpoint); !errors.Is(err, pdsnet.ErrAddressRefused) {
+	if _, err := c.reconciler.Guests.(sshGuests).dialer.DialContext(t.Context(), "tcp", endpoint); !errors.Is(err, pdsnet.ErrAddressRefused) {
 		t.Errorf("login: got %v", err)
 	}
 }

@@ -15,22 +15,21 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// API is what the server of the contracts is asked and told. What isn't there is NotFound.
+// API is the requester's client for the API servers. A missing object results in a NotFound error.
 type API interface {
-	// Contract reads one.
+	// Contract reads a ComputeContract.
 	Contract(ctx context.Context, k Key) (*v1alpha1.ComputeContract, error)
-	// Contracts of a workspace as they are now, from no cache.
+	// Contracts lists the contracts of a workspace, bypassing the cache.
 	Contracts(ctx context.Context, workspace string) ([]v1alpha1.ComputeContract, error)
-	// UpdateStatus writes a status, provided that the contract has the resourceVersion that
-	// is given: else it is a Conflict. It returns what is there then.
+	// UpdateStatus writes the status and returns the updated contract. A stale resourceVersion causes a Conflict.
 	UpdateStatus(ctx context.Context, c *v1alpha1.ComputeContract) (*v1alpha1.ComputeContract, error)
-	// Account to ask by; nil: there is none, for the reason.
+	// Account returns the account that publishes the contract's request, or nil and a reason.
 	Account(ctx context.Context, c *v1alpha1.ComputeContract) (a *Account, reason string, err error)
-	// AccountOf an AtprotoRepo; nil: it can't be written.
+	// AccountOf returns the account of an AtprotoRepo, or nil if it is not writable.
 	AccountOf(workspace, repo string) *Account
-	// Authority is the public key that signs for the contract.
+	// Authority is the public key of the contract's SSH certificate authority.
 	Authority(ctx context.Context, c *v1alpha1.ComputeContract) (string, error)
-	// Own records of an account.
+	// Own returns a client for the market records of an AtprotoRepo.
 	Own(workspace, repo string) (market.Own, error)
 	// Evidence returns what an AtprotoRepo's repository says about earlier requests.
 	Evidence(ctx context.Context, workspace, repo string, query recovery.Query) (*recovery.Evidence, error)
@@ -39,41 +38,40 @@ type API interface {
 	SetOrphansCondition(ctx context.Context, workspace, repo string, condition *metav1.Condition) error
 }
 
-// Others are the records of everybody else. An error says nothing of a record.
-type Others interface {
-	// Read a record; nil: it is proven that there is none.
+// RemoteRecords reads the records of other accounts. An error never means that a record is absent.
+type RemoteRecords interface {
+	// Read returns a record, or nil if the PDS proves that it does not exist.
 	Read(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error)
-	// ReadFresh reads it where its account lives now.
+	// ReadFresh is like Read, but first resolves the account's DID again.
 	ReadFresh(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error)
-	// ReadEach reads it in each of these accounts. Who hasn't answered isn't in the map.
+	// ReadEach reads a record from each account. The result omits accounts that did not respond.
 	ReadEach(ctx context.Context, dids []string, key atproto.Key) map[string]*atproto.Record
 }
 
-// Guests reach guests by ssh.
+// Guests connects to guests over SSH.
 type Guests interface {
 	// Check logs in to a guest and verifies that its agent answers. It sends no configuration.
 	Check(ctx context.Context, c *v1alpha1.ComputeContract) error
-	// Ask a guest to take what it is for, if it hasn't, and how far it is.
-	Ask(ctx context.Context, k Key, c *v1alpha1.ComputeContract) (*guest.Status, error)
+	// Sync delivers the configuration if the guest does not have it yet, and returns the guest's status.
+	Sync(ctx context.Context, k Key, c *v1alpha1.ComputeContract) (*guest.Status, error)
 }
 
 // Environment holds the dependencies and the state that the reconcilers share.
 // Recorder and the fields after it are optional.
 type Environment struct {
 	API    API
-	Others Others
+	Remote RemoteRecords
 	Guests Guests
 	Rules  *Rules
 	Clock  clock.PassiveClock
-	// Follow the records of that key in the accounts of bidders, Anybody's perhaps, and no
-	// others.
+	// Follow subscribes k to a record key in the given accounts, replacing its previous subscription. The
+	// list may include Anybody.
 	Follow func(k Key, rkey string, dids []string)
-	// Wake looks at a key again.
-	Wake func(Key)
-	// Announced are the accounts that are said to have a bid of that key, where anybody's is
-	// considered.
+	// Enqueue schedules a reconcile of a key.
+	Enqueue func(Key)
+	// Announced returns the accounts that have a bid with the record key, according to the market's event stream.
 	Announced func(rkey string) []string
-	// Recorder of Events; nil: nobody takes them.
+	// Recorder records Events. If it is nil, changes are only logged.
 	Recorder events.EventRecorder
 	// Secrets is used to check that a contract's Secret exists before its guest is requested.
 	Secrets Secrets
@@ -82,11 +80,11 @@ type Environment struct {
 	// AddressRefused reports whether an account is unreadable because it is at a private address.
 	AddressRefused func(did string) bool
 
-	signs   signs
-	records market.Memory
+	heartbeats heartbeatTimes
+	records    market.RecordCache
 }
 
-// own records of an account.
+// own returns a caching client for the account's market records.
 func (r *Environment) own(workspace, repo string) (market.Own, error) {
 	own, err := r.API.Own(workspace, repo)
 	if err != nil {
@@ -115,7 +113,7 @@ func NewReconciler(env *Environment) *Reconciler {
 // Reconcile reconciles a key and returns the time of its next reconcile. Zero means no requeue.
 func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
 	if k.Repo != "" {
-		return r.accountReconciler.tidy(ctx, k)
+		return r.accountReconciler.Reconcile(ctx, k)
 	}
 	return r.contractReconciler.Reconcile(ctx, k)
 }

@@ -15,16 +15,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Record is one that is to stand in the requester's repository.
+// Record is a record that should exist in the requester's repository.
 type Record struct {
 	Key   atproto.Key
 	Value map[string]any
 	CID   string
 }
 
-// RecordsOf a contract are what its status has decided, in the order in which they are
-// written. A request that a guest was accepted for, or that is closed, is of no use to
-// anybody any more.
+// RecordsOf returns the records that a contract's status implies, in write order. It omits the rfp
+// once a guest is accepted or the attempt is closed.
 func RecordsOf(c *v1alpha1.ComputeContract) ([]Record, error) {
 	a := c.Status.Attempt
 	if a == nil {
@@ -36,8 +35,8 @@ func RecordsOf(c *v1alpha1.ComputeContract) ([]Record, error) {
 		if err != nil {
 			return nil, err
 		}
-		// Of another version of this program a request may have other bytes: those that
-		// were decided can't be written again then, and no others are.
+		// Another version of this program may have encoded the rfp differently. Write it only if it matches
+		// the CID in the status.
 		if rfp.CID == a.RFP.CID {
 			out = append(out, rfp)
 		}
@@ -58,7 +57,7 @@ func record(collection, key string, r market.Typed) (Record, error) {
 
 func stamp(t metav1.Time) string { return t.UTC().Format(time.RFC3339) }
 
-// requestOf an attempt. Nothing that says who the guest is for, or what for, is in it.
+// requestOf returns the rfp of an attempt. The rfp does not reveal the guest's users or purpose.
 func requestOf(c *v1alpha1.ComputeContract, a *v1alpha1.ContractAttempt) *socialweb.MarketRfp {
 	r := &socialweb.MarketRfp{
 		AuthorizedKey: a.AuthorizedKey, ReadyWithinSeconds: int64(a.ReadyWithinSeconds), CreatedAt: stamp(a.StartedAt),
@@ -85,7 +84,7 @@ func requestOf(c *v1alpha1.ComputeContract, a *v1alpha1.ContractAttempt) *social
 	return r
 }
 
-// denied are those whose bids would be in vain, as many as a request can name.
+// denied returns the denied and the failed bidders, up to the limit of an rfp.
 func denied(c *v1alpha1.ComputeContract, a *v1alpha1.ContractAttempt) []string {
 	out := slices.Clone(c.Spec.DenyBidderDIDs)
 	for _, did := range a.FailedBidders {
@@ -96,7 +95,7 @@ func denied(c *v1alpha1.ComputeContract, a *v1alpha1.ContractAttempt) []string {
 	return out
 }
 
-// awardOf an attempt that has taken a bid, or is closed.
+// awardOf returns the award of an attempt that has accepted a bid or is closed.
 func awardOf(c *v1alpha1.ComputeContract) *socialweb.MarketAward {
 	a := c.Status.Attempt
 	r := &socialweb.MarketAward{Holder: a.Holder, Rfp: refOf(&a.RFP), Bid: refOf(a.Bid), CreatedAt: stamp(a.StartedAt)}

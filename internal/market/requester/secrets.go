@@ -17,24 +17,23 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Secrets are what guests may get.
+// Secrets is a source of Secrets for guests.
 type Secrets interface {
-	// Secret that a contract of a workspace names. No error has anything of its data.
+	// Secret returns the data of a Secret for a contract in the workspace. Errors never contain that data.
 	Secret(ctx context.Context, workspace string, ref v1alpha1.SecretReference) (map[string][]byte, error)
 }
 
-// ErrNoSecret says that there is none, or that this installation gives none: whoever asked for
-// it is told so.
+// ErrNoSecret means that a Secret is missing or unreadable. It is reported in the contract's conditions.
 var ErrNoSecret = errors.New("the Secret can't be had")
 
-// ClusterSecrets are those of the host cluster, for the contracts of the server's own
-// workspace, and for others what each workspace has itself.
+// ClusterSecrets reads Secrets from the host cluster for the default workspace, and from the workspace
+// itself for all others.
 type ClusterSecrets struct {
-	// Cluster that has the Secrets.
+	// Cluster is the client for the host cluster.
 	Cluster corev1.SecretsGetter
-	// Namespace of a reference that names none.
+	// Namespace is the default for references without a namespace.
 	Namespace string
-	// Workspaces have Secrets of their own; nil: those get none.
+	// Workspaces reads the Secrets of other workspaces. If it is nil, their guests get no Secrets.
 	Workspaces interface {
 		Secret(ctx context.Context, workspace, namespace, name string) (map[string][]byte, error)
 	}
@@ -62,7 +61,7 @@ func (s ClusterSecrets) Secret(ctx context.Context, workspace string, ref v1alph
 	return found.Data, nil
 }
 
-// DirectorySecrets are files: <dir>/<name>/<key>, for a server without a cluster.
+// DirectorySecrets reads Secrets from the files <dir>/<name>/<key>, for a server without a cluster.
 type DirectorySecrets string
 
 // Secret implements Secrets.

@@ -9,46 +9,44 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Rules are what an installation allows.
+// Rules defines the bidders, prices and addresses that the installation allows.
 type Rules struct {
-	// Bidders (DIDs) whose bids are considered where a contract names none. "*" admits
-	// anybody, but gives nobody a Secret.
+	// Bidders lists the DIDs that may bid on contracts that name no bidders. "*" admits any account,
+	// except for contracts with a Secret.
 	Bidders []string
-	// MaxPrice of a guest.
+	// MaxPrice is the price limit for one guest.
 	MaxPrice market.Price
 	// AllowPrivate allows guests at loopback, link-local and private addresses.
 	AllowPrivate bool
 }
 
-// Observed is what was seen for one contract, after the records that its status has decided
-// were written.
+// Observed contains the inputs of a decision about one contract. They are read after the contract's
+// records are written.
 type Observed struct {
 	Contract *v1alpha1.ComputeContract
 	Now      time.Time
-	// Account by which the contract asks; nil: there is none, NoAccount says why.
+	// Account publishes the contract's request. If it is nil, NoAccount is the reason.
 	Account   *Account
 	NoAccount string
-	// Authority is the public key that signs for the contract.
+	// Authority is the public key of the contract's SSH certificate authority.
 	Authority string
-	// Bids for the open request.
+	// Bids are the bids on the open rfp.
 	Bids []Bid
-	// Offerings of those that were asked and have not bid, by DID; nil: it has none.
+	// Offerings maps the DID of each bidder that has not bid to its offering, or to nil if it has none.
 	Offerings map[string]*socialweb.MarketOffering
-	// Receipt of the bid that was taken; nil: see ReceiptRead.
+	// Receipt is the winner's receipt. If it is nil, check ReceiptRead.
 	Receipt *Receipt
-	// ReceiptRead tells that the bidder's PDS has answered, with something that is a receipt
-	// or a proof that there is none.
+	// ReceiptRead is true if the bidder's PDS returned a valid receipt or proved that there is none.
 	ReceiptRead bool
-	// Late tells that a record of the attempt was written only now: nobody can have answered
-	// it before.
+	// Late is true if a record of the attempt was just written, so bidders have had no time to respond.
 	Late bool
 	// Diverged is set if the repository contradicts the contract's status.
 	Diverged *Divergence
 	// AwardRev is set if the award was rewritten with this revision in its subject.
 	AwardRev string
-	// Withdrawn tells that the bid that was taken isn't there any more as it was.
+	// Withdrawn is true if the awarded bid was deleted or changed.
 	Withdrawn bool
-	// Guest as it answered; nil: it wasn't asked. GuestErr: it couldn't be.
+	// Guest is the status that the guest returned, or nil. GuestErr is set if the call failed.
 	Guest    *guest.Status
 	GuestErr error
 	// LoginErr is the error of the login that precedes accepting a receipt.
@@ -67,24 +65,24 @@ type Observed struct {
 	PrivateBidders []string
 }
 
-// Account is that of an AtprotoRepo that can be written.
+// Account describes a writable AtprotoRepo.
 type Account struct {
 	// Repo is the name of the AtprotoRepo, and DID its account.
 	Repo, DID string
-	// Holder is the key of the requester's sign of life: the uid of the AtprotoRepo.
+	// Holder is the record key of the requester's heartbeat. It is the UID of the AtprotoRepo.
 	Holder string
 	// HasExecutor is true if any installation has claimed the account.
 	HasExecutor bool
 }
 
-// Bid for a request.
+// Bid is a bid record with its reference and its bidder.
 type Bid struct {
 	Ref   market.Ref
 	DID   string
 	Value *socialweb.MarketBid
 }
 
-// Receipt of a bid.
+// Receipt is a receipt record with its reference.
 type Receipt struct {
 	Ref   market.Ref
 	Value *socialweb.MarketReceipt

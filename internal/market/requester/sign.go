@@ -13,43 +13,42 @@ import (
 )
 
 const (
-	// signTerm is how long a sign of life stands: bidders keep the guests of a requester
-	// that says nothing for as long, and a day more.
-	signTerm = 7 * 24 * time.Hour
-	// refreshAfter is when it is written anew, at the next look: an outage of days does no
-	// harm.
+	// heartbeatTerm is how long a heartbeat is valid. Bidders keep the guests of an absent requester for at
+	// least this long, plus one day.
+	heartbeatTerm = 7 * 24 * time.Hour
+	// refreshAfter is the age at which a heartbeat is rewritten. It leaves a margin of several days for outages.
 	refreshAfter = 20 * time.Hour
 )
 
-// signs remember when the signs of life were written: one is for all guests of an account.
-type signs struct {
+// heartbeatTimes stores when each heartbeat was written. One heartbeat covers all guests of a holder.
+type heartbeatTimes struct {
 	mu sync.Mutex // guards at
-	at map[signKey]time.Time
+	at map[heartbeatKey]time.Time
 }
 
-// signKey is an account and the key of its sign of life there.
-type signKey struct {
+// heartbeatKey identifies a heartbeat by account and holder.
+type heartbeatKey struct {
 	Key
 	holder string
 }
 
-func (s *signs) get(k signKey) time.Time {
+func (s *heartbeatTimes) get(k heartbeatKey) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.at[k]
 }
 
-func (s *signs) set(k signKey, at time.Time) {
+func (s *heartbeatTimes) set(k heartbeatKey, at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.at == nil {
-		s.at = map[signKey]time.Time{}
+		s.at = map[heartbeatKey]time.Time{}
 	}
 	s.at[k] = at
 }
 
-// any tells whether an account has needed a sign of life.
-func (s *signs) any(account Key) bool {
+// any reports whether an account has needed a heartbeat.
+func (s *heartbeatTimes) any(account Key) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for k := range s.at {
@@ -60,13 +59,12 @@ func (s *signs) any(account Key) bool {
 	return false
 }
 
-// live keeps the sign of life of an attempt's holder fresh. It stands before the first
-// award does, and tidy refreshes it. Whoever trusts doesn't read it again where it was seen
-// to be fresh.
-func (r *Environment) live(ctx context.Context, own market.Own, workspace string, a *v1alpha1.ContractAttempt, trust bool) error {
-	k, now := signKey{Key{Workspace: workspace, Repo: a.Repo}, a.Holder}, r.Clock.Now()
-	fresh := func(at time.Time) bool { return now.Sub(at).Abs() < signTerm/2 }
-	if trust && fresh(r.signs.get(k)) {
+// refreshHeartbeat writes the heartbeat of an attempt's holder if it is missing or old. The heartbeat must exist
+// before the first award. If trust is true, a heartbeat that is known to be fresh is not read again.
+func (r *Environment) refreshHeartbeat(ctx context.Context, own market.Own, workspace string, a *v1alpha1.ContractAttempt, trust bool) error {
+	k, now := heartbeatKey{Key{Workspace: workspace, Repo: a.Repo}, a.Holder}, r.Clock.Now()
+	fresh := func(at time.Time) bool { return now.Sub(at).Abs() < heartbeatTerm/2 }
+	if trust && fresh(r.heartbeats.get(k)) {
 		return nil
 	}
 	key := atproto.Key{Collection: lexicons.MarketRequester, RKey: a.Holder}
@@ -81,23 +79,24 @@ func (r *Environment) live(ctx context.Context, own market.Own, workspace string
 		if err == nil {
 			at, err := time.Parse(time.RFC3339, v.RefreshedAt)
 			if err == nil && now.Sub(at).Abs() < refreshAfter {
-				r.seen(k, at, trust)
+				r.recordHeartbeat(k, at, trust)
 				return nil
 			}
 		}
 	}
-	sign := &socialweb.MarketRequester{RefreshedAt: now.UTC().Format(time.RFC3339), TermSeconds: int64(signTerm.Seconds())}
+	sign := &socialweb.MarketRequester{RefreshedAt: now.UTC().Format(time.RFC3339), TermSeconds: int64(heartbeatTerm.Seconds())}
 	if _, err := market.Put(ctx, own, a.DID, key, sign, was); err != nil {
 		return err
 	}
-	r.seen(k, now, trust)
+	r.recordHeartbeat(k, now, trust)
 	return nil
 }
 
-// seen a sign of life. The first time that a contract needs it, tidy begins to look after it.
-func (r *Environment) seen(k signKey, at time.Time, first bool) {
-	r.signs.set(k, at)
+// recordHeartbeat stores the time of a heartbeat. If first is true, it enqueues the account, whose reconciler
+// keeps the heartbeat fresh.
+func (r *Environment) recordHeartbeat(k heartbeatKey, at time.Time, first bool) {
+	r.heartbeats.set(k, at)
 	if first {
-		r.Wake(k.Key)
+		r.Enqueue(k.Key)
 	}
 }

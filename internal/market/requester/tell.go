@@ -11,15 +11,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// wellKnown are the reasons of conditions that nobody has to do anything about.
-var wellKnown = []string{
+// normalReasons lists the condition reasons that need no action. All others produce Warning Events.
+var normalReasons = []string{
 	v1alpha1.ReasonAsking, v1alpha1.ReasonAwarded, v1alpha1.ReasonHeld, v1alpha1.ReasonClosing, v1alpha1.ReasonReleased,
 	v1alpha1.ReasonConfigured, v1alpha1.ReasonUserDataRuns, v1alpha1.ReasonReceiptCurrent,
 	v1alpha1.ReasonGuestReachable, v1alpha1.ReasonRecordsWritable,
 }
 
-// tell gives an Event for each condition of a contract that has another reason than before.
-func tell(recorder events.EventRecorder, log klog.Logger, was, is *v1alpha1.ComputeContract) {
+// recordEvents emits an Event for each condition whose reason has changed.
+func recordEvents(recorder events.EventRecorder, log klog.Logger, was, is *v1alpha1.ComputeContract) {
 	for i := range is.Status.Conditions {
 		c := &is.Status.Conditions[i]
 		if before := condition(was.Status.Conditions, c.Type); c.Type == v1alpha1.ConditionReady || before != nil && before.Reason == c.Reason {
@@ -30,14 +30,14 @@ func tell(recorder events.EventRecorder, log klog.Logger, was, is *v1alpha1.Comp
 			continue
 		}
 		kind := corev1.EventTypeWarning
-		if slices.Contains(wellKnown, c.Reason) {
+		if slices.Contains(normalReasons, c.Reason) {
 			kind = corev1.EventTypeNormal
 		}
 		recorder.Eventf(is, nil, kind, c.Reason, "Reconcile", "%s", note(c, &is.Status))
 	}
 }
 
-// note says a condition in words. It is within the bound of an Event's, as its message is.
+// note returns the text of a condition's Event. Condition messages already fit the size limit of an Event.
 func note(c *metav1.Condition, s *v1alpha1.ComputeContractStatus) string {
 	switch {
 	case c.Message != "":

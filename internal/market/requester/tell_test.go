@@ -35,7 +35,7 @@ func TestEvents(t *testing.T) {
 		{state(awarded), state(found(v1alpha1.ReasonHeld, "")), "Normal Held has a guest at 192.0.2.1:22 of did:web:hugo.test"},
 	} {
 		recorder := events.NewFakeRecorder(10)
-		tell(recorder, klog.Background(), test.was, test.is)
+		recordEvents(recorder, klog.Background(), test.was, test.is)
 		close(recorder.Events)
 		if got := <-recorder.Events; got != test.want {
 			t.Errorf("told %q, want %q", got, test.want)

@@ -11,8 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// standing is what one reconcile knows about a contract's own records.
-type standing struct {
+// recordState is what one reconcile knows about a contract's own records.
+type recordState struct {
 	// cids has an entry for each record that was read or written. An absent record has the empty
 	// CID. The map is nil before the first read.
 	cids map[atproto.Key]string
@@ -24,9 +24,9 @@ type standing struct {
 	awardRev string
 }
 
-// write brings the contract's records into line with its status. Records that an earlier
+// applyRecords brings the contract's records into line with its status. Records that an earlier
 // reconcile decided on are read first. Later ones are new, and the swap proves that.
-func (r *contractReconciler) write(ctx context.Context, k Key, c *v1alpha1.ComputeContract, s *standing) error {
+func (r *contractReconciler) applyRecords(ctx context.Context, k Key, c *v1alpha1.ComputeContract, s *recordState) error {
 	a := c.Status.Attempt
 	records, err := RecordsOf(c)
 	if err != nil || a == nil {
@@ -38,7 +38,7 @@ func (r *contractReconciler) write(ctx context.Context, k Key, c *v1alpha1.Compu
 		return err
 	}
 	if s.cids == nil {
-		if s.cids, err = standingOf(ctx, own, records); err != nil {
+		if s.cids, err = currentCIDs(ctx, own, records); err != nil {
 			return err
 		}
 		if a.Bid == nil && a.ClosedAt == nil && r.Clock.Since(a.StartedAt.Time) > bidWindow {
@@ -73,13 +73,13 @@ func (r *contractReconciler) write(ctx context.Context, k Key, c *v1alpha1.Compu
 		s.cids[want.Key], s.wrote, s.replaced = want.CID, true, s.replaced || was != ""
 	}
 	if a.Bid == nil && a.ClosedAt == nil { // Write the heartbeat now, so that the award does not wait for it.
-		return r.live(ctx, own, k.Workspace, a, true)
+		return r.refreshHeartbeat(ctx, own, k.Workspace, a, true)
 	}
 	return nil
 }
 
-// standingOf returns the current CID of each record.
-func standingOf(ctx context.Context, own market.Own, records []Record) (map[atproto.Key]string, error) {
+// currentCIDs returns the current CID of each record.
+func currentCIDs(ctx context.Context, own market.Own, records []Record) (map[atproto.Key]string, error) {
 	cids := map[atproto.Key]string{}
 	for _, r := range records {
 		current, err := own.Get(ctx, r.Key)

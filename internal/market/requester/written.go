@@ -6,57 +6,57 @@ import (
 	"k8s.io/utils/lru"
 )
 
-// writtenKept bounds the contracts whose last write is remembered.
-const writtenKept = 4096
+// maxTrackedWrites limits the number of contracts whose last write is stored.
+const maxTrackedWrites = 4096
 
-// written remembers the statuses that were written last. Informers tell of them too, often
-// before the write is answered, and there is nothing new in that.
-type written struct {
+// writeTracker recognizes the informer events that this controller's own status writes cause. Such an event
+// often arrives before the response to the write.
+type writeTracker struct {
 	versions *lru.Cache // Key → the resourceVersion of the status that was written last
 
 	mu sync.Mutex // guards underWay
-	// underWay are the contracts whose status is being written, each with the resourceVersion
-	// that an informer has told since; "": none.
-	underWay map[Key]string
+	// inFlight has an entry for each write in progress. The value is the latest resourceVersion that the
+	// informer delivered during the write, or "".
+	inFlight map[Key]string
 }
 
-func newWritten() *written {
-	return &written{versions: lru.New(writtenKept), underWay: map[Key]string{}}
+func newWriteTracker() *writeTracker {
+	return &writeTracker{versions: lru.New(maxTrackedWrites), inFlight: map[Key]string{}}
 }
 
-// begin to write a status.
-func (w *written) begin(k Key) {
+// begin marks the start of a status write.
+func (w *writeTracker) begin(k Key) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.underWay[k] = ""
+	w.inFlight[k] = ""
 }
 
-// end of a write, which has made that resourceVersion; "": it has failed. It tells whether
-// somebody else has changed the contract meanwhile.
-func (w *written) end(k Key, version string) (changed bool) {
+// end records the resourceVersion of a write, which is empty if the write failed. It reports whether
+// another writer changed the contract in the meantime.
+func (w *writeTracker) end(k Key, version string) (changed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if version != "" {
 		w.versions.Add(k, version)
 	}
-	told := w.underWay[k]
-	delete(w.underWay, k)
+	told := w.inFlight[k]
+	delete(w.inFlight, k)
 	return told != "" && told != version
 }
 
-// is tells whether a resourceVersion is that of the last write: whoever wrote it has gone on
-// from there.
-func (w *written) is(k Key, version string) bool {
+// is reports whether version is the result of this controller's last write.
+func (w *writeTracker) is(k Key, version string) bool {
 	last, ok := w.versions.Get(k)
 	return ok && last == version
 }
 
-// tells whether an informer tells something new. During a write that is known at its end.
-func (w *written) tells(k Key, version string) bool {
+// isNew reports whether an informer event needs a reconcile. During a write it returns false and
+// leaves the answer to end.
+func (w *writeTracker) isNew(k Key, version string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if _, writing := w.underWay[k]; writing {
-		w.underWay[k] = version
+	if _, writing := w.inFlight[k]; writing {
+		w.inFlight[k] = version
 		return false
 	}
 	return !w.is(k, version)

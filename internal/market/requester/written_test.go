@@ -26,9 +26,9 @@ func TestWritten(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			w, wakes := newWritten(), 0
+			w, wakes := newWriteTracker(), 0
 			tell := func(version string) {
-				if version != "" && w.tells(k, version) {
+				if version != "" && w.isNew(k, version) {
 					wakes++
 				}
 			}
@@ -46,8 +46,8 @@ func TestWritten(t *testing.T) {
 			if wakes != c.wakes {
 				t.Errorf("looked at again %d times, want %d", wakes, c.wakes)
 			}
-			if w.is(k, "5") == c.fails || len(w.underWay) > 0 {
-				t.Errorf("remembers %t, under way %v", w.is(k, "5"), w.underWay)
+			if w.is(k, "5") == c.fails || len(w.inFlight) > 0 {
+				t.Errorf("remembers %t, under way %v", w.is(k, "5"), w.inFlight)
 			}
 		})
 	}
