@@ -19,7 +19,7 @@ func (r *reconciler) reconcileContract(ctx context.Context, k Key) (time.Time, e
 		return time.Time{}, nil
 	}
 	if done, err := r.api.Disown(ctx, cc); done || err != nil {
-		return time.Time{}, reconcile.IgnoreGone(err) // its change wakes us
+		return time.Time{}, reconcile.IgnoreGone(err) // the update enqueues the contract
 	}
 	holder, err := r.holder(ctx, cc)
 	if err != nil {
@@ -51,7 +51,7 @@ func (r *reconciler) syncWorkspaceCondition(ctx context.Context, k Key, cc *v1al
 		return nil
 	}
 	if err := reconcile.IgnoreGone(r.api.SetConditions(ctx, cc, conditions)); err != nil {
-		return fmt.Errorf("conditions: %w", err)
+		return fmt.Errorf("update conditions: %w", err)
 	}
 	return nil
 }

@@ -43,14 +43,14 @@ type Controller struct {
 	informers  *informers
 	reconciler *reconciler
 	runner     *reconcile.Runner[Key]
-	bindings   *bindings.Watcher   // nil: no workspace goes
-	terminator *release.Terminator // beside bindings
+	bindings   *bindings.Watcher   // nil without kcp
+	terminator *release.Terminator // nil without kcp
 }
 
 // New returns a Controller. It does not contact the server.
 func New(c Config) (*Controller, error) {
 	if c.Server == nil {
-		return nil, errors.New("controller: no server")
+		return nil, errors.New("controller: Config.Server is required")
 	}
 	if c.Clock == nil {
 		c.Clock = clock.RealClock{}

@@ -19,7 +19,7 @@ import (
 func (r *reconciler) reconcileDeployment(ctx context.Context, k Key) (time.Time, error) {
 	d := r.cache.Deployment(k)
 	if d == nil {
-		return time.Time{}, nil // its ComputeContracts see to themselves
+		return time.Time{}, nil // reconcileContract cleans up its ComputeContracts
 	}
 	o, err := r.observe(ctx, k, d)
 	if err != nil {
@@ -72,7 +72,7 @@ func (r *reconciler) reportRefusals(ctx context.Context, k Key, d *lifecycle.Dep
 	next.Status = status
 	written, err := r.api.UpdateStatus(ctx, &next)
 	if err != nil {
-		return fmt.Errorf("status: %w", err)
+		return fmt.Errorf("update status: %w", err)
 	}
 	r.report(ctx, k, d, written)
 	return nil
@@ -88,7 +88,7 @@ func (r *reconciler) confirm(ctx context.Context, k Key, d *lifecycle.Deployment
 			// Without the finalizer, only the decision's conditions may be written.
 			said := *d
 			said.Status.Conditions = decision.Status.Conditions
-			return nil, errors.Join(fmt.Errorf("finalizer: %w", err), r.reportRefusals(ctx, k, &said, refusalsOf(lifecycle.AddFinalizer, "", err)))
+			return nil, errors.Join(fmt.Errorf("add finalizer: %w", err), r.reportRefusals(ctx, k, &said, refusalsOf(lifecycle.AddFinalizer, "", err)))
 		}
 	}
 	next := *held
@@ -100,7 +100,7 @@ func (r *reconciler) confirm(ctx context.Context, k Key, d *lifecycle.Deployment
 	}
 	written, err := r.api.UpdateStatus(ctx, &next)
 	if err != nil {
-		return nil, fmt.Errorf("status: %w", err)
+		return nil, fmt.Errorf("update status: %w", err)
 	}
 	if decision.Changed {
 		r.report(ctx, k, d, written)
@@ -133,7 +133,7 @@ func (r *reconciler) apply(ctx context.Context, k Key, d *lifecycle.Deployment, 
 func (r *reconciler) end(ctx context.Context, k Key, d *lifecycle.Deployment) error {
 	err := r.api.DeleteDeployment(ctx, d)
 	if d.Spec.Record != nil && apierrors.IsForbidden(err) {
-		klog.FromContext(ctx).V(1).Info("It has ended, and stays", "kind", k.Kind, "object", klog.KObj(k), "err", err)
+		klog.FromContext(ctx).V(1).Info("Keeping an ended deployment whose record cannot be deleted", "kind", k.Kind, "object", klog.KObj(k), "err", err)
 		return nil
 	}
 	return reconcile.IgnoreGone(err)

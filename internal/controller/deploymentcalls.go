@@ -106,7 +106,7 @@ func (c *apiClient) DeleteDeployment(ctx context.Context, d *lifecycle.Deploymen
 		return err
 	}
 	if d.Kind != lifecycle.KindEphemeralInfra {
-		return fmt.Errorf("%s %s doesn't end by itself", d.Kind, d.Name)
+		return fmt.Errorf("%s %s cannot be deleted automatically", d.Kind, d.Name)
 	}
 	return client.EphemeralInfras().Delete(ctx, d.Name, ofUID(d.UID))
 }

@@ -44,7 +44,7 @@ func newChangeReporter(all events.EventRecorder) changeReporter {
 		before, now := refused(was), refused(is)
 		switch {
 		case now == nil && before != nil:
-			log.Info("Not refused any more", "reason", before.Reason)
+			log.Info("Action is no longer refused", "reason", before.Reason)
 		case now != nil && (before == nil || before.Reason != now.Reason || before.Message != now.Message):
 			log.Info("Refused", "reason", now.Reason, "message", now.Message)
 			if recorder != nil {
@@ -137,7 +137,7 @@ func regarding(d *lifecycle.Deployment, contract string) runtime.Object {
 	}
 	ref, err := reference.GetReference(scheme.Scheme, obj)
 	if err != nil {
-		return obj // the recorder says why
+		return obj // the recorder logs the error
 	}
 	if contract != "" {
 		ref.FieldPath = "spec.contracts{" + contract + "}"

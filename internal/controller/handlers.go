@@ -120,7 +120,7 @@ func (w eventHandlers) boundTo(o metav1.Object, repo string) {
 	for _, informer := range []cache.SharedIndexInformer{w.infras, w.ephemerals} {
 		objs, err := informer.GetIndexer().ByIndex(indexRepo, reconcile.WorkspaceOf(o)+"/"+repo)
 		if err != nil {
-			continue // there is such an index
+			continue // unreachable: the index exists
 		}
 		for _, o := range objs {
 			w.enqueue(keyOfDeployment(deploymentOf(o)))

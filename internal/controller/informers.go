@@ -50,11 +50,11 @@ func newInformers(deployments, contracts *reconcile.Clients) (*informers, error)
 	i.computeContracts = i.contracts.Socialweb().V1alpha1().ComputeContracts().Informer()
 	for _, informer := range []cache.SharedIndexInformer{i.infras, i.ephemerals} {
 		if err := informer.AddIndexers(cache.Indexers{indexRepo: byRepo}); err != nil {
-			return nil, fmt.Errorf("index: %w", err)
+			return nil, fmt.Errorf("add index: %w", err)
 		}
 	}
 	if err := i.computeContracts.AddIndexers(cache.Indexers{indexOwner: byOwner}); err != nil {
-		return nil, fmt.Errorf("index: %w", err)
+		return nil, fmt.Errorf("add index: %w", err)
 	}
 	return i, nil
 }
@@ -108,7 +108,7 @@ func contractOf(o *v1alpha1.ComputeContract) *v1alpha1.ComputeContract {
 func (i *informers) ContractsOf(owner types.UID) []*v1alpha1.ComputeContract {
 	objs, err := i.computeContracts.GetIndexer().ByIndex(indexOwner, string(owner))
 	if err != nil {
-		return nil // there is such an index
+		return nil // unreachable: the index exists
 	}
 	out := make([]*v1alpha1.ComputeContract, 0, len(objs))
 	for _, o := range objs {

@@ -10,12 +10,12 @@ import (
 var (
 	workspaceStates = metrics.NewGaugeVec(&metrics.GaugeOpts{
 		Name:           "infra_controller_workspaces",
-		Help:           "Workspaces of the kcp by state: bound binds the APIExport, gone has objects here and doesn't bind it any more.",
+		Help:           "Number of kcp workspaces by state: bound (binds the APIExport) or gone (still has objects but no longer binds it).",
 		StabilityLevel: metrics.ALPHA,
 	}, []string{"state"})
 	workspaceRounds = metrics.NewCounterVec(&metrics.CounterOpts{
 		Name:           "infra_controller_workspace_rounds_total",
-		Help:           "How often the shards of the kcp were asked which workspaces bind the APIExport, by result: complete, or incomplete, of which nothing is concluded.",
+		Help:           "Number of polls of the kcp shards for workspaces that bind the APIExport, by result: complete or incomplete. An incomplete poll marks no workspace as gone.",
 		StabilityLevel: metrics.ALPHA,
 	}, []string{"result"})
 	registered sync.Once

@@ -18,7 +18,7 @@ func TestWorkspaceMetrics(t *testing.T) {
 	}
 	observeWorkspaces(3, 1, false)
 	want := `
-# HELP infra_controller_workspaces [ALPHA] Workspaces of the kcp by state: bound binds the APIExport, gone has objects here and doesn't bind it any more.
+# HELP infra_controller_workspaces [ALPHA] Number of kcp workspaces by state: bound (binds the APIExport) or gone (still has objects but no longer binds it).
 # TYPE infra_controller_workspaces gauge
 infra_controller_workspaces{state="bound"} 3
 infra_controller_workspaces{state="gone"} 1

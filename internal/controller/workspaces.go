@@ -30,7 +30,7 @@ func (c *Controller) watchWorkspaces(of *Config) error {
 	})
 	c.reconciler.workspaces = func(ws string) lifecycle.Workspace {
 		if ws == reconcile.DefaultWorkspace {
-			return lifecycle.WorkspaceStatic // it is no kcp's
+			return lifecycle.WorkspaceStatic // kcp does not manage the default workspace
 		}
 		switch c.bindings.State(ws) {
 		case bindings.Bound:
@@ -61,7 +61,7 @@ func (w eventHandlers) workspace(ws string, is bindings.State) {
 	for _, informer := range []cache.SharedIndexInformer{w.infras, w.ephemerals, w.computeContracts} {
 		objs, err := informer.GetIndexer().ByIndex(cache.NamespaceIndex, ws)
 		if err != nil {
-			continue // there is such an index
+			continue // unreachable: the index exists
 		}
 		for _, o := range objs {
 			k, conditions := keyAndConditions(o)

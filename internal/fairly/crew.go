@@ -32,9 +32,9 @@ type WorkerPool[K comparable] struct {
 	DetachAfter time.Duration
 
 	inFlight sync.WaitGroup
-	mu       sync.Mutex              // guards what follows
-	busy     map[string]int          // workspace → items begun and not done; none: no entry
-	waiting  map[string]*waitList[K] // workspace → items that wait; none: no entry
+	mu       sync.Mutex              // guards the fields below
+	busy     map[string]int          // workspace → number of running items, if any
+	waiting  map[string]*waitList[K] // workspace → waiting items, if any
 }
 
 // waitList is a FIFO list without duplicates.

@@ -40,16 +40,16 @@ type Controller struct {
 	reconciler  *Reconciler
 	runner      *reconcile.Runner[Key]
 	orphans     *orphanReconciler
-	orphanQueue *reconcile.Queue[hostedKey] // may have become orphans, or ceased to be
+	orphanQueue *reconcile.Queue[hostedKey] // guests whose orphan status may have changed
 }
 
 // New returns a Controller. It does not contact the server.
 func New(c Config) (*Controller, error) {
 	switch {
 	case c.Server == nil:
-		return nil, errors.New("hosting: no server")
+		return nil, errors.New("hosting: Config.Server is required")
 	case c.Host == "":
-		return nil, errors.New("hosting: no host: guests on its disk are known by its name")
+		return nil, errors.New("hosting: Config.Host is required to identify the disk that holds the guests")
 	}
 	if c.Clock == nil {
 		c.Clock = clock.RealClock{}

@@ -25,9 +25,9 @@ func supervisors(t *testing.T, dir string) []string {
 	})
 }
 
-// F1: a controller is killed after the guest was made and before that is written down. The
+// A controller is killed after the guest was made and before that is written down. The
 // next one finds the same guest.
-func TestF1KilledAfterTheGuestWasMade(t *testing.T) {
+func TestFaultCrashAfterApplyAdoptsTheGuest(t *testing.T) {
 	w, dir := newWorld(t), t.TempDir()
 	w.create(newDeployment("web"))
 	w.crash(dir, afterApply)
@@ -42,9 +42,9 @@ func TestF1KilledAfterTheGuestWasMade(t *testing.T) {
 	}
 }
 
-// F2: a controller is killed after the intent was written and before the provider was told.
+// A controller is killed after the intent was written and before the provider was told.
 // The next one goes on without anybody's help.
-func TestF2KilledBeforeTheGuestWasMade(t *testing.T) {
+func TestFaultCrashBeforeApplyStillCreatesTheGuest(t *testing.T) {
 	w, dir := newWorld(t), t.TempDir()
 	w.create(newDeployment("web"))
 	w.crash(dir, beforeApply)
@@ -58,9 +58,9 @@ func TestF2KilledBeforeTheGuestWasMade(t *testing.T) {
 	}
 }
 
-// F11: a deployment is deleted before it was written down that it has a guest. That is found
+// A deployment is deleted before it was written down that it has a guest. That is found
 // by its identity, and nothing is left.
-func TestF11DeletedBeforeTheGuestWasKnown(t *testing.T) {
+func TestFaultDeletionFindsAnUnrecordedGuest(t *testing.T) {
 	w, dir := newWorld(t), t.TempDir()
 	w.create(newDeployment("web"))
 	w.crash(dir, afterApply)
@@ -74,9 +74,9 @@ func TestF11DeletedBeforeTheGuestWasKnown(t *testing.T) {
 	}
 }
 
-// F12: a controller is killed while it deletes. The next ones delete, and never make the
+// A controller is killed while it deletes. The next ones delete, and never make the
 // guest again. The steps within a deletion are killed in the tests of package local.
-func TestF12KilledDuringTheDeletion(t *testing.T) {
+func TestFaultCrashDuringDeletionNeverRecreatesTheGuest(t *testing.T) {
 	w, dir := newWorld(t), t.TempDir()
 	w.create(newDeployment("web"))
 	w.crash(dir, afterApply)

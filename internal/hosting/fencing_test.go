@@ -17,9 +17,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// F3: a controller that was held up until another had taken over gets nothing done with its
+// A controller that was held up until another had taken over gets nothing done with its
 // old token, though it doesn't notice by itself.
-func TestF3AStaleOwnerIsRefused(t *testing.T) {
+func TestFaultStaleLeaseHolderIsRefused(t *testing.T) {
 	w := newWorld(t)
 	held, resume := make(chan struct{}), make(chan struct{})
 	hold := sync.OnceFunc(func() {
@@ -62,8 +62,8 @@ func (p *overtaken) Apply(ctx context.Context, d *provider.Deployment, plan *pro
 	return p.Provider.Apply(context.WithoutCancel(ctx), d, plan, token)
 }
 
-// F14: what was made of one generation is never written down as the next one, which follows.
-func TestF14AChangeDuringTheWorkComesNext(t *testing.T) {
+// What was made of one generation is never written down as the next one, which follows.
+func TestFaultEditDuringApplyIsAppliedNext(t *testing.T) {
 	w := newWorld(t)
 	var once sync.Once
 	p := &testprovider.Provider{}
@@ -104,8 +104,8 @@ func TestF14AChangeDuringTheWorkComesNext(t *testing.T) {
 	}
 }
 
-// F17: what a provider can't say, or has no word of, destroys nothing and makes nothing anew.
-func TestF17SilenceAndEmptinessDestroyNothing(t *testing.T) {
+// What a provider can't say, or has no word of, destroys nothing and makes nothing anew.
+func TestFaultUnavailableProviderKeepsItsGuests(t *testing.T) {
 	w := newWorld(t)
 	var silent atomic.Bool
 	asked := make(chan struct{}, 1)
@@ -154,8 +154,8 @@ func (w world) touch(name, label string) {
 	})
 }
 
-// F19: an order whose answer is lost is found to be carried out, and nothing is made twice.
-func TestF19ALostAnswer(t *testing.T) {
+// An order whose answer is lost is found to be carried out, and nothing is made twice.
+func TestFaultLostProviderResponseCreatesNoDuplicate(t *testing.T) {
 	w := newWorld(t)
 	var once sync.Once
 	p := &testprovider.Provider{After: func(context.Context, testprovider.Order) (err error) {

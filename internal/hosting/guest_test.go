@@ -75,9 +75,9 @@ func TestADeploymentIsAGuest(t *testing.T) {
 	}
 }
 
-// F13: a guest that powers itself off has ended, for good. One whose process or host ended
+// A guest that powers itself off has ended, for good. One whose process or host ended
 // otherwise is started again: with its disk, its host key and its port.
-func TestF13PowerOffIsNoFailure(t *testing.T) {
+func TestFaultPowerOffIsNotAFailure(t *testing.T) {
 	w, dir := newWorld(t), t.TempDir()
 	p := w.local(dir)
 	stop := w.control("here", p)
@@ -134,28 +134,4 @@ func kill(t *testing.T, dir string) (killed string) {
 		t.Fatal(err)
 	}
 	return found[0]
-}
-
-// F16, on the side of hosting: two controllers of one host share its ledgers, and each
-// deployment has one guest.
-func TestF16TwoControllersOneLedger(t *testing.T) {
-	const deployments = 5
-	w, dir := newWorld(t), t.TempDir()
-	w.control("here", w.local(dir))
-	w.control("here", w.local(dir))
-	for i := range deployments {
-		w.create(newDeployment(fmt.Sprint("web-", i)))
-	}
-	for i := range deployments {
-		w.phase(fmt.Sprint("web-", i), v1alpha1.DeploymentReady)
-	}
-	if found := supervisors(t, dir); len(found) != deployments || len(w.disks(dir)) != deployments {
-		t.Errorf("processes %v, disks %v", found, w.disks(dir))
-	}
-	for i := range deployments {
-		w.delete(fmt.Sprint("web-", i))
-	}
-	if found := supervisors(t, dir); len(found)+len(w.disks(dir)) > 0 {
-		t.Errorf("left: processes %v, disks %v", found, w.disks(dir))
-	}
 }

@@ -60,9 +60,9 @@ func (l leases) ask(name string, spec v1alpha1.ManagedDeploymentLeaseSpec) (int6
 	return got.Status.FencingToken, nil
 }
 
-// F7: the operations of a lease that has ended do nothing to the next one, of whoever has
+// The operations of a lease that has ended do nothing to the next one, of whoever has
 // the same name.
-func TestF7OldTermsAreFenced(t *testing.T) {
+func TestFaultExpiredLeaseIsFenced(t *testing.T) {
 	d := testdev.Start(t, testdev.Options{})
 	l := leases{t, d.Hosting.ManagedDeployments()}
 	if _, err := l.api.Create(t.Context(), newDeployment("web"), metav1.CreateOptions{}); err != nil {

@@ -61,7 +61,7 @@ func (m *retryTracker) since(k Key, d *v1alpha1.ManagedDeployment, now time.Time
 }
 
 // failed returns the last error that applies to d, and the earliest time for a retry.
-func (m *retryTracker) failed(k Key, d *v1alpha1.ManagedDeployment) (error, time.Time) { //nolint:revive,staticcheck // the error is what is remembered
+func (m *retryTracker) failed(k Key, d *v1alpha1.ManagedDeployment) (error, time.Time) { //nolint:revive,staticcheck // the error is a stored value
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	f := m.of(k, d)

@@ -168,7 +168,7 @@ func (m *model) check() {
 	}
 }
 
-// F1 to F3, F8, F11, F12, F14, F19 in any order: whatever happens to two controllers, there is
+// Faults occur in any order. Whatever happens to two controllers, there is
 // one guest, an old order changes nothing, a deletion is final, and all comes to rest.
 func TestWhateverHappensThereIsOneGuest(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

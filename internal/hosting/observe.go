@@ -14,7 +14,7 @@ import (
 )
 
 // errObserveFailed replaces the provider's error, which may contain secrets.
-var errObserveFailed = errors.New("the provider can't say how the guests are: its words are in the log at -v=2")
+var errObserveFailed = errors.New("failed to get guest status from the provider; run with -v=2 for details")
 
 func deploymentOf(k Key, d *v1alpha1.ManagedDeployment) *provider.Deployment {
 	return &provider.Deployment{
@@ -34,7 +34,7 @@ func (r *Reconciler) observe(ctx context.Context, k Key, d *v1alpha1.ManagedDepl
 		o.Fingerprint, err = provider.Fingerprint(plan)
 	}
 	if o.Refused = err; err != nil {
-		klog.FromContext(ctx).V(2).Info("The provider can't do it", "err", err)
+		klog.FromContext(ctx).V(2).Info("Provider rejected the spec", "err", err)
 	}
 	if decision.OnOtherHost(d, r.host) {
 		o.Seen = &provider.Observed{}
@@ -48,7 +48,7 @@ func (r *Reconciler) observe(ctx context.Context, k Key, d *v1alpha1.ManagedDepl
 	case errors.Is(err, provider.ErrStorageUnavailable):
 		o.Seen, o.StorageUnavailable = &provider.Observed{}, true
 	case err != nil:
-		klog.FromContext(ctx).V(2).Info("The provider's words", "err", err)
+		klog.FromContext(ctx).V(2).Info("Provider error details", "err", err)
 		return nil, errObserveFailed
 	}
 	return o, nil

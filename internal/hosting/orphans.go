@@ -17,7 +17,7 @@ import (
 
 var orphanCount = metrics.NewGauge(&metrics.GaugeOpts{
 	Name:           "infra_hosting_orphans",
-	Help:           "Deployments that a provider has guests of, and that no ManagedDeployment names.",
+	Help:           "Number of deployments that have guests at a provider but no ManagedDeployment.",
 	StabilityLevel: metrics.ALPHA,
 })
 
@@ -70,10 +70,10 @@ func (o *orphanReconciler) Reconcile(ctx context.Context, h hostedKey) (time.Tim
 	log := klog.FromContext(ctx).WithValues("name", h.Name, "provider", h.provider, "tenant", h.ref.Tenant, "region", h.ref.Region, "identity", h.ref.Identity)
 	if is {
 		o.known.Insert(h)
-		log.Info("Guests are orphans: no ManagedDeployment names them", "remedy", h.rebuildCommand())
+		log.Info("Found orphaned guests that have no ManagedDeployment", "remedy", h.rebuildCommand())
 	} else {
 		o.known.Delete(h)
-		log.Info("Guests are no orphans any more")
+		log.Info("Guests are no longer orphaned")
 	}
 	orphanCount.Set(float64(len(o.known)))
 	return time.Time{}, nil
@@ -86,7 +86,7 @@ func (o *orphanReconciler) isOrphan(ctx context.Context, h hostedKey) (bool, err
 	}
 	seen, err := p.Observe(ctx, h.ref)
 	if err != nil {
-		klog.FromContext(ctx).V(2).Info("The provider's words", "err", err)
+		klog.FromContext(ctx).V(2).Info("Provider error details", "err", err)
 		return false, errObserveFailed
 	}
 	return seen.Ledger != nil && !seen.Ledger.Deleted, nil

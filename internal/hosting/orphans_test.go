@@ -19,7 +19,7 @@ import (
 // orphans waits until the metric says that there are so many.
 func (w world) orphans(n int) {
 	w.Helper()
-	want := fmt.Sprintf(`# HELP infra_hosting_orphans [ALPHA] Deployments that a provider has guests of, and that no ManagedDeployment names.
+	want := fmt.Sprintf(`# HELP infra_hosting_orphans [ALPHA] Number of deployments that have guests at a provider but no ManagedDeployment.
 # TYPE infra_hosting_orphans gauge
 infra_hosting_orphans %d
 `, n)
@@ -68,7 +68,7 @@ func TestOrphans(t *testing.T) {
 	if made := p.Made()[guest]; made != 1 || len(p.Guests()) > 0 {
 		t.Errorf("it was made %d times, and left are %v", made, p.Guests())
 	}
-	if said := log.String(); strings.Count(said, "Guests are orphans") != 1 || !strings.Contains(said, `provider="local" tenant="`+tenant+`" region="" identity="web"`) {
+	if said := log.String(); strings.Count(said, "Found orphaned guests") != 1 || !strings.Contains(said, `provider="local" tenant="`+tenant+`" region="" identity="web"`) {
 		t.Errorf("the log has\n%s", said)
 	}
 }

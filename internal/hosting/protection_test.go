@@ -11,9 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// F24: a deletion of a protected deployment, or of another state than it has, is refused before
+// A deletion of a protected deployment, or of another state than it has, is refused before
 // anything is marked.
-func TestF24RefusedDeletionsMarkNothing(t *testing.T) {
+func TestFaultRefusedDeletionsMarkNothing(t *testing.T) {
 	w := newWorld(t)
 	d := newDeployment("web")
 	d.Spec.DeleteProtection = true

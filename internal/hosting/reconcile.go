@@ -138,7 +138,7 @@ func (r *Reconciler) converge(ctx context.Context, k Key, p provider.Provider, t
 		}
 		next := decision.Decide(o)
 		written, err := r.updateStatus(ctx, d, &next)
-		if apierrors.IsConflict(err) { // somebody wants something else: what was done is seen again
+		if apierrors.IsConflict(err) { // the object changed, so observe it again
 			d, err = r.api.Get(ctx, k)
 			if err != nil {
 				return time.Time{}, reconcile.IgnoreGone(err)
@@ -160,7 +160,7 @@ func (r *Reconciler) converge(ctx context.Context, k Key, p provider.Provider, t
 			}
 		}
 	}
-	return time.Time{}, fmt.Errorf("not at rest after %d rounds", maxRounds)
+	return time.Time{}, fmt.Errorf("did not converge after %d rounds", maxRounds)
 }
 
 // apply calls the provider and records any failure for the status. It returns an error only if the
@@ -181,7 +181,7 @@ func (r *Reconciler) apply(ctx context.Context, k Key, d *v1alpha1.ManagedDeploy
 	}
 	switch {
 	case ctx.Err() != nil:
-		return context.Cause(ctx) // what became of it is seen by whoever looks next
+		return context.Cause(ctx) // the next reconcile observes the outcome
 	case errors.Is(err, provider.ErrStaleToken):
 		return provider.ErrStaleToken
 	}
@@ -194,12 +194,12 @@ func (r *Reconciler) apply(ctx context.Context, k Key, d *v1alpha1.ManagedDeploy
 func (r *Reconciler) logProviderCall(ctx context.Context, do decision.Verb, err error) {
 	log := klog.FromContext(ctx)
 	if err == nil {
-		log.V(1).Info("The provider was told", "do", do)
+		log.V(1).Info("Provider call succeeded", "do", do)
 		return
 	}
 	code, _ := provider.CodeOf(err)
-	log.Info("The provider has failed", "do", do, "code", code)
-	log.V(2).Info("The provider's words", "do", do, "err", err)
+	log.Info("Provider call failed", "do", do, "code", code)
+	log.V(2).Info("Provider error details", "do", do, "err", err)
 }
 
 // updateStatus writes the decided status if it has changed.
@@ -211,7 +211,7 @@ func (r *Reconciler) updateStatus(ctx context.Context, d *v1alpha1.ManagedDeploy
 	changed.Status = next.Status
 	written, err := r.api.UpdateStatus(ctx, &changed)
 	if err != nil {
-		return nil, fmt.Errorf("status: %w", err)
+		return nil, fmt.Errorf("update status: %w", err)
 	}
 	if d.Status.Phase != written.Status.Phase {
 		klog.FromContext(ctx).Info("Phase changed", "from", d.Status.Phase, "to", written.Status.Phase, "code", written.Status.DiagnosticCode)

@@ -106,8 +106,8 @@ func (p *looking) Observe(ctx context.Context, r provider.Ref) (*provider.Observ
 	return p.Provider.Observe(ctx, r)
 }
 
-// F23: what a provider says in an error stands nowhere but in the controller's detailed log.
-func TestF23ProvidersWordsAreNotTold(t *testing.T) {
+// What a provider says in an error stands nowhere but in the controller's detailed log.
+func TestFaultProviderErrorsAppearOnlyInTheVerboseLog(t *testing.T) {
 	const canary = "hunter2-canary"
 	var log testbinary.Buffer
 	w := newWorld(t)

@@ -57,7 +57,7 @@ func (t *leaseManager) acquire(ctx context.Context, k Key, ledger int64) (contex
 	begun := time.Now()
 	got, err := t.api.Lease(ctx, k, v1alpha1.ManagedDeploymentLeaseSpec{Holder: t.holder, Host: t.host, LedgerToken: ledger})
 	if err != nil {
-		return nil, nil, fmt.Errorf("lease: %w", err)
+		return nil, nil, fmt.Errorf("acquire lease: %w", err)
 	}
 	trusted, lose := context.WithCancelCause(ctx)
 	renewing, stop := context.WithCancel(trusted)
@@ -91,7 +91,7 @@ func (m *heldLease) renew(ctx context.Context, begun time.Time, lasts time.Durat
 			lose(errLeaseLost)
 			return
 		case ctx.Err() == nil:
-			klog.FromContext(ctx).Info("A lease was not renewed, will try again", "err", err)
+			klog.FromContext(ctx).Info("Failed to renew lease, retrying", "err", err)
 			pause = renewalPause
 		}
 	}
@@ -105,6 +105,6 @@ func (m *heldLease) release(ctx context.Context) {
 	defer cancel()
 	_, err := m.manager.api.Lease(ctx, m.key, v1alpha1.ManagedDeploymentLeaseSpec{Holder: m.manager.holder, Host: m.manager.host, FencingToken: m.token, Release: true})
 	if err != nil && !apierrors.IsResourceExpired(err) {
-		klog.FromContext(ctx).V(2).Info("A lease was not given back and will run out", "err", err)
+		klog.FromContext(ctx).V(2).Info("Failed to release lease, leaving it to expire", "err", err)
 	}
 }

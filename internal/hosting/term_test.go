@@ -30,9 +30,9 @@ func blackhole(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// F5: a renewal that gets no answer ends the trust in the lease before the server's clock
+// A renewal that gets no answer ends the trust in the lease before the server's clock
 // does.
-func TestF5ARenewalThatHangsEndsTheWork(t *testing.T) {
+func TestFaultHungRenewalCancelsTheWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, begun := newStore(), time.Now()
 		ctx, term, err := (&leaseManager{api: unheard{s}, holder: "a"}).acquire(t.Context(), web, 0)
@@ -57,8 +57,8 @@ func (s unheard) Lease(ctx context.Context, k Key, spec v1alpha1.ManagedDeployme
 	return s.store.Lease(ctx, k, spec)
 }
 
-// F6: a lease is trusted from when its renewal was asked for, not from when the answer came.
-func TestF6TrustBeginsWithTheQuestion(t *testing.T) {
+// A lease is trusted from when its renewal was asked for, not from when the answer came.
+func TestFaultLeaseCountsFromTheRenewalRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const late = 4 * time.Second
 		s := slow{store: newStore()}
@@ -83,9 +83,9 @@ func TestF6TrustBeginsWithTheQuestion(t *testing.T) {
 	})
 }
 
-// F8: once the lease is lost, nothing more is asked of the provider nor written, also where
+// Once the lease is lost, nothing more is asked of the provider nor written, also where
 // the provider has taken no notice.
-func TestF8NothingIsDoneAfterTheLoss(t *testing.T) {
+func TestFaultWorkStopsWhenTheLeaseIsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStore()
 		writes, p := 0, &testprovider.Provider{}

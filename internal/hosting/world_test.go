@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net/http"
 	"testing"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
 	"k8s.io/klog/v2"
 	"k8s.io/klog/v2/textlogger"
 	"k8s.io/utils/clock"
@@ -31,6 +33,8 @@ type world struct {
 	log io.Writer
 	// clock of the controllers; nil: the real one.
 	clock clock.WithTicker
+	// transport wraps the HTTP transport of the controllers, if it is set.
+	transport func(http.RoundTripper) http.RoundTripper
 }
 
 func newWorld(t *testing.T) world {
@@ -42,7 +46,9 @@ func newWorld(t *testing.T) world {
 // control runs a controller until the test ends or stop is called.
 func (w world) control(host string, p provider.Provider) (stop func()) {
 	w.Helper()
-	c, err := hosting.New(hosting.Config{Server: w.dev.Config, Host: host, Providers: map[string]provider.Provider{"local": p}, Clock: w.clock})
+	config := rest.CopyConfig(w.dev.Config)
+	config.Wrap(w.transport)
+	c, err := hosting.New(hosting.Config{Server: config, Host: host, Providers: map[string]provider.Provider{"local": p}, Clock: w.clock})
 	if err != nil {
 		w.Fatal(err)
 	}

@@ -24,7 +24,7 @@ func (n *Network) FollowEverybody(ctx context.Context, notify func(did string, k
 		Stream: events.Stream{URL: n.Jetstream, Collections: collections, Dialer: n.Dialer, Clock: n.Clock},
 	})
 	if err != nil {
-		klog.FromContext(ctx).Error(err, "The market can't be followed", "jetstream", n.Jetstream)
+		klog.FromContext(ctx).Error(err, "Failed to subscribe to market events", "jetstream", n.Jetstream)
 		return
 	}
 	cancel := source.Subscribe(Everybody, func(e events.Event) {
@@ -37,7 +37,7 @@ func (n *Network) FollowEverybody(ctx context.Context, notify func(did string, k
 	})
 	defer cancel()
 	if err := source.Run(ctx); err != nil && ctx.Err() == nil {
-		klog.FromContext(ctx).Error(err, "The market isn't followed any more", "jetstream", n.Jetstream)
+		klog.FromContext(ctx).Error(err, "Market event stream stopped", "jetstream", n.Jetstream)
 	}
 }
 

@@ -38,7 +38,7 @@ func (n *Network) Follow(ctx context.Context, did string, notify func(atproto.Ke
 			n.followAt(ctx, c.Host(), did, notify)
 			wait = time.Second
 		} else if ctx.Err() == nil {
-			klog.FromContext(ctx).V(1).Info("Account not followed, will try again", "did", did, "err", err)
+			klog.FromContext(ctx).V(1).Info("Failed to follow account, retrying", "did", did, "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -53,7 +53,7 @@ func (n *Network) Follow(ctx context.Context, did string, notify func(atproto.Ke
 func (n *Network) followAt(ctx context.Context, host, did string, notify func(atproto.Key)) {
 	source, release, err := n.acquireStream(ctx, host)
 	if err != nil {
-		klog.FromContext(ctx).Error(err, "The events of a PDS can't be followed", "pds", host)
+		klog.FromContext(ctx).Error(err, "Failed to subscribe to PDS events", "pds", host)
 		return
 	}
 	defer release()
@@ -107,7 +107,7 @@ func (n *Network) acquireStream(ctx context.Context, host string) (source events
 		n.streams.running[host] = s
 		n.streams.wg.Go(func() {
 			if err := source.Run(running); err != nil && running.Err() == nil {
-				klog.FromContext(running).Error(err, "The events of a PDS ended", "pds", host)
+				klog.FromContext(running).Error(err, "PDS event stream stopped", "pds", host)
 			}
 		})
 	}

@@ -15,7 +15,7 @@ type Followers[K comparable] struct {
 	network *Network
 	enqueue func(K)
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	base      context.Context
 	accounts  map[string]*followed[K]
 	follows   map[K][]string

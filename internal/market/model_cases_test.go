@@ -68,8 +68,8 @@ func TestForgedAward(t *testing.T) {
 	}
 }
 
-// F16: two installations of one account are awarded the same bid at once: one has the guest.
-func TestF16TwoInstallationsClaim(t *testing.T) {
+// Two installations of one account are awarded the same bid at once: one has the guest.
+func TestConcurrentClaimsCreateOneGuest(t *testing.T) {
 	m := newCase(t, 2)
 	a := m.askers[0]
 	name := a.request(&v1alpha1.ComputeContractSpec{}).Name

@@ -50,7 +50,7 @@ type Network struct {
 	budgets *budget.Registry
 	refused *lru.Cache // set of DIDs; see AddressRefused
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	accounts map[string]*accountLocation
 	streams  streams
 }
@@ -114,7 +114,7 @@ func (n *Network) ReadEach(ctx context.Context, dids []string, key atproto.Key) 
 		readers.Go(func() error {
 			r, err := n.Read(ctx, did, key)
 			if err != nil {
-				return nil // an outage says nothing, and not of the others
+				return nil // one unavailable account must not fail the other reads
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -122,7 +122,7 @@ func (n *Network) ReadEach(ctx context.Context, dids []string, key atproto.Key) 
 			return nil
 		})
 	}
-	_ = readers.Wait() // none fails
+	_ = readers.Wait() // the readers return no errors
 	return found
 }
 
@@ -153,7 +153,7 @@ func (n *Network) recordResult(ctx context.Context, did string, begun time.Time,
 		delete(n.accounts, did) // it may have moved
 	case err == nil:
 		p.lastErr, p.wait = nil, 0
-	case begun.Before(p.lastEvent): // it is back since
+	case begun.Before(p.lastEvent): // the PDS has recovered since the call began
 	case errors.Is(err, atproto.ErrUnavailable) && !errors.Is(ctx.Err(), context.Canceled):
 		p.wait = min(max(2*p.wait, minBackoff), maxBackoff)
 		p.lastErr, p.until = err, n.Clock.Now().Add(p.wait)

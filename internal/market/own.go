@@ -37,7 +37,7 @@ const (
 // in its first seconds. The zero value is ready to use.
 type RecordCache struct {
 	once     sync.Once
-	seen     *lru.Cache // ownKey → seen
+	seen     *lru.Cache // ownKey → cacheEntry
 	listings sync.Map   // account → *atomic.Int64
 }
 
@@ -47,7 +47,7 @@ type ownKey struct {
 }
 
 type cacheEntry struct {
-	record  *atproto.Record // nil: it wasn't there
+	record  *atproto.Record // nil if the record did not exist
 	at      time.Time
 	listing int64 // how many listings preceded it
 }
@@ -88,7 +88,7 @@ func (r *cachedRecords) Put(ctx context.Context, key atproto.Key, value map[stri
 		err = r.Own.Put(ctx, key, value, was)
 	}
 	if err != nil {
-		r.seen.Remove(ownKey{r.account, key}) // it may be written all the same
+		r.seen.Remove(ownKey{r.account, key}) // the write may have succeeded despite the error
 		return err
 	}
 	r.seen.Add(ownKey{r.account, key}, cacheEntry{&atproto.Record{CID: cid, Value: value}, now, listing})

@@ -20,7 +20,7 @@ var (
 // Price is the hourly cost of a guest.
 type Price struct {
 	PerHour  *big.Rat
-	Currency string // "": it is free
+	Currency string // empty if the guest is free
 }
 
 // ReadPrice parses the price in a record. A nil price means that the guest is free.
@@ -64,11 +64,11 @@ func (p Price) Exceeds(limit Price) string {
 	case p.PerHour.Sign() == 0:
 		return ""
 	case limit.Currency == "":
-		return "it costs " + p.String() + ", and no price is allowed"
+		return "it costs " + p.String() + ", but only free guests are allowed"
 	case p.Currency != limit.Currency:
-		return "it is in " + p.Currency + ", and a price in " + limit.Currency + " is allowed"
+		return "its price is in " + p.Currency + ", but the price limit is in " + limit.Currency
 	case p.PerHour.Cmp(limit.PerHour) > 0:
-		return "it costs " + p.String() + ", and " + limit.String() + " is allowed"
+		return "it costs " + p.String() + ", but the limit is " + limit.String()
 	}
 	return ""
 }

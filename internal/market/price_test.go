@@ -41,11 +41,11 @@ func TestPriceExceeds(t *testing.T) {
 	for _, c := range []struct{ price, limit, want string }{
 		{"0", "0", ""},
 		{"0", "1 EUR/hour", ""},
-		{"0.05 EUR/hour", "0", "it costs 0.05 EUR/hour, and no price is allowed"},
+		{"0.05 EUR/hour", "0", "it costs 0.05 EUR/hour, but only free guests are allowed"},
 		{"1 EUR/hour", "1 EUR/hour", ""},
 		{"24 EUR/day", "1 EUR/hour", ""},
-		{"25 EUR/day", "1 EUR/hour", "it costs 1.041667 EUR/hour, and 1 EUR/hour is allowed"},
-		{"0.01 USD/hour", "1 EUR/hour", "it is in USD, and a price in EUR is allowed"},
+		{"25 EUR/day", "1 EUR/hour", "it costs 1.041667 EUR/hour, but the limit is 1 EUR/hour"},
+		{"0.01 USD/hour", "1 EUR/hour", "its price is in USD, but the price limit is in EUR"},
 	} {
 		if got := parse(t, c.price).Exceeds(parse(t, c.limit)); got != c.want {
 			t.Errorf("%s, and %s is allowed: %q, want %q", c.price, c.limit, got, c.want)

@@ -92,9 +92,9 @@ func TestTooLarge(t *testing.T) {
 		{nil, size(1, 1, 1), ""},
 		{size(1, 1, 1), nil, ""},
 		{size(2000, 0, 0), size(2000, gi, gi), ""},
-		{size(2500, 0, 0), size(2000, 0, 0), "its largest guest has cpu 2, and 2500m is asked for"},
-		{size(1, 4*gi, 0), size(1, 2*gi, 0), "its largest guest has memory 2Gi, and 4Gi is asked for"},
-		{size(0, 0, 3*gi), size(0, gi, gi), "its largest guest has storage 1Gi, and 3Gi is asked for"},
+		{size(2500, 0, 0), size(2000, 0, 0), "its largest guest has cpu 2, but 2500m was requested"},
+		{size(1, 4*gi, 0), size(1, 2*gi, 0), "its largest guest has memory 2Gi, but 4Gi was requested"},
+		{size(0, 0, 3*gi), size(0, gi, gi), "its largest guest has storage 1Gi, but 3Gi was requested"},
 		{size(0, 0, 3*gi), size(5, gi, 0), ""},
 	} {
 		if got := market.TooLarge(c.guest, c.most); got != c.want {

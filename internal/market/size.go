@@ -28,7 +28,7 @@ func TooLarge(guest, limit *socialweb.MarketRfp_Size) string {
 		{"storage", guest.StorageBytes, limit.StorageBytes, func(n int64) *resource.Quantity { return resource.NewQuantity(n, resource.BinarySI) }},
 	} {
 		if f.guest != nil && f.limit != nil && *f.guest > *f.limit {
-			return fmt.Sprintf("its largest guest has %s %s, and %s is asked for", f.name, f.unit(*f.limit), f.unit(*f.guest))
+			return fmt.Sprintf("its largest guest has %s %s, but %s was requested", f.name, f.unit(*f.limit), f.unit(*f.guest))
 		}
 	}
 	return ""

@@ -13,9 +13,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// F18: a look for records that no contract stands behind takes nothing from a guest that was
+// A look for records that no contract stands behind takes nothing from a guest that was
 // asked for meanwhile, wherever the look stood.
-func TestF18ALookForStraysIsOvertaken(t *testing.T) {
+func TestGarbageCollectionKeepsAConcurrentRequest(t *testing.T) {
 	const calls = 4 // of such a look, at least
 	for stood := 0; ; stood++ {
 		m := newCase(t, 1)
@@ -49,9 +49,9 @@ func TestF18ALookForStraysIsOvertaken(t *testing.T) {
 	}
 }
 
-// F18: an open request that no contract stands behind may be another installation's, and is
+// An open request that no contract stands behind may be another installation's, and is
 // left alone for as long as anybody waits for bids. Then it is closed.
-func TestF18AStrayHasItsTime(t *testing.T) {
+func TestAbandonedRequestGetsAGracePeriod(t *testing.T) {
 	m := newCase(t, 1)
 	a := m.askers[0]
 	a.request(&v1alpha1.ComputeContractSpec{}) // so that the account is looked after

@@ -14,9 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testwait"
 )
 
-// F20: eight make the tables at once, after one that is killed half-way. They are made once, and no
+// Eight make the tables at once, after one that is killed half-way. They are made once, and no
 // lock is left.
-func TestF20EightMigrateAtOnce(t *testing.T) {
+func TestConcurrentMigrationsRunOnce(t *testing.T) {
 	store := newStore(t)
 	killed := must[*pgx.Conn](t)(pgx.Connect(t.Context(), store.Database))
 	for _, sql := range []string{
@@ -51,9 +51,9 @@ func TestF20EightMigrateAtOnce(t *testing.T) {
 	}
 }
 
-// F21: a store that a newer version has changed is refused in words, by a server that runs, too, and
+// A store that a newer version has changed is refused in words, by a server that runs, too, and
 // nothing in it is changed.
-func TestF21ANewerStoreIsRefused(t *testing.T) {
+func TestNewerSchemaIsRefused(t *testing.T) {
 	store := newStore(t)
 	s := start(t, store)
 	c := client(t, s)

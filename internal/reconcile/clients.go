@@ -26,7 +26,7 @@ type Clients struct {
 	http   *http.Client
 	// workspaces is true if the server has an endpoint for each workspace.
 	workspaces  bool
-	byWorkspace *lru.Cache // workspace → *inWorkspace
+	byWorkspace *lru.Cache // workspace → *workspaceClients
 }
 
 // maxCachedClients limits how many workspaces have cached clients. An evicted client is cheap to recreate.
@@ -44,7 +44,7 @@ func NewClients(config *rest.Config, workspaces bool) (*Clients, error) {
 	}
 	var err error
 	if c.http, err = rest.HTTPClientFor(&c.config); err != nil {
-		return nil, fmt.Errorf("client of the API: %w", err)
+		return nil, fmt.Errorf("create API client: %w", err)
 	}
 	return c, nil
 }
@@ -140,7 +140,7 @@ func (c *Clients) rest(workspace string, gv schema.GroupVersion, codecs runtime.
 	}
 	r, err := rest.RESTClientForConfigAndClient(&config, c.http)
 	if err != nil {
-		return nil, fmt.Errorf("client of the API: %w", err)
+		return nil, fmt.Errorf("create API client: %w", err)
 	}
 	return r, nil
 }

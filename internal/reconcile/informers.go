@@ -16,7 +16,7 @@ import (
 // logWatchError logs a failed list or watch, except during shutdown. The reflector retries it.
 func logWatchError(ctx context.Context, _ *cache.Reflector, err error) {
 	if ctx.Err() == nil && !errors.Is(err, io.EOF) {
-		klog.FromContext(ctx).Info("Not watching, will try again", "err", err)
+		klog.FromContext(ctx).Info("Watch failed, retrying", "err", err)
 	}
 }
 

@@ -26,7 +26,7 @@ func (l *schedule[K]) markDueBy(k K, t time.Time) {
 	defer l.mu.Unlock()
 	switch at, quiet := l.at[k]; {
 	case quiet && at.IsZero():
-		delete(l.at, k) // else the end of this look would put it off
+		delete(l.at, k) // otherwise the running reconcile could postpone it
 	case quiet && t.Before(at):
 		l.at[k] = t
 	}
@@ -51,7 +51,7 @@ func (l *schedule[K]) end(k K, next time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if _, quiet := l.at[k]; !quiet {
-		return // what has happened meanwhile is looked at now
+		return // an event arrived during the reconcile, so the key is due
 	}
 	if l.at[k] = next; next.IsZero() {
 		delete(l.at, k)

@@ -94,11 +94,11 @@ func (q *Queue[K]) work(ctx context.Context, k K, reconcile func(context.Context
 		return
 	case apierrors.IsConflict(err):
 		// A concurrent write or a stale cache is expected, and is not logged as a failure.
-		log.V(4).Info("Will look again", "err", err)
+		log.V(4).Info("Conflict, requeuing", "err", err)
 		q.AddRateLimited(k)
 		return
 	case err != nil:
-		log.Info("Not reconciled, will try again", "err", err, "failures", q.NumRequeues(k)+1)
+		log.Info("Reconcile failed, retrying", "err", err, "failures", q.NumRequeues(k)+1)
 		q.AddAfter(k, q.retryDelay(k, err))
 		return
 	}

@@ -11,7 +11,7 @@ import (
 
 // An update whose put stands, and whose owner can't find it any more among what others
 // have written since, is never answered 409, however often it loses when it applies its
-// private part again (S2).
+// private part again.
 func TestContendedAfterItsPutStands(t *testing.T) {
 	a, b, _ := begin(t)
 	stands, lost := false, 0

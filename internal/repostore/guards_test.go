@@ -93,7 +93,7 @@ func TestEventBehindTheView(t *testing.T) {
 	}
 }
 
-// S5 with nobody who compares: the fence alone keeps a late ingest from making a
+// Without a full resync, the fence still keeps a late ingest from making a
 // deleted object again.
 func TestFenceAlone(t *testing.T) {
 	a, b, _ := begin(t)

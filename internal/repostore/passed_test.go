@@ -128,7 +128,7 @@ func TestPublicWriteUnderAnUnknownOutcome(t *testing.T) {
 	})
 }
 
-// S1 and S2 with an owner that sleeps beyond its term: what passed by its intent
+// An owner sleeps beyond its term: what passed by its intent
 // meanwhile stays, and an owner that demanded a version isn't acknowledged over
 // another.
 func TestOwnerThatWakesAfterAPrivateWritePassed(t *testing.T) {

@@ -7,9 +7,9 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 )
 
-// S6: a write was given up; much later its bytes are in the record again, put by
+// A write was given up; much later its bytes are in the record again, put by
 // somebody else. Its private part must not come with them.
-func TestS6OldIntentWhoseCIDReturns(t *testing.T) {
+func TestAbandonedIntentIsIgnoredWhenItsCIDReturns(t *testing.T) {
 	a, b, _ := begin(t)
 	put := a.gates.stop("update.before-put")
 	// The writer is gone for good: its context ends with the test.
@@ -43,9 +43,9 @@ func TestS6OldIntentWhoseCIDReturns(t *testing.T) {
 	}
 }
 
-// S6 for a create: the record of a create that was given up is served as any other that
+// The record of a create that was given up is served as any other that
 // appears.
-func TestS6OldCreateWhoseCIDReturns(t *testing.T) {
+func TestAbandonedCreateIsIgnoredWhenItsCIDReturns(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.replica("A"), w.replica("B")
 	put := a.gates.stop("create.before-put")
@@ -65,9 +65,9 @@ func TestS6OldCreateWhoseCIDReturns(t *testing.T) {
 	}
 }
 
-// S7: the record of a create has been made elsewhere, with the very same bytes,
+// The record of a create has been made elsewhere, with the very same bytes,
 // and not been ingested: that is no creation.
-func TestS7CreateOfAnUnseenRecord(t *testing.T) {
+func TestCreateFailsOverAnIdenticalUnseenRecord(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.replica("A"), w.replica("B")
 	put := a.gates.stop("create.before-put")

@@ -58,9 +58,9 @@ func converged(t *testing.T, name string, replicas ...*replica) (*widget, object
 	return obj, st
 }
 
-// S1: intent · another's private update · put · ingest. The private update waits
+// Intent · another's private update · put · ingest. The private update waits
 // for the intent, so neither part is lost.
-func TestS1PrivateUpdateUnderAnIntent(t *testing.T) {
+func TestPrivateUpdateWaitsForAnIntent(t *testing.T) {
 	a, b, _ := begin(t)
 	put := a.gates.stop("update.before-put")
 	w1 := start(func() (*widget, error) { return a.update(a.ctx(), "o", "", public("new", "w1")) })
@@ -80,9 +80,9 @@ func TestS1PrivateUpdateUnderAnIntent(t *testing.T) {
 	}
 }
 
-// S2: the same with a resourceVersion: a put that commits is never answered 409,
+// The same with a resourceVersion: a put that commits is never answered 409,
 // and one that is answered 409 was never made.
-func TestS2PreconditionAroundTheIntent(t *testing.T) {
+func TestConflictMeansThePutDidNotCommit(t *testing.T) {
 	t.Run("private update after the intent", func(t *testing.T) {
 		a, b, obj := begin(t)
 		put := a.gates.stop("update.before-put")
@@ -123,9 +123,9 @@ func TestS2PreconditionAroundTheIntent(t *testing.T) {
 	})
 }
 
-// S3: two writers of the same bytes. The PDS answers the second put without a
+// Two writers of the same bytes. The PDS answers the second put without a
 // commit; each is acknowledged with its private part whole.
-func TestS3SameBytes(t *testing.T) {
+func TestIdenticalWritesKeepTheirPrivateParts(t *testing.T) {
 	t.Run("both ours", func(t *testing.T) {
 		a, b, _ := begin(t)
 		intent := a.gates.stop("update.before-intent")
@@ -163,9 +163,9 @@ func TestS3SameBytes(t *testing.T) {
 	})
 }
 
-// S4: the put of a create · another replica's ingest · deleted elsewhere · the
+// The put of a create · another replica's ingest · deleted elsewhere · the
 // writer goes on. No phantom stays, whoever made the view.
-func TestS4CreateDeletedElsewhere(t *testing.T) {
+func TestCreateDeletedElsewhereLeavesNoView(t *testing.T) {
 	for _, expired := range []bool{false, true} {
 		w := newWorld(t)
 		a, b := w.replica("A"), w.replica("B")
@@ -196,9 +196,9 @@ func TestS4CreateDeletedElsewhere(t *testing.T) {
 	}
 }
 
-// S5: an ingest has read the record, then the object is deleted; the ingest must
+// An ingest has read the record, then the object is deleted; the ingest must
 // not make it again, with a new uid.
-func TestS5LateIngestOfADeletedObject(t *testing.T) {
+func TestLateIngestDoesNotRecreateADeletedObject(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.replica("A"), w.replica("B")
 	w.repo.foreign(recordKey("o"), widgetRecord("base"))

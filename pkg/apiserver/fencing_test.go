@@ -27,9 +27,9 @@ func sharedEtcd(t *testing.T) etcdOptions {
 	return etcdOptions{testetcd.Client(t), testetcd.Endpoint(t), fmt.Sprint("/test-", prefixes.Add(1))}
 }
 
-// F4: a status that was admitted under an old token, and is written only once another lease
+// A status that was admitted under an old token, and is written only once another lease
 // was given, is refused: the store finds another object, and asks again.
-func TestF4ALateStatusIsRefused(t *testing.T) {
+func TestFaultLateStatusIsRefused(t *testing.T) {
 	w := newLeaseWorld(t, sharedEtcd(t))
 	w.create("web")
 	old, err := w.acquire("web", "a")
@@ -68,9 +68,9 @@ func TestF4ALateStatusIsRefused(t *testing.T) {
 	}
 }
 
-// F10: whether a lease lasts is asked of the store at the moment at which its token is given,
+// Whether a lease lasts is asked of the store at the moment at which its token is given,
 // not before: who was held up since gets none, and does nothing to the one who came next.
-func TestF10ALeaseIsLookedAtWhenItIsGiven(t *testing.T) {
+func TestFaultExpiredLeaseGetsNoToken(t *testing.T) {
 	o := sharedEtcd(t)
 	leases := etcdstore.Leases{Keys: etcdstore.Keys{Etcd: o.etcd, Prefix: o.prefix}}
 	take := func(holder string) manageddeployment.Lease {
@@ -98,8 +98,8 @@ func TestF10ALeaseIsLookedAtWhenItIsGiven(t *testing.T) {
 	}
 }
 
-// F25: a token that was given isn't given again, though the store crashes right after.
-func TestF25TokensGrowOverACrashOfTheStore(t *testing.T) {
+// A token that was given isn't given again, though the store crashes right after.
+func TestFaultTokensIncreaseAcrossAStoreCrash(t *testing.T) {
 	dir, last := t.TempDir(), int64(0)
 	for crash := range 3 {
 		etcd := testetcd.StartProcess(t, dir)

@@ -96,9 +96,9 @@ func (r *oneRoom) compete(ctx context.Context) error {
 	return nil
 }
 
-// F15: two replicas admit a deployment each where there is room for one, and then write them
+// Two replicas admit a deployment each where there is room for one, and then write them
 // at once. One is there afterwards, beside the one that was there before.
-func TestF15TwoCreationsOneRoom(t *testing.T) {
+func TestFaultConcurrentCreatesRespectTheQuota(t *testing.T) {
 	const runs = 200
 	o := sharedEtcd(t)
 	room := oneRoom{quotas: o.storageOf(t, "tenantquotas", func() runtime.Object { return &hosting.TenantQuota{} }, func() runtime.Object { return &hosting.TenantQuotaList{} })}

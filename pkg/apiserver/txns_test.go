@@ -47,10 +47,10 @@ func (o etcdOptions) stopping(commit func(do func() (*clientv3.TxnResponse, erro
 	return o
 }
 
-// F26: the connection to the store is cut after a commit, so that nobody knows of it. A lease
+// The connection to the store is cut after a commit, so that nobody knows of it. A lease
 // that was asked for is asked for again, with a higher token than any that was written; the
 // other is never used. A status is read before it is written again.
-func TestF26TheAnswerToACommitIsLost(t *testing.T) {
+func TestFaultLostCommitResponseReusesNoToken(t *testing.T) {
 	const never = -1
 	left := never // transactions until the one whose answer is lost
 	w := newLeaseWorld(t, sharedEtcd(t).stopping(func(do func() (*clientv3.TxnResponse, error)) (*clientv3.TxnResponse, error) {
@@ -93,9 +93,9 @@ func TestF26TheAnswerToACommitIsLost(t *testing.T) {
 	}
 }
 
-// F20: what the server needs once, and makes at its first use, all replicas make at once: one
+// What the server needs once, and makes at its first use, all replicas make at once: one
 // has made it, and the others take it as it is.
-func TestF20EightReplicasMakeOneSecret(t *testing.T) {
+func TestFaultConcurrentReplicasCreateOneSecret(t *testing.T) {
 	const replicas = 8
 	var asked sync.WaitGroup
 	asked.Add(replicas)
@@ -130,9 +130,9 @@ func TestF20EightReplicasMakeOneSecret(t *testing.T) {
 	}
 }
 
-// F21: what a newer version of the program has stored in a format of its own is neither read nor
+// What a newer version of the program has stored in a format of its own is neither read nor
 // written, and stays as it is.
-func TestF21ANewerFormatIsRefused(t *testing.T) {
+func TestFaultNewerFormatIsRefused(t *testing.T) {
 	w := newLeaseWorld(t, sharedEtcd(t))
 	w.create("web")
 	seen := w.get("web")

@@ -135,10 +135,10 @@ func files(t *testing.T, dir string, words ...string) (out []string) {
 	return out
 }
 
-// F23: a Secret gets to its guest, and a provider's words to the log of those who ask for
+// A Secret gets to its guest, and a provider's words to the log of those who ask for
 // details. Neither is in any version of an object, nor in etcd, a record, a metric, or the log
 // at its default level. Events say what the conditions say.
-func TestF23SecretsAreNowhereElse(t *testing.T) {
+func TestSecretsDoNotLeak(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.MkdirAll(filepath.Join(dir, "secrets", "token"), 0o700); err != nil {
 		t.Fatal(err)

@@ -19,11 +19,11 @@ const (
 	// Forget removes the finalizer from a finished ComputeContract that is being deleted.
 	Forget Verb = "Forget"
 	// RemoveFinalizer removes the deployment's finalizer.
-	RemoveFinalizer Verb = "LetGo"
+	RemoveFinalizer Verb = "RemoveFinalizer"
 	// End deletes the deployment if its UID matches.
 	End Verb = "End"
 	// AddFinalizer adds the deployment's finalizer. It precedes the status write, so it never appears in an Action.
-	AddFinalizer Verb = "Hold"
+	AddFinalizer Verb = "AddFinalizer"
 )
 
 // Action is an API call to make after the next status is written.

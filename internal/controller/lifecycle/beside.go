@@ -34,7 +34,7 @@ func (s step) exchanged() step {
 	before := *s.entry
 	before.Superseded = true
 	s.entry, s.found, s.other, s.replacement = s.other, s.replacement, &before, s.found
-	s.last = nil // it told of the other
+	s.last = nil // the status described the old ComputeContract
 	return s
 }
 
@@ -59,7 +59,7 @@ func (s step) replace(r *result) {
 	other.Superseded = other.Superseded || !r.replaced
 	if !s.matches(&other, cc) {
 		if other.UID != "" || other.Superseded {
-			return // it is gone, or never came
+			return // the replacement was deleted or never created
 		}
 		r.other = &other
 		if cc != nil {

@@ -54,7 +54,7 @@ func (o *Observed) conditions(m mode, results []result, next *Decision) []metav1
 	awaited := func(r result) bool { return applies(r) && !applied(r) && !o.over(m, r) }
 	switch failed := explained(results, func(r result) bool { return r.configured == metav1.ConditionFalse }, result.why); {
 	case len(failed) > 0:
-		set(v1alpha1.ConditionContractsConfigured, false, "Failed", "the user data isn't applied: "+joinNames(failed))
+		set(v1alpha1.ConditionContractsConfigured, false, "Failed", "the user data was not applied: "+joinNames(failed))
 	case slices.ContainsFunc(results, applied) && !slices.ContainsFunc(results, awaited):
 		set(v1alpha1.ConditionContractsConfigured, true, "Applied", "")
 	default:
@@ -70,13 +70,13 @@ func (o *Observed) conditions(m mode, results []result, next *Decision) []metav1
 	}
 	if withheld := namesOf(results, func(r result) bool { return r.withheld }); withheld != "" {
 		set(v1alpha1.ConditionSecretsAgreed, false, v1alpha1.ReasonRecordChanged,
-			"changed in the record since it was agreed who gets their Secrets: "+withheld+"; look at them, then apply what you want, or say `kubectl infra agree`")
+			"these contracts changed in the record after the recipients of their Secrets were approved: "+withheld+"; review them, then apply the spec that you want or run `kubectl infra agree`")
 	} else {
 		meta.RemoveStatusCondition(&out, v1alpha1.ConditionSecretsAgreed)
 	}
 	mirrorGuestConditions(&out, set, results)
 	o.admittedCondition(&out, set, results, next)
-	workspaceCondition(o.Workspace, &out, "it is kept, and nothing new is requested", set)
+	workspaceCondition(o.Workspace, &out, "the deployment is kept, but no new guests are requested", set)
 	return out
 }
 
@@ -88,9 +88,9 @@ func outdated(results []result) (reason, message string) {
 		reason, follows string
 		is              func(result) bool
 	}{
-		{"Changed", "; stage and request them again to have it so", func(r result) bool { return !r.replaced }},
-		{"ReplacementFailed", "; the next guest has failed, and that of before stays. Another is requested 10 minutes after it was, or once the contract is declared otherwise", func(r result) bool { return r.replaced && r.replacementFailure != "" }},
-		{"Replacing", "; the guest of before goes once the next is ready", func(r result) bool { return r.replaced && r.replacementFailure == "" }},
+		{"Changed", "; stage and request them again to apply the changes", func(r result) bool { return !r.replaced }},
+		{"ReplacementFailed", "; the new guest failed, so the old guest is kept. The replacement is retried 10 minutes after the last request, or when the contract changes", func(r result) bool { return r.replaced && r.replacementFailure != "" }},
+		{"Replacing", "; the old guest is deleted when the new one is ready", func(r result) bool { return r.replaced && r.replacementFailure == "" }},
 	} {
 		names := explained(results, func(r result) bool { return r.stale && of.is(r) }, func(r result) string { return r.replacementFailure })
 		if len(names) == 0 {
@@ -99,7 +99,7 @@ func outdated(results []result) (reason, message string) {
 		if reason == "" {
 			reason = of.reason
 		}
-		said = append(said, "declared otherwise than they were requested: "+joinNames(names)+of.follows)
+		said = append(said, "these contracts changed after they were requested: "+joinNames(names)+of.follows)
 	}
 	return reason, strings.Join(said, ". ")
 }
@@ -113,7 +113,7 @@ func (o *Observed) ready(m mode, results []result) (is bool, reason, message str
 	case modeEnding:
 		return false, "Ended", waitingContracts(results)
 	case modeExpired:
-		return false, "Expired", "its record had expired when it was first seen: it is shown only"
+		return false, "Expired", "the record had already expired when it was first seen, so the deployment does not run"
 	}
 	other := namesOf(results, func(r result) bool { return !o.asAsked(m, r) })
 	over := namesOf(results, func(r result) bool { return o.over(m, r) && !o.renewed(r) })
@@ -125,7 +125,7 @@ func (o *Observed) ready(m mode, results []result) (is bool, reason, message str
 	case other == "" && len(unreachable) > 0:
 		return false, v1alpha1.ReasonGuestUnreachable, "these guests do not answer SSH: " + joinNames(unreachable)
 	case other == "" && meta.IsStatusConditionFalse(o.Deployment.Status.Conditions, v1alpha1.ConditionRecordValid):
-		return false, "RecordInvalid", "it is as its record said before: see condition RecordValid"
+		return false, "RecordInvalid", "the deployment uses the last valid version of its record: see condition RecordValid"
 	case other == "":
 		return true, "AsAsked", ""
 	case slices.ContainsFunc(results, func(r result) bool { return r.status != nil && r.status.Phase == v1alpha1.ContractPhaseFailed }):
@@ -135,12 +135,12 @@ func (o *Observed) ready(m mode, results []result) (is bool, reason, message str
 	default:
 		reason = "InProgress"
 	}
-	message = "not in the phase that is asked for: " + joinNames(explained(results, func(r result) bool { return !o.asAsked(m, r) }, result.why))
+	message = "these contracts are not in the desired phase: " + joinNames(explained(results, func(r result) bool { return !o.asAsked(m, r) }, result.why))
 	if over != "" {
-		message += "; over, stage and request again to have them anew: " + over
+		message += "; these have finished, so stage and request them again to get new guests: " + over
 	}
 	if soon != "" {
-		message += "; requested anew within 10 minutes: " + soon
+		message += "; these will be requested again within 10 minutes: " + soon
 	}
 	return false, reason, message
 }

@@ -30,8 +30,8 @@ func TestDeletion(t *testing.T) {
 		{"staged before, gone", staged, "!infra-web-front/7", "Releasing", "", "-", "Deleting; Released; -"},
 		{"never created", requested, "infra-web-front/", "Requesting", "", "-", "Deleting; Released; -"},
 		{"nobody has listed", requested, "", "Staged", "", "-", "Deleting; Staged; -"},
-		{"nothing is left", requested, "", "Released", "", "", "Deleting; Released; -; LetGo"},
-		{"staged only", staged, "", "Staged", "", "", "Deleting; Staged; -; LetGo"},
+		{"nothing is left", requested, "", "Released", "", "", "Deleting; Released; -; RemoveFinalizer"},
+		{"staged only", staged, "", "Staged", "", "", "Deleting; Staged; -; RemoveFinalizer"},
 		{"one without an entry", requested, "", "Deployed", "", "7:Held", "Deleting; Releasing; !infra-web-front/7; Release"},
 		{"one that came too late", requested, "", "Released", "", "8:Pending", "Deleting; Released; -; Release?"},
 	} {
@@ -107,5 +107,5 @@ func TestExpiredAtFirstSight(t *testing.T) {
 		t.Errorf("it ends: %+v", got)
 	}
 	d.DeletionTimestamp = at(0)
-	expect(t, "deleted", told(Decide(&Observed{Deployment: d, Now: now, Listed: true})), "Deleting; Staged; -; LetGo")
+	expect(t, "deleted", told(Decide(&Observed{Deployment: d, Now: now, Listed: true})), "Deleting; Staged; -; RemoveFinalizer")
 }

@@ -48,10 +48,10 @@ func Gate(d *Deployment, w Workspace, repo *v1alpha1.AtprotoRepo, collection *Co
 		return Verdict{Allowed: true}
 	}
 	if repo == nil {
-		return Verdict{Reason: "RepoMissing", Message: fmt.Sprintf("there is no AtprotoRepo %s: nothing is known of who may run its records", d.Spec.Record.RepoRef.Name)}
+		return Verdict{Reason: "RepoMissing", Message: fmt.Sprintf("there is no AtprotoRepo %s, so its execution policy is unknown", d.Spec.Record.RepoRef.Name)}
 	}
 	if collection != nil && collection.Repo == "" {
-		return Verdict{Reason: "CollectionMissing", Message: fmt.Sprintf("there is no collection %s, which its label %s names: it would say whether its records run", collection.Name, v1alpha1.LabelCollection)}
+		return Verdict{Reason: "CollectionMissing", Message: fmt.Sprintf("there is no collection %s (named by label %s), so its execution policy is unknown", collection.Name, v1alpha1.LabelCollection)}
 	}
 	who, execution, granted := "AtprotoRepo "+repo.Name, repo.Spec.Execution, repo.Status.ExecuteGranted
 	if collection != nil && collection.Repo == repo.Name && collection.Execution != "" {
@@ -67,7 +67,7 @@ func Gate(d *Deployment, w Workspace, repo *v1alpha1.AtprotoRepo, collection *Co
 	case execution == v1alpha1.ExecutionFollow && granted:
 		return Verdict{Allowed: true}
 	case execution == v1alpha1.ExecutionFollow:
-		return Verdict{Reason: "NotGranted", Message: who + " has execution Follow, set by somebody without the verb execute"}
+		return Verdict{Reason: "NotGranted", Message: who + " has execution Follow, but the user who set it lacks the verb execute"}
 	}
-	return Verdict{Reason: "NotWritable", Message: fmt.Sprintf("AtprotoRepo %s can't be written: its records run only with execution Follow, which takes the verb execute", repo.Name)}
+	return Verdict{Reason: "NotWritable", Message: fmt.Sprintf("AtprotoRepo %s is not writable: its records run only with execution Follow, which requires the verb execute", repo.Name)}
 }

@@ -14,9 +14,9 @@ type mode int
 
 const (
 	modeLive     mode = iota
-	modeExpired       // it was over when it was first seen: it never runs, nor ends
-	modeEnding        // it has ended: every contract is as if Released
-	modeDeleting      // every contract is as if dropped
+	modeExpired       // had expired when first seen; it neither runs nor ends
+	modeEnding        // has ended; every contract is treated as Released
+	modeDeleting      // every contract is treated as removed
 )
 
 func modeOf(d *Deployment) mode {

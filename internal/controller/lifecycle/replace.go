@@ -67,7 +67,7 @@ func (s step) ready(cc *v1alpha1.ComputeContract) bool {
 func configurationFailure(cc *v1alpha1.ComputeContract) string {
 	c := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionConfigured)
 	if c == nil || c.Status != metav1.ConditionFalse || cc.Status.Phase != v1alpha1.ComputeHeld && cc.Status.HeldAt == nil {
-		return "" // before it is held, a Secret that is missing may still come
+		return "" // before the guest is held, a missing Secret may still be created
 	}
 	return c.Reason + ": " + c.Message
 }

@@ -48,7 +48,7 @@ func TestReplace(t *testing.T) {
 		got := Decide(o)
 		expect(t, name, told(got), c.want)
 		ready := meta.FindStatusCondition(got.Status.Conditions, v1alpha1.ConditionReady)
-		if waits := name == "a moment ago" || name == "seen as it was"; waits == got.RequeueAt.IsZero() || waits != strings.Contains(ready.Message, "requested anew within 10 minutes: front") {
+		if waits := name == "a moment ago" || name == "seen as it was"; waits == got.RequeueAt.IsZero() || waits != strings.Contains(ready.Message, "requested again within 10 minutes: front") {
 			t.Errorf("%s: it looks again at %s, and says %s", name, got.RequeueAt, ready.Message)
 		}
 	}

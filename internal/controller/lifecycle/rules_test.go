@@ -129,7 +129,7 @@ func TestConditions(t *testing.T) {
 	is(v1alpha1.ConditionContractsCurrent, metav1.ConditionFalse, "Changed")
 	o.Found["front"] = contract("7:Failed")
 	is(v1alpha1.ConditionReady, metav1.ConditionFalse, "Failed")
-	if c := meta.FindStatusCondition(Decide(o).Status.Conditions, v1alpha1.ConditionReady); !strings.HasSuffix(c.Message, "; over, stage and request again to have them anew: front") {
+	if c := meta.FindStatusCondition(Decide(o).Status.Conditions, v1alpha1.ConditionReady); !strings.HasSuffix(c.Message, "; these have finished, so stage and request them again to get new guests: front") {
 		t.Errorf("of what is over: %q", c.Message)
 	}
 	o.Found["front"] = contract("7:Released")

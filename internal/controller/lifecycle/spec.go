@@ -29,7 +29,7 @@ func contractSpec(d *Deployment, c *v1alpha1.Contract) *v1alpha1.ComputeContract
 func fingerprint(spec *v1alpha1.ComputeContractSpec) string {
 	text, err := json.Marshal(spec)
 	if err != nil {
-		return "" // strings, numbers and quantities always are JSON
+		return "" // unreachable: every field can be encoded
 	}
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:])

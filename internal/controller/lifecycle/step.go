@@ -14,10 +14,10 @@ import (
 const (
 	messageVanished = "its ComputeContract vanished before it was Released or Failed; stage the contract to be able to request it again"
 	messageTaken    = "the names for its ComputeContract belong to other objects"
-	messageWaiting  = "requested, and not executed: "
-	messageWithheld = "requested, and waits for a word through the API: it was changed in the record since it was agreed who gets its Secret"
-	messageLeaves   = "requested once the ComputeContract of before is gone"
-	messageFull     = "requested once ComputeContracts of contracts that were dropped are gone: there are too many"
+	messageWaiting  = "requested, but not executed: "
+	messageWithheld = "waiting for approval through the API: the contract changed in the record after the recipient of its Secret was approved"
+	messageLeaves   = "waiting for the previous ComputeContract to be deleted"
+	messageFull     = "the deployment has too many ComputeContracts; waiting for those of removed contracts to be deleted"
 )
 
 // maxMessage limits the length of a contract's message, in bytes.
@@ -47,9 +47,9 @@ type step struct {
 // result is the decision about one contract.
 type result struct {
 	name   string
-	entry  *v1alpha1.ContractRequest // nil: none
-	other  *v1alpha1.ContractRequest // of status.replacements; nil: none
-	status *v1alpha1.ContractStatus  // nil: none is shown
+	entry  *v1alpha1.ContractRequest // entry in status.requests, or nil
+	other  *v1alpha1.ContractRequest // entry in status.replacements, or nil
+	status *v1alpha1.ContractStatus  // nil omits the contract from the status
 	acts   []Action
 	// stale is true if the contract changed after its ComputeContract was created.
 	stale bool
@@ -105,7 +105,7 @@ func (s step) unrequested() result {
 	last := s.phase()
 	switch {
 	case active(last) && !s.Listed:
-		return s.keep() // unknown: NeedsList wasn't followed
+		return s.keep() // the caller did not list, although NeedsList requires it
 	case active(last) && s.mode == modeLive && (s.want == wantRequested || s.want == wantReleased):
 		return s.keep() // The guest is unknown; see hold.go.
 	case active(last) && (s.want == wantReleased || s.mode == modeDeleting):
@@ -142,7 +142,7 @@ func (s step) unrequested() result {
 func (s step) request() result {
 	s.entry = &v1alpha1.ContractRequest{Contract: s.name, ComputeContract: ContractName(s.Deployment, s.name)}
 	switch cc := s.found; {
-	case !s.known: // to be looked at before it is created
+	case !s.known: // the name must be looked up before it is used
 		return s.show(v1alpha1.ContractPhaseRequesting, "")
 	case cc != nil && s.Deployment.Owns(cc):
 		s.entry.UID = cc.UID
@@ -190,7 +190,7 @@ func (s step) existing(cc *v1alpha1.ComputeContract) result {
 		return s.leaving(cc)
 	}
 	if terminal(s.phase()) && !Finished(cc) {
-		r := s.keep() // recorded: what is seen is older
+		r := s.keep() // the recorded outcome is newer than the cache
 		r.requeue = s.Deployment.replaces(s.name)
 		return r
 	}
@@ -222,7 +222,7 @@ func (s step) leaving(cc *v1alpha1.ComputeContract) result {
 	}
 	r := s.mirror(cc, phase)
 	if s.mode == modeDeleting && terminal(s.phase()) {
-		r = s.keep() // recorded: what is seen may be older
+		r = s.keep() // the recorded outcome may be newer than the cache
 	}
 	r.acts = s.retire(cc)
 	return r

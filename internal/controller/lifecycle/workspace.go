@@ -11,7 +11,7 @@ import (
 )
 
 // messageGone is the message for objects whose workspace is gone. For a deployment, it is published.
-const messageGone = "its workspace doesn't bind the APIExport any more, or isn't there"
+const messageGone = "the workspace was deleted or no longer binds the APIExport"
 
 // Workspace is the state of a deployment's workspace.
 type Workspace int
@@ -53,7 +53,7 @@ func workspaceCondition(is Workspace, conditions *[]metav1.Condition, gone strin
 // they changed.
 func ContractConditions(cc *v1alpha1.ComputeContract, is Workspace, now time.Time) (out []metav1.Condition, changed bool) {
 	out = slices.Clone(cc.Status.Conditions)
-	workspaceCondition(is, &out, "it is kept until somebody releases the workspace", func(kind string, is bool, reason, message string) {
+	workspaceCondition(is, &out, "the ComputeContract is kept until the workspace is released", func(kind string, is bool, reason, message string) {
 		changed = meta.SetStatusCondition(&out, condition(kind, is, reason, message, 0, now))
 	})
 	return out, changed || len(out) != len(cc.Status.Conditions)

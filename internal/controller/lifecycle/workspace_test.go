@@ -60,7 +60,7 @@ func TestWorkspaceGoesAndComes(t *testing.T) {
 		d := infra(requested)
 		if c.before != "" {
 			reason := map[metav1.ConditionStatus]string{metav1.ConditionTrue: v1alpha1.ReasonWorkspaceBound, metav1.ConditionFalse: v1alpha1.ReasonWorkspaceGone}[c.before]
-			message := map[metav1.ConditionStatus]string{metav1.ConditionFalse: messageGone + ": it is kept until somebody releases the workspace"}[c.before]
+			message := map[metav1.ConditionStatus]string{metav1.ConditionFalse: messageGone + ": the ComputeContract is kept until the workspace is released"}[c.before]
 			d.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionWorkspaceBound, Status: c.before, Reason: reason, Message: message}}
 		}
 		was := workspaceTold(d.Status.Conditions)

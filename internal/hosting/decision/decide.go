@@ -17,7 +17,7 @@ type Verb string
 
 const (
 	// Wait means that no action is needed now.
-	Wait Verb = "Rest"
+	Wait Verb = "Wait"
 	// Apply makes the provider apply the plan.
 	Apply Verb = "Apply"
 	// Delete makes the provider delete the guests.
@@ -25,7 +25,7 @@ const (
 	// Rebuild restores the spec from the ledger.
 	Rebuild Verb = "Rebuild"
 	// RemoveFinalizer completes the deletion after the guests are gone.
-	RemoveFinalizer Verb = "LetGo"
+	RemoveFinalizer Verb = "RemoveFinalizer"
 )
 
 // Observed contains all inputs of a decision.
@@ -80,7 +80,7 @@ func Decide(observed *Observed) Decision {
 	}
 	switch {
 	case out.Do == Wait, out.Do == Rebuild:
-		o.Failed = nil // it was carried out all the same, or isn't wanted any more
+		o.Failed = nil // the call took effect despite the error, or is no longer needed
 	case out.Do != RemoveFinalizer && o.Now.Before(o.NotBefore):
 		out.Do, out.RequeueAt = Wait, o.NotBefore
 	}

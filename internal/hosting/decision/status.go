@@ -31,9 +31,9 @@ func (out *Decision) recordGuests(o *Observed) {
 	}
 	s.PlanFingerprint = l.Fingerprint
 	switch is := o.Deployment.Generation; {
-	case l.Fingerprint == o.Fingerprint: // whatever has changed since is nothing to the guests
+	case l.Fingerprint == o.Fingerprint: // later edits do not affect the guests
 		s.ObservedGeneration = is
-	case l.Generation <= is && !ledgerAhead(o): // else the store was restored, and counts anew
+	case l.Generation <= is && !ledgerAhead(o): // otherwise the generation was reset by a restore
 		s.ObservedGeneration = l.Generation
 	}
 }
@@ -63,7 +63,7 @@ func (out *Decision) ready(o *Observed) {
 	case s.Phase == v1alpha1.DeploymentReady && s.ObservedGeneration == o.Deployment.Generation:
 		ready.Status = metav1.ConditionTrue
 	case o.Deployment.Spec.Paused:
-		ready.Reason, ready.Message = "Paused", "spec.paused keeps the guests as they are"
+		ready.Reason, ready.Message = "Paused", "the guests are not changed while spec.paused is set"
 	}
 	meta.SetStatusCondition(&s.Conditions, ready)
 }
@@ -128,20 +128,20 @@ func (out *Decision) phase(o *Observed) v1alpha1.DeploymentPhase {
 
 // remedies maps each diagnostic code to "cause: remedy". The table in docs/hosting.md is generated from it.
 var remedies = map[string]string{
-	provider.CodeFailed:             "the provider has failed and is asked again: the log of the hosting controller has its words at -v=2",
-	provider.CodeIdentityUsed:       "the guests of this identity were deleted, and it never gets others: create a ManagedDeployment with another identity",
-	provider.CodeIdentityTaken:      "the identity is another ManagedDeployment's: create one with another identity",
-	provider.CodeDiskLost:           "guests were there and their disks are gone: they aren't made anew, create another ManagedDeployment",
+	provider.CodeFailed:             "a provider call failed and will be retried: run the hosting controller with -v=2 to log the error",
+	provider.CodeIdentityUsed:       "the guests of this identity were deleted, and an identity cannot be reused: create a ManagedDeployment with another identity",
+	provider.CodeIdentityTaken:      "the identity belongs to another ManagedDeployment: recreate this one with a different identity",
+	provider.CodeDiskLost:           "guests have lost their disks and are not recreated automatically: create a new ManagedDeployment",
 	provider.CodeLedgerAhead:        "the provider's ledger is newer than this object, as after a restore, so no guest is changed, restarted or removed: run `kubectl infra rebuild NAME` to take the spec from the ledger",
 	provider.CodeLedgerMissing:      "the provider cannot find its ledger, so no guest is created or deleted: mount the guests' volume, or check the controller's directory or namespace; if the disks are permanently lost, delete the ManagedDeployments that had them and remove their finalizers",
 	provider.CodeProviderUnknown:    "no hosting controller with the provider in spec.provider has responded: start one with --local-guests-dir, --qemu-guests-dir or --kubernetes-guests-namespace, or recreate the ManagedDeployment with another provider",
-	provider.CodeHostLost:           "the host that has the guests hasn't done what was asked of it: see to it that its controller runs",
-	provider.CodeImageUnknown:       "the provider has no such image: name one that it has; the log of the hosting controller says at -v=2 what it looked for",
-	provider.CodeRegionUnknown:      "the provider has no such region: create a ManagedDeployment in another",
-	provider.CodeSecretsUnsupported: "the provider has no store of secrets: remove secretReferences",
-	provider.CodeSecretUnknown:      "the provider has no such secret for this tenant: the log of the hosting controller says what it looked for at -v=2",
-	provider.CodeTenantRefused:      "the provider runs no guests for this tenant: --local-guests-for and --kubernetes-guests-for of the hosting controller name those that it does",
-	provider.CodeNoRoom:             "the provider has no room for the guests: have fewer or smaller ones, or delete others",
-	provider.CodeStopsAtOnce:        "a guest stops soon after each start, and is started less and less often: its log says why, beside its directory on the host or in its pod",
-	provider.CodeSandboxUnavailable: "the host doesn't let guests be kept apart: the log of the hosting controller says what it lacks at -v=2",
+	provider.CodeHostLost:           "the host of the guests has not applied the latest change: check that its hosting controller is running",
+	provider.CodeImageUnknown:       "the provider has no such image: choose an available image, or run the hosting controller with -v=2 to log the failed lookup",
+	provider.CodeRegionUnknown:      "the provider has no such region: create a ManagedDeployment in another region",
+	provider.CodeSecretsUnsupported: "the provider does not support secrets: remove secretReferences",
+	provider.CodeSecretUnknown:      "the provider has no such secret for this tenant: run the hosting controller with -v=2 to log the failed lookup",
+	provider.CodeTenantRefused:      "the provider does not allow this tenant: add the tenant to --local-guests-for or --kubernetes-guests-for on the hosting controller",
+	provider.CodeNoRoom:             "the provider does not have enough capacity: request fewer or smaller guests, or delete other guests",
+	provider.CodeStopsAtOnce:        "a guest keeps stopping soon after it starts, and is restarted with backoff: check its log, which is next to its directory on the host or in its pod",
+	provider.CodeSandboxUnavailable: "the host cannot isolate guests: run the hosting controller with -v=2 to log what is missing",
 }

@@ -172,9 +172,9 @@ func (c *f3) pause(w *world, r provider.Ref, n int) map[string]bool {
 	return there
 }
 
-// F3: a controller is paused before any of its requests, another one takes over and does
+// A controller is paused before any of its requests, another one takes over and does
 // something else, and the first goes on. It changes nothing then.
-func TestF3PausedController(t *testing.T) {
+func TestPausedControllerChangesNothingAfterTakeover(t *testing.T) {
 	t.Parallel()
 	shared := newWorld(t)
 	for name, c := range map[string]f3{

@@ -13,9 +13,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// F22: canonical JSON is that of RFC 8785, whatever Go's encoder does. The sums are those of
+// Canonical JSON is that of RFC 8785, whatever Go's encoder does. The sums are those of
 // the canonical text, made with sha256sum.
-func TestF22GoldenFingerprints(t *testing.T) {
+func TestFingerprintsMatchGoldenValues(t *testing.T) {
 	for text, want := range map[string]string{
 		// {"a":"<&>","b":[1,2.5,1e+30],"é":null}
 		`{"b":[1.0,2.50,1E30],"é":null,"a":"\u003c&>"}`: "sha256:63d813509393b84dea4ae9d53ccee92cbb66a01ac134e7968708692a787c086a",
@@ -28,8 +28,8 @@ func TestF22GoldenFingerprints(t *testing.T) {
 	}
 }
 
-// F22: integers that JSON can't tell apart are refused.
-func TestF22BigIntegers(t *testing.T) {
+// Integers that JSON can't tell apart are refused.
+func TestFingerprintRejectsBigIntegers(t *testing.T) {
 	for value, ok := range map[int64]bool{1<<53 - 1: true, 1 << 53: false, 1<<53 + 1: false, -(1<<53 - 1): true, -(1 << 53): false} {
 		_, err := Fingerprint(map[string]any{"deep": []any{value}})
 		if ok != (err == nil) || !ok && !errors.Is(err, ErrInteger) {
@@ -76,9 +76,9 @@ func genPlan(t *rapid.T) *Plan {
 	return p
 }
 
-// F22: a plan has one fingerprint in whatever order its fields come, and another once any
+// A plan has one fingerprint in whatever order its fields come, and another once any
 // field is another.
-func TestF22FingerprintsFollowTheContent(t *testing.T) {
+func TestFingerprintsFollowTheContent(t *testing.T) {
 	changes := map[string]func(p *Plan, g *PlannedGuest){
 		"key":     func(p *Plan, _ *PlannedGuest) { p.SSHAuthorizedKeys = append(p.SSHAuthorizedKeys, "another") },
 		"name":    func(_ *Plan, g *PlannedGuest) { g.Name += "x" },

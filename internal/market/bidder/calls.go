@@ -60,7 +60,7 @@ func (c *apiClient) Offers(workspace string) (out []*v1alpha1.ComputeOffer) {
 func (c *apiClient) Guests(k Key) []*v1alpha1.ManagedDeployment {
 	found, err := c.deployments.GetIndexer().ByIndex(indexOffer, k.Workspace+"/"+k.Offer)
 	if err != nil {
-		return nil // there is such an index
+		return nil // unreachable: the index exists
 	}
 	out := make([]*v1alpha1.ManagedDeployment, len(found))
 	for i := range found {
@@ -122,7 +122,7 @@ func (c *apiClient) Account(ctx context.Context, workspace, repo string) (did, r
 	case err != nil:
 		return "", "", err
 	case r.Status.Access != socialwebv1alpha1.AccessReadWrite:
-		return "", fmt.Sprintf("AtprotoRepo %q can't be written: its conditions say why", repo), nil
+		return "", fmt.Sprintf("AtprotoRepo %q is not writable; check its conditions", repo), nil
 	}
 	return r.Status.DID, "", nil
 }

@@ -49,7 +49,7 @@ type Controller struct {
 	reconciler *Reconciler
 	network    *market.Network
 
-	mu        sync.Mutex // guards what follows
+	mu        sync.Mutex // guards the fields below
 	base      context.Context
 	following map[Key]context.CancelFunc // by offer and requester
 	wg        sync.WaitGroup
@@ -58,7 +58,7 @@ type Controller struct {
 // New returns a Controller. It does not contact the server.
 func New(c Config) (*Controller, error) {
 	if c.Server == nil || c.Network == nil {
-		return nil, errors.New("bidder: no server, or no network")
+		return nil, errors.New("bidder: Config.Server and Config.Network are required")
 	}
 	if c.Clock == nil {
 		c.Clock = clock.RealClock{}
@@ -78,7 +78,7 @@ func New(c Config) (*Controller, error) {
 	kinds := ctrl.factory.Hosting().V1alpha1()
 	ctrl.api = &apiClient{clients: clients, offers: kinds.ComputeOffers().Informer(), deployments: kinds.ManagedDeployments().Informer()}
 	if err := ctrl.api.deployments.AddIndexers(cache.Indexers{indexOffer: byOffer}); err != nil {
-		return nil, fmt.Errorf("index: %w", err)
+		return nil, fmt.Errorf("add index: %w", err)
 	}
 	ctrl.reconciler = NewReconciler(&Environment{
 		API: ctrl.api, Remote: c.Network, Clock: c.Clock, Enqueue: func(k Key) { ctrl.runner.Queue.Add(k) }, Follow: ctrl.follow,
@@ -199,10 +199,10 @@ func (c *Controller) follow(offer Key, dids []string) {
 			c.runner.Queue.Add(k) // a stream that cannot connect reports nothing
 			c.network.Follow(ctx, did, func(changed atproto.Key) {
 				if changed.RKey != "" && changed.Collection != lexicons.MarketRFP && changed.Collection != lexicons.MarketAward {
-					return // it is a bidder, too, or tells that it lives
+					return // a heartbeat, or a record that the account wrote as a bidder
 				}
 				k := k
-				k.RKey = changed.RKey // empty: all of them are looked at
+				k.RKey = changed.RKey // an empty key resyncs the account
 				c.runner.Queue.Add(k)
 			})
 		})
@@ -216,7 +216,7 @@ func (c *Controller) followEverybody(ctx context.Context, offer Key) {
 			c.runner.Queue.Add(Key{Workspace: offer.Workspace, Offer: offer.Offer, Requester: did, RKey: changed.RKey})
 			return
 		}
-		for _, d := range c.api.Guests(offer) { // they may have been given back meanwhile
+		for _, d := range c.api.Guests(offer) { // a release may have been missed
 			c.runner.Queue.Add(Key{Workspace: offer.Workspace, Offer: offer.Offer, Requester: d.Spec.Tenant})
 		}
 	}, lexicons.MarketRFP, lexicons.MarketAward)

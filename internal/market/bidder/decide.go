@@ -38,7 +38,7 @@ func (s *Observed) decide() Decision {
 	case r != nil && market.IsFinal(r.Value.State):
 		return Decision{Delete: d != nil && d.DeletionTimestamp == nil}
 	case d != nil && d.DeletionTimestamp != nil:
-		return Decision{} // it is being ended: the receipt follows once it is gone
+		return Decision{} // the receipt is updated after the deletion completes
 	case r == nil && d != nil:
 		return s.restore()
 	case d == nil && r != nil && r.Value.State == market.ReceiptHeld && !s.Deleted:
@@ -69,7 +69,7 @@ func (s *Observed) decideByAward() Decision {
 	case award != nil && s.Bid != nil && market.Same(award.Value.Bid, &s.Bid.Ref):
 		return s.claim()
 	case award != nil:
-		return Decision{Withdraw: s.Bid != nil} // somebody else's bid was taken
+		return Decision{Withdraw: s.Bid != nil} // another bidder won
 	}
 	return s.bid()
 }
@@ -149,7 +149,7 @@ func (s *Observed) bid() Decision {
 		return Decision{Withdraw: s.Bid != nil, Declined: admits(h.RFP.Value, s.DID)}
 	}
 	if s.Bid != nil && market.Same(s.Bid.Value.Rfp, &h.RFP.Ref) {
-		return Decision{} // it holds, whatever the offer says since
+		return Decision{} // the bid keeps its price even if the offer has changed
 	}
 	return Decision{Bid: &socialweb.MarketBid{Rfp: &h.RFP.Ref, Price: priceOf(s.Offer), CreatedAt: s.stamp()}}
 }
@@ -162,7 +162,7 @@ func (s *Observed) claim() Decision {
 	case h.RFP == nil || !market.Same(s.Bid.Value.Rfp, &h.RFP.Ref) || !market.Same(h.Award.Value.Rfp, &h.RFP.Ref):
 		return s.setState(market.ReceiptFailed, "the request has changed since the bid")
 	case s.Offer.DeletionTimestamp != nil || s.Offer.Spec.Drain != nil:
-		return s.setState(market.ReceiptFailed, "the offer ends")
+		return s.setState(market.ReceiptFailed, "the offer is being withdrawn")
 	case h.Full != "":
 		return s.setState(market.ReceiptFailed, h.Full)
 	}
@@ -176,7 +176,7 @@ func (s *Observed) createGuest() Decision {
 	case s.Refused != "":
 		return s.setState(market.ReceiptFailed, s.Refused)
 	case s.Offer.DeletionTimestamp != nil || s.Offer.Spec.Drain != nil:
-		return s.setState(market.ReceiptFailed, "the offer ends")
+		return s.setState(market.ReceiptFailed, "the offer is being withdrawn")
 	case h.Err != nil || h.Award == nil || h.RFP == nil:
 		if s.old(r.CreatedAt) {
 			return s.setState(market.ReceiptFailed, "the award can't be read")
@@ -192,7 +192,7 @@ func (s *Observed) createGuest() Decision {
 func (s *Observed) restore() Decision {
 	rfp, bid := refsOf(s.Deployment, s.DID)
 	if rfp == nil {
-		return Decision{} // it isn't of the market
+		return Decision{} // the deployment was not created from an award
 	}
 	return Decision{Receipt: &socialweb.MarketReceipt{Claimant: claimant(s.Offer), State: market.ReceiptClaimed, CreatedAt: s.stamp(), Rfp: rfp, Bid: bid}}
 }

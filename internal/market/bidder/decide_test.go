@@ -86,7 +86,7 @@ func TestClaiming(t *testing.T) {
 		{"our bid is awarded", awarded(), "claimed"},
 		{"there is no room any more", awarded().but(func(s *Observed) { s.Remote.Full = "no room" }), "failed: no room"},
 		{"the request has changed", awarded().but(func(s *Observed) { s.Remote.RFP.Ref.Cid = "other" }), "failed: the request has changed since the bid"},
-		{"the offer ends", awarded().but(ending), "failed: the offer ends"},
+		{"the offer is being withdrawn", awarded().but(ending), "failed: the offer is being withdrawn"},
 		{"the claim stands", claim(), "create"},
 		{"the claim stands, and nobody was asked again", claim().but(func(s *Observed) { s.Remote = nil }), "listen"},
 		{"the claim of another installation", claim().but(func(s *Observed) { s.Receipt.Value.Claimant = "other" }), "nothing"},
@@ -94,7 +94,7 @@ func TestClaiming(t *testing.T) {
 		{"the requester is away", claim().but(func(s *Observed) { s.Remote = &RequesterState{Err: errAway} }), "retry"},
 		{"the requester is away for good", claim().but(func(s *Observed) { s.Remote, s.Now = &RequesterState{Err: errAway}, start.Add(3*24*time.Hour) }), "failed: the award can't be read"},
 		{"the award is another's", claim().but(func(s *Observed) { s.Remote.Award.Value.Bid = nil }), "failed: the award, the request or the offer has changed"},
-		{"the offer ends before the guest is made", claim().but(ending), "failed: the offer ends"},
+		{"the offer ends before the guest is made", claim().but(ending), "failed: the offer is being withdrawn"},
 	})
 }
 
@@ -140,8 +140,8 @@ func TestDrain(t *testing.T) {
 	check(t, []wanted{
 		{"a request", request().but(drained), "nothing"},
 		{"our bid", request().withBid(t).but(drained), "withdraw"},
-		{"our bid is awarded", awarded().but(drained), "failed: the offer ends"},
-		{"the claim stands", awarded().stand(t).but(drained), "failed: the offer ends"},
+		{"our bid is awarded", awarded().but(drained), "failed: the offer is being withdrawn"},
+		{"the claim stands", awarded().stand(t).but(drained), "failed: the offer is being withdrawn"},
 		{"a guest", runs(t).but(drained), "held: new disks"},
 		{"a guest whose requester was told", told(), "nothing"},
 		{"the time has come", told().but(over), "delete"},
@@ -160,20 +160,20 @@ func broken(d *v1alpha1.ManagedDeploymentStatus) {
 	d.Phase, d.DiagnosticCode = v1alpha1.DeploymentFailed, "DiskLost"
 }
 
-// F17: silence ends a guest only after it was announced, and was listened to for a day.
-func TestF17Silence(t *testing.T) {
+// Silence ends a guest only after it was announced, and was listened to for a day.
+func TestMissingHeartbeatDeletesAGuestOnlyAfterNotice(t *testing.T) {
 	for name, c := range map[string]struct {
 		change   func(*Observed)
 		why      string
 		patience time.Duration
 	}{
-		"it can't be read": {func(s *Observed) { s.Remote = &RequesterState{Err: errAway} }, "the requester can't be read", 30 * 24 * time.Hour},
-		"it is empty":      {func(s *Observed) { s.Remote = &RequesterState{} }, "the requester has no award for it", 30 * 24 * time.Hour},
-		"no sign of life":  {func(s *Observed) { s.Remote.Heartbeat = nil }, "the requester has no sign of life", 30 * 24 * time.Hour},
+		"it can't be read": {func(s *Observed) { s.Remote = &RequesterState{Err: errAway} }, "the requester's repository is unreachable", 30 * 24 * time.Hour},
+		"it is empty":      {func(s *Observed) { s.Remote = &RequesterState{} }, "the requester has no award for the guest", 30 * 24 * time.Hour},
+		"no sign of life":  {func(s *Observed) { s.Remote.Heartbeat = nil }, "the requester has no heartbeat", 30 * 24 * time.Hour},
 		"an old sign": {func(s *Observed) { s.Remote.Heartbeat.Value.RefreshedAt = "2026-11-20T00:00:00Z" },
-			"the requester gives no sign of life since 2026-11-20T00:00:00Z", 8 * 24 * time.Hour},
+			"the requester has sent no heartbeat since 2026-11-20T00:00:00Z", 8 * 24 * time.Hour},
 		"a sign of the future": {func(s *Observed) { s.Remote.Heartbeat.Value.RefreshedAt = "2036-11-20T00:00:00Z" },
-			"the requester gives no sign of life since 2036-11-20T00:00:00Z", 8 * 24 * time.Hour},
+			"the requester has sent no heartbeat since 2036-11-20T00:00:00Z", 8 * 24 * time.Hour},
 	} {
 		s := runs(t).but(c.change)
 		if n := Decide(s); did(n) != "nothing" {

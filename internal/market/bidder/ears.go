@@ -20,7 +20,7 @@ const downtimeThreshold = 2 * gcInterval
 // livenessTracker tracks how long each request has had the same liveness problem. A restart resets it, which only
 // keeps guests longer.
 type livenessTracker struct {
-	mu      sync.Mutex // guards looks
+	mu      sync.Mutex // guards streaks
 	streaks map[Key]livenessStreak
 }
 
@@ -63,7 +63,7 @@ func (r *offerReconciler) cancelNotices(ctx context.Context, o *v1alpha1.Compute
 		key := atproto.Key{Collection: lexicons.MarketReceipt, RKey: rkey}
 		v, err := market.Decode[socialweb.MarketReceipt](key.Collection, receipts[rkey])
 		if err != nil || market.IsFinal(v.State) || v.EndsAt == nil || v.Claimant != claimant(o) {
-			continue // nothing is announced by us
+			continue // this installation has given no notice
 		}
 		if drain := o.Spec.Drain; drain != nil && *v.EndsAt == drain.At.UTC().Format(time.RFC3339) {
 			continue // a drain does not depend on the requester's heartbeat

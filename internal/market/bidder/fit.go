@@ -24,13 +24,13 @@ const workload = "guest"
 func Unfit(o *v1alpha1.ComputeOffer, did, requester string, rfp *socialweb.MarketRfp) string {
 	switch {
 	case o.DeletionTimestamp != nil:
-		return "the offer ends"
+		return "the offer is being withdrawn"
 	case o.Spec.Drain != nil:
 		return "the offer is being drained"
 	case !slices.Contains(o.Spec.Requesters, requester) && !slices.Contains(o.Spec.Requesters, Anyone):
-		return "the requester isn't admitted"
+		return "the offer does not admit the requester"
 	case !admits(rfp, did):
-		return "the bidder isn't wanted"
+		return "the request excludes this bidder"
 	case imageOf(o, rfp) == nil:
 		return "there is no such image"
 	}
@@ -117,14 +117,14 @@ func Full(o *v1alpha1.ComputeOffer, requester string, size *socialweb.MarketRfp_
 		}
 	}
 	if limit := o.Spec.GuestsPerRequester; limit != nil && of >= int(*limit) {
-		return fmt.Sprintf("the requester has %d guests already, which is as many as the offer allows", of)
+		return fmt.Sprintf("the requester already has %d guests, the maximum that the offer allows", of)
 	}
 	c := o.Spec.Capacity
 	if c == nil {
 		return ""
 	}
 	if exceedsCapacity(o, size, guests) || c.Guests != nil && len(guests) >= int(*c.Guests) {
-		return "there is no room for the guest"
+		return "the offer does not have enough capacity for the guest"
 	}
 	return ""
 }

@@ -17,18 +17,18 @@ func TestUnfit(t *testing.T) {
 	}{
 		"as it is":      {func(*v1alpha1.ComputeOffer, *socialweb.MarketRfp) {}, ""},
 		"anyone":        {func(o *v1alpha1.ComputeOffer, _ *socialweb.MarketRfp) { o.Spec.Requesters = []string{Anyone} }, ""},
-		"nobody":        {func(o *v1alpha1.ComputeOffer, _ *socialweb.MarketRfp) { o.Spec.Requesters = nil }, "the requester isn't admitted"},
-		"others wanted": {func(_ *v1alpha1.ComputeOffer, r *socialweb.MarketRfp) { r.BidderDids = []string{bob} }, "the bidder isn't wanted"},
-		"denied":        {func(_ *v1alpha1.ComputeOffer, r *socialweb.MarketRfp) { r.DenyBidderDids = []string{us} }, "the bidder isn't wanted"},
+		"nobody":        {func(o *v1alpha1.ComputeOffer, _ *socialweb.MarketRfp) { o.Spec.Requesters = nil }, "the offer does not admit the requester"},
+		"others wanted": {func(_ *v1alpha1.ComputeOffer, r *socialweb.MarketRfp) { r.BidderDids = []string{bob} }, "the request excludes this bidder"},
+		"denied":        {func(_ *v1alpha1.ComputeOffer, r *socialweb.MarketRfp) { r.DenyBidderDids = []string{us} }, "the request excludes this bidder"},
 		"no image":      {func(_ *v1alpha1.ComputeOffer, r *socialweb.MarketRfp) { r.Image = new("plan9") }, "there is no such image"},
 		"the second":    {func(_ *v1alpha1.ComputeOffer, r *socialweb.MarketRfp) { r.Image = new("alpine") }, ""},
 		"too large": {func(o *v1alpha1.ComputeOffer, r *socialweb.MarketRfp) {
 			o.Spec.LargestGuest, r.Size = &v1alpha1.GuestSize{CPU: quantity("2")}, &socialweb.MarketRfp_Size{CpuMillis: new(int64(2001))}
-		}, "its largest guest has cpu 2, and 3 is asked for"},
+		}, "its largest guest has cpu 2, but 3 was requested"},
 		"too large by default": {func(o *v1alpha1.ComputeOffer, _ *socialweb.MarketRfp) {
 			o.Spec.LargestGuest = &v1alpha1.GuestSize{Memory: quantity("512Mi")}
-		}, "its largest guest has memory 512Mi, and 1Gi is asked for"},
-		"the end": {func(o *v1alpha1.ComputeOffer, _ *socialweb.MarketRfp) { o.DeletionTimestamp = &metav1.Time{} }, "the offer ends"},
+		}, "its largest guest has memory 512Mi, but 1Gi was requested"},
+		"the end": {func(o *v1alpha1.ComputeOffer, _ *socialweb.MarketRfp) { o.DeletionTimestamp = &metav1.Time{} }, "the offer is being withdrawn"},
 	} {
 		o, r := anOffer(), aRequest()
 		c.change(o, r)
@@ -65,7 +65,7 @@ func TestRooms(t *testing.T) {
 	seen.Name = r.taken[key(alice, "1")].Name
 	take(key(bob, "3"), one, true, seen)
 	take(key(bob, "4"), one, false, seen)
-	if full := r.full(key(alice, "5"), o, one, []*v1alpha1.ManagedDeployment{seen}); full != "there is no room for the guest" {
+	if full := r.full(key(alice, "5"), o, one, []*v1alpha1.ManagedDeployment{seen}); full != "the offer does not have enough capacity for the guest" {
 		t.Errorf("full: %q", full)
 	}
 }

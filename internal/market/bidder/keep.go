@@ -1,6 +1,7 @@
 package bidder
 
 import (
+	"strings"
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
@@ -40,7 +41,7 @@ func (s *Observed) checkLiveness() Decision {
 		return next
 	}
 	r := s.Receipt.Value
-	if r.EndsAt == nil || r.Reason == nil || *r.Reason != why {
+	if r.EndsAt == nil || r.Reason == nil || legacyReasons.Replace(*r.Reason) != why {
 		return s.syncReceipt(new(s.Now.Add(timeout).UTC().Format(time.RFC3339)), &why)
 	}
 	at, err := time.Parse(time.RFC3339, *r.EndsAt)
@@ -62,11 +63,11 @@ func (s *Observed) livenessProblem(h *RequesterState) (why string, timeout time.
 	case s.young():
 		return "", 0
 	case h.Err != nil:
-		return "the requester can't be read", unheard
+		return "the requester's repository is unreachable", unheard
 	case h.Award == nil || !market.Same(h.Award.Value.Bid, s.bidOf()):
-		return "the requester has no award for it", unheard
+		return "the requester has no award for the guest", unheard
 	case h.Heartbeat == nil:
-		return "the requester has no sign of life", unheard
+		return "the requester has no heartbeat", unheard
 	}
 	heartbeat := h.Heartbeat.Value
 	term := time.Duration(heartbeat.TermSeconds) * time.Second
@@ -74,7 +75,7 @@ func (s *Observed) livenessProblem(h *RequesterState) (why string, timeout time.
 	if err == nil && s.Now.Sub(at).Abs() < term/2 {
 		return "", 0
 	}
-	return "the requester gives no sign of life since " + heartbeat.RefreshedAt, term + noticePeriod
+	return "the requester has sent no heartbeat since " + heartbeat.RefreshedAt, term + noticePeriod
 }
 
 // bidOf returns the guest's bid from the receipt, or from the deployment if another installation owns
@@ -130,7 +131,7 @@ func (s *Observed) syncReceipt(endsAt, reason *string) Decision {
 	if d.Status.Phase == v1alpha1.DeploymentFailed {
 		why := "the guest can't be run: " + d.Status.DiagnosticCode
 		if r.State != market.ReceiptHeld {
-			return s.setState(market.ReceiptFailed, why) // it was an empty box at most
+			return s.setState(market.ReceiptFailed, why) // the guest was never handed over, so it has no data
 		}
 		// The guest may still be running, so the receipt becomes final only after the deletion. The reason is
 		// compared with the stored one, so keep its wording stable.
@@ -147,7 +148,7 @@ func (s *Observed) syncReceipt(endsAt, reason *string) Decision {
 
 func drainReason(d *v1alpha1.Drain) string {
 	if d.Reason == "" {
-		return "the provider ends all guests of the offer"
+		return "the provider is draining the offer"
 	}
 	return d.Reason
 }
@@ -171,3 +172,12 @@ func (s *Observed) setEnded(g *v1alpha1.GuestStatus) Decision {
 	}
 	return n
 }
+
+// legacyReasons translates the notice reasons that earlier releases wrote to receipts. A changed
+// reason restarts the notice, so add a pair here when you reword one in livenessProblem.
+var legacyReasons = strings.NewReplacer(
+	"the requester can't be read", "the requester's repository is unreachable",
+	"the requester has no award for it", "the requester has no award for the guest",
+	"the requester has no sign of life", "the requester has no heartbeat",
+	"the requester gives no sign of life since ", "the requester has sent no heartbeat since ",
+)

@@ -36,15 +36,15 @@ func (r *requestReconciler) observe(ctx context.Context, k Key, o *v1alpha1.Comp
 	if !s.tracksLiveness() {
 		r.liveness.forget(k)
 	}
-	if s.Receipt == nil { // else the receipt says which bid it was
+	if s.Receipt == nil { // otherwise the receipt identifies the bid
 		if s.Bid, err = read[socialweb.MarketBid](ctx, get, s.DID, atproto.Key{Collection: lexicons.MarketBid, RKey: ours}); err != nil {
 			return nil, err
 		}
 	}
-	d := named(r.API.Guests(k), ours) // what the cache doesn't show yet wakes us
+	d := named(r.API.Guests(k), ours) // if the cache is stale, its update enqueues the request
 	switch {
 	case d != nil:
-	case s.Receipt == nil: // one that the cache doesn't show yet is found when it is made again
+	case s.Receipt == nil: // Create detects a deployment that is not cached yet
 		d = named(r.API.Guests(Key{Workspace: k.Workspace}), ours)
 	default:
 		if d, err = r.API.Deployment(ctx, k.Workspace, ours); reconcile.IsGone(err) {
@@ -122,7 +122,7 @@ func (r *requestReconciler) readRequester(ctx context.Context, k Key, s *Observe
 			guests := r.API.Guests(k)
 			if h.Full = r.reservations.full(k, s.Offer, h.RFP.Value.Size, guests); h.Full == "" && s.Bid == nil && h.Award == nil {
 				if waits, _ := stalledGuest(s.Offer, guests, s.Now); waits != "" {
-					h.Full = "no hosting controller takes its guests on"
+					h.Full = "no hosting controller is handling the offer's guests"
 				}
 			}
 		}
@@ -144,7 +144,7 @@ func read[T any, P interface {
 	}
 	v, err := market.Decode[T, P](key.Collection, r)
 	if err != nil {
-		return nil, nil //nolint:nilerr // somebody wrote something else there
+		return nil, nil //nolint:nilerr // invalid records are ignored
 	}
 	return &Record[T]{market.Ref{Uri: market.URI(did, key), Cid: r.CID}, v}, nil
 }

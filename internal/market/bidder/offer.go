@@ -66,7 +66,7 @@ func (r *offerReconciler) sync(ctx context.Context, k Key, o *v1alpha1.ComputeOf
 		r.problems.forget(k)
 		r.backoff.reset(k)
 		for _, other := range r.API.Offers(k.Workspace) {
-			if other.Status.DID == "" { // perhaps for the sake of this one
+			if other.Status.DID == "" { // it may have yielded to the deleted offer
 				r.Enqueue(Key{Workspace: k.Workspace, Offer: other.Name})
 			}
 		}
@@ -89,7 +89,7 @@ func (r *offerReconciler) sync(ctx context.Context, k Key, o *v1alpha1.ComputeOf
 	}
 	if did == "" && o.DeletionTimestamp != nil && (o.Status.DID == "" || gone) && len(r.API.Guests(k)) == 0 {
 		r.deactivate(k)
-		return time.Time{}, r.API.RemoveOfferFinalizer(ctx, k.Workspace, o) // nothing was ever offered, or nobody can take it back
+		return time.Time{}, r.API.RemoveOfferFinalizer(ctx, k.Workspace, o) // no offering exists, or it cannot be deleted
 	}
 	if did == "" {
 		return r.backoff.between(k, r.Clock.Now(), retryFirst, accountWait), r.updateStatus(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) {
@@ -122,7 +122,7 @@ func (r *offerReconciler) sync(ctx context.Context, k Key, o *v1alpha1.ComputeOf
 func (r *offerReconciler) syncPublished(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, did string, own market.Own, waits string) (requeueAt time.Time, err error) {
 	now, ref := r.Clock.Now(), o.Status.Offering
 	due, collected := r.gc.due(k, o.Generation), false
-	if !now.Before(due) { // else a guest has come or gone
+	if !now.Before(due) { // otherwise only the status needs an update
 		published, err := r.publish(ctx, o, did, own)
 		if err != nil {
 			return time.Time{}, err
@@ -139,9 +139,9 @@ func (r *offerReconciler) syncPublished(ctx context.Context, k Key, o *v1alpha1.
 		s.ObservedGeneration, s.DID, s.Guests, s.Offering = o.Generation, did, r.countGuests(k), ref
 		switch {
 		case waits != "":
-			setReady(s, o, false, reasonNoProvider, fmt.Sprintf("ManagedDeployment %s waits for a hosting controller that has the provider %q, and there are no bids meanwhile: start one, or correct spec.provider", waits, o.Spec.Provider))
+			setReady(s, o, false, reasonNoProvider, fmt.Sprintf("ManagedDeployment %s is waiting for a hosting controller with provider %q, so bidding is paused: start such a controller, or correct spec.provider", waits, o.Spec.Provider))
 		case r.NamedOnly && slices.Contains(o.Spec.Requesters, Anyone):
-			setReady(s, o, false, reasonUnheard, "it is published, and spec.requesters has *, but nobody's requests are heard who isn't named there: give the controller --market-events")
+			setReady(s, o, false, reasonUnheard, "the offer is published and spec.requesters contains *, but only requests from listed accounts are received: start the controller with --market-events")
 		default:
 			setReady(s, o, true, reasonPublished, "")
 		}
@@ -169,7 +169,7 @@ func (r *Environment) followed(k Key, o *v1alpha1.ComputeOffer) []string {
 // only one offering, and one bid per request.
 func (r *offerReconciler) conflictingOffer(k Key, o *v1alpha1.ComputeOffer) *v1alpha1.ComputeOffer {
 	if len(r.API.Guests(k)) > 0 {
-		return nil // they are kept to their end
+		return nil // an offer with guests never yields
 	}
 	for _, other := range r.API.Offers(k.Workspace) {
 		if other.Name == o.Name || other.Spec.RepoRef != o.Spec.RepoRef {
@@ -189,13 +189,13 @@ func (r *offerReconciler) yieldTo(ctx context.Context, k Key, o, first *v1alpha1
 	if o.DeletionTimestamp != nil {
 		return r.API.RemoveOfferFinalizer(ctx, k.Workspace, o)
 	}
-	if o.Status.DID != "" { // it had guests, and the first has waited for their end
+	if o.Status.DID != "" { // the other offer was waiting for this offer's guests to end
 		r.Enqueue(Key{Workspace: k.Workspace, Offer: first.Name})
 	}
 	return r.updateStatus(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) {
 		s.ObservedGeneration, s.DID, s.Guests, s.Offering = o.Generation, "", 0, nil
 		setReady(s, o, false, reasonAlreadyOffered, fmt.Sprintf(
-			"ComputeOffer %q offers by the same AtprotoRepo %q: delete one of the two, or make this one anew with another account", first.Name, o.Spec.RepoRef.Name))
+			"ComputeOffer %q already uses AtprotoRepo %q: delete one of the offers, or recreate this one with another account", first.Name, o.Spec.RepoRef.Name))
 	})
 }
 
@@ -266,7 +266,7 @@ func (r *offerReconciler) finalize(ctx context.Context, k Key, o *v1alpha1.Compu
 	if left := max(guests, open); left > 0 {
 		return r.updateStatus(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) {
 			s.Guests = r.countGuests(k)
-			setReady(s, o, false, reasonEnding, fmt.Sprintf("it is deleted once its %d guests have ended", left))
+			setReady(s, o, false, reasonEnding, fmt.Sprintf("the offer will be deleted after its %d guests have ended", left))
 		})
 	}
 	is, err := own.Get(ctx, offeringKey)

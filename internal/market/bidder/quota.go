@@ -19,7 +19,7 @@ func overQuota(err error) string {
 	for _, c := range status.Status().Details.Causes {
 		resource, of := strings.CutPrefix(string(c.Type), "quota-")
 		if resource, unstated := strings.CutSuffix(resource, "-unstated"); of && unstated {
-			return "the requester has a quota of " + resource + ": the request has to say how much the guest needs"
+			return "the requester has a quota of " + resource + ": the request must specify how much the guest needs"
 		}
 		if of {
 			said = "the requester's quota is used up"

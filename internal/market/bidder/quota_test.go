@@ -43,7 +43,7 @@ func TestOverQuota(t *testing.T) {
 func TestQuotaOfWhatIsNotSaid(t *testing.T) {
 	err := apierrors.NewForbidden(v1alpha1.Resource("manageddeployments"), "x", errors.New("quota"))
 	err.ErrStatus.Details.Causes = []metav1.StatusCause{{Type: "quota-guests-exceeded"}, {Type: "quota-cpu-unstated"}}
-	if got := overQuota(err); got != "the requester has a quota of cpu: the request has to say how much the guest needs" {
+	if got := overQuota(err); got != "the requester has a quota of cpu: the request must specify how much the guest needs" {
 		t.Error(got)
 	}
 }

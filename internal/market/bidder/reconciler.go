@@ -143,7 +143,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
 	case o == nil || o.Status.DID == "" || !k.wellFormed():
 		r.report(k, "")
 		r.forgetDeletion(k)
-		return time.Time{}, nil // it isn't published, or gone with all its guests
+		return time.Time{}, nil // the offer is unpublished or deleted, or the key is invalid
 	case k.RKey == "":
 		return r.resyncReconciler.Reconcile(ctx, k, o), ctx.Err()
 	}

@@ -105,7 +105,7 @@ func (r *requestReconciler) apply(ctx context.Context, k Key, s *Observed, n Dec
 	switch {
 	case n.Bid != nil:
 		_, err := market.Put(ctx, own, s.DID, key(lexicons.MarketBid), n.Bid, s.cids[lexicons.MarketBid])
-		return false, err // the award wakes us
+		return false, err // the award enqueues the request
 	case n.Receipt != nil:
 		claims := s.Receipt == nil && s.Deployment == nil && n.Receipt.State == market.ReceiptClaimed
 		if claims && !r.reservations.reserve(k, s.Offer, s.Remote.RFP.Value.Size, r.API.Guests(k)) {
@@ -117,7 +117,7 @@ func (r *requestReconciler) apply(ctx context.Context, k Key, s *Observed, n Dec
 			return false, err
 		}
 		s.Receipt, s.cids[lexicons.MarketReceipt] = &Record[socialweb.MarketReceipt]{ref, n.Receipt}, ref.Cid
-		if claims { // the award is read again, now that the claim stands
+		if claims { // read the award again now that the claim is persisted
 			s.Remote = nil
 		}
 		if market.IsFinal(n.Receipt.State) {
@@ -133,14 +133,14 @@ func (r *requestReconciler) apply(ctx context.Context, k Key, s *Observed, n Dec
 			w.CPU = effectiveSize(n.Create.Spec.Provider, v1alpha1.GuestSize{}).CPU
 			err = r.API.Create(ctx, k.Workspace, n.Create)
 		}
-		if apierrors.IsAlreadyExists(err) { // the one who made it has crashed, or is another of us
+		if apierrors.IsAlreadyExists(err) { // created before a crash, or by another replica
 			s.Deployment, err = r.API.Deployment(ctx, k.Workspace, n.Create.Name)
 			return err == nil, err
 		}
 		if s.Refused = refusal(err); s.Refused != "" {
 			return true, nil
 		}
-		return false, err // the deployment wakes us
+		return false, err // the deployment enqueues the request
 	case n.Link != nil:
 		return false, r.API.Link(ctx, k.Workspace, n.Link) // the deployment enqueues the request
 	case n.Delete:

@@ -82,7 +82,7 @@ func (r *offerReconciler) collectGarbage(ctx context.Context, k Key, own market.
 		delete(bids, rkey)
 		v, err := market.Decode[socialweb.MarketReceipt](lexicons.MarketReceipt, rec)
 		if err != nil {
-			continue // somebody wrote something else there
+			continue // invalid records are ignored
 		}
 		if !market.IsFinal(v.State) {
 			look(v.Rfp)
@@ -92,7 +92,7 @@ func (r *offerReconciler) collectGarbage(ctx context.Context, k Key, own market.
 			continue
 		}
 		// After a failed write the loop continues, so that every open request is enqueued.
-		if bid != nil && writeErr == nil { // first: without its receipt it would be open again
+		if bid != nil && writeErr == nil { // delete the bid first: without a receipt it would look open
 			writeErr = own.Delete(ctx, atproto.Key{Collection: lexicons.MarketBid, RKey: rkey}, bid.CID)
 		}
 		if writeErr == nil {

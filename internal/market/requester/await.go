@@ -19,7 +19,7 @@ const portSSH = "ssh"
 
 // awaitGuest waits for the winner's receipt and accepts it.
 func (d *decider) awaitGuest() {
-	if d.Late && d.Now.Sub(d.a.AwardedAt.Time) > bidWindow { // its time begins when it can know
+	if d.Late && d.Now.Sub(d.a.AwardedAt.Time) > bidWindow { // the bidder's timeout starts when the award is published
 		d.a.AwardedAt = d.now()
 	}
 	limit := d.timeoutStart(d.a.AwardedAt.Time).Add(d.readyTimeout())
@@ -28,10 +28,10 @@ func (d *decider) awaitGuest() {
 	late := !d.Now.Before(limit)
 	switch r := d.Receipt; {
 	case d.InvalidReceipt:
-		d.fail("has written a receipt that is not valid")
+		d.fail("wrote a receipt that is not valid")
 	case r != nil && !d.ours(r):
 		if late {
-			d.fail("has confirmed another bid or request, and not this one")
+			d.fail("wrote a receipt for another bid or request")
 		}
 	case r != nil && market.IsFinal(r.Value.State):
 		d.endedBeforeAcceptance(r.Value)
@@ -39,20 +39,20 @@ func (d *decider) awaitGuest() {
 		d.awaitLogin(late)
 	case r != nil && r.Value.State == market.ReceiptHeld:
 		if bad := d.accept(r); bad != "" {
-			d.fail("has a guest that can't be used: " + bad)
+			d.fail("provided an unusable guest: " + bad)
 		}
 	case r == nil && d.Withdrawn && d.awardDelayed():
 		d.close("the bid was withdrawn before the award could be published", "")
 	case r == nil && d.Withdrawn:
 		d.fail("has withdrawn or changed its bid")
 	case late:
-		d.fail(fmt.Sprintf("had no guest within %s", d.readyTimeout()))
+		d.fail(fmt.Sprintf("provided no guest within %s", d.readyTimeout()))
 	}
 }
 
 // endedBeforeAcceptance closes an attempt whose receipt became final before it was accepted.
 func (d *decider) endedBeforeAcceptance(r *socialweb.MarketReceipt) {
-	why := "has not made the guest" + reasonOf(r.Reason)
+	why := "did not create the guest" + reasonOf(r.Reason)
 	switch {
 	case r.State == market.ReceiptEnded && r.ExitCode != nil && d.Contract.Spec.UserData != "":
 		d.followReceipt() // the user data ran, so this status was restored from a backup
@@ -117,7 +117,7 @@ func (d *decider) compare() {
 	switch {
 	case !same:
 		d.setCondition(v1alpha1.ConditionReceiptCurrent, metav1.ConditionFalse, v1alpha1.ReasonReceiptChanged,
-			"the bidder's receipt says otherwise than when it was accepted: what it said then counts")
+			"the bidder changed the receipt after it was accepted; the accepted endpoints and host keys remain in use")
 	case condition(d.status.Conditions, v1alpha1.ConditionReceiptCurrent) != nil:
 		d.setCondition(v1alpha1.ConditionReceiptCurrent, metav1.ConditionTrue, v1alpha1.ReasonReceiptCurrent, "")
 	}

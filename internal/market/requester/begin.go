@@ -34,15 +34,15 @@ const Anybody = market.Everybody
 // claim starts the first attempt if this requester can fulfill the contract.
 func (d *decider) claim() {
 	if d.status.Phase != v1alpha1.ComputePending || releaseRequested(d.Contract) {
-		return // another fulfiller's, or nobody's any more
+		return // claimed by another fulfiller, or no longer wanted
 	}
 	switch {
 	case !slices.Contains([]string{"", PolicyFirst, PolicyCheapest, PolicyPrefer}, d.Contract.Spec.Policy):
-		d.refuse(v1alpha1.ReasonUnknownPolicy, fmt.Sprintf("policy %q isn't one of this fulfiller's, which are first, cheapest and prefer: another may take the contract on, or request it anew", clip(d.Contract.Spec.Policy)))
+		d.refuse(v1alpha1.ReasonUnknownPolicy, fmt.Sprintf("policy %q is not supported by this requester: request the contract again with first, cheapest or prefer, or leave it to another fulfiller", clip(d.Contract.Spec.Policy)))
 	case d.Account == nil:
 		d.refuse(v1alpha1.ReasonNoAccount, d.NoAccount)
 	case len(d.namedBidders()) == 0 && !d.admitsAnyBidder():
-		d.refuse(v1alpha1.ReasonNobodyAsked, "nobody is asked: name bidders in bidderDids, or let the installation admit some (--bidders)")
+		d.refuse(v1alpha1.ReasonNobodyAsked, "no bidders are allowed: list them in bidderDids, or start the controller with --bidders")
 	case d.SecretErr != nil:
 		d.refuse(v1alpha1.ReasonSecretMissing, "no guest is requested until the Secret can be read")
 		d.setCondition(v1alpha1.ConditionConfigured, metav1.ConditionFalse, v1alpha1.ReasonSecretMissing, d.SecretErr.Error())
@@ -111,7 +111,7 @@ func (d *decider) excluded(did string) string {
 	case slices.Contains(d.Contract.Spec.DenyBidderDIDs, did):
 		return "it is in denyBidderDids"
 	case d.a != nil && slices.Contains(d.a.FailedBidders, did):
-		return "it has failed this contract before"
+		return "it failed an earlier attempt of this contract"
 	}
 	return ""
 }

@@ -21,7 +21,7 @@ const fieldManager = "infra-requester"
 
 // apiClient implements API with the generated clients and informers.
 type apiClient struct {
-	repos            *reconcile.Clients // of the server of the Infras and AtprotoRepos
+	repos            *reconcile.Clients // for Infras and AtprotoRepos
 	contracts        *reconcile.Clients
 	repoInformer     cache.SharedIndexInformer
 	contractInformer cache.SharedIndexInformer
@@ -102,11 +102,11 @@ func (c *apiClient) Account(ctx context.Context, cc *v1alpha1.ComputeContract) (
 	by, found := requestingRepo(repos, name)
 	switch {
 	case !found:
-		return nil, fmt.Sprintf("there is no AtprotoRepo %q, by whose account it would ask", name), nil
+		return nil, fmt.Sprintf("there is no AtprotoRepo %q to publish the request", name), nil
 	case by == nil:
-		return nil, "no AtprotoRepo of the workspace is the default: make one so, or bind the deployment to a record that can be written", nil
+		return nil, "the workspace has no default AtprotoRepo: set spec.default on one, or bind the deployment to a writable record", nil
 	case by.Status.Access != v1alpha1.AccessReadWrite || by.DeletionTimestamp != nil:
-		return nil, fmt.Sprintf("AtprotoRepo %q, by whose account it would ask, can't be written now: its conditions say why", by.Name), nil
+		return nil, fmt.Sprintf("cannot publish the request because AtprotoRepo %q is not writable; check its conditions", by.Name), nil
 	}
 	return accountOf(by), "", nil
 }

@@ -39,7 +39,7 @@ func (d *decider) choose() {
 		d.a.AwardedAt, d.status.Winner = d.now(), w.DID
 		for i := range d.a.Bids {
 			if b := &d.a.Bids[i]; b.Bidder != w.DID && b.Lost == "" {
-				b.Lost = "another bid was taken"
+				b.Lost = "another bid was accepted"
 			}
 		}
 		d.setProgress(v1alpha1.ReasonAwarded, "")
@@ -51,12 +51,12 @@ func (d *decider) choose() {
 	}
 	limit := started.Add(d.readyTimeout())
 	message, hopeless := d.explainNoBid()
-	if hopeless { // somebody may just have begun to offer something
+	if hopeless { // wait briefly in case an offering has just changed
 		limit = started.Add(bidWindow)
 	}
 	switch {
 	case !d.Now.Before(limit) && d.Late:
-		d.close("the request could not be published in time", "") // and is made anew
+		d.close("the request could not be published in time", "") // a new attempt follows
 		return
 	case !d.Now.Before(limit):
 		d.close(message, v1alpha1.ComputeFailed)
@@ -65,7 +65,7 @@ func (d *decider) choose() {
 	d.requeueBy(limit)
 	if !d.Now.Before(started.Add(bidWindow)) {
 		d.setProgress(v1alpha1.ReasonNoBid, message)
-		d.requeueBy(d.Now.Add(max(outageWait, d.Now.Sub(started)/8))) // an offer may change, and a PDS come back
+		d.requeueBy(d.Now.Add(max(outageWait, d.Now.Sub(started)/8))) // an offer may change, or a PDS may recover
 	} else {
 		d.requeueBy(started.Add(bidWindow))
 	}
@@ -76,11 +76,11 @@ func (d *decider) evaluate(b Bid) (price market.Price, lost string) {
 	price, err := market.ReadPrice(b.Value.Price)
 	switch {
 	case err != nil:
-		return market.Price{PerHour: market.Free.PerHour}, "its price can't be read: " + err.Error()
+		return market.Price{PerHour: market.Free.PerHour}, "its price is invalid: " + err.Error()
 	case d.excluded(b.DID) != "":
 		return price, d.excluded(b.DID)
 	case !slices.Contains(d.namedBidders(), b.DID) && !d.admitsAnyBidder():
-		return price, "it isn't admitted"
+		return price, "it is not an allowed bidder"
 	case !market.Same(b.Value.Rfp, refOf(&d.a.RFP)):
 		return price, "it is for another request"
 	}
@@ -132,21 +132,21 @@ func (d *decider) explainNoBid() (message string, hopeless bool) {
 		case slices.Contains(d.PrivateBidders, did):
 			reasons, hopeless = append(reasons, did+": its account is at a private address, which requires --allow-private-pds on the requester"), false
 		case !read:
-			reasons, hopeless = append(reasons, did+": its offering can't be read now"), false
+			reasons, hopeless = append(reasons, did+": its offering is unavailable"), false
 		case offering == nil:
-			reasons, hopeless = append(reasons, did+": it offers nothing"), false
+			reasons, hopeless = append(reasons, did+": it has no offering"), false
 		default:
 			no := d.unfit(offering)
 			if no == "" {
-				no, hopeless = "it has not bid: it may have no room, or take no requests of "+d.a.DID, false
+				no, hopeless = "it has not bid: it may be out of capacity, or may not accept requests from "+d.a.DID, false
 			}
 			reasons = append(reasons, did+": "+no)
 		}
 	}
 	if len(reasons) == 0 {
-		return "nobody has bid yet", false
+		return "no bids have been received", false
 	}
-	return clip("no bid can be taken. " + strings.Join(reasons, "; ")), hopeless
+	return clip("no acceptable bid was received. " + strings.Join(reasons, "; ")), hopeless
 }
 
 // unfit returns why an offering does not satisfy the contract, or "".
@@ -157,7 +157,7 @@ func (d *decider) unfit(o *socialweb.MarketOffering) string {
 			names = append(names, i.Name)
 		}
 		if !slices.Contains(names, image) {
-			return fmt.Sprintf("it has no image %q, but %s", clip(image), printable.Quote(strings.Join(names, ", ")))
+			return fmt.Sprintf("it has no image %q; it offers %s", clip(image), printable.Quote(strings.Join(names, ", ")))
 		}
 	}
 	if over := market.TooLarge(requestOf(d.Contract, d.a).Size, o.LargestGuest); over != "" {
@@ -165,7 +165,7 @@ func (d *decider) unfit(o *socialweb.MarketOffering) string {
 	}
 	price, err := market.ReadPrice(o.Price)
 	if err != nil {
-		return "its price can't be read: " + err.Error()
+		return "its price is invalid: " + err.Error()
 	}
 	return price.Exceeds(d.MaxPrice)
 }

@@ -85,18 +85,18 @@ func TestBidsThatLose(t *testing.T) {
 		bid  func(*story)
 		want string
 	}{
-		"too dear":           {func(s *story) { s.bid(ann, "0.06", "EUR") }, "it costs 0.06 EUR/hour, and 0.05 EUR/hour is allowed"},
-		"another currency":   {func(s *story) { s.bid(ann, "0.01", "USD") }, "it is in USD, and a price in EUR is allowed"},
-		"a price of letters": {func(s *story) { s.bid(ann, "cheap", "EUR") }, `its price can't be read: amount "cheap": not a number like 0.05`},
+		"too dear":           {func(s *story) { s.bid(ann, "0.06", "EUR") }, "it costs 0.06 EUR/hour, but the limit is 0.05 EUR/hour"},
+		"another currency":   {func(s *story) { s.bid(ann, "0.01", "USD") }, "its price is in USD, but the price limit is in EUR"},
+		"a price of letters": {func(s *story) { s.bid(ann, "cheap", "EUR") }, `its price is invalid: amount "cheap": not a number like 0.05`},
 		"for another request": {func(s *story) {
 			s.bid(ann, "", "")
 			s.Bids[0].Value.Rfp.Cid = "other"
 		}, "it is for another request"},
-		"of somebody else": {func(s *story) { s.bid(eve, "", "") }, "it isn't admitted"},
+		"of somebody else": {func(s *story) { s.bid(eve, "", "") }, "it is not an allowed bidder"},
 		"of a failure": {func(s *story) {
 			s.Contract.Status.Attempt.FailedBidders = []string{ann}
 			s.bid(ann, "", "")
-		}, "it has failed this contract before"},
+		}, "it failed an earlier attempt of this contract"},
 		"of somebody denied": {func(s *story) {
 			s.Contract.Spec.DenyBidderDIDs = []string{ann}
 			s.bid(ann, "", "")
@@ -126,13 +126,13 @@ func TestNobodyBids(t *testing.T) {
 		want     string
 		hopeless bool
 	}{
-		"no offering":   {spec, nil, "it offers nothing", false},
-		"no such image": {v1alpha1.ComputeContractSpec{Image: "plan9"}, &socialweb.MarketOffering{Images: debian}, `it has no image "plan9", but debian, alpine`, true},
+		"no offering":   {spec, nil, "it has no offering", false},
+		"no such image": {v1alpha1.ComputeContractSpec{Image: "plan9"}, &socialweb.MarketOffering{Images: debian}, `it has no image "plan9"; it offers debian, alpine`, true},
 		"too large": {spec, &socialweb.MarketOffering{Images: debian, LargestGuest: &socialweb.MarketRfp_Size{CpuMillis: new(int64(2000))}},
-			"its largest guest has cpu 2, and 8 is asked for", true},
+			"its largest guest has cpu 2, but 8 was requested", true},
 		"too dear": {spec, &socialweb.MarketOffering{Images: debian, Price: &socialweb.MarketBid_Price{Amount: "1", Currency: "EUR", Per: "hour"}},
-			"it costs 1 EUR/hour, and 0.05 EUR/hour is allowed", true},
-		"no room": {spec, &socialweb.MarketOffering{Images: debian}, "it has not bid: it may have no room, or take no requests of " + us, false},
+			"it costs 1 EUR/hour, but the limit is 0.05 EUR/hour", true},
+		"no room": {spec, &socialweb.MarketOffering{Images: debian}, "it has not bid: it may be out of capacity, or may not accept requests from " + us, false},
 	} {
 		s := newStory(t, &c.spec, ann)
 		s.decide()
@@ -140,7 +140,7 @@ func TestNobodyBids(t *testing.T) {
 		s.Now = start.Add(bidWindow)
 		s.decide()
 		message := condition(s.Contract.Status.Conditions, v1alpha1.ConditionBidderFound).Message
-		if want := "no bid can be taken. " + ann + ": " + c.want; message != want {
+		if want := "no acceptable bid was received. " + ann + ": " + c.want; message != want {
 			t.Errorf("%s: %q, want %q", name, message, want)
 		}
 		if closed := s.Contract.Status.Attempt.ClosedAt != nil; closed != c.hopeless {

@@ -54,7 +54,7 @@ func (r *contractReconciler) Reconcile(ctx context.Context, k Key) (requeueAt ti
 		if err != nil {
 			return time.Time{}, err
 		}
-		answer = nil // it is told once
+		answer = nil // each response is reused only once
 		if next.Status == nil && next.SyncGuest {
 			observed.Guest, observed.GuestErr = r.Guests.Sync(ctx, k, c)
 			if ctx.Err() != nil {

@@ -70,7 +70,7 @@ func (k Key) GetName() string { return k.Name + k.Repo }
 // New returns a Controller. It does not contact the server.
 func New(c Config) (*Controller, error) {
 	if c.Server == nil || c.Network == nil {
-		return nil, errors.New("requester: no server, or no network")
+		return nil, errors.New("requester: Config.Server and Config.Network are required")
 	}
 	if c.Clock == nil {
 		c.Clock = clock.RealClock{}
@@ -192,7 +192,7 @@ func (c *Controller) repoChanged(was, is any) {
 	c.runner.Queue.Add(Key{Workspace: workspace, Repo: r.Name})
 	waiting, err := c.api.contractInformer.GetIndexer().ByIndex(cache.NamespaceIndex, workspace)
 	if err != nil {
-		return // there is such an index
+		return // unreachable: the index exists
 	}
 	for _, o := range waiting {
 		if o.(*v1alpha1.ComputeContract).Status.Phase == v1alpha1.ComputePending {

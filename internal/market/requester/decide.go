@@ -85,7 +85,7 @@ type decider struct {
 	*Rules
 	*Observed
 	status    *v1alpha1.ComputeContractStatus
-	a         *v1alpha1.ContractAttempt // of status; nil: there is none
+	a         *v1alpha1.ContractAttempt // status.Attempt, which may be nil
 	syncGuest bool
 	requeueAt time.Time
 }
@@ -197,12 +197,12 @@ func (d *decider) held() {
 // followReceipt closes the attempt when the receipt reports that the guest has ended.
 func (d *decider) followReceipt() {
 	if d.Receipt == nil {
-		return // silence ends nothing, nor does a PDS that was restored
+		return // the bidder's PDS may be unavailable or restored from a backup
 	}
 	v := d.Receipt.Value
 	state := v.State
 	if !d.ours(d.Receipt) {
-		state = "" // it is about something else, and ends nothing
+		state = "" // a receipt for another award does not end the contract
 	}
 	switch state {
 	case market.ReceiptEnded:
@@ -214,9 +214,9 @@ func (d *decider) followReceipt() {
 		}
 		d.status.Phase = v1alpha1.ComputeReleasing
 		if code := d.status.ExitCode; code != nil && *code != 0 {
-			d.close(fmt.Sprintf("the guest has ended, and its user data with exit code %d", *code), v1alpha1.ComputeFailed)
+			d.close(fmt.Sprintf("the guest stopped, and its user data failed with exit code %d", *code), v1alpha1.ComputeFailed)
 		} else {
-			d.close("the guest has ended by itself", v1alpha1.ComputeReleased)
+			d.close("the guest powered itself off", v1alpha1.ComputeReleased)
 		}
 	case market.ReceiptFailed, market.ReceiptReleased:
 		d.status.Phase = v1alpha1.ComputeReleasing
@@ -250,7 +250,7 @@ func (d *decider) recordGuestStatus() {
 	case guest.Done:
 		message := ""
 		if u := d.Guest.Unsupported; len(u) > 0 {
-			message = "the guest doesn't know, and left out: " + printable.Quote(strings.Join(u, ", "))
+			message = "the guest ignored unsupported user data: " + printable.Quote(strings.Join(u, ", "))
 		}
 		set(metav1.ConditionTrue, v1alpha1.ReasonConfigured, message)
 	case guest.Failed:

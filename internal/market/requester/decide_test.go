@@ -33,7 +33,7 @@ func TestReceiptsThatAreNotTaken(t *testing.T) {
 			s.Contract.Spec.Ports = []v1alpha1.ContractPort{{Name: "http", Port: 80}}
 		}, "its receipt has no endpoint http"},
 		"without a key":   {func(_ *story, r *socialweb.MarketReceipt) { r.SshHostKeys = nil }, "its receipt has no host key"},
-		"that has failed": {func(_ *story, r *socialweb.MarketReceipt) { r.State, r.Reason = market.ReceiptFailed, new("no room") }, "has not made the guest: no room"},
+		"that has failed": {func(_ *story, r *socialweb.MarketReceipt) { r.State, r.Reason = market.ReceiptFailed, new("no room") }, "did not create the guest: no room"},
 	} {
 		s := awarded(t)
 		c.change(s, s.receipt(market.ReceiptHeld).Value)
@@ -81,7 +81,7 @@ func TestHeldEnds(t *testing.T) {
 		"its receipt is gone":         {func(s *story) { s.Receipt = nil }, v1alpha1.ComputeHeld, ""},
 		"the bidder is silent":        {func(s *story) { s.Receipt, s.ReceiptRead = nil, false }, v1alpha1.ComputeHeld, ""},
 		"a copied receipt says ended": {func(s *story) { s.receipt(market.ReceiptEnded).Value.Rfp.Cid = "other" }, v1alpha1.ComputeHeld, ""},
-		"power-off":                   {func(s *story) { s.receipt(market.ReceiptEnded) }, v1alpha1.ComputeReleased, "the guest has ended by itself"},
+		"power-off":                   {func(s *story) { s.receipt(market.ReceiptEnded) }, v1alpha1.ComputeReleased, "the guest powered itself off"},
 		"power-off after a failure": {func(s *story) {
 			s.receipt(market.ReceiptEnded).Value.ExitCode = new(int64(3))
 		}, v1alpha1.ComputeFailed, "exit code 3"},

@@ -47,12 +47,12 @@ func (r *contractReconciler) decide(ctx context.Context, s *Observed) (Decision,
 // awaitLogin handles a failed login to a guest that has not been sent anything.
 func (d *decider) awaitLogin(timedOut bool) {
 	if errors.Is(d.LoginErr, pdsnet.ErrAddressRefused) {
-		d.fail("has a guest that can't be used: its host name does not resolve to a public address: " + privateRemedy)
+		d.fail("provided an unusable guest: its host name does not resolve to a public address: " + privateRemedy)
 		return
 	}
 	why := describeGuestError(d.LoginErr)
 	if timedOut {
-		d.fail(fmt.Sprintf("had no guest within %s that takes its configuration: %s", d.readyTimeout(), why))
+		d.fail(fmt.Sprintf("provided no guest within %s that can be configured: %s", d.readyTimeout(), why))
 		return
 	}
 	if d.status.Message == "" {

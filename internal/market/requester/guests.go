@@ -69,7 +69,7 @@ func (v sshGuests) Sync(ctx context.Context, k Key, c *v1alpha1.ComputeContract)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = g.Close() }() // all was said
+	defer func() { _ = g.Close() }() // every call has completed
 	var status *guest.Status
 	if adopted(c) {
 		status, err = g.Status(ctx)
@@ -123,7 +123,7 @@ func (v sshGuests) key(ctx context.Context, c *v1alpha1.ComputeContract) (ssh.Si
 	}
 	cert, ok := signed.(*ssh.Certificate)
 	if !ok {
-		return nil, errors.New("the API has signed no certificate")
+		return nil, errors.New("the API server did not return an SSH certificate")
 	}
 	return ssh.NewCertSigner(cert, signer)
 }

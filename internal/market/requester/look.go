@@ -27,7 +27,7 @@ func (r *contractReconciler) follow(k Key, c *v1alpha1.ComputeContract) (wakes b
 		r.Follow(k, key, []string{c.Status.Winner})
 		return a.ClosedAt == nil && slices.Contains(asked, c.Status.Winner)
 	case a.ClosedAt != nil:
-		return false // what the next attempt needs is looked up
+		return false // the next attempt must read the bids
 	case d.admitsAnyBidder():
 		r.Follow(k, key, append(asked, Anybody))
 	default:
@@ -73,7 +73,7 @@ func (r *contractReconciler) observeWinner(ctx context.Context, c *v1alpha1.Comp
 	key := atproto.Key{Collection: lexicons.MarketReceipt, RKey: market.BidKey(a.RFP.URI)}
 	rec, err := read(ctx, did, key)
 	if err != nil {
-		s.ReceiptRead = false // an outage, which says nothing
+		s.ReceiptRead = false // the state of the receipt is unknown
 		return ctx.Err()
 	}
 	if rec != nil {
@@ -107,7 +107,7 @@ func (r *contractReconciler) observeBids(ctx context.Context, c *v1alpha1.Comput
 	bids := r.Remote.ReadEach(ctx, asked, key)
 	for _, did := range asked {
 		rec, read := bids[did]
-		delete(bids, did) // it may be named twice
+		delete(bids, did) // the list may contain duplicates
 		if rec == nil {
 			if read {
 				silent = append(silent, did)

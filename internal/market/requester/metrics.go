@@ -12,7 +12,7 @@ import (
 var (
 	outcomes = metrics.NewCounterVec(&metrics.CounterOpts{
 		Name:           "infra_requester_contracts_total",
-		Help:           "ComputeContracts by what became of them: held (they have a guest) or failed (also after they were held).",
+		Help:           "Number of ComputeContracts by result: held (received a guest) or failed (before or after being held).",
 		StabilityLevel: metrics.ALPHA,
 	}, []string{"result"})
 	orphanedGuests = metrics.NewGauge(&metrics.GaugeOpts{

@@ -12,7 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/publicaddr"
 )
 
-const privateRemedy = "the installation has to allow those (--allow-private-guests)"
+const privateRemedy = "start the controller with --allow-private-guests to allow it"
 
 // checkAddress returns why an endpoint's address is unusable, or "". The address ends up on
 // the command line of ssh. The dialer checks what a host name resolves to.

@@ -24,7 +24,7 @@ type Secrets interface {
 }
 
 // ErrNoSecret means that a Secret is missing or unreadable. It is reported in the contract's conditions.
-var ErrNoSecret = errors.New("the Secret can't be had")
+var ErrNoSecret = errors.New("cannot read the Secret")
 
 // ClusterSecrets reads Secrets from the host cluster for the default workspace, and from the workspace
 // itself for all others.
@@ -43,7 +43,7 @@ type ClusterSecrets struct {
 func (s ClusterSecrets) Secret(ctx context.Context, workspace string, ref v1alpha1.SecretReference) (map[string][]byte, error) {
 	if workspace != reconcile.DefaultWorkspace {
 		if s.Workspaces == nil {
-			return nil, fmt.Errorf("%w: %s: this installation reads no Secrets of workspaces", ErrNoSecret, ref.Name)
+			return nil, fmt.Errorf("%w: %s: this installation does not read Secrets from workspaces", ErrNoSecret, ref.Name)
 		}
 		return s.Workspaces.Secret(ctx, workspace, ref.Namespace, ref.Name)
 	}
@@ -68,11 +68,11 @@ type DirectorySecrets string
 func (d DirectorySecrets) Secret(_ context.Context, _ string, ref v1alpha1.SecretReference) (map[string][]byte, error) {
 	dir := filepath.Join(string(d), ref.Name)
 	if len(validation.IsDNS1123Subdomain(ref.Name)) > 0 {
-		return nil, fmt.Errorf("%w: %q is no name", ErrNoSecret, ref.Name)
+		return nil, fmt.Errorf("%w: %q is not a valid name", ErrNoSecret, ref.Name)
 	}
 	files, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w: there is no directory %s, with a file for each key", ErrNoSecret, dir)
+		return nil, fmt.Errorf("%w: there is no directory %s; create it with one file for each key", ErrNoSecret, dir)
 	}
 	if err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ type noSecrets struct{}
 
 // Secret implements Secrets.
 func (noSecrets) Secret(_ context.Context, _ string, ref v1alpha1.SecretReference) (map[string][]byte, error) {
-	return nil, fmt.Errorf("%w: %s: this installation has none", ErrNoSecret, ref.Name)
+	return nil, fmt.Errorf("%w: %s: this installation has no source of Secrets", ErrNoSecret, ref.Name)
 }
 
 // secretOf reads the contract's Secret, if it has one. Errors wrap ErrNoSecret.

@@ -43,11 +43,11 @@ func note(c *metav1.Condition, s *v1alpha1.ComputeContractStatus) string {
 	case c.Message != "":
 		return c.Message
 	case c.Reason == v1alpha1.ReasonAsking:
-		return "asks for bids by " + s.Attempt.RFP.URI
+		return "requested bids with " + s.Attempt.RFP.URI
 	case c.Reason == v1alpha1.ReasonAwarded:
-		return "has taken the bid of " + s.Winner
+		return "accepted the bid from " + s.Winner
 	case c.Reason == v1alpha1.ReasonHeld:
-		return "has a guest at " + s.Endpoint + " of " + s.Winner
+		return "the guest is running at " + s.Endpoint + ", hosted by " + s.Winner
 	}
 	return c.Type + " is " + string(c.Status)
 }

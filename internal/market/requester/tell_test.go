@@ -28,11 +28,11 @@ func TestEvents(t *testing.T) {
 		was, is *v1alpha1.ComputeContract
 		want    string
 	}{
-		{state(), state(found(v1alpha1.ReasonAsking, "")), "Normal Asking asks for bids by at://did:web:alice.test/rfp/1"},
-		{state(found(v1alpha1.ReasonAsking, "")), state(found(v1alpha1.ReasonNoBid, "nobody has bid yet")), "Warning NoBid nobody has bid yet"},
-		{state(found(v1alpha1.ReasonNoBid, "nobody has bid yet")), state(awarded), "Normal Awarded has taken the bid of did:web:hugo.test"},
+		{state(), state(found(v1alpha1.ReasonAsking, "")), "Normal Asking requested bids with at://did:web:alice.test/rfp/1"},
+		{state(found(v1alpha1.ReasonAsking, "")), state(found(v1alpha1.ReasonNoBid, "no bids have been received")), "Warning NoBid no bids have been received"},
+		{state(found(v1alpha1.ReasonNoBid, "no bids have been received")), state(awarded), "Normal Awarded accepted the bid from did:web:hugo.test"},
 		{state(awarded), state(awarded), ""},
-		{state(awarded), state(found(v1alpha1.ReasonHeld, "")), "Normal Held has a guest at 192.0.2.1:22 of did:web:hugo.test"},
+		{state(awarded), state(found(v1alpha1.ReasonHeld, "")), "Normal Held the guest is running at 192.0.2.1:22, hosted by did:web:hugo.test"},
 	} {
 		recorder := events.NewFakeRecorder(10)
 		recordEvents(recorder, klog.Background(), test.was, test.is)

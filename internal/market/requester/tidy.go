@@ -86,7 +86,7 @@ func (r *accountReconciler) Reconcile(ctx context.Context, k Key) (requeueAt tim
 		return time.Time{}, err
 	}
 	if len(read)+len(a.rfps)+len(a.awards) == 0 && !who.HasExecutor && !r.heartbeats.any(k) {
-		return time.Time{}, nil // it isn't used: the first contract that does wakes it
+		return time.Time{}, nil // the account is unused until a contract enqueues it
 	}
 	for _, rkey := range slices.Sorted(maps.Keys(a.rfps)) {
 		if a.awards[rkey] == nil {
@@ -123,7 +123,7 @@ func (a *accountPass) recordsMatch(c *v1alpha1.ComputeContract) bool {
 func (a *accountPass) closeAbandonedRFP(ctx context.Context, rkey string) error {
 	rfp, err := market.Decode[socialweb.MarketRfp](lexicons.MarketRFP, a.rfps[rkey])
 	if err != nil {
-		return nil //nolint:nilerr // somebody wrote something else there
+		return nil //nolint:nilerr // invalid records are ignored
 	}
 	if at, err := time.Parse(time.RFC3339, rfp.CreatedAt); err != nil || a.now.Sub(at) < maxOpenAge {
 		return nil //nolint:nilerr // it may be another installation's
@@ -131,7 +131,7 @@ func (a *accountPass) closeAbandonedRFP(ctx context.Context, rkey string) error 
 	ref := market.Ref{Uri: market.URI(a.DID, atproto.Key{Collection: lexicons.MarketRFP, RKey: rkey}), Cid: a.rfps[rkey].CID}
 	_, err = market.Put(ctx, a.own, a.DID, recovery.AwardKey(rkey), &socialweb.MarketAward{
 		Holder: a.Holder, Rfp: &ref, CreatedAt: rfp.CreatedAt,
-		Release: &socialweb.MarketAward_Release{At: a.now.UTC().Format(time.RFC3339), Reason: new("no contract stands behind it")},
+		Release: &socialweb.MarketAward_Release{At: a.now.UTC().Format(time.RFC3339), Reason: new("the request has no contract")},
 	}, "")
 	return err
 }
@@ -146,7 +146,7 @@ func (a *accountPass) deleteExpired(ctx context.Context, rkey string) error {
 	if age := a.now.Sub(at); err != nil || age < recordRetention || age < maxRetention && !a.confirmed(ctx, award) {
 		return ctx.Err()
 	}
-	if rfp := a.rfps[rkey]; rfp != nil { // first: without its award it would be open again
+	if rfp := a.rfps[rkey]; rfp != nil { // delete the rfp first: without an award it would look open
 		if err := a.own.Delete(ctx, atproto.Key{Collection: lexicons.MarketRFP, RKey: rkey}, rfp.CID); err != nil {
 			return err
 		}

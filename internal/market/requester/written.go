@@ -14,7 +14,7 @@ const maxTrackedWrites = 4096
 type writeTracker struct {
 	versions *lru.Cache // Key → the resourceVersion of the status that was written last
 
-	mu sync.Mutex // guards underWay
+	mu sync.Mutex // guards inFlight
 	// inFlight has an entry for each write in progress. The value is the latest resourceVersion that the
 	// informer delivered during the write, or "".
 	inFlight map[Key]string
