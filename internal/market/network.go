@@ -90,9 +90,9 @@ func (n *Network) ReadFresh(ctx context.Context, did string, key atproto.Key) (*
 	return n.read(ctx, did, key, true)
 }
 
-func (n *Network) read(ctx context.Context, did string, key atproto.Key, anew bool) (*atproto.Record, error) {
+func (n *Network) read(ctx context.Context, did string, key atproto.Key, fresh bool) (*atproto.Record, error) {
 	begun := n.Clock.Now()
-	c, err := n.client(ctx, did, anew)
+	c, err := n.client(ctx, did, fresh)
 	if err != nil {
 		return nil, err
 	}
@@ -181,12 +181,12 @@ func (n *Network) known(did string) accountLocation {
 }
 
 // client returns a client for the PDS in an account's DID document.
-func (n *Network) client(ctx context.Context, did string, anew bool) (*atproto.Client, error) {
+func (n *Network) client(ctx context.Context, did string, fresh bool) (*atproto.Client, error) {
 	now, was := n.Clock.Now(), n.known(did)
 	if was.lastErr != nil && now.Before(was.until) {
 		return nil, was.lastErr
 	}
-	if was.client != nil && was.lastErr == nil && !anew && now.Sub(was.at) < resolveAfter {
+	if was.client != nil && was.lastErr == nil && !fresh && now.Sub(was.at) < resolveAfter {
 		return was.client, nil
 	}
 	id, err := n.Identities.Resolve(ctx, did)

@@ -126,8 +126,8 @@ func isRelevantUpdate(was, is any) bool {
 	if before.UID != d.UID || before.Labels[v1alpha1.LabelOffer] != d.Labels[v1alpha1.LabelOffer] || awaitsLedger(before) != awaitsLedger(d) {
 		return true
 	}
-	underWay := isNew(d) || d.Status.Phase == v1alpha1.DeploymentProvisioning
-	return before.DeletionTimestamp.IsZero() != d.DeletionTimestamp.IsZero() || !underWay &&
+	provisioning := isNew(d) || d.Status.Phase == v1alpha1.DeploymentProvisioning
+	return before.DeletionTimestamp.IsZero() != d.DeletionTimestamp.IsZero() || !provisioning &&
 		(before.Status.Phase != d.Status.Phase || before.Status.DiagnosticCode != d.Status.DiagnosticCode || !equality.Semantic.DeepEqual(before.Status.Guests, d.Status.Guests))
 }
 

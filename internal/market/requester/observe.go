@@ -15,7 +15,7 @@ import (
 // follow subscribes to the records that the attempt waits for. Call it before writing a record that
 // bidders respond to. It reports whether every change since the last observation enqueues the
 // contract, which is not guaranteed for an unlisted winner.
-func (r *contractReconciler) follow(k Key, c *v1alpha1.ComputeContract) (wakes bool) {
+func (r *contractReconciler) follow(k Key, c *v1alpha1.ComputeContract) (notified bool) {
 	a := c.Status.Attempt
 	if a == nil {
 		return false
