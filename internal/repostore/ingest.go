@@ -95,7 +95,7 @@ func (s *Store) ingestOnce(ctx context.Context, m *mount, uri objectdb.URI, o in
 		s.hub.step("ingest.before-settle")
 		return s.settle(ctx, ref, uri, sn, rec, commit.Rev, o)
 	}
-	if sn.There() && sn.Stamp.Rev >= commit.Rev {
+	if sn.There() && sn.Stamp.Rev >= commit.Rev && (sn.Stamp.CID == cidIn(rec) || sn.Stamp.Orphaned()) { // A rollback can change the CID alone.
 		return nil
 	}
 	s.hub.step("ingest.before-write")

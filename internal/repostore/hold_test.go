@@ -1,0 +1,107 @@
+package repostore
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+)
+
+// allGuests treats every widget as a deployment with a running guest.
+type allGuests struct{ awardLost bool }
+
+func (*allGuests) AffectsClaim(atproto.Key) bool                          { return false }
+func (*allGuests) ReadClaim(context.Context, atproto.Repo) (Claim, error) { return Claim{}, nil }
+func (*allGuests) HasGuests(runtime.Object) bool                          { return true }
+func (*allGuests) RequestsGuests(map[string]any) bool                     { return true }
+func (g *allGuests) AwardLost(context.Context, MountedRepo, runtime.Object) (bool, error) {
+	return g.awardLost, nil
+}
+
+// rolledBack returns a replica whose repository was restored to before one object was edited, one
+// deleted and one created. undo brings the newer repository back.
+func rolledBack(t *testing.T, guards *allGuests) (r *replica, undo func()) {
+	t.Helper()
+	r = newWorld(t).replica("A", func(c *HubConfig) { c.Safeguards = guards })
+	r.repo.foreign(recordKey("edited"), widgetRecord("old"))
+	r.repo.foreign(recordKey("deleted"), widgetRecord("old"))
+	r.deliverAll()
+	restore := r.repo.backup()
+	_, err := r.update(r.ctx(), "edited", "", public("new", "l"))
+	require.NoError(t, err)
+	require.NoError(t, r.delete(r.ctx(), "deleted"))
+	_, err = r.create(r.ctx(), aWidget("created", "new"))
+	require.NoError(t, err)
+	r.deliverAll()
+	undo = r.repo.backup()
+	restore()
+	return r, undo
+}
+
+// commitLater moves the repository past every revision that was lost.
+func (r *replica) commitLater() {
+	r.repo.rev += 1_000_000
+	r.repo.foreign(recordKey("later"), widgetRecord("new"))
+}
+
+func (r *replica) requireHolds(t *testing.T, want map[string]string) {
+	t.Helper()
+	all, err := r.list(r.ctx())
+	require.NoError(t, err)
+	got := map[string]string{}
+	for name, w := range all {
+		if got[name] = w.Spec.Text; meta.IsStatusConditionTrue(w.Status.Conditions, "OnHold") {
+			got[name] += ", on hold"
+		}
+		require.NotContains(t, w.Annotations, annotationResume)
+	}
+	delete(got, "later")
+	require.Equal(t, want, got)
+}
+
+func TestObservedRollbackHoldsUntilResumed(t *testing.T) {
+	for choice, want := range map[string]map[string]string{
+		resumeRepublish: {"edited": "new", "created": "new"}, resumeAccept: {"edited": "old"},
+	} {
+		r, _ := rolledBack(t, &allGuests{})
+		require.NoError(t, r.hub.Sync(r.ctx(), r.ws, testRepo))
+		r.commitLater()
+		r.mount(AccessReadWrite) // The holds must survive a restart.
+		r.requireHolds(t, map[string]string{"edited": "new, on hold", "created": "new, on hold", "deleted": "old, on hold"})
+
+		_, err := r.update(r.ctx(), "edited", "", public("other", "l"))
+		require.True(t, apierrors.IsConflict(err), "edit during a hold: %v", err)
+		require.NoError(t, r.delete(r.ctx(), "deleted"))
+		for _, name := range []string{"edited", "created"} {
+			_, err := r.update(r.ctx(), name, "", func(w *widget) error { w.Annotations[annotationResume] = choice; return nil })
+			require.NoError(t, err)
+		}
+		r.requireHolds(t, want)
+	}
+}
+
+func TestLostAwardRevealsUnobservedRollback(t *testing.T) {
+	for lost, want := range map[bool]map[string]string{
+		true:  {"edited": "new, on hold", "created": "new, on hold", "deleted": "old"},
+		false: {"edited": "old", "deleted": "old"},
+	} {
+		r, _ := rolledBack(t, &allGuests{awardLost: lost})
+		r.commitLater()
+		r.requireHolds(t, want)
+	}
+}
+
+// A PDS that briefly answers from an old copy leaves no hold behind.
+func TestHoldEndsWhenTheRepositoryReturns(t *testing.T) {
+	r, undo := rolledBack(t, &allGuests{})
+	_, err := r.get(r.ctx(), "created")
+	require.NoError(t, err)
+	undo()
+	r.deliverAll()
+	r.requireHolds(t, map[string]string{"edited": "new", "created": "new"})
+}
