@@ -62,7 +62,7 @@ func TestGuests(t *testing.T) {
 
 	// An image that nobody has is told as such.
 	p.run(t, "wait", "web", "--for=contract/large=Failed")
-	if tree := p.run(t, "tree", "web"); !strings.Contains(tree, `it has no image "debian-13", but this-machine`) || !strings.Contains(tree, ", accepted") {
+	if tree := p.run(t, "tree", "web"); !strings.Contains(tree, `it has no image "debian-13"; it offers this-machine`) || !strings.Contains(tree, ", accepted") {
 		t.Errorf("tree:\n%s", tree)
 	}
 	if offers := p.run(t, "offers"); !strings.Contains(offers, "this-machine") {

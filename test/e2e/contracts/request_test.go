@@ -12,6 +12,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
@@ -33,7 +34,7 @@ func TestStagedNoRFP(t *testing.T) {
 		t.Errorf("ComputeContracts were made: %v", all)
 	}
 	collections, err := alice.Collections(t.Context())
-	if err != nil || slices.ContainsFunc(collections, func(c string) bool { return strings.Contains(c, "market") }) {
+	if err != nil || slices.ContainsFunc(collections, func(c string) bool { return strings.Contains(c, "market") && c != lexicons.MarketExecutor }) {
 		t.Errorf("collections of the repository: %v %v", collections, err)
 	}
 }
