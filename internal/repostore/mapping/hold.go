@@ -29,7 +29,7 @@ func (t *Translator) ShowHold(obj runtime.Object, st objectdb.Stamp) {
 		}
 		return
 	}
-	state, accepting := "contains an older version of the record", "use the older version, which can release or request guests"
+	state, accepting := "contains a different version of the record", "use that version, which can release or request guests"
 	if st.Missing() {
 		state, accepting = "no longer contains the record", "delete the deployment and its guests"
 	}

@@ -2,7 +2,9 @@ package record
 
 import (
 	"slices"
+	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/recordmap"
@@ -17,6 +19,9 @@ func (m mapper) FollowStatus(record map[string]any, obj runtime.Object, observer
 	p := m.parts(obj)
 	if endedStatus(record) != nil {
 		return false // markEnded shows it
+	}
+	if unseen {
+		extendIfRecreated(record, p)
 	}
 	// A client that edits a record can write back an old copy of this installation's status.
 	ranHere := slices.Contains(p.meta.Finalizers, socialweb.FinalizerRelease)
@@ -45,6 +50,20 @@ func (m mapper) FollowStatus(record map[string]any, obj runtime.Object, observer
 		return true
 	}
 	return followed
+}
+
+// extendIfRecreated handles a record that was deleted and created again while the store was not
+// watching. That looks like an edit, but the old deadline must not end the new deployment.
+func extendIfRecreated(record map[string]any, p parts) {
+	created := timestamp(record, "createdAt")
+	if p.ephemeral == nil || p.ephemeral.TTLSeconds == nil || p.status.Record == nil ||
+		!p.meta.CreationTimestamp.Before(created) || p.status.Record.SyncedAt.Before(created) {
+		return
+	}
+	deadline := metav1.NewTime(created.Add(time.Duration(*p.ephemeral.TTLSeconds) * time.Second))
+	if p.ephemeralStatus.ExpiresAt.Before(&deadline) {
+		p.ephemeralStatus.ExpiresAt = &deadline
+	}
 }
 
 // trackRequests updates status.requestedSince. A contract that was not requested before gets rev.
