@@ -14,6 +14,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/kcp/door"
 	"socialweb.computer/infra-apiserver/internal/metrics"
+	"socialweb.computer/infra-apiserver/internal/printable"
 )
 
 // refusal is a request that is refused before anything of the server has seen it.
@@ -70,9 +71,4 @@ func logRefusal(ctx context.Context, why metrics.DoorRefusal, remote, path, cn s
 // longest is how much of what a stranger wrote is logged, in bytes.
 const longest = 256
 
-func shortened(s string) string {
-	if len(s) <= longest {
-		return s
-	}
-	return s[:longest] + "…"
-}
+func shortened(s string) string { return printable.Truncate(s, longest) }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
+	"socialweb.computer/infra-apiserver/internal/printable"
 )
 
 // hours maps each billing period to its length in hours.
@@ -83,9 +84,4 @@ func (p Price) String() string {
 }
 
 // clip truncates untrusted text for an error message.
-func clip(s string) string {
-	if len(s) <= 80 {
-		return s
-	}
-	return strings.ToValidUTF8(s[:80], "") + "…"
-}
+func clip(s string) string { return printable.Truncate(s, 80) }

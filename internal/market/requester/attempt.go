@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -117,10 +116,4 @@ func (d *decider) excluded(did string) string {
 }
 
 // clip escapes control characters and truncates s to the size limit of a message.
-func clip(s string) string {
-	const limit = 1000
-	if s = printable.Line(s); len(s) <= limit {
-		return s
-	}
-	return strings.ToValidUTF8(s[:limit], "") + "…"
-}
+func clip(s string) string { return printable.Truncate(printable.Line(s), 1000) }

@@ -9,6 +9,8 @@ import (
 
 	utilvalidation "k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
+
+	"socialweb.computer/infra-apiserver/internal/printable"
 )
 
 // validateLabel checks a DNS-1123 label of at most limit bytes.
@@ -110,10 +112,4 @@ func validateEnum[T ~string](value T, known []T, path *field.Path) field.ErrorLi
 }
 
 // shorten keeps an error readable when a value is long.
-func shorten(value string) string {
-	const keep = 80
-	if len(value) <= keep {
-		return value
-	}
-	return strings.ToValidUTF8(value[:keep], "") + "…"
-}
+func shorten(value string) string { return printable.Truncate(value, 80) }

@@ -9,6 +9,8 @@ import (
 	"github.com/bluesky-social/indigo/atproto/syntax"
 	utilvalidation "k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
+
+	"socialweb.computer/infra-apiserver/internal/printable"
 )
 
 // validateLength checks the length of a string in bytes.
@@ -114,10 +116,4 @@ func inWords(value any) string {
 }
 
 // shorten keeps an error readable when a value is long.
-func shorten(value string) string {
-	const keep = 80
-	if len(value) <= keep {
-		return value
-	}
-	return strings.ToValidUTF8(value[:keep], "") + "…"
-}
+func shorten(value string) string { return printable.Truncate(value, 80) }

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/recordmap"
+	"socialweb.computer/infra-apiserver/internal/printable"
 )
 
 // How much of what is wrong with a record is told. It goes into a condition.
@@ -57,7 +58,7 @@ func comparePaths(a, b string) int {
 // invalid tells the first of the faults, each with its field, and how many more
 // there are.
 func invalid(faults field.ErrorList) error {
-	body := func(e *field.Error) string { return clip(e.ErrorBody(), maxFault) }
+	body := func(e *field.Error) string { return printable.Truncate(e.ErrorBody(), maxFault) }
 	told := []string{body(faults[0])}
 	for _, e := range faults[1:min(len(faults), maxFaults)] {
 		told = append(told, e.Field+": "+body(e))
@@ -69,11 +70,4 @@ func invalid(faults field.ErrorList) error {
 }
 
 // shorten keeps a value that is shown in bounds.
-func shorten(value string) string { return clip(value, maxValue) }
-
-func clip(s string, most int) string {
-	if len(s) <= most {
-		return s
-	}
-	return strings.ToValidUTF8(s[:most], "") + "…"
-}
+func shorten(value string) string { return printable.Truncate(value, maxValue) }
