@@ -34,7 +34,7 @@ func newKCPInit() *cobra.Command {
 				return err
 			}
 			if authorities != "" {
-				if o.Authorities, err = os.ReadFile(authorities); err != nil {
+				if o.CABundle, err = os.ReadFile(authorities); err != nil {
 					return fmt.Errorf("--url-ca-file: %w", err)
 				}
 			}

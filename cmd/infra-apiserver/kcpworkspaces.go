@@ -46,7 +46,7 @@ func newKCPWorkspaces() *cobra.Command {
 					return fmt.Errorf("--kcp-kubeconfig: %w", err)
 				}
 				defer e.CloseIdle()
-				now, missing = bindings.Shown(cmd.Context(), e)
+				now, missing = bindings.ListBound(cmd.Context(), e)
 			}
 			if err := printWorkspaces(cmd.OutOrStdout(), all, kcp != "", now, missing); err != nil {
 				return err

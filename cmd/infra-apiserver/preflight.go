@@ -31,7 +31,7 @@ func newPreflight() *cobra.Command {
 			for _, f := range append(report.Findings, report.Warnings...) {
 				fmt.Fprintf(cmd.OutOrStdout(), "- %s\n  %s\n", f.Fault, f.Remedy)
 			}
-			for _, plugin := range report.Host.LackingPlugins() {
+			for _, plugin := range report.Host.UnsupportedPlugins() {
 				fmt.Fprintf(cmd.OutOrStdout(), "  serve will run without the admission plug-in %s: the cluster lacks its API\n", plugin)
 			}
 			if len(report.Findings) > 0 {

@@ -39,8 +39,8 @@ func ProbeSwap(ctx context.Context, c *Client, collection string) (honoured bool
 	return refused, nil
 }
 
-// AsLexicon tells whether ProbeSwap has found nothing that the client has to mind.
-func (c *Client) AsLexicon() bool {
+// SwapMatchesLexicon tells whether ProbeSwap has found nothing that the client has to mind.
+func (c *Client) SwapMatchesLexicon() bool {
 	return !c.nullIgnored.Load() && !c.commitUntold.Load() && !c.refusalUntold.Load()
 }
 

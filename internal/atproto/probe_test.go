@@ -36,8 +36,8 @@ func TestProbeSwap(t *testing.T) {
 		reply(w, 200, map[string]any{})
 	})
 	probe(true, nil)
-	if !c.AsLexicon() || written {
-		t.Errorf("as the lexicon has it: %t; a record is left: %t", c.AsLexicon(), written)
+	if !c.SwapMatchesLexicon() || written {
+		t.Errorf("as the lexicon has it: %t; a record is left: %t", c.SwapMatchesLexicon(), written)
 	}
 	deletes := f.count("com.atproto.repo.deleteRecord")
 	f.say(putMethod, 401, xrpcError("AuthMissing", ""))

@@ -128,7 +128,7 @@ func (r *rpc) authorized(ctx context.Context, c *call, body []byte) error {
 
 // once sends c and interprets what comes back.
 func (r *rpc) once(ctx context.Context, c *call, body []byte) (generation uint64, err error) {
-	asked := budget.Request{Method: c.method.String(), Account: c.did, Tenant: r.tenant, Upkeep: c.upkeep, Write: c.write}
+	asked := budget.Request{Method: c.method.String(), Account: c.did, Tenant: r.tenant, Prerequisite: c.upkeep, Write: c.write}
 	if err := r.budget.Acquire(ctx, asked); err != nil {
 		return 0, fmt.Errorf("%s: %w", c.method, notSent(err))
 	}

@@ -46,7 +46,7 @@ func startGuests(ctx context.Context, steps *Steps, server *rest.Config, p *pds,
 		if err := seedOffer(ctx, server, p); err != nil {
 			return "", err
 		}
-		here, err := local.New(local.Config{Dir: filepath.Join(o.DataDir, "guests"), Agent: agent, Tenants: []string{p.DID}, StopWithUs: true})
+		here, err := local.New(local.Config{Dir: filepath.Join(o.DataDir, "guests"), Agent: agent, Tenants: []string{p.DID}, StopGuestsOnExit: true})
 		if err != nil {
 			return "", err
 		}

@@ -41,7 +41,7 @@ func (p *pds) embedBidder(o *Options) error {
 	b := s.Accounts()[0]
 	p.bidder, p.close = &account{s.URL(), b.DID, b.Password}, s.Close
 	client := pdsnet.NewHTTPClient(true)
-	both := twoSources{did: b.DID, of: &atproto.DIDResolver{PLCURL: s.URL(), HTTP: client}, Identities: p.ids}
+	both := splitIdentitySource{did: b.DID, of: &atproto.DIDResolver{PLCURL: s.URL(), HTTP: client}, Identities: p.ids}
 	if both.Identities == nil {
 		both.Identities = &atproto.DIDResolver{PLCURL: p.plc, HTTP: client}
 	}
@@ -49,15 +49,15 @@ func (p *pds) embedBidder(o *Options) error {
 	return nil
 }
 
-// twoSources know one account from elsewhere than all others.
-type twoSources struct {
+// splitIdentitySource know one account from elsewhere than all others.
+type splitIdentitySource struct {
 	repos.Identities
 	did string
 	of  repos.Identities
 }
 
 // Resolve implements repos.Identities.
-func (t twoSources) Resolve(ctx context.Context, did string) (*identity.Identity, error) {
+func (t splitIdentitySource) Resolve(ctx context.Context, did string) (*identity.Identity, error) {
 	if did == t.did {
 		return t.of.Resolve(ctx, did)
 	}

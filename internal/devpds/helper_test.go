@@ -36,21 +36,21 @@ type caller struct {
 	did   string
 }
 
-// answer is what came back.
-type answer struct {
+// xrpcResponse is what came back.
+type xrpcResponse struct {
 	status int
 	header http.Header
 	raw    []byte
 	body   object // nil unless it is JSON
 }
 
-func (a answer) text(key string) string {
+func (a xrpcResponse) text(key string) string {
 	s, _ := a.body[key].(string)
 	return s
 }
 
 // do sends one request.
-func (c *caller) do(method, nsid string, query url.Values, body any) answer {
+func (c *caller) do(method, nsid string, query url.Values, body any) xrpcResponse {
 	c.t.Helper()
 	var in []byte
 	switch b := body.(type) {
@@ -84,19 +84,19 @@ func (c *caller) do(method, nsid string, query url.Values, body any) answer {
 	case c.token != "":
 		req.Header.Set("Authorization", "Bearer "+c.token)
 	}
-	var out answer
+	var out xrpcResponse
 	if c.h != nil {
 		req.RemoteAddr = "127.0.0.1:1"
 		w := httptest.NewRecorder()
 		c.h.ServeHTTP(w, req)
-		out = answer{status: w.Code, header: w.Header(), raw: w.Body.Bytes()}
+		out = xrpcResponse{status: w.Code, header: w.Header(), raw: w.Body.Bytes()}
 	} else {
 		resp, err := testClient.Do(req)
 		if err != nil {
 			c.t.Fatalf("%s %s: %v", method, nsid, err)
 		}
 		defer func() { _ = resp.Body.Close() }()
-		out = answer{status: resp.StatusCode, header: resp.Header}
+		out = xrpcResponse{status: resp.StatusCode, header: resp.Header}
 		if out.raw, err = io.ReadAll(resp.Body); err != nil {
 			c.t.Fatalf("%s %s: %v", method, nsid, err)
 		}
@@ -108,12 +108,12 @@ func (c *caller) do(method, nsid string, query url.Values, body any) answer {
 // testClient keeps no connection alive, so that nothing leaks.
 var testClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 
-func (c *caller) get(nsid string, query ...string) answer {
+func (c *caller) get(nsid string, query ...string) xrpcResponse {
 	c.t.Helper()
 	return c.do(http.MethodGet, nsid, pairs(query), nil)
 }
 
-func (c *caller) post(nsid string, body any) answer {
+func (c *caller) post(nsid string, body any) xrpcResponse {
 	c.t.Helper()
 	return c.do(http.MethodPost, nsid, nil, body)
 }
@@ -127,7 +127,7 @@ func pairs(list []string) url.Values {
 }
 
 // put writes a record; more are further fields.
-func (c *caller) put(rkey string, rec any, more ...any) answer {
+func (c *caller) put(rkey string, rec any, more ...any) xrpcResponse {
 	c.t.Helper()
 	body := object{"repo": c.did, "collection": collection, "rkey": rkey, "record": rec}
 	for i := 0; i+1 < len(more); i += 2 {
@@ -136,7 +136,7 @@ func (c *caller) put(rkey string, rec any, more ...any) answer {
 	return c.post("com.atproto.repo.putRecord", body)
 }
 
-func (c *caller) remove(rkey string, more ...any) answer {
+func (c *caller) remove(rkey string, more ...any) xrpcResponse {
 	c.t.Helper()
 	body := object{"repo": c.did, "collection": collection, "rkey": rkey}
 	for i := 0; i+1 < len(more); i += 2 {
@@ -145,7 +145,7 @@ func (c *caller) remove(rkey string, more ...any) answer {
 	return c.post("com.atproto.repo.deleteRecord", body)
 }
 
-func (c *caller) read(rkey string) answer {
+func (c *caller) read(rkey string) xrpcResponse {
 	c.t.Helper()
 	return c.get("com.atproto.repo.getRecord", "repo", c.did, "collection", collection, "rkey", rkey)
 }
@@ -190,7 +190,7 @@ func memory(t testing.TB, c Config) (*Server, *caller) {
 }
 
 // want fails unless the answer is as it should be.
-func (a answer) want(t testing.TB, status int, name string) answer {
+func (a xrpcResponse) want(t testing.TB, status int, name string) xrpcResponse {
 	t.Helper()
 	if a.status != status || a.text("error") != name {
 		t.Fatalf("answer %d %s, want %d %q", a.status, a.raw, status, name)

@@ -66,8 +66,8 @@ func (s *Server) prepare(in *writeInput, iw inputWrite) (write, error) {
 	return w, err
 }
 
-// single is the write of a call that has one, with where it goes.
-type single struct {
+// singleWrite is the write of a call that has one, with where it goes.
+type singleWrite struct {
 	write
 	account *account
 	repo    *repository.Repository
@@ -75,7 +75,7 @@ type single struct {
 
 // begin prepares the only write of a call and locks its repository, for the caller to
 // unlock unless there is an error.
-func (s *Server) begin(r *request) (*single, error) {
+func (s *Server) begin(r *request) (*singleWrite, error) {
 	a, err := s.writable(r)
 	if err != nil {
 		return nil, err
@@ -86,7 +86,7 @@ func (s *Server) begin(r *request) (*single, error) {
 	}
 	repo := s.repository(a.DID)
 	repo.Lock()
-	return &single{w, a, repo}, nil
+	return &singleWrite{w, a, repo}, nil
 }
 
 // putRecord is com.atproto.repo.putRecord. The same content again is answered
@@ -121,7 +121,7 @@ func (s *Server) createRecord(r *request) (any, error) {
 }
 
 // finish commits the write of a record and answers.
-func (s *Server) finish(r *request, w *single) (any, error) {
+func (s *Server) finish(r *request, w *singleWrite) (any, error) {
 	snap, err := s.commit(r.ctx, w.repo, []write{w.write}, r.writes.swapCommit)
 	if err != nil {
 		return nil, err

@@ -76,7 +76,7 @@ func TestForeignTokens(t *testing.T) {
 }
 
 // tokenID is the id of the refresh token of an answer.
-func tokenID(t *testing.T, s *Server, a answer) string {
+func tokenID(t *testing.T, s *Server, a xrpcResponse) string {
 	t.Helper()
 	return mustParse(t, s, a.text("refreshJwt")).ID
 }

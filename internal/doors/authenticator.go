@@ -30,7 +30,7 @@ func (a Authenticator) AuthenticateRequest(r *http.Request) (*authenticator.Resp
 		}
 	}
 	resp, ok, err := a.Request.AuthenticateRequest(r)
-	switch v, _ := ctx.Value(noMasters{}).(*visit); {
+	switch v, _ := ctx.Value(mastersFilter{}).(*requestLogInfo); {
 	case ok && err == nil && v != nil && slices.Contains(resp.User.GetGroups(), user.SystemPrivilegedGroup):
 		v.refuse(ctx, metrics.DoorName, "because", "the shard CA cannot grant system:masters; if the client is a shard, its name must match "+ShardNamesFlag)
 		return nil, false, nil
@@ -41,10 +41,10 @@ func (a Authenticator) AuthenticateRequest(r *http.Request) (*authenticator.Resp
 	return resp, ok, err
 }
 
-type noMasters struct{}
+type mastersFilter struct{}
 
 // withoutMasters is the context of a request over a certificate of system:masters that an
 // authority of shards stands behind, and that isn't a shard's.
-func withoutMasters(ctx context.Context, v *visit) context.Context {
-	return context.WithValue(ctx, noMasters{}, v)
+func withoutMasters(ctx context.Context, v *requestLogInfo) context.Context {
+	return context.WithValue(ctx, mastersFilter{}, v)
 }

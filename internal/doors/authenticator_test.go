@@ -31,7 +31,7 @@ func TestMastersOfShardsAuthority(t *testing.T) {
 	for name, c := range map[string]struct {
 		cert   *certpair.Pair
 		inner  authenticator.Request
-		reason metrics.DoorRefusal
+		reason metrics.RejectionReason
 	}{
 		"a master":                       {certificate(t, ca, "kcp-admin", nil), master, metrics.DoorName},
 		"a shard that isn't named":       {certificate(t, ca, "shard-a", nil), master, metrics.DoorName},
@@ -84,7 +84,7 @@ func TestStrangersAtTheDoor(t *testing.T) {
 		"known": {alice, nil}, "unknown": {nil, nil}, "refused": {nil, errors.New("no such authority")},
 	} {
 		inner := authenticator.RequestFunc(func(*http.Request) (*authenticator.Response, bool, error) { return c.resp, c.resp != nil, c.err })
-		e := &entry{workspace: "w1", visit: &visit{remote: "r", path: "/clusters/w1/apis"}}
+		e := &entry{workspace: "w1", requestLogInfo: &requestLogInfo{remote: "r", path: "/clusters/w1/apis"}}
 		ctx, log := logged(t.Context())
 		r := httptest.NewRequestWithContext(withEntry(ctx, e), http.MethodGet, "/apis", nil)
 		resp, ok, err := Authenticator{inner}.AuthenticateRequest(r)

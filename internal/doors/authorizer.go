@@ -26,11 +26,11 @@ type entry struct {
 	// user of a shard's request.
 	user user.Info
 
-	*visit
+	*requestLogInfo
 }
 
-// visit is what the log tells of a request.
-type visit struct {
+// requestLogInfo is what the log tells of a request.
+type requestLogInfo struct {
 	remote, path, cn string
 	refused          atomic.Bool
 }
@@ -54,7 +54,7 @@ func (e *entry) annotate(ctx context.Context) {
 }
 
 // refuse logs and counts a refusal, once for each request.
-func (v *visit) refuse(ctx context.Context, why metrics.DoorRefusal, more ...any) {
+func (v *requestLogInfo) refuse(ctx context.Context, why metrics.RejectionReason, more ...any) {
 	if v.refused.CompareAndSwap(false, true) {
 		logRefusal(ctx, why, v.remote, v.path, v.cn, more...)
 	}
@@ -98,25 +98,25 @@ func (a Authorizer) ConditionsAwareAuthorize(ctx context.Context, attrs authoriz
 	return authorizer.ConditionsAwareDecisionFromParts(v.decision, v.reason, v.err)
 }
 
-// verdict of the door. NoOpinion without an error leaves it to the inner authorizer.
-type verdict struct {
+// authzResult of the door. NoOpinion without an error leaves it to the inner authorizer.
+type authzResult struct {
 	decision authorizer.Decision
 	reason   string
 	err      error
 }
 
-func (a Authorizer) decide(ctx context.Context, attrs authorizer.Attributes) verdict {
+func (a Authorizer) decide(ctx context.Context, attrs authorizer.Attributes) authzResult {
 	e := entryFrom(ctx)
 	switch {
 	case e == nil:
-		return verdict{decision: authorizer.DecisionNoOpinion}
+		return authzResult{decision: authorizer.DecisionNoOpinion}
 	case e.shard != "":
 		if fromKCP(attrs, e.workspace) {
-			return verdict{decision: authorizer.DecisionAllow, reason: "authorized by kcp"}
+			return authzResult{decision: authorizer.DecisionAllow, reason: "authorized by kcp"}
 		}
 		return a.deny(ctx, e, attrs, metrics.DoorVerb, "kcp may only send requests for "+group+"; cross-workspace requests must be reads")
 	case IsServer(attrs.GetUser()):
-		return verdict{decision: authorizer.DecisionNoOpinion}
+		return authzResult{decision: authorizer.DecisionNoOpinion}
 	case !a.Open:
 		return a.deny(ctx, e, attrs, metrics.DoorAccess, "workspace paths are not enabled on this server")
 	}
@@ -124,16 +124,16 @@ func (a Authorizer) decide(ctx context.Context, attrs authorizer.Attributes) ver
 	decision, reason, err := a.Authorizer.Authorize(ctx, authorizer.AttributesRecord{User: attrs.GetUser(), Verb: accessVerb, Path: path})
 	switch {
 	case decision == authorizer.DecisionAllow:
-		return verdict{decision: authorizer.DecisionNoOpinion}
+		return authzResult{decision: authorizer.DecisionNoOpinion}
 	case err != nil:
-		return verdict{authorizer.DecisionNoOpinion, reason, err}
+		return authzResult{authorizer.DecisionNoOpinion, reason, err}
 	}
 	return a.deny(ctx, e, attrs, metrics.DoorAccess, "the user needs the verb "+accessVerb+" on the non-resource URL "+path)
 }
 
 // deny refuses, and notes it where it is the request itself that was asked about.
 // Whoever looks whether a user might do something else is no refusal.
-func (Authorizer) deny(ctx context.Context, e *entry, attrs authorizer.Attributes, why metrics.DoorRefusal, reason string) verdict {
+func (Authorizer) deny(ctx context.Context, e *entry, attrs authorizer.Attributes, why metrics.RejectionReason, reason string) authzResult {
 	info, ok := request.RequestInfoFrom(ctx)
 	same := ok && info.Verb == attrs.GetVerb() && info.Resource == attrs.GetResource() && info.Subresource == attrs.GetSubresource() && info.Name == attrs.GetName()
 	if same || strings.HasPrefix(attrs.GetVerb(), "impersonate") {
@@ -143,7 +143,7 @@ func (Authorizer) deny(ctx context.Context, e *entry, attrs authorizer.Attribute
 		}
 		e.refuse(ctx, why, more...)
 	}
-	return verdict{decision: authorizer.DecisionDeny, reason: reason}
+	return authzResult{decision: authorizer.DecisionDeny, reason: reason}
 }
 
 // IsServer tells whether u is this server itself, over its own loopback connection.

@@ -13,10 +13,10 @@ import (
 
 // ExecutePolicy is server policy: whose records may be executed on the word of a
 // workspace.
-type ExecutePolicy map[inWorkspaceDID]bool
+type ExecutePolicy map[workspaceDID]bool
 
-// inWorkspaceDID is an account, in one workspace or in any ("*").
-type inWorkspaceDID struct{ workspace, did string }
+// workspaceDID is an account, in one workspace or in any ("*").
+type workspaceDID struct{ workspace, did string }
 
 // NewExecutePolicy reads accounts, with the workspace in front where it is one alone.
 func NewExecutePolicy(entries []string) (ExecutePolicy, error) {
@@ -32,7 +32,7 @@ func NewExecutePolicy(entries []string) (ExecutePolicy, error) {
 		if ws == workspaces.Default {
 			return nil, fmt.Errorf("%s %q: users of workspace %s are authorized individually: grant them the verb execute", execution.PolicyFlag, entry, ws)
 		}
-		p[inWorkspaceDID{ws, did}] = true
+		p[workspaceDID{ws, did}] = true
 	}
 	return p, nil
 }
@@ -44,5 +44,5 @@ func (p ExecutePolicy) Ask(ctx context.Context, did string) (may, asked bool) {
 	if e == nil || e.workspace == workspaces.Default {
 		return false, false
 	}
-	return p[inWorkspaceDID{workspaces.All, did}] || p[inWorkspaceDID{e.workspace, did}], true
+	return p[workspaceDID{workspaces.All, did}] || p[workspaceDID{e.workspace, did}], true
 }

@@ -33,7 +33,7 @@ type handler struct {
 
 // ServeHTTP implements http.Handler.
 func (d handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	v := &visit{remote: r.RemoteAddr, path: r.URL.EscapedPath()}
+	v := &requestLogInfo{remote: r.RemoteAddr, path: r.URL.EscapedPath()}
 	c := d.kcp.identify(r)
 	v.cn = c.cn
 	e, inner, refused := d.enter(r, v, c)
@@ -43,7 +43,7 @@ func (d handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx := r.Context()
 	if appends(r) { // whichever door it came by
-		ctx = repostore.Once(ctx)
+		ctx = repostore.WithNonIdempotent(ctx)
 	}
 	if c.known && c.masters && !c.shard {
 		ctx = withoutMasters(ctx, v)
@@ -62,7 +62,7 @@ func (d handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // enter decides about a request. Without an entry and a refusal it came by neither
 // door.
-func (d handler) enter(r *http.Request, v *visit, c caller) (*entry, *url.URL, *refusal) {
+func (d handler) enter(r *http.Request, v *requestLogInfo, c caller) (*entry, *url.URL, *rejection) {
 	rest, atPrefix, atDoor := d.kcp.cut(v.path)
 	if refused := d.kcp.admit(c, atPrefix, atDoor); refused != nil {
 		return nil, nil, refused
@@ -74,7 +74,7 @@ func (d handler) enter(r *http.Request, v *visit, c caller) (*entry, *url.URL, *
 	if err != nil {
 		return nil, nil, refuse(metrics.DoorPath, c, err)
 	}
-	e := &entry{workspace: ws, visit: v}
+	e := &entry{workspace: ws, requestLogInfo: v}
 	if c.shard {
 		if refused := d.kcp.enter(e, c, r); refused != nil {
 			return nil, nil, refused

@@ -19,8 +19,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/workspaces"
 )
 
-// Bounds are of each workspace. 0: any number.
-type Bounds struct {
+// LimitConfig are of each workspace. 0: any number.
+type LimitConfig struct {
 	WriteRate               float64 // a second
 	MaxInflight, MaxWatches int
 }
@@ -33,20 +33,20 @@ type Limits struct {
 	clock clock.PassiveClock
 
 	mu                sync.Mutex // guards what follows
-	inflight, watches atOnce
-	reads, writes     atOnce // those in flight, by what they take of the server's own limits
+	inflight, watches concurrencyLimit
+	reads, writes     concurrencyLimit // those in flight, by what they take of the server's own limits
 	buckets           map[string]*rate.Limiter
 	swept             time.Time
 }
 
 // NewLimits has the bounds.
-func NewLimits(o Bounds, c clock.PassiveClock) *Limits {
+func NewLimits(o LimitConfig, c clock.PassiveClock) *Limits {
 	return &Limits{
 		rate: o.WriteRate, clock: c, buckets: map[string]*rate.Limiter{}, swept: c.Now(),
-		inflight: atOnce{what: "requests in flight", limit: metrics.LimitInflight, most: o.MaxInflight, of: map[string]int{}},
-		watches:  atOnce{what: "watches", limit: metrics.LimitWatches, most: o.MaxWatches, of: map[string]int{}},
-		reads:    atOnce{what: "reads", limit: metrics.LimitInflight, of: map[string]int{}},
-		writes:   atOnce{what: "writes", limit: metrics.LimitInflight, of: map[string]int{}},
+		inflight: concurrencyLimit{what: "requests in flight", limit: metrics.LimitInflight, most: o.MaxInflight, of: map[string]int{}},
+		watches:  concurrencyLimit{what: "watches", limit: metrics.LimitWatches, most: o.MaxWatches, of: map[string]int{}},
+		reads:    concurrencyLimit{what: "reads", limit: metrics.LimitInflight, of: map[string]int{}},
+		writes:   concurrencyLimit{what: "writes", limit: metrics.LimitInflight, of: map[string]int{}},
 	}
 }
 

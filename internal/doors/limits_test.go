@@ -21,7 +21,7 @@ type limitedDoor struct {
 	http.Handler
 }
 
-func newLimitedDoor(t *testing.T, o Bounds, c *testclock.FakeClock, next http.HandlerFunc) *limitedDoor {
+func newLimitedDoor(t *testing.T, o LimitConfig, c *testclock.FakeClock, next http.HandlerFunc) *limitedDoor {
 	l := NewLimits(o, c)
 	resolver := &genericapirequest.RequestInfoFactory{APIPrefixes: sets.NewString("api", "apis"), GrouplessAPIPrefixes: sets.NewString("api")}
 	return &limitedDoor{t, l, l.Handler(next, resolver, Codecs)}
@@ -57,7 +57,7 @@ func tooMany(t *testing.T, what string, w *httptest.ResponseRecorder) string {
 func TestWriteRate(t *testing.T) {
 	t.Parallel()
 	clock := testclock.NewFakeClock(time.Now())
-	d := newLimitedDoor(t, Bounds{WriteRate: 8}, clock, ok)
+	d := newLimitedDoor(t, LimitConfig{WriteRate: 8}, clock, ok)
 	for range 16 {
 		if w := d.send(http.MethodPost, infras, "one", shardName); w.Code != http.StatusOK {
 			t.Fatalf("within the burst: %d", w.Code)
@@ -101,7 +101,7 @@ func TestWriteRate(t *testing.T) {
 func TestSlowWriteRate(t *testing.T) {
 	t.Parallel()
 	clock := testclock.NewFakeClock(time.Now())
-	d := newLimitedDoor(t, Bounds{WriteRate: 0.1}, clock, ok)
+	d := newLimitedDoor(t, LimitConfig{WriteRate: 0.1}, clock, ok)
 	for range 10 {
 		d.send(http.MethodPost, infras, "one", shardName)
 	}
@@ -122,11 +122,11 @@ func TestSlowWriteRate(t *testing.T) {
 func TestAtOnce(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		o           Bounds
+		o           LimitConfig
 		query, free string // of those that are bounded, and of those that aren't
 	}{
-		"requests": {Bounds{MaxInflight: 2}, "", "?watch=1"},
-		"watches":  {Bounds{MaxWatches: 2}, "?watch=1", ""},
+		"requests": {LimitConfig{MaxInflight: 2}, "", "?watch=1"},
+		"watches":  {LimitConfig{MaxWatches: 2}, "?watch=1", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -176,7 +176,7 @@ func TestShare(t *testing.T) {
 	t.Parallel()
 	const reads, writes, evil = 40, 20, 5
 	arrived, release := make(chan struct{}), make(chan struct{})
-	d := newLimitedDoor(t, Bounds{MaxInflight: reads}, testclock.NewFakeClock(time.Now()), func(w http.ResponseWriter, r *http.Request) {
+	d := newLimitedDoor(t, LimitConfig{MaxInflight: reads}, testclock.NewFakeClock(time.Now()), func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Has("limit") {
 			arrived <- struct{}{}
 			<-release
@@ -221,7 +221,7 @@ func TestShare(t *testing.T) {
 // TestNoDoorLimits: without options nothing is held back.
 func TestNoDoorLimits(t *testing.T) {
 	t.Parallel()
-	d := newLimitedDoor(t, Bounds{}, testclock.NewFakeClock(time.Now()), ok)
+	d := newLimitedDoor(t, LimitConfig{}, testclock.NewFakeClock(time.Now()), ok)
 	for range 100 {
 		if w := d.send(http.MethodPost, infras, "one", shardName); w.Code != http.StatusOK {
 			t.Fatal(w.Code)

@@ -38,7 +38,7 @@ func TestPathPrefix(t *testing.T) {
 func TestDoorNeedsAuthentication(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "ca.crt")
 	writeAuthorities(t, file, newAuthority(t, "kcp"))
-	if d, err := OpenToShards(genericapiserver.NewConfig(Codecs), file, shardNames, kcpPrefix); !errors.Is(err, ErrNobodyKnown) || d != nil {
+	if d, err := OpenToShards(genericapiserver.NewConfig(Codecs), file, shardNames, kcpPrefix); !errors.Is(err, ErrNoAuthenticator) || d != nil {
 		t.Errorf("%v, %v", d, err)
 	}
 }

@@ -118,7 +118,7 @@ func refusals(t testing.TB) map[string]int {
 
 // send gives a request to h, and demands that it is refused for reason, with one line
 // in the log and one in the metric; "": that it isn't. It returns answer and log.
-func send(t *testing.T, h http.Handler, r *http.Request, reason metrics.DoorRefusal) (*httptest.ResponseRecorder, string) {
+func send(t *testing.T, h http.Handler, r *http.Request, reason metrics.RejectionReason) (*httptest.ResponseRecorder, string) {
 	t.Helper()
 	before := refusals(t)
 	ctx, log := logged(r.Context())

@@ -31,15 +31,15 @@ type Shards struct {
 // ShardNamesFlag is the flag with the patterns, which messages tell.
 const ShardNamesFlag = "--kcp-shard-allowed-names"
 
-// ErrNobodyKnown: a server that authenticates nobody can't tell shards from others.
-var ErrNobodyKnown = errors.New("the server has no authenticator")
+// ErrNoAuthenticator: a server that authenticates nobody can't tell shards from others.
+var ErrNoAuthenticator = errors.New("the server has no authenticator")
 
 // OpenToShards has the authorities of the shards' certificates in a file, which is read again
 // while the server serves, and makes the server ask every client for a certificate. names are
 // patterns of their common names, and prefix comes before /clusters/ in kcp's own paths.
 func OpenToShards(c *genericapiserver.Config, authorities string, names []string, prefix string) (*Shards, error) {
 	if c.Authentication.Authenticator == nil {
-		return nil, ErrNobodyKnown
+		return nil, ErrNoAuthenticator
 	}
 	ca, err := dynamiccertificates.NewDynamicCAContentFromFile("kcp-shard-client-ca", authorities)
 	if err != nil {
@@ -113,7 +113,7 @@ func (d *Shards) verify(chain []*x509.Certificate) error {
 }
 
 // admit keeps shards to the doors, and others from kcp's own.
-func (d *Shards) admit(c caller, atPrefix, atDoor bool) *refusal {
+func (d *Shards) admit(c caller, atPrefix, atDoor bool) *rejection {
 	switch {
 	case d == nil, c.shard && atDoor:
 		return nil
@@ -131,7 +131,7 @@ func (d *Shards) admit(c caller, atPrefix, atDoor bool) *refusal {
 }
 
 // enter makes e the entry of a shard's request.
-func (d *Shards) enter(e *entry, c caller, r *http.Request) *refusal {
+func (d *Shards) enter(e *entry, c caller, r *http.Request) *rejection {
 	if e.workspace == workspaces.Default {
 		return refuse(metrics.DoorWorkspace, c, forbidden("the workspace is not a kcp workspace"))
 	}

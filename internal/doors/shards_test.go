@@ -24,7 +24,7 @@ func TestWhoIsAShard(t *testing.T) {
 	server := func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} }
 	middleForServers := certificate(t, ca, "kcp servers", func(c *x509.Certificate) { asAuthority(c); server(c) })
 	// What the paths kcp's own, plain and other answer; "": let through.
-	type answers struct{ own, plain, other metrics.DoorRefusal }
+	type answers struct{ own, plain, other metrics.RejectionReason }
 	stranger := answers{metrics.DoorCertificate, "", ""}
 	for name, c := range map[string]struct {
 		tls  *tls.ConnectionState
@@ -53,8 +53,8 @@ func TestWhoIsAShard(t *testing.T) {
 		"a name of kcp's, not let in":      {over(certificate(t, ca, "system:kcp:front-proxy", nil)), answers{metrics.DoorName, metrics.DoorName, metrics.DoorName}},
 		"a name of kcp's, other authority": {over(certificate(t, other, "system:kcp:front-proxy", nil)), stranger},
 	} {
-		for path, want := range map[string]metrics.DoorRefusal{
-			kcpPrefix + "/clusters/w1" + infras: c.want.own, kcpPrefix + "/clusters/%2A" + infras: c.want.own, kcpPrefix + "/clusters/": map[bool]metrics.DoorRefusal{true: metrics.DoorPath, false: c.want.own}[c.want.own == ""],
+		for path, want := range map[string]metrics.RejectionReason{
+			kcpPrefix + "/clusters/w1" + infras: c.want.own, kcpPrefix + "/clusters/%2A" + infras: c.want.own, kcpPrefix + "/clusters/": map[bool]metrics.RejectionReason{true: metrics.DoorPath, false: c.want.own}[c.want.own == ""],
 			"/clusters/w1" + infras: c.want.plain,
 			infras:                  c.want.other, "/metrics": c.want.other, "/livez": c.want.other, "/": c.want.other, kcpPrefix: c.want.other, kcpPrefix + "/clusters": c.want.other,
 			"/services/%69nfra/clusters/w1" + infras: c.want.other, kcpPrefix + "x/clusters/w1" + infras: c.want.other, "/x" + kcpPrefix + "/clusters/w1" + infras: c.want.other,
@@ -68,7 +68,7 @@ func TestWhoIsAShard(t *testing.T) {
 				if (came != nil) != (want == "") {
 					t.Fatalf("through: %t, answered %d", came != nil, w.Code)
 				}
-				code := map[metrics.DoorRefusal]int{"": 200, metrics.DoorNoCertificate: 401, metrics.DoorPath: 400}[want]
+				code := map[metrics.RejectionReason]int{"": 200, metrics.DoorNoCertificate: 401, metrics.DoorPath: 400}[want]
 				if code == 0 {
 					code = 403
 				}
@@ -121,7 +121,7 @@ func TestPathsOfShards(t *testing.T) {
 		for _, c := range []struct {
 			method, path string
 			code         int
-			reason       metrics.DoorRefusal
+			reason       metrics.RejectionReason
 		}{
 			{"GET", "/clusters/w1" + infras + "/a/status?watch=1", 200, ""},
 			{"PATCH", "/clusters/w1" + infras + "/a", 200, ""},

@@ -12,8 +12,8 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// Voters are the processes that hold elections below one prefix.
-type Voters struct {
+// Elector are the processes that hold elections below one prefix.
+type Elector struct {
 	Etcd *clientv3.Client
 	// Prefix of the elections' keys.
 	Prefix string
@@ -23,9 +23,9 @@ type Voters struct {
 	Clock clock.Clock
 }
 
-// While runs f on one process at a time, and again after it failed, until
+// RunAsLeader runs f on one process at a time, and again after it failed, until
 // ctx ends.
-func (v Voters) While(ctx context.Context, task string, f func(context.Context) error) {
+func (v Elector) RunAsLeader(ctx context.Context, task string, f func(context.Context) error) {
 	said := "" // the same is told once
 	for ctx.Err() == nil {
 		err := v.elected(ctx, task, f)
@@ -61,7 +61,7 @@ func campaigner(ctx context.Context, etcd *clientv3.Client) (client *clientv3.Cl
 }
 
 // elected runs f while this process leads the election of a task.
-func (v Voters) elected(ctx context.Context, task string, f func(context.Context) error) error {
+func (v Elector) elected(ctx context.Context, task string, f func(context.Context) error) error {
 	client, release := campaigner(ctx, v.Etcd)
 	defer release()
 	session, err := concurrency.NewSession(client, concurrency.WithTTL(10), concurrency.WithContext(ctx))

@@ -33,7 +33,7 @@ func (l Leases) Take(ctx context.Context, object, holder string, seconds int64) 
 	if err != nil {
 		return nil, fmt.Errorf("lease: %w", err)
 	}
-	t := &takenLease{Leases: l, key: l.key(object), id: granted.ID, holder: holder}
+	t := &heldLease{Leases: l, key: l.key(object), id: granted.ID, holder: holder}
 	value, err := json.Marshal(leaseValue{Holder: holder})
 	if err != nil {
 		return nil, err
@@ -56,8 +56,8 @@ func (l Leases) Take(ctx context.Context, object, holder string, seconds int64) 
 	return nil, fmt.Errorf("%w: %q", manageddeployment.ErrHeld, is.Holder)
 }
 
-// takenLease implements manageddeployment.Lease.
-type takenLease struct {
+// heldLease implements manageddeployment.Lease.
+type heldLease struct {
 	Leases
 	key, holder string
 	id          clientv3.LeaseID
@@ -65,7 +65,7 @@ type takenLease struct {
 }
 
 // Confirm implements manageddeployment.Lease.
-func (t *takenLease) Confirm(ctx context.Context, token int64) error {
+func (t *heldLease) Confirm(ctx context.Context, token int64) error {
 	value, err := json.Marshal(leaseValue{t.holder, token})
 	if err != nil {
 		return err
@@ -84,7 +84,7 @@ func (t *takenLease) Confirm(ctx context.Context, token int64) error {
 }
 
 // Drop implements manageddeployment.Lease.
-func (t *takenLease) Drop(ctx context.Context) {
+func (t *heldLease) Drop(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, lockTTL*time.Second)
 	defer cancel()
 	if _, err := t.Etcd.Revoke(ctx, t.id); err != nil {

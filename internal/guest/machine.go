@@ -21,8 +21,8 @@ const (
 	MachineLine = "computer.socialweb.guest"
 )
 
-// Word is what agent and host tell each other.
-type Word struct {
+// HostMessage is what agent and host tell each other.
+type HostMessage struct {
 	// HostKey is the public one, as a line of authorized_keys. The agent tells it before it
 	// serves ssh.
 	HostKey string `json:"hostKey,omitempty"`

@@ -75,7 +75,7 @@ func (w world) control(host string, p provider.Provider) (stop func()) {
 // local provider in dir, which is closed before the test ends.
 func (w world) local(dir string) *local.Provider {
 	w.Helper()
-	p, err := local.New(local.Config{Dir: dir, Agent: testguest.Program(w), Tenants: []string{tenant}, StopWithUs: true})
+	p, err := local.New(local.Config{Dir: dir, Agent: testguest.Program(w), Tenants: []string{tenant}, StopGuestsOnExit: true})
 	if err != nil {
 		w.Fatal(err)
 	}

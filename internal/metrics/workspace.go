@@ -58,12 +58,12 @@ func WorkspaceRefused(workspace, limit string) {
 }
 
 // seats are the workspaces that have series of their own.
-var seats = seating{most: MaxWorkspaces}
+var seats = seriesAllocator{most: MaxWorkspaces}
 
-// seating gives the first workspaces that come a series each, and the seat of one that
+// seriesAllocator gives the first workspaces that come a series each, and the seat of one that
 // has gone to the next. A seat is kept while its workspace is there: a counter that
 // moved between two series would count twice.
-type seating struct {
+type seriesAllocator struct {
 	most int
 
 	mu   sync.Mutex
@@ -71,7 +71,7 @@ type seating struct {
 }
 
 // take is the label of a workspace.
-func (s *seating) take(workspace string, now time.Time) string {
+func (s *seriesAllocator) take(workspace string, now time.Time) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, ok := s.used[workspace]; !ok {
@@ -87,7 +87,7 @@ func (s *seating) take(workspace string, now time.Time) string {
 }
 
 // leave gives away the seats of those that aren't there any more.
-func (s *seating) leave(there map[string]bool, now time.Time) (gone []string) {
+func (s *seriesAllocator) leave(there map[string]bool, now time.Time) (gone []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for ws, last := range s.used {

@@ -43,7 +43,7 @@ func TestSeriesOfWorkspaces(t *testing.T) {
 // free; nobody who is there loses its own.
 func TestWorkspacesBeyondTheBound(t *testing.T) {
 	t.Parallel()
-	s, now := seating{most: 2}, time.Now()
+	s, now := seriesAllocator{most: 2}, time.Now()
 	take := func(ws, want string, at time.Time) {
 		t.Helper()
 		if got := s.take(ws, at); got != want {

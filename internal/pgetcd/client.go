@@ -23,10 +23,10 @@ func (s *Server) Client() *clientv3.Client {
 // process does: it prints them, while others may change them.
 type watcher struct{ clientv3.Watcher }
 
-type blank struct{ context.Context }
+type valuelessContext struct{ context.Context }
 
-func (*blank) String() string { return "(blankCtx)" }
+func (*valuelessContext) String() string { return "(blankCtx)" }
 
 func (w watcher) Watch(ctx context.Context, key string, opts ...clientv3.OpOption) clientv3.WatchChan {
-	return w.Watcher.Watch(&blank{ctx}, key, opts...)
+	return w.Watcher.Watch(&valuelessContext{ctx}, key, opts...)
 }

@@ -45,7 +45,7 @@ type write struct {
 
 // do hands a write to the writer and waits for its end.
 func (s *Server) do(ctx context.Context, w *write) error {
-	if why := s.Refusal(); why != nil {
+	if why := s.UnusableReason(); why != nil {
 		return why
 	}
 	w.until, w.done = time.Now().Add(patience), make(chan struct{})

@@ -31,7 +31,7 @@ func isTimeout(err error) bool {
 
 // diagnose adds the cause to a timeout, and frees the locks of silent connections so that the next
 // attempt can succeed. It returns other errors unchanged.
-func (c *Config) diagnose(ctx context.Context, q rower, err error) error {
+func (c *Config) diagnose(ctx context.Context, q rowQuerier, err error) error {
 	if !isTimeout(err) || errors.Is(err, ErrUnreplicated) {
 		return err
 	}

@@ -22,7 +22,7 @@ func (s *Server) listen(ctx context.Context) {
 			}
 			said, pause = "", firstPause
 		})
-		if s.Refusal() != nil {
+		if s.UnusableReason() != nil {
 			return // who runs the server was told
 		}
 		if ctx.Err() == nil && err.Error() != said { // another reason may follow the first

@@ -15,8 +15,8 @@ const newsSQL = `SELECT s.format, s.compacted, coalesce(s.missing, 0), EXISTS (S
   (SELECT current_setting('synchronous_standby_names') <> ''), l.revision, l.key, l.value, l.created, l.version, l.lease, l.batch
 FROM store s LEFT JOIN log l ON l.revision > $1 ORDER BY l.revision, l.part`
 
-// news is its answer.
-type news struct {
+// logUpdate is its answer.
+type logUpdate struct {
 	format             int
 	compacted, missing int64
 	same               bool
@@ -26,14 +26,14 @@ type news struct {
 }
 
 // last revision of the log, where it was read from the beginning.
-func (n *news) last() int64 {
+func (n *logUpdate) last() int64 {
 	if len(n.items) == 0 {
 		return 1 // of an empty one
 	}
 	return n.items[len(n.items)-1].revision
 }
 
-func readNews(rows pgx.Rows) (n news, err error) {
+func readNews(rows pgx.Rows) (n logUpdate, err error) {
 	for rows.Next() {
 		i := &item{}
 		var revision, created, version, lease, batch *int64 // nil: there is nothing new
@@ -113,7 +113,7 @@ func (s *Server) learn(ctx context.Context, known view, rows pgx.Rows) error {
 }
 
 // check tells why the log can't be followed.
-func (s *Server) check(known view, n news) error {
+func (s *Server) check(known view, n logUpdate) error {
 	switch {
 	case n.format > len(steps):
 		return fmt.Errorf("%w: found format %d, this version supports %d", ErrFormat, n.format, len(steps))
@@ -131,7 +131,7 @@ func (s *Server) check(known view, n news) error {
 
 // learn adds news to what is known, or takes them in place of everything where they begin at the
 // beginning. Others may have learned some of it meanwhile.
-func (m *memory) learn(known view, n news) {
+func (m *memory) learn(known view, n logUpdate) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	whole, is := known.batch == 0, m.view

@@ -10,8 +10,8 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// look waits for the memory to be brought up to date.
-type look struct {
+// syncRequest waits for the memory to be brought up to date.
+type syncRequest struct {
 	until time.Time
 	err   error
 	done  chan struct{}
@@ -19,10 +19,10 @@ type look struct {
 
 // current is the store at a moment after the call.
 func (s *Server) current(ctx context.Context) (view, error) {
-	if why := s.Refusal(); why != nil {
+	if why := s.UnusableReason(); why != nil {
 		return view{}, why
 	}
-	l := &look{until: time.Now().Add(patience), done: make(chan struct{})}
+	l := &syncRequest{until: time.Now().Add(patience), done: make(chan struct{})}
 	if err := handOver(ctx, s.ctx, s.looks, l, l.done); err != nil {
 		return view{}, err
 	}
@@ -39,7 +39,7 @@ func (s *Server) reader(ctx context.Context) {
 			err := rightsError(s.lookUp(attempt))
 			cancel()
 			err = s.config.diagnose(ctx, s.pool, err)
-			var left []*look
+			var left []*syncRequest
 			for _, l := range waiting {
 				switch {
 				case err == nil || final(err):

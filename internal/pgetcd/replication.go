@@ -25,7 +25,7 @@ import (
 const confirmSQL = "SELECT FROM log WHERE revision = $1 AND batch = $2 LIMIT 1 FOR KEY SHARE"
 
 // confirm returns nil once the synchronous standbys, if there are any, have all rows of n.
-func (s *Server) confirm(ctx context.Context, n news) error {
+func (s *Server) confirm(ctx context.Context, n logUpdate) error {
 	known, _ := s.memory.now()
 	if !n.synchronous || len(n.items) == 0 || n.last() == known.revision && n.batch == known.batch {
 		return nil

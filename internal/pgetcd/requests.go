@@ -90,15 +90,15 @@ func checkOp(op *pb.RequestOp, left int) error {
 	return rpctypes.ErrGRPCKeyNotFound
 }
 
-// touched is what operations change.
-type touched struct {
+// writeSet is what operations change.
+type writeSet struct {
 	puts    map[string]bool
 	deletes []span
 }
 
 // put refuses a key that is put twice, or put and deleted. Those of the other branch don't count:
 // only one of both runs.
-func (t *touched) put(key string, branch map[string]bool) error {
+func (t *writeSet) put(key string, branch map[string]bool) error {
 	if t.puts[key] && !branch[key] {
 		return rpctypes.ErrGRPCDuplicateKey
 	}
@@ -111,8 +111,8 @@ func (t *touched) put(key string, branch map[string]bool) error {
 	return nil
 }
 
-func touchedBy(ops []*pb.RequestOp) (*touched, error) {
-	t := &touched{puts: map[string]bool{}}
+func touchedBy(ops []*pb.RequestOp) (*writeSet, error) {
+	t := &writeSet{puts: map[string]bool{}}
 	for _, op := range ops {
 		if d := op.GetRequestDeleteRange(); d != nil {
 			t.deletes = append(t.deletes, keysOf(d.Key, d.RangeEnd))
@@ -135,7 +135,7 @@ func touchedBy(ops []*pb.RequestOp) (*touched, error) {
 	return t, nil
 }
 
-func (t *touched) nest(r *pb.TxnRequest) error {
+func (t *writeSet) nest(r *pb.TxnRequest) error {
 	then, err := touchedBy(r.Success)
 	if err != nil {
 		return err

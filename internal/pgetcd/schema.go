@@ -105,12 +105,12 @@ func makeSchema(ctx context.Context, tx pgx.Tx, name string) error {
 	return err
 }
 
-type rower interface {
+type rowQuerier interface {
 	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
 }
 
 // formatOf the store; 0: there is none.
-func formatOf(ctx context.Context, q rower, schema string) (format int, err error) {
+func formatOf(ctx context.Context, q rowQuerier, schema string) (format int, err error) {
 	var there, usable bool
 	if err := q.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_class WHERE relname = 'store' AND relnamespace = n.oid), has_schema_privilege(n.oid, 'USAGE')
 		FROM pg_namespace n WHERE nspname = $1`, schema).Scan(&there, &usable); errors.Is(err, pgx.ErrNoRows) || err == nil && !there {

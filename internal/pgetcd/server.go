@@ -65,7 +65,7 @@ type Server struct {
 	pool      *pgxpool.Pool
 	memory    *memory
 	writes    chan *write
-	looks     chan *look
+	looks     chan *syncRequest
 	contended bool                      // the writer's: others write, too
 	since     atomic.Pointer[time.Time] // when the connection that listens was made; nil: there is none
 
@@ -89,7 +89,7 @@ func Start(ctx context.Context, c Config) (_ *Server, err error) {
 	}
 	s := &Server{
 		config: c, lock: c.lock(), channel: "pgetcd_" + c.Schema, name: strconv.FormatInt(rand.Int64(), 36),
-		memory: newMemory(), writes: make(chan *write, maxBatch), looks: make(chan *look, maxBatch), failed: make(chan struct{}),
+		memory: newMemory(), writes: make(chan *write, maxBatch), looks: make(chan *syncRequest, maxBatch), failed: make(chan struct{}),
 	}
 	s.ctx, s.stop = context.WithCancel(context.WithoutCancel(ctx))
 	defer func() {
@@ -128,8 +128,8 @@ func (s *Server) leap(ctx context.Context) error {
 // Failed is closed if the store can't be used any more.
 func (s *Server) Failed() <-chan struct{} { return s.failed }
 
-// Refusal is why that is; nil: it can be used.
-func (s *Server) Refusal() error {
+// UnusableReason is why that is; nil: it can be used.
+func (s *Server) UnusableReason() error {
 	if why := s.refusal.Load(); why != nil {
 		return *why
 	}

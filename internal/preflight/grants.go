@@ -14,13 +14,13 @@ import (
 // defaultAccount is whom the manifests run the server as.
 const defaultAccount = "system:serviceaccount:infra-system:infra-apiserver"
 
-// right is one thing that the server has to be allowed to do.
-type right = authorizationv1.ResourceAttributes
+// permission is one thing that the server has to be allowed to do.
+type permission = authorizationv1.ResourceAttributes
 
 // grant is the object that gives some rights.
 type grant struct {
 	object string // as a person knows it
-	rights []right
+	rights []permission
 	// remedy is a command; %s is where the subject goes.
 	remedy string
 	// unless says what does as well and can't be seen here; without the grant the
@@ -45,21 +45,21 @@ func (g grant) finding(who string, missing []string) Finding {
 }
 
 // grants are what the server needs. The names are those of the manifests.
-func (l look) grants(host Host) []grant {
+func (l checker) grants(host Host) []grant {
 	var out []grant
 	if l.AuthenticationLookup {
 		out = append(out, grant{
 			object: "RoleBinding kube-system/infra-apiserver-authentication-reader",
-			rights: verbs(right{Namespace: metav1.NamespaceSystem, Resource: "configmaps", Name: "extension-apiserver-authentication"}, "get", "list", "watch"),
+			rights: verbs(permission{Namespace: metav1.NamespaceSystem, Resource: "configmaps", Name: "extension-apiserver-authentication"}, "get", "list", "watch"),
 			remedy: "kubectl -n kube-system create rolebinding infra-apiserver-authentication-reader --role=extension-apiserver-authentication-reader %s",
 		})
 	}
-	var reviews []right
+	var reviews []permission
 	if l.TokenReviews {
-		reviews = append(reviews, right{Group: "authentication.k8s.io", Resource: "tokenreviews", Verb: "create"})
+		reviews = append(reviews, permission{Group: "authentication.k8s.io", Resource: "tokenreviews", Verb: "create"})
 	}
 	if l.AccessReviews {
-		reviews = append(reviews, right{Group: "authorization.k8s.io", Resource: "subjectaccessreviews", Verb: "create"})
+		reviews = append(reviews, permission{Group: "authorization.k8s.io", Resource: "subjectaccessreviews", Verb: "create"})
 	}
 	if len(reviews) > 0 {
 		out = append(out, grant{
@@ -75,12 +75,12 @@ func (l look) grants(host Host) []grant {
 }
 
 // watching is what the informers of admission, and of priority and fairness, read.
-func (l look) watching(host Host) grant {
+func (l checker) watching(host Host) grant {
 	const read = "get,list,watch"
 	var resources []string
-	var rights []right
+	var rights []permission
 	need := func(group, resource string) {
-		rights = append(rights, verbs(right{Group: group, Resource: resource}, "list", "watch")...)
+		rights = append(rights, verbs(permission{Group: group, Resource: resource}, "list", "watch")...)
 		if group != "" {
 			resource += "." + group
 		}
@@ -107,20 +107,20 @@ func (l look) watching(host Host) grant {
 }
 
 // secrets are the certificate that the server keeps and the credentials it reads.
-func (l look) secrets() []grant {
+func (l checker) secrets() []grant {
 	var out []grant
 	if s := l.ServingSecret; s != (Name{}) {
 		out = append(out, grant{
 			object: "Role or RoleBinding " + s.Namespace + "/" + s.Name,
-			rights: verbs(right{Namespace: s.Namespace, Resource: "secrets", Name: s.Name}, "get", "update"),
+			rights: verbs(permission{Namespace: s.Namespace, Resource: "secrets", Name: s.Name}, "get", "update"),
 			remedy: "kubectl -n " + s.Namespace + " create role " + s.Name + " --verb=get,list,watch,update --resource=secrets --resource-name=" + s.Name +
 				"; kubectl -n " + s.Namespace + " create rolebinding " + s.Name + " --role=" + s.Name + " %s",
 		})
 	}
 	if l.PatchAPIServices {
-		var rights []right
+		var rights []permission
 		for _, name := range l.APIServices {
-			rights = append(rights, verbs(right{Group: apiServices.Group, Resource: apiServices.Resource, Name: name}, "get", "patch")...)
+			rights = append(rights, verbs(permission{Group: apiServices.Group, Resource: apiServices.Resource, Name: name}, "get", "patch")...)
 		}
 		out = append(out, grant{
 			object: "ClusterRole or ClusterRoleBinding infra-apiserver-serving",
@@ -133,7 +133,7 @@ func (l look) secrets() []grant {
 		out = append(out, grant{
 			object: "Role or RoleBinding " + ns + "/infra-apiserver",
 			// Which Secrets are read is known only once objects name them.
-			rights: verbs(right{Namespace: ns, Resource: "secrets"}, "get"),
+			rights: verbs(permission{Namespace: ns, Resource: "secrets"}, "get"),
 			unless: ", unless a Role names each Secret that is used",
 			remedy: "kubectl -n " + ns + " create role infra-apiserver --verb=get --resource=secrets; kubectl -n " + ns +
 				" create rolebinding infra-apiserver --role=infra-apiserver %s",
@@ -142,8 +142,8 @@ func (l look) secrets() []grant {
 	return out
 }
 
-func verbs(r right, verbs ...string) []right {
-	var out []right
+func verbs(r permission, verbs ...string) []permission {
+	var out []permission
 	for _, v := range verbs {
 		r.Verb = v
 		out = append(out, r)
@@ -156,7 +156,7 @@ func verbs(r right, verbs ...string) []right {
 const reviewsAtOnce = 8
 
 // missing asks the cluster which rights of each grant we don't have, in words.
-func (l look) missing(ctx context.Context, grants []grant) ([][]string, error) {
+func (l checker) missing(ctx context.Context, grants []grant) ([][]string, error) {
 	lacks := make([][]bool, len(grants))
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(reviewsAtOnce)
@@ -188,7 +188,7 @@ func (l look) missing(ctx context.Context, grants []grant) ([][]string, error) {
 	return out, nil
 }
 
-func describe(r right) string {
+func describe(r permission) string {
 	text := r.Verb + " " + r.Resource
 	if r.Group != "" {
 		text += "." + r.Group

@@ -71,7 +71,7 @@ func TestReviewThatFails(t *testing.T) {
 		reviews++ // the fake answers one at a time
 		return reviews == 5, nil, broken
 	})
-	if r, err := (look{Config: everything, client: c.client, self: c.client, objects: c.objects}).run(t.Context()); !errors.Is(err, broken) {
+	if r, err := (checker{Config: everything, client: c.client, self: c.client, objects: c.objects}).run(t.Context()); !errors.Is(err, broken) {
 		t.Errorf("%v, %v", r, err)
 	}
 }

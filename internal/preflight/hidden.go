@@ -26,7 +26,7 @@ const automanaged = "kube-aggregator.kubernetes.io/automanaged"
 // Where the group and version are still theirs, that is a fault: to hand it over
 // would hide their objects. Where the APIService is ours already, somebody made
 // them behind it: they are hidden, and to stop serving would help nobody.
-func (l look) hidden(ctx context.Context, r *Report, apiService string) error {
+func (l checker) hidden(ctx context.Context, r *Report, apiService string) error {
 	theirs, ours, err := l.owner(ctx, apiService)
 	if err != nil {
 		return err
@@ -59,7 +59,7 @@ func (l look) hidden(ctx context.Context, r *Report, apiService string) error {
 }
 
 // owner tells whose the APIService is; neither: there is none, or we may not look.
-func (l look) owner(ctx context.Context, apiService string) (theirs, ours bool, err error) {
+func (l checker) owner(ctx context.Context, apiService string) (theirs, ours bool, err error) {
 	o, err := l.objects.Resource(apiServices).Get(ctx, apiService, metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err) || apierrors.IsForbidden(err):
@@ -74,7 +74,7 @@ func (l look) owner(ctx context.Context, apiService string) (theirs, ours bool, 
 
 // crds are the CRDs of the group that serve the version. Who may not list them, as
 // the server itself, finds none.
-func (l look) crds(ctx context.Context, group, version string) ([]string, error) {
+func (l checker) crds(ctx context.Context, group, version string) ([]string, error) {
 	list, err := l.objects.Resource(crds).List(ctx, metav1.ListOptions{})
 	switch {
 	case apierrors.IsForbidden(err) || apierrors.IsNotFound(err):
@@ -98,7 +98,7 @@ func (l look) crds(ctx context.Context, group, version string) ([]string, error)
 
 // discovered names the CRDs by what the group serves, while that is theirs: it needs
 // no right to read CRDs.
-func (l look) discovered(group, version string) ([]string, error) {
+func (l checker) discovered(group, version string) ([]string, error) {
 	list, err := l.client.Discovery().ServerResourcesForGroupVersion(group + "/" + version)
 	switch {
 	case apierrors.IsNotFound(err): // the last one is being deleted

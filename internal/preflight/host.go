@@ -42,9 +42,9 @@ func (h Host) Serves(group, resource string) bool {
 	return group == admissionGroup && h.admission[resource]
 }
 
-// LackingPlugins are the admission plug-ins that would wait for ever for an API
+// UnsupportedPlugins are the admission plug-ins that would wait for ever for an API
 // that the cluster doesn't have.
-func (h Host) LackingPlugins() []string {
+func (h Host) UnsupportedPlugins() []string {
 	var out []string
 	for _, r := range admissionResources {
 		if plugin := pluginOf[r]; plugin != "" && !h.admission[r] {

@@ -84,19 +84,19 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 	if err != nil {
 		return nil, fmt.Errorf("preflight: %w", err)
 	}
-	l := look{Config: c, client: client, self: self, objects: objects}
+	l := checker{Config: c, client: client, self: self, objects: objects}
 	return l.run(ctx)
 }
 
-// look is one look. self has the rights that are looked at, client those that look.
-type look struct {
+// checker is one look. self has the rights that are looked at, client those that look.
+type checker struct {
 	Config
 	client  kubernetes.Interface
 	self    kubernetes.Interface
 	objects dynamic.Interface
 }
 
-func (l look) run(ctx context.Context) (*Report, error) {
+func (l checker) run(ctx context.Context) (*Report, error) {
 	// An old cluster doesn't tell who we are: the commands then name the service
 	// account that the manifests have.
 	who := defaultAccount
@@ -139,7 +139,7 @@ func (l look) run(ctx context.Context) (*Report, error) {
 
 // frontProxy looks for the ConfigMap by which kube-apiserver names the authorities
 // of its clients and of its own proxy.
-func (l look) frontProxy(ctx context.Context, r *Report) error {
+func (l checker) frontProxy(ctx context.Context, r *Report) error {
 	const name = "extension-apiserver-authentication"
 	m, err := l.client.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, name, metav1.GetOptions{})
 	switch {

@@ -79,7 +79,7 @@ func (c *cluster) serve(group string, names ...string) {
 
 func (c *cluster) look(t *testing.T, config Config) *Report {
 	t.Helper()
-	r, err := look{Config: config, client: c.client, self: c.client, objects: c.objects}.run(t.Context())
+	r, err := checker{Config: config, client: c.client, self: c.client, objects: c.objects}.run(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +94,7 @@ func object(apiVersion, kind, name string, labels map[string]string, spec map[st
 
 func TestNothingInTheWay(t *testing.T) {
 	r := newCluster(t).look(t, everything)
-	if len(r.Findings)+len(r.Warnings) > 0 || len(r.Host.LackingPlugins()) > 0 || !r.Host.FlowControl {
+	if len(r.Findings)+len(r.Warnings) > 0 || len(r.Host.UnsupportedPlugins()) > 0 || !r.Host.FlowControl {
 		t.Errorf("%+v", r)
 	}
 	if diff := cmp.Diff([]string{"A", "B"}, r.Authorities); diff != "" {
@@ -171,7 +171,7 @@ func TestOldCluster(t *testing.T) {
 	c.serve(admissionGroup, "mutatingwebhookconfigurations", "validatingwebhookconfigurations", "validatingadmissionpolicies", "validatingadmissionpolicybindings")
 	c.forbidden = []string{"list mutatingadmissionpolic", "list flowschemas"}
 	r := c.look(t, everything)
-	if diff := cmp.Diff([]string{"MutatingAdmissionPolicy"}, r.Host.LackingPlugins()); diff != "" || r.Host.FlowControl || len(r.Findings) > 0 {
+	if diff := cmp.Diff([]string{"MutatingAdmissionPolicy"}, r.Host.UnsupportedPlugins()); diff != "" || r.Host.FlowControl || len(r.Findings) > 0 {
 		t.Errorf("%s, flow control %t, %v", diff, r.Host.FlowControl, r.Findings)
 	}
 }
@@ -250,7 +250,7 @@ func TestUnreachable(t *testing.T) {
 	}{{errors.New("connection refused"), false}, {apierrors.NewUnauthorized("who?"), true}} {
 		cl := newCluster(t)
 		cl.client.PrependReactor("create", "*", func(clienttesting.Action) (bool, runtime.Object, error) { return true, nil, c.err })
-		_, err := look{Config: everything, client: cl.client, self: cl.client, objects: cl.objects}.run(context.Background())
+		_, err := checker{Config: everything, client: cl.client, self: cl.client, objects: cl.objects}.run(context.Background())
 		if !errors.Is(err, c.err) || Unauthorized(err) != c.unauthorized {
 			t.Error(err)
 		}

@@ -10,9 +10,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/credentials"
 )
 
-// rotating is the Auth of an account whose credentials may change: where they
+// rotatingAuth is the Auth of an account whose credentials may change: where they
 // are refused it asks the provider again, and goes on with new ones if there are.
-type rotating struct {
+type rotatingAuth struct {
 	provider        credentials.Provider
 	workspace, name string
 	make            func(credentials.Credentials) (atproto.Auth, error)
@@ -25,10 +25,10 @@ type rotating struct {
 	epoch uint32
 }
 
-var _ atproto.Auth = (*rotating)(nil)
+var _ atproto.Auth = (*rotatingAuth)(nil)
 
 // Authorize implements atproto.Auth.
-func (r *rotating) Authorize(ctx context.Context, req *http.Request) (uint64, error) {
+func (r *rotatingAuth) Authorize(ctx context.Context, req *http.Request) (uint64, error) {
 	inner, epoch, err := r.current(ctx)
 	if err != nil {
 		return 0, err
@@ -49,7 +49,7 @@ func (r *rotating) Authorize(ctx context.Context, req *http.Request) (uint64, er
 }
 
 // Renew implements atproto.Auth.
-func (r *rotating) Renew(ctx context.Context, generation uint64) error {
+func (r *rotatingAuth) Renew(ctx context.Context, generation uint64) error {
 	inner, epoch, err := r.current(ctx)
 	if err != nil {
 		return err
@@ -69,7 +69,7 @@ func (r *rotating) Renew(ctx context.Context, generation uint64) error {
 }
 
 // current is the session in use; the first call loads the credentials.
-func (r *rotating) current(ctx context.Context) (atproto.Auth, uint32, error) {
+func (r *rotatingAuth) current(ctx context.Context) (atproto.Auth, uint32, error) {
 	r.mu.Lock()
 	inner, epoch := r.inner, r.epoch
 	r.mu.Unlock()
@@ -86,7 +86,7 @@ func (r *rotating) current(ctx context.Context) (atproto.Auth, uint32, error) {
 
 // reload asks the provider, unless somebody did since epoch, and tells whether
 // the credentials are others than those of epoch.
-func (r *rotating) reload(ctx context.Context, epoch uint32) (bool, error) {
+func (r *rotatingAuth) reload(ctx context.Context, epoch uint32) (bool, error) {
 	creds, err := find(ctx, r.provider, r.workspace, r.name)
 	if err != nil {
 		return false, err

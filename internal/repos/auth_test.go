@@ -58,13 +58,13 @@ func (s *session) Renew(_ context.Context, generation uint64) error {
 	return nil
 }
 
-func newRotating(p *provider) *rotating {
-	return &rotating{provider: p, workspace: "w", name: "n", make: func(c credentials.Credentials) (atproto.Auth, error) {
+func newRotating(p *provider) *rotatingAuth {
+	return &rotatingAuth{provider: p, workspace: "w", name: "n", make: func(c credentials.Credentials) (atproto.Auth, error) {
 		return &session{password: c.Password}, nil
 	}}
 }
 
-func authorize(t *testing.T, r *rotating) (uint64, error) {
+func authorize(t *testing.T, r *rotatingAuth) (uint64, error) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://pds", http.NoBody)
 	if err != nil {

@@ -18,9 +18,9 @@ type collectionKey struct {
 	key
 }
 
-// seat is what one collection at most serves: the records of one kind in one
+// collectionSlot is what one collection at most serves: the records of one kind in one
 // AtprotoRepo.
-type seat struct {
+type collectionSlot struct {
 	kind *collectionKind
 	repo key
 }
@@ -29,26 +29,26 @@ func (c *collection) key() collectionKey {
 	return collectionKey{c.kind, key{c.Annotations[workspaces.Annotation], c.Name}}
 }
 
-func (c *collection) seat() seat {
-	return seat{c.kind, key{c.Annotations[workspaces.Annotation], c.Spec.RepoRef.Name}}
+func (c *collection) seat() collectionSlot {
+	return collectionSlot{c.kind, key{c.Annotations[workspaces.Annotation], c.Spec.RepoRef.Name}}
 }
 
 // collectionMirror holds the collections of all workspaces, and names each seat at
 // which something changed.
 type collectionMirror struct {
-	change func(seat)
+	change func(collectionSlot)
 
 	mu     sync.Mutex // guards what follows
 	all    map[collectionKey]*collection
-	seats  map[seat]map[collectionKey]*collection // all, by what they are of
-	missed map[*collectionKind]bool               // kinds that were not listed yet
+	seats  map[collectionSlot]map[collectionKey]*collection // all, by what they are of
+	missed map[*collectionKind]bool                         // kinds that were not listed yet
 
 	listed chan struct{} // closed once all kinds were listed
 }
 
-func newCollectionMirror(change func(seat)) *collectionMirror {
+func newCollectionMirror(change func(collectionSlot)) *collectionMirror {
 	m := &collectionMirror{
-		change: change, all: map[collectionKey]*collection{}, seats: map[seat]map[collectionKey]*collection{},
+		change: change, all: map[collectionKey]*collection{}, seats: map[collectionSlot]map[collectionKey]*collection{},
 		missed: map[*collectionKind]bool{}, listed: make(chan struct{}),
 	}
 	for _, k := range collectionKinds {
@@ -61,7 +61,7 @@ func newCollectionMirror(change func(seat)) *collectionMirror {
 func (m *collectionMirror) follow(ctx context.Context, kind *collectionKind, client versioned.Interface) {
 	api := kind.api(client)
 	lw := &cache.ListWatch{ListWithContextFunc: api.list, WatchFuncWithContext: api.watch}
-	cache.NewReflectorWithOptions(inPages{lw}, kind.new(), mirrorOfKind{m, kind}, cache.ReflectorOptions{Name: kind.user + "s"}).RunWithContext(ctx)
+	cache.NewReflectorWithOptions(pagedListWatch{lw}, kind.new(), kindMirror{m, kind}, cache.ReflectorOptions{Name: kind.user + "s"}).RunWithContext(ctx)
 }
 
 // get returns a collection, not to be changed; nil: there is none.
@@ -82,7 +82,7 @@ func (m *collectionMirror) keys() []collectionKey {
 }
 
 // at lists the collections of a seat.
-func (m *collectionMirror) at(s seat) []*collection {
+func (m *collectionMirror) at(s collectionSlot) []*collection {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	out := make([]*collection, 0, len(m.seats[s]))
@@ -114,7 +114,7 @@ func (m *collectionMirror) setLocked(k collectionKey, c *collection) (was *colle
 // holder is the collection that has the seat: the first that was created. One that is
 // being deleted keeps it until it is gone: were its records to appear by another
 // meanwhile, those that are only read could not go.
-func (m *collectionMirror) holder(s seat) *collection {
+func (m *collectionMirror) holder(s collectionSlot) *collection {
 	var first *collection
 	for _, c := range m.at(s) {
 		if first == nil || c.before(first) {
@@ -166,7 +166,7 @@ func (m *collectionMirror) remove(c *collection) {
 }
 
 func (m *collectionMirror) replace(kind *collectionKind, now []*collection) {
-	changed := map[seat]bool{}
+	changed := map[collectionSlot]bool{}
 	m.mu.Lock()
 	for k, c := range m.all {
 		if k.kind == kind {
@@ -199,25 +199,25 @@ func closeOnce(c chan struct{}) {
 	}
 }
 
-// mirrorOfKind is the mirror as one kind's reflector sees it.
-type mirrorOfKind struct {
+// kindMirror is the mirror as one kind's reflector sees it.
+type kindMirror struct {
 	*collectionMirror
 	kind *collectionKind
 }
 
-var _ cache.ReflectorStore = mirrorOfKind{}
+var _ cache.ReflectorStore = kindMirror{}
 
 // Add implements cache.ReflectorStore.
-func (m mirrorOfKind) Add(o any) error { m.put(m.kind.of(o)); return nil }
+func (m kindMirror) Add(o any) error { m.put(m.kind.of(o)); return nil }
 
 // Update implements cache.ReflectorStore.
-func (m mirrorOfKind) Update(o any) error { m.put(m.kind.of(o)); return nil }
+func (m kindMirror) Update(o any) error { m.put(m.kind.of(o)); return nil }
 
 // Delete implements cache.ReflectorStore.
-func (m mirrorOfKind) Delete(o any) error { m.remove(m.kind.of(o)); return nil }
+func (m kindMirror) Delete(o any) error { m.remove(m.kind.of(o)); return nil }
 
 // Replace implements cache.ReflectorStore.
-func (m mirrorOfKind) Replace(objs []any, _ string) error {
+func (m kindMirror) Replace(objs []any, _ string) error {
 	now := make([]*collection, 0, len(objs))
 	for _, o := range objs {
 		now = append(now, m.kind.of(o))
@@ -227,4 +227,4 @@ func (m mirrorOfKind) Replace(objs []any, _ string) error {
 }
 
 // Resync implements cache.ReflectorStore.
-func (m mirrorOfKind) Resync() error { return nil }
+func (m kindMirror) Resync() error { return nil }

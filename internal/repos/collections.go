@@ -36,7 +36,7 @@ type collectionState struct {
 }
 
 // seatChanged is told that something changed at a seat.
-func (m *Manager) seatChanged(s seat) {
+func (m *Manager) seatChanged(s collectionSlot) {
 	m.fillSeat(s)
 	for _, c := range m.collections.at(s) {
 		m.collectionQueue.Add(c.key())
@@ -50,7 +50,7 @@ func (m *Manager) seatChanged(s seat) {
 func (m *Manager) repoChanged(k key) {
 	m.queue.Add(k)
 	for _, kind := range collectionKinds {
-		for _, c := range m.collections.at(seat{kind, k}) {
+		for _, c := range m.collections.at(collectionSlot{kind, k}) {
 			m.collectionQueue.Add(c.key())
 		}
 	}
@@ -58,7 +58,7 @@ func (m *Manager) repoChanged(k key) {
 
 // fillSeat gives the hub the collection that has a seat. One without its finalizer
 // waits: nobody would look after its children.
-func (m *Manager) fillSeat(s seat) {
+func (m *Manager) fillSeat(s collectionSlot) {
 	c := m.collections.holder(s)
 	if c == nil || !c.serves() {
 		m.Hub.SetCollection(s.repo.workspace, s.repo.name, s.kind.nsid, nil)
@@ -81,7 +81,7 @@ func (c *collection) serves() bool {
 // collected tells whether records of an AtprotoRepo appear by a collection.
 func (m *Manager) collected(k key) bool {
 	return slices.ContainsFunc(collectionKinds, func(kind *collectionKind) bool {
-		c := m.collections.holder(seat{kind, k})
+		c := m.collections.holder(collectionSlot{kind, k})
 		return c != nil && c.serves()
 	})
 }

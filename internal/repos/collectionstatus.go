@@ -24,7 +24,7 @@ const childPause = time.Millisecond
 
 // readiness is what condition Ready of a collection says.
 type readiness struct {
-	verdict         verdict
+	verdict         checkResult
 	reason, message string
 }
 
@@ -44,7 +44,7 @@ func (m *Manager) readinessOf(c *collection) readiness {
 		return readiness{no, v1alpha1.ReasonRepoNotFound, fmt.Sprintf("AtprotoRepo %q does not exist: create it to serve this collection", s.repo.name)}
 	}
 	state, mounted := m.Hub.RepoState(s.repo.workspace, s.repo.name)
-	notReady := func(v verdict, why string) readiness {
+	notReady := func(v checkResult, why string) readiness {
 		return readiness{v, v1alpha1.ReasonRepoNotReady, fmt.Sprintf("AtprotoRepo %q %s", s.repo.name, why)}
 	}
 	switch {

@@ -68,7 +68,7 @@ func (m *Manager) connect(k key, rt route) (*connection, error) {
 		PDS: rt.pds, DID: rt.did, HTTP: m.HTTP, Keys: m.Keys, Budget: m.Budgets.For(rt.pds), Tenant: tenantOf(k.workspace), Clock: m.Clock,
 	}
 	if rt.credentials != "" {
-		cfg.Auth = &rotating{
+		cfg.Auth = &rotatingAuth{
 			provider: m.Credentials, workspace: k.workspace, name: rt.credentials,
 			make: func(c credentials.Credentials) (atproto.Auth, error) {
 				authCfg := cfg
@@ -125,7 +125,7 @@ func (m *Manager) reach(k key, r *repo, obj *v1alpha1.AtprotoRepo, a account) er
 
 // remembered is the verdict on swapRecord that the status keeps, where it is of
 // the same account and PDS.
-func remembered(obj *v1alpha1.AtprotoRepo, rt route) verdict {
+func remembered(obj *v1alpha1.AtprotoRepo, rt route) checkResult {
 	if obj.Status.DID != rt.did || obj.Status.PDS != rt.pds {
 		return open
 	}

@@ -32,7 +32,7 @@ type repo struct {
 	authorized  error
 	authChecked time.Time
 	// swap tells whether the PDS of conn honours swapRecord.
-	swap    verdict
+	swap    checkResult
 	swapErr error
 	// wrote is when the status was written last.
 	wrote time.Time
@@ -40,16 +40,16 @@ type repo struct {
 	// between two.
 	turns int
 	// shown is what the status shows in every word; zero: it isn't known.
-	shown sight
+	shown observedState
 	// claimRepaired is one more than the epoch in which the executor claim was last repaired.
 	claimRepaired int64
 }
 
-// verdict on a question that may be open.
-type verdict int
+// checkResult on a question that may be open.
+type checkResult int
 
 const (
-	open verdict = iota
+	open checkResult = iota
 	yes
 	no
 )
@@ -66,9 +66,9 @@ func (r *repo) granted(spec *v1alpha1.AtprotoRepoSpec) repostore.Access {
 	}
 }
 
-// sight is what a status is made of, where nothing fails and nothing lags: those are
+// observedState is what a status is made of, where nothing fails and nothing lags: those are
 // told in words, and by how long. It is compared each second, for every repository.
-type sight struct {
+type observedState struct {
 	obj       *v1alpha1.AtprotoRepo // as the mirror has it, which never changes one
 	turns     int
 	rev       string // which all views have reached
@@ -80,18 +80,18 @@ type sight struct {
 }
 
 // sight is what the status would be made of now; known: it shows that already.
-func (r *repo) sight(obj *v1alpha1.AtprotoRepo, state repostore.RepoState, workspace presence) (s sight, known bool) {
+func (r *repo) sight(obj *v1alpha1.AtprotoRepo, state repostore.RepoState, workspace presence) (s observedState, known bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !state.CaughtUp || state.Err != nil || state.Rev != state.IngestedRev {
-		return sight{}, false
+		return observedState{}, false
 	}
-	s = sight{obj, r.turns, state.Rev, state.Streaming, state.Told, state.Beyond, workspace, state.Executor}
+	s = observedState{obj, r.turns, state.Rev, state.Streaming, state.Told, state.Beyond, workspace, state.Executor}
 	return s, s == r.shown
 }
 
 // keepSight remembers what the status shows.
-func (r *repo) keepSight(s sight) {
+func (r *repo) keepSight(s observedState) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.shown = s

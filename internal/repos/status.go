@@ -77,14 +77,14 @@ type conditions struct {
 	now        metav1.Time
 }
 
-func (c conditions) set(kind string, v verdict, reason, message string) {
+func (c conditions) set(kind string, v checkResult, reason, message string) {
 	meta.SetStatusCondition(c.list, metav1.Condition{
 		Type: kind, Status: statusOf(v), Reason: reason, Message: message,
 		ObservedGeneration: c.generation, LastTransitionTime: c.now,
 	})
 }
 
-func (c conditions) reachable(r *repo, state repostore.RepoState, mounted bool) verdict {
+func (c conditions) reachable(r *repo, state repostore.RepoState, mounted bool) checkResult {
 	v, reason, message := yes, "Answering", ""
 	switch {
 	case r.conn == nil && r.connectErr != nil:
@@ -129,7 +129,7 @@ func (c conditions) truncated(state repostore.RepoState, mounted bool) {
 	}
 }
 
-func (c conditions) authorized(r *repo, obj *v1alpha1.AtprotoRepo) verdict {
+func (c conditions) authorized(r *repo, obj *v1alpha1.AtprotoRepo) checkResult {
 	v, reason, message := yes, "Accepted", ""
 	switch {
 	case obj.Spec.CredentialsRef == nil:
@@ -150,10 +150,10 @@ const legacySwapAsLexicon = "also where no record must exist"
 // compared after a restart to skip the probe.
 const swapAsLexicon = "the PDS enforces swapRecord, including when a record is created"
 
-func (c conditions) swap(r *repo) verdict {
-	reason, message := map[verdict]string{yes: "Honoured", no: "Ignored", open: "NotProbed"}[r.swap], ""
+func (c conditions) swap(r *repo) checkResult {
+	reason, message := map[checkResult]string{yes: "Honoured", no: "Ignored", open: "NotProbed"}[r.swap], ""
 	switch {
-	case r.swap == yes && r.conn != nil && r.conn.client.AsLexicon():
+	case r.swap == yes && r.conn != nil && r.conn.client.SwapMatchesLexicon():
 		message = swapAsLexicon
 	case r.swap == yes:
 		message = "creating a record requires a repository-wide swap or an extra read, because the PDS ignores a null " +
@@ -191,7 +191,7 @@ func coarse(s *v1alpha1.AtprotoRepoStatus) *v1alpha1.AtprotoRepoStatus {
 	return c
 }
 
-func statusOf(v verdict) metav1.ConditionStatus {
+func statusOf(v checkResult) metav1.ConditionStatus {
 	switch v {
 	case yes:
 		return metav1.ConditionTrue
@@ -202,7 +202,7 @@ func statusOf(v verdict) metav1.ConditionStatus {
 	}
 }
 
-func verdictOf(list []metav1.Condition, kind string) verdict {
+func verdictOf(list []metav1.Condition, kind string) checkResult {
 	switch {
 	case meta.IsStatusConditionTrue(list, kind):
 		return yes
@@ -213,7 +213,7 @@ func verdictOf(list []metav1.Condition, kind string) verdict {
 	}
 }
 
-func verdictIf(b bool) verdict {
+func verdictIf(b bool) checkResult {
 	if b {
 		return yes
 	}

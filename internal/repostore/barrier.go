@@ -98,15 +98,15 @@ func (m *mount) latest(ctx context.Context) (atproto.Commit, error) {
 	head, err := m.latestHead(ctx)
 	if err == nil && head.Rev < known {
 		m.noteRollback(ctx, known)
-		err = fmt.Errorf("rev %s, previously seen at rev %s: %w", head.Rev, known, ErrWentBack)
+		err = fmt.Errorf("rev %s, previously seen at rev %s: %w", head.Rev, known, ErrRolledBack)
 	}
 	m.answered(head.Rev, err)
 	return head, err
 }
 
-// catcher is an event source that can fetch at once what the PDS has not
+// catchUpSource is an event source that can fetch at once what the PDS has not
 // announced yet.
-type catcher interface {
+type catchUpSource interface {
 	CatchUp(ctx context.Context, did, rev string) error
 }
 
@@ -131,7 +131,7 @@ func (m *mount) reach(ctx context.Context, rev string, moment time.Duration) (er
 		return nil
 	}
 	by = metrics.CatchUpAsked
-	if c, ok := m.Source.(catcher); ok && streaming && m.catchUpFrom(ctx, c, rev) {
+	if c, ok := m.Source.(catchUpSource); ok && streaming && m.catchUpFrom(ctx, c, rev) {
 		return nil
 	}
 	by = metrics.CatchUpCompared
@@ -146,7 +146,7 @@ const (
 	catchUpBig   = time.Second
 )
 
-func (m *mount) catchUpFrom(ctx context.Context, c catcher, rev string) bool {
+func (m *mount) catchUpFrom(ctx context.Context, c catchUpSource, rev string) bool {
 	patience := catchUpSmall
 	if m.big.Load() {
 		patience = catchUpBig
@@ -189,7 +189,7 @@ func readError(err error) error {
 // ever reach it.
 func (m *mount) latestHead(ctx context.Context) (atproto.Commit, error) {
 	head, err := m.Repo.LatestCommit(ctx)
-	if err == nil && !backlog.Believable(head.Rev, m.hub.clock.Now()) {
+	if err == nil && !backlog.PlausibleRev(head.Rev, m.hub.clock.Now()) {
 		return atproto.Commit{}, fmt.Errorf("%w: getLatestCommit returned rev %.32q, which is not a TID or is in the future; "+
 			"check the clocks of the PDS and this server", atproto.ErrBadData, head.Rev)
 	}

@@ -57,7 +57,7 @@ func TestIntentsAreSealed(t *testing.T) {
 		t.Errorf("in the clear: %.80s, %v", it.Object, err)
 	}
 	r.repo.setDown(nil)
-	sn, err := r.store.db.Look(r.ctx(), r.ref("s"))
+	sn, err := r.store.db.Read(r.ctx(), r.ref("s"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -43,11 +43,11 @@ func (c *Collection) adopts(id *objectdb.Identity) bool {
 	return c != nil && (id == nil || id.Owner == c.Owner.UID)
 }
 
-// collectionPlace is what a collection is of.
-type collectionPlace struct{ workspace, repo, nsid string }
+// collectionKey is what a collection is of.
+type collectionKey struct{ workspace, repo, nsid string }
 
-// collected is a collection at work on a mount.
-type collected struct {
+// mountedCollection is a collection at work on a mount.
+type mountedCollection struct {
 	Collection
 	// compared: the repository was compared since the collection is here, so that
 	// all records which have room have appeared.
@@ -60,16 +60,16 @@ type collected struct {
 func (h *Hub) SetCollection(workspace, repo, nsid string, c *Collection) {
 	h.collecting.Lock()
 	defer h.collecting.Unlock()
-	h.setCollectionLocked(collectionPlace{workspace, repo, nsid}, c)
+	h.setCollectionLocked(collectionKey{workspace, repo, nsid}, c)
 }
 
-func (h *Hub) setCollectionLocked(at collectionPlace, c *Collection) {
+func (h *Hub) setCollectionLocked(at collectionKey, c *Collection) {
 	h.mu.Lock()
 	switch {
 	case c == nil:
 		delete(h.collections, at)
 	case h.collections == nil:
-		h.collections = map[collectionPlace]Collection{at: *c}
+		h.collections = map[collectionKey]Collection{at: *c}
 	default:
 		h.collections[at] = *c
 	}
@@ -81,11 +81,11 @@ func (h *Hub) setCollectionLocked(at collectionPlace, c *Collection) {
 }
 
 // collectedLocked are the collections that a mount begins with.
-func (h *Hub) collectedLocked(workspace, repo string) map[string]*collected {
-	out := map[string]*collected{}
+func (h *Hub) collectedLocked(workspace, repo string) map[string]*mountedCollection {
+	out := map[string]*mountedCollection{}
 	for at, c := range h.collections {
 		if at.workspace == workspace && at.repo == repo {
-			out[at.nsid] = &collected{Collection: c}
+			out[at.nsid] = &mountedCollection{Collection: c}
 		}
 	}
 	return out
@@ -105,9 +105,9 @@ func (m *mount) collect(nsid string, c *Collection) {
 		}
 		return
 	case old == nil || old.Owner.UID != c.Owner.UID:
-		m.collected[nsid] = &collected{Collection: *c}
+		m.collected[nsid] = &mountedCollection{Collection: *c}
 		delete(m.beyond, nsid)
-		m.progress.Lost("a collection was mounted")
+		m.progress.RequestResync("a collection was mounted")
 	case !old.same(*c):
 		old.Collection = *c
 		m.progress.Wake() // there may be room now
@@ -165,7 +165,7 @@ func (h *Hub) closedCollection(ctx context.Context, m *mount, nsid string, c *Co
 	}
 	h.collecting.Lock()
 	defer h.collecting.Unlock()
-	at := collectionPlace{m.Workspace, m.Name, nsid}
+	at := collectionKey{m.Workspace, m.Name, nsid}
 	h.mu.RLock()
 	now, there := h.collections[at]
 	h.mu.RUnlock()

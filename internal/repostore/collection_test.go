@@ -243,7 +243,7 @@ func TestCollectionBound(t *testing.T) {
 	}
 	side.foreign(recordKey("z"), widgetRecord("z"))
 	c.deliverSide()
-	c.s().progress.Lost("a test")
+	c.s().progress.RequestResync("a test")
 	c.deliverSide()
 	if m := c.members(); m.Beyond != 0 || len(m.Items) != 6 || !m.Items[5].Conflict {
 		t.Errorf("a name is taken: %+v", m)

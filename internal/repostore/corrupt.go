@@ -30,7 +30,7 @@ func (s *Store) deleteCorrupt(ctx context.Context, ref objectdb.Ref, pre *storag
 }
 
 func (s *Store) deleteCorruptOnce(ctx context.Context, ref objectdb.Ref, pre *storage.Preconditions, validate storage.ValidateObjectFunc) (outcome, error) {
-	sn, stamped, err := s.db.LookCorrupt(ctx, ref)
+	sn, stamped, err := s.db.ReadCorrupt(ctx, ref)
 	if err != nil {
 		return finished, err
 	}
@@ -81,7 +81,7 @@ func (s *Store) finishCorrupt(ctx context.Context, ref objectdb.Ref, sn objectdb
 	if !errors.Is(err, objectdb.ErrMoved) {
 		return finished, err
 	}
-	if _, _, err = s.db.LookCorrupt(ctx, ref); storage.IsNotFound(err) { // somebody else finished it
+	if _, _, err = s.db.ReadCorrupt(ctx, ref); storage.IsNotFound(err) { // somebody else finished it
 		return finished, nil
 	}
 	return retryOr(err)
@@ -94,7 +94,7 @@ func (s *Store) compareAll(ctx context.Context, ws string) {
 		if m.Access == AccessNone {
 			continue
 		}
-		m.progress.Lost("a damaged view was deleted")
+		m.progress.RequestResync("a damaged view was deleted")
 		_, g := m.progress.Tasks()
 		if err := m.compare(ctx, g); err != nil {
 			klog.FromContext(ctx).Error(err, "Failed to resync records after deleting a corrupt view", "atprotorepo", klog.KRef(ws, m.Name))

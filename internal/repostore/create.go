@@ -37,7 +37,7 @@ func (s *Store) Create(ctx context.Context, key string, obj, out runtime.Object,
 		out = s.mapper.New()
 	}
 	err = s.create(ctx, ref, obj.DeepCopyObject(), out)
-	return notAgain(ctx, obj, s.fail(err, ref))
+	return stripRetryAfter(ctx, obj, s.fail(err, ref))
 }
 
 func (s *Store) create(ctx context.Context, ref objectdb.Ref, obj, out runtime.Object) error {
@@ -63,16 +63,16 @@ func (s *Store) create(ctx context.Context, ref objectdb.Ref, obj, out runtime.O
 	retains, takes, sent := s.mapper.Binding(obj).Retain, false, obj
 	obj = s.begun(sent, follow)
 	for i := range attempts {
-		sn, err := s.db.Look(ctx, ref)
+		sn, err := s.db.Read(ctx, ref)
 		if err != nil {
 			return err
 		}
-		if sn.There() {
+		if sn.Exists() {
 			if sn, err = s.current(ctx, ref); err != nil { // its record may be gone
 				return err
 			}
 		}
-		if sn.There() {
+		if sn.Exists() {
 			return storage.NewKeyExistsError(s.db.Keys.View(ref), 0)
 		}
 		done := again
@@ -142,13 +142,13 @@ func (s *Store) createRecord(ctx context.Context, ref objectdb.Ref, m *mount, ur
 // occupied returns an error if the record already exists and no ingest will bind it to this object. A nil
 // result means that the create should be retried.
 func (s *Store) occupied(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI) error {
-	_, sn, err := s.db.LookRecord(ctx, ref.Workspace, uri, &ref)
+	_, sn, err := s.db.ReadByRecord(ctx, ref.Workspace, uri, &ref)
 	switch {
 	case err != nil:
 		return err
 	case sn.Identity != nil && sn.Identity.Name != ref.Name:
 		return servedAlready(uri, sn.Identity)
-	case sn.Identity != nil, sn.Intent != nil, m.Default && !sn.There():
+	case sn.Identity != nil, sn.Intent != nil, m.Default && !sn.Exists():
 		return nil
 	}
 	cid, err := cidOf(ctx, m, uri)
@@ -233,7 +233,7 @@ func (s *Store) follow(ctx context.Context, ref objectdb.Ref, v objectdb.View, m
 	if err := s.translate.Pull(obj, &st, rec, rev); err != nil {
 		return finished, err
 	}
-	if !v.There() && st.Invalid == "" {
+	if !v.Exists() && st.Invalid == "" {
 		s.mapper.FirstSight(obj, s.sight(rec.Value, nil))
 	}
 	err = s.bindView(ctx, m, ref, v, uri, obj, st, sn.GuardFor(uri), out)
@@ -294,7 +294,7 @@ func (s *Store) takeOver(ctx context.Context, ref objectdb.Ref, m *mount, uri ob
 
 // followable reads the record that an object will follow, and checks that no other object is bound to it.
 func (s *Store) followable(ctx context.Context, ref objectdb.Ref, m *mount, uri objectdb.URI) (sn objectdb.Snapshot, rec *atproto.Record, rev string, err error) {
-	if _, sn, err = s.db.LookRecord(ctx, ref.Workspace, uri, &ref); err != nil {
+	if _, sn, err = s.db.ReadByRecord(ctx, ref.Workspace, uri, &ref); err != nil {
 		return sn, nil, "", err
 	}
 	if sn.Identity != nil {

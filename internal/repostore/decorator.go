@@ -37,7 +37,7 @@ var noResource = schema.GroupResource{}
 // The Cacher over the bare stock store would answer consistent lists silently
 // stale; over Store it would never become ready while a PDS is down.
 func (h *Hub) Decorator(m mapping.Mapper) generic.StorageDecorator {
-	return h.decorate(func(c storeConfig) (storage.Interface, Rehearsal) {
+	return h.decorate(func(c storeConfig) (storage.Interface, DryRunner) {
 		c.mapper, c.annotated = m, true
 		s := newStore(h, c)
 		served := s.forREST()
@@ -47,10 +47,10 @@ func (h *Hub) Decorator(m mapping.Mapper) generic.StorageDecorator {
 
 // PlainDecorator wires a kind that etcd alone stores, beside the views.
 func (h *Hub) PlainDecorator() generic.StorageDecorator {
-	return h.decorate(func(c storeConfig) (storage.Interface, Rehearsal) { return c.raw, anything{} }, func(t value.Transformer) value.Transformer { return t }, "")
+	return h.decorate(func(c storeConfig) (storage.Interface, DryRunner) { return c.raw, noopDryRunner{} }, func(t value.Transformer) value.Transformer { return t }, "")
 }
 
-func (h *Hub) decorate(wrap func(storeConfig) (storage.Interface, Rehearsal), seal func(value.Transformer) value.Transformer, under string) generic.StorageDecorator {
+func (h *Hub) decorate(wrap func(storeConfig) (storage.Interface, DryRunner), seal func(value.Transformer) value.Transformer, under string) generic.StorageDecorator {
 	return func(
 		config *storagebackend.ConfigForResource, resourcePrefix string,
 		_ func(runtime.Object) (string, error), newFunc, newListFunc func() runtime.Object,
@@ -67,11 +67,11 @@ func (h *Hub) decorate(wrap func(storeConfig) (storage.Interface, Rehearsal), se
 		if err != nil {
 			return nil, nil, err
 		}
-		raw = answering{raw}
+		raw = timeoutStorage{raw}
 		store, rehearse := wrap(storeConfig{raw: raw, resource: c.GroupResource, resourcePrefix: resourcePrefix, codec: c.Codec, transformer: inner})
-		var cached storage.Interface = paged{raw}
+		var cached storage.Interface = pagedStorage{raw}
 		if store != raw {
-			cached = paged{cacheStorage{raw, h}}
+			cached = pagedStorage{cacheStorage{raw, h}}
 		}
 		delegator, stop, err := behindCache(store, cacher.Config{
 			Storage: cached, Versioner: storage.APIObjectVersioner{}, GroupResource: c.GroupResource,
@@ -84,7 +84,7 @@ func (h *Hub) decorate(wrap func(storeConfig) (storage.Interface, Rehearsal), se
 		}
 		var once sync.Once
 		resuming := watchresume.New(delegator, h.db.Etcd, c.Prefix+strings.TrimSuffix(resourcePrefix, "/")+"/")
-		return rehearsing{resuming, rehearse}, func() {
+		return dryRunStorage{resuming, rehearse}, func() {
 			once.Do(func() {
 				stop()
 				destroyRaw()
@@ -93,19 +93,19 @@ func (h *Hub) decorate(wrap func(storeConfig) (storage.Interface, Rehearsal), se
 	}
 }
 
-// rehearsing is a storage that dry runs can ask.
-type rehearsing struct {
+// dryRunStorage is a storage that dry runs can ask.
+type dryRunStorage struct {
 	storage.Interface
-	Rehearsal
+	DryRunner
 }
 
-// paged is a storage that a Cacher reads in pages at its start. A stream it would
+// pagedStorage is a storage that a Cacher reads in pages at its start. A stream it would
 // collect by namespace and name: of all objects of one name, in whatever workspaces,
 // one would be left.
-type paged struct{ storage.Interface }
+type pagedStorage struct{ storage.Interface }
 
 // IsWatchListSemanticsUnSupported is asked by package watchlist of client-go.
-func (paged) IsWatchListSemanticsUnSupported() bool { return true }
+func (pagedStorage) IsWatchListSemanticsUnSupported() bool { return true }
 
 // behindCache puts a Cacher, made from c, and its delegator in front of store.
 func behindCache(store storage.Interface, c cacher.Config) (d *cacher.CacheDelegator, stop func(), err error) {
@@ -142,16 +142,16 @@ const etcdAnswers = 10 * time.Second
 
 var errNoEtcd = errors.New("etcd is not responding")
 
-// answering is a storage whose small reads end, though etcd may be away.
-type answering struct{ storage.Interface }
+// timeoutStorage is a storage whose small reads end, though etcd may be away.
+type timeoutStorage struct{ storage.Interface }
 
 // Get implements storage.Interface.
-func (a answering) Get(ctx context.Context, key string, opts storage.GetOptions, out runtime.Object) error {
+func (a timeoutStorage) Get(ctx context.Context, key string, opts storage.GetOptions, out runtime.Object) error {
 	return answered(ctx, func(ctx context.Context) error { return a.Interface.Get(ctx, key, opts, out) })
 }
 
 // GetCurrentResourceVersion implements storage.Interface: each consistent list begins with it.
-func (a answering) GetCurrentResourceVersion(ctx context.Context) (rv uint64, err error) {
+func (a timeoutStorage) GetCurrentResourceVersion(ctx context.Context) (rv uint64, err error) {
 	err = answered(ctx, func(ctx context.Context) (err error) {
 		rv, err = a.Interface.GetCurrentResourceVersion(ctx)
 		return err

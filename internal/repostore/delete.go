@@ -36,19 +36,19 @@ func (s *Store) Delete(ctx context.Context, key string, out runtime.Object, pre 
 }
 
 func (s *Store) deleteOnce(ctx context.Context, ref objectdb.Ref, out runtime.Object, pre *storage.Preconditions, validate storage.ValidateObjectFunc, first bool) (outcome, error) {
-	sn, err := s.db.Look(ctx, ref)
+	sn, err := s.db.Read(ctx, ref)
 	if err != nil {
 		return finished, err
 	}
 	if sn.Intent != nil {
 		return retryOr(s.awaitIntent(ctx, ref, sn.Intent, nil))
 	}
-	if !sn.There() && first {
+	if !sn.Exists() && first {
 		if sn, err = s.current(ctx, ref); err != nil {
 			return finished, err
 		}
 	}
-	if !sn.There() {
+	if !sn.Exists() {
 		return finished, storage.NewKeyNotFoundError(s.db.Keys.View(ref), 0)
 	}
 	if err := pre.Check(s.db.Keys.View(ref), sn.Obj); err != nil {
@@ -142,7 +142,7 @@ func (s *Store) deleteRecord(ctx context.Context, ref objectdb.Ref, sn objectdb.
 		}
 		// The record and its view may have been deleted and recreated as a different object, which this request
 		// must not delete.
-		if now, err := s.db.Look(ctx, ref); err != nil || now.There() && !sameUID(now.Obj, sn.Obj) {
+		if now, err := s.db.Read(ctx, ref); err != nil || now.Exists() && !sameUID(now.Obj, sn.Obj) {
 			return finished, errors.Join(err, s.db.DecodeInto(sn.Data, sn.Revision, out))
 		}
 		return again, nil
@@ -174,13 +174,13 @@ func (s *Store) deleteRecord(ctx context.Context, ref objectdb.Ref, sn objectdb.
 
 // finishDeletion deletes the view of a record whose deletion was committed at rev.
 func (s *Store) finishDeletion(ctx context.Context, ref objectdb.Ref, m *mount, uri objectdb.URI, sn objectdb.Snapshot, it *objectdb.Intent, rev string, pre *storage.Preconditions, out runtime.Object) (outcome, error) {
-	g := objectdb.Guard{Intent: it, DID: uri.DID, Horizon: it.Horizon}
+	g := objectdb.Guard{Intent: it, DID: uri.DID, Watermark: it.Watermark}
 	for {
 		err := s.db.DeleteView(ctx, ref, sn.View, rev, g, out)
 		if !errors.Is(err, objectdb.ErrMoved) {
 			return finished, err
 		}
-		now, err := s.fateOf(ctx, m, ref, uri, it, rev)
+		now, err := s.putStateOf(ctx, m, ref, uri, it, rev)
 		switch {
 		case err != nil:
 			s.db.Disown(ctx, ref, it)
@@ -191,7 +191,7 @@ func (s *Store) finishDeletion(ctx context.Context, ref objectdb.Ref, m *mount, 
 			_, err := s.db.DropIntent(ctx, ref, it)
 			return retryOr(err)
 		}
-		rev, g.Horizon = now.rev, now.horizon
+		rev, g.Watermark = now.rev, now.horizon
 	}
 }
 
@@ -201,11 +201,11 @@ func (s *Store) deletedByOthers(ctx context.Context, ref objectdb.Ref, m *mount,
 	if err := s.ingest(ctx, m, uri.Key, ingestOptions{wait: true}); err != nil {
 		return finished, err
 	}
-	now, err := s.db.Look(ctx, ref)
+	now, err := s.db.Read(ctx, ref)
 	switch {
 	case err != nil:
 		return finished, err
-	case now.There() && sameUID(now.Obj, sn.Obj):
+	case now.Exists() && sameUID(now.Obj, sn.Obj):
 		return again, nil
 	case pre != nil && pre.ResourceVersion != nil: // a private write may have bypassed the intent
 		return finished, errors.New("the deleted version may not match the resourceVersion precondition")

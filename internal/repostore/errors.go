@@ -34,9 +34,9 @@ var (
 	ErrBusy = errors.New("a write of this record is in flight")
 	// ErrNotMounted means that this process does not currently serve the object's repository.
 	ErrNotMounted = errors.New("repository not mounted")
-	// ErrWentBack means that the PDS returned an older state than was already read, because it was restored
+	// ErrRolledBack means that the PDS returned an older state than was already read, because it was restored
 	// from a backup or serves a stale copy. The repository's next commit has a higher rev and clears the error.
-	ErrWentBack = errors.New("the repository was rolled back to an earlier revision; reading resumes with its next commit")
+	ErrRolledBack = errors.New("the repository was rolled back to an earlier revision; reading resumes with its next commit")
 	// ErrAccess means that the repository's access level does not allow the operation.
 	ErrAccess = errors.New("insufficient repository access")
 	// ErrRecordInvalid means that a write would overwrite the contents of an invalid record.
@@ -142,15 +142,17 @@ func unprocessable(gr schema.GroupResource, name, field string, err error) error
 	}}
 }
 
-type onceKey struct{}
+type nonIdempotentKey struct{}
 
-// Once marks the request as not idempotent. For example, a JSON Patch that appends to a list appends twice
+// WithNonIdempotent marks the request as not idempotent. For example, a JSON Patch that appends to a list appends twice
 // if it is resent.
-func Once(ctx context.Context) context.Context { return context.WithValue(ctx, onceKey{}, true) }
+func WithNonIdempotent(ctx context.Context) context.Context {
+	return context.WithValue(ctx, nonIdempotentKey{}, true)
+}
 
-// notAgain removes Retry-After from the timeout error of a non-idempotent write. Clients such as client-go
+// stripRetryAfter removes Retry-After from the timeout error of a non-idempotent write. Clients such as client-go
 // automatically resend any request that gets Retry-After, which could apply the write twice.
-func notAgain(ctx context.Context, obj runtime.Object, err error) error {
+func stripRetryAfter(ctx context.Context, obj runtime.Object, err error) error {
 	var status *apierrors.StatusError
 	if !errors.As(err, &status) || status.ErrStatus.Details == nil || !apierrors.IsTimeout(err) || !once(ctx, obj) {
 		return err
@@ -163,7 +165,7 @@ func notAgain(ctx context.Context, obj runtime.Object, err error) error {
 // once reports whether a write is not idempotent, such as a create with generateName. obj is nil unless the
 // write is a create.
 func once(ctx context.Context, obj runtime.Object) bool {
-	if ctx.Value(onceKey{}) != nil {
+	if ctx.Value(nonIdempotentKey{}) != nil {
 		return true
 	}
 	if obj == nil {

@@ -104,7 +104,7 @@ func (h *Hub) unmounted(ctx context.Context, ws string, uri objectdb.URI) error 
 // hasObjects tells whether an object of the workspace has a record of the account.
 func (h *Hub) hasObjects(ctx context.Context, ws, did string) (bool, error) {
 	for _, s := range h.allStores() {
-		if n, _, err := s.db.Counted(ctx, ws, did); err != nil || n > 0 {
+		if n, _, err := s.db.CountObjects(ctx, ws, did); err != nil || n > 0 {
 			return n > 0, err
 		}
 	}
@@ -161,24 +161,24 @@ func (h *Hub) noDefault(ws string) error {
 	return nil
 }
 
-// unread is a repository of which an answer may be given without it.
-type unread struct{ did, why string }
+// skippedRepo is a repository of which an answer may be given without it.
+type skippedRepo struct{ did, why string }
 
 // unreadIn lists them.
-func (h *Hub) unreadIn(ws string) []unread {
-	var out []unread
+func (h *Hub) unreadIn(ws string) []skippedRepo {
+	var out []skippedRepo
 	for _, m := range h.mountsIn(ws) {
 		switch did := m.Repo.DID(); {
 		case h.mountOf(ws, did) != m:
 		case m.Access == AccessNone:
-			out = append(out, unread{did, fmt.Sprintf("AtprotoRepo %q has spec.access None", m.Name)})
+			out = append(out, skippedRepo{did, fmt.Sprintf("AtprotoRepo %q has spec.access None", m.Name)})
 		case m.StaleReads && m.state().Err != nil:
-			out = append(out, unread{did, fmt.Sprintf("AtprotoRepo %q is unavailable", m.Name)})
+			out = append(out, skippedRepo{did, fmt.Sprintf("AtprotoRepo %q is unavailable", m.Name)})
 		}
 	}
 	for _, r := range h.expectedIn(ws) {
 		if r.StaleReads {
-			out = append(out, unread{r.DID, fmt.Sprintf("AtprotoRepo %q is unavailable: %s", r.Name, r.Reason)})
+			out = append(out, skippedRepo{r.DID, fmt.Sprintf("AtprotoRepo %q is unavailable: %s", r.Name, r.Reason)})
 		}
 	}
 	return out

@@ -18,7 +18,7 @@ func TestFenceNeverGoesBack(t *testing.T) {
 		if _, err := r.store.db.Txn(r.ctx(), "fence", nil, []clientv3.Op{r.store.db.BumpFence(r.ws, testDID, c.rev)}); err != nil {
 			t.Fatal(err)
 		}
-		_, sn, err := r.store.db.LookRecord(r.ctx(), r.ws, objectdb.URIOf(testDID, recordKey("o")), nil)
+		_, sn, err := r.store.db.ReadByRecord(r.ctx(), r.ws, objectdb.URIOf(testDID, recordKey("o")), nil)
 		if err != nil || sn.Deleted != c.want || sn.Fence <= before {
 			t.Errorf("after %s: %q at revision %d, it was at %d; %v", c.rev, sn.Deleted, sn.Fence, before, err)
 		}
@@ -55,7 +55,7 @@ func TestCreationComparesTheFence(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		_, sn, err := r.store.db.LookRecord(r.ctx(), r.ws, uri, nil)
+		_, sn, err := r.store.db.ReadByRecord(r.ctx(), r.ws, uri, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

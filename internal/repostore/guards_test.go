@@ -18,11 +18,11 @@ import (
 // horizonAt is the horizon's mod revision.
 func (r *replica) horizonAt(t *testing.T) int64 {
 	t.Helper()
-	_, sn, err := r.store.db.LookRecord(r.ctx(), r.ws, objectdb.URIOf(testDID, recordKey("o")), nil)
+	_, sn, err := r.store.db.ReadByRecord(r.ctx(), r.ws, objectdb.URIOf(testDID, recordKey("o")), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return sn.HorizonRevision
+	return sn.WatermarkRevision
 }
 
 // ingestCounting delivers everything on r and tells how often the PDS was asked for
@@ -125,7 +125,7 @@ func TestRaiseOver(t *testing.T) {
 	r := alone(t)
 	look := func() objectdb.Snapshot {
 		t.Helper()
-		_, sn, err := r.store.db.LookRecord(r.ctx(), r.ws, objectdb.URIOf(testDID, recordKey("o")), nil)
+		_, sn, err := r.store.db.ReadByRecord(r.ctx(), r.ws, objectdb.URIOf(testDID, recordKey("o")), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -133,21 +133,21 @@ func TestRaiseOver(t *testing.T) {
 	}
 	const high, higher = "3kzzzzzzzzzzy", "3kzzzzzzzzzzz"
 	before := look()
-	if err := r.hub.db.RaiseHorizon(r.ctx(), r.ws, testDID, high); err != nil {
+	if err := r.hub.db.RaiseWatermark(r.ctx(), r.ws, testDID, high); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.store.db.RaiseOver(r.ctx(), r.ref("o"), testDID, before, higher); !errors.Is(err, objectdb.ErrMoved) || look().Horizon != high {
-		t.Errorf("over a horizon that moved: %v, %q", err, look().Horizon)
+	if err := r.store.db.RaiseWatermarkForView(r.ctx(), r.ref("o"), testDID, before, higher); !errors.Is(err, objectdb.ErrMoved) || look().Watermark != high {
+		t.Errorf("over a horizon that moved: %v, %q", err, look().Watermark)
 	}
-	if err := r.store.db.RaiseOver(r.ctx(), r.ref("o"), testDID, look(), "3k22222222222"); err != nil || look().Horizon != high {
-		t.Errorf("to an older rev: %v, %q", err, look().Horizon)
+	if err := r.store.db.RaiseWatermarkForView(r.ctx(), r.ref("o"), testDID, look(), "3k22222222222"); err != nil || look().Watermark != high {
+		t.Errorf("to an older rev: %v, %q", err, look().Watermark)
 	}
 	seen := look()
 	if _, err := r.label(r.ctx(), "o", "l"); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.store.db.RaiseOver(r.ctx(), r.ref("o"), testDID, seen, higher); !errors.Is(err, objectdb.ErrMoved) || look().Horizon != high {
-		t.Errorf("over a view that moved: %v, %q", err, look().Horizon)
+	if err := r.store.db.RaiseWatermarkForView(r.ctx(), r.ref("o"), testDID, seen, higher); !errors.Is(err, objectdb.ErrMoved) || look().Watermark != high {
+		t.Errorf("over a view that moved: %v, %q", err, look().Watermark)
 	}
 }
 

@@ -49,7 +49,7 @@ func (m *mount) noteRollback(ctx context.Context, rev string) {
 	}
 	klog.FromContext(ctx).Info("The repository was rolled back; deployments that differ from their records are put on hold",
 		"atprotorepo", klog.KRef(m.Workspace, m.Name), "rev", rev)
-	m.progress.Lost("the repository was rolled back")
+	m.progress.RequestResync("the repository was rolled back")
 }
 
 // endRollback is called after a resync that began during the given rollback has reached head.
@@ -82,7 +82,7 @@ func (m *mount) holdAll(ctx context.Context, head string) error {
 		if cid == records[key].CID || !served && !m.appear(key.Collection) {
 			continue
 		}
-		if err := m.hub.storeFor(key.Collection).ingest(ctx, m, key, ingestOptions{wait: true}); err != nil && !errors.Is(err, ErrWentBack) {
+		if err := m.hub.storeFor(key.Collection).ingest(ctx, m, key, ingestOptions{wait: true}); err != nil && !errors.Is(err, ErrRolledBack) {
 			return err
 		}
 	}
@@ -97,11 +97,11 @@ func (h *Hub) Sync(ctx context.Context, workspace, name string) error {
 	if m == nil {
 		return fmt.Errorf("AtprotoRepo %q: %w", name, ErrNotMounted)
 	}
-	if err := m.barrier(ctx); !errors.Is(err, ErrWentBack) {
+	if err := m.barrier(ctx); !errors.Is(err, ErrRolledBack) {
 		return err
 	}
 	_, gap := m.progress.Tasks()
-	if err := m.compare(ctx, gap); !errors.Is(err, ErrWentBack) {
+	if err := m.compare(ctx, gap); !errors.Is(err, ErrRolledBack) {
 		return err
 	}
 	return nil
@@ -110,7 +110,7 @@ func (h *Hub) Sync(ctx context.Context, workspace, name string) error {
 // wentBack handles a record that is older than its view. An object with guests is put on hold and
 // stays readable, so that logins keep working. Any other is unavailable until the next commit.
 func (s *Store) wentBack(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, p *proof) error {
-	wentBack := fmt.Errorf("%s at rev %s, previously seen at rev %s: %w", uri, p.rev, sn.Stamp.Rev, ErrWentBack)
+	wentBack := fmt.Errorf("%s at rev %s, previously seen at rev %s: %w", uri, p.rev, sn.Stamp.Rev, ErrRolledBack)
 	m.answered("", wentBack)
 	if sn.Intent != nil || s.hub.safeguards == nil || sn.Stamp.Orphaned() {
 		return wentBack
@@ -130,7 +130,7 @@ func (s *Store) wentBack(ctx context.Context, m *mount, ref objectdb.Ref, uri ob
 // is nil if the record is gone.
 func (s *Store) mustHold(ctx context.Context, m *mount, sn objectdb.Snapshot, rec *atproto.Record, rev string, o ingestOptions) (bool, error) {
 	guards := s.hub.safeguards
-	if guards == nil || !sn.There() || sn.Stamp.Orphaned() || sn.Stamp.CID == cidIn(rec) {
+	if guards == nil || !sn.Exists() || sn.Stamp.Orphaned() || sn.Stamp.CID == cidIn(rec) {
 		return false, nil
 	}
 	rolledBack := m.rolledBackFrom.Load() != nil
@@ -163,7 +163,7 @@ func (m *mount) revives(rec *atproto.Record) bool {
 
 // hold puts an object on hold. Its view keeps the highest revision that it has seen (I6).
 func (s *Store) hold(ctx context.Context, ref objectdb.Ref, sn objectdb.Snapshot, rec *atproto.Record, rev string, g objectdb.Guard) error {
-	st := sn.Stamp.By("")
+	st := sn.Stamp.Next("")
 	st.Held, st.CID, st.Rev = true, cidIn(rec), max(st.Rev, rev)
 	if err := s.translate.SetRecordStatus(sn.Obj, st, mapping.Pulled); err != nil {
 		return err
@@ -215,7 +215,7 @@ func (u *update) resume(ctx context.Context, sn objectdb.Snapshot, obj runtime.O
 	if err != nil {
 		return finished, unanswered(err)
 	}
-	if now, err := u.db.Look(ctx, u.ref); err == nil && now.There() {
+	if now, err := u.db.Read(ctx, u.ref); err == nil && now.Exists() {
 		sn = now
 	}
 	return finished, u.db.DecodeInto(sn.Data, sn.Revision, u.out)

@@ -47,8 +47,8 @@ type HubConfig struct {
 	PublishDelay time.Duration
 	// Tracer records what happens without a request; nil: nothing is.
 	Tracer trace.TracerProvider
-	// Room bounds what records become objects in each workspace; nil: nothing does.
-	Room Room
+	// Quota bounds what records become objects in each workspace; nil: nothing does.
+	Quota Quota
 	// Safeguards protect guests from rollbacks and second installations. Nil disables them.
 	Safeguards Safeguards
 }
@@ -63,7 +63,7 @@ type Hub struct {
 	eventWait    time.Duration
 	publishDelay time.Duration
 	lookRate     float64
-	room         Room // nil: there is any
+	room         Quota // nil: there is any
 	safeguards   Safeguards
 	epochs       atomic.Int64 // source of ExecutorState.Epoch
 
@@ -101,7 +101,7 @@ type Hub struct {
 	// expected are the AtprotoRepos that can't be mounted yet: see ExpectRepo.
 	expected map[string]map[string]ExpectedRepo
 	// collections are what SetCollection has set, for repositories mounted or not.
-	collections map[collectionPlace]Collection
+	collections map[collectionKey]Collection
 	base        context.Context // of the mounts' goroutines; set by Run
 	wg          sync.WaitGroup
 }
@@ -111,7 +111,7 @@ func NewHub(c HubConfig) *Hub {
 	h := &Hub{
 		clock: c.Clock, replica: c.Replica,
 		intentTerm: c.IntentTerm, putTimeout: c.PutTimeout, eventWait: c.EventWait, publishDelay: c.PublishDelay, lookRate: c.LookRate,
-		room: c.Room, safeguards: c.Safeguards,
+		room: c.Quota, safeguards: c.Safeguards,
 		mounts: map[string]map[string]*mount{}, defaults: map[string]map[string]bool{}, remounted: backlog.NewRemounted(),
 	}
 	if h.clock == nil {
@@ -210,7 +210,7 @@ func (h *Hub) Run(ctx context.Context) error {
 // WhileElected runs f on one replica at a time, and again after it failed, until
 // ctx ends.
 func (h *Hub) WhileElected(ctx context.Context, name string, f func(context.Context) error) {
-	election.Voters{Etcd: h.db.Etcd, Prefix: h.db.Keys.Prefix + "/elections", Name: h.replica, Clock: h.clock}.While(ctx, name, f)
+	election.Elector{Etcd: h.db.Etcd, Prefix: h.db.Keys.Prefix + "/elections", Name: h.replica, Clock: h.clock}.RunAsLeader(ctx, name, f)
 }
 
 func (h *Hub) stopAll() {

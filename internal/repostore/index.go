@@ -45,13 +45,13 @@ func indexError(uri objectdb.URI) error {
 // hideIndex deletes the view of an index, if there is one.
 func (s *Store) hideIndex(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rev string) error {
 	m.undefer(uri.Key, uri.String())
-	if !sn.There() {
-		return s.db.RaiseOver(ctx, ref, uri.DID, sn, rev) // stops an ingest that read an earlier record
+	if !sn.Exists() {
+		return s.db.RaiseWatermarkForView(ctx, ref, uri.DID, sn, rev) // stops an ingest that read an earlier record
 	}
 	return s.db.DeleteView(ctx, ref, sn.View, rev, sn.GuardFor(uri), nil)
 }
 
 func hasFinalizers(sn objectdb.Snapshot) bool {
 	accessor, err := meta.Accessor(sn.Obj)
-	return sn.There() && err == nil && len(accessor.GetFinalizers()) > 0
+	return sn.Exists() && err == nil && len(accessor.GetFinalizers()) > 0
 }

@@ -62,22 +62,22 @@ func (s *Store) ingestOnce(ctx context.Context, m *mount, uri objectdb.URI, o in
 		return s.settleUnasked(ctx, m, uri, o)
 	}
 	s.hub.step("ingest.before-look")
-	ref, sn, err := s.db.LookRecord(ctx, m.Workspace, uri, o.object)
+	ref, sn, err := s.db.ReadByRecord(ctx, m.Workspace, uri, o.object)
 	if err != nil {
 		return err
 	}
 	settling := sn.Intent != nil && sn.Intent.URI == uri.String()
-	if sn.There() && sn.Stamp.URI != uri.String() && !settling {
+	if sn.Exists() && sn.Stamp.URI != uri.String() && !settling {
 		return s.ingestElsewhere(ctx, m, uri, ref, sn)
 	}
-	if o.reach != "" && sn.There() && sn.Stamp.Rev >= o.reach {
+	if o.reach != "" && sn.Exists() && sn.Stamp.Rev >= o.reach {
 		return nil
 	}
 	s.hub.step("ingest.before-record")
 	if p := *proved; p.holds(sn) {
 		sn.Head = p.before.Head
 		s.hub.step("ingest.before-write")
-		return s.bringUp(ctx, m, ref, uri, sn, p.rec, p.rev, o)
+		return s.syncView(ctx, m, ref, uri, sn, p.rec, p.rev, o)
 	}
 	rec, commit, err := m.Repo.ProveRecord(ctx, uri.Key)
 	m.answered(commit.Rev, err)
@@ -88,18 +88,18 @@ func (s *Store) ingestOnce(ctx context.Context, m *mount, uri objectdb.URI, o in
 	if seen := max(sn.Stamp.Rev, sn.Deleted); commit.Rev < seen { // sn was read before the record
 		m.noteRollback(ctx, seen)
 	}
-	if sn.There() && commit.Rev < sn.Stamp.Rev {
+	if sn.Exists() && commit.Rev < sn.Stamp.Rev {
 		return s.wentBack(ctx, m, ref, uri, sn, *proved)
 	}
 	if settling {
 		s.hub.step("ingest.before-settle")
 		return s.settle(ctx, ref, uri, sn, rec, commit.Rev, o)
 	}
-	if sn.There() && sn.Stamp.Rev >= commit.Rev && (sn.Stamp.CID == cidIn(rec) || sn.Stamp.Orphaned()) { // A rollback can change the CID alone.
+	if sn.Exists() && sn.Stamp.Rev >= commit.Rev && (sn.Stamp.CID == cidIn(rec) || sn.Stamp.Orphaned()) { // A rollback can change the CID alone.
 		return nil
 	}
 	s.hub.step("ingest.before-write")
-	return s.bringUp(ctx, m, ref, uri, sn, rec, commit.Rev, o)
+	return s.syncView(ctx, m, ref, uri, sn, rec, commit.Rev, o)
 }
 
 // ingestElsewhere handles a record whose name is used by an object that has a different record or no
@@ -127,15 +127,15 @@ func (s *Store) ingestElsewhere(ctx context.Context, m *mount, uri objectdb.URI,
 	return nil
 }
 
-// bringUp makes the view match the record. No intent may be open.
-func (s *Store) bringUp(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rec *atproto.Record, rev string, o ingestOptions) error {
+// syncView makes the view match the record. No intent may be open.
+func (s *Store) syncView(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rec *atproto.Record, rev string, o ingestOptions) error {
 	g := sn.GuardFor(uri)
 	switch hold, err := s.mustHold(ctx, m, sn, rec, rev, o); {
 	case err != nil:
 		return err
 	case hold:
 		return s.hold(ctx, ref, sn, rec, rev, g)
-	case rec == nil && !sn.There():
+	case rec == nil && !sn.Exists():
 		if err := s.stillAbsent(ctx, ref, uri, sn, rev, o); err != nil {
 			return err
 		}
@@ -148,7 +148,7 @@ func (s *Store) bringUp(ctx context.Context, m *mount, ref objectdb.Ref, uri obj
 		return s.deletedElsewhere(ctx, ref, sn, rev, g)
 	case s.translate.IsIndex(uri.RKey, rec) && !hasFinalizers(sn):
 		return s.hideIndex(ctx, m, ref, uri, sn, rev)
-	case !sn.There():
+	case !sn.Exists():
 		g.Also = s.db.Creation(ref.Workspace, uri, sn, rev)
 		return s.appeared(ctx, m, ref, uri, sn, rec, rev, g)
 	case sn.Stamp.Orphaned():
@@ -163,19 +163,19 @@ func (s *Store) bringUp(ctx context.Context, m *mount, ref objectdb.Ref, uri obj
 // sameAgain handles a record that matches the view at a later rev. It raises the watermark to stop any
 // ingest that read an intermediate state.
 func (s *Store) sameAgain(ctx context.Context, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rev string, o ingestOptions) error {
-	if o.reach <= max(sn.Stamp.Rev, sn.Horizon) {
+	if o.reach <= max(sn.Stamp.Rev, sn.Watermark) {
 		return nil
 	}
-	return s.db.RaiseOver(ctx, ref, uri.DID, sn, rev)
+	return s.db.RaiseWatermarkForView(ctx, ref, uri.DID, sn, rev)
 }
 
 // stillAbsent handles a record that was created and deleted and has no object. It raises the watermark to
 // stop any ingest that read the record in between, unless the fence already does.
 func (s *Store) stillAbsent(ctx context.Context, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rev string, o ingestOptions) error {
-	if o.reach <= max(sn.Deleted, sn.Horizon) {
+	if o.reach <= max(sn.Deleted, sn.Watermark) {
 		return nil
 	}
-	return s.db.RaiseOver(ctx, ref, uri.DID, sn, rev)
+	return s.db.RaiseWatermarkForView(ctx, ref, uri.DID, sn, rev)
 }
 
 // deletedElsewhere handles an externally deleted record. An object without finalizers is deleted. An object
@@ -195,7 +195,7 @@ func (s *Store) deletedElsewhere(ctx context.Context, ref objectdb.Ref, sn objec
 		accessor.SetDeletionGracePeriodSeconds(&grace)
 		s.translate.BumpGeneration(accessor)
 	}
-	st := sn.Stamp.By("")
+	st := sn.Stamp.Next("")
 	st.CID, st.Rev, st.Held = "", rev, false
 	if err := s.translate.SetRecordStatus(sn.Obj, st, mapping.Pulled); err != nil {
 		return err
@@ -223,7 +223,7 @@ func (s *Store) edited(sn objectdb.Snapshot, rec *atproto.Record, rev string, o 
 	if err != nil {
 		return nil, objectdb.Stamp{}, err
 	}
-	obj, st := sn.Obj.DeepCopyObject(), sn.Stamp.By("")
+	obj, st := sn.Obj.DeepCopyObject(), sn.Stamp.Next("")
 	if err := s.translate.Pull(obj, &st, rec, rev); err != nil {
 		return nil, objectdb.Stamp{}, err
 	}
@@ -273,7 +273,7 @@ type proof struct {
 // usable if it is newer than the view and only the private part has changed: the view exists and reflects
 // the same record state, no intent is open, and the watermark is unchanged.
 func (p *proof) holds(sn objectdb.Snapshot) bool {
-	return p != nil && p.before.There() && sn.There() && p.before.Intent == nil && sn.Intent == nil &&
+	return p != nil && p.before.Exists() && sn.Exists() && p.before.Intent == nil && sn.Intent == nil &&
 		p.before.Stamp.URI == sn.Stamp.URI && p.before.Stamp.CID == sn.Stamp.CID && p.before.Stamp.Rev == sn.Stamp.Rev &&
-		p.before.HorizonRevision == sn.HorizonRevision && sn.Stamp.Rev < p.rev
+		p.before.WatermarkRevision == sn.WatermarkRevision && sn.Stamp.Rev < p.rev
 }

@@ -50,8 +50,8 @@ type mount struct {
 	lagging   time.Time
 	conflicts map[string]string // URI → the name that is taken
 	deferred  map[atproto.Key]bool
-	collected map[string]*collected       // by NSID
-	beyond    map[string]*backlog.Waiting // by NSID: see quota.go
+	collected map[string]*mountedCollection // by NSID
+	beyond    map[string]*backlog.Waiting   // by NSID: see quota.go
 }
 
 func newMount(h *Hub, r MountedRepo) *mount {
@@ -62,7 +62,7 @@ func newMount(h *Hub, r MountedRepo) *mount {
 		heads:     flight{owner: h, workspace: r.Workspace, timeout: time.Minute},
 		conflicts: map[string]string{}, deferred: map[atproto.Key]bool{}, beyond: map[string]*backlog.Waiting{},
 	}
-	if b, ok := r.Repo.(budgeted); ok {
+	if b, ok := r.Repo.(budgetReporter); ok {
 		m.reserve = reserve.NewGuard(r.Repo, b.Budget(), h.clock)
 	}
 	m.progress = backlog.NewProgress(m.wake)
@@ -212,8 +212,8 @@ func (m *mount) blocked(ctx context.Context, key atproto.Key) (bool, error) {
 		return true, nil
 	}
 	uri := objectdb.URIOf(m.Repo.DID(), key)
-	_, sn, err := s.db.LookRecord(ctx, m.Workspace, uri, nil)
-	return sn.There() && (sn.Stamp.URI != uri.String() || sn.Stamp.Orphaned()), err
+	_, sn, err := s.db.ReadByRecord(ctx, m.Workspace, uri, nil)
+	return sn.Exists() && (sn.Stamp.URI != uri.String() || sn.Stamp.Orphaned()), err
 }
 
 // conflict remembers a record whose name another object has.

@@ -183,7 +183,7 @@ func (m *mount) resting() bool {
 
 // hasWork tells whether catchUp would find anything.
 func (m *mount) hasWork() bool {
-	return m.progress.Unsettled() || m.waits()
+	return m.progress.HasPending() || m.waits()
 }
 
 // waits tells whether records wait for a name or for room.

@@ -31,7 +31,7 @@ var kinds = []struct {
 	{ErrContended, "Contended"},
 	{ErrBusy, "Busy"},
 	{ErrNotMounted, "NotMounted"},
-	{ErrWentBack, "WentBack"},
+	{ErrRolledBack, "WentBack"},
 	{ErrOnHold, "OnHold"},
 	{ErrAccess, "Access"},
 	{ErrRecordInvalid, "RecordInvalid"},
@@ -70,8 +70,8 @@ func (h *Hub) observe() metrics.State {
 	return st
 }
 
-// budgeted is a repository whose PDS's limits are known.
-type budgeted interface{ Budget() *budget.Budget }
+// budgetReporter is a repository whose PDS's limits are known.
+type budgetReporter interface{ Budget() *budget.Budget }
 
 func (m *mount) observe() metrics.Repository {
 	st, now := m.state(), m.hub.clock.Now()
@@ -87,7 +87,7 @@ func (m *mount) observe() metrics.Repository {
 	if !since.IsZero() {
 		r.Lag = max(0, now.Sub(since))
 	}
-	if b, ok := m.Repo.(budgeted); ok {
+	if b, ok := m.Repo.(budgetReporter); ok {
 		points, known := b.Budget().WritePoints(m.Repo.DID())
 		r.WritePoints, r.WritePointsKnown = points.Left, known
 	}

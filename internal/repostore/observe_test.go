@@ -106,7 +106,7 @@ func TestIntentsAreTold(t *testing.T) {
 		return fmt.Sprint(st.IntentsLive, st.IntentsExpired)
 	}
 	it := &objectdb.Intent{Op: objectdb.OpUpdate, Nonce: "n", URI: recordURIOf("o"), Base: "b", Target: "t"}
-	sn, err := r.store.db.Look(r.ctx(), r.ref("o"))
+	sn, err := r.store.db.Read(r.ctx(), r.ref("o"))
 	if err != nil {
 		t.Fatal(err)
 	}

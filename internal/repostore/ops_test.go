@@ -116,11 +116,11 @@ func (r *replica) list(ctx context.Context) (map[string]*widget, error) {
 // shown is the view as it lies in etcd, nil where there is none.
 func (r *replica) shown(name string) (*widget, objectdb.Stamp) {
 	r.t.Helper()
-	sn, err := r.store.db.Look(context.Background(), r.ref(name))
+	sn, err := r.store.db.Read(context.Background(), r.ref(name))
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	if !sn.There() {
+	if !sn.Exists() {
 		return nil, sn.Stamp
 	}
 	return sn.Obj.(*widget), sn.Stamp

@@ -13,24 +13,24 @@ import (
 // These methods answer 503 for a read and 504 for a write whose outcome is unknown.
 
 // GetList implements storage.Interface.
-func (a answering) GetList(ctx context.Context, key string, opts storage.ListOptions, out runtime.Object) error {
+func (a timeoutStorage) GetList(ctx context.Context, key string, opts storage.ListOptions, out runtime.Object) error {
 	return readOutage(a.Interface.GetList(ctx, key, opts, out))
 }
 
 // Create implements storage.Interface.
-func (a answering) Create(ctx context.Context, key string, obj, out runtime.Object, ttl uint64) error {
+func (a timeoutStorage) Create(ctx context.Context, key string, obj, out runtime.Object, ttl uint64) error {
 	return writeOutage(ctx, obj, a.Interface.Create(ctx, key, obj, out, ttl))
 }
 
 // GuaranteedUpdate implements storage.Interface.
-func (a answering) GuaranteedUpdate(ctx context.Context, key string, out runtime.Object, ignoreNotFound bool,
+func (a timeoutStorage) GuaranteedUpdate(ctx context.Context, key string, out runtime.Object, ignoreNotFound bool,
 	preconditions *storage.Preconditions, update storage.UpdateFunc, cached runtime.Object,
 ) error {
 	return writeOutage(ctx, nil, a.Interface.GuaranteedUpdate(ctx, key, out, ignoreNotFound, preconditions, update, cached))
 }
 
 // Delete implements storage.Interface.
-func (a answering) Delete(ctx context.Context, key string, out runtime.Object, preconditions *storage.Preconditions,
+func (a timeoutStorage) Delete(ctx context.Context, key string, out runtime.Object, preconditions *storage.Preconditions,
 	validate storage.ValidateObjectFunc, cached runtime.Object, opts storage.DeleteOptions,
 ) error {
 	return writeOutage(ctx, nil, a.Interface.Delete(ctx, key, out, preconditions, validate, cached, opts))
@@ -49,7 +49,7 @@ func readOutage(err error) error {
 
 func writeOutage(ctx context.Context, created runtime.Object, err error) error {
 	if isOutage(err) {
-		return notAgain(ctx, created, ToAPIError(unanswered(err), noResource, ""))
+		return stripRetryAfter(ctx, created, ToAPIError(unanswered(err), noResource, ""))
 	}
 	return err
 }

@@ -41,7 +41,7 @@ func TestProofsThatHoldNoMore(t *testing.T) {
 	for what, between := range map[string]func(a *replica) error{
 		"a comparison": func(a *replica) error {
 			a.repo.foreign(recordKey("o"), widgetRecord("new"))
-			return a.hub.db.RaiseHorizon(a.ctx(), a.ws, testDID, a.repo.head())
+			return a.hub.db.RaiseWatermark(a.ctx(), a.ws, testDID, a.repo.head())
 		},
 		"a public write": func(a *replica) error {
 			_, err := a.update(a.ctx(), "o", "", public("new", "l"))
@@ -79,7 +79,7 @@ func TestProofsThatHoldNoMore(t *testing.T) {
 // proof in nothing else.
 func TestProofHolds(t *testing.T) {
 	seen := func(change func(*objectdb.Snapshot)) objectdb.Snapshot {
-		sn := objectdb.Snapshot{View: objectdb.View{Obj: &widget{}, Revision: 5, Stamp: objectdb.Stamp{URI: "u", CID: "c", Rev: "2"}}, HorizonRevision: 3, Head: 7}
+		sn := objectdb.Snapshot{View: objectdb.View{Obj: &widget{}, Revision: 5, Stamp: objectdb.Stamp{URI: "u", CID: "c", Rev: "2"}}, WatermarkRevision: 3, Head: 7}
 		if change != nil {
 			change(&sn)
 		}
@@ -95,7 +95,7 @@ func TestProofHolds(t *testing.T) {
 		"other content":       {func(sn *objectdb.Snapshot) { sn.Stamp.CID = "d" }, false},
 		"a later rev":         {func(sn *objectdb.Snapshot) { sn.Stamp.Rev = "3" }, false},
 		"an intent":           {func(sn *objectdb.Snapshot) { sn.Intent = &objectdb.Intent{} }, false},
-		"a higher horizon":    {func(sn *objectdb.Snapshot) { sn.HorizonRevision = 8 }, false},
+		"a higher horizon":    {func(sn *objectdb.Snapshot) { sn.WatermarkRevision = 8 }, false},
 		"a view that is gone": {func(sn *objectdb.Snapshot) { sn.View = objectdb.View{} }, false},
 	} {
 		if got := p.holds(seen(c.change)); got != c.holds {

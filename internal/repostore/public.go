@@ -105,7 +105,7 @@ func (s *Store) try(ctx context.Context, w publicWrite, out runtime.Object) (out
 // prepare builds the intent and the record for a public write. A nil record means that the record is
 // deleted and the object is kept.
 func (s *Store) prepare(ctx context.Context, w publicWrite) (*objectdb.Intent, map[string]any, error) {
-	by := w.base.Stamp.By(s.hub.nonce())
+	by := w.base.Stamp.Next(s.hub.nonce())
 	st := objectdb.Stamp{Nonce: by.Nonce, Earlier: by.Earlier}
 	var record map[string]any
 	if s.mapper.Binding(w.obj).RepoName != "" {
@@ -211,13 +211,13 @@ func (s *Store) confirm(ctx context.Context, w publicWrite, it *objectdb.Intent,
 
 // finish writes the view of a put that was committed at rev.
 func (s *Store) finish(ctx context.Context, w publicWrite, it *objectdb.Intent, rev string, out runtime.Object) (outcome, error) {
-	g := objectdb.Guard{Intent: it, DID: w.uri.DID, Horizon: it.Horizon}
+	g := objectdb.Guard{Intent: it, DID: w.uri.DID, Watermark: it.Watermark}
 	for { // repeats if a concurrent resync raised the watermark
 		err := s.writeView(ctx, w.ref, w.base, it, w.obj, rev, g, out)
 		if !errors.Is(err, objectdb.ErrMoved) {
 			return finished, err
 		}
-		now, err := s.fateOf(ctx, w.mount, w.ref, w.uri, it, rev)
+		now, err := s.putStateOf(ctx, w.mount, w.ref, w.uri, it, rev)
 		switch {
 		case err != nil:
 			s.db.Disown(ctx, w.ref, it)
@@ -230,7 +230,7 @@ func (s *Store) finish(ctx context.Context, w publicWrite, it *objectdb.Intent, 
 			}
 			return finished, errors.Join(fmt.Errorf("put %s: %w", w.uri, ErrOvertaken), s.ingest(ctx, w.mount, w.uri.Key, ingestOptions{wait: true}))
 		}
-		rev, g.Horizon = now.rev, now.horizon
+		rev, g.Watermark = now.rev, now.horizon
 	}
 }
 

@@ -72,7 +72,7 @@ func (h *Hub) publishItem(ctx context.Context, queue workqueue.TypedRateLimiting
 	if ctx.Err() != nil {
 		return
 	}
-	h.unpublished.PutBack(it, since)
+	h.unpublished.Requeue(it, since)
 	klog.FromContext(ctx).V(2).Info("Status not published yet", "object", klog.KRef(it.ref.Workspace, it.ref.Name), "err", err)
 	if wait := atproto.RetryAfter(err); wait > 0 {
 		queue.AddAfter(it, wait)
@@ -150,8 +150,8 @@ func (h *Hub) followViews(ctx context.Context, add func(item)) error {
 func (s *Store) publishOne(ctx context.Context, ref objectdb.Ref) (err error) {
 	ctx, span := s.db.ObjectSpan(ctx, "publish", ref)
 	defer func() { span.End(kindOf(err)) }()
-	sn, err := s.db.Look(ctx, ref)
-	if err != nil || !sn.There() || !sn.Stamp.Bound() || sn.Stamp.Orphaned() || sn.Stamp.Held || sn.Stamp.Invalid != "" {
+	sn, err := s.db.Read(ctx, ref)
+	if err != nil || !sn.Exists() || !sn.Stamp.Bound() || sn.Stamp.Orphaned() || sn.Stamp.Held || sn.Stamp.Invalid != "" {
 		return err
 	}
 	m, uri, err := s.mountFor(ref.Workspace, sn.Stamp.URI)

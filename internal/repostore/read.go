@@ -28,13 +28,13 @@ func (s *Store) Get(ctx context.Context, key string, opts storage.GetOptions, ou
 	if err != nil {
 		return s.fail(err, ref)
 	}
-	if !sn.There() {
+	if !sn.Exists() {
 		if opts.IgnoreNotFound {
 			return runtime.SetZeroValue(out)
 		}
 		return storage.NewKeyNotFoundError(s.db.Keys.View(ref), 0)
 	}
-	return s.db.HandOut(sn.View, out)
+	return s.db.MoveInto(sn.View, out)
 }
 
 // current is the snapshot of an object that is as new as its record is now. For a
@@ -45,11 +45,11 @@ func (s *Store) current(ctx context.Context, ref objectdb.Ref) (objectdb.Snapsho
 		return objectdb.Snapshot{}, err
 	}
 	s.remember(ref, sn)
-	if !sn.There() {
+	if !sn.Exists() {
 		if err := s.hub.barrier(workspaces.With(ctx, ref.Workspace)); err != nil {
 			return objectdb.Snapshot{}, err
 		}
-		if sn, err = s.db.Look(ctx, ref); err == nil && !sn.There() {
+		if sn, err = s.db.Read(ctx, ref); err == nil && !sn.Exists() {
 			err = s.notLost(ctx, ref)
 		}
 		return sn, err
@@ -78,7 +78,7 @@ func (s *Store) current(ctx context.Context, ref objectdb.Ref) (objectdb.Snapsho
 	if err := s.ingest(ctx, m, uri.Key, ingestOptions{wait: true}); err != nil {
 		return sn, s.hub.staleOr(ctx, m, err)
 	}
-	return s.db.Look(ctx, ref)
+	return s.db.Read(ctx, ref)
 }
 
 // mountFor is the mount of a record's repository.
@@ -118,11 +118,11 @@ func startsNow(opts storage.ListOptions, key string) bool {
 	return err == nil && rv <= 0
 }
 
-// question is a getRecord of a GET. It may be asked while the view is read, for
+// recordFetch is a getRecord of a GET. It may be asked while the view is read, for
 // the record that the object had when it was last looked at: both reads lie
 // within the request, so where the CIDs agree the view is as new as the request
 // (I7), whichever came first. The two take about as long as one then.
-type question struct {
+type recordFetch struct {
 	asked bool
 	uri   objectdb.URI
 	cid   string
@@ -132,10 +132,10 @@ type question struct {
 // lookAndAsk reads the view, and asks for the record that the object had when it
 // was last looked at. The question goes out first: the PDS takes longer to answer
 // than etcd. It is given up where the view turns out to be of no such record.
-func (s *Store) lookAndAsk(ctx context.Context, ref objectdb.Ref) (sn objectdb.Snapshot, q question, err error) {
+func (s *Store) lookAndAsk(ctx context.Context, ref objectdb.Ref) (sn objectdb.Snapshot, q recordFetch, err error) {
 	m, uri := s.recordOf(ref)
 	if m == nil {
-		sn, err = s.db.Look(ctx, ref)
+		sn, err = s.db.Read(ctx, ref)
 		return sn, q, err
 	}
 	asking, giveUp := context.WithCancel(ctx)
@@ -143,11 +143,11 @@ func (s *Store) lookAndAsk(ctx context.Context, ref objectdb.Ref) (sn objectdb.S
 	looked := make(chan struct{})
 	go func() {
 		defer close(looked)
-		if sn, err = s.db.Look(ctx, ref); err != nil || sn.Stamp.Orphaned() || sn.Stamp.URI != uri.String() {
+		if sn, err = s.db.Read(ctx, ref); err != nil || sn.Stamp.Orphaned() || sn.Stamp.URI != uri.String() {
 			giveUp()
 		}
 	}()
-	q = question{asked: true, uri: uri}
+	q = recordFetch{asked: true, uri: uri}
 	q.cid, q.err = cidOf(asking, m, uri)
 	<-looked
 	return sn, q, err
@@ -169,7 +169,7 @@ func (s *Store) recordOf(ref objectdb.Ref) (*mount, objectdb.URI) {
 }
 
 // answer is the record's CID now, "" where there is none.
-func (q question) answer(ctx context.Context, m *mount, uri objectdb.URI) (string, error) {
+func (q recordFetch) answer(ctx context.Context, m *mount, uri objectdb.URI) (string, error) {
 	if !q.asked || q.uri != uri {
 		return cidOf(ctx, m, uri)
 	}
@@ -203,7 +203,7 @@ const recordsKnown = 16384
 
 // remember keeps which record an object has, for the next question.
 func (s *Store) remember(ref objectdb.Ref, sn objectdb.Snapshot) {
-	if uri, ok := objectdb.ParseURI(sn.Stamp.URI); ok && sn.There() && !sn.Stamp.Orphaned() {
+	if uri, ok := objectdb.ParseURI(sn.Stamp.URI); ok && sn.Exists() && !sn.Stamp.Orphaned() {
 		s.records.Add(ref.Key, uri)
 	} else {
 		s.records.Remove(ref.Key)

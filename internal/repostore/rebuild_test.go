@@ -106,7 +106,7 @@ func TestGapIsClosedByTheHead(t *testing.T) {
 			r.src.disconnect()
 			r.repo.foreign(recordKey("o"), widgetRecord("missed"))
 		}, true},
-		"a view was lost": {func() { r.m().progress.Lost("a test lost it") }, true},
+		"a view was lost": {func() { r.m().progress.RequestResync("a test lost it") }, true},
 	} {
 		r.repo.resetCounts()
 		c.before()

@@ -27,7 +27,7 @@ func TestRebuildComparesEachName(t *testing.T) {
 				t.Fatal(err)
 			}
 			rb := &rebuilder{Store: r.store, m: r.m(), held: held, export: objectdb.Export{Rev: commit.Rev}}
-			if err := r.hub.db.RaiseHorizon(t.Context(), r.ws, testDID, commit.Rev); err != nil {
+			if err := r.hub.db.RaiseWatermark(t.Context(), r.ws, testDID, commit.Rev); err != nil {
 				t.Fatal(err)
 			}
 			left := 0

@@ -32,7 +32,7 @@ func (m *mount) reclassify(ctx context.Context, shown map[atproto.Key]string, in
 // waits for the next edit of its record, because an upgrade must not release its guests.
 func (s *Store) decodeAgain(ctx context.Context, m *mount, key atproto.Key, rec *atproto.Record) error {
 	uri := objectdb.URIOf(m.Repo.DID(), key)
-	ref, sn, err := s.db.LookRecord(ctx, m.Workspace, uri, nil)
+	ref, sn, err := s.db.ReadByRecord(ctx, m.Workspace, uri, nil)
 	if err != nil || sn.Intent != nil || sn.Stamp.URI != uri.String() || sn.Stamp.CID != rec.CID || hasFinalizers(sn) {
 		return err
 	}

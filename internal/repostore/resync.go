@@ -46,7 +46,7 @@ func (m *mount) compare(ctx context.Context, g backlog.Gap) error {
 	}
 	defer m.syncing.Release(1)
 	head, err := m.latest(ctx)
-	if errors.Is(err, ErrWentBack) {
+	if errors.Is(err, ErrRolledBack) {
 		err = cmp.Or(m.holdAll(ctx, head.Rev), err)
 		m.answered("", err)
 	}
@@ -54,7 +54,7 @@ func (m *mount) compare(ctx context.Context, g backlog.Gap) error {
 		return err
 	}
 	if known := m.progress.KnownRev(); known == head.Rev && !g.Lost {
-		m.progress.Compared(known, g, nil) // whatever was missed before the gap, nothing is later than the views
+		m.progress.Resynced(known, g, nil) // whatever was missed before the gap, nothing is later than the views
 		return nil
 	}
 	return m.compareLocked(ctx, g, head.Rev, false)
@@ -75,7 +75,7 @@ func (m *mount) compareLocked(ctx context.Context, g backlog.Gap, head string, w
 	}
 	ctx, span := m.recordSpan(ctx, "compare", atproto.Key{})
 	defer func() { span.End(kindOf(err)) }()
-	if err := m.hub.db.RaiseHorizon(ctx, m.Workspace, m.Repo.DID(), head); err != nil {
+	if err := m.hub.db.RaiseWatermark(ctx, m.Workspace, m.Repo.DID(), head); err != nil {
 		return err
 	}
 	rollback := m.rolledBackFrom.Load()
@@ -135,7 +135,7 @@ func (m *mount) compareLocked(ctx context.Context, g backlog.Gap, head string, w
 	if len(busy) == 0 {
 		m.endRollback(rollback, reached)
 	}
-	m.progress.Compared(reached, g, busy)
+	m.progress.Resynced(reached, g, busy)
 	m.answered(head, nil)
 	return nil
 }
@@ -145,7 +145,7 @@ func (m *mount) compareLocked(ctx context.Context, g backlog.Gap, head string, w
 // bound count, and those for which a collection has room; its others may be many,
 // and each would cost a request. So it is with the default's where the workspace is
 // bounded.
-func (m *mount) different(ctx context.Context, stores []*Store, shown map[atproto.Key]string, held map[atproto.Key]atproto.Record, comparison comparison) ([]atproto.Key, error) {
+func (m *mount) different(ctx context.Context, stores []*Store, shown map[atproto.Key]string, held map[atproto.Key]atproto.Record, comparison resyncState) ([]atproto.Key, error) {
 	room, err := m.hub.free(ctx, m.Workspace)
 	if err != nil {
 		return nil, err

@@ -197,7 +197,7 @@ func (s *schedule) checkNext(name string, a, b viewState, gone bool) {
 // under tells whether b is what a write made of a under an edit made elsewhere since,
 // in one step: see public.go.
 func under(a, b viewState) bool {
-	return b.stamp.Nonce == "" && len(b.stamp.Earlier) > 0 && !a.stamp.Made(b.stamp.Earlier[0])
+	return b.stamp.Nonce == "" && len(b.stamp.Earlier) > 0 && !a.stamp.HasNonce(b.stamp.Earlier[0])
 }
 
 func tail(cid string) string { return cid[max(0, len(cid)-12):] }

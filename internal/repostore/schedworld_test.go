@@ -112,7 +112,7 @@ func (s *schedule) startReplica(i int) {
 	r.replica = s.replica(name, func(c *HubConfig) {
 		c.IntentTerm, c.PutTimeout = schedTerm, schedTerm*2/3
 		if s.plan.room > 0 {
-			c.Room = &schedRoom{s.sched, s.plan.room}
+			c.Quota = &schedRoom{s.sched, s.plan.room}
 		}
 	})
 	r.hub.keepContext = context.WithoutCancel

@@ -31,10 +31,10 @@ func (s *Store) settle(ctx context.Context, ref objectdb.Ref, uri objectdb.URI, 
 	it := sn.Intent
 	cid := cidIn(rec)
 	live := !s.db.Expired(ref, it)
-	isTarget, lost := cid == it.Target, !sn.There() && it.BaseRevision != 0
+	isTarget, lost := cid == it.Target, !sn.Exists() && it.BaseRevision != 0
 	s.hub.step("settle.before-write")
 	var err error
-	switch g := (objectdb.Guard{Intent: it, DID: uri.DID, Horizon: sn.HorizonRevision}); {
+	switch g := (objectdb.Guard{Intent: it, DID: uri.DID, Watermark: sn.WatermarkRevision}); {
 	case live && isTarget && it.Op == objectdb.OpCreate:
 		return ErrBusy
 	case live && !isTarget && cid == it.Base && !lost && o.reach <= sn.Stamp.Rev:
@@ -43,8 +43,8 @@ func (s *Store) settle(ctx context.Context, ref objectdb.Ref, uri objectdb.URI, 
 		return ErrBusy
 	case isTarget && sn.Revision == it.BaseRevision:
 		err = s.applyIntent(ctx, ref, sn.View, it, rev, g)
-	case isTarget && it.Op != objectdb.OpDelete && sn.There() && sn.Stamp.URI != it.Stamp.URI:
-		err = s.bindAnew(ctx, ref, sn.View, it, rec, rev, g)
+	case isTarget && it.Op != objectdb.OpDelete && sn.Exists() && sn.Stamp.URI != it.Stamp.URI:
+		err = s.applyBinding(ctx, ref, sn.View, it, rec, rev, g)
 	default:
 		metrics.IntentSettled(false)
 		if _, err := s.db.DropIntent(ctx, ref, it); err != nil {
@@ -62,7 +62,7 @@ func (s *Store) settle(ctx context.Context, ref objectdb.Ref, uri objectdb.URI, 
 // settleUnasked is the whole ingest for a repository whose access is None. The PDS must not be called, so
 // an intent is dropped when it expires.
 func (s *Store) settleUnasked(ctx context.Context, m *mount, uri objectdb.URI, o ingestOptions) error {
-	ref, sn, err := s.db.LookRecord(ctx, m.Workspace, uri, o.object)
+	ref, sn, err := s.db.ReadByRecord(ctx, m.Workspace, uri, o.object)
 	if err != nil || sn.Intent == nil || sn.Intent.URI != uri.String() {
 		return err
 	}
@@ -73,8 +73,8 @@ func (s *Store) settleUnasked(ctx context.Context, m *mount, uri objectdb.URI, o
 	return err
 }
 
-// bindAnew applies the intent's binding to an object that has changed since the intent was taken.
-func (s *Store) bindAnew(ctx context.Context, ref objectdb.Ref, v objectdb.View, it *objectdb.Intent, rec *atproto.Record, rev string, g objectdb.Guard) error {
+// applyBinding applies the intent's binding to an object that has changed since the intent was taken.
+func (s *Store) applyBinding(ctx context.Context, ref objectdb.Ref, v objectdb.View, it *objectdb.Intent, rec *atproto.Record, rev string, g objectdb.Guard) error {
 	meant, err := s.db.Intended(ctx, ref, it)
 	if err != nil {
 		return err
@@ -118,8 +118,8 @@ func (h *Hub) sweeping(ctx context.Context) {
 	}
 }
 
-// unsettled is an expired intent.
-type unsettled struct {
+// expiredIntent is an expired intent.
+type expiredIntent struct {
 	store *Store
 	ref   objectdb.Ref
 	uri   string
@@ -131,7 +131,7 @@ func (h *Hub) sweep(ctx context.Context, start func(func())) {
 	if h.mountsLoaded() != nil {
 		return
 	}
-	expired, open := map[string][]unsettled{}, map[string]bool{}
+	expired, open := map[string][]expiredIntent{}, map[string]bool{}
 	over := 0
 	err := h.db.Each(ctx, h.db.Keys.Intents(), func(key string, value []byte, modRevision int64) error {
 		open[key] = true
@@ -144,7 +144,7 @@ func (h *Hub) sweep(ctx context.Context, start func(func())) {
 		for _, s := range h.allStores() {
 			if strings.HasPrefix(objectKey, strings.TrimSuffix(s.db.ResourcePrefix, "/")+"/") {
 				ref := objectdb.ParseRef(s.db.ResourcePrefix, objectKey)
-				expired[ref.Workspace] = append(expired[ref.Workspace], unsettled{s, ref, it.URI})
+				expired[ref.Workspace] = append(expired[ref.Workspace], expiredIntent{s, ref, it.URI})
 			}
 		}
 		return nil
@@ -171,7 +171,7 @@ func (h *Hub) sweep(ctx context.Context, start func(func())) {
 	}
 }
 
-func (h *Hub) settleAll(ctx context.Context, intents []unsettled) {
+func (h *Hub) settleAll(ctx context.Context, intents []expiredIntent) {
 	var group errgroup.Group
 	group.SetLimit(parallel)
 	for _, o := range intents {

@@ -25,7 +25,7 @@ func (s *Store) GuaranteedUpdate(ctx context.Context, key string, out runtime.Ob
 	}
 	u := update{Store: s, ref: ref, out: out, ignoreNotFound: ignoreNotFound, pre: pre, tryUpdate: tryUpdate}
 	err = u.run(ctx)
-	return notAgain(ctx, nil, s.fail(err, ref))
+	return stripRetryAfter(ctx, nil, s.fail(err, ref))
 }
 
 // update holds the state of one GuaranteedUpdate call.
@@ -47,19 +47,19 @@ func (u *update) run(ctx context.Context) error {
 	for i := range attempts {
 		done, err := u.once(ctx, i == 0)
 		if done == finished || err != nil {
-			return u.told(err)
+			return u.wrapCommitted(err)
 		}
 		u.committed = u.committed || done == repair
 		u.hub.step("update.retry")
 		if err := u.pause(ctx, i); err != nil {
-			return u.told(err)
+			return u.wrapCommitted(err)
 		}
 	}
-	return u.told(u.contended(u.ref))
+	return u.wrapCommitted(u.contended(u.ref))
 }
 
-// told wraps err in ErrOvertaken if this update has committed a put.
-func (u *update) told(err error) error {
+// wrapCommitted wraps err in ErrOvertaken if this update has committed a put.
+func (u *update) wrapCommitted(err error) error {
 	if err == nil || !u.committed {
 		return err
 	}
@@ -67,14 +67,14 @@ func (u *update) told(err error) error {
 }
 
 func (u *update) once(ctx context.Context, first bool) (outcome, error) {
-	sn, err := u.db.Look(ctx, u.ref)
+	sn, err := u.db.Read(ctx, u.ref)
 	if err != nil {
 		return finished, err
 	}
-	if sn.Intent != nil && !u.db.Passable(u.ref, sn) {
-		return again, u.awaitIntent(ctx, u.ref, sn.Intent, func(sn objectdb.Snapshot) bool { return u.db.Passable(u.ref, sn) })
+	if sn.Intent != nil && !u.db.CanBypass(u.ref, sn) {
+		return again, u.awaitIntent(ctx, u.ref, sn.Intent, func(sn objectdb.Snapshot) bool { return u.db.CanBypass(u.ref, sn) })
 	}
-	if !sn.There() && first { // the record may exist without a view
+	if !sn.Exists() && first { // the record may exist without a view
 		if sn, err = u.current(ctx, u.ref); err != nil {
 			return finished, err
 		}
@@ -82,7 +82,7 @@ func (u *update) once(ctx context.Context, first bool) (outcome, error) {
 			return again, nil
 		}
 	}
-	if !sn.There() {
+	if !sn.Exists() {
 		if !u.ignoreNotFound {
 			return finished, storage.NewKeyNotFoundError(u.db.Keys.View(u.ref), 0)
 		}
@@ -304,7 +304,7 @@ func (s *Store) awaitIntent(ctx context.Context, ref objectdb.Ref, it *objectdb.
 				return err
 			}
 		}
-		sn, err := s.db.Look(ctx, ref)
+		sn, err := s.db.Read(ctx, ref)
 		if err != nil {
 			return err
 		}

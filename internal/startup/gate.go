@@ -26,8 +26,8 @@ const (
 	longestReminder = 5 * time.Minute
 )
 
-// Need is something that must be there before the server can start.
-type Need struct {
+// Dependency is something that must be there before the server can start.
+type Dependency struct {
 	// Name as it stands in the log and at /readyz.
 	Name string
 	// Check returns nil once it is there. Its error is logged; whoever can reach
@@ -42,8 +42,8 @@ type PublicError string
 // Error implements error.
 func (t PublicError) Error() string { return string(t) }
 
-// Because is an error of which everybody may read t, and the log has the cause too.
-func (t PublicError) Because(cause error) error { return causedError{t, cause} }
+// WithCause is an error of which everybody may read t, and the log has the cause too.
+func (t PublicError) WithCause(cause error) error { return causedError{t, cause} }
 
 type causedError struct {
 	told  PublicError
@@ -70,22 +70,22 @@ type Gate struct {
 	clock clock.Clock
 
 	mu      sync.Mutex // guards missing
-	missing []reason
+	missing []unmetDependency
 }
 
-// reason is a need that isn't met.
-type reason struct {
+// unmetDependency is a need that isn't met.
+type unmetDependency struct {
 	name string
 	err  error
 }
 
 // NewGate returns a gate that waits for everything.
 func NewGate(c clock.Clock) *Gate {
-	return &Gate{clock: c, missing: []reason{{name: "start", err: PublicError("no checks have run yet")}}}
+	return &Gate{clock: c, missing: []unmetDependency{{name: "start", err: PublicError("no checks have run yet")}}}
 }
 
 // Wait returns nil once all needs are met at the same time, or the error of ctx.
-func (g *Gate) Wait(ctx context.Context, needs ...Need) error {
+func (g *Gate) Wait(ctx context.Context, needs ...Dependency) error {
 	var said string
 	pause, remind, next := firstPause, firstReminder, time.Time{}
 	for waited := false; ; waited = true {
@@ -120,7 +120,7 @@ func (g *Gate) Wait(ctx context.Context, needs ...Need) error {
 }
 
 // check looks at all needs at once; what is missing comes in their order.
-func check(ctx context.Context, needs []Need) []reason {
+func check(ctx context.Context, needs []Dependency) []unmetDependency {
 	errs := make([]error, len(needs))
 	var g errgroup.Group
 	for i, n := range needs {
@@ -132,17 +132,17 @@ func check(ctx context.Context, needs []Need) []reason {
 		})
 	}
 	_ = g.Wait() // each has its own error
-	var missing []reason
+	var missing []unmetDependency
 	for i, err := range errs {
 		if err != nil {
-			missing = append(missing, reason{needs[i].Name, err})
+			missing = append(missing, unmetDependency{needs[i].Name, err})
 		}
 	}
 	return missing
 }
 
 // log says one line for each thing that is missing.
-func log(ctx context.Context, missing []reason) {
+func log(ctx context.Context, missing []unmetDependency) {
 	for _, m := range missing {
 		for _, err := range parts(m.err) {
 			klog.FromContext(ctx).Info("Waiting", "for", m.name, "because", err.Error())
@@ -173,7 +173,7 @@ func public(err error) string {
 }
 
 // describe is the same for the same reasons.
-func describe(missing []reason) string {
+func describe(missing []unmetDependency) string {
 	var b strings.Builder
 	for _, m := range missing {
 		b.WriteString(m.name + ": " + m.err.Error() + "\n")
@@ -181,7 +181,7 @@ func describe(missing []reason) string {
 	return b.String()
 }
 
-func names(needs []Need) []string {
+func names(needs []Dependency) []string {
 	var out []string
 	for _, n := range needs {
 		out = append(out, n.Name)
@@ -190,7 +190,7 @@ func names(needs []Need) []string {
 }
 
 // reasons are what is missing now.
-func (g *Gate) reasons() []reason {
+func (g *Gate) reasons() []unmetDependency {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return slices.Clone(g.missing)

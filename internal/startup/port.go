@@ -14,16 +14,16 @@ type Port struct{ l *net.TCPListener }
 // NewPort takes over l.
 func NewPort(l *net.TCPListener) Port { return Port{l} }
 
-// Turn is the port for one server. Closing it ends that server's turn and leaves
+// Borrow is the port for one server. Closing it ends that server's turn and leaves
 // the port open. The next server may have it once that server's Serve has returned.
-func (p Port) Turn() (net.Listener, error) {
-	return &turn{TCPListener: p.l}, p.l.SetDeadline(time.Time{})
+func (p Port) Borrow() (net.Listener, error) {
+	return &borrowedListener{TCPListener: p.l}, p.l.SetDeadline(time.Time{})
 }
 
 // Last is the port for the last server, which closes it.
 func (p Port) Last() (net.Listener, error) { return p.l, p.l.SetDeadline(time.Time{}) }
 
-type turn struct {
+type borrowedListener struct {
 	*net.TCPListener
 
 	mu     sync.Mutex // guards closed
@@ -31,7 +31,7 @@ type turn struct {
 }
 
 // Accept implements net.Listener.
-func (t *turn) Accept() (net.Conn, error) {
+func (t *borrowedListener) Accept() (net.Conn, error) {
 	if err := t.over(); err != nil {
 		return nil, err
 	}
@@ -46,7 +46,7 @@ func (t *turn) Accept() (net.Conn, error) {
 }
 
 // over is net.ErrClosed once the turn is over.
-func (t *turn) over() error {
+func (t *borrowedListener) over() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed {
@@ -56,7 +56,7 @@ func (t *turn) over() error {
 }
 
 // Close implements net.Listener.
-func (t *turn) Close() error {
+func (t *borrowedListener) Close() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed {

@@ -43,7 +43,7 @@ type waiting struct {
 	done  chan error
 }
 
-func wait(t *testing.T, needs ...Need) *waiting {
+func wait(t *testing.T, needs ...Dependency) *waiting {
 	t.Helper()
 	logger := ktesting.NewLogger(t, ktesting.NewConfig(ktesting.BufferLogs(true)))
 	clk := testingclock.NewFakeClock(time.Now())
@@ -79,12 +79,12 @@ func (w *waiting) ask(t *testing.T, path string) (int, string) {
 func TestGate(t *testing.T) {
 	var first, second atomic.Pointer[error]
 	set := func(p *atomic.Pointer[error], err error) { p.Store(&err) }
-	set(&first, fmt.Errorf("look: %w", PublicError("it can't be reached").Because(errors.New("dial tcp 10.0.0.1: refused"))))
+	set(&first, fmt.Errorf("look: %w", PublicError("it can't be reached").WithCause(errors.New("dial tcp 10.0.0.1: refused"))))
 	set(&second, errors.Join(PublicError("lacks this"), PublicError("lacks that")))
 	get := func(p *atomic.Pointer[error]) func(context.Context) error {
 		return func(context.Context) error { return *p.Load() }
 	}
-	w := wait(t, Need{"etcd", get(&first)}, Need{"rights", get(&second)})
+	w := wait(t, Dependency{"etcd", get(&first)}, Dependency{"rights", get(&second)})
 	w.round(t, 0)
 	code, body := w.ask(t, "/readyz")
 	want := "[-]etcd failed: it can't be reached\n[-]rights failed: lacks this; lacks that\nreadyz check failed\n\n"
@@ -124,7 +124,7 @@ func TestGate(t *testing.T) {
 func TestGateRemindsSeldom(t *testing.T) {
 	var text atomic.Value
 	text.Store("first")
-	w := wait(t, Need{"it", func(context.Context) error { return errors.New(text.Load().(string)) }})
+	w := wait(t, Dependency{"it", func(context.Context) error { return errors.New(text.Load().(string)) }})
 	logged := func(want int) {
 		t.Helper()
 		w.round(t, 0)
@@ -151,7 +151,7 @@ func TestGateRemindsSeldom(t *testing.T) {
 
 func TestGateEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
-	err := NewGate(testingclock.NewFakeClock(time.Now())).Wait(ctx, Need{"it", func(ctx context.Context) error {
+	err := NewGate(testingclock.NewFakeClock(time.Now())).Wait(ctx, Dependency{"it", func(ctx context.Context) error {
 		cancel()
 		<-ctx.Done()
 		return ctx.Err()
@@ -193,7 +193,7 @@ func TestPortChangesHands(t *testing.T) {
 			}
 		}
 	}
-	stop := serve(port.Turn, "waiting")
+	stop := serve(port.Borrow, "waiting")
 	var seen sync.Map
 	var askers sync.WaitGroup
 	ctx, cancel := context.WithCancel(t.Context())
@@ -228,7 +228,7 @@ func TestPortChangesHands(t *testing.T) {
 	for i := range 5 {
 		until(map[bool]string{true: "waiting", false: fmt.Sprint(i - 1)}[i == 0])
 		stop()
-		stop = serve(port.Turn, fmt.Sprint(i))
+		stop = serve(port.Borrow, fmt.Sprint(i))
 	}
 	until("4")
 	stop()

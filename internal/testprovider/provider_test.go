@@ -14,7 +14,7 @@ func TestContract(t *testing.T) {
 		p := &Provider{}
 		return providertest.Harness{
 			Provider:  func() provider.Provider { return p },
-			Unreal:    true,
+			InMemory:  true,
 			Inventory: func() (guests, others []string) { return p.Guests(), nil },
 			Stop: func(_ provider.Ref, guest string) {
 				p.Change(guest, func(g *v1alpha1.GuestStatus) { g.Phase = v1alpha1.GuestLost })

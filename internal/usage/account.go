@@ -24,12 +24,12 @@ type account struct {
 	// freed is the revision of this process's last deletion, at each place: a creation
 	// that comes after it must not be refused because the tracker is behind it. Nil:
 	// there was none.
-	freed map[*place]int64
+	freed map[*trackedPrefix]int64
 }
 
 // id is an object within a workspace.
 type id struct {
-	place    *place
+	place    *trackedPrefix
 	resource string
 	name     string
 }
@@ -39,7 +39,7 @@ func newAccount() *account {
 }
 
 // set makes the size of what is at p what it is; negative: it is gone.
-func (a *account) set(p *place, i id, size int) {
+func (a *account) set(p *trackedPrefix, i id, size int) {
 	switch p.holds {
 	case holdsObjects:
 		a.setObject(i, size)
@@ -52,7 +52,7 @@ func (a *account) set(p *place, i id, size int) {
 }
 
 // at are those that are known at p.
-func (a *account) at(p *place) map[id]int {
+func (a *account) at(p *trackedPrefix) map[id]int {
 	switch p.holds {
 	case holdsIntents:
 		return a.intents

@@ -181,7 +181,7 @@ func (t *Tracker) Freed(key string, revision int64) {
 	defer t.mu.Unlock()
 	if a := t.accounts[workspace]; a != nil && revision > i.place.revision {
 		if a.freed == nil {
-			a.freed = map[*place]int64{}
+			a.freed = map[*trackedPrefix]int64{}
 		}
 		a.freed[i.place] = max(a.freed[i.place], revision)
 	}
@@ -226,14 +226,14 @@ func (t *Tracker) awaitSeen(ctx context.Context, workspace string) error {
 
 // latest are the revisions of what this process has changed last in the workspace, at
 // each place where the tracker is behind it.
-func (t *Tracker) latest(workspace string) map[*place]int64 {
+func (t *Tracker) latest(workspace string) map[*trackedPrefix]int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	a := t.accounts[workspace]
 	if a == nil {
 		return nil
 	}
-	out := map[*place]int64{}
+	out := map[*trackedPrefix]int64{}
 	for p, revision := range a.freed {
 		if revision > p.revision {
 			out[p] = revision

@@ -39,30 +39,30 @@ type Tracker struct {
 	exempt string
 	clock  clock.WithTicker
 
-	mu       sync.Mutex        // guards what follows, and what is in it
-	resource map[string]*place // by resource
-	places   []*place
+	mu       sync.Mutex                // guards what follows, and what is in it
+	resource map[string]*trackedPrefix // by resource
+	places   []*trackedPrefix
 	accounts map[string]*account // by workspace
 	unknown  []*Reservation      // ended by Unknown, in the order of their ends
 	moved    chan struct{}       // closed and made anew when the tracker gets on
 }
 
-// holding is what lies at a place.
-type holding int
+// contentKind is what lies at a place.
+type contentKind int
 
 const (
-	holdsObjects holding = iota
-	holdsIntents         // of objects; at most one each
-	holdsRemains         // of intents that were dropped; several of an object
+	holdsObjects contentKind = iota
+	holdsIntents             // of objects; at most one each
+	holdsRemains             // of intents that were dropped; several of an object
 )
 
-// place is a prefix in etcd where something lies, as <resource>/<workspace>/<name>…
+// trackedPrefix is a prefix in etcd where something lies, as <resource>/<workspace>/<name>…
 // after cut.
-type place struct {
+type trackedPrefix struct {
 	prefix, cut string
-	holds       holding
-	of          *place // where the objects of intents lie
-	revision    int64  // up to which it is counted; 0: it was not read yet
+	holds       contentKind
+	of          *trackedPrefix // where the objects of intents lie
+	revision    int64          // up to which it is counted; 0: it was not read yet
 	settling    []*Reservation
 }
 
@@ -71,16 +71,16 @@ func New(c Config) *Tracker {
 	prefix := path.Join("/", c.Prefix) + "/"
 	t := &Tracker{
 		etcd: c.Etcd, prefix: prefix, limits: c.Limits, exempt: c.Exempt, clock: c.Clock,
-		resource: map[string]*place{}, accounts: map[string]*account{}, moved: make(chan struct{}),
+		resource: map[string]*trackedPrefix{}, accounts: map[string]*account{}, moved: make(chan struct{}),
 	}
 	if t.clock == nil {
 		t.clock = clock.RealClock{}
 	}
 	if len(c.Views) > 0 {
-		views := &place{prefix: prefix + "views/", cut: prefix + "views/"}
+		views := &trackedPrefix{prefix: prefix + "views/", cut: prefix + "views/"}
 		t.places = append(t.places, views,
-			&place{prefix: prefix + "intents/", cut: prefix + "intents/", holds: holdsIntents, of: views},
-			&place{prefix: prefix + "tombstones/", cut: prefix + "tombstones/", holds: holdsRemains})
+			&trackedPrefix{prefix: prefix + "intents/", cut: prefix + "intents/", holds: holdsIntents, of: views},
+			&trackedPrefix{prefix: prefix + "tombstones/", cut: prefix + "tombstones/", holds: holdsRemains})
 		for _, r := range c.Views {
 			t.resource[r] = views
 		}
@@ -93,13 +93,13 @@ func (t *Tracker) Add(resource string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.resource[resource] == nil {
-		p := &place{prefix: t.prefix + resource + "/", cut: t.prefix}
+		p := &trackedPrefix{prefix: t.prefix + resource + "/", cut: t.prefix}
 		t.places = append(t.places, p)
 		t.resource[resource] = p
 	}
 }
 
-func (t *Tracker) placeOf(resource string) *place {
+func (t *Tracker) placeOf(resource string) *trackedPrefix {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.resource[resource]
@@ -124,7 +124,7 @@ const followPause = time.Second
 
 // follow counts one place: it reads everything, then what changes, and everything
 // again where changes were missed. Meanwhile what is known stays.
-func (t *Tracker) follow(ctx context.Context, p *place) {
+func (t *Tracker) follow(ctx context.Context, p *trackedPrefix) {
 	told := false
 	for ctx.Err() == nil {
 		revision, err := t.list(ctx, p)
@@ -147,7 +147,7 @@ func (t *Tracker) follow(ctx context.Context, p *place) {
 }
 
 // list counts everything at one revision, and returns it.
-func (t *Tracker) list(ctx context.Context, p *place) (revision int64, err error) {
+func (t *Tracker) list(ctx context.Context, p *trackedPrefix) (revision int64, err error) {
 	const page = 500
 	key, end := p.prefix, clientv3.GetPrefixRangeEnd(p.prefix)
 	found := map[string]map[id]int{}
@@ -198,7 +198,7 @@ func (t *Tracker) list(ctx context.Context, p *place) (revision int64, err error
 }
 
 // watch counts what changes after revision, until it misses something.
-func (t *Tracker) watch(ctx context.Context, p *place, revision int64) error {
+func (t *Tracker) watch(ctx context.Context, p *trackedPrefix, revision int64) error {
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
 	defer cancel()
 	names := map[string]string{}
@@ -213,7 +213,7 @@ func (t *Tracker) watch(ctx context.Context, p *place, revision int64) error {
 	return fmt.Errorf("watch %s: closed: %w", p.prefix, ctx.Err())
 }
 
-func (t *Tracker) apply(p *place, events []*clientv3.Event, names map[string]string) {
+func (t *Tracker) apply(p *trackedPrefix, events []*clientv3.Event, names map[string]string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	last := p.revision
@@ -235,7 +235,7 @@ func (t *Tracker) apply(p *place, events []*clientv3.Event, names map[string]str
 }
 
 // reachedLocked: everything at p is counted up to revision.
-func (t *Tracker) reachedLocked(p *place, revision int64) {
+func (t *Tracker) reachedLocked(p *trackedPrefix, revision int64) {
 	p.revision = max(p.revision, revision)
 	var still []*Reservation
 	for _, r := range p.settling {
@@ -289,7 +289,7 @@ func (t *Tracker) dropIdleLocked(workspace string) {
 }
 
 // parse reads a key in etcd. Its parts are copied, and a resource's name is kept once.
-func (p *place) parse(key string, names map[string]string) (workspace string, i id, ok bool) {
+func (p *trackedPrefix) parse(key string, names map[string]string) (workspace string, i id, ok bool) {
 	parts := strings.SplitN(strings.TrimPrefix(key, p.cut), "/", 3)
 	if len(parts) != 3 || p.holds != holdsRemains && strings.Contains(parts[2], "/") {
 		return "", id{}, false

@@ -125,7 +125,7 @@ func (m *Machine) run(ctx context.Context, c *Config, lock *os.File, wires *netw
 		return fmt.Errorf("%s: %w", program, err)
 	}
 	at := func(fd int) net.Conn { return ours[fd-networkFD] }
-	l := &line{conn: at(lineFD), state: filepath.Join(c.Dir, "state")}
+	l := &serialLine{conn: at(lineFD), state: filepath.Join(c.Dir, "state")}
 	var poweredOff bool
 	var parts errgroup.Group
 	running, ended := context.WithCancel(context.Background())
@@ -144,7 +144,7 @@ func (m *Machine) run(ctx context.Context, c *Config, lock *os.File, wires *netw
 }
 
 // stopWith has the machine end once ctx does: gently, if its agent is there to do it.
-func stopWith(ctx, running context.Context, l *line, qemu *os.Process) error {
+func stopWith(ctx, running context.Context, l *serialLine, qemu *os.Process) error {
 	select {
 	case <-running.Done():
 		return nil

@@ -14,8 +14,8 @@ import (
 // progressInterval is between two questions how far a look has come.
 const progressInterval = 10 * time.Millisecond
 
-// historyBounds keep the question about the past from being worse than a 410.
-type historyBounds struct {
+// historyLimits keep the question about the past from being worse than a 410.
+type historyLimits struct {
 	look time.Duration // for a look at etcd's history
 	// wait is for others' looks: a watch that waits holds a seat that the requests of
 	// others need.
@@ -25,7 +25,7 @@ type historyBounds struct {
 	pause time.Duration
 }
 
-var resumeBounds = historyBounds{look: 2 * time.Second, wait: time.Second, pause: 5 * time.Second}
+var resumeBounds = historyLimits{look: 2 * time.Second, wait: time.Second, pause: 5 * time.Second}
 
 // history tells of a resource whether anything happened to it between two revisions.
 // etcd takes its time for a look at the past, however little is there, and after a
@@ -34,7 +34,7 @@ var resumeBounds = historyBounds{look: 2 * time.Second, wait: time.Second, pause
 type history struct {
 	etcd   clientv3.Watcher
 	prefix string // of the resource's keys
-	bounds historyBounds
+	bounds historyLimits
 	look   chan struct{} // holds an element while somebody looks
 
 	mu sync.Mutex // guards what follows; not held while etcd is asked

@@ -69,7 +69,7 @@ type past struct {
 // patientHistory is a history on a machine that may be slow: that isn't what is tested.
 func patientHistory(etcd clientv3.Watcher, prefix string) *history {
 	h := newHistory(etcd, prefix)
-	h.bounds = historyBounds{look: patience, wait: patience, pause: patience}
+	h.bounds = historyLimits{look: patience, wait: patience, pause: patience}
 	return h
 }
 

@@ -31,7 +31,7 @@ func readBodies(next http.Handler, maxBytes int64, codecs runtime.NegotiatedSeri
 		body, err := io.ReadAll(io.LimitReader(r.Body, maxBytes+1))
 		rest := io.Reader(r.Body) // of one that is too large, which others refuse
 		if err != nil {
-			rest = failed{err}
+			rest = failedBody{err}
 		}
 		if (apply || whole) && info.Subresource == "" && (info.Resource == "infras" || info.Resource == "ephemeralinfras") {
 			r = r.WithContext(deployment.WithBody(r.Context(), body))
@@ -52,7 +52,7 @@ func readBodies(next http.Handler, maxBytes int64, codecs runtime.NegotiatedSeri
 	})
 }
 
-// failed is a body that could not be read to its end.
-type failed struct{ err error }
+// failedBody is a body that could not be read to its end.
+type failedBody struct{ err error }
 
-func (f failed) Read([]byte) (int, error) { return 0, f.err }
+func (f failedBody) Read([]byte) (int, error) { return 0, f.err }

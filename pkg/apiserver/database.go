@@ -96,7 +96,7 @@ func (d *database) refusal() error {
 	if d == nil {
 		return nil
 	}
-	return d.Refusal()
+	return d.UnusableReason()
 }
 
 func (d *database) close() {
@@ -110,8 +110,8 @@ func (d *database) close() {
 // needsOfDatabase returns nil once the database can be used.
 func (o *Options) needsOfDatabase(ctx context.Context) error {
 	err := o.openDatabase(ctx)
-	if err == nil && o.database.Refusal() != nil {
-		err = o.database.Refusal()
+	if err == nil && o.database.UnusableReason() != nil {
+		err = o.database.UnusableReason()
 		o.closeDatabase()
 	}
 	if err == nil {
@@ -119,13 +119,13 @@ func (o *Options) needsOfDatabase(ctx context.Context) error {
 	}
 	for _, public := range []error{pgetcd.ErrLost, pgetcd.ErrFormat, pgetcd.ErrRights, pgetcd.ErrPooler} {
 		if errors.Is(err, public) {
-			return startup.PublicError(public.Error()).Because(err)
+			return startup.PublicError(public.Error()).WithCause(err)
 		}
 	}
 	if cause := pgetcd.Cause(err); cause != nil {
-		return startup.PublicError(cause.Error()).Because(err)
+		return startup.PublicError(cause.Error()).WithCause(err)
 	}
-	return startup.PublicError("the database can't be reached").Because(err)
+	return startup.PublicError("the database can't be reached").WithCause(err)
 }
 
 // checkDatabase wants an address, and nothing that contradicts it.

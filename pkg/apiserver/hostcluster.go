@@ -93,9 +93,9 @@ func (o *Options) needsOfHost(ctx context.Context, host *restclient.Config) erro
 	report, err := preflight.Run(ctx, o.preflight(host))
 	switch {
 	case preflight.Unauthorized(err):
-		return startup.PublicError("kube-apiserver rejected the server's credentials").Because(err)
+		return startup.PublicError("kube-apiserver rejected the server's credentials").WithCause(err)
 	case err != nil:
-		return startup.PublicError("kube-apiserver is not available yet").Because(err)
+		return startup.PublicError("kube-apiserver is not available yet").WithCause(err)
 	}
 	o.warn(ctx, report.Warnings)
 	var errs []error
@@ -152,7 +152,7 @@ func knowsAuthorities(ca dynamiccertificates.CAContentProvider, pem []string) fu
 func (o *Options) fit(ctx context.Context, host preflight.Host) {
 	r := o.Recommended
 	if r.Admission != nil {
-		for _, plugin := range host.LackingPlugins() {
+		for _, plugin := range host.UnsupportedPlugins() {
 			if slices.Contains(r.Admission.EnablePlugins, plugin) || slices.Contains(r.Admission.DisablePlugins, plugin) {
 				continue
 			}

@@ -104,9 +104,9 @@ func (o *QuotaOptions) limits() usage.Limits {
 }
 
 // atDoor are the bounds of what comes through kcp.
-func (o *QuotaOptions) atDoor() doors.Bounds {
+func (o *QuotaOptions) atDoor() doors.LimitConfig {
 	if o == nil {
-		return doors.Bounds{}
+		return doors.LimitConfig{}
 	}
-	return doors.Bounds{WriteRate: o.WriteRate, MaxInflight: o.MaxInflight, MaxWatches: o.MaxWatches}
+	return doors.LimitConfig{WriteRate: o.WriteRate, MaxInflight: o.MaxInflight, MaxWatches: o.MaxWatches}
 }

@@ -100,7 +100,7 @@ func (o *Options) start(ctx context.Context, host *restclient.Config, keepCertif
 	}
 	port, gate := startup.NewPort(l), startup.NewGate(clock.RealClock{})
 	var err error
-	if info.Listener, err = port.Turn(); err != nil {
+	if info.Listener, err = port.Borrow(); err != nil {
 		return nil, fmt.Errorf("port: %w", err)
 	}
 	end := make(chan struct{})
@@ -128,12 +128,12 @@ func (o *Options) start(ctx context.Context, host *restclient.Config, keepCertif
 // wait waits for what the server needs and makes it. What was there and went away
 // again is waited for once more.
 func (o *Options) wait(ctx context.Context, gate *startup.Gate, host *restclient.Config, keepCertificate func()) (*Server, error) {
-	needs := []startup.Need{{Name: "etcd", Check: o.needsOfEtcd}}
+	needs := []startup.Dependency{{Name: "etcd", Check: o.needsOfEtcd}}
 	if o.Database != "" {
-		needs[0] = startup.Need{Name: "database", Check: o.needsOfDatabase}
+		needs[0] = startup.Dependency{Name: "database", Check: o.needsOfDatabase}
 	}
 	if host != nil {
-		needs = append(needs, startup.Need{Name: "kube-apiserver", Check: func(ctx context.Context) error { return o.needsOfHost(ctx, host) }})
+		needs = append(needs, startup.Dependency{Name: "kube-apiserver", Check: func(ctx context.Context) error { return o.needsOfHost(ctx, host) }})
 	}
 	kept := o.rotator == nil
 	for {
@@ -144,7 +144,7 @@ func (o *Options) wait(ctx context.Context, gate *startup.Gate, host *restclient
 			// Not before: nothing may be written while something stands in the way.
 			keepCertificate()
 			kept = true
-			needs = append(needs, startup.Need{Name: "serving-certificate", Check: func(context.Context) error { return o.rotator.Ready() }})
+			needs = append(needs, startup.Dependency{Name: "serving-certificate", Check: func(context.Context) error { return o.rotator.Ready() }})
 			continue
 		}
 		s, err := o.NewServer()
@@ -169,13 +169,13 @@ func (o *Options) needsOfEtcd(ctx context.Context) error {
 	c := o.Recommended.Etcd.StorageConfig
 	etcd, err := etcdstore.NewClient(c.Transport)
 	if err != nil {
-		return startup.PublicError("etcd can't be reached").Because(err)
+		return startup.PublicError("etcd can't be reached").WithCause(err)
 	}
 	defer etcd.Close() //nolint:errcheck // it was for one look
 	ctx, cancel := context.WithTimeout(ctx, etcdProbeTimeout)
 	defer cancel()
 	if _, err := etcd.Get(ctx, c.Prefix+"/health"); err != nil {
-		return startup.PublicError("etcd is not responding").Because(err)
+		return startup.PublicError("etcd is not responding").WithCause(err)
 	}
 	return nil
 }

@@ -36,7 +36,7 @@ func withQuotas(inner generic.StorageDecorator, etcd *clientv3.Client) generic.S
 		}
 		versioner := storage.APIObjectVersioner{}
 		client := &kubernetes.Client{Client: etcd}
-		client.Kubernetes = jointly{kubernetes.Client{Client: &clientv3.Client{KV: etcd3.NewETCDLatencyTracker(etcd.KV)}}, config.Prefix}
+		client.Kubernetes = quotaTxnKV{kubernetes.Client{Client: &clientv3.Client{KV: etcd3.NewETCDLatencyTracker(etcd.KV)}}, config.Prefix}
 		writes, err := etcd3.New(client, nil, config.Codec, newFunc, newListFunc, config.Prefix, resourcePrefix, config.GroupResource,
 			transformer, config.LeaseManagerConfig, etcd3.NewDefaultDecoder(config.Codec, versioner), versioner)
 		if err != nil {
@@ -63,15 +63,15 @@ func (w quotaWrites) GuaranteedUpdate(ctx context.Context, key string, out runti
 	return w.writes.GuaranteedUpdate(ctx, key, out, ignoreNotFound, pre, tryUpdate, cached)
 }
 
-// jointly are the transactions of such a store.
-type jointly struct {
+// quotaTxnKV are the transactions of such a store.
+type quotaTxnKV struct {
 	kubernetes.Client
 	prefix string
 }
 
 // OptimisticPut implements kubernetes.Interface. The quota gets the value that it has: that
 // it was written is what the next transaction finds.
-func (t jointly) OptimisticPut(ctx context.Context, key string, value []byte, expected int64, o kubernetes.PutOptions) (kubernetes.PutResponse, error) {
+func (t quotaTxnKV) OptimisticPut(ctx context.Context, key string, value []byte, expected int64, o kubernetes.PutOptions) (kubernetes.PutResponse, error) {
 	seen := tenantquota.SeenFrom(ctx)
 	if seen == nil {
 		return t.Client.OptimisticPut(ctx, key, value, expected, o)

@@ -8,34 +8,34 @@ import (
 	"k8s.io/apiserver/pkg/registry/rest"
 )
 
-// verdict is what a kind said of the object of a request. The strategy, which is where
+// admissionResult is what a kind said of the object of a request. The strategy, which is where
 // the object can still be changed, can't refuse; validation, which gets copies, can. So
 // the one leaves it for the other. A request that is tried again, since the object
 // changed meanwhile, is judged again.
-type verdict struct{ err error }
+type admissionResult struct{ err error }
 
-type verdictKey struct{}
+type admissionResultKey struct{}
 
 // judged is the context of a request whose object Admit is asked about. Nil: the kind
 // has no Admit.
-func (k Kind) judged(ctx context.Context) (context.Context, *verdict) {
+func (k Kind) judged(ctx context.Context) (context.Context, *admissionResult) {
 	if k.Admit == nil {
 		return ctx, nil
 	}
-	v := &verdict{}
-	return context.WithValue(ctx, verdictKey{}, v), v
+	v := &admissionResult{}
+	return context.WithValue(ctx, admissionResultKey{}, v), v
 }
 
 // admit asks the kind, where the request is judged: every create and update of the main
 // resource is.
 func (k Kind) admit(ctx context.Context, obj, old runtime.Object) {
-	if v, ok := ctx.Value(verdictKey{}).(*verdict); ok && k.Admit != nil {
+	if v, ok := ctx.Value(admissionResultKey{}).(*admissionResult); ok && k.Admit != nil {
 		v.err = k.Admit(ctx, obj, old)
 	}
 }
 
 // beforeCreate refuses before anybody else validates the object.
-func (v *verdict) beforeCreate(next rest.ValidateObjectFunc) rest.ValidateObjectFunc {
+func (v *admissionResult) beforeCreate(next rest.ValidateObjectFunc) rest.ValidateObjectFunc {
 	if v == nil {
 		return next
 	}
@@ -47,7 +47,7 @@ func (v *verdict) beforeCreate(next rest.ValidateObjectFunc) rest.ValidateObject
 	}
 }
 
-func (v *verdict) beforeUpdate(next rest.ValidateObjectUpdateFunc) rest.ValidateObjectUpdateFunc {
+func (v *admissionResult) beforeUpdate(next rest.ValidateObjectUpdateFunc) rest.ValidateObjectUpdateFunc {
 	if v == nil {
 		return next
 	}

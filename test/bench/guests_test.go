@@ -45,7 +45,7 @@ func BenchmarkGuests(b *testing.B) {
 		b.Fatalf("build: %v\n%s", err, out)
 	}
 	e := startDev(b, "--guests=local")
-	alone, err := local.New(local.Config{Dir: b.TempDir(), Agent: agent, Ports: [2]int{30000, 31000}, Tenants: []string{"did:web:a.example"}, StopWithUs: true})
+	alone, err := local.New(local.Config{Dir: b.TempDir(), Agent: agent, Ports: [2]int{30000, 31000}, Tenants: []string{"did:web:a.example"}, StopGuestsOnExit: true})
 	if err != nil {
 		b.Fatal(err)
 	}

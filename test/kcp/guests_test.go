@@ -70,7 +70,7 @@ func (e *env) host(t *testing.T, tenant *tenant, kcp string) {
 		cancel()
 		err := <-ended
 		// Guests outlive the program: a test that failed has left some.
-		left, lerr := local.New(local.Config{Dir: m.GuestsDir, Agent: m.GuestAgent, Tenants: m.GuestsFor, StopWithUs: true})
+		left, lerr := local.New(local.Config{Dir: m.GuestsDir, Agent: m.GuestAgent, Tenants: m.GuestsFor, StopGuestsOnExit: true})
 		if lerr == nil {
 			lerr = left.Close()
 		}

@@ -37,8 +37,8 @@ func TestLookAtDoor(t *testing.T) {
 		"a shard, of another authority":   {prefix, newAuthority(t, "kcp-client-ca").client(t, "system:kcp:shard:root"), "as a shard certificate", nil},
 		"somebody else of that authority": {prefix, e.ca.client(t, "kcp-admin"), "as a shard certificate", nil},
 	} {
-		r, err := provider.LookAtDoor(t.Context(), provider.Options{
-			Config: &rest.Config{}, URLs: []string{e.dev.Server + c.prefix}, Authorities: authorities, ShardCertificate: c.cert,
+		r, err := provider.CheckShardEndpoint(t.Context(), provider.Options{
+			Config: &rest.Config{}, URLs: []string{e.dev.Server + c.prefix}, CABundle: authorities, ShardCertificate: c.cert,
 		})
 		if err != nil {
 			t.Errorf("%s: %v", name, err)

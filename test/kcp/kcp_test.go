@@ -88,7 +88,7 @@ func TestKCP(t *testing.T) {
 	setUp := func() string {
 		var out bytes.Buffer
 		report, err := provider.Init(t.Context(), provider.Options{
-			Config: ofProvider, URLs: []string{u.String()}, Authorities: authorities, Export: provider.DefaultExport, Timeout: provider.DefaultTimeout, Out: &out,
+			Config: ofProvider, URLs: []string{u.String()}, CABundle: authorities, Export: provider.DefaultExport, Timeout: provider.DefaultTimeout, Out: &out,
 		})
 		if err != nil || len(report.Faults) > 0 {
 			t.Fatalf("kcp init: %v, %+v\n%s", err, report, out.String())

@@ -50,7 +50,7 @@ type Budget struct {
 	mu sync.Mutex // guards the fields below
 	// turns are what waits; turn is the next one, taken from the limiter while
 	// something waits, and turnAt when it is.
-	turns  turns
+	turns  fairQueue
 	turn   *rate.Reservation
 	turnAt time.Time
 	// paused is when the host may be asked again.

@@ -11,5 +11,5 @@ func (b *Budget) Waits(flow string, isUpkeep bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	f := b.turns.flows[flow]
-	return f != nil && len(f.lines[Request{Upkeep: isUpkeep}.line()]) == 1
+	return f != nil && len(f.lines[Request{Prerequisite: isUpkeep}.line()]) == 1
 }

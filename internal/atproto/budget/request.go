@@ -9,8 +9,8 @@ type Request struct {
 	// Account is the DID whose request it is, and Tenant who uses the account ("": nobody in
 	// particular): turns go round among these.
 	Account, Tenant string
-	// Upkeep: other requests of the account depend on this one.
-	Upkeep bool
+	// Prerequisite: other requests of the account depend on this one.
+	Prerequisite bool
 	// Write: it changes the account's repository, and costs it points.
 	Write bool
 }
@@ -39,8 +39,8 @@ func (r Request) flow(ctx context.Context) string {
 }
 
 // line of a request within its flow.
-func (r Request) line() line {
-	if r.Upkeep {
+func (r Request) line() queueClass {
+	if r.Prerequisite {
 		return upkeep
 	}
 	return bulk

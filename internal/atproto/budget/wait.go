@@ -10,7 +10,7 @@ import (
 
 // enter takes a turn, where one is free, or a place among those that wait; where its
 // turn would come too late it refuses.
-func (b *Budget) enter(name string, l line) (*waiter, error) {
+func (b *Budget) enter(name string, l queueClass) (*waiter, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := b.clock.Now()

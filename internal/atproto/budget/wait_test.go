@@ -100,7 +100,7 @@ func TestHousekeepingWaitsAsOne(t *testing.T) {
 		return w
 	}
 	for i := range 5 {
-		looks = append(looks, enter(ours, Request{Account: fmt.Sprint("did:", i), Upkeep: true}))
+		looks = append(looks, enter(ours, Request{Account: fmt.Sprint("did:", i), Prerequisite: true}))
 	}
 	for range 5 {
 		calls = append(calls, enter(t.Context(), Request{Account: "did:0"}))

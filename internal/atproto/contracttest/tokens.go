@@ -42,7 +42,7 @@ func (e *env) renewedOnce(t *testing.T, spoil func(token string) string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	spoiled := &spoiledOnce{Auth: inner, spoil: spoil}
+	spoiled := &invalidFirstToken{Auth: inner, spoil: spoil}
 	cfg.Auth = spoiled
 	c, err := atproto.NewClient(cfg)
 	if err != nil {
@@ -86,8 +86,8 @@ func (f fixedToken) Authorize(_ context.Context, req *http.Request) (uint64, err
 // Renew implements atproto.Auth.
 func (f fixedToken) Renew(context.Context, uint64) error { return nil }
 
-// spoiledOnce spoils the token of the first generation.
-type spoiledOnce struct {
+// invalidFirstToken spoils the token of the first generation.
+type invalidFirstToken struct {
 	atproto.Auth
 	spoil func(token string) string
 	first atomic.Uint64
@@ -97,7 +97,7 @@ type spoiledOnce struct {
 }
 
 // Authorize implements atproto.Auth.
-func (s *spoiledOnce) Authorize(ctx context.Context, req *http.Request) (uint64, error) {
+func (s *invalidFirstToken) Authorize(ctx context.Context, req *http.Request) (uint64, error) {
 	gen, err := s.Auth.Authorize(ctx, req)
 	if err != nil {
 		return 0, err
@@ -111,7 +111,7 @@ func (s *spoiledOnce) Authorize(ctx context.Context, req *http.Request) (uint64,
 }
 
 // Renew implements atproto.Auth.
-func (s *spoiledOnce) Renew(ctx context.Context, gen uint64) error {
+func (s *invalidFirstToken) Renew(ctx context.Context, gen uint64) error {
 	if gen != 0 {
 		s.mu.Lock()
 		if s.gens == nil {
@@ -123,7 +123,7 @@ func (s *spoiledOnce) Renew(ctx context.Context, gen uint64) error {
 	return s.Auth.Renew(ctx, gen)
 }
 
-func (s *spoiledOnce) renewed() map[uint64]bool {
+func (s *invalidFirstToken) renewed() map[uint64]bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.gens

@@ -78,7 +78,7 @@ var writeCases = []testCase{
 		for _, swap := range []atproto.Swap{absent, {CID: cidOf(t, "other")}, {CID: cidOf(t, "A")}, {Any: true}} {
 			put := mustPut(t, c, k, "A", swap)
 			// Who isn't told of commits is told of a later one, where it has to look.
-			if told := !c.AsLexicon() && swap != absent; put.Commit != nil != told || put.CID != cidOf(t, "A") {
+			if told := !c.SwapMatchesLexicon() && swap != absent; put.Commit != nil != told || put.CID != cidOf(t, "A") {
 				t.Errorf("no-op put with swap %+v: %+v", swap, put)
 			}
 		}

@@ -26,7 +26,7 @@ type FirehoseOptions struct {
 type Firehose struct {
 	o          FirehoseOptions
 	hub        *hub
-	complaints complaints
+	complaints throttledLogger
 
 	// mu serializes the processing of messages, whichever connection they come
 	// from, and guards the fields below.

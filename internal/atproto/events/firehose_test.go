@@ -20,12 +20,12 @@ type firehose struct {
 	stop   func()
 }
 
-// unsettled is a clock by which settleAfter never passes: a slow test would be told of a
+// neverSettlingClock is a clock by which settleAfter never passes: a slow test would be told of a
 // second Gap somewhere.
-type unsettled struct{ clock.RealClock }
+type neverSettlingClock struct{ clock.RealClock }
 
 // NewTimer implements clock.Clock.
-func (c unsettled) NewTimer(d time.Duration) clock.Timer {
+func (c neverSettlingClock) NewTimer(d time.Duration) clock.Timer {
 	t := c.RealClock.NewTimer(d)
 	if d == settleAfter {
 		t.Stop()
@@ -37,7 +37,7 @@ func newFirehose(t *testing.T, cursor int64, change func(*FirehoseOptions)) *fir
 	t.Helper()
 	h := &firehose{recorder: newRecorder(), stream: newFakeStream(t), acct: newAccount(t)}
 	o := FirehoseOptions{Stream: h.stream.stream(), Cursor: cursor}
-	o.Clock = unsettled{}
+	o.Clock = neverSettlingClock{}
 	if change != nil {
 		change(&o)
 	}

@@ -20,10 +20,10 @@ type JetstreamOptions struct {
 	// Overlap is how far before the last event a new connection begins, since
 	// Jetstream's clock is its own; 0: 5 s. Events in the overlap come twice.
 	Overlap time.Duration
-	// MaxAway is how long the source may have been disconnected before its
+	// MaxDowntime is how long the source may have been disconnected before its
 	// subscribers get a Gap; 0: 10 min. A Jetstream keeps events for a day or
 	// more.
-	MaxAway time.Duration
+	MaxDowntime time.Duration
 }
 
 // Jetstream is the Source over a Jetstream server: JSON events, filtered by the
@@ -33,7 +33,7 @@ type JetstreamOptions struct {
 type Jetstream struct {
 	o          JetstreamOptions
 	hub        *hub
-	complaints complaints
+	complaints throttledLogger
 
 	mu sync.Mutex // guards the fields below
 	// cursor is the time_us of the last event; 0: none.
@@ -54,8 +54,8 @@ func NewJetstream(o JetstreamOptions) (*Jetstream, error) {
 	if o.Overlap <= 0 {
 		o.Overlap = 5 * time.Second
 	}
-	if o.MaxAway <= 0 {
-		o.MaxAway = 10 * time.Minute
+	if o.MaxDowntime <= 0 {
+		o.MaxDowntime = 10 * time.Minute
 	}
 	return &Jetstream{o: o, hub: newHub()}, nil
 }
@@ -172,9 +172,9 @@ func (j *Jetstream) resume(dids []string) (path string, missed bool) {
 	case j.cursor > 0:
 		q.Set("cursor", strconv.FormatInt(max(1, j.cursor-j.o.Overlap.Microseconds()), 10))
 	case len(dids) == 0: // a Gap makes nobody compare all repositories
-		q.Set("cursor", strconv.FormatInt(j.o.Clock.Now().Add(-j.o.MaxAway).UnixMicro(), 10))
+		q.Set("cursor", strconv.FormatInt(j.o.Clock.Now().Add(-j.o.MaxDowntime).UnixMicro(), 10))
 	}
-	missed = j.cursor == 0 || j.o.Clock.Since(j.last) > j.o.MaxAway
+	missed = j.cursor == 0 || j.o.Clock.Since(j.last) > j.o.MaxDowntime
 	return "/subscribe?" + q.Encode(), missed
 }
 

@@ -64,10 +64,10 @@ func (g *Guard) busy() error {
 func (g *Guard) admit(ctx context.Context, w Write) error {
 	points, known := g.budget.WritePoints(g.repo.DID())
 	window := Window{points.Limit, points.Left}
-	if !known || window.leaves(owed{window.Limit, window.Limit}, w) {
+	if !known || window.leaves(reservedPoints{window.Limit, window.Limit}, w) {
 		return nil // only a write's response reports the points
 	}
-	if !window.leaves(owed{}, w) {
+	if !window.leaves(reservedPoints{}, w) {
 		return g.refuse(points, w)
 	}
 	err := g.refresh(ctx, points, w)

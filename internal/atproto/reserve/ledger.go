@@ -11,7 +11,7 @@ var collections = []string{lexicons.MarketRFP, lexicons.MarketBid, lexicons.Mark
 // Ledger tracks the writes that an account's deals still need. The zero value is empty.
 type Ledger struct {
 	deals map[dealKey]deal
-	total owed
+	total reservedPoints
 }
 
 // dealKey identifies an rfp and its award, or a bid and its receipt. Each pair shares a key.
@@ -35,21 +35,21 @@ const (
 	finished
 )
 
-// owed is the points needed to release all guests, and to fulfil and release all open requests.
-type owed struct{ guests, requests int }
+// reservedPoints is the points needed to release all guests, and to fulfil and release all open requests.
+type reservedPoints struct{ guests, requests int }
 
-func (d deal) owed() owed {
+func (d deal) owed() reservedPoints {
 	switch {
 	case d.stage == awarded: // the edit or deletion of the deployment, and the release
-		return owed{guests: 2 * putCost}
+		return reservedPoints{guests: 2 * putCost}
 	case d.stage == claimed: // the held receipt and the final receipt
-		return owed{guests: 2 * putCost}
+		return reservedPoints{guests: 2 * putCost}
 	case d.stage == held:
-		return owed{guests: putCost}
+		return reservedPoints{guests: putCost}
 	case d.stage == undecided && d.published: // the award or claim, and then as above
-		return owed{requests: 3 * putCost}
+		return reservedPoints{requests: 3 * putCost}
 	}
-	return owed{}
+	return reservedPoints{}
 }
 
 // stageOf returns the stage of an award or a receipt.
@@ -92,10 +92,10 @@ func (l *Ledger) dealAfter(key atproto.Key, value map[string]any) (dealKey, deal
 	return k, d
 }
 
-func (l *Ledger) owedAfter(w Write) owed {
+func (l *Ledger) owedAfter(w Write) reservedPoints {
 	k, d := l.dealAfter(w.Key, w.Value)
 	before, after := l.deals[k].owed(), d.owed()
-	return owed{l.total.guests - before.guests + after.guests, l.total.requests - before.requests + after.requests}
+	return reservedPoints{l.total.guests - before.guests + after.guests, l.total.requests - before.requests + after.requests}
 }
 
 // closesUnpublished reports whether w closes an rfp that was never written.

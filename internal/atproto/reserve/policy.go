@@ -85,7 +85,7 @@ func Allow(window Window, l *Ledger, w Write) bool {
 
 // leaves caps the reserve below the limit. Otherwise an account with more guests than one window
 // can release could never write again.
-func (window Window) leaves(o owed, w Write) bool {
+func (window Window) leaves(o reservedPoints, w Write) bool {
 	percent := func(n int) int { return window.Limit * n / 100 }
 	guests := min(o.guests+min(margin, percent(5)), percent(80))
 	floor := min(guests+o.requests+min(margin, percent(1)), percent(85))

@@ -15,7 +15,7 @@ import (
 )
 
 // hosting with the providers that are configured, whose guests outlive the program.
-func (o *Options) hosting(c *controller.Config, host *rest.Config, p *parts) (part, error) {
+func (o *Options) hosting(c *controller.Config, host *rest.Config, p *controllerSet) (runnable, error) {
 	m, providers := &o.Market, map[string]provider.Provider{}
 	if m.Host == "" {
 		var err error

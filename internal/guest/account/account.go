@@ -113,9 +113,9 @@ func LookupGroup(name string) (uint32, error) {
 	return gid, err
 }
 
-// RootAlone tells whether no process here can ever become another user, as in a container without
+// OnlyRootMapped tells whether no process here can ever become another user, as in a container without
 // capabilities.
-func RootAlone() bool {
+func OnlyRootMapped() bool {
 	has, err := unix.PrctlRetInt(unix.PR_CAPBSET_READ, unix.CAP_SETUID, 0, 0, 0)
 	return err == nil && has == 0
 }
@@ -123,7 +123,7 @@ func RootAlone() bool {
 // here is the id, or root's where nobody else can be in this guest. The namespace of one
 // which an ordinary user started has one id alone.
 func here(kind string, id uint32) uint32 {
-	if RootAlone() {
+	if OnlyRootMapped() {
 		return 0
 	}
 	data, err := os.ReadFile("/proc/self/" + kind + "_map")

@@ -30,8 +30,8 @@ type Config struct {
 	Seed   *Seed
 	State  string // directory
 	Listen string // where ssh is served
-	// Tell the provider, where it can't see the state; nil: it can.
-	Tell func(guest.Word)
+	// Notify the provider, where it can't see the state; nil: it can.
+	Notify func(guest.HostMessage)
 }
 
 // Agent is the one of a guest.
@@ -48,23 +48,23 @@ type Agent struct {
 	changed  chan struct{} // closed and made anew with each change of the instance
 	running  context.CancelCauseFunc
 	callers  callers
-	planned  *time.Timer // an end in some minutes
-	end      chan Ending // takes one
+	planned  *time.Timer       // an end in some minutes
+	end      chan ShutdownKind // takes one
 }
 
-// Ending is how a guest ended.
-type Ending int
+// ShutdownKind is how a guest ended.
+type ShutdownKind int
 
 // The ways.
 const (
-	Stopped    Ending = iota // from outside: it comes back
-	Rebooted                 // from inside, to come back
-	PoweredOff               // from inside, for good
+	Stopped    ShutdownKind = iota // from outside: it comes back
+	Rebooted                       // from inside, to come back
+	PoweredOff                     // from inside, for good
 )
 
 // Run serves the guest until it ends: by itself, or by ctx.
-func Run(ctx context.Context, config Config) (Ending, error) {
-	a := &Agent{Config: config, processes: process.NewTable(), log: klog.FromContext(ctx), changed: make(chan struct{}), end: make(chan Ending, 1)}
+func Run(ctx context.Context, config Config) (ShutdownKind, error) {
+	a := &Agent{Config: config, processes: process.NewTable(), log: klog.FromContext(ctx), changed: make(chan struct{}), end: make(chan ShutdownKind, 1)}
 	if err := os.MkdirAll(a.State, 0o700); err != nil {
 		return Stopped, err
 	}
@@ -72,10 +72,10 @@ func Run(ctx context.Context, config Config) (Ending, error) {
 	if err != nil {
 		return Stopped, err
 	}
-	if a.Tell == nil {
-		a.Tell = func(guest.Word) {}
+	if a.Notify == nil {
+		a.Notify = func(guest.HostMessage) {}
 	}
-	a.Tell(guest.Word{HostKey: strings.TrimSpace(string(ssh.MarshalAuthorizedKey(key.PublicKey())))})
+	a.Notify(guest.HostMessage{HostKey: strings.TrimSpace(string(ssh.MarshalAuthorizedKey(key.PublicKey())))})
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	go a.processes.Run(background)

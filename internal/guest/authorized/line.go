@@ -22,11 +22,11 @@ type Line struct {
 	authority  bool
 	principals []string // of certificates; nil: the user's name
 	expires    time.Time
-	rights     Rights
+	rights     Permissions
 }
 
-// Rights are what who got in may do.
-type Rights struct {
+// Permissions are what who got in may do.
+type Permissions struct {
 	PTY, PortForwarding bool
 	// Command is what runs whatever was asked for, if it isn't empty.
 	Command string
@@ -54,7 +54,7 @@ func parseLine(text string) (Line, error) {
 	if err != nil {
 		return Line{}, err
 	}
-	line := Line{key: key, rights: Rights{PTY: true, PortForwarding: true}}
+	line := Line{key: key, rights: Permissions{PTY: true, PortForwarding: true}}
 	for _, option := range options {
 		if err := line.apply(option); err != nil {
 			return Line{}, err
@@ -114,7 +114,7 @@ func (l *Line) expire(value string) error {
 }
 
 // Check finds the first line that lets in key as user.
-func Check(lines []Line, user string, key ssh.PublicKey, now time.Time) (*Rights, error) {
+func Check(lines []Line, user string, key ssh.PublicKey, now time.Time) (*Permissions, error) {
 	certificate, _ := key.(*ssh.Certificate)
 	refused := ErrRefused
 	for _, line := range lines {
@@ -143,7 +143,7 @@ func Check(lines []Line, user string, key ssh.PublicKey, now time.Time) (*Rights
 const forceCommand = "force-command"
 
 // certified is what a certificate of the line's authority lets its holder do.
-func (l *Line) certified(user string, c *ssh.Certificate, now time.Time) (*Rights, error) {
+func (l *Line) certified(user string, c *ssh.Certificate, now time.Time) (*Permissions, error) {
 	principals := l.principals
 	if principals == nil {
 		principals = []string{user}

@@ -31,8 +31,8 @@ func newKey(t *testing.T) ssh.PublicKey {
 func TestOptions(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
-	all := Rights{PTY: true, PortForwarding: true}
-	for options, want := range map[string]*Rights{
+	all := Permissions{PTY: true, PortForwarding: true}
+	for options, want := range map[string]*Permissions{
 		"":                            &all,
 		"no-agent-forwarding":         &all,
 		"no-pty":                      {PortForwarding: true},

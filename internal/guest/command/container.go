@@ -34,7 +34,7 @@ func fill(_ streams, args []string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	return 0, disk.Fill("/", to, account.RootAlone())
+	return 0, disk.Fill("/", to, account.OnlyRootMapped())
 }
 
 // image puts the disk of this container, of which a virtual machine is made, on a volume.

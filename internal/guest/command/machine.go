@@ -16,7 +16,7 @@ const firstPIDs = "pid:[4026531836]"
 
 // endMachine ends the machine with its agent, where that is its init. A container ends with
 // its first process by itself.
-func endMachine(how agent.Ending) error {
+func endMachine(how agent.ShutdownKind) error {
 	namespace, err := os.Readlink("/proc/self/ns/pid")
 	if err != nil || os.Getpid() != 1 || namespace != firstPIDs {
 		return nil //nolint:nilerr // without /proc it is no machine of ours

@@ -41,10 +41,10 @@ func runMachine(config agent.Config, console string) error {
 		if err != nil {
 			return err
 		}
-		config.Tell = func(w guest.Word) { tell(line, w) }
+		config.Notify = func(w guest.HostMessage) { tell(line, w) }
 		go func() {
 			for words := bufio.NewScanner(line); words.Scan(); {
-				var w guest.Word
+				var w guest.HostMessage
 				if json.Unmarshal(words.Bytes(), &w) == nil && w.Stop {
 					told.Store(true)
 					stop()
@@ -52,7 +52,7 @@ func runMachine(config agent.Config, console string) error {
 			}
 		}()
 	} else {
-		config.Tell = func(w guest.Word) {
+		config.Notify = func(w guest.HostMessage) {
 			// Who offers a login there takes it from all that had it open.
 			if line, err := os.OpenFile(console, os.O_WRONLY|unix.O_NOCTTY, 0); err == nil {
 				tell(line, w)
@@ -62,7 +62,7 @@ func runMachine(config agent.Config, console string) error {
 	}
 	config.Listen = fmt.Sprintf(":%d", guest.MachinePort)
 	if end, err := guest.ReadEnd(config.State); err == nil { // it was to be over
-		config.Tell(guest.Word{End: end})
+		config.Notify(guest.HostMessage{End: end})
 		return powerMachine(agent.PoweredOff)
 	}
 	how, err := agent.Run(ctx, config)
@@ -73,14 +73,14 @@ func runMachine(config agent.Config, console string) error {
 }
 
 // tell the host, which may have stopped listening. A console may be in the middle of a line.
-func tell(line io.Writer, w guest.Word) {
+func tell(line io.Writer, w guest.HostMessage) {
 	if data, err := json.Marshal(w); err == nil {
 		_, _ = fmt.Fprintf(line, "\n%s\n", data)
 	}
 }
 
 // powerMachine ends the machine by its init.
-func powerMachine(how agent.Ending) error {
+func powerMachine(how agent.ShutdownKind) error {
 	if os.Getpid() == 1 {
 		return endMachine(how)
 	}

@@ -45,7 +45,7 @@ const (
 	CancelEnd   = "cancel-end"
 )
 
-type answer struct {
+type response struct {
 	Error string `json:"error,omitempty"`
 }
 
@@ -92,9 +92,9 @@ func serve(ctx context.Context, conn net.Conn, handle Handler) {
 		_, _ = io.Copy(io.Discard, conn)
 		cancel()
 	}()
-	w := &answerWriter{to: conn}
+	w := &responseWriter{to: conn}
 	if err := handle(ctx, request, w); err != nil && !w.begun {
-		if data, err := json.Marshal(answer{Error: err.Error()}); err == nil {
+		if data, err := json.Marshal(response{Error: err.Error()}); err == nil {
 			_, _ = conn.Write(append(data, '\n'))
 		}
 		return
@@ -115,13 +115,13 @@ func callerOf(conn net.Conn) (pid int) {
 	return pid
 }
 
-// answerWriter says that there was no error before it writes.
-type answerWriter struct {
+// responseWriter says that there was no error before it writes.
+type responseWriter struct {
 	to    io.Writer
 	begun bool
 }
 
-func (w *answerWriter) Write(p []byte) (int, error) {
+func (w *responseWriter) Write(p []byte) (int, error) {
 	if !w.begun {
 		w.begun = true
 		if _, err := io.WriteString(w.to, "{}\n"); err != nil {
@@ -145,7 +145,7 @@ func Call(socket string, request Request, w io.Writer) error {
 		return err
 	}
 	decoder := json.NewDecoder(conn)
-	var a answer
+	var a response
 	if err := decoder.Decode(&a); err != nil {
 		return fmt.Errorf("the guest agent did not respond: %w", err)
 	}

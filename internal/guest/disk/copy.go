@@ -14,8 +14,8 @@ import (
 // capabilities of a program are kept in an attribute of its file.
 const capabilities = "security.capability"
 
-// copying is a copy under way.
-type copying struct {
+// copier is a copy under way.
+type copier struct {
 	root, disk string
 	alone      bool              // see Fill
 	device     uint64            // of the directory: what is mounted below isn't the system's
@@ -29,7 +29,7 @@ func statOf(info fs.FileInfo) *syscall.Stat_t {
 
 // entry copies one file, link or directory, with its owner, mode and time. Sockets, pipes and
 // devices are no part of an image.
-func (c *copying) entry(from string, entry fs.DirEntry, err error) error {
+func (c *copier) entry(from string, entry fs.DirEntry, err error) error {
 	if err != nil {
 		return c.unlessClosed(err)
 	}
@@ -77,14 +77,14 @@ func (c *copying) entry(from string, entry fs.DirEntry, err error) error {
 }
 
 // unlessClosed is the error, unless it says that a root without capabilities isn't let in.
-func (c *copying) unlessClosed(err error) error {
+func (c *copier) unlessClosed(err error) error {
 	if c.alone && errors.Is(err, fs.ErrPermission) {
 		return nil
 	}
 	return err
 }
 
-func (c *copying) copyFile(from, to string) error {
+func (c *copier) copyFile(from, to string) error {
 	out, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err

@@ -29,7 +29,7 @@ func Fill(root, disk string, alone bool) error {
 	if _, err := os.Lstat(filled); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	c := &copying{root: root, disk: disk, alone: alone, links: map[uint64]string{}}
+	c := &copier{root: root, disk: disk, alone: alone, links: map[uint64]string{}}
 	for _, name := range Dirs {
 		if err := os.RemoveAll(filepath.Join(disk, name)); err != nil {
 			return err
@@ -50,7 +50,7 @@ func Fill(root, disk string, alone bool) error {
 
 // top copies a directory at the root. One that is a link stays one within the disk; one that
 // the image lacks is made, for it is mounted all the same.
-func (c *copying) top(name string) error {
+func (c *copier) top(name string) error {
 	from, to := filepath.Join(c.root, name), filepath.Join(c.disk, name)
 	info, err := os.Lstat(from)
 	switch {

@@ -15,7 +15,7 @@ type connection struct {
 	server *Server
 	conn   *ssh.ServerConn
 	user   *account.Account
-	rights *authorized.Rights
+	rights *authorized.Permissions
 	log    klog.Logger
 
 	mu        sync.Mutex

@@ -57,8 +57,8 @@ func New(config Config) *Server {
 	return s
 }
 
-// rightsKey is where a login's rights are in its permissions.
-type rightsKey struct{}
+// permissionsKey is where a login's rights are in its permissions.
+type permissionsKey struct{}
 
 func (s *Server) admit(conn ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissions, error) {
 	user, err := account.Lookup(conn.User())
@@ -69,7 +69,7 @@ func (s *Server) admit(conn ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissio
 	if err != nil {
 		return nil, err
 	}
-	permissions := &ssh.Permissions{ExtraData: map[any]any{rightsKey{}: rights}}
+	permissions := &ssh.Permissions{ExtraData: map[any]any{permissionsKey{}: rights}}
 	if c, ok := key.(*ssh.Certificate); ok {
 		permissions.CriticalOptions = c.CriticalOptions // source-address is the library's
 	}
@@ -141,7 +141,7 @@ func (s *Server) serve(ctx context.Context, raw net.Conn) {
 	}
 	c := &connection{
 		server: s, conn: conn, user: user, log: log.WithValues("user", user.Name),
-		rights: conn.Permissions.ExtraData[rightsKey{}].(*authorized.Rights),
+		rights: conn.Permissions.ExtraData[permissionsKey{}].(*authorized.Permissions),
 	}
 	c.log.V(1).Info("Logged in")
 	defer c.close()

@@ -33,7 +33,7 @@ func (p *Provider) Apply(ctx context.Context, d *provider.Deployment, plan *prov
 }
 
 // apply the ledger's plan.
-func (o *order) apply(ctx context.Context) error {
+func (o *operation) apply(ctx context.Context) error {
 	if err := o.plan(); err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func (o *order) apply(ctx context.Context) error {
 }
 
 // keep what a plan's guest consists of, unless it has to be started again.
-func (o *order) keep(s *seen, is object) bool {
+func (o *operation) keep(s *observedObjects, is object) bool {
 	start := o.starts[is.GetName()]
 	switch {
 	case start == nil:
@@ -94,8 +94,8 @@ func (p *Provider) Delete(ctx context.Context, r provider.Ref, token int64) erro
 }
 
 // deleteAll that there is, and the roots: what comes late goes with them.
-func (o *order) deleteAll(ctx context.Context) error {
-	if _, err := o.remove(ctx, func(*seen, object) bool { return false }); err != nil {
+func (o *operation) deleteAll(ctx context.Context) error {
+	if _, err := o.remove(ctx, func(*observedObjects, object) bool { return false }); err != nil {
 		return err
 	}
 	if err := o.removeRoots(ctx); err != nil {

@@ -42,7 +42,7 @@ func harness(t *testing.T) providertest.Harness {
 	w := newWorld(t)
 	return providertest.Harness{
 		Provider: func() provider.Provider { return w.provider() }, Stop: w.stop, Inventory: w.everything, Idle: &large("", 1).Spec.Workloads[0],
-		Cut: func(steps int, order func(provider.Provider) error) (crashed bool) {
+		Interrupt: func(steps int, order func(provider.Provider) error) (crashed bool) {
 			err := order(w.provider(through(steps, func() error { crashed = true; return errCut })))
 			if (err != nil) != crashed {
 				t.Errorf("cut off at request %d: %t, %v", steps, crashed, err)

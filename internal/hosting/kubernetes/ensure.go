@@ -17,7 +17,7 @@ var defaultStorage = resource.MustParse("10Gi")
 
 // ensure that a guest is there and runs, unless it has ended by itself. The Service comes after
 // the disk: where it is there without one, the disk is lost, and isn't made anew.
-func (o *order) ensure(ctx context.Context, s *seen, name string) error {
+func (o *operation) ensure(ctx context.Context, s *observedObjects, name string) error {
 	start, service := o.starts[name], s.services[name]
 	if service != nil && lost(s.claims[name]) {
 		return nil
@@ -66,7 +66,7 @@ func (o *order) ensure(ctx context.Context, s *seen, name string) error {
 }
 
 // guestMeta is that of all that a guest consists of.
-func (o *order) guestMeta(name string, machine bool) (metav1.ObjectMeta, error) {
+func (o *operation) guestMeta(name string, machine bool) (metav1.ObjectMeta, error) {
 	meta, err := o.meta(o.ledger.Ref, name)
 	meta.Labels[labelGuest] = o.starts[name].guest.Name
 	if machine {

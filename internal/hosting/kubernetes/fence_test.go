@@ -25,14 +25,14 @@ import (
 // errCut is what a controller hears whose way to the cluster is cut.
 var errCut = errors.New("cut")
 
-// lane is a controller's way to the cluster. Before a request of a number something is done.
-type lane struct {
+// interceptedConnection is a controller's way to the cluster. Before a request of a number something is done.
+type interceptedConnection struct {
 	http.RoundTripper
 	requests, at int
 	do           func() error
 }
 
-func (l *lane) RoundTrip(r *http.Request) (*http.Response, error) {
+func (l *interceptedConnection) RoundTrip(r *http.Request) (*http.Response, error) {
 	l.requests++
 	if l.requests == l.at+1 {
 		if err := l.do(); err != nil {
@@ -45,7 +45,7 @@ func (l *lane) RoundTrip(r *http.Request) (*http.Response, error) {
 // through a lane goes all that a provider asks of the cluster.
 func through(at int, do func() error) func(*rest.Config) {
 	return func(c *rest.Config) {
-		l := &lane{at: at, do: do}
+		l := &interceptedConnection{at: at, do: do}
 		c.Wrap(func(next http.RoundTripper) http.RoundTripper {
 			l.RoundTripper = next
 			return l
@@ -113,17 +113,17 @@ func (w *world) collected() {
 	})
 }
 
-// f3 is a pair of orders, the first of which is paused.
-type f3 struct {
+// fencingCase is a pair of orders, the first of which is paused.
+type fencingCase struct {
 	before       int32 // guests that there are
 	crash        bool  // the last order has not come to its end
-	stale, newer f3Order
+	stale, newer fencingCall
 	requests     int // that the first sends at least
 }
 
-type f3Order func(w *world, p *Provider, r provider.Ref, token int64) error
+type fencingCall func(w *world, p *Provider, r provider.Ref, token int64) error
 
-func applies(replicas int32) f3Order {
+func applies(replicas int32) fencingCall {
 	return func(w *world, p *Provider, r provider.Ref, token int64) error {
 		return w.apply(p, large(r.Identity, replicas), token)
 	}
@@ -135,7 +135,7 @@ func deletes(w *world, p *Provider, r provider.Ref, token int64) error {
 
 // pause the first order before its request n, until the second one has ended. It returns what
 // there is then, or nil: the first has fewer requests.
-func (c *f3) pause(w *world, r provider.Ref, n int) map[string]bool {
+func (c *fencingCase) pause(w *world, r provider.Ref, n int) map[string]bool {
 	w.Helper()
 	if c.before > 0 {
 		if err := applies(c.before)(w, w.provider(), r, 1); err != nil {
@@ -177,7 +177,7 @@ func (c *f3) pause(w *world, r provider.Ref, n int) map[string]bool {
 func TestPausedControllerChangesNothingAfterTakeover(t *testing.T) {
 	t.Parallel()
 	shared := newWorld(t)
-	for name, c := range map[string]f3{
+	for name, c := range map[string]fencingCase{
 		"makes guests that are deleted":   {stale: applies(2), newer: deletes, requests: 15},
 		"makes one that isn't wanted now": {before: 1, stale: applies(2), newer: applies(1), requests: 10},
 		"removes one that is wanted now":  {before: 2, stale: applies(1), newer: applies(2), requests: 10},

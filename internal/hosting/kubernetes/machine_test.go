@@ -20,23 +20,23 @@ func machine() v1alpha1.Workload {
 	}
 }
 
-// again gives an order again where the start of a guest takes two: a virtual machine's, whose disk is
+// retryingProvider gives an order again where the start of a guest takes two: a virtual machine's, whose disk is
 // made first. The hosting controller does so.
-type again struct {
+type retryingProvider struct {
 	provider.Provider
 	order func() error
 }
 
 func orderedAgain(p func() provider.Provider) func() provider.Provider {
-	return func() provider.Provider { return &again{Provider: p()} }
+	return func() provider.Provider { return &retryingProvider{Provider: p()} }
 }
 
-func (a *again) Apply(ctx context.Context, d *provider.Deployment, plan *provider.Plan, token int64) error {
+func (a *retryingProvider) Apply(ctx context.Context, d *provider.Deployment, plan *provider.Plan, token int64) error {
 	a.order = func() error { return a.Provider.Apply(ctx, d, plan, token) }
 	return a.order()
 }
 
-func (a *again) Observe(ctx context.Context, r provider.Ref) (*provider.Observed, error) {
+func (a *retryingProvider) Observe(ctx context.Context, r provider.Ref) (*provider.Observed, error) {
 	o, err := a.Provider.Observe(ctx, r)
 	if err == nil && a.order != nil && slices.ContainsFunc(o.Guests, func(g provider.Guest) bool { return g.Down && g.Phase == v1alpha1.GuestStarting }) {
 		err = a.order()

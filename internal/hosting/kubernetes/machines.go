@@ -56,7 +56,7 @@ func (p *Provider) createMachine(ctx context.Context, m *kubevirt.VirtualMachine
 }
 
 // seeMachines that there are.
-func (p *Provider) seeMachines(ctx context.Context, s *seen, of metav1.ListOptions) error {
+func (p *Provider) seeMachines(ctx context.Context, s *observedObjects, of metav1.ListOptions) error {
 	list, err := p.others.Resource(machines).Namespace(p.config.Namespace).List(ctx, of)
 	if apierrors.IsNotFound(err) {
 		return nil

@@ -63,8 +63,8 @@ type object struct {
 	metav1.Object
 }
 
-// seen is what there is of a deployment's guests, each by its name.
-type seen struct {
+// observedObjects is what there is of a deployment's guests, each by its name.
+type observedObjects struct {
 	pods     map[string]*corev1.Pod
 	services map[string]*corev1.Service
 	claims   map[string]*corev1.PersistentVolumeClaim
@@ -76,10 +76,10 @@ type seen struct {
 }
 
 // see what there is, as it is now.
-func (p *Provider) see(ctx context.Context, l *ledger) (*seen, error) {
+func (p *Provider) see(ctx context.Context, l *ledger) (*observedObjects, error) {
 	of := metav1.ListOptions{LabelSelector: labelDeployment + "=" + anchorName(l.Ref) + "," + labelGuest}
 	core := p.cluster.CoreV1()
-	s := &seen{
+	s := &observedObjects{
 		pods: map[string]*corev1.Pod{}, services: map[string]*corev1.Service{},
 		claims: map[string]*corev1.PersistentVolumeClaim{}, secrets: map[string]*metav1.PartialObjectMetadata{},
 		launchers: map[types.UID]*corev1.Pod{},
@@ -120,7 +120,7 @@ func (p *Provider) see(ctx context.Context, l *ledger) (*seen, error) {
 	return s, nil
 }
 
-func (s *seen) hasMachine(uid types.UID) bool {
+func (s *observedObjects) hasMachine(uid types.UID) bool {
 	for _, m := range s.machines {
 		if m.UID == uid {
 			return true
@@ -133,13 +133,13 @@ func (s *seen) hasMachine(uid types.UID) bool {
 func add[T any, P interface {
 	*T
 	metav1.Object
-}](s *seen, kind schema.GroupVersionResource, to map[string]P, items []T) {
+}](s *observedObjects, kind schema.GroupVersionResource, to map[string]P, items []T) {
 	for i := range items {
 		put(s, kind, to, P(&items[i]))
 	}
 }
 
-func put[P metav1.Object](s *seen, kind schema.GroupVersionResource, to map[string]P, item P) {
+func put[P metav1.Object](s *observedObjects, kind schema.GroupVersionResource, to map[string]P, item P) {
 	to[item.GetName()] = item
 	s.all = append(s.all, object{kind, item})
 }

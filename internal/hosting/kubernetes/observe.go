@@ -38,7 +38,7 @@ func (p *Provider) Observe(ctx context.Context, r provider.Ref) (*provider.Obser
 }
 
 // look at a guest.
-func (p *Provider) look(s *seen, r provider.Ref, planned *provider.PlannedGuest) *provider.Guest {
+func (p *Provider) look(s *observedObjects, r provider.Ref, planned *provider.PlannedGuest) *provider.Guest {
 	name := objectName(r, planned)
 	out := &provider.Guest{GuestStatus: v1alpha1.GuestStatus{
 		Name: planned.Name, Workload: planned.Workload, Replica: planned.Replica, Phase: v1alpha1.GuestStarting,

@@ -22,7 +22,7 @@ const (
 )
 
 // remove what isn't kept, and wait until it is gone. It returns what there is then.
-func (o *order) remove(ctx context.Context, keep func(*seen, object) bool) (*seen, error) {
+func (o *operation) remove(ctx context.Context, keep func(*observedObjects, object) bool) (*observedObjects, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("still exists after %s", patience))
 	defer cancel()
 	for pause := firstPause; ; pause = min(2*pause, lastPause) {
@@ -60,7 +60,7 @@ func (o *order) remove(ctx context.Context, keep func(*seen, object) bool) (*see
 }
 
 // delete an object if it is still as it was read; else the next look shows what became of it.
-func (o *order) delete(ctx context.Context, s *seen, is object) error {
+func (o *operation) delete(ctx context.Context, s *observedObjects, is object) error {
 	uid, version := is.GetUID(), is.GetResourceVersion()
 	options, brief := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &uid, ResourceVersion: &version}}, ptr.To[int64](destroyAfter)
 	destroyed := o.starts[is.GetName()] == nil

@@ -62,7 +62,7 @@ func (p *Provider) removeRoot(ctx context.Context, r root) error {
 }
 
 // removeRoots of a deployment that is being deleted, also those that no ledger ever named.
-func (o *order) removeRoots(ctx context.Context) error {
+func (o *operation) removeRoots(ctx context.Context) error {
 	list, err := o.cluster.CoreV1().ConfigMaps(o.config.Namespace).List(ctx, metav1.ListOptions{LabelSelector: labelDeployment + "=" + anchorName(o.ledger.Ref) + "," + labelRoot})
 	if err != nil {
 		return fmt.Errorf("roots: %w", err)

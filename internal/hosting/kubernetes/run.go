@@ -27,7 +27,7 @@ type run struct {
 	// ending: it has finished, and nobody knows yet whether the guest wanted that.
 	ending bool
 	// end says how the guest has powered itself off; nil: it hasn't.
-	end *end
+	end *terminationStatus
 	// answers: ssh does.
 	answers bool
 	// hindrance is what keeps the guest from starting, as a code; "": nothing that is known.
@@ -43,7 +43,7 @@ func newRun(o metav1.Object) *run {
 }
 
 // runOf a guest; nil: nothing runs it.
-func (s *seen) runOf(name string) *run {
+func (s *observedObjects) runOf(name string) *run {
 	if e := endOnDisk(s.claims[name]); e != nil {
 		return &run{end: e}
 	}
@@ -80,7 +80,7 @@ func podRun(pod *corev1.Pod) *run {
 			r.hindrance = provider.CodeImageUnknown
 		}
 		if c.Name == guestContainer && c.State.Terminated != nil {
-			e := &end{}
+			e := &terminationStatus{}
 			if json.Unmarshal([]byte(c.State.Terminated.Message), e) == nil && e.Reason != "" {
 				r.end = e
 			}
@@ -121,8 +121,8 @@ func failure(m *kubevirt.VirtualMachineInstance) string {
 // notBefore is when a guest whose run has finished may be started again.
 func (r *run) notBefore() time.Time { return provider.NotBefore(r.created, r.short) }
 
-// end of a guest that has powered itself off: what infra-guest leaves.
-type end struct {
+// terminationStatus of a guest that has powered itself off: what infra-guest leaves.
+type terminationStatus struct {
 	Reason   string `json:"reason"`
 	ExitCode *int32 `json:"exitCode"`
 }

@@ -42,7 +42,7 @@ const secretStore = "kubernetes"
 
 // ensureSecret with a host key that stays, and what the guest is told. It is written anew where that may
 // be of another version of this program.
-func (o *order) ensureSecret(ctx context.Context, is *metav1.PartialObjectMetadata, meta metav1.ObjectMeta, s *start, anew bool) error {
+func (o *operation) ensureSecret(ctx context.Context, is *metav1.PartialObjectMetadata, meta metav1.ObjectMeta, s *start, anew bool) error {
 	data := map[string][]byte{metaDataKey: s.metaData}
 	if isMachine(&meta) {
 		data[userDataKey] = userData(s.guest)
@@ -90,7 +90,7 @@ func newHostKey() (private []byte, public string, err error) {
 
 // checkSecrets that the plan refers to. One that isn't there and one that the tenant may not
 // have are told alike. What is in them is never read here.
-func (o *order) checkSecrets(ctx context.Context) error {
+func (o *operation) checkSecrets(ctx context.Context) error {
 	checked := map[v1alpha1.SecretReference]bool{}
 	for i := range o.ledger.Plan.Guests {
 		for _, wanted := range o.ledger.Plan.Guests[i].Secrets {

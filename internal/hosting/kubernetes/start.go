@@ -21,7 +21,7 @@ type start struct {
 
 // plan the starts of the guests. Image, storage and ports are nothing that one has to start
 // again for: the first two are for the disk, the last for the Service.
-func (o *order) plan() error {
+func (o *operation) plan() error {
 	o.starts = map[string]*start{}
 	for i := range o.ledger.Plan.Guests {
 		g := &o.ledger.Plan.Guests[i]

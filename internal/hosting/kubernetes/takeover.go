@@ -12,7 +12,7 @@ import (
 
 // takeOver what orders have made that didn't come to their end, and take their roots away.
 // They may still be under way, and change nothing any more once this has ended.
-func (o *order) takeOver(ctx context.Context) error {
+func (o *operation) takeOver(ctx context.Context) error {
 	last := len(o.ledger.Roots) - 1
 	if last == 0 {
 		return nil
@@ -51,7 +51,7 @@ func (o *order) takeOver(ctx context.Context) error {
 }
 
 // move an object to a root, if it is still as it was read.
-func (o *order) move(ctx context.Context, is object, to root) error {
+func (o *operation) move(ctx context.Context, is object, to root) error {
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{
 		"uid": is.GetUID(), "resourceVersion": is.GetResourceVersion(), "ownerReferences": []metav1.OwnerReference{to.owner()},
 	}})

@@ -66,7 +66,7 @@ func (p *Provider) Apply(ctx context.Context, d *provider.Deployment, plan *prov
 }
 
 // ensure that a guest is there and runs, unless it has ended by itself.
-func (p *Provider) ensure(ctx context.Context, at place, planned *provider.PlannedGuest, keys []string) error {
+func (p *Provider) ensure(ctx context.Context, at deploymentDir, planned *provider.PlannedGuest, keys []string) error {
 	g, err := at.guest(planned.Name)
 	if err != nil {
 		return err
@@ -111,7 +111,7 @@ func (p *Provider) ensure(ctx context.Context, at place, planned *provider.Plann
 }
 
 // removeOthers removes the guests that the plan doesn't have.
-func (p *Provider) removeOthers(ctx context.Context, at place, plan *provider.Plan) error {
+func (p *Provider) removeOthers(ctx context.Context, at deploymentDir, plan *provider.Plan) error {
 	wanted := map[string]bool{}
 	for i := range plan.Guests {
 		wanted[plan.Guests[i].Name] = true
@@ -135,7 +135,7 @@ func (p *Provider) removeOthers(ctx context.Context, at place, plan *provider.Pl
 }
 
 // names of the guests that there is anything of.
-func (at place) names() ([]string, error) {
+func (at deploymentDir) names() ([]string, error) {
 	entries, err := os.ReadDir(at.guests())
 	if err != nil {
 		return nil, err
@@ -154,7 +154,7 @@ func (at place) names() ([]string, error) {
 
 // remove a guest. What says that it is there goes last, so that the next one goes on where
 // this one ended.
-func (p *Provider) remove(at place, name string) error {
+func (p *Provider) remove(at deploymentDir, name string) error {
 	g, err := at.guest(name)
 	if err != nil {
 		return err

@@ -30,7 +30,7 @@ func TestContract(t *testing.T) {
 				}
 				return guests, w.files("ports")
 			},
-			Cut: func(steps int, order func(provider.Provider) error) bool {
+			Interrupt: func(steps int, order func(provider.Provider) error) bool {
 				step, run := providertest.CrashAfter(steps)
 				p := w.provider(func(c *Config) { c.Step = step })
 				defer w.close(p)

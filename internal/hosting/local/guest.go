@@ -38,7 +38,7 @@ type record struct {
 	Short     int       `json:"short,omitempty"`
 }
 
-func (at place) guest(name string) (*guest, error) {
+func (at deploymentDir) guest(name string) (*guest, error) {
 	g := &guest{dir: filepath.Join(at.guests(), name), step: at.step}
 	_, err := readJSON(g.dir+".json", &g.record)
 	return g, err

@@ -30,9 +30,9 @@ type Config struct {
 	// Ports that guests get for ssh, from the first up to below the second; zero: 31000 to
 	// 32767, which systems give nobody by themselves.
 	Ports [2]int
-	// StopWithUs stops the guests when the provider is closed. The next one starts them
+	// StopGuestsOnExit stops the guests when the provider is closed. The next one starts them
 	// again, with disk, host keys and port. Off: they go on, and the next one takes them over.
-	StopWithUs bool
+	StopGuestsOnExit bool
 	// Clock; nil: the real one.
 	Clock clock.PassiveClock
 	// Step is called after each change, with its name; tests end the work there. Nil: nothing.
@@ -71,11 +71,11 @@ func New(c Config) (*Provider, error) {
 	if c.Agent == "" {
 		return nil, errors.New("local provider: the infra-guest binary is required")
 	}
-	return NewOf(&sandbox{agent: c.Agent, tenants: c.Tenants}, c)
+	return NewWithKind(&sandbox{agent: c.Agent, tenants: c.Tenants}, c)
 }
 
-// NewOf makes a Provider whose guests are of a kind.
-func NewOf(k Kind, c Config) (*Provider, error) {
+// NewWithKind makes a Provider whose guests are of a kind.
+func NewWithKind(k Kind, c Config) (*Provider, error) {
 	if c.Dir == "" {
 		return nil, errors.New("local provider: a directory is required")
 	}
@@ -119,7 +119,7 @@ func (p *Provider) Close() error {
 	p.closed = true
 	p.mu.Unlock()
 	var err error
-	if p.config.StopWithUs {
+	if p.config.StopGuestsOnExit {
 		err = p.stopAll()
 	}
 	p.stop()

@@ -13,7 +13,7 @@ import (
 // Notify implements provider.Provider.
 func (p *Provider) Notify(changed func(provider.Ref)) (stop func()) {
 	tell := func(dir string) {
-		if l, err := (place{dir: dir}).ledger(); err == nil && l != nil && !l.Deleted {
+		if l, err := (deploymentDir{dir: dir}).ledger(); err == nil && l != nil && !l.Deleted {
 			changed(l.Ref)
 		}
 	}
@@ -37,7 +37,7 @@ func (p *Provider) Notify(changed func(provider.Ref)) (stop func()) {
 }
 
 // tell whoever wants to know that a deployment's guests have changed.
-func (p *Provider) tell(at place) {
+func (p *Provider) tell(at deploymentDir) {
 	p.mu.Lock()
 	all := slices.Collect(maps.Values(p.changed))
 	p.mu.Unlock()

@@ -41,7 +41,7 @@ func (p *Provider) Observe(ctx context.Context, r provider.Ref) (*provider.Obser
 }
 
 // look at a guest, and follow it if it runs.
-func (p *Provider) look(ctx context.Context, at place, planned *provider.PlannedGuest) (*provider.Guest, error) {
+func (p *Provider) look(ctx context.Context, at deploymentDir, planned *provider.PlannedGuest) (*provider.Guest, error) {
 	g, err := at.guest(planned.Name)
 	if err != nil {
 		return nil, err

@@ -28,7 +28,7 @@ type watch struct {
 
 // follow the process of a guest, if nobody does yet. It tells whether the guest answers, as it
 // is now: two controllers that learnt it at different times would contradict each other.
-func (p *Provider) follow(ctx context.Context, at place, g *guest, running process) bool {
+func (p *Provider) follow(ctx context.Context, at deploymentDir, g *guest, running process) bool {
 	if p.answers(g, running, false) {
 		return true
 	}

@@ -54,7 +54,7 @@ func (w world) close(p *Provider) {
 	}
 }
 
-func stopping(c *Config) { c.StopWithUs = true }
+func stopping(c *Config) { c.StopGuestsOnExit = true }
 
 // processes of guests in the world.
 func (w world) processes() []process {

@@ -25,14 +25,14 @@ type Harness struct {
 	Provider func() provider.Provider
 	// Stop a guest from outside, as the end of its host does.
 	Stop func(r provider.Ref, guest string)
-	// Cut has a controller give an order and end after so many steps of it. It tells whether
+	// Interrupt has a controller give an order and end after so many steps of it. It tells whether
 	// the order had as many. Nil: what is ordered happens at once.
-	Cut func(steps int, order func(provider.Provider) error) bool
+	Interrupt func(steps int, order func(provider.Provider) error) bool
 	// Inventory is what there is from outside, of all deployments: guests, and whatever else
 	// belongs to one. A guest that was started again has another name here, as its process has.
 	Inventory func() (guests, others []string)
-	// Unreal guests are entries in memory: nobody can log in.
-	Unreal bool
+	// InMemory guests are entries in memory: nobody can log in.
+	InMemory bool
 	// Idle is the Workload of guests that are only ordered, where others would be slow; nil:
 	// that above.
 	Idle *v1alpha1.Workload
@@ -215,7 +215,7 @@ func (s *suite) drift() {
 	if !reflect.DeepEqual(after, before) {
 		s.Errorf("guests %+v, before %+v", after, before)
 	}
-	if !s.Unreal {
+	if !s.InMemory {
 		s.must(s.login(&after[0], key).Close())
 	}
 }

@@ -38,7 +38,7 @@ func workload(t *testing.T) v1alpha1.Workload {
 // start a provider over the guests in dir, which end with it.
 func start(t *testing.T, dir string, change ...func(*qemu.Config)) *local.Provider {
 	t.Helper()
-	c := qemu.Config{Config: local.Config{Dir: dir, Agent: bin(t, "infra-guest"), StopWithUs: true}, Program: bin(t, "infra-vm")}
+	c := qemu.Config{Config: local.Config{Dir: dir, Agent: bin(t, "infra-guest"), StopGuestsOnExit: true}, Program: bin(t, "infra-vm")}
 	for _, f := range change {
 		f(&c)
 	}
@@ -85,7 +85,7 @@ func TestContract(t *testing.T) {
 			Inventory: func() (guests, others []string) {
 				return machines(t, dir), names(t, filepath.Join(dir, "ports", "*"))
 			},
-			Cut: func(steps int, order func(provider.Provider) error) bool {
+			Interrupt: func(steps int, order func(provider.Provider) error) bool {
 				step, run := providertest.CrashAfter(steps)
 				crashed, err := run(func() error { return order(start(t, dir, func(c *qemu.Config) { c.Step = step })) })
 				if err != nil {

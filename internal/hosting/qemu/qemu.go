@@ -70,7 +70,7 @@ func New(c Config) (*local.Provider, error) {
 	if c.Ports == [2]int{} {
 		c.Ports = [2]int{20000, 30000} // those of package local are others
 	}
-	return local.NewOf(k, c.Config)
+	return local.NewWithKind(k, c.Config)
 }
 
 // kind implements local.Kind.

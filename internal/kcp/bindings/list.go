@@ -9,9 +9,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/export"
 )
 
-// Shown asks all shards once which workspaces bind the export. missing says why there may
+// ListBound asks all shards once which workspaces bind the export. missing says why there may
 // be others; nil: these are all that are shown now.
-func Shown(ctx context.Context, e *export.Client) (workspaces map[string]bool, missing error) {
+func ListBound(ctx context.Context, e *export.Client) (workspaces map[string]bool, missing error) {
 	shown, missing := New(Config{Export: e}).list(ctx)
 	workspaces = map[string]bool{}
 	for ws := range shown {

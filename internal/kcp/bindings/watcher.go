@@ -14,8 +14,8 @@ import (
 const (
 	// Every is the time from one round to the next.
 	Every = time.Minute
-	// Apart is how long a workspace has not been shown before it is gone.
-	Apart = 5 * time.Minute
+	// GracePeriod is how long a workspace has not been shown before it is gone.
+	GracePeriod = 5 * time.Minute
 )
 
 // State of a workspace.
@@ -53,11 +53,11 @@ type Watcher struct {
 	Config
 
 	mu    sync.Mutex // guards what follows
-	known map[string]*sight
+	known map[string]*observation
 }
 
-// sight is what is known of a workspace.
-type sight struct {
+// observation is what is known of a workspace.
+type observation struct {
 	// at is the URL that showed it last; "": none ever did.
 	at string
 	// absent is when the first complete round ended that hasn't shown it since; zero: the
@@ -66,7 +66,7 @@ type sight struct {
 	gone   bool
 }
 
-func (s *sight) state() State {
+func (s *observation) state() State {
 	switch {
 	case s == nil:
 		return Unknown
@@ -79,7 +79,7 @@ func (s *sight) state() State {
 }
 
 // New makes a Watcher. Run starts it.
-func New(c Config) *Watcher { return &Watcher{Config: c, known: map[string]*sight{}} }
+func New(c Config) *Watcher { return &Watcher{Config: c, known: map[string]*observation{}} }
 
 // State of a workspace, as far as is known.
 func (w *Watcher) State(workspace string) State {
@@ -94,7 +94,7 @@ func (w *Watcher) Run(ctx context.Context) {
 	ticker := w.Clock.NewTicker(Every)
 	defer ticker.Stop()
 	for {
-		w.Look(ctx)
+		w.Poll(ctx)
 		select {
 		case <-ctx.Done():
 			return
@@ -103,8 +103,8 @@ func (w *Watcher) Run(ctx context.Context) {
 	}
 }
 
-// Look is one round.
-func (w *Watcher) Look(ctx context.Context) {
+// Poll is one round.
+func (w *Watcher) Poll(ctx context.Context) {
 	of := w.Workspaces()
 	begin := w.Clock.Now()
 	shown, missing := w.list(ctx)
@@ -130,13 +130,13 @@ func (w *Watcher) conclude(ctx context.Context, of []string, shown map[string]st
 		before[ws] = s.state()
 	}
 	for ws, at := range shown {
-		w.known[ws] = &sight{at: at}
+		w.known[ws] = &observation{at: at}
 	}
 	matters := map[string]bool{}
 	for _, ws := range of {
 		matters[ws] = true
 		if w.known[ws] == nil {
-			w.known[ws] = &sight{}
+			w.known[ws] = &observation{}
 		}
 	}
 	bound, gone := 0, 0
@@ -169,11 +169,11 @@ func (w *Watcher) conclude(ctx context.Context, of []string, shown map[string]st
 }
 
 // miss notes that a complete round, which took from begin to end, hasn't shown it.
-func (s *sight) miss(begin, end time.Time) {
+func (s *observation) miss(begin, end time.Time) {
 	switch {
 	case s.absent.IsZero():
 		s.absent = end
-	case begin.Sub(s.absent) >= Apart:
+	case begin.Sub(s.absent) >= GracePeriod:
 		s.gone = true
 	}
 }

@@ -19,8 +19,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testkcp"
 )
 
-// look is a Watcher by hand.
-type look struct {
+// watcherFixture is a Watcher by hand.
+type watcherFixture struct {
 	*Watcher
 	t     *testing.T
 	kcp   *testkcp.KCP
@@ -33,9 +33,9 @@ type look struct {
 }
 
 // newLook has w1 and w2 on the first shard, w3 on the second, and objects of all.
-func newLook(t *testing.T) *look {
+func newLook(t *testing.T) *watcherFixture {
 	t.Helper()
-	l := &look{t: t, kcp: testkcp.Start(t, 2), clock: testclock.NewFakeClock(time.Now()), of: []string{"w1", "w2", "w3"}}
+	l := &watcherFixture{t: t, kcp: testkcp.Start(t, 2), clock: testclock.NewFakeClock(time.Now()), of: []string{"w1", "w2", "w3"}}
 	l.kcp.Shard(0).Bind("w1", true)
 	l.kcp.Shard(0).Bind("w2", true)
 	l.kcp.Shard(1).Bind("w3", true)
@@ -44,7 +44,7 @@ func newLook(t *testing.T) *look {
 }
 
 // restart forgets everything.
-func (l *look) restart() {
+func (l *watcherFixture) restart() {
 	l.t.Helper()
 	client, err := export.New(l.kcp.Config, testkcp.Export)
 	if err != nil {
@@ -68,10 +68,10 @@ func (l *look) restart() {
 }
 
 // after looks once, some time later, and checks the states of w1, w2 and w3.
-func (l *look) after(d time.Duration, want ...State) {
+func (l *watcherFixture) after(d time.Duration, want ...State) {
 	l.t.Helper()
 	l.clock.Step(d)
-	l.Look(l.t.Context())
+	l.Poll(l.t.Context())
 	for i, s := range want {
 		if got := l.State(fmt.Sprintf("w%d", i+1)); got != s {
 			l.t.Errorf("w%d: state %d, want %d", i+1, got, s)
@@ -89,7 +89,7 @@ func TestGone(t *testing.T) {
 	l.after(0, Bound, Bound, Bound)
 	l.kcp.Shard(0).Unbind("w1")
 	l.after(Every, Bound, Bound, Bound)
-	l.after(Apart-time.Second, Bound, Bound, Bound)
+	l.after(GracePeriod-time.Second, Bound, Bound, Bound)
 	l.changed = nil
 	l.after(time.Second, Gone, Bound, Bound)
 	if !slices.Equal(l.changed, []string{"w1"}) || l.bound != 2 || l.gone != 1 || !l.complete {
@@ -111,8 +111,8 @@ func TestGone(t *testing.T) {
 	l.kcp.Shard(1).Bind("w1", true)
 	l.after(Every, Bound, Bound, Bound)
 	l.kcp.Shard(1).Unbind("w1")
-	l.after(Apart, Bound, Bound, Bound)
-	l.after(Apart, Gone, Bound, Bound)
+	l.after(GracePeriod, Bound, Bound, Bound)
+	l.after(GracePeriod, Gone, Bound, Bound)
 }
 
 // As long as kcp's answer isn't whole nothing is concluded, however long that lasts.
@@ -166,7 +166,7 @@ func TestNothingIsConcludedOfHalfAnAnswer(t *testing.T) {
 			}
 			l.kcp.Fail(nil)
 			l.after(time.Hour, Bound, Bound, Bound)
-			l.after(Apart, Gone, Bound, Bound)
+			l.after(GracePeriod, Gone, Bound, Bound)
 		})
 	}
 }
@@ -201,7 +201,7 @@ func TestShardWithoutWorkspaces(t *testing.T) {
 	l.after(time.Hour, Bound, Bound, Bound)
 	l.kcp.Fail(nil)
 	l.after(0, Bound, Bound, Bound)
-	l.after(Apart, Bound, Bound, Gone)
+	l.after(GracePeriod, Bound, Bound, Gone)
 	// A slice that has lost its endpoints hides nobody who is there.
 	l.kcp.Unlist(true)
 	l.after(time.Hour, Bound, Bound, Gone)
@@ -231,10 +231,10 @@ func TestStart(t *testing.T) {
 	l := newLook(t)
 	l.kcp.Shard(0).Unbind("w1")
 	l.after(0, Unknown, Bound, Bound)
-	l.after(Apart, Gone, Bound, Bound)
+	l.after(GracePeriod, Gone, Bound, Bound)
 	l.restart()
 	l.after(time.Hour, Unknown, Bound, Bound)
-	l.after(Apart, Gone, Bound, Bound)
+	l.after(GracePeriod, Gone, Bound, Bound)
 	l.of = append(l.of, "w4")
 	if got := l.State("w4"); got != Unknown {
 		t.Errorf("one that was not looked for: %d", got)

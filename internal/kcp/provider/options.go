@@ -30,8 +30,8 @@ type Options struct {
 	// URLs of our server's door, as shards reach it: one, or one for each URL of virtual
 	// workspaces where the shards have several.
 	URLs []string
-	// Authorities sign our server's certificate, in PEM. Empty: those of Config.
-	Authorities []byte
+	// CABundle sign our server's certificate, in PEM. Empty: those of Config.
+	CABundle []byte
 	// ShardCertificate is what a shard shows at our server's door. Nil: the door isn't
 	// tried as a shard.
 	ShardCertificate *tls.Certificate

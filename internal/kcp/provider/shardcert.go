@@ -47,7 +47,7 @@ func (o *Options) checkShardCertificate(ctx context.Context, r *Report) error {
 }
 
 // shardFault says what is wrong with an answer to a shard; nil: nothing.
-func (o *Options) shardFault(base string, a *told) *Finding {
+func (o *Options) shardFault(base string, a *probeResponse) *Finding {
 	name, issuer := subject(o.ShardCertificate)
 	names := fmt.Sprintf("--kcp-shard-allowed-names that match %q", name)
 	authority := fmt.Sprintf("a --kcp-shard-client-ca-file that contains the CA %q", issuer)

@@ -33,7 +33,7 @@ func TestShardCertificate(t *testing.T) {
 	t.Cleanup(s.Close)
 	o := Options{
 		URLs: []string{s.URL + "/services/infra"}, Config: &rest.Config{}, ShardCertificate: &s.TLS.Certificates[0],
-		Authorities: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}),
+		CABundle: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}),
 	}
 	for name, c := range map[string]struct {
 		said

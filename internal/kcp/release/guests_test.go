@@ -20,7 +20,7 @@ import (
 // requester tells their bidder, goes after them.
 func TestReleaseEndsGuests(t *testing.T) {
 	t.Parallel()
-	s := &site{T: t, data: t.TempDir()}
+	s := &fixture{T: t, data: t.TempDir()}
 	s.dev = testdev.Start(t, testdev.Options{Workspaces: true, Controller: true, Guests: testguest.Program(t), DataDir: s.data})
 	credentials := filepath.Join(s.data, "credentials")
 	if err := os.CopyFS(filepath.Join(credentials, "goes", "alice"), os.DirFS(filepath.Join(credentials, "default", "default"))); err != nil {

@@ -22,7 +22,7 @@ import (
 
 // interrupted runs a release until it has said words and something is so, and interrupts
 // it then.
-func (s *site) interrupted(words string, so func(context.Context) (bool, error)) (string, error) {
+func (s *fixture) interrupted(words string, so func(context.Context) (bool, error)) (string, error) {
 	s.Helper()
 	ctx, cancel := context.WithCancel(s.Context())
 	var out testbinary.Buffer
@@ -38,14 +38,14 @@ func (s *site) interrupted(words string, so func(context.Context) (bool, error))
 }
 
 // run a release, and return what it printed.
-func (s *site) run(o release.Options) (string, error) {
+func (s *fixture) run(o release.Options) (string, error) {
 	s.Helper()
 	var out testbinary.Buffer
 	err := s.runIn(s.Context(), &out, o)
 	return out.String(), err
 }
 
-func (s *site) runIn(ctx context.Context, out io.Writer, o release.Options) error {
+func (s *fixture) runIn(ctx context.Context, out io.Writer, o release.Options) error {
 	server, err := release.NewServer(s.dev.Config)
 	if err != nil {
 		return err
@@ -120,7 +120,7 @@ func TestRelease(t *testing.T) {
 
 // refuses: what can't be told to be gone is released by force alone; the server's own
 // workspace, and what is no workspace, never.
-func (s *site) refuses() {
+func (s *fixture) refuses() {
 	s.Helper()
 	s.kcp.Shard(0).Bind("quiet", true) // else the controller says so, as soon as it has looked for long enough
 	s.credentials("quiet", "bob")
@@ -156,7 +156,7 @@ func (s *site) refuses() {
 }
 
 // listed: the workspaces are listed with what they have.
-func (s *site) listed() {
+func (s *fixture) listed() {
 	s.Helper()
 	server, err := release.NewServer(s.dev.Config)
 	if err != nil {
@@ -177,7 +177,7 @@ func (s *site) listed() {
 }
 
 // credentials of an account in a workspace.
-func (s *site) credentials(ws, name string) {
+func (s *fixture) credentials(ws, name string) {
 	s.Helper()
 	dir := filepath.Join(s.data, "credentials", ws, name)
 	if err := os.MkdirAll(dir, 0o700); err != nil {

@@ -44,8 +44,8 @@ func (p *Progress) openGapLocked(reason string) {
 	p.gap = Gap{Reason: reason, number: p.gap.number + 1, Lost: p.gap.Lost && p.gap.Open()}
 }
 
-// Lost opens a gap for views that were lost here.
-func (p *Progress) Lost(reason string) {
+// RequestResync opens a gap for views that were lost here.
+func (p *Progress) RequestResync(reason string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.openGapLocked(reason)
@@ -73,8 +73,8 @@ func (p *Progress) Wake() {
 	}
 }
 
-// Unsettled tells whether there is a gap, or a commit that isn't wholly ingested.
-func (p *Progress) Unsettled() bool {
+// HasPending tells whether there is a gap, or a commit that isn't wholly ingested.
+func (p *Progress) HasPending() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.gap.Open() || len(p.pending) > 0
@@ -87,7 +87,7 @@ func (p *Progress) Add(e events.Event, now time.Time, wanted func(collection str
 	defer p.mu.Unlock()
 	defer p.Wake()
 	p.heard = now
-	if e.Kind != events.Gap && !Believable(e.Rev, now) {
+	if e.Kind != events.Gap && !PlausibleRev(e.Rev, now) {
 		e.Kind, e.Reason = events.Gap, "an event had an unbelievable rev"
 	}
 	if e.Kind == events.Gap {
@@ -121,10 +121,10 @@ func (p *Progress) Add(e events.Event, now time.Time, wanted func(collection str
 // doesn't let us read must not fill our memory.
 const LineBound = 8192
 
-// Believable tells whether a rev can be one: a TID of no more than a little while
+// PlausibleRev tells whether a rev can be one: a TID of no more than a little while
 // from now. Not every source verifies what it delivers, and a rev beyond all
 // others would make the views look newer than any commit.
-func Believable(rev string, now time.Time) bool {
+func PlausibleRev(rev string, now time.Time) bool {
 	tid, err := syntax.ParseTID(rev)
 	return err == nil && tid.Time().Before(now.Add(revAhead))
 }
@@ -171,10 +171,10 @@ func (p *Progress) Done(t Task) {
 	p.advanceLocked()
 }
 
-// Compared says that the whole repository was compared at rev: all before is
+// Resynced says that the whole repository was compared at rev: all before is
 // ingested, but for the busy records, which are put in line. g is the gap that was
 // open before; one that opened meanwhile stays.
-func (p *Progress) Compared(rev string, g Gap, busy []atproto.Key) {
+func (p *Progress) Resynced(rev string, g Gap, busy []atproto.Key) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.gap == g {

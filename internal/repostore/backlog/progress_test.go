@@ -13,17 +13,17 @@ func TestGapsOfTheLine(t *testing.T) {
 	const r1, r2, r3 = "3k22222222223", "3k22222222224", "3k22222222225"
 	all := func(string) bool { return true }
 	p := NewProgress(nil)
-	p.Compared(r1, p.gap, nil)
+	p.Resynced(r1, p.gap, nil)
 	began := p.gap
 	p.Add(anEdit("", r2, "o"), time.Now(), all)
-	p.Lost("views were lost")
-	p.Compared(r2, began, nil)
+	p.RequestResync("views were lost")
+	p.Resynced(r2, began, nil)
 	if _, g := p.Tasks(); !g.Open() {
 		t.Error("a comparison closed the gap that opened under it")
 	}
 	p = NewProgress(nil)
-	p.Compared(r1, p.gap, nil)
-	p.Lost("views were lost")
+	p.Resynced(r1, p.gap, nil)
+	p.RequestResync("views were lost")
 	p.Add(anEdit(r1, r2, "o"), time.Now(), func(string) bool { return false })
 	if p.Reached(r2) {
 		t.Error("an event moved the line across a gap")
@@ -33,7 +33,7 @@ func TestGapsOfTheLine(t *testing.T) {
 		t.Errorf("in a gap: %+v, %+v", todo, g)
 	}
 	p = NewProgress(nil)
-	p.Compared(r1, p.gap, nil)
+	p.Resynced(r1, p.gap, nil)
 	p.Add(anEdit(r1, r3, "x"), time.Now(), all)
 	p.Add(anEdit(r1, r2, "o"), time.Now(), all)
 	todo, g := p.Tasks()

@@ -50,8 +50,8 @@ func (u *Unpublished[K]) Take(i K) (since time.Time) {
 	return since
 }
 
-// PutBack notes that an object that was taken has to be tried again.
-func (u *Unpublished[K]) PutBack(i K, since time.Time) {
+// Requeue notes that an object that was taken has to be tried again.
+func (u *Unpublished[K]) Requeue(i K, since time.Time) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.since != nil {

@@ -33,12 +33,12 @@ func TestUnpublishedIsTold(t *testing.T) {
 		t.Errorf("with one that is looked at: %s", got)
 	}
 	u.Add(i, now.Add(2*time.Second)) // while it is looked at
-	u.PutBack(i, since)
+	u.Requeue(i, since)
 	if got := told(now.Add(3 * time.Second)); got != "true 2 3s" {
 		t.Errorf("with one that is tried again: %s", got)
 	}
 	end()
-	u.PutBack(i, since)
+	u.Requeue(i, since)
 	if got := told(now); got != "false 0 0s" {
 		t.Errorf("after the term: %s", got)
 	}

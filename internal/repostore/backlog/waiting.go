@@ -73,11 +73,11 @@ func (b *Waiting) Begin() { b.touched = map[atproto.Key]bool{} }
 // End says that it has ended.
 func (b *Waiting) End() { b.touched = nil }
 
-// Nameless tells whether there are some of which none is known by name.
-func (b *Waiting) Nameless() bool { return b.Len() > 0 && len(b.keys) == 0 }
+// OnlyUnnamed tells whether there are some of which none is known by name.
+func (b *Waiting) OnlyUnnamed() bool { return b.Len() > 0 && len(b.keys) == 0 }
 
 // TooLarge tells whether the object of one is larger than all that is free.
-func (b *Waiting) TooLarge(free Space) bool {
+func (b *Waiting) TooLarge(free Capacity) bool {
 	if b == nil {
 		return false
 	}
@@ -104,7 +104,7 @@ func (b *Waiting) First(n int) []atproto.Key {
 
 // TakeFitting are the first n of them for whose objects, as far as their sizes are known,
 // there is room in free, which is taken. One that is too large keeps none waiting.
-func (b *Waiting) TakeFitting(n int, free *Space) (out []atproto.Key) {
+func (b *Waiting) TakeFitting(n int, free *Capacity) (out []atproto.Key) {
 	for _, key := range b.First(len(b.keys)) {
 		if len(out) == n {
 			break
@@ -127,8 +127,8 @@ func (b *Waiting) Len() int {
 // ByRKey is the order in which records get room.
 func ByRKey(a, b atproto.Key) int { return strings.Compare(a.RKey, b.RKey) }
 
-// Space is what a workspace has room for.
-type Space struct {
+// Capacity is what a workspace has room for.
+type Capacity struct {
 	// Limited is false where there is no bound.
 	Limited bool
 	// Objects, and Bytes of them.
@@ -140,10 +140,10 @@ type Space struct {
 const leastBytes = 256
 
 // Records is for how many records of unknown size there may be room.
-func (s Space) Records() int { return int(min(int64(s.Objects), s.Bytes/leastBytes)) }
+func (s Capacity) Records() int { return int(min(int64(s.Objects), s.Bytes/leastBytes)) }
 
 // take takes room for an object of size bytes; 0: unknown.
-func (s *Space) take(size int) bool {
+func (s *Capacity) take(size int) bool {
 	need := max(int64(size), leastBytes)
 	if s.Objects <= 0 || need > s.Bytes {
 		return false

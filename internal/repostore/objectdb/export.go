@@ -50,7 +50,7 @@ func (t *Table) ExportedView(ctx context.Context, ref Ref, uri URI, obj runtime.
 		Cmps: append([]clientv3.Cmp{
 			absent(t.Keys.View(ref)), absent(t.Keys.Intent(ref)),
 			absent(t.Keys.Detached(t.Resource.Resource, ref.Workspace, uri.DID, uri.RKey)),
-			notLater(t.Keys.Horizon(ref.Workspace, uri.DID)),
+			notLater(t.Keys.Watermark(ref.Workspace, uri.DID)),
 		}, also...),
 		ops: []clientv3.Op{clientv3.OpPut(t.Keys.View(ref), value)},
 	}

@@ -53,7 +53,7 @@ type Intent struct {
 
 	// The mod revisions of the intent, and of the repository's watermark when the intent was taken.
 	ModRevision int64 `json:"-"`
-	Horizon     int64 `json:"-"`
+	Watermark   int64 `json:"-"`
 }
 
 // DecodeIntent decodes an intent from its etcd value.
@@ -82,7 +82,7 @@ func (t *Table) TakeIntent(ctx context.Context, ref Ref, it *Intent, also ...cli
 		if it.Op == OpCreate && it.Base != "" { // adopts an existing record, which another object may follow
 			cmps = append(cmps, absent(t.Keys.UID(t.Resource.Resource, ref.Workspace, uri.DID, uri.RKey)))
 		}
-		then = append(then, clientv3.OpGet(t.Keys.Horizon(ref.Workspace, uri.DID), clientv3.WithKeysOnly()))
+		then = append(then, clientv3.OpGet(t.Keys.Watermark(ref.Workspace, uri.DID), clientv3.WithKeysOnly()))
 	}
 	resp, err := t.Txn(ctx, "intent", cmps, then)
 	if err != nil || !resp.Succeeded {
@@ -91,7 +91,7 @@ func (t *Table) TakeIntent(ctx context.Context, ref Ref, it *Intent, also ...cli
 	it.ModRevision = resp.Header.Revision
 	if len(then) > 1 {
 		for _, kv := range found(resp, 1) {
-			it.Horizon = kv.ModRevision
+			it.Watermark = kv.ModRevision
 		}
 	}
 	return true, nil
@@ -143,11 +143,11 @@ func (t *Table) Disown(ctx context.Context, ref Ref, it *Intent) {
 	_, _ = t.Txn(ctx, "release", []clientv3.Cmp{at(key, it.ModRevision)}, []clientv3.Op{clientv3.OpPut(key, string(value))})
 }
 
-// Passable reports whether a private write may bypass sn's intent, because the owner has responded or the
+// CanBypass reports whether a private write may bypass sn's intent, because the owner has responded or the
 // intent has expired. An owner that resumes later finds a changed view, and reapplies its change or returns
 // 504.
-func (t *Table) Passable(ref Ref, sn Snapshot) bool {
-	return sn.There() && (sn.Intent.Released || t.Expired(ref, sn.Intent))
+func (t *Table) CanBypass(ref Ref, sn Snapshot) bool {
+	return sn.Exists() && (sn.Intent.Released || t.Expired(ref, sn.Intent))
 }
 
 // Expired reports whether writers should stop waiting for the owner of the intent on ref's record.
@@ -170,16 +170,18 @@ type expiry struct {
 	term time.Duration
 
 	mu   sync.Mutex
-	seen map[string]sighting // by etcd key
+	seen map[string]intentObservation // by etcd key
 }
 
-// sighting records when an intent was first observed.
-type sighting struct {
+// intentObservation records when an intent was first observed.
+type intentObservation struct {
 	nonce string
 	since time.Time
 }
 
-func newExpiry(term time.Duration) *expiry { return &expiry{term: term, seen: map[string]sighting{}} }
+func newExpiry(term time.Duration) *expiry {
+	return &expiry{term: term, seen: map[string]intentObservation{}}
+}
 
 // expired reports whether the intent has expired.
 func (e *expiry) expired(key string, it *Intent, now time.Time) bool {
@@ -187,7 +189,7 @@ func (e *expiry) expired(key string, it *Intent, now time.Time) bool {
 	defer e.mu.Unlock()
 	s, ok := e.seen[key]
 	if !ok || s.nonce != it.Nonce {
-		s = sighting{it.Nonce, now}
+		s = intentObservation{it.Nonce, now}
 		e.seen[key] = s
 	}
 	return now.After(it.Deadline) || now.Sub(s.since) > e.term

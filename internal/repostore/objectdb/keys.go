@@ -56,8 +56,8 @@ func (k Keyspace) Detached(resource, ws, did, rkey string) string {
 // Fence is the key of a repository's fence.
 func (k Keyspace) Fence(ws, did string) string { return k.Prefix + "/fences/" + ws + "/" + did }
 
-// Horizon is the key of a repository's horizon.
-func (k Keyspace) Horizon(ws, did string) string { return k.Prefix + "/horizons/" + ws + "/" + did }
+// Watermark is the key of a repository's horizon.
+func (k Keyspace) Watermark(ws, did string) string { return k.Prefix + "/horizons/" + ws + "/" + did }
 
 // Closing is the key that an AtprotoRepo or a collection has while it is being deleted.
 func (k Keyspace) Closing(ws, name string, uid types.UID) string {

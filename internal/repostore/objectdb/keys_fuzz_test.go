@@ -74,6 +74,6 @@ func keysOf(k Keyspace, ref Ref, u URI) map[string]string {
 	return map[string]string{
 		"object view": k.View(ref), "object intent": k.Intent(ref), "object closing": k.Closing(ref.Workspace, ref.Name, types.UID("u")),
 		"record uid": k.UID("infras", ref.Workspace, u.DID, u.RKey), "record detached": k.Detached("infras", ref.Workspace, u.DID, u.RKey),
-		"repository fence": k.Fence(ref.Workspace, u.DID), "repository horizon": k.Horizon(ref.Workspace, u.DID),
+		"repository fence": k.Fence(ref.Workspace, u.DID), "repository horizon": k.Watermark(ref.Workspace, u.DID),
 	}
 }

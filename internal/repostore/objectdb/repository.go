@@ -24,8 +24,8 @@ func (t *Table) Identities(ctx context.Context, ws, did string) (map[string]*Ide
 	return ids, err
 }
 
-// Counted is how many of its records have an object, and etcd's revision then.
-func (t *Table) Counted(ctx context.Context, ws, did string) (n int, at int64, err error) {
+// CountObjects is how many of its records have an object, and etcd's revision then.
+func (t *Table) CountObjects(ctx context.Context, ws, did string) (n int, at int64, err error) {
 	resp, err := t.Etcd.Get(ctx, t.Keys.UIDs(t.Resource.Resource, ws, did), clientv3.WithPrefix(), clientv3.WithCountOnly())
 	if err != nil {
 		return 0, 0, fmt.Errorf("count the objects of %s: %w", did, err)

@@ -127,9 +127,9 @@ func (t *Table) DecodeInto(data []byte, revision int64, out runtime.Object) erro
 	return t.decoder.Decode(data, out, revision)
 }
 
-// HandOut gives the object of a view that was read for out alone: it was decoded
+// MoveInto gives the object of a view that was read for out alone: it was decoded
 // once already.
-func (t *Table) HandOut(v View, out runtime.Object) error {
+func (t *Table) MoveInto(v View, out runtime.Object) error {
 	from, to := reflect.ValueOf(v.Obj), reflect.ValueOf(out)
 	if from.Type() != to.Type() {
 		return t.DecodeInto(v.Data, v.Revision, out)

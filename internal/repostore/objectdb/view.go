@@ -21,8 +21,8 @@ type View struct {
 	Stale    bool  // the transformer asks for a rewrite
 }
 
-// There reports whether the view exists.
-func (v View) There() bool { return v.Revision != 0 }
+// Exists reports whether the view exists.
+func (v View) Exists() bool { return v.Revision != 0 }
 
 // Remainder decodes the stamp's Remainder into the atproto data model.
 func (v View) Remainder() (map[string]any, error) {
@@ -89,9 +89,9 @@ func (s Stamp) Missing() bool { return s.URI != "" && s.CID == "" }
 // milliseconds, and must treat its write as overtaken if the nonce is missing.
 const EarlierNonces = 8
 
-// By returns the stamp for the next view, produced by the write with the given nonce. An empty nonce means
+// Next returns the stamp for the next view, produced by the write with the given nonce. An empty nonce means
 // an external edit.
-func (s Stamp) By(nonce string) Stamp {
+func (s Stamp) Next(nonce string) Stamp {
 	if s.Nonce != "" {
 		earlier := append([]string{s.Nonce}, s.Earlier...)
 		s.Earlier = earlier[:min(len(earlier), EarlierNonces)]
@@ -100,8 +100,8 @@ func (s Stamp) By(nonce string) Stamp {
 	return s
 }
 
-// Made reports whether the write with the given nonce produced this view or a recent predecessor.
-func (s Stamp) Made(nonce string) bool {
+// HasNonce reports whether the write with the given nonce produced this view or a recent predecessor.
+func (s Stamp) HasNonce(nonce string) bool {
 	return s.Nonce == nonce || slices.Contains(s.Earlier, nonce)
 }
 

@@ -14,8 +14,8 @@ type Guard struct {
 	Intent, Passed *Intent
 	// DID, if set, is the repository whose watermark must still have the mod revision that was read before the
 	// record (I7).
-	DID     string
-	Horizon int64
+	DID       string
+	Watermark int64
 	// Also lists additional conditions, for a creation (I5) or a binding.
 	Also []clientv3.Cmp
 	// Made, if set, receives the etcd revision of the written view.
@@ -37,7 +37,7 @@ func (t *Table) compares(ref Ref, viewRevision int64, g Guard) (cmps []clientv3.
 	}
 	cmps = append(cmps, g.Also...)
 	if g.DID != "" {
-		cmps = append(cmps, at(t.Keys.Horizon(ref.Workspace, g.DID), g.Horizon))
+		cmps = append(cmps, at(t.Keys.Watermark(ref.Workspace, g.DID), g.Watermark))
 	}
 	return cmps, ops
 }

@@ -70,7 +70,7 @@ func (g Gate) Admit(ctx context.Context, obj, old runtime.Object) error {
 	if err != nil {
 		return apierrors.NewInternalError(fmt.Errorf("failed to check whether the user has the verb %s on %s %q: %w", Verb, g.Resource, now.Name, err))
 	}
-	byPolicy := answer{}
+	byPolicy := policyDecision{}
 	if !may {
 		if byPolicy, err = g.policy(ctx, obj); err != nil {
 			return err

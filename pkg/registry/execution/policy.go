@@ -14,39 +14,39 @@ const PolicyFlag = "--kcp-execute-dids"
 // the verb alone counts.
 type Policy func(ctx context.Context, did string) (may, asked bool)
 
-// answer of the policy.
-type answer struct {
+// policyDecision of the policy.
+type policyDecision struct {
 	may, asked bool
 	did        string // "": not known yet
 }
 
 // policy asks for the account of obj. An account that isn't known has no grant, whatever
 // it turns out to be. Its error is an API status.
-func (g Gate) policy(ctx context.Context, obj runtime.Object) (answer, error) {
+func (g Gate) policy(ctx context.Context, obj runtime.Object) (policyDecision, error) {
 	if g.Policy == nil {
-		return answer{}, nil
+		return policyDecision{}, nil
 	}
 	if _, asked := g.Policy(ctx, ""); !asked {
-		return answer{}, nil
+		return policyDecision{}, nil
 	}
 	did, err := g.Account(ctx, obj)
 	if err != nil {
-		return answer{}, err
+		return policyDecision{}, err
 	}
 	return g.Policy.of(ctx, did), nil
 }
 
 // of asks for one account.
-func (p Policy) of(ctx context.Context, did string) answer {
+func (p Policy) of(ctx context.Context, did string) policyDecision {
 	if p == nil {
-		return answer{}
+		return policyDecision{}
 	}
 	may, asked := p(ctx, did)
-	return answer{may && asked && did != "", asked, did}
+	return policyDecision{may && asked && did != "", asked, did}
 }
 
 // remedy says what is missing and begins the list of ways out.
-func (a answer) remedy() string {
+func (a policyDecision) remedy() string {
 	if a.did == "" {
 		return "in a workspace this requires the server to list the account in " + PolicyFlag + "; the account is not known yet: first create an AtprotoRepo with spec.did"
 	}

@@ -86,7 +86,7 @@ spec:
 
 // endGuests ends those that failed tests have left: they outlive their controller.
 func endGuests(p *harness.Plane) error {
-	here, err := local.New(local.Config{Dir: filepath.Join(p.Dir(), "guests"), Agent: "infra-guest", StopWithUs: true})
+	here, err := local.New(local.Config{Dir: filepath.Join(p.Dir(), "guests"), Agent: "infra-guest", StopGuestsOnExit: true})
 	if err != nil {
 		return err
 	}

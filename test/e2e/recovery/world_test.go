@@ -137,7 +137,7 @@ func newWorld(t *testing.T) *world {
 	w.startPDS(t.TempDir())
 	guests, tenant := t.TempDir(), w.requesterPDS.Accounts[0].DID
 	t.Cleanup(func() { // Guests outlive their controller.
-		provider, err := local.New(local.Config{Dir: guests, Agent: "infra-guest", StopWithUs: true})
+		provider, err := local.New(local.Config{Dir: guests, Agent: "infra-guest", StopGuestsOnExit: true})
 		require.NoError(t, err)
 		require.NoError(t, provider.Close())
 	})

@@ -27,7 +27,7 @@ func TestMachines(t *testing.T) {
 	}
 	bin := filepath.Join(root, "bin")
 	internet := strings.Fields(os.Getenv("NODE_INTERNET"))
-	c := qemu.Config{Config: local.Config{Dir: t.TempDir(), Agent: filepath.Join(bin, "infra-guest"), StopWithUs: true}, Program: filepath.Join(bin, "infra-vm")}
+	c := qemu.Config{Config: local.Config{Dir: t.TempDir(), Agent: filepath.Join(bin, "infra-guest"), StopGuestsOnExit: true}, Program: filepath.Join(bin, "infra-vm")}
 	for _, address := range internet { // it is for documentation, and so no public one
 		c.Reach = append(c.Reach, netip.PrefixFrom(netip.MustParseAddrPort(address).Addr(), 32))
 	}

@@ -44,17 +44,17 @@ func validateResources(r *socialweb.ComputeResources, at *field.Path) field.Erro
 	return append(errs, validateQuantity(r.Storage, storageBounds, at.Child("storage"))...)
 }
 
-// bounds of a quantity, both included.
-type bounds struct{ least, most resource.Quantity }
+// quantityRange of a quantity, both included.
+type quantityRange struct{ least, most resource.Quantity }
 
 var (
-	cpuBounds     = bounds{resource.MustParse("1m"), resource.MustParse("4096")}
-	memoryBounds  = bounds{resource.MustParse("1Mi"), resource.MustParse("64Ti")}
-	storageBounds = bounds{resource.MustParse("1Mi"), resource.MustParse("1Pi")}
+	cpuBounds     = quantityRange{resource.MustParse("1m"), resource.MustParse("4096")}
+	memoryBounds  = quantityRange{resource.MustParse("1Mi"), resource.MustParse("64Ti")}
+	storageBounds = quantityRange{resource.MustParse("1Mi"), resource.MustParse("1Pi")}
 )
 
 // validateQuantity checks a quantity that may be absent.
-func validateQuantity(q *resource.Quantity, b bounds, path *field.Path) field.ErrorList {
+func validateQuantity(q *resource.Quantity, b quantityRange, path *field.Path) field.ErrorList {
 	if q == nil || (q.Cmp(b.least) >= 0 && q.Cmp(b.most) <= 0) {
 		return nil
 	}

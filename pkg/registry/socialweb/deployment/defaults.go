@@ -10,9 +10,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// sent is what the body of a write says, and a decoded object doesn't show: null is as good as
+// requestFields is what the body of a write says, and a decoded object doesn't show: null is as good as
 // no word to a decoder, and a default as good as a value.
-type sent struct {
+type requestFields struct {
 	// noRecord: it says `record: null`.
 	noRecord bool
 	// unsaid are the contracts without a state, and unsaidPolicy that the binding has no
@@ -21,7 +21,7 @@ type sent struct {
 	unsaidPolicy bool
 }
 
-type sentKey struct{}
+type requestFieldsKey struct{}
 
 // WithBody returns the context of a write of a whole deployment, with what is to be known of
 // its body.
@@ -39,17 +39,17 @@ func WithBody(ctx context.Context, body []byte) context.Context {
 	if err := read(body, &o); err != nil {
 		return ctx // the decoder says what is wrong with it
 	}
-	s := sent{noRecord: string(o.Spec.Record) == "null", unsaid: map[string]bool{}}
+	s := requestFields{noRecord: string(o.Spec.Record) == "null", unsaid: map[string]bool{}}
 	for _, c := range o.Spec.Contracts {
 		s.unsaid[c.Name] = c.State == ""
 	}
 	var binding struct{ DeletionPolicy string }
 	s.unsaidPolicy = json.Unmarshal(o.Spec.Record, &binding) == nil && binding.DeletionPolicy == ""
-	return context.WithValue(ctx, sentKey{}, s)
+	return context.WithValue(ctx, requestFieldsKey{}, s)
 }
 
-func sentIn(ctx context.Context) sent {
-	s, _ := ctx.Value(sentKey{}).(sent)
+func sentIn(ctx context.Context) requestFields {
+	s, _ := ctx.Value(requestFieldsKey{}).(requestFields)
 	return s
 }
 

@@ -1,0 +1,130 @@
+package objectdb
+
+import (
+	"context"
+	"fmt"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"k8s.io/apiserver/pkg/storage"
+)
+
+// Snapshot is what one etcd transaction says of an object: its view and its open
+// intent; for an ingest also the fence and the horizon of the repository, the
+// identity of the record. It is always read before the record (I4, I5).
+type Snapshot struct {
+	View
+	Intent   *Intent
+	Identity *Identity
+	Fence    int64
+	Deleted  string // the fence's value: the highest rev at which a view of the repository was deleted
+	// Watermark is the rev below which nothing may come into a view: see watermark.go.
+	Watermark         string
+	WatermarkRevision int64 // its mod revision
+	Head              int64 // etcd's revision
+}
+
+// Read reads the view and the intent of an object.
+func (t *Table) Read(ctx context.Context, ref Ref) (Snapshot, error) {
+	resp, err := t.Txn(ctx, "look", nil, []clientv3.Op{clientv3.OpGet(t.Keys.View(ref)), clientv3.OpGet(t.Keys.Intent(ref))})
+	if err != nil {
+		return Snapshot{}, err
+	}
+	return t.readSnapshot(ctx, ref, resp)
+}
+
+// ReadByRecord reads all that the ingest of a record needs. The object's name is
+// guessed from the rkey; a record that another name has bound takes a second
+// look. named, where not nil, is the object itself: an intent is found there.
+func (t *Table) ReadByRecord(ctx context.Context, ws string, uri URI, named *Ref) (Ref, Snapshot, error) {
+	ref := RefOf(t.ResourcePrefix, ws, NameOf(uri.RKey))
+	if named != nil {
+		ref = *named
+	}
+	sn, err := t.lookForIngest(ctx, ref, uri)
+	if err == nil && named == nil && sn.Identity != nil && sn.Identity.Name != ref.Name {
+		ref = RefOf(t.ResourcePrefix, ws, sn.Identity.Name)
+		sn, err = t.lookForIngest(ctx, ref, uri)
+	}
+	return ref, sn, err
+}
+
+func (t *Table) lookForIngest(ctx context.Context, ref Ref, uri URI) (Snapshot, error) {
+	resp, err := t.Txn(ctx, "look", nil, []clientv3.Op{
+		clientv3.OpGet(t.Keys.View(ref)), clientv3.OpGet(t.Keys.Intent(ref)),
+		clientv3.OpGet(t.Keys.Fence(ref.Workspace, uri.DID)),
+		clientv3.OpGet(t.Keys.UID(t.Resource.Resource, ref.Workspace, uri.DID, uri.RKey)),
+		clientv3.OpGet(t.Keys.Watermark(ref.Workspace, uri.DID)),
+	})
+	if err != nil {
+		return Snapshot{}, err
+	}
+	sn, err := t.readSnapshot(ctx, ref, resp)
+	if err != nil {
+		return Snapshot{}, err
+	}
+	if kvs := found(resp, 2); len(kvs) == 1 {
+		sn.Fence, sn.Deleted = kvs[0].ModRevision, string(kvs[0].Value)
+	}
+	if kvs := found(resp, 3); len(kvs) == 1 {
+		if sn.Identity, err = DecodeIdentity(kvs[0].Value); err != nil {
+			return Snapshot{}, err
+		}
+	}
+	if kvs := found(resp, 4); len(kvs) == 1 {
+		sn.WatermarkRevision, sn.Watermark = kvs[0].ModRevision, string(kvs[0].Value)
+	}
+	return sn, nil
+}
+
+func found(resp *clientv3.TxnResponse, op int) []*mvccpb.KeyValue {
+	return resp.Responses[op].GetResponseRange().Kvs
+}
+
+// readSnapshot decodes what the first two operations of a look found.
+func (t *Table) readSnapshot(ctx context.Context, ref Ref, resp *clientv3.TxnResponse) (sn Snapshot, err error) {
+	sn.Head = resp.Header.Revision
+	if kvs := found(resp, 0); len(kvs) == 1 {
+		if sn.View, err = t.decodeView(ctx, ref, kvs[0].Value, kvs[0].ModRevision); err != nil {
+			return Snapshot{}, err
+		}
+	}
+	if kvs := found(resp, 1); len(kvs) == 1 {
+		if sn.Intent, err = DecodeIntent(kvs[0].Value, kvs[0].ModRevision); err != nil {
+			return Snapshot{}, err
+		}
+	}
+	return sn, nil
+}
+
+// ReadCorrupt reads the stamp, if there is one, of a view that can't be decoded.
+func (t *Table) ReadCorrupt(ctx context.Context, ref Ref) (out Snapshot, stamped bool, err error) {
+	key := t.Keys.View(ref)
+	resp, err := t.Txn(ctx, "look", nil, []clientv3.Op{clientv3.OpGet(key), clientv3.OpGet(t.Keys.Intent(ref))})
+	if err != nil {
+		return Snapshot{}, false, err
+	}
+	views, intents := found(resp, 0), found(resp, 1)
+	if len(views) == 0 {
+		return Snapshot{}, false, storage.NewKeyNotFoundError(key, 0)
+	}
+	if _, err := t.decodeView(ctx, ref, views[0].Value, views[0].ModRevision); err == nil {
+		return Snapshot{}, false, storage.NewInvalidObjError(key, "unsafe deletion is not allowed because the object is decodable from storage")
+	}
+	out.Head = resp.Header.Revision
+	out.Revision = views[0].ModRevision
+	if st, _, err := OpenStamp(views[0].Value); err == nil {
+		out.Stamp, stamped = st, true
+	}
+	if len(intents) == 1 {
+		if out.Intent, err = DecodeIntent(intents[0].Value, intents[0].ModRevision); err != nil {
+			return Snapshot{}, false, fmt.Errorf("intent of %s: %w", key, err)
+		}
+	}
+	return out, stamped, nil
+}
+
+// GuardFor is the guard of an ingest that was decided on sn (I2, I7).
+func (sn Snapshot) GuardFor(uri URI) Guard {
+	return Guard{DID: uri.DID, Watermark: sn.WatermarkRevision, identity: sn.Identity}
+}

@@ -1,0 +1,94 @@
+package objectdb
+
+import (
+	"context"
+	"fmt"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// A repository's watermark is an etcd key under horizons/ that holds a rev and only increases. Every later
+// change to the repository's views is at least as new as that rev. Two cases raise it, because they declare
+// views up to date (I7) without writing them: a full resync that starts at that rev, and a record that was
+// changed and then reverted to match its view. In both cases another replica may still be processing an
+// event for an intermediate state.
+//
+// An ingest reads the watermark before the record and compares it when it writes, so data read before the
+// watermark was raised is never written.
+
+// RaiseWatermark restarts every running ingest whose record may be older than rev.
+func (d *DB) RaiseWatermark(ctx context.Context, ws, did, rev string) error {
+	key := d.Keys.Watermark(ws, did)
+	put := clientv3.OpPut(key, rev)
+	higher := clientv3.OpTxn([]clientv3.Cmp{clientv3.Compare(clientv3.Value(key), "<", rev)}, []clientv3.Op{put}, nil)
+	if _, err := d.Etcd.Txn(ctx).If(absent(key)).Then(put).Else(higher).Commit(); err != nil {
+		return fmt.Errorf("raise the watermark of %s: %w", did, err)
+	}
+	return nil
+}
+
+// RaiseWatermarkForView raises the watermark for a view that is already up to date. It returns ErrMoved if the view or
+// the watermark has changed since sn was read.
+func (t *Table) RaiseWatermarkForView(ctx context.Context, ref Ref, did string, sn Snapshot, rev string) error {
+	key := t.Keys.Watermark(ref.Workspace, did)
+	resp, err := t.Txn(ctx, "horizon",
+		[]clientv3.Cmp{at(key, sn.WatermarkRevision), at(t.Keys.View(ref), sn.Revision)},
+		[]clientv3.Op{clientv3.OpPut(key, max(sn.Watermark, rev))})
+	if err == nil && !resp.Succeeded {
+		err = ErrMoved
+	}
+	return err
+}
+
+// A repository's fence is an etcd key that holds the highest rev at which a view was deleted. An ingest
+// reads it before the record, and compares it when creating an object (I5). Deleting a view bumps the fence
+// in the same transaction. Otherwise an ingest that read the record earlier would recreate the object with
+// a new UID.
+//
+// For an existing view, its mod revision proves that it was not deleted. Comparing the fence as well would
+// serialize concurrent deletions, because each would force all others to call the PDS again.
+
+// BumpFence returns the operation that restarts running ingests that would create an object. Deletions
+// finish in any order, so the value never decreases, but the mod revision increases every time.
+func (t *Table) BumpFence(ws, did, rev string) clientv3.Op {
+	key := t.Keys.Fence(ws, did)
+	put := []clientv3.Op{clientv3.OpPut(key, rev)}
+	touch := []clientv3.Op{clientv3.OpPut(key, "", clientv3.WithIgnoreValue())}
+	again := []clientv3.Op{clientv3.OpTxn([]clientv3.Cmp{clientv3.Compare(clientv3.Value(key), "<", rev)}, put, touch)}
+	return clientv3.OpTxn([]clientv3.Cmp{absent(key)}, put, again)
+}
+
+// LastDeletion returns the value of a repository's fence, or "" if no view was ever deleted.
+func (d *DB) LastDeletion(ctx context.Context, ws, did string) (string, error) {
+	resp, err := d.Etcd.Get(ctx, d.Keys.Fence(ws, did))
+	if err != nil || len(resp.Kvs) == 0 {
+		return "", err
+	}
+	return string(resp.Kvs[0].Value), nil
+}
+
+// Creation returns the conditions under which an ingest may create an object from a record read at rev: no
+// view of the record was deleted since. A deletion at or before rev concerned another record, or preceded
+// this record's recreation. The fence value does not cover deletions that keep the record. A retained
+// record is marked as detached; for view-only deletions, see viewAlone in package repostore.
+func (t *Table) Creation(ws string, uri URI, sn Snapshot, rev string) []clientv3.Cmp {
+	key := t.Keys.Fence(ws, uri.DID)
+	fence := at(key, sn.Fence)
+	if sn.Deleted != "" && sn.Deleted <= rev {
+		fence = clientv3.Compare(clientv3.Value(key), "<", rev+"\x00")
+	}
+	return []clientv3.Cmp{fence, absent(t.Keys.Detached(t.Resource.Resource, ws, uri.DID, uri.RKey))}
+}
+
+// absent, present and at build transaction conditions.
+func absent(key string) clientv3.Cmp {
+	return clientv3.Compare(clientv3.ModRevision(key), "=", 0)
+}
+
+func present(key string) clientv3.Cmp {
+	return clientv3.Compare(clientv3.ModRevision(key), ">", 0)
+}
+
+func at(key string, modRevision int64) clientv3.Cmp {
+	return clientv3.Compare(clientv3.ModRevision(key), "=", modRevision)
+}

@@ -1,0 +1,57 @@
+package apiserver
+
+import (
+	"context"
+
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"socialweb.computer/infra-apiserver/internal/repostore"
+	"socialweb.computer/infra-apiserver/pkg/registry"
+)
+
+var (
+	_ registry.Rehearser  = (*quotaStorage)(nil)
+	_ repostore.DryRunner = (*quotaStorage)(nil)
+)
+
+// Rehearse implements registry.Rehearser: it refuses what a write would be refused for.
+// Nothing is reserved, and nothing counts, not as a refusal either.
+func (s *quotaStorage) Rehearse(ctx context.Context, key string, obj, old runtime.Object) error {
+	if err := s.rehearseSize(ctx, key, obj, old); err != nil {
+		return err
+	}
+	if inner, ok := s.Interface.(repostore.DryRunner); ok {
+		return inner.Rehearse(ctx, key, obj, old)
+	}
+	return nil
+}
+
+// Foresee implements repostore.DryRunner.
+func (s *quotaStorage) Foresee(ctx context.Context, key string, obj runtime.Object) error {
+	if inner, ok := s.Interface.(repostore.DryRunner); ok {
+		return inner.Foresee(ctx, key, obj)
+	}
+	return nil
+}
+
+func (s *quotaStorage) rehearseSize(ctx context.Context, key string, obj, old runtime.Object) error {
+	if !s.limited(ctx) {
+		return nil
+	}
+	if old == nil {
+		size, err := s.size(ctx, obj)
+		if err != nil {
+			return err
+		}
+		return s.told(nameIn(obj), s.usage.MayCreate(ctx, key, size))
+	}
+	grows, err := s.growth(ctx, old)
+	if err != nil {
+		return err
+	}
+	more, err := grows(obj)
+	if err != nil || more <= 0 {
+		return err
+	}
+	return s.told(nameIn(obj), s.usage.MayGrow(ctx, key, more))
+}
