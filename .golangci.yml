@@ -57,163 +57,180 @@ linters:
     - whitespace
 
   settings:
-    # The layers, from the top: cmd → internal/dev → pkg/apiserver →
-    # internal/repos → pkg/registry → internal/repostore → internal/atproto.
-    # A file may import what its rule allows; deeper paths win over shorter ones.
+    # The layers of docs/architecture.md. A longer path overrides a shorter one.
     depguard:
       rules:
+        util:
+          list-mode: lax
+          files: ["**/internal/util/**", "!$test"]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "utilities depend on nothing else in the module"}]
+        telemetry:
+          list-mode: lax
+          files: ["**/internal/telemetry/**", "!$test"]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "every layer uses telemetry"}]
+          allow:
+            - socialweb.computer/infra-apiserver/internal/util
         atproto:
           list-mode: lax
-          files: ["**/internal/atproto/**", "!**/internal/atproto/contracttest/**", "!$test"]
-          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the client of a repository knows nothing above it"}]
+          files: ["**/internal/atproto/**", "!**/internal/atproto/contracttest/**", "!**/internal/atproto/devpds/**", "!$test"]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the PDS client is the lowest layer"}]
           allow:
             - socialweb.computer/infra-apiserver/internal/atproto
-            - socialweb.computer/infra-apiserver/internal/metrics
-            - socialweb.computer/infra-apiserver/internal/publicaddr
-            - socialweb.computer/infra-apiserver/internal/tracing
+            - socialweb.computer/infra-apiserver/internal/telemetry
+            - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/lexicons
-        observation:
-          list-mode: lax
-          files: ["**/internal/metrics/**", "**/internal/tracing/**", "!$test"]
-          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "every layer uses them, so they know none"}]
-          allow: [socialweb.computer/infra-apiserver/internal/buildinfo]
         devpds:
           list-mode: lax
-          files: ["**/internal/devpds/**", "!$test"]
+          files: ["**/internal/atproto/devpds/**", "!$test"]
           deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the embedded PDS shares no code with its client"}]
-          allow: [socialweb.computer/infra-apiserver/internal/devpds]
+          allow:
+            - socialweb.computer/infra-apiserver/internal/atproto/devpds
         repostore:
           list-mode: lax
-          files: ["**/internal/repostore/**", "!$test"]
-          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the storage knows repositories, not kinds"}]
+          files: ["**/internal/storage/repostore/**", "!$test"]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the storage does not depend on particular kinds"}]
           allow:
-            - socialweb.computer/infra-apiserver/internal/repostore
-            - socialweb.computer/infra-apiserver/internal/watchresume
-            - socialweb.computer/infra-apiserver/internal/workspaces
-            - socialweb.computer/infra-apiserver/internal/election
-            - socialweb.computer/infra-apiserver/internal/fairly
             - socialweb.computer/infra-apiserver/internal/atproto
-            - socialweb.computer/infra-apiserver/internal/metrics
-            - socialweb.computer/infra-apiserver/internal/tracing
+            - socialweb.computer/infra-apiserver/internal/kcp/workspaces
+            - socialweb.computer/infra-apiserver/internal/storage/election
+            - socialweb.computer/infra-apiserver/internal/storage/repostore
+            - socialweb.computer/infra-apiserver/internal/storage/watchresume
+            - socialweb.computer/infra-apiserver/internal/telemetry
+            - socialweb.computer/infra-apiserver/internal/util
         credentials:
           list-mode: lax
-          files: ["**/internal/credentials/**", "!$test"]
-          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "credentials know the client alone"}]
+          files: ["**/internal/server/credentials/**", "!$test"]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "credentials depend only on clients"}]
           allow:
-            - socialweb.computer/infra-apiserver/internal/credentials
             - socialweb.computer/infra-apiserver/internal/atproto
             - socialweb.computer/infra-apiserver/internal/kcp/export
         kcpexport:
           list-mode: lax
           files: ["**/internal/kcp/export/**", "!$test"]
-          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "what a kcp shows is read below all else"}]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the kcp client depends on nothing else in the module"}]
         apis:
           list-mode: lax
           files: ["**/pkg/apis/**", "!$test"]
-          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the types know no server"}]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the API types do not depend on the server"}]
           allow:
+            - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/pkg/apis
             - socialweb.computer/infra-apiserver/lexicons
         registry:
           list-mode: lax
           files: ["**/pkg/registry/**", "!$test"]
-          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the registry knows the storage and the types"}]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the registry depends on the storage and the API types"}]
           allow:
-            - socialweb.computer/infra-apiserver/pkg/registry
-            - socialweb.computer/infra-apiserver/pkg/apis
-            - socialweb.computer/infra-apiserver/internal/repostore
-            - socialweb.computer/infra-apiserver/internal/workspaces
             - socialweb.computer/infra-apiserver/internal/atproto
+            - socialweb.computer/infra-apiserver/internal/kcp/workspaces
+            - socialweb.computer/infra-apiserver/internal/storage/repostore
+            - socialweb.computer/infra-apiserver/internal/util
+            - socialweb.computer/infra-apiserver/pkg/apis
+            - socialweb.computer/infra-apiserver/pkg/registry
             - socialweb.computer/infra-apiserver/lexicons
-        repos:
+        repomanager:
           list-mode: lax
-          files: ["**/internal/repos/**", "!$test"]
+          files: ["**/internal/server/repomanager/**", "!$test"]
           deny:
-            - {pkg: socialweb.computer/infra-apiserver/cmd, desc: "a layer above"}
-            - {pkg: socialweb.computer/infra-apiserver/internal/dev, desc: "a layer above"}
-            - {pkg: socialweb.computer/infra-apiserver/pkg/apiserver, desc: "a layer above"}
-            - {pkg: socialweb.computer/infra-apiserver/pkg/registry, desc: "objects are read through clients"}
+            - {pkg: socialweb.computer/infra-apiserver/internal/cmd, desc: "a higher layer"}
+            - {pkg: socialweb.computer/infra-apiserver/pkg/apiserver, desc: "a higher layer"}
+            - {pkg: socialweb.computer/infra-apiserver/pkg/registry, desc: "read objects through clients"}
         apiserver:
           list-mode: lax
           files: ["**/pkg/apiserver/**", "!$test"]
           deny:
-            - {pkg: socialweb.computer/infra-apiserver/cmd, desc: "a layer above"}
-            - {pkg: socialweb.computer/infra-apiserver/internal/dev, desc: "a layer above"}
-            - {pkg: socialweb.computer/infra-apiserver/internal/devpds, desc: "for dev and tests alone"}
-        kubectlinfra:
+            - {pkg: socialweb.computer/infra-apiserver/internal/cmd, desc: "a higher layer"}
+            - {pkg: socialweb.computer/infra-apiserver/internal/atproto/devpds, desc: "only for the dev server and tests"}
+        plugin:
           list-mode: lax
-          files: ["**/internal/kubectlinfra/**", "!$test"]
-          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the plugin is a client: of the server it knows how an object becomes a record"}]
+          files: ["**/internal/cmd/kubectlinfra/**", "!$test"]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the plugin is a client and must not link the server"}]
           allow:
-            - socialweb.computer/infra-apiserver/internal/kubectlinfra
-            - socialweb.computer/infra-apiserver/internal/buildinfo
             - socialweb.computer/infra-apiserver/internal/atproto
-            - socialweb.computer/infra-apiserver/internal/market$
-            - socialweb.computer/infra-apiserver/internal/recovery$
-            - socialweb.computer/infra-apiserver/internal/printable
+            - socialweb.computer/infra-apiserver/internal/market
+            - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/lexicons
             - socialweb.computer/infra-apiserver/pkg/apis
             - socialweb.computer/infra-apiserver/pkg/generated
-            - socialweb.computer/infra-apiserver/pkg/registry/socialweb/record
-        controller:
+        framework:
           list-mode: lax
-          files: ["**/internal/controller/**", "!**/internal/controller/command/**", "!$test"]
-          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the controller knows the API alone"}]
+          files: ["**/internal/controller/framework/**", "!$test"]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the framework does not depend on any controller"}]
           allow:
-            - socialweb.computer/infra-apiserver/internal/controller
-            - socialweb.computer/infra-apiserver/internal/fairly
-            - socialweb.computer/infra-apiserver/internal/kcp
-            - socialweb.computer/infra-apiserver/internal/recovery$
-            - socialweb.computer/infra-apiserver/internal/reconcile
+            - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/pkg/apis
             - socialweb.computer/infra-apiserver/pkg/generated
-        reconcile:
+        infra:
           list-mode: lax
-          files: ["**/internal/reconcile/**", "!$test"]
-          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "what controllers share knows none of them"}]
+          files: ["**/internal/controller/infra/**", "!$test"]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the deployment controller uses only the API"}]
           allow:
-            - socialweb.computer/infra-apiserver/internal/fairly
+            - socialweb.computer/infra-apiserver/internal/controller/framework
+            - socialweb.computer/infra-apiserver/internal/controller/infra
+            - socialweb.computer/infra-apiserver/internal/kcp
+            - socialweb.computer/infra-apiserver/internal/market/recovery
+            - socialweb.computer/infra-apiserver/internal/util
+            - socialweb.computer/infra-apiserver/pkg/apis
+            - socialweb.computer/infra-apiserver/pkg/generated
+        trading:
+          list-mode: lax
+          files: ["**/internal/controller/requester/**", "**/internal/controller/bidder/**", "!$test"]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "requester and bidder use the API, repositories and guests"}]
+          allow:
+            - socialweb.computer/infra-apiserver/internal/atproto
+            - socialweb.computer/infra-apiserver/internal/controller/framework
+            - socialweb.computer/infra-apiserver/internal/guest
+            - socialweb.computer/infra-apiserver/internal/market
+            - socialweb.computer/infra-apiserver/internal/util
+            - socialweb.computer/infra-apiserver/lexicons
             - socialweb.computer/infra-apiserver/pkg/apis
             - socialweb.computer/infra-apiserver/pkg/generated
         hosting:
           list-mode: lax
-          files: ["**/internal/hosting/**", "!**/internal/hosting/providertest/**", "!$test"]
-          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the hosting controller knows the API and its providers alone"}]
+          files: ["**/internal/controller/hosting/**", "!$test"]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the hosting controller uses the API and the provider interface"}]
           allow:
+            - socialweb.computer/infra-apiserver/internal/controller/framework
+            - socialweb.computer/infra-apiserver/internal/controller/hosting
             - socialweb.computer/infra-apiserver/internal/guest
-            - socialweb.computer/infra-apiserver/internal/hosting
-            - socialweb.computer/infra-apiserver/internal/reconcile
-            - socialweb.computer/infra-apiserver/internal/vm
+            - socialweb.computer/infra-apiserver/internal/provider$
+            - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/pkg/apis
             - socialweb.computer/infra-apiserver/pkg/generated
-        vm:
+        provider:
           list-mode: lax
-          files: ["**/internal/vm/**", "!$test"]
-          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "a machine knows the agent in it alone"}]
+          files: ["**/internal/provider/**", "!**/internal/provider/providertest/**", "!**/internal/provider/qemu/vm/**", "!$test"]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "providers do not depend on controllers"}]
           allow:
             - socialweb.computer/infra-apiserver/internal/guest
-            - socialweb.computer/infra-apiserver/internal/publicaddr
-            - socialweb.computer/infra-apiserver/internal/vm
+            - socialweb.computer/infra-apiserver/internal/provider
+            - socialweb.computer/infra-apiserver/internal/util
+            - socialweb.computer/infra-apiserver/pkg/apis
+        vm:
+          list-mode: lax
+          files: ["**/internal/provider/qemu/vm/**", "!$test"]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "a virtual machine depends only on its agent"}]
+          allow:
+            - socialweb.computer/infra-apiserver/internal/guest
+            - socialweb.computer/infra-apiserver/internal/provider/qemu/vm
+            - socialweb.computer/infra-apiserver/internal/util
         market:
           list-mode: lax
           files: ["**/internal/market/**", "!$test"]
-          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "who deals on the market knows the API, repositories and guests alone"}]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "market records do not depend on controllers"}]
           allow:
-            - socialweb.computer/infra-apiserver/internal/market
-            - socialweb.computer/infra-apiserver/internal/recovery$
-            - socialweb.computer/infra-apiserver/internal/printable
-            - socialweb.computer/infra-apiserver/internal/publicaddr
             - socialweb.computer/infra-apiserver/internal/atproto
-            - socialweb.computer/infra-apiserver/internal/guest
-            - socialweb.computer/infra-apiserver/internal/reconcile
+            - socialweb.computer/infra-apiserver/internal/market
+            - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/lexicons
             - socialweb.computer/infra-apiserver/pkg/apis
-            - socialweb.computer/infra-apiserver/pkg/generated
         guest:
           list-mode: lax
           files: ["**/internal/guest/**", "!$test"]
-          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "a guest knows nothing of the API, and its agent is small"}]
-          allow: [socialweb.computer/infra-apiserver/internal/guest]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the agent stays small and does not use the API"}]
+          allow:
+            - socialweb.computer/infra-apiserver/internal/guest
+            - socialweb.computer/infra-apiserver/internal/util
         everywhere:
           list-mode: lax
           files: ["$all"]
@@ -306,7 +323,7 @@ linters:
       # A generator tells its failure and ends.
       - path: ^hack/
         linters: [forbidigo]
-      - path: ^(test|internal/test[a-z]+|internal/atproto/contracttest)/
+      - path: ^(test|internal/testutil|internal/provider/fake|internal/atproto/contracttest)/
         linters: [forbidigo, funlen, gosec, noctx]
 
 formatters:

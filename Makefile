@@ -21,7 +21,7 @@ KUBE_LDFLAGS := -s -w -X k8s.io/component-base/version.gitVersion=$(KUBE_VERSION
 	-X k8s.io/component-base/version.gitTreeState=clean -X k8s.io/component-base/version.buildDate=1970-01-01T00:00:00Z
 
 # Sets the version that --version and infra_apiserver_build_info report.
-OWN_LDFLAGS = $(KUBE_LDFLAGS) -X socialweb.computer/infra-apiserver/internal/buildinfo.version=$(shell git describe --tags --always --dirty 2>/dev/null)
+OWN_LDFLAGS = $(KUBE_LDFLAGS) -X socialweb.computer/infra-apiserver/internal/util/buildinfo.version=$(shell git describe --tags --always --dirty 2>/dev/null)
 
 KUBE_PROGRAMS := bin/etcd bin/kube-apiserver bin/kube-controller-manager bin/kubectl
 # The additional programs of the test node.
@@ -90,11 +90,11 @@ PACKAGES := 3
 # The race detector skips the server command, whose tests start it as a process, and the kubectl
 # plugin, which is sequential. It also skips slow packages that other tests exercise: the PDS
 # implementations, the PDS client's contract tests, and the local provider.
-RACE_PKGS = $$($(GO) list ./cmd/... ./internal/... ./pkg/apis/... ./pkg/apiserver/... ./pkg/registry/... | grep -vE '/internal/(testpds|devpds|kubectlinfra|atproto/contracttest|hosting/local)|/cmd/infra-apiserver')
+RACE_PKGS = $$($(GO) list ./cmd/... ./internal/... ./pkg/apis/... ./pkg/apiserver/... ./pkg/registry/... | grep -vE '/internal/(testutil/testpds|atproto/devpds|cmd/kubectlinfra|atproto/contracttest|provider/local)|/cmd/infra-apiserver')
 
 # These tests run on both stores: the upstream storage suite, the crash matrix, and the failures
 # that guests must survive.
-STORE_PKGS := ./internal/repostore ./internal/usage ./internal/watchresume ./internal/hosting ./pkg/apiserver
+STORE_PKGS := ./internal/storage/repostore ./internal/storage/quota ./internal/storage/watchresume ./internal/controller/hosting ./pkg/apiserver
 STORE_TESTS := ^Test(StorageSuite|Crash|Order|Resum|Count|Compacted|Bound|F[0-9])
 
 # Compilers, linkers and most tests are short processes, so trade memory for less garbage collection.
@@ -139,7 +139,7 @@ test-postgres: needs-postgres user-namespaces $(REFERENCE_PDS) ## Run the tests 
 	TEST_STORE=postgres $(GO_TEST) -p $(PACKAGES) -timeout 25m -run '$(STORE_TESTS)' $(ARGS) $(STORE_PKGS)
 
 # These packages require a node with a kubelet. test/node/run.sh creates one that they share.
-NODE_PKGS := ./test/node/install ./test/node/network ./internal/hosting/kubernetes
+NODE_PKGS := ./test/node/install ./test/node/network ./internal/provider/kubernetes
 ON_NODE = $(if $(filter ./...,$(PKGS)),$(NODE_PKGS),$(filter $(NODE_PKGS),$(PKGS)))
 
 # Each package starts its own control plane, so two packages at a time are enough.
@@ -167,7 +167,7 @@ e2e-control-planes: $(CONTROL_PLANE) ## Run the other tests on real control plan
 
 .PHONY: e2e-qemu
 e2e-qemu: needs-qemu build bin/machine/initrd ## Run guests as QEMU virtual machines, and test disk image conversion
-	$(E2E_TEST) ./internal/hosting/qemu ./internal/guest/disk
+	$(E2E_TEST) ./internal/provider/qemu ./internal/guest/disk
 
 # The node has no external network, so `go list` downloads the tests' modules first.
 .PHONY: node
@@ -181,8 +181,8 @@ node: needs-node build $(KUBE_PROGRAMS) $(REFERENCE_PDS) $(NODE_PROGRAMS) $(NODE
 soak: build $(KUBE_PROGRAMS) $(REFERENCE_PDS) bin/machine/cloud.qcow2 ## Run the tests that take hours (ARGS="-idle 10m -quiet 1m -load 10s")
 	INFRA_SOAK=1 $(GO) test -tags e2e -count=1 -v -timeout 30m -run '^TestRollingRestart$$' ./test/e2e/lifecycle
 	INFRA_SOAK=1 $(GO) test -count=1 -v -timeout 30m -run '^Test(ProbesMakeNoSeries|WatchesLeaveNothing)$$' ./test/api
-	$(GO) test -tags e2e,soak -count=1 -v -run '^TestCloudImage$$' ./internal/hosting/qemu
-	NODE_CLOUD_IMAGE=bin/machine/cloud.qcow2 $(MAKE) --no-print-directory node ON_NODE=./internal/hosting/kubernetes \
+	$(GO) test -tags e2e,soak -count=1 -v -run '^TestCloudImage$$' ./internal/provider/qemu
+	NODE_CLOUD_IMAGE=bin/machine/cloud.qcow2 $(MAKE) --no-print-directory node ON_NODE=./internal/provider/kubernetes \
 	  ARGS='-tags e2e,soak -parallel 3 -timeout 30m -run "TestMachines|TestCloudImage"'
 	$(GO) test -tags e2e,soak -count=1 -v -timeout 4h ./test/e2e/soak $(ARGS)
 

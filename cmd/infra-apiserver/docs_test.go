@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	controllercommand "socialweb.computer/infra-apiserver/internal/controller/command"
+	controllercommand "socialweb.computer/infra-apiserver/internal/cmd/controller"
 )
 
 // ofOthers are flags in the docs' text that are other programs': those of kcp, of

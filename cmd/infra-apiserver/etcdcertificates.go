@@ -7,7 +7,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"socialweb.computer/infra-apiserver/internal/etcdcerts"
+	"socialweb.computer/infra-apiserver/internal/server/certs/etcdcerts"
 )
 
 // newEtcdCertificates is what the pod of an etcd in the cluster runs first.

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"socialweb.computer/infra-apiserver/internal/testbinary"
+	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 )
 
 // asMain makes the test's own binary behave as the command.

@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/pflag"
 	"k8s.io/component-base/logs"
 
-	controllercommand "socialweb.computer/infra-apiserver/internal/controller/command"
-	"socialweb.computer/infra-apiserver/internal/kubectlinfra"
+	controllercommand "socialweb.computer/infra-apiserver/internal/cmd/controller"
+	"socialweb.computer/infra-apiserver/internal/cmd/kubectlinfra"
 )
 
 // Every flag and subcommand that a release had is there. flags.txt has a part for each command,

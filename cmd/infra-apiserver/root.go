@@ -5,8 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"socialweb.computer/infra-apiserver/internal/buildinfo"
-	"socialweb.computer/infra-apiserver/internal/dev"
+	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	"socialweb.computer/infra-apiserver/internal/util/buildinfo"
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 

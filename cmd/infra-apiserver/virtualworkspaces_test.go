@@ -28,11 +28,11 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
-	"socialweb.computer/infra-apiserver/internal/certpair"
-	"socialweb.computer/infra-apiserver/internal/dev"
-	"socialweb.computer/infra-apiserver/internal/testbinary"
-	"socialweb.computer/infra-apiserver/internal/testhttp"
-	"socialweb.computer/infra-apiserver/internal/testwait"
+	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	"socialweb.computer/infra-apiserver/internal/server/certs/certpair"
+	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
+	"socialweb.computer/infra-apiserver/internal/testutil/testhttp"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
 // kcpStand is what a kcp has of the API that a server asks its host cluster for: reviews

@@ -11,8 +11,8 @@ import (
 	"k8s.io/component-base/cli"
 	"k8s.io/klog/v2"
 
-	"socialweb.computer/infra-apiserver/internal/buildinfo"
-	"socialweb.computer/infra-apiserver/internal/controller/command"
+	"socialweb.computer/infra-apiserver/internal/cmd/controller"
+	"socialweb.computer/infra-apiserver/internal/util/buildinfo"
 )
 
 func main() {
@@ -21,7 +21,7 @@ func main() {
 
 // newRoot is the whole command line. It ends with ctx.
 func newRoot(ctx context.Context) *cobra.Command {
-	o := command.NewOptions()
+	o := controller.NewOptions()
 	cmd := &cobra.Command{
 		Use:   "infra-controller",
 		Short: "Request and release the contracts of Infras and EphemeralInfras",
@@ -31,7 +31,7 @@ func newRoot(ctx context.Context) *cobra.Command {
 		Version:      buildinfo.Version(),
 		// cli turns this off: lines would not say which object they are about.
 		PersistentPreRun: func(*cobra.Command, []string) { klog.EnableContextualLogging(true) },
-		RunE:             func(cmd *cobra.Command, _ []string) error { return command.Run(cmd.Context(), o) },
+		RunE:             func(cmd *cobra.Command, _ []string) error { return controller.Run(cmd.Context(), o) },
 	}
 	cmd.SetContext(ctx)
 	o.AddFlags(cmd.Flags())

@@ -9,7 +9,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"socialweb.computer/infra-apiserver/internal/vm"
+	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
 )
 
 func main() {

@@ -10,7 +10,7 @@ import (
 
 	_ "k8s.io/client-go/plugin/pkg/client/auth" // the ways to log in that kubectl has
 
-	"socialweb.computer/infra-apiserver/internal/kubectlinfra"
+	"socialweb.computer/infra-apiserver/internal/cmd/kubectlinfra"
 )
 
 func main() {

@@ -14,7 +14,7 @@ import (
 	"github.com/bluesky-social/indigo/atproto/atcrypto"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
-	"socialweb.computer/infra-apiserver/internal/testwait"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
 const testDID = "did:plc:test"

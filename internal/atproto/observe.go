@@ -9,7 +9,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
-	"socialweb.computer/infra-apiserver/internal/tracing"
+	"socialweb.computer/infra-apiserver/internal/telemetry/tracing"
 )
 
 // span begins the span of one request to the PDS. The PDS isn't told of it: it is

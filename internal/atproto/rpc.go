@@ -20,7 +20,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto/budget"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
-	"socialweb.computer/infra-apiserver/internal/metrics"
+	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
 // rpc sends XRPC calls to one host. It knows nothing of records: budget,

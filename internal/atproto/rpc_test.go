@@ -13,7 +13,7 @@ import (
 
 	testclock "k8s.io/utils/clock/testing"
 
-	"socialweb.computer/infra-apiserver/internal/testport"
+	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 )
 
 const (

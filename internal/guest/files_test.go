@@ -13,7 +13,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
-	"socialweb.computer/infra-apiserver/internal/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 )
 
 // What a guest leaves for its provider is read as what it should be, or not at all.

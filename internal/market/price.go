@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
-	"socialweb.computer/infra-apiserver/internal/printable"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // hours maps each billing period to its length in hours.

@@ -15,8 +15,8 @@ import (
 	restclient "k8s.io/client-go/rest"
 	"k8s.io/klog/v2"
 
-	"socialweb.computer/infra-apiserver/internal/doors"
-	"socialweb.computer/infra-apiserver/internal/metrics"
+	"socialweb.computer/infra-apiserver/internal/server/filters"
+	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -40,9 +40,9 @@ type ExtraConfig struct {
 	// ComputeContracts serves the kind ComputeContract. Off: it is served elsewhere.
 	ComputeContracts bool
 
-	kcp     *doors.Shards // nil: shut
-	execute doors.ExecutePolicy
-	limits  *doors.Limits
+	kcp     *filters.Shards // nil: shut
+	execute filters.ExecutePolicy
+	limits  *filters.Limits
 }
 
 type completedConfig struct {
@@ -93,17 +93,17 @@ func (c *Config) Complete() CompletedConfig {
 	// A restart doesn't bring etcd back.
 	c.GenericConfig.LivezChecks = slices.DeleteFunc(c.GenericConfig.LivezChecks, func(h healthz.HealthChecker) bool { return h.Name() == "etcd" })
 
-	c.GenericConfig.Authorization.Authorizer = doors.Authorizer{Authorizer: c.GenericConfig.Authorization.Authorizer, Open: c.ExtraConfig.Workspaces}
+	c.GenericConfig.Authorization.Authorizer = filters.Authorizer{Authorizer: c.GenericConfig.Authorization.Authorizer, Open: c.ExtraConfig.Workspaces}
 	c.ExtraConfig.limits.Share(c.GenericConfig.MaxRequestsInFlight, c.GenericConfig.MaxMutatingRequestsInFlight)
 	build := c.GenericConfig.BuildHandlerChainFunc
 	c.GenericConfig.BuildHandlerChainFunc = func(h http.Handler, cfg *genericapiserver.Config) http.Handler {
-		return doors.New(c.ExtraConfig.limits.Handler(build(readBodies(h, cfg.MaxRequestBodyBytes, cfg.Serializer), cfg), cfg.RequestInfoResolver, cfg.Serializer), cfg.Serializer, c.ExtraConfig.kcp)
+		return filters.New(c.ExtraConfig.limits.Handler(build(readBodies(h, cfg.MaxRequestBodyBytes, cfg.Serializer), cfg), cfg.RequestInfoResolver, cfg.Serializer), cfg.Serializer, c.ExtraConfig.kcp)
 	}
 	generic := c.GenericConfig.Complete()
 	// Around all of them, the server's own too, which completing has added: nobody behind
 	// the door logs a refusal once more.
 	if inner := generic.Authentication.Authenticator; inner != nil {
-		generic.Authentication.Authenticator = doors.Authenticator{Request: inner}
+		generic.Authentication.Authenticator = filters.Authenticator{Request: inner}
 	}
 	return CompletedConfig{&completedConfig{generic, &c.ExtraConfig}}
 }

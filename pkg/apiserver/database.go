@@ -12,10 +12,10 @@ import (
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/apiserver/pkg/server/egressselector"
 
-	"socialweb.computer/infra-apiserver/internal/metrics"
-	"socialweb.computer/infra-apiserver/internal/pgetcd"
-	"socialweb.computer/infra-apiserver/internal/preflight"
-	"socialweb.computer/infra-apiserver/internal/startup"
+	"socialweb.computer/infra-apiserver/internal/server/preflight"
+	"socialweb.computer/infra-apiserver/internal/server/startup"
+	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
+	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apiserver/pkg/registry/rest"
 
-	"socialweb.computer/infra-apiserver/internal/etcdstore"
-	"socialweb.computer/infra-apiserver/internal/testetcd"
+	"socialweb.computer/infra-apiserver/internal/storage/etcdstore"
+	"socialweb.computer/infra-apiserver/internal/testutil/testetcd"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting"
 	"socialweb.computer/infra-apiserver/pkg/registry/hosting/manageddeployment"
 )

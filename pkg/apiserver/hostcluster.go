@@ -15,8 +15,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/klog/v2"
 
-	"socialweb.computer/infra-apiserver/internal/preflight"
-	"socialweb.computer/infra-apiserver/internal/startup"
+	"socialweb.computer/infra-apiserver/internal/server/preflight"
+	"socialweb.computer/infra-apiserver/internal/server/startup"
 )
 
 // hostCluster is how to reach the cluster that the server belongs to; nil where it

@@ -11,7 +11,7 @@ import (
 	"k8s.io/klog/v2"
 	"k8s.io/klog/v2/textlogger"
 
-	"socialweb.computer/infra-apiserver/internal/preflight"
+	"socialweb.computer/infra-apiserver/internal/server/preflight"
 )
 
 // What the host can't do is left out, but for what the operator asked for by name.

@@ -11,7 +11,7 @@ import (
 	genericapiserver "k8s.io/apiserver/pkg/server"
 	"k8s.io/client-go/util/cert"
 
-	"socialweb.computer/infra-apiserver/internal/doors"
+	"socialweb.computer/infra-apiserver/internal/server/filters"
 	"socialweb.computer/infra-apiserver/pkg/registry/execution"
 )
 
@@ -39,7 +39,7 @@ func NewKCPOptions() *KCPOptions {
 // The names of the flags, which messages tell too.
 const (
 	flagShardCA      = "--kcp-shard-client-ca-file"
-	flagShardNames   = doors.ShardNamesFlag
+	flagShardNames   = filters.ShardNamesFlag
 	flagKCPPrefix    = "--kcp-path-prefix"
 	flagKCPExecution = execution.PolicyFlag
 )
@@ -80,7 +80,7 @@ func (o *KCPOptions) Validate() []error {
 	if err := checkPathPrefix(o.PathPrefix); err != nil {
 		errs = append(errs, err)
 	}
-	if _, err := doors.NewExecutePolicy(o.ExecuteDIDs); err != nil {
+	if _, err := filters.NewExecutePolicy(o.ExecuteDIDs); err != nil {
 		errs = append(errs, err)
 	}
 	return errs
@@ -105,11 +105,11 @@ func checkPathPrefix(p string) error {
 }
 
 // door makes the door for shards; nil: it is shut.
-func (o *KCPOptions) door(c *genericapiserver.RecommendedConfig) (*doors.Shards, error) {
+func (o *KCPOptions) door(c *genericapiserver.RecommendedConfig) (*filters.Shards, error) {
 	if o.ShardClientCAFile == "" {
 		return nil, nil
 	}
-	d, err := doors.OpenToShards(&c.Config, o.ShardClientCAFile, o.ShardAllowedNames, o.PathPrefix)
+	d, err := filters.OpenToShards(&c.Config, o.ShardClientCAFile, o.ShardAllowedNames, o.PathPrefix)
 	if err != nil {
 		return nil, fmt.Errorf("%s %q: %w", flagShardCA, o.ShardClientCAFile, err)
 	}
@@ -117,11 +117,11 @@ func (o *KCPOptions) door(c *genericapiserver.RecommendedConfig) (*doors.Shards,
 }
 
 // doorAndPolicy are what the options make.
-func (o *KCPOptions) doorAndPolicy(c *genericapiserver.RecommendedConfig) (*doors.Shards, doors.ExecutePolicy, error) {
+func (o *KCPOptions) doorAndPolicy(c *genericapiserver.RecommendedConfig) (*filters.Shards, filters.ExecutePolicy, error) {
 	if o == nil {
 		return nil, nil, nil
 	}
-	policy, err := doors.NewExecutePolicy(o.ExecuteDIDs)
+	policy, err := filters.NewExecutePolicy(o.ExecuteDIDs)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"socialweb.computer/infra-apiserver/internal/certpair"
+	"socialweb.computer/infra-apiserver/internal/server/certs/certpair"
 )
 
 func TestKCPOptions(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"k8s.io/apiserver/pkg/server/healthz"
 	genericoptions "k8s.io/apiserver/pkg/server/options"
 
-	"socialweb.computer/infra-apiserver/internal/certpair"
+	"socialweb.computer/infra-apiserver/internal/server/certs/certpair"
 )
 
 // loopbackAge is how long the server's own client knows it. After that it is unhealthy, and starts again.

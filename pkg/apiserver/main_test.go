@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"socialweb.computer/infra-apiserver/internal/testetcd"
+	"socialweb.computer/infra-apiserver/internal/testutil/testetcd"
 )
 
 func TestMain(m *testing.M) {

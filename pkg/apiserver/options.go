@@ -14,10 +14,10 @@ import (
 	basecompatibility "k8s.io/component-base/compatibility"
 	"k8s.io/utils/clock"
 
-	"socialweb.computer/infra-apiserver/internal/doors"
-	"socialweb.computer/infra-apiserver/internal/etcdstore"
-	"socialweb.computer/infra-apiserver/internal/preflight"
-	"socialweb.computer/infra-apiserver/internal/servingcert"
+	"socialweb.computer/infra-apiserver/internal/server/certs/servingcert"
+	"socialweb.computer/infra-apiserver/internal/server/filters"
+	"socialweb.computer/infra-apiserver/internal/server/preflight"
+	"socialweb.computer/infra-apiserver/internal/storage/etcdstore"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -213,7 +213,7 @@ func (o *Options) Config() (*Config, error) {
 	return &Config{GenericConfig: c, ExtraConfig: ExtraConfig{
 		Storage: storage, Workspaces: o.Workspaces, HasJetstream: o.Repos.Jetstream != "",
 		ComputeContracts: o.ComputeContracts, kcp: kcp, execute: execute,
-		limits: doors.NewLimits(o.Quota.atDoor(), clock.RealClock{}),
+		limits: filters.NewLimits(o.Quota.atDoor(), clock.RealClock{}),
 	}}, nil
 }
 

@@ -14,8 +14,8 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 	testclock "k8s.io/utils/clock/testing"
 
-	"socialweb.computer/infra-apiserver/internal/usage"
-	"socialweb.computer/infra-apiserver/internal/workspaces"
+	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
+	"socialweb.computer/infra-apiserver/internal/storage/quota"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -56,10 +56,10 @@ func (s *slow) GuaranteedUpdate(_ context.Context, _ string, _ runtime.Object, _
 }
 
 // slowly is a slow storage within quotas, in which nothing is yet.
-func slowly(t *testing.T, limits usage.Limits) (*quotaStorage, *slow, *testclock.FakeClock) {
+func slowly(t *testing.T, limits quota.Limits) (*quotaStorage, *slow, *testclock.FakeClock) {
 	t.Helper()
 	inner, clock := &slow{}, testclock.NewFakeClock(time.Now())
-	u := usage.New(usage.Config{Etcd: &clientv3.Client{KV: empty{}, Watcher: empty{}}, Prefix: "/test", Limits: limits, Exempt: workspaces.Default, Clock: clock})
+	u := quota.New(quota.Config{Etcd: &clientv3.Client{KV: empty{}, Watcher: empty{}}, Prefix: "/test", Limits: limits, Exempt: workspaces.Default, Clock: clock})
 	u.Add("infras")
 	done := make(chan struct{})
 	ctx, cancel := context.WithCancel(t.Context())
@@ -95,7 +95,7 @@ func TestBytesAtOnce(t *testing.T) {
 			}, infra("9", ""))
 		},
 	} {
-		s, inner, _ := slowly(t, usage.Limits{Bytes: 5 << 20})
+		s, inner, _ := slowly(t, quota.Limits{Bytes: 5 << 20})
 		const more = 10
 		under := 0
 		var refused error
@@ -117,7 +117,7 @@ func TestBytesAtOnce(t *testing.T) {
 // TestPanicOfStorage: the room of a write that ended in a panic is free after a while.
 func TestPanicOfStorage(t *testing.T) {
 	t.Parallel()
-	s, inner, clock := slowly(t, usage.Limits{Objects: 1})
+	s, inner, clock := slowly(t, quota.Limits{Objects: 1})
 	inner.meanwhile = func() { panic("a fault") }
 	create := func(name string) error {
 		return s.Create(ofRequest(t, "one", "alice", "create", ""), "/infras/one/"+name, &socialweb.Infra{ObjectMeta: metav1.ObjectMeta{Name: name}}, &socialweb.Infra{}, 0)

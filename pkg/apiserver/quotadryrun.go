@@ -5,7 +5,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"socialweb.computer/infra-apiserver/internal/repostore"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore"
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 

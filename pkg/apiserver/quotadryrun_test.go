@@ -14,8 +14,8 @@ import (
 	"k8s.io/apiserver/pkg/authentication/user"
 	"k8s.io/component-base/metrics/legacyregistry"
 
-	"socialweb.computer/infra-apiserver/internal/metrics"
-	"socialweb.computer/infra-apiserver/internal/usage"
+	"socialweb.computer/infra-apiserver/internal/storage/quota"
+	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
@@ -23,7 +23,7 @@ import (
 // refusal either.
 func TestRehearsal(t *testing.T) {
 	t.Parallel()
-	s, inner, _ := slowly(t, usage.Limits{Bytes: 2000})
+	s, inner, _ := slowly(t, quota.Limits{Bytes: 2000})
 	infra := func(version, description string) *socialweb.Infra {
 		return &socialweb.Infra{ObjectMeta: metav1.ObjectMeta{Name: "a", ResourceVersion: version}, Spec: socialweb.InfraSpec{Description: description}}
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/pflag"
 	"k8s.io/apimachinery/pkg/api/resource"
 
-	"socialweb.computer/infra-apiserver/internal/doors"
-	"socialweb.computer/infra-apiserver/internal/usage"
+	"socialweb.computer/infra-apiserver/internal/server/filters"
+	"socialweb.computer/infra-apiserver/internal/storage/quota"
 )
 
 // defaultMaxInflight is how many requests of one workspace may be at work unless
@@ -92,21 +92,21 @@ func (o *QuotaOptions) maxBytes() (int64, error) {
 }
 
 // limits are those of what a workspace may have.
-func (o *QuotaOptions) limits() usage.Limits {
+func (o *QuotaOptions) limits() quota.Limits {
 	if o == nil {
-		return usage.Limits{}
+		return quota.Limits{}
 	}
 	bytes, err := o.maxBytes()
 	if err != nil {
 		bytes = 0 // Validate has told
 	}
-	return usage.Limits{Objects: o.MaxObjects, Bytes: bytes}
+	return quota.Limits{Objects: o.MaxObjects, Bytes: bytes}
 }
 
 // atDoor are the bounds of what comes through kcp.
-func (o *QuotaOptions) atDoor() doors.LimitConfig {
+func (o *QuotaOptions) atDoor() filters.LimitConfig {
 	if o == nil {
-		return doors.LimitConfig{}
+		return filters.LimitConfig{}
 	}
-	return doors.LimitConfig{WriteRate: o.WriteRate, MaxInflight: o.MaxInflight, MaxWatches: o.MaxWatches}
+	return filters.LimitConfig{WriteRate: o.WriteRate, MaxInflight: o.MaxInflight, MaxWatches: o.MaxWatches}
 }

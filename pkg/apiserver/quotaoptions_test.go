@@ -6,28 +6,28 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"socialweb.computer/infra-apiserver/internal/usage"
+	"socialweb.computer/infra-apiserver/internal/storage/quota"
 )
 
 // TestQuotaOptions: flags are read, and what can't be is told with a remedy.
 func TestQuotaOptions(t *testing.T) {
 	t.Parallel()
 	for args, want := range map[string]struct {
-		limits usage.Limits
+		limits quota.Limits
 		fault  string
 	}{
-		"":                             {usage.Limits{}, ""},
-		"--workspace-max-objects=7":    {usage.Limits{Objects: 7}, ""},
-		"--workspace-max-bytes=64Mi":   {usage.Limits{Bytes: 64 << 20}, ""},
-		"--workspace-max-bytes=1e3":    {usage.Limits{Bytes: 1000}, ""},
-		"--workspace-max-bytes=0":      {usage.Limits{}, ""},
-		"--workspace-max-objects=-1":   {usage.Limits{Objects: -1}, "use a positive number, or 0 for no limit"},
-		"--workspace-max-bytes=-1Mi":   {usage.Limits{}, "use a value such as 64Mi"},
-		"--workspace-max-bytes=much":   {usage.Limits{}, "use a value such as 64Mi"},
-		"--workspace-max-bytes=100E":   {usage.Limits{}, "use a value such as 64Mi"},
-		"--workspace-write-rate=-2":    {usage.Limits{}, "0 for no limit"},
-		"--workspace-max-inflight=-10": {usage.Limits{}, "use a positive number, or 0 for no limit"},
-		"--workspace-max-watches=-10":  {usage.Limits{}, "use a positive number, or 0 for no limit"},
+		"":                             {quota.Limits{}, ""},
+		"--workspace-max-objects=7":    {quota.Limits{Objects: 7}, ""},
+		"--workspace-max-bytes=64Mi":   {quota.Limits{Bytes: 64 << 20}, ""},
+		"--workspace-max-bytes=1e3":    {quota.Limits{Bytes: 1000}, ""},
+		"--workspace-max-bytes=0":      {quota.Limits{}, ""},
+		"--workspace-max-objects=-1":   {quota.Limits{Objects: -1}, "use a positive number, or 0 for no limit"},
+		"--workspace-max-bytes=-1Mi":   {quota.Limits{}, "use a value such as 64Mi"},
+		"--workspace-max-bytes=much":   {quota.Limits{}, "use a value such as 64Mi"},
+		"--workspace-max-bytes=100E":   {quota.Limits{}, "use a value such as 64Mi"},
+		"--workspace-write-rate=-2":    {quota.Limits{}, "0 for no limit"},
+		"--workspace-max-inflight=-10": {quota.Limits{}, "use a positive number, or 0 for no limit"},
+		"--workspace-max-watches=-10":  {quota.Limits{}, "use a positive number, or 0 for no limit"},
 	} {
 		o := NewQuotaOptions()
 		fs := pflag.NewFlagSet("test", pflag.ContinueOnError)
@@ -45,7 +45,7 @@ func TestQuotaOptions(t *testing.T) {
 			t.Errorf("%s: %v", args, errs)
 		}
 	}
-	if o := (*QuotaOptions)(nil); o.Validate() != nil || o.limits() != (usage.Limits{}) {
+	if o := (*QuotaOptions)(nil); o.Validate() != nil || o.limits() != (quota.Limits{}) {
 		t.Error("without options there are limits")
 	}
 	if NewQuotaOptions().MaxInflight != 100 {

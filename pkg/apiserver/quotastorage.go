@@ -17,17 +17,17 @@ import (
 	"k8s.io/apiserver/pkg/storage/storagebackend/factory"
 	"k8s.io/client-go/tools/cache"
 
-	"socialweb.computer/infra-apiserver/internal/doors"
-	"socialweb.computer/infra-apiserver/internal/metrics"
-	"socialweb.computer/infra-apiserver/internal/usage"
-	"socialweb.computer/infra-apiserver/internal/workspaces"
+	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
+	"socialweb.computer/infra-apiserver/internal/server/filters"
+	"socialweb.computer/infra-apiserver/internal/storage/quota"
+	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
 // withinQuota makes a storage refuse what would pass a limit of its workspace. It is
 // the outermost storage: every write of a request passes it, however the request came to
 // be a creation. No dry run does: that asks Rehearse. What the storage writes by itself
 // doesn't.
-func withinQuota(inner generic.StorageDecorator, u *usage.Tracker) generic.StorageDecorator {
+func withinQuota(inner generic.StorageDecorator, u *quota.Tracker) generic.StorageDecorator {
 	return func(
 		config *storagebackend.ConfigForResource, resourcePrefix string,
 		key func(runtime.Object) (string, error), newFunc, newListFunc func() runtime.Object,
@@ -43,7 +43,7 @@ func withinQuota(inner generic.StorageDecorator, u *usage.Tracker) generic.Stora
 
 type quotaStorage struct {
 	storage.Interface
-	usage    *usage.Tracker
+	usage    *quota.Tracker
 	codec    runtime.Codec
 	resource schema.GroupResource
 }
@@ -53,7 +53,7 @@ var errUnfinished = errors.New("the write has not finished")
 
 // Create implements storage.Interface.
 func (s *quotaStorage) Create(ctx context.Context, key string, obj, out runtime.Object, ttl uint64) (err error) {
-	var r *usage.Reservation
+	var r *quota.Reservation
 	if s.limited(ctx) {
 		size, err := s.size(ctx, obj)
 		if err != nil {
@@ -73,7 +73,7 @@ func (s *quotaStorage) Create(ctx context.Context, key string, obj, out runtime.
 // GuaranteedUpdate implements storage.Interface. An update may create the object, by
 // server-side apply.
 func (s *quotaStorage) GuaranteedUpdate(ctx context.Context, key string, out runtime.Object, ignoreNotFound bool, pre *storage.Preconditions, tryUpdate storage.UpdateFunc, cached runtime.Object) (err error) {
-	var r *usage.Reservation
+	var r *quota.Reservation
 	limited := s.limited(ctx)
 	err = errUnfinished
 	defer func() { s.end(r, out, err) }()
@@ -131,7 +131,7 @@ func (s *quotaStorage) limited(ctx context.Context) bool {
 		return false
 	}
 	u, ok := genericapirequest.UserFrom(ctx)
-	return !ok || !doors.IsServer(u)
+	return !ok || !filters.IsServer(u)
 }
 
 // size of a new object, where it matters.
@@ -143,7 +143,7 @@ func (s *quotaStorage) size(ctx context.Context, obj runtime.Object) (int, error
 }
 
 // end ends the reservation of a write, by what became of it.
-func (s *quotaStorage) end(r *usage.Reservation, out runtime.Object, err error) {
+func (s *quotaStorage) end(r *quota.Reservation, out runtime.Object, err error) {
 	switch {
 	case err == nil:
 		r.Done(s.revision(out))
@@ -167,7 +167,7 @@ func (s *quotaStorage) revision(obj runtime.Object) int64 {
 
 // refused is what a client is told whose write is refused, which counts.
 func (s *quotaStorage) refused(name string, err error) error {
-	var exceeded *usage.ExceededError
+	var exceeded *quota.ExceededError
 	if errors.As(err, &exceeded) {
 		metrics.WorkspaceRefused(exceeded.Workspace, exceeded.Limit)
 	}
@@ -176,12 +176,12 @@ func (s *quotaStorage) refused(name string, err error) error {
 
 // told is what a client is told. It names nothing that isn't its own workspace's.
 func (s *quotaStorage) told(name string, err error) error {
-	var exceeded *usage.ExceededError
+	var exceeded *quota.ExceededError
 	switch {
 	case errors.As(err, &exceeded):
 		return apierrors.NewForbidden(s.resource, name, fmt.Errorf(
 			"%w; delete unneeded objects, or ask the server's operator to raise the quota (--workspace-max-%s)", exceeded, exceeded.Limit))
-	case errors.Is(err, usage.ErrNotReady):
+	case errors.Is(err, quota.ErrNotReady):
 		unavailable := apierrors.NewServiceUnavailable(err.Error() + ": try again")
 		unavailable.ErrStatus.Details = &metav1.StatusDetails{RetryAfterSeconds: 1}
 		return unavailable

@@ -16,8 +16,8 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 	testclock "k8s.io/utils/clock/testing"
 
-	"socialweb.computer/infra-apiserver/internal/usage"
-	"socialweb.computer/infra-apiserver/internal/workspaces"
+	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
+	"socialweb.computer/infra-apiserver/internal/storage/quota"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -43,9 +43,9 @@ func (c *calls) Delete(context.Context, string, runtime.Object, *storage.Precond
 }
 
 // bounded is a storage within quotas whose tracker has counted nothing.
-func bounded(limits usage.Limits, counted bool) (*quotaStorage, *calls, *testclock.FakeClock) {
+func bounded(limits quota.Limits, counted bool) (*quotaStorage, *calls, *testclock.FakeClock) {
 	c, clock := &calls{}, testclock.NewFakeClock(time.Now())
-	u := usage.New(usage.Config{Prefix: "/test", Limits: limits, Exempt: workspaces.Default, Clock: clock})
+	u := quota.New(quota.Config{Prefix: "/test", Limits: limits, Exempt: workspaces.Default, Clock: clock})
 	if !counted {
 		u.Add("infras") // and it is never read
 	}
@@ -63,7 +63,7 @@ func ofRequest(t *testing.T, ws, name, verb, subresource string) context.Context
 // itself, the default workspace and deletions don't wait.
 func TestNotCounted(t *testing.T) {
 	t.Parallel()
-	s, c, clock := bounded(usage.Limits{Objects: 5}, false)
+	s, c, clock := bounded(quota.Limits{Objects: 5}, false)
 	infra := func() *socialweb.Infra { return &socialweb.Infra{ObjectMeta: metav1.ObjectMeta{Name: "a"}} }
 	create := func(ctx context.Context) error {
 		return s.Create(ctx, "/infras/one/a", infra(), &socialweb.Infra{}, 0)
@@ -97,7 +97,7 @@ func TestNotCounted(t *testing.T) {
 // by metadata, or by more field managers than those of a few writes.
 func TestWhatGrows(t *testing.T) {
 	t.Parallel()
-	s, _, _ := bounded(usage.Limits{Bytes: 1}, true)
+	s, _, _ := bounded(quota.Limits{Bytes: 1}, true)
 	old := &socialweb.Infra{ObjectMeta: metav1.ObjectMeta{Name: "a", ResourceVersion: "9", Finalizers: []string{"example.org/f"}}}
 	old.Spec.Description, old.Spec.Record = "before", &socialweb.RecordBinding{DeletionPolicy: socialweb.DeletionDelete}
 	old.Spec.Contracts = []socialweb.Contract{{Name: "web", State: socialweb.ContractStaged}}
@@ -158,7 +158,7 @@ func TestWhatGrows(t *testing.T) {
 // workspace, makes no object larger, whichever kind it is of.
 func TestWhatBringsToAnEnd(t *testing.T) {
 	t.Parallel()
-	s, _, _ := bounded(usage.Limits{Bytes: 1}, true)
+	s, _, _ := bounded(quota.Limits{Bytes: 1}, true)
 	named := metav1.ObjectMeta{Name: "a", ResourceVersion: "9", Annotations: map[string]string{"a": "b"}}
 	releasing := metav1.ObjectMeta{Name: "a", ResourceVersion: "9", Annotations: map[string]string{"a": "b", socialweb.AnnotationReleasing: "true"}}
 	contracts := []socialweb.Contract{{Name: "web"}}
@@ -216,8 +216,8 @@ func managers(names ...string) (out []metav1.ManagedFieldsEntry) {
 // TestRefusals: what a client is told, and that its remedy names the flag.
 func TestRefusals(t *testing.T) {
 	t.Parallel()
-	s, _, _ := bounded(usage.Limits{}, true)
-	err := s.refused("a", fmt.Errorf("wrapped: %w", &usage.ExceededError{Workspace: "one", Limit: usage.Bytes, Requested: 7, Used: 8, Max: 9}))
+	s, _, _ := bounded(quota.Limits{}, true)
+	err := s.refused("a", fmt.Errorf("wrapped: %w", &quota.ExceededError{Workspace: "one", Limit: quota.Bytes, Requested: 7, Used: 8, Max: 9}))
 	want := `infras.socialweb.computer "a" is forbidden: exceeded quota: workspace one, requested: bytes=7, used: bytes=8, limited: bytes=9; `
 	if !apierrors.IsForbidden(err) || !strings.HasPrefix(err.Error(), want) || !strings.Contains(err.Error(), "--workspace-max-bytes") {
 		t.Errorf("%v", err)

@@ -12,8 +12,8 @@ import (
 	"k8s.io/apiserver/pkg/storage/storagebackend"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
-	"socialweb.computer/infra-apiserver/internal/etcdstore"
-	"socialweb.computer/infra-apiserver/internal/repos"
+	"socialweb.computer/infra-apiserver/internal/server/repomanager"
+	"socialweb.computer/infra-apiserver/internal/storage/etcdstore"
 )
 
 // RepoOptions say how the server reaches repositories.
@@ -46,7 +46,7 @@ type RepoOptions struct {
 
 	// Identities and Keys replace the did:plc directory. They have no flag: dev
 	// sets them for a PDS whose accounts no directory knows.
-	Identities repos.Identities
+	Identities repomanager.Identities
 	Keys       atproto.KeyResolver
 
 	// Etcd, where set, makes the client of the repositories' own transactions,

@@ -19,16 +19,16 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/budget"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
-	"socialweb.computer/infra-apiserver/internal/credentials"
-	"socialweb.computer/infra-apiserver/internal/doors"
-	"socialweb.computer/infra-apiserver/internal/etcdstore"
 	"socialweb.computer/infra-apiserver/internal/kcp/bindings"
-	"socialweb.computer/infra-apiserver/internal/recovery/recoveryapi"
-	"socialweb.computer/infra-apiserver/internal/repos"
-	"socialweb.computer/infra-apiserver/internal/repostore"
-	"socialweb.computer/infra-apiserver/internal/repostore/mapping"
-	"socialweb.computer/infra-apiserver/internal/usage"
-	"socialweb.computer/infra-apiserver/internal/workspaces"
+	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
+	"socialweb.computer/infra-apiserver/internal/server/credentials"
+	"socialweb.computer/infra-apiserver/internal/server/filters"
+	"socialweb.computer/infra-apiserver/internal/server/recoveryapi"
+	"socialweb.computer/infra-apiserver/internal/server/repomanager"
+	"socialweb.computer/infra-apiserver/internal/storage/etcdstore"
+	"socialweb.computer/infra-apiserver/internal/storage/quota"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
@@ -50,7 +50,7 @@ type repoStorage struct {
 	options  *RepoOptions
 	host     *restclient.Config // of the host cluster; nil: there is none
 	mappers  map[schema.GroupResource]mapping.Mapper
-	usage    *usage.Tracker
+	usage    *quota.Tracker
 	endKCP   func() // closes the connections to a kcp; nil: there are none
 	recovery *recoveryapi.Server
 }
@@ -58,7 +58,7 @@ type repoStorage struct {
 var _ Storage = (*repoStorage)(nil)
 
 // newRepoStorage uses etcd below prefix, and closes it at Close.
-func newRepoStorage(etcd *clientv3.Client, prefix string, o *RepoOptions, host *restclient.Config, tracer trace.TracerProvider, limits usage.Limits, seal etcdstore.Sealer) *repoStorage {
+func newRepoStorage(etcd *clientv3.Client, prefix string, o *RepoOptions, host *restclient.Config, tracer trace.TracerProvider, limits quota.Limits, seal etcdstore.Sealer) *repoStorage {
 	replica, keys := string(uuid.NewUUID()), etcdstore.Keys{Etcd: etcd, Prefix: prefix}
 	mappers := map[schema.GroupResource]mapping.Mapper{
 		socialweb.Resource("infras"):          record.Infra(),
@@ -68,7 +68,7 @@ func newRepoStorage(etcd *clientv3.Client, prefix string, o *RepoOptions, host *
 	for resource := range mappers {
 		views = append(views, resource.Resource)
 	}
-	tracker := usage.New(usage.Config{Etcd: etcd, Prefix: prefix, Views: views, Limits: limits, Exempt: workspaces.Default})
+	tracker := quota.New(quota.Config{Etcd: etcd, Prefix: prefix, Views: views, Limits: limits, Exempt: workspaces.Default})
 	safeguards := &recoveryapi.Server{Clock: clock.RealClock{}}
 	s := &repoStorage{
 		Hub:     repostore.NewHub(repostore.HubConfig{Etcd: etcd, Prefix: prefix, Replica: replica, LookRate: o.LookRate, Tracer: tracer, Quota: tracker, Safeguards: safeguards}),
@@ -150,7 +150,7 @@ func (s *repoStorage) Close() error {
 
 // manager mounts what AtprotoRepos name. The watcher tells it of workspaces that are gone;
 // nil: none goes.
-func (s *repoStorage) manager(loopback *restclient.Config) (m *repos.Manager, watcher *bindings.Watcher, err error) {
+func (s *repoStorage) manager(loopback *restclient.Config) (m *repomanager.Manager, watcher *bindings.Watcher, err error) {
 	forWorkspace := func(ws string) (versioned.Interface, error) {
 		return versioned.NewForConfig(inWorkspace(loopback, ws))
 	}
@@ -167,7 +167,7 @@ func (s *repoStorage) manager(loopback *restclient.Config) (m *repos.Manager, wa
 	if err != nil {
 		return nil, nil, fmt.Errorf("credentials: %w", err)
 	}
-	config := repos.Config{Credentials: o.KCPCredentials.beside(own, kcp)}
+	config := repomanager.Config{Credentials: o.KCPCredentials.beside(own, kcp)}
 	if kcp != nil {
 		s.endKCP = kcp.CloseIdle
 		watcher = o.KCPCredentials.watcher(kcp, func() []string { return m.Workspaces() })
@@ -192,11 +192,11 @@ func (s *repoStorage) manager(loopback *restclient.Config) (m *repos.Manager, wa
 		return hostingclient.NewForConfig(inWorkspace(loopback, ws))
 	}
 	config.HTTP, config.Budgets, config.Leading = client, budgets, s.leading.Load
-	config.NewSource = repos.NewEventSources(repos.EventOptions{
+	config.NewSource = repomanager.NewEventSources(repomanager.EventOptions{
 		Collections: collections, Jetstream: o.Jetstream, PollInterval: o.PollInterval, Leading: s.leading.Load,
 		Dialer: dialer, HTTP: client, Budgets: budgets,
 	})
-	m = repos.New(config)
+	m = repomanager.New(config)
 	return m, watcher, nil
 }
 
@@ -220,6 +220,6 @@ func (s *repoStorage) ownCredentials() (credentials.Provider, error) {
 // inWorkspace is a config for the door of one workspace.
 func inWorkspace(c *restclient.Config, ws string) *restclient.Config {
 	c = restclient.CopyConfig(c)
-	c.Host += doors.ClustersPrefix + ws
+	c.Host += filters.ClustersPrefix + ws
 	return c
 }

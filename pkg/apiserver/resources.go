@@ -9,9 +9,9 @@ import (
 	"k8s.io/apiserver/pkg/registry/rest"
 	"k8s.io/utils/clock"
 
-	"socialweb.computer/infra-apiserver/internal/doors"
-	"socialweb.computer/infra-apiserver/internal/recovery/recoveryapi"
-	"socialweb.computer/infra-apiserver/internal/workspaces"
+	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
+	"socialweb.computer/infra-apiserver/internal/server/filters"
+	"socialweb.computer/infra-apiserver/internal/server/recoveryapi"
 	"socialweb.computer/infra-apiserver/pkg/registry"
 	"socialweb.computer/infra-apiserver/pkg/registry/execution"
 	"socialweb.computer/infra-apiserver/pkg/registry/secrets"
@@ -113,6 +113,6 @@ func (c completedConfig) admit(g execution.Gate) func(ctx context.Context, obj, 
 
 // complete gives a gate the server's authorizer and policy.
 func (c completedConfig) complete(g execution.Gate) execution.Gate {
-	g.Authorizer, g.Policy = doors.ExecuteAuthorizer{Authorizer: c.generic.Authorization.Authorizer}, c.extra.execute.Ask
+	g.Authorizer, g.Policy = filters.ExecuteAuthorizer{Authorizer: c.generic.Authorization.Authorizer}, c.extra.execute.Ask
 	return g
 }

@@ -14,9 +14,9 @@ import (
 	"k8s.io/klog/v2"
 	"k8s.io/utils/clock"
 
-	"socialweb.computer/infra-apiserver/internal/etcdstore"
-	"socialweb.computer/infra-apiserver/internal/servingcert"
-	"socialweb.computer/infra-apiserver/internal/startup"
+	"socialweb.computer/infra-apiserver/internal/server/certs/servingcert"
+	"socialweb.computer/infra-apiserver/internal/server/startup"
+	"socialweb.computer/infra-apiserver/internal/storage/etcdstore"
 )
 
 const (

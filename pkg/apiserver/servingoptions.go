@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/pflag"
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"socialweb.computer/infra-apiserver/internal/preflight"
+	"socialweb.computer/infra-apiserver/internal/server/preflight"
 )
 
 // ServingOptions say where the server keeps its serving certificate, where none is

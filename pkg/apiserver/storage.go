@@ -14,7 +14,7 @@ import (
 	restclient "k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 
-	"socialweb.computer/infra-apiserver/internal/workspaces"
+	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/atprotorepo"
 )
 

@@ -16,7 +16,7 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 	"k8s.io/utils/ptr"
 
-	"socialweb.computer/infra-apiserver/internal/workspaces"
+	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting"
 	"socialweb.computer/infra-apiserver/pkg/registry/hosting/tenantquota"
 )

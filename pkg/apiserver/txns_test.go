@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apiserver/pkg/registry/rest"
 
-	"socialweb.computer/infra-apiserver/internal/etcdstore"
+	"socialweb.computer/infra-apiserver/internal/storage/etcdstore"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting"
 )
 

@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
-	"socialweb.computer/infra-apiserver/internal/workspaces"
+	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 )
 
 // prepareMetaForCreate begins the generation, adds the finalizers and names the

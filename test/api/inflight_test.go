@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"socialweb.computer/infra-apiserver/internal/testproxy"
+	"socialweb.computer/infra-apiserver/internal/testutil/testproxy"
 )
 
 // TestWritesWaitForOneInFlight: while a PDS takes its time over a write, other

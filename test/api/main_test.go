@@ -15,8 +15,8 @@ import (
 	"k8s.io/component-base/metrics/legacyregistry"
 	"k8s.io/klog/v2"
 
-	"socialweb.computer/infra-apiserver/internal/testbinary"
-	"socialweb.computer/infra-apiserver/internal/testetcd"
+	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
+	"socialweb.computer/infra-apiserver/internal/testutil/testetcd"
 )
 
 // logs is everything that the servers of this process have logged.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"socialweb.computer/infra-apiserver/internal/testproxy"
+	"socialweb.computer/infra-apiserver/internal/testutil/testproxy"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 

@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"socialweb.computer/infra-apiserver/internal/testproxy"
+	"socialweb.computer/infra-apiserver/internal/testutil/testproxy"
 )
 
 // TestLostAnswersAreNotDoubled: clients send again by themselves what is answered with

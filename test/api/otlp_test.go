@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"socialweb.computer/infra-apiserver/internal/testotlp"
+	"socialweb.computer/infra-apiserver/internal/testutil/testotlp"
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"testing"
 
-	"socialweb.computer/infra-apiserver/internal/testpds"
+	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 )
 
 // referenceAccounts is how many tests can use the reference PDS: each takes an

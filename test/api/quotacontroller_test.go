@@ -12,7 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
-	"socialweb.computer/infra-apiserver/internal/controller"
+	"socialweb.computer/infra-apiserver/internal/controller/infra"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
@@ -21,7 +21,7 @@ import (
 // user: limits hold for it.
 func (s *server) control(t *testing.T) {
 	t.Helper()
-	c, err := controller.New(controller.Config{Server: rest.AnonymousClientConfig(s.config), Workspaces: true})
+	c, err := infra.New(infra.Config{Server: rest.AnonymousClientConfig(s.config), Workspaces: true})
 	if err != nil {
 		t.Fatal(err)
 	}

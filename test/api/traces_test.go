@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"socialweb.computer/infra-apiserver/internal/testotlp"
+	"socialweb.computer/infra-apiserver/internal/testutil/testotlp"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 

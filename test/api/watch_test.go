@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/testhttp"
+	"socialweb.computer/infra-apiserver/internal/testutil/testhttp"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/devpds"
-	"socialweb.computer/infra-apiserver/internal/testpds"
+	"socialweb.computer/infra-apiserver/internal/atproto/devpds"
+	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 )
 
 // countedPDS is the embedded PDS of many accounts at two addresses: one for the

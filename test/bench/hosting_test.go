@@ -14,9 +14,9 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"socialweb.computer/infra-apiserver/internal/hosting"
-	"socialweb.computer/infra-apiserver/internal/hosting/provider"
-	"socialweb.computer/infra-apiserver/internal/testprovider"
+	"socialweb.computer/infra-apiserver/internal/controller/hosting"
+	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/internal/provider/fake"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	hostingclient "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/test/bench/measure"
@@ -94,7 +94,7 @@ func BenchmarkHosting(b *testing.B) {
 
 // hostedWorld is a hosting controller in this process, over guests in memory.
 type hostedWorld struct {
-	testprovider.Provider
+	fake.Provider
 	api hostingclient.ManagedDeploymentInterface
 
 	mu      sync.Mutex

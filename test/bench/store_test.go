@@ -14,9 +14,9 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
-	"socialweb.computer/infra-apiserver/internal/dev"
-	"socialweb.computer/infra-apiserver/internal/pgetcd"
-	"socialweb.computer/infra-apiserver/internal/testpostgres"
+	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
+	"socialweb.computer/infra-apiserver/internal/testutil/testpostgres"
 	"socialweb.computer/infra-apiserver/test/bench/measure"
 )
 

@@ -5,9 +5,9 @@ package canary
 import (
 	"testing"
 
-	"socialweb.computer/infra-apiserver/internal/testbinary"
-	"socialweb.computer/infra-apiserver/internal/testdev"
-	"socialweb.computer/infra-apiserver/internal/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
+	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
+	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 )
 
 // log of everything in this process, at the default level.

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/certpair"
-	"socialweb.computer/infra-apiserver/internal/testdev"
+	"socialweb.computer/infra-apiserver/internal/server/certs/certpair"
+	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"socialweb.computer/infra-apiserver/internal/testkubectl"
+	"socialweb.computer/infra-apiserver/internal/testutil/testkubectl"
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 

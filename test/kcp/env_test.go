@@ -7,9 +7,9 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"socialweb.computer/infra-apiserver/internal/testdev"
-	"socialweb.computer/infra-apiserver/internal/testpds"
-	"socialweb.computer/infra-apiserver/internal/testwait"
+	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
+	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 

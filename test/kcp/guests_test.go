@@ -14,11 +14,11 @@ import (
 	"golang.org/x/crypto/ssh"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"socialweb.computer/infra-apiserver/internal/controller/command"
-	"socialweb.computer/infra-apiserver/internal/hosting/local"
-	"socialweb.computer/infra-apiserver/internal/testguest"
-	"socialweb.computer/infra-apiserver/internal/testkcp"
-	"socialweb.computer/infra-apiserver/internal/workspaces"
+	"socialweb.computer/infra-apiserver/internal/cmd/controller"
+	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
+	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testkcp"
 	hostingv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -56,16 +56,16 @@ func (e *env) host(t *testing.T, tenant *tenant, kcp string) {
 		t.Fatal(err)
 	}
 
-	o := command.NewOptions()
+	o := controller.NewOptions()
 	o.Kubeconfig, o.Workspaces, o.KCPKubeconfig = e.dev.Kubeconfig, true, kcp
 	o.Events, o.Election.LeaderElect = false, false // there is no cluster
-	o.Controllers = []string{command.Deployments, command.Requester, command.Bidder, command.Hosting}
+	o.Controllers = []string{controller.Deployments, controller.Requester, controller.Bidder, controller.Hosting}
 	m := &o.Market
 	m.Bidders, m.PLCURL, m.AllowPrivateGuests, m.AllowPrivatePDS = []string{bidder.DID}, e.pds.PLCURL, true, true
 	m.GuestsDir, m.GuestsFor, m.GuestAgent = filepath.Join(t.TempDir(), "guests"), []string{tenant.account.DID}, testguest.Program(t)
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	ended := make(chan error, 1)
-	go func() { ended <- command.Run(ctx, o) }()
+	go func() { ended <- controller.Run(ctx, o) }()
 	t.Cleanup(func() {
 		cancel()
 		err := <-ended

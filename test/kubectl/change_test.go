@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
-	"socialweb.computer/infra-apiserver/internal/testkubectl"
+	"socialweb.computer/infra-apiserver/internal/testutil/testkubectl"
 )
 
 func isSwap(err error) bool { return errors.Is(err, atproto.ErrInvalidSwap) }

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
-	"socialweb.computer/infra-apiserver/internal/testkubectl"
+	"socialweb.computer/infra-apiserver/internal/testutil/testkubectl"
 )
 
 func testWatch(t *testing.T, e env) {

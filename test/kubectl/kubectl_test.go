@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
-	"socialweb.computer/infra-apiserver/internal/testdev"
-	"socialweb.computer/infra-apiserver/internal/testkubectl"
-	"socialweb.computer/infra-apiserver/internal/testpds"
-	"socialweb.computer/infra-apiserver/internal/testwait"
+	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
+	"socialweb.computer/infra-apiserver/internal/testutil/testkubectl"
+	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
 // env is one server with its PDS, for all cases.

@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"socialweb.computer/infra-apiserver/internal/testdev"
+	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 )
 
 // run is TestMain: of a control plane with the build tag e2e.

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/kubectlinfra"
-	"socialweb.computer/infra-apiserver/internal/testkubectl"
-	"socialweb.computer/infra-apiserver/internal/testwait"
+	"socialweb.computer/infra-apiserver/internal/cmd/kubectlinfra"
+	"socialweb.computer/infra-apiserver/internal/testutil/testkubectl"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
 // asPlugin makes this test's program the plugin, so that none has to be built.

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs a command on a temporary single-node Kubernetes cluster:
 #
-#   test/node/run.sh go test -tags e2e ./internal/hosting/kubernetes
+#   test/node/run.sh go test -tags e2e ./internal/provider/kubernetes
 #
 # `make node` builds the required programs and then calls this script.
 #

@@ -11,7 +11,7 @@ import (
 	"k8s.io/utils/clock"
 	"k8s.io/utils/lru"
 
-	"socialweb.computer/infra-apiserver/internal/metrics"
+	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
 // Options of a host's Budget. The zero value sets no limit of our own and

@@ -5,7 +5,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"socialweb.computer/infra-apiserver/internal/testleak"
+	"socialweb.computer/infra-apiserver/internal/testutil/testleak"
 )
 
 // TestMain checks that no test leaves a goroutine behind.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/metrics"
+	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
 // enter takes a turn, where one is free, or a place among those that wait; where its

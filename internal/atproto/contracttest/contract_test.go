@@ -11,8 +11,8 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	testclock "k8s.io/utils/clock/testing"
 
-	"socialweb.computer/infra-apiserver/internal/devpds"
-	"socialweb.computer/infra-apiserver/internal/testpds"
+	"socialweb.computer/infra-apiserver/internal/atproto/devpds"
+	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 )
 
 // TestReferencePDS: the PDS that defines the behaviour.

@@ -10,7 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/events"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
-	"socialweb.computer/infra-apiserver/internal/testwait"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
 // patience is how long a case waits, for an event or an answer, before it fails.

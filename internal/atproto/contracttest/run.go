@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/testpds"
+	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 )
 
 // Start starts a PDS for the test.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
-	"socialweb.computer/infra-apiserver/internal/testpds"
+	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 )
 
 // ExpiredToken checks what the PDS says to a token that has expired, and that

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/publicaddr"
+	"socialweb.computer/infra-apiserver/internal/util/publicaddr"
 )
 
 // ErrAddressRefused: the PDS's address is private or loopback and that is not

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"socialweb.computer/infra-apiserver/internal/guest/client"
-	"socialweb.computer/infra-apiserver/internal/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 )
 
 // A guest that doesn't answer any more ends the calls that wait for it. One that answers

@@ -13,8 +13,8 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
-	"socialweb.computer/infra-apiserver/internal/testguest"
-	"socialweb.computer/infra-apiserver/internal/testleak"
+	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testleak"
 )
 
 func TestMain(m *testing.M) {

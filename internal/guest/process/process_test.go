@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
-	"socialweb.computer/infra-apiserver/internal/testbinary"
-	"socialweb.computer/infra-apiserver/internal/testleak"
+	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
+	"socialweb.computer/infra-apiserver/internal/testutil/testleak"
 )
 
 func TestMain(m *testing.M) { testleak.Main(m) }

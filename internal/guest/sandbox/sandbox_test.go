@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"socialweb.computer/infra-apiserver/internal/guest/sandbox"
-	"socialweb.computer/infra-apiserver/internal/testguest"
-	"socialweb.computer/infra-apiserver/internal/testleak"
-	"socialweb.computer/infra-apiserver/internal/testwait"
+	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testleak"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
 func TestMain(m *testing.M) {

@@ -11,7 +11,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/process"
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
-	"socialweb.computer/infra-apiserver/internal/testbinary"
+	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 )
 
 var errCrash = errors.New("crash")

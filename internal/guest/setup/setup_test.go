@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"socialweb.computer/infra-apiserver/internal/guest/process"
-	"socialweb.computer/infra-apiserver/internal/testleak"
+	"socialweb.computer/infra-apiserver/internal/testutil/testleak"
 )
 
 func TestMain(m *testing.M) { testleak.Main(m) }

@@ -10,7 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/authorized"
 	"socialweb.computer/infra-apiserver/internal/guest/process"
 	"socialweb.computer/infra-apiserver/internal/guest/sshd"
-	"socialweb.computer/infra-apiserver/internal/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 )
 
 // A server that is closed waits for nobody: neither who was about to log in then, nor who

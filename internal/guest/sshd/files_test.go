@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"socialweb.computer/infra-apiserver/internal/testguest"
-	"socialweb.computer/infra-apiserver/internal/testport"
-	"socialweb.computer/infra-apiserver/internal/testwait"
+	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testport"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
 // scp and sftp bring files there and back as they are.

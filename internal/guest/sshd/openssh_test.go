@@ -11,10 +11,10 @@ import (
 	"github.com/creack/pty"
 	"golang.org/x/crypto/ssh"
 
-	"socialweb.computer/infra-apiserver/internal/testbinary"
-	"socialweb.computer/infra-apiserver/internal/testguest"
-	"socialweb.computer/infra-apiserver/internal/testleak"
-	"socialweb.computer/infra-apiserver/internal/testwait"
+	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
+	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testleak"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
 func TestMain(m *testing.M) {

@@ -3,7 +3,7 @@ package bindings
 import (
 	"testing"
 
-	"socialweb.computer/infra-apiserver/internal/testleak"
+	"socialweb.computer/infra-apiserver/internal/testutil/testleak"
 )
 
 func TestMain(m *testing.M) { testleak.Main(m) }

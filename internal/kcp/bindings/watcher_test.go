@@ -16,7 +16,7 @@ import (
 	testclock "k8s.io/utils/clock/testing"
 
 	"socialweb.computer/infra-apiserver/internal/kcp/export"
-	"socialweb.computer/infra-apiserver/internal/testkcp"
+	"socialweb.computer/infra-apiserver/internal/testutil/testkcp"
 )
 
 // watcherFixture is a Watcher by hand.

@@ -12,7 +12,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"socialweb.computer/infra-apiserver/internal/kcp/export"
-	"socialweb.computer/infra-apiserver/internal/testkcp"
+	"socialweb.computer/infra-apiserver/internal/testutil/testkcp"
 )
 
 func newClient(t *testing.T, c *rest.Config) *export.Client {

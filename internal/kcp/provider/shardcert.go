@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"strings"
 
-	"socialweb.computer/infra-apiserver/internal/kcp/door"
+	"socialweb.computer/infra-apiserver/internal/kcp/endpoint"
 )
 
 // checkShardCertificate calls our door as a shard does at a discovery, where it has the
@@ -51,16 +51,16 @@ func (o *Options) shardFault(base string, a *probeResponse) *Finding {
 	name, issuer := subject(o.ShardCertificate)
 	names := fmt.Sprintf("--kcp-shard-allowed-names that match %q", name)
 	authority := fmt.Sprintf("a --kcp-shard-client-ca-file that contains the CA %q", issuer)
-	switch door.Cause(a.failure) {
-	case door.CauseElsewhere:
+	switch endpoint.Cause(a.failure) {
+	case endpoint.CauseElsewhere:
 		return &Finding{
 			fmt.Sprintf("this server recognizes the shard %q, but its shard endpoint is not at %s", name, base),
 			"serve with " + flagPrefix(base) + ", or use the server's current prefix in --url; a proxy in front of this server " +
 				"must preserve the path",
 		}
-	case door.CauseName:
+	case endpoint.CauseName:
 		return &Finding{fmt.Sprintf("%s does not allow the shard name %q", base, name), "serve with " + names}
-	case door.CauseShardsOnly:
+	case endpoint.CauseShardsOnly:
 		return &Finding{
 			fmt.Sprintf("%s does not accept the certificate of %q as a shard certificate", base, name),
 			"serve with " + authority + ", and " + names + "; a proxy in front of this server must pass TLS through or present " +

@@ -12,7 +12,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"socialweb.computer/infra-apiserver/internal/kcp/door"
+	"socialweb.computer/infra-apiserver/internal/kcp/endpoint"
 )
 
 func TestShardCertificate(t *testing.T) {
@@ -42,9 +42,9 @@ func TestShardCertificate(t *testing.T) {
 		"our kinds":         {said{200, `{"kind":"APIResourceList","groupVersion":"socialweb.computer/v1alpha1","resources":[{"name":"infras"}]}`}, ""},
 		"others' kinds":     {said{200, `{"kind":"APIResourceList","groupVersion":"apps/v1","resources":[{"name":"deployments"}]}`}, "something other than this API"},
 		"a page":            {said{200, "<html></html>"}, "something other than this API"},
-		"another authority": {said{403, cause(403, door.CauseShardsOnly)}, "--kcp-shard-client-ca-file that contains the CA"},
-		"another name":      {said{403, cause(403, door.CauseName)}, "--kcp-shard-allowed-names"},
-		"another prefix":    {said{403, cause(403, door.CauseElsewhere)}, `--kcp-path-prefix="/services/infra"`},
+		"another authority": {said{403, cause(403, endpoint.CauseShardsOnly)}, "--kcp-shard-client-ca-file that contains the CA"},
+		"another name":      {said{403, cause(403, endpoint.CauseName)}, "--kcp-shard-allowed-names"},
+		"another prefix":    {said{403, cause(403, endpoint.CauseElsewhere)}, `--kcp-path-prefix="/services/infra"`},
 		"nobody's":          {said{401, ""}, "refuses the shard"},
 		"forbidden":         {said{403, ""}, "--kcp-shard-allowed-names"},
 		"not there":         {said{404, ""}, "responds to a shard's discovery request with 404"},

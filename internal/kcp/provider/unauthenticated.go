@@ -13,7 +13,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"socialweb.computer/infra-apiserver/internal/kcp/door"
+	"socialweb.computer/infra-apiserver/internal/kcp/endpoint"
 )
 
 const (
@@ -109,7 +109,7 @@ func (o *Options) askAsStranger(ctx context.Context, client *http.Client, base s
 			fmt.Sprintf("%s responds to an unauthenticated request with %s, but this server would return 401 or 403", base, a.status),
 			"route the URL to this server with the path unchanged, and serve with --kcp-shard-client-ca-file and " + flagPrefix(base),
 		})
-	case door.Cause(a.failure) == door.CauseShardsOnly: // it is our door, and refuses
+	case endpoint.Cause(a.failure) == endpoint.CauseShardsOnly: // it is our door, and refuses
 	case pathOf(base) != "" && a.failure != nil && strings.Contains(a.failure.Message, fmt.Sprintf("path %q", pathOf(base)+"/clusters/"+probeWorkspace+groupPath)):
 		r.fault(Finding{
 			base + " points to a Kubernetes API server that has no shard endpoint there: its RBAC treats the URL as an ordinary path",

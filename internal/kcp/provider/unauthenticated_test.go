@@ -21,7 +21,7 @@ import (
 	"k8s.io/apiserver/pkg/endpoints/request"
 	"k8s.io/client-go/rest"
 
-	"socialweb.computer/infra-apiserver/internal/kcp/door"
+	"socialweb.computer/infra-apiserver/internal/kcp/endpoint"
 )
 
 // answers is a TLS server that answers with a code and a body; its authority beside.
@@ -59,7 +59,7 @@ func refusal(t *testing.T, path string) string {
 // cause is a refusal of our door.
 func cause(code int, c metav1.CauseType) string {
 	b, err := json.Marshal(&metav1.Status{
-		TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"}, Status: metav1.StatusFailure, Code: int32(code), Details: door.Details(c),
+		TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"}, Status: metav1.StatusFailure, Code: int32(code), Details: endpoint.Details(c),
 	})
 	if err != nil {
 		panic(err)
@@ -76,8 +76,8 @@ func TestStrangers(t *testing.T) {
 		change         func(*httptest.Server)
 		fault, unknown string
 	}{
-		"the door":                    {code: 401, body: cause(401, door.CauseShardsOnly)},
-		"the door, to a certificate":  {code: 403, body: cause(403, door.CauseShardsOnly)},
+		"the door":                    {code: 401, body: cause(401, endpoint.CauseShardsOnly)},
+		"the door, to a certificate":  {code: 403, body: cause(403, endpoint.CauseShardsOnly)},
 		"an API server":               {code: 403, body: refusal(t, "/services/infra/clusters/"+probeWorkspace+groupPath), fault: "has no shard endpoint there"},
 		"of another path":             {code: 403, body: refusal(t, "/apis"), unknown: notKnown},
 		"unauthenticated":             {code: 401, body: cause(401, "Other"), unknown: notKnown},
@@ -97,7 +97,7 @@ func TestStrangers(t *testing.T) {
 		}
 	}
 
-	ours := cause(401, door.CauseShardsOnly)
+	ours := cause(401, endpoint.CauseShardsOnly)
 	url, authority := answers(t, 401, ours, nil)
 	_, other := answers(t, 401, ours, nil)
 	expect(t, "authority of the kubeconfig", &Options{URLs: []string{url}, Config: &rest.Config{TLSClientConfig: rest.TLSClientConfig{CAData: authority}}}, "", "")

@@ -18,12 +18,12 @@ import (
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
-	"socialweb.computer/infra-apiserver/internal/controller"
+	"socialweb.computer/infra-apiserver/internal/controller/infra"
 	"socialweb.computer/infra-apiserver/internal/kcp/export"
-	"socialweb.computer/infra-apiserver/internal/testdev"
-	"socialweb.computer/infra-apiserver/internal/testkcp"
-	"socialweb.computer/infra-apiserver/internal/testpds"
-	"socialweb.computer/infra-apiserver/internal/testwait"
+	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
+	"socialweb.computer/infra-apiserver/internal/testutil/testkcp"
+	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
@@ -52,7 +52,7 @@ func newSite(t *testing.T) *fixture {
 		t.Fatal(err)
 	}
 	clock := testclock.NewFakeClock(time.Now())
-	c, err := controller.New(controller.Config{Server: s.dev.Config, Workspaces: true, KCP: client, Clock: clock})
+	c, err := infra.New(infra.Config{Server: s.dev.Config, Workspaces: true, KCP: client, Clock: clock})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,11 +8,11 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/kcp/release"
 	"socialweb.computer/infra-apiserver/internal/market"
-	"socialweb.computer/infra-apiserver/internal/reconcile"
-	"socialweb.computer/infra-apiserver/internal/testdev"
-	"socialweb.computer/infra-apiserver/internal/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
+	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -38,7 +38,7 @@ func TestReleaseEndsGuests(t *testing.T) {
 	s.eventually("a guest", func(ctx context.Context) (bool, error) {
 		c, err := s.in("goes").ComputeContracts().Get(ctx, "infra-web-front", metav1.GetOptions{})
 		if err != nil || c.Status.Phase != v1alpha1.ComputeHeld {
-			return false, reconcile.IgnoreGone(err)
+			return false, framework.IgnoreGone(err)
 		}
 		guest = market.BidKey(c.Status.Attempt.RFP.URI)
 		return true, nil

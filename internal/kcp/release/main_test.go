@@ -3,8 +3,8 @@ package release_test
 import (
 	"testing"
 
-	"socialweb.computer/infra-apiserver/internal/testdev"
-	"socialweb.computer/infra-apiserver/internal/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
+	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 )
 
 func TestMain(m *testing.M) {

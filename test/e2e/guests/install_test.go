@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"socialweb.computer/infra-apiserver/internal/hosting/local"
+	"socialweb.computer/infra-apiserver/internal/provider/local"
 	hostingv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )

@@ -3,7 +3,7 @@ package harness
 import (
 	"testing"
 
-	"socialweb.computer/infra-apiserver/internal/testpds"
+	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 )
 
 // Account is an account of the PDS, with a plain client that goes past the proxy.

@@ -8,7 +8,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"socialweb.computer/infra-apiserver/internal/testhttp"
+	"socialweb.computer/infra-apiserver/internal/testutil/testhttp"
 )
 
 // controllers are those that meet our kinds, and those that RBAC and admission need.

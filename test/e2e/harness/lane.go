@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"socialweb.computer/infra-apiserver/internal/testport"
+	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 )
 
 // Lane is an address of loopback that leads somewhere, or nowhere: a connection that

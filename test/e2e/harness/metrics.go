@@ -9,7 +9,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"socialweb.computer/infra-apiserver/internal/testhttp"
+	"socialweb.computer/infra-apiserver/internal/testutil/testhttp"
 )
 
 // Metrics is what a replica's /metrics says, in Prometheus' text format.

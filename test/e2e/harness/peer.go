@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"testing"
 
-	"socialweb.computer/infra-apiserver/internal/testpds"
-	"socialweb.computer/infra-apiserver/internal/testport"
+	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
+	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 

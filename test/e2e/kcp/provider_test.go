@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"socialweb.computer/infra-apiserver/artifacts/kcp"
-	"socialweb.computer/infra-apiserver/internal/testkubectl"
+	"socialweb.computer/infra-apiserver/internal/testutil/testkubectl"
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 

@@ -7,7 +7,7 @@ import (
 	"os"
 	"testing"
 
-	"socialweb.computer/infra-apiserver/internal/testotlp"
+	"socialweb.computer/infra-apiserver/internal/testutil/testotlp"
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 

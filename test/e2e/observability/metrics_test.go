@@ -14,8 +14,8 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"socialweb.computer/infra-apiserver/internal/metrics"
-	"socialweb.computer/infra-apiserver/internal/testkubectl"
+	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
+	"socialweb.computer/infra-apiserver/internal/testutil/testkubectl"
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"socialweb.computer/infra-apiserver/internal/testotlp"
+	"socialweb.computer/infra-apiserver/internal/testutil/testotlp"
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 

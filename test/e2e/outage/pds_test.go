@@ -17,8 +17,8 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/rest"
 
-	"socialweb.computer/infra-apiserver/internal/testhttp"
-	"socialweb.computer/infra-apiserver/internal/testproxy"
+	"socialweb.computer/infra-apiserver/internal/testutil/testhttp"
+	"socialweb.computer/infra-apiserver/internal/testutil/testproxy"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )

@@ -11,11 +11,11 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
-	"socialweb.computer/infra-apiserver/internal/hosting/local"
-	"socialweb.computer/infra-apiserver/internal/hosting/provider"
-	"socialweb.computer/infra-apiserver/internal/hosting/providertest"
-	"socialweb.computer/infra-apiserver/internal/hosting/qemu"
-	"socialweb.computer/infra-apiserver/internal/testkubectl"
+	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/providertest"
+	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/testutil/testkubectl"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 

@@ -10,7 +10,7 @@ import (
 	utilvalidation "k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
-	"socialweb.computer/infra-apiserver/internal/printable"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // validateLength checks the length of a string in bytes.

@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"socialweb.computer/infra-apiserver/internal/workspaces"
+	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 

@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/recordmap"
-	"socialweb.computer/infra-apiserver/internal/printable"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // How much of what is wrong with a record is told. It goes into a condition.

@@ -1,0 +1,130 @@
+package devpds
+
+import (
+	"context"
+
+	"github.com/ipfs/go-cid"
+
+	"socialweb.computer/infra-apiserver/internal/atproto/devpds/firehose"
+	"socialweb.computer/infra-apiserver/internal/atproto/devpds/repository"
+)
+
+// Limits of a commit, the reference PDS's.
+const (
+	maxWrites     = 200
+	maxEventBytes = 2_000_000
+)
+
+// write is one requested write.
+type write struct {
+	// action is create, update or delete.
+	action string
+	path   string
+	// cid and data are the new record's.
+	cid  cid.Cid
+	data []byte
+	// blob is the CID of a blob that the record refers to, "" for none.
+	blob string
+	// swap is the condition on the record; nil: none. An undefined CID means that
+	// there must be none.
+	swap *cid.Cid
+}
+
+// commit makes a commit of the writes and publishes it; r is locked. A nil
+// swapCommit is no condition. Nothing has changed when it returns an error.
+func (s *Server) commit(ctx context.Context, r *repository.Repository, writes []write, swapCommit *cid.Cid) (*repository.Snapshot, error) {
+	cur := r.Current()
+	if len(writes) > maxWrites {
+		return nil, invalidRequest("Too many writes. Max: 200")
+	}
+	if swapCommit != nil && !swapCommit.Equals(cur.Commit) {
+		return nil, invalidSwap("Commit", cur.Commit.String())
+	}
+	if err := checkSwaps(cur, writes); err != nil {
+		return nil, err
+	}
+	ops, err := netOps(cur, writes)
+	if err != nil {
+		return nil, err
+	}
+	for _, w := range writes { // there are no blobs here to refer to
+		if w.blob != "" {
+			return nil, badRequest("BlobNotFound", "Could not find blob: %s", w.blob)
+		}
+	}
+	made, err := r.Commit(ctx, s.clock.Now(), ops)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.publishCommit(ctx, r, made); err != nil {
+		r.Discard()
+		return nil, err
+	}
+	return made.Next, nil
+}
+
+// checkSwaps of the single writes, against the records as they are.
+func checkSwaps(cur *repository.Snapshot, writes []write) error {
+	for _, w := range writes {
+		if w.swap == nil {
+			continue
+		}
+		rec, exists := cur.Record(w.path)
+		if exists != w.swap.Defined() || exists && !rec.CID.Equals(*w.swap) {
+			return invalidSwap("Record", cidText(rec.CID))
+		}
+	}
+	return nil
+}
+
+// netOps is what the writes, one after the other, change in the end: one op a
+// path, none that changes nothing. Creating what exists and changing or deleting
+// what doesn't are the reference's internal errors.
+func netOps(cur *repository.Snapshot, writes []write) ([]repository.Op, error) {
+	var ops []repository.Op
+	at := map[string]int{} // path → index in ops
+	for _, w := range writes {
+		i, ok := at[w.path]
+		if !ok {
+			i = len(ops)
+			at[w.path] = i
+			rec, _ := cur.Record(w.path)
+			ops = append(ops, repository.Op{Path: w.path, Prev: rec.CID, Value: rec.CID})
+		}
+		if ops[i].Value.Defined() == (w.action == "create") {
+			return nil, internalError()
+		}
+		ops[i].Value, ops[i].Data = w.cid, w.data
+	}
+	kept := ops[:0]
+	for _, o := range ops {
+		if o.Value != o.Prev {
+			kept = append(kept, o)
+		}
+	}
+	return kept, nil
+}
+
+// publishCommit tells of a commit that was made, unless its event would be too large.
+func (s *Server) publishCommit(ctx context.Context, r *repository.Repository, c *repository.Commit) error {
+	size := 0
+	for _, b := range c.Blocks {
+		size += len(b.Data)
+	}
+	if size > maxEventBytes {
+		return invalidRequest("Too many writes. Max event size: 2MB")
+	}
+	message, err := firehose.Commit(c)
+	if err != nil {
+		return err
+	}
+	return s.publish(ctx, change{repo: &c.Change}, []firehose.Message{message}, func() { r.Accept(c) })
+}
+
+// cidText is a CID for messages: "null" for none.
+func cidText(c cid.Cid) string {
+	if !c.Defined() {
+		return "null"
+	}
+	return c.String()
+}

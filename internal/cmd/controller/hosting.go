@@ -1,0 +1,58 @@
+package controller
+
+import (
+	"fmt"
+	"os"
+
+	"k8s.io/client-go/rest"
+
+	"socialweb.computer/infra-apiserver/internal/controller/hosting"
+	"socialweb.computer/infra-apiserver/internal/controller/infra"
+	"socialweb.computer/infra-apiserver/internal/provider"
+	kubernetesguests "socialweb.computer/infra-apiserver/internal/provider/kubernetes"
+	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+)
+
+// hosting with the providers that are configured, whose guests outlive the program.
+func (o *Options) hosting(c *infra.Config, host *rest.Config, p *controllerSet) (runnable, error) {
+	m, providers := &o.Market, map[string]provider.Provider{}
+	if m.Host == "" {
+		var err error
+		if m.Host, err = os.Hostname(); err != nil {
+			return nil, fmt.Errorf("--host-name: %w", err)
+		}
+	}
+	here := func(name string, begin func(agent string) (*local.Provider, error)) error {
+		agent, err := local.FindAgent(m.GuestAgent)
+		if err != nil {
+			return fmt.Errorf("--guest-agent: %w", err)
+		}
+		made, err := begin(agent)
+		if err == nil {
+			providers[name], p.close = made, append(p.close, made.Close)
+		}
+		return err
+	}
+	if m.GuestsDir != "" {
+		if err := here(local.Name, func(agent string) (*local.Provider, error) {
+			return local.New(local.Config{Dir: m.GuestsDir, Agent: agent, Tenants: m.GuestsFor, Address: m.GuestsAddress})
+		}); err != nil {
+			return nil, err
+		}
+	}
+	if m.MachinesDir != "" {
+		if err := here(qemu.Name, m.machines); err != nil {
+			return nil, err
+		}
+	}
+	if m.Pods.Namespace != "" {
+		m.Pods.Cluster = host
+		guests, err := kubernetesguests.New(m.Pods)
+		if err != nil {
+			return nil, err
+		}
+		providers[kubernetesguests.Name] = guests
+	}
+	return hosting.New(hosting.Config{Server: c.Server, Workspaces: c.Workspaces, Workers: c.Workers, Host: m.Host, Providers: providers})
+}

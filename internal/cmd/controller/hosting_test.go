@@ -1,0 +1,36 @@
+package controller
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/spf13/pflag"
+)
+
+// What is missing or wrong for providers is told by the flag that gives it.
+func TestFlagsOfProviders(t *testing.T) {
+	const whole = "--controllers=hosting --kubernetes-guests-namespace=guests --kubernetes-guests-for=* --kubernetes-guests-agent-image=image"
+	for flags, want := range map[string]string{
+		whole: "",
+		whole + " --kubernetes-guests-restricted --kubernetes-guests-host-users": "remove --kubernetes-guests-host-users",
+
+		whole + " --kubernetes-guests-runtime-class=Kata": `--kubernetes-guests-runtime-class "Kata": invalid RuntimeClass name`,
+		whole + " --kubernetes-guests-for=alice":          `--kubernetes-guests-for "alice": not a DID`,
+		"--controllers=hosting":                           "no provider is enabled: set --qemu-guests-dir",
+		"--qemu-guests-address=host":                      `--qemu-guests-address "host": not an IP address`,
+		"--qemu-guests-reach=10.1.0.0":                    `--qemu-guests-reach "10.1.0.0": must be a CIDR, such as 10.1.0.0/16`,
+		"--kubernetes-guests-namespace=guests":            "requires --kubernetes-guests-for",
+		"--kubernetes-guests-nameservers=cluster":         "--kubernetes-guests-nameservers",
+	} {
+		o := NewOptions()
+		fs := pflag.NewFlagSet("infra-controller", pflag.ContinueOnError)
+		o.AddFlags(fs)
+		err := fs.Parse(strings.Fields(flags))
+		if err == nil {
+			err = o.Validate()
+		}
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", flags, err)
+		}
+	}
+}

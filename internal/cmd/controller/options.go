@@ -1,0 +1,145 @@
+// Package controller implements the infra-controller command: its flags, leader election, and health and
+// metrics endpoint.
+package controller
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/spf13/pflag"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/component-base/config"
+	"k8s.io/component-base/config/options"
+
+	"socialweb.computer/infra-apiserver/internal/controller/infra"
+	"socialweb.computer/infra-apiserver/internal/kcp/export"
+	kubernetesguests "socialweb.computer/infra-apiserver/internal/provider/kubernetes"
+)
+
+const (
+	// programName in Leases, Events and to servers.
+	programName = "infra-controller"
+	// defaultNamespace of the Lease.
+	defaultNamespace = "infra-system"
+)
+
+// Options of the program. NewOptions makes good ones.
+type Options struct {
+	// Kubeconfig of the host cluster: of the Lease, of Events and, through its
+	// aggregator, of the API. "": that of the pod.
+	Kubeconfig string
+	// ServerKubeconfig of the API server where it is reached directly.
+	ServerKubeconfig string
+	// ContractsKubeconfig of the server of the ComputeContracts, where that is another.
+	ContractsKubeconfig string
+	// Workspaces keeps all workspaces, by their own doors.
+	Workspaces bool
+	// KCPKubeconfig of the workspace of kcp that has the APIExport which the workspaces
+	// bind; "": no workspace goes away.
+	KCPKubeconfig string
+	// KCPExport is the name of the APIExport.
+	KCPExport string
+	// Controllers that run: see Deployments and the others.
+	Controllers []string
+	// Market is for the others.
+	Market Market
+	// Workers is how many objects are reconciled at once.
+	Workers int
+	// QPS and Burst limit the calls to each server, by second.
+	QPS   float32
+	Burst int
+	// Events are written to the host cluster.
+	Events bool
+	// HealthAddress to serve /livez, /readyz, /healthz and /metrics at; "": nowhere.
+	HealthAddress string
+	// Election by a Lease of the host cluster.
+	Election config.LeaderElectionConfiguration
+}
+
+// NewOptions returns the defaults.
+func NewOptions() *Options {
+	return &Options{
+		KCPExport:   export.DefaultExport,
+		Controllers: []string{Deployments},
+		Market: Market{
+			MaxPrice: "0", GuestsAddress: "127.0.0.1", SecretsNamespace: "default",
+			Pods: kubernetesguests.Config{Image: "docker.io/library/debian:13", Nameservers: []net.IP{net.IPv4(1, 1, 1, 1), net.IPv4(9, 9, 9, 9)}},
+		},
+		Workers: infra.DefaultWorkers,
+		QPS:     100,
+		Burst:   200,
+		Events:  true,
+		Election: config.LeaderElectionConfiguration{
+			LeaderElect:       true,
+			LeaseDuration:     metav1.Duration{Duration: 15 * time.Second},
+			RenewDeadline:     metav1.Duration{Duration: 10 * time.Second},
+			RetryPeriod:       metav1.Duration{Duration: 2 * time.Second},
+			ResourceLock:      "leases",
+			ResourceName:      programName,
+			ResourceNamespace: defaultNamespace,
+		},
+	}
+}
+
+// AddFlags binds the options to flags.
+func (o *Options) AddFlags(fs *pflag.FlagSet) {
+	fs.StringVar(&o.Kubeconfig, "kubeconfig", o.Kubeconfig, "Path to the kubeconfig file of the host cluster, used for the "+
+		"Lease, for Events and to reach the aggregated API. Defaults to the pod's service account.")
+	fs.StringVar(&o.ServerKubeconfig, "server-kubeconfig", o.ServerKubeconfig,
+		"Path to a kubeconfig file for connecting directly to the API server. Defaults to the host cluster.")
+	fs.StringVar(&o.ContractsKubeconfig, "contracts-kubeconfig", o.ContractsKubeconfig,
+		"Path to the kubeconfig file of the server that serves ComputeContracts. Defaults to the server that serves Infras.")
+	fs.BoolVar(&o.Workspaces, "workspaces", o.Workspaces, "Reconcile all workspaces through /clusters/<workspace>/apis/…. If "+
+		"false, reconcile only the workspace at /apis/….")
+	fs.StringVar(&o.KCPKubeconfig, "kcp-kubeconfig", o.KCPKubeconfig,
+		"Path to the kubeconfig file of the kcp workspace that contains the APIExport. When a workspace unbinds the "+
+			"export, its objects are kept but nothing new is requested for them. A workspace whose WorkspaceType has the "+
+			"export's name is released when it is deleted. Requires the permissions that kcp init grants to the "+
+			"ServiceAccount infra-apiserver. If empty, no workspace is treated as gone.")
+	fs.StringVar(&o.KCPExport, "kcp-export", o.KCPExport, "Name of the APIExport and its APIExportEndpointSlice.")
+	fs.StringSliceVar(&o.Controllers, "controllers", o.Controllers,
+		"Controllers to run: deployments requests and releases the contracts of Infras and EphemeralInfras; requester "+
+			"fulfills ComputeContracts through the market; bidder offers guests on the market; hosting runs guests.")
+	o.Market.addFlags(fs)
+	fs.IntVar(&o.Workers, "concurrent-syncs", o.Workers, "Number of objects to reconcile concurrently.")
+	fs.Float32Var(&o.QPS, "kube-api-qps", o.QPS, "Maximum average number of requests per second to each API server.")
+	fs.IntVar(&o.Burst, "kube-api-burst", o.Burst, "Maximum burst of requests to each API server.")
+	fs.BoolVar(&o.Events, "events", o.Events, "Record an Event in the host cluster for each phase change. No Events are "+
+		"recorded for kcp workspaces, whose users cannot read them.")
+	fs.StringVar(&o.HealthAddress, "health-address", o.HealthAddress,
+		"Address, such as :8080, on which to serve /livez, /readyz, /healthz and /metrics over HTTP. If empty, they are not served.")
+	options.BindLeaderElectionFlags(&o.Election, fs)
+}
+
+// Validate tells everything that is wrong with the options.
+func (o *Options) Validate() error {
+	errs := o.validateControllers()
+	if o.Workers < 1 {
+		errs = append(errs, fmt.Errorf("--concurrent-syncs %d: must be 1 or more", o.Workers))
+	}
+	if o.QPS <= 0 || o.Burst < 1 {
+		errs = append(errs, fmt.Errorf("--kube-api-qps %g, --kube-api-burst %d: both must be positive", o.QPS, o.Burst))
+	}
+	if o.KCPKubeconfig != "" && !o.Workspaces {
+		errs = append(errs, fmt.Errorf("--kcp-kubeconfig %q: requires --workspaces: otherwise only the workspace at /apis/… is "+
+			"reconciled, and kcp cannot remove it", o.KCPKubeconfig))
+	}
+	e := &o.Election
+	if !e.LeaderElect {
+		return errors.Join(errs...)
+	}
+	if e.ResourceLock != "leases" {
+		errs = append(errs, fmt.Errorf("--leader-elect-resource-lock %q: must be leases", e.ResourceLock))
+	}
+	if e.ResourceName == "" || e.ResourceNamespace == "" {
+		errs = append(errs, errors.New("--leader-elect-resource-name and --leader-elect-resource-namespace must not be empty"))
+	}
+	if e.RetryPeriod.Duration <= 0 || e.RenewDeadline.Duration <= e.RetryPeriod.Duration || e.LeaseDuration.Duration <= e.RenewDeadline.Duration {
+		errs = append(errs, fmt.Errorf("--leader-elect-lease-duration %s must be greater than --leader-elect-renew-deadline "+
+			"%s, which must be greater than --leader-elect-retry-period %s",
+			e.LeaseDuration.Duration, e.RenewDeadline.Duration, e.RetryPeriod.Duration))
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,43 @@
+package controller
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"k8s.io/client-go/kubernetes/fake"
+
+	"socialweb.computer/infra-apiserver/internal/controller/infra"
+	"socialweb.computer/infra-apiserver/internal/controller/requester"
+	"socialweb.computer/infra-apiserver/internal/kcp/export"
+	"socialweb.computer/infra-apiserver/internal/testutil/testkcp"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// A guest of a workspace of a kcp gets a Secret that the workspace shows. What it doesn't get
+// is told as such, and the password of an account is nothing for guests: who may edit
+// deployments may not read it.
+func TestSecretsOfWorkspaces(t *testing.T) {
+	k := testkcp.Start(t, 1)
+	k.Shard(0).Bind("shop", true)
+	k.Shard(0).PutSecret("shop", "default", "tls", true, map[string]string{"key": "k"})
+	k.Shard(0).PutSecret("shop", "default", "hidden", false, map[string]string{"key": "k"})
+	k.Shard(0).PutSecret("shop", "default", "account", true, map[string]string{"identifier": "did:web:alice.test", "password": "p", "pds": "?"})
+	client, err := export.New(k.Config, testkcp.Export)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(client.CloseIdle)
+	secrets := NewOptions().secrets(&infra.Config{KCP: client}, fake.NewClientset())
+	for name, says := range map[string]string{"tls": "", "hidden": "labels", "none": "no Secret default/none", "account": "account password"} {
+		data, err := secrets.Secret(t.Context(), "shop", v1alpha1.SecretReference{Name: name})
+		switch {
+		case says == "":
+			if err != nil || string(data["key"]) != "k" {
+				t.Errorf("%s: %q, %v", name, data, err)
+			}
+		case data != nil || !errors.Is(err, requester.ErrNoSecret) || !strings.Contains(err.Error(), says):
+			t.Errorf("%s: %d entries, %v", name, len(data), err)
+		}
+	}
+}

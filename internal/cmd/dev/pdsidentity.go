@@ -1,0 +1,65 @@
+package dev
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+
+	"github.com/bluesky-social/indigo/atproto/identity"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/devpds"
+	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/server/repomanager"
+)
+
+// pdsIdentities takes what a PDS says about its own accounts: on loopback nobody
+// else knows them.
+type pdsIdentities struct{ *atproto.PDSIdentity }
+
+var _ repomanager.Identities = pdsIdentities{}
+
+// ResolveHandle implements repos.Identities. dev names its account by DID.
+func (pdsIdentities) ResolveHandle(_ context.Context, handle string) (*identity.Identity, error) {
+	return nil, fmt.Errorf("handle %s: %w: specify the account's DID, or set --plc-url", handle, atproto.ErrRepoNotFound)
+}
+
+func fromPDS(host, did string) (repomanager.Identities, atproto.KeyResolver, error) {
+	source, err := atproto.NewPDSIdentity(atproto.Config{PDS: host, DID: did, HTTP: pdsnet.NewHTTPClient(true)})
+	if err != nil {
+		return nil, nil, fmt.Errorf("identities of %s: %w", host, err)
+	}
+	return pdsIdentities{source}, atproto.NewKeys(source, nil), nil
+}
+
+// embedBidder makes the account that hosts guests on a PDS of its own, beside somebody's.
+func (p *pds) embedBidder(o *Options) error {
+	s, err := devpds.Open(devpds.Config{Dir: filepath.Join(o.DataDir, "pds"), Accounts: []devpds.AccountConfig{{Handle: bidderHandle}}})
+	if err != nil {
+		return fmt.Errorf("the PDS of the account that hosts guests: %w", err)
+	}
+	b := s.Accounts()[0]
+	p.bidder, p.close = &account{s.URL(), b.DID, b.Password}, s.Close
+	client := pdsnet.NewHTTPClient(true)
+	both := splitIdentitySource{did: b.DID, of: &atproto.DIDResolver{PLCURL: s.URL(), HTTP: client}, Identities: p.ids}
+	if both.Identities == nil {
+		both.Identities = &atproto.DIDResolver{PLCURL: p.plc, HTTP: client}
+	}
+	p.ids, p.keys = both, atproto.NewKeys(both, nil)
+	return nil
+}
+
+// splitIdentitySource know one account from elsewhere than all others.
+type splitIdentitySource struct {
+	repomanager.Identities
+	did string
+	of  repomanager.Identities
+}
+
+// Resolve implements repos.Identities.
+func (t splitIdentitySource) Resolve(ctx context.Context, did string) (*identity.Identity, error) {
+	if did == t.did {
+		return t.of.Resolve(ctx, did)
+	}
+	return t.Identities.Resolve(ctx, did)
+}

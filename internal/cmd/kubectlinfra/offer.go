@@ -1,0 +1,106 @@
+package kubectlinfra
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/apimachinery/pkg/util/duration"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/lexicons"
+)
+
+const none = "<none>"
+
+// readOffer is a row of what an account offers.
+func readOffer(ctx context.Context, did, pds, plc string, s Streams) ([]string, error) {
+	repo, err := account(ctx, did, pds, plc)
+	if err != nil {
+		return nil, err
+	}
+	rec, err := repo.GetRecord(ctx, atproto.Key{Collection: lexicons.MarketOffering, RKey: "self"})
+	if errors.Is(err, atproto.ErrRecordNotFound) {
+		return []string{did, none}, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	o, err := market.Decode[socialweb.MarketOffering](lexicons.MarketOffering, rec)
+	if err != nil {
+		return nil, err
+	}
+	kept, failed, err := trackRecord(ctx, repo)
+	if err != nil {
+		return nil, err
+	}
+	row := []string{did, imagesOf(o), sizeOf(o.LargestGuest), "free", none, none, kept, failed}
+	if price, err := market.ReadPrice(o.Price); err != nil {
+		row[3] = "unreadable"
+	} else if price.Currency != "" {
+		row[3] = price.String()
+	}
+	if o.Region != nil {
+		row[4] = plain(*o.Region)
+	}
+	if at, err := time.Parse(time.RFC3339, o.RefreshedAt); err == nil {
+		row[5] = duration.HumanDuration(max(s.Clock.Now().Sub(at), 0)) + " ago"
+	}
+	return row, nil
+}
+
+func imagesOf(o *socialweb.MarketOffering) string {
+	names := make([]string, len(o.Images))
+	for i, image := range o.Images {
+		names[i] = plain(image.Name)
+	}
+	return strings.Join(names, ",")
+}
+
+func sizeOf(s *socialweb.MarketRfp_Size) string {
+	if s == nil {
+		return "any"
+	}
+	var parts []string
+	if s.CpuMillis != nil {
+		parts = append(parts, resource.NewMilliQuantity(*s.CpuMillis, resource.DecimalSI).String()+" cpu")
+	}
+	for _, b := range []struct {
+		bytes *int64
+		what  string
+	}{{s.MemoryBytes, "memory"}, {s.StorageBytes, "storage"}} {
+		if b.bytes != nil {
+			parts = append(parts, resource.NewQuantity(*b.bytes, resource.BinarySI).String()+" "+b.what)
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+// trackRecord counts the contracts that an account has kept, and those that it has failed. The
+// counts end in "+" if the account has too many receipts to list.
+func trackRecord(ctx context.Context, repo *atproto.Client) (kept, failed string, err error) {
+	receipts, complete, err := market.ListLimited(ctx, repo, lexicons.MarketReceipt)
+	if err != nil {
+		return "", "", fmt.Errorf("receipts: %w", err)
+	}
+	count := map[string]int{}
+	for _, r := range receipts {
+		state, _ := r.Value["state"].(string)
+		count[state]++
+	}
+	more := "+"
+	if complete {
+		more = ""
+	}
+	return strconv.Itoa(count["held"]+count["released"]+count["ended"]) + more, strconv.Itoa(count["failed"]) + more, nil
+}
+
+// plain quotes text from another account's record if it contains special characters.
+func plain(s string) string { return printable.Quote(s) }

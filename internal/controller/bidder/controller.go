@@ -1,0 +1,223 @@
+package bidder
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/klog/v2"
+	"k8s.io/utils/clock"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/lexicons"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/generated/hosting/informers/externalversions"
+)
+
+// countWithin is the maximum delay before an offer's guest count is updated. The delay batches the
+// writes for a burst of guests.
+const countWithin = 3 * time.Second
+
+// Config configures a Controller.
+type Config struct {
+	// Server is the API server that has the ComputeOffers and ManagedDeployments.
+	Server *rest.Config
+	// Workspaces makes the controller manage all workspaces, through the endpoints /clusters/<workspace>.
+	Workspaces bool
+	// Network reads the requesters' records.
+	Network *market.Network
+	// Clock defaults to the real clock.
+	Clock clock.WithTicker
+	// Workers is the number of workers. It defaults to reconcile.DefaultWorkers.
+	Workers int
+}
+
+// Controller bids for the ComputeOffers of a server.
+type Controller struct {
+	factory    externalversions.SharedInformerFactory
+	api        *apiClient
+	runner     *framework.Runner[Key]
+	reconciler *Reconciler
+	network    *market.Network
+
+	mu        sync.Mutex // guards the fields below
+	base      context.Context
+	following map[Key]context.CancelFunc // by offer and requester
+	wg        sync.WaitGroup
+}
+
+// New returns a Controller. It does not contact the server.
+func New(c Config) (*Controller, error) {
+	if c.Server == nil || c.Network == nil {
+		return nil, errors.New("bidder: Config.Server and Config.Network are required")
+	}
+	if c.Clock == nil {
+		c.Clock = clock.RealClock{}
+	}
+	clients, err := framework.NewClients(c.Server, c.Workspaces)
+	if err != nil {
+		return nil, err
+	}
+	seen, err := clients.HostingInformerClient()
+	if err != nil {
+		return nil, err
+	}
+	ctrl := &Controller{
+		factory: externalversions.NewSharedInformerFactoryWithOptions(seen, 0, framework.HostingInformerOptions()...),
+		runner:  framework.NewRunner[Key]("infra_bidder", c.Workers, c.Clock), network: c.Network, following: map[Key]context.CancelFunc{},
+	}
+	kinds := ctrl.factory.Hosting().V1alpha1()
+	ctrl.api = &apiClient{clients: clients, offers: kinds.ComputeOffers().Informer(), deployments: kinds.ManagedDeployments().Informer()}
+	if err := ctrl.api.deployments.AddIndexers(cache.Indexers{indexOffer: byOffer}); err != nil {
+		return nil, fmt.Errorf("add index: %w", err)
+	}
+	ctrl.reconciler = NewReconciler(&Environment{
+		API: ctrl.api, Remote: c.Network, Clock: c.Clock, Enqueue: func(k Key) { ctrl.runner.Queue.Add(k) }, Follow: ctrl.follow,
+		NamedOnly: c.Network.Jetstream == "",
+	})
+	return ctrl, nil
+}
+
+// Ready returns a channel that is closed when the caches have synced.
+func (c *Controller) Ready() <-chan struct{} { return c.runner.Ready() }
+
+// Run runs the controller until ctx is canceled, and waits for it to stop. Guests keep running.
+// Call it only once.
+func (c *Controller) Run(ctx context.Context) error {
+	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithName("infra-bidder"))
+	c.mu.Lock()
+	c.base = ctx
+	c.mu.Unlock()
+	defer c.wg.Wait()
+	handler := cache.ResourceEventHandlerFuncs{AddFunc: c.added, DeleteFunc: c.changed, UpdateFunc: func(old, current any) {
+		if isRelevantUpdate(old, current) {
+			c.changed(current)
+		}
+	}}
+	return c.runner.Run(ctx, &framework.Loop[Key]{
+		Factories: []framework.InformerFactory{c.factory},
+		Watches:   []framework.Watch{{Informer: c.api.offers, Handler: handler}, {Informer: c.api.deployments, Handler: handler}},
+		Reconcile: c.reconciler.Reconcile,
+	})
+}
+
+// isNew reports whether no hosting controller has started to provision the deployment.
+func isNew(d *v1alpha1.ManagedDeployment) bool {
+	return d.Status.Phase == "" || d.Status.Phase == v1alpha1.DeploymentPending
+}
+
+// isRelevantUpdate reports whether an update can affect an offer or a request. It ignores the progress of a
+// deployment that is still provisioning.
+func isRelevantUpdate(was, is any) bool {
+	before, ok := was.(*v1alpha1.ManagedDeployment)
+	if !ok {
+		return true
+	}
+	d := is.(*v1alpha1.ManagedDeployment)
+	if before.UID != d.UID || before.Labels[v1alpha1.LabelOffer] != d.Labels[v1alpha1.LabelOffer] || awaitsLedger(before) != awaitsLedger(d) {
+		return true
+	}
+	provisioning := isNew(d) || d.Status.Phase == v1alpha1.DeploymentProvisioning
+	return before.DeletionTimestamp.IsZero() != d.DeletionTimestamp.IsZero() || !provisioning &&
+		(before.Status.Phase != d.Status.Phase || before.Status.DiagnosticCode != d.Status.DiagnosticCode || !equality.Semantic.DeepEqual(before.Status.Guests, d.Status.Guests))
+}
+
+// added handles a new offer or deployment. A pending deployment only changes the offer's guest count.
+func (c *Controller) added(o any) {
+	if d, ok := o.(*v1alpha1.ManagedDeployment); ok && isNew(d) && !awaitsLedger(d) && d.DeletionTimestamp == nil && d.Labels[v1alpha1.LabelOffer] != "" {
+		c.runner.Queue.AddWithin(Key{Workspace: framework.WorkspaceOf(d), Offer: d.Labels[v1alpha1.LabelOffer]}, countWithin)
+		return
+	}
+	c.changed(o)
+}
+
+// changed enqueues an offer, or the offer and the request of a deployment.
+func (c *Controller) changed(o any) {
+	if gone, ok := o.(cache.DeletedFinalStateUnknown); ok {
+		o = gone.Obj
+	}
+	switch o := o.(type) {
+	case *v1alpha1.ComputeOffer:
+		c.runner.Queue.Add(Key{Workspace: framework.WorkspaceOf(o), Offer: o.Name})
+	case *v1alpha1.ManagedDeployment:
+		k := Key{Workspace: framework.WorkspaceOf(o), Offer: o.Labels[v1alpha1.LabelOffer]}
+		if k.Offer == "" {
+			if len(o.Name) == len(market.BidKey("")) { // an operator may have recreated a guest of the market
+				for _, offer := range c.api.Offers(k.Workspace) {
+					c.runner.Queue.Add(Key{Workspace: k.Workspace, Offer: offer.Name, Requester: o.Spec.Tenant})
+				}
+			}
+			return
+		}
+		if o.DeletionTimestamp != nil {
+			c.runner.Queue.Add(k) // the offer counts its guests
+		} else {
+			c.runner.Queue.AddWithin(k, countWithin)
+		}
+		did, key := market.SplitURI(o.Annotations[market.AnnotationRFP])
+		if k.Requester, k.RKey = did, key.RKey; did != "" {
+			if o.DeletionTimestamp != nil {
+				c.reconciler.deletions.add(k, false)
+			}
+			c.runner.Queue.Add(k)
+		}
+	}
+}
+
+// follow sets the requesters whose events an offer receives. The list may include Anyone.
+func (c *Controller) follow(offer Key, dids []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for k, stop := range maps.Clone(c.following) {
+		if k.Workspace == offer.Workspace && k.Offer == offer.Offer && !slices.Contains(dids, k.Requester) {
+			stop()
+			delete(c.following, k)
+		}
+	}
+	for _, did := range dids {
+		k := Key{Workspace: offer.Workspace, Offer: offer.Offer, Requester: did}
+		if c.following[k] != nil || c.base.Err() != nil {
+			continue
+		}
+		ctx, stop := context.WithCancel(c.base)
+		c.following[k] = stop
+		c.wg.Go(func() {
+			defer stop()
+			if did == Anyone {
+				c.followEverybody(ctx, offer)
+				return
+			}
+			c.runner.Queue.Add(k) // a stream that cannot connect reports nothing
+			c.network.Follow(ctx, did, func(changed atproto.Key) {
+				if changed.RKey != "" && changed.Collection != lexicons.MarketRFP && changed.Collection != lexicons.MarketAward {
+					return // a heartbeat, or a record that the account wrote as a bidder
+				}
+				k := k
+				k.RKey = changed.RKey // an empty key resyncs the account
+				c.runner.Queue.Add(k)
+			})
+		})
+	}
+}
+
+// followEverybody enqueues the requests of all accounts for an offer.
+func (c *Controller) followEverybody(ctx context.Context, offer Key) {
+	c.network.FollowEverybody(ctx, func(did string, changed atproto.Key) {
+		if did != "" {
+			c.runner.Queue.Add(Key{Workspace: offer.Workspace, Offer: offer.Offer, Requester: did, RKey: changed.RKey})
+			return
+		}
+		for _, d := range c.api.Guests(offer) { // a release may have been missed
+			c.runner.Queue.Add(Key{Workspace: offer.Workspace, Offer: offer.Offer, Requester: d.Spec.Tenant})
+		}
+	}, lexicons.MarketRFP, lexicons.MarketAward)
+}

@@ -1,0 +1,336 @@
+package bidder
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/lexicons"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+const (
+	// gcInterval is how often an offer's records are checked and its offering is refreshed. The offering is
+	// the bidder's heartbeat.
+	gcInterval = 24 * time.Hour
+	// refreshAfter is the age at which an unchanged offering is rewritten.
+	refreshAfter = 20 * time.Hour
+	// accountWait is the maximum backoff while the account cannot be written.
+	accountWait = 15 * time.Second
+)
+
+var offeringKey = atproto.Key{Collection: lexicons.MarketOffering, RKey: "self"}
+
+// Reasons of an offer's condition Ready.
+const (
+	reasonPublished      = "Published"
+	reasonNoAccount      = "NoAccount"
+	reasonAlreadyOffered = "AlreadyOffered"
+	reasonEnding         = "Ending"
+	reasonUnheard        = "Unheard"
+	reasonNoProvider     = "NoProvider"
+)
+
+// offerReconciler publishes an offer, maintains its status and deletes its expired records.
+type offerReconciler struct {
+	*Environment
+
+	gc      gcSchedule
+	backoff outageBackoff
+}
+
+// Reconcile reconciles an offer, which is nil if it was deleted, and reports rate limits in its status.
+func (r *offerReconciler) Reconcile(ctx context.Context, k Key, o *v1alpha1.ComputeOffer) (requeueAt time.Time, err error) {
+	requeueAt, err = r.sync(ctx, k, o)
+	if o != nil && apierrors.IsTooManyRequests(err) {
+		err = cmp.Or(r.updateStatus(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) { setReady(s, o, false, reasonRateLimited, messageRateLimited) }), err)
+	}
+	return requeueAt, err
+}
+
+// sync publishes or finalizes an offer.
+func (r *offerReconciler) sync(ctx context.Context, k Key, o *v1alpha1.ComputeOffer) (requeueAt time.Time, err error) {
+	if o == nil {
+		r.deactivate(k)
+		r.declined.forget(k)
+		r.problems.forget(k)
+		r.backoff.reset(k)
+		for _, other := range r.API.Offers(k.Workspace) {
+			if other.Status.DID == "" { // it may have yielded to the deleted offer
+				r.Enqueue(Key{Workspace: k.Workspace, Offer: other.Name})
+			}
+		}
+		return time.Time{}, nil
+	}
+	r.enqueueAll(r.declined.observe(k, o, r.API.Guests(k)))
+	if first := r.conflictingOffer(k, o); first != nil {
+		return time.Time{}, r.yieldTo(ctx, k, o, first)
+	}
+	if o.Status.DID != "" { // releases must arrive even if the offer is deleted or cannot write
+		r.Follow(k, r.followed(k, o))
+	}
+	did, why, err := r.API.Account(ctx, k.Workspace, o.Spec.RepoRef.Name)
+	gone := framework.IsGone(err)
+	if gone {
+		why, err = fmt.Sprintf("there is no AtprotoRepo %q", o.Spec.RepoRef.Name), nil
+	}
+	if err != nil {
+		return time.Time{}, err
+	}
+	if did == "" && o.DeletionTimestamp != nil && (o.Status.DID == "" || gone) && len(r.API.Guests(k)) == 0 {
+		r.deactivate(k)
+		return time.Time{}, r.API.RemoveOfferFinalizer(ctx, k.Workspace, o) // no offering exists, or it cannot be deleted
+	}
+	if did == "" {
+		return r.backoff.between(k, r.Clock.Now(), retryFirst, accountWait), r.updateStatus(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) {
+			s.Guests = int32(len(r.API.Guests(k))) // no receipt can be written
+			setReady(s, o, false, reasonNoAccount, why)
+		})
+	}
+	r.backoff.reset(k)
+	own, err := r.own(k, o)
+	if err != nil {
+		return time.Time{}, err
+	}
+	guests, now := r.API.Guests(k), r.Clock.Now()
+	if o.DeletionTimestamp != nil {
+		return time.Time{}, r.finalize(ctx, k, o, own, len(guests))
+	}
+	waits, soon := stalledGuest(o, guests, now)
+	requeueAt, err = r.syncPublished(ctx, k, o, did, own, waits)
+	if waits == "" && readyCondition(o).Reason == reasonNoProvider {
+		r.enqueueAll(r.declined.changed(k))
+	}
+	if !soon.IsZero() && soon.Before(requeueAt) {
+		requeueAt = soon
+	}
+	return requeueAt, err
+}
+
+// syncPublished publishes an active offer and collects its garbage when that is due. waits names a
+// deployment that no provider has picked up, or is empty.
+func (r *offerReconciler) syncPublished(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, did string, own market.Own, waits string) (requeueAt time.Time, err error) {
+	now, ref := r.Clock.Now(), o.Status.Offering
+	due, collected := r.gc.due(k, o.Generation), false
+	if !now.Before(due) { // otherwise only the status needs an update
+		published, err := r.publish(ctx, o, did, own)
+		if err != nil {
+			return time.Time{}, err
+		}
+		ref = &v1alpha1.RecordReference{URI: published.Uri, CID: published.Cid}
+		// Requests are dropped until the cache shows the DID. That update enqueues the offer.
+		if due, collected = now.Add(gcInterval), o.Status.DID != ""; collected {
+			if _, err := r.collectGarbage(ctx, k, own); err != nil {
+				return time.Time{}, err
+			}
+		}
+	}
+	err = r.updateStatus(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) {
+		s.ObservedGeneration, s.DID, s.Guests, s.Offering = o.Generation, did, r.countGuests(k), ref
+		switch {
+		case waits != "":
+			setReady(s, o, false, reasonNoProvider, fmt.Sprintf("ManagedDeployment %s is waiting for a hosting controller with provider %q, so bidding is paused: start such a controller, or correct spec.provider", waits, o.Spec.Provider))
+		case r.NamedOnly && slices.Contains(o.Spec.Requesters, Anyone):
+			setReady(s, o, false, reasonUnheard, "the offer is published and spec.requesters contains *, but only requests from listed accounts are received: start the controller with --market-events")
+		default:
+			setReady(s, o, true, reasonPublished, "")
+		}
+	})
+	if err == nil && collected {
+		r.gc.done(k, o.Generation, due)
+	}
+	return due, err
+}
+
+// followed returns the accounts whose events an offer needs: those that it admits, and those that
+// still have guests to release.
+func (r *Environment) followed(k Key, o *v1alpha1.ComputeOffer) []string {
+	dids := slices.Clone(o.Spec.Requesters)
+	if r.NamedOnly || !slices.Contains(dids, Anyone) {
+		for _, d := range r.API.Guests(k) {
+			dids = append(dids, d.Spec.Tenant)
+		}
+	}
+	slices.Sort(dids)
+	return slices.Compact(dids)
+}
+
+// conflictingOffer returns another offer of the same account that takes precedence over o, or nil. An account has
+// only one offering, and one bid per request.
+func (r *offerReconciler) conflictingOffer(k Key, o *v1alpha1.ComputeOffer) *v1alpha1.ComputeOffer {
+	if len(r.API.Guests(k)) > 0 {
+		return nil // an offer with guests never yields
+	}
+	for _, other := range r.API.Offers(k.Workspace) {
+		if other.Name == o.Name || other.Spec.RepoRef != o.Spec.RepoRef {
+			continue
+		}
+		older := other.CreationTimestamp.Before(&o.CreationTimestamp) || other.CreationTimestamp.Equal(&o.CreationTimestamp) && other.Name < o.Name
+		if older || len(r.API.Guests(Key{Workspace: k.Workspace, Offer: other.Name})) > 0 {
+			return other
+		}
+	}
+	return nil
+}
+
+// yieldTo deactivates o in favor of first. It does not change the account's records.
+func (r *offerReconciler) yieldTo(ctx context.Context, k Key, o, first *v1alpha1.ComputeOffer) error {
+	r.deactivate(k)
+	if o.DeletionTimestamp != nil {
+		return r.API.RemoveOfferFinalizer(ctx, k.Workspace, o)
+	}
+	if o.Status.DID != "" { // the other offer was waiting for this offer's guests to end
+		r.Enqueue(Key{Workspace: k.Workspace, Offer: first.Name})
+	}
+	return r.updateStatus(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) {
+		s.ObservedGeneration, s.DID, s.Guests, s.Offering = o.Generation, "", 0, nil
+		setReady(s, o, false, reasonAlreadyOffered, fmt.Sprintf(
+			"ComputeOffer %q already uses AtprotoRepo %q: delete one of the offers, or recreate this one with another account", first.Name, o.Spec.RepoRef.Name))
+	})
+}
+
+// deactivate stops following an offer's requesters and clears its garbage collection schedule.
+func (r *offerReconciler) deactivate(k Key) {
+	r.Follow(k, nil)
+	r.gc.forget(k)
+}
+
+// publish writes the offering if it has changed or needs a refresh.
+func (r *offerReconciler) publish(ctx context.Context, o *v1alpha1.ComputeOffer, did string, own market.Own) (market.Ref, error) {
+	was := ""
+	is, err := read[socialweb.MarketOffering](ctx, func(ctx context.Context, key atproto.Key) (*atproto.Record, error) {
+		rec, err := own.Get(ctx, key)
+		if rec != nil {
+			was = rec.CID
+		}
+		return rec, err
+	}, did, offeringKey)
+	if err != nil {
+		return market.Ref{}, err
+	}
+	now, away := r.Clock.Now(), true
+	v := offering(o)
+	if is != nil {
+		v.RefreshedAt = is.Value.RefreshedAt
+		at, err := time.Parse(time.RFC3339, v.RefreshedAt)
+		_, cid, eerr := market.Encode(v)
+		if err == nil && eerr == nil && cid == is.Ref.Cid && now.Sub(at).Abs() < refreshAfter {
+			return is.Ref, nil
+		}
+		away = err != nil || now.Sub(at).Abs() > downtimeThreshold
+	}
+	if away { // before the offering says that we are back
+		if err := r.cancelNotices(ctx, o, did, own); err != nil {
+			return market.Ref{}, err
+		}
+	}
+	v.RefreshedAt = now.UTC().Format(time.RFC3339)
+	return market.Put(ctx, own, did, offeringKey, v, was)
+}
+
+// offering returns the public record for an offer.
+func offering(o *v1alpha1.ComputeOffer) *socialweb.MarketOffering {
+	v := &socialweb.MarketOffering{LargestGuest: sizeOf(o.Spec.LargestGuest), KeepUnreachableSeconds: int64(*o.Spec.KeepUnreachableSeconds)}
+	for _, i := range o.Spec.Images {
+		image := &socialweb.MarketOffering_Image{Name: i.Name}
+		if i.Description != "" {
+			image.Description = &i.Description
+		}
+		v.Images = append(v.Images, image)
+	}
+	if o.Spec.Price != nil {
+		v.Price = priceOf(o)
+	}
+	if o.Spec.Region != "" {
+		v.Region = &o.Spec.Region
+	}
+	return v
+}
+
+// finalize removes the offering and the finalizer of a deleted offer once it has no guests, claims or open bids.
+func (r *offerReconciler) finalize(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, own market.Own, guests int) error {
+	open, err := r.collectGarbage(ctx, k, own)
+	if err != nil {
+		return err
+	}
+	if left := max(guests, open); left > 0 {
+		return r.updateStatus(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) {
+			s.Guests = r.countGuests(k)
+			setReady(s, o, false, reasonEnding, fmt.Sprintf("the offer will be deleted after its %d guests have ended", left))
+		})
+	}
+	is, err := own.Get(ctx, offeringKey)
+	if err != nil {
+		return err
+	}
+	if is != nil {
+		if err := own.Delete(ctx, offeringKey, is.CID); err != nil {
+			return err
+		}
+	}
+	return r.API.RemoveOfferFinalizer(ctx, k.Workspace, o)
+}
+
+// updateStatus applies change to the offer's status, and writes the status if it differs.
+func (r *offerReconciler) updateStatus(ctx context.Context, k Key, o *v1alpha1.ComputeOffer, change func(*v1alpha1.ComputeOfferStatus)) error {
+	next := o.DeepCopy()
+	change(&next.Status)
+	r.setProblems(k, o, &next.Status)
+	if c, was := meta.FindStatusCondition(next.Status.Conditions, v1alpha1.ConditionReady), readyCondition(o); c != nil && c.Status == was.Status {
+		c.LastTransitionTime = was.LastTransitionTime // setProblems may have reverted a transition
+	}
+	if sameStatus(&next.Status, &o.Status) {
+		return nil
+	}
+	return r.API.UpdateOffer(ctx, k.Workspace, next)
+}
+
+// pickupTimeout is how long a hosting controller may take to pick up a new deployment.
+const pickupTimeout = time.Minute
+
+// stalledGuest returns the name of a deployment of the offer's provider that has exceeded pickupTimeout, or
+// "". soon is when to check again, or zero if no deployment is waiting.
+func stalledGuest(o *v1alpha1.ComputeOffer, guests []*v1alpha1.ManagedDeployment, now time.Time) (name string, soon time.Time) {
+	for _, g := range guests {
+		taken := len(g.Status.Conditions) > 0 && g.Status.DiagnosticCode != codeProviderUnknown
+		if taken || !isNew(g) || g.DeletionTimestamp != nil || g.Spec.Provider != o.Spec.Provider {
+			continue
+		}
+		at := g.CreationTimestamp.Add(pickupTimeout)
+		if !now.Before(at) {
+			name, at = g.Name, now.Add(pickupTimeout)
+		}
+		if soon.IsZero() || at.Before(soon) {
+			soon = at
+		}
+	}
+	return name, soon
+}
+
+// readyCondition returns the offer's Ready condition, or the zero value.
+func readyCondition(o *v1alpha1.ComputeOffer) metav1.Condition {
+	if c := meta.FindStatusCondition(o.Status.Conditions, v1alpha1.ConditionReady); c != nil {
+		return *c
+	}
+	return metav1.Condition{}
+}
+
+func setReady(s *v1alpha1.ComputeOfferStatus, o *v1alpha1.ComputeOffer, ready bool, reason, message string) {
+	status := metav1.ConditionFalse
+	if ready {
+		status = metav1.ConditionTrue
+	}
+	meta.SetStatusCondition(&s.Conditions, metav1.Condition{
+		Type: v1alpha1.ConditionReady, Status: status, Reason: reason, Message: message, ObservedGeneration: o.Generation,
+	})
+}

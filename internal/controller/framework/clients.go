@@ -1,0 +1,146 @@
+package framework
+
+import (
+	"fmt"
+	"net/http"
+
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/util/flowcontrol"
+	"k8s.io/utils/lru"
+
+	hostingv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
+	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/scheme"
+	socialweb "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
+	hostingversioned "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned"
+	hostingscheme "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/scheme"
+	hosting "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
+)
+
+// Clients provides a client for each workspace of one server. The clients share connections and a rate limit.
+type Clients struct {
+	config rest.Config
+	http   *http.Client
+	// workspaces is true if the server has an endpoint for each workspace.
+	workspaces  bool
+	byWorkspace *lru.Cache // workspace → *workspaceClients
+}
+
+// maxCachedClients limits how many workspaces have cached clients. An evicted client is cheap to recreate.
+const maxCachedClients = 4096
+
+// NewClients returns the clients for a server. If workspaces is true, they use the endpoints
+// /clusters/<workspace>, and informers watch all workspaces.
+func NewClients(config *rest.Config, workspaces bool) (*Clients, error) {
+	c := &Clients{config: *config, workspaces: workspaces, byWorkspace: lru.New(maxCachedClients)}
+	if c.config.UserAgent == "" {
+		c.config.UserAgent = rest.DefaultKubernetesUserAgent()
+	}
+	if c.config.RateLimiter == nil && c.config.QPS > 0 {
+		c.config.RateLimiter = flowcontrol.NewTokenBucketRateLimiter(c.config.QPS, max(c.config.Burst, 1))
+	}
+	var err error
+	if c.http, err = rest.HTTPClientFor(&c.config); err != nil {
+		return nil, fmt.Errorf("create API client: %w", err)
+	}
+	return c, nil
+}
+
+// workspaceClients holds one client per API group.
+type workspaceClients struct {
+	socialweb *socialweb.SocialwebV1alpha1Client
+	hosting   *hosting.HostingV1alpha1Client
+}
+
+// Socialweb returns the client for socialweb.computer in a workspace.
+func (c *Clients) Socialweb(workspace string) (socialweb.SocialwebV1alpha1Interface, error) {
+	made, err := c.in(workspace)
+	if err != nil {
+		return nil, err
+	}
+	return made.socialweb, nil
+}
+
+// Hosting returns the client for hosting.socialweb.computer in a workspace.
+func (c *Clients) Hosting(workspace string) (hosting.HostingV1alpha1Interface, error) {
+	made, err := c.in(workspace)
+	if err != nil {
+		return nil, err
+	}
+	return made.hosting, nil
+}
+
+func (c *Clients) in(workspace string) (*workspaceClients, error) {
+	if !c.workspaces {
+		workspace = ""
+	}
+	if made, ok := c.byWorkspace.Get(workspace); ok {
+		return made.(*workspaceClients), nil
+	}
+	ours, err := c.rest(workspace, v1alpha1.SchemeGroupVersion, scheme.Codecs.WithoutConversion())
+	if err != nil {
+		return nil, err
+	}
+	hosted, err := c.rest(workspace, hostingv1alpha1.SchemeGroupVersion, hostingscheme.Codecs.WithoutConversion())
+	if err != nil {
+		return nil, err
+	}
+	made := &workspaceClients{socialweb.New(noRetry{ours}), hosting.New(noRetry{hosted})}
+	c.byWorkspace.Add(workspace, made)
+	return made, nil
+}
+
+// InformerClient returns a client that reads all workspaces and sets each object's namespace to its workspace.
+func (c *Clients) InformerClient() (versioned.Interface, error) {
+	r, err := c.rest(c.all(), v1alpha1.SchemeGroupVersion, namespacingCodecs{scheme.Codecs.WithoutConversion()})
+	if err != nil {
+		return nil, err
+	}
+	return struct {
+		versioned.Interface
+		cachedReads
+	}{Interface: versioned.New(r)}, nil
+}
+
+// HostingInformerClient is like InformerClient, for the group hosting.socialweb.computer.
+func (c *Clients) HostingInformerClient() (hostingversioned.Interface, error) {
+	r, err := c.rest(c.all(), hostingv1alpha1.SchemeGroupVersion, namespacingCodecs{hostingscheme.Codecs.WithoutConversion()})
+	if err != nil {
+		return nil, err
+	}
+	return struct {
+		hostingversioned.Interface
+		cachedReads
+	}{Interface: hostingversioned.New(r)}, nil
+}
+
+// all returns the workspace that informers watch.
+func (c *Clients) all() string {
+	if c.workspaces {
+		return allWorkspaces
+	}
+	return ""
+}
+
+// cachedReads makes informers list from the server's cache. A streaming list is a consistent read,
+// which fails while a PDS is unavailable.
+type cachedReads struct{}
+
+// IsWatchListSemanticsUnSupported disables streaming lists in reflectors.
+func (cachedReads) IsWatchListSemanticsUnSupported() bool { return true }
+
+func (c *Clients) rest(workspace string, gv schema.GroupVersion, codecs runtime.NegotiatedSerializer) (rest.Interface, error) {
+	config := c.config
+	config.GroupVersion, config.NegotiatedSerializer, config.APIPath = &gv, codecs, "/apis"
+	if workspace != "" {
+		config.APIPath = "/clusters/" + workspace + "/apis"
+	}
+	r, err := rest.RESTClientForConfigAndClient(&config, c.http)
+	if err != nil {
+		return nil, fmt.Errorf("create API client: %w", err)
+	}
+	return r, nil
+}

@@ -1,0 +1,59 @@
+package framework
+
+import (
+	"sync"
+	"time"
+)
+
+// schedule stores the requeue time that each key's last reconcile returned. Timers from earlier
+// reconciles cannot be canceled, so the queue uses the schedule to ignore them.
+type schedule[K comparable] struct {
+	mu sync.Mutex // guards at
+	// at is zero during a reconcile. A key has no entry after an event, or if it has no requeue time.
+	at map[K]time.Time
+}
+
+// markDue makes a key due immediately.
+func (l *schedule[K]) markDue(k K) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	delete(l.at, k)
+}
+
+// markDueBy makes a key due no later than t.
+func (l *schedule[K]) markDueBy(k K, t time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch at, quiet := l.at[k]; {
+	case quiet && at.IsZero():
+		delete(l.at, k) // otherwise the running reconcile could postpone it
+	case quiet && t.Before(at):
+		l.at[k] = t
+	}
+}
+
+// begin starts a reconcile and returns zero. If the key is not due yet, it returns the due time instead.
+func (l *schedule[K]) begin(k K, now time.Time) (due time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if at := l.at[k]; now.Before(at) {
+		return at
+	}
+	if l.at == nil {
+		l.at = map[K]time.Time{}
+	}
+	l.at[k] = time.Time{}
+	return time.Time{}
+}
+
+// end finishes a reconcile. If next is zero, the next event or retry is processed immediately.
+func (l *schedule[K]) end(k K, next time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if _, quiet := l.at[k]; !quiet {
+		return // an event arrived during the reconcile, so the key is due
+	}
+	if l.at[k] = next; next.IsZero() {
+		delete(l.at, k)
+	}
+}

@@ -1,0 +1,119 @@
+package hosting_test
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"k8s.io/client-go/tools/clientcmd"
+
+	"socialweb.computer/infra-apiserver/internal/controller/hosting"
+	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+)
+
+// childVariable of the environment makes the test binary a controller, as it says.
+const childVariable = "HOSTING_TEST_CHILD"
+
+// Points at which a child comes to a halt.
+const (
+	beforeApply  = "before-apply"
+	afterApply   = "after-apply"
+	beforeDelete = "before-delete"
+	afterDelete  = "after-delete"
+)
+
+// child is a controller in a process of its own, with the local provider.
+type child struct {
+	Kubeconfig, Dir, Agent string
+	// Point at which it says so and does nothing more.
+	Point string
+}
+
+// crash a controller at a point: it is killed there, and its lease runs out.
+func (w world) crash(dir, point string) {
+	w.Helper()
+	spec, err := json.Marshal(child{w.dev.Kubeconfig, dir, testguest.Program(w), point})
+	if err != nil {
+		w.Fatal(err)
+	}
+	cmd := exec.Command(os.Args[0])
+	cmd.Env = append(os.Environ(), childVariable+"="+string(spec))
+	out, err := cmd.StdoutPipe()
+	if err != nil {
+		w.Fatal(err)
+	}
+	if err := cmd.Start(); err != nil {
+		w.Fatal(err)
+	}
+	line, err := bufio.NewReader(out).ReadString('\n')
+	if err != nil || strings.TrimSpace(line) != point {
+		w.Errorf("the child says %q, %v", line, err)
+	}
+	if err := cmd.Process.Kill(); err != nil {
+		w.Error(err)
+	}
+	_ = cmd.Wait() // it was killed
+	expire(w.T, w.dev)
+}
+
+// runChild doesn't return.
+func runChild(spec string) {
+	var c child
+	fail := func(err error) {
+		if err != nil {
+			fmt.Println(err)
+			os.Exit(1)
+		}
+	}
+	fail(json.Unmarshal([]byte(spec), &c))
+	config, err := clientcmd.BuildConfigFromFlags("", c.Kubeconfig)
+	fail(err)
+	p, err := local.New(local.Config{Dir: c.Dir, Agent: c.Agent, Tenants: []string{tenant}})
+	fail(err)
+	made, err := hosting.New(hosting.Config{Server: config, Host: "here", Providers: map[string]provider.Provider{"local": halting{p, c.Point}}})
+	fail(err)
+	fail(made.Run(context.Background()))
+}
+
+// halting is a provider that comes to a halt at a point.
+type halting struct {
+	provider.Provider
+	point string
+}
+
+func (p halting) at(point string) {
+	if point == p.point {
+		fmt.Println(point)
+		select {}
+	}
+}
+
+func (p halting) Apply(ctx context.Context, d *provider.Deployment, plan *provider.Plan, token int64) error {
+	p.at(beforeApply)
+	defer p.at(afterApply)
+	return p.Provider.Apply(ctx, d, plan, token)
+}
+
+func (p halting) Delete(ctx context.Context, r provider.Ref, token int64) error {
+	p.at(beforeDelete)
+	defer p.at(afterDelete)
+	return p.Provider.Delete(ctx, r, token)
+}
+
+// disks of the guests below the directory of a local provider: each has a seed before its guest
+// is started.
+func (w world) disks(dir string) []string {
+	w.Helper()
+	found, err := filepath.Glob(filepath.Join(dir, "deployments", "*", "*", "guests", "*", "seed"))
+	if err != nil {
+		w.Fatal(err)
+	}
+	return found
+}

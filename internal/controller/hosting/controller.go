@@ -1,0 +1,110 @@
+package hosting
+
+import (
+	"context"
+	"errors"
+
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/klog/v2"
+	"k8s.io/utils/clock"
+
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/pkg/generated/hosting/informers/externalversions"
+)
+
+// Config configures a Controller.
+type Config struct {
+	// Server is the API server that has the ManagedDeployments.
+	Server *rest.Config
+	// Workspaces makes the controller manage all workspaces, through the endpoints /clusters/<workspace>.
+	Workspaces bool
+	// Providers maps spec.provider to an implementation. Deployments with other providers are left to
+	// other controllers.
+	Providers map[string]provider.Provider
+	// Host identifies this machine, or the disk that holds the guests. It must be unique, and stable
+	// across restarts.
+	Host string
+	// Clock is used for everything except leases. It defaults to the real clock.
+	Clock clock.WithTicker
+	// Workers is the number of workers. It defaults to reconcile.DefaultWorkers.
+	Workers int
+}
+
+// Controller reconciles the ManagedDeployments of a server.
+type Controller struct {
+	factory     externalversions.SharedInformerFactory
+	informer    cache.SharedIndexInformer
+	reconciler  *Reconciler
+	runner      *framework.Runner[Key]
+	orphans     *orphanReconciler
+	orphanQueue *framework.Queue[hostedKey] // guests whose orphan status may have changed
+}
+
+// New returns a Controller. It does not contact the server.
+func New(c Config) (*Controller, error) {
+	switch {
+	case c.Server == nil:
+		return nil, errors.New("hosting: Config.Server is required")
+	case c.Host == "":
+		return nil, errors.New("hosting: Config.Host is required to identify the disk that holds the guests")
+	}
+	if c.Clock == nil {
+		c.Clock = clock.RealClock{}
+	}
+	clients, err := framework.NewClients(c.Server, c.Workspaces)
+	if err != nil {
+		return nil, err
+	}
+	seen, err := clients.HostingInformerClient()
+	if err != nil {
+		return nil, err
+	}
+	ctrl := &Controller{
+		factory: externalversions.NewSharedInformerFactoryWithOptions(seen, 0, framework.HostingInformerOptions()...),
+		runner:  framework.NewRunner[Key]("infra_hosting", c.Workers, c.Clock),
+	}
+	ctrl.informer = ctrl.factory.Hosting().V1alpha1().ManagedDeployments().Informer()
+	ctrl.reconciler = NewReconciler(&apiClient{clients}, ctrl.cached, ctrl.keys, c.Providers, c.Host, c.Clock)
+	RegisterMetrics()
+	ctrl.orphans = &orphanReconciler{cached: ctrl.cached, providers: c.Providers, known: sets.New[hostedKey]()}
+	ctrl.orphanQueue = framework.NewQueue[hostedKey]("infra_hosting_orphans", c.Clock)
+	return ctrl, nil
+}
+
+// Ready returns a channel that is closed when the caches have synced.
+func (c *Controller) Ready() <-chan struct{} { return c.runner.Ready() }
+
+// watchProviders enqueues the deployments that providers report as changed, until stop is called. It must be
+// called before the first reconcile, so that no change is missed.
+func (c *Controller) watchProviders() (stop func()) {
+	var stops []func()
+	for name, p := range c.reconciler.providers {
+		stops = append(stops, p.Notify(func(r provider.Ref) {
+			k := Key{r.Workspace, r.Name}
+			c.runner.Queue.Add(k)
+			c.orphanQueue.Add(hostedKey{k, name, r})
+		}))
+	}
+	return func() {
+		for _, stop := range stops {
+			stop()
+		}
+	}
+}
+
+// Run runs the controller until ctx is canceled, and waits for it to stop. Guests keep running.
+// Call it only once.
+func (c *Controller) Run(ctx context.Context) error {
+	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithName("infra-hosting"))
+	defer c.orphanQueue.ShutDown()
+	return c.runner.Run(ctx, &framework.Loop[Key]{
+		Factories: []framework.InformerFactory{c.factory},
+		Watches:   []framework.Watch{framework.OnChange(c.informer, c.changed)},
+		Setup:     c.watchProviders,
+		Tasks:     []func(context.Context){func(ctx context.Context) { c.orphanQueue.Run(ctx, 1, c.orphans.Reconcile) }},
+		Reconcile: c.reconciler.Reconcile,
+	})
+}

@@ -1,0 +1,187 @@
+// Package decision computes the next status and action for a ManagedDeployment from its observed
+// state. It does no I/O, reads no clock and keeps no state.
+package decision
+
+import (
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+
+	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+// Verb is the action to take after the status is written.
+type Verb string
+
+const (
+	// Wait means that no action is needed now.
+	Wait Verb = "Wait"
+	// Apply makes the provider apply the plan.
+	Apply Verb = "Apply"
+	// Delete makes the provider delete the guests.
+	Delete Verb = "Delete"
+	// Rebuild restores the spec from the ledger.
+	Rebuild Verb = "Rebuild"
+	// RemoveFinalizer completes the deletion after the guests are gone.
+	RemoveFinalizer Verb = "RemoveFinalizer"
+)
+
+// Observed contains all inputs of a decision.
+type Observed struct {
+	// Deployment is the object to reconcile. It may come from a cache.
+	Deployment *v1alpha1.ManagedDeployment
+	// Host is the controller's host. OwnDisk is true if the provider stores guests on that host's disk.
+	Host    string
+	OwnDisk bool
+	// Fingerprint identifies the plan for the spec. Refused is set if the provider cannot make a plan.
+	Fingerprint string
+	Refused     error
+	// Seen is the provider's report on the guests.
+	Seen *provider.Observed
+	// StorageUnavailable means that the provider cannot reach its ledgers. Seen is then empty.
+	StorageUnavailable bool
+	// Failed is the error of the last provider call for this generation, or nil. The call is not retried
+	// before NotBefore.
+	Failed    error
+	NotBefore time.Time
+	// Since is when the controller first saw the current generation or the deletion.
+	Since time.Time
+	// Now is the controller's time.
+	Now time.Time
+}
+
+// Decision is the result of Decide.
+type Decision struct {
+	// Do is the action to take after the status is written.
+	Do Verb
+	// Status is the next status. It is written only if Changed is true.
+	Status  v1alpha1.ManagedDeploymentStatus
+	Changed bool
+	// RequeueAt is the time of the next reconcile. Zero means no requeue.
+	RequeueAt time.Time
+}
+
+// Decide returns the next status and action for a deployment.
+func Decide(observed *Observed) Decision {
+	copied := *observed
+	o, d := &copied, observed.Deployment
+	out := Decision{Do: Wait, Status: *d.Status.DeepCopy()}
+	switch {
+	case OnOtherHost(d, o.Host):
+		out.decideOnOtherHost(o)
+		return out
+	case d.DeletionTimestamp != nil:
+		out.decideDeletion(o)
+	default:
+		out.decideWork(o)
+		out.recordGuests(o)
+	}
+	switch {
+	case out.Do == Wait, out.Do == Rebuild:
+		o.Failed = nil // the call took effect despite the error, or is no longer needed
+	case out.Do != RemoveFinalizer && o.Now.Before(o.NotBefore):
+		out.Do, out.RequeueAt = Wait, o.NotBefore
+	}
+	if out.Do == Apply {
+		out.recordIntent(o)
+	}
+	out.summarize(o)
+	out.Changed = !equality.Semantic.DeepEqual(out.Status, d.Status)
+	if at := o.Since.Add(startupStatusDelay); out.Changed && out.stillProvisioning(d) && o.Now.Before(at) {
+		out.Changed = false
+		if out.RequeueAt.IsZero() || at.Before(out.RequeueAt) {
+			out.RequeueAt = at
+		}
+	}
+	return out
+}
+
+// startupStatusDelay delays progress updates while guests start. Most guests are running sooner, which saves a write.
+const startupStatusDelay = time.Second
+
+// stillProvisioning reports whether the next status would only repeat that the guests are starting.
+func (out *Decision) stillProvisioning(d *v1alpha1.ManagedDeployment) bool {
+	provisioning := out.Status.Phase == v1alpha1.DeploymentProvisioning && d.Status.Phase == v1alpha1.DeploymentProvisioning
+	return out.Do == Wait && provisioning && out.Status.DiagnosticCode == d.Status.DiagnosticCode && d.DeletionTimestamp == nil
+}
+
+// OnOtherHost reports whether the guests are on another host's disk. Only that host's controller may change them.
+func OnOtherHost(d *v1alpha1.ManagedDeployment, host string) bool {
+	return d.Status.Host != "" && d.Status.Host != host
+}
+
+// hostTimeout is how long another host may take to apply a change before it is reported as lost.
+const hostTimeout = 5 * time.Minute
+
+// decideOnOtherHost never acts for the other host. It only reports when that host exceeds hostTimeout.
+func (out *Decision) decideOnOtherHost(o *Observed) {
+	d := o.Deployment
+	if d.DeletionTimestamp == nil && (d.Status.ObservedGeneration == d.Generation || d.Spec.Paused || d.Status.DiagnosticCode != "") {
+		return
+	}
+	if at := o.Since.Add(hostTimeout); o.Now.Before(at) {
+		out.RequeueAt = at
+		return
+	}
+	out.Status.DiagnosticCode = provider.CodeHostLost
+	out.ready(o)
+	out.Changed = !equality.Semantic.DeepEqual(out.Status, d.Status)
+}
+
+// decideDeletion handles a deployment that is being deleted. It calls the provider even if there are no
+// guests, because a delayed call could still create them.
+func (out *Decision) decideDeletion(o *Observed) {
+	switch {
+	case !slices.Contains(o.Deployment.Finalizers, v1alpha1.FinalizerGuests):
+	case ledgerMissing(o): // a deletion would succeed without stopping the guests
+	case o.Seen.Ledger != nil && o.Seen.Ledger.Deleted, isTaken(o.Failed):
+		out.Do = RemoveFinalizer
+	default:
+		out.Do = Delete
+	}
+}
+
+// isTaken reports whether the identity belongs to another deployment, in which case this one never had guests.
+func isTaken(failed error) bool {
+	code, _ := provider.CodeOf(failed)
+	return code == provider.CodeIdentityTaken
+}
+
+// decideWork handles a deployment that is not being deleted.
+func (out *Decision) decideWork(o *Observed) {
+	l := o.Seen.Ledger
+	switch {
+	case ledgerMissing(o), l != nil && l.Deleting:
+	case rebuildRequested(o.Deployment) && l.Plan != nil:
+		out.Do = Rebuild
+	case o.Deployment.Spec.Paused, o.Refused != nil, ledgerAhead(o):
+	case l == nil, !l.Applied, l.Fingerprint != o.Fingerprint:
+		out.Do = Apply
+	case StoreBehind(o):
+		// The plans agree. Aligning token and generation lets the next edit be applied.
+		out.Do = Apply
+	default:
+		for i := range o.Seen.Guests {
+			g := &o.Seen.Guests[i]
+			switch {
+			case !g.Down || g.DiskLost:
+			case !o.Now.Before(g.NotBefore):
+				out.Do, out.RequeueAt = Apply, time.Time{}
+				return
+			case out.RequeueAt.IsZero() || g.NotBefore.Before(out.RequeueAt):
+				out.RequeueAt = g.NotBefore
+			}
+		}
+	}
+}
+
+// recordIntent records the plan and the host before the provider is called. If the controller crashes during
+// the call, its successor uses them to find the same guests.
+func (out *Decision) recordIntent(o *Observed) {
+	out.Status.PlanFingerprint = o.Fingerprint
+	if o.OwnDisk {
+		out.Status.Host = o.Host
+	}
+}

@@ -1,0 +1,58 @@
+package decision
+
+import (
+	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+// This file detects disagreements between the store and the provider's ledger. None of them is
+// an instruction, so none leads to a provider call or to phase Failed, on which the bidder
+// deletes the guests.
+
+// ExpectsLedger reports whether the provider should already have a ledger for the deployment.
+func ExpectsLedger(d *v1alpha1.ManagedDeployment) bool {
+	// A rebuild that never found a ledger can be abandoned by deleting the object.
+	return d.Status.ObservedGeneration > 0 || len(d.Status.Guests) > 0 || rebuildRequested(d) && d.DeletionTimestamp == nil
+}
+
+func rebuildRequested(d *v1alpha1.ManagedDeployment) bool {
+	return d.Annotations[v1alpha1.AnnotationRebuild] != ""
+}
+
+// ledgerMissing reports whether the state of the guests is unknown. Only a ledger can show that
+// a disk is lost or deleted.
+func ledgerMissing(o *Observed) bool {
+	return o.StorageUnavailable || o.Seen.Ledger == nil && ExpectsLedger(o.Deployment)
+}
+
+// StoreBehind reports whether the ledger has guests and records a lease or a generation that the
+// deployment has not reached, as after the object was restored or recreated.
+func StoreBehind(o *Observed) bool {
+	l, d := o.Seen.Ledger, o.Deployment
+	return l != nil && !l.Deleting && (l.Token > d.Status.FencingToken || l.Generation > d.Generation)
+}
+
+// ledgerAhead reports whether applying the spec could undo changes that the store has lost. Once
+// reported, it stays true until the plans agree: edits raise the generation, but they do not show
+// that the editor knows what the ledger contains.
+func ledgerAhead(o *Observed) bool {
+	l, d := o.Seen.Ledger, o.Deployment
+	switch {
+	case l == nil || l.Deleting || matchesLedger(o):
+		return false
+	case rebuildRequested(d), d.Status.DiagnosticCode == provider.CodeLedgerAhead:
+		return true
+	}
+	return StoreBehind(o) || l.Generation == d.Generation
+}
+
+// matchesLedger reports whether the spec describes the ledger's plan. A spec that the provider
+// refuses has no fingerprint, so the provider-independent plan is compared instead.
+func matchesLedger(o *Observed) bool {
+	l := o.Seen.Ledger
+	if o.Refused == nil {
+		return l.Fingerprint == o.Fingerprint
+	}
+	fingerprint, err := provider.Fingerprint(provider.NewPlan(&provider.Deployment{Ref: l.Ref, Spec: &o.Deployment.Spec}))
+	return err == nil && l.Fingerprint == fingerprint
+}

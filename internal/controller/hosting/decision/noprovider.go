@@ -1,0 +1,43 @@
+package decision
+
+import (
+	"slices"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+// providerTimeout is how long a new deployment is left to other hosting controllers before its
+// provider is reported as unknown. A controller that has the provider overwrites the report.
+const providerTimeout = 5 * time.Second
+
+// WithoutProvider decides for a controller that does not have the deployment's provider. It uses
+// only Deployment, Since and Now.
+func WithoutProvider(o *Observed) Decision {
+	d := o.Deployment
+	out := Decision{Do: Wait, Status: *d.Status.DeepCopy()}
+	deleting := d.DeletionTimestamp != nil && slices.Contains(d.Finalizers, v1alpha1.FinalizerGuests)
+	untouched := d.Status.FencingToken == 0 && len(d.Status.Guests) == 0
+	var timeout time.Duration
+	switch {
+	case deleting && untouched && d.Status.DiagnosticCode == provider.CodeProviderUnknown:
+		out.Do = RemoveFinalizer
+		return out
+	case untouched && len(d.Status.Conditions) == 0:
+		timeout = providerTimeout
+	case deleting && untouched && d.Status.DiagnosticCode != provider.CodeLedgerMissing:
+		timeout = time.Minute // another controller has responded before
+	case deleting && d.Status.DiagnosticCode == "":
+		timeout = hostTimeout
+	default:
+		return out
+	}
+	if at := o.Since.Add(timeout); o.Now.Before(at) {
+		out.RequeueAt = at
+		return out
+	}
+	out.Status.DiagnosticCode, out.Changed = provider.CodeProviderUnknown, true
+	out.ready(o)
+	return out
+}

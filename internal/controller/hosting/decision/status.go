@@ -1,0 +1,147 @@
+package decision
+
+import (
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+// recordGuests copies the state of the guests into the status.
+func (out *Decision) recordGuests(o *Observed) {
+	s, l := &out.Status, o.Seen.Ledger
+	if ledgerMissing(o) {
+		for i := range s.Guests {
+			if g := &s.Guests[i]; g.Phase != v1alpha1.GuestEnded {
+				g.Phase, g.Reason = v1alpha1.GuestLost, provider.CodeLedgerMissing
+			}
+		}
+		return
+	}
+	s.Guests = nil
+	for i := range o.Seen.Guests {
+		s.Guests = append(s.Guests, *o.Seen.Guests[i].DeepCopy())
+	}
+	if l != nil && o.OwnDisk {
+		s.Host = o.Host
+	}
+	if l == nil || !l.Applied || l.Deleting {
+		return
+	}
+	s.PlanFingerprint = l.Fingerprint
+	switch is := o.Deployment.Generation; {
+	case l.Fingerprint == o.Fingerprint: // later edits do not affect the guests
+		s.ObservedGeneration = is
+	case l.Generation <= is && !ledgerAhead(o): // otherwise the generation was reset by a restore
+		s.ObservedGeneration = l.Generation
+	}
+}
+
+// summarize sets the diagnostic code, the phase and the Ready condition.
+func (out *Decision) summarize(o *Observed) {
+	s := &out.Status
+	s.DiagnosticCode = out.code(o)
+	if o.Deployment.DeletionTimestamp == nil {
+		s.Phase = out.phase(o)
+	}
+	out.ready(o)
+}
+
+// ready sets the Ready condition.
+func (out *Decision) ready(o *Observed) {
+	s := &out.Status
+	ready := metav1.Condition{
+		Type: v1alpha1.ConditionReady, Status: metav1.ConditionFalse, Reason: string(s.Phase),
+		ObservedGeneration: o.Deployment.Generation, LastTransitionTime: metav1.NewTime(o.Now).Rfc3339Copy(),
+	}
+	switch {
+	case o.Deployment.DeletionTimestamp != nil && s.DiagnosticCode == "":
+		ready.Reason = "Deleting"
+	case s.DiagnosticCode != "":
+		ready.Reason, ready.Message = s.DiagnosticCode, remedies[s.DiagnosticCode]
+	case s.Phase == v1alpha1.DeploymentReady && s.ObservedGeneration == o.Deployment.Generation:
+		ready.Status = metav1.ConditionTrue
+	case o.Deployment.Spec.Paused:
+		ready.Reason, ready.Message = "Paused", "the guests are not changed while spec.paused is set"
+	}
+	meta.SetStatusCondition(&s.Conditions, ready)
+}
+
+// code returns the diagnostic code, or "" if there is no problem.
+func (out *Decision) code(o *Observed) string {
+	deleting, l := o.Deployment.DeletionTimestamp != nil, o.Seen.Ledger
+	switch {
+	case !deleting && l != nil && l.Deleting:
+		return provider.CodeIdentityUsed
+	case ledgerMissing(o):
+		return provider.CodeLedgerMissing
+	case !deleting && ledgerAhead(o):
+		return provider.CodeLedgerAhead
+	case !deleting && o.Refused != nil:
+		code, _ := provider.CodeOf(o.Refused)
+		return code
+	case o.Failed != nil:
+		code, _ := provider.CodeOf(o.Failed)
+		return code
+	}
+	for i := range o.Seen.Guests {
+		g := &o.Seen.Guests[i]
+		switch {
+		case deleting:
+		case g.DiskLost:
+			return provider.CodeDiskLost
+		case remedies[g.Reason] != "":
+			return g.Reason
+		}
+	}
+	return ""
+}
+
+// phase derives the deployment's phase from its guests.
+func (out *Decision) phase(o *Observed) v1alpha1.DeploymentPhase {
+	n := map[v1alpha1.GuestPhase]int{}
+	for i := range out.Status.Guests {
+		n[out.Status.Guests[i].Phase]++
+	}
+	all, was := len(out.Status.Guests), o.Deployment.Status.Phase
+	_, refused := provider.CodeOf(o.Failed)
+	stuck := refused || o.Refused != nil || out.Status.DiagnosticCode == provider.CodeIdentityUsed
+	switch {
+	case all == 0 && stuck && !ledgerMissing(o):
+		return v1alpha1.DeploymentFailed
+	case all == 0 && out.Do == Wait && o.Seen.Ledger == nil && o.Failed == nil:
+		return v1alpha1.DeploymentPending
+	case all == 0:
+		return v1alpha1.DeploymentProvisioning
+	case n[v1alpha1.GuestEnded] == all:
+		return v1alpha1.DeploymentEnded
+	case out.Status.DiagnosticCode == provider.CodeDiskLost && n[v1alpha1.GuestLost]+n[v1alpha1.GuestEnded] == all:
+		return v1alpha1.DeploymentFailed
+	case n[v1alpha1.GuestRunning]+n[v1alpha1.GuestEnded] == all:
+		return v1alpha1.DeploymentReady
+	case was == v1alpha1.DeploymentReady || was == v1alpha1.DeploymentDegraded || was == v1alpha1.DeploymentEnded:
+		return v1alpha1.DeploymentDegraded
+	}
+	return v1alpha1.DeploymentProvisioning
+}
+
+// remedies maps each diagnostic code to "cause: remedy". The table in docs/hosting.md is generated from it.
+var remedies = map[string]string{
+	provider.CodeFailed:             "a provider call failed and will be retried: run the hosting controller with -v=2 to log the error",
+	provider.CodeIdentityUsed:       "the guests of this identity were deleted, and an identity cannot be reused: create a ManagedDeployment with another identity",
+	provider.CodeIdentityTaken:      "the identity belongs to another ManagedDeployment: recreate this one with a different identity",
+	provider.CodeDiskLost:           "guests have lost their disks and are not recreated automatically: create a new ManagedDeployment",
+	provider.CodeLedgerAhead:        "the provider's ledger is newer than this object, as after a restore, so no guest is changed, restarted or removed: run `kubectl infra rebuild NAME` to take the spec from the ledger",
+	provider.CodeLedgerMissing:      "the provider cannot find its ledger, so no guest is created or deleted: mount the guests' volume, or check the controller's directory or namespace; if the disks are permanently lost, delete the ManagedDeployments that had them and remove their finalizers",
+	provider.CodeProviderUnknown:    "no hosting controller with the provider in spec.provider has responded: start one with --local-guests-dir, --qemu-guests-dir or --kubernetes-guests-namespace, or recreate the ManagedDeployment with another provider",
+	provider.CodeHostLost:           "the host of the guests has not applied the latest change: check that its hosting controller is running",
+	provider.CodeImageUnknown:       "the provider has no such image: choose an available image, or run the hosting controller with -v=2 to log the failed lookup",
+	provider.CodeRegionUnknown:      "the provider has no such region: create a ManagedDeployment in another region",
+	provider.CodeSecretsUnsupported: "the provider does not support secrets: remove secretReferences",
+	provider.CodeSecretUnknown:      "the provider has no such secret for this tenant: run the hosting controller with -v=2 to log the failed lookup",
+	provider.CodeTenantRefused:      "the provider does not allow this tenant: add the tenant to --local-guests-for or --kubernetes-guests-for on the hosting controller",
+	provider.CodeNoRoom:             "the provider does not have enough capacity: request fewer or smaller guests, or delete other guests",
+	provider.CodeStopsAtOnce:        "a guest keeps stopping soon after it starts, and is restarted with backoff: check its log, which is next to its directory on the host or in its pod",
+	provider.CodeSandboxUnavailable: "the host cannot isolate guests: run the hosting controller with -v=2 to log what is missing",
+}

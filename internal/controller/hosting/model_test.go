@@ -1,0 +1,238 @@
+package hosting
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	clocktesting "k8s.io/utils/clock/testing"
+	"pgregory.net/rapid"
+
+	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/internal/provider/fake"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+// errDead is what a controller hears that has ended.
+var errDead = errors.New("dead")
+
+// model is two controllers with caches that are behind, which end between any two calls, and
+// whose last order may reach the provider later than anything else.
+type model struct {
+	*rapid.T
+	store    *store
+	provider *fake.Provider
+	clock    *clocktesting.FakePassiveClock
+	seen     []*v1alpha1.ManagedDeployment
+	late     []func() error
+	actors   [2]*actor
+}
+
+// actor is one controller.
+type actor struct {
+	*model
+	calls int // left until its end; negative: no end
+	cache int // which state it has seen
+	*Reconciler
+}
+
+func (a *actor) alive() bool {
+	if a.calls > 0 {
+		a.calls--
+	}
+	return a.calls != 0
+}
+
+func (a *actor) Get(ctx context.Context, k Key) (*v1alpha1.ManagedDeployment, error) {
+	if !a.alive() {
+		return nil, errDead
+	}
+	return a.store.Get(ctx, k)
+}
+
+func (a *actor) UpdateStatus(ctx context.Context, d *v1alpha1.ManagedDeployment) (*v1alpha1.ManagedDeployment, error) {
+	if !a.alive() {
+		return nil, errDead
+	}
+	return a.store.UpdateStatus(ctx, d)
+}
+
+func (a *actor) RemoveFinalizer(ctx context.Context, d *v1alpha1.ManagedDeployment) error {
+	if !a.alive() {
+		return errDead
+	}
+	return a.store.RemoveFinalizer(ctx, d)
+}
+
+func (a *actor) Rebuild(ctx context.Context, d *v1alpha1.ManagedDeployment) error {
+	if !a.alive() {
+		return errDead
+	}
+	return a.store.Rebuild(ctx, d)
+}
+
+func (a *actor) Lease(ctx context.Context, k Key, spec v1alpha1.ManagedDeploymentLeaseSpec) (v1alpha1.ManagedDeploymentLeaseStatus, error) {
+	if !a.alive() {
+		return v1alpha1.ManagedDeploymentLeaseStatus{}, errDead
+	}
+	return a.store.Lease(ctx, k, spec)
+}
+
+// mortal is the provider as an actor reaches it.
+type mortal struct {
+	*fake.Provider
+	a *actor
+}
+
+func (m mortal) Apply(ctx context.Context, d *provider.Deployment, plan *provider.Plan, token int64) error {
+	return m.order(func() error { return m.Provider.Apply(context.WithoutCancel(ctx), d, plan, token) })
+}
+
+func (m mortal) Delete(ctx context.Context, r provider.Ref, token int64) error {
+	return m.order(func() error { return m.Provider.Delete(context.WithoutCancel(ctx), r, token) })
+}
+
+// order is on its way when its sender ends.
+func (m mortal) order(carryOut func() error) error {
+	if !m.a.alive() {
+		m.a.late = append(m.a.late, carryOut)
+		return errDead
+	}
+	return carryOut()
+}
+
+func newModel(t *rapid.T) *model {
+	m := &model{T: t, store: newStore(), provider: &fake.Provider{}, clock: clocktesting.NewFakePassiveClock(time.Unix(1e9, 0))}
+	for i := range m.actors {
+		m.begin(i)
+	}
+	return m
+}
+
+// begin an actor anew. What it remembered is lost.
+func (m *model) begin(i int) {
+	a := &actor{model: m, calls: -1}
+	if was := m.actors[i]; was != nil {
+		a.cache = was.cache
+	}
+	a.Reconciler = newReconciler(a, m.store, m.provider)
+	a.Reconciler.providers = map[string]provider.Provider{"fake": mortal{m.provider, a}}
+	a.Reconciler.clock = m.clock
+	a.cached = func(Key) *v1alpha1.ManagedDeployment { return m.seen[a.cache] }
+	m.actors[i] = a
+}
+
+// work of an actor, whose cache gets on by any number of states, and which ends after so many
+// calls.
+func (m *model) work(i, calls int, current bool) {
+	a := m.actors[i]
+	m.seen = append(m.seen, m.store.now())
+	if a.cache = len(m.seen) - 1; !current {
+		a.cache = rapid.IntRange(a.cache/2, a.cache).Draw(m.T, "cache")
+	}
+	a.calls = calls
+	_, _ = a.Reconcile(context.Background(), web) // whatever comes of it is tried again
+	if a.calls == 0 {
+		m.begin(i)
+	}
+	m.clock.SetTime(m.clock.Now().Add(time.Hour)) // nobody rests so long
+	m.check()
+}
+
+// check the laws that hold at any time.
+func (m *model) check() {
+	deleted, highest := false, int64(0)
+	for _, o := range m.provider.Orders() {
+		if o.Answer != nil {
+			continue
+		}
+		if o.Token < highest {
+			m.Fatalf("an order with token %d was carried out after %d", o.Token, highest)
+		}
+		highest = o.Token
+		if deleted && o.Do == fake.Apply {
+			m.Fatalf("guests were made after their deletion")
+		}
+		deleted = deleted || o.Do == fake.Delete
+	}
+	for name, n := range m.provider.Made() {
+		if n > 1 {
+			m.Fatalf("%s was made %d times", name, n)
+		}
+	}
+	if m.store.now() == nil && len(m.provider.Guests()) > 0 {
+		m.Fatalf("the deployment is gone, and guests are left: %v", m.provider.Guests())
+	}
+}
+
+// Faults occur in any order. Whatever happens to two controllers, there is
+// one guest, an old order changes nothing, a deletion is final, and all comes to rest.
+func TestWhateverHappensThereIsOneGuest(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		m := newModel(t)
+		change := func(f func(*v1alpha1.ManagedDeployment)) func(*rapid.T) {
+			return func(*rapid.T) { m.store.change(f) }
+		}
+		guest := func(phase v1alpha1.GuestPhase) func(*rapid.T) {
+			return func(*rapid.T) {
+				if len(m.provider.Guests()) > 0 {
+					m.provider.Change("web-main-0", func(g *v1alpha1.GuestStatus) {
+						if g.Phase != v1alpha1.GuestEnded {
+							g.Phase = phase
+						}
+					})
+				}
+			}
+		}
+		t.Repeat(map[string]func(*rapid.T){
+			"work": func(t *rapid.T) { m.work(rapid.IntRange(0, 1).Draw(t, "who"), -1, false) },
+			"crash": func(t *rapid.T) {
+				m.work(rapid.IntRange(0, 1).Draw(t, "who"), rapid.IntRange(1, 9).Draw(t, "calls"), false)
+			},
+			"late": func(*rapid.T) {
+				if len(m.late) > 0 {
+					_ = m.late[0]() // nobody hears the answer
+					m.late = m.late[1:]
+					m.check()
+				}
+			},
+			"expire": func(*rapid.T) { m.store.expire() },
+			"change": change(func(d *v1alpha1.ManagedDeployment) {
+				if d.DeletionTimestamp == nil {
+					d.Generation++
+					d.Spec.Workloads = []v1alpha1.Workload{{Name: "main", Image: fmt.Sprint(d.Generation)}}
+				}
+			}),
+			"delete":   change(func(d *v1alpha1.ManagedDeployment) { d.DeletionTimestamp = &metav1.Time{Time: m.clock.Now()} }),
+			"kill":     guest(v1alpha1.GuestLost),
+			"poweroff": guest(v1alpha1.GuestEnded),
+		})
+		m.settle()
+	})
+}
+
+// settle once nothing happens any more.
+func (m *model) settle() {
+	m.store.expire()
+	for i := range 6 {
+		m.work(i%2, -1, true)
+	}
+	for _, order := range m.late {
+		_ = order() // nobody hears the answer
+	}
+	m.check()
+	writes, orders, is := m.store.writes, len(m.provider.Orders()), m.store.now()
+	if is != nil {
+		if s := is.Status; is.DeletionTimestamp != nil || s.ObservedGeneration != is.Generation || (s.Phase != v1alpha1.DeploymentReady && s.Phase != v1alpha1.DeploymentEnded) {
+			m.Fatalf("it doesn't come to rest: %+v", is)
+		}
+	}
+	m.work(0, -1, true)
+	m.work(1, -1, true)
+	if m.store.writes != writes || len(m.provider.Orders()) != orders {
+		m.Fatalf("at rest it writes %d times, and orders %v", m.store.writes-writes, m.provider.Orders()[orders:])
+	}
+}

@@ -1,0 +1,220 @@
+package hosting
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/klog/v2"
+	"k8s.io/utils/clock"
+
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/controller/hosting/decision"
+	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+// maxRounds limits the iterations under one lease. A provider call takes two: one to make the call and
+// one to observe the result.
+const maxRounds = 10
+
+// Reconciler reconciles ManagedDeployments. All durable state is in their status and in the ledgers.
+type Reconciler struct {
+	api       API
+	cached    func(Key) *v1alpha1.ManagedDeployment
+	keys      iter.Seq[Key]
+	providers map[string]provider.Provider
+	host      string
+	clock     clock.PassiveClock
+	leases    *leaseManager
+	retries   *retryTracker
+}
+
+// NewReconciler returns the Reconciler of a host. cached and keys read a cache of the
+// deployments, which may be stale; cached returns nil for a deployment that does not exist.
+func NewReconciler(api API, cached func(Key) *v1alpha1.ManagedDeployment, keys iter.Seq[Key], providers map[string]provider.Provider, host string, c clock.PassiveClock) *Reconciler {
+	return &Reconciler{
+		api: api, cached: cached, keys: keys, providers: providers, host: host, clock: c,
+		leases: &leaseManager{api: api, holder: holder(host), host: host}, retries: newRetryTracker(),
+	}
+}
+
+// Reconcile moves a deployment toward its spec. It acquires a lease only for provider calls, and
+// writes the status only if it has changed.
+func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
+	d := r.cached(k)
+	if d == nil {
+		r.retries.forget(k)
+		return time.Time{}, nil
+	}
+	p := r.providers[d.Spec.Provider]
+	if p == nil {
+		return r.reconcileWithoutProvider(ctx, k, d)
+	}
+	o, err := r.observe(ctx, k, d, p)
+	if err != nil {
+		return time.Time{}, err
+	}
+	if decision.StoreBehind(o) {
+		// A stale cache looks like a restored store. The informer delivers the newer object.
+		live, err := r.api.Get(ctx, k)
+		if err != nil || live.ResourceVersion != d.ResourceVersion {
+			return time.Time{}, framework.IgnoreGone(err)
+		}
+	}
+	next := decision.Decide(o)
+	switch next.Do {
+	case decision.Wait, decision.Rebuild:
+		if d, err = r.updateStatus(ctx, d, &next); err != nil {
+			return time.Time{}, err
+		}
+		return r.finish(ctx, d, o, &next)
+	case decision.RemoveFinalizer:
+		return time.Time{}, framework.IgnoreGone(r.api.RemoveFinalizer(ctx, d))
+	}
+	var seen int64
+	if l := o.Seen.Ledger; l != nil && l.Token > d.Status.FencingToken {
+		seen = l.Token
+	}
+	return r.reconcileWithLease(ctx, k, p, seen)
+}
+
+// finish completes a decision that requires no provider call, after its status was written.
+func (r *Reconciler) finish(ctx context.Context, d *v1alpha1.ManagedDeployment, o *decision.Observed, next *decision.Decision) (time.Time, error) {
+	if next.Do == decision.Rebuild {
+		return time.Time{}, r.rebuild(ctx, d, o.Seen.Ledger.Plan)
+	}
+	if next.Status.DiagnosticCode == provider.CodeLedgerMissing && !decision.OnOtherHost(d, r.host) {
+		return time.Time{}, provider.ErrStorageUnavailable // retried with backoff
+	}
+	return next.RequeueAt, nil
+}
+
+// rebuild replaces the spec of a deployment with the one that produces the ledger's plan.
+func (r *Reconciler) rebuild(ctx context.Context, d *v1alpha1.ManagedDeployment, plan *provider.Plan) error {
+	d = d.DeepCopy()
+	d.Spec.Workloads, d.Spec.SSHAuthorizedKeys = plan.Workloads(), plan.SSHAuthorizedKeys
+	if d.Annotations[v1alpha1.AnnotationRebuild] == v1alpha1.RebuildAndResume {
+		d.Spec.Paused = false
+	}
+	delete(d.Annotations, v1alpha1.AnnotationRebuild)
+	if err := r.api.Rebuild(ctx, d); err != nil {
+		return fmt.Errorf("rebuild from the ledger: %w", err)
+	}
+	klog.FromContext(ctx).Info("Rebuilt the spec from the provider's ledger", "guests", len(plan.Guests))
+	return nil
+}
+
+// reconcileWithLease holds the deployment's lease while it runs converge.
+func (r *Reconciler) reconcileWithLease(ctx context.Context, k Key, p provider.Provider, seen int64) (time.Time, error) {
+	held, term, err := r.leases.acquire(ctx, k, seen)
+	if err != nil {
+		return time.Time{}, framework.IgnoreGone(err)
+	}
+	defer term.release(ctx)
+	at, err := r.converge(held, k, p, term.token)
+	if lost := context.Cause(held); err != nil && errors.Is(lost, errLeaseLost) {
+		return time.Time{}, lost
+	}
+	return at, err
+}
+
+// converge observes, decides and applies until no further provider call is needed.
+func (r *Reconciler) converge(ctx context.Context, k Key, p provider.Provider, token int64) (time.Time, error) {
+	d, err := r.api.Get(ctx, k)
+	if err != nil {
+		return time.Time{}, framework.IgnoreGone(err)
+	}
+	for range maxRounds {
+		if d.Status.FencingToken != token {
+			return time.Time{}, errLeaseLost
+		}
+		o, err := r.observe(ctx, k, d, p)
+		if err != nil {
+			return time.Time{}, err
+		}
+		next := decision.Decide(o)
+		written, err := r.updateStatus(ctx, d, &next)
+		if apierrors.IsConflict(err) { // the object changed, so observe it again
+			d, err = r.api.Get(ctx, k)
+			if err != nil {
+				return time.Time{}, framework.IgnoreGone(err)
+			}
+			continue
+		}
+		if err != nil {
+			return time.Time{}, err
+		}
+		d = written
+		switch next.Do {
+		case decision.Wait, decision.Rebuild:
+			return r.finish(ctx, d, o, &next)
+		case decision.RemoveFinalizer:
+			return time.Time{}, framework.IgnoreGone(r.api.RemoveFinalizer(ctx, d))
+		case decision.Apply, decision.Delete:
+			if err := r.apply(ctx, k, d, p, next.Do, token); err != nil {
+				return time.Time{}, err
+			}
+		}
+	}
+	return time.Time{}, fmt.Errorf("did not converge after %d rounds", maxRounds)
+}
+
+// apply calls the provider and records any failure for the status. It returns an error only if the
+// reconcile must stop.
+func (r *Reconciler) apply(ctx context.Context, k Key, d *v1alpha1.ManagedDeployment, p provider.Provider, do decision.Verb, token int64) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	desired := deploymentOf(k, d)
+	var err error
+	if do == decision.Delete {
+		err = p.Delete(ctx, desired.Ref, token)
+	} else {
+		var plan *provider.Plan
+		if plan, err = p.Plan(desired); err == nil {
+			err = p.Apply(ctx, desired, plan, token)
+		}
+	}
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx) // the next reconcile observes the outcome
+	case errors.Is(err, provider.ErrStaleToken):
+		return provider.ErrStaleToken
+	}
+	r.retries.record(k, d, err, r.clock.Now())
+	r.logProviderCall(ctx, do, err)
+	return nil
+}
+
+// logProviderCall logs the result of a call. Provider errors may contain secrets, so their text is logged only at -v=2.
+func (r *Reconciler) logProviderCall(ctx context.Context, do decision.Verb, err error) {
+	log := klog.FromContext(ctx)
+	if err == nil {
+		log.V(1).Info("Provider call succeeded", "do", do)
+		return
+	}
+	code, _ := provider.CodeOf(err)
+	log.Info("Provider call failed", "do", do, "code", code)
+	log.V(2).Info("Provider error details", "do", do, "err", err)
+}
+
+// updateStatus writes the decided status if it has changed.
+func (r *Reconciler) updateStatus(ctx context.Context, d *v1alpha1.ManagedDeployment, next *decision.Decision) (*v1alpha1.ManagedDeployment, error) {
+	if !next.Changed {
+		return d, nil
+	}
+	changed := *d
+	changed.Status = next.Status
+	written, err := r.api.UpdateStatus(ctx, &changed)
+	if err != nil {
+		return nil, fmt.Errorf("update status: %w", err)
+	}
+	if d.Status.Phase != written.Status.Phase {
+		klog.FromContext(ctx).Info("Phase changed", "from", d.Status.Phase, "to", written.Status.Phase, "code", written.Status.DiagnosticCode)
+	}
+	return written, nil
+}

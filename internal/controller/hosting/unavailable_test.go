@@ -1,0 +1,80 @@
+package hosting_test
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	clocktesting "k8s.io/utils/clock/testing"
+
+	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/internal/provider/fake"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+// code waits until a deployment has a diagnostic code.
+func (w world) code(name, code string) *v1alpha1.ManagedDeployment {
+	w.Helper()
+	return w.until(name, code, func(d *v1alpha1.ManagedDeployment) bool { return d.Status.DiagnosticCode == code })
+}
+
+// Without the guests' volume nothing fails, and nothing is created or reported as deleted. All
+// work resumes when the volume appears.
+func TestUnmountedVolume(t *testing.T) {
+	for name, restart := range map[string]bool{"at the start": true, "while running": false} {
+		t.Run(name, func(t *testing.T) {
+			must := func(err error) {
+				t.Helper()
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			w, dir := newWorld(t), filepath.Join(t.TempDir(), "guests")
+			stop := w.control("a", w.local(dir))
+			w.create(newDeployment("kept"))
+			w.create(newDeployment("deleted"))
+			keys := w.phase("kept", v1alpha1.DeploymentReady).Status.Guests[0].SSHHostKeys
+			w.phase("deleted", v1alpha1.DeploymentReady)
+
+			must(os.Rename(dir, dir+".hidden"))
+			must(os.Mkdir(dir, 0o700))
+			if restart {
+				stop()
+				w.control("a", w.local(dir))
+			}
+			must(w.api.Delete(t.Context(), "deleted", metav1.DeleteOptions{}))
+			w.create(newDeployment("new"))
+			w.touch("kept", "1")
+			for _, name := range []string{"kept", "deleted", "new"} {
+				if d := w.code(name, provider.CodeLedgerMissing); d.Status.Phase == v1alpha1.DeploymentFailed {
+					t.Errorf("%s has failed", name)
+				}
+			}
+
+			must(os.Remove(dir)) // fails if anything was written to the mount point
+			must(os.Rename(dir+".hidden", dir))
+			w.gone("deleted")
+			w.phase("new", v1alpha1.DeploymentReady)
+			if got := w.phase("kept", v1alpha1.DeploymentReady).Status.Guests[0].SSHHostKeys; !slices.Equal(got, keys) {
+				t.Errorf("host keys %q, want %q", got, keys)
+			}
+		})
+	}
+}
+
+func TestUnknownProviderIsReportedAndDeletable(t *testing.T) {
+	w, hosted := newWorld(t), clocktesting.NewFakeClock(time.Now())
+	w.clock = hosted
+	w.control("a", &fake.Provider{})
+	d := newDeployment("web")
+	d.Spec.Provider = "typo"
+	w.create(d)
+	w.until("web", "the reason", func(d *v1alpha1.ManagedDeployment) bool {
+		hosted.Step(time.Second)
+		return d.Status.DiagnosticCode == provider.CodeProviderUnknown && d.Status.Phase == v1alpha1.DeploymentPending
+	})
+	w.delete("web")
+}

@@ -1,0 +1,64 @@
+package infra
+
+import (
+	"context"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"socialweb.computer/infra-apiserver/internal/controller/infra/lifecycle"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// API is the controller's client. It bypasses the cache, and returns Kubernetes API errors such as NotFound.
+type API interface {
+	// Deployment reads a deployment from the server, bypassing the cache.
+	Deployment(ctx context.Context, k Key) (*lifecycle.Deployment, error)
+	// UpdateStatus writes the status and returns the updated deployment. A stale resourceVersion causes a
+	// Conflict, so writing an unchanged status verifies that the deployment is current.
+	UpdateStatus(ctx context.Context, d *lifecycle.Deployment) (*lifecycle.Deployment, error)
+	// AddFinalizer adds the finalizer if the resourceVersion is current, and returns the updated deployment.
+	AddFinalizer(ctx context.Context, d *lifecycle.Deployment) (*lifecycle.Deployment, error)
+	// RemoveFinalizer removes the deployment's finalizer if the resourceVersion is current.
+	RemoveFinalizer(ctx context.Context, d *lifecycle.Deployment) error
+	// DeleteDeployment deletes a deployment if its UID matches.
+	DeleteDeployment(ctx context.Context, d *lifecycle.Deployment) error
+	// Evidence returns what an AtprotoRepo's repository says about earlier requests.
+	Evidence(ctx context.Context, workspace, repo string, query recovery.Query) (*recovery.Evidence, error)
+
+	// Contract reads a ComputeContract.
+	Contract(ctx context.Context, workspace, name string) (*v1alpha1.ComputeContract, error)
+	// ContractsOf lists the ComputeContracts with a deployment's labels. Some may belong to another owner.
+	ContractsOf(ctx context.Context, d *lifecycle.Deployment) ([]*v1alpha1.ComputeContract, error)
+	// Create applies a ComputeContract without forcing. It returns Conflict or Invalid if another owner
+	// uses the name.
+	Create(ctx context.Context, d *lifecycle.Deployment, a *lifecycle.Action) error
+	// Release sets spec.release on a ComputeContract if its UID matches.
+	Release(ctx context.Context, workspace, name string, uid types.UID) error
+	// Delete deletes a ComputeContract if its UID matches.
+	Delete(ctx context.Context, workspace, name string, uid types.UID) error
+	// Withdraw sets a ComputeContract's phase to Released if the resourceVersion is current.
+	Withdraw(ctx context.Context, c *v1alpha1.ComputeContract) error
+	// SetConditions writes a ComputeContract's conditions if the resourceVersion is current.
+	SetConditions(ctx context.Context, c *v1alpha1.ComputeContract, conditions []metav1.Condition) error
+	// Disown replaces an owner reference to another server with an annotation, and reports whether it did so.
+	Disown(ctx context.Context, c *v1alpha1.ComputeContract) (bool, error)
+	// RemoveContractFinalizer removes a ComputeContract's finalizer if the resourceVersion is current.
+	RemoveContractFinalizer(ctx context.Context, c *v1alpha1.ComputeContract) error
+}
+
+// Cache reads from informers, and may be arbitrarily stale. Its methods return nil for missing
+// objects. Do not modify the results.
+type Cache interface {
+	// Deployment returns an Infra or an EphemeralInfra.
+	Deployment(k Key) *lifecycle.Deployment
+	// Contract returns a ComputeContract.
+	Contract(k Key) *v1alpha1.ComputeContract
+	// ContractsOf returns the ComputeContracts that a deployment controls.
+	ContractsOf(owner types.UID) []*v1alpha1.ComputeContract
+	// Repo returns an AtprotoRepo.
+	Repo(workspace, name string) *v1alpha1.AtprotoRepo
+	// Collection returns an InfraCollection, or an EphemeralInfraCollection if kind is EphemeralInfra.
+	Collection(kind, workspace, name string) *lifecycle.Collection
+}

@@ -1,0 +1,140 @@
+package infra
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/klog/v2"
+
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/controller/infra/lifecycle"
+)
+
+// reconcileDeployment observes a deployment, decides, writes the status, and applies the actions. It
+// returns the time of the next reconcile, or zero for no requeue.
+func (r *reconciler) reconcileDeployment(ctx context.Context, k Key) (time.Time, error) {
+	d := r.cache.Deployment(k)
+	if d == nil {
+		return time.Time{}, nil // reconcileContract cleans up its ComputeContracts
+	}
+	o, err := r.observe(ctx, k, d)
+	if err != nil {
+		return time.Time{}, err
+	}
+	decision := lifecycle.Decide(o)
+	if query := lifecycle.EvidenceQuery(o, &decision); query != nil {
+		// A failure blocks new requests, but not releases.
+		o.Evidence, o.EvidenceErr = r.api.Evidence(ctx, k.Workspace, d.Spec.Record.RepoRef.Name, *query)
+		decision = lifecycle.Decide(o)
+	}
+	d, err = r.confirm(ctx, k, d, &decision)
+	if err != nil {
+		return time.Time{}, err
+	}
+	if err := r.applyAll(ctx, k, d, decision.Actions); err != nil {
+		return time.Time{}, err
+	}
+	if o.EvidenceErr != nil {
+		return time.Time{}, fmt.Errorf("check the executor claim and the awards: %w", o.EvidenceErr)
+	}
+	return decision.RequeueAt, nil
+}
+
+// applyAll applies the actions and reports refusals in the status. A failed action, such as one that
+// exceeds a quota, does not block other contracts. It blocks only the deletion of the deployment.
+func (r *reconciler) applyAll(ctx context.Context, k Key, d *lifecycle.Deployment, actions []lifecycle.Action) error {
+	var errs []error
+	var refusals []lifecycle.Refusal
+	for i := range actions {
+		a := &actions[i]
+		if len(errs) > 0 && (a.Do == lifecycle.RemoveFinalizer || a.Do == lifecycle.End) {
+			continue
+		}
+		if err := r.apply(ctx, k, d, a); err != nil {
+			errs = append(errs, fmt.Errorf("%s %s: %w", a.Do, a.Name, d.Redact(err))) // it is logged
+			refusals = append(refusals, refusalsOf(a.Do, a.Contract, err)...)
+		}
+	}
+	return errors.Join(append(errs, r.reportRefusals(ctx, k, d, refusals))...)
+}
+
+// reportRefusals writes refusals to the status unless it already contains them.
+func (r *reconciler) reportRefusals(ctx context.Context, k Key, d *lifecycle.Deployment, refusals []lifecycle.Refusal) error {
+	status, changed := lifecycle.Refuse(d, refusals, r.clock.Now())
+	if !changed {
+		return nil
+	}
+	next := *d
+	next.Status = status
+	written, err := r.api.UpdateStatus(ctx, &next)
+	if err != nil {
+		return fmt.Errorf("update status: %w", err)
+	}
+	r.report(ctx, k, d, written)
+	return nil
+}
+
+// confirm adds the finalizer if necessary, and writes the decided status. It writes an unchanged
+// status only if an action requires proof that the deployment is current.
+func (r *reconciler) confirm(ctx context.Context, k Key, d *lifecycle.Deployment, decision *lifecycle.Decision) (*lifecycle.Deployment, error) {
+	held := d
+	if decision.AddFinalizer {
+		var err error
+		if held, err = r.api.AddFinalizer(ctx, d); err != nil {
+			// Without the finalizer, only the decision's conditions may be written.
+			said := *d
+			said.Status.Conditions = decision.Status.Conditions
+			return nil, errors.Join(fmt.Errorf("add finalizer: %w", err), r.reportRefusals(ctx, k, &said, refusalsOf(lifecycle.AddFinalizer, "", err)))
+		}
+	}
+	next := *held
+	switch {
+	case decision.Changed:
+		next.Status = decision.Status
+	case !slices.ContainsFunc(decision.Actions, func(a lifecycle.Action) bool { return a.Confirm }):
+		return held, nil
+	}
+	written, err := r.api.UpdateStatus(ctx, &next)
+	if err != nil {
+		return nil, fmt.Errorf("update status: %w", err)
+	}
+	if decision.Changed {
+		r.report(ctx, k, d, written)
+	}
+	return written, nil
+}
+
+// apply performs one action.
+func (r *reconciler) apply(ctx context.Context, k Key, d *lifecycle.Deployment, a *lifecycle.Action) error {
+	switch a.Do {
+	case lifecycle.Create:
+		return r.api.Create(ctx, d, a)
+	case lifecycle.Release:
+		return framework.IgnoreGone(r.api.Release(ctx, k.Workspace, a.Name, a.UID))
+	case lifecycle.Delete:
+		return framework.IgnoreGone(r.api.Delete(ctx, k.Workspace, a.Name, a.UID))
+	case lifecycle.Forget:
+		return framework.IgnoreGone(r.api.RemoveContractFinalizer(ctx, a.Seen))
+	case lifecycle.RemoveFinalizer:
+		return framework.IgnoreGone(r.api.RemoveFinalizer(ctx, d))
+	case lifecycle.End:
+		return r.end(ctx, k, d)
+	}
+	return fmt.Errorf("unknown action %q", a.Do)
+}
+
+// end deletes a deployment that has ended. If its record belongs to another party, the deployment
+// remains until the record or its collection is deleted. A change in the AtprotoRepo's access triggers
+// a retry.
+func (r *reconciler) end(ctx context.Context, k Key, d *lifecycle.Deployment) error {
+	err := r.api.DeleteDeployment(ctx, d)
+	if d.Spec.Record != nil && apierrors.IsForbidden(err) {
+		klog.FromContext(ctx).V(1).Info("Keeping an ended deployment whose record cannot be deleted", "kind", k.Kind, "object", klog.KObj(k), "err", err)
+		return nil
+	}
+	return framework.IgnoreGone(err)
+}

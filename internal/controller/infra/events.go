@@ -1,0 +1,146 @@
+package infra
+
+import (
+	"context"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/tools/events"
+	"k8s.io/client-go/tools/reference"
+	"k8s.io/klog/v2"
+
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/controller/infra/lifecycle"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/scheme"
+)
+
+// actionReconcile is the action field of every Event.
+const actionReconcile = "Reconcile"
+
+// changeReporter reports the changes that a status write made.
+type changeReporter func(ctx context.Context, k Key, was, is *lifecycle.Deployment)
+
+// newChangeReporter returns a reporter that logs phase changes and refusals, and emits Events if there is a
+// recorder. The recorder aggregates Events with the same reason and object.
+func newChangeReporter(all events.EventRecorder) changeReporter {
+	return func(ctx context.Context, k Key, was, is *lifecycle.Deployment) {
+		recorder := framework.RecorderFor(k.Workspace, all)
+		log := klog.FromContext(ctx).WithValues("kind", k.Kind, "object", klog.KObj(k), "record", recordURI(is))
+		for _, c := range phaseChanges(was, is) {
+			log.Info("Phase changed", "contract", c.contract, "from", c.from, "to", c.to)
+			if recorder == nil {
+				continue
+			}
+			kind := corev1.EventTypeNormal
+			if c.to == string(v1alpha1.ContractPhaseFailed) || c.to == string(v1alpha1.PhaseDegraded) {
+				kind = corev1.EventTypeWarning
+			}
+			recorder.Eventf(regarding(is, c.contract), nil, kind, c.to, actionReconcile, "%s", c.note(recordURI(is)))
+		}
+		before, now := refused(was), refused(is)
+		switch {
+		case now == nil && before != nil:
+			log.Info("Action is no longer refused", "reason", before.Reason)
+		case now != nil && (before == nil || before.Reason != now.Reason || before.Message != now.Message):
+			log.Info("Refused", "reason", now.Reason, "message", now.Message)
+			if recorder != nil {
+				recorder.Eventf(regarding(is, ""), nil, corev1.EventTypeWarning, now.Reason, actionReconcile, "%s", withRecord(now.Message, recordURI(is)))
+			}
+		}
+	}
+}
+
+// refused returns the ContractsAdmitted condition if it is False, and nil otherwise.
+func refused(d *lifecycle.Deployment) *metav1.Condition {
+	c := meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionContractsAdmitted)
+	if c == nil || c.Status != metav1.ConditionFalse {
+		return nil
+	}
+	return c
+}
+
+// withRecord appends the record's URI to a note, and truncates the note to fit.
+func withRecord(note, uri string) string {
+	if uri != "" {
+		uri = " (" + uri + ")"
+	}
+	return cut(cut(note, maxNote-len(uri))+uri, maxNote)
+}
+
+// phaseChange is a transition of a deployment or of one of its contracts.
+type phaseChange struct{ contract, from, to, message string }
+
+// maxNote is the API's size limit for the note of an Event, in bytes.
+const maxNote = 1024
+
+// note describes the transition. It truncates the message to fit maxNote.
+func (c phaseChange) note(uri string) string {
+	out := "deployment"
+	if c.contract != "" {
+		out = "contract " + c.contract
+	}
+	out += " is " + c.to
+	if c.from != "" {
+		out += ", was " + c.from
+	}
+	if uri != "" {
+		uri = " (" + uri + ")"
+	}
+	if c.message != "" {
+		out += ": " + cut(c.message, maxNote-len(out)-len(": ")-len(uri))
+	}
+	return cut(out+uri, maxNote)
+}
+
+func cut(s string, limit int) string {
+	if limit = max(limit, 0); len(s) > limit {
+		s = strings.ToValidUTF8(s[:limit], "")
+	}
+	return s
+}
+
+func phaseChanges(was, is *lifecycle.Deployment) []phaseChange {
+	var out []phaseChange
+	before := map[string]v1alpha1.ContractPhase{}
+	for _, c := range was.Status.Contracts {
+		before[c.Name] = c.Phase
+	}
+	for _, c := range is.Status.Contracts {
+		if before[c.Name] != c.Phase {
+			out = append(out, phaseChange{c.Name, string(before[c.Name]), string(c.Phase), c.Message})
+		}
+	}
+	if was.Status.Phase != is.Status.Phase {
+		out = append(out, phaseChange{"", string(was.Status.Phase), string(is.Status.Phase), string(is.Status.EndReason)})
+	}
+	return out
+}
+
+// recordURI returns the URI of a deployment's record, or "" if it is unbound.
+func recordURI(d *lifecycle.Deployment) string {
+	if d.Status.Record == nil {
+		return ""
+	}
+	return d.Status.Record.URI
+}
+
+// regarding returns the subject of an Event. A field path identifies a contract, as it does a
+// container in a Pod, so that the Events of different contracts are not aggregated.
+func regarding(d *lifecycle.Deployment, contract string) runtime.Object {
+	var obj runtime.Object = d.Infra()
+	if d.Kind == lifecycle.KindEphemeralInfra {
+		obj = d.EphemeralInfra()
+	}
+	ref, err := reference.GetReference(scheme.Scheme, obj)
+	if err != nil {
+		return obj // the recorder logs the error
+	}
+	if contract != "" {
+		ref.FieldPath = "spec.contracts{" + contract + "}"
+	}
+	return ref
+}

@@ -1,0 +1,129 @@
+package infra
+
+import (
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/utils/ptr"
+
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/controller/infra/lifecycle"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// eventHandlers maps informer events to the keys that they affect.
+type eventHandlers struct {
+	*informers
+	enqueue func(Key)
+}
+
+// watches pairs each informer with its handler.
+func (w eventHandlers) watches() []framework.Watch {
+	return []framework.Watch{
+		framework.OnChange(w.infras, w.deployment),
+		framework.OnChange(w.ephemerals, w.deployment),
+		framework.OnChange(w.computeContracts, w.contract),
+		framework.OnChange(w.repos, w.repo),
+		framework.OnChange(w.collections, w.collection),
+		framework.OnChange(w.ephemeralCs, w.collection),
+	}
+}
+
+// deployment enqueues a deployment, and the ComputeContracts that may be waiting for it to record
+// their outcome or to be deleted.
+func (w eventHandlers) deployment(was, is any) {
+	o := is
+	if is == nil {
+		o = was
+	}
+	d := deploymentOf(o)
+	w.enqueue(keyOfDeployment(d))
+	for _, cc := range w.ContractsOf(d.UID) {
+		if is == nil || cc.DeletionTimestamp != nil {
+			w.enqueue(keyOf(kindContract, cc))
+		}
+	}
+}
+
+// contract enqueues a ComputeContract and its deployment. Without an owner reference it uses the
+// labels, which works if the deployment's name fits in a label.
+func (w eventHandlers) contract(was, is any) {
+	for _, o := range []any{was, is} {
+		cc, ok := o.(*v1alpha1.ComputeContract)
+		if !ok {
+			continue
+		}
+		w.enqueue(keyOf(kindContract, cc))
+		kind, name := cc.Labels[v1alpha1.LabelKind], cc.Labels[v1alpha1.LabelName]
+		if ref := lifecycle.OwnerOf(cc); ref != nil {
+			kind, name = ref.Kind, ref.Name
+		}
+		if kind == lifecycle.KindInfra || kind == lifecycle.KindEphemeralInfra {
+			w.enqueue(Key{kind, framework.WorkspaceOf(cc), name})
+		}
+	}
+}
+
+// repo enqueues the deployments of an AtprotoRepo when a change can affect whether they run. It
+// ignores the frequent updates that only report commits.
+func (w eventHandlers) repo(was, is any) {
+	a, _ := was.(*v1alpha1.AtprotoRepo)
+	b, _ := is.(*v1alpha1.AtprotoRepo)
+	if a != nil && b != nil && a.Spec.Execution == b.Spec.Execution && a.Status.Access == b.Status.Access && a.Status.ExecuteGranted == b.Status.ExecuteGranted &&
+		ptr.Equal(a.Status.Executor, b.Status.Executor) && orphansOf(a) == orphansOf(b) {
+		return
+	}
+	o := b
+	if o == nil {
+		o = a
+	}
+	w.boundTo(o, o.Name)
+}
+
+// orphansOf changes when an orphan is released, which can end a hold.
+func orphansOf(repo *v1alpha1.AtprotoRepo) string {
+	return ptr.Deref(meta.FindStatusCondition(repo.Status.Conditions, v1alpha1.ConditionOrphans), metav1.Condition{}).Message
+}
+
+// collection enqueues the deployments that are bound to a collection's repository.
+func (w eventHandlers) collection(was, is any) {
+	a, b := collectionSpec(was), collectionSpec(is)
+	if a != nil && b != nil && *a == *b {
+		return
+	}
+	o, c := is, b
+	if is == nil {
+		o, c = was, a
+	}
+	w.boundTo(o.(metav1.Object), c.repo)
+}
+
+// gateInputs holds the fields of a collection that affect execution.
+type gateInputs struct {
+	repo      string
+	execution v1alpha1.ExecutionPolicy
+	granted   bool
+}
+
+func collectionSpec(o any) *gateInputs {
+	switch o := o.(type) {
+	case *v1alpha1.InfraCollection:
+		return &gateInputs{o.Spec.RepoRef.Name, o.Spec.Execution, o.Status.ExecuteGranted}
+	case *v1alpha1.EphemeralInfraCollection:
+		return &gateInputs{o.Spec.RepoRef.Name, o.Spec.Execution, o.Status.ExecuteGranted}
+	}
+	return nil
+}
+
+// boundTo enqueues the deployments of a repository in the workspace of o.
+func (w eventHandlers) boundTo(o metav1.Object, repo string) {
+	for _, informer := range []cache.SharedIndexInformer{w.infras, w.ephemerals} {
+		objs, err := informer.GetIndexer().ByIndex(indexRepo, framework.WorkspaceOf(o)+"/"+repo)
+		if err != nil {
+			continue // unreachable: the index exists
+		}
+		for _, o := range objs {
+			w.enqueue(keyOfDeployment(deploymentOf(o)))
+		}
+	}
+}

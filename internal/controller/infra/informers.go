@@ -1,0 +1,152 @@
+package infra
+
+import (
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/tools/cache"
+
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/controller/infra/lifecycle"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/generated/informers/externalversions"
+)
+
+// Indexes of the informers.
+const (
+	indexOwner = "owner" // ComputeContracts by the uid of their deployment
+	indexRepo  = "repo"  // deployments by workspace/AtprotoRepo
+)
+
+// informers implements Cache with the generated informers.
+type informers struct {
+	deployments, contracts externalversions.SharedInformerFactory
+
+	infras, ephemerals       cache.SharedIndexInformer
+	computeContracts         cache.SharedIndexInformer
+	repos                    cache.SharedIndexInformer
+	collections, ephemeralCs cache.SharedIndexInformer
+}
+
+var _ Cache = (*informers)(nil)
+
+func newInformers(deployments, contracts *framework.Clients) (*informers, error) {
+	seen, err := deployments.InformerClient()
+	if err != nil {
+		return nil, err
+	}
+	i := &informers{deployments: externalversions.NewSharedInformerFactoryWithOptions(seen, 0, framework.InformerOptions()...)}
+	i.contracts = i.deployments
+	if contracts != deployments {
+		if seen, err = contracts.InformerClient(); err != nil {
+			return nil, err
+		}
+		i.contracts = externalversions.NewSharedInformerFactoryWithOptions(seen, 0, framework.InformerOptions()...)
+	}
+	ours := i.deployments.Socialweb().V1alpha1()
+	i.infras, i.ephemerals = ours.Infras().Informer(), ours.EphemeralInfras().Informer()
+	i.repos = ours.AtprotoRepos().Informer()
+	i.collections, i.ephemeralCs = ours.InfraCollections().Informer(), ours.EphemeralInfraCollections().Informer()
+	i.computeContracts = i.contracts.Socialweb().V1alpha1().ComputeContracts().Informer()
+	for _, informer := range []cache.SharedIndexInformer{i.infras, i.ephemerals} {
+		if err := informer.AddIndexers(cache.Indexers{indexRepo: byRepo}); err != nil {
+			return nil, fmt.Errorf("add index: %w", err)
+		}
+	}
+	if err := i.computeContracts.AddIndexers(cache.Indexers{indexOwner: byOwner}); err != nil {
+		return nil, fmt.Errorf("add index: %w", err)
+	}
+	return i, nil
+}
+
+func (i *informers) all() []cache.SharedIndexInformer {
+	return []cache.SharedIndexInformer{i.infras, i.ephemerals, i.computeContracts, i.repos, i.collections, i.ephemeralCs}
+}
+
+// Deployment implements Cache.
+func (i *informers) Deployment(k Key) *lifecycle.Deployment {
+	if k.Kind == lifecycle.KindEphemeralInfra {
+		if o := framework.Get[*v1alpha1.EphemeralInfra](i.ephemerals, k.cacheKey()); o != nil {
+			return deploymentOf(o)
+		}
+		return nil
+	}
+	if o := framework.Get[*v1alpha1.Infra](i.infras, k.cacheKey()); o != nil {
+		return deploymentOf(o)
+	}
+	return nil
+}
+
+// deploymentOf converts a cached Infra or EphemeralInfra.
+func deploymentOf(o any) *lifecycle.Deployment {
+	var d *lifecycle.Deployment
+	switch o := o.(type) {
+	case *v1alpha1.Infra:
+		d = lifecycle.FromInfra(o)
+	case *v1alpha1.EphemeralInfra:
+		d = lifecycle.FromEphemeralInfra(o)
+	}
+	d.ObjectMeta = framework.WithoutNamespace(d.ObjectMeta)
+	return d
+}
+
+// Contract implements Cache.
+func (i *informers) Contract(k Key) *v1alpha1.ComputeContract {
+	return contractOf(framework.Get[*v1alpha1.ComputeContract](i.computeContracts, k.cacheKey()))
+}
+
+func contractOf(o *v1alpha1.ComputeContract) *v1alpha1.ComputeContract {
+	if o == nil {
+		return nil
+	}
+	cc := *o
+	cc.ObjectMeta = framework.WithoutNamespace(cc.ObjectMeta)
+	return &cc
+}
+
+// ContractsOf implements Cache.
+func (i *informers) ContractsOf(owner types.UID) []*v1alpha1.ComputeContract {
+	objs, err := i.computeContracts.GetIndexer().ByIndex(indexOwner, string(owner))
+	if err != nil {
+		return nil // unreachable: the index exists
+	}
+	out := make([]*v1alpha1.ComputeContract, 0, len(objs))
+	for _, o := range objs {
+		out = append(out, contractOf(o.(*v1alpha1.ComputeContract)))
+	}
+	return out
+}
+
+// Repo implements Cache.
+func (i *informers) Repo(workspace, name string) *v1alpha1.AtprotoRepo {
+	return framework.Get[*v1alpha1.AtprotoRepo](i.repos, workspace+"/"+name)
+}
+
+// Collection implements Cache.
+func (i *informers) Collection(kind, workspace, name string) *lifecycle.Collection {
+	if kind == lifecycle.KindEphemeralInfra {
+		if o := framework.Get[*v1alpha1.EphemeralInfraCollection](i.ephemeralCs, workspace+"/"+name); o != nil {
+			return &lifecycle.Collection{Name: name, Repo: o.Spec.RepoRef.Name, Execution: o.Spec.Execution, Granted: o.Status.ExecuteGranted}
+		}
+		return nil
+	}
+	if o := framework.Get[*v1alpha1.InfraCollection](i.collections, workspace+"/"+name); o != nil {
+		return &lifecycle.Collection{Name: name, Repo: o.Spec.RepoRef.Name, Execution: o.Spec.Execution, Granted: o.Status.ExecuteGranted}
+	}
+	return nil
+}
+
+func byOwner(o any) ([]string, error) {
+	if uid := lifecycle.HolderUID(o.(*v1alpha1.ComputeContract)); uid != "" {
+		return []string{string(uid)}, nil
+	}
+	return nil, nil
+}
+
+func byRepo(o any) ([]string, error) {
+	d := deploymentOf(o)
+	if d.Spec.Record == nil {
+		return nil, nil
+	}
+	return []string{framework.WorkspaceOf(d) + "/" + d.Spec.Record.RepoRef.Name}, nil
+}

@@ -1,0 +1,77 @@
+package lifecycle
+
+import (
+	"fmt"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// AdoptionMeta returns the metadata of a ComputeContract that binds an orphan to a contract, or an
+// error if the contract cannot take one. existing are the workspace's ComputeContracts.
+func AdoptionMeta(d *Deployment, contract string, existing []v1alpha1.ComputeContract) (metav1.ObjectMeta, error) {
+	refuse := func(format string, args ...any) (metav1.ObjectMeta, error) {
+		return metav1.ObjectMeta{}, recovery.Refuse("%s %q %s", d.Kind, d.Name, fmt.Sprintf(format, args...))
+	}
+	c := d.contract(contract)
+	switch {
+	case modeOf(d) != modeLive || d.recordEnded():
+		return refuse("has ended or is being deleted: adopt the guest into another deployment")
+	case c == nil:
+		return refuse("has no contract %.100q: declare the contract first", contract)
+	}
+	for i := range existing {
+		if cc := &existing[i]; d.Owns(cc) && cc.Labels[v1alpha1.LabelContract] == contract && !Finished(cc) {
+			return refuse("already has ComputeContract %q for contract %q: stage the contract to release it, or choose another contract", cc.Name, contract)
+		}
+	}
+	object := metav1.ObjectMeta{
+		Name: ContractName(d, contract), Labels: Labels(d), Annotations: recordAnnotations(d),
+		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(d, v1alpha1.SchemeGroupVersion.WithKind(d.Kind))},
+	}
+	// Prefer the usual name, which the controller reads live before it requests a guest.
+	for slices.ContainsFunc(existing, func(cc v1alpha1.ComputeContract) bool { return cc.Name == object.Name }) {
+		object.Name = shorten(plainName(d, contract), validation.DNS1123SubdomainMaxLength, object.Name+"/adopted")
+	}
+	object.Labels[v1alpha1.LabelContract] = contract
+	object.Annotations[v1alpha1.AnnotationRequested] = adoptedFingerprint(d, c)
+	return object, nil
+}
+
+// recordAnnotations tell the requester which record to name in the award.
+func recordAnnotations(d *Deployment) map[string]string {
+	if d.Status.Record == nil {
+		return map[string]string{}
+	}
+	return map[string]string{v1alpha1.AnnotationRecord: d.Status.Record.URI, v1alpha1.AnnotationRecordRev: d.Status.Record.Rev}
+}
+
+// adoptedFingerprint makes an adopted guest count as current. It ignores the Secret, because that
+// binding is lost with the store, and restoring it must not replace the guest.
+func adoptedFingerprint(d *Deployment, c *v1alpha1.Contract) string {
+	spec := contractSpec(d, c)
+	spec.SecretsRef = nil
+	return fingerprint(spec)
+}
+
+// adoptedGuest reports whether a ComputeContract manages an adopted guest that is still wanted.
+func adoptedGuest(cc *v1alpha1.ComputeContract) bool {
+	return cc.Status.AuthorityID != "" && !Finished(cc) && !cc.Spec.Release
+}
+
+// makeRoomForAdopted clears the entry and the terminal phase of a requested contract for which a
+// guest was adopted, so that the adopted ComputeContract gets the entry.
+func (o *Observed) makeRoomForAdopted(contract string) {
+	if cc := o.Found[contract]; cc != nil && !Finished(cc) && o.Deployment.Owns(cc) {
+		return
+	}
+	if slices.ContainsFunc(o.Untracked, func(cc *v1alpha1.ComputeContract) bool {
+		return adoptedGuest(cc) && cc.Labels[v1alpha1.LabelContract] == contract
+	}) {
+		o.reset(contract, nil)
+	}
+}

@@ -1,0 +1,282 @@
+package lifecycle
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// A deployment is on hold while its store and its repository disagree. The storage reports a
+// repository that was rolled back. This file detects a store that is behind.
+//
+// An unknown guest has one representation: the contract shows an active phase and has no entry in
+// status.requests. Adopting a guest adds the entry, and staging the contract resets the phase.
+
+// recheckHold is how often a deployment on hold reads the awards again without being prompted.
+const recheckHold = time.Hour
+
+// Messages that are published in the record.
+const (
+	messageUnknownGuest = "the executor has no stored state for this contract's guest"
+	messageAlreadyRan   = "the repository shows that this contract has already run"
+	messageOnHold       = "the deployment is on hold"
+	messageUnchecked    = "the executor claim and the awards in the repository could not be checked"
+)
+
+func otherExecutor(repo string) Verdict {
+	return Verdict{
+		Reason:  v1alpha1.ReasonOtherExecutor,
+		Message: "another installation runs this account's deployments; to run them here, use `kubectl infra takeover " + repo + "`",
+	}
+}
+
+// EvidenceQuery returns what must be checked in the repository before a decision that was made
+// without evidence can be carried out. It returns nil if nothing must be checked.
+func EvidenceQuery(o *Observed, decision *Decision) *recovery.Query {
+	d := o.Deployment
+	if !o.Gate.Claimed || d.Status.Record == nil || d.DeletionTimestamp != nil {
+		return nil
+	}
+	claim := decision.starts(d)
+	held := func(conditions []metav1.Condition) bool { return holdReason(conditions) == v1alpha1.ReasonUnknownGuest }
+	if !claim && !held(d.Status.Conditions) && !held(decision.Status.Conditions) {
+		return nil
+	}
+	return &recovery.Query{Claim: claim, Record: d.Status.Record.URI}
+}
+
+// starts reports whether the decision requests or replaces a guest.
+func (decision *Decision) starts(d *Deployment) bool {
+	for _, next := range decision.Status.Requests {
+		last := d.request(next.Contract)
+		if modeOf(d).want(d.contract(next.Contract)) == wantRequested &&
+			(last == nil || last.ComputeContract != next.ComputeContract || last.Superseded != next.Superseded) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(decision.Status.Replacements, func(r v1alpha1.ContractRequest) bool { return d.replacement(r.Contract) == nil }) ||
+		slices.ContainsFunc(decision.Actions, func(a Action) bool { return a.Do == Create })
+}
+
+func holdReason(conditions []metav1.Condition) string {
+	if c := meta.FindStatusCondition(conditions, v1alpha1.ConditionOnHold); c != nil && c.Status == metav1.ConditionTrue {
+		return c.Reason
+	}
+	return ""
+}
+
+// divergence returns the reason for which the requester gave up a ComputeContract, or "".
+func divergence(cc *v1alpha1.ComputeContract) string {
+	if cc == nil || !Finished(cc) || !meta.IsStatusConditionTrue(cc.Status.Conditions, v1alpha1.ConditionDiverged) {
+		return ""
+	}
+	return meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionDiverged).Reason
+}
+
+// recovered returns a copy of o whose deployment reflects adoptions and the evidence from the
+// repository, and whose gate is closed during a hold.
+func (o Observed) recovered() *Observed {
+	d := *o.Deployment
+	d.Status.Requests, d.Status.Replacements, d.Status.Contracts = slices.Clone(d.Status.Requests), slices.Clone(d.Status.Replacements), slices.Clone(d.Status.Contracts)
+	o.Deployment, o.Found = &d, maps.Clone(o.Found)
+	if o.Evidence != nil && o.Evidence.OtherExecutor {
+		o.Gate = otherExecutor(d.Spec.Record.RepoRef.Name)
+	}
+	if modeOf(&d) != modeLive {
+		return &o
+	}
+	for i := range d.Spec.Contracts {
+		c := &d.Spec.Contracts[i]
+		want := modeLive.want(c)
+		if want == wantRequested {
+			o.dropDiverged(c.Name)
+			o.makeRoomForAdopted(c.Name)
+			o.applyAwards(c)
+		}
+		if want != wantStaged && !o.observer() && o.hasUnknownGuest(c.Name) {
+			o.unknown = append(o.unknown, c.Name)
+		}
+	}
+	o.paused = true
+	switch {
+	case o.onHold() && o.Gate.Allowed:
+		o.Gate = Verdict{Reason: v1alpha1.ConditionOnHold, Message: messageOnHold}
+	case o.EvidenceErr != nil:
+		o.Gate = Verdict{Reason: v1alpha1.ReasonRepositoryUnchecked, Message: messageUnchecked}
+	default:
+		o.paused = o.onHold() || o.replacementReleased()
+	}
+	return &o
+}
+
+func (o *Observed) observer() bool { return o.Gate.Reason == v1alpha1.ReasonOtherExecutor }
+
+func (o *Observed) onHold() bool {
+	return len(o.unknown) > 0 || holdReason(o.Deployment.Status.Conditions) == v1alpha1.ReasonRepositoryRolledBack
+}
+
+// reset removes a contract's entry and replaces its status. A nil status shows nothing.
+func (o *Observed) reset(contract string, status *v1alpha1.ContractStatus) {
+	s := &o.Deployment.Status
+	s.Requests = slices.DeleteFunc(s.Requests, func(r v1alpha1.ContractRequest) bool { return r.Contract == contract })
+	s.Contracts = slices.DeleteFunc(s.Contracts, func(c v1alpha1.ContractStatus) bool { return c.Name == contract })
+	if status != nil {
+		s.Contracts = append(s.Contracts, admissible(*status))
+	}
+	s.Phase = deploymentPhase(modeLive, s.Contracts)
+	delete(o.Found, contract)
+}
+
+// dropDiverged forgets a ComputeContract that the requester gave up.
+func (o *Observed) dropDiverged(contract string) {
+	d, cc := o.Deployment, o.Found[contract]
+	entry, reason := d.request(contract), divergence(cc)
+	if entry == nil || entry.Superseded || reason == "" || !d.Owns(cc) {
+		return
+	}
+	switch next := d.replacement(contract); {
+	case next != nil && !next.Superseded:
+		// The backup was taken during a replacement, and the next guest has taken over since.
+		o.reset(contract, nil)
+		d.Status.Requests, o.Found[contract] = append(d.Status.Requests, *next), o.Replacements[contract]
+		d.Status.Replacements = slices.DeleteFunc(d.Status.Replacements, func(r v1alpha1.ContractRequest) bool { return r.Contract == contract })
+		o.dropDiverged(contract)
+	case reason == v1alpha1.ReasonOtherExecutor && !o.observer():
+		entry.Superseded = true // The claim has returned. The next request needs this one's name.
+	case reason == v1alpha1.ReasonOtherExecutor:
+		o.reset(contract, nil)
+	default:
+		o.reset(contract, &v1alpha1.ContractStatus{Name: contract, Phase: v1alpha1.ContractPhaseRequesting, Message: messageUnknownGuest})
+	}
+}
+
+// unaccounted reports whether no ComputeContract exists for a contract.
+func (o *Observed) unaccounted(contract string) bool {
+	entry := o.Deployment.request(contract)
+	return (entry == nil || entry.UID == "") && !slices.ContainsFunc(o.known(), func(cc *v1alpha1.ComputeContract) bool {
+		return cc.Labels[v1alpha1.LabelContract] == contract && cc != o.Replacements[contract]
+	})
+}
+
+// known returns the deployment's observed ComputeContracts that have not diverged.
+func (o *Observed) known() []*v1alpha1.ComputeContract {
+	all := slices.Concat(o.Untracked, slices.Collect(maps.Values(o.Found)), slices.Collect(maps.Values(o.Replacements)))
+	return slices.DeleteFunc(all, func(cc *v1alpha1.ComputeContract) bool {
+		return cc == nil || divergence(cc) != "" || !o.Deployment.Owns(cc) && !o.Deployment.Tracks(cc)
+	})
+}
+
+// awardsOf returns a live award for the contract that no ComputeContract accounts for, and the
+// newest award that finished the contract's current request. Either can be nil.
+func (o *Observed) awardsOf(contract string) (unknown, finished *recovery.Award) {
+	if o.Evidence == nil || o.observer() {
+		return nil, nil
+	}
+	status := &o.Deployment.Status
+	for i := range o.Evidence.Awards {
+		award := &o.Evidence.Awards[i]
+		uid, _ := recovery.ParseKey(award.Key)
+		switch {
+		case !award.For(status.Record.URI, contract):
+		case award.Outcome != "" && award.Subject.Rev >= status.RequestedSince[contract]:
+			finished = award
+		case award.Live() && !slices.ContainsFunc(o.known(), func(cc *v1alpha1.ComputeContract) bool {
+			return types.UID(cmp.Or(cc.Status.AuthorityID, string(cc.UID))) == uid
+		}):
+			unknown = award
+		}
+	}
+	return unknown, finished
+}
+
+// applyAwards shows what the awards say about a contract that has no ComputeContract.
+func (o *Observed) applyAwards(c *v1alpha1.Contract) {
+	last := o.Deployment.lastPhase(c.Name)
+	if o.Evidence == nil || terminal(last) || !o.unaccounted(c.Name) {
+		return
+	}
+	show := func(award *recovery.Award, phase v1alpha1.ContractPhase, message string) {
+		o.reset(c.Name, &v1alpha1.ContractStatus{Name: c.Name, Phase: phase, Winner: award.Bidder, Message: message})
+	}
+	switch unknown, finished := o.awardsOf(c.Name); {
+	case unknown != nil && last != v1alpha1.ContractPhaseDeployed:
+		show(unknown, v1alpha1.ContractPhaseDeployed, messageUnknownGuest)
+	case unknown != nil || finished == nil:
+	case finished.Outcome != recovery.OutcomeFailed:
+		show(finished, v1alpha1.ContractPhaseReleased, messageAlreadyRan)
+	case !renews(c, v1alpha1.ContractPhaseFailed):
+		show(finished, v1alpha1.ContractPhaseFailed, messageAlreadyRan)
+	}
+}
+
+func (o *Observed) hasUnknownGuest(contract string) bool {
+	unknown, _ := o.awardsOf(contract)
+	return unknown != nil || o.Deployment.request(contract) == nil && active(o.Deployment.lastPhase(contract)) && o.unaccounted(contract)
+}
+
+// replacementReleased reports whether the repository has released a guest that the store expects
+// to replace a running one. The requester is about to notice that.
+func (o *Observed) replacementReleased() bool {
+	if o.Evidence == nil {
+		return false
+	}
+	for _, cc := range o.Replacements {
+		if cc != nil && cc.Status.Phase == v1alpha1.ComputeHeld && cc.Status.Attempt != nil &&
+			slices.ContainsFunc(o.Evidence.Awards, func(a recovery.Award) bool { return a.Released && a.Key == recovery.KeyOf(cc.Status.Attempt) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// displayOnly reports whether the deployment only shows a status that another writer published.
+func (o *Observed) displayOnly() bool {
+	d := o.Deployment
+	return modeOf(d) == modeLive && len(d.Status.Requests)+len(d.Status.Replacements)+len(o.Untracked) == 0 &&
+		(o.observer() || len(o.unknown) > 0 && !overdue(d, o.Now))
+}
+
+// decideDisplayOnly sets only the conditions, so that the record's status is not overwritten.
+func (o *Observed) decideDisplayOnly() Decision {
+	d := o.Deployment
+	out := Decision{Status: d.Status}
+	var results []result
+	for i := range d.Spec.Contracts {
+		c := &d.Spec.Contracts[i]
+		results = append(results, result{name: c.Name, status: d.last(c.Name), blocked: modeLive.want(c) == wantRequested})
+	}
+	out.Status.ObservedGeneration, out.Status.Guests = d.Generation, nil
+	out.Status.Conditions = o.conditions(modeLive, results, &out)
+	if d.Status.ExpiresAt != nil && !o.observer() {
+		out.RequeueAt = d.Status.ExpiresAt.Time
+	}
+	return out
+}
+
+// reportHold sets or removes the condition OnHold, unless the storage owns it.
+func (o *Observed) reportHold(out *Decision) {
+	d := o.Deployment
+	switch {
+	case holdReason(out.Status.Conditions) == v1alpha1.ReasonRepositoryRolledBack:
+	case len(o.unknown) == 0:
+		meta.RemoveStatusCondition(&out.Status.Conditions, v1alpha1.ConditionOnHold)
+	default:
+		message := fmt.Sprintf("the repository shows guests that this installation does not manage: %s. "+
+			"Run `kubectl infra adopt %s/%s CONTRACT` to use a guest again. If `kubectl infra orphans` lists none, run `kubectl infra stage` to forget it",
+			joinNames(slices.Clone(o.unknown)), strings.ToLower(d.Kind), d.Name)
+		meta.SetStatusCondition(&out.Status.Conditions, condition(v1alpha1.ConditionOnHold, true, v1alpha1.ReasonUnknownGuest, message, d.Generation, o.Now))
+		if at := o.Now.Add(recheckHold); out.RequeueAt.IsZero() || at.Before(out.RequeueAt) {
+			out.RequeueAt = at
+		}
+	}
+}

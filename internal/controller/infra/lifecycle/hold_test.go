@@ -1,0 +1,56 @@
+package lifecycle
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+func TestEvidenceDecidesWhetherToRequest(t *testing.T) {
+	const record, requests = "at://did:plc:a/computer.socialweb.infra/web", "Deploying; Requesting; infra-web-front/; Create?"
+	award := func(rev, outcome string, released bool) *recovery.Evidence {
+		return &recovery.Evidence{Awards: []recovery.Award{{
+			Key: "9-1-x", Bidder: "did:plc:b", Released: released, Outcome: outcome,
+			Subject: &v1alpha1.AwardSubject{Record: record, Contract: "front", Rev: rev},
+		}}}
+	}
+	for name, c := range map[string]struct {
+		evidence *recovery.Evidence
+		err      error
+		replace  v1alpha1.ReplacePolicy
+		want     string
+		hold     bool
+	}{
+		"no award":                   {evidence: &recovery.Evidence{}, want: requests},
+		"another executor":           {evidence: &recovery.Evidence{OtherExecutor: true}, want: "; -; -"},
+		"outage":                     {err: errors.New("503"), want: "Staged; Staged; -"},
+		"running guest":              {evidence: award("1", "", false), want: "Deployed; Deployed; -", hold: true},
+		"finished job":               {evidence: award("6", recovery.OutcomeEnded, true), replace: v1alpha1.ReplaceOnFailure, want: "Released; Released; -"},
+		"finished before a stage":    {evidence: award("4", recovery.OutcomeEnded, true), want: requests},
+		"failed job":                 {evidence: award("6", recovery.OutcomeFailed, true), want: "Degraded; Failed; -"},
+		"failed with replace policy": {evidence: award("6", recovery.OutcomeFailed, true), replace: v1alpha1.ReplaceOnFailure, want: requests},
+	} {
+		d := infra(v1alpha1.ContractRequested)
+		d.Spec.Record, d.Spec.Contracts[0].Replace = &v1alpha1.RecordBinding{}, c.replace
+		d.Status.Record, d.Status.RequestedSince = &v1alpha1.RecordStatus{URI: record}, map[string]string{"front": "5"}
+		o := &Observed{Deployment: d, Now: now, Gate: Verdict{Allowed: true, Claimed: true}, Found: map[string]*v1alpha1.ComputeContract{"front": nil}}
+		require.Equal(t, &recovery.Query{Claim: true, Record: record}, EvidenceQuery(o, new(Decide(o))))
+
+		o.Evidence, o.EvidenceErr = c.evidence, c.err
+		decision := Decide(o)
+		expect(t, name, told(decision), c.want)
+		require.Equal(t, c.hold, meta.IsStatusConditionTrue(decision.Status.Conditions, v1alpha1.ConditionOnHold), name)
+	}
+}
+
+func TestGuestOutlivesAnOwnerOnAnotherServer(t *testing.T) {
+	cc := contract("7:Held,N")
+	cc.Annotations, cc.Status.RequestedAt = OwnerAnnotation(KindInfra, "web", "1"), at(0)
+	verb, _ := DecideContract(cc, HolderGone, now)
+	require.Equal(t, Leave, verb)
+}

@@ -1,0 +1,111 @@
+package lifecycle
+
+import (
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/types"
+
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// Observed contains all inputs of a decision. Read the deployment first. A successful status write
+// then proves that it did not change during the other reads, so a ComputeContract without an entry was
+// created by a stale caller.
+type Observed struct {
+	// Deployment is the object to reconcile. It may come from a cache.
+	Deployment *Deployment
+	// Now is the time of the decision.
+	Now time.Time
+	// Gate determines whether the deployment may request guests.
+	Gate Verdict
+	// Workspace is the workspace state that was passed to Gate.
+	Workspace Workspace
+	// Found holds the results of Lookups by contract. A nil value means that the ComputeContract does not exist.
+	Found map[string]*v1alpha1.ComputeContract
+	// Replacements is like Found, for the entries in status.replacements.
+	Replacements map[string]*v1alpha1.ComputeContract
+	// Untracked lists the ComputeContracts that the deployment owns but has no entry for. A live read has
+	// confirmed each one.
+	Untracked []*v1alpha1.ComputeContract
+	// Listed is true if Untracked comes from a live list and is therefore complete.
+	Listed bool
+	// Evidence is the answer to EvidenceQuery, and EvidenceErr the reason why there is none. Both
+	// are nil if the repository was not asked.
+	Evidence    *recovery.Evidence
+	EvidenceErr error
+
+	// unknown lists the contracts that have a guest which the store does not know.
+	unknown []string
+	// paused is true if no ComputeContract may be created or replaced.
+	paused bool
+}
+
+// Lookup identifies a ComputeContract that the caller must read.
+type Lookup struct {
+	// Contract is the name of the contract in the deployment.
+	Contract string
+	// Name is the name of the ComputeContract.
+	Name string
+	// UID allows a cached object with that UID to be used. A cache miss or an empty UID requires a live read.
+	UID types.UID
+	// Replacement is true for an entry in status.replacements.
+	Replacement bool
+}
+
+// Lookups returns the ComputeContracts that must be read before a decision.
+func Lookups(d *Deployment, gate Verdict) []Lookup {
+	var out []Lookup
+	m := modeOf(d)
+	for _, r := range d.Status.Requests {
+		if w := m.want(d.contract(r.Contract)); settled(d, &r) && w != wantStaged && w != wantDropped {
+			continue
+		}
+		out = append(out, Lookup{Contract: r.Contract, Name: r.ComputeContract, UID: r.UID})
+	}
+	for _, r := range d.Status.Replacements {
+		out = append(out, Lookup{Contract: r.Contract, Name: r.ComputeContract, UID: r.UID, Replacement: true})
+	}
+	for i := range d.Spec.Contracts {
+		c := &d.Spec.Contracts[i]
+		if d.request(c.Name) == nil && m.want(c) == wantRequested && startable(d.lastPhase(c.Name)) && gate.Allowed && !d.withheld(c.Name) {
+			out = append(out, Lookup{Contract: c.Name, Name: ContractName(d, c.Name)})
+		}
+	}
+	return out
+}
+
+// settled reports whether a request's outcome is recorded and can no longer change.
+func settled(d *Deployment, r *v1alpha1.ContractRequest) bool {
+	if next := d.replacement(r.Contract); next != nil && !next.Superseded {
+		return false // The guest ended during a hold, and its replacement has yet to take over.
+	}
+	return r.UID != "" && !r.Superseded && terminal(d.lastPhase(r.Contract)) && !d.replaces(r.Contract)
+}
+
+// startable reports whether a contract in the phase can be requested.
+func startable(p v1alpha1.ContractPhase) bool { return p == "" || p == v1alpha1.ContractPhaseStaged }
+
+// NeedsList reports whether a decision requires a live list of the deployment's ComputeContracts. It
+// does before the finalizer is removed, and when an active contract has no entry because the private
+// status was lost.
+func NeedsList(d *Deployment) bool {
+	if modeOf(d) == modeDeleting && len(d.Status.Requests)+len(d.Status.Replacements) == 0 {
+		return true
+	}
+	for _, s := range d.Status.Contracts {
+		if active(s.Phase) && d.request(s.Name) == nil {
+			return true
+		}
+	}
+	return false
+}
+
+// Tracks reports whether the status has an entry for a ComputeContract.
+func (d *Deployment) Tracks(c *v1alpha1.ComputeContract) bool {
+	names := func(r v1alpha1.ContractRequest) bool {
+		return r.UID == c.UID || r.UID == "" && r.ComputeContract == c.Name
+	}
+	return slices.ContainsFunc(d.Status.Requests, names) || slices.ContainsFunc(d.Status.Replacements, names)
+}

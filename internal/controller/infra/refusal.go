@@ -1,0 +1,47 @@
+package infra
+
+import (
+	"errors"
+	"net/http"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/controller/infra/lifecycle"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// refusalsOf converts an error to a refusal, or returns nil. Proxy errors, outages, conflicts and rate
+// limits are not refusals, because they are temporary or concern only the operator.
+func refusalsOf(do lifecycle.Verb, contract string, err error) []lifecycle.Refusal {
+	var said apierrors.APIStatus
+	if !errors.As(err, &said) || apierrors.HasStatusCause(err, metav1.CauseTypeUnexpectedServerResponse) {
+		return nil
+	}
+	s := said.Status()
+	reason := refusalReason(s.Code, s.Message)
+	if reason == "" {
+		return nil
+	}
+	return []lifecycle.Refusal{{Do: do, Contract: contract, Reason: reason, Text: s.Message}}
+}
+
+// refusalReason classifies an API error, or returns "" if it is not a refusal. Quotas, webhooks and
+// policies have no status code of their own, so it matches the messages that Kubernetes uses.
+func refusalReason(code int32, text string) string {
+	says := func(words string) bool { return strings.Contains(text, words) }
+	switch {
+	case says("failed calling webhook"):
+		return v1alpha1.ReasonWebhookFailed
+	case says("denied the request"), says("denied request: "):
+		return v1alpha1.ReasonDenied
+	case code == http.StatusForbidden && says("exceeded quota: "):
+		return v1alpha1.ReasonQuotaExceeded
+	case code == http.StatusForbidden, code == http.StatusUnauthorized:
+		return v1alpha1.ReasonForbidden
+	case code == http.StatusBadRequest, code == http.StatusRequestEntityTooLarge, code == http.StatusUnprocessableEntity:
+		return v1alpha1.ReasonInvalid
+	}
+	return ""
+}

@@ -1,0 +1,119 @@
+package requester
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/lexicons"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// Policies that choose among the bids.
+const (
+	// PolicyFirst accepts the first eligible bid. It is the default.
+	PolicyFirst = "first"
+	// PolicyCheapest accepts the cheapest eligible bid.
+	PolicyCheapest = "cheapest"
+	// PolicyPrefer ranks bidders by the order of the DIDs in the policy's arguments. Unlisted bidders come last.
+	PolicyPrefer = "prefer"
+)
+
+// Anybody admits every bidder.
+const Anybody = market.Everybody
+
+// claim starts the first attempt if this requester can fulfill the contract.
+func (d *decider) claim() {
+	if d.status.Phase != v1alpha1.ComputePending || releaseRequested(d.Contract) {
+		return // claimed by another fulfiller, or no longer wanted
+	}
+	switch {
+	case !slices.Contains([]string{"", PolicyFirst, PolicyCheapest, PolicyPrefer}, d.Contract.Spec.Policy):
+		d.refuse(v1alpha1.ReasonUnknownPolicy, fmt.Sprintf("policy %q is not supported by this requester: request the contract again with first, cheapest or prefer, or leave it to another fulfiller", clip(d.Contract.Spec.Policy)))
+	case d.Account == nil:
+		d.refuse(v1alpha1.ReasonNoAccount, d.NoAccount)
+	case len(d.namedBidders()) == 0 && !d.admitsAnyBidder():
+		d.refuse(v1alpha1.ReasonNobodyAsked, "no bidders are allowed: list them in bidderDids, or start the controller with --bidders")
+	case d.SecretErr != nil:
+		d.refuse(v1alpha1.ReasonSecretMissing, "no guest is requested until the Secret can be read")
+		d.setCondition(v1alpha1.ConditionConfigured, metav1.ConditionFalse, v1alpha1.ReasonSecretMissing, d.SecretErr.Error())
+		d.requeueBy(d.Now.Add(max(time.Second, pollInterval(&d.Contract.CreationTimestamp, d.Now))))
+	default:
+		meta.RemoveStatusCondition(&d.status.Conditions, v1alpha1.ConditionConfigured)
+		d.begin(1, nil)
+	}
+}
+
+// refuse leaves the contract Pending for other fulfillers, and sets a condition with the reason.
+func (d *decider) refuse(reason, message string) {
+	d.setCondition(v1alpha1.ConditionBidderFound, metav1.ConditionFalse, reason, message)
+}
+
+// begin starts an attempt. Its records are written after the status is persisted.
+func (d *decider) begin(number int32, failed []string) {
+	who := d.Account
+	if was := d.a; was != nil { // the contract stays with its account
+		who = &Account{Repo: was.Repo, DID: was.DID, Holder: was.Holder}
+	}
+	// The time keeps the key unique if a restored contract repeats an attempt number.
+	key := fmt.Sprintf("%s-%d-%s", d.Contract.UID, number, strconv.FormatInt(d.Now.Unix(), 36))
+	a := &v1alpha1.ContractAttempt{
+		Number: number, Repo: who.Repo, DID: who.DID, Holder: who.Holder, StartedAt: *d.now(),
+		AuthorizedKey:      `cert-authority,principals="` + key + `" ` + d.Authority,
+		ReadyWithinSeconds: int32(d.readyTimeout().Seconds()), FailedBidders: failed, Subject: recovery.SubjectOf(d.Contract),
+		RFP: v1alpha1.RecordReference{URI: market.URI(who.DID, atproto.Key{Collection: lexicons.MarketRFP, RKey: key})},
+	}
+	r, err := record(lexicons.MarketRFP, key, requestOf(d.Contract, a))
+	if err != nil {
+		d.refuse(v1alpha1.ReasonNoAccount, err.Error())
+		return
+	}
+	a.RFP.CID = r.CID
+	d.a, d.status.Attempt = a, a
+	d.status.Phase, d.status.Winner = v1alpha1.ComputeRequesting, ""
+	d.status.Receipt, d.status.Endpoint, d.status.Endpoints, d.status.SSHHostKeys = nil, "", nil, nil
+	d.setProgress(v1alpha1.ReasonAsking, "")
+}
+
+// namedBidders returns the eligible bidders that the contract or the installation lists by DID.
+func (d *decider) namedBidders() []string {
+	from := d.Contract.Spec.BidderDIDs
+	if len(from) == 0 {
+		from = d.Bidders
+	}
+	var out []string
+	for _, did := range from {
+		if did != Anybody && d.excluded(did) == "" && !slices.Contains(out, did) {
+			out = append(out, did)
+		}
+	}
+	return out
+}
+
+// admitsAnyBidder reports whether bids from unlisted accounts are considered. That is never the case for a
+// contract with a Secret.
+func (d *decider) admitsAnyBidder() bool {
+	return len(d.Contract.Spec.BidderDIDs) == 0 && slices.Contains(d.Bidders, Anybody) && d.Contract.Spec.SecretsRef == nil
+}
+
+// excluded returns why a bidder is excluded from the contract, or "".
+func (d *decider) excluded(did string) string {
+	switch {
+	case slices.Contains(d.Contract.Spec.DenyBidderDIDs, did):
+		return "it is in denyBidderDids"
+	case d.a != nil && slices.Contains(d.a.FailedBidders, did):
+		return "it failed an earlier attempt of this contract"
+	}
+	return ""
+}
+
+// clip escapes control characters and truncates s to the size limit of a message.
+func clip(s string) string { return printable.Truncate(printable.Line(s), 1000) }

@@ -1,0 +1,136 @@
+package requester
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+const portSSH = "ssh"
+
+// awaitGuest waits for the winner's receipt and accepts it.
+func (d *decider) awaitGuest() {
+	if d.Late && d.Now.Sub(d.a.AwardedAt.Time) > bidWindow { // the bidder's timeout starts when the award is published
+		d.a.AwardedAt = d.now()
+	}
+	limit := d.timeoutStart(d.a.AwardedAt.Time).Add(d.readyTimeout())
+	d.requeueBy(limit)
+	d.retryUnreadReceipt()
+	late := !d.Now.Before(limit)
+	switch r := d.Receipt; {
+	case d.InvalidReceipt:
+		d.fail("wrote a receipt that is not valid")
+	case r != nil && !d.ours(r):
+		if late {
+			d.fail("wrote a receipt for another bid or request")
+		}
+	case r != nil && market.IsFinal(r.Value.State):
+		d.endedBeforeAcceptance(r.Value)
+	case d.LoginErr != nil:
+		d.awaitLogin(late)
+	case r != nil && r.Value.State == market.ReceiptHeld:
+		if bad := d.accept(r); bad != "" {
+			d.fail("provided an unusable guest: " + bad)
+		}
+	case r == nil && d.Withdrawn && d.awardDelayed():
+		d.close("the bid was withdrawn before the award could be published", "")
+	case r == nil && d.Withdrawn:
+		d.fail("has withdrawn or changed its bid")
+	case late:
+		d.fail(fmt.Sprintf("provided no guest within %s", d.readyTimeout()))
+	}
+}
+
+// endedBeforeAcceptance closes an attempt whose receipt became final before it was accepted.
+func (d *decider) endedBeforeAcceptance(r *socialweb.MarketReceipt) {
+	why := "did not create the guest" + reasonOf(r.Reason)
+	switch {
+	case r.State == market.ReceiptEnded && r.ExitCode != nil && d.Contract.Spec.UserData != "":
+		d.followReceipt() // the user data ran, so this status was restored from a backup
+	case d.awardDelayed():
+		d.close("the award was published late, and "+d.status.Winner+" "+why, "")
+	default:
+		d.fail(why)
+	}
+}
+
+// ours reports whether a receipt refers to the awarded rfp and bid.
+func (d *decider) ours(r *Receipt) bool {
+	return market.Same(r.Value.Rfp, refOf(&d.a.RFP)) && market.Same(r.Value.Bid, refOf(d.a.Bid))
+}
+
+// accept pins the guest's endpoints and host keys in the status, so that later edits to the receipt
+// have no effect. It returns why they are unusable, or "".
+func (d *decider) accept(r *Receipt) string {
+	endpoints, bad := d.endpoints(r.Value)
+	switch {
+	case bad != "":
+		return bad
+	case len(r.Value.SshHostKeys) == 0:
+		return "its receipt has no host key"
+	case !validHostKeys(r.Value.SshHostKeys):
+		return "its receipt has a malformed host key"
+	}
+	d.status.Receipt = &v1alpha1.ContractReceipt{URI: r.Ref.Uri, CID: r.Ref.Cid}
+	d.status.Endpoints, d.status.SSHHostKeys = endpoints, r.Value.SshHostKeys
+	for _, e := range endpoints {
+		if e.Name == portSSH {
+			d.status.Endpoint = net.JoinHostPort(e.Address, strconv.Itoa(int(e.Port)))
+		}
+	}
+	return ""
+}
+
+// endpoints returns the endpoints for SSH and every requested port, or why one is missing or not allowed.
+func (d *decider) endpoints(r *socialweb.MarketReceipt) (out []v1alpha1.ContractEndpoint, bad string) {
+	wanted := []string{portSSH}
+	for _, p := range d.Contract.Spec.Ports {
+		wanted = append(wanted, p.Name)
+	}
+	for _, name := range wanted {
+		i := slices.IndexFunc(r.Endpoints, func(e *socialweb.MarketReceipt_Endpoint) bool { return e.Name == name })
+		if i < 0 {
+			return nil, "its receipt has no endpoint " + name
+		}
+		e := r.Endpoints[i]
+		if bad := checkAddress(name, e.Address, d.AllowPrivate); bad != "" {
+			return nil, bad
+		}
+		out = append(out, v1alpha1.ContractEndpoint{Name: name, Address: e.Address, Port: int32(e.Port)})
+	}
+	return out, ""
+}
+
+// compare sets conditions if the receipt has changed since it was accepted, or contains a notice.
+func (d *decider) compare() {
+	endpoints, bad := d.endpoints(d.Receipt.Value)
+	same := bad == "" && slices.Equal(endpoints, d.status.Endpoints) && slices.Equal(d.Receipt.Value.SshHostKeys, d.status.SSHHostKeys) && d.ours(d.Receipt)
+	switch {
+	case !same:
+		d.setCondition(v1alpha1.ConditionReceiptCurrent, metav1.ConditionFalse, v1alpha1.ReasonReceiptChanged,
+			"the bidder changed the receipt after it was accepted; the accepted endpoints and host keys remain in use")
+	case condition(d.status.Conditions, v1alpha1.ConditionReceiptCurrent) != nil:
+		d.setCondition(v1alpha1.ConditionReceiptCurrent, metav1.ConditionTrue, v1alpha1.ReasonReceiptCurrent, "")
+	}
+	if at := d.Receipt.Value.EndsAt; at != nil && d.ours(d.Receipt) {
+		d.setCondition(v1alpha1.ConditionEnding, metav1.ConditionTrue, v1alpha1.ReasonNotice, "the bidder will end the guest at "+clip(*at)+reasonOf(d.Receipt.Value.Reason))
+	} else {
+		meta.RemoveStatusCondition(&d.status.Conditions, v1alpha1.ConditionEnding)
+	}
+}
+
+func reasonOf(reason *string) string {
+	if reason == nil || *reason == "" {
+		return ""
+	}
+	return ": " + printable.Quote(*reason)
+}

@@ -1,0 +1,171 @@
+package requester
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// bidWindow is how long a policy that compares bids waits for them.
+const bidWindow = 3 * time.Second
+
+// candidate is an eligible bid.
+type candidate struct {
+	Bid
+	price market.Price
+}
+
+// choose awards a bid, or reports why none can be awarded.
+func (d *decider) choose() {
+	var open []candidate
+	var considered []v1alpha1.ConsideredBid
+	for _, b := range d.Bids {
+		price, lost := d.evaluate(b)
+		if lost == "" {
+			open = append(open, candidate{b, price})
+		}
+		considered = append(considered, v1alpha1.ConsideredBid{Bidder: b.DID, Price: price.String(), Lost: clip(lost)})
+	}
+	d.a.Bids = considered[:min(len(considered), maxFailed)]
+	started := d.timeoutStart(d.a.StartedAt.Time)
+	if w := d.pick(open); w != nil {
+		d.a.Bid = &v1alpha1.RecordReference{URI: w.Ref.Uri, CID: w.Ref.Cid}
+		d.a.AwardedAt, d.status.Winner = d.now(), w.DID
+		for i := range d.a.Bids {
+			if b := &d.a.Bids[i]; b.Bidder != w.DID && b.Lost == "" {
+				b.Lost = "another bid was accepted"
+			}
+		}
+		d.setProgress(v1alpha1.ReasonAwarded, "")
+		return
+	}
+	if len(open) > 0 {
+		d.requeueBy(started.Add(bidWindow))
+		return
+	}
+	limit := started.Add(d.readyTimeout())
+	message, hopeless := d.explainNoBid()
+	if hopeless { // wait briefly in case an offering has just changed
+		limit = started.Add(bidWindow)
+	}
+	switch {
+	case !d.Now.Before(limit) && d.Late:
+		d.close("the request could not be published in time", "") // a new attempt follows
+		return
+	case !d.Now.Before(limit):
+		d.close(message, v1alpha1.ComputeFailed)
+		return
+	}
+	d.requeueBy(limit)
+	if !d.Now.Before(started.Add(bidWindow)) {
+		d.setProgress(v1alpha1.ReasonNoBid, message)
+		d.requeueBy(d.Now.Add(max(outageWait, d.Now.Sub(started)/8))) // an offer may change, or a PDS may recover
+	} else {
+		d.requeueBy(started.Add(bidWindow))
+	}
+}
+
+// evaluate returns a bid's price, and why the bid is not eligible or "".
+func (d *decider) evaluate(b Bid) (price market.Price, lost string) {
+	price, err := market.ReadPrice(b.Value.Price)
+	switch {
+	case err != nil:
+		return market.Price{PerHour: market.Free.PerHour}, "its price is invalid: " + err.Error()
+	case d.excluded(b.DID) != "":
+		return price, d.excluded(b.DID)
+	case !slices.Contains(d.namedBidders(), b.DID) && !d.admitsAnyBidder():
+		return price, "it is not an allowed bidder"
+	case !market.Same(b.Value.Rfp, refOf(&d.a.RFP)):
+		return price, "it is for another request"
+	}
+	return price, price.Exceeds(d.MaxPrice)
+}
+
+// pick selects a bid by the contract's policy. It returns nil to keep waiting.
+func (d *decider) pick(open []candidate) *candidate {
+	if len(open) == 0 {
+		return nil
+	}
+	waited := !d.Now.Before(d.timeoutStart(d.a.StartedAt.Time).Add(bidWindow)) || len(d.Bids) >= len(d.namedBidders()) && !d.admitsAnyBidder()
+	switch d.Contract.Spec.Policy {
+	case PolicyCheapest:
+		if !waited {
+			return nil
+		}
+		best := slices.MinFunc(open, func(a, b candidate) int { return a.price.PerHour.Cmp(b.price.PerHour) })
+		return &best
+	case PolicyPrefer:
+		for _, did := range d.Contract.Spec.PolicyArgs {
+			if i := slices.IndexFunc(open, func(c candidate) bool { return c.DID == did }); i >= 0 {
+				return &open[i]
+			}
+			if !waited {
+				return nil
+			}
+		}
+		if !waited {
+			return nil
+		}
+	}
+	return &open[0]
+}
+
+// explainNoBid describes why there is no eligible bid. hopeless is true if waiting would not help.
+func (d *decider) explainNoBid() (message string, hopeless bool) {
+	var reasons []string
+	hopeless = !d.admitsAnyBidder()
+	for _, b := range d.a.Bids {
+		reasons = append(reasons, b.Bidder+": "+b.Lost)
+	}
+	for _, did := range d.namedBidders() {
+		if slices.ContainsFunc(d.Bids, func(b Bid) bool { return b.DID == did }) {
+			continue
+		}
+		offering, read := d.Offerings[did]
+		switch {
+		case slices.Contains(d.PrivateBidders, did):
+			reasons, hopeless = append(reasons, did+": its account is at a private address, which requires --allow-private-pds on the requester"), false
+		case !read:
+			reasons, hopeless = append(reasons, did+": its offering is unavailable"), false
+		case offering == nil:
+			reasons, hopeless = append(reasons, did+": it has no offering"), false
+		default:
+			no := d.unfit(offering)
+			if no == "" {
+				no, hopeless = "it has not bid: it may be out of capacity, or may not accept requests from "+d.a.DID, false
+			}
+			reasons = append(reasons, did+": "+no)
+		}
+	}
+	if len(reasons) == 0 {
+		return "no bids have been received", false
+	}
+	return clip("no acceptable bid was received. " + strings.Join(reasons, "; ")), hopeless
+}
+
+// unfit returns why an offering does not satisfy the contract, or "".
+func (d *decider) unfit(o *socialweb.MarketOffering) string {
+	if image := d.Contract.Spec.Image; image != "" {
+		var names []string
+		for _, i := range o.Images {
+			names = append(names, i.Name)
+		}
+		if !slices.Contains(names, image) {
+			return fmt.Sprintf("it has no image %q; it offers %s", clip(image), printable.Quote(strings.Join(names, ", ")))
+		}
+	}
+	if over := market.TooLarge(requestOf(d.Contract, d.a).Size, o.LargestGuest); over != "" {
+		return over
+	}
+	price, err := market.ReadPrice(o.Price)
+	if err != nil {
+		return "its price is invalid: " + err.Error()
+	}
+	return price.Exceeds(d.MaxPrice)
+}

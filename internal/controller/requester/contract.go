@@ -1,0 +1,89 @@
+package requester
+
+import (
+	"context"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/klog/v2"
+
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/guest"
+)
+
+// contractReconciler takes one ComputeContract from the rfp to the release of its guest.
+type contractReconciler struct{ *Environment }
+
+// maxPasses limits the number of decisions in one reconcile.
+const maxPasses = 16
+
+// Reconcile advances a contract until its status no longer changes.
+func (r *contractReconciler) Reconcile(ctx context.Context, k Key) (requeueAt time.Time, err error) {
+	c, err := r.API.Contract(ctx, k)
+	if framework.IsGone(err) {
+		r.Follow(k, "", nil)
+		return time.Time{}, nil
+	}
+	if err != nil {
+		return time.Time{}, err
+	}
+	records := &recordState{}
+	var observed *Observed
+	var answer *guest.Status
+	for range maxPasses {
+		if c.Status.Phase.Finished() {
+			r.Follow(k, "", nil)
+			return time.Time{}, nil
+		}
+		notified := r.follow(k, c)
+		if err := r.applyRecords(ctx, k, c, records); err != nil {
+			return time.Time{}, r.writeFailed(ctx, k, c, err)
+		}
+		// Observe again after a write that bidders may already have responded to. A new record has no
+		// responses yet, and a later response enqueues the contract.
+		if observed == nil || records.wrote && (records.replaced || !notified) {
+			if observed, err = r.observe(ctx, c); err != nil {
+				return time.Time{}, err
+			}
+		}
+		observed.Contract, observed.Now = c, r.Clock.Now()
+		observed.Late, observed.Diverged = records.wrote && c.Status.Attempt.ClosedAt == nil, records.diverged
+		observed.Guest, observed.GuestErr, observed.AwardRev = answer, nil, records.awardRev
+		r.observeHealth(k, observed)
+		next, err := r.decideChecked(ctx, k, observed)
+		if err != nil {
+			return time.Time{}, err
+		}
+		answer = nil // each response is reused only once
+		if next.Status == nil && next.SyncGuest {
+			observed.Guest, observed.GuestErr = r.Guests.Sync(ctx, k, c)
+			if ctx.Err() != nil {
+				return time.Time{}, ctx.Err()
+			}
+			answer = observed.Guest
+			next = Decide(r.Rules, observed)
+		}
+		if next.Status == nil {
+			return next.RequeueAt, nil
+		}
+		was := c
+		c = c.DeepCopy()
+		c.Status = *next.Status
+		c, err = r.API.UpdateStatus(ctx, c)
+		if apierrors.IsInvalid(err) && acceptsReceipt(was, next.Status) {
+			klog.FromContext(ctx).Info("The API server rejected the contents of a receipt", "err", err)
+			c, observed.InvalidReceipt = was, true
+			continue
+		}
+		observed.InvalidReceipt = false // it does not apply to the next attempt
+		if err != nil {
+			return time.Time{}, err
+		}
+		observePhase(was.Status.Phase, c.Status.Phase)
+		if a := c.Status.Attempt; a != nil && (observed.Diverged != nil || adopted(c) && was.Status.Phase != c.Status.Phase) {
+			r.Enqueue(Key{Workspace: k.Workspace, Repo: a.Repo}) // The set of orphans has changed.
+		}
+		recordEvents(framework.RecorderFor(k.Workspace, r.Recorder), klog.FromContext(ctx), was, c)
+	}
+	return r.Clock.Now(), nil
+}

@@ -1,0 +1,202 @@
+package requester
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/events"
+	"k8s.io/klog/v2"
+	"k8s.io/utils/clock"
+
+	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/generated/informers/externalversions"
+)
+
+// Config configures a Controller.
+type Config struct {
+	// Server is the API server that has the deployments and AtprotoRepos.
+	Server *rest.Config
+	// Contracts is the API server that has the ComputeContracts. It defaults to Server.
+	Contracts *rest.Config
+	// Workspaces makes the controller manage all workspaces, through the endpoints /clusters/<workspace>.
+	Workspaces bool
+	// Rules defines the bidders, prices and addresses that the installation allows.
+	Rules Rules
+	// Network reads the bidders' records.
+	Network *market.Network
+	// Secrets is the source of the guests' Secrets. It may be nil.
+	Secrets Secrets
+	// Recorder records Events. If it is nil, changes are only logged.
+	Recorder events.EventRecorder
+	// Clock defaults to the real clock.
+	Clock clock.WithTicker
+	// Workers is the number of workers. It defaults to reconcile.DefaultWorkers.
+	Workers int
+}
+
+// Controller fulfills the ComputeContracts of a server.
+type Controller struct {
+	api        *apiClient
+	factories  []framework.InformerFactory
+	runner     *framework.Runner[Key]
+	reconciler *Reconciler
+	followers  *market.Followers[Key]
+	prober     *prober
+}
+
+// Key identifies a ComputeContract by Name, or an AtprotoRepo by Repo.
+type Key struct{ Workspace, Name, Repo string }
+
+// GetKind returns the kind of the object, for logging.
+func (k Key) GetKind() string {
+	if k.Repo != "" {
+		return "AtprotoRepo"
+	}
+	return "ComputeContract"
+}
+
+// GetNamespace returns the workspace, which takes the place of a namespace in logs.
+func (k Key) GetNamespace() string { return k.Workspace }
+
+// GetName implements klog.KMetadata.
+func (k Key) GetName() string { return k.Name + k.Repo }
+
+// New returns a Controller. It does not contact the server.
+func New(c Config) (*Controller, error) {
+	if c.Server == nil || c.Network == nil {
+		return nil, errors.New("requester: Config.Server and Config.Network are required")
+	}
+	if c.Clock == nil {
+		c.Clock = clock.RealClock{}
+	}
+	if c.Secrets == nil {
+		c.Secrets = noSecrets{}
+	}
+	api := &apiClient{written: newWriteTracker(), bindings: newBindingCache(c.Clock)}
+	var err error
+	if api.repos, err = framework.NewClients(c.Server, c.Workspaces); err != nil {
+		return nil, err
+	}
+	api.contracts = api.repos
+	if c.Contracts != nil {
+		if api.contracts, err = framework.NewClients(c.Contracts, c.Workspaces); err != nil {
+			return nil, err
+		}
+	}
+	RegisterMetrics()
+	ctrl := &Controller{api: api, runner: framework.NewRunner[Key]("infra_requester", c.Workers, c.Clock)}
+	if err := ctrl.createInformers(); err != nil {
+		return nil, err
+	}
+	enqueue := func(k Key) { ctrl.runner.Queue.Add(k) }
+	api.enqueue = enqueue
+	ctrl.followers = market.NewFollowers(c.Network, enqueue)
+	dialer := pdsnet.NewDialer(c.Rules.AllowPrivate)
+	ctrl.prober = newProber(c.Clock, dialer, enqueue)
+	ctrl.reconciler = NewReconciler(&Environment{
+		API: api, Remote: c.Network, Guests: sshGuests{api, c.Secrets, dialer}, Rules: &c.Rules, Clock: c.Clock, Follow: ctrl.followers.Follow, Announced: ctrl.followers.Announced, Enqueue: enqueue,
+		Recorder: c.Recorder, Secrets: c.Secrets, Reachable: ctrl.prober.reachable, AddressRefused: c.Network.AddressRefused,
+	})
+	return ctrl, nil
+}
+
+// createInformers sets up the informers, which may watch two different servers.
+func (c *Controller) createInformers() error {
+	var factories []externalversions.SharedInformerFactory
+	for _, of := range slices.Compact([]*framework.Clients{c.api.repos, c.api.contracts}) {
+		seen, err := of.InformerClient()
+		if err != nil {
+			return err
+		}
+		factory := externalversions.NewSharedInformerFactoryWithOptions(seen, 0, framework.InformerOptions()...)
+		factories, c.factories = append(factories, factory), append(c.factories, factory)
+	}
+	c.api.repoInformer = factories[0].Socialweb().V1alpha1().AtprotoRepos().Informer()
+	c.api.contractInformer = factories[len(factories)-1].Socialweb().V1alpha1().ComputeContracts().Informer()
+	return nil
+}
+
+// Ready returns a channel that is closed when the caches have synced.
+func (c *Controller) Ready() <-chan struct{} { return c.runner.Ready() }
+
+// Run runs the controller until ctx is canceled, and waits for it to stop. Guests keep running.
+// Call it only once.
+func (c *Controller) Run(ctx context.Context) error {
+	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithName("infra-requester"))
+	defer c.prober.running.Wait()
+	return c.runner.Run(ctx, &framework.Loop[Key]{
+		Factories: c.factories,
+		Watches: []framework.Watch{
+			{Informer: c.api.contractInformer, Handler: cache.ResourceEventHandlerFuncs{AddFunc: c.enqueueContract, UpdateFunc: c.contractChanged, DeleteFunc: c.contractDeleted}},
+			{Informer: c.api.contractInformer, Handler: c.prober.handler(ctx)},
+			{Informer: c.api.repoInformer, Handler: cache.ResourceEventHandlerFuncs{
+				AddFunc: func(o any) { c.repoChanged(nil, o) }, UpdateFunc: c.repoChanged, DeleteFunc: c.accessChanged,
+			}},
+		},
+		Tasks:     []func(context.Context){c.followers.Run},
+		Reconcile: c.reconciler.Reconcile,
+	})
+}
+
+// enqueueContract enqueues a ComputeContract from the informer.
+func (c *Controller) enqueueContract(o any) {
+	cc := o.(*v1alpha1.ComputeContract)
+	c.runner.Queue.Add(keyOfContract(cc))
+}
+
+func keyOfContract(cc *v1alpha1.ComputeContract) Key {
+	return Key{Workspace: framework.WorkspaceOf(cc), Name: cc.Name}
+}
+
+// contractChanged enqueues a ComputeContract unless the update is this controller's own write.
+func (c *Controller) contractChanged(_, is any) {
+	if cc := is.(*v1alpha1.ComputeContract); c.api.written.isNew(keyOfContract(cc), cc.ResourceVersion) {
+		c.enqueueContract(cc)
+	}
+}
+
+// contractDeleted enqueues a deleted ComputeContract. A forced deletion leaves an award behind, so it also
+// enqueues the account.
+func (c *Controller) contractDeleted(o any) {
+	if last, ok := o.(cache.DeletedFinalStateUnknown); ok {
+		o = last.Obj
+	}
+	c.enqueueContract(o)
+	if cc := o.(*v1alpha1.ComputeContract); !cc.Status.Phase.Finished() && cc.Status.Attempt != nil {
+		c.runner.Queue.Add(Key{Workspace: framework.WorkspaceOf(cc), Repo: cc.Status.Attempt.Repo})
+	}
+}
+
+// repoChanged enqueues an AtprotoRepo that needs an audit or has become writable, and the Pending contracts
+// that may be waiting for it.
+func (c *Controller) repoChanged(was, is any) {
+	r := is.(*v1alpha1.AtprotoRepo)
+	before, _ := was.(*v1alpha1.AtprotoRepo)
+	if before != nil && NeedsAudit(before, r) {
+		c.runner.Queue.Add(Key{Workspace: framework.WorkspaceOf(r), Repo: r.Name})
+	}
+	if before == nil || before.Status.Access != r.Status.Access {
+		c.accessChanged(r)
+	}
+	if r.Status.Access != v1alpha1.AccessReadWrite ||
+		before != nil && before.Status.Access == r.Status.Access && before.Spec.Default == r.Spec.Default {
+		return
+	}
+	workspace := framework.WorkspaceOf(r)
+	c.runner.Queue.Add(Key{Workspace: workspace, Repo: r.Name})
+	waiting, err := c.api.contractInformer.GetIndexer().ByIndex(cache.NamespaceIndex, workspace)
+	if err != nil {
+		return // unreachable: the index exists
+	}
+	for _, o := range waiting {
+		if o.(*v1alpha1.ComputeContract).Status.Phase == v1alpha1.ComputePending {
+			c.enqueueContract(o)
+		}
+	}
+}

@@ -1,0 +1,245 @@
+package requester
+
+import (
+	"context"
+	"slices"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/lexicons"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// A ComputeContract from a restored store can be behind the awards that it wrote. The requester
+// does not guess what happened since. It ends the contract without releasing anything, which turns
+// a running guest into an orphan that can be adopted.
+
+// Divergence says why a ComputeContract cannot go on.
+type Divergence struct {
+	// Reason is the reason of the condition Diverged.
+	Reason string
+	// Message may be published.
+	Message string
+}
+
+func unknownGuest(what string) *Divergence {
+	return &Divergence{v1alpha1.ReasonUnknownGuest, what + "; `kubectl infra orphans` lists any guest that still runs"}
+}
+
+func releaseRequested(c *v1alpha1.ComputeContract) bool {
+	return c.Spec.Release || c.DeletionTimestamp != nil
+}
+
+func adopted(c *v1alpha1.ComputeContract) bool { return c.Status.AuthorityID != "" }
+
+// mayHoldData reports whether the contract's guest may have been used.
+func mayHoldData(c *v1alpha1.ComputeContract) bool { return c.Status.Receipt != nil || adopted(c) }
+
+// diverge ends the contract and leaves its award as it is.
+func (d *decider) diverge() {
+	d.setCondition(v1alpha1.ConditionDiverged, metav1.ConditionTrue, d.Diverged.Reason, d.Diverged.Message)
+	d.end(v1alpha1.ComputeFailed, d.Diverged.Message)
+}
+
+// compareAward decides what to write over an award that differs from want. It never overwrites a
+// release or another holder's award.
+func compareAward(ctx context.Context, own market.Own, c *v1alpha1.ComputeContract, want *Record) (*Record, *Divergence, error) {
+	a := c.Status.Attempt
+	current, err := own.Get(ctx, recovery.AwardKey(recovery.KeyOf(a)))
+	if err != nil || current == nil {
+		return want, nil, err
+	}
+	award, err := market.Decode[socialweb.MarketAward](lexicons.MarketAward, current)
+	if err != nil {
+		return want, nil, nil //nolint:nilerr // An invalid record is not an award.
+	}
+	ourBid := award.Bid == nil || market.Same(award.Bid, refOf(a.Bid))
+	switch {
+	case award.Release != nil:
+		if releaseRequested(c) || a.ClosedAt != nil && ourBid && (award.Release.Outcome == nil || mayHoldData(c)) {
+			return nil, nil, nil
+		}
+		return nil, unknownGuest("the award was released without this store's knowledge"), nil
+	case award.Holder != a.Holder:
+		return nil, unknownGuest("another installation holds the award"), nil
+	case !adopted(c) && award.Subject != nil && a.Subject != nil && !recovery.SameSubject(recovery.SubjectIn(current), a.Subject):
+		// Only an adoption changes the subject. The guest may now serve another deployment.
+		return nil, unknownGuest("the guest was adopted without this store's knowledge"), nil
+	case ourBid || mayHoldData(c):
+		return want, nil, nil
+	case !releaseRequested(c):
+		return nil, unknownGuest("the repository contains an award that this store does not know"), nil
+	case a.ClosedAt == nil:
+		return nil, nil, nil // The attempt is about to be closed.
+	}
+	award.Release = awardOf(c).Release // The release applies to whichever bid was taken.
+	released, err := record(lexicons.MarketAward, want.Key.RKey, award)
+	return &released, nil, err
+}
+
+// prepareAward runs the checks that precede creating an award, and returns the award to write.
+// earlier is true if an earlier reconcile decided on the award, so that a rollback may have
+// removed it.
+func (r *contractReconciler) prepareAward(ctx context.Context, k Key, own market.Own, c *v1alpha1.ComputeContract, want *Record, earlier bool) (*Record, *Divergence, error) {
+	a := c.Status.Attempt
+	if mayHoldData(c) {
+		if _, err := r.API.Evidence(ctx, k.Workspace, a.Repo, recovery.Query{Sync: true}); err != nil {
+			return nil, nil, err
+		}
+		if err := restoreRFP(ctx, own, c); err != nil {
+			return nil, nil, err
+		}
+		return want, nil, r.refreshHeartbeat(ctx, own, k.Workspace, a, true)
+	}
+	diverged, err := r.checkAttempt(ctx, k, c, a, recovery.Query{Claim: recovery.NeedsClaim(a.Subject, a.DID), Sync: earlier})
+	if err != nil {
+		return nil, nil, err
+	}
+	if diverged == nil {
+		return want, nil, r.refreshHeartbeat(ctx, own, k.Workspace, a, true)
+	}
+	award := awardOf(c) // Close the rfp, so that bidders free their capacity.
+	award.Release = &socialweb.MarketAward_Release{At: stamp(metav1.NewTime(r.Clock.Now()))}
+	closed, err := record(lexicons.MarketAward, want.Key.RKey, award)
+	return &closed, diverged, err
+}
+
+// markRewrite returns the record that replaces a running guest's missing or changed award, and
+// the revision in its subject. It returns any other record unchanged. See [recovery.RewrittenRev].
+func (r *contractReconciler) markRewrite(ctx context.Context, k Key, own market.Own, c *v1alpha1.ComputeContract, want *Record) (*Record, string, error) {
+	a := c.Status.Attempt
+	if c.Status.Receipt == nil || a.ClosedAt != nil || a.Subject == nil || a.Subject.Rev == "" {
+		return want, "", nil
+	}
+	current, err := own.Get(ctx, want.Key)
+	if err == nil && current != nil { // prepareAward has done this for a missing award.
+		_, err = r.API.Evidence(ctx, k.Workspace, a.Repo, recovery.Query{Sync: true})
+	}
+	if err != nil {
+		return nil, "", err
+	}
+	rev := recovery.RewrittenRev(a.Subject.Rev)
+	if subject := recovery.SubjectIn(current); recovery.SameSubject(subject, a.Subject) {
+		rev = max(rev, subject.Rev)
+	}
+	award := awardOf(c)
+	award.Subject.Rev = &rev
+	marked, err := record(lexicons.MarketAward, want.Key.RKey, award)
+	return &marked, rev, err
+}
+
+// restoreRFP writes a running guest's lost rfp again, because an adoption would need it.
+func restoreRFP(ctx context.Context, own market.Own, c *v1alpha1.ComputeContract) error {
+	a := c.Status.Attempt
+	rfp, err := record(lexicons.MarketRFP, recovery.KeyOf(a), requestOf(c, a))
+	if err != nil || rfp.CID != a.RFP.CID {
+		return err
+	}
+	if err := own.Put(ctx, rfp.Key, rfp.Value, ""); !apierrors.IsConflict(err) {
+		return err
+	}
+	return nil
+}
+
+// checkAttempt returns why attempt a must not get a guest, or nil if it may.
+func (r *contractReconciler) checkAttempt(ctx context.Context, k Key, c *v1alpha1.ComputeContract, a *v1alpha1.ContractAttempt, query recovery.Query) (*Divergence, error) {
+	subject := ptr.Deref(a.Subject, v1alpha1.AwardSubject{})
+	query.UID, query.Record, query.Contract = c.UID, subject.Record, subject.Contract
+	evidence, err := r.API.Evidence(ctx, k.Workspace, a.Repo, query)
+	if err != nil {
+		return nil, err
+	}
+	var contracts []v1alpha1.ComputeContract
+	if slices.ContainsFunc(evidence.Awards, recovery.Award.Live) {
+		// The award may belong to the guest that this one replaces. Read it again after the
+		// contracts, because it is released before its contract finishes.
+		if contracts, err = r.API.Contracts(ctx, k.Workspace); err != nil {
+			return nil, err
+		}
+		if evidence, err = r.API.Evidence(ctx, k.Workspace, a.Repo, query); err != nil {
+			return nil, err
+		}
+	}
+	if evidence.OtherExecutor {
+		return &Divergence{v1alpha1.ReasonOtherExecutor, "another installation has become the account's executor"}, nil
+	}
+	for _, award := range evidence.Awards {
+		uid, number := recovery.ParseKey(award.Key)
+		switch {
+		case award.Key == recovery.KeyOf(a) || award.Bidder == "":
+		case uid == c.UID && number >= int(a.Number):
+			return unknownGuest("the repository shows that this ComputeContract has already been awarded"), nil
+		case uid == c.UID || !award.For(subject.Record, subject.Contract):
+		case award.Live() && recovery.Manager(contracts, award.Key) == nil,
+			award.Outcome != "" && award.Holder != a.Holder && recovery.NeedsClaim(a.Subject, a.DID) && award.Subject.Rev >= subject.Rev:
+			return unknownGuest("the contract has an award that this store does not know"), nil
+		}
+	}
+	return nil, nil
+}
+
+// decideChecked decides the next status, and ends the contract instead if the repository shows
+// that the decision rests on an outdated status.
+func (r *contractReconciler) decideChecked(ctx context.Context, k Key, s *Observed) (Decision, error) {
+	next, err := r.decide(ctx, s)
+	if err != nil || s.Diverged != nil {
+		return next, err
+	}
+	if s.Diverged, err = r.checkTransition(ctx, k, s, next.Status); s.Diverged != nil {
+		next = Decide(r.Rules, s)
+	}
+	return next, err
+}
+
+// checkTransition returns why the next status must not be written, or nil if it may.
+func (r *contractReconciler) checkTransition(ctx context.Context, k Key, s *Observed, next *v1alpha1.ComputeContractStatus) (*Divergence, error) {
+	c, last := s.Contract, s.Contract.Status.Attempt
+	if next == nil || next.Attempt == nil {
+		return nil, nil
+	}
+	a := next.Attempt
+	if last == nil || a.Number != last.Number {
+		// The deployment controller confirmed the claim just before it created the contract.
+		claim := recovery.NeedsClaim(a.Subject, a.DID) && s.Now.Sub(c.CreationTimestamp.Time) > bidWindow
+		diverged, _ := r.checkAttempt(ctx, k, c, a, recovery.Query{Claim: claim}) // prepareAward repeats the check and reports errors.
+		return diverged, nil
+	}
+	givesUp := last.ClosedAt == nil && a.ClosedAt != nil && a.Bid != nil && a.Outcome == ""
+	neverReachable := s.ReceiptRead && (s.Receipt == nil || len(s.Receipt.Value.SshHostKeys) == 0)
+	if !givesUp || neverReachable {
+		return nil, nil
+	}
+	// The status says that the guest is unused. That is only certain if the store cannot have been
+	// restored since the award.
+	evidence, err := r.API.Evidence(ctx, k.Workspace, a.Repo, recovery.Query{UID: c.UID})
+	if err != nil || !slices.Contains(evidence.Preexisting, recovery.KeyOf(a)) {
+		return nil, err
+	}
+	return unknownGuest("the guest cannot be reached, and may have been used before the server was restarted"), nil
+}
+
+// awaitAdopted accepts the receipt of an adopted guest. No timeout applies, because the guest
+// holds data.
+func (d *decider) awaitAdopted() {
+	why := "waiting for the receipt of the adopted guest"
+	switch r := d.Receipt; {
+	case r == nil || !d.ours(r) || d.InvalidReceipt:
+	case market.IsFinal(r.Value.State): // The outcome is not Failed, which could trigger a replacement.
+		d.status.Phase = v1alpha1.ComputeReleasing
+		d.close("the guest had already ended"+reasonOf(r.Value.Reason), v1alpha1.ComputeReleased)
+		return
+	case d.LoginErr != nil:
+		why = "waiting to log in to the adopted guest: " + describeGuestError(d.LoginErr)
+	case r.Value.State == market.ReceiptHeld:
+		if why = d.accept(r); why == "" {
+			return
+		}
+	}
+	d.setProgress(v1alpha1.ReasonAwarded, why)
+	d.retryGuest()
+}

@@ -1,0 +1,115 @@
+package requester
+
+import (
+	"context"
+	"time"
+
+	testingclock "k8s.io/utils/clock/testing"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/recordcid"
+	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/lexicons"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// storyWorld lets a Reconciler continue a story.
+type storyWorld struct {
+	API
+	RemoteRecords
+	s      *story
+	repo   storyRepo
+	clock  *testingclock.FakePassiveClock
+	r      *Reconciler
+	writes int
+	// acceptErr is returned for a status that accepts a receipt, and checkErr for a login.
+	acceptErr, checkErr error
+}
+
+func newStoryWorld(s *story) *storyWorld {
+	w := &storyWorld{s: s, clock: testingclock.NewFakePassiveClock(start), repo: storyRepo{records: map[atproto.Key]*atproto.Record{}}}
+	w.r = NewReconciler(&Environment{API: w, Remote: w, Guests: w, Rules: s.Rules, Clock: w.clock, Follow: func(Key, string, []string) {}, Enqueue: func(Key) {}})
+	return w
+}
+
+func (w *storyWorld) reconcileAt(after time.Duration) error {
+	w.clock.SetTime(start.Add(after))
+	_, err := w.r.Reconcile(w.s.t.Context(), Key{Name: w.s.Contract.Name})
+	return err
+}
+
+func (w *storyWorld) Contract(context.Context, Key) (*v1alpha1.ComputeContract, error) {
+	return w.s.Contract, nil
+}
+
+func (w *storyWorld) UpdateStatus(_ context.Context, c *v1alpha1.ComputeContract) (*v1alpha1.ComputeContract, error) {
+	if w.acceptErr != nil && c.Status.Receipt != nil {
+		return nil, w.acceptErr
+	}
+	w.writes++
+	w.s.Contract = c
+	return c, nil
+}
+
+func (w *storyWorld) Account(context.Context, *v1alpha1.ComputeContract) (*Account, string, error) {
+	return w.s.Account, "", nil
+}
+
+func (w *storyWorld) Authority(context.Context, *v1alpha1.ComputeContract) (string, error) {
+	return w.s.Authority, nil
+}
+
+func (w *storyWorld) AccountOf(_, _ string) *Account { return w.s.Account }
+
+func (w *storyWorld) Own(_, _ string) (market.Own, error) { return &w.repo, nil }
+
+func (w *storyWorld) Check(context.Context, *v1alpha1.ComputeContract) error { return w.checkErr }
+
+func (w *storyWorld) Sync(context.Context, Key, *v1alpha1.ComputeContract) (*guest.Status, error) {
+	return &guest.Status{Phase: guest.Done}, nil
+}
+
+func (w *storyWorld) Read(_ context.Context, _ string, key atproto.Key) (*atproto.Record, error) {
+	switch {
+	case key.Collection == lexicons.MarketBid && len(w.s.Bids) > 0:
+		return &atproto.Record{CID: bidCID}, nil
+	case key.Collection != lexicons.MarketReceipt || w.s.Receipt == nil:
+		return nil, nil
+	}
+	v := *w.s.Receipt.Value
+	v.Claimant, v.CreatedAt = "ann", start.Format(time.RFC3339)
+	value, cid, err := market.Encode(&v)
+	return &atproto.Record{CID: cid, Value: value}, err
+}
+
+func (w *storyWorld) ReadFresh(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error) {
+	return w.Read(ctx, did, key)
+}
+
+func (w *storyWorld) ReadEach(context.Context, []string, atproto.Key) map[string]*atproto.Record {
+	return nil
+}
+
+// storyRepo is the requester's repository. Writes fail while err is set.
+type storyRepo struct {
+	market.Own
+	records map[atproto.Key]*atproto.Record
+	err     error
+}
+
+func (r *storyRepo) Get(_ context.Context, key atproto.Key) (*atproto.Record, error) {
+	return r.records[key], nil
+}
+
+func (r *storyRepo) Put(_ context.Context, key atproto.Key, value map[string]any, _ string) error {
+	if r.err == nil {
+		r.records[key] = &atproto.Record{CID: must(recordcid.Of(value)), Value: value}
+	}
+	return r.err
+}
+
+func (*storyWorld) Evidence(context.Context, string, string, recovery.Query) (*recovery.Evidence, error) {
+	return &recovery.Evidence{}, nil
+}

@@ -1,0 +1,125 @@
+package requester
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/klog/v2"
+
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// observeHealth adds the probe result and the AtprotoRepo's access to s. It does no I/O.
+func (r *contractReconciler) observeHealth(k Key, s *Observed) {
+	if r.Reachable != nil {
+		s.Reachable = r.Reachable(k, s.Contract)
+	}
+	if a := s.Contract.Status.Attempt; a != nil {
+		s.ReadOnly = r.API.AccountOf(k.Workspace, a.Repo) == nil
+	}
+}
+
+// writeFailed reports a failure to write the contract's records in its status. It returns
+// writeErr unchanged, so that the queue sees any suggested delay.
+func (r *contractReconciler) writeFailed(ctx context.Context, k Key, c *v1alpha1.ComputeContract, writeErr error) error {
+	if ctx.Err() != nil || apierrors.IsConflict(writeErr) {
+		return writeErr
+	}
+	s := &Observed{Contract: c, Now: r.Clock.Now(), WriteErr: writeErr}
+	r.observeHealth(k, s)
+	if status := Decide(r.Rules, s).Status; status != nil {
+		next := c.DeepCopy()
+		next.Status = *status
+		written, err := r.API.UpdateStatus(ctx, next)
+		if err != nil {
+			return err // retry soon, not after the suggested delay
+		}
+		recordEvents(framework.RecorderFor(k.Workspace, r.Recorder), klog.FromContext(ctx), c, written)
+	}
+	return writeErr
+}
+
+// reportHealth sets GuestReachable and RecordsWritable. Both are absent until the first fault.
+// The messages are constant, so a lasting fault causes only one write.
+func (d *decider) reportHealth() {
+	if d.a == nil {
+		return
+	}
+	switch {
+	case d.Reachable == nil:
+	case *d.Reachable:
+		d.recovered(v1alpha1.ConditionGuestReachable, v1alpha1.ReasonGuestReachable)
+	default:
+		d.setCondition(v1alpha1.ConditionGuestReachable, metav1.ConditionFalse, v1alpha1.ReasonGuestUnreachable,
+			"the guest does not answer SSH at "+d.status.Endpoint+"; check the guest, its host and the requester's network")
+	}
+	var reason, why string
+	switch {
+	case d.ReadOnly:
+		reason, why = v1alpha1.ReasonRepoNotWritable, "has no write access; check its spec.access, credentials and conditions"
+	case apierrors.IsTooManyRequests(d.WriteErr):
+		reason, why = v1alpha1.ReasonRepoRateLimited, "is rate-limited; the requester retries when the limit resets"
+	case d.WriteErr != nil:
+		reason, why = v1alpha1.ReasonRepoUnavailable, "is unavailable; check its conditions and the requester's log"
+	default:
+		d.recovered(v1alpha1.ConditionRecordsWritable, v1alpha1.ReasonRecordsWritable)
+		return
+	}
+	action := "request"
+	if d.status.Receipt != nil || d.a.ClosedAt != nil || releaseRequested(d.Contract) {
+		action = "release"
+	}
+	d.setCondition(v1alpha1.ConditionRecordsWritable, metav1.ConditionFalse, reason, fmt.Sprintf("cannot %s the guest while AtprotoRepo %q %s", action, d.a.Repo, why))
+	if d.WriteErr != nil && d.a.Bid == nil && d.a.ClosedAt == nil {
+		d.setProgress(v1alpha1.ReasonAsking, "") // the bidders may not be able to see the request
+	}
+}
+
+// recovered sets a condition to True if it is False.
+func (d *decider) recovered(kind, reason string) {
+	if meta.IsStatusConditionFalse(d.status.Conditions, kind) {
+		d.setCondition(kind, metav1.ConditionTrue, reason, "")
+	}
+}
+
+// timeoutStart returns t, or the time when the records became writable again if that is later.
+// A bidder cannot answer a record that has not been written.
+func (d *decider) timeoutStart(t time.Time) time.Time {
+	c := condition(d.status.Conditions, v1alpha1.ConditionRecordsWritable)
+	if c != nil && c.Status == metav1.ConditionTrue && c.LastTransitionTime.After(t) {
+		return c.LastTransitionTime.Time
+	}
+	return t
+}
+
+// awardDelayed reports whether the records were unwritable after the bid was chosen.
+func (d *decider) awardDelayed() bool {
+	c := condition(d.status.Conditions, v1alpha1.ConditionRecordsWritable)
+	return c != nil && !c.LastTransitionTime.Before(d.a.AwardedAt)
+}
+
+// guestUnreachable reports whether probes fail. A login would then only block a worker.
+func (d *decider) guestUnreachable() bool {
+	return meta.IsStatusConditionFalse(d.status.Conditions, v1alpha1.ConditionGuestReachable)
+}
+
+// accessChanged enqueues an AtprotoRepo and the contracts that write their records through it.
+func (c *Controller) accessChanged(o any) {
+	if last, ok := o.(cache.DeletedFinalStateUnknown); ok {
+		o = last.Obj
+	}
+	repo := o.(*v1alpha1.AtprotoRepo)
+	c.runner.Queue.Add(Key{Workspace: framework.WorkspaceOf(repo), Repo: repo.Name})
+	contracts, _ := c.api.contractInformer.GetIndexer().ByIndex(cache.NamespaceIndex, framework.WorkspaceOf(repo)) // the index exists
+	for _, o := range contracts {
+		if a := o.(*v1alpha1.ComputeContract).Status.Attempt; a != nil && a.Repo == repo.Name {
+			c.enqueueContract(o)
+		}
+	}
+}

@@ -1,0 +1,133 @@
+package requester
+
+import (
+	"context"
+	"slices"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/lexicons"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// follow subscribes to the records that the attempt waits for. Call it before writing a record that
+// bidders respond to. It reports whether every change since the last observation enqueues the
+// contract, which is not guaranteed for an unlisted winner.
+func (r *contractReconciler) follow(k Key, c *v1alpha1.ComputeContract) (notified bool) {
+	a := c.Status.Attempt
+	if a == nil {
+		return false
+	}
+	d := decider{Rules: r.Rules, Observed: &Observed{Contract: c}, a: a}
+	asked, key := d.namedBidders(), market.BidKey(a.RFP.URI)
+	switch {
+	case a.Bid != nil:
+		r.Follow(k, key, []string{c.Status.Winner})
+		return a.ClosedAt == nil && slices.Contains(asked, c.Status.Winner)
+	case a.ClosedAt != nil:
+		return false // the next attempt must read the bids
+	case d.admitsAnyBidder():
+		r.Follow(k, key, append(asked, Anybody))
+	default:
+		r.Follow(k, key, asked)
+	}
+	return true
+}
+
+// observe reads the state that the contract's current step depends on.
+func (r *contractReconciler) observe(ctx context.Context, c *v1alpha1.ComputeContract) (s *Observed, err error) {
+	s = &Observed{Contract: c, Now: r.Clock.Now(), ReceiptRead: true}
+	a := c.Status.Attempt
+	if a == nil || a.ClosedAt != nil { // a new attempt may follow
+		if s.Account, s.NoAccount, err = r.API.Account(ctx, c); err != nil {
+			return nil, err
+		}
+		if s.Authority, err = r.API.Authority(ctx, c); err != nil {
+			return nil, err
+		}
+	}
+	switch {
+	case a == nil:
+		if r.Secrets != nil && c.Status.Phase == v1alpha1.ComputePending {
+			_, s.SecretErr = secretOf(ctx, r.Secrets, framework.WorkspaceOf(c), c)
+		}
+		return s, nil
+	case a.Bid != nil:
+		return s, r.observeWinner(ctx, c, s)
+	case a.ClosedAt == nil:
+		r.observeBids(ctx, c, s)
+	}
+	return s, ctx.Err()
+}
+
+// observeWinner reads the winner's receipt and bid. For a closed attempt it resolves the winner's DID
+// again, because the next attempt depends on the result.
+func (r *contractReconciler) observeWinner(ctx context.Context, c *v1alpha1.ComputeContract, s *Observed) error {
+	a, did := c.Status.Attempt, c.Status.Winner
+	read := r.Remote.Read
+	if a.ClosedAt != nil {
+		read = r.Remote.ReadFresh
+	}
+	key := atproto.Key{Collection: lexicons.MarketReceipt, RKey: market.BidKey(a.RFP.URI)}
+	rec, err := read(ctx, did, key)
+	if err != nil {
+		s.ReceiptRead = false // the state of the receipt is unknown
+		return ctx.Err()
+	}
+	if rec != nil {
+		v, err := market.Decode[socialweb.MarketReceipt](key.Collection, rec)
+		s.InvalidReceipt = err != nil
+		if s.ReceiptRead = err == nil; s.ReceiptRead {
+			s.Receipt = &Receipt{market.Ref{Uri: market.URI(did, key), Cid: rec.CID}, v}
+		}
+	}
+	if rec != nil || a.ClosedAt != nil || c.Status.Receipt != nil {
+		return nil
+	}
+	key.Collection = lexicons.MarketBid
+	if bid, err := r.Remote.Read(ctx, did, key); err == nil {
+		s.Withdrawn = bid == nil || bid.CID != a.Bid.CID
+	}
+	return ctx.Err()
+}
+
+// observeBids reads the bids of the known bidders. After bidWindow, it also reads the offerings of
+// those that have not bid, to explain why.
+func (r *contractReconciler) observeBids(ctx context.Context, c *v1alpha1.ComputeContract, s *Observed) {
+	a := c.Status.Attempt
+	d := decider{Rules: r.Rules, Observed: s, a: a}
+	key := atproto.Key{Collection: lexicons.MarketBid, RKey: market.BidKey(a.RFP.URI)}
+	asked := d.namedBidders()
+	if d.admitsAnyBidder() {
+		asked = append(asked, r.Announced(key.RKey)...)
+	}
+	var silent []string
+	bids := r.Remote.ReadEach(ctx, asked, key)
+	for _, did := range asked {
+		rec, read := bids[did]
+		delete(bids, did) // the list may contain duplicates
+		if rec == nil {
+			if read {
+				silent = append(silent, did)
+			} else if r.AddressRefused != nil && r.AddressRefused(did) {
+				s.PrivateBidders = append(s.PrivateBidders, did)
+			}
+			continue
+		}
+		if v, err := market.Decode[socialweb.MarketBid](key.Collection, rec); err == nil {
+			s.Bids = append(s.Bids, Bid{market.Ref{Uri: market.URI(did, key), Cid: rec.CID}, did, v})
+		}
+	}
+	if s.Now.Before(a.StartedAt.Add(bidWindow)) || len(silent) == 0 {
+		return
+	}
+	s.Offerings = map[string]*socialweb.MarketOffering{}
+	for did, rec := range r.Remote.ReadEach(ctx, silent, atproto.Key{Collection: lexicons.MarketOffering, RKey: "self"}) {
+		s.Offerings[did] = nil
+		if rec != nil {
+			s.Offerings[did], _ = market.Decode[socialweb.MarketOffering](lexicons.MarketOffering, rec)
+		}
+	}
+}

@@ -1,0 +1,140 @@
+package requester
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/klog/v2"
+	"k8s.io/utils/ptr"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/lexicons"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// orphanReceiptEvery is the minimum time between two reads of an orphan's receipt.
+const orphanReceiptEvery = time.Hour
+
+// orphanCensus is what the last reconcile of an account found.
+type orphanCensus struct {
+	// checked maps each orphan's key to the time at which its receipt was last read.
+	checked map[string]time.Time
+	// abandoned counts other installations' guests whose heartbeat is stale.
+	abandoned int
+}
+
+// keepOrphans sends the heartbeats of the live awards that have no ComputeContract, and reports
+// them. It releases an orphan only when the bidder says that the guest no longer exists.
+func (a *accountPass) keepOrphans(ctx context.Context, k Key) error {
+	account := recovery.Account{Records: a.own, DID: a.DID, Holder: a.Holder}
+	var guests []recovery.Guest
+	if slices.ContainsFunc(recovery.Summarize(a.awards), recovery.Award.Live) {
+		// The second listing excludes awards that were released while the contracts were read.
+		var err error
+		if guests, err = account.Guests(ctx); err != nil {
+			return err
+		}
+	}
+	previous, census := a.census(k), orphanCensus{checked: map[string]time.Time{}}
+	holders := sets.New[string]()
+	var errs []error
+	for _, guest := range guests {
+		if a.awards[guest.Key] == nil || !guest.Ours && !guest.Abandoned(a.now) {
+			continue
+		}
+		if !guest.Ours {
+			census.abandoned++
+			continue
+		}
+		checked, known := previous.checked[guest.Key]
+		if a.now.Sub(checked) >= orphanReceiptEvery {
+			if checked = a.now; a.guestEnded(ctx, guest.Award) {
+				// It is reported until the next reconcile. That change ends its deployment's hold.
+				census.checked[guest.Key] = time.Time{}
+				if err := account.Release(ctx, guest.Key, "the bidder reports that the guest has ended", a.now); err != nil {
+					errs = append(errs, err)
+				} else {
+					a.Enqueue(k)
+				}
+				continue
+			}
+		}
+		if !known {
+			klog.FromContext(ctx).Info("Keeping a guest that has no ComputeContract; run `kubectl infra orphans`", "award", guest.Key, "bidder", guest.Bidder)
+		}
+		census.checked[guest.Key] = checked
+		holders.Insert(guest.Holder)
+	}
+	for _, holder := range sets.List(holders) {
+		errs = append(errs, a.refreshHeartbeat(ctx, a.own, k.Workspace, &v1alpha1.ContractAttempt{Repo: k.Repo, DID: a.DID, Holder: holder}, false))
+	}
+	a.setCensus(k, census)
+	return errors.Join(append(errs, a.API.SetOrphansCondition(ctx, k.Workspace, k.Repo, census.condition(a.now)))...)
+}
+
+// guestEnded reports whether an award has a final receipt. A missing receipt proves nothing.
+func (a *accountPass) guestEnded(ctx context.Context, award recovery.Award) bool {
+	rfp := market.URI(a.DID, atproto.Key{Collection: lexicons.MarketRFP, RKey: award.Key})
+	receipt, err := a.Remote.Read(ctx, award.Bidder, atproto.Key{Collection: lexicons.MarketReceipt, RKey: market.BidKey(rfp)})
+	if err != nil || receipt == nil {
+		return false
+	}
+	state, _ := receipt.Value["state"].(string)
+	return market.IsFinal(state)
+}
+
+// condition returns the AtprotoRepo's Orphans condition, or nil if there is nothing to report.
+func (c orphanCensus) condition(now time.Time) *metav1.Condition {
+	out := &metav1.Condition{Type: v1alpha1.ConditionOrphans, Status: metav1.ConditionTrue, LastTransitionTime: metav1.NewTime(now).Rfc3339Copy()}
+	var messages []string
+	if c.abandoned > 0 {
+		out.Reason = v1alpha1.ReasonHeartbeatStale
+		messages = append(messages, fmt.Sprintf("%d guest(s) of another installation have no heartbeat and will be deleted by their hosts; run `kubectl infra takeover` to keep them", c.abandoned))
+	}
+	if len(c.checked) > 0 {
+		out.Reason = v1alpha1.ReasonUnknownGuest
+		messages = append(messages, fmt.Sprintf("%d guest(s) run without a ComputeContract; run `kubectl infra orphans`, then adopt or release them", len(c.checked)))
+	}
+	if len(messages) == 0 {
+		return nil
+	}
+	out.Message = strings.Join(messages, ". ")
+	return out
+}
+
+func (r *accountReconciler) census(k Key) orphanCensus {
+	stored, _ := r.censuses.Load(k)
+	census, _ := stored.(orphanCensus)
+	return census
+}
+
+// setCensus updates the metrics. The queue never reconciles one key twice at the same time.
+func (r *accountReconciler) setCensus(k Key, census orphanCensus) {
+	previous := r.census(k)
+	orphanedGuests.Add(float64(len(census.checked) - len(previous.checked)))
+	abandonedGuests.Add(float64(census.abandoned - previous.abandoned))
+	if len(census.checked)+census.abandoned == 0 {
+		r.censuses.Delete(k)
+	} else {
+		r.censuses.Store(k, census)
+	}
+}
+
+// NeedsAudit reports whether a change to an AtprotoRepo suggests that its records no longer match
+// the contracts: after a takeover, an outage or a rollback, or after a commit while it has orphans.
+func NeedsAudit(old, repo *v1alpha1.AtprotoRepo) bool {
+	reachable := func(r *v1alpha1.AtprotoRepo) bool {
+		return meta.IsStatusConditionTrue(r.Status.Conditions, v1alpha1.ConditionReachable)
+	}
+	return !ptr.Equal(old.Status.Executor, repo.Status.Executor) || reachable(old) != reachable(repo) || old.UID != repo.UID ||
+		old.Status.Rev != repo.Status.Rev && meta.IsStatusConditionTrue(repo.Status.Conditions, v1alpha1.ConditionOrphans)
+}

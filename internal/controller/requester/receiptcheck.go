@@ -1,0 +1,39 @@
+package requester
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+
+	"golang.org/x/crypto/ssh"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/internal/util/publicaddr"
+)
+
+const privateRemedy = "start the controller with --allow-private-guests to allow it"
+
+// checkAddress returns why an endpoint's address is unusable, or "". The address ends up on
+// the command line of ssh. The dialer checks what a host name resolves to.
+func checkAddress(name, address string, allowPrivate bool) string {
+	ip, err := netip.ParseAddr(address)
+	switch {
+	case ip.Zone() != "", err != nil && len(validation.IsDNS1123Subdomain(strings.ToLower(strings.TrimSuffix(address, ".")))) > 0:
+		return fmt.Sprintf("%s is at %q, which is neither an IP address nor a host name", name, address)
+	case err == nil && !allowPrivate && !publicaddr.Is(ip):
+		return fmt.Sprintf("%s is at %s, which isn't a public address: %s", name, ip, privateRemedy)
+	}
+	return ""
+}
+
+// validHostKeys reports whether each key can be used as a line of a known_hosts file.
+func validHostKeys(keys []string) bool {
+	for _, key := range keys {
+		key = strings.TrimRight(key, "\r\n")
+		if _, _, options, _, err := ssh.ParseAuthorizedKey([]byte(key)); err != nil || len(options) > 0 || printable.Line(key) != key {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,119 @@
+package requester
+
+import (
+	"context"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/events"
+	"k8s.io/utils/clock"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// API is the requester's client for the API servers. A missing object results in a NotFound error.
+type API interface {
+	// Contract reads a ComputeContract.
+	Contract(ctx context.Context, k Key) (*v1alpha1.ComputeContract, error)
+	// Contracts lists the contracts of a workspace, bypassing the cache.
+	Contracts(ctx context.Context, workspace string) ([]v1alpha1.ComputeContract, error)
+	// UpdateStatus writes the status and returns the updated contract. A stale resourceVersion causes a Conflict.
+	UpdateStatus(ctx context.Context, c *v1alpha1.ComputeContract) (*v1alpha1.ComputeContract, error)
+	// Account returns the account that publishes the contract's request, or nil and a reason.
+	Account(ctx context.Context, c *v1alpha1.ComputeContract) (a *Account, reason string, err error)
+	// AccountOf returns the account of an AtprotoRepo, or nil if it is not writable.
+	AccountOf(workspace, repo string) *Account
+	// Authority is the public key of the contract's SSH certificate authority.
+	Authority(ctx context.Context, c *v1alpha1.ComputeContract) (string, error)
+	// Own returns a client for the market records of an AtprotoRepo.
+	Own(workspace, repo string) (market.Own, error)
+	// Evidence returns what an AtprotoRepo's repository says about earlier requests.
+	Evidence(ctx context.Context, workspace, repo string, query recovery.Query) (*recovery.Evidence, error)
+	// SetOrphansCondition sets the Orphans condition of an AtprotoRepo, or removes it if
+	// condition is nil. It writes only on a change.
+	SetOrphansCondition(ctx context.Context, workspace, repo string, condition *metav1.Condition) error
+}
+
+// RemoteRecords reads the records of other accounts. An error never means that a record is absent.
+type RemoteRecords interface {
+	// Read returns a record, or nil if the PDS proves that it does not exist.
+	Read(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error)
+	// ReadFresh is like Read, but first resolves the account's DID again.
+	ReadFresh(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error)
+	// ReadEach reads a record from each account. The result omits accounts that did not respond.
+	ReadEach(ctx context.Context, dids []string, key atproto.Key) map[string]*atproto.Record
+}
+
+// Guests connects to guests over SSH.
+type Guests interface {
+	// Check logs in to a guest and verifies that its agent answers. It sends no configuration.
+	Check(ctx context.Context, c *v1alpha1.ComputeContract) error
+	// Sync delivers the configuration if the guest does not have it yet, and returns the guest's status.
+	Sync(ctx context.Context, k Key, c *v1alpha1.ComputeContract) (*guest.Status, error)
+}
+
+// Environment holds the dependencies and the state that the reconcilers share.
+// Recorder and the fields after it are optional.
+type Environment struct {
+	API    API
+	Remote RemoteRecords
+	Guests Guests
+	Rules  *Rules
+	Clock  clock.PassiveClock
+	// Follow subscribes k to a record key in the given accounts, replacing its previous subscription. The
+	// list may include Anybody.
+	Follow func(k Key, rkey string, dids []string)
+	// Enqueue schedules a reconcile of a key.
+	Enqueue func(Key)
+	// Announced returns the accounts that have a bid with the record key, according to the market's event stream.
+	Announced func(rkey string) []string
+	// Recorder records Events. If it is nil, changes are only logged.
+	Recorder events.EventRecorder
+	// Secrets is used to check that a contract's Secret exists before its guest is requested.
+	Secrets Secrets
+	// Reachable returns the result of probing a contract's guest, or nil if there is none yet.
+	Reachable func(Key, *v1alpha1.ComputeContract) *bool
+	// AddressRefused reports whether an account is unreadable because it is at a private address.
+	AddressRefused func(did string) bool
+
+	heartbeats heartbeatTimes
+	records    market.RecordCache
+}
+
+// own returns a caching client for the account's market records.
+func (r *Environment) own(workspace, repo string) (market.Own, error) {
+	own, err := r.API.Own(workspace, repo)
+	if err != nil {
+		return nil, err
+	}
+	return r.records.Of(own, workspace+"/"+repo, r.Clock), nil
+}
+
+// Reconciler routes each key to the reconciler for its job. The reconcilers share one queue.
+type Reconciler struct {
+	*Environment
+
+	contractReconciler *contractReconciler
+	accountReconciler  *accountReconciler
+}
+
+// NewReconciler returns a Reconciler that uses env.
+func NewReconciler(env *Environment) *Reconciler {
+	return &Reconciler{
+		Environment:        env,
+		contractReconciler: &contractReconciler{Environment: env},
+		accountReconciler:  &accountReconciler{Environment: env},
+	}
+}
+
+// Reconcile reconciles a key and returns the time of its next reconcile. Zero means no requeue.
+func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
+	if k.Repo != "" {
+		return r.accountReconciler.Reconcile(ctx, k)
+	}
+	return r.contractReconciler.Reconcile(ctx, k)
+}

@@ -1,0 +1,145 @@
+package requester
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/lexicons"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// Record is a record that should exist in the requester's repository.
+type Record struct {
+	Key   atproto.Key
+	Value map[string]any
+	CID   string
+}
+
+// RecordsOf returns the records that a contract's status implies, in write order. It omits the rfp
+// once a guest is accepted or the attempt is closed.
+func RecordsOf(c *v1alpha1.ComputeContract) ([]Record, error) {
+	a := c.Status.Attempt
+	if a == nil {
+		return nil, nil
+	}
+	var out []Record
+	if c.Status.Receipt == nil && a.ClosedAt == nil {
+		rfp, err := record(lexicons.MarketRFP, recovery.KeyOf(a), requestOf(c, a))
+		if err != nil {
+			return nil, err
+		}
+		// Another version of this program may have encoded the rfp differently. Write it only if it matches
+		// the CID in the status.
+		if rfp.CID == a.RFP.CID {
+			out = append(out, rfp)
+		}
+	}
+	if a.Bid == nil && a.ClosedAt == nil {
+		return out, nil
+	}
+	award, err := record(lexicons.MarketAward, recovery.KeyOf(a), awardOf(c))
+	return append(out, award), err
+}
+func record(collection, key string, r market.Typed) (Record, error) {
+	value, cid, err := market.Encode(r)
+	if err != nil {
+		return Record{}, fmt.Errorf("%s %s: %w", collection, key, err)
+	}
+	return Record{atproto.Key{Collection: collection, RKey: key}, value, cid}, nil
+}
+
+func stamp(t metav1.Time) string { return t.UTC().Format(time.RFC3339) }
+
+// requestOf returns the rfp of an attempt. The rfp does not reveal the guest's users or purpose.
+func requestOf(c *v1alpha1.ComputeContract, a *v1alpha1.ContractAttempt) *socialweb.MarketRfp {
+	r := &socialweb.MarketRfp{
+		AuthorizedKey: a.AuthorizedKey, ReadyWithinSeconds: int64(a.ReadyWithinSeconds), CreatedAt: stamp(a.StartedAt),
+		BidderDids: c.Spec.BidderDIDs, DenyBidderDids: denied(c, a),
+	}
+	if c.Spec.Image != "" {
+		r.Image = &c.Spec.Image
+	}
+	if n := c.Spec.Resources; n != nil {
+		r.Size = &socialweb.MarketRfp_Size{}
+		if n.CPU != nil {
+			r.Size.CpuMillis = new(n.CPU.MilliValue())
+		}
+		if n.Memory != nil {
+			r.Size.MemoryBytes = new(n.Memory.Value())
+		}
+		if n.Storage != nil {
+			r.Size.StorageBytes = new(n.Storage.Value())
+		}
+	}
+	for _, p := range c.Spec.Ports {
+		r.Ports = append(r.Ports, &socialweb.MarketRfp_Port{Name: p.Name, Port: int64(p.Port)})
+	}
+	return r
+}
+
+// denied returns the denied and the failed bidders, up to the limit of an rfp.
+func denied(c *v1alpha1.ComputeContract, a *v1alpha1.ContractAttempt) []string {
+	out := slices.Clone(c.Spec.DenyBidderDIDs)
+	for _, did := range a.FailedBidders {
+		if len(out) < maxFailed && !slices.Contains(out, did) {
+			out = append(out, did)
+		}
+	}
+	return out
+}
+
+// awardOf returns the award of an attempt that has accepted a bid or is closed.
+func awardOf(c *v1alpha1.ComputeContract) *socialweb.MarketAward {
+	a := c.Status.Attempt
+	r := &socialweb.MarketAward{Holder: a.Holder, Rfp: refOf(&a.RFP), Bid: refOf(a.Bid), CreatedAt: stamp(a.StartedAt)}
+	if a.ClosedAt != nil {
+		r.Release = &socialweb.MarketAward_Release{At: stamp(*a.ClosedAt)}
+		if a.ClosedBecause != "" {
+			r.Release.Reason = &a.ClosedBecause
+		}
+		r.Release.Outcome = optional(outcomeOf(c))
+	}
+	if a.Subject == nil { // The awards of older versions keep their bytes.
+		return r
+	}
+	r.Subject = &socialweb.MarketAward_Subject{Record: optional(a.Subject.Record), Contract: a.Subject.Contract, Rev: optional(a.Subject.Rev)}
+	for _, bid := range a.Bids {
+		if bid.Bidder == c.Status.Winner {
+			r.Price = optional(bid.Price)
+		}
+	}
+	return r
+}
+
+// outcomeOf returns how the contract of a closed attempt finished, if its guest may have run and
+// was not released on request.
+func outcomeOf(c *v1alpha1.ComputeContract) string {
+	switch a := c.Status.Attempt; {
+	case !mayHoldData(c) && c.Status.ExitCode == nil || a.ClosedBecause == releasedOnRequest:
+		return ""
+	case a.Outcome == v1alpha1.ComputeFailed:
+		return recovery.OutcomeFailed
+	}
+	return recovery.OutcomeEnded
+}
+
+func optional(s string) *string {
+	if s == "" {
+		return nil
+	}
+	return &s
+}
+
+func refOf(r *v1alpha1.RecordReference) *market.Ref {
+	if r == nil {
+		return nil
+	}
+	return &market.Ref{Uri: r.URI, Cid: r.CID}
+}

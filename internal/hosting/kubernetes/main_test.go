@@ -1,9 +1,0 @@
-package kubernetes
-
-import (
-	"testing"
-
-	"socialweb.computer/infra-apiserver/internal/testleak"
-)
-
-func TestMain(m *testing.M) { testleak.Main(m) }

@@ -1,0 +1,272 @@
+// Package fake is a fake guest provider. Its guests exist only in memory and start
+// immediately. It follows the contract of package provider and lets tests intercept provider calls.
+package fake
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+// Orders that a provider is given.
+const (
+	Apply  = "Apply"
+	Delete = "Delete"
+)
+
+// Order that was given to a provider, and its answer.
+type Order struct {
+	Do     string
+	Ref    provider.Ref
+	Token  int64
+	Answer error
+}
+
+// Provider of guests in memory. The zero value has none. Its fields don't change after its
+// first use.
+type Provider struct {
+	// Before an order is looked at, and After it was carried out; nil: nothing happens there.
+	// An error is the answer: after the order was carried out, in place of the true one.
+	Before, After func(ctx context.Context, o Order) error
+	// Observing may fail in place of Observe; nil: it doesn't.
+	Observing func() error
+	// Own says that the guests are on the host's own disk.
+	Own bool
+
+	mu      sync.Mutex
+	ledgers map[string]*provider.Ledger // by workspace and identity
+	guests  map[string]*v1alpha1.GuestStatus
+	made    map[string]int
+	orders  []Order
+	changed map[int]func(provider.Ref)
+	next    int
+}
+
+var _ provider.Provider = (*Provider)(nil)
+
+// OwnDisk implements provider.Provider.
+func (p *Provider) OwnDisk() bool { return p.Own }
+
+// Plan implements provider.Provider.
+func (*Provider) Plan(d *provider.Deployment) (*provider.Plan, error) {
+	return provider.NewPlan(d), nil
+}
+
+// Apply implements provider.Provider.
+func (p *Provider) Apply(ctx context.Context, d *provider.Deployment, plan *provider.Plan, token int64) error {
+	return p.order(ctx, Order{Do: Apply, Ref: d.Ref, Token: token}, func(l *provider.Ledger) error {
+		if l.Deleting {
+			return provider.Refuse(provider.CodeIdentityUsed, nil)
+		}
+		fingerprint, err := provider.Fingerprint(plan)
+		if err != nil {
+			return err
+		}
+		wanted := map[string]bool{}
+		for i := range plan.Guests {
+			wanted[plan.Guests[i].Name] = true
+		}
+		p.remove(l, wanted)
+		l.Generation, l.Fingerprint, l.Plan, l.Applied = d.Generation, fingerprint, plan, true
+		for i := range plan.Guests {
+			p.run(d.Ref, &plan.Guests[i])
+		}
+		return nil
+	})
+}
+
+// idOf a guest is its name; behind that of the workspace, where that is another than the
+// default.
+func idOf(r provider.Ref, name string) string {
+	if r.Workspace == "default" {
+		return name
+	}
+	return r.Workspace + "/" + name
+}
+
+// run a guest. The caller holds the lock.
+func (p *Provider) run(r provider.Ref, planned *provider.PlannedGuest) {
+	if p.guests == nil {
+		p.guests, p.made = map[string]*v1alpha1.GuestStatus{}, map[string]int{}
+	}
+	id := idOf(r, planned.Name)
+	g := p.guests[id]
+	if g == nil {
+		p.made[id]++
+		g = &v1alpha1.GuestStatus{
+			Name: planned.Name, Workload: planned.Workload, Replica: planned.Replica,
+			Endpoints:   []v1alpha1.GuestEndpoint{{Name: v1alpha1.EndpointSSH, Address: "127.0.0.1", Port: 22}},
+			SSHHostKeys: []string{"ssh-ed25519 AAAA" + planned.Name},
+		}
+		p.guests[id] = g
+	}
+	if g.Phase != v1alpha1.GuestEnded {
+		g.Phase, g.Reason = v1alpha1.GuestRunning, ""
+	}
+}
+
+// remove the guests of a ledger that aren't wanted. The caller holds the lock.
+func (p *Provider) remove(l *provider.Ledger, wanted map[string]bool) {
+	if l.Plan == nil {
+		return
+	}
+	for i := range l.Plan.Guests {
+		if name := l.Plan.Guests[i].Name; !wanted[name] {
+			delete(p.guests, idOf(l.Ref, name))
+		}
+	}
+}
+
+// Delete implements provider.Provider.
+func (p *Provider) Delete(ctx context.Context, r provider.Ref, token int64) error {
+	return p.order(ctx, Order{Do: Delete, Ref: r, Token: token}, func(l *provider.Ledger) error {
+		p.remove(l, nil)
+		l.Deleting, l.Deleted, l.Plan = true, true, nil
+		return nil
+	})
+}
+
+func (p *Provider) order(ctx context.Context, o Order, carryOut func(*provider.Ledger) error) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if p.Before != nil {
+		if err := p.Before(ctx, o); err != nil {
+			return err
+		}
+	}
+	o.Answer = p.decide(o, carryOut)
+	p.mu.Lock()
+	p.orders = append(p.orders, o)
+	p.mu.Unlock()
+	if p.After != nil {
+		return errors.Join(o.Answer, p.After(ctx, o))
+	}
+	return o.Answer
+}
+
+func (p *Provider) decide(o Order, carryOut func(*provider.Ledger) error) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.ledgers == nil {
+		p.ledgers = map[string]*provider.Ledger{}
+	}
+	l := p.ledgers[idOf(o.Ref, o.Ref.Identity)]
+	if l == nil {
+		l = &provider.Ledger{Ref: o.Ref}
+		p.ledgers[idOf(o.Ref, o.Ref.Identity)] = l
+	}
+	if l.Ref != o.Ref {
+		return provider.Refuse(provider.CodeIdentityTaken, nil)
+	}
+	if o.Token < l.Token {
+		return fmt.Errorf("%w: %d, after %d", provider.ErrStaleToken, o.Token, l.Token)
+	}
+	l.Token = o.Token
+	return carryOut(l)
+}
+
+// Observe implements provider.Provider.
+func (p *Provider) Observe(_ context.Context, r provider.Ref) (*provider.Observed, error) {
+	if p.Observing != nil {
+		if err := p.Observing(); err != nil {
+			return nil, err
+		}
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	l := p.ledgers[idOf(r, r.Identity)]
+	if l == nil || l.Ref != r {
+		return &provider.Observed{}, nil
+	}
+	seen := *l
+	o := &provider.Observed{Ledger: &seen}
+	if l.Plan == nil {
+		return o, nil
+	}
+	for i := range l.Plan.Guests {
+		g := p.guests[idOf(r, l.Plan.Guests[i].Name)]
+		o.Guests = append(o.Guests, provider.Guest{GuestStatus: *g.DeepCopy(), Down: g.Phase == v1alpha1.GuestLost})
+	}
+	return o, nil
+}
+
+// Notify implements provider.Provider.
+func (p *Provider) Notify(changed func(provider.Ref)) (stop func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.changed == nil {
+		p.changed = map[int]func(provider.Ref){}
+	}
+	id := p.next
+	p.next++
+	p.changed[id] = changed
+	for _, l := range p.ledgers {
+		if !l.Deleted {
+			changed(l.Ref)
+		}
+	}
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		delete(p.changed, id)
+	}
+}
+
+// Change a guest, as it does by itself.
+func (p *Provider) Change(name string, change func(*v1alpha1.GuestStatus)) {
+	p.mu.Lock()
+	change(p.guests[name])
+	tell := slices.Collect(maps.Values(p.changed))
+	var refs []provider.Ref
+	for _, l := range p.ledgers {
+		refs = append(refs, l.Ref)
+	}
+	p.mu.Unlock()
+	for _, f := range tell {
+		for _, r := range refs {
+			f(r)
+		}
+	}
+}
+
+// Forget all guests and ledgers, as a provider does whose disk is another; the result brings
+// them back.
+func (p *Provider) Forget() (restore func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	ledgers, guests := p.ledgers, p.guests
+	p.ledgers, p.guests = nil, nil
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.ledgers, p.guests = ledgers, guests
+	}
+}
+
+// Guests that there are, by name.
+func (p *Provider) Guests() []string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Sorted(maps.Keys(p.guests))
+}
+
+// Made is how often each guest was made anew.
+func (p *Provider) Made() map[string]int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return maps.Clone(p.made)
+}
+
+// Orders that were answered, in their order.
+func (p *Provider) Orders() []Order {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Clone(p.orders)
+}

@@ -1,0 +1,73 @@
+//go:build e2e
+
+package kubernetes
+
+import (
+	"errors"
+	"os"
+	"strings"
+	"testing"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/internal/provider/providertest"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+// everything that there is of guests in the namespace.
+func (w *world) everything() (guests, others []string) {
+	w.Helper()
+	all := metav1.ListOptions{LabelSelector: labelGuest}
+	p, perr := w.cluster.CoreV1().Pods(w.namespace).List(w.Context(), all)
+	c, cerr := w.cluster.CoreV1().PersistentVolumeClaims(w.namespace).List(w.Context(), all)
+	s, serr := w.cluster.CoreV1().Services(w.namespace).List(w.Context(), all)
+	if err := errors.Join(perr, cerr, serr); err != nil {
+		w.Fatal(err)
+	}
+	for i := range p.Items {
+		guests = append(guests, p.Items[i].Name+" "+string(p.Items[i].UID))
+	}
+	for i := range c.Items {
+		others = append(others, "claim "+c.Items[i].Name)
+	}
+	for i := range s.Items {
+		others = append(others, "service "+s.Items[i].Name)
+	}
+	return guests, others
+}
+
+func harness(t *testing.T) providertest.Harness {
+	t.Helper()
+	w := newWorld(t)
+	return providertest.Harness{
+		Provider: func() provider.Provider { return w.provider() }, Stop: w.stop, Inventory: w.everything, Idle: &large("", 1).Spec.Workloads[0],
+		Interrupt: func(steps int, order func(provider.Provider) error) (crashed bool) {
+			err := order(w.provider(through(steps, func() error { crashed = true; return errCut })))
+			if (err != nil) != crashed {
+				t.Errorf("cut off at request %d: %t, %v", steps, crashed, err)
+			}
+			return crashed
+		},
+	}
+}
+
+func TestContract(t *testing.T) {
+	t.Parallel() // guests take seconds to start, and hardly any work
+	providertest.Run(t, func(t *testing.T) providertest.Harness {
+		t.Parallel()
+		return harness(t)
+	})
+}
+
+// The network of the node enforces NetworkPolicies. Not beside other tests, as TestGuest.
+func TestNetwork(t *testing.T) {
+	for name, workload := range map[string]v1alpha1.Workload{"pods": {}, "virtual machines": machine()} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			h := harness(t)
+			h.Workload, h.Provider = workload, orderedAgain(h.Provider)
+			providertest.RunNetwork(t, h, strings.Fields(os.Getenv("NODE_INTERNET")), strings.Fields(os.Getenv("NODE_CLOSED")))
+		})
+	}
+}

@@ -1,0 +1,95 @@
+package kubernetes
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/provider"
+)
+
+// Keys of the anchor's data. Versions that know of no machines would take theirs away: they don't
+// understand an anchor with the second.
+const (
+	ledgerKey        = "ledger.json"
+	machineLedgerKey = "machines-ledger.json"
+)
+
+// ledger is what the anchor says.
+type ledger struct {
+	provider.Ledger
+	// Busy says that an order is under way, or has ended before its time.
+	Busy bool `json:"busy,omitempty"`
+	// Roots that objects may name. The last one is that of the order under way; those before
+	// it are taken away once nothing names them that shall stay.
+	Roots []root `json:"roots,omitempty"`
+	// Machines says that there may be guests that are virtual machines.
+	Machines bool `json:"-"`
+}
+
+// read the anchor; nil, and an empty ledger: there is none.
+func (p *Provider) read(ctx context.Context, r provider.Ref) (*corev1.ConfigMap, *ledger, error) {
+	anchor, err := p.cluster.CoreV1().ConfigMaps(p.config.Namespace).Get(ctx, anchorName(r), metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil, &ledger{Ledger: provider.Ledger{Ref: r}}, nil
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("ledger: %w", err)
+	}
+	l, err := ledgerOf(anchor)
+	return anchor, l, err
+}
+
+func ledgerOf(anchor *corev1.ConfigMap) (*ledger, error) {
+	l := &ledger{}
+	content, machines := anchor.Data[machineLedgerKey]
+	if !machines {
+		content = anchor.Data[ledgerKey]
+	}
+	l.Machines = machines
+	if err := json.Unmarshal([]byte(content), l); err != nil {
+		return nil, fmt.Errorf("ledger: ConfigMap %s: %w", anchor.Name, err)
+	}
+	return l, nil
+}
+
+// write the ledger in place of the anchor that was read, or make it where there was none. The
+// error is a conflict where somebody else did so before.
+func (p *Provider) write(ctx context.Context, anchor *corev1.ConfigMap, l *ledger) (*corev1.ConfigMap, error) {
+	content, err := json.Marshal(l)
+	if err != nil {
+		return nil, fmt.Errorf("ledger: %w", err)
+	}
+	data := map[string]string{ledgerKey: string(content)}
+	if l.Machines {
+		data = map[string]string{machineLedgerKey: string(content)}
+	}
+	api := p.cluster.CoreV1().ConfigMaps(p.config.Namespace)
+	if anchor == nil {
+		meta, err := p.meta(l.Ref, anchorName(l.Ref))
+		if err != nil {
+			return nil, err
+		}
+		made, err := api.Create(ctx, &corev1.ConfigMap{ObjectMeta: meta, Data: data}, metav1.CreateOptions{})
+		if apierrors.IsAlreadyExists(err) {
+			err = apierrors.NewConflict(corev1.Resource("configmaps"), meta.Name, err)
+		}
+		return made, err
+	}
+	anchor = anchor.DeepCopy()
+	anchor.Data = data
+	return api.Update(ctx, anchor, metav1.UpdateOptions{})
+}
+
+// meta of what is made for a deployment.
+func (p *Provider) meta(r provider.Ref, name string) (metav1.ObjectMeta, error) {
+	content, err := json.Marshal(r)
+	return metav1.ObjectMeta{
+		Name: name, Namespace: p.config.Namespace, Labels: map[string]string{labelDeployment: anchorName(r)},
+		Annotations: map[string]string{annotationRef: string(content)},
+	}, err
+}

@@ -1,0 +1,119 @@
+package kubernetes
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"math"
+	"net"
+	"strconv"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/utils/ptr"
+	kubevirt "kubevirt.io/api/core/v1"
+
+	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/provider"
+)
+
+// Disks of a machine, and the names by which it finds them.
+const (
+	seedSerial  = "infra-seed"
+	agentSerial = "infra-guest"
+	console     = "/dev/ttyS0"
+)
+
+// machineEnds is how many seconds a machine may take to end when it is told to.
+const machineEnds = 30
+
+// machineUser is whom KubeVirt runs machines as, and who may read a containerDisk.
+const machineUser = 107
+
+// diskMaker is the pod that makes the disk of a machine. It runs where the machine finds room, for
+// the disk may be the node's.
+func (p *Provider) diskMaker(meta metav1.ObjectMeta, s *start) *corev1.Pod {
+	rights := restricted(machineUser)
+	pod, size := p.podWithAgent(meta, s, rights), diskSize(s.guest)
+	pod.Spec.SecurityContext.FSGroup = rights.RunAsGroup
+	pod.Spec.NodeSelector = map[string]string{kubevirt.NodeSchedulable: "true"}
+	pod.Spec.Containers = []corev1.Container{{
+		Name: "disk", Image: p.image(s.guest), Command: []string{agentDir + "/infra-guest", "image", diskDir, strconv.FormatInt(size.Value(), 10)},
+		SecurityContext: rights, Resources: resources(s.guest.CPU, s.guest.Memory),
+		VolumeMounts: []corev1.VolumeMount{agentMount, {Name: diskVolume, MountPath: diskDir}},
+	}}
+	return pod
+}
+
+// machine of a guest. It is run once, as a pod is. A VirtualMachine, which makes those, would start
+// it again without an order.
+func (p *Provider) machine(meta metav1.ObjectMeta, s *start) *kubevirt.VirtualMachineInstance {
+	full := resources(s.guest.CPU, s.guest.Memory)
+	cores := (full.Limits.Cpu().MilliValue() + 999) / 1000
+	m := &kubevirt.VirtualMachineInstance{
+		TypeMeta: metav1.TypeMeta{APIVersion: kubevirt.GroupVersion.String(), Kind: kubevirt.VirtualMachineInstanceGroupVersionKind.Kind}, ObjectMeta: startMeta(meta, s),
+		Spec: kubevirt.VirtualMachineInstanceSpec{
+			Hostname: s.guest.Name, TerminationGracePeriodSeconds: ptr.To[int64](machineEnds),
+			EvictionStrategy: ptr.To(kubevirt.EvictionStrategyNone), // its disk can't be on two nodes
+			DNSPolicy:        corev1.DNSNone, DNSConfig: p.nameservers(),
+			Networks: []kubevirt.Network{*kubevirt.DefaultPodNetwork()},
+			// Once it has answered nobody listens any more: KubeVirt has no StartupProbe.
+			ReadinessProbe: &kubevirt.Probe{
+				Handler:       kubevirt.Handler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(guest.MachinePort)}},
+				PeriodSeconds: 5, FailureThreshold: math.MaxInt32,
+			},
+			Domain: kubevirt.DomainSpec{
+				CPU:       &kubevirt.CPU{Cores: uint32(cores)},
+				Memory:    &kubevirt.Memory{Guest: full.Limits.Memory()},
+				Resources: kubevirt.ResourceRequirements{Requests: full.Requests, Limits: corev1.ResourceList{corev1.ResourceCPU: *full.Limits.Cpu()}},
+				Devices: kubevirt.Devices{
+					Interfaces: []kubevirt.Interface{*kubevirt.DefaultMasqueradeNetworkInterface()}, Rng: &kubevirt.Rng{}, LogSerialConsole: ptr.To(true),
+				},
+			},
+		},
+	}
+	m.Spec.Domain.Devices.Interfaces[0].MacAddress = macAddress(meta.Name)
+	disk := func(name, serial string, source kubevirt.VolumeSource) {
+		m.Spec.Volumes = append(m.Spec.Volumes, kubevirt.Volume{Name: name, VolumeSource: source})
+		m.Spec.Domain.Devices.Disks = append(m.Spec.Domain.Devices.Disks, kubevirt.Disk{
+			Name: name, Serial: serial, DiskDevice: kubevirt.DiskDevice{Disk: &kubevirt.DiskTarget{Bus: kubevirt.DiskBusVirtio}},
+		})
+	}
+	disk(diskVolume, "", kubevirt.VolumeSource{PersistentVolumeClaim: &kubevirt.PersistentVolumeClaimVolumeSource{
+		PersistentVolumeClaimVolumeSource: corev1.PersistentVolumeClaimVolumeSource{ClaimName: meta.Name},
+	}})
+	m.Spec.Domain.Devices.Disks[0].BootOrder = ptr.To[uint](1)
+	disk(seedVolume, seedSerial, kubevirt.VolumeSource{Secret: &kubevirt.SecretVolumeSource{SecretName: meta.Name, VolumeLabel: "cidata"}})
+	disk(agentVolume, agentSerial, kubevirt.VolumeSource{ContainerDisk: &kubevirt.ContainerDiskSource{Image: p.config.AgentImage, Path: "/infra-guest"}})
+	for i, name := range secretsOf(s.guest) {
+		disk(secretVolume(i), secretVolume(i), kubevirt.VolumeSource{Secret: &kubevirt.SecretVolumeSource{SecretName: name}})
+	}
+	return m
+}
+
+// macAddress of a machine is the same at each start: cloud-init configures the network once, and may
+// know the interface by it. KubeVirt would give each instance another.
+func macAddress(name string) string {
+	sum := sha256.Sum256([]byte(name))
+	sum[0] = 2 // locally administered
+	return net.HardwareAddr(sum[:6]).String()
+}
+
+// userData makes a guest of a cloud image. KubeVirt ends a machine by its power button, which has to
+// halt it, not to power it off: that is the guest's own doing alone.
+func userData(g *provider.PlannedGuest) []byte {
+	install := []string{
+		"mount -o ro /dev/disk/by-id/virtio-" + seedSerial + " /run/infra-seed",
+		"install -m 600 /run/infra-seed/" + guest.HostKeyFile + " /var/lib/infra-guest/seed/" + guest.HostKeyFile,
+		"cat /dev/disk/by-id/virtio-" + agentSerial + " > /usr/local/sbin/infra-guest.new",
+		"chmod 755 /usr/local/sbin/infra-guest.new",
+		"mkdir -p /etc/systemd/logind.conf.d",
+		`printf '[Login]\nHandlePowerKey=halt\n' > /etc/systemd/logind.conf.d/infra-guest.conf`,
+		"systemctl try-restart --no-block systemd-logind.service",
+	}
+	for i, name := range secretsOf(g) {
+		dir := secretsDir + "/" + name
+		install = append(install, "mkdir -p "+dir, fmt.Sprintf("mount -o ro,mode=0400,dmode=0500,overriderockperm /dev/disk/by-id/virtio-%s %s", secretVolume(i), dir))
+	}
+	return []byte(guest.CloudConfig(install, "--console", console))
+}

@@ -1,0 +1,9 @@
+package kubernetes
+
+import (
+	"testing"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testleak"
+)
+
+func TestMain(m *testing.M) { testleak.Main(m) }

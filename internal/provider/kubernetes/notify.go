@@ -1,0 +1,75 @@
+package kubernetes
+
+import (
+	"context"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/dynamic/dynamicinformer"
+	"k8s.io/client-go/informers"
+	"k8s.io/client-go/tools/cache"
+
+	"socialweb.computer/infra-apiserver/internal/provider"
+)
+
+// Notify implements provider.Provider.
+func (p *Provider) Notify(changed func(provider.Ref)) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	tell := func(is any) {
+		if last, ok := is.(cache.DeletedFinalStateUnknown); ok {
+			is = last.Obj
+		}
+		if o, ok := is.(metav1.Object); ok {
+			if r := refOf(o); r != nil {
+				changed(*r)
+			}
+		}
+	}
+	guests, anchors := p.informers(labelGuest), p.informers(labelDeployment+",!"+labelGuest+",!"+labelRoot)
+	each := cache.ResourceEventHandlerFuncs{AddFunc: tell, UpdateFunc: func(_, is any) { tell(is) }, DeleteFunc: tell}
+	for _, i := range []cache.SharedIndexInformer{guests.Core().V1().Pods().Informer(), guests.Core().V1().Services().Informer()} {
+		_, _ = i.AddEventHandler(each) // it fails once the informer has ended
+	}
+	_, _ = anchors.Core().V1().ConfigMaps().Informer().AddEventHandler(cache.ResourceEventHandlerFuncs{AddFunc: func(is any) {
+		if anchor, ok := is.(*corev1.ConfigMap); ok {
+			if l, err := ledgerOf(anchor); err == nil && !l.Deleted {
+				changed(l.Ref)
+			}
+		}
+	}})
+	run := dynamicinformer.NewFilteredDynamicSharedInformerFactory(p.others, 0, p.config.Namespace, func(o *metav1.ListOptions) { o.LabelSelector = labelGuest })
+	_, _ = run.ForResource(machines).Informer().AddEventHandler(each)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		guests.StartWithContext(ctx)
+		guests.WaitForCacheSyncWithContext(ctx)
+		// A guest may have gone before it was seen here: every deployment is told of once.
+		anchors.StartWithContext(ctx)
+		select {
+		case <-p.machines:
+			run.Start(ctx.Done())
+			<-ctx.Done()
+		case <-ctx.Done():
+		}
+		run.Shutdown()
+		guests.Shutdown()
+		anchors.Shutdown()
+	}()
+	return func() {
+		cancel()
+		<-done
+	}
+}
+
+// informers of what has labels, without what it holds that nobody asks for here.
+func (p *Provider) informers(labels string) informers.SharedInformerFactory {
+	return informers.NewSharedInformerFactoryWithOptions(p.cluster, 0, informers.WithNamespace(p.config.Namespace),
+		informers.WithTweakListOptions(func(o *metav1.ListOptions) { o.LabelSelector = labels }),
+		informers.WithTransform(func(is any) (any, error) {
+			if o, ok := is.(metav1.Object); ok {
+				o.SetManagedFields(nil)
+			}
+			return is, nil
+		}))
+}

@@ -1,0 +1,204 @@
+package local
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"socialweb.computer/infra-apiserver/internal/provider"
+)
+
+// Apply implements provider.Provider.
+func (p *Provider) Apply(ctx context.Context, d *provider.Deployment, plan *provider.Plan, token int64) error {
+	fingerprint, err := provider.Fingerprint(plan)
+	if err != nil {
+		return err
+	}
+	at, err := p.place(d.Ref)
+	if err != nil {
+		return err
+	}
+	unlock, err := at.lock(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	l, err := at.admit(d.Ref, token)
+	if err != nil {
+		return err
+	}
+	if l.Deleting {
+		return provider.Refuse(provider.CodeIdentityUsed, errors.New("the guests of this identity were deleted"))
+	}
+	if err := os.MkdirAll(filepath.Join(p.config.Dir, "ports"), 0o700); err != nil {
+		return err
+	}
+	for i := range plan.Guests { // what there is no image for changes nothing
+		if err := p.kind.Prepare(ctx, plan.Guests[i].Image); err != nil {
+			return err
+		}
+	}
+	l.Applied = l.Applied && l.Fingerprint == fingerprint
+	l.Generation, l.Fingerprint, l.Plan = d.Generation, fingerprint, plan
+	if err := at.write(l); err != nil {
+		return err
+	}
+	if err := p.check(ctx); err != nil {
+		return err
+	}
+	errs := []error{p.removeOthers(ctx, at, plan)}
+	for i := range plan.Guests {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if err := p.ensure(ctx, at, &plan.Guests[i], plan.SSHAuthorizedKeys); err != nil {
+			errs = append(errs, fmt.Errorf("guest %s: %w", plan.Guests[i].Name, err))
+		}
+	}
+	if err := errors.Join(errs...); err != nil {
+		return err
+	}
+	l.Applied = true
+	return at.write(l)
+}
+
+// ensure that a guest is there and runs, unless it has ended by itself.
+func (p *Provider) ensure(ctx context.Context, at deploymentDir, planned *provider.PlannedGuest, keys []string) error {
+	g, err := at.guest(planned.Name)
+	if err != nil {
+		return err
+	}
+	disk, err := exists(g.dir)
+	if err != nil || g.record.Made && !disk {
+		return err // a disk that is lost isn't made anew
+	}
+	if g.ended() != nil {
+		return nil
+	}
+	if err := p.choosePorts(ctx, g, planned); err != nil {
+		return err
+	}
+	told := &Guest{PlannedGuest: planned, Dir: g.dir, SSHAuthorizedKeys: keys, Address: p.config.Address, SSH: g.record.Port, Ports: g.record.Ports}
+	changed, err := g.seed(p.kind, told)
+	if err != nil {
+		return err
+	}
+	p.step("seed")
+	if !g.record.Made {
+		if err := syncDir(at.guests()); err != nil {
+			return err
+		}
+		g.record.Made = true
+	}
+	running := g.running()
+	if running != nil && changed { // it reads the seed when it starts
+		if err := running.end(true); err != nil {
+			return err
+		}
+		g.record.StartedAt, running = g.record.StartedAt.Add(-provider.Steady), nil
+	}
+	if running != nil {
+		if g.record.Process == nil || *g.record.Process != *running {
+			g.record.Process, g.record.Starting = running, false
+			return g.write()
+		}
+		return nil
+	}
+	return g.start(p.kind.Command(told), p.config.Clock.Now())
+}
+
+// removeOthers removes the guests that the plan doesn't have.
+func (p *Provider) removeOthers(ctx context.Context, at deploymentDir, plan *provider.Plan) error {
+	wanted := map[string]bool{}
+	for i := range plan.Guests {
+		wanted[plan.Guests[i].Name] = true
+	}
+	names, err := at.names()
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if wanted[name] {
+			continue
+		}
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if err := p.remove(at, name); err != nil {
+			return fmt.Errorf("guest %s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// names of the guests that there is anything of.
+func (at deploymentDir) names() ([]string, error) {
+	entries, err := os.ReadDir(at.guests())
+	if err != nil {
+		return nil, err
+	}
+	var out []string
+	seen := map[string]bool{}
+	for _, e := range entries {
+		name := strings.TrimSuffix(strings.TrimSuffix(e.Name(), ".json"), ".log")
+		if !seen[name] && !strings.HasPrefix(name, ".") {
+			out = append(out, name)
+		}
+		seen[name] = true
+	}
+	return out, nil
+}
+
+// remove a guest. What says that it is there goes last, so that the next one goes on where
+// this one ended.
+func (p *Provider) remove(at deploymentDir, name string) error {
+	g, err := at.guest(name)
+	if err != nil {
+		return err
+	}
+	if err := g.running().end(false); err != nil {
+		return err
+	}
+	p.step("process")
+	if err := errors.Join(os.RemoveAll(g.dir), os.RemoveAll(g.dir+".log")); err != nil {
+		return err
+	}
+	p.step("disk")
+	for _, port := range g.record.allPorts() {
+		if err := p.freePort(port); err != nil {
+			return err
+		}
+		p.step("port")
+	}
+	defer p.step("record")
+	return os.RemoveAll(g.dir + ".json")
+}
+
+// Delete implements provider.Provider.
+func (p *Provider) Delete(ctx context.Context, r provider.Ref, token int64) error {
+	at, err := p.place(r)
+	if err != nil {
+		return err
+	}
+	unlock, err := at.lock(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	l, err := at.admit(r, token)
+	if err != nil {
+		return err
+	}
+	l.Deleting = true
+	if err := at.write(l); err != nil {
+		return err
+	}
+	if err := p.removeOthers(ctx, at, &provider.Plan{}); err != nil {
+		return err
+	}
+	l.Deleted, l.Plan = true, nil
+	return errors.Join(os.RemoveAll(at.guests()), at.write(l))
+}

@@ -1,0 +1,45 @@
+package local
+
+import (
+	"fmt"
+	"path/filepath"
+	"testing"
+
+	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/internal/provider/providertest"
+)
+
+func TestContract(t *testing.T) {
+	providertest.Run(t, func(t *testing.T) providertest.Harness {
+		w := newWorld(t)
+		return providertest.Harness{
+			Provider: func() provider.Provider {
+				p := w.provider()
+				t.Cleanup(func() { w.close(p) })
+				return p
+			},
+			Stop: func(r provider.Ref, guest string) {
+				p := find(filepath.Join(w.dir, "deployments", r.Workspace, r.Identity, "guests", guest))
+				if err := p.end(false); err != nil {
+					t.Error(err)
+				}
+			},
+			Inventory: func() (guests, others []string) {
+				for _, p := range w.processes() {
+					guests = append(guests, fmt.Sprint(p.PID))
+				}
+				return guests, w.files("ports")
+			},
+			Interrupt: func(steps int, order func(provider.Provider) error) bool {
+				step, run := providertest.CrashAfter(steps)
+				p := w.provider(func(c *Config) { c.Step = step })
+				defer w.close(p)
+				crashed, err := run(func() error { return order(p) })
+				if err != nil {
+					t.Error(err)
+				}
+				return crashed
+			},
+		}
+	})
+}

@@ -1,0 +1,98 @@
+package local
+
+import (
+	"context"
+
+	"k8s.io/utils/ptr"
+
+	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+// Observe implements provider.Provider.
+func (p *Provider) Observe(ctx context.Context, r provider.Ref) (*provider.Observed, error) {
+	at, err := p.place(r)
+	if err != nil {
+		return nil, err
+	}
+	l, err := at.ledger()
+	if err != nil || l == nil {
+		return &provider.Observed{}, err
+	}
+	if l.Ref != r { // another's: an Apply says so
+		return &provider.Observed{}, nil
+	}
+	o := &provider.Observed{Ledger: l}
+	if l.Plan == nil || l.Deleting {
+		return o, nil
+	}
+	for i := range l.Plan.Guests {
+		g, err := p.look(ctx, at, &l.Plan.Guests[i])
+		if err != nil {
+			return nil, err
+		}
+		o.Guests = append(o.Guests, *g)
+	}
+	// If the volume was unmounted after the ledger was read, the disks only appear to be lost.
+	if err := p.checkVolume(); err != nil {
+		return nil, err
+	}
+	return o, nil
+}
+
+// look at a guest, and follow it if it runs.
+func (p *Provider) look(ctx context.Context, at deploymentDir, planned *provider.PlannedGuest) (*provider.Guest, error) {
+	g, err := at.guest(planned.Name)
+	if err != nil {
+		return nil, err
+	}
+	out := &provider.Guest{GuestStatus: v1alpha1.GuestStatus{
+		Name: planned.Name, Workload: planned.Workload, Replica: planned.Replica, Phase: v1alpha1.GuestStarting,
+	}}
+	if g.record.Port != 0 {
+		out.Endpoints = p.endpoints(&g.record, planned)
+	}
+	disk, err := exists(g.dir)
+	if err != nil {
+		return nil, err
+	}
+	if g.record.Made && !disk {
+		out.Phase, out.Reason, out.DiskLost = v1alpha1.GuestLost, provider.CodeDiskLost, true
+		return out, nil
+	}
+	out.SSHHostKeys = g.hostKeys()
+	if e := g.ended(); e != nil {
+		out.Phase, out.Reason = v1alpha1.GuestEnded, "PoweredOff"
+		if e.ExitCode != nil {
+			out.ExitCode = ptr.To(int32(*e.ExitCode))
+		}
+		return out, nil
+	}
+	running := g.running()
+	switch {
+	case running == nil:
+		out.Down, out.NotBefore = true, provider.NotBefore(g.record.StartedAt, g.record.Short)
+		if g.record.Process != nil {
+			out.Phase, out.Reason = v1alpha1.GuestLost, provider.StopReason(g.record.Short)
+		}
+	case p.follow(ctx, at, g, *running) && len(out.SSHHostKeys) > 0:
+		out.Phase = v1alpha1.GuestRunning
+	}
+	return out, nil
+}
+
+// endpoints of a guest. Where the network is the host's, what it listens on is reached as it
+// is.
+func (p *Provider) endpoints(r *record, planned *provider.PlannedGuest) []v1alpha1.GuestEndpoint {
+	out := []v1alpha1.GuestEndpoint{{Name: v1alpha1.EndpointSSH, Address: p.config.Address, Port: int32(r.Port)}}
+	for _, port := range planned.Ports {
+		e := v1alpha1.GuestEndpoint{Name: port.Name, Address: p.config.Address, Port: port.Port}
+		if p.kind.OwnPorts() {
+			e.Port = int32(r.Ports[port.Name])
+		}
+		if e.Port != 0 {
+			out = append(out, e)
+		}
+	}
+	return out
+}

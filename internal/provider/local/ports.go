@@ -1,0 +1,122 @@
+package local
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"io/fs"
+	"maps"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"socialweb.computer/infra-apiserver/internal/provider"
+)
+
+func (p *Provider) portFile(port int) string {
+	return filepath.Join(p.config.Dir, "ports", strconv.Itoa(port))
+}
+
+// choosePorts that a guest hasn't got yet. It keeps those that it has.
+func (p *Provider) choosePorts(ctx context.Context, g *guest, planned *provider.PlannedGuest) error {
+	names := []string{""}
+	if p.kind.OwnPorts() {
+		for i := range planned.Ports {
+			names = append(names, planned.Ports[i].Name)
+		}
+	}
+	for _, name := range names {
+		if g.record.port(name) != 0 {
+			continue
+		}
+		owner := g.dir
+		if name != "" {
+			owner += "#" + name
+		}
+		port, err := p.choosePort(ctx, owner)
+		if err != nil {
+			return err
+		}
+		p.step("port")
+		g.record.setPort(name, port)
+		if err := g.write(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// port of a name, "" for ssh; 0: there is none yet.
+func (r *record) port(name string) int {
+	if name == "" {
+		return r.Port
+	}
+	return r.Ports[name]
+}
+
+func (r *record) setPort(name string, port int) {
+	if name == "" {
+		r.Port = port
+		return
+	}
+	if r.Ports == nil {
+		r.Ports = map[string]int{}
+	}
+	r.Ports[name] = port
+}
+
+// allPorts of the host that the guest has.
+func (r *record) allPorts() []int {
+	var out []int
+	if r.Port != 0 {
+		out = append(out, r.Port)
+	}
+	return slices.AppendSeq(out, maps.Values(r.Ports))
+}
+
+// choosePort for an owner, who keeps it. One that was chosen by somebody who ended
+// before it could write that down is found again: the search begins at the same port.
+func (p *Provider) choosePort(ctx context.Context, owner string) (int, error) {
+	first, n := p.config.Ports[0], p.config.Ports[1]-p.config.Ports[0]
+	h := fnv.New32a()
+	_, _ = h.Write([]byte(owner)) // never fails
+	for i := range n {
+		port := first + (int(h.Sum32()%uint32(n))+i)%n
+		ours, err := p.claim(port, owner)
+		if err != nil {
+			return 0, err
+		}
+		if !ours {
+			continue
+		}
+		var config net.ListenConfig
+		l, err := config.Listen(ctx, "tcp", net.JoinHostPort(p.config.Address, strconv.Itoa(port)))
+		if err == nil {
+			return port, l.Close()
+		}
+		if err := p.freePort(port); err != nil { // somebody else listens there
+			return 0, err
+		}
+	}
+	return 0, provider.Refuse(provider.CodeNoRoom, fmt.Errorf("none of the ports %d to %d is free", first, first+n-1))
+}
+
+// claim a port for an owner; false: it is another's. Whoever makes the file has it.
+func (p *Provider) claim(port int, owner string) (bool, error) {
+	err := os.Symlink(owner, p.portFile(port)) // made and filled at once
+	if errors.Is(err, fs.ErrExist) {
+		has, err := os.Readlink(p.portFile(port))
+		return err == nil && has == owner, nil
+	}
+	return err == nil, err
+}
+
+func (p *Provider) freePort(port int) error {
+	if err := os.Remove(p.portFile(port)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,91 @@
+package providertest
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"testing"
+	"time"
+
+	"golang.org/x/crypto/ssh"
+
+	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+)
+
+// answersIn is how long a connection may take, on one machine.
+const answersIn = 3 * time.Second
+
+// RunNetwork holds a provider to what its guests reach: the addresses that stand for the internet,
+// and neither those that are closed to them nor the guests of another tenant. Somebody has to
+// answer at each.
+func RunNetwork(t *testing.T, h Harness, internet, closed []string) {
+	t.Helper()
+	if len(internet) == 0 || len(closed) == 0 {
+		t.Fatal("there is nobody to reach: see test/node/run.sh")
+	}
+	s := &suite{t, h}
+	p, key := s.Provider(), testguest.NewKey(t)
+	of := func(tenant string) *provider.Guest {
+		d := s.deployment(func(d *provider.Deployment) {
+			d.Name, d.Identity, d.Tenant = tenant, tenant, "did:web:"+tenant+".example.com"
+			d.Spec.SSHAuthorizedKeys = []string{string(testguest.Line(key))}
+		})
+		s.must(s.apply(t.Context(), p, d, 1))
+		return &s.running(p, d.Ref, 1)[0]
+	}
+	guest, other := of("a"), of("b")
+	closed = append(closed, sshAddress(other))
+	for _, address := range append(internet, closed...) {
+		testwait.Until(t, "an answer from "+address, func() error {
+			return connect((&net.Dialer{Timeout: answersIn}).DialContext(t.Context(), "tcp", address))
+		})
+	}
+	c := s.login(guest, key)
+	defer c.Close()                                                             //nolint:errcheck // the guest may have ended
+	testwait.Until(t, "a guest that reaches the internet alone", func() error { // a network learns of a guest a moment after its start
+		for _, address := range internet {
+			if err := s.reach(c, address); err != nil {
+				return fmt.Errorf("it doesn't reach %s: %w", address, err)
+			}
+		}
+		for _, address := range closed {
+			if s.reach(c, address) == nil {
+				return fmt.Errorf("it reaches %s", address)
+			}
+		}
+		return nil
+	})
+}
+
+// login to a guest, as root.
+func (s *suite) login(g *provider.Guest, key ssh.Signer) (c *ssh.Client) {
+	s.Helper()
+	hostKey, _, _, _, err := ssh.ParseAuthorizedKey([]byte(g.SSHHostKeys[0])) //nolint:dogsled // the key is all that it has
+	s.must(err)
+	testwait.Until(s, "a login", func() (err error) { // the way to a guest may open a moment after its start
+		c, err = ssh.Dial("tcp", sshAddress(g), &ssh.ClientConfig{User: "root", Auth: []ssh.AuthMethod{ssh.PublicKeys(key)}, HostKeyCallback: ssh.FixedHostKey(hostKey)})
+		return err
+	})
+	return c
+}
+
+// sshAddress of a guest that runs: its first endpoint.
+func sshAddress(g *provider.Guest) string {
+	return net.JoinHostPort(g.Endpoints[0].Address, fmt.Sprint(g.Endpoints[0].Port))
+}
+
+// reach an address from a guest: by its own network, as the forwarded port of who is logged in.
+func (s *suite) reach(guest *ssh.Client, address string) error {
+	ctx, cancel := context.WithTimeout(s.Context(), answersIn)
+	defer cancel()
+	return connect(guest.DialContext(ctx, "tcp", address))
+}
+
+func connect(c net.Conn, err error) error {
+	if err != nil {
+		return err
+	}
+	return c.Close()
+}

@@ -1,0 +1,273 @@
+// Package providertest is the conformance suite for guest providers.
+package providertest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"testing"
+
+	"k8s.io/utils/ptr"
+
+	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+// Harness is how a provider is tested.
+type Harness struct {
+	// Workload of each guest, but for its name and replicas: what the provider can start.
+	Workload v1alpha1.Workload
+	// Provider over the guests of this test. Another call is another controller's: it finds
+	// those that are there. The harness ends it with the test.
+	Provider func() provider.Provider
+	// Stop a guest from outside, as the end of its host does.
+	Stop func(r provider.Ref, guest string)
+	// Interrupt has a controller give an order and end after so many steps of it. It tells whether
+	// the order had as many. Nil: what is ordered happens at once.
+	Interrupt func(steps int, order func(provider.Provider) error) bool
+	// Inventory is what there is from outside, of all deployments: guests, and whatever else
+	// belongs to one. A guest that was started again has another name here, as its process has.
+	Inventory func() (guests, others []string)
+	// InMemory guests are entries in memory: nobody can log in.
+	InMemory bool
+	// Idle is the Workload of guests that are only ordered, where others would be slow; nil:
+	// that above.
+	Idle *v1alpha1.Workload
+}
+
+// Run the tests; each has a new harness.
+func Run(t *testing.T, harness func(t *testing.T) Harness) {
+	for _, c := range []struct {
+		name string
+		test func(*suite)
+	}{
+		{"a plan is bounded, and follows from the spec alone", (*suite).plans},
+		{"orders are carried out once", (*suite).once},
+		{"a lower token changes nothing", (*suite).stale},
+		{"a deletion is final", (*suite).final},
+		{"a deletion comes before the guests", (*suite).early},
+		{"a guest that was stopped comes back as it was", (*suite).drift},
+		{"guests follow the plan", (*suite).follows},
+		{"an order that was cut off is carried out by the next", (*suite).cutOff},
+		{"nobody has another's guests", (*suite).isolated},
+		{"an order that was called off can be given again", (*suite).calledOff},
+		{"orphans are told of", (*suite).orphans},
+	} {
+		t.Run(c.name, func(t *testing.T) { c.test(&suite{t, harness(t)}) })
+	}
+}
+
+type suite struct {
+	*testing.T
+	Harness
+}
+
+func (s *suite) deployment(change ...func(*provider.Deployment)) *provider.Deployment {
+	workload := s.Workload
+	workload.Name = "main"
+	d := &provider.Deployment{
+		Ref:        provider.Ref{Workspace: "default", Name: "web", Tenant: "did:web:a.example.com", Identity: "web"},
+		Generation: 1, Spec: &v1alpha1.ManagedDeploymentSpec{Workloads: []v1alpha1.Workload{workload}},
+	}
+	for _, f := range change {
+		f(d)
+	}
+	return d
+}
+
+func replicas(n int32) func(*provider.Deployment) {
+	return func(d *provider.Deployment) { d.Spec.Workloads[0].Replicas = ptr.To(n) }
+}
+
+func (s *suite) apply(ctx context.Context, p provider.Provider, d *provider.Deployment, token int64) error {
+	s.Helper()
+	plan, err := p.Plan(d)
+	if err != nil {
+		s.Fatal(err)
+	}
+	return p.Apply(ctx, d, plan, token)
+}
+
+func (s *suite) must(err error) {
+	s.Helper()
+	if err != nil {
+		s.Fatal(err)
+	}
+}
+
+func (s *suite) observe(p provider.Provider, r provider.Ref) *provider.Observed {
+	s.Helper()
+	o, err := p.Observe(s.Context(), r)
+	s.must(err)
+	return o
+}
+
+// running waits until a deployment has so many guests, all of which run.
+func (s *suite) running(p provider.Provider, r provider.Ref, n int) []provider.Guest {
+	s.Helper()
+	var guests []provider.Guest
+	testwait.Until(s, "guests", func() error {
+		guests = s.observe(p, r).Guests
+		for i := range guests {
+			if g := &guests[i]; g.Phase != v1alpha1.GuestRunning || len(g.SSHHostKeys) == 0 || len(g.Endpoints) == 0 || g.Endpoints[0].Name != v1alpha1.EndpointSSH {
+				return fmt.Errorf("guest %+v", g)
+			}
+		}
+		if len(guests) != n {
+			return fmt.Errorf("%d guests, want %d", len(guests), n)
+		}
+		return nil
+	})
+	return guests
+}
+
+func (s *suite) once() {
+	p, d := s.Provider(), s.deployment()
+	s.must(s.apply(s.Context(), p, d, 1))
+	first := s.running(p, d.Ref, 1)
+	started, _ := s.Inventory()
+	s.must(s.apply(s.Context(), p, d, 1))
+	next := s.Provider()
+	s.must(s.apply(s.Context(), next, d, 2))
+	if again := s.running(next, d.Ref, 1); !reflect.DeepEqual(again, first) {
+		s.Errorf("guests %+v, before %+v", again, first)
+	}
+	if again, _ := s.Inventory(); !reflect.DeepEqual(again, started) {
+		s.Errorf("a replayed order has started %q in place of %q", again, started)
+	}
+	if l := s.observe(p, d.Ref).Ledger; l == nil || l.Token != 2 || !l.Applied || l.Generation != 1 {
+		s.Errorf("ledger %+v", l)
+	}
+}
+
+func (s *suite) stale() {
+	p, d := s.Provider(), s.deployment()
+	s.must(s.apply(s.Context(), p, d, 5))
+	before := s.running(p, d.Ref, 1)
+	if err := s.apply(s.Context(), s.Provider(), s.deployment(replicas(2)), 4); !errors.Is(err, provider.ErrStaleToken) {
+		s.Errorf("it applies: %v", err)
+	}
+	if err := s.Provider().Delete(s.Context(), d.Ref, 4); !errors.Is(err, provider.ErrStaleToken) {
+		s.Errorf("it deletes: %v", err)
+	}
+	if after := s.running(p, d.Ref, 1); !reflect.DeepEqual(after, before) {
+		s.Errorf("guests %+v, before %+v", after, before)
+	}
+}
+
+// gone checks that a deployment has nothing, and never gets anything.
+func (s *suite) gone(p provider.Provider, d *provider.Deployment, token int64) {
+	s.Helper()
+	if code, refused := provider.CodeOf(s.apply(s.Context(), p, d, token)); !refused || code != provider.CodeIdentityUsed {
+		s.Errorf("an order to make guests after the deletion: %q", code)
+	}
+	if o := s.observe(p, d.Ref); o.Ledger == nil || !o.Ledger.Deleted || len(o.Guests) > 0 {
+		s.Errorf("left: %+v", o)
+	}
+}
+
+func (s *suite) final() {
+	p, d := s.Provider(), s.deployment(replicas(2))
+	s.must(s.apply(s.Context(), p, d, 1))
+	s.must(p.Delete(s.Context(), d.Ref, 2))
+	s.must(p.Delete(s.Context(), d.Ref, 2))
+	s.gone(s.Provider(), d, 3)
+	s.nothingLeft("after the deletion")
+}
+
+func (s *suite) early() {
+	p, d := s.Provider(), s.deployment()
+	s.must(p.Delete(s.Context(), d.Ref, 2))
+	if err := s.apply(s.Context(), p, d, 1); !errors.Is(err, provider.ErrStaleToken) {
+		s.Errorf("an order that was on its way: %v", err)
+	}
+	s.gone(p, d, 3)
+}
+
+func (s *suite) drift() {
+	key := testguest.NewKey(s)
+	p, d := s.Provider(), s.deployment(func(d *provider.Deployment) { d.Spec.SSHAuthorizedKeys = []string{string(testguest.Line(key))} })
+	s.must(s.apply(s.Context(), p, d, 1))
+	before := s.running(p, d.Ref, 1)
+	told := make(chan provider.Ref, 100)
+	defer p.Notify(func(r provider.Ref) {
+		select {
+		case told <- r:
+		default:
+		}
+	})()
+	<-told // that it is there
+	s.Stop(d.Ref, before[0].Name)
+	testwait.Until(s, "the end of the guest", func() error {
+		if g := s.observe(p, d.Ref).Guests[0]; !g.Down || g.Phase != v1alpha1.GuestLost {
+			return fmt.Errorf("guest %+v", g)
+		}
+		return nil
+	})
+	if r := <-told; r != d.Ref {
+		s.Errorf("told of %+v", r)
+	}
+	s.must(s.apply(s.Context(), p, d, 2))
+	after := s.running(p, d.Ref, 1)
+	if !reflect.DeepEqual(after, before) {
+		s.Errorf("guests %+v, before %+v", after, before)
+	}
+	if !s.InMemory {
+		s.must(s.login(&after[0], key).Close())
+	}
+}
+
+func (s *suite) follows() {
+	p := s.Provider()
+	for token, n := range []int32{2, 1, 3} {
+		d := s.deployment(replicas(n))
+		s.must(s.apply(s.Context(), p, d, int64(token+1)))
+		for i, g := range s.running(p, d.Ref, int(n)) {
+			if g.Name != provider.GuestName("web", "main", int32(i)) || g.Replica != int32(i) || g.Workload != "main" {
+				s.Errorf("guest %d is %+v", i, g)
+			}
+		}
+	}
+}
+
+func (s *suite) isolated() {
+	p, d := s.Provider(), s.deployment()
+	s.must(s.apply(s.Context(), p, d, 1))
+	before := s.running(p, d.Ref, 1)
+	for name, change := range map[string]func(*provider.Deployment){
+		"another deployment": func(d *provider.Deployment) { d.Name = "other" },
+		"another tenant":     func(d *provider.Deployment) { d.Tenant = "did:web:b.example.com" },
+	} {
+		others := s.deployment(change)
+		if code, refused := provider.CodeOf(s.apply(s.Context(), p, others, 9)); !refused || code != provider.CodeIdentityTaken {
+			s.Errorf("%s takes them: %q", name, code)
+		}
+		if err := p.Delete(s.Context(), others.Ref, 9); err == nil {
+			s.Errorf("%s deletes them", name)
+		}
+		if o := s.observe(p, others.Ref); len(o.Guests) > 0 || o.Ledger != nil {
+			s.Errorf("%s sees them: %+v", name, o)
+		}
+	}
+	elsewhere := s.deployment(func(d *provider.Deployment) { d.Workspace = "red" })
+	s.must(s.apply(s.Context(), p, elsewhere, 1))
+	s.running(p, elsewhere.Ref, 1)
+	s.must(p.Delete(s.Context(), elsewhere.Ref, 2))
+	if after := s.running(p, d.Ref, 1); !reflect.DeepEqual(after, before) {
+		s.Errorf("guests %+v, before %+v", after, before)
+	}
+}
+
+func (s *suite) calledOff() {
+	p, d := s.Provider(), s.deployment(replicas(2))
+	ctx, cancel := context.WithCancel(s.Context())
+	cancel()
+	if err := s.apply(ctx, p, d, 1); err == nil {
+		s.Error("it was carried out all the same")
+	}
+	s.must(s.apply(s.Context(), p, d, 1))
+	s.running(p, d.Ref, 2)
+}

@@ -1,0 +1,111 @@
+//go:build e2e
+
+package qemu_test
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/providertest"
+	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+// bin of `make build` and `make bin/machine/initrd`.
+func bin(t *testing.T, name string) string {
+	t.Helper()
+	path, err := filepath.Abs("../../../bin/" + name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+// workload that starts from a real kernel.
+func workload(t *testing.T) v1alpha1.Workload {
+	t.Helper()
+	return v1alpha1.Workload{Image: "file://" + bin(t, "machine"), Memory: new(resource.MustParse("192Mi")), Storage: new(resource.MustParse("64Mi"))}
+}
+
+// start a provider over the guests in dir, which end with it.
+func start(t *testing.T, dir string, change ...func(*qemu.Config)) *local.Provider {
+	t.Helper()
+	c := qemu.Config{Config: local.Config{Dir: dir, Agent: bin(t, "infra-guest"), StopGuestsOnExit: true}, Program: bin(t, "infra-vm")}
+	for _, f := range change {
+		f(&c)
+	}
+	p, err := qemu.New(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := p.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return p
+}
+
+func names(t *testing.T, pattern string) []string {
+	t.Helper()
+	out, err := filepath.Glob(pattern)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return out
+}
+
+// machines that run below a directory, by their processes.
+func machines(t *testing.T, dir string) []string {
+	t.Helper()
+	var out []string
+	for _, path := range names(t, "/proc/[0-9]*/cmdline") {
+		line, err := os.ReadFile(path) // it may have ended
+		if err == nil && strings.HasPrefix(string(line), bin(t, "infra-vm")) && strings.Contains(string(line), dir) {
+			out = append(out, path)
+		}
+	}
+	return out
+}
+
+func TestContract(t *testing.T) {
+	providertest.Run(t, func(t *testing.T) providertest.Harness {
+		dir := t.TempDir()
+		return providertest.Harness{
+			Workload: workload(t),
+			Provider: func() provider.Provider { return start(t, dir) },
+			Inventory: func() (guests, others []string) {
+				return machines(t, dir), names(t, filepath.Join(dir, "ports", "*"))
+			},
+			Interrupt: func(steps int, order func(provider.Provider) error) bool {
+				step, run := providertest.CrashAfter(steps)
+				crashed, err := run(func() error { return order(start(t, dir, func(c *qemu.Config) { c.Step = step })) })
+				if err != nil {
+					t.Error(err)
+				}
+				return crashed
+			},
+			Stop: func(r provider.Ref, guest string) {
+				data, err := os.ReadFile(filepath.Join(dir, "deployments", r.Workspace, r.Identity, "guests", guest+".json"))
+				if err != nil {
+					t.Fatal(err)
+				}
+				var record struct{ Process struct{ PID int } }
+				if err := json.Unmarshal(data, &record); err != nil {
+					t.Fatal(err)
+				}
+				if err := syscall.Kill(record.Process.PID, syscall.SIGKILL); err != nil {
+					t.Error(err)
+				}
+			},
+		}
+	})
+}

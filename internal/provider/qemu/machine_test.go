@@ -1,0 +1,161 @@
+//go:build e2e
+
+package qemu_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/crypto/ssh"
+	"k8s.io/utils/ptr"
+
+	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+// A machine does what its requester says, is reached at its ports, comes back with its disk
+// after the end of its host, and stays off once it has powered itself off. It reaches its host
+// only where that is allowed.
+func TestMachine(t *testing.T) {
+	key, dir, w := testguest.NewKey(t), t.TempDir(), workload(t)
+	w.Name, w.Ports = "main", []v1alpha1.WorkloadPort{{Name: "http", Port: 8080}}
+	d := &provider.Deployment{
+		Ref: provider.Ref{Workspace: "default", Name: "web", Tenant: "did:web:a.example.com", Identity: "web"}, Generation: 1,
+		Spec: &v1alpha1.ManagedDeploymentSpec{SSHAuthorizedKeys: []string{strings.TrimSpace(string(testguest.Line(key)))}, Workloads: []v1alpha1.Workload{w}},
+	}
+	first := start(t, dir)
+	g := run(t, first, d, 1, v1alpha1.GuestRunning)
+	c := dial(t, &g, key)
+	there, allowed := private(t)
+	script := "#!/bin/sh\nuname -s > /root/kernel\nbusybox httpd -p 8080 -h /root\nif wget -T 3 -q -O /dev/null " + there + "; then exit 9; fi\nexit 3\n"
+	if _, err := c.Configure(t.Context(), guest.Configuration{InstanceID: "one", Hostname: "front", UserData: script}); err != nil {
+		t.Fatal(err)
+	}
+	if s, err := c.Wait(t.Context()); err != nil || ptr.Deref(s.ExitCode, -1) != 3 {
+		t.Errorf("user data: %+v, %v", s, err)
+	}
+	if got, err := fetch(t.Context(), "http://"+address(&g, "http")+"/kernel"); err != nil || got != "Linux\n" {
+		t.Errorf("at the port: %q, %v", got, err)
+	}
+	_ = c.Close() // the machine ends
+	if err := first.Close(); err != nil {
+		t.Fatal(err)
+	}
+
+	next := start(t, dir, func(c *qemu.Config) { c.Reach = []netip.Prefix{allowed} })
+	if again := run(t, next, d, 2, v1alpha1.GuestRunning); again.SSHHostKeys[0] != g.SSHHostKeys[0] || address(&again, "http") != address(&g, "http") {
+		t.Errorf("after the end of its host: %+v, was %+v", again, g)
+	}
+	c = dial(t, &g, key)
+	if s, err := c.Status(t.Context()); err != nil || s.InstanceID != "one" || ptr.Deref(s.ExitCode, -1) != 3 {
+		t.Errorf("what it was configured to: %+v, %v", s, err)
+	}
+	if _, err := c.Configure(t.Context(), guest.Configuration{InstanceID: "two", UserData: "#!/bin/sh\nwget -q -O /dev/null " + there + " && poweroff\n"}); err != nil {
+		t.Fatal(err)
+	}
+	_, _ = c.Wait(t.Context()) // the machine may end first
+	_ = c.Acknowledge(t.Context())
+	_ = c.Close()
+	if end := run(t, next, d, 3, v1alpha1.GuestEnded); ptr.Deref(end.ExitCode, -1) != 0 {
+		t.Errorf("its end: %+v", end)
+	}
+}
+
+// private is a server at the host's own address, and that address.
+func private(t *testing.T) (url string, at netip.Prefix) {
+	t.Helper()
+	own, err := net.InterfaceAddrs()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, a := range own {
+		p, err := netip.ParsePrefix(a.String())
+		if err != nil || !p.Addr().Is4() || p.Addr().IsLoopback() {
+			continue
+		}
+		l, err := net.Listen("tcp", netip.AddrPortFrom(p.Addr(), 0).String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := &httptest.Server{Listener: l, Config: &http.Server{
+			Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), ReadHeaderTimeout: time.Minute,
+		}}
+		s.Start()
+		t.Cleanup(s.Close)
+		return s.URL, netip.PrefixFrom(p.Addr(), 32)
+	}
+	t.Fatal("this machine has no address but loopback")
+	return "", at
+}
+
+// run a deployment until its guest is so.
+func run(t *testing.T, p *local.Provider, d *provider.Deployment, token int64, phase v1alpha1.GuestPhase) provider.Guest {
+	t.Helper()
+	plan, err := p.Plan(d)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var g provider.Guest
+	testwait.Until(t, string(phase), func() error {
+		if err := p.Apply(t.Context(), d, plan, token); err != nil {
+			t.Fatal(err)
+		}
+		o, err := p.Observe(t.Context(), d.Ref)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if g = o.Guests[0]; g.Phase != phase {
+			return fmt.Errorf("guest %+v", g)
+		}
+		return nil
+	})
+	return g
+}
+
+func dial(t *testing.T, g *provider.Guest, key ssh.Signer) *client.Client {
+	t.Helper()
+	c, err := client.Dial(t.Context(), client.Config{Endpoint: address(g, v1alpha1.EndpointSSH), HostKeys: g.SSHHostKeys, Signer: key})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// address of an endpoint of a guest.
+func address(g *provider.Guest, name string) string {
+	for _, e := range g.Endpoints {
+		if e.Name == name {
+			return net.JoinHostPort(e.Address, strconv.Itoa(int(e.Port)))
+		}
+	}
+	return ""
+}
+
+func fetch(ctx context.Context, url string) (string, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
+	if err != nil {
+		return "", err
+	}
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return "", err
+	}
+	defer response.Body.Close() //nolint:errcheck // only read
+	body, err := io.ReadAll(response.Body)
+	return string(body), err
+}

@@ -1,0 +1,48 @@
+package filters
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/bluesky-social/indigo/atproto/syntax"
+
+	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
+	"socialweb.computer/infra-apiserver/pkg/registry/execution"
+)
+
+// ExecutePolicy is server policy: whose records may be executed on the word of a
+// workspace.
+type ExecutePolicy map[workspaceDID]bool
+
+// workspaceDID is an account, in one workspace or in any ("*").
+type workspaceDID struct{ workspace, did string }
+
+// NewExecutePolicy reads accounts, with the workspace in front where it is one alone.
+func NewExecutePolicy(entries []string) (ExecutePolicy, error) {
+	p := ExecutePolicy{}
+	for _, entry := range entries {
+		ws, did, one := strings.Cut(entry, "/")
+		if !one {
+			ws, did = workspaces.All, entry
+		}
+		if _, err := syntax.ParseDID(did); err != nil || one && !workspaces.Valid(ws) {
+			return nil, fmt.Errorf("%s %q: invalid account: use did:plc:…, or WORKSPACE/did:plc:… for one workspace", execution.PolicyFlag, entry)
+		}
+		if ws == workspaces.Default {
+			return nil, fmt.Errorf("%s %q: users of workspace %s are authorized individually: grant them the verb execute", execution.PolicyFlag, entry, ws)
+		}
+		p[workspaceDID{ws, did}] = true
+	}
+	return p, nil
+}
+
+// Ask implements execution.Policy. It is asked about the workspaces of kcp alone: their
+// users aren't known here.
+func (p ExecutePolicy) Ask(ctx context.Context, did string) (may, asked bool) {
+	e := entryFrom(ctx)
+	if e == nil || e.workspace == workspaces.Default {
+		return false, false
+	}
+	return p[workspaceDID{workspaces.All, did}] || p[workspaceDID{e.workspace, did}], true
+}

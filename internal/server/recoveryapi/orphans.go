@@ -1,0 +1,125 @@
+package recoveryapi
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apiserver/pkg/registry/rest"
+
+	"socialweb.computer/infra-apiserver/internal/controller/infra/lifecycle"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
+)
+
+// orphanScope is what an operation on an orphan works with.
+type orphanScope struct {
+	account   recovery.Account
+	client    typed.SocialwebV1alpha1Interface
+	contracts []v1alpha1.ComputeContract
+}
+
+// withOrphans runs do under a lock, so that two requests cannot both act on one orphan or one
+// contract.
+func (s *Server) withOrphans(ctx context.Context, repo string, do func(orphanScope) error) (any, error) {
+	account, err := s.account(ctx, repo, true)
+	if err != nil {
+		return nil, err
+	}
+	scope := orphanScope{account: account}
+	if scope.client, err = s.Client(workspaceOf(ctx)); err != nil {
+		return nil, err
+	}
+	unlock, err := s.Locker.Lock(ctx, "orphans/"+workspaceOf(ctx))
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	if s.Contracts != nil {
+		list, err := scope.client.ComputeContracts().List(ctx, metav1.ListOptions{})
+		if err != nil {
+			return nil, err
+		}
+		scope.contracts = list.Items
+	}
+	return none{}, do(scope)
+}
+
+func (s *Server) release(ctx context.Context, repo string, request recovery.ReleaseRequest) (any, error) {
+	return s.withOrphans(ctx, repo, func(scope orphanScope) error {
+		if c := recovery.Manager(scope.contracts, request.Award); c != nil {
+			return recovery.Refuse("award %q is in use by ComputeContract %q: release that contract instead", request.Award, c.Name)
+		}
+		return scope.account.Release(ctx, request.Award, "released as an orphan", s.Clock.Now())
+	})
+}
+
+func (s *Server) adopt(ctx context.Context, repo string, request recovery.AdoptRequest) (any, error) {
+	if s.Contracts == nil {
+		return nil, recovery.Refuse("this server runs with --serve-computecontracts=false: adopt the guest in an installation that serves its own ComputeContracts")
+	}
+	return s.withOrphans(ctx, repo, func(scope orphanScope) error {
+		deployment, err := getDeployment(ctx, scope.client, request)
+		if err != nil {
+			return err
+		}
+		object, err := lifecycle.AdoptionMeta(deployment, request.Contract, scope.contracts)
+		if err != nil {
+			return err
+		}
+		adopted, err := scope.account.Adoption(ctx, repo, request.Award, object, scope.contracts)
+		if err != nil {
+			return err
+		}
+		contract := &socialweb.ComputeContract{}
+		if err := v1alpha1.Convert_v1alpha1_ComputeContract_To_socialweb_ComputeContract(adopted, contract, nil); err != nil {
+			return err
+		}
+		switch ok, err := s.SSH.CanLogIn(ctx, contract); {
+		case err != nil:
+			return err
+		case !ok:
+			return recovery.Refuse("no recovery key of this server opens the guest of award %q from this workspace: "+
+				"add the key of the installation that requested it with `kubectl infra recovery-key import`", request.Award)
+		}
+		ctx := context.WithValue(ctx, adoptionKey{}, contract.Status.DeepCopy())
+		_, err = s.Contracts.Create(ctx, contract, rest.ValidateAllObjectFunc, &metav1.CreateOptions{})
+		return err
+	})
+}
+
+func getDeployment(ctx context.Context, client typed.SocialwebV1alpha1Interface, request recovery.AdoptRequest) (*lifecycle.Deployment, error) {
+	if request.Name == "" || strings.ContainsAny(request.Name, "/%") {
+		return nil, apierrors.NewBadRequest(fmt.Sprintf("name %.100q: give the name of a deployment", request.Name))
+	}
+	switch request.Kind {
+	case lifecycle.KindInfra:
+		object, err := client.Infras().Get(ctx, request.Name, metav1.GetOptions{})
+		if err != nil {
+			return nil, err
+		}
+		return lifecycle.FromInfra(object), nil
+	case lifecycle.KindEphemeralInfra:
+		object, err := client.EphemeralInfras().Get(ctx, request.Name, metav1.GetOptions{})
+		if err != nil {
+			return nil, err
+		}
+		return lifecycle.FromEphemeralInfra(object), nil
+	}
+	return nil, apierrors.NewBadRequest(fmt.Sprintf("kind %.100q: must be Infra or EphemeralInfra", request.Kind))
+}
+
+type adoptionKey struct{}
+
+// SetAdoptedStatus gives a ComputeContract that is created by an adoption its status. Object and
+// status must be stored in one write, because a requester would rent a guest for a Pending one.
+func SetAdoptedStatus(ctx context.Context, obj, _ runtime.Object) {
+	if status, ok := ctx.Value(adoptionKey{}).(*socialweb.ComputeContractStatus); ok {
+		status.DeepCopyInto(&obj.(*socialweb.ComputeContract).Status)
+	}
+}

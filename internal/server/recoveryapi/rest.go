@@ -1,0 +1,80 @@
+// Package recoveryapi serves the recovery subresources that package recovery defines, and gives
+// the storage the checks that protect guests from a rollback.
+package recoveryapi
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apiserver/pkg/endpoints/handlers/responsewriters"
+	"k8s.io/apiserver/pkg/registry/rest"
+
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+)
+
+// maxBody limits the size of a request in bytes.
+const maxBody = 64 << 10
+
+// endpoint is a subresource that takes and returns plain JSON. As a rest.Connecter it keeps its
+// bodies, which can contain keys, out of the audit log and away from admission webhooks.
+type endpoint[In any] struct {
+	parent runtime.Object
+	method string
+	handle func(ctx context.Context, name string, in In) (any, error)
+}
+
+// New implements rest.Storage.
+func (e endpoint[In]) New() runtime.Object { return e.parent.DeepCopyObject() }
+
+// Destroy implements rest.Storage.
+func (endpoint[In]) Destroy() {}
+
+// ConnectMethods implements rest.Connecter.
+func (e endpoint[In]) ConnectMethods() []string { return []string{e.method} }
+
+// NewConnectOptions implements rest.Connecter.
+func (endpoint[In]) NewConnectOptions() (options runtime.Object, hasPath bool, param string) {
+	return nil, false, ""
+}
+
+// Connect implements rest.Connecter.
+func (e endpoint[In]) Connect(ctx context.Context, name string, _ runtime.Object, responder rest.Responder) (http.Handler, error) {
+	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		var in In
+		decoder := json.NewDecoder(http.MaxBytesReader(w, req.Body, maxBody))
+		decoder.DisallowUnknownFields()
+		if err := decoder.Decode(&in); err != nil && !errors.Is(err, io.EOF) {
+			responder.Error(apierrors.NewBadRequest("invalid request body: " + err.Error()))
+			return
+		}
+		out, err := e.handle(ctx, name, in)
+		if err != nil {
+			responder.Error(repostore.ToAPIError(err, socialweb.Resource("atprotorepos"), name))
+			return
+		}
+		responsewriters.WriteRawJSON(http.StatusOK, out, w)
+	}), nil
+}
+
+// none is an empty request or response.
+type none struct{}
+
+// Install adds the subresources to the storage of the API group.
+func (s *Server) Install(resources map[string]rest.Storage) {
+	repo := &socialweb.AtprotoRepo{}
+	resources["atprotorepos/"+recovery.SubresourceEvidence] = endpoint[recovery.Query]{repo, http.MethodPost, s.evidence}
+	resources["atprotorepos/"+recovery.SubresourceGuests] = endpoint[none]{repo, http.MethodGet, s.guests}
+	resources["atprotorepos/"+recovery.SubresourceTakeover] = endpoint[none]{repo, http.MethodPost, s.takeOver}
+	resources["atprotorepos/"+recovery.SubresourceRelease] = endpoint[recovery.ReleaseRequest]{repo, http.MethodPost, s.release}
+	resources["atprotorepos/"+recovery.SubresourceAdopt] = endpoint[recovery.AdoptRequest]{repo, http.MethodPost, s.adopt}
+	if s.Contracts != nil {
+		resources["computecontracts/"+recovery.SubresourceKey] = endpoint[recovery.KeyRequest]{&socialweb.ComputeContract{}, http.MethodPost, s.keys}
+	}
+}

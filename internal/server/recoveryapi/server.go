@@ -1,0 +1,130 @@
+package recoveryapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apiserver/pkg/registry/rest"
+	"k8s.io/klog/v2"
+	"k8s.io/utils/clock"
+
+	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/internal/storage/etcdstore"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/computecontract"
+)
+
+// Server implements the recovery subresources and repostore.Safeguards. Set its fields before
+// the API server starts.
+type Server struct {
+	Hub     *repostore.Hub
+	Locker  etcdstore.Locker
+	Secrets *etcdstore.Secrets
+	Clock   clock.PassiveClock
+	// Client returns a loopback client for a workspace.
+	Client func(workspace string) (typed.SocialwebV1alpha1Interface, error)
+	// Contracts creates ComputeContracts, and SSH signs for them. Both are nil if another server
+	// serves ComputeContracts.
+	Contracts rest.Creater
+	SSH       *computecontract.SSHREST
+
+	indexes sync.Map // indexKey → *recovery.Index
+}
+
+type indexKey struct{ workspace, did string }
+
+func workspaceOf(ctx context.Context) string {
+	workspace, _ := workspaces.From(ctx)
+	return workspace
+}
+
+// account returns the account of an AtprotoRepo in the request's workspace.
+func (s *Server) account(ctx context.Context, name string, write bool) (recovery.Account, error) {
+	workspace := workspaceOf(ctx)
+	repo, err := s.Hub.Repository(workspace, name, write)
+	if err != nil {
+		// Distinguish an AtprotoRepo that does not exist from one that is unavailable.
+		if client, clientErr := s.Client(workspace); clientErr == nil {
+			if _, getErr := client.AtprotoRepos().Get(ctx, name, metav1.GetOptions{}); apierrors.IsNotFound(getErr) {
+				return recovery.Account{}, getErr
+			}
+		}
+		return recovery.Account{}, err
+	}
+	holder, aliases := s.Hub.Holders(workspace, name)
+	account := recovery.AccountOf(repo, holder)
+	account.Aliases = aliases
+	return account, nil
+}
+
+func (s *Server) evidence(ctx context.Context, name string, query recovery.Query) (any, error) {
+	account, err := s.account(ctx, name, query.Claim)
+	if err != nil {
+		return nil, err
+	}
+	workspace := workspaceOf(ctx)
+	// Until the first resync, a restored store can show declarations that no longer exist.
+	if state, _ := s.Hub.RepoState(workspace, name); query.Sync || state.IngestedRev == "" {
+		if err := s.Hub.Sync(ctx, workspace, name); err != nil {
+			return nil, err
+		}
+	}
+	state, _ := s.Hub.RepoState(workspace, name)
+	index, _ := s.indexes.LoadOrStore(indexKey{workspace, account.DID}, &recovery.Index{})
+	return index.(*recovery.Index).Evidence(ctx, account, recovery.RepoState{Epoch: state.Executor.Epoch, Observer: state.Executor.Observer}, query)
+}
+
+func (s *Server) guests(ctx context.Context, name string, _ none) (any, error) {
+	account, err := s.account(ctx, name, false)
+	if err != nil {
+		return nil, err
+	}
+	guests, err := account.Guests(ctx)
+	return recovery.GuestList{Guests: guests}, err
+}
+
+func (s *Server) takeOver(ctx context.Context, name string, _ none) (any, error) {
+	account, err := s.account(ctx, name, true)
+	if err != nil {
+		return nil, err
+	}
+	// Ingest the previous executor's last statuses while this installation still follows them.
+	if err := s.Hub.Sync(ctx, workspaceOf(ctx), name); err != nil {
+		return nil, err
+	}
+	if err := account.TakeOver(ctx, s.Clock.Now()); err != nil {
+		return nil, err
+	}
+	klog.FromContext(ctx).Info("Took over as the account's executor", "atprotorepo", klog.KRef(workspaceOf(ctx), name))
+	return none{}, nil
+}
+
+// keys exports or extends the key ring. The keys open the guests of every workspace, so only the
+// operator's workspace can reach them.
+func (s *Server) keys(ctx context.Context, name string, request recovery.KeyRequest) (any, error) {
+	if workspaceOf(ctx) != workspaces.Default {
+		return nil, apierrors.NewForbidden(v1alpha1.Resource("computecontracts/"+recovery.SubresourceKey), name,
+			errors.New("recovery keys are not available in a workspace: ask the operator of the server"))
+	}
+	if name != recovery.AllContracts {
+		return nil, apierrors.NewBadRequest(fmt.Sprintf("name %q: a recovery key applies to all ComputeContracts, use %q", name, recovery.AllContracts))
+	}
+	if request.Import == nil {
+		keys, err := s.Secrets.Ring(ctx, computecontract.AuthoritySecret)
+		return recovery.KeyResponse{Keys: keys}, err
+	}
+	for i, key := range request.Import {
+		if len(key) != etcdstore.SecretSize {
+			return nil, apierrors.NewBadRequest(fmt.Sprintf("import[%d] has %d bytes instead of %d: use the output of `kubectl infra recovery-key export`", i, len(key), etcdstore.SecretSize))
+		}
+	}
+	added, err := s.Secrets.AddToRing(ctx, computecontract.AuthoritySecret, request.Import)
+	return recovery.KeyResponse{Added: added}, err
+}

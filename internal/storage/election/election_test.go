@@ -1,0 +1,38 @@
+package election
+
+import (
+	"context"
+	"path/filepath"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+	"k8s.io/utils/clock"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+)
+
+// Told to end while etcd is away, a process ends all the same.
+func TestElectionEndsWithoutEtcd(t *testing.T) {
+	t.Parallel()
+	etcd, err := clientv3.New(clientv3.Config{Endpoints: []string{"unix://" + filepath.Join(t.TempDir(), "nobody")}, Logger: zap.NewNop()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer etcd.Close() //nolint:errcheck // there was nobody
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	ended := make(chan error, 1)
+	go func() {
+		ended <- Elector{Etcd: etcd, Name: "r", Clock: clock.RealClock{}}.elected(ctx, "task", func(context.Context) error { return nil })
+	}()
+	select {
+	case err := <-ended:
+		if err == nil {
+			t.Error("it was elected by nobody")
+		}
+	case <-time.After(testwait.Patience):
+		t.Error("it goes on")
+	}
+}

@@ -1,0 +1,71 @@
+package etcdstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/klog/v2"
+
+	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
+)
+
+// dropTimeout bounds the deletion of a log, which nobody waits for.
+const dropTimeout = 5 * time.Second
+
+// Logs keep the logs of guests beside their ComputeContracts.
+type Logs struct {
+	Keys
+	Sealer
+}
+
+func (l Logs) key(workspace, uid string) string {
+	return l.Prefix + "/logs/" + workspace + "/" + uid
+}
+
+// Log implements computecontract.Logs.
+func (l Logs) Log(ctx context.Context, workspace, uid string) ([]byte, error) {
+	key := l.key(workspace, uid)
+	answer, err := l.Etcd.Get(ctx, key)
+	if err != nil {
+		return nil, fmt.Errorf("log: %w", err)
+	}
+	if len(answer.Kvs) == 0 {
+		return nil, nil
+	}
+	log, _, err := l.open(ctx, key, answer.Kvs[0].Value)
+	if errors.Is(err, errSealed) { // or somebody writes what looks like it
+		return answer.Kvs[0].Value, nil
+	}
+	return log, err
+}
+
+// KeepLog implements computecontract.Logs.
+func (l Logs) KeepLog(ctx context.Context, workspace, uid string, log []byte) (err error) {
+	key := l.key(workspace, uid)
+	if log == nil {
+		_, err = l.Etcd.Delete(ctx, key)
+	} else if log, err = l.seal(ctx, key, log); err == nil {
+		_, err = l.Etcd.Put(ctx, key, string(log))
+	}
+	if err != nil {
+		return fmt.Errorf("log: %w", err)
+	}
+	return nil
+}
+
+// DropLog of a ComputeContract that is gone.
+func (l Logs) DropLog(obj runtime.Object, _ *metav1.DeleteOptions) {
+	m, ok := obj.(metav1.Object)
+	if !ok {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), dropTimeout)
+	defer cancel()
+	if err := l.KeepLog(ctx, m.GetAnnotations()[workspaces.Annotation], string(m.GetUID()), nil); err != nil {
+		klog.Background().Info("Failed to delete the log of a ComputeContract", "uid", m.GetUID(), "err", err)
+	}
+}

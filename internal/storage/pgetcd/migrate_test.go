@@ -1,0 +1,79 @@
+//go:build postgres
+
+package pgetcd_test
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+)
+
+// Eight make the tables at once, after one that is killed half-way. They are made once, and no
+// lock is left.
+func TestConcurrentMigrationsRunOnce(t *testing.T) {
+	store := newStore(t)
+	killed := must[*pgx.Conn](t)(pgx.Connect(t.Context(), store.Database))
+	for _, sql := range []string{
+		"BEGIN", fmt.Sprintf("SELECT pg_advisory_xact_lock(%d)", store.Lock()), "CREATE SCHEMA " + store.Schema, "CREATE TABLE " + store.Schema + ".store (half bool)",
+	} {
+		if _, err := killed.Exec(t.Context(), sql); err != nil {
+			t.Fatalf("%s: %v", sql, err)
+		}
+	}
+	var migrating sync.WaitGroup
+	for range 8 {
+		migrating.Go(func() {
+			if err := pgetcd.Migrate(t.Context(), store); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	const waiting = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND NOT granted"
+	testwait.Until(t, "all wait for the lock", func() error {
+		var n int
+		if database(t).Get(t, waiting, &n); n < 8 {
+			return fmt.Errorf("%d wait", n)
+		}
+		return nil
+	})
+	database(t).Exec(t, fmt.Sprintf("SELECT pg_terminate_backend(%d)", killed.PgConn().PID()))
+	migrating.Wait()
+	var format, rows, locks int
+	database(t).Get(t, "SELECT max(format), count(*), (SELECT count(*) FROM pg_locks WHERE locktype = 'advisory') FROM "+store.Schema+".store", &format, &rows, &locks)
+	if format != pgetcd.Formats || rows != 1 || locks != 0 {
+		t.Errorf("format %d, %d rows, %d locks", format, rows, locks)
+	}
+}
+
+// A store that a newer version has changed is refused in words, by a server that runs, too, and
+// nothing in it is changed.
+func TestNewerSchemaIsRefused(t *testing.T) {
+	store := newStore(t)
+	s := start(t, store)
+	c := client(t, s)
+	put(t, c, "a", "1")
+	database(t).Exec(t, "UPDATE "+store.Schema+".store SET format = format + 1")
+	var before, after string
+	const all = "SELECT md5(string_agg(l::text, '' ORDER BY revision, part)) FROM %s.log l"
+	database(t).Get(t, fmt.Sprintf(all, store.Schema), &before)
+	if _, err := c.Put(t.Context(), "a", "2"); err == nil || !strings.Contains(err.Error(), pgetcd.ErrFormat.Error()) {
+		t.Errorf("a write: %v", err)
+	}
+	<-s.Failed()
+	if _, err := c.Get(t.Context(), "a"); err == nil || !strings.Contains(err.Error(), pgetcd.ErrFormat.Error()) {
+		t.Errorf("a read: %v", err)
+	}
+	_, err := pgetcd.Start(t.Context(), store)
+	wantError(t, "a start", err, pgetcd.ErrFormat)
+	wantError(t, "a migration", pgetcd.Migrate(t.Context(), store), pgetcd.ErrFormat)
+	wantError(t, "a look", pgetcd.Check(t.Context(), store), pgetcd.ErrFormat)
+	if database(t).Get(t, fmt.Sprintf(all, store.Schema), &after); before != after {
+		t.Error("the log was changed")
+	}
+}

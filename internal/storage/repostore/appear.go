@@ -1,0 +1,154 @@
+package repostore
+
+import (
+	"context"
+	"errors"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/uuid"
+	"k8s.io/utils/ptr"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
+)
+
+// appeared: a record that no object shows. It gets one if an object was it before,
+// if the repository is the workspace's default, or by a collection that has room.
+func (s *Store) appeared(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rec *atproto.Record, rev string, g objectdb.Guard) error {
+	collection := m.collection(uri.Collection)
+	if sn.Identity == nil && collection == nil && !m.Default {
+		m.undefer(uri.Key, uri.String())
+		return nil // another repository's records appear by a binding alone
+	}
+	detached, err := s.db.IsDetached(ctx, ref.Workspace, uri)
+	if err != nil {
+		return err
+	}
+	if detached {
+		m.undefer(uri.Key, uri.String())
+		return nil
+	}
+	var by *child
+	if collection.adopts(sn.Identity) {
+		by = &child{of: collection, in: m}
+	}
+	if sn.Identity == nil && !m.Default {
+		done, err := s.admit(ctx, m, by)
+		if errors.Is(err, errFull) {
+			return s.full(ctx, m, uri, g, 0)
+		}
+		if err != nil {
+			return err
+		}
+		defer done()
+	}
+	obj, st, err := s.fresh(m, ref, uri, sn.Identity, by, rec, rev, sn.Deleted)
+	if err != nil {
+		return err
+	}
+	if sn.Identity == nil {
+		done, size, err := s.takeRoom(ctx, ref, obj)
+		if errors.Is(err, errFull) {
+			return s.full(ctx, m, uri, g, size)
+		}
+		if err != nil {
+			return err
+		}
+		g.Made = new(int64)
+		defer func() { done(*g.Made) }()
+	}
+	s.hub.step("appear.before-write")
+	if by != nil {
+		g.Also = append(g.Also, by.compares(s)...)
+	}
+	if sn.Identity == nil {
+		err = s.bindView(ctx, m, ref, objectdb.View{}, uri, obj, st, g, nil)
+	} else {
+		g.Also = append(g.Also, s.db.Identified(ref.Workspace, uri)) // else its view was deleted, alone: see viewAlone
+		err = s.db.PutView(ctx, ref, objectdb.View{}, obj, st, g, nil)
+	}
+	if err != nil {
+		if errors.Is(err, objectdb.ErrMoved) && by != nil {
+			if _, cerr := s.hub.closedCollection(ctx, m, uri.Collection, collection); cerr != nil {
+				return cerr
+			}
+		}
+		return unlessClosing(err)
+	}
+	m.undefer(uri.Key, uri.String())
+	return nil
+}
+
+// full: the record has no object, of size bytes, for want of room. What was read may
+// have been deleted since: it would want room for ever.
+func (s *Store) full(ctx context.Context, m *mount, uri objectdb.URI, g objectdb.Guard, size int) error {
+	if err := s.db.Holds(ctx, g.Also); err != nil {
+		return err
+	}
+	m.undefer(uri.Key, uri.String())
+	m.wanting(uri.Key, size)
+	return nil
+}
+
+// fresh makes the object of a record that is seen for the first time, or again
+// since the views were lost. c, where not nil, is the collection whose child it is.
+func (s *Store) fresh(m *mount, ref objectdb.Ref, uri objectdb.URI, id *objectdb.Identity, c *child, rec *atproto.Record, rev, lastDeletion string) (runtime.Object, objectdb.Stamp, error) {
+	now := s.hub.clock.Now()
+	obj := s.mapper.New()
+	accessor, err := meta.Accessor(obj)
+	if err != nil {
+		return nil, objectdb.Stamp{}, err
+	}
+	accessor.SetName(ref.Name)
+	accessor.SetUID(uuid.NewUUID())
+	if id != nil && id.UID != "" {
+		accessor.SetUID(id.UID)
+	}
+	seen := now
+	if first := id.FirstSeen(now); !first.IsZero() {
+		seen = first
+	}
+	accessor.SetCreationTimestamp(mapping.CreatedAt(rec.Value, seen))
+	if s.annotated {
+		mapping.Annotate(accessor, ref.Workspace)
+	}
+	s.translate.BumpGeneration(accessor)
+	b := mapping.Binding{RepoName: s.hub.repoName(ref.Workspace, uri.DID)}
+	if c != nil {
+		c.of.adopt(accessor)
+		b.RepoName = m.Name // its own, where there are two of the account
+	}
+	if ref.Name != uri.RKey {
+		b.URI = uri.String()
+	}
+	s.mapper.SetBinding(obj, b)
+	st := objectdb.Stamp{URI: uri.String()}
+	if err := s.translate.Pull(obj, &st, rec, rev); err != nil {
+		return nil, objectdb.Stamp{}, err
+	}
+	if st.Invalid == "" {
+		sight := s.sight(rec.Value, id)
+		sight.Ours = sight.Ours && m.published()
+		sight.AbsentAt = new(m.absentAt(lastDeletion))
+		s.mapper.FirstSight(obj, sight)
+	}
+	// A record that was deleted after the backup must not rent a guest when it returns.
+	st.Held = id == nil && m.revives(rec) && rev < ptr.Deref(m.rolledBackFrom.Load(), "")
+	s.translate.ShowHold(obj, st)
+	err = s.followStatus(m, obj, objectdb.Stamp{}, &st, rec)
+	return obj, st, err
+}
+
+// sight is what a mapper is told of an object that is seen for the first time; id,
+// where not nil, is what its record was before the views were lost.
+func (s *Store) sight(record map[string]any, id *objectdb.Identity) mapping.Sight {
+	now := s.hub.clock.Now()
+	return mapping.Sight{Record: record, Ours: id != nil, Now: now, First: id.FirstSeen(now)}
+}
+
+// published tells whether the statuses in the repository's records are what we had
+// published: where we don't write, they are whatever its account says. One that isn't
+// probed yet counts as it is asked for.
+func (m *mount) published() bool { return m.Access == AccessReadWrite || m.Withheld }

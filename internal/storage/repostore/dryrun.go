@@ -1,0 +1,113 @@
+package repostore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
+)
+
+// DryRunner evaluates writes for a dry run, without persisting anything.
+type DryRunner interface {
+	// Rehearse returns the error that writing obj at key would return. old is nil for a create. Neither object
+	// is modified.
+	Rehearse(ctx context.Context, key string, obj, old runtime.Object) error
+	// Foresee sets the fields of a new object that a create would fill in.
+	Foresee(ctx context.Context, key string, obj runtime.Object) error
+}
+
+// noopDryRunner is the dry run implementation for a storage that rejects nothing and sets no fields.
+type noopDryRunner struct{}
+
+// Rehearse accepts every write.
+func (noopDryRunner) Rehearse(context.Context, string, runtime.Object, runtime.Object) error {
+	return nil
+}
+
+// Foresee sets no fields.
+func (noopDryRunner) Foresee(context.Context, string, runtime.Object) error { return nil }
+
+// Foresee binds obj to the workspace's default repository, as a create would.
+func (s *Store) Foresee(ctx context.Context, key string, obj runtime.Object) error {
+	ref, err := s.ref(key)
+	if err != nil {
+		return err
+	}
+	_, _, _, err = s.bind(ctx, ref, obj)
+	return s.fail(err, ref)
+}
+
+// Rehearse returns the error that the write would return, without persisting anything.
+func (s *Store) Rehearse(ctx context.Context, key string, obj, old runtime.Object) error {
+	ref, err := s.ref(key)
+	if err != nil {
+		return err
+	}
+	obj = obj.DeepCopyObject()
+	if old == nil {
+		err = s.rehearseBinding(ctx, ref, obj)
+	} else {
+		err = s.rehearseUpdate(ctx, ref, obj)
+	}
+	return s.fail(err, ref)
+}
+
+// rehearseBinding returns the error that creating or binding the object would return.
+func (s *Store) rehearseBinding(ctx context.Context, ref objectdb.Ref, obj runtime.Object) error {
+	m, uri, follow, err := s.bind(ctx, ref, obj)
+	if err != nil || m == nil {
+		return err
+	}
+	retains := s.mapper.Binding(obj).Retain
+	if follow {
+		_, _, _, err := s.followable(ctx, ref, m, uri)
+		if retains && errors.Is(err, ErrNoSuchRecord) && writable(m) == nil {
+			return nil
+		}
+		return err
+	}
+	if _, err := s.mapper.Encode(obj, nil); err != nil {
+		return err
+	}
+	if err := s.refuseIndex(ctx, m, uri); err != nil {
+		return err
+	}
+	detached, err := s.db.IsDetached(ctx, ref.Workspace, uri)
+	if err != nil {
+		return err
+	}
+	if detached && retains {
+		_, _, _, err := s.followable(ctx, ref, m, uri)
+		return err
+	}
+	if detached {
+		return fmt.Errorf("%w: %s; set spec.record.uri to it to bind it again", ErrDetachedExists, uri)
+	}
+	return s.occupied(ctx, m, ref, uri)
+}
+
+func (s *Store) rehearseUpdate(ctx context.Context, ref objectdb.Ref, obj runtime.Object) error {
+	sn, err := s.db.Read(ctx, ref)
+	if err != nil || !sn.Exists() {
+		return err // the registry reports a missing object
+	}
+	was, is := s.mapper.Binding(sn.Obj), s.mapper.Binding(obj)
+	if !sn.Stamp.Bound() {
+		if is.RepoName == "" || was == is {
+			return nil
+		}
+		return s.rehearseBinding(ctx, ref, obj)
+	}
+	same, err := s.translate.SameDeclaration(sn.Obj, obj)
+	if err != nil || same {
+		return err
+	}
+	_, _, err = s.declarable(ref, sn)
+	if is.RepoName == "" && !errors.Is(err, ErrDeclarationFrozen) {
+		return nil // unbinding does not write the record
+	}
+	return err
+}

@@ -1,0 +1,222 @@
+package repostore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/klog/v2"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
+)
+
+// A PDS that was restored from a backup looks as if somebody had deleted or edited its newest
+// records. Ingesting those changes would release guests, so the object is put on hold instead: its
+// stamp follows the record, but it keeps its declaration until a user resumes it.
+
+// Safeguards gives the storage what it must know about guests.
+type Safeguards interface {
+	// AffectsClaim reports whether a change to a record can change the account's executor.
+	AffectsClaim(key atproto.Key) bool
+	// ReadClaim reads the executor claim from the PDS.
+	ReadClaim(ctx context.Context, repo atproto.Repo) (Claim, error)
+	// HasGuests reports whether an object may have guests.
+	HasGuests(obj runtime.Object) bool
+	// RequestsGuests reports whether a record asks for a guest.
+	RequestsGuests(record map[string]any) bool
+	// AwardLost reports whether the repository lacks the award of one of the object's guests.
+	AwardLost(ctx context.Context, mount MountedRepo, obj runtime.Object) (bool, error)
+}
+
+// The annotation that ends a hold, and its values.
+const (
+	annotationResume = "infra.socialweb.computer/resume"
+	resumeRepublish  = "republish"
+	resumeAccept     = "accept"
+)
+
+// noteRollback records that the repository's revision went back from rev. Every change is suspect
+// until a resync has passed that revision.
+func (m *mount) noteRollback(ctx context.Context, rev string) {
+	if m.hub.safeguards == nil || !m.rolledBackFrom.CompareAndSwap(nil, &rev) {
+		return
+	}
+	klog.FromContext(ctx).Info("The repository was rolled back; deployments that differ from their records are put on hold",
+		"atprotorepo", klog.KRef(m.Workspace, m.Name), "rev", rev)
+	m.progress.RequestResync("the repository was rolled back")
+}
+
+// endRollback is called after a resync that began during the given rollback has reached head.
+func (m *mount) endRollback(from *string, head string) {
+	if from != nil && head >= *from && m.rolledBackFrom.CompareAndSwap(from, nil) {
+		m.heldAt = ""
+		m.holdsPersisted.Store(false)
+	}
+}
+
+// holdAll resyncs a repository whose revision went back, once for each head. This persists the
+// holds before the next commit hides the rollback. The caller holds m.syncing.
+func (m *mount) holdAll(ctx context.Context, head string) error {
+	if m.hub.safeguards == nil || m.heldAt == head {
+		return nil
+	}
+	stores := m.hub.allStores()
+	shown := map[atproto.Key]string{}
+	for _, s := range stores {
+		if err := s.db.ShownViews(ctx, m.Workspace, m.Repo.DID(), shown, map[atproto.Key]bool{}); err != nil {
+			return err
+		}
+	}
+	records, _, err := m.records(ctx, stores, len(shown))
+	if err != nil {
+		return err
+	}
+	for key := range sets.KeySet(shown).Union(sets.KeySet(records)) {
+		cid, served := shown[key]
+		if cid == records[key].CID || !served && !m.appear(key.Collection) {
+			continue
+		}
+		if err := m.hub.storeFor(key.Collection).ingest(ctx, m, key, ingestOptions{wait: true}); err != nil && !errors.Is(err, ErrRolledBack) {
+			return err
+		}
+	}
+	m.heldAt = head
+	m.holdsPersisted.Store(true)
+	return nil
+}
+
+// Sync returns when every change to a repository has been ingested or has led to a hold.
+func (h *Hub) Sync(ctx context.Context, workspace, name string) error {
+	m := h.mountNamed(workspace, name)
+	if m == nil {
+		return fmt.Errorf("AtprotoRepo %q: %w", name, ErrNotMounted)
+	}
+	if err := m.barrier(ctx); !errors.Is(err, ErrRolledBack) {
+		return err
+	}
+	_, gap := m.progress.Tasks()
+	if err := m.compare(ctx, gap); !errors.Is(err, ErrRolledBack) {
+		return err
+	}
+	return nil
+}
+
+// wentBack handles a record that is older than its view. An object with guests is put on hold and
+// stays readable, so that logins keep working. Any other is unavailable until the next commit.
+func (s *Store) wentBack(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, p *proof) error {
+	wentBack := fmt.Errorf("%s at rev %s, previously seen at rev %s: %w", uri, p.rev, sn.Stamp.Rev, ErrRolledBack)
+	m.answered("", wentBack)
+	if sn.Intent != nil || s.hub.safeguards == nil || sn.Stamp.Orphaned() {
+		return wentBack
+	}
+	switch hold, err := s.mustHold(ctx, m, sn, p.rec, p.rev, ingestOptions{}); {
+	case err != nil || sn.Stamp.CID == cidIn(p.rec):
+		return err
+	case hold:
+		return s.hold(ctx, ref, sn, p.rec, p.rev, sn.GuardFor(uri))
+	case s.hub.safeguards.HasGuests(sn.Obj): // Only the record's status is older.
+		return s.editedElsewhere(ctx, ref, sn, p.rec, sn.Stamp.Rev, sn.GuardFor(uri), ingestOptions{})
+	}
+	return wentBack
+}
+
+// mustHold decides whether a record that differs from its view is the result of a rollback. rec
+// is nil if the record is gone.
+func (s *Store) mustHold(ctx context.Context, m *mount, sn objectdb.Snapshot, rec *atproto.Record, rev string, o ingestOptions) (bool, error) {
+	guards := s.hub.safeguards
+	if guards == nil || !sn.Exists() || sn.Stamp.Orphaned() || sn.Stamp.CID == cidIn(rec) {
+		return false, nil
+	}
+	rolledBack := m.rolledBackFrom.Load() != nil
+	if !sn.Stamp.Held && !guards.HasGuests(sn.Obj) && !m.revives(rec) {
+		return false, nil
+	}
+	if rec != nil {
+		pulled, st := sn.Obj.DeepCopyObject(), sn.Stamp
+		if err := s.translate.Pull(pulled, &st, rec, rev); err != nil {
+			return false, err
+		}
+		same, err := s.translate.SameDeclaration(sn.Obj, pulled)
+		if err != nil || same && st.Invalid == "" {
+			return false, err
+		}
+	}
+	switch {
+	case rolledBack, sn.Stamp.Held && rec != nil:
+		return true, nil
+	case o.reach == rev:
+		return false, nil // An event announced this very commit.
+	}
+	return guards.AwardLost(ctx, m.MountedRepo, sn.Obj)
+}
+
+// revives reports whether a rollback brought back a record that would rent a guest here.
+func (m *mount) revives(rec *atproto.Record) bool {
+	return m.rolledBackFrom.Load() != nil && rec != nil && !m.executor().Observer && m.hub.safeguards.RequestsGuests(rec.Value)
+}
+
+// hold puts an object on hold. Its view keeps the highest revision that it has seen (I6).
+func (s *Store) hold(ctx context.Context, ref objectdb.Ref, sn objectdb.Snapshot, rec *atproto.Record, rev string, g objectdb.Guard) error {
+	st := sn.Stamp.Next("")
+	st.Held, st.CID, st.Rev = true, cidIn(rec), max(st.Rev, rev)
+	if err := s.translate.SetRecordStatus(sn.Obj, st, mapping.Pulled); err != nil {
+		return err
+	}
+	return s.db.PutView(ctx, ref, sn.View, sn.Obj, st, g, nil)
+}
+
+// takeResume removes the annotation that ends a hold from an object and returns its value.
+func takeResume(object metav1.Object) (string, error) {
+	choice, ok := object.GetAnnotations()[annotationResume]
+	if ok && choice != resumeRepublish && choice != resumeAccept {
+		return "", apierrors.NewBadRequest(fmt.Sprintf("annotation %s: invalid value %.64q: use %q or %q", annotationResume, choice, resumeRepublish, resumeAccept))
+	}
+	delete(object.GetAnnotations(), annotationResume)
+	return choice, nil
+}
+
+// resume ends a hold. It either writes obj to the repository, or ingests the record.
+func (u *update) resume(ctx context.Context, sn objectdb.Snapshot, obj runtime.Object, choice string) (outcome, error) {
+	if sn.Intent != nil {
+		return again, u.awaitIntent(ctx, u.ref, sn.Intent, nil)
+	}
+	m, uri, err := u.mountFor(u.ref.Workspace, sn.Stamp.URI)
+	if err != nil {
+		return finished, err
+	}
+	if choice == resumeRepublish {
+		if err := writable(m); err != nil {
+			return finished, err
+		}
+		return u.try(ctx, publicWrite{op: objectdb.OpUpdate, ref: u.ref, mount: m, uri: uri, base: sn.View, obj: obj, direction: mapping.Pushed}, u.out)
+	}
+	rec, commit, err := m.Repo.ProveRecord(ctx, uri.Key)
+	if err != nil {
+		return finished, err
+	}
+	if cidIn(rec) != sn.Stamp.CID { // Accept only the record that the object reports.
+		return retryOr(u.ingest(ctx, m, uri.Key, ingestOptions{wait: true}))
+	}
+	sn.Obj = obj
+	if rev := max(commit.Rev, sn.Stamp.Rev); rec == nil {
+		err = u.deletedElsewhere(ctx, u.ref, sn, rev, objectdb.Guard{})
+	} else {
+		err = u.editedElsewhere(ctx, u.ref, sn, rec, rev, objectdb.Guard{}, ingestOptions{})
+	}
+	if errors.Is(err, objectdb.ErrMoved) {
+		return again, nil
+	}
+	if err != nil {
+		return finished, unanswered(err)
+	}
+	if now, err := u.db.Read(ctx, u.ref); err == nil && now.Exists() {
+		sn = now
+	}
+	return finished, u.db.DecodeInto(sn.Data, sn.Revision, u.out)
+}

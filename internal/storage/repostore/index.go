@@ -1,0 +1,57 @@
+package repostore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
+)
+
+// An index (mapping.Indexed) has no object. If an index replaces the record of an object with
+// finalizers, that object may have guests: it stays, as it does for any invalid record, and
+// deleting it leaves the index in place.
+
+// holdsIndex reports whether the record at uri is an index. It calls the PDS only for the key
+// of the index.
+func (s *Store) holdsIndex(ctx context.Context, m *mount, uri objectdb.URI) (bool, error) {
+	if !s.translate.IsIndexKey(uri.RKey) {
+		return false, nil
+	}
+	rec, err := m.Repo.GetRecord(ctx, uri.Key)
+	if errors.Is(err, atproto.ErrRecordNotFound) {
+		return false, nil
+	}
+	return s.translate.IsIndex(uri.RKey, rec), err
+}
+
+// refuseIndex fails if a write to uri would replace an index. The write's swap protects an index
+// that appears after this check.
+func (s *Store) refuseIndex(ctx context.Context, m *mount, uri objectdb.URI) error {
+	index, err := s.holdsIndex(ctx, m, uri)
+	if index {
+		return indexError(uri)
+	}
+	return err
+}
+
+func indexError(uri objectdb.URI) error {
+	return fmt.Errorf("%w: %s is the account's index of deployments, which other software maintains; use another name", ErrBinding, uri)
+}
+
+// hideIndex deletes the view of an index, if there is one.
+func (s *Store) hideIndex(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rev string) error {
+	m.undefer(uri.Key, uri.String())
+	if !sn.Exists() {
+		return s.db.RaiseWatermarkForView(ctx, ref, uri.DID, sn, rev) // stops an ingest that read an earlier record
+	}
+	return s.db.DeleteView(ctx, ref, sn.View, rev, sn.GuardFor(uri), nil)
+}
+
+func hasFinalizers(sn objectdb.Snapshot) bool {
+	accessor, err := meta.Accessor(sn.Obj)
+	return sn.Exists() && err == nil && len(accessor.GetFinalizers()) > 0
+}

@@ -1,0 +1,279 @@
+package repostore
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
+)
+
+// ingestOptions configures one ingest.
+type ingestOptions struct {
+	// reach is the rev that the view must reach. If it already has, as with the event for this server's own
+	// write, the PDS is not called.
+	reach string
+	// wait waits for a write in flight instead of failing with ErrBusy.
+	wait bool
+	// object, if set, is the object whose open intent should be settled.
+	object *objectdb.Ref
+	// lost, if set, is the write that lost to an external edit.
+	lost *lostWrite
+}
+
+// errInFlight means that a write to this record is in flight and the view still matches the record.
+var errInFlight = errors.New("nothing to ingest yet")
+
+// ingest updates the view of one record to match the record. It is idempotent and may run on any replica at
+// any time. Correctness depends on reading the fence, view and intent before the record (I4, I5).
+func (s *Store) ingest(ctx context.Context, m *mount, key atproto.Key, o ingestOptions) (err error) {
+	ctx, span := m.recordSpan(ctx, "ingest", key)
+	defer func() { span.End(kindOf(err)) }()
+	uri := objectdb.URIOf(m.Repo.DID(), key)
+	var proved *proof
+	for i, moved := 0, 0; moved < attempts; i++ {
+		err := s.ingestOnce(ctx, m, uri, o, &proved)
+		switch {
+		case err == nil, errors.Is(err, errInFlight):
+			return nil
+		case errors.Is(err, objectdb.ErrMoved):
+			moved++
+		case errors.Is(err, ErrBusy) && o.wait: // bounded by ctx and the intent's deadline
+		default:
+			return err
+		}
+		s.hub.step("ingest.retry")
+		if err := s.pause(ctx, min(i, 10)); err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("ingest of %s: all %d attempts conflicted with concurrent changes: %w", uri, attempts, ErrBusy)
+}
+
+func (s *Store) ingestOnce(ctx context.Context, m *mount, uri objectdb.URI, o ingestOptions, proved **proof) error {
+	if m.Access == AccessNone {
+		return s.settleUnasked(ctx, m, uri, o)
+	}
+	s.hub.step("ingest.before-look")
+	ref, sn, err := s.db.ReadByRecord(ctx, m.Workspace, uri, o.object)
+	if err != nil {
+		return err
+	}
+	settling := sn.Intent != nil && sn.Intent.URI == uri.String()
+	if sn.Exists() && sn.Stamp.URI != uri.String() && !settling {
+		return s.ingestElsewhere(ctx, m, uri, ref, sn)
+	}
+	if o.reach != "" && sn.Exists() && sn.Stamp.Rev >= o.reach {
+		return nil
+	}
+	s.hub.step("ingest.before-record")
+	if p := *proved; p.holds(sn) {
+		sn.Head = p.before.Head
+		s.hub.step("ingest.before-write")
+		return s.syncView(ctx, m, ref, uri, sn, p.rec, p.rev, o)
+	}
+	rec, commit, err := m.Repo.ProveRecord(ctx, uri.Key)
+	m.answered(commit.Rev, err)
+	if err != nil {
+		return fmt.Errorf("read %s: %w", uri, err)
+	}
+	*proved = &proof{sn, rec, commit.Rev}
+	if seen := max(sn.Stamp.Rev, sn.Deleted); commit.Rev < seen { // sn was read before the record
+		m.noteRollback(ctx, seen)
+	}
+	if sn.Exists() && commit.Rev < sn.Stamp.Rev {
+		return s.wentBack(ctx, m, ref, uri, sn, *proved)
+	}
+	if settling {
+		s.hub.step("ingest.before-settle")
+		return s.settle(ctx, ref, uri, sn, rec, commit.Rev, o)
+	}
+	if sn.Exists() && sn.Stamp.Rev >= commit.Rev && (sn.Stamp.CID == cidIn(rec) || sn.Stamp.Orphaned()) { // A rollback can change the CID alone.
+		return nil
+	}
+	s.hub.step("ingest.before-write")
+	return s.syncView(ctx, m, ref, uri, sn, rec, commit.Rev, o)
+}
+
+// ingestElsewhere handles a record whose name is used by an object that has a different record or no
+// record.
+func (s *Store) ingestElsewhere(ctx context.Context, m *mount, uri objectdb.URI, ref objectdb.Ref, sn objectdb.Snapshot) error {
+	if sn.Identity != nil {
+		return objectdb.ErrMoved // bound under another name since the first read
+	}
+	rec, commit, err := m.Repo.ProveRecord(ctx, uri.Key)
+	m.answered(commit.Rev, err)
+	if err != nil {
+		return fmt.Errorf("read %s: %w", uri, err)
+	}
+	if rec == nil {
+		m.undefer(uri.Key, uri.String())
+		return s.forgetDetached(ctx, m.Workspace, uri)
+	}
+	detached, err := s.db.IsDetached(ctx, m.Workspace, uri)
+	if err != nil {
+		return err
+	}
+	if !detached && m.appear(uri.Collection) && !s.translate.IsIndex(uri.RKey, rec) {
+		m.conflict(uri.Key, uri.String(), ref.Name)
+	}
+	return nil
+}
+
+// syncView makes the view match the record. No intent may be open.
+func (s *Store) syncView(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rec *atproto.Record, rev string, o ingestOptions) error {
+	g := sn.GuardFor(uri)
+	switch hold, err := s.mustHold(ctx, m, sn, rec, rev, o); {
+	case err != nil:
+		return err
+	case hold:
+		return s.hold(ctx, ref, sn, rec, rev, g)
+	case rec == nil && !sn.Exists():
+		if err := s.stillAbsent(ctx, ref, uri, sn, rev, o); err != nil {
+			return err
+		}
+		m.undefer(uri.Key, uri.String())
+		return s.forgetDetached(ctx, ref.Workspace, uri)
+	case rec == nil && sn.Stamp.Missing():
+		m.undefer(uri.Key, uri.String())
+		return nil
+	case rec == nil:
+		return s.deletedElsewhere(ctx, ref, sn, rev, g)
+	case s.translate.IsIndex(uri.RKey, rec) && !hasFinalizers(sn):
+		return s.hideIndex(ctx, m, ref, uri, sn, rev)
+	case !sn.Exists():
+		g.Also = s.db.Creation(ref.Workspace, uri, sn, rev)
+		return s.appeared(ctx, m, ref, uri, sn, rec, rev, g)
+	case sn.Stamp.Orphaned():
+		m.deferKey(uri.Key) // recreated externally; served after the old object is deleted
+		return nil
+	case sn.Stamp.CID == rec.CID:
+		return s.sameAgain(ctx, ref, uri, sn, rev, o)
+	}
+	return s.editedElsewhere(ctx, ref, sn, rec, rev, g, o)
+}
+
+// sameAgain handles a record that matches the view at a later rev. It raises the watermark to stop any
+// ingest that read an intermediate state.
+func (s *Store) sameAgain(ctx context.Context, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rev string, o ingestOptions) error {
+	if o.reach <= max(sn.Stamp.Rev, sn.Watermark) {
+		return nil
+	}
+	return s.db.RaiseWatermarkForView(ctx, ref, uri.DID, sn, rev)
+}
+
+// stillAbsent handles a record that was created and deleted and has no object. It raises the watermark to
+// stop any ingest that read the record in between, unless the fence already does.
+func (s *Store) stillAbsent(ctx context.Context, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rev string, o ingestOptions) error {
+	if o.reach <= max(sn.Deleted, sn.Watermark) {
+		return nil
+	}
+	return s.db.RaiseWatermarkForView(ctx, ref, uri.DID, sn, rev)
+}
+
+// deletedElsewhere handles an externally deleted record. An object without finalizers is deleted. An object
+// with finalizers starts terminating, with its declaration frozen.
+func (s *Store) deletedElsewhere(ctx context.Context, ref objectdb.Ref, sn objectdb.Snapshot, rev string, g objectdb.Guard) error {
+	accessor, err := meta.Accessor(sn.Obj)
+	if err != nil {
+		return err
+	}
+	if len(accessor.GetFinalizers()) == 0 {
+		return s.db.DeleteView(ctx, ref, sn.View, rev, g, nil)
+	}
+	if accessor.GetDeletionTimestamp() == nil {
+		now := metav1.NewTime(s.hub.clock.Now())
+		accessor.SetDeletionTimestamp(&now)
+		var grace int64
+		accessor.SetDeletionGracePeriodSeconds(&grace)
+		s.translate.BumpGeneration(accessor)
+	}
+	st := sn.Stamp.Next("")
+	st.CID, st.Rev, st.Held = "", rev, false
+	if err := s.translate.SetRecordStatus(sn.Obj, st, mapping.Pulled); err != nil {
+		return err
+	}
+	return s.db.PutView(ctx, ref, sn.View, sn.Obj, st, g, nil)
+}
+
+// editedElsewhere copies an externally edited record's declaration to the object and keeps the other
+// fields.
+func (s *Store) editedElsewhere(ctx context.Context, ref objectdb.Ref, sn objectdb.Snapshot, rec *atproto.Record, rev string, g objectdb.Guard, o ingestOptions) error {
+	obj, st, err := s.edited(sn, rec, rev, o)
+	if err != nil {
+		return err
+	}
+	m, _, _ := s.mountFor(ref.Workspace, st.URI) // followStatus accepts a nil mount
+	if err := s.followStatus(m, obj, sn.Stamp, &st, rec); err != nil {
+		return err
+	}
+	return s.db.PutView(ctx, ref, sn.View, obj, st, g, nil)
+}
+
+// edited returns sn's object and stamp, updated from the record at rev.
+func (s *Store) edited(sn objectdb.Snapshot, rec *atproto.Record, rev string, o ingestOptions) (runtime.Object, objectdb.Stamp, error) {
+	before, err := s.translate.Declaration(sn.Obj)
+	if err != nil {
+		return nil, objectdb.Stamp{}, err
+	}
+	obj, st := sn.Obj.DeepCopyObject(), sn.Stamp.Next("")
+	if err := s.translate.Pull(obj, &st, rec, rev); err != nil {
+		return nil, objectdb.Stamp{}, err
+	}
+	if sn.Stamp.Invalid != "" && st.Invalid == "" {
+		sight := s.sight(rec.Value, nil)
+		sight.Late = true
+		s.mapper.FirstSight(obj, sight)
+	}
+	after, err := s.translate.Declaration(obj)
+	if err != nil {
+		return nil, objectdb.Stamp{}, err
+	}
+	accessor, err := meta.Accessor(obj)
+	if err != nil {
+		return nil, objectdb.Stamp{}, err
+	}
+	changed := !bytes.Equal(before, after)
+	if changed {
+		s.translate.BumpGeneration(accessor)
+	}
+	if o.lost != nil && changed {
+		s.translate.SetCondition(obj, mapping.ConflictCondition(o.lost.base, rec.CID))
+	}
+	err = s.countOverwrite(sn, obj, changed, &st)
+	return obj, st, err
+}
+
+// forgetDetached removes the detached marker of a deleted record.
+func (s *Store) forgetDetached(ctx context.Context, ws string, uri objectdb.URI) error {
+	detached, err := s.db.IsDetached(ctx, ws, uri)
+	if err != nil || !detached {
+		return err
+	}
+	return s.db.Attach(ctx, ws, uri)
+}
+
+// proof is the record state that the PDS proved during an ingest, with the snapshot that was read before
+// it.
+type proof struct {
+	before objectdb.Snapshot
+	rec    *atproto.Record
+	rev    string
+}
+
+// holds reports whether the proof is still usable for the later snapshot sn. Without this reuse, an object
+// whose status changes faster than the PDS responds would never catch up with its record. The proof is
+// usable if it is newer than the view and only the private part has changed: the view exists and reflects
+// the same record state, no intent is open, and the watermark is unchanged.
+func (p *proof) holds(sn objectdb.Snapshot) bool {
+	return p != nil && p.before.Exists() && sn.Exists() && p.before.Intent == nil && sn.Intent == nil &&
+		p.before.Stamp.URI == sn.Stamp.URI && p.before.Stamp.CID == sn.Stamp.CID && p.before.Stamp.Rev == sn.Stamp.Rev &&
+		p.before.WatermarkRevision == sn.WatermarkRevision && sn.Stamp.Rev < p.rev
+}

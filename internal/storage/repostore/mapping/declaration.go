@@ -1,0 +1,119 @@
+// Package mapping converts between objects and records. The registry supplies the kind-specific part as a
+// Mapper (mapper.go).
+package mapping
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+
+	"github.com/gowebpki/jcs"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/utils/clock"
+
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
+)
+
+// Translator does it for one kind.
+type Translator struct {
+	mapper Mapper
+	clock  clock.Clock
+}
+
+// New has the clock of conditions and of syncedAt.
+func New(m Mapper, c clock.Clock) *Translator { return &Translator{m, c} }
+
+// canonical is the RFC 8785 JSON of a value in the atproto data model.
+func canonical(value map[string]any) ([]byte, error) {
+	b, err := json.Marshal(value)
+	if err != nil {
+		return nil, fmt.Errorf("encode declaration: %w", err)
+	}
+	c, err := jcs.Transform(b)
+	if err != nil {
+		return nil, fmt.Errorf("canonicalize declaration: %w", err)
+	}
+	return c, nil
+}
+
+func digest(b []byte) string {
+	sum := sha256.Sum256(b)
+	return hex.EncodeToString(sum[:])
+}
+
+// Declaration is the canonical declaration of obj.
+func (t *Translator) Declaration(obj runtime.Object) ([]byte, error) {
+	d, err := t.mapper.Declaration(obj)
+	if err != nil {
+		return nil, err
+	}
+	return canonical(d)
+}
+
+// SameDeclaration tells whether b's record needs no other declaration than a's.
+func (t *Translator) SameDeclaration(a, b runtime.Object) (bool, error) {
+	x, err := t.Declaration(a)
+	if err != nil {
+		return false, err
+	}
+	y, err := t.Declaration(b)
+	if err != nil {
+		return false, err
+	}
+	return bytes.Equal(x, y), nil
+}
+
+// StatusDigest tells observed statuses apart; "" is a record without one. The
+// observed status lies under "status" in every lexicon of ours.
+func StatusDigest(record map[string]any) (string, error) {
+	status, ok := record["status"].(map[string]any)
+	if !ok || len(status) == 0 {
+		return "", nil
+	}
+	b, err := canonical(status)
+	if err != nil {
+		return "", err
+	}
+	return digest(b), nil
+}
+
+// RenderedStatus is the digest of the status that obj's record should hold.
+func (t *Translator) RenderedStatus(v objectdb.View, obj runtime.Object) (string, error) {
+	remainder, err := v.Remainder()
+	if err != nil {
+		return "", err
+	}
+	record, err := t.mapper.Encode(obj, remainder)
+	if err != nil {
+		return "", err
+	}
+	return StatusDigest(record)
+}
+
+// SetRecordStatus makes status.record say what the stamp says.
+func (t *Translator) SetRecordStatus(obj runtime.Object, st objectdb.Stamp, direction Direction) error {
+	t.ShowHold(obj, st)
+	if !st.Bound() {
+		t.mapper.SetRecordStatus(obj, nil)
+		if conditions := t.mapper.Conditions(obj); conditions != nil {
+			meta.RemoveStatusCondition(conditions, ConditionRecordValid)
+		}
+		return nil
+	}
+	declaration, err := t.Declaration(obj)
+	if err != nil {
+		return err
+	}
+	if st.Invalid == "" { // also where nothing was ever wrong: people wait for it
+		t.SetCondition(obj, validCondition())
+	}
+	t.mapper.SetRecordStatus(obj, &RecordStatus{
+		URI: st.URI, CID: st.CID, Rev: st.Rev, DeclarationHash: digest(declaration),
+		Direction: direction, SyncedAt: metav1.NewTime(t.clock.Now().Truncate(1e9)),
+	})
+	return nil
+}

@@ -1,0 +1,112 @@
+package mapping
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
+	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
+)
+
+// Pull sets obj's declaration and st to the record's. A record that is not valid
+// changes nothing but the stamp and condition RecordValid: the object keeps its
+// last valid declaration.
+func (t *Translator) Pull(obj runtime.Object, st *objectdb.Stamp, rec *atproto.Record, rev string) error {
+	st.CID, st.Rev, st.Held = rec.CID, rev, false
+	uri, _ := objectdb.ParseURI(st.URI)
+	remainder, err := t.decodeRecord(uri.RKey, rec, obj)
+	var invalid *InvalidRecordError
+	switch {
+	case errors.As(err, &invalid):
+		metrics.DecodeError(t.mapper.Collection())
+		invalid = clipped(invalid)
+		st.Invalid = invalid.Error()
+		t.SetCondition(obj, invalidCondition(rec.CID, invalid))
+		return t.SetRecordStatus(obj, *st, Pulled)
+	case err != nil:
+		return err
+	}
+	if st.Remainder, err = encodeRemainder(remainder); err != nil {
+		return err
+	}
+	if st.Status, err = StatusDigest(rec.Value); err != nil {
+		return err
+	}
+	st.Invalid = ""
+	return t.SetRecordStatus(obj, *st, Pulled)
+}
+
+// decodeRecord sets obj's declaration. A record without a value exists, but its
+// bytes are not the atproto data model's.
+func (t *Translator) decodeRecord(rkey string, rec *atproto.Record, obj runtime.Object) (map[string]any, error) {
+	if t.IsIndex(rkey, rec) {
+		return nil, &InvalidRecordError{Field: "index", Reason: "the record is the account's index, not a deployment"}
+	}
+	if rec.Value == nil {
+		return nil, &InvalidRecordError{Reason: "its content is not atproto data (it contains a float or is nested too deeply)"}
+	}
+	b, err := json.Marshal(rec.Value)
+	if err != nil {
+		return nil, fmt.Errorf("measure record: %w", err)
+	}
+	if len(b) > maxRecordBytes {
+		return nil, &InvalidRecordError{Reason: fmt.Sprintf("its size is %d bytes of JSON, and the limit is %d", len(b), maxRecordBytes)}
+	}
+	return t.mapper.Decode(rec.Value, obj)
+}
+
+// maxRecordBytes is how large a record may be, as JSON, to be served. An atproto
+// record has 1 MiB at most, as CBOR; etcd takes 1.5 MiB, and one record that it
+// refuses must not keep all others of its repository from being read.
+const maxRecordBytes = 1 << 20
+
+func encodeRemainder(remainder map[string]any) (json.RawMessage, error) {
+	if len(remainder) == 0 {
+		return nil, nil
+	}
+	b, err := json.Marshal(remainder)
+	if err != nil {
+		return nil, fmt.Errorf("encode remainder: %w", err)
+	}
+	return b, nil
+}
+
+// CreatedAt reads a record's self-declared time, never later than now.
+func CreatedAt(record map[string]any, now time.Time) metav1.Time {
+	s, _ := record["createdAt"].(string)
+	t, err := time.Parse(time.RFC3339Nano, s)
+	if err != nil || t.After(now) {
+		t = now
+	}
+	if first := time.Unix(0, 0).UTC(); t.Before(first) {
+		t = first // the year 1 would be no time at all
+	}
+	return metav1.NewTime(t.Truncate(time.Second))
+}
+
+// Annotate names the workspace on an object.
+func Annotate(accessor metav1.Object, ws string) {
+	if ws == "" {
+		return
+	}
+	a := accessor.GetAnnotations()
+	if a == nil {
+		a = map[string]string{}
+	}
+	a[workspaces.Annotation] = ws
+	accessor.SetAnnotations(a)
+}
+
+// BumpGeneration counts a change of the declaration, where the kind does.
+func (t *Translator) BumpGeneration(accessor metav1.Object) {
+	if t.mapper.ManagesGeneration() {
+		accessor.SetGeneration(accessor.GetGeneration() + 1)
+	}
+}

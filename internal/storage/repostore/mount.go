@@ -1,0 +1,226 @@
+package repostore
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/events"
+	"socialweb.computer/infra-apiserver/internal/atproto/reserve"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/backlog"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
+	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
+)
+
+// mount is a mounted repository at work: its event line, its barrier, its state.
+type mount struct {
+	MountedRepo
+	hub      *Hub
+	progress *backlog.Progress
+	loop     loop
+	heads    flight
+	reserve  *reserve.Guard // nil if the repository has no budget
+	// syncing is held by a comparison, admitting by a record that appears near the bound of
+	// a collection: one at a time.
+	syncing, admitting *semaphore.Weighted
+	big                atomic.Bool  // comparing takes an export
+	touched            atomic.Int64 // counts what other objects' records got or lost: see members.go
+
+	claim claimCache
+	// rolledBackFrom is set while a rollback is being handled, and holdsPersisted once holdAll has
+	// finished. heldAt is guarded by syncing. See hold.go.
+	rolledBackFrom atomic.Pointer[string]
+	holdsPersisted atomic.Bool
+	heldAt         string
+	// fenceAtStart is the revision of the last deletion before the first resync.
+	fenceAtStart atomic.Pointer[string]
+
+	mu        sync.Mutex // guards what follows
+	err       error      // of the last call to the PDS
+	inactive  bool       // the account is deactivated or taken down
+	told      time.Time  // the last event about the account itself
+	head      string
+	lagging   time.Time
+	conflicts map[string]string // URI → the name that is taken
+	deferred  map[atproto.Key]bool
+	collected map[string]*mountedCollection // by NSID
+	beyond    map[string]*backlog.Waiting   // by NSID: see quota.go
+}
+
+func newMount(h *Hub, r MountedRepo) *mount {
+	m := &mount{
+		MountedRepo: r, hub: h, loop: newLoop(), syncing: semaphore.NewWeighted(1), admitting: semaphore.NewWeighted(1),
+		// Long enough for a comparison of a big repository; callers leave earlier by
+		// their own deadlines.
+		heads:     flight{owner: h, workspace: r.Workspace, timeout: time.Minute},
+		conflicts: map[string]string{}, deferred: map[atproto.Key]bool{}, beyond: map[string]*backlog.Waiting{},
+	}
+	if b, ok := r.Repo.(budgetReporter); ok {
+		m.reserve = reserve.NewGuard(r.Repo, b.Budget(), h.clock)
+	}
+	m.progress = backlog.NewProgress(m.wake)
+	return m
+}
+
+// receive takes an event from the source.
+func (m *mount) receive(e events.Event) {
+	metrics.IngestEvent(string(e.Kind))
+	if e.Kind == events.Account || e.Kind == events.Identity {
+		m.mu.Lock()
+		if m.told = m.hub.clock.Now(); e.Kind == events.Account {
+			m.inactive = !e.Active
+		}
+		m.mu.Unlock()
+		m.wake()
+		return
+	}
+	m.noteClaimChange(e)
+	m.progress.Add(e, m.hub.clock.Now(), func(collection string) bool { return m.hub.storeFor(collection) != nil })
+}
+
+// parallel is how many records of one repository are ingested at once.
+const parallel = 8
+
+// catchUp works the line off: a comparison if there is a gap, then every record
+// that was announced. It returns the first error; the rest is tried all the same.
+func (m *mount) catchUp(ctx context.Context) error {
+	todo, g := m.progress.Tasks()
+	if g.Open() {
+		if err := m.compare(ctx, g); err != nil {
+			return err
+		}
+		todo, _ = m.progress.Tasks()
+	}
+	if err := m.refreshClaim(ctx); err != nil {
+		return err
+	}
+	for key := range m.deferredKeys() {
+		if blocked, err := m.blocked(ctx, key); err != nil || blocked {
+			continue // looked at again with the next round
+		}
+		todo = append(todo, backlog.Task{Key: key})
+	}
+	room, err := m.roomFor(ctx)
+	if err != nil {
+		return err
+	}
+	for _, key := range room {
+		todo = append(todo, backlog.Task{Key: key, Wanted: true})
+	}
+	var group errgroup.Group
+	group.SetLimit(parallel)
+	for _, t := range todo {
+		group.Go(func() error {
+			err := m.ingest(ctx, t)
+			switch {
+			case err == nil:
+				m.progress.Done(t)
+			case t.Wanted:
+				m.wanting(t.Key, 0)
+			}
+			return err
+		})
+	}
+	return group.Wait()
+}
+
+// ingest brings one record's view up to t.rev.
+func (m *mount) ingest(ctx context.Context, t backlog.Task) error {
+	s := m.hub.storeFor(t.Key.Collection)
+	if s == nil {
+		return nil
+	}
+	return s.ingest(ctx, m, t.Key, ingestOptions{reach: t.Rev})
+}
+
+// answered keeps what the last call to the PDS said.
+func (m *mount) answered(head string, err error) {
+	if errors.Is(err, context.Canceled) {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.err = err
+	if err == nil {
+		m.inactive = false
+	} else if errors.Is(err, atproto.ErrRepoInactive) {
+		m.inactive = true
+	}
+	m.head = max(m.head, head)
+	switch {
+	case m.progress.Reached(m.head):
+		m.lagging = time.Time{}
+	case m.lagging.IsZero():
+		m.lagging = m.hub.clock.Now()
+	}
+}
+
+func (m *mount) state() RepoState {
+	known := m.progress.KnownRev()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	st := RepoState{
+		Rev: max(m.head, known), IngestedRev: known, Reachable: m.err == nil, Err: m.err,
+		Told: m.told, Streaming: m.Source != nil && m.Source.Connected(),
+		CaughtUp: known != "" && known >= m.head, Conflicts: maps.Clone(m.conflicts), Beyond: m.beyondWorkspaceLocked(),
+		Executor: m.executor(), RolledBack: m.holdsPersisted.Load(),
+	}
+	if !st.CaughtUp {
+		st.Since = m.lagging
+	}
+	if m.inactive && st.Err == nil {
+		st.Err, st.Reachable = atproto.ErrRepoInactive, false
+	}
+	return st
+}
+
+// deferKey remembers a record that can't be served until the object that bound
+// its name is gone.
+func (m *mount) deferKey(key atproto.Key) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.deferred[key] = true
+}
+
+func (m *mount) undefer(key atproto.Key, uri string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.deferred, key)
+	delete(m.conflicts, uri)
+	m.beyond[key.Collection].Remove(key)
+}
+
+func (m *mount) deferredKeys() map[atproto.Key]bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return maps.Clone(m.deferred)
+}
+
+// blocked tells whether the object that keeps a deferred record from being served
+// is still there. It asks etcd alone: records that wait cost the PDS nothing, and
+// one that is deleted meanwhile is announced like any other.
+func (m *mount) blocked(ctx context.Context, key atproto.Key) (bool, error) {
+	s := m.hub.storeFor(key.Collection)
+	if s == nil {
+		return true, nil
+	}
+	uri := objectdb.URIOf(m.Repo.DID(), key)
+	_, sn, err := s.db.ReadByRecord(ctx, m.Workspace, uri, nil)
+	return sn.Exists() && (sn.Stamp.URI != uri.String() || sn.Stamp.Orphaned()), err
+}
+
+// conflict remembers a record whose name another object has.
+func (m *mount) conflict(key atproto.Key, uri, name string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.conflicts[uri] = name
+	m.deferred[key] = true
+	m.beyond[key.Collection].Remove(key) // it wants a name, not room
+}

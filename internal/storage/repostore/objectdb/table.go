@@ -1,0 +1,175 @@
+package objectdb
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.opentelemetry.io/otel/attribute"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apiserver/pkg/features"
+	"k8s.io/apiserver/pkg/storage"
+	"k8s.io/apiserver/pkg/storage/etcd3"
+	etcdmetrics "k8s.io/apiserver/pkg/storage/etcd3/metrics"
+	"k8s.io/apiserver/pkg/storage/value"
+	utilfeature "k8s.io/apiserver/pkg/util/feature"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
+	"socialweb.computer/infra-apiserver/internal/telemetry/tracing"
+)
+
+// Table is the objects of one kind.
+type Table struct {
+	*DB
+	// Resource of the kind, and the prefix of its objects' storage keys.
+	Resource       schema.GroupResource
+	ResourcePrefix string
+	// collection is the NSID of its records.
+	collection string
+	// newObject returns an empty object.
+	newObject func() runtime.Object
+
+	codec       runtime.Codec
+	Versioner   storage.APIObjectVersioner
+	Transformer value.Transformer
+	decoder     etcd3.Decoder
+}
+
+// TableConfig is what a table needs beside its database.
+type TableConfig struct {
+	// Resource of the kind, and the prefix of its objects' storage keys.
+	Resource       schema.GroupResource
+	ResourcePrefix string
+	// Collection is the NSID of its records.
+	Collection string
+	// New returns an empty object.
+	New func() runtime.Object
+	// Codec and Transformer as the stock store has them.
+	Codec       runtime.Codec
+	Transformer value.Transformer
+}
+
+// Table of a kind.
+func (d *DB) Table(c TableConfig) *Table {
+	t := &Table{
+		DB: d, Resource: c.Resource, ResourcePrefix: c.ResourcePrefix, collection: c.Collection, newObject: c.New,
+		codec: c.Codec, Transformer: c.Transformer, decoder: etcd3.NewDefaultDecoder(c.Codec, storage.APIObjectVersioner{}),
+	}
+	if UnsafeDeletion() {
+		t.Transformer = etcd3.WithCorruptObjErrorHandlingTransformer(t.Transformer)
+		t.decoder = etcd3.WithCorruptObjErrorHandlingDecoder(t.decoder)
+	}
+	return t
+}
+
+// UnsafeDeletion tells whether corrupt objects are told from other failures and
+// may be deleted, as in the stock store: KEP-3926.
+func UnsafeDeletion() bool {
+	return utilfeature.DefaultFeatureGate.Enabled(features.AllowUnsafeMalformedObjectDeletion)
+}
+
+// ObjectSpan is span for a step that is about one object.
+func (t *Table) ObjectSpan(ctx context.Context, step string, ref Ref) (context.Context, tracing.Span) {
+	return t.Span(ctx, step, WorkspaceAttribute.String(ref.Workspace),
+		attribute.String("infra.resource", t.Resource.Resource), attribute.String("infra.name", ref.Name))
+}
+
+// Txn is the one road by which objects are written to etcd.
+func (t *Table) Txn(ctx context.Context, verb string, cmps []clientv3.Cmp, then []clientv3.Op) (*clientv3.TxnResponse, error) {
+	start := time.Now()
+	ctx, span := t.Span(ctx, "txn", attribute.String("etcd.operation", verb))
+	resp, err := t.Etcd.Txn(ctx).If(cmps...).Then(then...).Commit()
+	etcdmetrics.RecordEtcdRequest(verb, t.Resource, err, start)
+	metrics.Transaction(t.Resource.Resource, verb, err == nil && resp.Succeeded, err)
+	span.End(atproto.Kind(err))
+	switch {
+	case err == nil:
+		return resp, nil
+	case errors.Is(err, rpctypes.ErrRequestTooLarge), strings.Contains(err.Error(), "message larger than max"): // told by the server, by the client
+		return nil, fmt.Errorf("etcd transaction %s: %w: %w", verb, ErrOverLimit, err)
+	default:
+		return nil, fmt.Errorf("etcd transaction %s: %w", verb, err)
+	}
+}
+
+// Encode makes of an object what is stored, less encryption and stamp.
+func (t *Table) Encode(obj runtime.Object) ([]byte, error) {
+	c := obj.DeepCopyObject()
+	if err := t.Versioner.PrepareObjectForStorage(c); err != nil {
+		return nil, fmt.Errorf("prepare object for storage: %w", err)
+	}
+	data, err := runtime.Encode(t.codec, c)
+	if err != nil {
+		return nil, fmt.Errorf("encode object: %w", err)
+	}
+	return data, nil
+}
+
+// seal makes the stored value of an encoded object.
+func (t *Table) seal(ctx context.Context, ref Ref, data []byte, st Stamp) (string, error) {
+	object, err := t.Transformer.TransformToStorage(ctx, data, authenticatedKey(t.Keys.View(ref)))
+	if err != nil {
+		return "", storage.NewInternalError(err)
+	}
+	value, err := sealStamp(st, object)
+	return string(value), err
+}
+
+// DecodeInto decodes that, as of etcd's revision.
+func (t *Table) DecodeInto(data []byte, revision int64, out runtime.Object) error {
+	return t.decoder.Decode(data, out, revision)
+}
+
+// MoveInto gives the object of a view that was read for out alone: it was decoded
+// once already.
+func (t *Table) MoveInto(v View, out runtime.Object) error {
+	from, to := reflect.ValueOf(v.Obj), reflect.ValueOf(out)
+	if from.Type() != to.Type() {
+		return t.DecodeInto(v.Data, v.Revision, out)
+	}
+	to.Elem().Set(from.Elem())
+	return nil
+}
+
+// decodeView reads a stored value.
+func (t *Table) decodeView(ctx context.Context, ref Ref, value []byte, revision int64) (View, error) {
+	st, object, err := OpenStamp(value)
+	if err != nil {
+		return View{}, storage.NewInternalError(corrupt(ctx, err))
+	}
+	data, stale, err := t.Transformer.TransformFromStorage(ctx, object, authenticatedKey(t.Keys.View(ref)))
+	if err != nil {
+		return View{}, storage.NewInternalError(err)
+	}
+	obj := t.newObject()
+	if err := t.DecodeInto(data, revision, obj); err != nil {
+		return View{}, storage.NewInternalError(err)
+	}
+	return View{Obj: obj, Data: data, Stamp: st, Revision: revision, Stale: stale}, nil
+}
+
+// corrupt marks an error of a stored value as the transformer marks its own.
+func corrupt(ctx context.Context, err error) error {
+	if UnsafeDeletion() {
+		_, _, err = etcd3.WithCorruptObjErrorHandlingTransformer(unreadable{err: err}).TransformFromStorage(ctx, nil, nil)
+	}
+	return err
+}
+
+// unreadable is a transformer that can't read.
+type unreadable struct {
+	value.Transformer
+	err error
+}
+
+// TransformFromStorage implements value.Transformer.
+func (u unreadable) TransformFromStorage(context.Context, []byte, value.Context) ([]byte, bool, error) {
+	return nil, false, u.err
+}

@@ -1,0 +1,221 @@
+package repostore
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/util/workqueue"
+	"k8s.io/klog/v2"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
+	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
+	"socialweb.computer/infra-apiserver/internal/util/fairqueue"
+)
+
+// The server owns the observed status. A status write is one etcd transaction and never waits for the PDS.
+// The publisher, which runs on one replica, copies the status to the record later with as few writes as
+// possible. It batches changes to an object, skips those that do not affect the record, and restores a
+// status that an external edit changed or removed.
+
+// contestLimit is how many consecutive times another writer may replace a status before the publisher stops
+// restoring it. This keeps two installations that share an account from overwriting each other forever.
+const contestLimit = 3
+
+// item is an object in the publisher's queue.
+type item struct {
+	store *Store
+	ref   objectdb.Ref
+}
+
+// publishAtOnce is the number of concurrent status writes while every PDS responds. It is also the limit
+// for a workspace with an unresponsive PDS, which does not block other workspaces.
+const publishAtOnce = 16
+
+// publishing watches the views and publishes their statuses.
+func (h *Hub) publishing(ctx context.Context) error {
+	queue := workqueue.NewTypedRateLimitingQueueWithConfig(
+		workqueue.NewTypedItemExponentialFailureRateLimiter[item](200*time.Millisecond, time.Minute),
+		workqueue.TypedRateLimitingQueueConfig[item]{Clock: h.clock})
+	crew := &fairqueue.WorkerPool[item]{
+		Queue: queue, Workspace: func(it item) string { return it.ref.Workspace }, Workers: publishAtOnce, Clock: h.clock,
+		Do: func(ctx context.Context, it item) { h.publishItem(ctx, queue, it) },
+	}
+	h.wg.Go(func() { crew.Run(ctx) })
+	defer h.unpublished.Begin()()
+	defer queue.ShutDown()
+	return h.followViews(ctx, func(it item) {
+		h.unpublished.Add(it, h.clock.Now())
+		queue.AddAfter(it, h.publishDelay)
+	})
+}
+
+func (h *Hub) publishItem(ctx context.Context, queue workqueue.TypedRateLimitingInterface[item], it item) {
+	if ctx.Err() != nil {
+		return // the next publisher finds it
+	}
+	since := h.unpublished.Take(it)
+	// Let a started write finish. Canceling it could leave an intent that blocks writers until it expires.
+	toEnd, cancel := h.outlive(ctx)
+	defer cancel()
+	err := it.store.publishOne(toEnd, it.ref)
+	if err == nil {
+		queue.Forget(it)
+		return
+	}
+	if ctx.Err() != nil {
+		return
+	}
+	h.unpublished.Requeue(it, since)
+	klog.FromContext(ctx).V(2).Info("Status not published yet", "object", klog.KRef(it.ref.Workspace, it.ref.Name), "err", err)
+	if wait := atproto.RetryAfter(err); wait > 0 {
+		queue.AddAfter(it, wait)
+		return
+	}
+	queue.AddRateLimited(it)
+}
+
+// outlive returns a context that is canceled one put timeout after ctx.
+func (h *Hub) outlive(ctx context.Context) (context.Context, context.CancelFunc) {
+	out, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() {
+		select {
+		case <-h.clock.After(h.putTimeout):
+			cancel()
+		case <-out.Done():
+		}
+	})
+	return out, func() {
+		stop()
+		cancel()
+	}
+}
+
+// followViews calls add for every object, and then for each change, until ctx is canceled or the watch
+// fails.
+func (h *Hub) followViews(ctx context.Context, add func(item)) error {
+	prefix := h.db.Keys.Views() + "/"
+	find := func(key string) {
+		objectKey := strings.TrimPrefix(key, h.db.Keys.Views())
+		for _, s := range h.allStores() {
+			if strings.HasPrefix(objectKey, strings.TrimSuffix(s.db.ResourcePrefix, "/")+"/") {
+				add(item{s, objectdb.ParseRef(s.db.ResourcePrefix, objectKey)})
+			}
+		}
+	}
+	resp, err := h.db.Etcd.Get(ctx, prefix, clientv3.WithLastRev()...)
+	if err != nil {
+		return fmt.Errorf("read views: %w", err)
+	}
+	below := func(prefix string) error {
+		return h.db.Each(ctx, prefix, func(key string, _ []byte, _ int64) error { find(key); return nil })
+	}
+	defer h.remounted.Begin()()
+	if err := below(prefix); err != nil {
+		return err
+	}
+	watch := h.db.Etcd.Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithRev(resp.Header.Revision+1), clientv3.WithFilterDelete())
+	for {
+		select {
+		case <-h.remounted.Token:
+			for _, ws := range h.remounted.Take() {
+				for _, s := range h.allStores() {
+					if err := below(h.db.Keys.Views() + objectdb.RefOf(s.db.ResourcePrefix, ws, "").Key); err != nil {
+						return err
+					}
+				}
+			}
+		case w, open := <-watch:
+			if !open {
+				return ctx.Err()
+			}
+			if err := w.Err(); err != nil {
+				return fmt.Errorf("watch views: %w", err)
+			}
+			for _, e := range w.Events {
+				find(string(e.Kv.Key))
+			}
+		}
+	}
+}
+
+// publishOne writes the object's status to its record if they differ, and sets the direction to InSync. It
+// skips invalid, deleted and contested records, and repositories without write access.
+func (s *Store) publishOne(ctx context.Context, ref objectdb.Ref) (err error) {
+	ctx, span := s.db.ObjectSpan(ctx, "publish", ref)
+	defer func() { span.End(kindOf(err)) }()
+	sn, err := s.db.Read(ctx, ref)
+	if err != nil || !sn.Exists() || !sn.Stamp.Bound() || sn.Stamp.Orphaned() || sn.Stamp.Held || sn.Stamp.Invalid != "" {
+		return err
+	}
+	m, uri, err := s.mountFor(ref.Workspace, sn.Stamp.URI)
+	if err != nil {
+		return err
+	}
+	if m.Access != AccessReadWrite {
+		return nil
+	}
+	if sn.Intent != nil {
+		return ErrBusy
+	}
+	ours, err := s.translate.RenderedStatus(sn.View, sn.Obj)
+	if err != nil {
+		return err
+	}
+	obj := sn.Obj.DeepCopyObject()
+	switch {
+	case m.tracksClaim() && m.executor().Epoch == 0:
+		return ErrBusy // The claim has not been read yet.
+	case ours == sn.Stamp.Status, m.executor().Observer, sn.Stamp.Foreign != nil && ours == sn.Stamp.ForeignShown:
+		return s.markInSync(ctx, ref, sn, obj)
+	case ours == sn.Stamp.Published && sn.Stamp.Overwritten >= contestLimit:
+		return nil
+	}
+	if ours != sn.Stamp.Published {
+		s.translate.ClearCondition(obj, mapping.ConditionStatusContested, "Uncontested", "the status changed and was published again")
+	}
+	done, err := s.try(ctx, publicWrite{op: objectdb.OpUpdate, ref: ref, mount: m, uri: uri, base: sn.View, obj: obj, direction: mapping.InSync}, s.mapper.New())
+	metrics.Published(err == nil && done == finished)
+	if err == nil && done != finished {
+		return ErrBusy // lost a race; requeue
+	}
+	return err
+}
+
+// markInSync sets the direction to InSync to show that nothing is left to publish.
+func (s *Store) markInSync(ctx context.Context, ref objectdb.Ref, sn objectdb.Snapshot, obj runtime.Object) error {
+	rs := s.mapper.RecordStatus(obj)
+	if rs == nil || rs.Direction == mapping.InSync {
+		return nil
+	}
+	rs.Direction = mapping.InSync
+	s.mapper.SetRecordStatus(obj, rs)
+	return s.db.PutView(ctx, ref, sn.View, obj, sn.Stamp, objectdb.Guard{}, nil)
+}
+
+// countOverwrite is called when an external edit is ingested. It counts edits that only replace the
+// published status with a different one. Edits that change the declaration or drop the status do not count.
+func (s *Store) countOverwrite(sn objectdb.Snapshot, obj runtime.Object, declarationChanged bool, st *objectdb.Stamp) error {
+	ours, err := s.translate.RenderedStatus(sn.View, obj)
+	if err != nil {
+		return err
+	}
+	if declarationChanged || st.Status == "" || st.Status == ours || ours != sn.Stamp.Published {
+		return nil
+	}
+	st.Overwritten++
+	if st.Overwritten >= contestLimit {
+		s.translate.SetCondition(obj, metav1.Condition{
+			Type: mapping.ConditionStatusContested, Status: metav1.ConditionTrue, Reason: "ForeignWriter",
+			Message: "another writer keeps replacing the status in the record; publishing resumes when the status changes. " +
+				"Check whether a second installation uses this account",
+		})
+	}
+	return nil
+}

@@ -1,0 +1,43 @@
+package repostore
+
+import (
+	"context"
+	"errors"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
+)
+
+// reclassify handles what a comparison of CIDs cannot find. It removes indexes from held, so that
+// they get no object, and updates the views of unchanged records that an earlier release
+// considered invalid.
+func (m *mount) reclassify(ctx context.Context, shown map[atproto.Key]string, invalid map[atproto.Key]bool, held map[atproto.Key]atproto.Record) error {
+	for key, rec := range held {
+		s := m.hub.storeFor(key.Collection)
+		cid, hasView := shown[key]
+		switch index := s.translate.IsIndex(key.RKey, &rec); {
+		case index && !hasView:
+			delete(held, key)
+		case cid == rec.CID && (index || invalid[key] && s.translate.Valid(key.RKey, &rec)):
+			// After a concurrent write, the next comparison tries again.
+			if err := s.decodeAgain(ctx, m, key, &rec); err != nil && !errors.Is(err, objectdb.ErrMoved) {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// decodeAgain rebuilds a view from the record that it already shows. An object with finalizers
+// waits for the next edit of its record, because an upgrade must not release its guests.
+func (s *Store) decodeAgain(ctx context.Context, m *mount, key atproto.Key, rec *atproto.Record) error {
+	uri := objectdb.URIOf(m.Repo.DID(), key)
+	ref, sn, err := s.db.ReadByRecord(ctx, m.Workspace, uri, nil)
+	if err != nil || sn.Intent != nil || sn.Stamp.URI != uri.String() || sn.Stamp.CID != rec.CID || hasFinalizers(sn) {
+		return err
+	}
+	if s.translate.IsIndex(key.RKey, rec) {
+		return s.hideIndex(ctx, m, ref, uri, sn, sn.Stamp.Rev)
+	}
+	return s.editedElsewhere(ctx, ref, sn, rec, sn.Stamp.Rev, sn.GuardFor(uri), ingestOptions{})
+}

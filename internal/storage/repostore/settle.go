@@ -1,0 +1,190 @@
+package repostore
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"k8s.io/klog/v2"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
+	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
+)
+
+// settle resolves an open intent using a record that was read after the intent (I4). While the intent is
+// live, ambiguous cases are left to its owner. settle returns ErrMoved if it changed something and the
+// ingest must reread.
+//
+//	record is the target      roll forward; a live create waits for its owner, because
+//	                          another writer may have created identical bytes
+//	record is the base, live  nothing to ingest, unless an event reports a later rev
+//	                          or the view was lost
+//	otherwise, live           wait
+//	otherwise                 drop the intent and ingest the record
+//
+// The write was never acknowledged. If an external edit or a private write intervened, the record therefore
+// determines the declaration and etcd determines the rest. A write that added or removed the object's
+// record still changes the binding.
+func (s *Store) settle(ctx context.Context, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rec *atproto.Record, rev string, o ingestOptions) error {
+	it := sn.Intent
+	cid := cidIn(rec)
+	live := !s.db.Expired(ref, it)
+	isTarget, lost := cid == it.Target, !sn.Exists() && it.BaseRevision != 0
+	s.hub.step("settle.before-write")
+	var err error
+	switch g := (objectdb.Guard{Intent: it, DID: uri.DID, Watermark: sn.WatermarkRevision}); {
+	case live && isTarget && it.Op == objectdb.OpCreate:
+		return ErrBusy
+	case live && !isTarget && cid == it.Base && !lost && o.reach <= sn.Stamp.Rev:
+		return errInFlight
+	case live && !isTarget:
+		return ErrBusy
+	case isTarget && sn.Revision == it.BaseRevision:
+		err = s.applyIntent(ctx, ref, sn.View, it, rev, g)
+	case isTarget && it.Op != objectdb.OpDelete && sn.Exists() && sn.Stamp.URI != it.Stamp.URI:
+		err = s.applyBinding(ctx, ref, sn.View, it, rec, rev, g)
+	default:
+		metrics.IntentSettled(false)
+		if _, err := s.db.DropIntent(ctx, ref, it); err != nil {
+			return err
+		}
+		return objectdb.ErrMoved
+	}
+	if err != nil {
+		return err
+	}
+	metrics.IntentSettled(true)
+	return objectdb.ErrMoved
+}
+
+// settleUnasked is the whole ingest for a repository whose access is None. The PDS must not be called, so
+// an intent is dropped when it expires.
+func (s *Store) settleUnasked(ctx context.Context, m *mount, uri objectdb.URI, o ingestOptions) error {
+	ref, sn, err := s.db.ReadByRecord(ctx, m.Workspace, uri, o.object)
+	if err != nil || sn.Intent == nil || sn.Intent.URI != uri.String() {
+		return err
+	}
+	if !s.db.Expired(ref, sn.Intent) {
+		return ErrBusy
+	}
+	_, err = s.db.DropIntent(ctx, ref, sn.Intent)
+	return err
+}
+
+// applyBinding applies the intent's binding to an object that has changed since the intent was taken.
+func (s *Store) applyBinding(ctx context.Context, ref objectdb.Ref, v objectdb.View, it *objectdb.Intent, rec *atproto.Record, rev string, g objectdb.Guard) error {
+	meant, err := s.db.Intended(ctx, ref, it)
+	if err != nil {
+		return err
+	}
+	obj := v.Obj.DeepCopyObject()
+	s.mapper.SetBinding(obj, s.mapper.Binding(meant))
+	if rec == nil {
+		return s.writeView(ctx, ref, v, it, obj, rev, g, nil)
+	}
+	st := objectdb.Stamp{URI: it.URI}
+	if err := s.translate.Pull(obj, &st, rec, rev); err != nil {
+		return err
+	}
+	return s.db.PutView(ctx, ref, v, obj, st, g, nil)
+}
+
+// applyIntent rolls the intent forward into the view. rev is a revision at which the record matched the
+// intent's target.
+func (s *Store) applyIntent(ctx context.Context, ref objectdb.Ref, v objectdb.View, it *objectdb.Intent, rev string, g objectdb.Guard) error {
+	if it.Op == objectdb.OpDelete {
+		return s.db.DeleteView(ctx, ref, v, rev, g, nil)
+	}
+	obj, err := s.db.Intended(ctx, ref, it)
+	if err != nil {
+		return err
+	}
+	return s.writeView(ctx, ref, v, it, obj, rev, g, nil)
+}
+
+// sweeping calls sweep once per second until ctx is canceled.
+func (h *Hub) sweeping(ctx context.Context) {
+	ticker := h.clock.NewTicker(time.Second)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C():
+			h.sweep(ctx, h.wg.Go)
+		}
+	}
+}
+
+// expiredIntent is an expired intent.
+type expiredIntent struct {
+	store *Store
+	ref   objectdb.Ref
+	uri   string
+}
+
+// sweep settles expired intents. It runs on every replica, because settlement is idempotent. start runs the
+// work for one workspace.
+func (h *Hub) sweep(ctx context.Context, start func(func())) {
+	if h.mountsLoaded() != nil {
+		return
+	}
+	expired, open := map[string][]expiredIntent{}, map[string]bool{}
+	over := 0
+	err := h.db.Each(ctx, h.db.Keys.Intents(), func(key string, value []byte, modRevision int64) error {
+		open[key] = true
+		it, err := objectdb.DecodeIntent(value, modRevision)
+		if err != nil || !h.db.ExpiredAt(key, it) {
+			return err
+		}
+		over++
+		objectKey := strings.TrimPrefix(key, strings.TrimSuffix(h.db.Keys.Intents(), "/"))
+		for _, s := range h.allStores() {
+			if strings.HasPrefix(objectKey, strings.TrimSuffix(s.db.ResourcePrefix, "/")+"/") {
+				ref := objectdb.ParseRef(s.db.ResourcePrefix, objectKey)
+				expired[ref.Workspace] = append(expired[ref.Workspace], expiredIntent{s, ref, it.URI})
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		if ctx.Err() == nil {
+			klog.FromContext(ctx).Error(err, "Failed to read open intents")
+		}
+		return
+	}
+	h.db.KeepIntents(open)
+	h.intents.live.Store(int64(len(open) - over))
+	h.intents.expired.Store(int64(over))
+	// Settle each workspace separately, so that an unresponsive PDS does not block the others. At most one
+	// round per workspace runs at a time.
+	for ws, intents := range expired {
+		if _, running := h.rounds.LoadOrStore(ws, true); running {
+			continue
+		}
+		start(func() {
+			defer h.rounds.Delete(ws)
+			h.settleAll(ctx, intents)
+		})
+	}
+}
+
+func (h *Hub) settleAll(ctx context.Context, intents []expiredIntent) {
+	var group errgroup.Group
+	group.SetLimit(parallel)
+	for _, o := range intents {
+		group.Go(func() error {
+			m, uri, err := o.store.mountFor(o.ref.Workspace, o.uri)
+			if err == nil {
+				err = o.store.ingest(ctx, m, uri.Key, ingestOptions{object: &o.ref})
+			}
+			if err != nil && ctx.Err() == nil {
+				klog.FromContext(ctx).V(2).Info("Failed to settle an expired intent, retrying", "object", klog.KRef(o.ref.Workspace, o.ref.Name), "uri", o.uri, "err", err)
+			}
+			return nil
+		})
+	}
+	_ = group.Wait() // the goroutines always return nil
+}

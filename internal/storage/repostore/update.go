@@ -1,0 +1,318 @@
+package repostore
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apiserver/pkg/storage"
+	"k8s.io/apiserver/pkg/warning"
+
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
+)
+
+// GuaranteedUpdate updates an object. A change to the declaration is a put with compare-and-swap; any other
+// change is one etcd transaction. The suggested cached object is ignored, because it has no stamp.
+func (s *Store) GuaranteedUpdate(ctx context.Context, key string, out runtime.Object, ignoreNotFound bool, pre *storage.Preconditions, tryUpdate storage.UpdateFunc, _ runtime.Object) error {
+	ref, err := s.ref(key)
+	if err != nil {
+		return err
+	}
+	u := update{Store: s, ref: ref, out: out, ignoreNotFound: ignoreNotFound, pre: pre, tryUpdate: tryUpdate}
+	err = u.run(ctx)
+	return stripRetryAfter(ctx, nil, s.fail(err, ref))
+}
+
+// update holds the state of one GuaranteedUpdate call.
+type update struct {
+	*Store
+	ref            objectdb.Ref
+	out            runtime.Object
+	ignoreNotFound bool
+	pre            *storage.Preconditions
+	tryUpdate      storage.UpdateFunc
+	// committed is true if a put is committed but the private part is not in the view yet. Later errors must
+	// not imply that nothing was written.
+	committed bool
+	// raced is true if a public write lost a race and must be retried.
+	raced bool
+}
+
+func (u *update) run(ctx context.Context) error {
+	for i := range attempts {
+		done, err := u.once(ctx, i == 0)
+		if done == finished || err != nil {
+			return u.wrapCommitted(err)
+		}
+		u.committed = u.committed || done == repair
+		u.hub.step("update.retry")
+		if err := u.pause(ctx, i); err != nil {
+			return u.wrapCommitted(err)
+		}
+	}
+	return u.wrapCommitted(u.contended(u.ref))
+}
+
+// wrapCommitted wraps err in ErrOvertaken if this update has committed a put.
+func (u *update) wrapCommitted(err error) error {
+	if err == nil || !u.committed {
+		return err
+	}
+	return fmt.Errorf("%s %q: %w: %w", u.db.Resource.Resource, u.ref.Name, ErrOvertaken, err)
+}
+
+func (u *update) once(ctx context.Context, first bool) (outcome, error) {
+	sn, err := u.db.Read(ctx, u.ref)
+	if err != nil {
+		return finished, err
+	}
+	if sn.Intent != nil && !u.db.CanBypass(u.ref, sn) {
+		return again, u.awaitIntent(ctx, u.ref, sn.Intent, func(sn objectdb.Snapshot) bool { return u.db.CanBypass(u.ref, sn) })
+	}
+	if !sn.Exists() && first { // the record may exist without a view
+		if sn, err = u.current(ctx, u.ref); err != nil {
+			return finished, err
+		}
+		if sn.Intent != nil {
+			return again, nil
+		}
+	}
+	if !sn.Exists() {
+		if !u.ignoreNotFound {
+			return finished, storage.NewKeyNotFoundError(u.db.Keys.View(u.ref), 0)
+		}
+		return u.createMissing(ctx)
+	}
+	if err := u.pre.Check(u.db.Keys.View(u.ref), sn.Obj); err != nil {
+		return finished, err
+	}
+	obj, err := u.apply(sn.Obj.DeepCopyObject(), storage.ResponseMeta{ResourceVersion: uint64(sn.Revision)})
+	if err != nil {
+		return finished, err
+	}
+	return u.write(ctx, sn, obj)
+}
+
+// apply calls the caller's function.
+func (u *update) apply(obj runtime.Object, res storage.ResponseMeta) (runtime.Object, error) {
+	obj, ttl, err := u.tryUpdate(obj, res)
+	if err != nil {
+		return nil, &callerError{err}
+	}
+	if ttl != nil && *ttl != 0 {
+		return nil, ErrTTL
+	}
+	return obj.DeepCopyObject(), nil
+}
+
+// createMissing handles an update of an object that does not exist.
+func (u *update) createMissing(ctx context.Context) (outcome, error) {
+	obj := u.mapper.New()
+	if err := u.pre.Check(u.db.Keys.View(u.ref), obj); err != nil {
+		return finished, err
+	}
+	obj, err := u.apply(obj, storage.ResponseMeta{})
+	if err != nil {
+		return finished, err
+	}
+	if err := u.db.Versioner.PrepareObjectForStorage(obj); err != nil {
+		return finished, fmt.Errorf("prepare object for storage: %w", err)
+	}
+	err = u.create(ctx, u.ref, obj, u.out)
+	if storage.IsExist(err) {
+		return again, nil
+	}
+	return finished, err
+}
+
+// write stores obj over sn as a no-op, a private write or a public write.
+func (u *update) write(ctx context.Context, sn objectdb.Snapshot, obj runtime.Object) (outcome, error) {
+	accessor, err := meta.Accessor(obj)
+	if err != nil {
+		return finished, err
+	}
+	if u.annotated {
+		mapping.Annotate(accessor, u.ref.Workspace)
+	}
+	if err := u.mayTerminate(ctx, sn, obj); err != nil {
+		return finished, err
+	}
+	u.mapper.SetRecordStatus(obj, u.mapper.RecordStatus(sn.Obj)) // only the storage sets this field
+	u.translate.ShowHold(obj, sn.Stamp)
+	choice, err := takeResume(accessor)
+	if err != nil {
+		return finished, err
+	}
+	was, is := u.mapper.Binding(sn.Obj), u.mapper.Binding(obj)
+	if choice != "" && sn.Stamp.Held && was == is {
+		return u.resume(ctx, sn, obj, choice)
+	}
+	same, err := u.translate.SameDeclaration(sn.Obj, obj)
+	if err != nil {
+		return finished, err
+	}
+	if sn.Intent != nil {
+		if same && was == is {
+			return u.private(ctx, sn, obj, sn.Stamp)
+		}
+		return again, u.awaitIntent(ctx, u.ref, sn.Intent, nil)
+	}
+	switch {
+	case sn.Stamp.Bound() && is.RepoName == "" && is.Private && !was.Retain && !sn.Stamp.Missing():
+		return u.hide(ctx, sn, obj)
+	case sn.Stamp.Bound() && is.RepoName == "":
+		return u.unbind(ctx, sn, obj)
+	case !sn.Stamp.Bound() && is.RepoName != "" && was != is:
+		return u.rebind(ctx, sn, obj)
+	case was.RepoName != is.RepoName || was.URI != is.URI:
+		return finished, fmt.Errorf("%w: repoRef and uri can't change; remove spec.record first, then bind again", ErrBinding)
+	}
+	if same || !sn.Stamp.Bound() {
+		if u.raced { // the winning edit has the same declaration
+			u.settleConflict(obj)
+		}
+		return u.private(ctx, sn, obj, sn.Stamp)
+	}
+	m, uri, err := u.declarable(u.ref, sn)
+	if err != nil {
+		return finished, err
+	}
+	u.settleConflict(obj)
+	done, err := u.try(ctx, publicWrite{op: objectdb.OpUpdate, ref: u.ref, mount: m, uri: uri, base: sn.View, obj: obj, direction: mapping.Pushed}, u.out)
+	u.raced = u.raced || done == again
+	return done, err
+}
+
+func (u *update) settleConflict(obj runtime.Object) {
+	u.translate.ClearCondition(obj, mapping.ConditionSyncConflict, "NoConflict", "a later write of the declaration succeeded")
+}
+
+// declarable returns the mount and URI for writing a bound object's declaration, or an error if it cannot
+// be written.
+func (s *Store) declarable(ref objectdb.Ref, sn objectdb.Snapshot) (*mount, objectdb.URI, error) {
+	switch {
+	case sn.Stamp.Orphaned():
+		return nil, objectdb.URI{}, ErrDeclarationFrozen
+	case sn.Stamp.Held:
+		return nil, objectdb.URI{}, ErrOnHold
+	case sn.Stamp.Invalid != "":
+		return nil, objectdb.URI{}, fmt.Errorf("%w (%s); fix or delete the record %s in its repository", ErrRecordInvalid, sn.Stamp.Invalid, sn.Stamp.URI)
+	}
+	m, uri, err := s.mountFor(ref.Workspace, sn.Stamp.URI)
+	if err == nil {
+		err = writable(m)
+	}
+	return m, uri, err
+}
+
+// private writes fields that are not in the record, and the status, which the publisher copies there later.
+// It does not call the PDS, so it works during an outage, even while the outcome of a put is unknown.
+func (u *update) private(ctx context.Context, sn objectdb.Snapshot, obj runtime.Object, st objectdb.Stamp, extra ...clientv3.Op) (outcome, error) {
+	data, err := u.db.Encode(obj)
+	if err != nil {
+		return finished, err
+	}
+	if bytes.Equal(data, sn.Data) && !sn.Stale && len(extra) == 0 {
+		return finished, u.db.DecodeInto(sn.Data, sn.Revision, u.out)
+	}
+	u.hub.step("update.private.before-view")
+	err = u.db.PutView(ctx, u.ref, sn.View, obj, st, objectdb.Guard{Passed: sn.Intent}, u.out, extra...)
+	if errors.Is(err, objectdb.ErrMoved) {
+		return again, nil
+	}
+	return finished, unanswered(err)
+}
+
+// hide makes an object private by deleting its record. Without write access, it unbinds the object and
+// leaves the record.
+func (u *update) hide(ctx context.Context, sn objectdb.Snapshot, obj runtime.Object) (outcome, error) {
+	m, uri, err := u.mountFor(u.ref.Workspace, sn.Stamp.URI)
+	if err == nil {
+		err = writable(m)
+	}
+	if errors.Is(err, ErrAccess) {
+		return u.unbind(ctx, sn, obj)
+	}
+	if err != nil {
+		return finished, err
+	}
+	return u.try(ctx, publicWrite{op: objectdb.OpUpdate, ref: u.ref, mount: m, uri: uri, base: sn.View, obj: obj}, u.out)
+}
+
+// unbind removes the binding. The record is kept and marked as detached, and the object becomes private.
+func (u *update) unbind(ctx context.Context, sn objectdb.Snapshot, obj runtime.Object) (outcome, error) {
+	if same, err := u.translate.SameDeclaration(sn.Obj, obj); err != nil {
+		return finished, err
+	} else if !same && sn.Stamp.Orphaned() {
+		return finished, ErrDeclarationFrozen
+	}
+	if err := u.translate.SetRecordStatus(obj, objectdb.Stamp{}, ""); err != nil {
+		return finished, err
+	}
+	uri, ok := objectdb.ParseURI(sn.Stamp.URI)
+	if !ok || sn.Stamp.Missing() {
+		return u.private(ctx, sn, obj, objectdb.Stamp{})
+	}
+	done, err := u.private(ctx, sn, obj, objectdb.Stamp{}, u.db.DetachOp(u.ref.Workspace, uri))
+	if done == finished && err == nil {
+		warning.AddWarning(ctx, "", fmt.Sprintf("the record %s stays in its repository, and is public", uri))
+	}
+	return done, err
+}
+
+// rebind binds a private object. It follows the existing record if the binding has a URI, and otherwise
+// publishes a new record.
+func (u *update) rebind(ctx context.Context, sn objectdb.Snapshot, obj runtime.Object) (outcome, error) {
+	m, uri, follow, err := u.bind(ctx, u.ref, obj)
+	switch {
+	case err != nil:
+		return finished, err
+	case follow:
+		return u.follow(ctx, u.ref, sn.View, m, uri, obj, u.out)
+	}
+	done, err := u.try(ctx, publicWrite{op: objectdb.OpCreate, ref: u.ref, mount: m, uri: uri, base: sn.View, obj: obj, direction: mapping.Created}, u.out)
+	if done != finished && err == nil {
+		if detached, derr := u.db.IsDetached(ctx, u.ref.Workspace, uri); derr != nil || detached {
+			return finished, errors.Join(derr, fmt.Errorf("%w: %s exists; set spec.record.uri to it to bind it again", ErrBinding, uri))
+		}
+		return retryOr(u.occupied(ctx, m, u.ref, uri))
+	}
+	return done, err
+}
+
+// awaitIntent polls etcd until the in-flight write ends. It also ingests the record periodically, which
+// settles the intent if its owner is gone. Ingest errors are returned only after the owner's put has timed
+// out. If enough is set, the caller needs no settlement: ingest errors are ignored, and the wait ends as
+// soon as enough returns true.
+func (s *Store) awaitIntent(ctx context.Context, ref objectdb.Ref, it *objectdb.Intent, enough func(objectdb.Snapshot) bool) error {
+	m, uri, err := s.mountFor(ref.Workspace, it.URI)
+	if err != nil && enough == nil {
+		return err
+	}
+	const lookEvery = 32 // pauses, about 0.7 s
+	for i := 0; ; i++ {
+		if i%lookEvery == 0 && m != nil {
+			s.hub.step("await-intent")
+			err := s.ingest(ctx, m, uri.Key, ingestOptions{object: &ref})
+			ended := s.hub.clock.Now().After(it.Deadline.Add(s.hub.putTimeout - s.hub.intentTerm))
+			if err != nil && ended && enough == nil && !errors.Is(err, ErrBusy) {
+				return err
+			}
+		}
+		sn, err := s.db.Read(ctx, ref)
+		if err != nil {
+			return err
+		}
+		if sn.Intent == nil || sn.Intent.Nonce != it.Nonce || enough != nil && enough(sn) {
+			return nil
+		}
+		if err := s.pause(ctx, min(i, 20)); err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,236 @@
+package testguest
+
+import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"golang.org/x/crypto/ssh"
+
+	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/client"
+	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
+	"socialweb.computer/infra-apiserver/internal/testutil/testport"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+)
+
+// Principal is whom the guests of this package let in.
+const Principal = "attempt-1"
+
+// Guest is one on this machine, with a directory and a port that it keeps.
+type Guest struct {
+	Dir, Address string
+	Authority    ssh.Signer // whose certificates for Principal get in
+	Log          testbinary.Buffer
+
+	program string
+	uid     int // who starts it; -1: who runs the test
+	cmd     *exec.Cmd
+	ended   chan struct{}
+}
+
+// New prepares a guest. seed has more files of its seed, or nil.
+func New(t testing.TB, seed map[string]string) *Guest { return NewAs(t, -1, seed) }
+
+// NewAs prepares one that another user starts; the test has to run as root for that.
+func NewAs(t testing.TB, uid int, seed map[string]string) *Guest {
+	t.Helper()
+	address, err := testport.Free()
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir, err := os.MkdirTemp("", "guest-") //nolint:usetesting // t.TempDir lies below directories that are closed to others
+	if err != nil {
+		t.Fatal(err)
+	}
+	g := &Guest{Dir: dir, Address: address, Authority: NewKey(t), program: Program(t), uid: uid}
+	t.Cleanup(func() {
+		g.Kill()
+		if err := os.RemoveAll(dir); err != nil {
+			t.Error(err)
+		}
+	})
+	g.Seed(t, "meta-data", fmt.Sprintf("instance-id: seed\nlocal-hostname: box\npublic-keys:\n- cert-authority,principals=%q %s",
+		Principal, ssh.MarshalAuthorizedKey(g.Authority.PublicKey())))
+	for name, content := range seed {
+		g.Seed(t, name, content)
+	}
+	if uid >= 0 {
+		g.program = copyProgram(t, dir)
+		for _, path := range []string{dir, filepath.Join(dir, "seed")} {
+			if err := os.Lchown(path, uid, uid); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	return g
+}
+
+// Start prepares a guest and starts it.
+func Start(t testing.TB, seed map[string]string) *Guest {
+	t.Helper()
+	g := New(t, seed)
+	g.Start(t)
+	return g
+}
+
+// Seed writes a file of the seed.
+func (g *Guest) Seed(t testing.TB, name, content string) {
+	t.Helper()
+	path := filepath.Join(g.Dir, "seed", name)
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, []byte(content), 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Start starts the guest, also again, and waits until it serves.
+func (g *Guest) Start(t testing.TB) {
+	t.Helper()
+	if err := g.Launch(); err != nil {
+		t.Fatal(err)
+	}
+	testwait.Until(t, "guest doesn't serve", func() error {
+		select {
+		case <-g.ended:
+			t.Fatalf("guest ended with exit code %d: %s", g.cmd.ProcessState.ExitCode(), g.Log.String())
+		default:
+		}
+		conn, err := net.Dial("tcp", g.Address)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	})
+}
+
+// Launch starts the guest, and waits for nothing.
+func (g *Guest) Launch() error {
+	g.cmd = exec.Command(g.program, "sandbox", "--dir", g.Dir, "--listen", g.Address)
+	g.cmd.Stderr = &g.Log
+	g.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	if g.uid >= 0 {
+		g.cmd.SysProcAttr.Credential = &syscall.Credential{Uid: uint32(g.uid), Gid: uint32(g.uid)}
+	}
+	if err := g.cmd.Start(); err != nil {
+		return err
+	}
+	g.ended = make(chan struct{})
+	go func(cmd *exec.Cmd, ended chan struct{}) {
+		_ = cmd.Wait() // its exit code says how it ended
+		close(ended)
+	}(g.cmd, g.ended)
+	return nil
+}
+
+// Stop ends the guest as its provider does, and Kill as a crash of the machine would.
+func (g *Guest) Stop() { g.signal(syscall.SIGTERM) }
+
+// Kill ends the supervisor, with which the guest has to end.
+func (g *Guest) Kill() { g.signal(syscall.SIGKILL) }
+
+func (g *Guest) signal(sig syscall.Signal) {
+	if g.ended == nil {
+		return
+	}
+	_ = g.cmd.Process.Signal(sig) // it may have ended
+	<-g.ended
+}
+
+// Wait returns the exit code of the guest that ends by itself.
+func (g *Guest) Wait(t testing.TB) int {
+	t.Helper()
+	select {
+	case <-g.ended:
+		return g.cmd.ProcessState.ExitCode()
+	case <-time.After(testwait.Patience):
+		t.Fatalf("guest doesn't end: %s", g.Log.String())
+		return 0
+	}
+}
+
+// End is what the guest left when it powered itself off; nil: it didn't.
+func (g *Guest) End(t testing.TB) *guest.End {
+	t.Helper()
+	end, err := guest.ReadEnd(filepath.Join(g.Dir, "state"))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		t.Fatal(err)
+	}
+	return end
+}
+
+// HostKey is the line of authorized_keys that the guest shows its provider.
+func (g *Guest) HostKey(t testing.TB) string {
+	t.Helper()
+	key, err := guest.HostKey(filepath.Join(g.Dir, "state"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return key
+}
+
+// Dial logs in as the requester.
+func (g *Guest) Dial(t testing.TB) *client.Client {
+	t.Helper()
+	c, err := client.Dial(t.Context(), client.Config{Endpoint: g.Address, HostKeys: []string{g.HostKey(t)}, Signer: g.Certify(t, NewKey(t), nil)})
+	if err != nil {
+		t.Fatalf("%v: %s", err, g.Log.String())
+	}
+	t.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+// NewKey makes one.
+func NewKey(t testing.TB) ssh.Signer {
+	t.Helper()
+	signer, _ := NewKeyPair(t)
+	return signer
+}
+
+// NewKeyPair makes a key for those who need its private half.
+func NewKeyPair(t testing.TB) (ssh.Signer, ed25519.PrivateKey) {
+	t.Helper()
+	_, key, err := ed25519.GenerateKey(rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	signer, err := ssh.NewSignerFromKey(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return signer, key
+}
+
+// Certify signs key for ten minutes. change may make the certificate another, or be nil.
+func (g *Guest) Certify(t testing.TB, key ssh.Signer, change func(*ssh.Certificate)) ssh.Signer {
+	t.Helper()
+	c := &ssh.Certificate{
+		Key: key.PublicKey(), CertType: ssh.UserCert, KeyId: "test", ValidPrincipals: []string{Principal},
+		ValidAfter: uint64(time.Now().Add(-time.Minute).Unix()), ValidBefore: uint64(time.Now().Add(10 * time.Minute).Unix()),
+		Permissions: ssh.Permissions{Extensions: map[string]string{"permit-pty": "", "permit-port-forwarding": ""}},
+	}
+	if change != nil {
+		change(c)
+	}
+	if err := c.SignCert(rand.Reader, g.Authority); err != nil {
+		t.Fatal(err)
+	}
+	signer, err := ssh.NewCertSigner(c, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return signer
+}
+
+// Line is a key as authorized_keys has it.
+func Line(key ssh.Signer) []byte { return ssh.MarshalAuthorizedKey(key.PublicKey()) }

@@ -1,0 +1,210 @@
+package simulation
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/utils/ptr"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/reserve"
+	"socialweb.computer/infra-apiserver/internal/controller/infra/lifecycle"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/lexicons"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// oracle remembers what users asked for, independently of every store and repository, and checks
+// these laws:
+//
+//	C1 A disk that may hold data is deleted only on an instruction.
+//	C2 The user data of a request reaches at most one guest. Only a replace policy after a
+//	   failure, or an operator who resumes a withdrawn request or adopts its guest into another
+//	   deployment, permits a second one.
+//	C3 At rest, every running guest has a ComputeContract or is reported.
+//	C4 A release is never overwritten, and an award never changes its holder.
+//	C5 The documented commands complete a recovery: every guest can be used again, no request
+//	   waits without a hold, and deleting everything leaves no guest.
+//
+// chain_limits_test.go lists the exceptions.
+type oracle struct {
+	disks []*disk
+	// requests are indexed by their user data, which is unique.
+	requests map[string]*userRequest
+	// revoked maps a deployment, a "deployment/contract" or an award to the sequence number of
+	// the last instruction that ends its guests.
+	revoked map[string]int
+	// adoptions lists the contracts that each award was adopted into.
+	adoptions map[string][]*userRequest
+	// rebound contains the awards that record an adoption, until the next rollback.
+	rebound  map[string]bool
+	sequence int
+}
+
+// userRequest is one instruction to run a guest.
+type userRequest struct {
+	deployment, contract string
+	sequence             int
+	deadline             time.Time
+	// renews is true if the contract has a replace policy.
+	renews bool
+	// guests have received the user data.
+	guests []*disk
+	// overwritten is true if an operator has republished another declaration over it.
+	overwritten bool
+	requestFacts
+}
+
+func newOracle() oracle {
+	return oracle{requests: map[string]*userRequest{}, revoked: map[string]int{}, adoptions: map[string][]*userRequest{}, rebound: map[string]bool{}}
+}
+
+func (o *oracle) tick() int {
+	o.sequence++
+	return o.sequence
+}
+
+// newRequest returns the user data of a new request.
+func (o *oracle) newRequest(d *lifecycle.Deployment, contractName string, renews bool) string {
+	r := &userRequest{deployment: d.Name, contract: contractName, sequence: o.tick(), renews: renews}
+	if isJob(d.Name) {
+		r.deadline = d.CreationTimestamp.Add(jobLifetime)
+	}
+	userData := fmt.Sprintf("#!/%s/%s/%d", d.Name, contractName, r.sequence)
+	o.requests[userData] = r
+	return userData
+}
+
+func (o *oracle) adopted(award string, d *lifecycle.Deployment, contractName string) {
+	for i := range d.Spec.Contracts {
+		if c := &d.Spec.Contracts[i]; c.Name == contractName {
+			o.adoptions[award] = append(o.adoptions[award], o.requests[c.UserData])
+		}
+	}
+}
+
+// resumed lets the withdrawn requests of a declaration run again, because an operator chose it. It
+// withdraws the requests that only the previous record contained.
+func (c *chain) resumed(v *view, previous records) {
+	for userData, r := range c.requests {
+		r.overwritten = r.overwritten || c.declares(previous, userData) && !c.declares(c.alice.current(), userData)
+	}
+	if v == nil {
+		return
+	}
+	for i := range v.Spec.Contracts {
+		if r := c.requests[v.Spec.Contracts[i].UserData]; c.withdrawn(r) || r.revived {
+			r.guests = nil
+		}
+	}
+}
+
+func (c *chain) withdrawn(r *userRequest) bool {
+	return r.overwritten || max(c.revoked[r.deployment], c.revoked[r.deployment+"/"+r.contract]) > r.sequence || !r.deadline.IsZero() && !c.now.Before(r.deadline)
+}
+
+// purposes returns the requests whose withdrawal ends a guest. A recorded adoption replaces the
+// original request.
+func (c *chain) purposes(g *disk) []*userRequest {
+	if g.userData == "" || c.rebound[g.award] {
+		return c.adoptions[g.award]
+	}
+	return append([]*userRequest{c.requests[g.userData]}, c.adoptions[g.award]...)
+}
+
+func (c *chain) diskCreated(g *disk) {
+	c.note("  %s is created at %s", g, short(g.center.pds.did))
+	c.disks = append(c.disks, g)
+}
+
+func (c *chain) diskDeleted(g *disk) {
+	c.note("  %s is deleted", g)
+	purposes := c.purposes(g)
+	unused := g.award != "" && len(purposes) == 0
+	if g.runs() && !unused && c.revoked[g.award] == 0 && !slices.ContainsFunc(purposes, c.withdrawn) && !c.mayBeDeleted(g) {
+		c.violate("C1: %s is deleted without an instruction", g)
+	}
+	g.deleted = true
+}
+
+func (c *chain) delivered(g *disk, userData string) {
+	g.userData = userData
+	c.note("  %s receives its user data", g)
+	r := c.requests[userData]
+	for _, earlier := range r.guests {
+		replaced := r.renews && (earlier.broken || ptr.Deref(earlier.exitCode, 0) != 0)
+		moved := slices.ContainsFunc(c.adoptions[earlier.award], func(to *userRequest) bool { return to.deployment != r.deployment })
+		if !replaced && !moved && !c.mayRunAgain(earlier, g) {
+			c.violate("C2: %s repeats the work of %s", g, earlier)
+		}
+	}
+	r.guests = append(r.guests, g)
+}
+
+func (c *chain) checkWrite(w reserve.Write, cid string, old *atproto.Record) {
+	if w.Key.Collection != lexicons.MarketAward || old == nil || w.Value == nil {
+		return
+	}
+	if len(c.adoptions[w.Key.RKey]) > 0 && !recovery.SameSubject(recovery.SubjectIn(old), recovery.SubjectIn(&atproto.Record{CID: cid, Value: w.Value})) {
+		c.rebound[w.Key.RKey] = true
+	}
+	if old.Value["release"] != nil || old.Value["holder"] != w.Value["holder"] {
+		c.violate("C4: award %s is overwritten: %v becomes %v", w.Key.RKey, old.Value, w.Value)
+	}
+}
+
+// manager returns the unfinished ComputeContract of an award at any site, or nil.
+func (c *chain) manager(award string) *contract {
+	for _, s := range c.sites {
+		if cc := recovery.Manager(s.contractList(), award); cc != nil {
+			return cc
+		}
+	}
+	return nil
+}
+
+func (c *chain) running() []*disk {
+	return slices.DeleteFunc(slices.Clone(c.disks), func(g *disk) bool { return !g.runs() })
+}
+
+// receipt returns the value of the guest's receipt, or nil.
+func (g *disk) receipt() map[string]any {
+	return ptr.Deref(g.center.pds.current()[atproto.Key{Collection: lexicons.MarketReceipt, RKey: g.ref.Name}], atproto.Record{}).Value
+}
+
+func (c *chain) checkOwnedOrReported() {
+	for _, g := range c.running() {
+		reported := slices.ContainsFunc(c.sites, func(s *site) bool {
+			return orphansOf(s.repo).Reason == v1alpha1.ReasonUnknownGuest && slices.ContainsFunc(s.orphans(), func(o recovery.Guest) bool { return o.Key == g.award })
+		})
+		if g.award != "" && c.manager(g.award) == nil && !reported && !c.onlyHostKnows(g) {
+			c.violate("C3: %s is neither owned nor reported", g)
+		}
+	}
+}
+
+func (c *chain) checkUsable() {
+	for _, g := range c.running() {
+		if cc := c.manager(g.award); g.award != "" && !c.onlyHostKnows(g) && (cc == nil || cc.Status.Phase != v1alpha1.ComputeHeld) {
+			c.violate("C5: %s cannot be used after the recovery: %s", g, ptr.Deref(cc, contract{}).Status.Message)
+		}
+	}
+}
+
+func (s *site) checkNothingWaits() {
+	for _, v := range sortedValues(s.views) {
+		if v.hold() != "" || s.mount.Observer && !isPrivate(v.Name) || meta.IsStatusConditionTrue(v.Status.Conditions, v1alpha1.ConditionExpiredAtFirstSight) {
+			continue
+		}
+		for i := range v.Spec.Contracts {
+			declared := &v.Spec.Contracts[i]
+			if declared.State == v1alpha1.ContractRequested && !slices.ContainsFunc(v.Status.Contracts, func(c v1alpha1.ContractStatus) bool {
+				return c.Name == declared.Name && (c.Phase == v1alpha1.ContractPhaseDeployed || c.Phase == v1alpha1.ContractPhaseReleased || c.Phase == v1alpha1.ContractPhaseFailed)
+			}) && !s.awaitsLostReceipt(v) {
+				s.violate("C5: %s of %s still waits: %+v", v.Name, s.name, v.Status.Contracts)
+			}
+		}
+	}
+}

@@ -1,0 +1,132 @@
+package simulation
+
+import (
+	"slices"
+	"time"
+
+	"k8s.io/utils/ptr"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/controller/infra/lifecycle"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+)
+
+// This file contains every exception to the laws. Each requires that the evidence is gone.
+//
+//	L1 A guest that the repository and all stores have lost is deleted after its host's notice.
+//	L2 A request can run again if the repository has lost the award, and the store that runs it is
+//	   not the one that recorded the first guest.
+//	L3 A rollback counts as an edit or a deletion if the server sees neither the revision go back
+//	   nor a missing or changed award of a guest that the deployment uses.
+//	L4 A finished request of a private deployment can run again after its store is restored.
+//	L5 A guest counts as failed for its replace policy if it has powered off and the host's
+//	   repository has lost the receipt that says so.
+//	L6 A contract waits until it is staged if its guest no longer exists, and the host has lost
+//	   the receipt or the ComputeOffer that wrote it.
+
+// diskFacts records which evidence of a guest the faults have destroyed.
+type diskFacts struct {
+	awardLost, forgotten, exitLost bool
+	// store is the incarnation of the store that delivered the user data.
+	store int
+}
+
+// requestFacts records what rollbacks did to a request.
+type requestFacts struct {
+	// erased and revived are true if a rollback removed the request from its record, or put it back.
+	erased, revived bool
+	// exposed is true if the request is erased and no missing award reveals that.
+	exposed bool
+	// editedAway is true once a server has taken the erasure for an edit.
+	editedAway bool
+}
+
+// declares reports whether a repository requests a guest with the given user data.
+func (c *chain) declares(repository records, userData string) bool {
+	contracts, _ := ptr.Deref(repository[recordKey(c.requests[userData].deployment)], atproto.Record{}).Value["contracts"].([]any)
+	return slices.ContainsFunc(contracts, func(item any) bool {
+		declared := item.(map[string]any)
+		return declared["userData"] == userData && declared["state"] == "requested"
+	})
+}
+
+// noteLostEvidence is called after a restore. previous is the repository before it.
+func (c *chain) noteLostEvidence(previous records) {
+	for _, g := range c.disks {
+		g.awardLost = g.awardLost || c.awardMissing(g.award)
+		g.forgotten = g.forgotten || c.onlyHostKnows(g)
+	}
+	for userData, r := range c.requests {
+		was, is := c.declares(previous, userData), c.declares(c.alice.current(), userData)
+		r.erased, r.revived = !is && (was || r.erased), is && (!was || r.revived)
+		r.exposed = r.erased && !c.missesAward(r.deployment)
+	}
+}
+
+func (c *chain) awardMissing(award string) bool {
+	return c.alice.current()[recovery.AwardKey(award)] == nil
+}
+
+// missesAward reports whether a deployment uses a guest whose award is missing or changed.
+func (c *chain) missesAward(name string) bool {
+	for _, s := range c.sites {
+		for _, cc := range s.contracts.items {
+			used := (cc.Status.Receipt != nil || cc.Status.AuthorityID != "") && cc.Status.Attempt.ClosedAt == nil && !lifecycle.Finished(cc)
+			if v := s.views[name]; used && v != nil && v.Tracks(cc) {
+				subject := recovery.SubjectIn(c.alice.current()[recovery.AwardKey(keyOf(cc))])
+				if subject == nil || cc.Status.Receipt != nil && *subject != *cc.Status.Attempt.Subject {
+					return true
+				}
+			}
+		}
+	}
+	return false
+}
+
+// noteIngested applies L3 when a server ingests a record without knowing of a rollback.
+func (c *chain) noteIngested(name string) {
+	for _, r := range c.requests {
+		if r.deployment != name {
+			continue
+		}
+		if r.editedAway = r.editedAway || r.exposed; r.revived {
+			r.guests = slices.DeleteFunc(r.guests, func(g *disk) bool { return g.awardLost || c.withdrawn(r) || r.editedAway })
+		}
+	}
+}
+
+func (c *chain) onlyHostKnows(g *disk) bool {
+	return c.awardMissing(g.award) && c.manager(g.award) == nil
+}
+
+// mayBeDeleted applies L1 and L3.
+func (c *chain) mayBeDeleted(g *disk) bool {
+	noticed, _ := g.receipt()["endsAt"].(string)
+	return g.forgotten && noticed != "" && noticed <= c.now.Format(time.RFC3339) ||
+		slices.ContainsFunc(c.purposes(g), func(r *userRequest) bool { return r.editedAway })
+}
+
+// mayRunAgain applies L2, L4 and L5.
+func (c *chain) mayRunAgain(earlier, next *disk) bool {
+	if earlier.exitLost && c.requests[next.userData].renews {
+		return true
+	}
+	return earlier.store != next.store && (earlier.awardLost || isPrivate(c.requests[next.userData].deployment) && !earlier.runs())
+}
+
+func (c *chain) noteLostReceipts() {
+	for _, g := range c.disks {
+		g.exitLost = g.exitLost || g.exitCode != nil && g.receipt()["state"] != "ended"
+	}
+}
+
+// awaitsLostReceipt applies L6. checkUsable covers the guests that still run.
+func (s *site) awaitsLostReceipt(v *view) bool {
+	return slices.ContainsFunc(controllerCache{s}.ContractsOf(v.UID), func(cc *contract) bool {
+		mayHoldData := cc.Status.Receipt != nil || cc.Status.AuthorityID != ""
+		return mayHoldData && !slices.ContainsFunc(s.centers, func(h *center) bool {
+			receipt := h.pds.current()[bidKey(cc.Status.Attempt.RFP.URI)]
+			return receipt != nil && receipt.Value["claimant"] == string(h.offer.UID)
+		})
+	})
+}

@@ -1,0 +1,147 @@
+package simulation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"socialweb.computer/infra-apiserver/internal/controller/hosting"
+	"socialweb.computer/infra-apiserver/internal/controller/requester"
+	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/internal/provider/fake"
+	hostingv1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+// disk is a guest and what the oracle knows about it.
+type disk struct {
+	center           *center
+	ref              provider.Ref
+	address, hostKey string
+	// award is the key of the guest's award. It is empty for a guest outside the market.
+	award string
+	// userData is what the guest has received.
+	userData        string
+	exitCode        *int32
+	broken, deleted bool
+	diskFacts
+}
+
+func (g *disk) String() string {
+	return fmt.Sprintf("guest %.6s (%s, %q)", g.ref.Name, g.award, g.userData)
+}
+
+func (g *disk) runs() bool { return !g.deleted && !g.broken && g.exitCode == nil }
+
+func (g *disk) powerOff(exitCode int32) {
+	g.center.note("%s powers off with exit code %d", g, exitCode)
+	g.exitCode = &exitCode
+	g.center.hosting.enqueue(hosting.Key{Workspace: workspace, Name: g.ref.Name})
+}
+
+func (g *disk) breakDown() {
+	g.center.note("the disk of %s breaks", g)
+	g.broken = true
+	g.center.hosting.enqueue(hosting.Key{Workspace: workspace, Name: g.ref.Name})
+}
+
+// volume is a provider that reports each creation and deletion of a disk to the oracle.
+type volume struct {
+	*fake.Provider
+	center *center
+	disks  map[string]*disk
+	// hidden makes the provider's directory appear empty.
+	hidden bool
+}
+
+func (v *volume) Apply(ctx context.Context, d *provider.Deployment, plan *provider.Plan, token int64) error {
+	return v.change(ctx, d.Ref, func() error { return v.Provider.Apply(ctx, d, plan, token) })
+}
+
+func (v *volume) Delete(ctx context.Context, ref provider.Ref, token int64) error {
+	return v.change(ctx, ref, func() error { return v.Provider.Delete(ctx, ref, token) })
+}
+
+func (v *volume) change(ctx context.Context, ref provider.Ref, do func() error) error {
+	return call(ctx, "change guests", func() error {
+		if v.hidden {
+			return provider.ErrStorageUnavailable
+		}
+		err := do()
+		c, names := v.center, v.Guests()
+		for _, name := range slices.Sorted(maps.Keys(v.disks)) {
+			if !slices.Contains(names, name) {
+				c.diskDeleted(v.disks[name])
+				delete(v.disks, name)
+			}
+		}
+		for _, name := range names {
+			if n := len(c.disks); v.disks[name] == nil {
+				v.disks[name] = &disk{
+					center: c, ref: ref, address: fmt.Sprintf("93.184.%d.%d", n/200, n%200+1), hostKey: sshKey(n),
+					award: requestKey(rfpOf(c.deployments.items[ref.Name])).RKey,
+				}
+				c.diskCreated(v.disks[name])
+			}
+		}
+		return err
+	})
+}
+
+func (v *volume) Observe(ctx context.Context, ref provider.Ref) (*provider.Observed, error) {
+	return answer(ctx, "read guests", func() (*provider.Observed, error) {
+		if v.hidden {
+			return &provider.Observed{}, nil
+		}
+		seen, err := v.Provider.Observe(ctx, ref)
+		v.center.must(err)
+		for i := range seen.Guests {
+			status := &seen.Guests[i]
+			g := v.disks[status.Name]
+			status.Endpoints[0].Address, status.SSHHostKeys = g.address, []string{g.hostKey}
+			switch {
+			case g.broken:
+				status.Phase, status.DiskLost = hostingv1.GuestLost, true
+			case g.exitCode != nil:
+				status.Phase, status.Reason, status.ExitCode = hostingv1.GuestEnded, "PoweredOff", g.exitCode
+			}
+		}
+		return seen, nil
+	})
+}
+
+// login returns the guest of a contract, which accepts only the principal of its own request.
+func (c *chain) login(cc *contract) (*disk, error) {
+	for _, g := range c.disks {
+		if g.runs() && !c.deaf && cc.Status.Endpoint == g.address+":22" && g.award == keyOf(cc) {
+			return g, nil
+		}
+	}
+	return nil, errors.New("the guest does not answer")
+}
+
+// Check implements requester.Guests.
+func (c *chain) Check(ctx context.Context, cc *contract) error {
+	_, err := answer(ctx, "log in", func() (*disk, error) { return c.login(cc) })
+	return err
+}
+
+// Sync implements requester.Guests. Like the agent, a guest applies only its first configuration.
+func (s *site) Sync(ctx context.Context, _ requester.Key, cc *contract) (*guest.Status, error) {
+	return answer(ctx, "configure", func() (*guest.Status, error) {
+		g, err := s.login(cc)
+		switch {
+		case err != nil:
+			return nil, err
+		case g.userData != "":
+		case cc.Status.AuthorityID != "":
+			return &guest.Status{Phase: guest.Unconfigured}, nil
+		default:
+			g.store = s.incarnation
+			s.delivered(g, cc.Spec.UserData)
+		}
+		return &guest.Status{InstanceID: g.award, Phase: guest.Done}, nil
+	})
+}

@@ -1,0 +1,102 @@
+package simulation
+
+import (
+	"testing"
+	"time"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// These scenarios are faults that TestChain has found.
+
+// orphan deploys a guest and restores the store to the time before. It also returns a backup that
+// still contains the guest.
+func (s *site) orphan(name string) (*disk, siteDump) {
+	before := s.backUp()
+	g := s.deploy(name, "")
+	after := s.backUp()
+	s.restore(before)
+	s.settle(time.Minute)
+	return g, after
+}
+
+func TestChainRollbackBeforeFirstLoginKeepsAdoptedGuest(t *testing.T) {
+	scenario(t, 1, func(c *chain, s *site) {
+		g, _ := s.orphan("web")
+		c.deaf = true
+		c.must(s.adopt(g.award, "web", "a"))
+		c.settle(time.Minute)
+		c.alice.lose()
+		s.expectState("web", v1alpha1.ContractPhaseRequesting, v1alpha1.ReasonRepositoryRolledBack)
+	})
+}
+
+func TestChainRestoredContractLeavesAdoptedGuest(t *testing.T) {
+	scenario(t, 1, func(c *chain, s *site) {
+		g, withGuest := s.orphan("web")
+		c.must(s.remove("web"))
+		c.must(s.rescue(s.orphans()[0].Award))
+		c.settle(time.Minute)
+		s.restore(withGuest)
+		c.settle(time.Hour)
+		c.expect("guest runs", g.runs(), true)
+	})
+}
+
+func TestChainLostReceiptIsWrittenAgain(t *testing.T) {
+	scenario(t, 1, func(c *chain, s *site) {
+		g := s.deploy("web", "")
+		g.center.pds.lose()
+		c.settle(2 * day)
+		c.expect("state of the receipt", g.receipt()["state"], "held")
+	})
+}
+
+func TestChainHoldSurvivesRestoredStore(t *testing.T) {
+	scenario(t, 1, func(c *chain, s *site) {
+		repository := c.alice.backUp()
+		s.deploy("web", "")
+		store := s.backUp()
+		c.alice.rollBack(repository, false)
+		c.settle(time.Hour)
+		s.restore(store)
+		s.server.stopped = true // The requester sees the rewritten award first.
+		c.settle(time.Minute)
+		s.restart()
+		s.expectState("web", v1alpha1.ContractPhaseDeployed, v1alpha1.ReasonRepositoryRolledBack)
+	})
+}
+
+func TestChainReplacementSurvivesEndOfOldGuestDuringHold(t *testing.T) {
+	for _, exitCode := range []int32{0, 1} {
+		scenario(t, 2, func(c *chain, s *site) {
+			old := s.deploy("web", v1alpha1.ReplaceOnChange)
+			c.must(s.setState("web", "a", socialweb.ContractRequested))
+			c.until(func() bool { return len(c.disks) == 2 })
+			c.alice.lose()
+			c.settle(time.Minute)
+			old.powerOff(exitCode)
+			c.settle(time.Hour)
+			c.must(s.resume("web", false))
+			s.expectState("web", v1alpha1.ContractPhaseDeployed, "")
+		})
+	}
+}
+
+func TestChainRequestResumesWhenClaimReturns(t *testing.T) {
+	scenario(t, 1, func(c *chain, s *site) {
+		c.must(s.apply("web", "", "a"))
+		c.until(func() bool { return len(s.contracts.items) == 1 })
+		s.controller.stopped = true
+		other := c.addSite()
+		other.controller.stopped = true
+		c.must(other.takeOver())
+		c.settle(time.Minute)
+		c.must(s.takeOver())
+		c.settle(time.Minute)
+		s.restartControllers()
+		other.restartControllers()
+		s.expectState("web", v1alpha1.ContractPhaseDeployed, "")
+	})
+}

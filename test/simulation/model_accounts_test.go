@@ -1,0 +1,214 @@
+package simulation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/lexicons"
+	"socialweb.computer/infra-apiserver/internal/atproto/recordcid"
+)
+
+var recordsResource = schema.GroupResource{Group: "socialweb.computer", Resource: "records"}
+
+// errAway is what a PDS that is down answers.
+var errAway = errors.New("the PDS is away")
+
+// records of a repository.
+type records map[atproto.Key]*atproto.Record
+
+// account is a repository at its PDS.
+type account struct {
+	*world
+	did string
+	// homes are the PDSes where it has lived. It lives at the last; the others serve what it
+	// was when it moved.
+	homes   []records
+	backups []records
+	// down since downAt, or up since upAt, after an outage of that length.
+	down         bool
+	downAt, upAt time.Time
+	outage       time.Duration
+}
+
+// turn the PDS off or on.
+func (a *account) turn(down bool) {
+	if a.down == down {
+		return
+	}
+	if a.down = down; down {
+		a.downAt = a.now
+		return
+	}
+	a.upAt, a.outage = a.now, a.now.Sub(a.downAt)
+	a.changed(a.did, atproto.Key{})
+}
+
+func (a *account) current() records { return a.homes[len(a.homes)-1] }
+
+// put a record; nil deletes it. Who follows the account may hear of it.
+func (a *account) put(key atproto.Key, value map[string]any) {
+	next := maps.Clone(a.current())
+	if value == nil {
+		delete(next, key)
+	} else {
+		cid, err := recordcid.Of(value)
+		if err != nil {
+			panic(err)
+		}
+		next[key] = &atproto.Record{CID: cid, Value: value}
+		a.laws.record(a, key, next[key])
+	}
+	a.homes[len(a.homes)-1] = next
+	a.changed(a.did, key)
+}
+
+// restore the account from a backup.
+func (a *account) restore(b records) {
+	a.homes[len(a.homes)-1] = b
+	a.changed(a.did, atproto.Key{})
+}
+
+// ownRecords of an account, as the API lets its controllers write them.
+type ownRecords struct{ *account }
+
+func (o ownRecords) call(ctx context.Context, what string, key atproto.Key, do func() error) error {
+	return call(ctx, what+" "+key.Path()+" of "+o.did, func() error {
+		if o.down {
+			return apierrors.NewServiceUnavailable("the PDS is away")
+		}
+		return do()
+	})
+}
+
+func (o ownRecords) Get(ctx context.Context, key atproto.Key) (out *atproto.Record, err error) {
+	err = o.call(ctx, "read own", key, func() error {
+		out = o.current()[key]
+		return nil
+	})
+	return out, err
+}
+
+func (o ownRecords) List(ctx context.Context, collection string) (out map[string]*atproto.Record, err error) {
+	err = o.call(ctx, "read all own", atproto.Key{Collection: collection}, func() error {
+		out = o.current().of(collection)
+		return nil
+	})
+	return out, err
+}
+
+func (r records) of(collection string) map[string]*atproto.Record {
+	out := map[string]*atproto.Record{}
+	for key, rec := range r {
+		if key.Collection == collection {
+			out[key.RKey] = rec
+		}
+	}
+	return out
+}
+
+// swap checks what a write depends on.
+func (o ownRecords) swap(key atproto.Key, was string) error {
+	is := o.current()[key]
+	if is == nil && was != "" || is != nil && is.CID != was {
+		return apierrors.NewConflict(recordsResource, key.Path(), errors.New("swap not met"))
+	}
+	return nil
+}
+
+func (o ownRecords) Put(ctx context.Context, key atproto.Key, value map[string]any, was string) error {
+	return o.call(ctx, "put", key, func() error {
+		if err := lexicons.ValidateAs(key.Collection, value); err != nil {
+			o.fail("a controller writes what no PDS takes: %v", err)
+		}
+		cid, err := recordcid.Of(value)
+		if err != nil {
+			return err
+		}
+		if is := o.current()[key]; is != nil && is.CID == cid {
+			return nil // the same bytes: nothing is written, and the swap isn't looked at
+		}
+		if err := o.swap(key, was); err != nil {
+			return err
+		}
+		o.laws.written(o.account, key, &atproto.Record{CID: cid, Value: value})
+		o.put(key, value)
+		o.writes++
+		return nil
+	})
+}
+
+func (o ownRecords) Delete(ctx context.Context, key atproto.Key, was string) error {
+	return o.call(ctx, "delete", key, func() error {
+		if err := o.swap(key, was); err != nil {
+			return err
+		}
+		o.put(key, nil)
+		return nil
+	})
+}
+
+// network is the accounts of others to one controller, which remembers where they live.
+type network struct {
+	*world
+	places map[string]place
+}
+
+type place struct {
+	home int
+	at   time.Time
+}
+
+func (n *network) read(ctx context.Context, what, did string, anew bool, do func(records)) error {
+	return call(ctx, "read "+what+" of "+did, func() error {
+		a := n.accounts[did]
+		if a == nil {
+			return fmt.Errorf("%s: %w", did, atproto.ErrRepoNotFound)
+		}
+		p, known := n.places[did]
+		if !known || anew || n.now.Sub(p.at) >= 5*time.Minute {
+			p = place{len(a.homes) - 1, n.now}
+			n.places[did] = p
+		}
+		if a.down && p.home == len(a.homes)-1 {
+			return errAway
+		}
+		do(a.homes[p.home])
+		return nil
+	})
+}
+
+func (n *network) Read(ctx context.Context, did string, key atproto.Key) (out *atproto.Record, err error) {
+	err = n.read(ctx, key.Path(), did, false, func(r records) { out = r[key] })
+	return out, err
+}
+
+func (n *network) ReadFresh(ctx context.Context, did string, key atproto.Key) (out *atproto.Record, err error) {
+	err = n.read(ctx, key.Path()+" anew", did, true, func(r records) { out = r[key] })
+	return out, err
+}
+
+func (n *network) ReadEach(ctx context.Context, dids []string, key atproto.Key) map[string]*atproto.Record {
+	out := map[string]*atproto.Record{}
+	for _, did := range dids {
+		if rec, err := n.Read(ctx, did, key); err == nil {
+			out[did] = rec
+		}
+	}
+	return out
+}
+
+func (n *network) List(ctx context.Context, did, collection string) (out map[string]*atproto.Record, err error) {
+	err = n.read(ctx, "all "+collection, did, false, func(r records) { out = r.of(collection) })
+	return out, err
+}
+
+// short name of an account, for the history.
+func short(did string) string { return strings.TrimPrefix(did, "did:web:") }

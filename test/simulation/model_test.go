@@ -1,0 +1,365 @@
+package simulation
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"pgregory.net/rapid"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
+	"socialweb.computer/infra-apiserver/internal/controller/requester"
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/lexicons"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// model is the world with all that goes wrong in it.
+type model struct {
+	*world
+	// hands change records, where the history has such people.
+	hands bool
+	// gone are accounts whose installations never come back.
+	gone map[string]bool
+	// most contracts of an asker at a time: with few, more happens to each.
+	most int
+}
+
+var skews = []time.Duration{0, 0, time.Hour, -time.Hour, 40 * 24 * time.Hour, -40 * 24 * time.Hour}
+
+func newModel(t *rapid.T) *model {
+	m := &model{world: newWorld(t.Fatalf), hands: rapid.Bool().Draw(t, "hands"), gone: map[string]bool{}, most: pick(t, "contracts", []int{1, 2, 5})}
+	names := []string{"did:web:hugo.test", "did:web:ines.test"}
+	m.addAsker("alice.test", pick(t, "skew", skews), requester.Rules{Bidders: names, MaxPrice: market.Free})
+	if rapid.Bool().Draw(t, "two") {
+		m.addAsker("bob.test", pick(t, "skew", skews), requester.Rules{Bidders: names[:1], MaxPrice: market.Free})
+	}
+	skew := pick(t, "skew", skews)
+	m.addHost("hugo.test", skew)
+	m.addHost("ines.test", pick(t, "skew", skews)).private = rapid.Bool().Draw(t, "private")
+	if rapid.Bool().Draw(t, "shared") { // the two are about as old to each other as they say
+		m.addHost("hugo.test", skew+pick(t, "skew", skews[:4]))
+	}
+	return m
+}
+
+func pick[T any](t *rapid.T, label string, from []T) T {
+	return from[rapid.IntRange(0, len(from)-1).Draw(t, label)]
+}
+
+func (m *model) actions() map[string]func(*rapid.T) {
+	out := map[string]func(*rapid.T){
+		"":     func(*rapid.T) { m.laws.look() },
+		"user": m.user, "user2": m.user, "time": m.time, "pds": m.pds, "provider": m.provider, "provider2": m.provider,
+		"crash": m.crash, "overtaken": m.overtaken, "overtaken2": m.overtaken, "lag": m.lag, "pds2": m.pds,
+		"calm": func(t *rapid.T) { m.calm(time.Duration(rapid.IntRange(0, 20).Draw(t, "minutes")) * time.Minute) },
+	}
+	for i := range 3 { // most is seen from states that are on the way
+		out[fmt.Sprint("some", i)] = func(t *rapid.T) { m.some(rapid.IntRange(1, 12).Draw(t, "reconciles")) }
+	}
+	for i := range 4 {
+		out[fmt.Sprint("ask", i)], out[fmt.Sprint("bid", i)] = m.ask, m.bid
+	}
+	if m.hands {
+		out["hand"], out["copy"], out["forge"] = m.hand, m.copy, m.forge
+	}
+	return out
+}
+
+// user requests a guest, gives one back, or takes its contract away.
+func (m *model) user(t *rapid.T) {
+	a := pick(t, "asker", m.askers)
+	names := slices.Sorted(maps.Keys(a.contracts))
+	how := rapid.IntRange(0, 9).Draw(t, "how")
+	running := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return a.contracts[name].Status.Phase.Finished() })
+	if how < 5 && len(running) < m.most || len(names) == 0 {
+		spec := &v1alpha1.ComputeContractSpec{
+			VMName: canary, UserData: canary, SSHAuthorizedKeys: []string{canary}, Image: "debian",
+			Policy: pick(t, "policy", []string{"", requester.PolicyCheapest, requester.PolicyPrefer}),
+		}
+		if rapid.IntRange(0, 9).Draw(t, "huge") == 0 {
+			spec.Image = "none"
+			spec.Resources = &v1alpha1.ComputeResources{CPU: resource.NewQuantity(4096, resource.DecimalSI)}
+		}
+		m.note("%s requests %s", short(a.did), a.request(spec).Name)
+		return
+	}
+	if len(running) > 0 {
+		names = running
+	}
+	name := pick(t, "contract", names)
+	switch {
+	case how < 7:
+		m.note("%s releases %s", short(a.did), name)
+		a.change(name, func(c *contract) { c.Spec.Release = true })
+	case how < 9:
+		m.note("%s deletes %s", short(a.did), name)
+		a.change(name, func(c *contract) { c.DeletionTimestamp = new(metav1.NewTime(m.now)) })
+	default:
+		m.note("%s takes %s away by force", short(a.did), name)
+		a.force(name)
+	}
+	a.companion()
+}
+
+func (m *model) time(t *rapid.T) {
+	by := pick(t, "by", []time.Duration{time.Second, 5 * time.Second, time.Minute, 15 * time.Minute, 7 * time.Hour, 26 * time.Hour, 8 * 24 * time.Hour})
+	m.pass(by)
+	m.note("%s later", by)
+}
+
+// pass time, in steps at which it is seen who can be heard.
+func (m *model) pass(by time.Duration) {
+	for ; by > 0; by -= time.Hour {
+		m.now = m.now.Add(min(by, time.Hour))
+		m.laws.look()
+	}
+}
+
+// pds of an account goes or comes, is restored, or the account moves and the old copy stays.
+func (m *model) pds(t *rapid.T) {
+	a := m.accounts[pick(t, "account", slices.Sorted(maps.Keys(m.accounts)))]
+	how := rapid.IntRange(0, 9).Draw(t, "how")
+	m.note("PDS of %s: %d", short(a.did), how)
+	switch {
+	case how == 0:
+		m.deaf = !m.deaf
+	case how < 5:
+		a.turn(!a.down)
+	case how < 6 || how > 7 && len(a.backups) == 0:
+		a.backups = append(a.backups, a.current())
+	case how < 8:
+		a.homes = append(a.homes, a.current())
+		a.turn(false)
+	default:
+		m.laws.restored[a.did] = true
+		a.restore(pick(t, "backup", a.backups))
+	}
+}
+
+// provider takes a deployment on, or a guest ends by itself. Where an action of the model has
+// nothing to act on it is skipped, here and below: rapid draws another in its place, and no
+// check is left out.
+func (m *model) provider(t *rapid.T) {
+	h := pick(t, "host", m.hosts)
+	names := slices.Sorted(maps.Keys(h.deployments))
+	if len(names) == 0 {
+		t.Skip("nothing to run")
+	}
+	name := pick(t, "deployment", names)
+	if how := rapid.IntRange(0, 19).Draw(t, "how"); how > 1 {
+		h.step(name)
+	} else {
+		h.ends(name, how == 0)
+	}
+}
+
+// hand changes or deletes a record.
+func (m *model) hand(t *rapid.T) {
+	a := m.accounts[pick(t, "account", slices.Sorted(maps.Keys(m.accounts)))]
+	key, r := m.record(t, a, "")
+	m.laws.tampered[a.did] = true
+	if rapid.Bool().Draw(t, "delete") {
+		m.note("somebody deletes %s of %s", key.Path(), short(a.did))
+		a.put(key, nil)
+		return
+	}
+	value := maps.Clone(r.Value)
+	switch field := pick(t, "field", slices.Sorted(maps.Keys(value))); field {
+	case "state":
+		value[field] = pick(t, "state", []string{"claimed", "held", "released", "ended", "failed", "?"})
+	case "createdAt", "refreshedAt":
+		value[field] = "1999-01-01T00:00:00Z"
+	default:
+		delete(value, field)
+	}
+	m.note("somebody changes %s of %s: %v", key.Path(), short(a.did), value)
+	a.put(key, value)
+}
+
+// record of an account, and of a collection if one is given.
+func (m *model) record(t *rapid.T, a *account, collection string) (atproto.Key, *atproto.Record) {
+	keys := slices.SortedFunc(maps.Keys(a.current()), func(a, b atproto.Key) int { return strings.Compare(a.Path(), b.Path()) })
+	keys = slices.DeleteFunc(keys, func(k atproto.Key) bool { return collection != "" && k.Collection != collection })
+	if len(keys) == 0 {
+		t.Skip("no record")
+	}
+	key := pick(t, "record", keys)
+	return key, a.current()[key]
+}
+
+// copy a receipt over another one, as a bidder may do to reach what isn't its own; or an
+// award over another one.
+func (m *model) copy(t *rapid.T) {
+	from, to := pick(t, "from", m.hosts).account, pick(t, "to", m.hosts).account
+	a, r := m.record(t, from, lexicons.MarketReceipt)
+	b, into := m.record(t, to, lexicons.MarketReceipt)
+	value := maps.Clone(into.Value)
+	if rapid.Bool().Draw(t, "all") {
+		value = r.Value
+	}
+	for _, field := range []string{"state", "endpoints", "sshHostKeys"} {
+		if value[field] = r.Value[field]; value[field] == nil {
+			delete(value, field)
+		}
+	}
+	m.note("%s of %s is copied over %s of %s", a.Path(), short(from.did), b.Path(), short(to.did))
+	m.laws.tampered[to.did] = true
+	to.put(b, value)
+}
+
+// forge an award of a bid that nobody has taken.
+func (m *model) forge(t *rapid.T) {
+	h := pick(t, "host", m.hosts)
+	key, r := m.record(t, h.account, lexicons.MarketBid)
+	bid := decode[socialweb.MarketBid](lexicons.MarketBid, r)
+	if bid == nil {
+		t.Skip("somebody has changed it")
+	}
+	did, rfp := market.SplitURI(bid.Rfp.Uri)
+	a := m.askerOf(did)
+	value, _, err := market.Encode(&socialweb.MarketAward{
+		Holder: a.holder, Rfp: bid.Rfp, CreatedAt: bid.CreatedAt, Bid: &market.Ref{Uri: market.URI(h.did, key), Cid: r.CID},
+	})
+	if err != nil {
+		m.fail("%v", err)
+	}
+	m.note("somebody forges an award for %s", rfp.RKey)
+	m.laws.tampered[did] = true
+	a.put(atproto.Key{Collection: lexicons.MarketAward, RKey: rfp.RKey}, value)
+}
+
+func (m *model) crash(t *rapid.T) {
+	i := rapid.IntRange(0, 1).Draw(t, "controller")
+	if rapid.Bool().Draw(t, "asker") {
+		a := pick(t, "who", m.askers)
+		m.note("a controller of %s crashes", short(a.did))
+		a.controllers[i].start()
+		return
+	}
+	h := pick(t, "who", m.hosts)
+	m.note("a controller of %s crashes", short(h.did))
+	h.controllers[i].start()
+}
+
+func (m *model) lag(t *rapid.T) {
+	pick(t, "host", m.hosts).controllers[rapid.IntRange(0, 1).Draw(t, "controller")].catchUp()
+}
+
+// ask lets a controller of an asker go on.
+func (m *model) ask(t *rapid.T) {
+	a := pick(t, "asker", m.askers)
+	i := rapid.IntRange(0, 1).Draw(t, "controller")
+	c := a.controllers[i]
+	if rapid.IntRange(0, 3).Draw(t, "fresh") > 0 {
+		c.catchUp()
+	}
+	c.runs = m.step(t, c.runs, func() *run {
+		k := pick(t, "key", a.keys())
+		return begin(fmt.Sprintf("%s/%d %s%s", short(a.did), i, k.Name, k.Repo), func(ctx context.Context) (time.Time, error) { return c.Reconcile(ctx, k) })
+	})
+}
+
+// bid lets a controller of a host go on.
+func (m *model) bid(t *rapid.T) {
+	h := pick(t, "host", m.hosts)
+	i := rapid.IntRange(0, 1).Draw(t, "controller")
+	c := h.controllers[i]
+	if rapid.IntRange(0, 3).Draw(t, "fresh") > 0 {
+		c.catchUp()
+	}
+	c.runs = m.step(t, c.runs, func() *run {
+		k := pick(t, "key", h.keys())
+		return begin(fmt.Sprintf("%s/%d %s", short(h.did), i, k.RKey), func(ctx context.Context) (time.Time, error) { return c.Reconcile(ctx, k) })
+	})
+}
+
+// step begins a reconcile and takes it to its end, or some calls further; or goes on with
+// one that stands before a call.
+func (m *model) step(t *rapid.T, runs []*run, begin func() *run) []*run {
+	n := rapid.IntRange(0, 3).Draw(t, "run")
+	if n >= len(runs) {
+		runs, n = append(runs, begin()), len(runs)
+	}
+	r := runs[n]
+	// Much depends on what happens between the last look and a write.
+	calls := pick(t, "calls", []int{1, 2, beforeWrite, beforeWrite, 100, 100})
+	bad := rapid.IntRange(0, 2).Draw(t, "weather") == 0
+	for i := range max(calls, 100) {
+		what, more := r.next()
+		if !more {
+			m.note("%s: ends: %v", r.what, r.err)
+			return slices.Delete(runs, n, n+1)
+		}
+		if bad && !strings.HasPrefix(what, "read ") || bad && rapid.IntRange(0, 5).Draw(t, "read") == 0 {
+			r.fate = pick(t, "fate", []fate{works, works, works, fails, lost})
+		}
+		if r.fate != works || !strings.HasPrefix(what, "read ") {
+			m.note("%s: %s%s", r.what, what, []string{"", " fails", " is lost"}[r.fate])
+		}
+		if i+1 == calls || calls == beforeWrite && !strings.HasPrefix(what, "read ") {
+			break
+		}
+	}
+	return runs
+}
+
+// overtaken is a bidder that stops before a write, while its requester gives the guest back,
+// perhaps from another PDS. Chance alone seldom comes to that.
+func (m *model) overtaken(t *rapid.T) {
+	a, h := pick(t, "asker", m.askers), pick(t, "host", m.hosts)
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(a.contracts)), func(name string) bool {
+		c := a.contracts[name]
+		return c.Status.Phase.Finished() || c.Status.Attempt == nil
+	})
+	if len(names) == 0 {
+		t.Skip("nothing is requested")
+	}
+	name := pick(t, "contract", names)
+	ask := func() {
+		c := a.controllers[1]
+		m.finish(begin(short(a.did)+" "+name, func(ctx context.Context) (time.Time, error) {
+			return c.Reconcile(ctx, requester.Key{Workspace: workspace, Name: name})
+		}), func(*run) {})
+	}
+	ask()
+	k := requestKey(a.contracts[name].Status.Attempt.RFP.URI)
+	c := h.controllers[1]
+	c.catchUp()
+	r := begin(short(h.did)+" "+k.RKey, func(ctx context.Context) (time.Time, error) { return c.Reconcile(ctx, k) })
+	more := true
+	for range rapid.IntRange(1, 2).Draw(t, "writes") {
+		for what := "read "; more && strings.HasPrefix(what, "read "); {
+			what, more = r.next()
+			m.note("%s: %s", r.what, what)
+		}
+	}
+	if rapid.IntRange(0, 2).Draw(t, "moves") == 0 {
+		m.note("%s moves", short(a.did))
+		a.homes = append(a.homes, a.current())
+	}
+	m.note("%s releases %s", short(a.did), name)
+	a.change(name, func(c *contract) { c.Spec.Release = true })
+	ask()
+	m.finish(r, func(*run) {})
+}
+
+// beforeWrite is where a run stops that is taken as far as its next write.
+const beforeWrite = -1
+
+// Whatever users, providers, PDSes, people and controllers do: the laws hold, and when the
+// faults stop everything comes to rest.
+func TestModel(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		m := newModel(t)
+		t.Repeat(m.actions())
+		m.rest(t)
+	})
+}
