@@ -90,12 +90,12 @@ PACKAGES := 3
 # The race detector skips the server command, whose tests start it as a process, and the kubectl
 # plugin, which is sequential. It also skips slow packages that other tests exercise: the PDS
 # implementations, the PDS client's contract tests, and the local provider.
-RACE_PKGS = $$($(GO) list ./cmd/... ./internal/... ./pkg/apis/... ./pkg/apiserver/... ./pkg/registry/... | grep -vE '/internal/(testutil/testpds|atproto/devpds|cmd/kubectlinfra|atproto/contracttest|provider/local)|/cmd/infra-apiserver')
+RACE_PKGS = $$($(GO) list ./cmd/... ./internal/... ./pkg/apis/... ./pkg/apiserver/... ./pkg/registry/... ./test/simulation | grep -vE '/internal/(testutil/testpds|atproto/devpds|cmd/kubectlinfra|atproto/contracttest|provider/local)|/cmd/infra-apiserver')
 
 # These tests run on both stores: the upstream storage suite, the crash matrix, and the failures
 # that guests must survive.
 STORE_PKGS := ./internal/storage/repostore ./internal/storage/quota ./internal/storage/watchresume ./internal/controller/hosting ./pkg/apiserver
-STORE_TESTS := ^Test(StorageSuite|Crash|Order|Resum|Count|Compacted|Bound|F[0-9])
+STORE_TESTS := ^Test(StorageSuite|Crash|Order|Resum|Count|Compacted|Bound|Fault)
 
 # Compilers, linkers and most tests are short processes, so trade memory for less garbage collection.
 verify cross test test-postgres race fuzz e2e e2e-guests e2e-control-planes e2e-qemu node: export GOGC := 400
@@ -105,7 +105,7 @@ verify cross test test-postgres race fuzz e2e e2e-guests e2e-control-planes e2e-
 GO_TEST = $(GO) test -count=1 -vet=off
 
 GATE := verify test test-postgres e2e-guests
-SLOW := verify-monitoring cross race fuzz e2e-control-planes e2e-qemu node
+SLOW := verify-monitoring simulation cross race fuzz e2e-control-planes e2e-qemu node
 
 .PHONY: gate
 gate: needs-gate user-namespaces ## Run what every change must pass: verify, test, test-postgres and e2e-guests
@@ -185,6 +185,10 @@ soak: build $(KUBE_PROGRAMS) $(REFERENCE_PDS) bin/machine/cloud.qcow2 ## Run the
 	NODE_CLOUD_IMAGE=bin/machine/cloud.qcow2 $(MAKE) --no-print-directory node ON_NODE=./internal/provider/kubernetes \
 	  ARGS='-tags e2e,soak -parallel 3 -timeout 30m -run "TestMachines|TestCloudImage"'
 	$(GO) test -tags e2e,soak -count=1 -v -timeout 4h ./test/e2e/soak $(ARGS)
+
+.PHONY: simulation
+simulation: ## Run the seeded simulations with more schedules than the gate does
+	$(GO_TEST) ./test/simulation -chain.seeds=1000 -rapid.checks=1000 $(ARGS)
 
 .PHONY: race
 race: $(if $(filter ./...,$(PKGS)),needs-race) bin/kubectl $(REFERENCE_PDS) ## Run the tests with the race detector (PKGS=./internal/…)

@@ -3,10 +3,12 @@ package requester
 import (
 	"context"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -68,12 +70,24 @@ func (r *contractReconciler) applyRecords(ctx context.Context, k Key, c *v1alpha
 			return err
 		}
 		if err := own.Put(ctx, want.Key, want.Value, was); err != nil {
-			return err
+			return unlessUnpublished(ctx, own, a, err)
 		}
 		s.cids[want.Key], s.wrote, s.replaced = want.CID, true, s.replaced || was != ""
 	}
 	if a.Bid == nil && a.ClosedAt == nil { // Write the heartbeat now, so that the award does not wait for it.
 		return r.refreshHeartbeat(ctx, own, k.Workspace, a, true)
+	}
+	return nil
+}
+
+// unlessUnpublished ignores a rate limit on closing an rfp that was never written. No bidder knows
+// of that rfp, and no write points were reserved for closing it.
+func unlessUnpublished(ctx context.Context, own market.Own, a *v1alpha1.ContractAttempt, err error) error {
+	if !apierrors.IsTooManyRequests(err) || a.ClosedAt == nil || a.Bid != nil {
+		return err
+	}
+	if rfp, getErr := own.Get(ctx, atproto.Key{Collection: lexicons.MarketRFP, RKey: recovery.KeyOf(a)}); getErr != nil || rfp != nil {
+		return err
 	}
 	return nil
 }
