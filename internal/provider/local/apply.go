@@ -162,6 +162,9 @@ func (p *Provider) remove(at deploymentDir, name string) error {
 	if err := g.running().end(false); err != nil {
 		return err
 	}
+	if err := g.awaitUnlocked(); err != nil {
+		return err
+	}
 	p.step("process")
 	if err := errors.Join(os.RemoveAll(g.dir), os.RemoveAll(g.dir+".log")); err != nil {
 		return err

@@ -82,6 +82,28 @@ func (g *guest) running() *process {
 	return nil
 }
 
+// awaitUnlocked waits until no process holds the guest's lock. The child of a killed supervisor exits
+// slightly later than the supervisor, and can write to the disk until then.
+func (g *guest) awaitUnlocked() error {
+	lock, err := os.Open(filepath.Join(g.dir, "lock"))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer lock.Close() //nolint:errcheck // nothing was written
+	for deadline := time.Now().Add(killAfter); ; time.Sleep(time.Millisecond) {
+		err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+		if !errors.Is(err, syscall.EWOULDBLOCK) {
+			return err
+		}
+		if time.Now().After(deadline) {
+			return errors.New("a process of the guest is still running")
+		}
+	}
+}
+
 // seed has the guest's process find what it reads when it starts. It tells whether that was
 // something else before.
 func (g *guest) seed(k Kind, told *Guest) (changed bool, err error) {
