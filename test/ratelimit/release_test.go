@@ -1,12 +1,14 @@
 package ratelimit
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -125,6 +127,28 @@ func TestEveryGuestCanBeReleased(t *testing.T) {
 			t.Fatalf("got %v, want a 429 that names the reserve", err)
 		}
 	}
+
+	// A request whose rfp was never published needs no points to end.
+	unpublished := &v1alpha1.ComputeContract{ObjectMeta: metav1.ObjectMeta{Name: "unpublished"}}
+	first, err := api.ComputeContracts().Get(ctx, "infra-first-a", metav1.GetOptions{})
+	must(t, err)
+	unpublished.Spec = first.Spec
+	_, err = api.ComputeContracts().Create(ctx, unpublished, metav1.CreateOptions{})
+	must(t, err)
+	testwait.Until(t, "the rate limit on the rfp", func() error {
+		c, err := api.ComputeContracts().Get(ctx, unpublished.Name, metav1.GetOptions{})
+		if err == nil && !meta.IsStatusConditionFalse(c.Status.Conditions, v1alpha1.ConditionRecordsWritable) {
+			return fmt.Errorf("conditions %+v", c.Status.Conditions)
+		}
+		return err
+	})
+	must(t, api.ComputeContracts().Delete(ctx, unpublished.Name, metav1.DeleteOptions{}))
+	testwait.Until(t, "the deletion of the unpublished request", func() error {
+		if c, err := api.ComputeContracts().Get(ctx, unpublished.Name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
+			return errors.Join(err, fmt.Errorf("status %+v", c.Status))
+		}
+		return nil
+	})
 
 	for i, name := range names {
 		if i%2 == 0 {

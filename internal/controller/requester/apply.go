@@ -70,7 +70,7 @@ func (r *contractReconciler) applyRecords(ctx context.Context, k Key, c *v1alpha
 			return err
 		}
 		if err := own.Put(ctx, want.Key, want.Value, was); err != nil {
-			return unlessUnpublished(ctx, own, a, err)
+			return unlessUnpublished(ctx, own, c, err)
 		}
 		s.cids[want.Key], s.wrote, s.replaced = want.CID, true, s.replaced || was != ""
 	}
@@ -82,8 +82,9 @@ func (r *contractReconciler) applyRecords(ctx context.Context, k Key, c *v1alpha
 
 // unlessUnpublished ignores a rate limit on closing an rfp that was never written. No bidder knows
 // of that rfp, and no write points were reserved for closing it.
-func unlessUnpublished(ctx context.Context, own market.Own, a *v1alpha1.ContractAttempt, err error) error {
-	if !apierrors.IsTooManyRequests(err) || a.ClosedAt == nil || a.Bid != nil {
+func unlessUnpublished(ctx context.Context, own market.Own, c *v1alpha1.ComputeContract, err error) error {
+	a := c.Status.Attempt
+	if !apierrors.IsTooManyRequests(err) || a.ClosedAt == nil && !releaseRequested(c) || a.Bid != nil {
 		return err
 	}
 	if rfp, getErr := own.Get(ctx, atproto.Key{Collection: lexicons.MarketRFP, RKey: recovery.KeyOf(a)}); getErr != nil || rfp != nil {
