@@ -226,6 +226,9 @@ func (c *apiClient) SetOrphansCondition(ctx context.Context, workspace, repo str
 		if err != nil {
 			return err
 		}
+		if next != nil {
+			next.ObservedGeneration = object.Generation
+		}
 		conditions := &object.Status.Conditions
 		if next == nil && meta.RemoveStatusCondition(conditions, v1alpha1.ConditionOrphans) || next != nil && meta.SetStatusCondition(conditions, *next) {
 			_, err = client.AtprotoRepos().UpdateStatus(ctx, object, metav1.UpdateOptions{FieldManager: fieldManager})
