@@ -32,7 +32,7 @@ func (a Authenticator) AuthenticateRequest(r *http.Request) (*authenticator.Resp
 	resp, ok, err := a.Request.AuthenticateRequest(r)
 	switch v, _ := ctx.Value(mastersFilter{}).(*requestLogInfo); {
 	case ok && err == nil && v != nil && slices.Contains(resp.User.GetGroups(), user.SystemPrivilegedGroup):
-		v.refuse(ctx, metrics.DoorName, "because", "the shard CA cannot grant system:masters; if the client is a shard, its name must match "+ShardNamesFlag)
+		v.refuse(ctx, metrics.RejectedName, "because", "the shard CA cannot grant system:masters; if the client is a shard, its name must match "+ShardNamesFlag)
 		return nil, false, nil
 	case e != nil && (err != nil || !ok):
 		e.unauthenticated(ctx, err)

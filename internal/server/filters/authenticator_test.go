@@ -33,8 +33,8 @@ func TestMastersOfShardsAuthority(t *testing.T) {
 		inner  authenticator.Request
 		reason metrics.RejectionReason
 	}{
-		"a master":                       {certificate(t, ca, "kcp-admin", nil), master, metrics.DoorName},
-		"a shard that isn't named":       {certificate(t, ca, "shard-a", nil), master, metrics.DoorName},
+		"a master":                       {certificate(t, ca, "kcp-admin", nil), master, metrics.RejectedName},
+		"a shard that isn't named":       {certificate(t, ca, "shard-a", nil), master, metrics.RejectedName},
 		"a master by a proxy":            {certificate(t, ca, "proxy", plain), master, ""},
 		"a master who is somebody here":  {certificate(t, ca, "kcp-admin", nil), somebody, ""},
 		"a master of another authority":  {certificate(t, other, "admin", nil), master, ""},

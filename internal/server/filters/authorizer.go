@@ -66,7 +66,7 @@ func (e *entry) unauthenticated(ctx context.Context, err error) {
 	if err != nil {
 		more = []any{"because", shortened(err.Error())}
 	}
-	e.refuse(ctx, metrics.DoorUnauthenticated, more...)
+	e.refuse(ctx, metrics.RejectedUnauthenticated, more...)
 }
 
 // Authorizer decides what comes by a door. Over a shard's certificate kcp has
@@ -114,11 +114,11 @@ func (a Authorizer) decide(ctx context.Context, attrs authorizer.Attributes) aut
 		if fromKCP(attrs, e.workspace) {
 			return authzResult{decision: authorizer.DecisionAllow, reason: "authorized by kcp"}
 		}
-		return a.deny(ctx, e, attrs, metrics.DoorVerb, "kcp may only send requests for "+group+"; cross-workspace requests must be reads")
+		return a.deny(ctx, e, attrs, metrics.RejectedVerb, "kcp may only send requests for "+group+"; cross-workspace requests must be reads")
 	case IsServer(attrs.GetUser()):
 		return authzResult{decision: authorizer.DecisionNoOpinion}
 	case !a.Open:
-		return a.deny(ctx, e, attrs, metrics.DoorAccess, "workspace paths are not enabled on this server")
+		return a.deny(ctx, e, attrs, metrics.RejectedAccess, "workspace paths are not enabled on this server")
 	}
 	path := ClustersPrefix + e.workspace
 	decision, reason, err := a.Authorizer.Authorize(ctx, authorizer.AttributesRecord{User: attrs.GetUser(), Verb: accessVerb, Path: path})
@@ -128,7 +128,7 @@ func (a Authorizer) decide(ctx context.Context, attrs authorizer.Attributes) aut
 	case err != nil:
 		return authzResult{authorizer.DecisionNoOpinion, reason, err}
 	}
-	return a.deny(ctx, e, attrs, metrics.DoorAccess, "the user needs the verb "+accessVerb+" on the non-resource URL "+path)
+	return a.deny(ctx, e, attrs, metrics.RejectedAccess, "the user needs the verb "+accessVerb+" on the non-resource URL "+path)
 }
 
 // deny refuses, and notes it where it is the request itself that was asked about.

@@ -87,7 +87,7 @@ func TestAccess(t *testing.T) {
 				t.Errorf("%s: %q is missing in %s, %s", name, missing, reason, log)
 			}
 		}
-		if lines := strings.Count(log.String(), "\n"); lines != n || refusals(t)[string(metrics.DoorAccess)]-before[string(metrics.DoorAccess)] != n {
+		if lines := strings.Count(log.String(), "\n"); lines != n || refusals(t)[string(metrics.RejectedAccess)]-before[string(metrics.RejectedAccess)] != n {
 			t.Errorf("%s: logged %s", name, log)
 		}
 	}

@@ -72,7 +72,7 @@ func (d handler) enter(r *http.Request, v *requestLogInfo, c caller) (*entry, *u
 	}
 	ws, inner, err := splitWorkspace(rest, r.Method)
 	if err != nil {
-		return nil, nil, refuse(metrics.DoorPath, c, err)
+		return nil, nil, refuse(metrics.RejectedPath, c, err)
 	}
 	e := &entry{workspace: ws, requestLogInfo: v}
 	if c.shard {

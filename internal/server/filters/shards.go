@@ -118,26 +118,26 @@ func (d *Shards) admit(c caller, atPrefix, atDoor bool) *rejection {
 	case d == nil, c.shard && atDoor:
 		return nil
 	case c.shard:
-		return refuse(metrics.DoorElsewhere, c, because(endpoint.CauseElsewhere, forbidden("a shard certificate is valid only for /clusters/<workspace>/apis/…")))
+		return refuse(metrics.RejectedElsewhere, c, because(endpoint.CauseElsewhere, forbidden("a shard certificate is valid only for /clusters/<workspace>/apis/…")))
 	case c.known && strings.HasPrefix(c.cn, ownNames):
-		return refuse(metrics.DoorName, c, because(endpoint.CauseName, forbidden("the certificate's name is not an allowed shard name")))
+		return refuse(metrics.RejectedName, c, because(endpoint.CauseName, forbidden("the certificate's name is not an allowed shard name")))
 	case !atPrefix:
 		return nil
 	case !c.cert:
-		return refuse(metrics.DoorNoCertificate, c, because(endpoint.CauseShardsOnly, apierrors.NewUnauthorized("this path requires a shard certificate")))
+		return refuse(metrics.RejectedNoCertificate, c, because(endpoint.CauseShardsOnly, apierrors.NewUnauthorized("this path requires a shard certificate")))
 	default:
-		return refuse(metrics.DoorCertificate, c, because(endpoint.CauseShardsOnly, forbidden("this path requires a shard certificate")))
+		return refuse(metrics.RejectedCertificate, c, because(endpoint.CauseShardsOnly, forbidden("this path requires a shard certificate")))
 	}
 }
 
 // enter makes e the entry of a shard's request.
 func (d *Shards) enter(e *entry, c caller, r *http.Request) *rejection {
 	if e.workspace == workspaces.Default {
-		return refuse(metrics.DoorWorkspace, c, forbidden("the workspace is not a kcp workspace"))
+		return refuse(metrics.RejectedWorkspace, c, forbidden("the workspace is not a kcp workspace"))
 	}
 	u, err := kcpUser(r, e.workspace, c.cn)
 	if err != nil {
-		return refuse(metrics.DoorIdentity, c, err)
+		return refuse(metrics.RejectedIdentity, c, err)
 	}
 	e.shard, e.user = c.cn, u
 	return nil

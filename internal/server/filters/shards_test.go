@@ -25,21 +25,21 @@ func TestWhoIsAShard(t *testing.T) {
 	middleForServers := certificate(t, ca, "kcp servers", func(c *x509.Certificate) { asAuthority(c); server(c) })
 	// What the paths kcp's own, plain and other answer; "": let through.
 	type answers struct{ own, plain, other metrics.RejectionReason }
-	stranger := answers{metrics.DoorCertificate, "", ""}
+	stranger := answers{metrics.RejectedCertificate, "", ""}
 	for name, c := range map[string]struct {
 		tls  *tls.ConnectionState
 		want answers
 	}{
-		"a shard":                          {over(shard), answers{"", "", metrics.DoorElsewhere}},
-		"of another name that matches":     {over(certificate(t, ca, "system:kcp:shard:b", nil)), answers{"", "", metrics.DoorElsewhere}},
-		"by a middle":                      {over(throughMiddle, middle), answers{"", "", metrics.DoorElsewhere}},
-		"with what leads nowhere":          {over(shard, other), answers{"", "", metrics.DoorElsewhere}},
+		"a shard":                          {over(shard), answers{"", "", metrics.RejectedElsewhere}},
+		"of another name that matches":     {over(certificate(t, ca, "system:kcp:shard:b", nil)), answers{"", "", metrics.RejectedElsewhere}},
+		"by a middle":                      {over(throughMiddle, middle), answers{"", "", metrics.RejectedElsewhere}},
+		"with what leads nowhere":          {over(shard, other), answers{"", "", metrics.RejectedElsewhere}},
 		"by a middle that isn't sent":      {over(throughMiddle), stranger},
 		"by a middle for servers":          {over(certificate(t, middleForServers, shardName, nil), middleForServers), stranger},
 		"signed by a shard":                {over(certificate(t, shard, shardName, nil), shard), stranger},
 		"the shard's is second":            {over(certificate(t, other, shardName, nil), shard), stranger},
-		"no TLS":                           {nil, answers{metrics.DoorNoCertificate, "", ""}},
-		"no certificate":                   {over(), answers{metrics.DoorNoCertificate, "", ""}},
+		"no TLS":                           {nil, answers{metrics.RejectedNoCertificate, "", ""}},
+		"no certificate":                   {over(), answers{metrics.RejectedNoCertificate, "", ""}},
 		"another authority":                {over(certificate(t, other, shardName, nil)), stranger},
 		"signed by itself":                 {over(certificate(t, nil, shardName, nil)), stranger},
 		"expired":                          {over(certificateFor(t, ca, shardName, now.Add(-time.Hour), now.Add(-time.Second), nil)), stranger},
@@ -50,11 +50,11 @@ func TestWhoIsAShard(t *testing.T) {
 		"the name within another":          {over(certificate(t, ca, "x"+shardName, nil)), stranger},
 		"no name":                          {over(certificate(t, ca, "", nil)), stranger},
 		"the name as a host":               {over(certificate(t, ca, "alice", func(c *x509.Certificate) { c.DNSNames = []string{shardName} })), stranger},
-		"a name of kcp's, not let in":      {over(certificate(t, ca, "system:kcp:front-proxy", nil)), answers{metrics.DoorName, metrics.DoorName, metrics.DoorName}},
+		"a name of kcp's, not let in":      {over(certificate(t, ca, "system:kcp:front-proxy", nil)), answers{metrics.RejectedName, metrics.RejectedName, metrics.RejectedName}},
 		"a name of kcp's, other authority": {over(certificate(t, other, "system:kcp:front-proxy", nil)), stranger},
 	} {
 		for path, want := range map[string]metrics.RejectionReason{
-			kcpPrefix + "/clusters/w1" + infras: c.want.own, kcpPrefix + "/clusters/%2A" + infras: c.want.own, kcpPrefix + "/clusters/": map[bool]metrics.RejectionReason{true: metrics.DoorPath, false: c.want.own}[c.want.own == ""],
+			kcpPrefix + "/clusters/w1" + infras: c.want.own, kcpPrefix + "/clusters/%2A" + infras: c.want.own, kcpPrefix + "/clusters/": map[bool]metrics.RejectionReason{true: metrics.RejectedPath, false: c.want.own}[c.want.own == ""],
 			"/clusters/w1" + infras: c.want.plain,
 			infras:                  c.want.other, "/metrics": c.want.other, "/livez": c.want.other, "/": c.want.other, kcpPrefix: c.want.other, kcpPrefix + "/clusters": c.want.other,
 			"/services/%69nfra/clusters/w1" + infras: c.want.other, kcpPrefix + "x/clusters/w1" + infras: c.want.other, "/x" + kcpPrefix + "/clusters/w1" + infras: c.want.other,
@@ -68,7 +68,7 @@ func TestWhoIsAShard(t *testing.T) {
 				if (came != nil) != (want == "") {
 					t.Fatalf("through: %t, answered %d", came != nil, w.Code)
 				}
-				code := map[metrics.RejectionReason]int{"": 200, metrics.DoorNoCertificate: 401, metrics.DoorPath: 400}[want]
+				code := map[metrics.RejectionReason]int{"": 200, metrics.RejectedNoCertificate: 401, metrics.RejectedPath: 400}[want]
 				if code == 0 {
 					code = 403
 				}
@@ -110,7 +110,7 @@ func TestShutToShards(t *testing.T) {
 	d.authorities = func() (x509.VerifyOptions, bool) { return x509.VerifyOptions{}, false }
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, kcpPrefix+"/clusters/w1"+infras, nil)
 	r.TLS = over(certificate(t, ca, shardName, nil))
-	send(t, handler{http.NotFoundHandler(), Codecs, d}, r, metrics.DoorCertificate)
+	send(t, handler{http.NotFoundHandler(), Codecs, d}, r, metrics.RejectedCertificate)
 }
 
 // What a shard can't ask for in its workspaces, and what it can.
@@ -130,41 +130,41 @@ func TestPathsOfShards(t *testing.T) {
 			{"GET", "/clusters/%2a" + infras, 200, ""},
 			{"GET", "/clusters/*" + infras, 200, ""},
 			{"GET", "/clusters/%77%31" + infras, 200, ""},
-			{"POST", "/clusters/%2A" + infras, 405, metrics.DoorPath},
-			{"DELETE", "/clusters/*" + infras, 405, metrics.DoorPath},
-			{"GET", "/clusters/default" + infras, 403, metrics.DoorWorkspace},
-			{"GET", "/clusters/%64efault" + infras, 403, metrics.DoorWorkspace},
-			{"GET", "/clusters/Default" + infras, 400, metrics.DoorPath},
-			{"GET", "/clusters/w1:w2" + infras, 400, metrics.DoorPath},
-			{"GET", "/clusters/root:org" + infras, 400, metrics.DoorPath},
-			{"GET", "/clusters/w1%2Fapis" + infras, 400, metrics.DoorPath},
-			{"GET", "/clusters/w1%2F..%2Fw2" + infras, 400, metrics.DoorPath},
-			{"GET", "/clusters/w1%5Cw2" + infras, 400, metrics.DoorPath},
-			{"GET", "/clusters/.." + infras, 400, metrics.DoorPath},
-			{"GET", "/clusters/%2e%2e" + infras, 400, metrics.DoorPath},
-			{"GET", "/clusters/." + infras, 400, metrics.DoorPath},
-			{"GET", "/clusters/" + infras, 400, metrics.DoorPath},
-			{"GET", "/clusters/%2577%2531" + infras, 400, metrics.DoorPath},
-			{"GET", "/clusters/%252A" + infras, 400, metrics.DoorPath},
-			{"GET", "/clusters/w1%00" + infras, 400, metrics.DoorPath},
-			{"GET", "/clusters/w1%0A" + infras, 400, metrics.DoorPath},
-			{"GET", "/clusters/w1%20" + infras, 400, metrics.DoorPath},
-			{"GET", "/clusters/w1;x=y" + infras, 400, metrics.DoorPath},
-			{"GET", "/clusters/w%C3%A91" + infras, 400, metrics.DoorPath},
-			{"GET", "/clusters/w1/.." + infras, 400, metrics.DoorPath},
-			{"GET", "/clusters/w1/../w2" + infras, 400, metrics.DoorPath},
-			{"GET", "/clusters/w1" + infras + "/../../../../../w2" + infras, 400, metrics.DoorPath},
-			{"GET", "/clusters/w1" + infras + "/%2e%2e", 400, metrics.DoorPath},
-			{"GET", "/clusters/w1" + infras + "/a%2Fstatus", 400, metrics.DoorPath},
-			{"GET", "/clusters/w1" + infras + "/a%252Fstatus", 400, metrics.DoorPath},
-			{"GET", "/clusters/w1" + infras + "/a%5Cb", 400, metrics.DoorPath},
-			{"GET", "/clusters/w1" + infras + "/a%0D%0Ab", 400, metrics.DoorPath},
-			{"GET", "/clusters/w1" + infras + "/", 404, metrics.DoorPath},
-			{"GET", "/clusters/w1/" + infras, 404, metrics.DoorPath},
-			{"GET", "/clusters/w1/metrics", 404, metrics.DoorPath},
-			{"GET", "/clusters/w1/clusters/w2" + infras, 404, metrics.DoorPath},
-			{"GET", "/clusters/w1" + kcpPrefix + "/clusters/w2" + infras, 404, metrics.DoorPath},
-			{"GET", "/clusters/w1", 404, metrics.DoorPath},
+			{"POST", "/clusters/%2A" + infras, 405, metrics.RejectedPath},
+			{"DELETE", "/clusters/*" + infras, 405, metrics.RejectedPath},
+			{"GET", "/clusters/default" + infras, 403, metrics.RejectedWorkspace},
+			{"GET", "/clusters/%64efault" + infras, 403, metrics.RejectedWorkspace},
+			{"GET", "/clusters/Default" + infras, 400, metrics.RejectedPath},
+			{"GET", "/clusters/w1:w2" + infras, 400, metrics.RejectedPath},
+			{"GET", "/clusters/root:org" + infras, 400, metrics.RejectedPath},
+			{"GET", "/clusters/w1%2Fapis" + infras, 400, metrics.RejectedPath},
+			{"GET", "/clusters/w1%2F..%2Fw2" + infras, 400, metrics.RejectedPath},
+			{"GET", "/clusters/w1%5Cw2" + infras, 400, metrics.RejectedPath},
+			{"GET", "/clusters/.." + infras, 400, metrics.RejectedPath},
+			{"GET", "/clusters/%2e%2e" + infras, 400, metrics.RejectedPath},
+			{"GET", "/clusters/." + infras, 400, metrics.RejectedPath},
+			{"GET", "/clusters/" + infras, 400, metrics.RejectedPath},
+			{"GET", "/clusters/%2577%2531" + infras, 400, metrics.RejectedPath},
+			{"GET", "/clusters/%252A" + infras, 400, metrics.RejectedPath},
+			{"GET", "/clusters/w1%00" + infras, 400, metrics.RejectedPath},
+			{"GET", "/clusters/w1%0A" + infras, 400, metrics.RejectedPath},
+			{"GET", "/clusters/w1%20" + infras, 400, metrics.RejectedPath},
+			{"GET", "/clusters/w1;x=y" + infras, 400, metrics.RejectedPath},
+			{"GET", "/clusters/w%C3%A91" + infras, 400, metrics.RejectedPath},
+			{"GET", "/clusters/w1/.." + infras, 400, metrics.RejectedPath},
+			{"GET", "/clusters/w1/../w2" + infras, 400, metrics.RejectedPath},
+			{"GET", "/clusters/w1" + infras + "/../../../../../w2" + infras, 400, metrics.RejectedPath},
+			{"GET", "/clusters/w1" + infras + "/%2e%2e", 400, metrics.RejectedPath},
+			{"GET", "/clusters/w1" + infras + "/a%2Fstatus", 400, metrics.RejectedPath},
+			{"GET", "/clusters/w1" + infras + "/a%252Fstatus", 400, metrics.RejectedPath},
+			{"GET", "/clusters/w1" + infras + "/a%5Cb", 400, metrics.RejectedPath},
+			{"GET", "/clusters/w1" + infras + "/a%0D%0Ab", 400, metrics.RejectedPath},
+			{"GET", "/clusters/w1" + infras + "/", 404, metrics.RejectedPath},
+			{"GET", "/clusters/w1/" + infras, 404, metrics.RejectedPath},
+			{"GET", "/clusters/w1/metrics", 404, metrics.RejectedPath},
+			{"GET", "/clusters/w1/clusters/w2" + infras, 404, metrics.RejectedPath},
+			{"GET", "/clusters/w1" + kcpPrefix + "/clusters/w2" + infras, 404, metrics.RejectedPath},
+			{"GET", "/clusters/w1", 404, metrics.RejectedPath},
 		} {
 			r := httptest.NewRequestWithContext(t.Context(), c.method, prefix+c.path, nil)
 			r.TLS, r.Host = over(shard), "kcp.example.com"
@@ -185,7 +185,7 @@ func TestLogOfRefusals(t *testing.T) {
 	for _, h := range []string{"Authorization", "X-Remote-User", "X-Other"} {
 		r.Header.Set(h, "secret-"+h)
 	}
-	w, log := send(t, handler{http.NotFoundHandler(), Codecs, believing(newAuthority(t, "kcp"))}, r, metrics.DoorCertificate)
+	w, log := send(t, handler{http.NotFoundHandler(), Codecs, believing(newAuthority(t, "kcp"))}, r, metrics.RejectedCertificate)
 	if strings.Contains(log, "secret-") || strings.Contains(w.Body.String(), "secret-") {
 		t.Errorf("tells a header: %s", log)
 	}

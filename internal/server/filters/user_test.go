@@ -64,7 +64,7 @@ func TestSeveralUsers(t *testing.T) {
 	for _, h := range []http.Header{{"X-Remote-User": {"alice", "bob"}}, {"X-Remote-User": {"alice", "alice"}}, {"X-Remote-User": {"alice"}, "X-Remote-Uid": {"1", "2"}}, {"X-Remote-User": {"", "bob"}}} {
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, kcpPrefix+"/clusters/w1"+infras, nil)
 		r.TLS, r.Header = over(certificate(t, ca, shardName, nil)), h
-		if w, _ := send(t, handler{http.NotFoundHandler(), Codecs, believing(ca)}, r, metrics.DoorIdentity); w.Code != 400 {
+		if w, _ := send(t, handler{http.NotFoundHandler(), Codecs, believing(ca)}, r, metrics.RejectedIdentity); w.Code != 400 {
 			t.Errorf("%v: %d", h, w.Code)
 		}
 	}

@@ -1,42 +1,42 @@
 package metrics
 
-var doorRefusals = counter("door_refusals_total",
+var rejectedRequests = counter("door_refusals_total",
 	"Requests rejected at /clusters/<workspace>/… or the kcp shard path, or because a shard requested another path, by "+
 		"reason: no_certificate, certificate (not a shard certificate), name (shard name not allowed), elsewhere, path, "+
 		"workspace, identity, verb, unauthenticated, access.", "reason")
 
-// RejectionReason is why a request was refused at a door.
+// RejectionReason is the reason that a request filter rejected a request.
 type RejectionReason string
 
-// Reasons of refusals at a door.
+// Reasons for rejecting a request.
 const (
-	// DoorNoCertificate: kcp's path, without a client certificate.
-	DoorNoCertificate RejectionReason = "no_certificate"
-	// DoorCertificate: kcp's path, with a certificate that is not of a shard.
-	DoorCertificate RejectionReason = "certificate"
-	// DoorName: a certificate of kcp's own, by its name, that isn't let in.
-	DoorName RejectionReason = "name"
-	// DoorElsewhere: a shard asked for something that is in no workspace.
-	DoorElsewhere RejectionReason = "elsewhere"
-	// DoorPath: the path names no workspace, or nothing that a workspace has.
-	DoorPath RejectionReason = "path"
-	// DoorWorkspace: a workspace that isn't served at this door.
-	DoorWorkspace RejectionReason = "workspace"
-	// DoorIdentity: the user that a shard names is ambiguous.
-	DoorIdentity RejectionReason = "identity"
-	// DoorVerb: a shard wants what is not for it to do.
-	DoorVerb RejectionReason = "verb"
-	// DoorUnauthenticated: nobody knows who asks.
-	DoorUnauthenticated RejectionReason = "unauthenticated"
-	// DoorAccess: the user may not come by the path of this workspace.
-	DoorAccess RejectionReason = "access"
+	// RejectedNoCertificate: kcp's path, without a client certificate.
+	RejectedNoCertificate RejectionReason = "no_certificate"
+	// RejectedCertificate: kcp's path, with a certificate that is not of a shard.
+	RejectedCertificate RejectionReason = "certificate"
+	// RejectedName: a certificate of kcp's own, by its name, that isn't let in.
+	RejectedName RejectionReason = "name"
+	// RejectedElsewhere: a shard asked for something that is in no workspace.
+	RejectedElsewhere RejectionReason = "elsewhere"
+	// RejectedPath: the path names no workspace, or nothing that a workspace has.
+	RejectedPath RejectionReason = "path"
+	// RejectedWorkspace: a workspace that isn't served at this endpoint.
+	RejectedWorkspace RejectionReason = "workspace"
+	// RejectedIdentity: the user that a shard names is ambiguous.
+	RejectedIdentity RejectionReason = "identity"
+	// RejectedVerb: a shard used a verb that it may not use.
+	RejectedVerb RejectionReason = "verb"
+	// RejectedUnauthenticated: the request has no valid credentials.
+	RejectedUnauthenticated RejectionReason = "unauthenticated"
+	// RejectedAccess: the user may not come by the path of this workspace.
+	RejectedAccess RejectionReason = "access"
 )
 
-// doorReasons are all of them.
-var doorReasons = []RejectionReason{
-	DoorNoCertificate, DoorCertificate, DoorName, DoorElsewhere, DoorPath,
-	DoorWorkspace, DoorIdentity, DoorVerb, DoorUnauthenticated, DoorAccess,
+// rejectionReasons are all of them.
+var rejectionReasons = []RejectionReason{
+	RejectedNoCertificate, RejectedCertificate, RejectedName, RejectedElsewhere, RejectedPath,
+	RejectedWorkspace, RejectedIdentity, RejectedVerb, RejectedUnauthenticated, RejectedAccess,
 }
 
-// RequestRejected counts a request that was refused at a door.
-func RequestRejected(why RejectionReason) { doorRefusals.WithLabelValues(string(why)).Inc() }
+// RequestRejected counts a request that a request filter rejected.
+func RequestRejected(why RejectionReason) { rejectedRequests.WithLabelValues(string(why)).Inc() }

@@ -64,8 +64,8 @@ func begin() {
 		resyncs.WithLabelValues(g.label)
 	}
 	publisherCoalesced.WithLabelValues()
-	for _, why := range doorReasons {
-		doorRefusals.WithLabelValues(string(why))
+	for _, why := range rejectionReasons {
+		rejectedRequests.WithLabelValues(string(why))
 	}
 }
 
