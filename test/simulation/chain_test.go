@@ -21,11 +21,18 @@ var (
 // every run is the same. A failure prints the history of a minimized schedule.
 func TestChain(t *testing.T) {
 	for seed := *chainFirst; seed < *chainFirst+*chainSeeds; seed++ {
-		s := newSchedule(seed)
-		if failure, _ := simulate(s.run); failure != "" {
-			failure, history := simulate(s.minimize(failure).run)
-			t.Fatalf("%s\nRepeat with -chain.first=%d -chain.seeds=1\n%s", failure, seed, strings.Join(history, "\n"))
-		}
+		checkSeed(t, seed)
+	}
+}
+
+func TestOldDeadlineDoesNotEndRecreatedEphemeralInfra(t *testing.T) { checkSeed(t, 929) }
+
+func checkSeed(t *testing.T, seed uint64) {
+	t.Helper()
+	s := newSchedule(seed)
+	if failure, _ := simulate(s.run); failure != "" {
+		failure, history := simulate(s.minimize(failure).run)
+		t.Fatalf("%s\nRepeat with -chain.first=%d -chain.seeds=1\n%s", failure, seed, strings.Join(history, "\n"))
 	}
 }
 
