@@ -112,7 +112,7 @@ func (c *invalidCase) refuses(t *testing.T, e *env, description string) {
 		return e.do(t, request{method: http.MethodPatch, path: c.path + sub, kind: mergePatch, body: body})
 	}
 	a := patch("", `{"spec":{"description":"overwritten"}}`)
-	if a.status != http.StatusConflict || contains(a.failure.Message, "mend", "at://"+e.account.DID, c.Field) != nil {
+	if a.status != http.StatusConflict || contains(a.failure.Message, "fix or delete", "at://"+e.account.DID, c.Field) != nil {
 		t.Errorf("%s: a write of the declaration: %d %s", c.Name, a.status, a.body)
 	}
 	if a := patch("", `{"metadata":{"labels":{"kept":"yes"}}}`); a.status != http.StatusOK {

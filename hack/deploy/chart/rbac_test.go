@@ -162,6 +162,7 @@ func TestRightsOfTheServer(t *testing.T) {
 func TestRightsOfTheController(t *testing.T) {
 	exactly(t, controller, []string{
 		"/ atprotorepos.socialweb.computer get,list,watch",
+		"/ atprotorepos/evidence.socialweb.computer create",
 		"/ computecontracts.socialweb.computer create,delete,get,list,patch,watch",
 		"/ computecontracts/status.socialweb.computer patch",
 		"/ ephemeralinfracollections.socialweb.computer get,list,watch",

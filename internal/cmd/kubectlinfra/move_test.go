@@ -142,7 +142,7 @@ func testRefusals(t *testing.T, p plugin) {
 	}{
 		{`Error from server (NotFound): infras.socialweb.computer "none" not found`, []string{"request", "none", "a"}},
 		{`Error from server (NotFound): ephemeralinfras.socialweb.computer "none" not found`, []string{"tree", "einf/none"}},
-		{`error: infra refusals has no contract "db", "web": there are front, back`, []string{"release", "refusals", "front", "db", "web"}},
+		{`error: infra refusals has no contract "db", "web": its contracts are front, back`, []string{"release", "refusals", "front", "db", "web"}},
 		{`error: infra empty declares no contract`, []string{"stage", "empty", "--all"}},
 		{`error: required deployment not specified` + help, []string{"request"}},
 		{`error: required contract not specified` + help, []string{"request", "refusals"}},
@@ -155,7 +155,7 @@ func testRefusals(t *testing.T, p plugin) {
 		{`error: context "none" does not exist`, []string{"tree", "refusals", "--context", "none"}},
 		{`error: unrecognized condition: "phase=Up": the phases are Staged, Deploying, Deployed, Releasing, Released, Degraded, Ending, Deleting`, []string{"wait", "refusals", "--for", "phase=Up"}},
 		{`error: unrecognized condition: "Deployed": must be phase=PHASE, contract/CONTRACT=PHASE or delete`, []string{"wait", "refusals", "--for", "Deployed"}},
-		{`error: infra refusals has no contract "db": there are front, back`, []string{"wait", "refusals", "--for", "contract/db=Deployed"}},
+		{`error: infra refusals has no contract "db": its contracts are front, back`, []string{"wait", "refusals", "--for", "contract/db=Deployed"}},
 	} {
 		p.fails(t, 1, c.want, c.args...)
 	}

@@ -66,14 +66,14 @@ func TestUnmountedVolume(t *testing.T) {
 }
 
 func TestUnknownProviderIsReportedAndDeletable(t *testing.T) {
-	w, hosted := newWorld(t), clocktesting.NewFakeClock(time.Now())
-	w.clock = hosted
+	w, fakeClock := newWorld(t), clocktesting.NewFakeClock(time.Now())
+	w.clock = fakeClock
 	w.control("a", &fake.Provider{})
 	d := newDeployment("web")
 	d.Spec.Provider = "typo"
 	w.create(d)
 	w.until("web", "the reason", func(d *v1alpha1.ManagedDeployment) bool {
-		hosted.Step(time.Second)
+		fakeClock.Step(time.Second)
 		return d.Status.DiagnosticCode == provider.CodeProviderUnknown && d.Status.Phase == v1alpha1.DeploymentPending
 	})
 	w.delete("web")

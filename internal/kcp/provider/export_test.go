@@ -68,7 +68,7 @@ func TestConflicts(t *testing.T) {
 				e.Spec.Resources[0].Storage.Virtual.Reference.APIGroup = ptr.To("cache.kcp.io")
 				e.Spec.Resources[0].Storage.Virtual.Reference.Kind = "CachedResourceEndpointSlice"
 			},
-			[]string{"by CachedResourceEndpointSlice.cache.kcp.io infra"},
+			[]string{"through CachedResourceEndpointSlice.cache.kcp.io infra"},
 		},
 		"other identity": {
 			func(e *apisv1alpha2.APIExport) { e.Spec.Resources[0].Storage.Virtual.IdentityHash = "theirs" },

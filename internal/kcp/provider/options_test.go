@@ -25,7 +25,7 @@ func TestValidate(t *testing.T) {
 		"slash":         {func(o *Options) { o.URLs[0] += "/" }, "must not end with /"},
 		"workspace":     {func(o *Options) { o.URLs[0] += "/clusters/root" }, "must not name a workspace"},
 		"all":           {func(o *Options) { o.URLs[0] += "/clusters" }, "must not name a workspace"},
-		"no URL at all": {func(o *Options) { o.URLs[0] = "https://kcp.example.com:port/" }, "no URL"},
+		"no URL at all": {func(o *Options) { o.URLs[0] = "https://kcp.example.com:port/" }, "not a valid URL"},
 		"twice":         {func(o *Options) { o.URLs = append(o.URLs, o.URLs[0]) }, "twice"},
 		"export":        {func(o *Options) { o.Export = "Compute/Contracts" }, "--export"},
 		"no export":     {func(o *Options) { o.Export = "" }, "--export"},

@@ -153,14 +153,14 @@ func TestPasswordGoesToItsOwnersPDSAlone(t *testing.T) {
 		"another PDS":                           {up, victim, "", victim, evil.URL, atproto.ErrUnauthorized, "spec.pds"},
 		"another PDS, by handle":                {up, "victim.test", "", victim, evil.URL, atproto.ErrUnauthorized, "spec.pds"},
 		"another PDS than the owner names":      {up, victim, proxy.URL, victim, evil.URL, atproto.ErrUnauthorized, "spec.pds"},
-		"the document's, and the owner says no": {up, victim, proxy.URL, victim, honest.URL, atproto.ErrUnauthorized, `entry "pds"`},
+		"the document's, and the owner says no": {up, victim, proxy.URL, victim, honest.URL, atproto.ErrUnauthorized, `key "pds"`},
 		"another account":                       {up, victim, "", thief, evil.URL, atproto.ErrUnauthorized, "spec.credentialsRef"},
 		"another account, by handle":            {up, "victim.test", "", thief, evil.URL, atproto.ErrUnauthorized, "spec.did"},
 		"another account, at the owner's PDS":   {up, victim, proxy.URL, thief, proxy.URL, atproto.ErrUnauthorized, "spec.did"},
 		"the directory is away":                 {away, victim, "", victim, honest.URL, atproto.ErrUnavailable, "DID document"},
 		"handles can't be resolved":             {away, "victim.test", proxy.URL, victim, proxy.URL, atproto.ErrUnavailable, "handle"},
-		"no such account":                       {up, "lost.test", "", victim, evil.URL, atproto.ErrUnauthorized, `entry "identifier"`},
-		"no such document":                      {&plc{}, victim, "", victim, evil.URL, atproto.ErrUnauthorized, `entry "pds"`},
+		"no such account":                       {up, "lost.test", "", victim, evil.URL, atproto.ErrUnauthorized, `key "identifier"`},
+		"no such document":                      {&plc{}, victim, "", victim, evil.URL, atproto.ErrUnauthorized, `key "pds"`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			before := map[*listener]int{honest: honest.logins(), evil: evil.logins(), proxy: proxy.logins()}

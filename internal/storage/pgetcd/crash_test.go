@@ -180,7 +180,7 @@ func TestLossyFailover(t *testing.T) {
 
 	<-s.Failed()
 	want := fmt.Sprintf("revision %d is missing", last)
-	if why := s.Refusal(); why == nil || !strings.Contains(why.Error(), want) {
+	if why := s.UnusableReason(); why == nil || !strings.Contains(why.Error(), want) {
 		t.Errorf("it ended: %v", why)
 	}
 	if _, err := c.Get(t.Context(), "kept"); err == nil || !strings.Contains(err.Error(), want) {

@@ -56,7 +56,7 @@ func TestRestoredBelowAServer(t *testing.T) {
 	db.Exec(t, "DROP SCHEMA infra CASCADE")
 	db.Restore(t, dump)
 	<-s.Failed()
-	wantError(t, "it ended", s.Refusal(), pgetcd.ErrLost)
+	wantError(t, "it ended", s.UnusableReason(), pgetcd.ErrLost)
 	testwait.Until(t, "the others are told", func() error {
 		var missing bool
 		if db.Get(t, "SELECT missing IS NOT NULL FROM infra.store", &missing); !missing {

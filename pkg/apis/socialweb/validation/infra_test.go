@@ -154,7 +154,7 @@ func TestSizeErrorNamesBytesAndLimit(t *testing.T) {
 	infra := newInfra(t)
 	infra.Spec.Secrets, infra.Spec.Contracts = nil, contracts(25, long(16384))
 	text := ValidateInfraCreate(infra).ToAggregate().Error()
-	if !strings.Contains(text, "400000 are allowed") || !strings.Contains(text, "takes 4") {
+	if !strings.Contains(text, "400000 are allowed") || !strings.Contains(text, "declaration is 4") {
 		t.Errorf("the error must name the size and the limit: %s", text)
 	}
 }
