@@ -57,6 +57,8 @@ linters:
     - whitespace
 
   settings:
+    misspell:
+      ignore-rules: [creater] # the name of an interface in k8s.io/apiserver
     # The layers of docs/architecture.md. A longer path overrides a shorter one.
     depguard:
       rules:
@@ -152,6 +154,7 @@ linters:
             - socialweb.computer/infra-apiserver/lexicons
             - socialweb.computer/infra-apiserver/pkg/apis
             - socialweb.computer/infra-apiserver/pkg/generated
+            - socialweb.computer/infra-apiserver/pkg/registry/socialweb/record
         framework:
           list-mode: lax
           files: ["**/internal/controller/framework/**", "!$test"]

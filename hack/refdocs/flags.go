@@ -13,11 +13,11 @@ import (
 
 var (
 	// These match the help of cobra, and the usage text of infra-guest.
-	commandList  = regexp.MustCompile(`(?m)^Available Commands:\n(?:  .*\n)+\n`)
-	listEntry    = regexp.MustCompile(`(?m)^  (\S+)`)
-	guestCommand = regexp.MustCompile(`(?m)^  infra-guest (\w+) \[?--`)
+	commandList  = regexp.MustCompile(`(?m)^Available Commands:\n(?: {2}.*\n)+\n`)
+	listEntry    = regexp.MustCompile(`(?m)^ {2}(\S+)`)
+	guestCommand = regexp.MustCompile(`(?m)^ {2}infra-guest (\w+) \[?--`)
 	helpFooter   = regexp.MustCompile(`(?ms)^(Global Flags:|Use ").*`)
-	flagName     = regexp.MustCompile(`(?m)^  (?:-\w, |    )--\S+(?: \S+)*`)
+	flagName     = regexp.MustCompile(`(?m)^ {2}(?:-\w, | {4})--\S+(?: \S+)*`)
 )
 
 // flagReference documents the programs in dir. It reads their help, because main packages cannot

@@ -31,7 +31,7 @@ func TestWritesWithoutTheStandby(t *testing.T) {
 	var info dev.Info
 	select {
 	case info = <-ready:
-		t.Cleanup(func() { <-ended })
+		t.Cleanup(func() { t.Logf("the server stopped: %v", <-ended) })
 	case err := <-ended:
 		t.Fatal(err)
 	}

@@ -148,10 +148,15 @@ func (u *update) write(ctx context.Context, sn objectdb.Snapshot, obj runtime.Ob
 	if err != nil {
 		return finished, err
 	}
-	was, is := u.mapper.Binding(sn.Obj), u.mapper.Binding(obj)
-	if choice != "" && sn.Stamp.Held && was == is {
+	if choice != "" && sn.Stamp.Held && u.mapper.Binding(sn.Obj) == u.mapper.Binding(obj) {
 		return u.resume(ctx, sn, obj, choice)
 	}
+	return u.dispatch(ctx, sn, obj)
+}
+
+// dispatch chooses the kind of write from the changes to the declaration and the binding.
+func (u *update) dispatch(ctx context.Context, sn objectdb.Snapshot, obj runtime.Object) (outcome, error) {
+	was, is := u.mapper.Binding(sn.Obj), u.mapper.Binding(obj)
 	same, err := u.translate.SameDeclaration(sn.Obj, obj)
 	if err != nil {
 		return finished, err
