@@ -70,6 +70,10 @@ func (f *factory) connect(loading clientcmd.ClientConfig) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
+	return f.clientFor(config)
+}
+
+func (f *factory) clientFor(config *rest.Config) (*client, error) {
 	// kubectl's own limits.
 	config.QPS, config.Burst = 50, 300
 	config.WarningHandler = rest.NewWarningWriter(f.warnings, rest.WarningWriterOptions{Deduplicate: true})

@@ -10,8 +10,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 
 	"golang.org/x/crypto/ssh"
 
@@ -19,94 +17,74 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// connectTimeoutSeconds limits how long OpenSSH waits for a guest to answer.
-const connectTimeoutSeconds = 15
+// loginAlias is the name of the guest in a login's known_hosts file.
+const loginAlias = "guest"
 
-// login is a way into the guest of a contract, for some minutes: a key that nobody else has,
-// signed by the API, and the host keys that the bidder's receipt had.
+// login is a temporary directory with a new key, its certificate and the guest's host keys.
 type login struct {
-	dir      string
-	user     string
-	endpoint v1alpha1.ContractEndpoint
+	*access
+	dir   string
+	files loginFiles
+	// useAgent makes the user's SSH agent available, which agent forwarding requires.
+	useAgent bool
 }
 
-// login to the guest of a contract. The caller must close it.
+// login prepares a login to the guest of a contract. The caller must close it.
 func (c *client) login(ctx context.Context, d *deployment, contract string) (*login, error) {
-	name, err := d.computeContract(contract)
-	if err == nil {
-		err = d.over(contract)
-	}
+	private, public, err := generateKey()
 	if err != nil {
 		return nil, err
 	}
-	_, private, err := ed25519.GenerateKey(rand.Reader)
+	a, err := c.access(ctx, d, contract, public)
 	if err != nil {
 		return nil, err
-	}
-	public, err := ssh.NewPublicKey(private.Public())
-	if err != nil {
-		return nil, err
-	}
-	answer := &v1alpha1.SSHCertificateRequest{}
-	err = c.api.RESTClient().Post().Resource("computecontracts").Name(name).SubResource("ssh").
-		Body(&v1alpha1.SSHCertificateRequest{Spec: v1alpha1.SSHCertificateRequestSpec{PublicKey: string(ssh.MarshalAuthorizedKey(public))}}).
-		Do(ctx).Into(answer)
-	if err != nil {
-		return nil, err
-	}
-	s := &answer.Status
-	if s.Endpoint == nil {
-		return nil, fmt.Errorf("contract %s of %s has no guest yet: kubectl infra wait %s --for=contract/%s=Deployed", contract, d.plain(), d.arg(), contract)
 	}
 	dir, err := os.MkdirTemp("", "kubectl-infra-")
 	if err != nil {
 		return nil, err
 	}
-	l := &login{dir: dir, user: s.User, endpoint: *s.Endpoint}
-	block, err := ssh.MarshalPrivateKey(private, "")
-	if err == nil {
-		err = errors.Join(
-			l.write("key", pem.EncodeToMemory(block)),
-			l.write("key-cert.pub", []byte(s.Certificate+"\n")),
-			l.write("known_hosts", knownHosts(l.alias(), s.SSHHostKeys)),
-		)
-	}
+	l := &login{access: a, dir: dir, files: loginFiles{
+		key: filepath.Join(dir, "key"), certificate: filepath.Join(dir, "key-cert.pub"), knownHosts: filepath.Join(dir, "known_hosts"),
+	}}
+	err = errors.Join(
+		os.WriteFile(l.files.key, private, 0o600),
+		os.WriteFile(l.files.certificate, []byte(a.certificate), 0o600),
+		os.WriteFile(l.files.knownHosts, a.knownHosts(loginAlias), 0o600),
+	)
 	if err != nil {
 		return nil, errors.Join(err, l.close())
 	}
 	return l, nil
 }
 
-func (l *login) write(name string, content []byte) error {
-	return os.WriteFile(filepath.Join(l.dir, name), content, 0o600)
+// generateKey returns a new private key in OpenSSH's file format, and its public key.
+func generateKey() ([]byte, ssh.PublicKey, error) {
+	public, private, err := ed25519.GenerateKey(rand.Reader)
+	if err != nil {
+		return nil, nil, err
+	}
+	block, err := ssh.MarshalPrivateKey(private, "")
+	if err != nil {
+		return nil, nil, err
+	}
+	key, err := ssh.NewPublicKey(public)
+	return pem.EncodeToMemory(block), key, err
 }
 
 func (l *login) close() error { return os.RemoveAll(l.dir) }
 
-// alias by which the host keys are known: an address and a port may be somebody else's
-// tomorrow.
-func (*login) alias() string { return "guest" }
-
-func knownHosts(alias string, keys []string) []byte {
-	var b strings.Builder
-	for _, k := range keys {
-		fmt.Fprintln(&b, alias, k)
-	}
-	return []byte(b.String())
-}
-
-// options for ssh, scp and sftp. What a user's own configuration says of the way there
-// counts too; of keys it doesn't.
+// options returns the options for ssh, scp and sftp. The user's own configuration still applies to
+// the route, such as ProxyJump. Connections are not shared, because guests can have the same address.
 func (l *login) options() []string {
-	quoted := func(name string) string { return `"` + filepath.Join(l.dir, name) + `"` }
-	return []string{
-		"-o", "IdentityFile=" + quoted("key"), "-o", "CertificateFile=" + quoted("key-cert.pub"), "-o", "IdentitiesOnly=yes", "-o", "IdentityAgent=none",
-		"-o", "UserKnownHostsFile=" + quoted("known_hosts"), "-o", "GlobalKnownHostsFile=/dev/null", "-o", "HostKeyAlias=" + l.alias(),
-		"-o", "StrictHostKeyChecking=yes", "-o", "PreferredAuthentications=publickey", "-o", "User=" + l.user,
-		"-o", "Port=" + strconv.Itoa(int(l.endpoint.Port)), "-o", "LogLevel=ERROR",
-		// ConnectTimeout also covers the banner, which a frozen guest never sends.
-		"-o", "ConnectTimeout=" + strconv.Itoa(connectTimeoutSeconds), "-o", "ServerAliveInterval=15", "-o", "ServerAliveCountMax=4",
+	settings := append(l.settings(loginAlias, l.files), "IdentitiesOnly=yes", "ControlPath=none", "LogLevel=ERROR")
+	if !l.useAgent {
+		settings = append(settings, "IdentityAgent=none")
 	}
+	var options []string
+	for _, s := range settings {
+		options = append(options, "-o", s)
+	}
+	return options
 }
 
 // over says why a contract has no guest and gets none, whatever one waits; nil: it may.

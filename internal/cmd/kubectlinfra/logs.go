@@ -59,7 +59,7 @@ func ended(cc *v1alpha1.ComputeContract) bool {
 
 func (c *client) guestLog(ctx context.Context, s Streams, d *deployment, contract string, follow bool) error {
 	return c.loggedIn(ctx, d, contract, func(l *login) error {
-		args := append(l.options(), "--", l.endpoint.Address, "infra-guest log")
+		args := append(l.options(), "--", l.address, "infra-guest log")
 		if follow {
 			args[len(args)-1] += " --follow"
 		}

@@ -18,6 +18,7 @@ import (
 
 func TestMain(m *testing.M) {
 	testguest.RunAgent()
+	runPlugin()
 	testdev.Main(m)
 }
 

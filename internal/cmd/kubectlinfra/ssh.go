@@ -14,14 +14,17 @@ import (
 // newSSH is `kubectl infra ssh`.
 func newSSH(f *factory, s Streams) *cobra.Command {
 	var forward, remote, dynamic []string
-	var noCommand bool
+	var noCommand, forwardAgent bool
+	var terminal int
+	var user string
 	cmd := &cobra.Command{
 		Use:   "ssh (NAME | TYPE/NAME) [CONTRACT] [-- COMMAND...]",
 		Short: "Log in to a contract's guest, or run a command in it",
 		Long: "Log in to a contract's guest, or run a command in it, using OpenSSH's ssh.\n\n" +
 			"You do not need your own key. The command generates one, and the API server signs a certificate that is valid " +
 			"for ten minutes. The guest is verified against the host key in the bidder's receipt.",
-		Example: "  kubectl infra ssh web front\n  kubectl infra ssh web front -- uname -a\n  kubectl infra ssh web front -L 8080:localhost:80 -N",
+		Example: "  kubectl infra ssh web front\n  kubectl infra ssh web front -- uname -a\n  kubectl infra ssh web front -l app -t -- top\n" +
+			"  kubectl infra ssh web front -L 8080:localhost:80 -N",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			target, command := args, []string(nil)
 			if at := cmd.ArgsLenAtDash(); at >= 0 {
@@ -39,8 +42,17 @@ func newSSH(f *factory, s Streams) *cobra.Command {
 			if noCommand {
 				options = append(options, "-N")
 			}
+			if forwardAgent {
+				options = append(options, "-A")
+			}
+			if user != "" {
+				options = append(options, "-l", user)
+			}
+			options = append(options, slices.Repeat([]string{"-t"}, min(max(terminal, 0), 2))...)
 			return f.withLogin(cmd.Context(), target, func(l *login) error {
-				args := slices.Concat(l.options(), options, []string{"--", l.endpoint.Address}, command)
+				l.useAgent = forwardAgent
+				// ssh uses the first value of a setting, so the user's options come first.
+				args := slices.Concat(options, l.options(), []string{"--", l.address}, command)
 				return s.raw().run(cmd.Context(), "ssh", args)
 			})
 		},
@@ -50,6 +62,10 @@ func newSSH(f *factory, s Streams) *cobra.Command {
 	cmd.Flags().StringArrayVarP(&remote, "remote", "R", nil, "Forward a port of the guest to this machine, like ssh -R.")
 	cmd.Flags().StringArrayVarP(&dynamic, "dynamic", "D", nil, "Run a SOCKS proxy on a local port, like ssh -D.")
 	cmd.Flags().BoolVarP(&noCommand, "no-command", "N", false, "Only forward ports; do not run a command.")
+	cmd.Flags().CountVarP(&terminal, "tty", "t", "Allocate a terminal for the command, like ssh -t. Repeat the flag if standard input is not a terminal.")
+	cmd.Flags().StringVarP(&user, "login", "l", "", "Log in as this user of the guest instead of root, like ssh -l.")
+	cmd.Flags().BoolVarP(&forwardAgent, "forward-agent", "A", false,
+		"Forward your SSH agent, like ssh -A. The owner of the guest's host can use your keys while you are connected.")
 	return cmd
 }
 
@@ -62,7 +78,7 @@ func newSFTP(f *factory, s Streams) *cobra.Command {
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return f.withLogin(cmd.Context(), args, func(l *login) error {
-				return s.raw().run(cmd.Context(), "sftp", append(l.options(), "--", bracketed(l.endpoint.Address)))
+				return s.raw().run(cmd.Context(), "sftp", append(l.options(), "--", bracketed(l.address)))
 			})
 		},
 		ValidArgsFunction: f.completeContracts(infras, ephemeralInfras),
@@ -104,7 +120,7 @@ func newSCP(f *factory, s Streams) *cobra.Command {
 				}
 				for i, arg := range args {
 					if path, ok := strings.CutPrefix(arg, guestMark); ok {
-						args[i] = bracketed(l.endpoint.Address) + ":" + path
+						args[i] = bracketed(l.address) + ":" + path
 					} else if strings.Contains(arg, ":") && !strings.HasPrefix(arg, "/") {
 						args[i] = "./" + arg // else scp takes it for a host's
 					}
@@ -148,16 +164,25 @@ func (f *factory) contract(ctx context.Context, args []string) (c *client, d *de
 	if d, err = c.deployment(ctx, t); err != nil {
 		return nil, nil, "", err
 	}
-	switch declared := d.declared(); {
-	case len(args) == 2:
+	if len(args) == 2 {
 		contract = args[1]
-	case len(declared) == 1:
-		contract = declared[0]
-	default:
-		return nil, nil, "", fmt.Errorf("%s has several contracts; specify one of: %s", d.plain(), strings.Join(declared, ", "))
+	} else if contract, err = d.onlyContract(); err != nil {
+		return nil, nil, "", err
 	}
 	c, err = f.contracts(c)
 	return c, d, contract, err
+}
+
+// onlyContract returns the name of a deployment's contract, or an error unless there is exactly one.
+func (d *deployment) onlyContract() (string, error) {
+	switch declared := d.declared(); len(declared) {
+	case 0:
+		return "", fmt.Errorf("%s has no contracts: add one to spec.contracts", d.plain())
+	case 1:
+		return declared[0], nil
+	default:
+		return "", fmt.Errorf("%s has several contracts; specify one of: %s", d.plain(), strings.Join(declared, ", "))
+	}
 }
 
 // withLogin opens the guest of the contract that args name.

@@ -1,0 +1,74 @@
+package kubectlinfra
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/crypto/ssh"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+func validAnswer(t *testing.T) *v1alpha1.SSHCertificateRequestStatus {
+	t.Helper()
+	key := strings.TrimSpace(string(ssh.MarshalAuthorizedKey(testguest.NewKey(t).PublicKey())))
+	return &v1alpha1.SSHCertificateRequestStatus{User: "root", Endpoint: &v1alpha1.ContractEndpoint{Address: "guest.invalid", Port: 22}, SSHHostKeys: []string{key}}
+}
+
+func TestAccessRejectsTextThatOpenSSHInterprets(t *testing.T) {
+	for _, text := range []string{"", "a\nProxyCommand x", "a b", "%h", "${HOME}", "-oProxyCommand=x", `a"`, "a#b", "$(x)", "a@b", "fe80::1%a\nUser b", "a\x1b[2J"} {
+		address, user, keys := validAnswer(t), validAnswer(t), validAnswer(t)
+		address.Endpoint.Address, user.User, keys.SSHHostKeys = text, text, []string{text}
+		for want, answer := range map[string]*v1alpha1.SSHCertificateRequestStatus{"its address": address, "its user": user, "host keys": keys} {
+			_, err := newAccess(answer)
+			require.ErrorContains(t, err, want, "%q", text)
+			assert.NotContains(t, err.Error(), "\n")
+		}
+	}
+}
+
+func TestKnownHostsContainsOnlyKeys(t *testing.T) {
+	answer := validAnswer(t)
+	key := answer.SSHHostKeys[0]
+	answer.SSHHostKeys = []string{"cert-authority " + key + " comment\n@cert-authority * " + key, "ssh-unknown AAAA"}
+	a, err := newAccess(answer)
+	require.NoError(t, err)
+	assert.Equal(t, "guest "+key+"\n", string(a.knownHosts("guest")))
+}
+
+// OpenSSH reads each kind of address unchanged, and only for the guest's own name.
+func TestGuestSettings(t *testing.T) {
+	t.Parallel()
+	w := newWorkstation(t)
+	d := sshDomain{dir: filepath.Join(w.home, "infra")}
+	require.NoError(t, os.MkdirAll(d.guestsDir(), 0o700))
+	w.write(t, ".ssh/config", "Include "+includePattern(d.guestsDir(), "*.conf")+"\n")
+	long := "front." + strings.Repeat("a", 253) + ".infra"
+	for host, address := range map[string]string{"a.infra": "192.0.2.1", "b.infra": "2001:db8::1", long: "guest.invalid."} {
+		answer := validAnswer(t)
+		answer.Endpoint.Address = address
+		a, err := newAccess(answer)
+		require.NoError(t, err)
+		require.NoError(t, d.writeGuest(host, a))
+		assert.Contains(t, w.run(t, `ssh -TG "$1"`, host), "\nhostname "+address+"\n")
+	}
+
+	old := time.Now().Add(-2 * guestFileRetention)
+	require.NoError(t, os.Chtimes(d.guestPath([]byte("a.infra"))+".conf", old, old))
+	d.prune()
+	assert.Contains(t, w.run(t, "ssh -TG a.infra"), "\nhostname a.infra\n")
+	assert.Contains(t, w.run(t, "ssh -TG b.infra"), "\nhostname 2001:db8::1\n")
+}
+
+func TestParseHostRejectsOtherNames(t *testing.T) {
+	for _, host := range []string{"infra", ".infra", ".web.infra", "front..infra", "web.other", "*.infra", "a,b.web.infra", "front.a/b.infra", "a\nb.infra"} {
+		_, _, err := sshDomain{dir: "infra"}.parseHost(host)
+		assert.ErrorContains(t, err, "is not the name of a guest", "%q", host)
+	}
+}

@@ -1,0 +1,75 @@
+package kubectlinfra
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// replaceFile writes a file atomically, so that neither a concurrent reader nor a crash can observe
+// a part of it.
+func replaceFile(path string, content []byte, mode fs.FileMode) error {
+	f, err := os.CreateTemp(filepath.Dir(path), ".kubectl-infra-*.tmp")
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(content)
+	if err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close()); err == nil {
+		err = os.Rename(f.Name(), path)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	return nil
+}
+
+// addLine inserts line at the top of a user's file, unless the file already contains it anywhere.
+// In an OpenSSH configuration, only the top is outside all Host and Match blocks.
+func addLine(path, line string) error {
+	return editLines(path, func(lines []string) []string {
+		if slices.ContainsFunc(lines, isLine(line)) {
+			return lines
+		}
+		return slices.Insert(lines, 0, line+"\n")
+	})
+}
+
+// removeLine reverts addLine.
+func removeLine(path, line string) error {
+	return editLines(path, func(lines []string) []string { return slices.DeleteFunc(lines, isLine(line)) })
+}
+
+func isLine(want string) func(string) bool {
+	return func(line string) bool { return strings.TrimSpace(line) == want }
+}
+
+// editLines changes a user's file, and creates it if necessary. It keeps the file's mode and any
+// symbolic link to it, and does not replace a read-only file. Each line includes its line break.
+func editLines(path string, edit func([]string) []string) error {
+	old, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	edited := strings.Join(edit(slices.Collect(strings.Lines(string(old)))), "")
+	if edited == string(old) {
+		return nil
+	}
+	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
+		return replaceFile(path, []byte(edited), 0o600)
+	}
+	if path, err = filepath.EvalSymlinks(path); err != nil {
+		return err
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	if info.Mode()&0o200 == 0 || !ownedByUser(info) {
+		return fmt.Errorf("%s is read-only or belongs to another user", path)
+	}
+	return replaceFile(path, []byte(edited), info.Mode().Perm())
+}

@@ -1,0 +1,43 @@
+//go:build unix
+
+package kubectlinfra
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+)
+
+// lockFile waits for an exclusive lock, which lasts until f is closed.
+func lockFile(f *os.File) error {
+	for {
+		if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX); !errors.Is(err, syscall.EINTR) {
+			return err
+		}
+	}
+}
+
+func ownedByUser(info fs.FileInfo) bool {
+	stat, ok := info.Sys().(*syscall.Stat_t)
+	return ok && int(stat.Uid) == os.Geteuid()
+}
+
+// checkConfigurable keeps root from configuring another user's directory, as happens when sudo
+// preserves HOME. That user could not read the included file, which breaks every use of ssh.
+func checkConfigurable(file string) error {
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	dir := filepath.Dir(file)
+	info, err := os.Stat(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return checkConfigurable(dir)
+	}
+	if err == nil && !ownedByUser(info) {
+		return fmt.Errorf("%s belongs to another user: run the command as that user, without sudo", dir)
+	}
+	return err
+}

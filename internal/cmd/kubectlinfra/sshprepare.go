@@ -1,0 +1,104 @@
+package kubectlinfra
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+)
+
+// guestFileRetention is how long the files of an unused guest are kept. It is much longer than a
+// certificate is valid, so no connection can still require them.
+const guestFileRetention = time.Hour
+
+// prepare writes the settings, certificate and host keys for the guest that host names.
+func (d sshDomain) prepare(ctx context.Context, f *factory, host string) error {
+	t, contract, err := d.parseHost(host)
+	if err != nil {
+		return err
+	}
+	source, sourceErr := d.source()
+	key, keyErr := d.publicKey()
+	if err := cmp.Or(sourceErr, keyErr); err != nil {
+		return fmt.Errorf("the files in %s are damaged: %w: run kubectl infra ssh-config --domain=%s again", d.dir, err, d.name())
+	}
+	deployments, contracts, err := source.connect(f)
+	if err != nil {
+		return fmt.Errorf("%w: run kubectl infra ssh-config --domain=%s --overwrite with the right context", err, d.name())
+	}
+	found, err := deployments.deployment(ctx, t)
+	if err != nil {
+		return err
+	}
+	if contract == "" {
+		if contract, err = found.onlyContract(); err != nil {
+			return err
+		}
+	}
+	a, err := contracts.access(ctx, found, contract, key)
+	if err != nil {
+		return err
+	}
+	return d.locked(func() error {
+		d.prune()
+		return d.writeGuest(host, a)
+	})
+}
+
+// parseHost parses [CONTRACT.]NAME.DOMAIN. The contract is empty if host omits it.
+func (d sshDomain) parseHost(host string) (t target, contract string, err error) {
+	t.kind = infras
+	name, ok := strings.CutSuffix(host, "."+d.name())
+	if !ok {
+		t.kind = ephemeralInfras
+		name, ok = strings.CutSuffix(host, "."+ephemeralPrefix+d.name())
+	}
+	t.name = name
+	if first, rest, found := strings.Cut(name, "."); found {
+		contract, t.name = first, rest
+		ok = ok && len(validation.IsDNS1123Label(contract)) == 0
+	}
+	if !ok || len(validation.IsDNS1123Subdomain(t.name)) > 0 {
+		return target{}, "", fmt.Errorf("%q is not the name of a guest: use CONTRACT.NAME.%s", host, d.name())
+	}
+	return t, contract, nil
+}
+
+// writeGuest publishes a guest's files while other ssh processes may be reading them. Each file is
+// replaced atomically, and the names of the certificate and host key files depend on the guest. A
+// process that has read the settings of a replaced guest therefore never gets the new guest's keys.
+func (d sshDomain) writeGuest(host string, a *access) error {
+	knownHosts := a.knownHosts(host)
+	prefix := d.guestPath(knownHosts)
+	files := loginFiles{key: d.keyFile(), certificate: prefix + "-cert.pub", knownHosts: prefix + ".known_hosts"}
+	settings := append([]string{"Match originalhost " + host, "Hostname=" + a.address}, a.settings(host, files)...)
+	if err := errors.Join(replaceFile(files.certificate, []byte(a.certificate), 0o600), replaceFile(files.knownHosts, knownHosts, 0o600)); err != nil {
+		return err
+	}
+	return replaceFile(d.guestPath([]byte(host))+".conf", []byte(strings.Join(settings, "\n  ")+"\n"), 0o600)
+}
+
+// guestPath returns a path without an extension for id. Host names can be too long for file names.
+func (d sshDomain) guestPath(id []byte) string {
+	sum := sha256.Sum256(id)
+	return filepath.Join(d.guestsDir(), hex.EncodeToString(sum[:16]))
+}
+
+// prune deletes the files of unused guests, because ssh parses all settings for every connection.
+// A failure must not prevent a login, and the next login tries again.
+func (d sshDomain) prune() {
+	entries, _ := os.ReadDir(d.guestsDir())
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil && time.Since(info.ModTime()) > guestFileRetention {
+			_ = os.Remove(filepath.Join(d.guestsDir(), e.Name()))
+		}
+	}
+}
