@@ -15,6 +15,8 @@ type goal struct {
 	// contract whose phase it is; "": the deployment's.
 	contract string
 	phase    string
+	// guest replaces phase: the contract must have a guest, or no longer expect one.
+	guest bool
 }
 
 var (
@@ -94,6 +96,9 @@ func (g goal) hopeless(d *deployment) error {
 // reached tells whether the object shows it. What was observed of an older generation
 // says nothing of this one.
 func (g goal) reached(d *deployment) bool {
+	if g.guest {
+		return !d.awaitsGuest(g.contract)
+	}
 	if g.deleted || d.status.ObservedGeneration != 0 && d.status.ObservedGeneration < d.meta.Generation {
 		return false
 	}

@@ -1,13 +1,29 @@
 package kubectlinfra
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/api/meta"
+	apiwait "k8s.io/apimachinery/pkg/util/wait"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+const (
+	// sshFailed is the exit code of ssh when the connection fails.
+	sshFailed = 255
+	// maxStoredLog is the API server's limit for a stored log, in bytes.
+	maxStoredLog = 1 << 20
+	// storedLogTimeout is how long the status may take to show that a disconnected guest has finished.
+	storedLogTimeout = 5 * time.Second
 )
 
 // newLogs is `kubectl infra logs`.
@@ -26,6 +42,11 @@ func newLogs(f *factory, s Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if follow && d.awaitsGuest(contract) {
+				if d, err = f.awaitGuest(cmd.Context(), s, d, contract); err != nil {
+					return err
+				}
+			}
 			name, err := d.computeContract(contract)
 			if err != nil {
 				return err
@@ -34,27 +55,90 @@ func newLogs(f *factory, s Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			// The guest has all of it until its user data has ended.
-			if cc.Status.Phase == v1alpha1.ComputeHeld && !ended(cc) {
-				return c.guestLog(cmd.Context(), s, d, contract, follow)
+			if logInGuest(cc) {
+				return c.liveLog(cmd.Context(), s, d, contract, name, follow)
+			}
+			if follow && cc.Status.HeldAt == nil {
+				return cmp.Or(d.managedElsewhere(), d.over(contract), fmt.Errorf("the request for contract %s of %s was canceled before it had a guest", contract, d.plain()))
 			}
 			return c.keptLog(cmd.Context(), cc, s)
 		},
 		ValidArgsFunction: f.completeContracts(infras, ephemeralInfras),
 	}
-	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "Stream the log until the user data finishes.")
+	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "Wait for a requested guest, and stream its log until the user data finishes.")
 	cmd.Flags().BoolVar(&raw, "raw", false, "Print the log unchanged. By default, control characters are escaped.")
 	return cmd
 }
 
-// ended tells whether the user data of a guest has.
-func ended(cc *v1alpha1.ComputeContract) bool {
-	for i := range cc.Status.Conditions {
-		if c := &cc.Status.Conditions[i]; c.Type == v1alpha1.ConditionConfigured {
-			return c.Reason != v1alpha1.ReasonUserDataRuns
-		}
+// awaitsGuest reports whether a contract is requested and its guest is still to come.
+func (d *deployment) awaitsGuest(contract string) bool {
+	requested := slices.ContainsFunc(d.spec.Contracts, func(c v1alpha1.Contract) bool {
+		return c.Name == contract && c.State == v1alpha1.ContractRequested
+	})
+	if !requested || d.meta.DeletionTimestamp != nil || d.managedElsewhere() != nil {
+		return false
 	}
-	return false
+	superseded := slices.ContainsFunc(d.status.Requests, func(r v1alpha1.ContractRequest) bool { return r.Contract == contract && r.Superseded })
+	phase := d.phaseOf(contract)
+	return superseded || phase == "" || phase == v1alpha1.ContractPhaseStaged || phase == v1alpha1.ContractPhaseRequesting
+}
+
+// awaitGuest waits until a contract has a guest or can no longer get one, and returns the current deployment.
+func (f *factory) awaitGuest(ctx context.Context, s Streams, d *deployment, contract string) (*deployment, error) {
+	c, err := f.client()
+	if err != nil {
+		return nil, err
+	}
+	fmt.Fprintf(s.Err, "Waiting for the guest of contract %s. To see the progress, run: kubectl infra tree %s\n", contract, d.arg())
+	if err := c.awaitOne(ctx, d.target, d.meta.UID, goal{contract: contract, guest: true}); err != nil {
+		if ctx.Err() != nil {
+			return nil, &exit{code: 1} // interrupted by the user
+		}
+		return nil, err
+	}
+	return c.deployment(ctx, d.target)
+}
+
+// logInGuest reports whether only the guest has the log. The requester stores the log when the
+// user data has finished.
+func logInGuest(cc *v1alpha1.ComputeContract) bool {
+	c := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionConfigured)
+	return cc.Status.Phase == v1alpha1.ComputeHeld && (c == nil || c.Reason == v1alpha1.ReasonUserDataRuns)
+}
+
+// liveLog prints the log from the guest. A job can power off before or during the connection, in
+// which case the rest of the output comes from the stored log of the ComputeContract name.
+func (c *client) liveLog(ctx context.Context, s Streams, d *deployment, contract, name string, follow bool) error {
+	printed, live := &prefix{}, s
+	live.Out = io.MultiWriter(s.Out, printed)
+	failure := c.guestLog(ctx, live, d, contract, follow)
+	if e, ok := errors.AsType[*exit](failure); !ok || e.code != sshFailed {
+		return failure
+	}
+	err := apiwait.PollUntilContextTimeout(ctx, 250*time.Millisecond, storedLogTimeout, true, func(ctx context.Context) (bool, error) {
+		cc, err := c.contract(ctx, name)
+		return err == nil && !logInGuest(cc), err
+	})
+	if err != nil {
+		return failure
+	}
+	stored, err := c.api.RESTClient().Get().Resource("computecontracts").Name(name).SubResource("log").DoRaw(ctx)
+	rest, ok := bytes.CutPrefix(stored, printed.bytes)
+	if err != nil || !ok || len(stored) == 0 {
+		return failure
+	}
+	_, err = s.Out.Write(rest)
+	return err
+}
+
+// prefix records the start of a stream. It keeps one byte more than a stored log can contain, so
+// that a longer stream never matches a stored log.
+type prefix struct{ bytes []byte }
+
+// Write implements io.Writer.
+func (p *prefix) Write(b []byte) (int, error) {
+	p.bytes = append(p.bytes, b[:min(len(b), maxStoredLog+1-len(p.bytes))]...)
+	return len(b), nil
 }
 
 func (c *client) guestLog(ctx context.Context, s Streams, d *deployment, contract string, follow bool) error {

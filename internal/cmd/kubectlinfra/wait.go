@@ -143,8 +143,11 @@ func (c *client) awaitOne(ctx context.Context, t target, uid types.UID, g goal) 
 		if g.deleted {
 			return e.Type == watch.Deleted || d.meta.UID != uid, nil
 		}
-		if e.Type == watch.Deleted || g.reached(d) {
-			return e.Type != watch.Deleted, nil
+		if e.Type == watch.Deleted {
+			return g.guest, nil // a deleted deployment gets no guest
+		}
+		if g.reached(d) {
+			return true, nil
 		}
 		return false, g.hopeless(d)
 	})

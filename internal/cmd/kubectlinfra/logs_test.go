@@ -1,0 +1,105 @@
+package kubectlinfra
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
+	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
+	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// follower is a running `logs -f`.
+type follower struct {
+	out, err testbinary.Buffer
+	code     chan int
+}
+
+// follow starts `logs -f` for a deployment's only contract, and returns once the command is waiting.
+func (p plugin) follow(t *testing.T, name string) *follower {
+	t.Helper()
+	f := &follower{code: make(chan int, 1)}
+	go func() {
+		f.code <- Run(t.Context(), []string{"--kubeconfig", p.Kubeconfig, "logs", "-f", name}, Streams{Out: &f.out, Err: &f.err})
+	}()
+	awaitText(t, &f.err, "Waiting for the guest")
+	return f
+}
+
+func awaitText(t *testing.T, b *testbinary.Buffer, want string) {
+	t.Helper()
+	require.Eventually(t, func() bool { return strings.Contains(b.String(), want) }, testwait.Patience, testwait.Patience/10000, "waiting for %q", want)
+}
+
+func TestLogsFollowWaitsForTheGuest(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	p := plugin{testdev.Start(t, testdev.Options{DataDir: dir, Controller: true, Guests: testguest.Program(t)})}
+	// A missing Secret delays the guest until the test creates the Secret.
+	delayed := func(t *testing.T, name string, c v1alpha1.Contract) (proceed func()) {
+		t.Helper()
+		o := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		c.Name, c.State = "job", v1alpha1.ContractRequested
+		o.Spec.Contracts = []v1alpha1.Contract{c}
+		o.Spec.Secrets = []v1alpha1.ContractSecret{{Contract: "job", SecretRef: v1alpha1.SecretReference{Name: name}}}
+		_, err := p.Client.SocialwebV1alpha1().Infras().Create(t.Context(), o, metav1.CreateOptions{})
+		require.NoError(t, err)
+		return func() {
+			staging := t.TempDir()
+			require.NoError(t, os.WriteFile(filepath.Join(staging, "key"), []byte("value"), 0o600))
+			require.NoError(t, os.MkdirAll(filepath.Join(dir, "secrets"), 0o700))
+			require.NoError(t, os.Rename(staging, filepath.Join(dir, "secrets", name)))
+		}
+	}
+
+	t.Run("output is streamed", func(t *testing.T) {
+		t.Parallel()
+		proceed := delayed(t, "slow", v1alpha1.Contract{UserData: "#!/bin/sh\necho first\nuntil test -e /root/go; do sleep 0.05; done\necho last\npoweroff\n"})
+		f := p.follow(t, "slow")
+		proceed()
+		awaitText(t, &f.out, "first\n")
+		running := asDeployment(p.get(t, "slow"))
+		p.do(t.Context(), "ssh", "slow", "--", "touch /root/go") // the power-off may close this connection
+		assert.Equal(t, 0, <-f.code, f.err.String())
+		assert.Equal(t, "first\nlast\n", f.out.String())
+
+		// The guest powers off after the command has read the status, but before it connects.
+		p.run(t, "wait", "slow", "--for=contract/job=Released")
+		var out testbinary.Buffer
+		c := &client{api: p.Client.SocialwebV1alpha1()}
+		require.NoError(t, c.liveLog(t.Context(), Streams{Out: &out, Err: &f.err}, running, "job", "infra-slow-job", true))
+		assert.Equal(t, "first\nlast\n", out.String())
+	})
+	t.Run("job that powers off at once", func(t *testing.T) {
+		t.Parallel()
+		proceed := delayed(t, "quick", v1alpha1.Contract{UserData: "#!/bin/sh\necho done\npoweroff\n"})
+		f := p.follow(t, "quick")
+		proceed()
+		assert.Equal(t, 0, <-f.code, f.err.String())
+		assert.Equal(t, "done\n", f.out.String())
+	})
+	t.Run("request fails", func(t *testing.T) {
+		t.Parallel()
+		proceed := delayed(t, "failing", v1alpha1.Contract{Image: "debian-13"})
+		f := p.follow(t, "failing")
+		proceed()
+		assert.Equal(t, 1, <-f.code)
+		assert.Contains(t, f.err.String(), "contract job of infra failing is Failed: ")
+	})
+	t.Run("request is canceled", func(t *testing.T) {
+		t.Parallel()
+		delayed(t, "canceled", v1alpha1.Contract{})
+		f := p.follow(t, "canceled")
+		p.run(t, "stage", "canceled", "job")
+		assert.Equal(t, 1, <-f.code)
+		assert.Regexp(t, "is not requested|was canceled", f.err.String())
+	})
+}
