@@ -7,6 +7,9 @@ package guest
 
 import "time"
 
+// Path is the PATH of everything that the agent starts.
+const Path = BinDir + ":/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+
 // Phase is how far the user data of a guest is.
 type Phase string
 
@@ -68,4 +71,5 @@ const (
 	EndFile     = "end.json"
 	SecretsDir  = "/run/secrets/infra"
 	RunDir      = "/run/infra-guest"
+	BinDir      = RunDir + "/bin" // contains the agent, and the commands that are links to it
 )

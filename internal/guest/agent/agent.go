@@ -7,18 +7,16 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"path/filepath"
-	"slices"
+	"os/signal"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"golang.org/x/crypto/ssh"
 	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
-	"socialweb.computer/infra-apiserver/internal/guest/account"
-	"socialweb.computer/infra-apiserver/internal/guest/authorized"
 	"socialweb.computer/infra-apiserver/internal/guest/control"
 	"socialweb.computer/infra-apiserver/internal/guest/logfile"
 	"socialweb.computer/infra-apiserver/internal/guest/process"
@@ -65,6 +63,7 @@ const (
 // Run serves the guest until it ends: by itself, or by ctx.
 func Run(ctx context.Context, config Config) (ShutdownKind, error) {
 	a := &Agent{Config: config, processes: process.NewTable(), log: klog.FromContext(ctx), changed: make(chan struct{}), end: make(chan ShutdownKind, 1)}
+	resetInherited()
 	if err := os.MkdirAll(a.State, 0o700); err != nil {
 		return Stopped, err
 	}
@@ -97,9 +96,7 @@ func Run(ctx context.Context, config Config) (ShutdownKind, error) {
 	if err != nil {
 		return Stopped, err
 	}
-	a.server = sshd.New(sshd.Config{
-		HostKey: key, Keys: a.keys, Processes: a.processes, Path: path, SFTP: []string{filepath.Join(binDir, "infra-guest"), "sftp-server"},
-	})
+	a.server = sshd.New(sshd.Config{HostKey: key, Keys: a.keys, Processes: a.processes, Path: guest.Path, SFTP: sftpCommand})
 	failed := make(chan error, 1)
 	go func() { failed <- a.server.Serve(background, listener) }()
 	a.log.Info("Serving ssh", "address", listener.Addr().String())
@@ -114,23 +111,12 @@ func Run(ctx context.Context, config Config) (ShutdownKind, error) {
 	}
 }
 
-// keys are those that the provider and the requester gave for root, and the user's own.
-func (a *Agent) keys(user *account.Account) []authorized.Line {
-	var text []string
-	if user.Name == "root" {
-		text = slices.Clone([]string(a.Seed.PublicKeys))
-		a.mu.Lock()
-		if a.instance != nil {
-			text = append(text, a.instance.configuration.SSHAuthorizedKeys...)
+// resetInherited keeps the settings of whoever started the agent away from the guest's processes.
+func resetInherited() {
+	syscall.Umask(0o022)
+	for _, s := range []os.Signal{syscall.SIGHUP, syscall.SIGINT} {
+		if signal.Ignored(s) { // children inherit an ignored signal, but not a handled one
+			signal.Notify(make(chan os.Signal, 1), s)
 		}
-		a.mu.Unlock()
 	}
-	if own, err := os.ReadFile(user.AuthorizedKeys()); err == nil {
-		text = append(text, string(own))
-	}
-	lines, problems := authorized.Parse(strings.Join(text, "\n"))
-	for _, err := range problems {
-		a.log.Info("Ignoring an unusable authorized key", "user", user.Name, "err", err)
-	}
-	return lines
 }

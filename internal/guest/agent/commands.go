@@ -11,16 +11,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest"
 )
 
-// binDir has the agent and the commands that are links to it.
-const binDir = guest.RunDir + "/bin"
-
-// path is the PATH of everything that the agent starts.
-const path = binDir + ":/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-
 // linkCommands puts the agent on the PATH and, before the system's own, the commands that
 // end a guest, if that is the agent's to do, and a sudo where the system's can't work.
 func linkCommands() error {
-	if err := os.MkdirAll(binDir, 0o755); err != nil { //nolint:gosec // everybody runs them
+	if err := os.MkdirAll(guest.BinDir, 0o755); err != nil { //nolint:gosec // everybody runs them
 		return err
 	}
 	program, err := os.Executable()
@@ -37,12 +31,12 @@ func linkCommands() error {
 		links["sudo"] = "infra-guest"
 	}
 	for name, target := range links {
-		if err := os.Symlink(target, filepath.Join(binDir, name)); err != nil && !errors.Is(err, fs.ErrExist) {
+		if err := os.Symlink(target, filepath.Join(guest.BinDir, name)); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
 	}
 	// Login shells begin with a PATH of their own.
-	profile := fmt.Sprintf("PATH=%s:$PATH\n", binDir)
+	profile := fmt.Sprintf("PATH=%s:$PATH\n", guest.BinDir)
 	if err := os.WriteFile("/etc/profile.d/infra-guest.sh", []byte(profile), 0o644); err != nil && !errors.Is(err, fs.ErrNotExist) { //nolint:gosec // everybody reads it
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 // environment is what the user data finds.
-var environment = []string{"PATH=" + path, "HOME=/root", "USER=root", "LOGNAME=root", "SHELL=/bin/sh", "LANG=C.UTF-8"}
+var environment = []string{"PATH=" + guest.Path, "HOME=/root", "USER=root", "LOGNAME=root", "SHELL=/bin/sh", "LANG=C.UTF-8"}
 
 // setUp does what is left of the user data of i. What it ends with stands in the status,
 // unless the guest ends first and comes back.

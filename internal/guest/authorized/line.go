@@ -27,7 +27,7 @@ type Line struct {
 
 // Permissions are what who got in may do.
 type Permissions struct {
-	PTY, PortForwarding bool
+	PTY, PortForwarding, AgentForwarding bool
 	// Command is what runs whatever was asked for, if it isn't empty.
 	Command string
 }
@@ -54,7 +54,7 @@ func parseLine(text string) (Line, error) {
 	if err != nil {
 		return Line{}, err
 	}
-	line := Line{key: key, rights: Permissions{PTY: true, PortForwarding: true}}
+	line := Line{key: key, rights: Permissions{PTY: true, PortForwarding: true, AgentForwarding: true}}
 	for _, option := range options {
 		if err := line.apply(option); err != nil {
 			return Line{}, err
@@ -78,7 +78,7 @@ func (l *Line) apply(option string) error {
 	case "command":
 		l.rights.Command = value
 	case "restrict":
-		l.rights.PTY, l.rights.PortForwarding = false, false
+		l.rights.PTY, l.rights.PortForwarding, l.rights.AgentForwarding = false, false, false
 	case "pty":
 		l.rights.PTY = true
 	case "no-pty":
@@ -89,7 +89,11 @@ func (l *Line) apply(option string) error {
 		l.rights.PortForwarding = false
 	case "expiry-time":
 		return l.expire(value)
-	case "no-agent-forwarding", "no-x11-forwarding", "no-user-rc", "agent-forwarding", "x11-forwarding", "user-rc":
+	case "agent-forwarding":
+		l.rights.AgentForwarding = true
+	case "no-agent-forwarding":
+		l.rights.AgentForwarding = false
+	case "no-x11-forwarding", "no-user-rc", "x11-forwarding", "user-rc":
 		// There is none of these for anybody.
 	default:
 		return fmt.Errorf("option %s is not supported", name)
@@ -160,6 +164,8 @@ func (l *Line) certified(user string, c *ssh.Certificate, now time.Time) (*Permi
 	_, pty := c.Extensions["permit-pty"]
 	_, forwarding := c.Extensions["permit-port-forwarding"]
 	rights.PTY, rights.PortForwarding = rights.PTY && pty, rights.PortForwarding && forwarding
+	_, agent := c.Extensions["permit-agent-forwarding"]
+	rights.AgentForwarding = rights.AgentForwarding && agent
 	if command := c.CriticalOptions[forceCommand]; command != "" {
 		if rights.Command != "" && rights.Command != command {
 			return nil, errors.New("the certificate and the authorized key force different commands")

@@ -31,15 +31,15 @@ func newKey(t *testing.T) ssh.PublicKey {
 func TestOptions(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
-	all := Permissions{PTY: true, PortForwarding: true}
+	all := Permissions{PTY: true, PortForwarding: true, AgentForwarding: true}
 	for options, want := range map[string]*Permissions{
 		"":                            &all,
-		"no-agent-forwarding":         &all,
-		"no-pty":                      {PortForwarding: true},
+		"no-agent-forwarding":         {PTY: true, PortForwarding: true},
+		"no-pty":                      {PortForwarding: true, AgentForwarding: true},
 		"restrict":                    {},
 		"restrict,pty":                {PTY: true},
-		"no-port-forwarding":          {PTY: true},
-		`command="echo \"a, b\""`:     {PTY: true, PortForwarding: true, Command: `echo "a, b"`},
+		"no-port-forwarding":          {PTY: true, AgentForwarding: true},
+		`command="echo \"a, b\""`:     {PTY: true, PortForwarding: true, AgentForwarding: true, Command: `echo "a, b"`},
 		`expiry-time="20260502"`:      &all,
 		`expiry-time="20260430"`:      nil,
 		`EXPIRY-TIME="202605011159Z"`: nil,

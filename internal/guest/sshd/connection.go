@@ -1,6 +1,7 @@
 package sshd
 
 import (
+	"net"
 	"sync"
 
 	"golang.org/x/crypto/ssh"
@@ -18,8 +19,10 @@ type connection struct {
 	rights *authorized.Permissions
 	log    klog.Logger
 
+	forwardingAgent sync.Mutex
+
 	mu        sync.Mutex
-	listeners map[string]*remoteForward // by address and port as the client says them
+	listeners map[string]net.Listener // by the client's name for the address; nil after close
 }
 
 // open answers one who wants a channel.
@@ -34,6 +37,8 @@ func (c *connection) open(channel ssh.NewChannel) {
 		c.server.serving.Go(func() { s.serve(requests) })
 	case "direct-tcpip":
 		c.server.serving.Go(func() { c.forward(channel) })
+	case "direct-streamlocal@openssh.com":
+		c.server.serving.Go(func() { c.forwardSocket(channel) })
 	default:
 		_ = channel.Reject(ssh.UnknownChannelType, "unsupported channel type")
 	}
@@ -50,6 +55,10 @@ func (c *connection) global(requests <-chan *ssh.Request) {
 			ok, answer = c.listen(request.Payload)
 		case "cancel-tcpip-forward":
 			ok = c.unlisten(request.Payload)
+		case "streamlocal-forward@openssh.com":
+			ok = c.listenOnSocket(request.Payload)
+		case "cancel-streamlocal-forward@openssh.com":
+			ok = c.unlistenOnSocket(request.Payload)
 		}
 		if request.WantReply {
 			_ = request.Reply(ok, answer)

@@ -4,7 +4,6 @@ import (
 	"io"
 	"net"
 	"strconv"
-	"sync"
 
 	"golang.org/x/crypto/ssh"
 )
@@ -37,6 +36,11 @@ func (c *connection) forward(channel ssh.NewChannel) {
 		return
 	}
 	conn, err := net.Dial("tcp", listenAddress{to.Host, to.Port}.String()) //nolint:noctx // it has a bound of the system's
+	connect(channel, conn, err)
+}
+
+// connect answers a channel with the result of dialing its destination.
+func connect(channel ssh.NewChannel, conn net.Conn, err error) {
 	if err != nil {
 		_ = channel.Reject(ssh.ConnectionFailed, err.Error())
 		return
@@ -46,39 +50,49 @@ func (c *connection) forward(channel ssh.NewChannel) {
 		_ = conn.Close()
 		return
 	}
-	go ssh.DiscardRequests(requests)
-	join(accepted, conn.(*net.TCPConn))
+	join(accepted, requests, conn)
 }
 
-// join copies both ways. Each side is told when the other has said everything.
-func join(channel ssh.Channel, conn *net.TCPConn) {
-	var ways sync.WaitGroup
-	ways.Go(func() {
-		_, _ = io.Copy(conn, channel)
-		_ = conn.CloseWrite()
-	})
-	ways.Go(func() {
+// join copies in both directions, and passes on the end of each direction.
+func join(channel ssh.Channel, requests <-chan *ssh.Request, conn net.Conn) {
+	closed := make(chan struct{})
+	go func() {
+		ssh.DiscardRequests(requests)
+		close(closed)
+	}()
+	sent := make(chan struct{})
+	go func() {
 		_, _ = io.Copy(channel, conn)
 		_ = channel.CloseWrite()
-	})
-	ways.Wait()
+		close(sent)
+	}()
+	_, _ = io.Copy(conn, channel)
+	if half, ok := conn.(interface{ CloseWrite() error }); ok {
+		_ = half.CloseWrite()
+	}
+	select {
+	case <-sent:
+	case <-closed: // an idle peer must not keep the connection open
+	}
 	_ = conn.Close()
 	_ = channel.Close()
+	<-sent
 }
 
-// remoteForward is a port of the guest whose connections go to the client.
-type remoteForward struct {
-	net.Listener
-	address listenAddress // as the client knows it
-}
+// firstUnprivilegedPort is the lowest port that users other than root can forward.
+const firstUnprivilegedPort = 1024
 
-// listen opens one. As with sshd by default, it is one of loopback whatever was asked for.
+// listen opens a port whose connections go to the client. As with sshd by default, it listens only on
+// the loopback interface.
 func (c *connection) listen(payload []byte) (ok bool, answer []byte) {
 	var want listenAddress
 	if !c.rights.PortForwarding || ssh.Unmarshal(payload, &want) != nil || want.Port > 65535 {
 		return false, nil
 	}
-	listener, err := net.Listen("tcp", listenAddress{"localhost", want.Port}.String()) //nolint:noctx // at once
+	if want.Port != 0 && want.Port < firstUnprivilegedPort && c.user.UID != 0 {
+		return false, nil
+	}
+	listener, err := net.Listen("tcp", listenAddress{"127.0.0.1", want.Port}.String()) //nolint:noctx // at once
 	if err != nil {
 		c.log.V(1).Info("Failed to forward a port", "err", err)
 		return false, nil
@@ -87,51 +101,54 @@ func (c *connection) listen(payload []byte) (ok bool, answer []byte) {
 		want.Port = uint32(listener.Addr().(*net.TCPAddr).Port)
 		answer = ssh.Marshal(struct{ Port uint32 }{want.Port})
 	}
-	f := &remoteForward{Listener: listener, address: want}
-	c.mu.Lock()
-	if c.listeners == nil {
-		c.listeners = map[string]*remoteForward{}
-	}
-	c.listeners[want.String()] = f
-	c.mu.Unlock()
-	c.server.serving.Go(func() { c.accept(f) })
-	return true, answer
+	return c.serveListener(want.String(), listener, "forwarded-tcpip", func(conn net.Conn) []byte {
+		from := conn.RemoteAddr().(*net.TCPAddr)
+		return ssh.Marshal(channelAddresses{Host: want.Host, Port: want.Port, Originator: from.IP.String(), OriginPort: uint32(from.Port)})
+	}), answer
 }
 
 func (c *connection) unlisten(payload []byte) bool {
 	var address listenAddress
-	if ssh.Unmarshal(payload, &address) != nil {
-		return false
-	}
+	return ssh.Unmarshal(payload, &address) == nil && c.closeListener(address.String())
+}
+
+// serveListener opens a channel to the client for each connection, until the listener is closed. It
+// closes the listener and returns false if the key is in use or the client has disconnected.
+func (c *connection) serveListener(key string, listener net.Listener, channelType string, describe func(net.Conn) []byte) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	f := c.listeners[address.String()]
-	if f == nil {
+	if c.listeners == nil || c.listeners[key] != nil {
+		_ = listener.Close()
 		return false
 	}
-	delete(c.listeners, address.String())
-	_ = f.Close()
+	c.listeners[key] = listener
+	c.server.serving.Go(func() {
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			c.server.serving.Go(func() {
+				channel, requests, err := c.conn.OpenChannel(channelType, describe(conn))
+				if err != nil {
+					_ = conn.Close()
+					return
+				}
+				join(channel, requests, conn)
+			})
+		}
+	})
 	return true
 }
 
-// accept brings each who connects to the client, until the listener is closed.
-func (c *connection) accept(f *remoteForward) {
-	for {
-		conn, err := f.Accept()
-		if err != nil {
-			return
-		}
-		from := conn.RemoteAddr().(*net.TCPAddr)
-		c.server.serving.Go(func() {
-			channel, requests, err := c.conn.OpenChannel("forwarded-tcpip", ssh.Marshal(channelAddresses{
-				Host: f.address.Host, Port: f.address.Port, Originator: from.IP.String(), OriginPort: uint32(from.Port),
-			}))
-			if err != nil {
-				_ = conn.Close()
-				return
-			}
-			go ssh.DiscardRequests(requests)
-			join(channel, conn.(*net.TCPConn))
-		})
+func (c *connection) closeListener(key string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	listener := c.listeners[key]
+	if listener == nil {
+		return false
 	}
+	delete(c.listeners, key)
+	_ = listener.Close()
+	return true
 }

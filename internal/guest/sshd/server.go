@@ -1,5 +1,5 @@
 // Package sshd is the guest's SSH server. It authenticates with authorized keys and supports shells,
-// commands, SFTP and port forwarding.
+// commands, SFTP, and the forwarding of ports, Unix sockets and the SSH agent.
 package sshd
 
 import (
@@ -25,8 +25,8 @@ type Config struct {
 	Processes *process.Table
 	// Path is the PATH of sessions.
 	Path string
-	// SFTP is the command that serves sftp on its standard streams.
-	SFTP []string
+	// SFTP returns the command that serves SFTP on its standard streams.
+	SFTP func() []string
 }
 
 // graceTime is how long a client may take to log in, and waiting how many may do so at
@@ -35,6 +35,10 @@ const (
 	graceTime = time.Minute
 	waiting   = 100
 )
+
+// version is the server's identification. OpenSSH's client reports that its output was closed
+// (eow@openssh.com) only to a server whose name begins with OpenSSH.
+const version = "SSH-2.0-OpenSSH_compatible infra-guest"
 
 // Server serves ssh.
 type Server struct {
@@ -52,7 +56,7 @@ type Server struct {
 // New makes a server.
 func New(config Config) *Server {
 	s := &Server{Config: config, loggedIn: make(chan struct{}, waiting), connections: map[net.Conn]struct{}{}}
-	s.ssh = ssh.ServerConfig{PublicKeyCallback: s.admit, ServerVersion: "SSH-2.0-infra-guest"}
+	s.ssh = ssh.ServerConfig{PublicKeyCallback: s.admit, ServerVersion: version}
 	s.ssh.AddHostKey(config.HostKey)
 	return s
 }
@@ -140,7 +144,7 @@ func (s *Server) serve(ctx context.Context, raw net.Conn) {
 		return
 	}
 	c := &connection{
-		server: s, conn: conn, user: user, log: log.WithValues("user", user.Name),
+		server: s, conn: conn, user: user, log: log.WithValues("user", user.Name), listeners: map[string]net.Listener{},
 		rights: conn.Permissions.ExtraData[permissionsKey{}].(*authorized.Permissions),
 	}
 	c.log.V(1).Info("Logged in")

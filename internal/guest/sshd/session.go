@@ -6,10 +6,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"syscall"
 
-	"github.com/creack/pty"
 	"golang.org/x/crypto/ssh"
 
 	"socialweb.computer/infra-apiserver/internal/guest/process"
@@ -22,10 +22,16 @@ type session struct {
 	channel ssh.Channel
 	env     []string
 	pty     *ptyRequest
+	// loginShell is true if the client requested a shell and no command is forced.
+	loginShell bool
+	// replying is held while a request is handled. The exit status must follow the reply to the
+	// request that started the program.
+	replying sync.Mutex
 
 	mu       sync.Mutex
 	process  *process.Process
 	terminal *os.File // nil without a pty
+	stdout   *os.File // from which the program's output is read
 	gone     bool     // the client
 	hangUps  []func() // tell the program that the client is gone
 }
@@ -51,6 +57,7 @@ type (
 // serve answers the requests of a session until the client closes it.
 func (s *session) serve(requests <-chan *ssh.Request) {
 	for request := range requests {
+		s.replying.Lock()
 		err := s.handle(request)
 		if err != nil {
 			s.log.V(1).Info("Request refused", "request", request.Type, "err", err)
@@ -58,6 +65,7 @@ func (s *session) serve(requests <-chan *ssh.Request) {
 		if request.WantReply {
 			_ = request.Reply(err == nil, nil)
 		}
+		s.replying.Unlock()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -75,7 +83,15 @@ func (s *session) handle(request *ssh.Request) error {
 		if err := ssh.Unmarshal(request.Payload, &v); err != nil {
 			return err
 		}
+		if !s.acceptsVariable(v.Name) {
+			return fmt.Errorf("variable %q is not allowed", v.Name)
+		}
 		s.env = append(s.env, v.Name+"="+v.Value)
+		return nil
+	case "auth-agent-req@openssh.com":
+		return s.forwardAgent()
+	case "eow@openssh.com":
+		s.closeOutput()
 		return nil
 	case "pty-req":
 		if !s.rights.PTY {
@@ -100,10 +116,7 @@ func (s *session) handle(request *ssh.Request) error {
 		if err := ssh.Unmarshal(request.Payload, &text); err != nil {
 			return err
 		}
-		if text.Text != "sftp" {
-			return fmt.Errorf("unknown subsystem %q", text.Text)
-		}
-		return s.run(s.server.SFTP[0], s.server.SFTP)
+		return s.subsystem(text.Text)
 	case "signal":
 		if err := ssh.Unmarshal(request.Payload, &text); err != nil {
 			return err
@@ -113,15 +126,31 @@ func (s *session) handle(request *ssh.Request) error {
 	return errors.New("unsupported request")
 }
 
+// subsystem starts the SFTP server. It needs no shell, which some images lack, but a forced
+// command and a shell that refuses logins still apply.
+func (s *session) subsystem(name string) error {
+	if name != "sftp" {
+		return fmt.Errorf("unknown subsystem %q", name)
+	}
+	command := s.server.SFTP()
+	if s.rights.Command != "" || !s.user.CanLogIn() {
+		return s.start(strings.Join(command, " "))
+	}
+	return s.run(command[0], command)
+}
+
 // start runs a command by the user's shell, or the shell alone.
 func (s *session) start(command string) error {
 	if s.rights.Command != "" {
-		s.env = append(s.env, "SSH_ORIGINAL_COMMAND="+command)
+		if command != "" {
+			s.env = append(s.env, "SSH_ORIGINAL_COMMAND="+command)
+		}
 		command = s.rights.Command
 	}
 	name := filepath.Base(s.user.Shell)
 	if command == "" {
-		return s.run(s.user.Shell, []string{"-" + name}) // a login shell
+		s.loginShell = true
+		return s.run(s.user.Shell, []string{"-" + name})
 	}
 	return s.run(s.user.Shell, []string{name, "-c", command})
 }
@@ -150,6 +179,9 @@ func (s *session) run(path string, args []string) error {
 	s.server.sessions.Go(func() {
 		state := s.process.State()
 		finish()
+		s.replying.Lock()
+		defer s.replying.Unlock()
+		_ = s.channel.CloseWrite()
 		s.tell(state)
 		_ = s.channel.Close()
 	})
@@ -165,17 +197,6 @@ func (s *session) tell(state syscall.WaitStatus) {
 	_, _ = s.channel.SendRequest("exit-status", false, ssh.Marshal(exitStatus{uint32(state.ExitStatus())}))
 }
 
-func (s *session) environment() []string {
-	env := []string{
-		"PATH=" + s.server.Path, "HOME=" + s.user.Home, "USER=" + s.user.Name, "LOGNAME=" + s.user.Name, "SHELL=" + s.user.Shell,
-		"SSH_CLIENT=" + s.conn.RemoteAddr().String(),
-	}
-	if s.pty != nil {
-		env = append(env, "TERM="+s.pty.Term)
-	}
-	return append(env, s.env...)
-}
-
 func (s *session) resize(w windowChange) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -185,9 +206,5 @@ func (s *session) resize(w windowChange) error {
 	if s.terminal == nil {
 		return nil
 	}
-	return pty.Setsize(s.terminal, s.size())
-}
-
-func (s *session) size() *pty.Winsize {
-	return &pty.Winsize{Cols: uint16(s.pty.Columns), Rows: uint16(s.pty.Rows), X: uint16(s.pty.Width), Y: uint16(s.pty.Height)}
+	return setSize(s.terminal, s.pty)
 }

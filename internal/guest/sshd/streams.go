@@ -7,19 +7,20 @@ import (
 	"os/exec"
 
 	"github.com/creack/pty"
+	"golang.org/x/sys/unix"
 
 	"socialweb.computer/infra-apiserver/internal/guest/process"
 )
 
-// runInTerminal starts cmd as the leader of a terminal. What it returns is called when
-// the program has ended: others may still hold the terminal, which is taken from them.
+// runInTerminal starts cmd as the leader of a terminal. Call finish when the program has ended. It
+// hangs up the terminal, even if background processes still hold it.
 func (s *session) runInTerminal(cmd *exec.Cmd) (finish func(), err error) {
-	master, terminal, err := pty.Open()
+	master, terminal, err := openTerminal()
 	if err != nil {
 		return nil, err
 	}
 	defer terminal.Close() //nolint:errcheck // the program has its own
-	if err := errors.Join(pty.Setsize(master, s.size()), setModes(master, s.pty.Modes)); err != nil {
+	if err := errors.Join(setSize(master, s.pty), setModes(master, s.pty.Modes)); err != nil {
 		return nil, errors.Join(err, master.Close())
 	}
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = terminal, terminal, terminal
@@ -31,6 +32,9 @@ func (s *session) runInTerminal(cmd *exec.Cmd) (finish func(), err error) {
 			return nil, err
 		}
 	}
+	if s.loginShell {
+		_, _ = s.channel.Write(messageOfTheDay(s.user))
+	}
 	if s.process, err = s.server.Processes.Start(cmd); err != nil {
 		_ = master.Close()
 		return nil, err
@@ -38,15 +42,44 @@ func (s *session) runInTerminal(cmd *exec.Cmd) (finish func(), err error) {
 	s.terminal = master
 	output := process.NewOutput(master, s.channel)
 	go func() { _, _ = io.Copy(master, s.channel) }() // ends with the channel
-	s.hangUps = append(s.hangUps, output.Close)
+	s.stdout, s.hangUps = master, append(s.hangUps, output.Close)
 	return func() {
 		output.Flush()
 		output.Close()
 	}, nil
 }
 
-// runWithPipes starts cmd without a terminal. As with any sshd, the session lasts until
-// nobody holds its output any more, so that what runs in the background is heard.
+// openTerminal opens a pseudoterminal with a non-blocking master, so that Close interrupts a read.
+// Do not pass the master to package pty or call its Fd method: both can make it blocking.
+func openTerminal() (master, terminal *os.File, err error) {
+	blocking, terminal, err := pty.Open()
+	if err != nil {
+		return nil, nil, err
+	}
+	defer blocking.Close() //nolint:errcheck // the master is a duplicate
+	fd, err := unix.FcntlInt(blocking.Fd(), unix.F_DUPFD_CLOEXEC, 0)
+	if err != nil {
+		return nil, nil, errors.Join(err, terminal.Close())
+	}
+	if err := unix.SetNonblock(fd, true); err != nil {
+		return nil, nil, errors.Join(err, unix.Close(fd), terminal.Close())
+	}
+	return os.NewFile(uintptr(fd), blocking.Name()), terminal, nil
+}
+
+func setSize(master *os.File, p *ptyRequest) error {
+	raw, err := master.SyscallConn()
+	if err != nil {
+		return err
+	}
+	size := &unix.Winsize{Col: uint16(p.Columns), Row: uint16(p.Rows), Xpixel: uint16(p.Width), Ypixel: uint16(p.Height)}
+	var failed error
+	err = raw.Control(func(fd uintptr) { failed = unix.IoctlSetWinsize(int(fd), unix.TIOCSWINSZ, size) })
+	return errors.Join(err, failed)
+}
+
+// runWithPipes starts cmd without a terminal. As with OpenSSH, the session lasts until every
+// process has closed the output, including those in the background.
 func (s *session) runWithPipes(cmd *exec.Cmd) (finish func(), err error) {
 	var files []*os.File // read and write end of each
 	closeAll := func() {
@@ -61,6 +94,9 @@ func (s *session) runWithPipes(cmd *exec.Cmd) (finish func(), err error) {
 			return nil, err
 		}
 		files = append(files, r, w)
+		if s.user.Credential() != nil { // so that the user can open /dev/stdout
+			_ = r.Chown(int(s.user.UID), int(s.user.GID))
+		}
 	}
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = files[0], files[3], files[5]
 	if s.process, err = s.server.Processes.Start(cmd); err != nil {
@@ -75,9 +111,19 @@ func (s *session) runWithPipes(cmd *exec.Cmd) (finish func(), err error) {
 		_ = files[1].Close()
 	}()
 	out, errs := process.NewOutput(files[2], s.channel), process.NewOutput(files[4], s.channel.Stderr())
-	s.hangUps = append(s.hangUps, out.Close, errs.Close)
+	s.stdout, s.hangUps = files[2], append(s.hangUps, out.Close, errs.Close, func() { _ = files[1].Close() })
 	return func() {
 		<-out.Ended()
 		<-errs.Ended()
 	}, nil
+}
+
+// closeOutput handles a client that cannot write its output any more, as in `ssh guest yes | head`.
+// The program receives SIGPIPE at its next write, or SIGHUP if it has a terminal.
+func (s *session) closeOutput() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stdout != nil {
+		_ = s.stdout.Close()
+	}
 }

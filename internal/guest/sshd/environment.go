@@ -1,0 +1,50 @@
+package sshd
+
+import (
+	"bytes"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"socialweb.computer/infra-apiserver/internal/guest/account"
+)
+
+// environment returns the variables of a session. The last value of a name applies.
+func (s *session) environment() []string {
+	env := []string{"HOME=" + s.user.Home, "USER=" + s.user.Name, "LOGNAME=" + s.user.Name, "SHELL=" + s.user.Shell}
+	if s.pty != nil {
+		env = append(env, "TERM="+s.pty.Term)
+	}
+	env = append(env, "PATH="+s.server.Path)
+	env = append(env, s.env...)
+	env = append(env, account.LoginEnvironment()...)
+	// TCP addresses always contain a port.
+	client, clientPort, _ := net.SplitHostPort(s.conn.RemoteAddr().String())
+	server, serverPort, _ := net.SplitHostPort(s.conn.LocalAddr().String())
+	env = append(env,
+		"SSH_CLIENT="+strings.Join([]string{client, clientPort, serverPort}, " "),
+		"SSH_CONNECTION="+strings.Join([]string{client, clientPort, server, serverPort}, " "))
+	if socket := s.agentSocket(); socket != "" {
+		env = append(env, "SSH_AUTH_SOCK="+socket)
+	}
+	return env
+}
+
+// acceptsVariable reports whether the client may set a variable. A forced command accepts only
+// the locale, because variables such as BASH_ENV would run other commands.
+func (s *session) acceptsVariable(name string) bool {
+	if name == "" || strings.Contains(name, "=") {
+		return false
+	}
+	return s.rights.Command == "" || name == "LANG" || strings.HasPrefix(name, "LC_")
+}
+
+// messageOfTheDay returns /etc/motd for a terminal, unless the user has turned it off.
+func messageOfTheDay(user *account.Account) []byte {
+	if _, err := os.Stat(filepath.Join(user.Home, ".hushlogin")); err == nil {
+		return nil
+	}
+	message, _ := os.ReadFile("/etc/motd") // the file is optional
+	return bytes.ReplaceAll(message, []byte("\n"), []byte("\r\n"))
+}
