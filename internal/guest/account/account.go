@@ -25,13 +25,14 @@ type Account struct {
 	Groups            []uint32
 }
 
-// Lookup finds a user by name.
+// Lookup finds a user by name, or by ID if the name has the form #ID.
 func Lookup(name string) (*Account, error) {
 	var found *Account
 	err := fields("/etc/passwd", 7, func(f []string) error {
-		if f[0] != name || found != nil {
+		if f[0] != name && "#"+f[2] != name || found != nil {
 			return nil
 		}
+		name = f[0]
 		uid, err := number(f[2])
 		if err != nil {
 			return err

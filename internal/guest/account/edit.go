@@ -29,7 +29,7 @@ var editing sync.Mutex
 
 // Make makes a user, its group and its home.
 func Make(u *New) (*Account, error) {
-	uid, err := freeID("/etc/passwd", u.System)
+	uid, err := freeID("/etc/passwd", 7, u.System, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +43,7 @@ func Make(u *New) (*Account, error) {
 			primary = "users"
 		}
 	}
-	gid, err := MakeGroup(primary, u.System)
+	gid, err := makeGroup(primary, u.System, uid)
 	if err != nil {
 		return nil, err
 	}
@@ -90,11 +90,14 @@ func Make(u *New) (*Account, error) {
 func id(n uint32) string { return strconv.FormatUint(uint64(n), 10) }
 
 // MakeGroup returns the id of a group, which it makes if need be.
-func MakeGroup(name string, system bool) (uint32, error) {
+func MakeGroup(name string, system bool) (uint32, error) { return makeGroup(name, system, 0) }
+
+// makeGroup gives a new group the preferred ID, unless that is 0 or in use.
+func makeGroup(name string, system bool, preferred uint32) (uint32, error) {
 	if gid, err := LookupGroup(name); !errors.Is(err, ErrUnknown) {
 		return gid, err
 	}
-	gid, err := freeID("/etc/group", system)
+	gid, err := freeID("/etc/group", 4, system, preferred)
 	if err != nil {
 		return 0, err
 	}
@@ -120,22 +123,17 @@ func Join(user, group string) error {
 
 // freeID is one that is nobody's, in the range that login.defs(5) has for people or for
 // the system.
-func freeID(path string, system bool) (uint32, error) {
-	taken := map[uint32]bool{}
-	for _, file := range []string{"/etc/passwd", "/etc/group"} { // so that a user's group can have its id
-		count := 4
-		if file == "/etc/passwd" {
-			count = 7
-		}
-		if err := fields(file, count, func(f []string) error {
-			n, err := number(f[2])
-			if file == path || n != 0 {
-				taken[n] = true
-			}
-			return err
-		}); err != nil {
-			return 0, err
-		}
+func freeID(path string, fieldCount int, system bool, preferred uint32) (uint32, error) {
+	taken := map[uint32]bool{0: true}
+	if err := fields(path, fieldCount, func(f []string) error {
+		n, err := number(f[2])
+		taken[n] = true
+		return err
+	}); err != nil {
+		return 0, err
+	}
+	if !taken[preferred] {
+		return preferred, nil
 	}
 	first, last := uint32(1000), uint32(60000)
 	if system {

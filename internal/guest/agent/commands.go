@@ -6,13 +6,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/account"
 )
 
 // linkCommands puts the agent on the PATH and, before the system's own, the commands that
-// end a guest, if that is the agent's to do, and a sudo where the system's can't work.
+// end a guest, if that is the agent's to do, and replacements for programs that user data expects.
 func linkCommands() error {
 	if err := os.MkdirAll(guest.BinDir, 0o755); err != nil { //nolint:gosec // everybody runs them
 		return err
@@ -27,8 +27,13 @@ func linkCommands() error {
 			links[name] = "infra-guest"
 		}
 	}
-	if !worksAsRoot("/usr/bin/sudo") {
-		links["sudo"] = "infra-guest"
+	for _, name := range []string{"sudo", "su", "runuser"} {
+		if account.SystemProgram(name) == "" {
+			links[name] = "infra-guest"
+		}
+	}
+	if _, err := os.Stat("/var/lib/cloud"); err != nil { // a sandbox can see its host's program, which cannot work there
+		links["cloud-init-per"] = "infra-guest"
 	}
 	for name, target := range links {
 		if err := os.Symlink(target, filepath.Join(guest.BinDir, name)); err != nil && !errors.Is(err, fs.ErrExist) {
@@ -41,14 +46,4 @@ func linkCommands() error {
 		return err
 	}
 	return nil
-}
-
-// worksAsRoot is whether a program is there that makes its caller root.
-func worksAsRoot(program string) bool {
-	info, err := os.Stat(program)
-	if err != nil || info.Mode()&fs.ModeSetuid == 0 {
-		return false
-	}
-	owner, ok := info.Sys().(*syscall.Stat_t)
-	return ok && owner.Uid == 0
 }

@@ -92,7 +92,7 @@ func (a *Agent) configure(ctx context.Context, c guest.Configuration) (guest.Sta
 			status.Unsupported = append(status.Unsupported, fmt.Sprintf("sshAuthorizedKeys[%d]", n))
 		}
 	}
-	i, err := newInstance(a.State, c, record{Status: status})
+	i, err := newInstance(a.State, c, record{Status: status, Version: currentVersion})
 	if err != nil {
 		return guest.Status{}, err
 	}
@@ -113,13 +113,20 @@ func (a *Agent) begin(ctx context.Context, i *instance) error {
 	if err := writeSecrets(i.configuration.Secrets); err != nil {
 		return err
 	}
+	restarted, err := i.restarted()
+	if err != nil { // a guest with a full disk must still accept logins
+		a.log.Error(err, "Failed to record the start")
+	}
 	a.instance, a.output = i, output
 	a.tell()
-	if i.Status.Finished() {
+	if a.running != nil {
+		a.running(context.Canceled) // the previous instance's bootcmd may still be running
+	}
+	if i.Status.Finished() && !restarted {
 		return nil
 	}
 	ctx, a.running = context.WithCancelCause(ctx)
-	a.setups.Go(func() { a.setUp(ctx, i, output) })
+	a.setups.Go(func() { a.setUp(ctx, i, output, restarted) })
 	return nil
 }
 

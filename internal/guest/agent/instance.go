@@ -30,7 +30,18 @@ type record struct {
 	Journal setup.Journal `json:"journal"`
 	// Fetched: the requester has the result and the log.
 	Fetched bool `json:"fetched,omitempty"`
+	// Version selects the behavior that the agent had when the guest was configured.
+	Version int `json:"version,omitempty"`
+	// Start is the startID at which the agent last saw the instance.
+	Start string `json:"start,omitempty"`
 }
+
+// The versions of a record.
+const (
+	// firstRelease runs bootcmd only once.
+	firstRelease = iota
+	currentVersion
+)
 
 const (
 	currentFile       = "current"

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/redact"
 	"socialweb.computer/infra-apiserver/internal/guest/setup"
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // environment is what the user data finds.
@@ -20,45 +22,61 @@ var environment = []string{"PATH=" + guest.Path, "HOME=/root", "USER=root", "LOG
 
 // setUp does what is left of the user data of i. What it ends with stands in the status,
 // unless the guest ends first and comes back.
-func (a *Agent) setUp(ctx context.Context, i *instance, output io.Writer) {
+func (a *Agent) setUp(ctx context.Context, i *instance, output io.Writer, restarted bool) {
 	log := redact.NewWriter(output, i.configuration.Secrets)
+	s := a.newSetup(i, log)
+	a.mu.Lock()
+	journal, finished := i.Journal, i.Status.Finished()
+	a.mu.Unlock()
 	plan, err := userdata.Parse([]byte(i.configuration.UserData))
-	if err == nil {
-		a.note(i, plan.Unsupported)
-		s := setup.Setup{
-			Processes: a.processes, Log: log, Env: environment, Dir: i.dir,
-			End: func(p *userdata.Power) {
-				how := PoweredOff
-				if p.Reboot {
-					how = Rebooted
-				}
-				a.endIn(how, p.DelayMinutes)
-			},
-			Save: func(j setup.Journal) error {
-				a.mu.Lock()
-				defer a.mu.Unlock()
-				i.Journal = j
-				return i.save()
-			},
+	if err == nil && restarted {
+		s.Restart(ctx, plan, &journal)
+	}
+	switch {
+	case finished:
+	case err != nil:
+		s.Report(err)
+	default:
+		if len(journal.Finished) == 0 && journal.Running == "" {
+			a.reportUnsupported(i, plan.Unsupported, log)
 		}
-		journal := i.Journal
 		err = s.Do(ctx, plan, &journal)
 	}
 	if err := log.Flush(); err != nil {
 		a.log.Error(err, "User data log is incomplete")
 	}
-	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, errPowerOff) {
+	if cause := context.Cause(ctx); finished || cause != nil && !errors.Is(cause, errPowerOff) {
 		return
 	}
 	a.finish(i, err)
 }
 
-// note keeps what of the user data is left out.
-func (a *Agent) note(i *instance, unsupported []string) {
+func (a *Agent) newSetup(i *instance, log io.Writer) *setup.Setup {
+	return &setup.Setup{
+		Processes: a.processes, Log: log, Env: environment, Dir: i.dir, InstanceID: i.configuration.InstanceID,
+		End: func(p *userdata.Power) {
+			how := PoweredOff
+			if p.Reboot {
+				how = Rebooted
+			}
+			a.endIn(how, p.DelayMinutes)
+		},
+		Save: func(j setup.Journal) error {
+			a.mu.Lock()
+			defer a.mu.Unlock()
+			i.Journal = j
+			return i.save()
+		},
+	}
+}
+
+// reportUnsupported names the skipped parts of the configuration in the status and in the log.
+func (a *Agent) reportUnsupported(i *instance, keys []string, log io.Writer) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if len(i.Journal.Finished) == 0 && i.Journal.Running == "" { // else it was noted before
-		i.Status.Unsupported = append(i.Status.Unsupported, unsupported...)
+	i.Status.Unsupported = append(i.Status.Unsupported, keys...)
+	if all := i.Status.Unsupported; len(all) > 0 {
+		fmt.Fprintf(log, "infra-guest: ignored unsupported user data: %s\n", printable.Line(strings.Join(all, ", ")))
 	}
 }
 

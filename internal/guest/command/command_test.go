@@ -2,6 +2,8 @@ package command
 
 import (
 	"bytes"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -32,20 +34,41 @@ func TestWrong(t *testing.T) {
 	}
 }
 
-// Options of sudo that mean something to root are kept, the others skipped.
-func TestSudo(t *testing.T) {
+// An option that sudo or su does not know is an error, so that a command never runs as root by mistake.
+func TestUserSwitchArguments(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
-		"apt-get -y install x":        "root: apt-get -y install x",
-		"-E -n -- ls -l":              "root: ls -l",
-		"-u bob -H A=1 B=2 sh -c":     "bob A=1 B=2: sh -c",
-		"--user=bob /opt/x=y/program": "bob: /opt/x=y/program",
-		"-i":                          "root:",
+		"sudo apt-get -y install x":        "root: apt-get -y install x",
+		"sudo -E -n -- ls -l":              "root: ls -l",
+		"sudo A=1 -u bob -H B=2 sh -c":     "bob A=1 B=2: sh -c",
+		"sudo --user=bob /opt/x=y/program": "bob: /opt/x=y/program",
+		"sudo -ubob id":                    "bob: id",
+		"sudo -Hu bob id":                  "bob: id",
+		"sudo -iu bob":                     "bob login shell:",
+		"sudo -iu bob echo $HOME a;b":      `bob login shell: -c echo $HOME a\;b`,
+		"sudo -Xu bob id":                  "unknown shorthand flag: 'X' in -Xu",
+		"sudo -u bob":                      "a command is required",
+		"su":                               "root shell:",
+		"su - bob -c id":                   "bob login shell: -c id",
+		"su -lc id bob":                    "bob login shell: -c id",
+		"su -s /bin/sh bob script one":     "bob shell: script one",
+		"su -u bob -- ls -l":               "bob: ls -l",
 	} {
-		env, args, user, err := parseSudo(nil, strings.Fields(line))
-		got := strings.TrimSpace(strings.Join(append([]string{user}, env...), " ") + ": " + strings.Join(args, " "))
-		if err != nil || got != want {
-			t.Errorf("%s: %q, %v", line, got, err)
+		args := strings.Fields(line)
+		r, err := map[string]func([]string) (*userSwitch, error){"sudo": parseSudo, "su": parseSu}[args[0]](args[1:])
+		got := fmt.Sprint(err)
+		if err == nil {
+			words := append([]string{r.user}, slices.DeleteFunc(r.env, func(v string) bool { return strings.HasPrefix(v, "SUDO_") })...)
+			if r.login {
+				words = append(words, "login")
+			}
+			if r.useShell {
+				words = append(words, "shell")
+			}
+			got = strings.TrimSpace(strings.Join(words, " ") + ": " + strings.Join(r.args, " "))
+		}
+		if got != want {
+			t.Errorf("%s: got %q, want %q", line, got, want)
 		}
 	}
 }

@@ -22,7 +22,7 @@ func writeFile(f userdata.File, again bool) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", f.Path, err)
 	}
-	if err := os.MkdirAll(filepath.Dir(f.Path), 0o755); err != nil { //nolint:gosec // as cloud-init makes them
+	if err := makeDirs(filepath.Dir(f.Path), uid, gid); err != nil {
 		return err
 	}
 	flags := os.O_CREATE | os.O_WRONLY | os.O_TRUNC
@@ -48,10 +48,25 @@ func writeFile(f userdata.File, again bool) error {
 	return unix.Chmod(f.Path, uint32(f.Permissions)) // with its special bits, which os.Chmod has elsewhere
 }
 
+// makeDirs creates a directory and its missing parents, and gives those that it creates to the owner.
+func makeDirs(dir string, uid, gid int) error {
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := makeDirs(filepath.Dir(dir), uid, gid); err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o755); err != nil { //nolint:gosec // as cloud-init makes them
+		return err
+	}
+	return os.Chown(dir, uid, gid)
+}
+
 // owner finds the ids of user:group; -1 is one that isn't named.
 func owner(names string) (uid, gid int, err error) {
 	uid, gid = -1, -1
 	user, group, _ := strings.Cut(names, ":")
+	user, group = strings.TrimSpace(user), strings.TrimSpace(group)
 	if user != "" {
 		a, err := account.Lookup(user)
 		if err != nil {

@@ -54,7 +54,10 @@ var managers = []manager{
 
 // readOnlyPrograms is whether nobody can install anything, as in a sandbox with its
 // host's programs.
-func readOnlyPrograms() bool { return errors.Is(unix.Access("/usr", unix.W_OK), unix.EROFS) }
+func readOnlyPrograms() bool {
+	var usr unix.Statfs_t
+	return unix.Statfs("/usr", &usr) == nil && usr.Flags&unix.ST_RDONLY != 0
+}
 
 // installPackages brings what isn't there. Its commands can be run again.
 func (s *Setup) installPackages(ctx context.Context, wanted userdata.Packages, again bool) error {
@@ -62,6 +65,10 @@ func (s *Setup) installPackages(ctx context.Context, wanted userdata.Packages, a
 		if _, err := exec.LookPath(managers[i].program); err == nil {
 			return s.installWith(ctx, &managers[i], wanted, again, readOnlyPrograms())
 		}
+	}
+	if len(wanted.Install) == 0 {
+		s.say("packages are unchanged: this guest has no supported package manager")
+		return nil
 	}
 	return errors.New("packages: no supported package manager was found")
 }

@@ -1,7 +1,6 @@
 package setup
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -40,54 +39,6 @@ func writeProgram(path string, content []byte) error {
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
 	return os.WriteFile(path, content, 0o700) //nolint:gosec // a program
-}
-
-// runCommands runs commands as one shell script, as cloud-init does: a directory or a
-// variable of one is there for the next, and one that fails stops none. After each, the
-// script notes its number and exit code.
-func (s *Setup) runCommands(ctx context.Context, what string, commands []userdata.Command) error {
-	script, results := filepath.Join(s.Dir, "scripts", what+".sh"), filepath.Join(s.Dir, "scripts", what+".results")
-	var b bytes.Buffer
-	// With set -e the note must not end the script, else $? must be what it was.
-	fmt.Fprintf(&b, "#!/bin/sh\ninfra_guest_note() { echo \"$@\" >>'%s'; case $- in *e*) return 0;; esac; return \"$2\"; }\n", results)
-	for i, command := range commands {
-		fmt.Fprintf(&b, "%s\n{ infra_guest_note %d $?; } 2>/dev/null\n", command.Text, i)
-	}
-	if err := writeProgram(script, b.Bytes()); err != nil {
-		return err
-	}
-	if err := os.RemoveAll(results); err != nil {
-		return err
-	}
-	err := s.run(ctx, what, script)
-	var ended *failure
-	if err != nil && !errors.As(err, &ended) {
-		return err
-	}
-	notes, err := os.ReadFile(results)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	var failures []error
-	last := -1
-	for line := range strings.Lines(string(notes)) {
-		var code int
-		if _, err := fmt.Sscan(line, &last, &code); err != nil || last < 0 || last >= len(commands) {
-			return fmt.Errorf("%s: its results file was modified", what)
-		}
-		if code != 0 {
-			failures = append(failures, &failure{fmt.Sprintf("%s[%d], line %d,", what, last, commands[last].Line), code})
-		}
-	}
-	if next := last + 1; next < len(commands) { // it ended the script: exit, or set -e
-		where := fmt.Sprintf("%s[%d], line %d,", what, next, commands[next].Line)
-		if ended != nil {
-			failures = append(failures, &failure{where, ended.code})
-		} else if next+1 < len(commands) {
-			s.say("%s exited the script: the remaining commands are skipped", where)
-		}
-	}
-	return errors.Join(failures...)
 }
 
 // run runs a program to its end. Its output, and that of what it leaves in the

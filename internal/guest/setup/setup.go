@@ -1,5 +1,5 @@
-// Package setup applies a user data plan. Completed steps are never repeated, even if the guest
-// restarts.
+// Package setup applies a user data plan. Completed steps other than bootcmd are never repeated, even
+// if the guest restarts.
 //
 // A journal records the start and the end of each step. An interrupted built-in step, such as writing
 // a file or creating a user, is retried. An interrupted user program is not retried, because its
@@ -39,6 +39,8 @@ type Setup struct {
 	Log       io.Writer
 	Env       []string
 	Dir       string // for what is run
+	// InstanceID is the requester's name for the configuration.
+	InstanceID string
 	// Save stores the journal. A step begins after that.
 	Save func(Journal) error
 	// End ends the guest.
@@ -72,9 +74,7 @@ func (s *Setup) Do(ctx context.Context, plan *userdata.Plan, journal *Journal) e
 			err = nil
 		}
 		if err != nil {
-			for line := range strings.Lines(err.Error()) {
-				s.say("%s", strings.TrimSpace(line))
-			}
+			s.Report(err)
 			journal.fail(err)
 		}
 		journal.Running, journal.Finished = "", append(journal.Finished, step.name)
@@ -83,6 +83,24 @@ func (s *Setup) Do(ctx context.Context, plan *userdata.Plan, journal *Journal) e
 		}
 	}
 	return nil
+}
+
+// Restart repeats bootcmd after the guest has started again. A failure appears only in the log,
+// because the result of the user data is final.
+func (s *Setup) Restart(ctx context.Context, plan *userdata.Plan, journal *Journal) {
+	if !slices.Contains(journal.Finished, "bootcmd") {
+		return
+	}
+	if err := s.runBootCommands(ctx, plan); err != nil && ctx.Err() == nil {
+		s.Report(err)
+	}
+}
+
+// Report writes an error to the log.
+func (s *Setup) Report(err error) {
+	for line := range strings.Lines(err.Error()) {
+		s.say("%s", strings.TrimSpace(line))
+	}
 }
 
 // failure is a command that ended with another exit code than 0.

@@ -19,5 +19,6 @@ func TestSetup(t *testing.T) {
 	}()
 	t.Cleanup(func() { <-reaping })
 	t.Run("packages", func(t *testing.T) { testPackages(t, table) })
+	t.Run("commands", func(t *testing.T) { testCommands(t, table) })
 	t.Run("crashes", func(t *testing.T) { testCrashes(t, table) })
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -37,9 +38,7 @@ func (s *Setup) steps(plan *userdata.Plan) []step {
 			add(file.Defer == later, "write_files["+strconv.Itoa(i)+"]", false, func(_ context.Context, again bool) error { return writeFile(file, again) })
 		}
 	}
-	add(len(plan.BootCommands) > 0, "bootcmd", true, func(ctx context.Context, _ bool) error {
-		return s.runCommands(ctx, "bootcmd", plan.BootCommands)
-	})
+	add(len(plan.BootCommands) > 0, "bootcmd", true, func(ctx context.Context, _ bool) error { return s.runBootCommands(ctx, plan) })
 	files(false)
 	add(plan.Hostname != "", "hostname", false, simple(func() error { return SetHostname(plan.Hostname, plan.FQDN) }))
 	add(len(plan.Groups) > 0, "groups", false, simple(func() error { return makeGroups(plan.Groups) }))
@@ -60,6 +59,12 @@ func (s *Setup) steps(plan *userdata.Plan) []step {
 	add(plan.FinalMessage != "", "final_message", false, simple(func() error { s.finalMessage(plan.FinalMessage); return nil }))
 	add(plan.Power != nil, "power_state", false, func(ctx context.Context, _ bool) error { return s.power(ctx, plan.Power) })
 	return steps
+}
+
+func (s *Setup) runBootCommands(ctx context.Context, plan *userdata.Plan) error {
+	boot := *s
+	boot.Env = slices.Concat(s.Env, []string{"INSTANCE_ID=" + s.InstanceID})
+	return boot.runCommands(ctx, "bootcmd", plan.BootCommands)
 }
 
 func authorizeRoot(keys []string) error {

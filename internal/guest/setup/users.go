@@ -35,11 +35,15 @@ func (s *Setup) makeUsers(users []userdata.User) error {
 }
 
 func (s *Setup) makeUser(u *userdata.User) error {
+	hash := u.PasswordHash
+	if !u.Unlocked {
+		hash = "!" + hash
+	}
 	a, err := account.Lookup(u.Name)
 	if errors.Is(err, account.ErrUnknown) {
 		a, err = account.Make(&account.New{
 			Name: u.Name, FullName: u.FullName, Home: u.Home, Shell: u.Shell, PrimaryGroup: u.PrimaryGroup, Groups: u.Groups, UID: u.UID,
-			PasswordHash: u.PasswordHash, System: u.System, NoHome: u.NoHome, NoOwnGroup: u.NoOwnGroup,
+			PasswordHash: hash, System: u.System, NoHome: u.NoHome, NoOwnGroup: u.NoOwnGroup,
 		})
 		if err == nil && a.UID == 0 {
 			s.say("user %s has root privileges: this guest has only one user ID", u.Name)

@@ -4,6 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
+	"regexp"
+	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -32,26 +35,51 @@ func (p *parser) files(node *yaml.Node, path string) error {
 		if err := p.read(m, at, fields{
 			"path": setText(&file.Path), "content": setText(&content), "encoding": setText(&encoding), "owner": setText(&file.Owner),
 			"append": setBool(&file.Append), "defer": setBool(&file.Defer),
-			"permissions": func(node *yaml.Node, path string) error {
-				mode, err := number(node, path, 8) // with quotes or without
-				file.Permissions = fs.FileMode(mode)
-				if err == nil && mode > 0o7777 {
-					err = unusable("%s, line %d: permissions must be at most 7777", path, node.Line)
+			"permissions": func(node *yaml.Node, path string) (err error) {
+				if node.Tag != "!!null" {
+					file.Permissions, err = p.permissions(node, path)
 				}
 				return err
 			},
 		}); err != nil {
 			return err
 		}
-		if !strings.HasPrefix(file.Path, "/") {
-			return unusable("%s, line %d: path must begin with /", at, resolve(item).Line)
+		if file.Path == "" {
+			return unusable("%s, line %d: path is required", at, resolve(item).Line)
 		}
+		file.Path = filepath.Join("/", file.Path)
 		if file.Content, err = p.budget.decodeContent(content, encoding); err != nil {
 			return unusable("%s, line %d: %w", at, resolve(item).Line, err)
 		}
 		p.plan.Files = append(p.plan.Files, file)
 	}
 	return nil
+}
+
+// missingZero matches the numbers that are meant to be octal. As decimal numbers, they would be modes
+// such as 01204, which have no use.
+var missingZero = regexp.MustCompile(`^[1-7]?[67][0-7][0-7]$`)
+
+// permissions reads a file mode. A string is octal. A number follows YAML 1.1, so that 420, which is
+// how YAML and JSON libraries write 0644, is decimal.
+func (p *parser) permissions(node *yaml.Node, path string) (fs.FileMode, error) {
+	value, err := text(node, path)
+	if err != nil {
+		return 0, err
+	}
+	digits, base := strings.TrimPrefix(value, "0o"), 8
+	switch {
+	case node.Tag != "!!int":
+	case missingZero.MatchString(value):
+		p.advise("%s: cloud-init reads %s as a decimal number: write '0%s'", path, value, value)
+	default:
+		digits, base = value, 0
+	}
+	mode, err := strconv.ParseUint(digits, base, 32)
+	if err != nil || mode > 0o7777 {
+		return 0, unusable("%s, line %d: expected a mode such as '0644', at most '7777'", path, node.Line)
+	}
+	return fs.FileMode(mode), nil
 }
 
 func (b *budget) decodeContent(content, encoding string) ([]byte, error) {

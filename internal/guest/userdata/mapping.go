@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -114,21 +115,43 @@ func (p *parser) merge(text []byte) error {
 		if e.key != "merge_how" && e.key != "merge_type" {
 			return false
 		}
-		how = e.value.Value
-		if e.value.Kind != yaml.ScalarNode {
-			p.unsupported("%s as a list", e.key)
-		}
+		how = mergeRules(e.value)
 		return true
 	})
 	if p.config == nil {
 		p.config = &mapping{}
 	}
 	// cloud-init's default is that a later part's value replaces an earlier one's.
-	appends := strings.Contains(how, "list(append)") && strings.Contains(how, "dict(recurse_")
+	appends := appendRule.MatchString(how) && recurseRule.MatchString(how)
+	keeps := keepRule.MatchString(how)
 	for _, e := range entries {
-		p.config.set(e, appends)
+		if old := p.config.get(e.key); !keeps || old == nil || appends && old.Kind == yaml.SequenceNode {
+			p.config.set(e, appends)
+		}
 	}
 	return nil
+}
+
+var (
+	appendRule  = regexp.MustCompile(`list\([^)]*append`)
+	recurseRule = regexp.MustCompile(`dict\([^)]*recurse_(list|array)`)
+	keepRule    = regexp.MustCompile(`dict\([^)]*no_replace`)
+)
+
+// mergeRules returns merge_how in its string form, such as list(append)+dict(recurse_list).
+func mergeRules(node *yaml.Node) string {
+	var list []struct {
+		Name     string
+		Settings []string
+	}
+	if node.Kind != yaml.SequenceNode || node.Decode(&list) != nil {
+		return node.Value
+	}
+	var rules []string
+	for _, rule := range list {
+		rules = append(rules, rule.Name+"("+strings.Join(rule.Settings, ",")+")")
+	}
+	return strings.Join(rules, "+")
 }
 
 func (m *mapping) set(e entry, appends bool) {

@@ -53,6 +53,8 @@ func TestMerge(t *testing.T) {
 	for _, second := range []string{
 		message("text/cloud-config", "#cloud-config\nruncmd: [one]", "text/cloud-config\nX-Merge-Type: "+how, "#cloud-config\nruncmd: [two]"),
 		message("text/cloud-config", "#cloud-config\nruncmd: [one]", "text/cloud-config", "#cloud-config\nmerge_how: "+how+"\nruncmd: [two]"),
+		message("text/cloud-config", "#cloud-config\nruncmd: [one]", "text/cloud-config",
+			"#cloud-config\nmerge_how: [{name: list, settings: [append]}, {name: dict, settings: [no_replace, recurse_list]}]\nruncmd: [two]"),
 	} {
 		plan, err := Parse([]byte(second))
 		if err != nil || len(plan.Scripts) != 1 || len(plan.Scripts[0].Commands) != 2 {

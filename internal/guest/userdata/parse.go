@@ -36,10 +36,14 @@ var once = []string{"text/x-shellscript-per-instance", "text/x-shellscript-per-o
 // Parse reads user data. The errors are ErrUnusable with words, none of which is a text
 // from within the user data: that may be secret.
 func Parse(data []byte) (*Plan, error) {
+	return new(parser).parse(data)
+}
+
+func (p *parser) parse(data []byte) (*Plan, error) {
 	if len(data) > maxSize {
 		return nil, unusable("%w", errTooLarge)
 	}
-	p := &parser{scripts: map[string]bool{}}
+	p.scripts = map[string]bool{}
 	if err := p.part(data, "", "user-data"); err != nil {
 		return nil, err
 	}
@@ -66,6 +70,7 @@ type parser struct {
 	// mergeHow is how the part that is read goes with those before; empty: it wins.
 	mergeHow string
 	config   *mapping // of all parts that are #cloud-config; nil: none
+	advice   []string // for Check
 }
 
 // part reads data of a MIME type, or of the one that it looks like.
@@ -142,5 +147,12 @@ func (p *parser) unsupported(format string, args ...any) {
 	}
 	if !slices.Contains(p.plan.Unsupported, name) {
 		p.plan.Unsupported = append(p.plan.Unsupported, name)
+	}
+}
+
+// advise records a problem that does not prevent the user data from being applied.
+func (p *parser) advise(format string, args ...any) {
+	if len(p.advice) < maxUnsupported {
+		p.advice = append(p.advice, fmt.Sprintf(format, args...))
 	}
 }

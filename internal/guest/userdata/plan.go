@@ -72,6 +72,8 @@ type User struct {
 	PasswordHash                string
 	AuthorizedKeys              []string
 	System, NoHome, NoOwnGroup  bool
+	// Unlocked is true if the password can be used.
+	Unlocked bool
 }
 
 // Packages are those to install, each as the package manager wants it.

@@ -26,7 +26,7 @@ func (p *parser) power(node *yaml.Node, path string) error {
 			switch {
 			case node.Kind == yaml.SequenceNode:
 				power.Condition, err = texts(node, path)
-			case node.Tag == "!!bool":
+			case isBoolean(node):
 				wanted, err = boolean(node, path)
 			default:
 				var command string

@@ -43,20 +43,24 @@ func (p *parser) userOf(item *yaml.Node, at string) error {
 	if err != nil {
 		return err
 	}
+	for i := range m.entries { // as in cloud-init, but only for the keys of a user
+		m.entries[i].key = strings.ReplaceAll(m.entries[i].key, "-", "_")
+	}
 	var u User
+	locked := true
 	if err := p.read(m, at, fields{
 		"name": setText(&u.Name), "gecos": setText(&u.FullName), "homedir": setText(&u.Home), "shell": setText(&u.Shell),
 		"primary_group": setText(&u.PrimaryGroup), "groups": setNames(&u.Groups),
-		"ssh_authorized_keys": setTexts(&u.AuthorizedKeys), "ssh-authorized-keys": setTexts(&u.AuthorizedKeys),
-		"system": setBool(&u.System), "no_create_home": setBool(&u.NoHome), "no_user_group": setBool(&u.NoOwnGroup),
-		"passwd": setText(&u.PasswordHash), "hashed_passwd": setText(&u.PasswordHash), "lock_passwd": p.only(true),
+		"ssh_authorized_keys": setTexts(&u.AuthorizedKeys),
+		"system":              setBool(&u.System), "no_create_home": setBool(&u.NoHome), "no_user_group": setBool(&u.NoOwnGroup),
+		"passwd": setText(&u.PasswordHash), "hashed_passwd": setText(&u.PasswordHash), "lock_passwd": setBool(&locked),
 		"uid": func(node *yaml.Node, path string) error {
-			id, err := number(node, path, 10)
+			id, err := number(node, path)
 			u.UID = &id
 			return err
 		},
 		"sudo": func(node *yaml.Node, path string) (err error) {
-			if node.Tag != "!!bool" { // false is none
+			if !isBoolean(node) { // false is none
 				u.Sudo, err = texts(node, path)
 			}
 			return err
@@ -64,6 +68,7 @@ func (p *parser) userOf(item *yaml.Node, at string) error {
 	}); err != nil {
 		return err
 	}
+	u.Unlocked = !locked
 	return p.user(u, at, item)
 }
 

@@ -42,13 +42,18 @@ func boolean(node *yaml.Node, path string) (bool, error) {
 	return false, unusable("%s, line %d: expected true or false", path, resolve(node).Line)
 }
 
-// number is a whole one, of base 10 or 8.
-func number(node *yaml.Node, path string, base int) (uint32, error) {
+// isBoolean reports whether YAML 1.1 reads a node as true or false.
+func isBoolean(node *yaml.Node) bool {
+	return node.Tag == "!!bool" || node.Style == 0 && slices.Contains([]string{"yes", "no", "on", "off"}, strings.ToLower(node.Value))
+}
+
+// number reads a decimal number.
+func number(node *yaml.Node, path string) (uint32, error) {
 	value, err := text(node, path)
 	if err != nil {
 		return 0, err
 	}
-	n, err := strconv.ParseUint(strings.TrimPrefix(value, "0o"), base, 32)
+	n, err := strconv.ParseUint(value, 10, 32)
 	if err != nil {
 		return 0, unusable("%s, line %d: expected a number", path, resolve(node).Line)
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // names are those by which infra-guest is called.
-var names = []string{"infra-guest", "poweroff", "halt", "shutdown", "reboot", "sudo"}
+var names = []string{"infra-guest", "poweroff", "halt", "shutdown", "reboot", "sudo", "su", "runuser", "cloud-init-per"}
 
 // RunAgent is infra-guest, and doesn't return, where the process was called so.
 func RunAgent() {

@@ -1,0 +1,32 @@
+package agent
+
+import (
+	"os"
+	"strings"
+)
+
+// startID identifies this start of the guest. It stays the same if only the agent restarts. The
+// kernel's boot ID is not enough, because a container shares it with its host.
+func startID() string {
+	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // either part can be missing
+	stat, _ := os.ReadFile("/proc/1/stat")
+	const startTime = 19 // the index after the process name; see proc_pid_stat(5)
+	fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
+	id := strings.TrimSpace(string(boot))
+	if len(fields) > startTime {
+		id += "/" + fields[startTime]
+	}
+	return id
+}
+
+// restarted records this start in the instance, and reports whether bootcmd has to run again. The
+// caller holds the lock.
+func (i *instance) restarted() (bool, error) {
+	id := startID()
+	if i.Version == firstRelease || i.Start == id {
+		return false, nil
+	}
+	again := i.Start != ""
+	i.Start = id
+	return again, i.save()
+}

@@ -1,0 +1,122 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"socialweb.computer/infra-apiserver/internal/guest/userdata"
+)
+
+// statement is a sequence of items that is complete shell syntax. It is usually one item, but a
+// here-document, a loop or a continued line can span several.
+type statement struct {
+	name string // of its first item, for messages
+	text string
+	// complete is false for trailing items that never become valid syntax.
+	complete bool
+}
+
+// runCommands runs commands as one shell script, as cloud-init does: directories and variables carry
+// over, and a failed command does not stop the script. The script records the exit code of each
+// statement, so that any failure is reported.
+func (s *Setup) runCommands(ctx context.Context, what string, commands []userdata.Command) error {
+	script, results := filepath.Join(s.Dir, "scripts", what+".sh"), filepath.Join(s.Dir, "scripts", what+".results")
+	statements, err := s.statements(ctx, what, commands, script)
+	if err != nil {
+		return err
+	}
+	var b bytes.Buffer
+	// With set -e the note must not end the script. Otherwise it must preserve $?.
+	fmt.Fprintf(&b, "#!/bin/sh\ninfra_guest_note() { echo \"$@\" >>'%s'; case $- in *e*) return 0;; esac; return \"$2\"; }\n", results)
+	for i, statement := range statements {
+		b.WriteString(statement.text)
+		if statement.complete {
+			fmt.Fprintf(&b, "{ infra_guest_note %d $?; } 2>/dev/null\n", i)
+		}
+	}
+	if err := errors.Join(writeProgram(script, b.Bytes()), os.WriteFile(results, nil, 0o600)); err != nil {
+		return err
+	}
+	err = s.run(ctx, what, script)
+	var ended *failure
+	if err != nil && !errors.As(err, &ended) {
+		return err
+	}
+	notes, err := os.ReadFile(results)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	var failures []error
+	last := -1
+	for line := range strings.Lines(string(notes)) {
+		var code int
+		if _, err := fmt.Sscan(line, &last, &code); err != nil || last < 0 || last >= len(statements) {
+			return fmt.Errorf("%s: its results file was modified", what)
+		}
+		if code != 0 {
+			failures = append(failures, &failure{statements[last].name, code})
+		}
+	}
+	switch next := last + 1; {
+	case next < len(statements) && ended != nil: // exit, set -e or a syntax error
+		failures = append(failures, &failure{statements[next].name, ended.code})
+	case next+1 < len(statements):
+		s.say("%s exited the script: the remaining commands are skipped", statements[next].name)
+	case ended != nil && len(failures) == 0: // a trap on EXIT
+		failures = append(failures, ended)
+	}
+	return errors.Join(failures...)
+}
+
+// statements groups commands into statements. It asks the guest's own shell, and uses the file at
+// scratch to do so.
+func (s *Setup) statements(ctx context.Context, what string, commands []userdata.Command, scratch string) ([]statement, error) {
+	quiet := *s
+	quiet.Log = io.Discard
+	var all []statement
+	var next statement
+	for i, command := range commands {
+		next.text += command.Text + "\n"
+		if next.name == "" {
+			if onlyComments(command.Text) {
+				continue
+			}
+			next.name = fmt.Sprintf("%s[%d]", what, i)
+			if command.Line > 0 {
+				next.name += fmt.Sprintf(", line %d,", command.Line)
+			}
+		}
+		// The closing brace is valid only where a new command can begin.
+		if err := writeProgram(scratch, []byte("{\n"+next.text+"}\n")); err != nil {
+			return nil, err
+		}
+		var invalid *failure
+		switch err := quiet.run(ctx, what, "/bin/sh", "-n", scratch); {
+		case err == nil:
+			next.complete = true
+			all, next = append(all, next), statement{}
+		case !errors.As(err, &invalid):
+			return nil, err
+		}
+	}
+	if next.name != "" {
+		all = append(all, next)
+	}
+	return all, nil
+}
+
+func onlyComments(text string) bool {
+	for line := range strings.Lines(text) {
+		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
+			return false
+		}
+	}
+	return true
+}
