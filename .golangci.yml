@@ -124,6 +124,7 @@ linters:
           deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the registry depends on the storage and the API types"}]
           allow:
             - socialweb.computer/infra-apiserver/internal/atproto
+            - socialweb.computer/infra-apiserver/internal/guest/userdata
             - socialweb.computer/infra-apiserver/internal/kcp/workspaces
             - socialweb.computer/infra-apiserver/internal/storage/repostore
             - socialweb.computer/infra-apiserver/internal/util

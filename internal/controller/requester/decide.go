@@ -246,15 +246,15 @@ func (d *decider) recordGuestStatus() {
 		set(metav1.ConditionFalse, v1alpha1.ReasonUserDataFailed, "the guest was adopted before it received its user data; stage and request the contract to get a configured guest")
 		return
 	}
+	ignored := ""
+	if u := d.Guest.Unsupported; len(u) > 0 {
+		ignored = "the guest ignored unsupported user data: " + printable.Quote(strings.Join(u, ", "))
+	}
 	switch d.Guest.Phase {
 	case guest.Done:
-		message := ""
-		if u := d.Guest.Unsupported; len(u) > 0 {
-			message = "the guest ignored unsupported user data: " + printable.Quote(strings.Join(u, ", "))
-		}
-		set(metav1.ConditionTrue, v1alpha1.ReasonConfigured, message)
+		set(metav1.ConditionTrue, v1alpha1.ReasonConfigured, ignored)
 	case guest.Failed:
-		set(metav1.ConditionFalse, v1alpha1.ReasonUserDataFailed, d.Guest.Message)
+		set(metav1.ConditionFalse, v1alpha1.ReasonUserDataFailed, strings.TrimSuffix(d.Guest.Message+"; "+ignored, "; "))
 	default:
 		set(metav1.ConditionUnknown, v1alpha1.ReasonUserDataRuns, "the user data is being applied")
 		d.requeueBy(d.Now.Add(pollInterval(d.status.HeldAt, d.Now)))

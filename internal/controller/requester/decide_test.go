@@ -224,9 +224,10 @@ func TestUserData(t *testing.T) {
 	if s.Guest = nil; !s.decide().SyncGuest {
 		t.Error("nobody asks how far it is")
 	}
-	s.Guest = &guest.Status{Phase: guest.Failed, Message: "runcmd", ExitCode: new(2)}
+	s.Guest = &guest.Status{Phase: guest.Failed, Message: "runcmd", ExitCode: new(2), Unsupported: []string{"swap"}}
 	s.decide()
-	if c := condition(s.Contract.Status.Conditions, v1alpha1.ConditionConfigured); c == nil || c.Reason != v1alpha1.ReasonUserDataFailed || *s.Contract.Status.ExitCode != 2 {
+	if c := condition(s.Contract.Status.Conditions, v1alpha1.ConditionConfigured); c == nil || c.Reason != v1alpha1.ReasonUserDataFailed || *s.Contract.Status.ExitCode != 2 ||
+		c.Message != "runcmd; the guest ignored unsupported user data: swap" {
 		t.Errorf("%+v", s.Contract.Status)
 	}
 	s.Guest = nil

@@ -14,9 +14,14 @@ type kind struct {
 	remedy string
 }
 
+const (
+	shellScript = "text/x-shellscript"
+	upstartJob  = "text/upstart-job" // cloud-init no longer supports it
+)
+
 // kinds are cloud-init's. Of two that a text could be the longer prefix comes first.
 var kinds = []kind{
-	{prefix: "#!", mime: "text/x-shellscript"},
+	{prefix: "#!", mime: shellScript},
 	{prefix: "#cloud-config-archive", mime: "text/cloud-config-archive", remedy: "send its parts as a MIME message"},
 	{prefix: "#cloud-config-jsonp", mime: "text/cloud-config-jsonp", remedy: "write the result as #cloud-config"},
 	{prefix: "#cloud-config", mime: "text/cloud-config"},
@@ -24,7 +29,7 @@ var kinds = []kind{
 	{prefix: "#include-once", mime: "text/x-include-once-url", remedy: "include the content of the URLs directly"},
 	{prefix: "#include", mime: "text/x-include-url", remedy: "include the content of the URLs directly"},
 	{prefix: "#part-handler", mime: "text/part-handler", remedy: "send the handler's output instead"},
-	{prefix: "#upstart-job", mime: "text/upstart-job", remedy: "start the service in runcmd"},
+	{prefix: "#upstart-job", mime: upstartJob, remedy: "start the service in runcmd"},
 	{prefix: "## template:", mime: "text/jinja2", remedy: "render the template before you send it"},
 	{prefix: "#ps1", remedy: "it is for Windows: write a shell script"},
 	{mime: "text/x-shellscript-per-boot", remedy: "use text/x-shellscript, which runs once"},
@@ -47,11 +52,19 @@ func (p *parser) parse(data []byte) (*Plan, error) {
 	if err := p.part(data, "", "user-data"); err != nil {
 		return nil, err
 	}
-	if err := p.cloudConfig(); err != nil {
+	read := p.cloudConfig
+	if p.cloudInit {
+		read = p.delegate
+	}
+	if err := read(); err != nil {
 		return nil, err
 	}
-	slices.SortStableFunc(p.plan.Scripts, func(a, b Script) int { return strings.Compare(a.Name, b.Name) })
+	sortScripts(p.plan.Scripts)
 	return &p.plan, nil
+}
+
+func sortScripts(scripts []Script) {
+	slices.SortStableFunc(scripts, func(a, b Script) int { return strings.Compare(a.Name, b.Name) })
 }
 
 // The names of scripts and of unsupported keys appear in the guest's status.
@@ -71,6 +84,10 @@ type parser struct {
 	mergeHow string
 	config   *mapping // of all parts that are #cloud-config; nil: none
 	advice   []string // for Check
+
+	cloudInit bool // the guest has it
+	opaque    bool // see CloudInit.Opaque
+	decoded   []decodedPart
 }
 
 // part reads data of a MIME type, or of the one that it looks like.
@@ -86,21 +103,30 @@ func (p *parser) part(data []byte, mime, name string) error {
 		return p.message(text)
 	}
 	if slices.Contains(once, mime) {
-		mime = "text/x-shellscript"
+		mime = shellScript
 	}
 	k, err := kindOf(text, mime)
+	if err != nil && p.opaque && mime != "" { // a part handler can define more types
+		k, err = kind{mime: mime}, nil
+	}
 	if err != nil {
 		return err
 	}
+	p.decoded = append(p.decoded, decodedPart{mime: k.mime, name: name, mergeHow: p.mergeHow, text: text})
 	switch k.mime {
-	case "text/x-shellscript":
+	case shellScript:
 		if !bytes.HasPrefix(text, []byte("#!")) {
 			return unusable("the script %s does not begin with #! and its interpreter", name)
 		}
 		p.script(Script{Name: name, Content: text})
+		p.decoded[len(p.decoded)-1].name = p.plan.Scripts[len(p.plan.Scripts)-1].Name // which is unique
 		return nil
 	case "text/cloud-config":
 		return p.merge(text)
+	}
+	if p.cloudInit && k.mime != "" && k.mime != upstartJob {
+		p.opaque = true
+		return nil
 	}
 	return unusable("%s is not supported: %s", k.name(), k.remedy)
 }

@@ -30,6 +30,9 @@ type Plan struct {
 	FinalMessage string
 	Power        *Power
 
+	// CloudInit is nil unless the image's cloud-init has something to apply.
+	CloudInit *CloudInit
+
 	// Unsupported names what is left out.
 	Unsupported []string
 }

@@ -43,9 +43,7 @@ func (p *parser) userOf(item *yaml.Node, at string) error {
 	if err != nil {
 		return err
 	}
-	for i := range m.entries { // as in cloud-init, but only for the keys of a user
-		m.entries[i].key = strings.ReplaceAll(m.entries[i].key, "-", "_")
-	}
+	m.acceptHyphens()
 	var u User
 	locked := true
 	if err := p.read(m, at, fields{
@@ -70,6 +68,13 @@ func (p *parser) userOf(item *yaml.Node, at string) error {
 	}
 	u.Unlocked = !locked
 	return p.user(u, at, item)
+}
+
+// acceptHyphens replaces the hyphens in the keys, which cloud-init does only for a user.
+func (m *mapping) acceptHyphens() {
+	for i := range m.entries {
+		m.entries[i].key = strings.ReplaceAll(m.entries[i].key, "-", "_")
+	}
 }
 
 func (p *parser) user(u User, at string, node *yaml.Node) error {

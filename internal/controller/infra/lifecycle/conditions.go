@@ -56,7 +56,8 @@ func (o *Observed) conditions(m mode, results []result, next *Decision) []metav1
 	case len(failed) > 0:
 		set(v1alpha1.ConditionContractsConfigured, false, "Failed", "the user data was not applied: "+joinNames(failed))
 	case slices.ContainsFunc(results, applied) && !slices.ContainsFunc(results, awaited):
-		set(v1alpha1.ConditionContractsConfigured, true, "Applied", "")
+		partly := explained(results, func(r result) bool { return r.ignored != "" }, func(r result) string { return r.ignored })
+		set(v1alpha1.ConditionContractsConfigured, true, "Applied", joinNames(partly))
 	default:
 		meta.RemoveStatusCondition(&out, v1alpha1.ConditionContractsConfigured)
 	}

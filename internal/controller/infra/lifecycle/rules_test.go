@@ -163,6 +163,9 @@ func TestConfigured(t *testing.T) {
 		if (is == nil) != (c.want == "") || is != nil && (is.Status != c.want || c.want == metav1.ConditionFalse && !strings.Contains(is.Message, "front (UserData: exit code 3)")) {
 			t.Errorf("%q: %+v", c.says, is)
 		}
+		if c.want == metav1.ConditionTrue && is.Message != "front (exit code 3)" {
+			t.Errorf("got message %q, want the guest's, which names the user data that it ignored", is.Message)
+		}
 		// Beside one whose guest is still to come nothing is done.
 		back := d.Spec.Contracts[0]
 		back.Name = "back"

@@ -66,6 +66,8 @@ type result struct {
 	requeue bool
 	// missing is why the guest is not configured, if that is known.
 	missing string
+	// ignored names the user data that a configured guest skipped, if any.
+	ignored string
 	// configured is the status of the ComputeContract's Configured condition, or empty.
 	configured metav1.ConditionStatus
 	// live is the unfinished ComputeContract that status mirrors, or nil.
@@ -198,6 +200,8 @@ func (s step) existing(cc *v1alpha1.ComputeContract) result {
 	if c := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionConfigured); c != nil {
 		if r.configured = c.Status; c.Status == metav1.ConditionFalse {
 			r.missing = c.Reason + ": " + c.Message
+		} else if c.Status == metav1.ConditionTrue {
+			r.ignored = c.Message
 		}
 	}
 	if Finished(cc) {

@@ -32,10 +32,11 @@ func EphemeralInfra() registry.Kind {
 		return validation.ValidateEphemeralInfraStatusUpdate(ephemeral(o), ephemeral(old))
 	}
 	k.Warnings = func(o, old runtime.Object) []string {
+		userData := userDataWarnings(&ephemeral(o).Spec.InfraSpec)
 		if old == nil {
-			return validation.InfraWarnings(&ephemeral(o).Spec.InfraSpec)
+			return append(validation.InfraWarnings(&ephemeral(o).Spec.InfraSpec), userData...)
 		}
-		return validation.EphemeralInfraUpdateWarnings(ephemeral(o), ephemeral(old))
+		return append(validation.EphemeralInfraUpdateWarnings(ephemeral(o), ephemeral(old)), userData...)
 	}
 	return k
 }

@@ -31,7 +31,9 @@ func Infra() registry.Kind {
 	k.ValidateStatusUpdate = func(o, old runtime.Object) field.ErrorList {
 		return validation.ValidateInfraStatusUpdate(infra(o), infra(old))
 	}
-	k.Warnings = func(o, _ runtime.Object) []string { return validation.InfraWarnings(&infra(o).Spec) }
+	k.Warnings = func(o, _ runtime.Object) []string {
+		return append(validation.InfraWarnings(&infra(o).Spec), userDataWarnings(&infra(o).Spec)...)
+	}
 	return k
 }
 

@@ -1,0 +1,65 @@
+package userdata
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+)
+
+const (
+	// maxChecked limits how far Check expands user data, because the API server calls it for every write.
+	maxChecked = 1 << 20
+	// maxFindings limits the findings of each kind.
+	maxFindings = 5
+)
+
+// Check returns warnings about user data that a guest would reject or partly ignore. If the guest is
+// known to have cloud-init, it omits the warnings about other guests. The warnings quote only keys.
+func Check(data []byte, hasCloudInit bool) []string {
+	parse := func(cloudInit bool) (*parser, error) {
+		p := &parser{cloudInit: cloudInit, budget: budget{bytes: maxSize - maxChecked}}
+		_, err := p.parse(data)
+		return p, err
+	}
+	full, err := parse(true)
+	if errors.Is(err, errTooLarge) {
+		return nil // the guest has a higher limit
+	}
+	if err != nil {
+		return []string{"the guest will reject it: " + reason(err)}
+	}
+	var warnings []string
+	for _, path := range first(full.plan.Unsupported) {
+		warning := fmt.Sprintf("unknown cloud-config key %q is ignored", path)
+		if _, similar := lookUpKey(path); similar != "" {
+			warning += fmt.Sprintf(": did you mean %q?", similar)
+		}
+		warnings = append(warnings, warning)
+	}
+	agent, err := parse(false)
+	warnings = append(warnings, first(agent.advice)...)
+	if hasCloudInit || errors.Is(err, errTooLarge) {
+		return warnings
+	}
+	if err != nil {
+		return append(warnings, "a guest without cloud-init will reject it: "+reason(err))
+	}
+	var skipped []string
+	for _, path := range agent.plan.Unsupported {
+		if known, _ := lookUpKey(path); known {
+			skipped = append(skipped, path)
+		}
+	}
+	if len(skipped) > 0 {
+		list := strings.Join(first(skipped), ", ")
+		if more := len(skipped) - maxFindings; more > 0 {
+			list += fmt.Sprintf(" and %d more", more)
+		}
+		warnings = append(warnings, "a guest without cloud-init ignores "+list+": use a virtual machine with a cloud image, or runcmd")
+	}
+	return warnings
+}
+
+func first(list []string) []string { return list[:min(len(list), maxFindings)] }
+
+func reason(err error) string { return strings.TrimPrefix(err.Error(), ErrUnusable.Error()+": ") }
