@@ -251,8 +251,7 @@ linters:
         - fmt.Fprint
         - fmt.Fprintf
         - fmt.Fprintln
-    # What reaches the log goes through klog; what a person is told through an
-    # io.Writer that the caller gave.
+    # Log through klog, and write output for users to an io.Writer that the caller provides.
     forbidigo:
       analyze-types: true
       forbid:
@@ -269,11 +268,11 @@ linters:
       min-complexity: 25
     gosec:
       excludes:
-        - G104 # errcheck's
-        - G115 # conversions of integers: bounds are checked where they come from outside
+        - G104 # errcheck covers this
+        - G115 # integer conversions: external input is range-checked where it enters
         - G304 # files named by flags
-        - G703 # the same
-        - G101 # names of tokens are no tokens
+        - G703 # files named by flags
+        - G101 # reports identifiers that only name a token
         - G404 # jitter needs no cryptographic randomness
     govet:
       enable-all: true
@@ -317,13 +316,13 @@ linters:
   exclusions:
     generated: strict
     rules:
-      # Sentinels and constants are documented as "Name: what it says".
+      # Sentinels and constants are documented as "Name: meaning".
       - linters: [revive]
         text: 'comment on exported (var|const) .* should be of the form'
-      # A test may be long, run programs and make files.
+      # A test may be long, run programs and create files.
       - path: _test\.go
         linters: [errchkjson, forbidigo, funlen, gocyclo, gosec, noctx, unparam]
-      # A generator tells its failure and ends.
+      # A generator prints its error and exits.
       - path: ^hack/
         linters: [forbidigo]
       - path: ^(test|internal/testutil|internal/provider/fake|internal/atproto/contracttest)/

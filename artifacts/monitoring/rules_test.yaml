@@ -3,7 +3,7 @@
 rule_files: [rules.yaml]
 evaluation_interval: 1m
 tests:
-- name: a server that is well
+- name: a healthy server
   interval: 1m
   input_series:
   - series: 'up{job="infra-apiserver",instance="a"}'
@@ -176,7 +176,7 @@ tests:
         summary: '10% of the requests for infras fail with 5xx'
         description: '503 means that a PDS is unavailable. 504 means that the outcome of a write is unknown.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#errors'
-- name: a PDS is away from both replicas, another from one
+- name: one PDS is unreachable from both replicas, and another from one
   interval: 1m
   input_series:
   - series: 'infra_apiserver_repository_reachable{job="infra-apiserver",instance="a",workspace="default",atprotorepo="main"}'
@@ -292,7 +292,7 @@ tests:
         summary: 'Many writes of infras conflict with external edits'
         description: 'Each conflict costs write points of the account, and clients get 409.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#conflicts'
-- name: answers are lost
+- name: responses are lost
   interval: 1m
   input_series:
   - series: 'infra_apiserver_record_writes_total{job="infra-apiserver",resource="infras",operation="update",result="unknown"}'
@@ -338,7 +338,7 @@ tests:
         summary: 'Requests to PDSes are throttled (account_paused)'
         description: 'Clients get 429.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#throttled'
-- name: intents stay
+- name: intents remain open
   interval: 1m
   input_series:
   - series: 'infra_apiserver_intents_pending{job="infra-apiserver",instance="a",state="expired"}'
@@ -355,7 +355,7 @@ tests:
         summary: '2 writes were left unfinished and cannot be resolved'
         description: 'The declarations of the affected objects cannot be changed. The usual cause is an unavailable PDS.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#intents'
-- name: somebody writes invalid records
+- name: a client writes invalid records
   interval: 1m
   input_series:
   - series: 'infra_apiserver_record_decode_errors_total{job="infra-apiserver",collection="computer.socialweb.infra"}'
@@ -403,7 +403,7 @@ tests:
         summary: 'A status has not been published for 30m 0s'
         description: 'Records show an older status than their objects.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#publisher'
-- name: nobody publishes
+- name: no replica publishes
   interval: 1m
   input_series:
   - series: 'infra_apiserver_publisher_leading{job="infra-apiserver",instance="a"}'
@@ -437,7 +437,7 @@ tests:
         summary: 'The serving certificate of a expires in 9d 22h 40m 0s'
         description: 'It should have been renewed by now. When it expires, the APIService becomes unavailable.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#certificate'
-- name: a controller that is well
+- name: a healthy controller
   interval: 1m
   input_series:
   - series: 'infra_hosting_orphans{job="infra-controller",instance="a"}'
@@ -477,7 +477,7 @@ tests:
   - {eval_time: 85m, alertname: InfraWorkspaceGone, exp_alerts: []}
   - {eval_time: 85m, alertname: InfraWorkspacesUnchecked, exp_alerts: []}
   - {eval_time: 55m, alertname: InfraContractsFail, exp_alerts: []}
-- name: a controller that is not
+- name: an unhealthy controller
   interval: 1m
   input_series:
   - series: 'infra_hosting_orphans{job="infra-controller",instance="a"}'

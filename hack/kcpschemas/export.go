@@ -8,8 +8,8 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-const exportComment = `# What a workspace binds to have our kinds. Their objects are in no etcd of kcp: a shard
-# sends each request of theirs to the server that the InfraEndpointSlice names.
+const exportComment = `# A workspace binds this export to use the kinds. kcp does not store their objects: a shard
+# forwards each request to the server that the InfraEndpointSlice names.
 `
 
 // apiExport of all kinds.

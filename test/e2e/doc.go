@@ -1,3 +1,3 @@
-// Package e2e tests the server as part of a real control plane: see package harness
-// for how to write a case. The tests have the build tag e2e; `make e2e` runs them.
+// Package e2e tests the server as part of a real control plane. Package harness explains how to
+// write a test. The tests have the build tag e2e, and `make e2e` runs them.
 package e2e

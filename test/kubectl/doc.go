@@ -1,4 +1,4 @@
-// Package kubectl tests the server with the real kubectl: dev on the embedded PDS
-// and on the reference PDS, and with the build tag e2e the replicas of a real
-// control plane, through its aggregator.
+// Package kubectl tests the server with the real kubectl. The tests run against the dev server,
+// with both the embedded PDS and the reference PDS. With the build tag e2e, they also run through
+// the aggregator of a real control plane.
 package kubectl

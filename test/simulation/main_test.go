@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// What the model test does where nobody says otherwise: some seconds of it. For more:
+// modelEffort contains the default flags of the model test, which take a few seconds. To run more:
 // go test ./test/simulation -run TestModel -rapid.checks=20000 -rapid.seed=0
 var modelEffort = map[string]string{"rapid.checks": "250", "rapid.steps": "60", "rapid.seed": "1"}
 
@@ -16,6 +16,6 @@ func TestMain(m *testing.M) {
 			panic(err)
 		}
 	}
-	flag.Parse() // what the command line says comes after, and counts
+	flag.Parse() // The command line overrides the defaults.
 	os.Exit(m.Run())
 }

@@ -165,7 +165,7 @@ func (f *Firehose) streamError(e *streamError) {
 	switch e.Name {
 	case "FutureCursor":
 		// The PDS has fewer events than we saw: its sequence began anew.
-		f.lose("FutureCursor: the PDS counts its events anew", true)
+		f.lose("FutureCursor: the PDS has reset its sequence numbers", true)
 	case "ConsumerTooSlow":
 		f.lose("ConsumerTooSlow", false)
 	}

@@ -132,7 +132,7 @@ func (j *Jetstream) session(ctx context.Context, dids []string) (received bool, 
 		j.away()
 	}()
 	if missed {
-		j.hub.gapAll("disconnected for long")
+		j.hub.gapAll("disconnected for too long")
 	}
 	j.hub.setConnected(true)
 	for {
@@ -218,7 +218,7 @@ func (j *Jetstream) receive(ctx context.Context, b []byte) {
 	case e.Account != nil:
 		j.hub.deliver(Event{Kind: Account, DID: e.DID, Active: e.Account.Active, Status: e.Account.Status})
 		if e.Account.Active { // a PDS follows this with a #sync, which no Jetstream passes on
-			j.hub.deliver(Event{Kind: Gap, DID: e.DID, Reason: "the account is active: its repository may be another"})
+			j.hub.deliver(Event{Kind: Gap, DID: e.DID, Reason: "the account was activated, so its repository may have been replaced"})
 		}
 	case e.Kind == "identity":
 		j.hub.deliver(Event{Kind: Identity, DID: e.DID})

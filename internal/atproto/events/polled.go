@@ -70,7 +70,7 @@ func (p *Poll) look(ctx context.Context, a *polled) {
 		p.hub.deliver(Event{Kind: Account, DID: a.did, Active: true})
 	}
 	if a.rev != commit.Rev {
-		reason := fmt.Sprintf("the repository moved on from rev %q", a.rev)
+		reason := fmt.Sprintf("the repository advanced from rev %q", a.rev)
 		a.rev = commit.Rev
 		p.hub.deliver(Event{Kind: Gap, DID: a.did, Rev: commit.Rev, Reason: reason})
 	}

@@ -16,7 +16,7 @@ func (f *Firehose) process(ctx context.Context, m *message) {
 	if m.info != nil {
 		if m.info.Name == "OutdatedCursor" {
 			clear(f.revs)
-			f.hub.gapAll("OutdatedCursor: the PDS no longer has the events since")
+			f.hub.gapAll("OutdatedCursor: the PDS no longer has the requested events")
 		}
 		return
 	}
@@ -67,7 +67,7 @@ func (f *Firehose) commit(ctx context.Context, c *comatproto.SyncSubscribeRepos_
 	}
 	switch {
 	case c.TooBig:
-		f.gap(did, c.Rev, "the commit is too big for its operations")
+		f.gap(did, c.Rev, "the commit is too big to list its operations")
 		return
 	case known && since != last:
 		f.gap(did, c.Rev, "commits are missing")
@@ -75,7 +75,7 @@ func (f *Firehose) commit(ctx context.Context, c *comatproto.SyncSubscribeRepos_
 	}
 	if err := verify(ctx, c); err != nil {
 		f.complaints.log(ctx, f.o.Clock, err, "Failed to verify a commit in the event stream", "firehose", f.o.URL, "did", did, "rev", c.Rev)
-		f.gap(did, c.Rev, "a commit does not verify")
+		f.gap(did, c.Rev, "failed to verify a commit")
 		return
 	}
 	f.revs[did] = c.Rev

@@ -87,7 +87,7 @@ func (c *client) requestRebuild(ctx context.Context, name string, o *rebuildOpti
 	differs := func(flag, value string) bool { return flag != "" && flag != value }
 	switch {
 	case apierrors.IsNotFound(err) && (o.provider == "" || o.tenant == ""):
-		return fmt.Errorf("manageddeployment/%s does not exist: to recreate it, pass --provider and --tenant from the line \"Guests are orphans\" in the hosting controller's log", name)
+		return fmt.Errorf("manageddeployment/%s does not exist: to recreate it, pass --provider and --tenant from the line \"Found orphaned guests\" in the hosting controller's log", name)
 	case apierrors.IsNotFound(err):
 		_, err = api.Create(ctx, market.Placeholder(name, cmp.Or(o.identity, name), o.tenant, o.provider, o.region), metav1.CreateOptions{FieldManager: "kubectl-infra"})
 		return err

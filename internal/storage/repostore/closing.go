@@ -11,17 +11,16 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// An AtprotoRepo that is being deleted gets no new objects, on any replica: objectdb/db.go says how.
+// No replica binds a new object to an AtprotoRepo that is being deleted. See objectdb/db.go.
 
-// CloseRepo makes sure that from now on no replica binds an object to this
-// AtprotoRepo. What was begun before is there, or is told by Writing. It is called
-// again and again until the AtprotoRepo is gone.
+// CloseRepo stops all replicas from binding objects to an AtprotoRepo. A binding that began earlier
+// is either complete or reported by Writing. CloseRepo is idempotent.
 func (h *Hub) CloseRepo(ctx context.Context, workspace, name string, uid types.UID) error {
 	return h.db.MarkClosing(ctx, workspace, name, uid)
 }
 
-// binding runs a transaction that binds an object to m, with the compare that m isn't
-// closing. ok tells whether its compares held.
+// binding runs a transaction that binds an object to m, on condition that m is not closing. ok
+// reports whether the transaction's comparisons succeeded.
 func (h *Hub) binding(ctx context.Context, m *mount, txn func(notClosing clientv3.Cmp) (ok bool, err error)) (ok bool, err error) {
 	if err := h.accepts(m); err != nil {
 		return false, err
@@ -30,7 +29,7 @@ func (h *Hub) binding(ctx context.Context, m *mount, txn func(notClosing clientv
 	if ok || err != nil {
 		return ok, err
 	}
-	closing, err := h.db.Closing(ctx, m.Workspace, m.Name, m.UID) // another replica knows it to be
+	closing, err := h.db.Closing(ctx, m.Workspace, m.Name, m.UID) // Another replica may have marked it.
 	if err == nil && closing {
 		err = beingDeleted(m.Name)
 	}
@@ -45,8 +44,8 @@ func (h *Hub) accepts(m *mount) error {
 	return nil
 }
 
-// unlessClosing is nil for a record that appears where nothing is bound any more: of
-// an AtprotoRepo that is being deleted none appears by itself.
+// unlessClosing ignores errClosing, because the records of an AtprotoRepo that is being deleted
+// are not imported.
 func unlessClosing(err error) error {
 	if errors.Is(err, errClosing) {
 		return nil
@@ -60,8 +59,8 @@ func beingDeleted(name string) error {
 	return fmt.Errorf("%w: AtprotoRepo %q %w", ErrBinding, name, errClosing)
 }
 
-// Writing tells whether a write of a record of this account, by any replica, has
-// begun in the workspace and not ended: its object may not be in the views yet.
+// Writing reports whether any replica has an open intent for one of the account's records in the
+// workspace. The object of such a write may not have a view yet.
 func (h *Hub) Writing(ctx context.Context, workspace, did string) (bool, error) {
 	for _, s := range h.allStores() {
 		below := s.db.Keys.Intent(objectdb.RefOf(s.db.ResourcePrefix, workspace, ""))

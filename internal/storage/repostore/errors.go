@@ -188,8 +188,8 @@ func unanswered(err error) error {
 // maybeCommitted reports whether etcd may have committed a transaction that failed with err. It returns
 // false if etcd rejected or never received the transaction.
 func maybeCommitted(err error) bool {
-	var told rpctypes.EtcdError
-	if errors.As(err, &told) {
+	var etcdErr rpctypes.EtcdError
+	if errors.As(err, &etcdErr) {
 		switch {
 		case errors.Is(err, rpctypes.ErrTimeout), errors.Is(err, rpctypes.ErrTimeoutDueToLeaderFail), errors.Is(err, rpctypes.ErrLeaderChanged),
 			errors.Is(err, rpctypes.ErrTimeoutDueToConnectionLost), errors.Is(err, rpctypes.ErrStopped): // proposed, but not confirmed

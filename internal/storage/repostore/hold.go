@@ -16,7 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// A PDS that was restored from a backup looks as if somebody had deleted or edited its newest
+// A PDS that was restored from a backup looks as if a client had deleted or edited its newest
 // records. Ingesting those changes would release guests, so the object is put on hold instead: its
 // stamp follows the record, but it keeps its declaration until a user resumes it.
 

@@ -43,11 +43,11 @@ func (h *Hub) publishing(ctx context.Context) error {
 	queue := workqueue.NewTypedRateLimitingQueueWithConfig(
 		workqueue.NewTypedItemExponentialFailureRateLimiter[item](200*time.Millisecond, time.Minute),
 		workqueue.TypedRateLimitingQueueConfig[item]{Clock: h.clock})
-	crew := &fairqueue.WorkerPool[item]{
+	pool := &fairqueue.WorkerPool[item]{
 		Queue: queue, Workspace: func(it item) string { return it.ref.Workspace }, Workers: publishAtOnce, Clock: h.clock,
 		Do: func(ctx context.Context, it item) { h.publishItem(ctx, queue, it) },
 	}
-	h.wg.Go(func() { crew.Run(ctx) })
+	h.wg.Go(func() { pool.Run(ctx) })
 	defer h.unpublished.Begin()()
 	defer queue.ShutDown()
 	return h.followViews(ctx, func(it item) {

@@ -166,7 +166,7 @@ func (m *mount) take(nsid string, n int, free *backlog.Capacity) []atproto.Key {
 		return nil
 	}
 	if b.OnlyUnnamed() {
-		m.progress.RequestResync("there is room again")
+		m.progress.RequestResync("capacity is available again")
 	}
 	keys := b.TakeFitting(n, free)
 	for _, key := range keys {

@@ -19,18 +19,17 @@ func IngestEvent(kind string) { ingestEvents.WithLabelValues(kind).Inc() }
 // DecodeError counts a record that is not valid, by its collection, one of ours.
 func DecodeError(collection string) { decodeErrors.WithLabelValues(collection).Inc() }
 
-// ConsistentRead is the reason of a comparison that a consistent read asked for.
+// ConsistentRead is the reason for a full resync that a consistent read requested.
 const ConsistentRead = "consistent read"
 
-// gaps tell what a gap's reason, which is text for people, counts as. The first
-// that is in it counts.
+// gaps maps a substring of a gap's reason to a metric label. The first match applies.
 var gaps = []struct{ part, label string }{
 	{ConsistentRead, "consistent_read"},
 	{"first connect", "first_connect"},
 	{"subscribed", "first_connect"},
-	{"does not verify", "unverified"},
+	{"failed to verify", "unverified"},
 	{"#sync", "sync"},
-	{"line of events is full", "full"},
+	{"event queue is full", "full"},
 	{"missed", "missed_event"},
 	{"missing", "missed_event"},
 	{"too big", "missed_event"},
@@ -39,11 +38,11 @@ var gaps = []struct{ part, label string }{
 	{"Consumer", "stream"},
 	{"decode", "stream"},
 	{"stream", "stream"},
-	{"unbelievable", "unverified"},
-	{"moved on", "poll"},
+	{"invalid rev", "unverified"},
+	{"advanced from", "poll"},
 }
 
-// Resync counts a comparison, by the reason of its gap.
+// Resync counts a full resync by its reason.
 func Resync(reason string) { resyncs.WithLabelValues(resyncReason(reason)).Inc() }
 
 func resyncReason(reason string) string {

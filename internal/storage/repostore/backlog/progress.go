@@ -88,7 +88,7 @@ func (p *Progress) Add(e events.Event, now time.Time, wanted func(collection str
 	defer p.Wake()
 	p.heard = now
 	if e.Kind != events.Gap && !PlausibleRev(e.Rev, now) {
-		e.Kind, e.Reason = events.Gap, "an event had an unbelievable rev"
+		e.Kind, e.Reason = events.Gap, "an event had an invalid rev"
 	}
 	if e.Kind == events.Gap {
 		p.openGapLocked(e.Reason)
@@ -113,7 +113,7 @@ func (p *Progress) Add(e events.Event, now time.Time, wanted func(collection str
 	p.advanceLocked()
 	if len(p.pending) > LineBound {
 		p.pending, p.last = nil, ""
-		p.openGapLocked("the line of events is full")
+		p.openGapLocked("the event queue is full")
 	}
 }
 

@@ -69,8 +69,8 @@ func (d *DB) Table(c TableConfig) *Table {
 	return t
 }
 
-// UnsafeDeletion tells whether corrupt objects are told from other failures and
-// may be deleted, as in the stock store: KEP-3926.
+// UnsafeDeletion reports whether corrupt objects get a distinct error and may be deleted, as in
+// the upstream store (KEP-3926).
 func UnsafeDeletion() bool {
 	return utilfeature.DefaultFeatureGate.Enabled(features.AllowUnsafeMalformedObjectDeletion)
 }
@@ -92,7 +92,7 @@ func (t *Table) Txn(ctx context.Context, verb string, cmps []clientv3.Cmp, then 
 	switch {
 	case err == nil:
 		return resp, nil
-	case errors.Is(err, rpctypes.ErrRequestTooLarge), strings.Contains(err.Error(), "message larger than max"): // told by the server, by the client
+	case errors.Is(err, rpctypes.ErrRequestTooLarge), strings.Contains(err.Error(), "message larger than max"): // from etcd, or from its client
 		return nil, fmt.Errorf("etcd transaction %s: %w: %w", verb, ErrOverLimit, err)
 	default:
 		return nil, fmt.Errorf("etcd transaction %s: %w", verb, err)
@@ -127,8 +127,8 @@ func (t *Table) DecodeInto(data []byte, revision int64, out runtime.Object) erro
 	return t.decoder.Decode(data, out, revision)
 }
 
-// MoveInto gives the object of a view that was read for out alone: it was decoded
-// once already.
+// MoveInto moves a view's object into out, which avoids decoding it again. The view must not be
+// shared.
 func (t *Table) MoveInto(v View, out runtime.Object) error {
 	from, to := reflect.ValueOf(v.Obj), reflect.ValueOf(out)
 	if from.Type() != to.Type() {

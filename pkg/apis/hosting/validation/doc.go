@@ -1,3 +1,3 @@
-// Package validation checks objects of the API group hosting.socialweb.computer. Each
-// error names the field, the value and what to do about it.
+// Package validation validates objects of the API group hosting.socialweb.computer. Each error
+// names the field, the invalid value and the remedy.
 package validation

@@ -36,7 +36,7 @@ spec:
 {{- end }}
         command:
         - /infra-controller
-        image: {{ required `set image: make push says its name` .Values.image | quote }}
+        image: {{ required `set image to the name that make push prints` .Values.image | quote }}
         livenessProbe:
           failureThreshold: 3
           httpGet:

@@ -63,7 +63,7 @@ spec:
           value: "{{ required `set externalEtcd.servers, database.secretName, or etcd.enabled` .Values.externalEtcd.servers }}"
 {{- end }}
 {{- end }}
-        image: {{ required `set image: make push says its name` .Values.image | quote }}
+        image: {{ required `set image to the name that make push prints` .Values.image | quote }}
         # The liveness probe excludes etcd, because restarting the server does not fix an etcd outage.
         livenessProbe:
           failureThreshold: 3

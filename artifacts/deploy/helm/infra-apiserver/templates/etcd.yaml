@@ -195,7 +195,7 @@ spec:
         - --client-secret=infra-apiserver-etcd-client
         - "--names=infra-apiserver-etcd.{{ .Release.Namespace }}.svc,infra-apiserver-etcd"
         - --dir=/certificates
-        image: {{ required `set image: make push says its name` .Values.image | quote }}
+        image: {{ required `set image to the name that make push prints` .Values.image | quote }}
         name: certificates
         resources:
           limits:

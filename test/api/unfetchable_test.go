@@ -9,10 +9,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// TestNewsThatCannotBeFetched: the PDS says that there is something new and
-// doesn't give it, or gives something else. No consistent read shows the old
-// state then; the cache goes on; and the news show once they can be had.
-func TestNewsThatCannotBeFetched(t *testing.T) {
+// If a PDS announces a commit but does not serve it, consistent reads never return the old state.
+// Cached reads continue, and the commit appears when it can be fetched.
+func TestCommitThatCannotBeFetched(t *testing.T) {
 	t.Parallel()
 	contents := []string{
 		"com.atproto.repo.getRecord", "com.atproto.repo.listRecords", "com.atproto.sync.getRecord", "com.atproto.sync.getRepo",
