@@ -218,7 +218,7 @@ func (r *offerReconciler) publish(ctx context.Context, o *v1alpha1.ComputeOffer,
 	if err != nil {
 		return market.Ref{}, err
 	}
-	now, away := r.Clock.Now(), true
+	now, wasDown := r.Clock.Now(), true
 	v := offering(o)
 	if is != nil {
 		v.RefreshedAt = is.Value.RefreshedAt
@@ -227,9 +227,9 @@ func (r *offerReconciler) publish(ctx context.Context, o *v1alpha1.ComputeOffer,
 		if err == nil && eerr == nil && cid == is.Ref.Cid && now.Sub(at).Abs() < refreshAfter {
 			return is.Ref, nil
 		}
-		away = err != nil || now.Sub(at).Abs() > downtimeThreshold
+		wasDown = err != nil || now.Sub(at).Abs() > downtimeThreshold
 	}
-	if away { // before the offering says that we are back
+	if wasDown { // This must precede the new offering.
 		if err := r.cancelNotices(ctx, o, did, own); err != nil {
 			return market.Ref{}, err
 		}

@@ -15,20 +15,20 @@ func overQuota(err error) string {
 	if !apierrors.IsForbidden(err) || !errors.As(err, &status) || status.Status().Details == nil {
 		return ""
 	}
-	said := ""
+	reason := ""
 	for _, c := range status.Status().Details.Causes {
 		resource, of := strings.CutPrefix(string(c.Type), "quota-")
 		if resource, unstated := strings.CutSuffix(resource, "-unstated"); of && unstated {
 			return "the requester has a quota of " + resource + ": the request must specify how much the guest needs"
 		}
 		if of {
-			said = "the requester's quota is used up"
+			reason = "the requester's quota is used up"
 		}
 	}
-	return said
+	return reason
 }
 
-// refusal returns the reason for a receipt if the API has refused a deployment for good, and ""
+// refusal returns the reason for a receipt if the API has refused a deployment permanently, and ""
 // otherwise. It names only a field: the API's message repeats the requester's values.
 func refusal(err error) string {
 	if !apierrors.IsInvalid(err) && !apierrors.IsBadRequest(err) && !apierrors.IsRequestEntityTooLargeError(err) {

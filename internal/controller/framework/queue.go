@@ -63,14 +63,14 @@ func (q *Queue[K]) AddWithin(k K, d time.Duration) {
 func (q *Queue[K]) Run(ctx context.Context, n int, reconcile func(context.Context, K) (time.Time, error)) {
 	calls, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	crew := &fairqueue.WorkerPool[K]{Queue: q, Workspace: func(k K) string { return k.GetNamespace() }, Workers: n, Clock: q.clock}
-	crew.Do = func(calls context.Context, k K) {
+	pool := &fairqueue.WorkerPool[K]{Queue: q, Workspace: func(k K) string { return k.GetNamespace() }, Workers: n, Clock: q.clock}
+	pool.Do = func(calls context.Context, k K) {
 		if ctx.Err() == nil {
 			q.work(calls, k, reconcile)
 		}
 	}
 	var working sync.WaitGroup
-	working.Go(func() { crew.Run(calls) })
+	working.Go(func() { pool.Run(calls) })
 	<-ctx.Done()
 	q.ShutDown()
 	late := time.AfterFunc(shutdownGrace, cancel)

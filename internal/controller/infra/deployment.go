@@ -86,9 +86,9 @@ func (r *reconciler) confirm(ctx context.Context, k Key, d *lifecycle.Deployment
 		var err error
 		if held, err = r.api.AddFinalizer(ctx, d); err != nil {
 			// Without the finalizer, only the decision's conditions may be written.
-			said := *d
-			said.Status.Conditions = decision.Status.Conditions
-			return nil, errors.Join(fmt.Errorf("add finalizer: %w", err), r.reportRefusals(ctx, k, &said, refusalsOf(lifecycle.AddFinalizer, "", err)))
+			reported := *d
+			reported.Status.Conditions = decision.Status.Conditions
+			return nil, errors.Join(fmt.Errorf("add finalizer: %w", err), r.reportRefusals(ctx, k, &reported, refusalsOf(lifecycle.AddFinalizer, "", err)))
 		}
 	}
 	next := *held

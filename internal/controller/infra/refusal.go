@@ -15,11 +15,11 @@ import (
 // refusalsOf converts an error to a refusal, or returns nil. Proxy errors, outages, conflicts and rate
 // limits are not refusals, because they are temporary or concern only the operator.
 func refusalsOf(do lifecycle.Verb, contract string, err error) []lifecycle.Refusal {
-	var said apierrors.APIStatus
-	if !errors.As(err, &said) || apierrors.HasStatusCause(err, metav1.CauseTypeUnexpectedServerResponse) {
+	var apiStatus apierrors.APIStatus
+	if !errors.As(err, &apiStatus) || apierrors.HasStatusCause(err, metav1.CauseTypeUnexpectedServerResponse) {
 		return nil
 	}
-	s := said.Status()
+	s := apiStatus.Status()
 	reason := refusalReason(s.Code, s.Message)
 	if reason == "" {
 		return nil
@@ -30,13 +30,13 @@ func refusalsOf(do lifecycle.Verb, contract string, err error) []lifecycle.Refus
 // refusalReason classifies an API error, or returns "" if it is not a refusal. Quotas, webhooks and
 // policies have no status code of their own, so it matches the messages that Kubernetes uses.
 func refusalReason(code int32, text string) string {
-	says := func(words string) bool { return strings.Contains(text, words) }
+	contains := func(phrase string) bool { return strings.Contains(text, phrase) }
 	switch {
-	case says("failed calling webhook"):
+	case contains("failed calling webhook"):
 		return v1alpha1.ReasonWebhookFailed
-	case says("denied the request"), says("denied request: "):
+	case contains("denied the request"), contains("denied request: "):
 		return v1alpha1.ReasonDenied
-	case code == http.StatusForbidden && says("exceeded quota: "):
+	case code == http.StatusForbidden && contains("exceeded quota: "):
 		return v1alpha1.ReasonQuotaExceeded
 	case code == http.StatusForbidden, code == http.StatusUnauthorized:
 		return v1alpha1.ReasonForbidden

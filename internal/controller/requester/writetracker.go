@@ -39,9 +39,9 @@ func (w *writeTracker) end(k Key, version string) (changed bool) {
 	if version != "" {
 		w.versions.Add(k, version)
 	}
-	told := w.inFlight[k]
+	notified := w.inFlight[k]
 	delete(w.inFlight, k)
-	return told != "" && told != version
+	return notified != "" && notified != version
 }
 
 // is reports whether version is the result of this controller's last write.

@@ -51,7 +51,7 @@ func Decide(o *Observed) Decision {
 func (o *Observed) decide() Decision {
 	d := o.Deployment
 	m := modeOf(d)
-	adopted, strays := adopt(o, m)
+	adopted, unwanted := adopt(o, m)
 	results := o.steps(m, adopted)
 
 	status := d.Status
@@ -79,7 +79,7 @@ func (o *Observed) decide() Decision {
 	status.Phase = deploymentPhase(m, status.Contracts)
 
 	out := Decision{Status: status}
-	o.follow(&out, m, results, strays)
+	o.follow(&out, m, results, unwanted)
 	out.Status.Conditions = o.conditions(m, results, &out)
 	o.setContractsSupported(&out.Status.Conditions, m)
 	return out
@@ -99,12 +99,12 @@ func (o *Observed) ends(m mode, results []result) v1alpha1.EndReason {
 }
 
 // follow adds the actions and the requeue time to a decision.
-func (o *Observed) follow(out *Decision, m mode, results []result, strays []*v1alpha1.ComputeContract) {
+func (o *Observed) follow(out *Decision, m mode, results []result, unwanted []*v1alpha1.ComputeContract) {
 	d := o.Deployment
 	for _, r := range results {
 		out.Actions = append(out.Actions, r.acts...)
 	}
-	for _, cc := range strays {
+	for _, cc := range unwanted {
 		out.Actions = append(out.Actions, retireOrphan(cc)...)
 	}
 	requests, held := len(out.Status.Requests)+len(out.Status.Replacements), slices.Contains(d.Finalizers, v1alpha1.FinalizerRelease)

@@ -87,7 +87,7 @@ func (s step) replace(r *result) {
 // next starts a replacement by adding its entry. The name is checked in a later reconcile. A guest
 // that is being released is not replaced, and untracked ComputeContracts must be deleted first.
 func (s step) next(r *result) {
-	stray := func(cc *v1alpha1.ComputeContract) bool {
+	untracked := func(cc *v1alpha1.ComputeContract) bool {
 		return cc.Labels[v1alpha1.LabelContract] == s.name && (r.entry == nil || cc.UID != r.entry.UID)
 	}
 	switch {
@@ -96,7 +96,7 @@ func (s step) next(r *result) {
 		r.blocked = true
 	case s.Deployment.withheld(s.name):
 		r.withheld = true
-	case s.canReplace && !slices.ContainsFunc(s.Untracked, stray):
+	case s.canReplace && !slices.ContainsFunc(s.Untracked, untracked):
 		r.other = &v1alpha1.ContractRequest{Contract: s.name, ComputeContract: NextName(s.Deployment, s.name, r.entry.ComputeContract)}
 	}
 }

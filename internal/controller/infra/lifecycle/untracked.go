@@ -10,7 +10,7 @@ import (
 // rest. An entry is missing if the view was rebuilt from its record, or if a stale caller created the
 // ComputeContract after the request had ended. The status write confirms that the entry is still
 // missing.
-func adopt(o *Observed, m mode) (adopted []v1alpha1.ContractRequest, strays []*v1alpha1.ComputeContract) {
+func adopt(o *Observed, m mode) (adopted []v1alpha1.ContractRequest, unwanted []*v1alpha1.ComputeContract) {
 	d := o.Deployment
 	// If a replacement was in progress, prefer the ComputeContract whose guest is running.
 	unnamed := slices.Clone(o.Untracked)
@@ -36,7 +36,7 @@ func adopt(o *Observed, m mode) (adopted []v1alpha1.ContractRequest, strays []*v
 			continue // An adopted guest waits until its contract is requested and has no other guest.
 		}
 		if !validName(name) || taken || late || divergence(cc) != "" {
-			strays = append(strays, cc)
+			unwanted = append(unwanted, cc)
 			continue
 		}
 		adopted = append(adopted, v1alpha1.ContractRequest{
@@ -44,7 +44,7 @@ func adopt(o *Observed, m mode) (adopted []v1alpha1.ContractRequest, strays []*v
 			Superseded: w == wantStaged || w == wantDropped,
 		})
 	}
-	return adopted, strays
+	return adopted, unwanted
 }
 
 // retireOrphan returns the next action to release or delete a ComputeContract that no contract needs.
