@@ -50,9 +50,8 @@ func BenchmarkWatchBusy(b *testing.B) {
 // warmPuts are made before it is measured.
 const warmPuts = 10
 
-// BenchmarkWatchIdle: the same where a put comes after a while in which nothing
-// happened. The subscriber is measured with our server stopped: our looking wakes
-// the PDS's sequencer up.
+// BenchmarkWatchIdle measures the same for a put that follows a pause. The bare subscriber is
+// measured while the server is stopped, because the server's requests can wake the PDS's sequencer.
 func BenchmarkWatchIdle(b *testing.B) {
 	const n, pause = 15, 2 * time.Second
 	var cid string
@@ -65,7 +64,7 @@ func BenchmarkWatchIdle(b *testing.B) {
 	w := e.watch(b)
 	defer w.Stop()
 	ours := e.putTimes(b, n, pause, &cid, func(text string) time.Time { return awaitDescription(w, text) })
-	add(b, watchResult("idle", ours, theirs, "≤ 0.5", "the next getLatestCommit poll (10 a second), then a second firehose connection brings the event"),
+	add(b, watchResult("idle", ours, theirs, "≤ 1.5", "an idle PDS announces a commit up to a second late"),
 		ratio(ours.median(), max(theirs.median(), time.Microsecond)))
 }
 

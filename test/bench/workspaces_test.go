@@ -109,7 +109,7 @@ func (t *tenants) footprintRows(b *testing.B, few, all footprint, cpu, requests 
 		count("PDS connections of an idle server, excluding streams", float64(all.conns), float64(few.conns), "≤ 2", fmt.Sprintf("at most %d at once, while all were read", most)),
 		{
 			What: "CPU of an idle server, as a share of one core", Ours: fmt.Sprintf("%.2f %%", cpu*100), Theirs: "—", Goal: "—",
-			Where: fmt.Sprintf("%.1f requests a second to the PDS, of which 10 poll the heads of idle repositories", requests),
+			Where: fmt.Sprintf("%.1f requests a second to the PDS", requests),
 		},
 	}
 }
