@@ -109,3 +109,12 @@ func TestExpiredAtFirstSight(t *testing.T) {
 	d.DeletionTimestamp = at(0)
 	expect(t, "deleted", told(Decide(&Observed{Deployment: d, Now: now, Listed: true})), "Deleting; Staged; -; RemoveFinalizer")
 }
+
+// The guest of such a record may still run, for other software or as an orphan.
+func TestExpiredRecordKeepsTheStatusOfItsGuest(t *testing.T) {
+	d := infra(requested)
+	d.Kind, d.Status.ExpiresAt = KindEphemeralInfra, at(-time.Hour)
+	d.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionExpiredAtFirstSight, Status: metav1.ConditionTrue}}
+	d.Status.Contracts = []v1alpha1.ContractStatus{{Name: "front", Phase: v1alpha1.ContractPhaseDeployed, Winner: "did:plc:b"}}
+	expect(t, "expired", told(Decide(&Observed{Deployment: d, Now: now, Gate: Verdict{Allowed: true}, Listed: true})), "Deployed; Deployed; -")
+}

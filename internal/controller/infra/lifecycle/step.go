@@ -106,7 +106,7 @@ func (s step) unrequested() result {
 	switch {
 	case active(last) && !s.Listed:
 		return s.keep() // the caller did not list, although NeedsList requires it
-	case active(last) && s.mode == modeLive && (s.want == wantRequested || s.want == wantReleased):
+	case active(last) && (s.mode == modeLive || s.mode == modeExpired) && (s.want == wantRequested || s.want == wantReleased):
 		return s.keep() // The guest is unknown; see hold.go.
 	case active(last) && (s.want == wantReleased || s.mode == modeDeleting):
 		return s.show(v1alpha1.ContractPhaseFailed, messageVanished)
