@@ -97,25 +97,35 @@ func (f *factory) adopt(ctx context.Context, c *client, t target, contract strin
 	return awaitAdopted(ctx, c, t, contract, award, o.timeout)
 }
 
-// awardOf finds the one orphan that was requested for a contract. An award of an older version
-// names no contract, so the receipt in the status identifies it.
+// awardOf finds the one orphan that was requested for a contract.
 func awardOf(d *deployment, contract string, guests []unmanaged) (string, error) {
 	var matches []string
-	if record := d.status.Record; record != nil {
-		did, _ := market.SplitURI(record.URI)
-		for _, g := range guests {
-			receipt := "/" + market.BidKey(market.URI(did, atproto.Key{Collection: lexicons.MarketRFP, RKey: g.Key}))
-			if g.For(record.URI, contract) || slices.ContainsFunc(d.status.Contracts, func(c v1alpha1.ContractStatus) bool {
-				return c.Name == contract && strings.HasSuffix(c.Receipt, receipt)
-			}) {
-				matches = append(matches, g.Key)
-			}
+	for _, g := range guests {
+		if requestedFor(d, contract, g) {
+			matches = append(matches, g.Key)
 		}
 	}
 	if len(matches) != 1 {
 		return "", fmt.Errorf("%d orphans match contract %s of %s: run `kubectl infra orphans` and choose one with --award", len(matches), contract, d.plain())
 	}
 	return matches[0], nil
+}
+
+// requestedFor reports whether a guest was requested for a contract. An award of an older version
+// names no contract, so the receipt in the status identifies it.
+func requestedFor(d *deployment, contract string, g unmanaged) bool {
+	if g.For("", recovery.PrivateContract(d.meta.UID, contract)) {
+		return true
+	}
+	record := d.status.Record
+	if record == nil {
+		return false
+	}
+	did, _ := market.SplitURI(record.URI)
+	receipt := "/" + market.BidKey(market.URI(did, atproto.Key{Collection: lexicons.MarketRFP, RKey: g.Key}))
+	return g.For(record.URI, contract) || slices.ContainsFunc(d.status.Contracts, func(c v1alpha1.ContractStatus) bool {
+		return c.Name == contract && strings.HasSuffix(c.Receipt, receipt)
+	})
 }
 
 // awaitAdopted returns when the deployment shows the adopted guest as deployed.

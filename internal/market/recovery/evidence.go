@@ -144,6 +144,13 @@ func (x *Index) list(ctx context.Context, a Account, epoch int64, claim v1alpha1
 	return x.awards, x.preexisting, nil
 }
 
+// PrivateContract returns the digest that identifies a private deployment's contract in an award,
+// because the names must not be published.
+func PrivateContract(deployment types.UID, contract string) string {
+	digest := sha256.Sum256([]byte(string(deployment) + "/" + contract))
+	return hex.EncodeToString(digest[:16])
+}
+
 // SubjectOf returns the subject of a ComputeContract's awards, or nil if no deployment owns it.
 func SubjectOf(c *v1alpha1.ComputeContract) *v1alpha1.AwardSubject {
 	owner, contract := v1alpha1.ControllerOf(c), c.Labels[v1alpha1.LabelContract]
@@ -151,9 +158,8 @@ func SubjectOf(c *v1alpha1.ComputeContract) *v1alpha1.AwardSubject {
 		return nil
 	}
 	record, err := syntax.ParseATURI(c.Annotations[v1alpha1.AnnotationRecord])
-	if err != nil { // The names of a private deployment must not be published.
-		digest := sha256.Sum256([]byte(string(owner.UID) + "/" + contract))
-		return &v1alpha1.AwardSubject{Contract: hex.EncodeToString(digest[:16])}
+	if err != nil {
+		return &v1alpha1.AwardSubject{Contract: PrivateContract(owner.UID, contract)}
 	}
 	rev, _ := syntax.ParseTID(c.Annotations[v1alpha1.AnnotationRecordRev]) // An invalid revision is left out.
 	return &v1alpha1.AwardSubject{Record: record.String(), Contract: contract, Rev: rev.String()}

@@ -1,0 +1,34 @@
+package kubectlinfra
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+func TestAdoptFindsTheOrphanOfAPrivateDeployment(t *testing.T) {
+	web := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "1"}}
+	recreated := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "2"}}
+	db := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "db", UID: "3"}}
+	var orphans []unmanaged
+	for _, owner := range []*v1alpha1.Infra{db, web} {
+		for _, contract := range []string{"back", "front"} {
+			subject := recovery.SubjectOf(&v1alpha1.ComputeContract{ObjectMeta: metav1.ObjectMeta{
+				Labels:          map[string]string{v1alpha1.LabelContract: contract},
+				OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(owner, v1alpha1.SchemeGroupVersion.WithKind("Infra"))},
+			}})
+			orphans = append(orphans, unmanaged{Guest: recovery.Guest{Award: recovery.Award{Key: owner.Name + "-" + contract, Subject: subject}}})
+		}
+	}
+
+	award, err := awardOf(asDeployment(web), "front", orphans)
+	require.NoError(t, err)
+	require.Equal(t, "web-front", award)
+
+	_, err = awardOf(asDeployment(recreated), "front", orphans)
+	require.ErrorContains(t, err, "--award")
+}
