@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-80d76fe1.computecontracts.socialweb.computer
+  name: v1alpha1-887ee535.computecontracts.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -39,7 +39,7 @@ spec:
           type: object
         spec:
           description: spec describes the requested guest. It is immutable, except
-            for release.
+            for release, powerState, restartToken and onPowerOff.
           properties:
             bidderDids:
               description: bidderDids are the accounts (DIDs) whose bids are considered.
@@ -60,6 +60,17 @@ spec:
             image:
               description: image is the image that the guest starts from, at most
                 2048 bytes. If empty, the fulfiller uses its default image.
+              type: string
+            onPowerOff:
+              description: |-
+                onPowerOff controls what happens when the guest powers itself off. Release (the default) ends the contract and deletes the disk. Stop keeps both. A change from Stop to Release takes effect at the guest's next start or restart.
+
+                Possible enum values:
+                 - `"Release"` ends the guest permanently.
+                 - `"Stop"` keeps the guest and its disk, so that it can be started again.
+              enum:
+              - Release
+              - Stop
               type: string
             policy:
               description: policy is the name of the policy that chooses among the
@@ -95,6 +106,17 @@ spec:
               x-kubernetes-list-map-keys:
               - name
               x-kubernetes-list-type: map
+            powerState:
+              description: |-
+                powerState is the desired power state: Running (the default) or Stopped. A stopped guest keeps its disk and its addresses, and stays rented. Changing this field never replaces the guest.
+
+                Possible enum values:
+                 - `"Running"` means that the guest should run.
+                 - `"Stopped"` means that the guest should be shut down, and that its disk is kept.
+              enum:
+              - Running
+              - Stopped
+              type: string
             release:
               description: release releases the contract and its guest if true. It
                 cannot be changed back to false.
@@ -125,6 +147,11 @@ spec:
                   pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                   x-kubernetes-int-or-string: true
               type: object
+            restartToken:
+              description: restartToken restarts the guest whenever it changes to
+                a value that is not empty, at most 64 bytes. This also starts a guest
+                that has powered itself off, if onPowerOff is Stop.
+              type: string
             secretsRef:
               description: secretsRef names the Secret whose data is delivered to
                 the guest.
@@ -253,7 +280,7 @@ spec:
 
                     Possible enum values:
                      - `"Failed"` means that the contract was not fulfilled and has no running guest. This phase is final.
-                     - `"Held"` means that a bidder holds the contract and the guest is running.
+                     - `"Held"` means that a bidder holds the contract and the guest exists.
                      - `"Pending"` means that no fulfiller has claimed the contract.
                      - `"Released"` means that the contract was released and has no running guest. This phase is final.
                      - `"Releasing"` means that the contract is being released.
@@ -266,6 +293,40 @@ spec:
                   - Releasing
                   - Requesting
                   type: string
+                peersDigest:
+                  description: peersDigest is the digest of the list of peers that
+                    the guest most recently received.
+                  type: string
+                power:
+                  description: power is the power request in the award. It is absent
+                    if all values are the defaults.
+                  properties:
+                    onPowerOff:
+                      description: |-
+                        onPowerOff is the requested policy for the guest's own power-off.
+
+                        Possible enum values:
+                         - `"Release"` ends the guest permanently.
+                         - `"Stop"` keeps the guest and its disk, so that it can be started again.
+                      enum:
+                      - Release
+                      - Stop
+                      type: string
+                    powerState:
+                      description: |-
+                        powerState is the requested power state.
+
+                        Possible enum values:
+                         - `"Running"` means that the guest should run.
+                         - `"Stopped"` means that the guest should be shut down, and that its disk is kept.
+                      enum:
+                      - Running
+                      - Stopped
+                      type: string
+                    restartToken:
+                      description: restartToken is the token of the most recent restart.
+                      type: string
+                  type: object
                 readyWithinSeconds:
                   description: readyWithinSeconds is how long the requester waits
                     for bids, and then how long it waits for the guest.
@@ -292,6 +353,11 @@ spec:
                   description: startedAt is when the attempt began.
                   format: date-time
                   type: string
+                stopDeferred:
+                  description: stopDeferred is true if a stop was requested before
+                    the guest was configured. The guest is stopped after its user
+                    data finishes.
+                  type: boolean
                 subject:
                   description: subject identifies the contract in the award. It is
                     absent if no deployment owns the ComputeContract.
@@ -437,7 +503,7 @@ spec:
 
                 Possible enum values:
                  - `"Failed"` means that the contract was not fulfilled and has no running guest. This phase is final.
-                 - `"Held"` means that a bidder holds the contract and the guest is running.
+                 - `"Held"` means that a bidder holds the contract and the guest exists.
                  - `"Pending"` means that no fulfiller has claimed the contract.
                  - `"Released"` means that the contract was released and has no running guest. This phase is final.
                  - `"Releasing"` means that the contract is being released.

@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-b6bdab7a.infras.socialweb.computer
+  name: v1alpha1-2216398a.infras.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -82,6 +82,17 @@ spec:
                       a DNS-1123 label (lower case letters, digits and ''-'', at most
                       63 characters).'
                     type: string
+                  onPowerOff:
+                    description: |-
+                      onPowerOff controls what happens when the guest powers itself off. Release (the default) ends the contract and deletes the disk. Stop keeps both. A change from Stop to Release takes effect at the guest's next start or restart.
+
+                      Possible enum values:
+                       - `"Release"` ends the guest permanently.
+                       - `"Stop"` keeps the guest and its disk, so that it can be started again.
+                    enum:
+                    - Release
+                    - Stop
+                    type: string
                   policy:
                     description: 'policy is the name of the policy that chooses among
                       the bids, at most 253 bytes: first (the default), cheapest,
@@ -119,6 +130,17 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                     x-kubernetes-list-type: map
+                  powerState:
+                    description: |-
+                      powerState is the desired power state: Running (the default) or Stopped. A stopped guest keeps its disk and its addresses, and stays rented. Changing this field never replaces the guest.
+
+                      Possible enum values:
+                       - `"Running"` means that the guest should run.
+                       - `"Stopped"` means that the guest should be shut down, and that its disk is kept.
+                    enum:
+                    - Running
+                    - Stopped
+                    type: string
                   replace:
                     description: |-
                       replace controls when the guest is replaced. The new guest starts with a new disk. Never (the default) disables replacement. OnFailure replaces the guest after a failure, such as a drained host, at most once every 10 minutes. OnChange also replaces it when the contract changes, and keeps the old guest until the new one is ready.
@@ -158,6 +180,11 @@ spec:
                         pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                         x-kubernetes-int-or-string: true
                     type: object
+                  restartToken:
+                    description: restartToken restarts the guest whenever it changes
+                      to a value that is not empty, at most 64 bytes. This also starts
+                      a guest that has powered itself off, if onPowerOff is Stop.
+                    type: string
                   sshAuthorizedKeys:
                     description: sshAuthorizedKeys lists the public keys that can
                       log in to the guest, in authorized_keys format. At most 64 keys
@@ -439,6 +466,11 @@ spec:
                       type: object
                     type: array
                     x-kubernetes-list-type: atomic
+                  stopReason:
+                    description: 'stopReason is why the guest is not running: Stopped
+                      (on request), PoweredOff (by itself) or Suspended (by its host).
+                      It is empty otherwise.'
+                    type: string
                 required:
                 - contract
                 type: object

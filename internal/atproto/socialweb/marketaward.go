@@ -21,6 +21,8 @@ type MarketAward struct {
 	CreatedAt string `json:"createdAt" cborgen:"createdAt"`
 	// holder: The key of the computer.socialweb.market.requester record that serves as the heartbeat for the guest.
 	Holder string `json:"holder" cborgen:"holder"`
+	// power: The power request for the guest. It can change at any time. A bidder applies it if its offering has the feature 'power'.
+	Power *MarketAward_Power `json:"power,omitempty" cborgen:"power,omitempty"`
 	// price: The price of the bid, for display only.
 	Price *string `json:"price,omitempty" cborgen:"price,omitempty"`
 	// release: Releases the guest or closes the request. This cannot be undone.
@@ -28,6 +30,16 @@ type MarketAward struct {
 	Rfp     *comatproto.RepoStrongRef `json:"rfp" cborgen:"rfp"`
 	// subject: The contract for which the guest was requested. An installation does not request a contract that has an award it does not know.
 	Subject *MarketAward_Subject `json:"subject,omitempty" cborgen:"subject,omitempty"`
+}
+
+// MarketAward_Power is a "power" in the computer.socialweb.market.award schema.
+type MarketAward_Power struct {
+	// restartToken: The guest restarts whenever this field changes to a value that is not empty.
+	RestartToken *string `json:"restartToken,omitempty" cborgen:"restartToken,omitempty"`
+	// stopOnPowerOff: If true, a guest that powers itself off is stopped instead of ended.
+	StopOnPowerOff *bool `json:"stopOnPowerOff,omitempty" cborgen:"stopOnPowerOff,omitempty"`
+	// stopped: If true, the guest is shut down and its disk is kept.
+	Stopped *bool `json:"stopped,omitempty" cborgen:"stopped,omitempty"`
 }
 
 // MarketAward_Release is a "release" in the computer.socialweb.market.award schema.

@@ -14,6 +14,8 @@ func init() {
 
 type MarketOffering struct {
 	LexiconTypeID string `json:"$type" cborgen:"$type,const=computer.socialweb.market.offering"`
+	// features: The optional parts of the protocol that the bidder implements. 'power' means that it applies the power request of an award.
+	Features []string `json:"features,omitempty" cborgen:"features,omitempty"`
 	// images: The available guest images. The first is the default.
 	Images []*MarketOffering_Image `json:"images" cborgen:"images"`
 	// keepUnreachableSeconds: How long a guest is kept while its requester's repository is unreadable. After that, the bidder may delete the guest.

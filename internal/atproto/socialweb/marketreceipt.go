@@ -26,13 +26,17 @@ type MarketReceipt struct {
 	EndsAt *string `json:"endsAt,omitempty" cborgen:"endsAt,omitempty"`
 	// exitCode: The exit code of the guest's task, if the guest stopped itself and the bidder knows the code.
 	ExitCode *int64 `json:"exitCode,omitempty" cborgen:"exitCode,omitempty"`
+	// power: The award's power request that the bidder has most recently finished applying.
+	Power *MarketAward_Power `json:"power,omitempty" cborgen:"power,omitempty"`
 	// reason: A short, public explanation of the state.
 	Reason *string                   `json:"reason,omitempty" cborgen:"reason,omitempty"`
 	Rfp    *comatproto.RepoStrongRef `json:"rfp" cborgen:"rfp"`
 	// sshHostKeys: The public host keys of the guest, each as 'type base64'.
 	SshHostKeys []string `json:"sshHostKeys,omitempty" cborgen:"sshHostKeys,omitempty"`
-	// state: 'claimed' means that the guest is being created, and 'held' that it accepts SSH connections. The other states are final, and the guest no longer runs: 'released' (by its requester), 'ended' (the guest stopped itself) and 'failed'.
+	// state: 'claimed' means that the guest is being created, and 'held' that it accepts SSH connections unless it is stopped. The other states are final, and the guest no longer runs: 'released' (by its requester), 'ended' (the guest stopped itself) and 'failed'.
 	State string `json:"state" cborgen:"state"`
+	// stop: Present while a held guest is not running and its disk is kept.
+	Stop *MarketReceipt_Stop `json:"stop,omitempty" cborgen:"stop,omitempty"`
 }
 
 // MarketReceipt_Endpoint is a "endpoint" in the computer.socialweb.market.receipt schema.
@@ -41,4 +45,12 @@ type MarketReceipt_Endpoint struct {
 	Address string `json:"address" cborgen:"address"`
 	Name    string `json:"name" cborgen:"name"`
 	Port    int64  `json:"port" cborgen:"port"`
+}
+
+// MarketReceipt_Stop is a "stop" in the computer.socialweb.market.receipt schema.
+type MarketReceipt_Stop struct {
+	// cause: Who stopped the guest: its 'requester', the 'guest' itself, or its 'host', which has suspended it.
+	Cause string `json:"cause" cborgen:"cause"`
+	// reason: A short, public explanation of a suspension.
+	Reason *string `json:"reason,omitempty" cborgen:"reason,omitempty"`
 }

@@ -38,16 +38,22 @@ type Infra_Contract struct {
 	Image *string `json:"image,omitempty" cborgen:"image,omitempty"`
 	// name: The name of the contract, unique within the deployment: lower case letters, digits and '-', starting and ending with a letter or digit.
 	Name string `json:"name" cborgen:"name"`
+	// onPowerOff: What happens when the guest powers itself off. 'release', the default, ends the contract and deletes the disk. 'stop' keeps both.
+	OnPowerOff *string `json:"onPowerOff,omitempty" cborgen:"onPowerOff,omitempty"`
 	// policy: The name of the policy that chooses among the bids. If omitted, the service uses its default policy.
 	Policy *string `json:"policy,omitempty" cborgen:"policy,omitempty"`
 	// policyArgs: The arguments of the policy, in order.
 	PolicyArgs []string `json:"policyArgs,omitempty" cborgen:"policyArgs,omitempty"`
 	// ports: The ports that the guest exposes in addition to SSH. Names must be unique and must not be 'ssh'.
 	Ports []*Infra_Port `json:"ports,omitempty" cborgen:"ports,omitempty"`
+	// powerState: The desired power state. 'running' is the default. A 'stopped' guest keeps its disk and stays rented.
+	PowerState *string `json:"powerState,omitempty" cborgen:"powerState,omitempty"`
 	// replace: When the guest is replaced. 'never' is the default. 'onfailure' replaces it after a failure. 'onchange' also replaces it when the contract changes, and keeps the old guest until the new one is ready.
 	Replace *string `json:"replace,omitempty" cborgen:"replace,omitempty"`
 	// resources: The minimum resources of the guest. The bidder chooses any omitted value.
 	Resources *Infra_Resources `json:"resources,omitempty" cborgen:"resources,omitempty"`
+	// restartToken: The guest restarts whenever this field changes to a value that is not empty.
+	RestartToken *string `json:"restartToken,omitempty" cborgen:"restartToken,omitempty"`
 	// sshAuthorizedKeys: Public keys that can log in to the guest, in authorized_keys format.
 	SshAuthorizedKeys []string `json:"sshAuthorizedKeys,omitempty" cborgen:"sshAuthorizedKeys,omitempty"`
 	// state: The desired state. 'staged' declares the contract without requesting a guest, 'requested' starts the search for a bidder, and 'released' releases the contract and its guest.

@@ -1162,7 +1162,7 @@ func (t *Infra_Contract) MarshalCBOR(w io.Writer) error {
 	}
 
 	cw := cbg.NewCborWriter(w)
-	fieldCount := 15
+	fieldCount := 18
 
 	if t.BidderDids == nil {
 		fieldCount--
@@ -1180,6 +1180,10 @@ func (t *Infra_Contract) MarshalCBOR(w io.Writer) error {
 		fieldCount--
 	}
 
+	if t.OnPowerOff == nil {
+		fieldCount--
+	}
+
 	if t.Policy == nil {
 		fieldCount--
 	}
@@ -1192,11 +1196,19 @@ func (t *Infra_Contract) MarshalCBOR(w io.Writer) error {
 		fieldCount--
 	}
 
+	if t.PowerState == nil {
+		fieldCount--
+	}
+
 	if t.Replace == nil {
 		fieldCount--
 	}
 
 	if t.Resources == nil {
+		fieldCount--
+	}
+
+	if t.RestartToken == nil {
 		fieldCount--
 	}
 
@@ -1510,6 +1522,38 @@ func (t *Infra_Contract) MarshalCBOR(w io.Writer) error {
 		}
 	}
 
+	// t.OnPowerOff (string) (string)
+	if t.OnPowerOff != nil {
+
+		if len("onPowerOff") > 1000000 {
+			return xerrors.Errorf("Value in field \"onPowerOff\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("onPowerOff"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("onPowerOff")); err != nil {
+			return err
+		}
+
+		if t.OnPowerOff == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if len(*t.OnPowerOff) > 1000000 {
+				return xerrors.Errorf("Value in field t.OnPowerOff was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(*t.OnPowerOff))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(*t.OnPowerOff)); err != nil {
+				return err
+			}
+		}
+	}
+
 	// t.PolicyArgs ([]string) (slice)
 	if t.PolicyArgs != nil {
 
@@ -1546,6 +1590,38 @@ func (t *Infra_Contract) MarshalCBOR(w io.Writer) error {
 		}
 	}
 
+	// t.PowerState (string) (string)
+	if t.PowerState != nil {
+
+		if len("powerState") > 1000000 {
+			return xerrors.Errorf("Value in field \"powerState\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("powerState"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("powerState")); err != nil {
+			return err
+		}
+
+		if t.PowerState == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if len(*t.PowerState) > 1000000 {
+				return xerrors.Errorf("Value in field t.PowerState was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(*t.PowerState))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(*t.PowerState)); err != nil {
+				return err
+			}
+		}
+	}
+
 	// t.ComputeKind (string) (string)
 	if t.ComputeKind != nil {
 
@@ -1573,6 +1649,38 @@ func (t *Infra_Contract) MarshalCBOR(w io.Writer) error {
 				return err
 			}
 			if _, err := cw.WriteString(string(*t.ComputeKind)); err != nil {
+				return err
+			}
+		}
+	}
+
+	// t.RestartToken (string) (string)
+	if t.RestartToken != nil {
+
+		if len("restartToken") > 1000000 {
+			return xerrors.Errorf("Value in field \"restartToken\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("restartToken"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("restartToken")); err != nil {
+			return err
+		}
+
+		if t.RestartToken == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if len(*t.RestartToken) > 1000000 {
+				return xerrors.Errorf("Value in field t.RestartToken was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(*t.RestartToken))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(*t.RestartToken)); err != nil {
 				return err
 			}
 		}
@@ -1961,6 +2069,27 @@ func (t *Infra_Contract) UnmarshalCBOR(r io.Reader) (err error) {
 
 				}
 			}
+			// t.OnPowerOff (string) (string)
+		case "onPowerOff":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					sval, err := cbg.ReadStringWithMax(cr, 1000000)
+					if err != nil {
+						return err
+					}
+
+					t.OnPowerOff = (*string)(&sval)
+				}
+			}
 			// t.PolicyArgs ([]string) (slice)
 		case "policyArgs":
 
@@ -2001,6 +2130,27 @@ func (t *Infra_Contract) UnmarshalCBOR(r io.Reader) (err error) {
 
 				}
 			}
+			// t.PowerState (string) (string)
+		case "powerState":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					sval, err := cbg.ReadStringWithMax(cr, 1000000)
+					if err != nil {
+						return err
+					}
+
+					t.PowerState = (*string)(&sval)
+				}
+			}
 			// t.ComputeKind (string) (string)
 		case "computeKind":
 
@@ -2020,6 +2170,27 @@ func (t *Infra_Contract) UnmarshalCBOR(r io.Reader) (err error) {
 					}
 
 					t.ComputeKind = (*string)(&sval)
+				}
+			}
+			// t.RestartToken (string) (string)
+		case "restartToken":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					sval, err := cbg.ReadStringWithMax(cr, 1000000)
+					if err != nil {
+						return err
+					}
+
+					t.RestartToken = (*string)(&sval)
 				}
 			}
 			// t.DenyBidderDids ([]string) (slice)
@@ -3055,7 +3226,11 @@ func (t *MarketOffering) MarshalCBOR(w io.Writer) error {
 	}
 
 	cw := cbg.NewCborWriter(w)
-	fieldCount := 7
+	fieldCount := 8
+
+	if t.Features == nil {
+		fieldCount--
+	}
 
 	if t.LargestGuest == nil {
 		fieldCount--
@@ -3166,6 +3341,42 @@ func (t *MarketOffering) MarshalCBOR(w io.Writer) error {
 			if _, err := cw.WriteString(string(*t.Region)); err != nil {
 				return err
 			}
+		}
+	}
+
+	// t.Features ([]string) (slice)
+	if t.Features != nil {
+
+		if len("features") > 1000000 {
+			return xerrors.Errorf("Value in field \"features\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("features"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("features")); err != nil {
+			return err
+		}
+
+		if len(t.Features) > 8192 {
+			return xerrors.Errorf("Slice value in field t.Features was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajArray, uint64(len(t.Features))); err != nil {
+			return err
+		}
+		for _, v := range t.Features {
+			if len(v) > 1000000 {
+				return xerrors.Errorf("Value in field v was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(v))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(v)); err != nil {
+				return err
+			}
+
 		}
 	}
 
@@ -3376,6 +3587,46 @@ func (t *MarketOffering) UnmarshalCBOR(r io.Reader) (err error) {
 					}
 
 					t.Region = (*string)(&sval)
+				}
+			}
+			// t.Features ([]string) (slice)
+		case "features":
+
+			maj, extra, err = cr.ReadHeader()
+			if err != nil {
+				return err
+			}
+
+			if extra > 8192 {
+				return fmt.Errorf("t.Features: array too large (%d)", extra)
+			}
+
+			if maj != cbg.MajArray {
+				return fmt.Errorf("expected cbor array")
+			}
+
+			if extra > 0 {
+				t.Features = make([]string, extra)
+			}
+
+			for i := 0; i < int(extra); i++ {
+				{
+					var maj byte
+					var extra uint64
+					var err error
+					_ = maj
+					_ = extra
+					_ = err
+
+					{
+						sval, err := cbg.ReadStringWithMax(cr, 1000000)
+						if err != nil {
+							return err
+						}
+
+						t.Features[i] = string(sval)
+					}
+
 				}
 			}
 			// t.RefreshedAt (string) (string)
@@ -5148,9 +5399,13 @@ func (t *MarketAward) MarshalCBOR(w io.Writer) error {
 	}
 
 	cw := cbg.NewCborWriter(w)
-	fieldCount := 8
+	fieldCount := 9
 
 	if t.Bid == nil {
+		fieldCount--
+	}
+
+	if t.Power == nil {
 		fieldCount--
 	}
 
@@ -5222,6 +5477,25 @@ func (t *MarketAward) MarshalCBOR(w io.Writer) error {
 	}
 	if _, err := cw.WriteString(string("computer.socialweb.market.award")); err != nil {
 		return err
+	}
+
+	// t.Power (socialweb.MarketAward_Power) (struct)
+	if t.Power != nil {
+
+		if len("power") > 1000000 {
+			return xerrors.Errorf("Value in field \"power\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("power"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("power")); err != nil {
+			return err
+		}
+
+		if err := t.Power.MarshalCBOR(cw); err != nil {
+			return err
+		}
 	}
 
 	// t.Price (string) (string)
@@ -5433,6 +5707,26 @@ func (t *MarketAward) UnmarshalCBOR(r io.Reader) (err error) {
 				}
 
 				t.LexiconTypeID = string(sval)
+			}
+			// t.Power (socialweb.MarketAward_Power) (struct)
+		case "power":
+
+			{
+
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+					t.Power = new(MarketAward_Power)
+					if err := t.Power.UnmarshalCBOR(cr); err != nil {
+						return xerrors.Errorf("unmarshaling t.Power pointer: %w", err)
+					}
+				}
+
 			}
 			// t.Price (string) (string)
 		case "price":
@@ -5750,7 +6044,7 @@ func (t *MarketReceipt) MarshalCBOR(w io.Writer) error {
 	}
 
 	cw := cbg.NewCborWriter(w)
-	fieldCount := 11
+	fieldCount := 13
 
 	if t.Endpoints == nil {
 		fieldCount--
@@ -5764,11 +6058,19 @@ func (t *MarketReceipt) MarshalCBOR(w io.Writer) error {
 		fieldCount--
 	}
 
+	if t.Power == nil {
+		fieldCount--
+	}
+
 	if t.Reason == nil {
 		fieldCount--
 	}
 
 	if t.SshHostKeys == nil {
+		fieldCount--
+	}
+
+	if t.Stop == nil {
 		fieldCount--
 	}
 
@@ -5808,6 +6110,25 @@ func (t *MarketReceipt) MarshalCBOR(w io.Writer) error {
 		return err
 	}
 
+	// t.Stop (socialweb.MarketReceipt_Stop) (struct)
+	if t.Stop != nil {
+
+		if len("stop") > 1000000 {
+			return xerrors.Errorf("Value in field \"stop\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("stop"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("stop")); err != nil {
+			return err
+		}
+
+		if err := t.Stop.MarshalCBOR(cw); err != nil {
+			return err
+		}
+	}
+
 	// t.LexiconTypeID (string) (string)
 	if len("$type") > 1000000 {
 		return xerrors.Errorf("Value in field \"$type\" was too long")
@@ -5825,6 +6146,25 @@ func (t *MarketReceipt) MarshalCBOR(w io.Writer) error {
 	}
 	if _, err := cw.WriteString(string("computer.socialweb.market.receipt")); err != nil {
 		return err
+	}
+
+	// t.Power (socialweb.MarketAward_Power) (struct)
+	if t.Power != nil {
+
+		if len("power") > 1000000 {
+			return xerrors.Errorf("Value in field \"power\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("power"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("power")); err != nil {
+			return err
+		}
+
+		if err := t.Power.MarshalCBOR(cw); err != nil {
+			return err
+		}
 	}
 
 	// t.State (string) (string)
@@ -6140,6 +6480,26 @@ func (t *MarketReceipt) UnmarshalCBOR(r io.Reader) (err error) {
 				}
 
 			}
+			// t.Stop (socialweb.MarketReceipt_Stop) (struct)
+		case "stop":
+
+			{
+
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+					t.Stop = new(MarketReceipt_Stop)
+					if err := t.Stop.UnmarshalCBOR(cr); err != nil {
+						return xerrors.Errorf("unmarshaling t.Stop pointer: %w", err)
+					}
+				}
+
+			}
 			// t.LexiconTypeID (string) (string)
 		case "$type":
 
@@ -6150,6 +6510,26 @@ func (t *MarketReceipt) UnmarshalCBOR(r io.Reader) (err error) {
 				}
 
 				t.LexiconTypeID = string(sval)
+			}
+			// t.Power (socialweb.MarketAward_Power) (struct)
+		case "power":
+
+			{
+
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+					t.Power = new(MarketAward_Power)
+					if err := t.Power.UnmarshalCBOR(cr); err != nil {
+						return xerrors.Errorf("unmarshaling t.Power pointer: %w", err)
+					}
+				}
+
 			}
 			// t.State (string) (string)
 		case "state":
@@ -6982,6 +7362,412 @@ func (t *MarketExecutor) UnmarshalCBOR(r io.Reader) (err error) {
 					}
 
 					t.TakenOverAt = (*string)(&sval)
+				}
+			}
+
+		default:
+			// Field doesn't exist on this type, so ignore it
+			if err := cbg.ScanForLinks(r, func(cid.Cid) {}); err != nil {
+				return err
+			}
+		}
+	}
+
+	return nil
+}
+func (t *MarketAward_Power) MarshalCBOR(w io.Writer) error {
+	if t == nil {
+		_, err := w.Write(cbg.CborNull)
+		return err
+	}
+
+	cw := cbg.NewCborWriter(w)
+	fieldCount := 3
+
+	if t.RestartToken == nil {
+		fieldCount--
+	}
+
+	if t.StopOnPowerOff == nil {
+		fieldCount--
+	}
+
+	if t.Stopped == nil {
+		fieldCount--
+	}
+
+	if _, err := cw.Write(cbg.CborEncodeMajorType(cbg.MajMap, uint64(fieldCount))); err != nil {
+		return err
+	}
+
+	// t.Stopped (bool) (bool)
+	if t.Stopped != nil {
+
+		if len("stopped") > 1000000 {
+			return xerrors.Errorf("Value in field \"stopped\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("stopped"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("stopped")); err != nil {
+			return err
+		}
+
+		if t.Stopped == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if err := cbg.WriteBool(w, *t.Stopped); err != nil {
+				return err
+			}
+		}
+	}
+
+	// t.RestartToken (string) (string)
+	if t.RestartToken != nil {
+
+		if len("restartToken") > 1000000 {
+			return xerrors.Errorf("Value in field \"restartToken\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("restartToken"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("restartToken")); err != nil {
+			return err
+		}
+
+		if t.RestartToken == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if len(*t.RestartToken) > 1000000 {
+				return xerrors.Errorf("Value in field t.RestartToken was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(*t.RestartToken))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(*t.RestartToken)); err != nil {
+				return err
+			}
+		}
+	}
+
+	// t.StopOnPowerOff (bool) (bool)
+	if t.StopOnPowerOff != nil {
+
+		if len("stopOnPowerOff") > 1000000 {
+			return xerrors.Errorf("Value in field \"stopOnPowerOff\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("stopOnPowerOff"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("stopOnPowerOff")); err != nil {
+			return err
+		}
+
+		if t.StopOnPowerOff == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if err := cbg.WriteBool(w, *t.StopOnPowerOff); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (t *MarketAward_Power) UnmarshalCBOR(r io.Reader) (err error) {
+	*t = MarketAward_Power{}
+
+	cr := cbg.NewCborReader(r)
+
+	maj, extra, err := cr.ReadHeader()
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err == io.EOF {
+			err = io.ErrUnexpectedEOF
+		}
+	}()
+
+	if maj != cbg.MajMap {
+		return fmt.Errorf("cbor input should be of type map")
+	}
+
+	if extra > cbg.MaxLength {
+		return fmt.Errorf("MarketAward_Power: map struct too large (%d)", extra)
+	}
+
+	n := extra
+
+	nameBuf := make([]byte, 14)
+	for i := uint64(0); i < n; i++ {
+		nameLen, ok, err := cbg.ReadFullStringIntoBuf(cr, nameBuf, 1000000)
+		if err != nil {
+			return err
+		}
+
+		if !ok {
+			// Field doesn't exist on this type, so ignore it
+			if err := cbg.ScanForLinks(cr, func(cid.Cid) {}); err != nil {
+				return err
+			}
+			continue
+		}
+
+		switch string(nameBuf[:nameLen]) {
+		// t.Stopped (bool) (bool)
+		case "stopped":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					maj, extra, err = cr.ReadHeader()
+					if err != nil {
+						return err
+					}
+					if maj != cbg.MajOther {
+						return fmt.Errorf("booleans must be major type 7")
+					}
+
+					var val bool
+					switch extra {
+					case 20:
+						val = false
+					case 21:
+						val = true
+					default:
+						return fmt.Errorf("booleans are either major type 7, value 20 or 21 (got %d)", extra)
+					}
+					t.Stopped = &val
+				}
+			}
+			// t.RestartToken (string) (string)
+		case "restartToken":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					sval, err := cbg.ReadStringWithMax(cr, 1000000)
+					if err != nil {
+						return err
+					}
+
+					t.RestartToken = (*string)(&sval)
+				}
+			}
+			// t.StopOnPowerOff (bool) (bool)
+		case "stopOnPowerOff":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					maj, extra, err = cr.ReadHeader()
+					if err != nil {
+						return err
+					}
+					if maj != cbg.MajOther {
+						return fmt.Errorf("booleans must be major type 7")
+					}
+
+					var val bool
+					switch extra {
+					case 20:
+						val = false
+					case 21:
+						val = true
+					default:
+						return fmt.Errorf("booleans are either major type 7, value 20 or 21 (got %d)", extra)
+					}
+					t.StopOnPowerOff = &val
+				}
+			}
+
+		default:
+			// Field doesn't exist on this type, so ignore it
+			if err := cbg.ScanForLinks(r, func(cid.Cid) {}); err != nil {
+				return err
+			}
+		}
+	}
+
+	return nil
+}
+func (t *MarketReceipt_Stop) MarshalCBOR(w io.Writer) error {
+	if t == nil {
+		_, err := w.Write(cbg.CborNull)
+		return err
+	}
+
+	cw := cbg.NewCborWriter(w)
+	fieldCount := 2
+
+	if t.Reason == nil {
+		fieldCount--
+	}
+
+	if _, err := cw.Write(cbg.CborEncodeMajorType(cbg.MajMap, uint64(fieldCount))); err != nil {
+		return err
+	}
+
+	// t.Cause (string) (string)
+	if len("cause") > 1000000 {
+		return xerrors.Errorf("Value in field \"cause\" was too long")
+	}
+
+	if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("cause"))); err != nil {
+		return err
+	}
+	if _, err := cw.WriteString(string("cause")); err != nil {
+		return err
+	}
+
+	if len(t.Cause) > 1000000 {
+		return xerrors.Errorf("Value in field t.Cause was too long")
+	}
+
+	if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(t.Cause))); err != nil {
+		return err
+	}
+	if _, err := cw.WriteString(string(t.Cause)); err != nil {
+		return err
+	}
+
+	// t.Reason (string) (string)
+	if t.Reason != nil {
+
+		if len("reason") > 1000000 {
+			return xerrors.Errorf("Value in field \"reason\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("reason"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("reason")); err != nil {
+			return err
+		}
+
+		if t.Reason == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if len(*t.Reason) > 1000000 {
+				return xerrors.Errorf("Value in field t.Reason was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(*t.Reason))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(*t.Reason)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (t *MarketReceipt_Stop) UnmarshalCBOR(r io.Reader) (err error) {
+	*t = MarketReceipt_Stop{}
+
+	cr := cbg.NewCborReader(r)
+
+	maj, extra, err := cr.ReadHeader()
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err == io.EOF {
+			err = io.ErrUnexpectedEOF
+		}
+	}()
+
+	if maj != cbg.MajMap {
+		return fmt.Errorf("cbor input should be of type map")
+	}
+
+	if extra > cbg.MaxLength {
+		return fmt.Errorf("MarketReceipt_Stop: map struct too large (%d)", extra)
+	}
+
+	n := extra
+
+	nameBuf := make([]byte, 6)
+	for i := uint64(0); i < n; i++ {
+		nameLen, ok, err := cbg.ReadFullStringIntoBuf(cr, nameBuf, 1000000)
+		if err != nil {
+			return err
+		}
+
+		if !ok {
+			// Field doesn't exist on this type, so ignore it
+			if err := cbg.ScanForLinks(cr, func(cid.Cid) {}); err != nil {
+				return err
+			}
+			continue
+		}
+
+		switch string(nameBuf[:nameLen]) {
+		// t.Cause (string) (string)
+		case "cause":
+
+			{
+				sval, err := cbg.ReadStringWithMax(cr, 1000000)
+				if err != nil {
+					return err
+				}
+
+				t.Cause = string(sval)
+			}
+			// t.Reason (string) (string)
+		case "reason":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					sval, err := cbg.ReadStringWithMax(cr, 1000000)
+					if err != nil {
+						return err
+					}
+
+					t.Reason = (*string)(&sval)
 				}
 			}
 

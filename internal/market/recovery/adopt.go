@@ -59,6 +59,10 @@ func (a Account) Adoption(ctx context.Context, repo, rkey string, object metav1.
 			FailedBidders: rfp.DenyBidderDids,
 		},
 	}
+	if power := market.ReadPower(award.Power); power != (v1alpha1.AwardPower{}) {
+		c.Spec.SetPower(power)
+		c.Status.Attempt.Power = &power
+	}
 	return c, nil
 }
 

@@ -17,7 +17,9 @@ const (
 	DeploymentReady DeploymentPhase = "Ready"
 	// DeploymentDegraded means that existing guests have stopped responding.
 	DeploymentDegraded DeploymentPhase = "Degraded"
-	// DeploymentEnded means that every guest has powered itself off. This phase is final.
+	// DeploymentStopped means that no guest is running, and that the disks are kept.
+	DeploymentStopped DeploymentPhase = "Stopped"
+	// DeploymentEnded means that every guest has powered itself off.
 	DeploymentEnded DeploymentPhase = "Ended"
 	// DeploymentFailed means that the guests cannot be created or are lost. See status.diagnosticCode for
 	// the cause.
@@ -32,7 +34,9 @@ const (
 	GuestStarting GuestPhase = "Starting"
 	// GuestRunning means that the guest accepts SSH connections.
 	GuestRunning GuestPhase = "Running"
-	// GuestEnded means that the guest has powered itself off. It is never started again.
+	// GuestStopped means that the guest is shut down and its disk is kept. See reason for the cause.
+	GuestStopped GuestPhase = "Stopped"
+	// GuestEnded means that the guest has powered itself off. It is not restarted automatically.
 	GuestEnded GuestPhase = "Ended"
 	// GuestLost means that the guest was stopped externally and will be restarted with its disk. If the
 	// deployment is Failed, the disk is lost.
@@ -87,6 +91,19 @@ type ManagedDeploymentSpec struct {
 	// workloads lists groups of identical guests, 1 to 32, with unique names. They can contain at most
 	// 1024 guests in total.
 	Workloads []Workload
+	// powerState is the desired power state of the guests: Running (the default) or Stopped. Stopped
+	// guests keep their disks and endpoints. For a rented guest, the bidder copies this field,
+	// restartToken and onPowerOff from the award.
+	PowerState PowerState
+	// restartToken restarts the guests whenever it changes to a value that is not empty, at most 64 bytes.
+	// This also starts guests that have powered themselves off.
+	RestartToken string
+	// onPowerOff controls the phase of a guest that powers itself off: Ended with Release (the default),
+	// or Stopped with Stop. A change from Stop to Release takes effect at the next start or restart.
+	OnPowerOff PowerOffPolicy
+	// suspension stops the guests regardless of powerState, and keeps their disks. A tenant cannot start
+	// a suspended guest. Remove this field to end the suspension.
+	Suspension *Suspension
 }
 
 // Workload is a group of identical guests.
@@ -134,7 +151,7 @@ type SecretReference struct {
 type ManagedDeploymentStatus struct {
 	// observedGeneration is the metadata.generation that the provider most recently applied.
 	ObservedGeneration int64
-	// phase of the deployment: Pending, Provisioning, Ready, Degraded, Ended or Failed.
+	// phase of the deployment: Pending, Provisioning, Ready, Degraded, Stopped, Ended or Failed.
 	Phase DeploymentPhase
 	// fencingToken is the token of the most recent lease. A status update must include the current value.
 	// A provider rejects any token lower than the highest it has seen.
@@ -161,7 +178,7 @@ type GuestStatus struct {
 	Workload string
 	// replica is the zero-based index of the guest in its workload.
 	Replica int32
-	// phase of the guest: Starting, Running, Ended or Lost.
+	// phase of the guest: Starting, Running, Stopped, Ended or Lost.
 	Phase GuestPhase
 	// endpoints lists the guest's addresses: one named ssh, and one for each port.
 	Endpoints []GuestEndpoint
@@ -170,7 +187,7 @@ type GuestStatus struct {
 	// exitCode is the exit code of the guest's task, set once the guest is Ended. It is absent if the
 	// guest had no task.
 	ExitCode *int32
-	// reason is a machine-readable reason why the guest is Ended, is Lost or cannot start.
+	// reason is a machine-readable reason why the guest is Stopped, Ended or Lost, or cannot start.
 	Reason string
 	// endsAt is the time at which the provider will stop the guest, if the provider has given notice.
 	EndsAt *metav1.Time

@@ -13,7 +13,7 @@ const (
 	ComputePending ComputeContractPhase = "Pending"
 	// ComputeRequesting means that a fulfiller is searching for a bidder.
 	ComputeRequesting ComputeContractPhase = "Requesting"
-	// ComputeHeld means that a bidder holds the contract and the guest is running.
+	// ComputeHeld means that a bidder holds the contract and the guest exists.
 	ComputeHeld ComputeContractPhase = "Held"
 	// ComputeReleasing means that the contract is being released.
 	ComputeReleasing ComputeContractPhase = "Releasing"
@@ -33,7 +33,8 @@ type ComputeContract struct {
 	metav1.TypeMeta
 	// Standard object's metadata.
 	metav1.ObjectMeta
-	// spec describes the requested guest. It is immutable, except for release.
+	// spec describes the requested guest. It is immutable, except for release, powerState, restartToken
+	// and onPowerOff.
 	Spec ComputeContractSpec
 	// status is the observed state of the contract. The fulfiller writes it.
 	Status ComputeContractStatus
@@ -90,6 +91,16 @@ type ComputeContractSpec struct {
 	// ttlSecondsAfterFinished is how long the object is kept after it becomes Released or Failed, in
 	// seconds, 0 to 315360000. If omitted, the object is kept until you delete it.
 	TTLSecondsAfterFinished *int32
+	// powerState is the desired power state: Running (the default) or Stopped. A stopped guest keeps its
+	// disk and its addresses, and stays rented. Changing this field never replaces the guest.
+	PowerState PowerState
+	// restartToken restarts the guest whenever it changes to a value that is not empty, at most 64 bytes.
+	// This also starts a guest that has powered itself off, if onPowerOff is Stop.
+	RestartToken string
+	// onPowerOff controls what happens when the guest powers itself off. Release (the default) ends the
+	// contract and deletes the disk. Stop keeps both. A change from Stop to Release takes effect at the
+	// guest's next start or restart.
+	OnPowerOff PowerOffPolicy
 }
 
 // ComputeResources specifies the resources that a guest requires.

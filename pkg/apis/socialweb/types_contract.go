@@ -94,6 +94,16 @@ type Contract struct {
 	// ComputeKind is the kind of guest, at most 64 bytes. Only vm, the default, is supported. A
 	// contract of any other kind is shown but not requested.
 	ComputeKind string
+	// powerState is the desired power state: Running (the default) or Stopped. A stopped guest keeps its
+	// disk and its addresses, and stays rented. Changing this field never replaces the guest.
+	PowerState PowerState
+	// restartToken restarts the guest whenever it changes to a value that is not empty, at most 64 bytes.
+	// This also starts a guest that has powered itself off, if onPowerOff is Stop.
+	RestartToken string
+	// onPowerOff controls what happens when the guest powers itself off. Release (the default) ends the
+	// contract and deletes the disk. Stop keeps both. A change from Stop to Release takes effect at the
+	// guest's next start or restart.
+	OnPowerOff PowerOffPolicy
 }
 
 // ContractPort is a port that a guest exposes.

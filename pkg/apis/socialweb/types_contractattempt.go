@@ -60,6 +60,13 @@ type ContractAttempt struct {
 	// Subject identifies the contract in the award. It is absent if no deployment owns the
 	// ComputeContract.
 	Subject *AwardSubject
+	// power is the power request in the award. It is absent if all values are the defaults.
+	Power *AwardPower
+	// stopDeferred is true if a stop was requested before the guest was configured. The guest is stopped
+	// after its user data finishes.
+	StopDeferred bool
+	// peersDigest is the digest of the list of peers that the guest most recently received.
+	PeersDigest string
 }
 
 // ConsideredBid is the result of evaluating a bid.

@@ -94,6 +94,7 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		v1alpha1.RecordReference{}.OpenAPIModelName():                       schema_pkg_apis_hosting_v1alpha1_RecordReference(ref),
 		v1alpha1.RepoReference{}.OpenAPIModelName():                         schema_pkg_apis_hosting_v1alpha1_RepoReference(ref),
 		v1alpha1.SecretReference{}.OpenAPIModelName():                       schema_pkg_apis_hosting_v1alpha1_SecretReference(ref),
+		v1alpha1.Suspension{}.OpenAPIModelName():                            schema_pkg_apis_hosting_v1alpha1_Suspension(ref),
 		v1alpha1.TenantQuota{}.OpenAPIModelName():                           schema_pkg_apis_hosting_v1alpha1_TenantQuota(ref),
 		v1alpha1.TenantQuotaList{}.OpenAPIModelName():                       schema_pkg_apis_hosting_v1alpha1_TenantQuotaList(ref),
 		v1alpha1.TenantQuotaSpec{}.OpenAPIModelName():                       schema_pkg_apis_hosting_v1alpha1_TenantQuotaSpec(ref),
@@ -106,6 +107,7 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		socialwebv1alpha1.AtprotoRepoMarketOptions{}.OpenAPIModelName():     schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoMarketOptions(ref),
 		socialwebv1alpha1.AtprotoRepoSpec{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoSpec(ref),
 		socialwebv1alpha1.AtprotoRepoStatus{}.OpenAPIModelName():            schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoStatus(ref),
+		socialwebv1alpha1.AwardPower{}.OpenAPIModelName():                   schema_pkg_apis_socialweb_v1alpha1_AwardPower(ref),
 		socialwebv1alpha1.AwardSubject{}.OpenAPIModelName():                 schema_pkg_apis_socialweb_v1alpha1_AwardSubject(ref),
 		socialwebv1alpha1.CollectionChild{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_CollectionChild(ref),
 		socialwebv1alpha1.ComputeContract{}.OpenAPIModelName():              schema_pkg_apis_socialweb_v1alpha1_ComputeContract(ref),
@@ -3247,10 +3249,10 @@ func schema_pkg_apis_hosting_v1alpha1_GuestStatus(ref common.ReferenceCallback) 
 					},
 					"phase": {
 						SchemaProps: spec.SchemaProps{
-							Description: "phase of the guest: Starting, Running, Ended or Lost.\n\nPossible enum values:\n - `\"Ended\"` means that the guest has powered itself off. It is never started again.\n - `\"Lost\"` means that the guest was stopped externally and will be restarted with its disk. If the deployment is Failed, the disk is lost.\n - `\"Running\"` means that the guest accepts SSH connections.\n - `\"Starting\"` means that the guest was started but is not responding yet.",
+							Description: "phase of the guest: Starting, Running, Stopped, Ended or Lost.\n\nPossible enum values:\n - `\"Ended\"` means that the guest has powered itself off. It is not restarted automatically.\n - `\"Lost\"` means that the guest was stopped externally and will be restarted with its disk. If the deployment is Failed, the disk is lost.\n - `\"Running\"` means that the guest accepts SSH connections.\n - `\"Starting\"` means that the guest was started but is not responding yet.\n - `\"Stopped\"` means that the guest is shut down and its disk is kept. See reason for the cause.",
 							Type:        []string{"string"},
 							Format:      "",
-							Enum:        []interface{}{"Ended", "Lost", "Running", "Starting"},
+							Enum:        []interface{}{"Ended", "Lost", "Running", "Starting", "Stopped"},
 						},
 					},
 					"endpoints": {
@@ -3304,7 +3306,7 @@ func schema_pkg_apis_hosting_v1alpha1_GuestStatus(ref common.ReferenceCallback) 
 					},
 					"reason": {
 						SchemaProps: spec.SchemaProps{
-							Description: "reason is a machine-readable reason why the guest is Ended, is Lost or cannot start.",
+							Description: "reason is a machine-readable reason why the guest is Stopped, Ended or Lost, or cannot start.",
 							Type:        []string{"string"},
 							Format:      "",
 						},
@@ -3645,12 +3647,41 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentSpec(ref common.Reference
 							},
 						},
 					},
+					"powerState": {
+						SchemaProps: spec.SchemaProps{
+							Description: "powerState is the desired power state of the guests: Running (the default) or Stopped. Stopped guests keep their disks and endpoints. For a rented guest, the bidder copies this field, restartToken and onPowerOff from the award.\n\nPossible enum values:\n - `\"Running\"` means that the guest should run.\n - `\"Stopped\"` means that the guest should be shut down, and that its disk is kept.",
+							Type:        []string{"string"},
+							Format:      "",
+							Enum:        []interface{}{"Running", "Stopped"},
+						},
+					},
+					"restartToken": {
+						SchemaProps: spec.SchemaProps{
+							Description: "restartToken restarts the guests whenever it changes to a value that is not empty, at most 64 bytes. This also starts guests that have powered themselves off.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"onPowerOff": {
+						SchemaProps: spec.SchemaProps{
+							Description: "onPowerOff controls the phase of a guest that powers itself off: Ended with Release (the default), or Stopped with Stop. A change from Stop to Release takes effect at the next start or restart.\n\nPossible enum values:\n - `\"Release\"` ends the guest permanently.\n - `\"Stop\"` keeps the guest and its disk, so that it can be started again.",
+							Type:        []string{"string"},
+							Format:      "",
+							Enum:        []interface{}{"Release", "Stop"},
+						},
+					},
+					"suspension": {
+						SchemaProps: spec.SchemaProps{
+							Description: "suspension stops the guests regardless of powerState, and keeps their disks. A tenant cannot start a suspended guest. Remove this field to end the suspension.",
+							Ref:         ref(v1alpha1.Suspension{}.OpenAPIModelName()),
+						},
+					},
 				},
 				Required: []string{"tenant", "provider", "identity", "workloads"},
 			},
 		},
 		Dependencies: []string{
-			v1alpha1.Workload{}.OpenAPIModelName()},
+			v1alpha1.Suspension{}.OpenAPIModelName(), v1alpha1.Workload{}.OpenAPIModelName()},
 	}
 }
 
@@ -3670,10 +3701,10 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentStatus(ref common.Referen
 					},
 					"phase": {
 						SchemaProps: spec.SchemaProps{
-							Description: "phase of the deployment: Pending, Provisioning, Ready, Degraded, Ended or Failed.\n\nPossible enum values:\n - `\"Degraded\"` means that existing guests have stopped responding.\n - `\"Ended\"` means that every guest has powered itself off. This phase is final.\n - `\"Failed\"` means that the guests cannot be created or are lost. See status.diagnosticCode for the cause.\n - `\"Pending\"` means that no provider has been called yet.\n - `\"Provisioning\"` means that the provider is creating the guests.\n - `\"Ready\"` means that every guest is running and responding.",
+							Description: "phase of the deployment: Pending, Provisioning, Ready, Degraded, Stopped, Ended or Failed.\n\nPossible enum values:\n - `\"Degraded\"` means that existing guests have stopped responding.\n - `\"Ended\"` means that every guest has powered itself off.\n - `\"Failed\"` means that the guests cannot be created or are lost. See status.diagnosticCode for the cause.\n - `\"Pending\"` means that no provider has been called yet.\n - `\"Provisioning\"` means that the provider is creating the guests.\n - `\"Ready\"` means that every guest is running and responding.\n - `\"Stopped\"` means that no guest is running, and that the disks are kept.",
 							Type:        []string{"string"},
 							Format:      "",
-							Enum:        []interface{}{"Degraded", "Ended", "Failed", "Pending", "Provisioning", "Ready"},
+							Enum:        []interface{}{"Degraded", "Ended", "Failed", "Pending", "Provisioning", "Ready", "Stopped"},
 						},
 					},
 					"fencingToken": {
@@ -3956,6 +3987,28 @@ func schema_pkg_apis_hosting_v1alpha1_SecretReference(ref common.ReferenceCallba
 					},
 				},
 				Required: []string{"store", "name"},
+			},
+		},
+	}
+}
+
+func schema_pkg_apis_hosting_v1alpha1_Suspension(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "Suspension is a host's decision to stop a tenant's guests.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"reason": {
+						SchemaProps: spec.SchemaProps{
+							Description: "reason explains the suspension to the tenant, at most 256 bytes. For a rented guest, it is published in the receipt.",
+							Default:     "",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+				},
+				Required: []string{"reason"},
 			},
 		},
 	}
@@ -4606,6 +4659,42 @@ func schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoStatus(ref common.ReferenceCa
 	}
 }
 
+func schema_pkg_apis_socialweb_v1alpha1_AwardPower(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "AwardPower is the power request that the requester publishes in an award. Default values are omitted.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"powerState": {
+						SchemaProps: spec.SchemaProps{
+							Description: "powerState is the requested power state.\n\nPossible enum values:\n - `\"Running\"` means that the guest should run.\n - `\"Stopped\"` means that the guest should be shut down, and that its disk is kept.",
+							Type:        []string{"string"},
+							Format:      "",
+							Enum:        []interface{}{"Running", "Stopped"},
+						},
+					},
+					"restartToken": {
+						SchemaProps: spec.SchemaProps{
+							Description: "restartToken is the token of the most recent restart.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"onPowerOff": {
+						SchemaProps: spec.SchemaProps{
+							Description: "onPowerOff is the requested policy for the guest's own power-off.\n\nPossible enum values:\n - `\"Release\"` ends the guest permanently.\n - `\"Stop\"` keeps the guest and its disk, so that it can be started again.",
+							Type:        []string{"string"},
+							Format:      "",
+							Enum:        []interface{}{"Release", "Stop"},
+						},
+					},
+				},
+			},
+		},
+	}
+}
+
 func schema_pkg_apis_socialweb_v1alpha1_AwardSubject(ref common.ReferenceCallback) common.OpenAPIDefinition {
 	return common.OpenAPIDefinition{
 		Schema: spec.Schema{
@@ -4723,7 +4812,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContract(ref common.ReferenceCall
 					},
 					"spec": {
 						SchemaProps: spec.SchemaProps{
-							Description: "spec describes the requested guest. It is immutable, except for release.",
+							Description: "spec describes the requested guest. It is immutable, except for release, powerState, restartToken and onPowerOff.",
 							Default:     map[string]interface{}{},
 							Ref:         ref(socialwebv1alpha1.ComputeContractSpec{}.OpenAPIModelName()),
 						},
@@ -4958,6 +5047,29 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractSpec(ref common.Reference
 							Format:      "int32",
 						},
 					},
+					"powerState": {
+						SchemaProps: spec.SchemaProps{
+							Description: "powerState is the desired power state: Running (the default) or Stopped. A stopped guest keeps its disk and its addresses, and stays rented. Changing this field never replaces the guest.\n\nPossible enum values:\n - `\"Running\"` means that the guest should run.\n - `\"Stopped\"` means that the guest should be shut down, and that its disk is kept.",
+							Type:        []string{"string"},
+							Format:      "",
+							Enum:        []interface{}{"Running", "Stopped"},
+						},
+					},
+					"restartToken": {
+						SchemaProps: spec.SchemaProps{
+							Description: "restartToken restarts the guest whenever it changes to a value that is not empty, at most 64 bytes. This also starts a guest that has powered itself off, if onPowerOff is Stop.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"onPowerOff": {
+						SchemaProps: spec.SchemaProps{
+							Description: "onPowerOff controls what happens when the guest powers itself off. Release (the default) ends the contract and deletes the disk. Stop keeps both. A change from Stop to Release takes effect at the guest's next start or restart.\n\nPossible enum values:\n - `\"Release\"` ends the guest permanently.\n - `\"Stop\"` keeps the guest and its disk, so that it can be started again.",
+							Type:        []string{"string"},
+							Format:      "",
+							Enum:        []interface{}{"Release", "Stop"},
+						},
+					},
 				},
 			},
 		},
@@ -4982,7 +5094,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ComputeContractStatus(ref common.Referen
 					},
 					"phase": {
 						SchemaProps: spec.SchemaProps{
-							Description: "phase of the contract: Pending, Requesting, Held, Releasing, Released or Failed. It never returns to an earlier phase, and Released and Failed are final.\n\nPossible enum values:\n - `\"Failed\"` means that the contract was not fulfilled and has no running guest. This phase is final.\n - `\"Held\"` means that a bidder holds the contract and the guest is running.\n - `\"Pending\"` means that no fulfiller has claimed the contract.\n - `\"Released\"` means that the contract was released and has no running guest. This phase is final.\n - `\"Releasing\"` means that the contract is being released.\n - `\"Requesting\"` means that a fulfiller is searching for a bidder.",
+							Description: "phase of the contract: Pending, Requesting, Held, Releasing, Released or Failed. It never returns to an earlier phase, and Released and Failed are final.\n\nPossible enum values:\n - `\"Failed\"` means that the contract was not fulfilled and has no running guest. This phase is final.\n - `\"Held\"` means that a bidder holds the contract and the guest exists.\n - `\"Pending\"` means that no fulfiller has claimed the contract.\n - `\"Released\"` means that the contract was released and has no running guest. This phase is final.\n - `\"Releasing\"` means that the contract is being released.\n - `\"Requesting\"` means that a fulfiller is searching for a bidder.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"Failed", "Held", "Pending", "Released", "Releasing", "Requesting"},
@@ -5370,6 +5482,29 @@ func schema_pkg_apis_socialweb_v1alpha1_Contract(ref common.ReferenceCallback) c
 							Format:      "",
 						},
 					},
+					"powerState": {
+						SchemaProps: spec.SchemaProps{
+							Description: "powerState is the desired power state: Running (the default) or Stopped. A stopped guest keeps its disk and its addresses, and stays rented. Changing this field never replaces the guest.\n\nPossible enum values:\n - `\"Running\"` means that the guest should run.\n - `\"Stopped\"` means that the guest should be shut down, and that its disk is kept.",
+							Type:        []string{"string"},
+							Format:      "",
+							Enum:        []interface{}{"Running", "Stopped"},
+						},
+					},
+					"restartToken": {
+						SchemaProps: spec.SchemaProps{
+							Description: "restartToken restarts the guest whenever it changes to a value that is not empty, at most 64 bytes. This also starts a guest that has powered itself off, if onPowerOff is Stop.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"onPowerOff": {
+						SchemaProps: spec.SchemaProps{
+							Description: "onPowerOff controls what happens when the guest powers itself off. Release (the default) ends the contract and deletes the disk. Stop keeps both. A change from Stop to Release takes effect at the guest's next start or restart.\n\nPossible enum values:\n - `\"Release\"` ends the guest permanently.\n - `\"Stop\"` keeps the guest and its disk, so that it can be started again.",
+							Type:        []string{"string"},
+							Format:      "",
+							Enum:        []interface{}{"Release", "Stop"},
+						},
+					},
 				},
 				Required: []string{"name"},
 			},
@@ -5474,7 +5609,7 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractAttempt(ref common.ReferenceCall
 					},
 					"outcome": {
 						SchemaProps: spec.SchemaProps{
-							Description: "outcome is the phase that the contract enters when the attempt finishes closing: Released or Failed. If empty, another attempt follows, provided that an eligible bidder remains.\n\nPossible enum values:\n - `\"Failed\"` means that the contract was not fulfilled and has no running guest. This phase is final.\n - `\"Held\"` means that a bidder holds the contract and the guest is running.\n - `\"Pending\"` means that no fulfiller has claimed the contract.\n - `\"Released\"` means that the contract was released and has no running guest. This phase is final.\n - `\"Releasing\"` means that the contract is being released.\n - `\"Requesting\"` means that a fulfiller is searching for a bidder.",
+							Description: "outcome is the phase that the contract enters when the attempt finishes closing: Released or Failed. If empty, another attempt follows, provided that an eligible bidder remains.\n\nPossible enum values:\n - `\"Failed\"` means that the contract was not fulfilled and has no running guest. This phase is final.\n - `\"Held\"` means that a bidder holds the contract and the guest exists.\n - `\"Pending\"` means that no fulfiller has claimed the contract.\n - `\"Released\"` means that the contract was released and has no running guest. This phase is final.\n - `\"Releasing\"` means that the contract is being released.\n - `\"Requesting\"` means that a fulfiller is searching for a bidder.",
 							Type:        []string{"string"},
 							Format:      "",
 							Enum:        []interface{}{"Failed", "Held", "Pending", "Released", "Releasing", "Requesting"},
@@ -5523,12 +5658,32 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractAttempt(ref common.ReferenceCall
 							Ref:         ref(socialwebv1alpha1.AwardSubject{}.OpenAPIModelName()),
 						},
 					},
+					"power": {
+						SchemaProps: spec.SchemaProps{
+							Description: "power is the power request in the award. It is absent if all values are the defaults.",
+							Ref:         ref(socialwebv1alpha1.AwardPower{}.OpenAPIModelName()),
+						},
+					},
+					"stopDeferred": {
+						SchemaProps: spec.SchemaProps{
+							Description: "stopDeferred is true if a stop was requested before the guest was configured. The guest is stopped after its user data finishes.",
+							Type:        []string{"boolean"},
+							Format:      "",
+						},
+					},
+					"peersDigest": {
+						SchemaProps: spec.SchemaProps{
+							Description: "peersDigest is the digest of the list of peers that the guest most recently received.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
 				},
 				Required: []string{"number", "repo", "did", "holder", "startedAt", "readyWithinSeconds", "authorizedKey", "rfp"},
 			},
 		},
 		Dependencies: []string{
-			v1.Time{}.OpenAPIModelName(), socialwebv1alpha1.AwardSubject{}.OpenAPIModelName(), socialwebv1alpha1.ConsideredBid{}.OpenAPIModelName(), socialwebv1alpha1.RecordReference{}.OpenAPIModelName()},
+			v1.Time{}.OpenAPIModelName(), socialwebv1alpha1.AwardPower{}.OpenAPIModelName(), socialwebv1alpha1.AwardSubject{}.OpenAPIModelName(), socialwebv1alpha1.ConsideredBid{}.OpenAPIModelName(), socialwebv1alpha1.RecordReference{}.OpenAPIModelName()},
 	}
 }
 
@@ -5601,6 +5756,13 @@ func schema_pkg_apis_socialweb_v1alpha1_ContractGuest(ref common.ReferenceCallba
 									},
 								},
 							},
+						},
+					},
+					"stopReason": {
+						SchemaProps: spec.SchemaProps{
+							Description: "stopReason is why the guest is not running: Stopped (on request), PoweredOff (by itself) or Suspended (by its host). It is empty otherwise.",
+							Type:        []string{"string"},
+							Format:      "",
 						},
 					},
 				},

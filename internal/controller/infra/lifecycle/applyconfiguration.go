@@ -32,6 +32,9 @@ func ApplyConfiguration(d *Deployment, a *Action, elsewhere bool) *apply.Compute
 	setText(&spec.UserData, s.UserData)
 	setText(&spec.Policy, s.Policy)
 	setText(&spec.Image, s.Image)
+	setText(&spec.PowerState, s.PowerState)
+	setText(&spec.RestartToken, s.RestartToken)
+	setText(&spec.OnPowerOff, s.OnPowerOff)
 	spec.VMReadyTimeoutSec = s.VMReadyTimeoutSec
 	if r := s.Resources; r != nil {
 		spec.WithResources(&apply.ComputeResourcesApplyConfiguration{CPU: r.CPU, Memory: r.Memory, Storage: r.Storage})
@@ -61,7 +64,7 @@ func ApplyConfiguration(d *Deployment, a *Action, elsewhere bool) *apply.Compute
 }
 
 // setText sets an optional field unless s is empty.
-func setText(field **string, s string) {
+func setText[T ~string](field **T, s T) {
 	if s != "" {
 		*field = &s
 	}

@@ -23,6 +23,7 @@ func TestApplicationHasWhatIsDeclared(t *testing.T) {
 	}}
 	d.Spec.Secrets = []v1alpha1.ContractSecret{{Contract: "a", SecretRef: v1alpha1.SecretReference{Name: "tls"}}}
 	want := contractSpec(d, &d.Spec.Contracts[0])
+	want.SetPower(v1alpha1.AwardPower{PowerState: v1alpha1.PowerStopped, RestartToken: "1", OnPowerOff: v1alpha1.PowerOffStop})
 	raw, err := json.Marshal(ApplyConfiguration(d, &Action{Do: Create, Contract: "a", Name: "c", Spec: want}, false).Spec)
 	if err != nil {
 		t.Fatal(err)

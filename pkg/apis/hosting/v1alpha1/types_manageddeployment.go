@@ -18,7 +18,9 @@ const (
 	DeploymentReady DeploymentPhase = "Ready"
 	// DeploymentDegraded means that existing guests have stopped responding.
 	DeploymentDegraded DeploymentPhase = "Degraded"
-	// DeploymentEnded means that every guest has powered itself off. This phase is final.
+	// DeploymentStopped means that no guest is running, and that the disks are kept.
+	DeploymentStopped DeploymentPhase = "Stopped"
+	// DeploymentEnded means that every guest has powered itself off.
 	DeploymentEnded DeploymentPhase = "Ended"
 	// DeploymentFailed means that the guests cannot be created or are lost. See status.diagnosticCode for
 	// the cause.
@@ -34,7 +36,9 @@ const (
 	GuestStarting GuestPhase = "Starting"
 	// GuestRunning means that the guest accepts SSH connections.
 	GuestRunning GuestPhase = "Running"
-	// GuestEnded means that the guest has powered itself off. It is never started again.
+	// GuestStopped means that the guest is shut down and its disk is kept. See reason for the cause.
+	GuestStopped GuestPhase = "Stopped"
+	// GuestEnded means that the guest has powered itself off. It is not restarted automatically.
 	GuestEnded GuestPhase = "Ended"
 	// GuestLost means that the guest was stopped externally and will be restarted with its disk. If the
 	// deployment is Failed, the disk is lost.
@@ -109,6 +113,23 @@ type ManagedDeploymentSpec struct {
 	// +listType=map
 	// +listMapKey=name
 	Workloads []Workload `json:"workloads" patchStrategy:"merge" patchMergeKey:"name"`
+	// powerState is the desired power state of the guests: Running (the default) or Stopped. Stopped
+	// guests keep their disks and endpoints. For a rented guest, the bidder copies this field,
+	// restartToken and onPowerOff from the award.
+	// +optional
+	PowerState PowerState `json:"powerState,omitempty"`
+	// restartToken restarts the guests whenever it changes to a value that is not empty, at most 64 bytes.
+	// This also starts guests that have powered themselves off.
+	// +optional
+	RestartToken string `json:"restartToken,omitempty"`
+	// onPowerOff controls the phase of a guest that powers itself off: Ended with Release (the default),
+	// or Stopped with Stop. A change from Stop to Release takes effect at the next start or restart.
+	// +optional
+	OnPowerOff PowerOffPolicy `json:"onPowerOff,omitempty"`
+	// suspension stops the guests regardless of powerState, and keeps their disks. A tenant cannot start
+	// a suspended guest. Remove this field to end the suspension.
+	// +optional
+	Suspension *Suspension `json:"suspension,omitempty"`
 }
 
 // Workload is a group of identical guests.
@@ -176,7 +197,7 @@ type ManagedDeploymentStatus struct {
 	// observedGeneration is the metadata.generation that the provider most recently applied.
 	// +optional
 	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
-	// phase of the deployment: Pending, Provisioning, Ready, Degraded, Ended or Failed.
+	// phase of the deployment: Pending, Provisioning, Ready, Degraded, Stopped, Ended or Failed.
 	// +optional
 	Phase DeploymentPhase `json:"phase,omitempty"`
 	// fencingToken is the token of the most recent lease. A status update must include the current value.
@@ -221,7 +242,7 @@ type GuestStatus struct {
 	// replica is the zero-based index of the guest in its workload.
 	// +optional
 	Replica int32 `json:"replica,omitempty"`
-	// phase of the guest: Starting, Running, Ended or Lost.
+	// phase of the guest: Starting, Running, Stopped, Ended or Lost.
 	// +optional
 	Phase GuestPhase `json:"phase,omitempty"`
 	// endpoints lists the guest's addresses: one named ssh, and one for each port.
@@ -239,7 +260,7 @@ type GuestStatus struct {
 	// guest had no task.
 	// +optional
 	ExitCode *int32 `json:"exitCode,omitempty"`
-	// reason is a machine-readable reason why the guest is Ended, is Lost or cannot start.
+	// reason is a machine-readable reason why the guest is Stopped, Ended or Lost, or cannot start.
 	// +optional
 	Reason string `json:"reason,omitempty"`
 	// endsAt is the time at which the provider will stop the guest, if the provider has given notice.

@@ -111,6 +111,11 @@ func (in SecretReference) OpenAPIModelName() string {
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.
+func (in Suspension) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.Suspension"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
 func (in TenantQuota) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.TenantQuota"
 }

@@ -52,6 +52,7 @@ func validateManagedDeploymentSpec(spec *hosting.ManagedDeploymentSpec, path *fi
 	errs = append(errs, validateRegion(spec.Region, path.Child("region"))...)
 	errs = append(errs, validateLabel(spec.Identity, MaxIdentity, path.Child("identity"))...)
 	errs = append(errs, validation.ValidateSSHKeys(spec.SSHAuthorizedKeys, path.Child("sshAuthorizedKeys"))...)
+	errs = append(errs, validatePower(spec, path)...)
 	return append(errs, validateWorkloads(spec.Workloads, path.Child("workloads"))...)
 }
 

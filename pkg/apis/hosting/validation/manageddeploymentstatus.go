@@ -13,9 +13,9 @@ import (
 var (
 	deploymentPhases = []hosting.DeploymentPhase{
 		hosting.DeploymentPending, hosting.DeploymentProvisioning, hosting.DeploymentReady,
-		hosting.DeploymentDegraded, hosting.DeploymentEnded, hosting.DeploymentFailed,
+		hosting.DeploymentDegraded, hosting.DeploymentStopped, hosting.DeploymentEnded, hosting.DeploymentFailed,
 	}
-	guestPhases = []hosting.GuestPhase{hosting.GuestStarting, hosting.GuestRunning, hosting.GuestEnded, hosting.GuestLost}
+	guestPhases = []hosting.GuestPhase{hosting.GuestStarting, hosting.GuestRunning, hosting.GuestStopped, hosting.GuestEnded, hosting.GuestLost}
 )
 
 // ValidateManagedDeploymentStatusUpdate checks a write of a ManagedDeployment's status. It

@@ -9,6 +9,9 @@ const (
 	// records, so that it can neither request nor release the guest. It is absent until the
 	// first failure. Timeouts restart when it becomes True.
 	ConditionRecordsWritable = "RecordsWritable"
+	// ConditionPeersCurrent is False while the requester cannot update the guest's list of peers. It is
+	// absent otherwise.
+	ConditionPeersCurrent = "PeersCurrent"
 )
 
 // Reasons for the conditions that describe a guest and its records.
@@ -20,6 +23,8 @@ const (
 	ReasonGuestReachable = "GuestReachable"
 	// ReasonGuestUnreachable is the reason for GuestReachable=False, and for the resulting Ready=False.
 	ReasonGuestUnreachable = "GuestUnreachable"
+	// ReasonPeersNotDelivered is the reason for PeersCurrent=False.
+	ReasonPeersNotDelivered = "PeersNotDelivered"
 	// ReasonRecordsWritable is the reason for RecordsWritable=True.
 	ReasonRecordsWritable = "RecordsWritable"
 	// ReasonRepoRateLimited is a reason for RecordsWritable=False: the account is rate-limited.

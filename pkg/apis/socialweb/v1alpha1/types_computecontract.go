@@ -14,7 +14,7 @@ const (
 	ComputePending ComputeContractPhase = "Pending"
 	// ComputeRequesting means that a fulfiller is searching for a bidder.
 	ComputeRequesting ComputeContractPhase = "Requesting"
-	// ComputeHeld means that a bidder holds the contract and the guest is running.
+	// ComputeHeld means that a bidder holds the contract and the guest exists.
 	ComputeHeld ComputeContractPhase = "Held"
 	// ComputeReleasing means that the contract is being released.
 	ComputeReleasing ComputeContractPhase = "Releasing"
@@ -37,7 +37,8 @@ type ComputeContract struct {
 	// Standard object's metadata.
 	// +optional
 	metav1.ObjectMeta `json:"metadata,omitempty"`
-	// spec describes the requested guest. It is immutable, except for release.
+	// spec describes the requested guest. It is immutable, except for release, powerState, restartToken
+	// and onPowerOff.
 	// +optional
 	Spec ComputeContractSpec `json:"spec,omitempty"`
 	// status is the observed state of the contract. The fulfiller writes it.
@@ -117,6 +118,19 @@ type ComputeContractSpec struct {
 	// seconds, 0 to 315360000. If omitted, the object is kept until you delete it.
 	// +optional
 	TTLSecondsAfterFinished *int32 `json:"ttlSecondsAfterFinished,omitempty"`
+	// powerState is the desired power state: Running (the default) or Stopped. A stopped guest keeps its
+	// disk and its addresses, and stays rented. Changing this field never replaces the guest.
+	// +optional
+	PowerState PowerState `json:"powerState,omitempty"`
+	// restartToken restarts the guest whenever it changes to a value that is not empty, at most 64 bytes.
+	// This also starts a guest that has powered itself off, if onPowerOff is Stop.
+	// +optional
+	RestartToken string `json:"restartToken,omitempty"`
+	// onPowerOff controls what happens when the guest powers itself off. Release (the default) ends the
+	// contract and deletes the disk. Stop keeps both. A change from Stop to Release takes effect at the
+	// guest's next start or restart.
+	// +optional
+	OnPowerOff PowerOffPolicy `json:"onPowerOff,omitempty"`
 }
 
 // ComputeResources specifies the resources that a guest requires.

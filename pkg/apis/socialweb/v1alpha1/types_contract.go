@@ -119,6 +119,19 @@ type Contract struct {
 	// contract of any other kind is shown but not requested.
 	// +optional
 	ComputeKind string `json:"computeKind,omitempty"`
+	// powerState is the desired power state: Running (the default) or Stopped. A stopped guest keeps its
+	// disk and its addresses, and stays rented. Changing this field never replaces the guest.
+	// +optional
+	PowerState PowerState `json:"powerState,omitempty"`
+	// restartToken restarts the guest whenever it changes to a value that is not empty, at most 64 bytes.
+	// This also starts a guest that has powered itself off, if onPowerOff is Stop.
+	// +optional
+	RestartToken string `json:"restartToken,omitempty"`
+	// onPowerOff controls what happens when the guest powers itself off. Release (the default) ends the
+	// contract and deletes the disk. Stop keeps both. A change from Stop to Release takes effect at the
+	// guest's next start or restart.
+	// +optional
+	OnPowerOff PowerOffPolicy `json:"onPowerOff,omitempty"`
 }
 
 // ContractPort is a port that a guest exposes.

@@ -83,6 +83,16 @@ type ContractAttempt struct {
 	// ComputeContract.
 	// +optional
 	Subject *AwardSubject `json:"subject,omitempty"`
+	// power is the power request in the award. It is absent if all values are the defaults.
+	// +optional
+	Power *AwardPower `json:"power,omitempty"`
+	// stopDeferred is true if a stop was requested before the guest was configured. The guest is stopped
+	// after its user data finishes.
+	// +optional
+	StopDeferred bool `json:"stopDeferred,omitempty"`
+	// peersDigest is the digest of the list of peers that the guest most recently received.
+	// +optional
+	PeersDigest string `json:"peersDigest,omitempty"`
 }
 
 // ConsideredBid is the result of evaluating a bid.

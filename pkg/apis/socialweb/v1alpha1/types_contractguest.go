@@ -9,4 +9,8 @@ type ContractGuest struct {
 	// +optional
 	// +listType=atomic
 	Endpoints []ContractEndpoint `json:"endpoints,omitempty"`
+	// stopReason is why the guest is not running: Stopped (on request), PoweredOff (by itself) or
+	// Suspended (by its host). It is empty otherwise.
+	// +optional
+	StopReason string `json:"stopReason,omitempty"`
 }

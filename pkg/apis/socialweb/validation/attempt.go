@@ -32,6 +32,10 @@ func validateAttempt(a, old *socialweb.ContractAttempt, path *field.Path) field.
 	if a.Outcome != "" {
 		errs = append(errs, validateEnum(a.Outcome, []socialweb.ComputeContractPhase{socialweb.ComputeReleased, socialweb.ComputeFailed}, path.Child("outcome"))...)
 	}
+	if a.Power != nil {
+		errs = append(errs, ValidatePower(*a.Power, path.Child("power"))...)
+	}
+	errs = append(errs, validateLength(a.PeersDigest, MaxMessage, path.Child("peersDigest"))...)
 	if len(a.Bids) > MaxDIDs {
 		errs = append(errs, field.TooMany(path.Child("bids"), len(a.Bids), MaxDIDs))
 	}

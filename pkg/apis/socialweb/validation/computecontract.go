@@ -28,7 +28,7 @@ func ValidateComputeContractUpdate(c, old *socialweb.ComputeContract) field.Erro
 	if old.Spec.Release && !c.Spec.Release {
 		errs = append(errs, field.Invalid(path.Child("release"), false, "cannot change back to false: the contract is being released; create another ComputeContract"))
 	}
-	return errs
+	return append(errs, validateContractPower(requestOf(&c.Spec), path)...)
 }
 
 // specField is one field of a spec before and after an update.
@@ -46,7 +46,7 @@ func (f specField) shown() any {
 	return shorten(inWords(f.now))
 }
 
-// computeContractFields are the fields that can't change, which is all but release.
+// computeContractFields returns the immutable fields, which are all except release and the power request.
 func computeContractFields(now, was *socialweb.ComputeContractSpec) []specField {
 	return []specField{
 		{name: "vmName", now: now.VMName, was: was.VMName},
@@ -86,5 +86,6 @@ func requestOf(spec *socialweb.ComputeContractSpec) *socialweb.Contract {
 		SSHAuthorizedKeys: spec.SSHAuthorizedKeys, UserData: spec.UserData,
 		Policy: spec.Policy, PolicyArgs: spec.PolicyArgs, VMReadyTimeoutSec: spec.VMReadyTimeoutSec,
 		Resources: spec.Resources, Image: spec.Image, Ports: spec.Ports,
+		PowerState: spec.PowerState, RestartToken: spec.RestartToken, OnPowerOff: spec.OnPowerOff,
 	}
 }

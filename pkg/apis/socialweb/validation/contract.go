@@ -43,6 +43,7 @@ func validateRequest(c *socialweb.Contract, path *field.Path) field.ErrorList {
 	}
 	errs = append(errs, validateResources(c.Resources, path.Child("resources"))...)
 	errs = append(errs, validateLength(c.Image, MaxImage, path.Child("image"))...)
+	errs = append(errs, validateContractPower(c, path)...)
 	return append(errs, validatePorts(c.Ports, path.Child("ports"))...)
 }
 

@@ -25,6 +25,9 @@ type wireContract struct {
 	Image             string   `json:"image,omitempty"`
 	Replace           string   `json:"replace,omitempty"`
 	Ports             []any    `json:"ports,omitempty"`
+	PowerState        string   `json:"powerState,omitempty"`
+	RestartToken      string   `json:"restartToken,omitempty"`
+	OnPowerOff        string   `json:"onPowerOff,omitempty"`
 }
 
 // wireContractStatus is the same for a contract's status.
@@ -72,6 +75,7 @@ func wireOf(c *socialweb.Contract) wireContract {
 		BidderDIDs: c.BidderDIDs, DenyBidderDIDs: c.DenyBidderDIDs,
 		SSHAuthorizedKeys: c.SSHAuthorizedKeys, UserData: c.UserData,
 		Policy: c.Policy, PolicyArgs: c.PolicyArgs, VMReadyTimeoutSec: c.VMReadyTimeoutSec, Image: c.Image, Replace: string(c.Replace), Ports: ports,
+		PowerState: string(c.PowerState), RestartToken: c.RestartToken, OnPowerOff: string(c.OnPowerOff),
 	}
 }
 

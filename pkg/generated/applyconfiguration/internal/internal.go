@@ -121,6 +121,18 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: rev
       type:
         scalar: string
+- name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.AwardPower
+  map:
+    fields:
+    - name: onPowerOff
+      type:
+        scalar: string
+    - name: powerState
+      type:
+        scalar: string
+    - name: restartToken
+      type:
+        scalar: string
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.AwardSubject
   map:
     fields:
@@ -192,6 +204,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: image
       type:
         scalar: string
+    - name: onPowerOff
+      type:
+        scalar: string
     - name: policy
       type:
         scalar: string
@@ -209,12 +224,18 @@ var schemaYAML = typed.YAMLObject(`types:
           elementRelationship: associative
           keys:
           - name
+    - name: powerState
+      type:
+        scalar: string
     - name: release
       type:
         scalar: boolean
     - name: resources
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ComputeResources
+    - name: restartToken
+      type:
+        scalar: string
     - name: secretsRef
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.SecretReference
@@ -347,6 +368,9 @@ var schemaYAML = typed.YAMLObject(`types:
       type:
         scalar: string
       default: ""
+    - name: onPowerOff
+      type:
+        scalar: string
     - name: policy
       type:
         scalar: string
@@ -364,12 +388,18 @@ var schemaYAML = typed.YAMLObject(`types:
           elementRelationship: associative
           keys:
           - name
+    - name: powerState
+      type:
+        scalar: string
     - name: replace
       type:
         scalar: string
     - name: resources
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ComputeResources
+    - name: restartToken
+      type:
+        scalar: string
     - name: sshAuthorizedKeys
       type:
         list:
@@ -435,6 +465,12 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: outcome
       type:
         scalar: string
+    - name: peersDigest
+      type:
+        scalar: string
+    - name: power
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.AwardPower
     - name: readyWithinSeconds
       type:
         scalar: numeric
@@ -450,6 +486,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: startedAt
       type:
         namedType: io.k8s.apimachinery.pkg.apis.meta.v1.Time
+    - name: stopDeferred
+      type:
+        scalar: boolean
     - name: subject
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.AwardSubject
@@ -481,6 +520,9 @@ var schemaYAML = typed.YAMLObject(`types:
           elementType:
             namedType: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractEndpoint
           elementRelationship: atomic
+    - name: stopReason
+      type:
+        scalar: string
 - name: computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1.ContractPort
   map:
     fields:

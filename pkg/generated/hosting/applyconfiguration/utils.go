@@ -48,6 +48,8 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &hostingv1alpha1.RepoReferenceApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("SecretReference"):
 		return &hostingv1alpha1.SecretReferenceApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("Suspension"):
+		return &hostingv1alpha1.SuspensionApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("TenantQuota"):
 		return &hostingv1alpha1.TenantQuotaApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("TenantQuotaSpec"):

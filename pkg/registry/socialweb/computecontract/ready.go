@@ -11,7 +11,7 @@ import (
 
 // completeReady says in the condition that every tool of Kubernetes waits for what the phase
 // says, whoever has written that. A contract that was given back is as it should be. A Held
-// contract is not Ready while its guest is unreachable.
+// contract is not Ready while its guest is unreachable, or is stopped although it should run.
 func completeReady(c *socialweb.ComputeContract, clk clock.PassiveClock) {
 	if c.Status.Phase == "" {
 		return // refused: it has no such phase
@@ -24,6 +24,10 @@ func completeReady(c *socialweb.ComputeContract, clk clock.PassiveClock) {
 	probe := meta.FindStatusCondition(c.Status.Conditions, v1alpha1.ConditionGuestReachable)
 	if c.Status.Phase == socialweb.ComputeHeld && probe != nil && probe.Status == metav1.ConditionFalse {
 		status, reason, message = metav1.ConditionFalse, v1alpha1.ReasonGuestUnreachable, probe.Message
+	}
+	stop := meta.FindStatusCondition(c.Status.Conditions, v1alpha1.ConditionGuestStopped)
+	if c.Status.Phase == socialweb.ComputeHeld && stop != nil && stop.Status == metav1.ConditionTrue && c.Spec.PowerState != socialweb.PowerStopped {
+		status, reason, message = metav1.ConditionFalse, stop.Reason, stop.Message
 	}
 	meta.SetStatusCondition(&c.Status.Conditions, metav1.Condition{
 		Type: socialweb.ConditionReady, Status: status, Reason: reason, Message: message,

@@ -3,14 +3,19 @@ package computecontract
 import (
 	"strconv"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
 var columns = registry.Columns{
 	Narrow: []registry.Column{
 		{Name: "Phase", Description: "Lifecycle phase of the contract.", Cell: func(o runtime.Object) string {
+			if s := &contract(o).Status; meta.IsStatusConditionTrue(s.Conditions, v1alpha1.ConditionGuestStopped) {
+				return string(s.Phase) + " (stopped)"
+			}
 			return registry.OrNone(string(contract(o).Status.Phase))
 		}},
 		{Name: "Winner", Description: "DID of the bidder that holds the contract.", Cell: func(o runtime.Object) string {

@@ -90,7 +90,7 @@ func decodeContract(m map[string]any, path *field.Path) (socialweb.Contract, fie
 	}
 	resources, fault := decodeResources(m, path.Child("resources"))
 	faults = append(faults, fault...)
-	return socialweb.Contract{
+	c := socialweb.Contract{
 		Name: text(m, "name"), State: state, VMName: text(m, "vmName"),
 		BidderDIDs: texts(m, "bidderDids"), DenyBidderDIDs: texts(m, "denyBidderDids"),
 		SSHAuthorizedKeys: texts(m, "sshAuthorizedKeys"), UserData: text(m, "userData"),
@@ -98,7 +98,9 @@ func decodeContract(m map[string]any, path *field.Path) (socialweb.Contract, fie
 		VMReadyTimeoutSec: number(m, "vmReadyTimeoutSec"),
 		Resources:         resources, Image: text(m, "image"), Replace: replace, Ports: decodePorts(m),
 		ComputeKind: text(m, "computeKind"),
-	}, faults
+	}
+	faults = append(faults, decodePower(m, &c, path)...)
+	return c, faults
 }
 
 func text(m map[string]any, key string) string {

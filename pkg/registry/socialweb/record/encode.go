@@ -55,6 +55,7 @@ func encodeContract(c *socialweb.Contract) map[string]any {
 		out["vmReadyTimeoutSec"] = int64(*c.VMReadyTimeoutSec)
 	}
 	encodeGuest(c, out)
+	encodePower(c, out)
 	return out
 }
 

@@ -60,7 +60,7 @@ func (s *shape) contract(v any, path *field.Path) {
 		s.add(wrong(path, v, "must be an object with a name and a state, not "+kindOf(v)))
 		return
 	}
-	for _, key := range []string{"name", "state", "vmName", "userData", "policy", "replace", "computeKind"} {
+	for _, key := range []string{"name", "state", "vmName", "userData", "policy", "replace", "computeKind", "powerState", "restartToken", "onPowerOff"} {
 		s.text(m, key, path)
 	}
 	for _, key := range []string{"bidderDids", "denyBidderDids", "sshAuthorizedKeys", "policyArgs"} {

@@ -2,6 +2,10 @@
 
 package v1alpha1
 
+import (
+	socialwebv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
 // ComputeContractSpecApplyConfiguration represents a declarative configuration of the ComputeContractSpec type for use
 // with apply.
 //
@@ -45,6 +49,16 @@ type ComputeContractSpecApplyConfiguration struct {
 	// ttlSecondsAfterFinished is how long the object is kept after it becomes Released or Failed, in
 	// seconds, 0 to 315360000. If omitted, the object is kept until you delete it.
 	TTLSecondsAfterFinished *int32 `json:"ttlSecondsAfterFinished,omitempty"`
+	// powerState is the desired power state: Running (the default) or Stopped. A stopped guest keeps its
+	// disk and its addresses, and stays rented. Changing this field never replaces the guest.
+	PowerState *socialwebv1alpha1.PowerState `json:"powerState,omitempty"`
+	// restartToken restarts the guest whenever it changes to a value that is not empty, at most 64 bytes.
+	// This also starts a guest that has powered itself off, if onPowerOff is Stop.
+	RestartToken *string `json:"restartToken,omitempty"`
+	// onPowerOff controls what happens when the guest powers itself off. Release (the default) ends the
+	// contract and deletes the disk. Stop keeps both. A change from Stop to Release takes effect at the
+	// guest's next start or restart.
+	OnPowerOff *socialwebv1alpha1.PowerOffPolicy `json:"onPowerOff,omitempty"`
 }
 
 // ComputeContractSpecApplyConfiguration constructs a declarative configuration of the ComputeContractSpec type for use with
@@ -175,5 +189,29 @@ func (b *ComputeContractSpecApplyConfiguration) WithRelease(value bool) *Compute
 // If called multiple times, the TTLSecondsAfterFinished field is set to the value of the last call.
 func (b *ComputeContractSpecApplyConfiguration) WithTTLSecondsAfterFinished(value int32) *ComputeContractSpecApplyConfiguration {
 	b.TTLSecondsAfterFinished = &value
+	return b
+}
+
+// WithPowerState sets the PowerState field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the PowerState field is set to the value of the last call.
+func (b *ComputeContractSpecApplyConfiguration) WithPowerState(value socialwebv1alpha1.PowerState) *ComputeContractSpecApplyConfiguration {
+	b.PowerState = &value
+	return b
+}
+
+// WithRestartToken sets the RestartToken field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the RestartToken field is set to the value of the last call.
+func (b *ComputeContractSpecApplyConfiguration) WithRestartToken(value string) *ComputeContractSpecApplyConfiguration {
+	b.RestartToken = &value
+	return b
+}
+
+// WithOnPowerOff sets the OnPowerOff field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the OnPowerOff field is set to the value of the last call.
+func (b *ComputeContractSpecApplyConfiguration) WithOnPowerOff(value socialwebv1alpha1.PowerOffPolicy) *ComputeContractSpecApplyConfiguration {
+	b.OnPowerOff = &value
 	return b
 }

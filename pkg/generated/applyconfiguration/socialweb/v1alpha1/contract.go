@@ -57,6 +57,16 @@ type ContractApplyConfiguration struct {
 	// computeKind is the kind of guest, at most 64 bytes. Only vm, the default, is supported. A
 	// contract of any other kind is shown but not requested.
 	ComputeKind *string `json:"computeKind,omitempty"`
+	// powerState is the desired power state: Running (the default) or Stopped. A stopped guest keeps its
+	// disk and its addresses, and stays rented. Changing this field never replaces the guest.
+	PowerState *socialwebv1alpha1.PowerState `json:"powerState,omitempty"`
+	// restartToken restarts the guest whenever it changes to a value that is not empty, at most 64 bytes.
+	// This also starts a guest that has powered itself off, if onPowerOff is Stop.
+	RestartToken *string `json:"restartToken,omitempty"`
+	// onPowerOff controls what happens when the guest powers itself off. Release (the default) ends the
+	// contract and deletes the disk. Stop keeps both. A change from Stop to Release takes effect at the
+	// guest's next start or restart.
+	OnPowerOff *socialwebv1alpha1.PowerOffPolicy `json:"onPowerOff,omitempty"`
 }
 
 // ContractApplyConfiguration constructs a declarative configuration of the Contract type for use with
@@ -195,5 +205,29 @@ func (b *ContractApplyConfiguration) WithPorts(values ...*ContractPortApplyConfi
 // If called multiple times, the ComputeKind field is set to the value of the last call.
 func (b *ContractApplyConfiguration) WithComputeKind(value string) *ContractApplyConfiguration {
 	b.ComputeKind = &value
+	return b
+}
+
+// WithPowerState sets the PowerState field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the PowerState field is set to the value of the last call.
+func (b *ContractApplyConfiguration) WithPowerState(value socialwebv1alpha1.PowerState) *ContractApplyConfiguration {
+	b.PowerState = &value
+	return b
+}
+
+// WithRestartToken sets the RestartToken field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the RestartToken field is set to the value of the last call.
+func (b *ContractApplyConfiguration) WithRestartToken(value string) *ContractApplyConfiguration {
+	b.RestartToken = &value
+	return b
+}
+
+// WithOnPowerOff sets the OnPowerOff field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the OnPowerOff field is set to the value of the last call.
+func (b *ContractApplyConfiguration) WithOnPowerOff(value socialwebv1alpha1.PowerOffPolicy) *ContractApplyConfiguration {
+	b.OnPowerOff = &value
 	return b
 }

@@ -50,6 +50,13 @@ type ContractAttemptApplyConfiguration struct {
 	// subject identifies the contract in the award. It is absent if no deployment owns the
 	// ComputeContract.
 	Subject *AwardSubjectApplyConfiguration `json:"subject,omitempty"`
+	// power is the power request in the award. It is absent if all values are the defaults.
+	Power *AwardPowerApplyConfiguration `json:"power,omitempty"`
+	// stopDeferred is true if a stop was requested before the guest was configured. The guest is stopped
+	// after its user data finishes.
+	StopDeferred *bool `json:"stopDeferred,omitempty"`
+	// peersDigest is the digest of the list of peers that the guest most recently received.
+	PeersDigest *string `json:"peersDigest,omitempty"`
 }
 
 // ContractAttemptApplyConfiguration constructs a declarative configuration of the ContractAttempt type for use with
@@ -190,5 +197,29 @@ func (b *ContractAttemptApplyConfiguration) WithFailedBidders(values ...string) 
 // If called multiple times, the Subject field is set to the value of the last call.
 func (b *ContractAttemptApplyConfiguration) WithSubject(value *AwardSubjectApplyConfiguration) *ContractAttemptApplyConfiguration {
 	b.Subject = value
+	return b
+}
+
+// WithPower sets the Power field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Power field is set to the value of the last call.
+func (b *ContractAttemptApplyConfiguration) WithPower(value *AwardPowerApplyConfiguration) *ContractAttemptApplyConfiguration {
+	b.Power = value
+	return b
+}
+
+// WithStopDeferred sets the StopDeferred field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the StopDeferred field is set to the value of the last call.
+func (b *ContractAttemptApplyConfiguration) WithStopDeferred(value bool) *ContractAttemptApplyConfiguration {
+	b.StopDeferred = &value
+	return b
+}
+
+// WithPeersDigest sets the PeersDigest field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the PeersDigest field is set to the value of the last call.
+func (b *ContractAttemptApplyConfiguration) WithPeersDigest(value string) *ContractAttemptApplyConfiguration {
+	b.PeersDigest = &value
 	return b
 }

@@ -11,6 +11,9 @@ type ContractGuestApplyConfiguration struct {
 	Contract *string `json:"contract,omitempty"`
 	// endpoints of the guest: one named ssh, and one for each of the contract's ports.
 	Endpoints []ContractEndpointApplyConfiguration `json:"endpoints,omitempty"`
+	// stopReason is why the guest is not running: Stopped (on request), PoweredOff (by itself) or
+	// Suspended (by its host). It is empty otherwise.
+	StopReason *string `json:"stopReason,omitempty"`
 }
 
 // ContractGuestApplyConfiguration constructs a declarative configuration of the ContractGuest type for use with
@@ -37,5 +40,13 @@ func (b *ContractGuestApplyConfiguration) WithEndpoints(values ...*ContractEndpo
 		}
 		b.Endpoints = append(b.Endpoints, *values[i])
 	}
+	return b
+}
+
+// WithStopReason sets the StopReason field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the StopReason field is set to the value of the last call.
+func (b *ContractGuestApplyConfiguration) WithStopReason(value string) *ContractGuestApplyConfiguration {
+	b.StopReason = &value
 	return b
 }

@@ -224,14 +224,23 @@ var schemaYAML = typed.YAMLObject(`types:
       type:
         scalar: string
       default: ""
+    - name: onPowerOff
+      type:
+        scalar: string
     - name: paused
       type:
         scalar: boolean
+    - name: powerState
+      type:
+        scalar: string
     - name: provider
       type:
         scalar: string
       default: ""
     - name: region
+      type:
+        scalar: string
+    - name: restartToken
       type:
         scalar: string
     - name: sshAuthorizedKeys
@@ -240,6 +249,9 @@ var schemaYAML = typed.YAMLObject(`types:
           elementType:
             scalar: string
           elementRelationship: atomic
+    - name: suspension
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.Suspension
     - name: tenant
       type:
         scalar: string
@@ -363,6 +375,13 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: version
       type:
         scalar: string
+- name: computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.Suspension
+  map:
+    fields:
+    - name: reason
+      type:
+        scalar: string
+      default: ""
 - name: computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.TenantQuota
   map:
     fields:

@@ -18,7 +18,7 @@ type GuestStatusApplyConfiguration struct {
 	Workload *string `json:"workload,omitempty"`
 	// replica is the zero-based index of the guest in its workload.
 	Replica *int32 `json:"replica,omitempty"`
-	// phase of the guest: Starting, Running, Ended or Lost.
+	// phase of the guest: Starting, Running, Stopped, Ended or Lost.
 	Phase *hostingv1alpha1.GuestPhase `json:"phase,omitempty"`
 	// endpoints lists the guest's addresses: one named ssh, and one for each port.
 	Endpoints []GuestEndpointApplyConfiguration `json:"endpoints,omitempty"`
@@ -27,7 +27,7 @@ type GuestStatusApplyConfiguration struct {
 	// exitCode is the exit code of the guest's task, set once the guest is Ended. It is absent if the
 	// guest had no task.
 	ExitCode *int32 `json:"exitCode,omitempty"`
-	// reason is a machine-readable reason why the guest is Ended, is Lost or cannot start.
+	// reason is a machine-readable reason why the guest is Stopped, Ended or Lost, or cannot start.
 	Reason *string `json:"reason,omitempty"`
 	// endsAt is the time at which the provider will stop the guest, if the provider has given notice.
 	EndsAt *v1.Time `json:"endsAt,omitempty"`

@@ -2,6 +2,10 @@
 
 package v1alpha1
 
+import (
+	hostingv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
 // ManagedDeploymentSpecApplyConfiguration represents a declarative configuration of the ManagedDeploymentSpec type for use
 // with apply.
 //
@@ -28,6 +32,19 @@ type ManagedDeploymentSpecApplyConfiguration struct {
 	// workloads lists groups of identical guests, 1 to 32, with unique names. They can contain at most
 	// 1024 guests in total.
 	Workloads []WorkloadApplyConfiguration `json:"workloads,omitempty"`
+	// powerState is the desired power state of the guests: Running (the default) or Stopped. Stopped
+	// guests keep their disks and endpoints. For a rented guest, the bidder copies this field,
+	// restartToken and onPowerOff from the award.
+	PowerState *hostingv1alpha1.PowerState `json:"powerState,omitempty"`
+	// restartToken restarts the guests whenever it changes to a value that is not empty, at most 64 bytes.
+	// This also starts guests that have powered themselves off.
+	RestartToken *string `json:"restartToken,omitempty"`
+	// onPowerOff controls the phase of a guest that powers itself off: Ended with Release (the default),
+	// or Stopped with Stop. A change from Stop to Release takes effect at the next start or restart.
+	OnPowerOff *hostingv1alpha1.PowerOffPolicy `json:"onPowerOff,omitempty"`
+	// suspension stops the guests regardless of powerState, and keeps their disks. A tenant cannot start
+	// a suspended guest. Remove this field to end the suspension.
+	Suspension *SuspensionApplyConfiguration `json:"suspension,omitempty"`
 }
 
 // ManagedDeploymentSpecApplyConfiguration constructs a declarative configuration of the ManagedDeploymentSpec type for use with
@@ -104,5 +121,37 @@ func (b *ManagedDeploymentSpecApplyConfiguration) WithWorkloads(values ...*Workl
 		}
 		b.Workloads = append(b.Workloads, *values[i])
 	}
+	return b
+}
+
+// WithPowerState sets the PowerState field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the PowerState field is set to the value of the last call.
+func (b *ManagedDeploymentSpecApplyConfiguration) WithPowerState(value hostingv1alpha1.PowerState) *ManagedDeploymentSpecApplyConfiguration {
+	b.PowerState = &value
+	return b
+}
+
+// WithRestartToken sets the RestartToken field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the RestartToken field is set to the value of the last call.
+func (b *ManagedDeploymentSpecApplyConfiguration) WithRestartToken(value string) *ManagedDeploymentSpecApplyConfiguration {
+	b.RestartToken = &value
+	return b
+}
+
+// WithOnPowerOff sets the OnPowerOff field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the OnPowerOff field is set to the value of the last call.
+func (b *ManagedDeploymentSpecApplyConfiguration) WithOnPowerOff(value hostingv1alpha1.PowerOffPolicy) *ManagedDeploymentSpecApplyConfiguration {
+	b.OnPowerOff = &value
+	return b
+}
+
+// WithSuspension sets the Suspension field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the Suspension field is set to the value of the last call.
+func (b *ManagedDeploymentSpecApplyConfiguration) WithSuspension(value *SuspensionApplyConfiguration) *ManagedDeploymentSpecApplyConfiguration {
+	b.Suspension = value
 	return b
 }

@@ -14,7 +14,7 @@ import (
 type ManagedDeploymentStatusApplyConfiguration struct {
 	// observedGeneration is the metadata.generation that the provider most recently applied.
 	ObservedGeneration *int64 `json:"observedGeneration,omitempty"`
-	// phase of the deployment: Pending, Provisioning, Ready, Degraded, Ended or Failed.
+	// phase of the deployment: Pending, Provisioning, Ready, Degraded, Stopped, Ended or Failed.
 	Phase *hostingv1alpha1.DeploymentPhase `json:"phase,omitempty"`
 	// fencingToken is the token of the most recent lease. A status update must include the current value.
 	// A provider rejects any token lower than the highest it has seen.

@@ -1,0 +1,31 @@
+package socialweb
+
+// PowerState is the desired power state of a guest.
+type PowerState string
+
+const (
+	// PowerRunning means that the guest should run.
+	PowerRunning PowerState = "Running"
+	// PowerStopped means that the guest should be shut down, and that its disk is kept.
+	PowerStopped PowerState = "Stopped"
+)
+
+// PowerOffPolicy controls what happens when a guest powers itself off.
+type PowerOffPolicy string
+
+const (
+	// PowerOffRelease ends the guest permanently.
+	PowerOffRelease PowerOffPolicy = "Release"
+	// PowerOffStop keeps the guest and its disk, so that it can be started again.
+	PowerOffStop PowerOffPolicy = "Stop"
+)
+
+// AwardPower is the power request that the requester publishes in an award. Default values are omitted.
+type AwardPower struct {
+	// powerState is the requested power state.
+	PowerState PowerState
+	// restartToken is the token of the most recent restart.
+	RestartToken string
+	// onPowerOff is the requested policy for the guest's own power-off.
+	OnPowerOff PowerOffPolicy
+}

@@ -1,0 +1,27 @@
+package v1alpha1
+
+// Power returns the contract's power request.
+func (c *Contract) Power() AwardPower {
+	return AwardPower{c.PowerState, c.RestartToken, c.OnPowerOff}.withoutDefaults()
+}
+
+// Power returns the spec's power request.
+func (s *ComputeContractSpec) Power() AwardPower {
+	return AwardPower{s.PowerState, s.RestartToken, s.OnPowerOff}.withoutDefaults()
+}
+
+// SetPower replaces the spec's power request.
+func (s *ComputeContractSpec) SetPower(p AwardPower) {
+	s.PowerState, s.RestartToken, s.OnPowerOff = p.PowerState, p.RestartToken, p.OnPowerOff
+}
+
+// withoutDefaults clears explicit default values, so that equivalent requests are equal.
+func (p AwardPower) withoutDefaults() AwardPower {
+	if p.PowerState == PowerRunning {
+		p.PowerState = ""
+	}
+	if p.OnPowerOff == PowerOffRelease {
+		p.OnPowerOff = ""
+	}
+	return p
+}

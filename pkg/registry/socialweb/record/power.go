@@ -1,0 +1,34 @@
+package record
+
+import (
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/validation/field"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+)
+
+var (
+	powerStates      = lower("", socialweb.PowerRunning, socialweb.PowerStopped)
+	powerOffPolicies = lower("", socialweb.PowerOffRelease, socialweb.PowerOffStop)
+)
+
+// encodePower writes a contract's power request to its record form.
+func encodePower(c *socialweb.Contract, out map[string]any) {
+	put(out, "powerState", strings.ToLower(string(c.PowerState)))
+	put(out, "restartToken", c.RestartToken)
+	put(out, "onPowerOff", strings.ToLower(string(c.OnPowerOff)))
+}
+
+// decodePower reads a contract's power request into c.
+func decodePower(m map[string]any, c *socialweb.Contract, path *field.Path) (faults field.ErrorList) {
+	var ok bool
+	if c.PowerState, ok = powerStates[text(m, "powerState")]; !ok {
+		faults = append(faults, field.NotSupported(path.Child("powerState"), shorten(text(m, "powerState")), []string{"running", "stopped"}))
+	}
+	if c.OnPowerOff, ok = powerOffPolicies[text(m, "onPowerOff")]; !ok {
+		faults = append(faults, field.NotSupported(path.Child("onPowerOff"), shorten(text(m, "onPowerOff")), []string{"release", "stop"}))
+	}
+	c.RestartToken = text(m, "restartToken")
+	return faults
+}
