@@ -44,6 +44,8 @@ const (
 	CodeTenantRefused = "TenantRefused"
 	// CodeNoRoom: the provider has no room for more guests.
 	CodeNoRoom = "NoRoom"
+	// CodePortTaken means that guests share the host's network and that a declared port is in use.
+	CodePortTaken = "PortTaken"
 	// CodeStopsAtOnce: a guest doesn't last, however often it is started.
 	CodeStopsAtOnce = "StopsAtOnce"
 	// CodeSandboxUnavailable: the host's kernel doesn't let guests be kept apart.

@@ -15,6 +15,8 @@ type Plan struct {
 	SSHAuthorizedKeys []string `json:"sshAuthorizedKeys,omitempty"`
 	// Guests in the order of the workloads.
 	Guests []PlannedGuest `json:"guests"`
+	// Power is the power request for the guests.
+	Power Power `json:"power,omitzero"`
 }
 
 // PlannedGuest is one guest of a plan.
@@ -36,7 +38,7 @@ type PlannedGuest struct {
 
 // NewPlan is the plan that follows from a spec where a provider adds nothing.
 func NewPlan(d *Deployment) *Plan {
-	p := &Plan{SSHAuthorizedKeys: d.Spec.SSHAuthorizedKeys}
+	p := &Plan{SSHAuthorizedKeys: d.Spec.SSHAuthorizedKeys, Power: powerOf(d.Spec)}
 	for i := range d.Spec.Workloads {
 		w := &d.Spec.Workloads[i]
 		for n := range ptr.Deref(w.Replicas, 1) {

@@ -74,6 +74,12 @@ type Ledger struct {
 	Plan        *Plan  `json:"plan,omitempty"`
 	// Applied says that the plan was carried out to its end once.
 	Applied bool `json:"applied,omitempty"`
+	// Boot counts the explicit starts and restarts. Store it with each run of a guest: a run from an
+	// earlier boot must be replaced, and its power-off must be ignored.
+	Boot int64 `json:"boot,omitempty"`
+	// StopOnPowerOff is true if any plan of the current boot has requested it. A later plan therefore
+	// cannot end a guest that is already Stopped.
+	StopOnPowerOff bool `json:"stopOnPowerOff,omitempty"`
 	// Deleting says that the guests are being deleted. No Apply does anything any more.
 	Deleting bool `json:"deleting,omitempty"`
 	// Deleted says that nothing of the guests is left.

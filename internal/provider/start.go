@@ -31,9 +31,11 @@ func StopReason(short int) string {
 	return "Stopped"
 }
 
-// MetaData says to a guest who it is and who may log in, as a NoCloud seed does.
-func MetaData(g *PlannedGuest, sshAuthorizedKeys []string) ([]byte, error) {
-	return json.Marshal(map[string]any{
-		"instance-id": g.Name, "local-hostname": g.Name, "public-keys": append([]string{}, sshAuthorizedKeys...),
-	})
+// MetaData returns the meta-data file of a guest's NoCloud seed. boot is the ledger's current boot.
+func MetaData(g *PlannedGuest, sshAuthorizedKeys []string, boot int64) ([]byte, error) {
+	data := map[string]any{"instance-id": g.Name, "local-hostname": g.Name, "public-keys": append([]string{}, sshAuthorizedKeys...)}
+	if boot > 0 { // A changed seed restarts the guest, so existing seeds must keep their bytes.
+		data["infra-boot"] = boot
+	}
+	return json.Marshal(data)
 }

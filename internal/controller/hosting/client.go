@@ -56,7 +56,10 @@ func (c *apiClient) RemoveFinalizer(ctx context.Context, d *v1alpha1.ManagedDepl
 func (c *apiClient) Rebuild(ctx context.Context, d *v1alpha1.ManagedDeployment) error {
 	return c.patch(ctx, d, map[string]any{
 		"metadata": map[string]any{"uid": d.UID, "resourceVersion": d.ResourceVersion, "annotations": map[string]any{v1alpha1.AnnotationRebuild: nil}},
-		"spec":     map[string]any{"workloads": d.Spec.Workloads, "sshAuthorizedKeys": d.Spec.SSHAuthorizedKeys, "paused": d.Spec.Paused},
+		"spec": map[string]any{
+			"workloads": d.Spec.Workloads, "sshAuthorizedKeys": d.Spec.SSHAuthorizedKeys, "paused": d.Spec.Paused,
+			"powerState": d.Spec.PowerState, "restartToken": d.Spec.RestartToken, "onPowerOff": d.Spec.OnPowerOff, "suspension": d.Spec.Suspension,
+		},
 	})
 }
 

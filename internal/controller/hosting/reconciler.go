@@ -97,6 +97,7 @@ func (r *Reconciler) finish(ctx context.Context, d *v1alpha1.ManagedDeployment, 
 func (r *Reconciler) rebuild(ctx context.Context, d *v1alpha1.ManagedDeployment, plan *provider.Plan) error {
 	d = d.DeepCopy()
 	d.Spec.Workloads, d.Spec.SSHAuthorizedKeys = plan.Workloads(), plan.SSHAuthorizedKeys
+	plan.Power.CopyTo(&d.Spec)
 	if d.Annotations[v1alpha1.AnnotationRebuild] == v1alpha1.RebuildAndResume {
 		d.Spec.Paused = false
 	}

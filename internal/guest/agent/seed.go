@@ -17,8 +17,10 @@ type Seed struct {
 	InstanceID string     `yaml:"instance-id"`
 	Hostname   string     `yaml:"local-hostname"`
 	PublicKeys publicKeys `yaml:"public-keys"`
-	userData   []byte     // nil: none
-	hostKey    []byte     // private; nil: the guest makes its own
+	// Boot changes whenever the provider is instructed to start or restart the guest.
+	Boot     int64  `yaml:"infra-boot"`
+	userData []byte // nil: none
+	hostKey  []byte // private; nil: the guest makes its own
 }
 
 // ReadSeed reads the files in a directory. None of them has to be there.

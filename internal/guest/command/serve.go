@@ -74,6 +74,9 @@ func serve(s streams, args []string) (int, error) {
 	if config.Seed, err = agent.ReadSeed(seed); err != nil {
 		return 0, err
 	}
+	if err := agent.BeginBoot(config.State, config.Seed); err != nil {
+		return 0, err
+	}
 	if machine {
 		return 0, runMachine(config, console)
 	}

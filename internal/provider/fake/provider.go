@@ -64,18 +64,18 @@ func (p *Provider) Apply(ctx context.Context, d *provider.Deployment, plan *prov
 		if l.Deleting {
 			return provider.Refuse(provider.CodeIdentityUsed, nil)
 		}
-		fingerprint, err := provider.Fingerprint(plan)
-		if err != nil {
-			return err
-		}
 		wanted := map[string]bool{}
 		for i := range plan.Guests {
 			wanted[plan.Guests[i].Name] = true
 		}
 		p.remove(l, wanted)
-		l.Generation, l.Fingerprint, l.Plan, l.Applied = d.Generation, fingerprint, plan, true
+		boot := l.Boot
+		if err := l.SetPlan(d.Generation, plan); err != nil {
+			return err
+		}
+		l.Applied = true
 		for i := range plan.Guests {
-			p.run(d.Ref, &plan.Guests[i])
+			p.run(d.Ref, &plan.Guests[i], plan.Power, l.Boot != boot)
 		}
 		return nil
 	})
@@ -91,7 +91,7 @@ func idOf(r provider.Ref, name string) string {
 }
 
 // run a guest. The caller holds the lock.
-func (p *Provider) run(r provider.Ref, planned *provider.PlannedGuest) {
+func (p *Provider) run(r provider.Ref, planned *provider.PlannedGuest, power provider.Power, newBoot bool) {
 	if p.guests == nil {
 		p.guests, p.made = map[string]*v1alpha1.GuestStatus{}, map[string]int{}
 	}
@@ -106,7 +106,10 @@ func (p *Provider) run(r provider.Ref, planned *provider.PlannedGuest) {
 		}
 		p.guests[id] = g
 	}
-	if g.Phase != v1alpha1.GuestEnded {
+	switch {
+	case power.Off():
+		g.Phase, g.Reason = v1alpha1.GuestStopped, power.Reason()
+	case newBoot || g.Phase != v1alpha1.GuestEnded:
 		g.Phase, g.Reason = v1alpha1.GuestRunning, ""
 	}
 }
@@ -191,8 +194,11 @@ func (p *Provider) Observe(_ context.Context, r provider.Ref) (*provider.Observe
 		return o, nil
 	}
 	for i := range l.Plan.Guests {
-		g := p.guests[idOf(r, l.Plan.Guests[i].Name)]
-		o.Guests = append(o.Guests, provider.Guest{GuestStatus: *g.DeepCopy(), Down: g.Phase == v1alpha1.GuestLost})
+		g := p.guests[idOf(r, l.Plan.Guests[i].Name)].DeepCopy()
+		if g.Phase == v1alpha1.GuestEnded {
+			g.Phase, g.Reason = l.PoweredOff()
+		}
+		o.Guests = append(o.Guests, provider.Guest{GuestStatus: *g, Down: g.Phase == v1alpha1.GuestLost})
 	}
 	return o, nil
 }

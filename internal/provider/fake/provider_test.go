@@ -16,6 +16,9 @@ func TestContract(t *testing.T) {
 			Provider:  func() provider.Provider { return p },
 			InMemory:  true,
 			Inventory: func() (guests, others []string) { return p.Guests(), nil },
+			PowerOff: func(_ provider.Ref, guest string) {
+				p.Change(guest, func(g *v1alpha1.GuestStatus) { g.Phase = v1alpha1.GuestEnded })
+			},
 			Stop: func(_ provider.Ref, guest string) {
 				p.Change(guest, func(g *v1alpha1.GuestStatus) { g.Phase = v1alpha1.GuestLost })
 			},

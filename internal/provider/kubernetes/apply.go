@@ -13,18 +13,12 @@ import (
 
 // Apply implements provider.Provider.
 func (p *Provider) Apply(ctx context.Context, d *provider.Deployment, plan *provider.Plan, token int64) error {
-	fingerprint, err := provider.Fingerprint(plan)
-	if err != nil {
-		return err
-	}
 	o, err := p.admit(ctx, d.Ref, token, func(l *ledger) error {
 		if l.Deleting {
 			return provider.Refuse(provider.CodeIdentityUsed, errors.New("the guests of this identity were deleted"))
 		}
-		l.Applied = l.Applied && l.Fingerprint == fingerprint
-		l.Generation, l.Fingerprint, l.Plan = d.Generation, fingerprint, plan
 		l.Machines = l.Machines || p.wantsMachines(plan)
-		return nil
+		return l.SetPlan(d.Generation, plan)
 	})
 	if err != nil {
 		return err
@@ -46,7 +40,7 @@ func (o *operation) apply(ctx context.Context) error {
 	if err := o.checkSecrets(ctx); err != nil {
 		return err
 	}
-	if err := o.isolate(ctx); err != nil {
+	if err := o.isolate(ctx, o.ledger.Ref); err != nil {
 		return err
 	}
 	s, err := o.remove(ctx, o.keep)
@@ -72,6 +66,8 @@ func (o *operation) keep(s *observedObjects, is object) bool {
 	case is.kind == pods && isMachine(is): // the disk is made once. Who is to make it of another image begins anew
 		pod := s.pods[is.GetName()]
 		return pod.Status.Phase == corev1.PodSucceeded || pod.Spec.Containers[0].Image == o.image(start.guest) && start.made(podRun(pod), o.config.Clock.Now())
+	case (is.kind == pods || is.kind == machines) && (o.ledger.Plan.Power.Off() || newRun(is).boot != o.ledger.Boot):
+		return false
 	case is.kind == machines && poweredOff(s.machines[is.GetName()], s.launchers[is.GetUID()]) && !slices.Contains(o.silent, is.GetUID()):
 		return true // if it has ended during this order, the next one reads its console
 	case is.kind == pods || is.kind == machines:

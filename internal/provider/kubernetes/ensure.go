@@ -51,7 +51,7 @@ func (o *operation) ensure(ctx context.Context, s *observedObjects, name string)
 		changed.Spec.Ports = want.Spec.Ports
 		_, err = core.Services(meta.Namespace).Update(ctx, changed, metav1.UpdateOptions{})
 	}
-	if err != nil || s.runOf(name) != nil {
+	if err != nil || s.runOf(name) != nil || o.ledger.Plan.Power.Off() {
 		return err
 	}
 	if machine && s.pods[name] != nil {
@@ -69,6 +69,7 @@ func (o *operation) ensure(ctx context.Context, s *observedObjects, name string)
 func (o *operation) guestMeta(name string, machine bool) (metav1.ObjectMeta, error) {
 	meta, err := o.meta(o.ledger.Ref, name)
 	meta.Labels[labelGuest] = o.starts[name].guest.Name
+	meta.Labels[labelTenant] = tenantID(o.ledger.Ref)
 	if machine {
 		meta.Labels[labelMachine] = ""
 	}

@@ -2,6 +2,8 @@ package kubernetes
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
@@ -10,6 +12,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
+
+	"socialweb.computer/infra-apiserver/internal/provider"
 )
 
 // policyName of the NetworkPolicy for all guests.
@@ -22,14 +26,22 @@ var (
 	private6 = []string{"::1/128", "fc00::/7", "fe80::/10"}
 )
 
-// isolate the guests, unless a policy is there: somebody may have changed it for the cluster.
-func (p *Provider) isolate(ctx context.Context) error {
+// isolate creates the NetworkPolicies that a deployment's guests require.
+func (p *Provider) isolate(ctx context.Context, r provider.Ref) error {
+	if err := p.ensurePolicy(ctx, p.policy()); err != nil {
+		return err
+	}
+	return p.ensurePolicy(ctx, p.tenantPolicy(r))
+}
+
+// ensurePolicy never updates an existing policy, because an operator may have edited it.
+func (p *Provider) ensurePolicy(ctx context.Context, policy *networkingv1.NetworkPolicy) error {
 	api := p.cluster.NetworkingV1().NetworkPolicies(p.config.Namespace)
-	_, err := api.Get(ctx, policyName, metav1.GetOptions{})
+	_, err := api.Get(ctx, policy.Name, metav1.GetOptions{})
 	if !apierrors.IsNotFound(err) {
 		return err
 	}
-	_, err = api.Create(ctx, p.policy(), metav1.CreateOptions{})
+	_, err = api.Create(ctx, policy, metav1.CreateOptions{})
 	if apierrors.IsAlreadyExists(err) {
 		return nil
 	}
@@ -62,6 +74,28 @@ func (p *Provider) policy() *networkingv1.NetworkPolicy {
 			Egress: []networkingv1.NetworkPolicyEgressRule{
 				{To: []networkingv1.NetworkPolicyPeer{block("0.0.0.0/0", private4...), block("::/0", private6...)}}, names,
 			},
+		},
+	}
+}
+
+// labelTenant identifies the tenant of a guest. Its value is the result of tenantID.
+const labelTenant = "hosting.socialweb.computer/tenant"
+
+// tenantID returns a digest of the workspace and the tenant, because a DID is not a valid label value.
+func tenantID(r provider.Ref) string {
+	sum := sha256.Sum256([]byte(r.Workspace + "/" + r.Tenant))
+	return hex.EncodeToString(sum[:16])
+}
+
+// tenantPolicy lets the guests of one tenant reach each other. The cluster translates a guest's public
+// endpoint to its private address before it applies policies, so the general policy blocks it.
+func (p *Provider) tenantPolicy(r provider.Ref) *networkingv1.NetworkPolicy {
+	guests := metav1.LabelSelector{MatchLabels: map[string]string{labelTenant: tenantID(r)}}
+	return &networkingv1.NetworkPolicy{
+		ObjectMeta: metav1.ObjectMeta{Name: "infra-tenant-" + tenantID(r), Namespace: p.config.Namespace},
+		Spec: networkingv1.NetworkPolicySpec{
+			PodSelector: guests, PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeEgress},
+			Egress: []networkingv1.NetworkPolicyEgressRule{{To: []networkingv1.NetworkPolicyPeer{{PodSelector: &guests}}}},
 		},
 	}
 }

@@ -73,6 +73,8 @@ type observedObjects struct {
 	all      []object
 	// launchers are the pods by which KubeVirt runs the machines, by the uids of these.
 	launchers map[types.UID]*corev1.Pod
+	// boot is the ledger's current boot.
+	boot int64
 }
 
 // see what there is, as it is now.
@@ -82,7 +84,7 @@ func (p *Provider) see(ctx context.Context, l *ledger) (*observedObjects, error)
 	s := &observedObjects{
 		pods: map[string]*corev1.Pod{}, services: map[string]*corev1.Service{},
 		claims: map[string]*corev1.PersistentVolumeClaim{}, secrets: map[string]*metav1.PartialObjectMetadata{},
-		launchers: map[types.UID]*corev1.Pod{},
+		launchers: map[types.UID]*corev1.Pod{}, boot: l.Boot,
 	}
 	if l.Machines { // before the pods: who ends a machine from outside begins with its pod
 		if err := p.seeMachines(ctx, s, of); err != nil {

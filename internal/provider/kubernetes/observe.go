@@ -32,14 +32,14 @@ func (p *Provider) Observe(ctx context.Context, r provider.Ref) (*provider.Obser
 		}
 	}
 	for i := range l.Plan.Guests {
-		o.Guests = append(o.Guests, *p.look(s, r, &l.Plan.Guests[i]))
+		o.Guests = append(o.Guests, *p.look(s, &l.Ledger, &l.Plan.Guests[i]))
 	}
 	return o, nil
 }
 
 // look at a guest.
-func (p *Provider) look(s *observedObjects, r provider.Ref, planned *provider.PlannedGuest) *provider.Guest {
-	name := objectName(r, planned)
+func (p *Provider) look(s *observedObjects, l *provider.Ledger, planned *provider.PlannedGuest) *provider.Guest {
+	name := objectName(l.Ref, planned)
 	out := &provider.Guest{GuestStatus: v1alpha1.GuestStatus{
 		Name: planned.Name, Workload: planned.Workload, Replica: planned.Replica, Phase: v1alpha1.GuestStarting,
 		Endpoints: p.endpoints(s.services[name], planned),
@@ -49,16 +49,19 @@ func (p *Provider) look(s *observedObjects, r provider.Ref, planned *provider.Pl
 	}
 	is, made := s.runOf(name), s.services[name] != nil
 	switch {
-	case is != nil && is.end != nil:
-		out.Phase, out.Reason, out.ExitCode = v1alpha1.GuestEnded, "PoweredOff", is.end.ExitCode
+	case is != nil && is.end != nil && is.boot == l.Boot:
+		out.Phase, out.Reason = l.PoweredOff()
+		out.ExitCode = is.end.ExitCode
 	case made && lost(s.claims[name]):
 		out.Phase, out.Reason, out.DiskLost = v1alpha1.GuestLost, provider.CodeDiskLost, true
+	case is == nil && l.Plan.Power.Off():
+		out.Phase, out.Reason = v1alpha1.GuestStopped, l.Plan.Power.Reason()
 	case is == nil:
 		out.Down = true
 		if made && s.pods[name] == nil {
 			out.Phase, out.Reason = v1alpha1.GuestLost, "Stopped"
 		}
-	case is.deleting, is.ending: // another one can't be made before it is gone
+	case is.deleting, is.ending, l.Plan.Power.Off(), is.boot != l.Boot: // another one can't be made before it is gone
 		out.Phase, out.Reason = v1alpha1.GuestLost, "Stopping"
 	case is.finished:
 		out.Phase, out.Reason, out.Down, out.NotBefore = v1alpha1.GuestLost, provider.StopReason(is.short), true, is.notBefore()

@@ -145,7 +145,7 @@ func TestLook(t *testing.T) {
 			if c.noDisk {
 				s.claims = nil
 			}
-			g := p.look(s, ref, planned)
+			g := p.look(s, &provider.Ledger{Ref: ref, Plan: &provider.Plan{}}, planned)
 			words := []string{string(g.Phase), g.Reason}
 			if g.ExitCode != nil {
 				words = append(words, fmt.Sprint(*g.ExitCode))
@@ -223,7 +223,7 @@ func TestEndDuringAnOrder(t *testing.T) {
 	}
 	m := machineThat(kubevirt.Succeeded, corev1.ConditionFalse)
 	s := &observedObjects{machines: map[string]*kubevirt.VirtualMachineInstance{m.Name: m}, launchers: map[types.UID]*corev1.Pod{m.UID: podThat(corev1.PodSucceeded, nil)}}
-	o := &operation{Provider: p, starts: map[string]*start{m.Name: {guest: planned}}}
+	o := &operation{ledger: &ledger{Ledger: provider.Ledger{Plan: &provider.Plan{}}}, Provider: p, starts: map[string]*start{m.Name: {guest: planned}}}
 	if !o.keep(s, object{machines, m}) {
 		t.Error("it goes unheard")
 	}

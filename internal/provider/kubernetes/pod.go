@@ -20,6 +20,9 @@ const answersWithin = 600
 func startMeta(meta metav1.ObjectMeta, s *start) metav1.ObjectMeta {
 	meta = *meta.DeepCopy()
 	meta.Annotations[annotationStart] = s.fingerprint
+	if s.boot > 0 {
+		meta.Annotations[annotationBoot] = strconv.FormatInt(s.boot, 10)
+	}
 	if s.short > 0 {
 		meta.Annotations[annotationShort] = strconv.Itoa(s.short)
 	}

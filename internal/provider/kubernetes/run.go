@@ -16,11 +16,15 @@ import (
 // annotationShort is on what runs a guest: how many runs before it in a row didn't last.
 const annotationShort = "hosting.socialweb.computer/short-starts"
 
+// annotationBoot is on a guest's Pod or VirtualMachineInstance. It contains the ledger's boot, unless that is 0.
+const annotationBoot = "hosting.socialweb.computer/boot"
+
 // run of a guest, from a start to its end: a pod's, or a virtual machine's.
 type run struct {
 	created     time.Time
 	fingerprint string
 	short       int
+	boot        int64
 	// deleting: another run can't begin before this one is gone.
 	deleting bool
 	finished bool
@@ -39,13 +43,14 @@ func newRun(o metav1.Object) *run {
 	if err != nil {
 		short = 0
 	}
-	return &run{created: o.GetCreationTimestamp().Time, fingerprint: o.GetAnnotations()[annotationStart], short: short, deleting: o.GetDeletionTimestamp() != nil}
+	boot, _ := strconv.ParseInt(o.GetAnnotations()[annotationBoot], 10, 64) // an absent annotation means 0
+	return &run{boot: boot, created: o.GetCreationTimestamp().Time, fingerprint: o.GetAnnotations()[annotationStart], short: short, deleting: o.GetDeletionTimestamp() != nil}
 }
 
 // runOf a guest; nil: nothing runs it.
 func (s *observedObjects) runOf(name string) *run {
-	if e := endOnDisk(s.claims[name]); e != nil {
-		return &run{end: e}
+	if e := endOnDisk(s.claims[name], s.boot); e != nil {
+		return &run{end: e, boot: s.boot}
 	}
 	if m := s.machines[name]; m != nil {
 		return machineRun(m, s.launchers[m.UID])
@@ -125,4 +130,6 @@ func (r *run) notBefore() time.Time { return provider.NotBefore(r.created, r.sho
 type terminationStatus struct {
 	Reason   string `json:"reason"`
 	ExitCode *int32 `json:"exitCode"`
+	// Boot is the ledger's boot. It is set only in the annotation on a disk.
+	Boot int64 `json:"boot,omitempty"`
 }

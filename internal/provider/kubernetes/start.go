@@ -17,6 +17,7 @@ type start struct {
 	metaData    []byte
 	fingerprint string
 	short       int
+	boot        int64
 }
 
 // plan the starts of the guests. Image, storage and ports are nothing that one has to start
@@ -25,7 +26,7 @@ func (o *operation) plan() error {
 	o.starts = map[string]*start{}
 	for i := range o.ledger.Plan.Guests {
 		g := &o.ledger.Plan.Guests[i]
-		metaData, err := provider.MetaData(g, o.ledger.Plan.SSHAuthorizedKeys)
+		metaData, err := provider.MetaData(g, o.ledger.Plan.SSHAuthorizedKeys, o.ledger.Boot)
 		if err != nil {
 			return err
 		}
@@ -33,7 +34,7 @@ func (o *operation) plan() error {
 		if err != nil {
 			return err
 		}
-		o.starts[objectName(o.ledger.Ref, g)] = &start{guest: g, metaData: metaData, fingerprint: fingerprint}
+		o.starts[objectName(o.ledger.Ref, g)] = &start{guest: g, metaData: metaData, fingerprint: fingerprint, boot: o.ledger.Boot}
 	}
 	return nil
 }

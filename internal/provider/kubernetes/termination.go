@@ -22,10 +22,10 @@ const annotationEnd = "hosting.socialweb.computer/end"
 // lastWords are how many lines of a console are looked at for how a guest has ended.
 const lastWords = 500
 
-// endOnDisk is what was written down of a machine that has powered itself off; nil: nothing.
-func endOnDisk(disk *corev1.PersistentVolumeClaim) *terminationStatus {
+// endOnDisk is what was written down of a machine that has powered itself off during the boot, or nil.
+func endOnDisk(disk *corev1.PersistentVolumeClaim, boot int64) *terminationStatus {
 	e := &terminationStatus{}
-	if disk == nil || json.Unmarshal([]byte(disk.Annotations[annotationEnd]), e) != nil {
+	if disk == nil || json.Unmarshal([]byte(disk.Annotations[annotationEnd]), e) != nil || e.Boot != boot {
 		return nil
 	}
 	return e
@@ -52,7 +52,7 @@ func (o *operation) writeEnds(ctx context.Context) error {
 	}
 	for name, m := range s.machines {
 		launcher, disk := s.launchers[m.UID], s.claims[name]
-		if !poweredOff(m, launcher) || disk == nil || !o.ledger.has(rootOf(disk)) || endOnDisk(disk) != nil {
+		if !poweredOff(m, launcher) || disk == nil || !o.ledger.has(rootOf(disk)) || endOnDisk(disk, s.boot) != nil || newRun(m).boot != s.boot {
 			continue
 		}
 		e, err := o.endOnConsole(ctx, launcher.Name)
@@ -63,7 +63,10 @@ func (o *operation) writeEnds(ctx context.Context) error {
 			o.silent = append(o.silent, m.UID)
 			continue
 		}
-		content, err := json.Marshal(e)
+		content, err := json.Marshal(struct {
+			*guest.End
+			Boot int64 `json:"boot,omitempty"`
+		}{e, s.boot})
 		if err != nil {
 			return err
 		}

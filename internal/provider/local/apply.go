@@ -13,10 +13,6 @@ import (
 
 // Apply implements provider.Provider.
 func (p *Provider) Apply(ctx context.Context, d *provider.Deployment, plan *provider.Plan, token int64) error {
-	fingerprint, err := provider.Fingerprint(plan)
-	if err != nil {
-		return err
-	}
 	at, err := p.place(d.Ref)
 	if err != nil {
 		return err
@@ -41,9 +37,7 @@ func (p *Provider) Apply(ctx context.Context, d *provider.Deployment, plan *prov
 			return err
 		}
 	}
-	l.Applied = l.Applied && l.Fingerprint == fingerprint
-	l.Generation, l.Fingerprint, l.Plan = d.Generation, fingerprint, plan
-	if err := at.write(l); err != nil {
+	if err := p.recordPlan(ctx, at, l, d.Generation, plan); err != nil {
 		return err
 	}
 	if err := p.check(ctx); err != nil {
@@ -54,7 +48,7 @@ func (p *Provider) Apply(ctx context.Context, d *provider.Deployment, plan *prov
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if err := p.ensure(ctx, at, &plan.Guests[i], plan.SSHAuthorizedKeys); err != nil {
+		if err := p.ensure(ctx, at, &plan.Guests[i], l); err != nil {
 			errs = append(errs, fmt.Errorf("guest %s: %w", plan.Guests[i].Name, err))
 		}
 	}
@@ -65,8 +59,9 @@ func (p *Provider) Apply(ctx context.Context, d *provider.Deployment, plan *prov
 	return at.write(l)
 }
 
-// ensure that a guest is there and runs, unless it has ended by itself.
-func (p *Provider) ensure(ctx context.Context, at deploymentDir, planned *provider.PlannedGuest, keys []string) error {
+// ensure creates a guest and brings it to the ledger's power state. It does not start a guest that has
+// powered itself off during the current boot.
+func (p *Provider) ensure(ctx context.Context, at deploymentDir, planned *provider.PlannedGuest, l *provider.Ledger) error {
 	g, err := at.guest(planned.Name)
 	if err != nil {
 		return err
@@ -75,13 +70,21 @@ func (p *Provider) ensure(ctx context.Context, at deploymentDir, planned *provid
 	if err != nil || g.record.Made && !disk {
 		return err // a disk that is lost isn't made anew
 	}
+	if l.Plan.Power.Off() {
+		return g.stop()
+	}
+	if g.record.Boot != l.Boot {
+		if err := g.beginBoot(l.Boot); err != nil {
+			return err
+		}
+	}
 	if g.ended() != nil {
 		return nil
 	}
 	if err := p.choosePorts(ctx, g, planned); err != nil {
 		return err
 	}
-	told := &Guest{PlannedGuest: planned, Dir: g.dir, SSHAuthorizedKeys: keys, Address: p.config.Address, SSH: g.record.Port, Ports: g.record.Ports}
+	told := &Guest{PlannedGuest: planned, Dir: g.dir, SSHAuthorizedKeys: l.Plan.SSHAuthorizedKeys, Boot: l.Boot, Address: p.config.Address, SSH: g.record.Port, Ports: g.record.Ports}
 	changed, err := g.seed(p.kind, told)
 	if err != nil {
 		return err

@@ -72,7 +72,12 @@ func (at deploymentDir) lock(ctx context.Context) (unlock func(), err error) {
 	if err := os.MkdirAll(at.guests(), 0o700); err != nil {
 		return nil, err
 	}
-	f, err := os.OpenFile(filepath.Join(at.dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
+	return lockFile(ctx, filepath.Join(at.dir, "lock"))
+}
+
+// lockFile waits for an exclusive lock on a file, which it creates if necessary.
+func lockFile(ctx context.Context, path string) (unlock func(), err error) {
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, err
 	}

@@ -36,6 +36,8 @@ type record struct {
 	// StartedAt is when, and Short how many starts in a row didn't last.
 	StartedAt time.Time `json:"startedAt,omitzero"`
 	Short     int       `json:"short,omitempty"`
+	// Boot is the ledger's boot that the process and any power-off belong to.
+	Boot int64 `json:"boot,omitempty"`
 }
 
 func (at deploymentDir) guest(name string) (*guest, error) {

@@ -36,6 +36,8 @@ type Guest struct {
 	Dir string
 	// SSHAuthorizedKeys are those who may log in.
 	SSHAuthorizedKeys []string
+	// Boot is the ledger's current boot.
+	Boot int64
 	// Address of this host that it is reached at.
 	Address string
 	// SSH is the port for ssh there, and Ports are those for its own ports, by their names.

@@ -2,6 +2,8 @@ package local
 
 import (
 	"context"
+	"errors"
+	"slices"
 
 	"k8s.io/utils/ptr"
 
@@ -27,11 +29,17 @@ func (p *Provider) Observe(ctx context.Context, r provider.Ref) (*provider.Obser
 		return o, nil
 	}
 	for i := range l.Plan.Guests {
-		g, err := p.look(ctx, at, &l.Plan.Guests[i])
+		g, err := p.look(ctx, at, l, &l.Plan.Guests[i])
 		if err != nil {
 			return nil, err
 		}
 		o.Guests = append(o.Guests, *g)
+	}
+	// Another controller may have recorded a stop after the ledger was read, and caused the power-off.
+	if slices.ContainsFunc(o.Guests, func(g provider.Guest) bool { return g.Phase == v1alpha1.GuestEnded }) {
+		if now, err := at.ledger(); err != nil || now == nil || now.Fingerprint != l.Fingerprint || now.Boot != l.Boot {
+			return nil, errors.Join(errors.New("the ledger changed while the guests were observed"), err)
+		}
 	}
 	// If the volume was unmounted after the ledger was read, the disks only appear to be lost.
 	if err := p.checkVolume(); err != nil {
@@ -41,7 +49,7 @@ func (p *Provider) Observe(ctx context.Context, r provider.Ref) (*provider.Obser
 }
 
 // look at a guest, and follow it if it runs.
-func (p *Provider) look(ctx context.Context, at deploymentDir, planned *provider.PlannedGuest) (*provider.Guest, error) {
+func (p *Provider) look(ctx context.Context, at deploymentDir, l *provider.Ledger, planned *provider.PlannedGuest) (*provider.Guest, error) {
 	g, err := at.guest(planned.Name)
 	if err != nil {
 		return nil, err
@@ -61,8 +69,18 @@ func (p *Provider) look(ctx context.Context, at deploymentDir, planned *provider
 		return out, nil
 	}
 	out.SSHHostKeys = g.hostKeys()
+	if l.Plan.Power.Off() {
+		if out.Phase, out.Reason = v1alpha1.GuestStopped, l.Plan.Power.Reason(); g.running() != nil {
+			out.Phase, out.Reason = v1alpha1.GuestLost, "Stopping"
+		}
+		return out, nil
+	}
+	if g.record.Boot != l.Boot {
+		out.Down = true
+		return out, nil
+	}
 	if e := g.ended(); e != nil {
-		out.Phase, out.Reason = v1alpha1.GuestEnded, "PoweredOff"
+		out.Phase, out.Reason = l.PoweredOff()
 		if e.ExitCode != nil {
 			out.ExitCode = ptr.To(int32(*e.ExitCode))
 		}

@@ -66,7 +66,7 @@ func (*sandbox) OwnPorts() bool { return false }
 
 // Files implements Kind.
 func (*sandbox) Files(g *Guest) (map[string][]byte, error) {
-	meta, err := provider.MetaData(g.PlannedGuest, g.SSHAuthorizedKeys)
+	meta, err := provider.MetaData(g.PlannedGuest, g.SSHAuthorizedKeys, g.Boot)
 	return map[string][]byte{"seed/meta-data": meta}, err
 }
 

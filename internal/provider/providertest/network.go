@@ -2,23 +2,24 @@ package providertest
 
 import (
 	"context"
+	"crypto/ed25519"
 	"fmt"
 	"net"
+	"slices"
 	"testing"
 	"time"
 
 	"golang.org/x/crypto/ssh"
 
 	"socialweb.computer/infra-apiserver/internal/provider"
-	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
 // answersIn is how long a connection may take, on one machine.
 const answersIn = 3 * time.Second
 
-// RunNetwork holds a provider to what its guests reach: the addresses that stand for the internet,
-// and neither those that are closed to them nor the guests of another tenant. Somebody has to
+// RunNetwork holds a provider to what its guests reach: the addresses that stand for the internet and
+// the tenant's other guests, and neither those that are closed to them nor the guests of another tenant. Somebody has to
 // answer at each.
 func RunNetwork(t *testing.T, h Harness, internet, closed []string) {
 	t.Helper()
@@ -26,16 +27,17 @@ func RunNetwork(t *testing.T, h Harness, internet, closed []string) {
 		t.Fatal("there is nobody to reach: see test/node/run.sh")
 	}
 	s := &suite{t, h}
-	p, key := s.Provider(), testguest.NewKey(t)
-	of := func(tenant string) *provider.Guest {
+	p, key := s.Provider(), s.newKey()
+	of := func(name, tenant string) *provider.Guest {
 		d := s.deployment(func(d *provider.Deployment) {
-			d.Name, d.Identity, d.Tenant = tenant, tenant, "did:web:"+tenant+".example.com"
-			d.Spec.SSHAuthorizedKeys = []string{string(testguest.Line(key))}
+			d.Name, d.Identity, d.Tenant = name, name, "did:web:"+tenant+".example.com"
+			d.Spec.SSHAuthorizedKeys = []string{authorizedKey(key)}
 		})
 		s.must(s.apply(t.Context(), p, d, 1))
 		return &s.running(p, d.Ref, 1)[0]
 	}
-	guest, other := of("a"), of("b")
+	guest, peer, other := of("a", "a"), of("peer", "a"), of("b", "b")
+	internet = append(slices.Clone(internet), sshAddress(peer))
 	closed = append(closed, sshAddress(other))
 	for _, address := range append(internet, closed...) {
 		testwait.Until(t, "an answer from "+address, func() error {
@@ -58,6 +60,17 @@ func RunNetwork(t *testing.T, h Harness, internet, closed []string) {
 		return nil
 	})
 }
+
+func (s *suite) newKey() ssh.Signer {
+	s.Helper()
+	_, private, err := ed25519.GenerateKey(nil)
+	s.must(err)
+	key, err := ssh.NewSignerFromKey(private)
+	s.must(err)
+	return key
+}
+
+func authorizedKey(key ssh.Signer) string { return string(ssh.MarshalAuthorizedKey(key.PublicKey())) }
 
 // login to a guest, as root.
 func (s *suite) login(g *provider.Guest, key ssh.Signer) (c *ssh.Client) {

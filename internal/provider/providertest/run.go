@@ -11,7 +11,6 @@ import (
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/provider"
-	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
@@ -25,6 +24,9 @@ type Harness struct {
 	Provider func() provider.Provider
 	// Stop a guest from outside, as the end of its host does.
 	Stop func(r provider.Ref, guest string)
+	// PowerOff makes a guest power itself off. It is required only for InMemory guests. For other guests,
+	// the suite runs poweroff over SSH.
+	PowerOff func(r provider.Ref, guest string)
 	// Interrupt has a controller give an order and end after so many steps of it. It tells whether
 	// the order had as many. Nil: what is ordered happens at once.
 	Interrupt func(steps int, order func(provider.Provider) error) bool
@@ -55,6 +57,9 @@ func Run(t *testing.T, harness func(t *testing.T) Harness) {
 		{"nobody has another's guests", (*suite).isolated},
 		{"an order that was called off can be given again", (*suite).calledOff},
 		{"orphans are told of", (*suite).orphans},
+		{"stop, start, restart and suspension keep the disk", (*suite).power},
+		{"a power-off follows the policy", (*suite).powerOff},
+		{"an interrupted stop never ends a guest", (*suite).interruptedStop},
 	} {
 		t.Run(c.name, func(t *testing.T) { c.test(&suite{t, harness(t)}) })
 	}
@@ -188,8 +193,8 @@ func (s *suite) early() {
 }
 
 func (s *suite) drift() {
-	key := testguest.NewKey(s)
-	p, d := s.Provider(), s.deployment(func(d *provider.Deployment) { d.Spec.SSHAuthorizedKeys = []string{string(testguest.Line(key))} })
+	key := s.newKey()
+	p, d := s.Provider(), s.deployment(func(d *provider.Deployment) { d.Spec.SSHAuthorizedKeys = []string{authorizedKey(key)} })
 	s.must(s.apply(s.Context(), p, d, 1))
 	before := s.running(p, d.Ref, 1)
 	told := make(chan provider.Ref, 100)

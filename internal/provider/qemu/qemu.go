@@ -128,7 +128,7 @@ func (k *kind) Check(ctx context.Context) error {
 
 // Files implements local.Kind.
 func (k *kind) Files(g *local.Guest) (map[string][]byte, error) {
-	meta, err := provider.MetaData(g.PlannedGuest, g.SSHAuthorizedKeys)
+	meta, err := provider.MetaData(g.PlannedGuest, g.SSHAuthorizedKeys, g.Boot)
 	if err != nil {
 		return nil, err
 	}

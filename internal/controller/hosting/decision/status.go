@@ -62,6 +62,8 @@ func (out *Decision) ready(o *Observed) {
 		ready.Reason, ready.Message = s.DiagnosticCode, remedies[s.DiagnosticCode]
 	case s.Phase == v1alpha1.DeploymentReady && s.ObservedGeneration == o.Deployment.Generation:
 		ready.Status = metav1.ConditionTrue
+	case s.Phase == v1alpha1.DeploymentStopped && o.Deployment.Spec.Suspension != nil:
+		ready.Reason, ready.Message = provider.ReasonSuspended, "remove spec.suspension to let the guests run"
 	case o.Deployment.Spec.Paused:
 		ready.Reason, ready.Message = "Paused", "the guests are not changed while spec.paused is set"
 	}
@@ -116,6 +118,8 @@ func (out *Decision) phase(o *Observed) v1alpha1.DeploymentPhase {
 		return v1alpha1.DeploymentProvisioning
 	case n[v1alpha1.GuestEnded] == all:
 		return v1alpha1.DeploymentEnded
+	case n[v1alpha1.GuestStopped]+n[v1alpha1.GuestEnded] == all:
+		return v1alpha1.DeploymentStopped
 	case out.Status.DiagnosticCode == provider.CodeDiskLost && n[v1alpha1.GuestLost]+n[v1alpha1.GuestEnded] == all:
 		return v1alpha1.DeploymentFailed
 	case n[v1alpha1.GuestRunning]+n[v1alpha1.GuestEnded] == all:
@@ -142,6 +146,7 @@ var remedies = map[string]string{
 	provider.CodeSecretUnknown:      "the provider has no such secret for this tenant: run the hosting controller with -v=2 to log the failed lookup",
 	provider.CodeTenantRefused:      "the provider does not allow this tenant: add the tenant to --local-guests-for or --kubernetes-guests-for on the hosting controller",
 	provider.CodeNoRoom:             "the provider does not have enough capacity: request fewer or smaller guests, or delete other guests",
+	provider.CodePortTaken:          "a declared port is already in use, and the provider's guests share the host's network: declare another port, or delete the guest that uses it",
 	provider.CodeStopsAtOnce:        "a guest keeps stopping soon after it starts, and is restarted with backoff: check its log, which is next to its directory on the host or in its pod",
 	provider.CodeSandboxUnavailable: "the host cannot isolate guests: run the hosting controller with -v=2 to log what is missing",
 }

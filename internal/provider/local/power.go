@@ -1,0 +1,35 @@
+package local
+
+import (
+	"os"
+	"path/filepath"
+	"time"
+
+	agent "socialweb.computer/infra-apiserver/internal/guest"
+)
+
+// stop shuts the guest down, and kills it if it does not respond. The disk is kept.
+func (g *guest) stop() error {
+	defer g.step("process")
+	if err := g.running().end(true); err != nil {
+		return err
+	}
+	return g.awaitUnlocked()
+}
+
+// beginBoot stops the previous boot and discards its power-off. The record changes last, so that the
+// power-off stays ignored after a crash.
+func (g *guest) beginBoot(boot int64) error {
+	if err := g.stop(); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(filepath.Join(g.state(), agent.EndFile)); err != nil {
+		return err
+	}
+	if err := syncDir(g.state()); err != nil && !os.IsNotExist(err) {
+		return err
+	}
+	// An explicit start is not a crash, so it resets the backoff.
+	g.record.Boot, g.record.Process, g.record.StartedAt, g.record.Short = boot, nil, time.Time{}, 0
+	return g.write()
+}

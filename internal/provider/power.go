@@ -1,0 +1,88 @@
+package provider
+
+import (
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+// Reasons of a guest that is Stopped. ReasonPoweredOff is also the reason of a guest that is Ended.
+const (
+	ReasonStopped    = "Stopped"
+	ReasonSuspended  = "Suspended"
+	ReasonPoweredOff = "PoweredOff"
+)
+
+// Power is the power request of a plan. It applies to all guests, and its zero value is the default.
+type Power struct {
+	// Stopped is true if the tenant has stopped the guests.
+	Stopped bool `json:"stopped,omitempty"`
+	// Suspension is the reason why the host has suspended the guests, or empty.
+	Suspension string `json:"suspension,omitempty"`
+	// RestartToken restarts the guests when it changes. [Ledger.SetPlan] detects the change.
+	RestartToken string `json:"restartToken,omitempty"`
+	// StopOnPowerOff is true if a guest that powers itself off is Stopped instead of Ended.
+	StopOnPowerOff bool `json:"stopOnPowerOff,omitempty"`
+}
+
+func powerOf(spec *v1alpha1.ManagedDeploymentSpec) Power {
+	p := Power{Stopped: spec.PowerState == v1alpha1.PowerStopped, RestartToken: spec.RestartToken, StopOnPowerOff: spec.OnPowerOff == v1alpha1.PowerOffStop}
+	if spec.Suspension != nil {
+		p.Suspension = spec.Suspension.Reason
+	}
+	return p
+}
+
+// CopyTo sets the fields of a spec from which NewPlan produces this request.
+func (p Power) CopyTo(spec *v1alpha1.ManagedDeploymentSpec) {
+	spec.PowerState, spec.RestartToken, spec.OnPowerOff, spec.Suspension = "", p.RestartToken, "", nil
+	if p.Stopped {
+		spec.PowerState = v1alpha1.PowerStopped
+	}
+	if p.StopOnPowerOff {
+		spec.OnPowerOff = v1alpha1.PowerOffStop
+	}
+	if p.Suspension != "" {
+		spec.Suspension = &v1alpha1.Suspension{Reason: p.Suspension}
+	}
+}
+
+// Off reports whether the guests must not run.
+func (p Power) Off() bool { return p.Stopped || p.Suspension != "" }
+
+// Reason returns the reason of a guest that is Stopped because Off is true.
+func (p Power) Reason() string {
+	if p.Suspension != "" {
+		return ReasonSuspended
+	}
+	return ReasonStopped
+}
+
+// SetPlan records the plan of an Apply call, and begins a new boot if the plan starts or restarts the
+// guests. Persist the ledger before you signal any guest. Otherwise a crash could make the resulting
+// shutdown look like the guest's own power-off, which deletes its disk.
+func (l *Ledger) SetPlan(generation int64, plan *Plan) error {
+	fingerprint, err := Fingerprint(plan)
+	if err != nil {
+		return err
+	}
+	if next := plan.Power; l.Plan != nil && !next.Off() {
+		if last := l.Plan.Power; last.Off() || next.RestartToken != "" && next.RestartToken != last.RestartToken {
+			l.Boot++
+			l.StopOnPowerOff = false
+		}
+	}
+	l.StopOnPowerOff = l.StopOnPowerOff || plan.Power.StopOnPowerOff
+	l.Applied = l.Applied && l.Fingerprint == fingerprint
+	l.Generation, l.Fingerprint, l.Plan = generation, fingerprint, plan
+	return nil
+}
+
+// PoweredOff returns the phase and the reason of a guest that has powered off during the current boot.
+func (l *Ledger) PoweredOff() (phase v1alpha1.GuestPhase, reason string) {
+	switch {
+	case l.Plan.Power.Off():
+		return v1alpha1.GuestStopped, l.Plan.Power.Reason()
+	case l.StopOnPowerOff:
+		return v1alpha1.GuestStopped, ReasonPoweredOff
+	}
+	return v1alpha1.GuestEnded, ReasonPoweredOff
+}
