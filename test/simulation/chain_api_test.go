@@ -176,6 +176,13 @@ func (a controllerAPI) Release(ctx context.Context, _, name string, uid types.UI
 	return a.contracts.patch(ctx, &metav1.ObjectMeta{Name: name, UID: uid}, func(c *contract) { c.Spec.Release = true })
 }
 
+func (a controllerAPI) SetPower(ctx context.Context, _, name string, uid types.UID, power v1alpha1.AwardPower) error {
+	return a.contracts.patch(ctx, &metav1.ObjectMeta{Name: name, UID: uid}, func(c *contract) {
+		c.Generation++
+		c.Spec.SetPower(power)
+	})
+}
+
 func (a controllerAPI) Delete(ctx context.Context, _, name string, uid types.UID) error {
 	return a.contracts.remove(ctx, name, uid)
 }

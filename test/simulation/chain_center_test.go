@@ -154,6 +154,10 @@ func (h *center) Link(ctx context.Context, _ string, d *managed) error {
 	return h.deployments.patch(ctx, d, func(o *managed) { o.Labels, o.Annotations = d.Labels, d.Annotations })
 }
 
+func (h *center) SetPower(ctx context.Context, _ string, d *managed) error {
+	return h.deployments.patch(ctx, d, func(o *managed) { o.Generation, o.Spec = o.Generation+1, d.Spec })
+}
+
 func (h *center) Delete(ctx context.Context, _ string, d *managed) error {
 	return h.deployments.remove(ctx, d.Name, d.UID)
 }

@@ -23,9 +23,9 @@ type disk struct {
 	// award is the key of the guest's award. It is empty for a guest outside the market.
 	award string
 	// userData is what the guest has received.
-	userData        string
-	exitCode        *int32
-	broken, deleted bool
+	userData                 string
+	exitCode                 *int32
+	broken, deleted, stopped bool
 	diskFacts
 }
 
@@ -86,6 +86,10 @@ func (v *volume) change(ctx context.Context, ref provider.Ref, do func() error) 
 				c.diskCreated(v.disks[name])
 			}
 		}
+		seen, _ := v.Provider.Observe(direct, ref) // the fake cannot fail here
+		for i := range seen.Guests {
+			v.disks[seen.Guests[i].Name].stopped = seen.Guests[i].Phase == hostingv1.GuestStopped
+		}
 		return err
 	})
 }
@@ -115,7 +119,7 @@ func (v *volume) Observe(ctx context.Context, ref provider.Ref) (*provider.Obser
 // login returns the guest of a contract, which accepts only the principal of its own request.
 func (c *chain) login(cc *contract) (*disk, error) {
 	for _, g := range c.disks {
-		if g.runs() && !c.deaf && cc.Status.Endpoint == g.address+":22" && g.award == keyOf(cc) {
+		if g.runs() && !g.stopped && !c.deaf && cc.Status.Endpoint == g.address+":22" && g.award == keyOf(cc) {
 			return g, nil
 		}
 	}

@@ -29,7 +29,11 @@ func TestOldDeadlineDoesNotEndRecreatedEphemeralInfra(t *testing.T) { checkSeed(
 
 func checkSeed(t *testing.T, seed uint64) {
 	t.Helper()
-	s := newSchedule(seed)
+	checkSchedule(t, seed, newSchedule(seed))
+}
+
+func checkSchedule(t *testing.T, seed uint64, s schedule) {
+	t.Helper()
 	if failure, _ := simulate(s.run); failure != "" {
 		failure, history := simulate(s.minimize(failure).run)
 		t.Fatalf("%s\nRepeat with -chain.first=%d -chain.seeds=1\n%s", failure, seed, strings.Join(history, "\n"))

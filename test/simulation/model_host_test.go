@@ -241,6 +241,10 @@ func (h *host) Link(ctx context.Context, _ string, d *v1alpha1.ManagedDeployment
 	})
 }
 
+func (h *host) SetPower(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error {
+	return h.Link(ctx, workspace, d) // it writes the whole object
+}
+
 func (h *host) Delete(ctx context.Context, _ string, d *v1alpha1.ManagedDeployment) error {
 	return call(ctx, "delete deployment "+d.Name, func() error {
 		is := h.deployments[d.Name]

@@ -90,15 +90,27 @@ func (c *apiClient) Create(ctx context.Context, workspace string, d *v1alpha1.Ma
 
 // Link implements API.
 func (c *apiClient) Link(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error {
+	return c.patch(ctx, workspace, d.Name, map[string]any{"metadata": map[string]any{"resourceVersion": d.ResourceVersion, "labels": d.Labels, "annotations": d.Annotations}})
+}
+
+// SetPower implements API.
+func (c *apiClient) SetPower(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error {
+	return c.patch(ctx, workspace, d.Name, map[string]any{
+		"metadata": map[string]any{"resourceVersion": d.ResourceVersion},
+		"spec":     map[string]any{"powerState": d.Spec.PowerState, "restartToken": d.Spec.RestartToken, "onPowerOff": d.Spec.OnPowerOff},
+	})
+}
+
+func (c *apiClient) patch(ctx context.Context, workspace, name string, fields map[string]any) error {
 	client, err := c.clients.Hosting(workspace)
 	if err != nil {
 		return err
 	}
-	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"resourceVersion": d.ResourceVersion, "labels": d.Labels, "annotations": d.Annotations}})
+	patch, err := json.Marshal(fields)
 	if err != nil {
 		return err
 	}
-	_, err = client.ManagedDeployments().Patch(ctx, d.Name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldManager})
+	_, err = client.ManagedDeployments().Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: fieldManager})
 	return err
 }
 

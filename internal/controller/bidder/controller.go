@@ -123,12 +123,13 @@ func isRelevantUpdate(was, is any) bool {
 		return true
 	}
 	d := is.(*v1alpha1.ManagedDeployment)
-	if before.UID != d.UID || before.Labels[v1alpha1.LabelOffer] != d.Labels[v1alpha1.LabelOffer] || awaitsLedger(before) != awaitsLedger(d) {
+	if before.UID != d.UID || before.Labels[v1alpha1.LabelOffer] != d.Labels[v1alpha1.LabelOffer] || awaitsLedger(before) != awaitsLedger(d) || before.Generation != d.Generation {
 		return true
 	}
 	provisioning := isNew(d) || d.Status.Phase == v1alpha1.DeploymentProvisioning
 	return before.DeletionTimestamp.IsZero() != d.DeletionTimestamp.IsZero() || !provisioning &&
-		(before.Status.Phase != d.Status.Phase || before.Status.DiagnosticCode != d.Status.DiagnosticCode || !equality.Semantic.DeepEqual(before.Status.Guests, d.Status.Guests))
+		(before.Status.Phase != d.Status.Phase || before.Status.DiagnosticCode != d.Status.DiagnosticCode ||
+			before.Status.ObservedGeneration != d.Status.ObservedGeneration || !equality.Semantic.DeepEqual(before.Status.Guests, d.Status.Guests))
 }
 
 // added handles a new offer or deployment. A pending deployment only changes the offer's guest count.

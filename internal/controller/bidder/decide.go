@@ -62,6 +62,8 @@ func (s *Observed) decideByAward() Decision {
 	switch award := s.Remote.Award; {
 	case award != nil && award.Value.Release != nil:
 		return s.release()
+	case d != nil && s.powerOutdated():
+		return Decision{SetPower: withPower(d, award.Value)}
 	case d != nil:
 		return s.checkLiveness()
 	case r != nil:
@@ -185,7 +187,7 @@ func (s *Observed) createGuest() Decision {
 	case !market.Same(h.Award.Value.Bid, r.Bid) || !market.Same(&h.RFP.Ref, r.Rfp) || imageOf(s.Offer, h.RFP.Value) == nil:
 		return s.setState(market.ReceiptFailed, "the award, the request or the offer has changed")
 	}
-	return Decision{Create: Deployment(s.Offer, s.Requester, h.RFP.Value, r)}
+	return Decision{Create: withPower(Deployment(s.Offer, s.Requester, h.RFP.Value, r), h.Award.Value)}
 }
 
 // restore recreates the receipt of a running guest after the account was restored from a backup.

@@ -70,6 +70,8 @@ type Decision struct {
 	Delete bool
 	// Link is the Unlinked deployment with the labels and annotations to write.
 	Link *v1alpha1.ManagedDeployment
+	// SetPower is the deployment with the power request to write.
+	SetPower *v1alpha1.ManagedDeployment
 	// Problem is the reason to report on the offer. Empty means that there is none.
 	Problem string
 	// Retry requeues the request with backoff, for example because the requester is unreadable.

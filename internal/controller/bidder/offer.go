@@ -241,6 +241,7 @@ func (r *offerReconciler) publish(ctx context.Context, o *v1alpha1.ComputeOffer,
 // offering returns the public record for an offer.
 func offering(o *v1alpha1.ComputeOffer) *socialweb.MarketOffering {
 	v := &socialweb.MarketOffering{LargestGuest: sizeOf(o.Spec.LargestGuest), KeepUnreachableSeconds: int64(*o.Spec.KeepUnreachableSeconds)}
+	v.Features = []string{market.FeaturePower}
 	for _, i := range o.Spec.Images {
 		image := &socialweb.MarketOffering_Image{Name: i.Name}
 		if i.Description != "" {

@@ -118,8 +118,9 @@ func (s *Observed) syncReceipt(endsAt, reason *string) Decision {
 		if g.Phase == v1alpha1.GuestEnded {
 			return s.setEnded(g)
 		}
-		if g.Phase == v1alpha1.GuestRunning {
+		if g.Phase == v1alpha1.GuestRunning || g.Phase == v1alpha1.GuestStopped && len(g.SSHHostKeys) > 0 {
 			s.describe(&r, g)
+			describePower(&r, d)
 		}
 		if drain := s.drain(); drain != nil {
 			r.EndsAt, r.Reason = new(drain.At.UTC().Format(time.RFC3339)), new(drainReason(drain))

@@ -76,6 +76,8 @@ type API interface {
 	Create(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error
 	// Link writes the labels and annotations of a deployment of the given resourceVersion.
 	Link(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error
+	// SetPower writes the power request of a deployment if the resourceVersion is current.
+	SetPower(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error
 	// Delete deletes a deployment if its UID matches.
 	Delete(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error
 	// Account returns the DID of a writable AtprotoRepo, or the reason why it is not writable.

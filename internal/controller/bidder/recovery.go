@@ -15,6 +15,7 @@ import (
 // Diagnostic codes of a ManagedDeployment that the bidder acts on.
 const (
 	codeIdentityUsed    = "IdentityUsed"
+	codeLedgerAhead     = "LedgerAhead"
 	codeProviderUnknown = "ProviderUnknown"
 )
 

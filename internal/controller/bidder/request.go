@@ -143,6 +143,8 @@ func (r *requestReconciler) apply(ctx context.Context, k Key, s *Observed, n Dec
 		return false, err // the deployment enqueues the request
 	case n.Link != nil:
 		return false, r.API.Link(ctx, k.Workspace, n.Link) // the deployment enqueues the request
+	case n.SetPower != nil:
+		return false, r.API.SetPower(ctx, k.Workspace, n.SetPower) // the deployment enqueues the request
 	case n.Delete:
 		return false, r.deleteDeployment(ctx, k, s.Deployment, s.Remote != nil && s.Remote.Award != nil && s.Remote.Award.Value.Release != nil)
 	}

@@ -37,7 +37,7 @@ func (r *resyncReconciler) Reconcile(ctx context.Context, k Key, o *v1alpha1.Com
 }
 
 // enqueueMissed enqueues the requests that may have changed unnoticed: open rfps, awards without a guest, and
-// guests whose award was released or removed. It skips guests with a live award.
+// guests whose award was released or removed, or has a new power request. It skips the other guests.
 func (r *resyncReconciler) enqueueMissed(ctx context.Context, k Key) error {
 	rfps, err := r.Remote.List(ctx, k.Requester, lexicons.MarketRFP)
 	if err != nil {
@@ -54,7 +54,7 @@ func (r *resyncReconciler) enqueueMissed(ctx context.Context, k Key) error {
 			continue
 		}
 		seen[key.RKey] = true
-		if a := awards[key.RKey]; a == nil || a.Value["release"] != nil {
+		if a := awards[key.RKey]; a == nil || a.Value["release"] != nil || powerMayDiffer(a, g) {
 			r.Enqueue(Key{k.Workspace, k.Offer, did, key.RKey})
 		}
 	}

@@ -36,6 +36,8 @@ type API interface {
 	Create(ctx context.Context, d *lifecycle.Deployment, a *lifecycle.Action) error
 	// Release sets spec.release on a ComputeContract if its UID matches.
 	Release(ctx context.Context, workspace, name string, uid types.UID) error
+	// SetPower sets the power request of a ComputeContract if its UID matches.
+	SetPower(ctx context.Context, workspace, name string, uid types.UID, power v1alpha1.AwardPower) error
 	// Delete deletes a ComputeContract if its UID matches.
 	Delete(ctx context.Context, workspace, name string, uid types.UID) error
 	// Withdraw sets a ComputeContract's phase to Released if the resourceVersion is current.

@@ -81,6 +81,18 @@ func (c *apiClient) Release(ctx context.Context, workspace, name string, uid typ
 	return c.patch(ctx, workspace, name, &p)
 }
 
+// SetPower implements API. The patch removes fields that have their default value.
+func (c *apiClient) SetPower(ctx context.Context, workspace, name string, uid types.UID, power v1alpha1.AwardPower) error {
+	p := metaPatch{Spec: map[string]any{}}
+	p.Metadata.UID = uid
+	for field, value := range map[string]string{"powerState": string(power.PowerState), "restartToken": power.RestartToken, "onPowerOff": string(power.OnPowerOff)} {
+		if p.Spec[field] = value; value == "" {
+			p.Spec[field] = nil
+		}
+	}
+	return c.patch(ctx, workspace, name, &p)
+}
+
 // Delete implements API.
 func (c *apiClient) Delete(ctx context.Context, workspace, name string, uid types.UID) error {
 	client, err := c.contracts.Socialweb(workspace)

@@ -115,6 +115,8 @@ func (r *reconciler) apply(ctx context.Context, k Key, d *lifecycle.Deployment, 
 		return r.api.Create(ctx, d, a)
 	case lifecycle.Release:
 		return framework.IgnoreGone(r.api.Release(ctx, k.Workspace, a.Name, a.UID))
+	case lifecycle.SetPower:
+		return framework.IgnoreGone(r.api.SetPower(ctx, k.Workspace, a.Name, a.UID, a.Power))
 	case lifecycle.Delete:
 		return framework.IgnoreGone(r.api.Delete(ctx, k.Workspace, a.Name, a.UID))
 	case lifecycle.Forget:

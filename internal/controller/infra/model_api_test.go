@@ -218,6 +218,10 @@ func (a *steppedAPI) Release(_ context.Context, _, name string, uid types.UID) e
 	})
 }
 
+func (a *steppedAPI) SetPower(_ context.Context, _, name string, uid types.UID, power v1alpha1.AwardPower) error {
+	return a.changeContract("set power", name, uid, "", func(cc *v1alpha1.ComputeContract) { cc.Spec.SetPower(power) })
+}
+
 func (a *steppedAPI) Delete(_ context.Context, _, name string, uid types.UID) error {
 	return a.changeContract("delete", name, uid, "", func(cc *v1alpha1.ComputeContract) {
 		a.laws.deleted(cc)

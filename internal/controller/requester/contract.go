@@ -50,17 +50,16 @@ func (r *contractReconciler) Reconcile(ctx context.Context, k Key) (requeueAt ti
 		observed.Late, observed.Diverged = records.wrote && c.Status.Attempt.ClosedAt == nil, records.diverged
 		observed.Guest, observed.GuestErr, observed.AwardRev = answer, nil, records.awardRev
 		r.observeHealth(k, observed)
+		r.observePeers(k, observed)
 		next, err := r.decideChecked(ctx, k, observed)
 		if err != nil {
 			return time.Time{}, err
 		}
 		answer = nil // each response is reused only once
-		if next.Status == nil && next.SyncGuest {
-			observed.Guest, observed.GuestErr = r.Guests.Sync(ctx, k, c)
-			if ctx.Err() != nil {
+		if next.Status == nil && (next.DeliverPeers || next.SyncGuest) {
+			if answer = r.callGuest(ctx, k, observed, next); ctx.Err() != nil {
 				return time.Time{}, ctx.Err()
 			}
-			answer = observed.Guest
 			next = Decide(r.Rules, observed)
 		}
 		if next.Status == nil {
@@ -79,6 +78,9 @@ func (r *contractReconciler) Reconcile(ctx context.Context, k Key) (requeueAt ti
 		if err != nil {
 			return time.Time{}, err
 		}
+		if observed.PeersDelivered && c.Status.Attempt.PeersDigest != next.Status.Attempt.PeersDigest {
+			return time.Time{}, errDigestDropped
+		}
 		observePhase(was.Status.Phase, c.Status.Phase)
 		if a := c.Status.Attempt; a != nil && (observed.Diverged != nil || adopted(c) && was.Status.Phase != c.Status.Phase) {
 			r.Enqueue(Key{Workspace: k.Workspace, Repo: a.Repo}) // The set of orphans has changed.
@@ -86,4 +88,28 @@ func (r *contractReconciler) Reconcile(ctx context.Context, k Key) (requeueAt ti
 		recordEvents(framework.RecorderFor(k.Workspace, r.Recorder), klog.FromContext(ctx), was, c)
 	}
 	return r.Clock.Now(), nil
+}
+
+// observePeers adds the guest's list of peers to s. It does no I/O.
+func (r *contractReconciler) observePeers(k Key, s *Observed) {
+	s.PeersDelivered = false
+	if r.Peers != nil {
+		s.Peers = peerList(s.Contract, r.Peers.Siblings(k, s.Contract))
+	}
+}
+
+// callGuest makes the decided calls to the guest and adds their results to s. The list of peers comes
+// first, so that user data can read it. It returns the guest's status if it was read.
+func (r *contractReconciler) callGuest(ctx context.Context, k Key, s *Observed, next Decision) *guest.Status {
+	if next.DeliverPeers {
+		s.PeersErr = r.Peers.Deliver(ctx, s.Contract, s.Peers)
+		if s.PeersDelivered = s.PeersErr == nil; !s.PeersDelivered {
+			klog.FromContext(ctx).V(1).Info("Failed to deliver the list of peers", "err", s.PeersErr)
+		}
+	}
+	if !next.SyncGuest {
+		return nil
+	}
+	s.Guest, s.GuestErr = r.Guests.Sync(ctx, k, s.Contract)
+	return s.Guest
 }

@@ -99,8 +99,9 @@ func New(c Config) (*Controller, error) {
 	ctrl.followers = market.NewFollowers(c.Network, enqueue)
 	dialer := pdsnet.NewDialer(c.Rules.AllowPrivate)
 	ctrl.prober = newProber(c.Clock, dialer, enqueue)
+	guests := sshGuests{api, c.Secrets, dialer}
 	ctrl.reconciler = NewReconciler(&Environment{
-		API: api, Remote: c.Network, Guests: sshGuests{api, c.Secrets, dialer}, Rules: &c.Rules, Clock: c.Clock, Follow: ctrl.followers.Follow, Announced: ctrl.followers.Announced, Enqueue: enqueue,
+		API: api, Remote: c.Network, Guests: guests, Peers: guests, Rules: &c.Rules, Clock: c.Clock, Follow: ctrl.followers.Follow, Announced: ctrl.followers.Announced, Enqueue: enqueue,
 		Recorder: c.Recorder, Secrets: c.Secrets, Reachable: ctrl.prober.reachable, AddressRefused: c.Network.AddressRefused,
 	})
 	return ctrl, nil
@@ -119,7 +120,7 @@ func (c *Controller) createInformers() error {
 	}
 	c.api.repoInformer = factories[0].Socialweb().V1alpha1().AtprotoRepos().Informer()
 	c.api.contractInformer = factories[len(factories)-1].Socialweb().V1alpha1().ComputeContracts().Informer()
-	return nil
+	return c.api.contractInformer.AddIndexers(cache.Indexers{indexOwner: byOwner})
 }
 
 // Ready returns a channel that is closed when the caches have synced.
@@ -135,6 +136,7 @@ func (c *Controller) Run(ctx context.Context) error {
 		Watches: []framework.Watch{
 			{Informer: c.api.contractInformer, Handler: cache.ResourceEventHandlerFuncs{AddFunc: c.enqueueContract, UpdateFunc: c.contractChanged, DeleteFunc: c.contractDeleted}},
 			{Informer: c.api.contractInformer, Handler: c.prober.handler(ctx)},
+			{Informer: c.api.contractInformer, Handler: c.peersHandler()},
 			{Informer: c.api.repoInformer, Handler: cache.ResourceEventHandlerFuncs{
 				AddFunc: func(o any) { c.repoChanged(nil, o) }, UpdateFunc: c.repoChanged, DeleteFunc: c.accessChanged,
 			}},

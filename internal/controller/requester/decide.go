@@ -40,6 +40,8 @@ type Decision struct {
 	Status *v1alpha1.ComputeContractStatus
 	// SyncGuest asks the caller to deliver the guest's configuration and read its progress.
 	SyncGuest bool
+	// DeliverPeers asks the caller to write Observed.Peers to the guest.
+	DeliverPeers bool
 	// RequeueAt is the time of the next reconcile. Zero means no requeue.
 	RequeueAt time.Time
 }
@@ -77,6 +79,8 @@ func Decide(r *Rules, s *Observed) Decision {
 	default:
 		d.held()
 	}
+	d.syncPower()
+	d.syncPeers()
 	return d.next()
 }
 
@@ -84,15 +88,16 @@ func Decide(r *Rules, s *Observed) Decision {
 type decider struct {
 	*Rules
 	*Observed
-	status    *v1alpha1.ComputeContractStatus
-	a         *v1alpha1.ContractAttempt // status.Attempt, which may be nil
-	syncGuest bool
-	requeueAt time.Time
+	status       *v1alpha1.ComputeContractStatus
+	a            *v1alpha1.ContractAttempt // status.Attempt, which may be nil
+	syncGuest    bool
+	deliverPeers bool
+	requeueAt    time.Time
 }
 
 // next returns the Decision. It includes the status only if that has changed.
 func (d *decider) next() Decision {
-	n := Decision{SyncGuest: d.syncGuest && !d.guestUnreachable(), RequeueAt: d.requeueAt}
+	n := Decision{SyncGuest: d.syncGuest && !d.guestUnreachable() && !guestStopped(d.status), DeliverPeers: d.deliverPeers, RequeueAt: d.requeueAt}
 	if !sameStatus(d.status, &d.Contract.Status) {
 		n.Status = d.status
 	}
@@ -174,7 +179,7 @@ func (d *decider) closed() {
 // end moves the contract to a terminal phase.
 func (d *decider) end(phase v1alpha1.ComputeContractPhase, why string) {
 	d.status.Phase = phase
-	for _, kind := range []string{v1alpha1.ConditionEnding, v1alpha1.ConditionGuestReachable, v1alpha1.ConditionRecordsWritable} {
+	for _, kind := range []string{v1alpha1.ConditionEnding, v1alpha1.ConditionGuestReachable, v1alpha1.ConditionRecordsWritable, v1alpha1.ConditionPeersCurrent} {
 		meta.RemoveStatusCondition(&d.status.Conditions, kind)
 	}
 	if phase == v1alpha1.ComputeReleased {
@@ -228,8 +233,11 @@ func (d *decider) followReceipt() {
 
 // recordGuestStatus records the progress of the user data, and keeps polling until it has finished.
 func (d *decider) recordGuestStatus() {
-	if c := condition(d.status.Conditions, v1alpha1.ConditionConfigured); c != nil && c.Status != metav1.ConditionUnknown && c.Reason != v1alpha1.ReasonSecretMissing {
+	if userDataFinished(d.status) {
 		return
+	}
+	if d.Guest == nil && guestStopped(d.status) {
+		return // polling resumes when the receipt changes
 	}
 	if d.Guest == nil {
 		d.syncGuest = true

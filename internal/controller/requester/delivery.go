@@ -31,7 +31,7 @@ func acceptsReceipt(c *v1alpha1.ComputeContract, next *v1alpha1.ComputeContractS
 func (r *contractReconciler) decide(ctx context.Context, s *Observed) (Decision, error) {
 	s.LoginErr = nil
 	next := Decide(r.Rules, s)
-	if !acceptsReceipt(s.Contract, next.Status) {
+	if !acceptsReceipt(s.Contract, next.Status) || adoptedAndStopped(s.Contract, next.Status) {
 		return next, nil
 	}
 	candidate := *s.Contract
@@ -66,7 +66,7 @@ func (d *decider) configure() {
 	if d.followReceipt(); d.a.ClosedAt != nil {
 		return
 	}
-	if d.Guest != nil {
+	if d.Guest != nil || adoptedAndStopped(d.Contract, d.status) {
 		d.status.Phase = v1alpha1.ComputeHeld
 		d.setProgress(v1alpha1.ReasonHeld, "")
 		d.recordGuestStatus()

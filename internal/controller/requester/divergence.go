@@ -117,6 +117,9 @@ func (r *contractReconciler) markRewrite(ctx context.Context, k Key, own market.
 		return want, "", nil
 	}
 	current, err := own.Get(ctx, want.Key)
+	if err == nil && current != nil && onlyPowerDiffers(current, c) {
+		return want, "", nil
+	}
 	if err == nil && current != nil { // prepareAward has done this for a missing award.
 		_, err = r.API.Evidence(ctx, k.Workspace, a.Repo, recovery.Query{Sync: true})
 	}

@@ -55,7 +55,10 @@ func (r *contractReconciler) observe(ctx context.Context, c *v1alpha1.ComputeCon
 		}
 		return s, nil
 	case a.Bid != nil:
-		return s, r.observeWinner(ctx, c, s)
+		if err := r.observeWinner(ctx, c, s); err != nil {
+			return nil, err
+		}
+		r.observePowerSupport(ctx, c, s)
 	case a.ClosedAt == nil:
 		r.observeBids(ctx, c, s)
 	}

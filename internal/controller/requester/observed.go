@@ -61,6 +61,13 @@ type Observed struct {
 	ReadOnly bool
 	// SecretErr is why the Secret of a Pending contract cannot be read.
 	SecretErr error
+	// PowerSupported is whether the winner applies power requests, or nil if that is unknown.
+	PowerSupported *bool
+	// Peers is the content of the guest's list of peers. It is nil if the guest needs none.
+	Peers []byte
+	// PeersDelivered is true if Peers was just written to the guest. PeersErr is set if that failed.
+	PeersDelivered bool
+	PeersErr       error
 	// PrivateBidders cannot be read because their accounts are at private addresses.
 	PrivateBidders []string
 }

@@ -43,16 +43,17 @@ type prober struct {
 }
 
 type probeTarget struct {
-	uid      types.UID
-	endpoint string
-	stop     context.CancelFunc
+	uid        types.UID
+	generation int64 // a power request invalidates earlier results
+	endpoint   string
+	stop       context.CancelFunc
 
 	reachable *bool // nil until there is a result
 	reported  bool  // whether the status shows the guest as reachable
 }
 
 func (t *probeTarget) matches(c *v1alpha1.ComputeContract) bool {
-	return t != nil && t.uid == c.UID && t.endpoint == c.Status.Endpoint
+	return t != nil && t.uid == c.UID && t.generation == c.Generation && t.endpoint == c.Status.Endpoint
 }
 
 func newProber(c clock.Clock, dialer pdsnet.Dialer, enqueue func(Key)) *prober {
@@ -66,7 +67,7 @@ func newProber(c clock.Clock, dialer pdsnet.Dialer, enqueue func(Key)) *prober {
 // track starts or stops probing to match the contract, which is nil if it was deleted. Probing
 // also stops when ctx ends.
 func (p *prober) track(ctx context.Context, k Key, c *v1alpha1.ComputeContract) {
-	wanted := c != nil && hasGuest(&c.Status)
+	wanted := c != nil && hasGuest(&c.Status) && !expectedDown(&c.Status)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if t := p.targets[k]; t != nil && (!wanted || !t.matches(c)) {
@@ -78,7 +79,7 @@ func (p *prober) track(ctx context.Context, k Key, c *v1alpha1.ComputeContract) 
 	}
 	if p.targets[k] == nil {
 		ctx, stop := context.WithCancel(ctx)
-		t := &probeTarget{uid: c.UID, endpoint: c.Status.Endpoint, stop: stop}
+		t := &probeTarget{uid: c.UID, generation: c.Generation, endpoint: c.Status.Endpoint, stop: stop}
 		p.targets[k] = t
 		p.running.Go(func() { p.run(ctx, k, t) })
 	}

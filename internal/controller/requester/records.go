@@ -98,7 +98,7 @@ func denied(c *v1alpha1.ComputeContract, a *v1alpha1.ContractAttempt) []string {
 // awardOf returns the award of an attempt that has accepted a bid or is closed.
 func awardOf(c *v1alpha1.ComputeContract) *socialweb.MarketAward {
 	a := c.Status.Attempt
-	r := &socialweb.MarketAward{Holder: a.Holder, Rfp: refOf(&a.RFP), Bid: refOf(a.Bid), CreatedAt: stamp(a.StartedAt)}
+	r := &socialweb.MarketAward{Holder: a.Holder, Rfp: refOf(&a.RFP), Bid: refOf(a.Bid), CreatedAt: stamp(a.StartedAt), Power: market.PowerRecord(powerOf(a))}
 	if a.ClosedAt != nil {
 		r.Release = &socialweb.MarketAward_Release{At: stamp(*a.ClosedAt)}
 		if a.ClosedBecause != "" {

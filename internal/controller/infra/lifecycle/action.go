@@ -14,6 +14,8 @@ const (
 	Create Verb = "Create"
 	// Release sets spec.release of a ComputeContract.
 	Release Verb = "Release"
+	// SetPower sets the power request of a ComputeContract.
+	SetPower Verb = "SetPower"
 	// Delete deletes a ComputeContract if its UID matches.
 	Delete Verb = "Delete"
 	// Forget removes the finalizer from a finished ComputeContract that is being deleted.
@@ -38,6 +40,8 @@ type Action struct {
 	Contract string
 	// Spec is the spec for Create.
 	Spec *v1alpha1.ComputeContractSpec
+	// Power is the power request for SetPower.
+	Power v1alpha1.AwardPower
 	// Confirm requires proof that the deployment is current. The caller must write the status first, even
 	// if it is unchanged.
 	Confirm bool

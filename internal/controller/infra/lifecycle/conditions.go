@@ -76,6 +76,7 @@ func (o *Observed) conditions(m mode, results []result, next *Decision) []metav1
 		meta.RemoveStatusCondition(&out, v1alpha1.ConditionSecretsAgreed)
 	}
 	mirrorGuestConditions(&out, set, results)
+	setPowerApplied(&out, set, results)
 	o.admittedCondition(&out, set, results, next)
 	workspaceCondition(o.Workspace, &out, "the deployment is kept, but no new guests are requested", set)
 	return out
@@ -120,11 +121,14 @@ func (o *Observed) ready(m mode, results []result) (is bool, reason, message str
 	over := namesOf(results, func(r result) bool { return o.over(m, r) && !o.renewed(r) })
 	soon := namesOf(results, func(r result) bool { return o.over(m, r) && o.renewed(r) })
 	unreachable := explained(results, result.unreachable, func(r result) string { return r.live.Status.Endpoint })
+	powerReason, powerMessage := describeProblems(results, result.powerProblem)
 	switch {
 	case o.onHold():
 		return false, v1alpha1.ConditionOnHold, "the store and the repository disagree: see condition OnHold"
 	case other == "" && len(unreachable) > 0:
 		return false, v1alpha1.ReasonGuestUnreachable, "these guests do not answer SSH: " + joinNames(unreachable)
+	case other == "" && powerReason != "":
+		return false, powerReason, "these guests are not in the requested power state: " + powerMessage
 	case other == "" && meta.IsStatusConditionFalse(o.Deployment.Status.Conditions, v1alpha1.ConditionRecordValid):
 		return false, "RecordInvalid", "the deployment uses the last valid version of its record: see condition RecordValid"
 	case other == "":

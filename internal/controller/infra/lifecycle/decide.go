@@ -147,6 +147,7 @@ func (o *Observed) steps(m mode, adopted []v1alpha1.ContractRequest) []result {
 		s = s.exchanged()
 		r := s.decide()
 		s.replace(&r)
+		s.syncPower(&r)
 		if s.entry == nil && r.entry != nil {
 			room--
 		}

@@ -31,7 +31,7 @@ func guestsOf(results []result) []v1alpha1.ContractGuest {
 		if r.live == nil || !validName(r.name) {
 			continue
 		}
-		g := v1alpha1.ContractGuest{Contract: r.name}
+		g := v1alpha1.ContractGuest{Contract: r.name, StopReason: r.stopReason()}
 		for _, e := range r.live.Status.Endpoints {
 			if !validName(e.Name) || e.Address == "" || len(e.Address) > maxAddress || e.Port < 1 || e.Port > 65535 {
 				continue
@@ -58,6 +58,8 @@ var mirrored = []struct {
 	{v1alpha1.ConditionRecordsWritable, metav1.ConditionFalse, []string{v1alpha1.ReasonRepoUnavailable, v1alpha1.ReasonRepoRateLimited, v1alpha1.ReasonRepoNotWritable}},
 	{v1alpha1.ConditionReceiptCurrent, metav1.ConditionFalse, []string{v1alpha1.ReasonReceiptChanged}},
 	{v1alpha1.ConditionEnding, metav1.ConditionTrue, []string{v1alpha1.ReasonNotice}},
+	{v1alpha1.ConditionGuestStopped, metav1.ConditionTrue, []string{v1alpha1.ReasonStopped, v1alpha1.ReasonPoweredOff, v1alpha1.ReasonSuspended}},
+	{v1alpha1.ConditionPeersCurrent, metav1.ConditionFalse, []string{v1alpha1.ReasonPeersNotDelivered}},
 }
 
 func mirrorGuestConditions(out *[]metav1.Condition, set func(kind string, is bool, reason, message string), results []result) {

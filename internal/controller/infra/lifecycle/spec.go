@@ -10,7 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// contractSpec returns the spec of the ComputeContract for a contract.
+// contractSpec returns the spec of the ComputeContract for a contract, without the power request.
 func contractSpec(d *Deployment, c *v1alpha1.Contract) *v1alpha1.ComputeContractSpec {
 	spec := &v1alpha1.ComputeContractSpec{
 		VMName: c.VMName, BidderDIDs: c.BidderDIDs, DenyBidderDIDs: c.DenyBidderDIDs, SSHAuthorizedKeys: c.SSHAuthorizedKeys,
@@ -25,9 +25,11 @@ func contractSpec(d *Deployment, c *v1alpha1.Contract) *v1alpha1.ComputeContract
 	return spec.DeepCopy()
 }
 
-// fingerprint returns a hash of a spec.
+// fingerprint returns a hash of a spec, ignoring the power request.
 func fingerprint(spec *v1alpha1.ComputeContractSpec) string {
-	text, err := json.Marshal(spec)
+	fixed := *spec
+	fixed.SetPower(v1alpha1.AwardPower{})
+	text, err := json.Marshal(&fixed)
 	if err != nil {
 		return "" // unreachable: every field can be encoded
 	}
@@ -46,5 +48,6 @@ func current(d *Deployment, c *v1alpha1.Contract, cc *v1alpha1.ComputeContract) 
 	}
 	was := cc.Spec
 	was.Release, was.TTLSecondsAfterFinished = false, nil
+	was.SetPower(v1alpha1.AwardPower{})
 	return equality.Semantic.DeepEqual(now, &was)
 }

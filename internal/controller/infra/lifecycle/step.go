@@ -70,6 +70,8 @@ type result struct {
 	ignored string
 	// configured is the status of the ComputeContract's Configured condition, or empty.
 	configured metav1.ConditionStatus
+	// power is the state of the power request, or nil if the contract never had one.
+	power *metav1.Condition
 	// live is the unfinished ComputeContract that status mirrors, or nil.
 	live *v1alpha1.ComputeContract
 	// replacement is the ComputeContract of other, or nil.
@@ -183,7 +185,10 @@ func (s step) uncreated() result {
 
 // create returns the action that creates a ComputeContract from the contract's spec.
 func (s step) create(name string) Action {
-	return Action{Do: Create, Contract: s.name, Name: name, Confirm: true, Spec: contractSpec(s.Deployment, s.Deployment.contract(s.name))}
+	c := s.Deployment.contract(s.name)
+	spec := contractSpec(s.Deployment, c)
+	spec.SetPower(c.Power())
+	return Action{Do: Create, Contract: s.name, Name: name, Confirm: true, Spec: spec}
 }
 
 // existing handles an entry whose ComputeContract exists.

@@ -21,6 +21,9 @@ func (s step) unreachableDeadline() time.Time {
 		terminal(s.phase()) || !s.matches(s.entry, s.found) || contractPhases[s.found.Status.Phase] == v1alpha1.ContractPhaseReleasing || Finished(s.found) {
 		return time.Time{}
 	}
+	if power := s.Deployment.contract(s.name).Power(); power.PowerState == v1alpha1.PowerStopped || power != s.found.Spec.Power() {
+		return time.Time{} // a power request never triggers a replacement
+	}
 	c := meta.FindStatusCondition(s.found.Status.Conditions, v1alpha1.ConditionGuestReachable)
 	if c == nil || c.Status != metav1.ConditionFalse {
 		return time.Time{}

@@ -1,0 +1,61 @@
+package bidder
+
+import (
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/lexicons"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	socialwebv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// powerOf returns the power request of a deployment, without default values.
+func powerOf(d *v1alpha1.ManagedDeployment) socialwebv1alpha1.AwardPower {
+	return market.ReadPower(market.PowerRecord(socialwebv1alpha1.AwardPower{
+		PowerState: socialwebv1alpha1.PowerState(d.Spec.PowerState), RestartToken: d.Spec.RestartToken, OnPowerOff: socialwebv1alpha1.PowerOffPolicy(d.Spec.OnPowerOff),
+	}))
+}
+
+// withPower returns a copy of a deployment with an award's power request.
+func withPower(d *v1alpha1.ManagedDeployment, award *socialweb.MarketAward) *v1alpha1.ManagedDeployment {
+	p := market.ReadPower(award.Power)
+	d = d.DeepCopy()
+	d.Spec.PowerState, d.Spec.RestartToken, d.Spec.OnPowerOff = v1alpha1.PowerState(p.PowerState), p.RestartToken, v1alpha1.PowerOffPolicy(p.OnPowerOff)
+	return d
+}
+
+// powerOutdated reports whether the guest's award has a power request that the deployment lacks. A
+// missing or unreadable award changes nothing, and a placeholder takes its spec from the ledger first.
+func (s *Observed) powerOutdated() bool {
+	award := s.Remote.Award
+	return award != nil && market.Same(award.Value.Bid, s.bidOf()) && s.Deployment.Annotations[v1alpha1.AnnotationRebuild] == "" &&
+		market.ReadPower(award.Value.Power) != powerOf(s.Deployment)
+}
+
+// powerMayDiffer is like powerOutdated for an award that was listed without a proof.
+func powerMayDiffer(record *atproto.Record, d *v1alpha1.ManagedDeployment) bool {
+	award, err := market.Decode[socialweb.MarketAward](lexicons.MarketAward, record)
+	return err == nil && market.ReadPower(award.Power) != powerOf(d)
+}
+
+// stopCauses maps the reason of a Stopped guest to stop.cause in its receipt.
+var stopCauses = map[string]string{
+	socialwebv1alpha1.ReasonStopped:    market.StoppedByRequester,
+	socialwebv1alpha1.ReasonPoweredOff: market.StoppedByGuest,
+	socialwebv1alpha1.ReasonSuspended:  market.StoppedByHost,
+}
+
+// describePower confirms the deployment's power request in the receipt. The guest must be Running or
+// Stopped. Until the provider has applied the request, the receipt keeps describing the previous one.
+func describePower(r *socialweb.MarketReceipt, d *v1alpha1.ManagedDeployment) {
+	if d.Status.ObservedGeneration != d.Generation || d.Status.DiagnosticCode == codeLedgerAhead {
+		return
+	}
+	r.Power, r.Stop = market.PowerRecord(powerOf(d)), nil
+	if g := &d.Status.Guests[0]; g.Phase == v1alpha1.GuestStopped {
+		r.Stop = &socialweb.MarketReceipt_Stop{Cause: stopCauses[g.Reason]}
+		if d.Spec.Suspension != nil {
+			r.Stop.Reason = &d.Spec.Suspension.Reason
+		}
+	}
+}

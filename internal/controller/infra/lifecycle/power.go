@@ -1,0 +1,98 @@
+package lifecycle
+
+import (
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// The power request is the only part of a contract that changes on a live ComputeContract. It is not
+// part of the fingerprint, so it never makes a guest stale and never triggers a replacement.
+
+// syncPower adds the actions that copy the contract's power request to its ComputeContracts.
+func (s step) syncPower(r *result) {
+	c := s.Deployment.contract(s.name)
+	if s.want != wantRequested {
+		return
+	}
+	for _, cc := range []*v1alpha1.ComputeContract{r.live, r.replacement} {
+		if cc != nil && !Finished(cc) && !cc.Spec.Release && cc.Spec.Power() != c.Power() {
+			r.acts = append(r.acts, Action{Do: SetPower, Contract: s.name, Name: cc.Name, UID: cc.UID, Power: c.Power(), Confirm: true})
+		}
+	}
+	if r.live != nil && !r.live.Spec.Release {
+		r.power = powerCondition(c, r.live)
+	}
+}
+
+// powerCondition returns the state of a contract's power request, or nil if it never had one.
+func powerCondition(c *v1alpha1.Contract, cc *v1alpha1.ComputeContract) *metav1.Condition {
+	reported := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionPowerApplied)
+	current := cc.Spec.Power() == c.Power()
+	switch {
+	case current && reported == nil && c.Power() == (v1alpha1.AwardPower{}):
+		return nil
+	case current && reported != nil && reported.ObservedGeneration == cc.Generation:
+		return reported
+	}
+	return &metav1.Condition{Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonPowerPending, Message: "waiting for the requester" + requesterRemedy}
+}
+
+// powerProblem returns why the contract's guest is not in the requested power state, or nil.
+func (r result) powerProblem() *metav1.Condition {
+	if r.power != nil && r.power.Status != metav1.ConditionTrue {
+		return r.power
+	}
+	if c := r.condition(v1alpha1.ConditionGuestStopped, metav1.ConditionTrue); c != nil && r.live.Spec.PowerState != v1alpha1.PowerStopped {
+		return c
+	}
+	return nil
+}
+
+var powerReasons = []string{
+	v1alpha1.ReasonPowerPending, v1alpha1.ReasonPowerUnsupported, v1alpha1.ReasonUserDataRuns,
+	v1alpha1.ReasonStopped, v1alpha1.ReasonPoweredOff, v1alpha1.ReasonSuspended,
+}
+
+// describeProblems returns the reason of the first contract that has a problem, and a message that
+// lists all of them. The reason is empty if there are none.
+func describeProblems(results []result, problem func(result) *metav1.Condition) (reason, message string) {
+	affected := func(r result) bool { return problem(r) != nil }
+	first := slices.IndexFunc(results, affected)
+	if first < 0 {
+		return "", ""
+	}
+	if reason = problem(results[first]).Reason; !slices.Contains(powerReasons, reason) {
+		reason = v1alpha1.ReasonPowerPending // another fulfiller may use any reason
+	}
+	return reason, joinNames(explained(results, affected, func(r result) string { return problem(r).Message }))
+}
+
+// setPowerApplied sets the deployment's PowerApplied condition, or removes it if no contract uses power requests.
+func setPowerApplied(out *[]metav1.Condition, set func(kind string, is bool, reason, message string), results []result) {
+	reason, message := describeProblems(results, func(r result) *metav1.Condition {
+		if r.power == nil || r.power.Status == metav1.ConditionTrue {
+			return nil
+		}
+		return r.power
+	})
+	switch {
+	case reason != "":
+		set(v1alpha1.ConditionPowerApplied, false, reason, message)
+	case slices.ContainsFunc(results, func(r result) bool { return r.power != nil }):
+		set(v1alpha1.ConditionPowerApplied, true, v1alpha1.ReasonPowerApplied, "")
+	default:
+		meta.RemoveStatusCondition(out, v1alpha1.ConditionPowerApplied)
+	}
+}
+
+// stopReason returns status.guests[].stopReason.
+func (r result) stopReason() string {
+	if c := r.condition(v1alpha1.ConditionGuestStopped, metav1.ConditionTrue); c != nil && slices.Contains(powerReasons, c.Reason) {
+		return c.Reason
+	}
+	return ""
+}

@@ -1,0 +1,162 @@
+package requester
+
+import (
+	"context"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/lexicons"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// messageStopped is the public message of a contract whose guest is not running.
+const messageStopped = "the guest is not running, and its disk is kept"
+
+func powerOf(a *v1alpha1.ContractAttempt) v1alpha1.AwardPower {
+	return ptr.Deref(a.Power, v1alpha1.AwardPower{})
+}
+
+// syncPower copies the spec's power request to the attempt, from where it reaches the award, and reports
+// the bidder's answer.
+func (d *decider) syncPower() {
+	if d.a == nil || d.a.ClosedAt != nil || d.status.Phase.Finished() {
+		meta.RemoveStatusCondition(&d.status.Conditions, v1alpha1.ConditionPowerApplied)
+		meta.RemoveStatusCondition(&d.status.Conditions, v1alpha1.ConditionGuestStopped)
+		return
+	}
+	d.requestPower()
+	var receipt *socialweb.MarketReceipt
+	if d.Receipt != nil && d.ours(d.Receipt) && d.Receipt.Value.State == market.ReceiptHeld {
+		receipt = d.Receipt.Value
+		d.reportStop(receipt)
+	}
+	d.reportPowerApplied(receipt)
+	if expectedDown(d.status) {
+		// An earlier failure must not count toward spec.replaceUnreachableAfterSeconds.
+		meta.RemoveStatusCondition(&d.status.Conditions, v1alpha1.ConditionGuestReachable)
+	}
+}
+
+// requestPower sets the attempt's power request. A guest must run to be configured, so a stop that
+// precedes its configuration waits for the user data, or until the guest is unreachable.
+func (d *decider) requestPower() {
+	want := d.Contract.Spec.Power()
+	configuring := d.status.Phase == v1alpha1.ComputeRequesting || d.a.StopDeferred && !userDataFinished(d.status)
+	d.a.StopDeferred = want.PowerState == v1alpha1.PowerStopped && powerOf(d.a).PowerState == "" &&
+		configuring && !adopted(d.Contract) && !d.guestUnreachable() && !guestStopped(d.status)
+	if d.a.StopDeferred {
+		want.PowerState = ""
+	}
+	if d.a.Power = nil; want != (v1alpha1.AwardPower{}) {
+		d.a.Power = &want
+	}
+}
+
+func userDataFinished(s *v1alpha1.ComputeContractStatus) bool {
+	c := condition(s.Conditions, v1alpha1.ConditionConfigured)
+	return c != nil && c.Status != metav1.ConditionUnknown && c.Reason != v1alpha1.ReasonSecretMissing
+}
+
+// reportStop sets or removes the GuestStopped condition.
+func (d *decider) reportStop(receipt *socialweb.MarketReceipt) {
+	if receipt.Stop == nil {
+		meta.RemoveStatusCondition(&d.status.Conditions, v1alpha1.ConditionGuestStopped)
+		if d.status.Message == messageStopped {
+			d.status.Message = ""
+		}
+		return
+	}
+	reason, message := v1alpha1.ReasonSuspended, "the host has suspended the guest"+reasonOf(receipt.Stop.Reason)+"; ask the host to resume it"
+	switch receipt.Stop.Cause {
+	case market.StoppedByRequester:
+		reason, message = v1alpha1.ReasonStopped, "the guest is stopped; start it with `kubectl infra start`"
+	case market.StoppedByGuest:
+		reason, message = v1alpha1.ReasonPoweredOff, "the guest has powered itself off; start it with `kubectl infra start`"
+	}
+	d.setCondition(v1alpha1.ConditionGuestStopped, metav1.ConditionTrue, reason, message)
+	if d.status.Phase == v1alpha1.ComputeHeld {
+		d.status.Message = messageStopped
+	}
+}
+
+// reportPowerApplied sets the PowerApplied condition. receipt is nil if there is no held receipt.
+func (d *decider) reportPowerApplied(receipt *socialweb.MarketReceipt) {
+	want, last := d.Contract.Spec.Power(), condition(d.status.Conditions, v1alpha1.ConditionPowerApplied)
+	if last == nil && want == (v1alpha1.AwardPower{}) && (receipt == nil || receipt.Power == nil) {
+		return
+	}
+	unchanged := last != nil && last.ObservedGeneration == d.Contract.Generation
+	set := func(status metav1.ConditionStatus, reason, message string) {
+		d.setCondition(v1alpha1.ConditionPowerApplied, status, reason, message)
+	}
+	applied := receipt != nil && market.ReadPower(receipt.Power) == want
+	switch stop := condition(d.status.Conditions, v1alpha1.ConditionGuestStopped); {
+	case receipt == nil && unchanged && d.status.Receipt != nil: // an outage of the bidder's PDS changes nothing
+	case stop != nil && stop.Reason == v1alpha1.ReasonSuspended && want.PowerState == "":
+		set(metav1.ConditionFalse, v1alpha1.ReasonSuspended, stop.Message)
+	case applied:
+		set(metav1.ConditionTrue, v1alpha1.ReasonPowerApplied, "")
+	case d.PowerSupported == nil && last != nil && last.Reason == v1alpha1.ReasonPowerUnsupported, !ptr.Deref(d.PowerSupported, true):
+		set(metav1.ConditionFalse, v1alpha1.ReasonPowerUnsupported,
+			"the bidder ignores powerState, restartToken and onPowerOff, so a power-off deletes the disk; ask the host to upgrade")
+	case d.a.StopDeferred:
+		set(metav1.ConditionFalse, v1alpha1.ReasonUserDataRuns, "the guest is stopped after its user data finishes")
+	default:
+		set(metav1.ConditionFalse, v1alpha1.ReasonPowerPending, "waiting for the bidder to apply the power request")
+		if d.PowerSupported == nil && d.status.Receipt != nil {
+			d.requeueBy(d.Now.Add(pollInterval(&condition(d.status.Conditions, v1alpha1.ConditionPowerApplied).LastTransitionTime, d.Now) + outageWait))
+		}
+	}
+}
+
+func guestStopped(s *v1alpha1.ComputeContractStatus) bool {
+	return meta.IsStatusConditionTrue(s.Conditions, v1alpha1.ConditionGuestStopped)
+}
+
+// adoptedAndStopped reports whether an adoption must complete without a login.
+func adoptedAndStopped(c *v1alpha1.ComputeContract, s *v1alpha1.ComputeContractStatus) bool {
+	return adopted(c) && guestStopped(s)
+}
+
+// expectedDown reports whether the guest is stopped or changing its power state, so that it is not probed.
+func expectedDown(s *v1alpha1.ComputeContractStatus) bool {
+	c := condition(s.Conditions, v1alpha1.ConditionPowerApplied)
+	return guestStopped(s) || c != nil && c.Reason == v1alpha1.ReasonPowerPending
+}
+
+// observePowerSupport reads the winner's offering if the contract has a power request, unless the
+// receipt already shows that the bidder supports it.
+func (r *contractReconciler) observePowerSupport(ctx context.Context, c *v1alpha1.ComputeContract, s *Observed) {
+	if s.Receipt != nil && s.Receipt.Value.Power != nil {
+		s.PowerSupported = new(true)
+	}
+	if s.PowerSupported != nil || c.Spec.Power() == (v1alpha1.AwardPower{}) {
+		return
+	}
+	record, err := r.Remote.Read(ctx, c.Status.Winner, atproto.Key{Collection: lexicons.MarketOffering, RKey: "self"})
+	if err != nil || record == nil {
+		return
+	}
+	if offering, err := market.Decode[socialweb.MarketOffering](lexicons.MarketOffering, record); err == nil {
+		s.PowerSupported = new(slices.Contains(offering.Features, market.FeaturePower))
+	}
+}
+
+// onlyPowerDiffers reports whether an award equals the contract's award except for the power request.
+// Updating such an award is not evidence of a rollback.
+func onlyPowerDiffers(current *atproto.Record, c *v1alpha1.ComputeContract) bool {
+	was, err := market.Decode[socialweb.MarketAward](lexicons.MarketAward, current)
+	if err != nil {
+		return false
+	}
+	want := awardOf(c)
+	want.Power = was.Power
+	_, cid, err := market.Encode(want)
+	return err == nil && cid == current.CID
+}

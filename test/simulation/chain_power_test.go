@@ -1,0 +1,77 @@
+package simulation
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/atproto/reserve"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/deployment"
+)
+
+// A power request is not an instruction to end a guest, so the oracle's laws must hold when users stop,
+// start and restart guests between all other steps.
+func TestChainWithPowerRequests(t *testing.T) {
+	for seed := *chainFirst; seed < *chainFirst+max(1, *chainSeeds/4); seed++ {
+		var s schedule
+		for i, next := range newSchedule(seed) {
+			if i%3 == 2 {
+				s = append(s, step{powerCommand, next.seed})
+			}
+			s = append(s, next)
+		}
+		checkSchedule(t, seed, s)
+	}
+}
+
+func powerCommand(c *chain) {
+	s := choose(c, c.sites...)
+	for _, v := range sortedValues(s.views) {
+		_ = s.setPower(v.Name, choose(c, socialweb.PowerStopped, socialweb.PowerRunning), choose(c, "", fmt.Sprint(c.random.Int())))
+	}
+}
+
+// setPower changes the power request of a deployment's first contract.
+func (s *site) setPower(name string, state socialweb.PowerState, restartToken string) error {
+	v, err := s.read(name)
+	if err != nil || v.stamp.Held {
+		return errRefused
+	}
+	next := v.clone()
+	_, spec := deployment.SpecOf(next)
+	spec.Contracts[0].PowerState, spec.Contracts[0].RestartToken = state, restartToken
+	next.SetGeneration(v.Generation + 1)
+	if len(s.kindOf(name).ValidateUpdate(next, v.obj)) > 0 {
+		return errRefused
+	}
+	s.note("%s: user sets %s to %s, restartToken %q", s.name, name, state, restartToken)
+	if isPrivate(name) {
+		s.putView(next, v.stamp)
+		return nil
+	}
+	return s.push(next, v.stamp, reserve.Edit)
+}
+
+func TestChainStoppedGuestSurvivesRestores(t *testing.T) {
+	scenario(t, 1, func(c *chain, s *site) {
+		empty := s.backUp()
+		g := s.deploy("web", v1alpha1.ReplaceOnChange)
+		running := g.center.backUp()
+		c.must(s.setPower("web", socialweb.PowerStopped, ""))
+		c.settle(45 * day)
+		c.expect("stopped", g.stopped, true)
+
+		g.center.restore(running)
+		s.restore(empty)
+		c.settle(afterRecovery)
+		c.must(s.adopt(g.award, "web", "a"))
+		s.expectState("web", v1alpha1.ContractPhaseDeployed, "")
+		c.expect("stopped after the restores", g.stopped, true)
+
+		c.must(s.setPower("web", socialweb.PowerRunning, ""))
+		c.settle(time.Minute)
+		c.expect("stopped after a start", g.stopped, false)
+	})
+}
