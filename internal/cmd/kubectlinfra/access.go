@@ -38,6 +38,9 @@ func (c *client) access(ctx context.Context, d *deployment, contract string, key
 	if err != nil {
 		return nil, err
 	}
+	if cc, err := c.contract(ctx, name); err == nil && stoppedError(cc) != nil { // a login does not require this read
+		return nil, fmt.Errorf("contract %s of %s: %w", contract, d.plain(), stoppedError(cc))
+	}
 	answer := &v1alpha1.SSHCertificateRequest{}
 	err = c.api.RESTClient().Post().Resource("computecontracts").Name(name).SubResource("ssh").
 		Body(&v1alpha1.SSHCertificateRequest{Spec: v1alpha1.SSHCertificateRequestSpec{PublicKey: string(ssh.MarshalAuthorizedKey(key))}}).

@@ -103,7 +103,7 @@ func (f *factory) awaitGuest(ctx context.Context, s Streams, d *deployment, cont
 // user data has finished.
 func logInGuest(cc *v1alpha1.ComputeContract) bool {
 	c := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionConfigured)
-	return cc.Status.Phase == v1alpha1.ComputeHeld && (c == nil || c.Reason == v1alpha1.ReasonUserDataRuns)
+	return cc.Status.Phase == v1alpha1.ComputeHeld && stoppedError(cc) == nil && (c == nil || c.Reason == v1alpha1.ReasonUserDataRuns)
 }
 
 // liveLog prints the log from the guest. A job can power off before or during the connection, in

@@ -3,6 +3,7 @@ package kubectlinfra
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,16 +17,26 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// verb moves contracts to a state.
+// verb is a command that changes a few fields of the named contracts.
 type verb struct {
 	name, done, short string
-	state             v1alpha1.ContractState
+	// fields returns the fields to patch in a contract, or nil if it needs no change.
+	fields func(d *deployment, c *v1alpha1.Contract) map[string]string
+}
+
+func setState(state v1alpha1.ContractState) func(*deployment, *v1alpha1.Contract) map[string]string {
+	return func(_ *deployment, c *v1alpha1.Contract) map[string]string {
+		if c.State == state {
+			return nil
+		}
+		return map[string]string{"state": string(state)}
+	}
 }
 
 var verbs = []verb{
-	{"request", "requested", "Request contracts, which starts the search for a bidder", v1alpha1.ContractRequested},
-	{"stage", "staged", "Stage contracts, which releases their guests and lets you request them again", v1alpha1.ContractStaged},
-	{"release", "released", "Release contracts and their guests", v1alpha1.ContractReleased},
+	{"request", "requested", "Request contracts, which starts the search for a bidder", setState(v1alpha1.ContractRequested)},
+	{"stage", "staged", "Stage contracts, which releases their guests and lets you request them again", setState(v1alpha1.ContractStaged)},
+	{"release", "released", "Release contracts and their guests", setState(v1alpha1.ContractReleased)},
 }
 
 // move is one call of a verb.
@@ -34,10 +45,16 @@ type move struct {
 	Streams
 	all                          bool
 	output, dryRun, fieldManager string
+	// await waits for the change to take effect. It is nil if the verb does not wait.
+	await func(ctx context.Context, c *client, d *deployment, contracts []string) error
 }
 
 func newMove(f *factory, s Streams, v verb) *cobra.Command {
-	m := &move{verb: v, Streams: s}
+	return (&move{verb: v, Streams: s}).command(f)
+}
+
+func (m *move) command(f *factory) *cobra.Command {
+	v := m.verb
 	cmd := &cobra.Command{
 		Use:   v.name + " (NAME | TYPE/NAME) (CONTRACT... | --all)",
 		Short: v.short,
@@ -93,14 +110,18 @@ func (m *move) run(ctx context.Context, c *client, t target, contracts []string)
 		}
 		if m.dryRun == "client" {
 			for i := range d.spec.Contracts {
-				if slices.Contains(changed, d.spec.Contracts[i].Name) {
-					d.spec.Contracts[i].State = m.state
+				if c := &d.spec.Contracts[i]; slices.Contains(changed, c.Name) {
+					patch, _ := json.Marshal(m.fields(d, c)) //nolint:errchkjson // strings always encode
+					err = errors.Join(err, json.Unmarshal(patch, c))
 				}
 			}
-			return nil
+			return err
 		}
 		return m.send(ctx, c, d, changed)
 	})
+	if err == nil && m.await != nil && m.dryRun == "none" {
+		err = m.await(ctx, c, d, contracts)
+	}
 	if err != nil {
 		return err
 	}
@@ -119,7 +140,7 @@ func (m *move) toChange(d *deployment, contracts []string) ([]string, error) {
 		switch {
 		case at < 0:
 			unknown = append(unknown, fmt.Sprintf("%q", name))
-		case d.spec.Contracts[at].State != m.state && !slices.Contains(changed, name):
+		case m.fields(d, &d.spec.Contracts[at]) != nil && !slices.Contains(changed, name):
 			changed = append(changed, name)
 		}
 	}
@@ -137,15 +158,14 @@ func noSuchContract(d *deployment, quoted ...string) error {
 // The patch merges by name: fields of a contract that this program is too old to know
 // stay as they are, and so does the order, which is public.
 func (m *move) send(ctx context.Context, c *client, d *deployment, changed []string) error {
-	type named struct {
-		Name  string                 `json:"name"`
-		State v1alpha1.ContractState `json:"state,omitempty"`
-	}
-	var order, states []named
-	for _, name := range d.declared() {
-		order = append(order, named{Name: name})
-		if slices.Contains(changed, name) {
-			states = append(states, named{name, m.state})
+	var order, states []map[string]string
+	for i := range d.spec.Contracts {
+		contract := &d.spec.Contracts[i]
+		order = append(order, map[string]string{"name": contract.Name})
+		if slices.Contains(changed, contract.Name) {
+			fields := m.fields(d, contract)
+			fields["name"] = contract.Name
+			states = append(states, fields)
 		}
 	}
 	patch, err := json.Marshal(map[string]any{

@@ -45,7 +45,7 @@ func (m *move) tell(d *deployment, contracts, changed []string) error {
 
 // warn tells of requests that nothing will come of.
 func (m *move) warn(d *deployment, contracts []string) {
-	if m.state != v1alpha1.ContractRequested {
+	if m.name != "request" {
 		return
 	}
 	for _, name := range contracts {

@@ -85,6 +85,9 @@ func newRoot(s Streams) *cobra.Command {
 	for _, v := range verbs {
 		root.AddCommand(newMove(f, s, v))
 	}
+	for _, v := range powerVerbs {
+		root.AddCommand(newPower(f, s, v))
+	}
 	f.completeConfig(root)
 	return root
 }
