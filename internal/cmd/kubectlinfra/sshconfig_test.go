@@ -148,8 +148,22 @@ func TestOrdinaryTools(t *testing.T) {
 	})
 	t.Run("users", func(t *testing.T) {
 		assert.Equal(t, "root\n", w.run(t, "ssh Web.Infra 'echo $USER'"))
-		w.fails(t, 255, "stranger@127.0.0.1: Permission denied", "ssh stranger@front.web.infra true")
-		w.fails(t, 255, "stranger@127.0.0.1: Permission denied", "kubectl-infra --kubeconfig kubeconfig ssh web -l stranger -- true")
+		assert.Equal(t, "/home/app\n", w.run(t, "ssh app@front.web.infra pwd"))
+		assert.Equal(t, "/home/app\n", w.run(t, "kubectl-infra --kubeconfig kubeconfig ssh web -l app -- pwd"))
+	})
+	t.Run("agent forwarding requires -A", func(t *testing.T) {
+		w.run(t, "ssh-keygen -q -t ed25519 -N '' -C forwarded-key -f own")
+		// The agent's socket requires a short path.
+		withAgent := `TMPDIR=/tmp ssh-agent sh -ec 'ssh-add -q own; exec "$@"' sh "$@"`
+		for _, ssh := range [][]string{{"ssh", "web.infra"}, {"kubectl-infra", "--kubeconfig=kubeconfig", "ssh", "web"}} {
+			assert.Contains(t, w.run(t, withAgent, append(ssh, "-A", "--", "ssh-add -l")...), "forwarded-key")
+			assert.Equal(t, "none\n", w.run(t, withAgent, append(ssh, "--", "echo ${SSH_AUTH_SOCK:-none}")...))
+		}
+	})
+	t.Run("own settings above the Include line, and a second pass", func(t *testing.T) {
+		assert.Equal(t, "/home/app\n", w.run(t, `
+			{ printf 'Host *.web.infra\n  User app\nMatch all\n'; cat .ssh/config; echo 'Match final all'; } >override
+			ssh -F override front.web.infra pwd`))
 	})
 	t.Run("terminal", func(t *testing.T) {
 		assert.Equal(t, "yes\r\n", w.run(t, "kubectl-infra --kubeconfig kubeconfig ssh web -tt -- 'test -t 1 && echo yes'"))
