@@ -98,14 +98,14 @@ STORE_PKGS := ./internal/storage/repostore ./internal/storage/quota ./internal/s
 STORE_TESTS := ^Test(StorageSuite|Crash|Order|Resum|Count|Compacted|Bound|Fault)
 
 # Compilers, linkers and most tests are short processes, so trade memory for less garbage collection.
-verify cross test test-postgres race fuzz e2e e2e-guests e2e-control-planes e2e-qemu node: export GOGC := 400
+verify cross test test-postgres race fuzz e2e e2e-guests e2e-control-planes e2e-tools e2e-qemu node: export GOGC := 400
 
 # Results are never cached, because Go cannot see the programs and scripts that a test starts.
 # `make lint` runs go vet, so the tests do not run it again.
 GO_TEST = $(GO) test -count=1 -vet=off
 
 GATE := verify test test-postgres e2e-guests
-SLOW := verify-monitoring simulation cross race fuzz e2e-control-planes e2e-qemu node
+SLOW := verify-monitoring simulation cross race fuzz e2e-control-planes e2e-tools e2e-qemu node
 
 .PHONY: gate
 gate: needs-gate user-namespaces ## Run what every change must pass: verify, test, test-postgres and e2e-guests
@@ -147,9 +147,9 @@ E2E_TEST = $(GO_TEST) -tags e2e -p 2 -timeout 15m $(ARGS)
 CONTROL_PLANE := needs-e2e build $(KUBE_PROGRAMS) $(REFERENCE_PDS)
 
 .PHONY: e2e
-e2e: ## Run all four end-to-end suites below, or some packages of them (PKGS=…)
+e2e: ## Run all end-to-end suites below, or some packages of them (PKGS=…)
 ifeq ($(PKGS),./...)
-e2e: needs-node e2e-guests e2e-control-planes e2e-qemu node
+e2e: needs-node e2e-guests e2e-control-planes e2e-tools e2e-qemu node
 else
 E2E_PKGS := $(filter-out $(NODE_PKGS),$(PKGS))
 e2e: $(if $(filter ./internal/%,$(E2E_PKGS)),needs-qemu bin/machine/initrd) $(CONTROL_PLANE) $(if $(ON_NODE),node)
@@ -164,6 +164,10 @@ e2e-guests: $(CONTROL_PLANE) ## Request, use and release real guests through a r
 .PHONY: e2e-control-planes
 e2e-control-planes: $(CONTROL_PLANE) ## Run the other tests on real control planes: API behavior, outages, manifests, kubectl
 	$(E2E_TEST) ./test/cases $$($(GO) list -tags e2e ./test/e2e/... | grep -vE '/(guests|recovery)$$') ./test/kubectl
+
+.PHONY: e2e-tools
+e2e-tools: needs-test needs-tools user-namespaces ## Reach guests with rsync and Ansible after `kubectl infra ssh-config`
+	$(E2E_TEST) -run '^TestRsyncAndAnsible$$' ./internal/cmd/kubectlinfra
 
 .PHONY: e2e-qemu
 e2e-qemu: needs-qemu build bin/machine/initrd ## Run guests as QEMU virtual machines, and test disk image conversion

@@ -6,10 +6,10 @@
 set -euo pipefail
 
 usage() {
-  echo "usage: $0 check|install SUITE... (suites: test postgres e2e gate race qemu node all)" >&2
+  echo "usage: $0 check|install SUITE... (suites: test postgres e2e gate race tools qemu node all)" >&2
   exit 2
 }
-[[ "$*" =~ ^(check|install)( (test|postgres|e2e|gate|race|qemu|node|all))+$ ]] || usage
+[[ "$*" =~ ^(check|install)( (test|postgres|e2e|gate|race|tools|qemu|node|all))+$ ]] || usage
 action=$1
 shift
 wanted=$*
@@ -36,6 +36,8 @@ while read -r package suites files; do
   done
 done <<'END'
 openssh-client               test,postgres,race,e2e,qemu,node  ssh
+rsync                        tools                             rsync
+ansible-core                 tools                             ansible-playbook
 postgresql                   postgres,race                     initdb /usr/lib/postgresql/*/bin/initdb
 pgbouncer                    postgres,race                     pgbouncer /usr/sbin/pgbouncer
 qemu-utils                   qemu,node                         qemu-img
