@@ -280,6 +280,7 @@ bin/kubevirt/definition.yaml: test/node/kubevirt.sh test/node/kubevirt/go.mod te
 bin/machine/initrd: hack/test-machine.sh
 	hack/test-machine.sh $(@D)
 
+# Debian 13 with GRUB and cloud-init. Building it requires root.
 bin/machine/cloud.qcow2: hack/test-cloud-image.sh
 	hack/test-cloud-image.sh $@
 

@@ -51,9 +51,9 @@ conntrack                    node                              conntrack
 busybox-static               node                              busybox
 iproute2                     node                              ip
 openssl                      e2e,node                          openssl
-mmdebstrap                   node                              mmdebstrap
+mmdebstrap                   qemu,node                         mmdebstrap
 libcap2-bin                  node                              setcap
-fdisk                        node                              sfdisk
+fdisk                        qemu,node                         sfdisk
 dosfstools                   node                              mkfs.vfat
 mtools                       node                              mcopy
 syslinux                     node                              syslinux

@@ -1,37 +1,76 @@
 #!/usr/bin/env bash
-# Builds a typical cloud image for tests: Debian with systemd and cloud-init. Requires root and the
-# Debian packages mmdebstrap, fdisk, dosfstools, mtools, syslinux and qemu-utils.
+# Builds a cloud image for tests that resembles Debian's own: Debian 13 with GRUB, systemd, cloud-init,
+# netplan and OpenSSH. It has no apt sources and no nameserver, so it connects only to a test's mocks.
+# Requires root, loop devices and the packages of `hack/packages.sh install qemu`.
 #
-#   hack/test-cloud-image.sh FILE.qcow2
+#   hack/test-cloud-image.sh FILE.qcow2 [DIR]    also copies the root file system to DIR
 set -euo pipefail
+[ "$(id -u)" = 0 ] || { echo "$0 mounts a loop device: run it as root" >&2; exit 1; }
+# In a mount namespace of its own, the script cannot leave mounts behind.
+[ -n "${IN_MOUNT_NAMESPACE:-}" ] || IN_MOUNT_NAMESPACE=1 exec unshare --mount "$0" "$@"
 out=$(realpath -m "$1")
+copy=${2:+$(realpath -m "$2")}
 work=$(mktemp -d)
-trap 'mountpoint -q "$work/root" && umount "$work/root"; rm -rf "$work"' EXIT
+loop=
+cleanup() {
+  if mountpoint -q "$work/root"; then umount -R "$work/root"; fi
+  if [ -n "$loop" ]; then losetup -d "$loop"; fi
+  rm -rf --one-file-system "$work"
+}
+trap cleanup EXIT
+chmod 755 "$work"
 cd "$work"
 
-mmdebstrap --quiet --variant=minbase --include=linux-image-cloud-amd64,systemd-sysv,udev,dbus,cloud-init,iproute2,ifupdown,netplan.io,cloud-guest-utils,e2fsprogs \
-  bookworm root.tar
-# The boot loader and the kernel use a separate file system, so that syslinux does not have to
-# write to a mounted disk.
-truncate -s 80M boot.img
-mkfs.vfat -F 32 boot.img >/dev/null
-truncate -s 1700M root.img
-mke2fs -q -F -t ext4 -L root root.img
+# As in Debian's images, the root partition is the first by number and the last on the disk.
+truncate -s 2G disk
+sfdisk -q disk <<'END'
+label: gpt
+disk14: start=2048, size=6144, type=21686148-6449-6E6F-744E-656564454649
+disk1: start=8192, type=linux
+END
+loop=$(losetup --find --show --partscan disk)
+[ -e "${loop}p1" ] || partx --add "$loop"
+mke2fs -q -t ext4 -L root "${loop}p1"
 mkdir root
-mount -o loop root.img root
-tar -C root -xf root.tar
-echo 'LABEL=root / ext4 defaults 0 1' >root/etc/fstab
-printf 'DEFAULT linux\nLABEL linux\nLINUX vmlinuz\nINITRD initrd\nAPPEND root=LABEL=root ro console=ttyS0\n' >syslinux.cfg
-mcopy -i boot.img root/boot/vmlinuz-* ::vmlinuz
-mcopy -i boot.img root/boot/initrd.img-* ::initrd
-mcopy -i boot.img syslinux.cfg ::syslinux.cfg
-umount root
-syslinux --install boot.img
+mount "${loop}p1" root
 
-truncate -s 1800M disk
-printf 'start=2048, size=163840, type=c, bootable\nstart=165888, type=83\n' | sfdisk -q disk
-dd if=/usr/lib/syslinux/mbr/mbr.bin of=disk conv=notrunc bs=440 count=1 status=none
-dd if=boot.img of=disk bs=1M seek=1 conv=notrunc,sparse status=none
-dd if=root.img of=disk bs=1M seek=81 conv=notrunc,sparse status=none
+packages=(
+  linux-image-cloud-amd64 zstd grub-cloud-amd64 systemd-sysv udev dbus dbus-user-session libpam-systemd libnss-myhostname
+  cloud-init cloud-guest-utils e2fsprogs netplan.io ifupdown iproute2 openssh-server sudo ufw nftables
+  curl ca-certificates gpg procps tzdata
+)
+mmdebstrap --quiet --mode=root --variant=apt --include="${packages[*]}" \
+  --dpkgopt='path-exclude=/usr/share/doc/*' --dpkgopt='path-exclude=/usr/share/man/*' --dpkgopt='path-exclude=/usr/share/locale/*' \
+  trixie root
+
+echo 'LABEL=root / ext4 defaults 0 1' >root/etc/fstab
+echo localhost >root/etc/hostname
+echo '127.0.0.1 localhost' >root/etc/hosts
+echo LANG=C.UTF-8 >root/etc/locale.conf
+truncate -s 0 root/etc/{resolv.conf,machine-id,apt/sources.list}
+rm -f root/etc/ssh/ssh_host_*
+# An emulated machine takes long to generate RSA keys. ifupdown is installed, but only tests start it.
+cat >root/etc/cloud/cloud.cfg.d/99-test.cfg <<'END'
+datasource_list: [NoCloud, None]
+ssh_genkeytypes: [ed25519]
+apt: {preserve_sources_list: true}
+system_info:
+  network:
+    renderers: [netplan]
+END
+
+mount --bind /dev root/dev
+mount -t proc proc root/proc
+mount -t sysfs -o ro sysfs root/sys
+chroot root systemctl --quiet enable systemd-networkd.service
+chroot root systemctl --quiet mask networking.service apt-daily.timer apt-daily-upgrade.timer e2scrub_reap.service
+chroot root grub-install --target=i386-pc "$loop"
+chroot root update-grub
+sed -i 's,root=/dev/loop[^ ]*,root=LABEL=root,' root/boot/grub/grub.cfg
+umount root/{dev,proc,sys}
+if [ -n "$copy" ]; then cp -aT root "$copy"; fi
+fstrim root || true # it only makes the image smaller
+umount root
+
 mkdir -p "$(dirname "$out")"
 qemu-img convert -O qcow2 disk "$out"
