@@ -43,6 +43,8 @@ func (m *Machine) arguments(dir, accelerator string) ([]string, error) {
 		err := device(&args, "disk", map[string]any{"driver": "raw", "discard": "unmap", "file": file(rawDisk)})
 		return args, err
 	}
+	// GRUB hangs without a display adapter. Its fixed address keeps the names of the other devices.
+	args = append(args, "-device", "VGA,addr=0x10")
 	err := errors.Join(
 		device(&args, "disk", map[string]any{"driver": "qcow2", "discard": "unmap", "file": file(overlayDisk)}),
 		device(&args, "seed", map[string]any{
