@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"errors"
 	"fmt"
 	"net/netip"
 
@@ -11,7 +10,7 @@ import (
 
 // machines is the provider qemu.
 func (m *Market) machines(agent string) (*local.Provider, error) {
-	program, err := local.FindProgram("infra-vm")
+	program, err := qemu.FindProgram(agent)
 	if err != nil {
 		return nil, fmt.Errorf("--qemu-guests-dir: %w", err)
 	}
@@ -22,16 +21,11 @@ func (m *Market) machines(agent string) (*local.Provider, error) {
 	return qemu.New(qemu.Config{Config: local.Config{Dir: m.MachinesDir, Agent: agent, Address: m.MachinesAddress}, Program: program, Reach: reach})
 }
 
-// reach are the networks of MachinesReach.
+// reach returns the networks of MachinesReach.
 func (m *Market) reach() ([]netip.Prefix, error) {
-	var out []netip.Prefix
-	var errs []error
-	for _, text := range m.MachinesReach {
-		p, err := netip.ParsePrefix(text)
-		if err != nil {
-			errs = append(errs, fmt.Errorf("--qemu-guests-reach %q: must be a CIDR, such as 10.1.0.0/16", text))
-		}
-		out = append(out, p)
+	reach, err := qemu.ParseReach(m.MachinesReach)
+	if err != nil {
+		return nil, fmt.Errorf("--qemu-guests-reach %w", err)
 	}
-	return out, errors.Join(errs...)
+	return reach, nil
 }

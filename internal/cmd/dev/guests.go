@@ -21,6 +21,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/provider"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	hostingv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
@@ -32,6 +33,9 @@ const (
 	bidderName = "bidder"
 	// offerName of its ComputeOffer, and of the one image there is.
 	offerName, localImage = "local", "this-machine"
+	// annotationSeeded records the image source that the dev server last wrote to the offer. It is
+	// empty or absent for local guests.
+	annotationSeeded = "socialweb.computer/dev-image"
 )
 
 // startGuests runs the three controllers between a requested contract and its guest, until
@@ -41,24 +45,25 @@ func startGuests(ctx context.Context, steps *Steps, server *rest.Config, p *pds,
 	err = steps.Do(ctx, "guests", func(ctx context.Context) (string, error) {
 		agent, err := local.FindAgent(o.GuestAgent)
 		if err != nil {
-			return "", fmt.Errorf("--guests local: %w", err)
+			return "", fmt.Errorf("--guests %s: %w", o.Guests, err)
 		}
-		if err := seedOffer(ctx, server, p); err != nil {
-			return "", err
-		}
-		here, err := local.New(local.Config{Dir: filepath.Join(o.DataDir, "guests"), Agent: agent, Tenants: []string{p.DID}, StopGuestsOnExit: true})
+		g := &guests{providers: map[string]*local.Provider{}}
+		end = g.close
+		how, image, err := g.addProviders(o, agent, p.DID)
 		if err != nil {
 			return "", err
 		}
-		g, err := newGuests(server, p, here, filepath.Join(o.DataDir, "secrets"))
-		if err != nil {
-			return "", errors.Join(err, here.Close())
+		if err := seedOffer(ctx, server, p, o.Guests, image); err != nil {
+			return "", err
+		}
+		if err := g.addControllers(server, p, filepath.Join(o.DataDir, "secrets")); err != nil {
+			return "", err
 		}
 		end = g.start(ctx)
 		if err := g.ready(ctx); err != nil {
 			return "", err
 		}
-		return "run as local processes, hosted by " + p.bidder.did, published(ctx, server)
+		return "run as " + how + ", hosted by " + p.bidder.did, published(ctx, server)
 	})
 	if err != nil {
 		return nil, errors.Join(err, end())
@@ -89,8 +94,8 @@ func published(ctx context.Context, server *rest.Config) error {
 }
 
 // seedOffer makes the AtprotoRepo and the ComputeOffer of the account that hosts guests.
-// What a user changed in them stays.
-func seedOffer(ctx context.Context, server *rest.Config, p *pds) error {
+// What a user changed in them stays, unless --guests or --qemu-guests-image has changed.
+func seedOffer(ctx context.Context, server *rest.Config, p *pds, providerName string, image hostingv1alpha1.OfferedImage) error {
 	client, err := versioned.NewForConfig(server)
 	if err != nil {
 		return err
@@ -108,31 +113,70 @@ func seedOffer(ctx context.Context, server *rest.Config, p *pds) error {
 	if err != nil {
 		return err
 	}
-	_, err = hosts.HostingV1alpha1().ComputeOffers().Create(ctx, &hostingv1alpha1.ComputeOffer{
+	offers := hosts.HostingV1alpha1().ComputeOffers()
+	seeded := func(o *hostingv1alpha1.ComputeOffer) *hostingv1alpha1.ComputeOffer {
+		o.Spec.Provider, o.Spec.Images = providerName, []hostingv1alpha1.OfferedImage{image}
+		metav1.SetMetaDataAnnotation(&o.ObjectMeta, annotationSeeded, image.Source)
+		return o
+	}
+	_, err = offers.Create(ctx, seeded(&hostingv1alpha1.ComputeOffer{
 		ObjectMeta: metav1.ObjectMeta{Name: offerName},
 		Spec: hostingv1alpha1.ComputeOfferSpec{
-			RepoRef: hostingv1alpha1.RepoReference{Name: bidderName}, Provider: local.Name, Requesters: []string{p.DID},
-			Images: []hostingv1alpha1.OfferedImage{{Name: localImage, Description: "The programs of the machine that runs the dev server"}},
+			RepoRef: hostingv1alpha1.RepoReference{Name: bidderName}, Requesters: []string{p.DID},
 			// As many as a laptop bears.
 			GuestsPerRequester: new(int32(200)),
 		},
-	}, metav1.CreateOptions{FieldManager: "dev"})
-	if apierrors.IsAlreadyExists(err) {
-		return nil
+	}), metav1.CreateOptions{FieldManager: "dev"})
+	if !apierrors.IsAlreadyExists(err) {
+		return err
+	}
+	offer, err := offers.Get(ctx, offerName, metav1.GetOptions{})
+	if err == nil && offer.Annotations[annotationSeeded] != image.Source {
+		_, err = offers.Update(ctx, seeded(offer), metav1.UpdateOptions{FieldManager: "dev"})
 	}
 	return err
 }
 
 // guests are the controllers between a contract and its guest.
 type guests struct {
-	run     []func(context.Context) error
-	readies []<-chan struct{}
-	network *market.Network
-	local   *local.Provider
-	ended   chan error
+	run       []func(context.Context) error
+	readies   []<-chan struct{}
+	network   *market.Network
+	providers map[string]*local.Provider
+	ended     chan error
 }
 
-func newGuests(server *rest.Config, p *pds, here *local.Provider, secrets string) (*guests, error) {
+// addProviders creates the providers. It returns how new guests run, and their image. The local provider
+// always runs, so that --guests=qemu keeps the guests of earlier starts.
+func (g *guests) addProviders(o *Options, agent, tenant string) (how string, image hostingv1alpha1.OfferedImage, err error) {
+	here, err := local.New(local.Config{Dir: filepath.Join(o.DataDir, "guests"), Agent: agent, Tenants: []string{tenant}, StopGuestsOnExit: true})
+	if err != nil {
+		return "", image, err
+	}
+	g.providers[local.Name] = here
+	if o.Guests == GuestsLocal {
+		return "local processes", hostingv1alpha1.OfferedImage{Name: localImage, Description: "The programs of the machine that runs the dev server"}, nil
+	}
+	machines, err := newMachines(o, agent)
+	if err != nil {
+		return "", image, fmt.Errorf("--guests qemu: %w", err)
+	}
+	g.providers[qemu.Name] = machines
+	image, err = o.machineImage()
+	return "virtual machines", image, err
+}
+
+// close stops the guests.
+func (g *guests) close() error {
+	var errs []error
+	for _, p := range g.providers {
+		errs = append(errs, p.Close())
+	}
+	return errors.Join(errs...)
+}
+
+// addControllers creates the controllers, but does not start them.
+func (g *guests) addControllers(server *rest.Config, p *pds, secrets string) error {
 	ids, keys, client := p.ids, p.keys, pdsnet.NewHTTPClient(true)
 	if ids == nil {
 		ids = &atproto.DIDResolver{PLCURL: p.plc, HTTP: client}
@@ -140,30 +184,32 @@ func newGuests(server *rest.Config, p *pds, here *local.Provider, secrets string
 	if keys == nil {
 		keys = atproto.NewKeys(ids, nil)
 	}
-	g := &guests{local: here, network: market.NewNetwork(market.NetworkConfig{
+	g.network = market.NewNetwork(market.NetworkConfig{
 		Identities: ids, Keys: keys, HTTP: client, Dialer: pdsnet.NewDialer(true),
-	})}
+	})
 	asks, err := requester.New(requester.Config{
 		Server: server, Workspaces: true, Network: g.network, Secrets: requester.DirectorySecrets(secrets),
 		Rules: requester.Rules{Bidders: []string{p.bidder.did}, MaxPrice: market.Free, AllowPrivate: true},
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	bids, err := bidder.New(bidder.Config{Server: server, Workspaces: true, Network: g.network})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	hosts, err := hosting.New(hosting.Config{
-		Server: server, Workspaces: true, Host: "dev", Providers: map[string]provider.Provider{local.Name: here},
-	})
+	providers := map[string]provider.Provider{}
+	for name, p := range g.providers {
+		providers[name] = p
+	}
+	hosts, err := hosting.New(hosting.Config{Server: server, Workspaces: true, Host: "dev", Providers: providers})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	g.run = []func(context.Context) error{asks.Run, bids.Run, hosts.Run}
 	g.readies = []<-chan struct{}{asks.Ready(), bids.Ready(), hosts.Ready()}
 	g.ended = make(chan error, len(g.run))
-	return g, nil
+	return nil
 }
 
 // start the controllers; end returns when they and the guests have ended.
@@ -179,7 +225,7 @@ func (g *guests) start(ctx context.Context) (end func() error) {
 			errs = append(errs, <-g.ended)
 		}
 		g.network.Wait()
-		return errors.Join(append(errs, g.local.Close())...)
+		return errors.Join(append(errs, g.close())...)
 	}
 }
 

@@ -19,6 +19,8 @@ const (
 	DefaultDataDir = ".infra"
 	// GuestsLocal hosts guests as processes of this machine.
 	GuestsLocal = "local"
+	// GuestsQEMU hosts guests as virtual machines on this machine.
+	GuestsQEMU = "qemu"
 )
 
 // Options of dev. NewOptions makes good ones.
@@ -42,11 +44,15 @@ type Options struct {
 	// --database of serve takes it; "": there is none.
 	Database string
 
-	// Guests says who hosts the guests of requested contracts: GuestsLocal, or "": nobody
-	// here, they wait for a fulfiller.
+	// Guests says who hosts the guests of requested contracts: GuestsLocal or GuestsQEMU. If
+	// it is empty, the contracts wait for a fulfiller.
 	Guests string
 	// GuestAgent is the path of infra-guest; "": beside this program, or on the PATH.
 	GuestAgent string
+	// QEMUImage is the path or URL of the virtual machines' image. It defaults to Debian 13.
+	QEMUImage string
+	// QEMUReach lists the networks (CIDR) that virtual machines may connect to in addition to the internet.
+	QEMUReach []string
 
 	// PDS is the base URL of a PDS to use in place of the embedded one.
 	PDS string
@@ -110,8 +116,12 @@ func (o *Options) AddFlags(fs *pflag.FlagSet) {
 		"the ComputeContract kind.")
 	fs.StringVar(&o.Database, "database", o.Database, "PostgreSQL database to use instead of the embedded etcd: "+
 		"postgres://USER@HOST/DATABASE, or the absolute path of a file that contains that URL.")
-	fs.StringVar(&o.Guests, "guests", o.Guests, "How to host the guests of requested contracts. With local, a second account "+
-		"hosts them as processes on this machine. If empty, contracts wait for your own fulfiller.")
+	fs.StringVar(&o.Guests, "guests", o.Guests, "How to host the guests of requested contracts. A second account hosts them on "+
+		"this machine: as processes with local, or as virtual machines with qemu. If empty, contracts wait for your own fulfiller.")
+	fs.StringVar(&o.QEMUImage, "qemu-guests-image", o.QEMUImage, "Cloud image for --guests=qemu: the path of a qcow2 file, or a "+
+		"URL that ends in #sha256=… or #sha512=…. Defaults to Debian 13, which is downloaded for the first guest.")
+	fs.StringSliceVar(&o.QEMUReach, "qemu-guests-reach", o.QEMUReach,
+		"Networks (CIDR) that the guests of --guests=qemu may connect to in addition to the internet.")
 	fs.StringVar(&o.PDS, "pds", o.PDS, "Base URL of a PDS to use instead of the embedded one. Requires --identifier and "+
 		"--password-file.")
 	fs.StringVar(&o.Identifier, "identifier", o.Identifier, "Handle or DID of the account at --pds.")

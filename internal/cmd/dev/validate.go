@@ -25,12 +25,13 @@ func (o *Options) Validate() error {
 		errs = append(errs, o.checkPDS()...)
 	}
 	errs = append(errs, o.KCP.Validate()...)
+	errs = append(errs, o.checkMachines()...)
 	switch {
-	case o.Guests != "" && o.Guests != GuestsLocal:
-		errs = append(errs, fmt.Errorf("--guests %q: must be local or empty", o.Guests))
+	case o.Guests != "" && o.Guests != GuestsLocal && o.Guests != GuestsQEMU:
+		errs = append(errs, fmt.Errorf("--guests %q: must be local, qemu or empty", o.Guests))
 	case o.Guests != "" && !(o.Controller && o.ComputeContracts):
-		errs = append(errs, errors.New("--guests local: requires the controller and the ComputeContract kind: remove "+
-			"--controller=false and --serve-computecontracts=false"))
+		errs = append(errs, fmt.Errorf("--guests %s: requires the controller and the ComputeContract kind: remove "+
+			"--controller=false and --serve-computecontracts=false", o.Guests))
 	}
 	if o.Database != "" {
 		if _, err := pgetcd.Parse(o.Database); err != nil {

@@ -2,7 +2,6 @@ package qemu
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -18,7 +17,7 @@ import (
 )
 
 // path of an image once it is here.
-func (k *kind) path(i *image) string { return filepath.Join(k.images, i.sha256+".qcow2") }
+func (k *kind) path(i *image) string { return filepath.Join(k.images, i.digest+".qcow2") }
 
 // Prepare implements local.Kind: it fetches the image, unless it is here. Guests that need
 // the same one wait for one fetch.
@@ -27,7 +26,7 @@ func (k *kind) Prepare(ctx context.Context, source string) error {
 	if err != nil {
 		return err
 	}
-	if i.sha256 == "" {
+	if i.digest == "" {
 		for _, name := range []string{kernel, initrd} {
 			if _, err := os.Stat(filepath.Join(i.from.Path, name)); err != nil {
 				return provider.Refuse(provider.CodeImageUnknown, err)
@@ -35,7 +34,7 @@ func (k *kind) Prepare(ctx context.Context, source string) error {
 		}
 		return nil
 	}
-	fetched := k.fetches.DoChan(i.sha256, func() (any, error) { return nil, k.fetch(ctx, i) })
+	fetched := k.fetches.DoChan(i.digest, func() (any, error) { return nil, k.fetch(ctx, i) })
 	select {
 	case r := <-fetched:
 		return r.Err // where it was another's that was called off, the next attempt fetches it
@@ -57,13 +56,13 @@ func (k *kind) fetch(ctx context.Context, i *image) error {
 		return err
 	}
 	defer os.Remove(out.Name()) //nolint:errcheck // it has another name by then
-	sum := sha256.New()
+	sum := i.newHash()
 	err = k.read(ctx, i, io.MultiWriter(out, sum))
 	if err := errors.Join(err, out.Sync(), out.Close()); err != nil {
 		return err
 	}
-	if got := hex.EncodeToString(sum.Sum(nil)); got != i.sha256 {
-		return provider.Refuse(provider.CodeImageUnknown, fmt.Errorf("%s has sha256 %s, not %s", i.from.Redacted(), got, i.sha256))
+	if got := hex.EncodeToString(sum.Sum(nil)); got != i.digest {
+		return provider.Refuse(provider.CodeImageUnknown, fmt.Errorf("%s has %s %s, not %s", i.from.Redacted(), i.algorithm, got, i.digest))
 	}
 	if err := check(ctx, out.Name()); err != nil {
 		return provider.Refuse(provider.CodeImageUnknown, fmt.Errorf("%s: %w", i.from.Redacted(), err))

@@ -1,22 +1,35 @@
 package qemu
 
 import (
+	"crypto/sha256"
+	"crypto/sha512"
 	"errors"
 	"fmt"
+	"hash"
 	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 )
 
 // image is what a workload calls a source of machines:
 //
-//	https://example.com/debian-13.qcow2#sha256=…  a cloud image, which is fetched
+//	https://example.com/debian-13.qcow2#sha512=…  a cloud image, which is fetched
 //	file:///srv/images/debian-13.qcow2#sha256=…   one that is there
 //	file:///srv/images/small                      a directory with vmlinuz and initrd
 type image struct {
-	from   *url.URL
-	sha256 string // "" for a directory
+	from *url.URL
+	// algorithm is sha256 or sha512, and digest is hexadecimal. Both are empty for a directory.
+	algorithm, digest string
+}
+
+// newHash returns the hash function of the image's checksum.
+func (i *image) newHash() hash.Hash {
+	if i.algorithm == "sha512" {
+		return sha512.New()
+	}
+	return sha256.New()
 }
 
 // isFile tells whether there is a file at a path, of which one has to say which bytes it has.
@@ -25,7 +38,7 @@ func isFile(path string) bool {
 	return err == nil && !info.IsDir()
 }
 
-var sha256Fragment = regexp.MustCompile(`^sha256=([0-9a-f]{64})$`)
+var checksumFragment = regexp.MustCompile(`^(sha256=[0-9a-f]{64}|sha512=[0-9a-f]{128})$`)
 
 func parseImage(source string) (*image, error) {
 	u, err := url.Parse(source)
@@ -38,14 +51,14 @@ func parseImage(source string) (*image, error) {
 	case u.Scheme != "file" && u.Scheme != "https" && u.Scheme != "http":
 		return nil, fmt.Errorf("image %s: the scheme must be https, http or file", u.Redacted())
 	}
-	sum := sha256Fragment.FindStringSubmatch(u.Fragment)
 	fragment := u.Fragment
 	u.Fragment = ""
 	switch {
-	case sum != nil:
-		return &image{u, sum[1]}, nil
+	case checksumFragment.MatchString(fragment):
+		algorithm, digest, _ := strings.Cut(fragment, "=")
+		return &image{u, algorithm, digest}, nil
 	case u.Scheme == "file" && fragment == "" && !isFile(u.Path):
 		return &image{from: u}, nil
 	}
-	return nil, fmt.Errorf("image %s: a checksum is required: append #sha256= and 64 lowercase hexadecimal digits", u.Redacted())
+	return nil, fmt.Errorf("image %s: a checksum is required: append #sha256= and 64 lowercase hexadecimal digits, or #sha512= and 128", u.Redacted())
 }

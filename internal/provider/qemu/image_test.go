@@ -17,6 +17,7 @@ func TestParseImage(t *testing.T) {
 	for source, fine := range map[string]bool{
 		"https://example.com/debian.qcow2" + sum: true, "http://mirror.example/debian.qcow2" + sum: true,
 		"file:///srv/images/debian.qcow2" + sum: true, "file:///srv/images/small": true,
+		"https://example.com/debian.qcow2#sha512=" + strings.Repeat("0a", 64): true, "https://example.com/debian.qcow2#sha512=" + strings.Repeat("0a", 32): false,
 		"file://" + file: false, "file:///srv/images/small#sha256=abc": false,
 		"https://example.com/debian.qcow2": false, "https://example.com/debian.qcow2#sha256=12": false,
 		"debian-13": false, "/srv/images/small": false, "file://srv/images/small": false, "ftp://example.com/debian.qcow2" + sum: false, "https:///debian.qcow2" + sum: false,

@@ -150,7 +150,7 @@ func (k *kind) Files(g *local.Guest) (map[string][]byte, error) {
 	if m.Disk == 0 {
 		m.Disk = defaultDisk
 	}
-	if i.sha256 != "" {
+	if i.digest != "" {
 		m.Image = k.path(i)
 	} else {
 		m.Kernel, m.Initrd = filepath.Join(i.from.Path, kernel), filepath.Join(i.from.Path, initrd)

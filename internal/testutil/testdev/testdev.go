@@ -54,6 +54,10 @@ type Options struct {
 	// Guests are hosted by this program (the path of infra-guest); "": none are. It takes
 	// Controller.
 	Guests string
+	// QEMUImage, if set, makes the guests virtual machines with this image. infra-vm must be next to
+	// Guests. QEMUReach lists the private networks that they may connect to.
+	QEMUImage string
+	QEMUReach []string
 	// Postgres keeps the objects in PostgreSQL, in place of etcd, as TEST_STORE=postgres in the
 	// environment does for all.
 	Postgres bool
@@ -97,6 +101,9 @@ func Start(t testing.TB, o Options) *Dev {
 	do.Controller, do.Deadlines = o.Controller, o.Deadlines
 	if o.Guests != "" {
 		do.Guests, do.GuestAgent = dev.GuestsLocal, o.Guests
+	}
+	if o.QEMUImage != "" {
+		do.Guests, do.QEMUImage, do.QEMUReach = dev.GuestsQEMU, o.QEMUImage, o.QEMUReach
 	}
 	if do.DataDir == "" {
 		do.DataDir = t.TempDir()
