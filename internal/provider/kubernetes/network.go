@@ -22,7 +22,10 @@ const policyName = "infra-guests"
 // Ranges that are no part of the internet: private and shared ones, those of a machine and of a
 // link, where clouds tell a node who it is.
 var (
-	private4 = []string{"0.0.0.0/8", "10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "169.254.0.0/16", "172.16.0.0/12", "192.168.0.0/16", "198.18.0.0/15"}
+	private4 = []string{
+		"0.0.0.0/8", "10.0.0.0/8", "100.64.0.0/10", "127.0.0.0/8", "168.63.129.16/32", "169.254.0.0/16", "172.16.0.0/12", "192.0.0.0/24",
+		"192.168.0.0/16", "198.18.0.0/15",
+	}
 	private6 = []string{"::1/128", "fc00::/7", "fe80::/10"}
 )
 

@@ -22,10 +22,11 @@ func Is(a netip.Addr) bool {
 
 // specialPrefixes are the special-purpose blocks that netip's predicates don't
 // know. 64:ff9b::/96, 2002::/16 and 2001::/32 carry an IPv4 address that a
-// translator would connect to.
+// translator would connect to. 168.63.129.16 is Azure's platform endpoint, which
+// serves a virtual machine's configuration and secrets.
 var specialPrefixes = mustPrefixes(
 	"0.0.0.0/8", "100.64.0.0/10", "192.0.0.0/24", "192.0.2.0/24", "192.88.99.0/24",
-	"198.18.0.0/15", "198.51.100.0/24", "203.0.113.0/24", "240.0.0.0/4",
+	"198.18.0.0/15", "198.51.100.0/24", "203.0.113.0/24", "240.0.0.0/4", "168.63.129.16/32",
 	"::/96", "64:ff9b::/96", "64:ff9b:1::/48", "100::/64", "2001::/23", "2001:db8::/32",
 	"2002::/16", "3fff::/20", "5f00::/16", "fec0::/10",
 )
