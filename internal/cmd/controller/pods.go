@@ -35,6 +35,21 @@ func addPodFlags(fs *pflag.FlagSet, c *kubernetesguests.Config) {
 		"hosting: RuntimeClass for guest pods, such as Kata Containers, which runs each guest in a virtual machine with "+
 			"its own kernel. Kata does not support user namespaces and requires --kubernetes-guests-host-users; root is then "+
 			"root of the virtual machine. Defaults to the cluster's runtime.")
+	fs.StringVar(&c.StorageClass, "kubernetes-guests-storage-class", c.StorageClass,
+		"hosting: StorageClass for the disks of new guests. Defaults to the cluster's default class.")
+	fs.StringToStringVar(&c.NodeSelector, "kubernetes-guests-node-selector", c.NodeSelector,
+		"hosting: labels (KEY=VALUE) of the nodes on which the kubernetes provider runs guests.")
+	fs.Func("kubernetes-guests-tolerations", "hosting: node `taints` (KEY[=VALUE][:EFFECT], separated by commas) that the kubernetes "+
+		"provider's guests tolerate.", func(list string) error {
+		for text := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' }) {
+			t, err := kubernetesguests.ParseToleration(text)
+			if err != nil {
+				return err
+			}
+			c.Tolerations = append(c.Tolerations, t)
+		}
+		return nil
+	})
 }
 
 func validatePods(c *kubernetesguests.Config) []error {
@@ -61,6 +76,16 @@ func validatePods(c *kubernetesguests.Config) []error {
 	if c.RuntimeClass != "" {
 		for _, wrong := range validation.IsDNS1123Subdomain(c.RuntimeClass) {
 			errs = append(errs, fmt.Errorf("--kubernetes-guests-runtime-class %q: invalid RuntimeClass name: %s", c.RuntimeClass, wrong))
+		}
+	}
+	if c.StorageClass != "" {
+		for _, wrong := range validation.IsDNS1123Subdomain(c.StorageClass) {
+			errs = append(errs, fmt.Errorf("--kubernetes-guests-storage-class %q: invalid StorageClass name: %s", c.StorageClass, wrong))
+		}
+	}
+	for key, value := range c.NodeSelector {
+		for _, wrong := range append(validation.IsQualifiedName(key), validation.IsValidLabelValue(value)...) {
+			errs = append(errs, fmt.Errorf("--kubernetes-guests-node-selector %q: invalid label: %s", key+"="+value, wrong))
 		}
 	}
 	return errs

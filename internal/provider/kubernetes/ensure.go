@@ -39,7 +39,7 @@ func (o *operation) ensure(ctx context.Context, s *observedObjects, name string)
 	}
 	core := o.cluster.CoreV1()
 	if s.claims[name] == nil {
-		if _, err := core.PersistentVolumeClaims(meta.Namespace).Create(ctx, claim(meta, start.guest), metav1.CreateOptions{}); err != nil {
+		if _, err := core.PersistentVolumeClaims(meta.Namespace).Create(ctx, o.claim(meta, start.guest), metav1.CreateOptions{}); err != nil {
 			return err
 		}
 	}
@@ -90,9 +90,10 @@ func diskSize(g *provider.PlannedGuest) resource.Quantity {
 	return defaultStorage
 }
 
-func claim(meta metav1.ObjectMeta, g *provider.PlannedGuest) *corev1.PersistentVolumeClaim {
+func (p *Provider) claim(meta metav1.ObjectMeta, g *provider.PlannedGuest) *corev1.PersistentVolumeClaim {
 	return &corev1.PersistentVolumeClaim{ObjectMeta: meta, Spec: corev1.PersistentVolumeClaimSpec{
-		AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
-		Resources:   corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: diskSize(g)}},
+		StorageClassName: p.storageClass(),
+		AccessModes:      []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
+		Resources:        corev1.VolumeResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceStorage: diskSize(g)}},
 	}}
 }

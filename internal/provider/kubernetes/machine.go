@@ -36,7 +36,7 @@ func (p *Provider) diskMaker(meta metav1.ObjectMeta, s *start) *corev1.Pod {
 	rights := restricted(machineUser)
 	pod, size := p.podWithAgent(meta, s, rights), diskSize(s.guest)
 	pod.Spec.SecurityContext.FSGroup = rights.RunAsGroup
-	pod.Spec.NodeSelector = map[string]string{kubevirt.NodeSchedulable: "true"}
+	pod.Spec.NodeSelector = p.nodeSelector(map[string]string{kubevirt.NodeSchedulable: "true"})
 	pod.Spec.Containers = []corev1.Container{{
 		Name: "disk", Image: p.image(s.guest), Command: []string{agentDir + "/infra-guest", "image", diskDir, strconv.FormatInt(size.Value(), 10)},
 		SecurityContext: rights, Resources: resources(s.guest.CPU, s.guest.Memory),
@@ -56,6 +56,7 @@ func (p *Provider) machine(meta metav1.ObjectMeta, s *start) *kubevirt.VirtualMa
 			Hostname: s.guest.Name, TerminationGracePeriodSeconds: ptr.To[int64](machineEnds),
 			EvictionStrategy: ptr.To(kubevirt.EvictionStrategyNone), // its disk can't be on two nodes
 			DNSPolicy:        corev1.DNSNone, DNSConfig: p.nameservers(),
+			NodeSelector: p.nodeSelector(nil), Tolerations: p.config.Tolerations,
 			Networks: []kubevirt.Network{*kubevirt.DefaultPodNetwork()},
 			// Once it has answered nobody listens any more: KubeVirt has no StartupProbe.
 			ReadinessProbe: &kubevirt.Probe{

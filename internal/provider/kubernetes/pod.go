@@ -60,6 +60,7 @@ func (p *Provider) podWithAgent(meta metav1.ObjectMeta, s *start, rights *corev1
 	return &corev1.Pod{ObjectMeta: startMeta(meta, s), Spec: corev1.PodSpec{
 		RestartPolicy:                corev1.RestartPolicyNever,
 		AutomountServiceAccountToken: ptr.To(false), EnableServiceLinks: ptr.To(false),
+		NodeSelector: p.nodeSelector(nil), Tolerations: p.config.Tolerations,
 		DNSPolicy: corev1.DNSNone, DNSConfig: p.nameservers(),
 		SecurityContext: &corev1.PodSecurityContext{SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault}},
 		Volumes: []corev1.Volume{

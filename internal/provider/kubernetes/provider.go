@@ -6,6 +6,7 @@ import (
 	"net"
 	"sync"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
@@ -47,6 +48,11 @@ type Config struct {
 	Restricted bool
 	// RuntimeClass of the guests' pods; "": the cluster's own runtime.
 	RuntimeClass string
+	// StorageClass of new disks. It defaults to the cluster's default class.
+	StorageClass string
+	// NodeSelector and Tolerations choose the nodes for guests from their next start.
+	NodeSelector map[string]string
+	Tolerations  []corev1.Toleration
 	// Clock; nil: the real one.
 	Clock clock.PassiveClock
 }
