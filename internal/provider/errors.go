@@ -34,6 +34,10 @@ const (
 	CodeHostLost = "HostLost"
 	// CodeImageUnknown: the provider has no such image.
 	CodeImageUnknown = "ImageUnknown"
+	// CodeImageDownloading means that the provider is downloading the image in the background.
+	CodeImageDownloading = "ImageDownloading"
+	// CodeHostDiskFull means that a guest is paused until the host's disk has free space.
+	CodeHostDiskFull = "HostDiskFull"
 	// CodeRegionUnknown: the provider has no such region.
 	CodeRegionUnknown = "RegionUnknown"
 	// CodeSecretsUnsupported: the provider has no store of secrets.
@@ -77,11 +81,14 @@ func Refuse(code string, err error) error { return &RefusedError{code, err} }
 // CodeOf an error, and whether it is a RefusedError; "": there is no error.
 func CodeOf(err error) (code string, refused bool) {
 	var r *RefusedError
+	var pending *PendingError
 	switch {
 	case err == nil:
 		return "", false
 	case errors.As(err, &r):
 		return r.Code, true
+	case errors.As(err, &pending):
+		return pending.Code, false
 	}
 	return CodeFailed, false
 }

@@ -61,6 +61,8 @@ type Observed struct {
 	Ledger *Ledger
 	// Guests that there are, or shall be by the ledger's plan, in its order.
 	Guests []Guest
+	// Warning is set if the guests are not fully isolated from their host.
+	Warning *Warning
 }
 
 // Ledger of a deployment.
@@ -97,4 +99,7 @@ type Guest struct {
 	NotBefore time.Time
 	// DiskLost says that the disk isn't there any more. An Apply doesn't make another.
 	DiskLost bool
+	// BootProblem is evidence of why a guest has never responded, such as "its console is empty". The
+	// bidder publishes it, so it must be empty once a tenant could have logged in.
+	BootProblem string
 }

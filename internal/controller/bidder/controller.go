@@ -39,6 +39,8 @@ type Config struct {
 	Clock clock.WithTicker
 	// Workers is the number of workers. It defaults to reconcile.DefaultWorkers.
 	Workers int
+	// Warnings are those of the providers in this process, by name. They become conditions of the offers.
+	Warnings map[string]Warning
 }
 
 // Controller bids for the ComputeOffers of a server.
@@ -82,7 +84,7 @@ func New(c Config) (*Controller, error) {
 	}
 	ctrl.reconciler = NewReconciler(&Environment{
 		API: ctrl.api, Remote: c.Network, Clock: c.Clock, Enqueue: func(k Key) { ctrl.runner.Queue.Add(k) }, Follow: ctrl.follow,
-		NamedOnly: c.Network.Jetstream == "",
+		NamedOnly: c.Network.Jetstream == "", Warnings: c.Warnings,
 	})
 	return ctrl, nil
 }
@@ -124,6 +126,9 @@ func isRelevantUpdate(was, is any) bool {
 	}
 	d := is.(*v1alpha1.ManagedDeployment)
 	if before.UID != d.UID || before.Labels[v1alpha1.LabelOffer] != d.Labels[v1alpha1.LabelOffer] || awaitsLedger(before) != awaitsLedger(d) || before.Generation != d.Generation {
+		return true
+	}
+	if delayReason(before) != delayReason(d) || isolationOf(before) != isolationOf(d) {
 		return true
 	}
 	provisioning := isNew(d) || d.Status.Phase == v1alpha1.DeploymentProvisioning

@@ -287,6 +287,7 @@ func (r *offerReconciler) updateStatus(ctx context.Context, k Key, o *v1alpha1.C
 	next := o.DeepCopy()
 	change(&next.Status)
 	r.setProblems(k, o, &next.Status)
+	r.setIsolated(k, o, &next.Status)
 	if c, was := meta.FindStatusCondition(next.Status.Conditions, v1alpha1.ConditionReady), readyCondition(o); c != nil && c.Status == was.Status {
 		c.LastTransitionTime = was.LastTransitionTime // setProblems may have reverted a transition
 	}

@@ -113,12 +113,21 @@ func (s *Observed) lost() Decision {
 func (s *Observed) syncReceipt(endsAt, reason *string) Decision {
 	r, d := *s.Receipt.Value, s.Deployment
 	r.EndsAt, r.Reason = endsAt, reason
+	if r.State == market.ReceiptClaimed && endsAt == nil {
+		r.Reason = nil
+		if why := delayReason(d); why != "" {
+			r.Reason = &why
+		}
+	}
 	if len(d.Status.Guests) > 0 {
 		g := &d.Status.Guests[0]
 		if g.Phase == v1alpha1.GuestEnded {
 			return s.setEnded(g)
 		}
 		if g.Phase == v1alpha1.GuestRunning || g.Phase == v1alpha1.GuestStopped && len(g.SSHHostKeys) > 0 {
+			if r.State == market.ReceiptClaimed && endsAt == nil {
+				r.Reason = nil
+			}
 			s.describe(&r, g)
 			describePower(&r, d)
 		}

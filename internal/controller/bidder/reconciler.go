@@ -101,6 +101,8 @@ type Environment struct {
 	Follow func(offer Key, dids []string)
 	// NamedOnly is true if events arrive only from the requesters that an offer lists by DID.
 	NamedOnly bool
+	// Warnings is Config.Warnings.
+	Warnings map[string]Warning
 
 	records   market.RecordCache
 	declined  declinedRequests

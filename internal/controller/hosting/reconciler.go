@@ -198,6 +198,10 @@ func (r *Reconciler) logProviderCall(ctx context.Context, do decision.Verb, err 
 		log.V(1).Info("Provider call succeeded", "do", do)
 		return
 	}
+	if isPending(err) {
+		log.V(1).Info("Provider call is pending", "do", do, "progress", err)
+		return
+	}
 	code, _ := provider.CodeOf(err)
 	log.Info("Provider call failed", "do", do, "code", code)
 	log.V(2).Info("Provider error details", "do", do, "err", err)

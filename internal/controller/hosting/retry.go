@@ -1,6 +1,7 @@
 package hosting
 
 import (
+	"errors"
 	"sync"
 	"time"
 
@@ -16,6 +17,8 @@ const (
 	minBackoff     = 100 * time.Millisecond
 	maxBackoff     = 30 * time.Second
 	refusalBackoff = 5 * time.Minute
+	// maxPendingBackoff applies while the provider works in the background.
+	maxPendingBackoff = 3 * time.Second
 )
 
 // retryTracker tracks failed provider calls. It is not persisted, so a restart costs one extra attempt.
@@ -82,8 +85,16 @@ func (m *retryTracker) record(k Key, d *v1alpha1.ManagedDeployment, err error, n
 	if _, refused := provider.CodeOf(err); refused {
 		f.pause = refusalBackoff
 	}
+	if isPending(err) {
+		f.pause = min(f.pause, maxPendingBackoff)
+	}
 	f.until = now.Add(f.pause)
 	m.states[k] = f
+}
+
+func isPending(err error) bool {
+	var pending *provider.PendingError
+	return errors.As(err, &pending)
 }
 
 func (m *retryTracker) forget(k Key) {

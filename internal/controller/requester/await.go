@@ -45,8 +45,12 @@ func (d *decider) awaitGuest() {
 		d.close("the bid was withdrawn before the award could be published", "")
 	case r == nil && d.Withdrawn:
 		d.fail("has withdrawn or changed its bid")
-	case late:
+	case r == nil && late:
 		d.fail(fmt.Sprintf("provided no guest within %s", d.readyTimeout()))
+	case late:
+		d.fail(fmt.Sprintf("provided no guest within %s%s", d.readyTimeout(), reasonOf(r.Value.Reason)))
+	case r != nil && reasonOf(r.Value.Reason) != "":
+		d.setProgress(v1alpha1.ReasonAwarded, "waiting for the guest"+reasonOf(r.Value.Reason))
 	}
 }
 

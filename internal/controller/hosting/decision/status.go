@@ -46,6 +46,7 @@ func (out *Decision) summarize(o *Observed) {
 		s.Phase = out.phase(o)
 	}
 	out.ready(o)
+	out.diagnose(o)
 }
 
 // ready sets the Ready condition.
@@ -59,7 +60,7 @@ func (out *Decision) ready(o *Observed) {
 	case o.Deployment.DeletionTimestamp != nil && s.DiagnosticCode == "":
 		ready.Reason = "Deleting"
 	case s.DiagnosticCode != "":
-		ready.Reason, ready.Message = s.DiagnosticCode, remedies[s.DiagnosticCode]
+		ready.Reason, ready.Message = s.DiagnosticCode, explain(s.DiagnosticCode, o.Failed)
 	case s.Phase == v1alpha1.DeploymentReady && s.ObservedGeneration == o.Deployment.Generation:
 		ready.Status = metav1.ConditionTrue
 	case s.Phase == v1alpha1.DeploymentStopped && o.Deployment.Spec.Suspension != nil:
@@ -141,6 +142,8 @@ var remedies = map[string]string{
 	provider.CodeProviderUnknown:    "no hosting controller with the provider in spec.provider has responded: start one with --local-guests-dir, --qemu-guests-dir or --kubernetes-guests-namespace, or recreate the ManagedDeployment with another provider",
 	provider.CodeHostLost:           "the host of the guests has not applied the latest change: check that its hosting controller is running",
 	provider.CodeImageUnknown:       "the provider has no such image: choose an available image, or run the hosting controller with -v=2 to log the failed lookup",
+	provider.CodeImageDownloading:   "the provider is downloading the image: wait for the download to finish",
+	provider.CodeHostDiskFull:       "a guest is paused because the host's disk is full: free some space, and the guest resumes automatically",
 	provider.CodeRegionUnknown:      "the provider has no such region: create a ManagedDeployment in another region",
 	provider.CodeSecretsUnsupported: "the provider does not support secrets: remove secretReferences",
 	provider.CodeSecretUnknown:      "the provider has no such secret for this tenant: run the hosting controller with -v=2 to log the failed lookup",

@@ -40,3 +40,11 @@ const LabelOffer = "hosting.socialweb.computer/offer"
 // ConditionRecoveryNeeded is True while the receipts of a ComputeOffer's account disagree with
 // the store. The bidder keeps the guests, and the message names the remedy.
 const ConditionRecoveryNeeded = "RecoveryNeeded"
+
+// ConditionBooted is False while a guest of a ManagedDeployment is slow or fails to boot for the first
+// time. The message contains the tail of its console. Otherwise the condition is absent.
+const ConditionBooted = "Booted"
+
+// ConditionIsolated is False while the provider of a ManagedDeployment or ComputeOffer lacks a means to
+// isolate its guests, such as KVM. Otherwise the condition is absent.
+const ConditionIsolated = "Isolated"

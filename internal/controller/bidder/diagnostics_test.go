@@ -1,0 +1,55 @@
+package bidder
+
+import (
+	"testing"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+func TestOnlyAClaimExplainsWhyItsGuestIsLate(t *testing.T) {
+	stuck := []metav1.Condition{{Type: v1alpha1.ConditionBooted, Status: metav1.ConditionFalse, Message: "console"}}
+	s := request().withBid(t)
+	s.award(&s.Bid.Ref).stand(t)
+	s.Deployment = Decide(s).Create
+	status := &s.Deployment.Status
+	for _, step := range []struct {
+		change func()
+		want   string
+	}{
+		{func() { status.DiagnosticCode = codeImageDownloading }, "claimed: the host is downloading the image"},
+		{func() { status.DiagnosticCode, status.Conditions = "", stuck }, "claimed: console"},
+		{func() { status.Guests = runs(t).Deployment.Status.Guests }, "held"},
+	} {
+		status.Phase = v1alpha1.DeploymentProvisioning
+		before := s.Deployment.DeepCopy()
+		if step.change(); step.want != "held" && !isRelevantUpdate(before, s.Deployment) {
+			t.Errorf("%s: the update is ignored", step.want)
+		}
+		check(t, []wanted{{"a change", s, step.want}})
+		check(t, []wanted{{"no change", s.stand(t), "nothing"}})
+	}
+}
+
+func TestAnOfferShowsTheWarningOfItsProvider(t *testing.T) {
+	guest := &v1alpha1.ManagedDeployment{}
+	guest.Name, guest.Status.Conditions = "a", []metav1.Condition{{Type: v1alpha1.ConditionIsolated, Status: metav1.ConditionFalse, Reason: "Remote"}}
+	var status v1alpha1.ComputeOfferStatus
+	for _, c := range []struct {
+		warnings map[string]Warning
+		guests   []*v1alpha1.ManagedDeployment
+		want     string
+	}{
+		{map[string]Warning{"local": {Reason: "Here"}}, nil, "Here"},
+		{nil, []*v1alpha1.ManagedDeployment{{}, guest}, "Remote"},
+		{map[string]Warning{"other": {Reason: "Here"}}, nil, ""},
+	} {
+		r := &Environment{Warnings: c.warnings, API: &provider{guests: map[string][]*v1alpha1.ManagedDeployment{"offer": c.guests}}}
+		r.setIsolated(Key{Offer: "offer"}, anOffer(), &status)
+		if got := meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionIsolated); (got == nil) != (c.want == "") || got != nil && got.Reason != c.want {
+			t.Errorf("got %+v, want %q", got, c.want)
+		}
+	}
+}
