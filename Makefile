@@ -152,7 +152,7 @@ ifeq ($(PKGS),./...)
 e2e: needs-node e2e-guests e2e-control-planes e2e-tools e2e-qemu node
 else
 E2E_PKGS := $(filter-out $(NODE_PKGS),$(PKGS))
-e2e: $(if $(filter ./internal/%,$(E2E_PKGS)),needs-qemu bin/machine/initrd) $(CONTROL_PLANE) $(if $(ON_NODE),node)
+e2e: $(if $(filter ./internal/% ./test/qemu,$(E2E_PKGS)),needs-qemu bin/machine/initrd bin/machine/cloud.qcow2) $(CONTROL_PLANE) $(if $(ON_NODE),node)
 	$(if $(E2E_PKGS),$(E2E_TEST) $(E2E_PKGS))
 endif
 
@@ -170,8 +170,8 @@ e2e-tools: needs-test needs-tools user-namespaces ## Reach guests with rsync and
 	$(E2E_TEST) -run '^TestRsyncAndAnsible$$' ./internal/cmd/kubectlinfra
 
 .PHONY: e2e-qemu
-e2e-qemu: needs-qemu build bin/machine/initrd ## Run guests as QEMU virtual machines, and test disk image conversion
-	$(E2E_TEST) ./internal/provider/qemu ./internal/guest/disk
+e2e-qemu: needs-qemu build bin/machine/initrd bin/machine/cloud.qcow2 ## Run guests as QEMU virtual machines, and test disk image conversion (requires root)
+	$(E2E_TEST) -timeout 30m ./internal/provider/qemu/... ./internal/guest/disk ./test/qemu
 
 # The node has no external network, so `go list` downloads the tests' modules first.
 .PHONY: node

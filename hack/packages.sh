@@ -44,6 +44,7 @@ qemu-utils                   qemu,node                         qemu-img
 gcc                          race,node                         gcc
 qemu-system-x86              qemu,node                         qemu-system-x86_64
 e2fsprogs                    qemu,node                         mke2fs /sbin/mke2fs
+ovmf                         qemu                              /usr/share/OVMF
 containernetworking-plugins  node                              /usr/lib/cni/bridge
 iptables                     node                              iptables
 ipset                        node                              ipset
@@ -54,8 +55,8 @@ openssl                      e2e,node                          openssl
 mmdebstrap                   qemu,node                         mmdebstrap
 libcap2-bin                  node                              setcap
 fdisk                        qemu,node                         sfdisk
-dosfstools                   node                              mkfs.vfat
-mtools                       node                              mcopy
+dosfstools                   qemu,node                         mkfs.vfat
+mtools                       qemu,node                         mcopy
 syslinux                     node                              syslinux
 syslinux-common              node                              /usr/lib/syslinux/mbr/mbr.bin
 pkg-config                   node                              pkg-config

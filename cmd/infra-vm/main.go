@@ -3,11 +3,13 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"flag"
 	"fmt"
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
 
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
 )
@@ -17,12 +19,16 @@ func main() {
 	flag.StringVar(&c.Dir, "dir", "", "`directory` of the virtual machine, which contains "+vm.File)
 	flag.StringVar(&c.Agent, "agent", "infra-guest", "`path` of the guest agent to install in the virtual machine")
 	flag.StringVar(&c.Accelerator, "accelerator", vm.KVM, vm.KVM+" or "+vm.Emulation)
+	flag.IntVar(&c.User, "user", 0, "user and group `ID` to switch to before QEMU starts; 0 keeps the current user")
+	flag.StringVar(&c.Published, "published", "", "`directory` that lists the host's ports that lead to guests")
+	flag.DurationVar(&c.StopTimeout, "stop-timeout", 8*time.Second, "how long the virtual machine may take to shut down after SIGTERM")
+	flag.Func("limits", "network and disk limits in `JSON`", func(s string) error { return json.Unmarshal([]byte(s), &c.Limits) })
 	flag.Parse()
 	if c.Dir == "" || flag.NArg() > 0 {
 		flag.Usage()
 		os.Exit(2)
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
 	defer stop()
 	if err := vm.Run(ctx, c); err != nil {
 		fmt.Fprintf(os.Stderr, "infra-vm: %v\n", err)

@@ -64,6 +64,8 @@ type Market struct {
 	MachinesAddress string
 	// MachinesReach are networks (CIDR) that they may connect to, besides the internet.
 	MachinesReach []string
+	// MachineLimits confine each of them.
+	MachineLimits MachineLimits
 	// GuestAgent is the path of infra-guest.
 	GuestAgent string
 	// Host is the name of this host, on whose disk the guests are; "": its own.
@@ -100,7 +102,8 @@ func (m *Market) addFlags(fs *pflag.FlagSet) {
 		"hosting: IP address of this host at which the qemu provider's guests are reachable.")
 	fs.StringSliceVar(&m.MachinesReach, "qemu-guests-reach", m.MachinesReach,
 		"hosting: networks (CIDR) that the qemu provider's guests may connect to in addition to the internet. All other "+
-			"private addresses and addresses of this host are blocked.")
+			"private addresses are blocked, and so is this host except for the guests' ports.")
+	m.MachineLimits.addFlags(fs)
 	fs.StringVar(&m.GuestAgent, "guest-agent", m.GuestAgent, "hosting: path to the infra-guest binary. If empty, it is looked "+
 		"up on the PATH.")
 	addPodFlags(fs, &m.Pods)
@@ -148,6 +151,9 @@ func (o *Options) validateControllers() []error {
 	if _, err := o.Market.reach(); err != nil {
 		errs = append(errs, err)
 	}
+	if _, err := o.Market.MachineLimits.limits(); err != nil {
+		errs = append(errs, err)
+	}
 	if a := o.Market.MachinesAddress; a != "" && net.ParseIP(a) == nil {
 		errs = append(errs, fmt.Errorf("--qemu-guests-address %q: not an IP address", a))
 	}
@@ -171,11 +177,13 @@ type controllerSet struct {
 	all   []runnable
 	ready chan struct{}
 	close []func() error
+	// warnings are those of the providers, by name.
+	warnings map[string]bidder.Warning
 }
 
 // parts makes the controllers of the options.
-func (o *Options) parts(c *infra.Config, host *rest.Config, cluster kubernetes.Interface) (*controllerSet, error) {
-	p := &controllerSet{ready: make(chan struct{})}
+func (o *Options) parts(ctx context.Context, c *infra.Config, host *rest.Config, cluster kubernetes.Interface) (*controllerSet, error) {
+	p := &controllerSet{ready: make(chan struct{}), warnings: map[string]bidder.Warning{}}
 	var errs []error
 	add := func(made runnable, err error) {
 		if err != nil {
@@ -204,12 +212,12 @@ func (o *Options) parts(c *infra.Config, host *rest.Config, cluster kubernetes.I
 		})
 		add(made, err)
 	}
-	if o.runs(Bidder) {
-		made, err := bidder.New(bidder.Config{Server: c.Server, Workspaces: c.Workspaces, Workers: c.Workers, Network: network})
-		add(made, err)
-	}
 	if o.runs(Hosting) {
-		add(o.hosting(c, host, p))
+		add(o.hosting(ctx, c, host, p))
+	}
+	if o.runs(Bidder) {
+		made, err := bidder.New(bidder.Config{Server: c.Server, Workspaces: c.Workspaces, Workers: c.Workers, Network: network, Warnings: p.warnings})
+		add(made, err)
 	}
 	return p, errors.Join(errs...)
 }

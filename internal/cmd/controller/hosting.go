@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"context"
 	"fmt"
 	"os"
 
@@ -15,7 +16,7 @@ import (
 )
 
 // hosting with the providers that are configured, whose guests outlive the program.
-func (o *Options) hosting(c *infra.Config, host *rest.Config, p *controllerSet) (runnable, error) {
+func (o *Options) hosting(ctx context.Context, c *infra.Config, host *rest.Config, p *controllerSet) (runnable, error) {
 	m, providers := &o.Market, map[string]provider.Provider{}
 	if m.Host == "" {
 		var err error
@@ -31,6 +32,7 @@ func (o *Options) hosting(c *infra.Config, host *rest.Config, p *controllerSet) 
 		made, err := begin(agent)
 		if err == nil {
 			providers[name], p.close = made, append(p.close, made.Close)
+			p.checkIsolation(ctx, name, made)
 		}
 		return err
 	}

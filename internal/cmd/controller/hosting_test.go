@@ -20,7 +20,20 @@ func TestFlagsOfProviders(t *testing.T) {
 		"--qemu-guests-address=host":                      `--qemu-guests-address "host": not an IP address`,
 		"--qemu-guests-reach=10.1.0.0":                    `--qemu-guests-reach "10.1.0.0": must be a CIDR, such as 10.1.0.0/16`,
 		"--kubernetes-guests-namespace=guests":            "requires --kubernetes-guests-for",
-		"--kubernetes-guests-nameservers=cluster":         "--kubernetes-guests-nameservers",
+		"--qemu-guests-bandwidth=100m":                    "--qemu-guests-bandwidth 1: must be from 10000",
+		"--qemu-guests-disk-bandwidth=fast":               "--qemu-guests-disk-bandwidth",
+		"--qemu-guests-disk-iops=-1":                      "--qemu-guests-disk-iops -1: must be from 1",
+		"--qemu-guests-max-connections=-1":                "--qemu-guests-max-connections -1",
+		"--qemu-guests-blocked-ports=25,65561":            "--qemu-guests-blocked-ports 65561: must be from 1 to 65535",
+		"--qemu-guests-first-uid=1":                       "--qemu-guests-first-uid 1: must be from 1000",
+		"--qemu-guests-first-uid=0 --qemu-guests-blocked-ports=0 --qemu-guests-bandwidth=10Mi": "",
+
+		whole + " --kubernetes-guests-storage-class=fast --kubernetes-guests-node-selector=a=b --kubernetes-guests-tolerations=a,b=c:NoExecute": "",
+
+		whole + " --kubernetes-guests-storage-class=Fast":  `--kubernetes-guests-storage-class "Fast": invalid StorageClass name`,
+		whole + " --kubernetes-guests-node-selector=a=b/c": `--kubernetes-guests-node-selector "a=b/c": invalid label`,
+		whole + " --kubernetes-guests-tolerations=a:Never": `"a:Never": must be KEY[=VALUE][:EFFECT]`,
+		"--kubernetes-guests-nameservers=cluster":          "--kubernetes-guests-nameservers",
 	} {
 		o := NewOptions()
 		fs := pflag.NewFlagSet("infra-controller", pflag.ContinueOnError)

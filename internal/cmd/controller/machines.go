@@ -1,14 +1,80 @@
 package controller
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"math"
 	"net/netip"
 
+	"github.com/spf13/pflag"
+	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/klog/v2"
+
+	"socialweb.computer/infra-apiserver/internal/controller/bidder"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
 )
 
-// machines is the provider qemu.
+// MachineLimits contains the flags that confine each guest of the qemu provider.
+type MachineLimits struct {
+	// FirstUID is qemu.Config.FirstUID.
+	FirstUID int
+	// The other fields are those of vm.Limits.
+	Connections              int
+	Bandwidth, DiskBandwidth resource.QuantityValue
+	DiskOperations           int64
+	BlockedPorts             []int
+}
+
+func defaultMachineLimits() MachineLimits {
+	d := qemu.DefaultLimits()
+	l := MachineLimits{FirstUID: qemu.DefaultFirstUID, Connections: d.Connections, DiskOperations: d.DiskOperations}
+	l.Bandwidth.Quantity = *resource.NewQuantity(d.Bandwidth, resource.DecimalSI)
+	l.DiskBandwidth.Quantity = *resource.NewQuantity(d.DiskBandwidth, resource.DecimalSI)
+	for _, port := range d.BlockedPorts {
+		l.BlockedPorts = append(l.BlockedPorts, int(port))
+	}
+	return l
+}
+
+func (l *MachineLimits) addFlags(fs *pflag.FlagSet) {
+	fs.IntVar(&l.FirstUID, "qemu-guests-first-uid", l.FirstUID, "hosting: first of 65536 unused user and group IDs. If the "+
+		"controller runs as root, each virtual machine runs with one of them. Use 0 to run them as the controller's user.")
+	fs.IntVar(&l.Connections, "qemu-guests-max-connections", l.Connections, "hosting: maximum number of outbound TCP connections of "+
+		"each virtual machine, and of inbound connections to each of its ports. UDP flows are limited to a quarter of it. Use 0 for no limit.")
+	fs.Var(&l.Bandwidth, "qemu-guests-bandwidth",
+		"hosting: network throughput of each virtual machine in each direction, in bytes per second. Use 0 for no limit.")
+	fs.Var(&l.DiskBandwidth, "qemu-guests-disk-bandwidth", "hosting: disk throughput of each virtual machine, in bytes per second. Use 0 for no limit.")
+	fs.Int64Var(&l.DiskOperations, "qemu-guests-disk-iops", l.DiskOperations,
+		"hosting: disk reads and writes per second of each virtual machine. Use 0 for no limit.")
+	fs.IntSliceVar(&l.BlockedPorts, "qemu-guests-blocked-ports", l.BlockedPorts,
+		"hosting: TCP and UDP ports on the internet that virtual machines cannot connect to. Use 0 to block none.")
+}
+
+// limits validates and converts the flags.
+func (l *MachineLimits) limits() (vm.Limits, error) {
+	out := vm.Limits{Connections: l.Connections, Bandwidth: l.Bandwidth.Value(), DiskBandwidth: l.DiskBandwidth.Value(), DiskOperations: l.DiskOperations}
+	var errs []error
+	check := func(flag string, value, least, most int64) {
+		if value != 0 && (value < least || value > most) {
+			errs = append(errs, fmt.Errorf("--qemu-guests-%s %d: must be from %d to %d, or 0 to disable it", flag, value, least, most))
+		}
+	}
+	check("first-uid", int64(l.FirstUID), 1000, math.MaxInt32-math.MaxUint16)
+	check("max-connections", int64(out.Connections), 4, 1e6)
+	check("bandwidth", out.Bandwidth, 1e4, 1e12)
+	check("disk-bandwidth", out.DiskBandwidth, 1e5, 1e12)
+	check("disk-iops", out.DiskOperations, 1, 1e9)
+	for _, port := range l.BlockedPorts {
+		check("blocked-ports", int64(port), 1, math.MaxUint16)
+		out.BlockedPorts = append(out.BlockedPorts, uint16(port))
+	}
+	return out, errors.Join(errs...)
+}
+
+// machines returns the qemu provider.
 func (m *Market) machines(agent string) (*local.Provider, error) {
 	program, err := qemu.FindProgram(agent)
 	if err != nil {
@@ -18,7 +84,14 @@ func (m *Market) machines(agent string) (*local.Provider, error) {
 	if err != nil {
 		return nil, err
 	}
-	return qemu.New(qemu.Config{Config: local.Config{Dir: m.MachinesDir, Agent: agent, Address: m.MachinesAddress}, Program: program, Reach: reach})
+	limits, err := m.MachineLimits.limits()
+	if err != nil {
+		return nil, err
+	}
+	return qemu.New(qemu.Config{
+		Config:  local.Config{Dir: m.MachinesDir, Agent: agent, Address: m.MachinesAddress},
+		Program: program, Reach: reach, Limits: limits, FirstUID: m.MachineLimits.FirstUID,
+	})
 }
 
 // reach returns the networks of MachinesReach.
@@ -28,4 +101,16 @@ func (m *Market) reach() ([]netip.Prefix, error) {
 		return nil, fmt.Errorf("--qemu-guests-reach %w", err)
 	}
 	return reach, nil
+}
+
+// checkIsolation logs what limits the isolation of a provider's guests, and keeps it for the bidder.
+func (p *controllerSet) checkIsolation(ctx context.Context, name string, guests *local.Provider) {
+	log := klog.FromContext(ctx)
+	switch w, err := guests.Warning(ctx); {
+	case err != nil:
+		log.Error(err, "The provider cannot run guests", "provider", name)
+	case w != nil:
+		log.Info("Warning: guests are not isolated from this host", "provider", name, "reason", w.Reason, "message", w.Message)
+		p.warnings[name] = bidder.Warning(*w)
+	}
 }

@@ -64,7 +64,7 @@ func NewOptions() *Options {
 		KCPExport:   export.DefaultExport,
 		Controllers: []string{Deployments},
 		Market: Market{
-			MaxPrice: "0", GuestsAddress: "127.0.0.1", SecretsNamespace: "default",
+			MaxPrice: "0", GuestsAddress: "127.0.0.1", SecretsNamespace: "default", MachineLimits: defaultMachineLimits(),
 			Pods: kubernetesguests.Config{Image: "docker.io/library/debian:13", Nameservers: []net.IP{net.IPv4(1, 1, 1, 1), net.IPv4(9, 9, 9, 9)}},
 		},
 		Workers: infra.DefaultWorkers,

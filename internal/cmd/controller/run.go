@@ -45,7 +45,7 @@ func Run(ctx context.Context, o *Options) error {
 	c.Recorder = recorder
 	requester.RegisterMetrics()
 	hosting.RegisterMetrics()
-	made, err := o.parts(c, host, cluster)
+	made, err := o.parts(ctx, c, host, cluster)
 	if err != nil {
 		return err
 	}

@@ -49,7 +49,7 @@ func startGuests(ctx context.Context, steps *Steps, server *rest.Config, p *pds,
 		}
 		g := &guests{providers: map[string]*local.Provider{}}
 		end = g.close
-		how, image, err := g.addProviders(o, agent, p.DID)
+		how, image, err := g.addProviders(ctx, o, agent, p.DID)
 		if err != nil {
 			return "", err
 		}
@@ -143,12 +143,13 @@ type guests struct {
 	readies   []<-chan struct{}
 	network   *market.Network
 	providers map[string]*local.Provider
+	warnings  map[string]bidder.Warning
 	ended     chan error
 }
 
 // addProviders creates the providers. It returns how new guests run, and their image. The local provider
 // always runs, so that --guests=qemu keeps the guests of earlier starts.
-func (g *guests) addProviders(o *Options, agent, tenant string) (how string, image hostingv1alpha1.OfferedImage, err error) {
+func (g *guests) addProviders(ctx context.Context, o *Options, agent, tenant string) (how string, image hostingv1alpha1.OfferedImage, err error) {
 	here, err := local.New(local.Config{Dir: filepath.Join(o.DataDir, "guests"), Agent: agent, Tenants: []string{tenant}, StopGuestsOnExit: true})
 	if err != nil {
 		return "", image, err
@@ -162,8 +163,19 @@ func (g *guests) addProviders(o *Options, agent, tenant string) (how string, ima
 		return "", image, fmt.Errorf("--guests qemu: %w", err)
 	}
 	g.providers[qemu.Name] = machines
+	w, err := machines.Warning(ctx)
+	if err != nil {
+		return "", image, fmt.Errorf("--guests qemu: %w", err)
+	}
+	how = "virtual machines"
+	if w != nil {
+		g.warnings = map[string]bidder.Warning{qemu.Name: bidder.Warning(*w)}
+		if w.Reason == qemu.ReasonEmulated {
+			how = "emulated virtual machines (without KVM they are slow and not isolated)"
+		}
+	}
 	image, err = o.machineImage()
-	return "virtual machines", image, err
+	return how, image, err
 }
 
 // close stops the guests.
@@ -194,7 +206,7 @@ func (g *guests) addControllers(server *rest.Config, p *pds, secrets string) err
 	if err != nil {
 		return err
 	}
-	bids, err := bidder.New(bidder.Config{Server: server, Workspaces: true, Network: g.network})
+	bids, err := bidder.New(bidder.Config{Server: server, Workspaces: true, Network: g.network, Warnings: g.warnings})
 	if err != nil {
 		return err
 	}

@@ -91,6 +91,6 @@ func newMachines(o *Options, agent string) (*local.Provider, error) {
 	}
 	return qemu.New(qemu.Config{
 		Config:  local.Config{Dir: filepath.Join(o.DataDir, qemu.Name), Agent: agent, StopGuestsOnExit: true},
-		Program: program, Reach: reach,
+		Program: program, Reach: reach, Limits: qemu.DefaultLimits(), FirstUID: qemu.DefaultFirstUID,
 	})
 }

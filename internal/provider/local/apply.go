@@ -71,10 +71,10 @@ func (p *Provider) ensure(ctx context.Context, at deploymentDir, planned *provid
 		return err // a disk that is lost isn't made anew
 	}
 	if l.Plan.Power.Off() {
-		return g.stop()
+		return g.stop(p.stopTimeout())
 	}
 	if g.record.Boot != l.Boot {
-		if err := g.beginBoot(l.Boot); err != nil {
+		if err := g.beginBoot(l.Boot, p.stopTimeout()); err != nil {
 			return err
 		}
 	}
@@ -98,7 +98,7 @@ func (p *Provider) ensure(ctx context.Context, at deploymentDir, planned *provid
 	}
 	running := g.running()
 	if running != nil && changed { // it reads the seed when it starts
-		if err := running.end(true); err != nil {
+		if err := running.end(p.stopTimeout()); err != nil {
 			return err
 		}
 		g.record.StartedAt, running = g.record.StartedAt.Add(-provider.Steady), nil
@@ -162,7 +162,7 @@ func (p *Provider) remove(at deploymentDir, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := g.running().end(false); err != nil {
+	if err := g.running().end(0); err != nil {
 		return err
 	}
 	if err := g.awaitUnlocked(); err != nil {
@@ -199,7 +199,7 @@ func (p *Provider) Delete(ctx context.Context, r provider.Ref, token int64) erro
 		return err
 	}
 	l.Deleting = true
-	if err := at.write(l); err != nil {
+	if err := at.recordDeletion(l); err != nil {
 		return err
 	}
 	if err := p.removeOthers(ctx, at, &provider.Plan{}); err != nil {

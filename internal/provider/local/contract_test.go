@@ -20,7 +20,7 @@ func TestContract(t *testing.T) {
 			},
 			Stop: func(r provider.Ref, guest string) {
 				p := find(filepath.Join(w.dir, "deployments", r.Workspace, r.Identity, "guests", guest))
-				if err := p.end(false); err != nil {
+				if err := p.end(0); err != nil {
 					t.Error(err)
 				}
 			},

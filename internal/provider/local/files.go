@@ -74,3 +74,25 @@ func exists(path string) (bool, error) {
 	}
 	return err == nil, err
 }
+
+// GuestDirs returns the directories of all guests in a provider's directory. It fails if that contains
+// no deployments, because its volume may not be mounted.
+func GuestDirs(dir string) ([]string, error) {
+	dirs := []string{filepath.Join(dir, "deployments")}
+	for _, below := range []string{"", "", "guests"} { // workspaces, identities and guests
+		var next []string
+		for _, parent := range dirs {
+			entries, err := os.ReadDir(filepath.Join(parent, below))
+			if err != nil && (below == "" || !errors.Is(err, fs.ErrNotExist)) {
+				return nil, err
+			}
+			for _, e := range entries {
+				if e.IsDir() || e.Type()&fs.ModeSymlink != 0 {
+					next = append(next, filepath.Join(parent, below, e.Name()))
+				}
+			}
+		}
+		dirs = next
+	}
+	return dirs, nil
+}

@@ -103,6 +103,7 @@ func NewWithKind(k Kind, c Config) (*Provider, error) {
 	}
 	p := &Provider{config: c, kind: k, step: c.Step, watches: map[string]*watch{}, changed: map[int]func(string){}}
 	p.ctx, p.stop = context.WithCancel(context.Background())
+	p.startKind()
 	return p, nil
 }
 
@@ -138,7 +139,7 @@ func (p *Provider) stopAll() error {
 		go func() {
 			g := &guest{dir: strings.TrimSuffix(path, ".json")}
 			_, err := readJSON(path, &g.record)
-			ended <- errors.Join(err, g.running().end(true))
+			ended <- errors.Join(err, g.running().end(p.stopTimeout()))
 		}()
 	}
 	for range records {

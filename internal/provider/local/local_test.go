@@ -125,7 +125,7 @@ func TestALostDisk(t *testing.T) {
 	if err := apply(t, p, deployment(), 1); err != nil {
 		t.Fatal(err)
 	}
-	if err := w.processes()[0].end(true); err != nil {
+	if err := w.processes()[0].end(killAfter); err != nil {
 		t.Fatal(err)
 	}
 	disk := filepath.Join(w.dir, "deployments", "default", "web", "guests", "web-main-0")

@@ -41,6 +41,7 @@ func (p *Provider) Observe(ctx context.Context, r provider.Ref) (*provider.Obser
 			return nil, errors.Join(errors.New("the ledger changed while the guests were observed"), err)
 		}
 	}
+	p.inspect(at, o)
 	// If the volume was unmounted after the ledger was read, the disks only appear to be lost.
 	if err := p.checkVolume(); err != nil {
 		return nil, err

@@ -8,10 +8,10 @@ import (
 	agent "socialweb.computer/infra-apiserver/internal/guest"
 )
 
-// stop shuts the guest down, and kills it if it does not respond. The disk is kept.
-func (g *guest) stop() error {
+// stop shuts the guest down, and kills it after the grace period. The disk is kept.
+func (g *guest) stop(grace time.Duration) error {
 	defer g.step("process")
-	if err := g.running().end(true); err != nil {
+	if err := g.running().end(grace); err != nil {
 		return err
 	}
 	return g.awaitUnlocked()
@@ -19,8 +19,8 @@ func (g *guest) stop() error {
 
 // beginBoot stops the previous boot and discards its power-off. The record changes last, so that the
 // power-off stays ignored after a crash.
-func (g *guest) beginBoot(boot int64) error {
-	if err := g.stop(); err != nil {
+func (g *guest) beginBoot(boot int64, grace time.Duration) error {
+	if err := g.stop(grace); err != nil {
 		return err
 	}
 	if err := os.RemoveAll(filepath.Join(g.state(), agent.EndFile)); err != nil {

@@ -106,21 +106,26 @@ func await(handle *os.File) bool {
 	return err == nil && ended
 }
 
-// end the process, and wait until it has. Gently, it may put its things in order before.
-func (p *process) end(gently bool) error {
+// end stops the process and waits until it has exited. It sends SIGKILL after the grace period, or at
+// once if that is zero.
+func (p *process) end(grace time.Duration) error {
 	handle, err := p.open()
 	if handle == nil || err != nil {
 		return err
 	}
 	defer handle.Close() //nolint:errcheck // nothing was written
 	for _, signal := range []unix.Signal{unix.SIGTERM, unix.SIGKILL} {
-		if signal == unix.SIGTERM && !gently {
+		timeout := killAfter
+		if signal == unix.SIGTERM {
+			timeout = grace
+		}
+		if timeout == 0 {
 			continue
 		}
 		if err := send(handle, signal); err != nil {
 			return fmt.Errorf("process %d: %w", p.PID, err)
 		}
-		if err := handle.SetReadDeadline(time.Now().Add(killAfter)); err != nil {
+		if err := handle.SetReadDeadline(time.Now().Add(timeout)); err != nil {
 			return fmt.Errorf("process %d: %w", p.PID, err)
 		}
 		if await(handle) {

@@ -25,7 +25,7 @@ func newWorld(t testing.TB) world {
 	w := world{t, t.TempDir(), testguest.Program(t)}
 	t.Cleanup(func() { // whatever the test has left
 		for _, p := range w.processes() {
-			if err := p.end(false); err != nil {
+			if err := p.end(0); err != nil {
 				t.Error(err)
 			}
 		}

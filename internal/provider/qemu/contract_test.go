@@ -38,7 +38,10 @@ func workload(t *testing.T) v1alpha1.Workload {
 // start a provider over the guests in dir, which end with it.
 func start(t *testing.T, dir string, change ...func(*qemu.Config)) *local.Provider {
 	t.Helper()
-	c := qemu.Config{Config: local.Config{Dir: dir, Agent: bin(t, "infra-guest"), StopGuestsOnExit: true}, Program: bin(t, "infra-vm")}
+	c := qemu.Config{
+		Config:  local.Config{Dir: dir, Agent: bin(t, "infra-guest"), StopGuestsOnExit: true},
+		Program: bin(t, "infra-vm"), Limits: qemu.DefaultLimits(), FirstUID: qemu.DefaultFirstUID,
+	}
 	for _, f := range change {
 		f(&c)
 	}

@@ -7,57 +7,69 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
+	"sync/atomic"
+	"time"
 
 	"socialweb.computer/infra-apiserver/internal/provider"
 )
 
-// path of an image once it is here.
-func (k *kind) path(i *image) string { return filepath.Join(k.images, i.digest+".qcow2") }
+// fetchTimeout limits a whole download, and stallTimeout the time in which it receives nothing.
+const (
+	fetchTimeout = 2 * time.Hour
+	stallTimeout = time.Minute
+)
 
-// Prepare implements local.Kind: it fetches the image, unless it is here. Guests that need
-// the same one wait for one fetch.
-func (k *kind) Prepare(ctx context.Context, source string) error {
-	i, err := k.image(source)
-	if err != nil {
-		return err
-	}
-	if i.digest == "" {
-		for _, name := range []string{kernel, initrd} {
-			if _, err := os.Stat(filepath.Join(i.from.Path, name)); err != nil {
-				return provider.Refuse(provider.CodeImageUnknown, err)
-			}
-		}
-		return nil
-	}
-	fetched := k.fetches.DoChan(i.digest, func() (any, error) { return nil, k.fetch(ctx, i) })
-	select {
-	case r := <-fetched:
-		return r.Err // where it was another's that was called off, the next attempt fetches it
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+// download is one attempt to fetch an image.
+type download struct {
+	// received and total are in bytes. total is not positive if it is unknown.
+	received, total atomic.Int64
+	// stalled cancels the download unless it is reset.
+	stalled      *time.Timer
+	stallTimeout time.Duration
+
+	// err and failedAt are guarded by the cache's lock.
+	err      error
+	failedAt time.Time
 }
 
-func (k *kind) fetch(ctx context.Context, i *image) error {
-	path := k.path(i)
-	if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) {
+// Write implements io.Writer. It counts the bytes.
+func (d *download) Write(p []byte) (int, error) {
+	d.received.Add(int64(len(p)))
+	d.stalled.Reset(d.stallTimeout)
+	return len(p), nil
+}
+
+func (d *download) progress() string {
+	if total := d.total.Load(); total > 0 {
+		return fmt.Sprintf("%d of %d MiB received", d.received.Load()>>20, total>>20)
+	}
+	return fmt.Sprintf("%d MiB received", d.received.Load()>>20)
+}
+
+// fetch downloads and verifies an image, and then moves it into the cache.
+func (c *cache) fetch(ctx context.Context, i *image, d *download) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, fetchTimeout, fmt.Errorf("the download took more than %s", fetchTimeout))
+	defer cancel()
+	reading, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	d.stalled = time.AfterFunc(d.stallTimeout, func() { abort(fmt.Errorf("the download received nothing for %s", d.stallTimeout)) })
+	defer d.stalled.Stop()
+	if err := os.MkdirAll(c.dir, 0o700); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(k.images, 0o700); err != nil {
-		return err
-	}
-	out, err := os.CreateTemp(k.images, ".new-")
+	out, err := os.CreateTemp(c.dir, partialPrefix)
 	if err != nil {
 		return err
 	}
 	defer os.Remove(out.Name()) //nolint:errcheck // it has another name by then
 	sum := i.newHash()
-	err = k.read(ctx, i, io.MultiWriter(out, sum))
+	err = d.read(reading, i, io.MultiWriter(out, sum, d))
+	if err != nil && reading.Err() != nil {
+		err = fmt.Errorf("%s: %w", i.from.Redacted(), context.Cause(reading))
+	}
 	if err := errors.Join(err, out.Sync(), out.Close()); err != nil {
 		return err
 	}
@@ -67,17 +79,21 @@ func (k *kind) fetch(ctx context.Context, i *image) error {
 	if err := check(ctx, out.Name()); err != nil {
 		return provider.Refuse(provider.CodeImageUnknown, fmt.Errorf("%s: %w", i.from.Redacted(), err))
 	}
-	return os.Rename(out.Name(), path)
+	return os.Rename(out.Name(), c.path(i))
 }
 
-// read the image into out.
-func (k *kind) read(ctx context.Context, i *image, out io.Writer) error {
+// read copies the image to out.
+func (d *download) read(ctx context.Context, i *image, out io.Writer) error {
 	if i.from.Scheme == "file" {
 		in, err := os.Open(i.from.Path)
 		if err != nil {
 			return provider.Refuse(provider.CodeImageUnknown, err)
 		}
-		defer in.Close() //nolint:errcheck // only read
+		defer in.Close()                                          //nolint:errcheck // only read
+		defer context.AfterFunc(ctx, func() { _ = in.Close() })() // it ends the copy
+		if info, err := in.Stat(); err == nil {
+			d.total.Store(info.Size())
+		}
 		_, err = io.Copy(out, in)
 		return err
 	}
@@ -96,6 +112,7 @@ func (k *kind) read(ctx context.Context, i *image, out io.Writer) error {
 	case response.StatusCode != http.StatusOK:
 		return fmt.Errorf("%s: %s", i.from.Redacted(), response.Status)
 	}
+	d.total.Store(response.ContentLength)
 	_, err = io.Copy(out, response.Body)
 	return err
 }

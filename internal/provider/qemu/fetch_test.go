@@ -3,16 +3,16 @@
 package qemu_test
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
@@ -22,39 +22,44 @@ func qcow2(t *testing.T, path string, args ...string) string {
 	if said, err := exec.CommandContext(t.Context(), "qemu-img", append([]string{"create", "-q", "-f", "qcow2"}, append(args, path, "1M")...)...).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, said)
 	}
-	return digest(t, path)
+	return digest(t, "sha256", path)
 }
 
-func digest(t *testing.T, path string) string {
+// digest returns the checksum of a file as sha256sum or sha512sum prints it.
+func digest(t *testing.T, algorithm, path string) string {
 	t.Helper()
-	data, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	sum := sha256.Sum256(data)
-	return hex.EncodeToString(sum[:])
+	output, err := exec.CommandContext(t.Context(), algorithm+"sum", path).Output()
+	must(t, err)
+	return strings.Fields(string(output))[0]
+}
+
+func pending(err error) bool {
+	code, _ := provider.CodeOf(err)
+	return code == provider.CodeImageDownloading
 }
 
 // An image that isn't what it should be is refused before a machine is made of it.
 func TestImagesThatAreRefused(t *testing.T) {
 	images := t.TempDir()
 	whole := qcow2(t, filepath.Join(images, "whole.qcow2"))
-	part := qcow2(t, filepath.Join(images, "part.qcow2"), "-F", "raw", "-b", "/etc/hostname")
+	part := qcow2(t, filepath.Join(images, "part.qcow2"), "-F", "raw", "-b", filepath.Join(images, "whole.qcow2"))
 	text := filepath.Join(images, "text.qcow2")
 	if err := os.WriteFile(text, []byte("not found, says a proxy"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	served := httptest.NewServer(http.FileServer(http.Dir(images)))
 	defer served.Close()
+	broken := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) }))
+	defer broken.Close()
 	p := start(t, t.TempDir())
 	for source, code := range map[string]string{
-		served.URL + "/whole.qcow2#sha256=" + part:           provider.CodeImageUnknown,
-		served.URL + "/part.qcow2#sha256=" + part:            provider.CodeImageUnknown,
-		served.URL + "/text.qcow2#sha256=" + digest(t, text): provider.CodeImageUnknown,
-		served.URL + "/other.qcow2#sha256=" + whole:          provider.CodeImageUnknown,
-		"file://" + images + "/other.qcow2#sha256=" + whole:  provider.CodeImageUnknown,
-		"file://" + images: provider.CodeImageUnknown,
-		"http://127.0.0.1:1/whole.qcow2#sha256=" + whole: provider.CodeFailed,
+		served.URL + "/whole.qcow2#sha256=" + part:                     provider.CodeImageUnknown,
+		served.URL + "/part.qcow2#sha256=" + part:                      provider.CodeImageUnknown,
+		served.URL + "/text.qcow2#sha256=" + digest(t, "sha256", text): provider.CodeImageUnknown,
+		served.URL + "/other.qcow2#sha256=" + whole:                    provider.CodeImageUnknown,
+		"file://" + images + "/other.qcow2#sha256=" + whole:            provider.CodeImageUnknown,
+		"file://" + images:                          provider.CodeImageUnknown,
+		broken.URL + "/whole.qcow2#sha256=" + whole: provider.CodeFailed,
 	} {
 		d := &provider.Deployment{
 			Ref: provider.Ref{Workspace: "default", Name: "web", Tenant: "did:web:a.example.com", Identity: "web"}, Generation: 1,
@@ -64,7 +69,13 @@ func TestImagesThatAreRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, _ := provider.CodeOf(p.Apply(t.Context(), d, plan, 1)); got != code {
+		testwait.Until(t, "the download", func() error {
+			if err = p.Apply(t.Context(), d, plan, 1); pending(err) {
+				return err
+			}
+			return nil
+		})
+		if got, _ := provider.CodeOf(err); got != code {
 			t.Errorf("%s: %s, want %s", source, got, code)
 		}
 	}

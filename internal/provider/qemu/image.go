@@ -62,3 +62,6 @@ func parseImage(source string) (*image, error) {
 	}
 	return nil, fmt.Errorf("image %s: a checksum is required: append #sha256= and 64 lowercase hexadecimal digits, or #sha512= and 128", u.Redacted())
 }
+
+// cachedName matches the file name of an image in the cache.
+var cachedName = regexp.MustCompile(`^[0-9a-f]{64,128}\.qcow2$`)

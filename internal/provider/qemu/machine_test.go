@@ -111,8 +111,14 @@ func run(t *testing.T, p *local.Provider, d *provider.Deployment, token int64, p
 		t.Fatal(err)
 	}
 	var g provider.Guest
-	testwait.Until(t, string(phase), func() error {
-		if err := p.Apply(t.Context(), d, plan, token); err != nil {
+	patience := testwait.Patience
+	if strings.Contains(d.Spec.Workloads[0].Image, "cloud.qcow2") {
+		patience = 10 * time.Minute
+	}
+	testwait.Within(t, patience, string(phase), func() error {
+		if err := p.Apply(t.Context(), d, plan, token); pending(err) {
+			return err
+		} else if err != nil {
 			t.Fatal(err)
 		}
 		o, err := p.Observe(t.Context(), d.Ref)

@@ -1,17 +1,18 @@
 package qemu
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
-	"os/exec"
+	"os"
 	"path/filepath"
 	"runtime"
+	"strconv"
 	"sync/atomic"
-
-	"golang.org/x/sync/singleflight"
+	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/provider"
@@ -42,26 +43,41 @@ type Config struct {
 	// Reach are addresses that guests may connect to, besides public ones that aren't the
 	// host's.
 	Reach []netip.Prefix
+	// Limits apply to each machine from its next start.
+	Limits vm.Limits
+	// FirstUID is the first of 65536 IDs. If this process runs as root, each machine runs with its own
+	// user and group ID from that range. If it is zero, machines run as this process does.
+	FirstUID int
+	// ShutdownTimeout, if set, shortens the time that a machine may take to shut down.
+	ShutdownTimeout time.Duration
 }
 
-// programs that have to be there, by Debian's packages.
-var programs = map[string]string{"qemu-system-x86_64": "qemu-system-x86", "qemu-img": "qemu-utils", "mke2fs": "e2fsprogs"}
+// DefaultFirstUID starts a range that neither distributions nor systemd allocate.
+const DefaultFirstUID = 0x70000000
 
-// New makes the provider. It starts nothing.
+// DefaultLimits returns limits that suit untrusted guests. Port 25 is blocked to prevent spam.
+func DefaultLimits() vm.Limits {
+	return vm.Limits{Connections: 1024, Bandwidth: 125e6, DiskBandwidth: 250e6, DiskOperations: 5000, BlockedPorts: []uint16{25}}
+}
+
+// New makes the provider. It starts no guests.
 func New(c Config) (*local.Provider, error) {
 	if runtime.GOARCH != "amd64" {
 		return nil, fmt.Errorf("provider qemu: only amd64 is supported, not %s", runtime.GOARCH)
 	}
-	for program, from := range programs {
-		if _, err := exec.LookPath(program); err != nil {
-			return nil, fmt.Errorf("provider qemu: %w: on Debian, install %s", err, from)
-		}
+	if err := vm.CheckPrograms(); err != nil {
+		return nil, fmt.Errorf("provider qemu: %w", err)
+	}
+	limits, err := json.Marshal(c.Limits)
+	if err != nil {
+		return nil, err
 	}
 	dir, err := filepath.Abs(c.Dir)
 	if err != nil {
 		return nil, err
 	}
-	k := &kind{Config: c, images: filepath.Join(dir, "images")}
+	k := &kind{Config: c, limits: string(limits)}
+	k.Dir, k.images = dir, newCache(filepath.Join(dir, "images"), func() ([]string, error) { return local.GuestDirs(dir) })
 	if c.Image != "" {
 		if _, err := parseImage(c.Image); err != nil {
 			return nil, err
@@ -76,9 +92,9 @@ func New(c Config) (*local.Provider, error) {
 // kind implements local.Kind.
 type kind struct {
 	Config
-	images      string // directory
-	fetches     singleflight.Group
-	accelerator atomic.Value // string
+	limits string // Limits in JSON
+	images *cache
+	host   atomic.Pointer[host] // nil until Check has succeeded
 }
 
 // OwnPorts implements local.Kind.
@@ -119,11 +135,39 @@ func (k *kind) Plan(d *provider.Deployment) (*provider.Plan, error) {
 
 // Check implements local.Kind.
 func (k *kind) Check(ctx context.Context) error {
-	accelerator, err := vm.Accelerator(ctx)
+	h, err := probeHost(ctx, k.FirstUID)
 	if err == nil {
-		k.accelerator.Store(accelerator)
+		k.host.Store(h)
 	}
 	return err
+}
+
+// Prepare implements local.Kind. It returns a provider.PendingError while the image is downloaded.
+func (k *kind) Prepare(_ context.Context, source string) error {
+	i, err := k.image(source)
+	if err != nil {
+		return err
+	}
+	if i.digest != "" {
+		return k.images.ensure(i)
+	}
+	for _, name := range []string{kernel, initrd} {
+		if _, err := os.Stat(filepath.Join(i.from.Path, name)); err != nil {
+			return provider.Refuse(provider.CodeImageUnknown, err)
+		}
+	}
+	return nil
+}
+
+// Run implements local.Runner.
+func (k *kind) Run(ctx context.Context) { k.images.run(ctx) }
+
+// StopTimeout implements local.SlowStopper.
+func (*kind) StopTimeout() time.Duration { return exitTimeout }
+
+// size returns the number of cores and the bytes of memory of a guest.
+func size(g *local.Guest) (cpus int, memory int64) {
+	return max(1, int((g.CPU+999)/1000)), cmp.Or(g.Memory, defaultMemory)
 }
 
 // Files implements local.Kind.
@@ -141,17 +185,12 @@ func (k *kind) Files(g *local.Guest) (map[string][]byte, error) {
 		return nil, fmt.Errorf("address of the host: %w", err)
 	}
 	m := &vm.Machine{
-		Name: g.Name, CPUs: max(1, int((g.CPU+999)/1000)), Memory: g.Memory, Disk: g.Storage, Reach: k.Reach,
+		Name: g.Name, Disk: cmp.Or(g.Storage, defaultDisk), Reach: k.Reach,
 		Ports: []vm.Port{{Host: netip.AddrPortFrom(address, uint16(g.SSH)), Machine: guest.MachinePort}},
 	}
-	if m.Memory == 0 {
-		m.Memory = defaultMemory
-	}
-	if m.Disk == 0 {
-		m.Disk = defaultDisk
-	}
+	m.CPUs, m.Memory = size(g)
 	if i.digest != "" {
-		m.Image = k.path(i)
+		m.Image = k.images.path(i)
 	} else {
 		m.Kernel, m.Initrd = filepath.Join(i.from.Path, kernel), filepath.Join(i.from.Path, initrd)
 	}
@@ -164,5 +203,23 @@ func (k *kind) Files(g *local.Guest) (map[string][]byte, error) {
 
 // Command implements local.Kind.
 func (k *kind) Command(g *local.Guest) []string {
-	return []string{k.Program, "--dir", g.Dir, "--agent", k.Agent, "--accelerator", k.accelerator.Load().(string)}
+	h, timeout := k.host.Load(), stopTimeout
+	if h.accelerator == vm.Emulation {
+		timeout = emulatedStopTimeout
+	}
+	if k.ShutdownTimeout != 0 {
+		timeout = min(timeout, k.ShutdownTimeout)
+	}
+	command := []string{
+		k.Program, "--dir", g.Dir, "--agent", k.Agent, "--accelerator", h.accelerator,
+		"--published", filepath.Join(k.Dir, "ports"), "--stop-timeout", timeout.String(), "--limits", k.limits,
+	}
+	if h.users { // no other guest has the same SSH port
+		command = append(command, "--user", strconv.Itoa(k.FirstUID+g.SSH))
+	}
+	if h.scopes {
+		cpus, memory := size(g)
+		return append(scope(g.Name, cpus, memory), command...)
+	}
+	return command
 }

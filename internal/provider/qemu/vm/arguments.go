@@ -4,13 +4,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
 )
 
-// What QEMU gets from this process: sockets, and the lock of the directory, which is held
-// until both have ended.
+// The descriptors that QEMU inherits. The lock of the directory is held until both processes have
+// exited. The files of the machine follow it.
 const (
 	networkFD = 3 + iota
 	monitorFD
@@ -19,44 +20,105 @@ const (
 	lockFD
 )
 
-// mac of the machine: locally administered.
+// mac is the locally administered address of the machine.
 const mac = "02:00:00:00:00:02"
 
-// arguments of QEMU. A machine that reboots ends and is started again by whoever runs it, as
-// one that has crashed is. Paths are in JSON: a comma in one would end it elsewhere.
-func (m *Machine) arguments(dir, accelerator string) ([]string, error) {
-	args := []string{
+// object is a JSON object in QEMU's syntax.
+type object = map[string]any
+
+// command collects QEMU's arguments and the files that they refer to. QEMU gets every file as a
+// descriptor, because its user has no access to the directories.
+type command struct {
+	args  []string
+	files []*os.File
+	user  int
+	err   error
+}
+
+func (c *command) add(args ...string) { c.args = append(c.args, args...) }
+
+func (c *command) addJSON(option string, value object) {
+	data, err := json.Marshal(value)
+	c.err = errors.Join(c.err, err)
+	c.add(option, string(data))
+}
+
+// share grants QEMU's user access to a file, and returns the path at which QEMU opens it.
+func (c *command) share(path string, writable bool) string {
+	f, err := os.Open(path)
+	if err == nil {
+		c.files = append(c.files, f)
+		err = grant(f, c.user, writable)
+	}
+	c.err = errors.Join(c.err, err)
+	return fmt.Sprint("/proc/self/fd/", lockFD+len(c.files))
+}
+
+// block returns the description of a block device that a file contains.
+func (c *command) block(format, path string, writable bool) object {
+	return object{"driver": format, "read-only": !writable, "file": object{"driver": "file", "filename": c.share(path, writable)}}
+}
+
+// addDisk attaches a disk, subject to the limits. A machine without a kernel boots from the first disk.
+func (c *command) addDisk(name string, block object) {
+	c.addJSON("-blockdev", object{
+		"node-name": name, "driver": "throttle", "throttle-group": "limits", "discard": "unmap", "read-only": block["read-only"], "file": block,
+	})
+	c.add("-device", "virtio-blk-pci,serial="+name+",drive="+name)
+}
+
+func (c *command) close() {
+	for _, f := range c.files {
+		_ = f.Close() // nothing was written
+	}
+}
+
+// command returns the command line of QEMU. A machine that reboots exits, and the provider starts it
+// again as after a crash.
+func (m *Machine) command(config *Config) *command {
+	c := &command{user: config.User}
+	path := func(name string) string { return filepath.Join(config.Dir, name) }
+	accelerator := config.Accelerator
+	if accelerator == Emulation {
+		accelerator += ",tb-size=256" // the default cache of 1 GiB exceeds the memory limit
+	}
+	c.add(
 		"-name", m.Name, "-nodefaults", "-no-user-config", "-display", "none", "-no-reboot",
-		"-machine", "q35,accel=" + accelerator, "-cpu", "max", "-smp", fmt.Sprint(m.CPUs), "-m", fmt.Sprint(m.Memory >> 20),
+		"-machine", "q35", "-accel", accelerator, "-cpu", "max", "-smp", fmt.Sprint(m.CPUs), "-m", fmt.Sprint(m.Memory>>20),
 		"-sandbox", "on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny",
 		"-chardev", fmt.Sprintf("socket,id=monitor,fd=%d", monitorFD), "-mon", "chardev=monitor,mode=control",
 		"-chardev", fmt.Sprintf("socket,id=console,fd=%d", consoleFD), "-serial", "chardev:console",
-		"-chardev", fmt.Sprintf("socket,id=line,fd=%d", lineFD), "-device", "virtio-serial-pci", "-device", "virtserialport,chardev=line,name=" + guest.MachineLine,
-		"-netdev", fmt.Sprintf("socket,id=network,fd=%d", networkFD), "-device", "virtio-net-pci,netdev=network,romfile=,mac=" + mac,
+		"-chardev", fmt.Sprintf("socket,id=line,fd=%d", lineFD), "-device", "virtio-serial-pci", "-device", "virtserialport,chardev=line,name="+guest.MachineLine,
+		"-netdev", fmt.Sprintf("socket,id=network,fd=%d", networkFD), "-device", "virtio-net-pci,netdev=network,romfile=,mac="+mac,
 		"-device", "virtio-rng-pci",
-	}
-	file := func(name string) map[string]any {
-		return map[string]any{"driver": "file", "filename": filepath.Join(dir, name)}
-	}
+	)
+	c.addJSON("-object", object{
+		"qom-type": "throttle-group", "id": "limits",
+		"limits": object{"bps-total": config.Limits.DiskBandwidth, "iops-total": config.Limits.DiskOperations},
+	})
 	if m.Image == "" {
-		args = append(args, "-kernel", m.Kernel, "-initrd", filepath.Join(dir, initrd), "-append", "console=ttyS0 panic=-1 quiet")
-		err := device(&args, "disk", map[string]any{"driver": "raw", "discard": "unmap", "file": file(rawDisk)})
-		return args, err
+		c.add("-kernel", c.share(path(kernel), false), "-initrd", c.share(path(initrd), false), "-append", "console=ttyS0 panic=-1 quiet")
+		c.addDisk("disk", c.block("raw", path(rawDisk), true))
+		return c
 	}
+	// QEMU can write the disk's header, so the image that the header names is ignored.
+	disk := c.block("qcow2", path(overlayDisk), true)
+	disk["backing"] = c.block("qcow2", path(baseLink), false)
+	c.addDisk("disk", disk)
+	c.addDisk("seed", c.block("raw", path(seedDisk), false))
 	// GRUB hangs without a display adapter. Its fixed address keeps the names of the other devices.
-	args = append(args, "-device", "VGA,addr=0x10")
-	err := errors.Join(
-		device(&args, "disk", map[string]any{"driver": "qcow2", "discard": "unmap", "file": file(overlayDisk)}),
-		device(&args, "seed", map[string]any{
-			"driver": "raw", "read-only": true, "file": map[string]any{"driver": "vvfat", "dir": filepath.Join(dir, cloudSeed), "label": "cidata"},
-		}))
-	return args, err
+	// With graphics=off, the BIOS also writes to the console.
+	c.add("-device", "VGA,addr=0x10", "-machine", "graphics=off")
+	if exists(path(firmwareVars)) {
+		c.addFlash("pflash0", path(firmwareCode), false)
+		c.addFlash("pflash1", path(firmwareVars), true)
+	}
+	return c
 }
 
-// device adds a disk. A machine without a kernel starts from the first.
-func device(args *[]string, name string, block map[string]any) error {
+func (c *command) addFlash(name, path string, writable bool) {
+	block := c.block("raw", path, writable)
 	block["node-name"] = name
-	data, err := json.Marshal(block)
-	*args = append(*args, "-blockdev", string(data), "-device", "virtio-blk-pci,serial="+name+",drive="+name)
-	return err
+	c.addJSON("-blockdev", block)
+	c.add("-machine", name+"="+name)
 }

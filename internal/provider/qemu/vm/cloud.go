@@ -1,15 +1,22 @@
 package vm
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
 )
 
-// cloudSeed is the directory that the machine sees as a disk: NoCloud's, with the agent.
-const cloudSeed = "cidata"
+const (
+	// seedDisk is the NoCloud disk, which also contains the agent.
+	seedDisk = "seed.img"
+	// legacyNetworkConfig exists for machines that an earlier release created. They keep it, because
+	// cloud-init would rename the interface without configuring it again.
+	legacyNetworkConfig = "cidata/network-config"
+)
 
 // userData finds the seed on the first partition of a disk.
 var userData = guest.CloudConfig([]string{
@@ -17,10 +24,27 @@ var userData = guest.CloudConfig([]string{
 	"install -m 755 /run/infra-seed/infra-guest /usr/local/sbin/infra-guest.new",
 })
 
+// networkConfig uses version 1 of cloud-init's format. Version 2 describes the gateway as a route,
+// which cloud-init configures for ifupdown with a program that most images lack.
+const networkConfig = `version: 1
+config:
+- type: physical
+  name: enp0s2
+  mac_address: %q
+  subnets:
+  - {type: static, address: %s/%d, gateway: %s, dns_nameservers: [%[4]s]}
+`
+
+// makeCloudSeed writes the NoCloud disk.
 func makeCloudSeed(dir, agent string) error {
-	n := &guest.Network
-	network := fmt.Sprintf("version: 2\nethernets:\n  first:\n    match: {macaddress: %q}\n    addresses: [%s/%d]\n    routes: [{to: 0.0.0.0/0, via: %s}]\n    nameservers: {addresses: [%s]}\n",
-		mac, n.Address, n.Prefix.Bits(), n.Gateway, n.Gateway)
+	network, err := os.ReadFile(filepath.Join(dir, legacyNetworkConfig))
+	if errors.Is(err, fs.ErrNotExist) {
+		n := &guest.Network
+		network, err = fmt.Appendf(nil, networkConfig, mac, n.Address, n.Prefix.Bits(), n.Gateway), nil
+	}
+	if err != nil {
+		return err
+	}
 	meta, err := os.ReadFile(filepath.Join(dir, "seed", "meta-data"))
 	if err != nil {
 		return err
@@ -29,14 +53,8 @@ func makeCloudSeed(dir, agent string) error {
 	if err != nil {
 		return err
 	}
-	seed := filepath.Join(dir, cloudSeed)
-	if err := os.MkdirAll(seed, 0o700); err != nil {
-		return err
-	}
-	for name, content := range map[string][]byte{"user-data": []byte(userData), "network-config": []byte(network), "meta-data": meta, "infra-guest": program} {
-		if err := os.WriteFile(filepath.Join(seed, name), content, 0o600); err != nil {
-			return err
-		}
-	}
-	return nil
+	return writeFAT(filepath.Join(dir, seedDisk), "cidata", []archiveFile{
+		{name: "user-data", content: []byte(userData)}, {name: "network-config", content: network},
+		{name: "meta-data", content: meta}, {name: "infra-guest", content: program},
+	})
 }

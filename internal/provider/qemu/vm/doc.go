@@ -1,12 +1,16 @@
 // Package vm implements infra-vm, which runs one QEMU virtual machine for the lifetime of the process.
-// It requires no privileges, but is faster with access to /dev/kvm.
+// It requires no privileges, but only access to /dev/kvm isolates the machine. If root starts it, it
+// opens the machine's files and ports, and then switches to an unprivileged user before it starts QEMU.
 //
 // The virtual machine is stored in a guest directory of package local:
 //
 //	machine.json    a Machine
 //	seed/meta-data  its identity, in NoCloud format
 //	disk.qcow2      its disk, an overlay on the image (disk.raw with a kernel and an initrd)
-//	state/          the host key and termination status that its agent reported
+//	base.qcow2      a link to that image
+//	uefi-*.fd       its firmware, if the image does not boot with a BIOS
+//	paused          locked while the host's disk is full
+//	state/          its console, and the host key and termination status that its agent reported
 //
 // The agent is infra-guest. With a kernel and an initrd, it is the first process. In a cloud image,
 // cloud-init installs it as a service from a NoCloud disk that also contains the binary.

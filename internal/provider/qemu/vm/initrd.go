@@ -13,6 +13,9 @@ import (
 // own, what makes a guest of it. The kernel unpacks one over the other.
 const initrd = "initrd"
 
+// kernel is a copy of the image's kernel, which the machine's user may not be allowed to read.
+const kernel = "vmlinuz"
+
 // The agent is the first process, and finds its seed here.
 const (
 	initPath = "init"
@@ -26,6 +29,13 @@ func (m *Machine) makeInitrd(dir, agent string) (err error) {
 	}
 	meta, err := os.ReadFile(filepath.Join(dir, "seed", "meta-data"))
 	if err != nil {
+		return err
+	}
+	linux, err := os.ReadFile(m.Kernel)
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(filepath.Join(dir, kernel), linux, 0o600); err != nil {
 		return err
 	}
 	image, err := os.Open(m.Initrd)
@@ -53,7 +63,7 @@ func (m *Machine) makeInitrd(dir, agent string) (err error) {
 	return err
 }
 
-// archiveFile is one of an initrd. Its mode is as in stat(2).
+// archiveFile is a file in an initrd or on the seed disk. Its mode is as in stat(2).
 type archiveFile struct {
 	name    string
 	mode    uint32

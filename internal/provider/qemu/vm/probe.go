@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
+	"syscall"
 	"time"
 )
 
@@ -23,38 +23,46 @@ const probeTime = 20 * time.Second
 // written there.
 var probe = append([]byte{0xb0, 42, 0xe6, 0xf4, 0xf4}, append(make([]byte, 505), 0x55, 0xaa)...)
 
-// Accelerator is KVM where a machine was seen to boot with it, and not far slower than
-// without: within another hypervisor /dev/kvm may be there and be of no use. Else it is
-// Emulation. The error is why QEMU itself doesn't work.
-func Accelerator(ctx context.Context) (string, error) {
-	dir, err := os.MkdirTemp("", "infra-vm-")
+// Accelerator returns KVM if a machine of the user boots with it, and is not much slower than with
+// emulation. Inside another hypervisor, /dev/kvm can exist and be unusable. Otherwise it returns
+// Emulation, or an error if QEMU does not work at all. User 0 is the current user.
+func Accelerator(ctx context.Context, user int) (string, error) {
+	disk, err := os.CreateTemp("", "infra-vm-")
 	if err != nil {
 		return "", err
 	}
-	defer os.RemoveAll(dir) //nolint:errcheck // a temporary directory
-	disk := filepath.Join(dir, "probe")
-	if err := os.WriteFile(disk, probe, 0o600); err != nil {
+	defer disk.Close() //nolint:errcheck // a temporary file
+	_, err = disk.Write(probe)
+	// The BIOS cannot read a disk that is smaller than one cylinder.
+	if err := errors.Join(err, disk.Truncate(1<<20), grant(disk, user, false), os.Remove(disk.Name())); err != nil {
 		return "", err
 	}
 	begun := time.Now()
-	if err := boots(ctx, probeTime, Emulation, disk); err != nil {
+	if err := boots(ctx, probeTime, Emulation, disk, user); err != nil {
 		return "", err
 	}
-	if boots(ctx, 3*time.Since(begun)+time.Second, KVM, disk) == nil {
+	if boots(ctx, 3*time.Since(begun)+time.Second, KVM, disk, user) == nil {
 		return KVM, nil
 	}
 	return Emulation, ctx.Err()
 }
 
-func boots(ctx context.Context, within time.Duration, accelerator, disk string) error {
+func boots(ctx context.Context, within time.Duration, accelerator string, disk *os.File, user int) error {
+	program, err := findProgram(emulator)
+	if err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	//nolint:gosec // our own file
-	said, err := exec.CommandContext(ctx, program, "-nodefaults", "-no-user-config", "-display", "none", "-machine", "pc,accel="+accelerator, "-m", "16",
-		"-drive", "format=raw,file="+disk, "-device", "isa-debug-exit,iobase=0xf4,iosize=1").CombinedOutput()
+	//nolint:gosec // the program of this package
+	cmd := exec.CommandContext(ctx, program, "-nodefaults", "-no-user-config", "-display", "none", "-machine", "q35,accel="+accelerator, "-m", "16",
+		"-drive", "format=raw,if=virtio,readonly=on,file=/proc/self/fd/3", "-device", "isa-debug-exit,iobase=0xf4,iosize=1")
+	cmd.ExtraFiles, cmd.SysProcAttr = []*os.File{disk}, &syscall.SysProcAttr{Credential: credential(user)}
+	cmd.Dir, cmd.Env = "/", []string{"PATH=" + os.Getenv("PATH")}
+	output, err := cmd.CombinedOutput()
 	var exit *exec.ExitError
 	if errors.As(err, &exit) && exit.ExitCode() == 42<<1|1 {
 		return nil
 	}
-	return fmt.Errorf("%s with accel=%s failed to boot: %w: %s", program, accelerator, err, said)
+	return fmt.Errorf("%s with accel=%s failed to boot: %w: %s", program, accelerator, err, output)
 }

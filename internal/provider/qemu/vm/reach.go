@@ -7,31 +7,99 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
+	"strconv"
 	"strings"
 
+	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm/network"
 	"socialweb.computer/infra-apiserver/internal/util/publicaddr"
 )
 
-// reach tells whether the machine may connect to an address: a public one, but not the
-// host's own, where other guests and the host's services listen; or one that Reach has.
-func (m *Machine) reach(a netip.Addr) bool {
-	for _, p := range m.Reach {
-		if p.Contains(a) {
-			return true
+// network listens on the machine's ports and returns its network.
+func (m *Machine) network(ctx context.Context, c *Config) (*network.Network, error) {
+	p := &policy{reach: m.Reach, blocked: c.Limits.BlockedPorts, own: ofThisHost}
+	if c.Published != "" && len(m.Ports) > 0 {
+		var err error
+		if p.published, err = openPublished(c.Published); err != nil {
+			return nil, err
 		}
+		p.host = m.Ports[0].Host.Addr()
 	}
-	return publicaddr.Is(a) && !ofThisHost(a)
+	listeners, err := m.listen(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return network.New(network.Config{
+		Route: p.route, Nameserver: nameserver(), Listeners: listeners, Connections: c.Limits.Connections, Bandwidth: c.Limits.Bandwidth,
+	})
 }
 
-// ofThisHost is true, too, where that can't be found out.
+// openPublished opens the directory of published ports, so that the machine's user can look up its entries.
+func openPublished(dir string) (*os.Root, error) {
+	if err := os.Chmod(dir, 0o711); err != nil { //nolint:gosec // a directory that contains only port numbers
+		return nil, err
+	}
+	return os.OpenRoot(dir)
+}
+
+// policy decides where a machine may connect to.
+type policy struct {
+	reach   []netip.Prefix
+	blocked []uint16
+	// own reports whether an address belongs to the host.
+	own func(netip.Addr) bool
+	// published has an entry for each port at host that leads to a guest. It may be nil.
+	published *os.Root
+	host      netip.Addr
+}
+
+// route implements network.Config.Route. A machine can connect to the published ports of guests, to the
+// networks in Reach, and to public addresses that do not belong to the host.
+func (p *policy) route(protocol string, to netip.AddrPort) (netip.AddrPort, bool) {
+	a := to.Addr()
+	if target, ok := p.toGuest(to); ok && protocol == "tcp" {
+		return target, true
+	}
+	switch {
+	case guest.Network.Prefix.Contains(a):
+		return to, false
+	case slices.ContainsFunc(p.reach, func(n netip.Prefix) bool { return n.Contains(a) }):
+		return to, true
+	}
+	return to, publicaddr.Is(a) && !slices.Contains(p.blocked, to.Port()) && !p.own(a)
+}
+
+// toGuest returns the host's address if to is the published port of a guest. A machine cannot send to the
+// host's loopback address, so the gateway stands for it.
+func (p *policy) toGuest(to netip.AddrPort) (netip.AddrPort, bool) {
+	if p.published == nil {
+		return to, false
+	}
+	if _, err := p.published.Lstat(strconv.Itoa(int(to.Port()))); err != nil {
+		return to, false
+	}
+	switch a := to.Addr(); {
+	case p.host.IsLoopback():
+		return netip.AddrPortFrom(p.host, to.Port()), a == guest.Network.Gateway
+	case p.host.IsUnspecified():
+		return to, p.own(a)
+	default:
+		return to, a == p.host
+	}
+}
+
+// ofThisHost reports whether an address belongs to the host. If that is unknown, it assumes so for
+// public addresses.
 func ofThisHost(a netip.Addr) bool {
 	own, err := net.InterfaceAddrs()
-	for _, o := range own {
-		if p, err := netip.ParsePrefix(o.String()); err != nil || p.Addr().Unmap() == a {
-			return true
-		}
+	if err != nil {
+		return publicaddr.Is(a)
 	}
-	return err != nil
+	return slices.ContainsFunc(own, func(o net.Addr) bool {
+		p, err := netip.ParsePrefix(o.String())
+		return err == nil && p.Addr().Unmap() == a
+	})
 }
 
 // listen at the ports of the host.

@@ -3,26 +3,71 @@ package vm
 import (
 	"net"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"testing"
 )
 
-// A machine reaches the internet, and of the rest what its provider allows.
-func TestReach(t *testing.T) {
-	m := &Machine{Reach: []netip.Prefix{netip.MustParsePrefix("10.1.0.0/16")}}
-	for address, want := range map[string]bool{
-		"1.1.1.1": true, "10.1.2.3": true, "10.2.0.1": false, "127.0.0.1": false, "169.254.169.254": false, "192.168.1.1": false, "100.64.0.1": false,
+// The test evaluates the policy and connects to nothing.
+func TestRoute(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.Symlink("/guests/web", filepath.Join(dir, "20001")); err != nil {
+		t.Fatal(err)
+	}
+	published, err := openPublished(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer published.Close() //nolint:errcheck // only read
+	const own, same = "5.5.5.5", "="
+	for _, c := range []struct{ host, protocol, to, want string }{
+		{own, "tcp", "1.1.1.1:443", same},
+		{own, "udp", "1.1.1.1:53", same},
+		{own, "tcp", "1.1.1.1:25", ""},
+		{own, "udp", "1.1.1.1:25", ""},
+		{own, "tcp", "10.1.2.3:25", same},
+		{own, "tcp", "10.2.0.1:20001", ""},
+		{own, "tcp", "127.0.0.1:20001", ""},
+		{own, "tcp", "169.254.169.254:80", ""},
+		{own, "tcp", "168.63.129.16:80", ""},
+		{own, "tcp", "100.64.0.1:80", ""},
+		{own, "tcp", "192.168.127.1:20001", ""},
+		{own, "tcp", own + ":20001", same},
+		{own, "udp", own + ":20001", ""},
+		{own, "tcp", own + ":20002", ""},
+		{own, "tcp", own + ":22", ""},
+		{"10.9.9.9", "tcp", "10.9.9.9:20001", same},
+		{"10.9.9.9", "tcp", own + ":20001", ""},
+		{"0.0.0.0", "tcp", own + ":20001", same},
+		{"0.0.0.0", "tcp", "10.2.0.1:20001", ""},
+		{"127.0.0.1", "tcp", "192.168.127.1:20001", "127.0.0.1:20001"},
+		{"127.0.0.1", "tcp", "192.168.127.1:20002", ""},
+		{"127.0.0.1", "tcp", "1.1.1.1:20001", same},
 	} {
-		if got := m.reach(netip.MustParseAddr(address)); got != want {
-			t.Errorf("%s: %v, want %v", address, got, want)
+		p := &policy{
+			reach: []netip.Prefix{netip.MustParsePrefix("10.1.0.0/16")}, blocked: []uint16{25}, published: published, host: netip.MustParseAddr(c.host),
+			own: func(a netip.Addr) bool { return a.String() == own },
+		}
+		got := ""
+		if to, ok := p.route(c.protocol, netip.MustParseAddrPort(c.to)); ok && to.String() == c.to {
+			got = same
+		} else if ok {
+			got = to.String()
+		}
+		if got != c.want {
+			t.Errorf("%+v: got %q", c, got)
 		}
 	}
+}
+
+func TestTheHostKnowsItsAddresses(t *testing.T) {
 	own, err := net.InterfaceAddrs()
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, a := range own {
-		if p := netip.MustParsePrefix(a.String()); m.reach(p.Addr()) || !ofThisHost(p.Addr()) {
-			t.Errorf("%s is the host's, and reached", p.Addr())
+		if p := netip.MustParsePrefix(a.String()); !ofThisHost(p.Addr()) {
+			t.Errorf("%s is not recognized", p.Addr())
 		}
 	}
 }

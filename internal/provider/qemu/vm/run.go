@@ -18,35 +18,47 @@ import (
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm/network"
 )
 
-// program is QEMU's.
-const program = "qemu-system-x86_64"
+// lockTime is how long to wait for the QEMU of a killed predecessor to exit.
+const lockTime = 5 * time.Second
 
-const (
-	// lockTime is how long a machine before may take to end whose process was killed.
-	lockTime = 5 * time.Second
-	// stopTime is how long a machine may take to end when it is told to.
-	stopTime = 8 * time.Second
-)
+// stateDir is the only part of a guest's directory that the machine's user owns.
+const stateDir = "state"
 
-// Config says how a machine is run.
+// Config contains the host's settings for a machine. Unlike a change to the Machine, a change to
+// these settings does not restart it.
 type Config struct {
-	// Dir is its directory.
+	// Dir is the guest's directory.
 	Dir string
 	// Agent is the path of infra-guest.
 	Agent string
 	// Accelerator is KVM or Emulation.
 	Accelerator string
-	// Log gets the console's first part, and what QEMU says.
+	// User is the user and group ID that this process and QEMU switch to. Zero keeps the current user.
+	User int
+	// Limits restrict the machine's network and disk.
+	Limits Limits
+	// Published is a directory with an entry for each port of the host that leads to a guest. The
+	// machine can connect to those ports. If it is empty, the machine cannot reach other guests.
+	Published string
+	// StopTimeout is how long the machine may take to shut down before it is killed.
+	StopTimeout time.Duration
+	// Log receives QEMU's own messages.
 	Log io.Writer
 }
 
-// Run the machine until it ends, or ctx does. It ends with this process, however that ends.
+// Run runs the machine until it exits. When ctx is canceled, it shuts the machine down. Run changes the
+// working directory and the user of the process, and the machine never outlives the process.
 func Run(ctx context.Context, c Config) error {
 	lock, err := hold(c.Dir)
 	if err != nil {
 		return err
 	}
 	defer lock.Close() //nolint:errcheck // nothing was written
+	paused, err := os.OpenFile(filepath.Join(c.Dir, pausedFile), os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return err
+	}
+	defer paused.Close() //nolint:errcheck // nothing was written
 	m, err := readMachine(c.Dir)
 	if err != nil {
 		return err
@@ -61,18 +73,30 @@ func Run(ctx context.Context, c Config) error {
 	if err := seed(c.Dir, c.Agent); err != nil {
 		return fmt.Errorf("seed: %w", err)
 	}
-	listeners, err := m.listen(ctx)
+	wires, err := m.network(ctx, &c)
 	if err != nil {
 		return err
 	}
-	wires, err := network.New(network.Config{Reach: m.reach, Nameserver: nameserver(), Listeners: listeners})
+	program, err := findProgram(emulator)
 	if err != nil {
 		return err
 	}
-	return m.run(ctx, &c, lock, wires)
+	command := m.command(&c)
+	defer command.close()
+	if command.err != nil {
+		return command.err
+	}
+	if err := enterState(c.Dir, c.User); err != nil {
+		return err
+	}
+	cmd := exec.Command(program, command.args...) //nolint:gosec,noctx // the machine shuts down before QEMU is killed
+	cmd.Stdout, cmd.Stderr, cmd.Dir = c.Log, c.Log, "/"
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
+	cmd.ExtraFiles = append([]*os.File{lock}, command.files...)
+	return (&process{cmd: cmd, wires: wires, paused: paused, stopTimeout: c.StopTimeout, cloud: m.Image != ""}).run(ctx)
 }
 
-// hold the directory against a second machine. The lock is QEMU's, too.
+// hold locks the directory against a second machine. QEMU inherits the lock.
 func hold(dir string) (*os.File, error) {
 	lock, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
@@ -84,86 +108,97 @@ func hold(dir string) (*os.File, error) {
 	case err := <-held:
 		return lock, err
 	case <-time.After(lockTime):
-		return nil, errors.New("a virtual machine is already running in this directory") // the file stays open as long as somebody waits for it
+		return nil, errors.New("a virtual machine is already running in this directory") // the goroutine still uses the file
 	}
 }
 
-// run QEMU, and do its part for the machine.
-func (m *Machine) run(ctx context.Context, c *Config, lock *os.File, wires *network.Network) error {
-	args, err := m.arguments(c.Dir, c.Accelerator)
-	if err != nil {
-		return err
+// process is one run of QEMU. The working directory is the state directory.
+type process struct {
+	cmd         *exec.Cmd
+	wires       *network.Network
+	paused      *os.File
+	stopTimeout time.Duration
+	cloud       bool
+
+	line    *serialLine
+	monitor *monitor
+}
+
+// run starts QEMU and serves its sockets until it exits.
+func (p *process) run(ctx context.Context) error {
+	if ctx.Err() != nil {
+		return nil //nolint:nilerr // a stop is not a failure
 	}
-	cmd := exec.Command(program, args...) //nolint:gosec,noctx // it is told to end by its agent first
-	cmd.Stdout, cmd.Stderr = c.Log, c.Log
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
 	var ours [lockFD - networkFD]net.Conn
-	defer func() {
-		for _, c := range ours {
-			if c != nil {
-				_ = c.Close() // QEMU has ended
-			}
-		}
-	}()
+	var theirs []*os.File
 	for i := range ours {
 		here, there, err := pair()
 		if err != nil {
 			return err
 		}
-		ours[i], cmd.ExtraFiles = here, append(cmd.ExtraFiles, there)
+		defer here.Close() //nolint:errcheck,gocritic // QEMU has exited by then
+		ours[i], theirs = here, append(theirs, there)
 	}
-	cmd.ExtraFiles = append(cmd.ExtraFiles, lock)
-	// The child is told of the end of the thread that made it, not of the process.
+	p.cmd.ExtraFiles = append(theirs[:len(theirs):len(theirs)], p.cmd.ExtraFiles...)
+	// The kernel kills QEMU when the thread that started it exits.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	cmd.SysProcAttr = killWithParent()
-	err = cmd.Start()
-	for _, f := range cmd.ExtraFiles[:len(ours)] {
-		_ = f.Close() // QEMU has it
+	err := startDependent(p.cmd)
+	for _, f := range theirs {
+		_ = f.Close() // QEMU has a copy
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", program, err)
+		return err
 	}
 	at := func(fd int) net.Conn { return ours[fd-networkFD] }
-	l := &serialLine{conn: at(lineFD), state: filepath.Join(c.Dir, "state")}
+	p.line, p.monitor = &serialLine{conn: at(lineFD), state: "."}, &monitor{conn: at(monitorFD), paused: p.paused}
 	var poweredOff bool
 	var parts errgroup.Group
 	running, ended := context.WithCancel(context.Background())
-	parts.Go(func() error { return wires.Run(running, at(networkFD)) })
-	parts.Go(func() (err error) { poweredOff, err = monitor(at(monitorFD)); return err })
-	parts.Go(func() error { return keepFirst(at(consoleFD), c.Log) })
-	parts.Go(l.read)
-	parts.Go(func() error { return stopWith(ctx, running, l, cmd.Process) })
-	err = cmd.Wait()
+	parts.Go(func() error { return p.wires.Run(running, at(networkFD)) })
+	parts.Go(func() error { poweredOff = p.monitor.run(); return nil })
+	parts.Go(func() error { newConsole(".").record(at(consoleFD)); return nil })
+	parts.Go(func() error { p.line.read(running); return nil })
+	parts.Go(func() error { return p.stopWith(ctx, running) })
+	err = p.cmd.Wait()
 	ended()
 	err = errors.Join(err, parts.Wait())
-	if poweredOff && ctx.Err() == nil {
-		return l.end()
+	if poweredOff && ctx.Err() == nil { // a requested stop also ends with a power-off
+		return p.line.end()
 	}
 	return err
 }
 
-// stopWith has the machine end once ctx does: gently, if its agent is there to do it.
-func stopWith(ctx, running context.Context, l *serialLine, qemu *os.Process) error {
+// powerButtonDelay is how long the agent has to start the shutdown before the power button is pressed.
+const powerButtonDelay = 10 * time.Second
+
+// stopWith shuts the machine down once ctx is canceled. It asks the agent, then presses the power button
+// in case the agent is not running, and finally kills QEMU.
+func (p *process) stopWith(ctx, running context.Context) error {
 	select {
 	case <-running.Done():
 		return nil
 	case <-ctx.Done():
 	}
-	if l.stop() {
+	// Without a cloud image, nothing runs before the agent that a power loss could damage.
+	if p.cloud || p.line.agentStarted() {
+		p.line.stop()
+		button := time.AfterFunc(min(powerButtonDelay, p.stopTimeout/2), func() { p.monitor.execute("system_powerdown") })
+		defer button.Stop()
 		select {
 		case <-running.Done():
 			return nil
-		case <-time.After(stopTime):
+		case <-time.After(p.stopTimeout):
+			_, _ = fmt.Fprintf(p.cmd.Stderr, "infra-vm: the machine did not shut down within %s and is killed\n", p.stopTimeout)
 		}
 	}
-	if err := qemu.Kill(); !errors.Is(err, os.ErrProcessDone) {
+	if err := p.cmd.Process.Kill(); !errors.Is(err, os.ErrProcessDone) {
 		return err
 	}
 	return nil
 }
 
-// pair of connected sockets: one for this process, one for QEMU.
+// pair returns connected sockets for this process and for QEMU.
 func pair() (here net.Conn, there *os.File, err error) {
 	fds, err := socketpair()
 	if err != nil {
@@ -173,16 +208,4 @@ func pair() (here net.Conn, there *os.File, err error) {
 	defer own.Close() //nolint:errcheck // the connection has a copy
 	here, err = net.FileConn(own)
 	return here, os.NewFile(uintptr(fds[1]), "there"), err
-}
-
-// logged is how much of a console the log gets.
-const logged = 256 << 10
-
-// keepFirst writes the first part of what comes, and reads the rest: whoever is in the
-// machine can fill a console.
-func keepFirst(from io.Reader, log io.Writer) error {
-	if _, err := io.CopyN(log, from, logged); err == nil {
-		_, _ = io.Copy(io.Discard, from) // it ends with QEMU
-	}
-	return nil
 }

@@ -2,13 +2,14 @@ package vm
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
 	"net"
-	"os"
 	"path/filepath"
 	"sync"
+	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/atomicfile"
@@ -25,16 +26,13 @@ type serialLine struct {
 	last  *guest.End
 }
 
-// read what the agent says, until QEMU ends. Whoever is root in the machine can say
-// anything: what isn't understood is left out.
-func (l *serialLine) read() error {
-	if err := os.MkdirAll(l.state, 0o700); err != nil {
-		return err
-	}
-	words := bufio.NewScanner(l.conn)
-	for words.Scan() {
+// read handles the agent's messages until QEMU exits. Root in the machine can send anything, so
+// invalid messages are ignored.
+func (l *serialLine) read(running context.Context) {
+	saved := ""
+	for lines := bufio.NewScanner(l.conn); lines.Scan(); {
 		var w guest.HostMessage
-		if json.Unmarshal(words.Bytes(), &w) != nil {
+		if json.Unmarshal(lines.Bytes(), &w) != nil {
 			continue
 		}
 		l.mu.Lock()
@@ -45,28 +43,37 @@ func (l *serialLine) read() error {
 			l.there, l.last = true, nil
 		}
 		l.mu.Unlock()
-		if w.HostKey != "" {
-			if err := atomicfile.Write(filepath.Join(l.state, guest.HostKeyFile+".pub"), []byte(w.HostKey+"\n"), 0o600); err != nil {
-				return err
-			}
+		if w.HostKey != "" && w.HostKey != saved {
+			saved = w.HostKey
+			l.saveHostKey(running, saved)
 		}
 	}
-	_, _ = io.Copy(io.Discard, l.conn) // a word that is too long is the last one that is heard
-	return nil
+	_, _ = io.Copy(io.Discard, l.conn) // nothing is read after a line that is too long
 }
 
-// stop tells the agent to end the machine; false: there is none yet.
-func (l *serialLine) stop() bool {
+// saveHostKey retries until the key is saved or QEMU exits, because the host's disk may be full.
+func (l *serialLine) saveHostKey(running context.Context, key string) {
+	for atomicfile.Write(filepath.Join(l.state, guest.HostKeyFile+".pub"), []byte(key+"\n"), 0o600) != nil {
+		select {
+		case <-running.Done():
+			return
+		case <-time.After(resumeInterval):
+		}
+	}
+}
+
+// agentStarted reports whether the agent has sent a message since the machine started.
+func (l *serialLine) agentStarted() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.there {
-		return false
+	return l.there
+}
+
+// stop asks the agent to shut the machine down. QEMU queues the message until the agent opens the port.
+func (l *serialLine) stop() {
+	if data, err := json.Marshal(guest.HostMessage{Stop: true}); err == nil {
+		_, _ = l.conn.Write(append(data, '\n')) // it fails only if QEMU has exited
 	}
-	data, err := json.Marshal(guest.HostMessage{Stop: true})
-	if err == nil {
-		_, err = l.conn.Write(append(data, '\n'))
-	}
-	return err == nil
 }
 
 // end writes down that the machine has powered itself off.

@@ -1,9 +1,24 @@
 package vm
 
-import "golang.org/x/sys/unix"
+import (
+	"errors"
+	"os/exec"
 
-// killWithParent returns the attributes of a process that is killed when its parent thread exits.
-func killWithParent() *unix.SysProcAttr { return &unix.SysProcAttr{Pdeathsig: unix.SIGKILL} }
+	"golang.org/x/sys/unix"
+)
+
+// startDependent starts a process that is killed when the calling thread exits, and that does not
+// receive SIGTERM. When the host shuts down, systemd sends that signal to every process at once, and
+// QEMU would exit before the machine has shut down. The caller must be locked to its thread.
+func startDependent(cmd *exec.Cmd) error {
+	var blocked, previous unix.Sigset_t
+	blocked.Val[0] = 1<<(unix.SIGTERM-1) | 1<<(unix.SIGHUP-1) | 1<<(unix.SIGINT-1)
+	if err := unix.PthreadSigmask(unix.SIG_BLOCK, &blocked, &previous); err != nil {
+		return err
+	}
+	cmd.SysProcAttr = &unix.SysProcAttr{Pdeathsig: unix.SIGKILL}
+	return errors.Join(cmd.Start(), unix.PthreadSigmask(unix.SIG_SETMASK, &previous, nil))
+}
 
 // socketpair returns two connected sockets that child processes do not inherit.
 func socketpair() ([2]int, error) {

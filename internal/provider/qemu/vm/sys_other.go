@@ -4,11 +4,13 @@ package vm
 
 import (
 	"errors"
-	"syscall"
+	"os/exec"
 )
 
 // Virtual machines run only on Linux. This file lets the controller compile on other systems.
 
-func killWithParent() *syscall.SysProcAttr { return nil }
+var errNotLinux = errors.New("virtual machines require Linux")
 
-func socketpair() ([2]int, error) { return [2]int{}, errors.New("virtual machines require Linux") }
+func startDependent(*exec.Cmd) error { return errNotLinux }
+
+func socketpair() ([2]int, error) { return [2]int{}, errNotLinux }

@@ -1,20 +1,22 @@
 package network
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
+	"math"
 	"net"
 	"net/netip"
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
 	"gvisor.dev/gvisor/pkg/tcpip"
 	"gvisor.dev/gvisor/pkg/tcpip/adapters/gonet"
 	"gvisor.dev/gvisor/pkg/tcpip/network/ipv4"
 	"gvisor.dev/gvisor/pkg/tcpip/stack"
 	"gvisor.dev/gvisor/pkg/tcpip/transport/tcp"
-	"gvisor.dev/gvisor/pkg/tcpip/transport/udp"
 	"gvisor.dev/gvisor/pkg/waiter"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
@@ -22,99 +24,62 @@ import (
 
 const (
 	dialTimeout = 30 * time.Second
-	// idle is how long a flow of datagrams lasts in which nothing comes.
-	idle = 2 * time.Minute
+	// drainTime is how long one direction of a connection is still relayed after the other has failed.
+	drainTime = 5 * time.Second
 )
 
-// target of a connection that the machine makes; "": it may not.
-func (n *Network) target(id stack.TransportEndpointID) string {
-	to := netip.AddrFrom4(id.LocalAddress.As4())
-	switch {
-	case to == guest.Network.Gateway && id.LocalPort == 53 && n.config.Nameserver != "":
+// target returns the address to dial for a destination of the machine, or "" if it is not allowed.
+func (n *Network) target(protocol string, id stack.TransportEndpointID) string {
+	to := netip.AddrPortFrom(netip.AddrFrom4(id.LocalAddress.As4()), id.LocalPort)
+	if to == netip.AddrPortFrom(guest.Network.Gateway, 53) && n.config.Nameserver != "" {
 		return net.JoinHostPort(n.config.Nameserver, "53")
-	case guest.Network.Prefix.Contains(to) || !n.config.Reach(to):
-		return ""
 	}
-	return netip.AddrPortFrom(to, id.LocalPort).String()
+	if to, ok := n.config.Route(protocol, to); ok {
+		return to.String()
+	}
+	return ""
 }
 
-// connect the machine to where it wants, or refuse it.
+// newSlots returns a semaphore that enforces Config.Connections.
+func (n *Network) newSlots() *semaphore.Weighted {
+	return semaphore.NewWeighted(cmp.Or(int64(n.config.Connections), math.MaxInt64))
+}
+
+// connect relays or refuses an outbound connection. It runs in its own goroutine.
 func (n *Network) connect(r *tcp.ForwarderRequest) {
-	target := n.target(r.ID())
-	if target == "" {
+	target := n.target("tcp", r.ID())
+	if target == "" || !n.outbound.TryAcquire(1) {
 		r.Complete(true)
 		return
 	}
-	go func() {
-		there, err := n.dial(context.Background(), "tcp", target)
-		if err != nil {
-			r.Complete(true)
-			return
-		}
-		var queue waiter.Queue
-		endpoint, failed := r.CreateEndpoint(&queue)
-		r.Complete(failed != nil)
-		if failed != nil {
-			_ = there.Close() // nothing was written
-			return
-		}
-		relay(gonet.NewTCPConn(&queue, endpoint), there)
-	}()
-}
-
-// exchange datagrams of the machine, from one of its ports to one target.
-func (n *Network) exchange(r *udp.ForwarderRequest) {
-	target := n.target(r.ID())
-	if target == "" {
+	defer n.outbound.Release(1)
+	there, err := n.dial(context.Background(), "tcp", target)
+	if err != nil {
+		r.Complete(true)
 		return
 	}
 	var queue waiter.Queue
 	endpoint, failed := r.CreateEndpoint(&queue)
+	r.Complete(failed != nil)
 	if failed != nil {
+		_ = there.Close() // nothing was written
 		return
 	}
-	here := gonet.NewUDPConn(&queue, endpoint)
-	go func() {
-		there, err := n.dial(context.Background(), "udp", target)
-		if err != nil {
-			_ = here.Close()
-			return
-		}
-		var flows sync.WaitGroup
-		flows.Go(func() { datagrams(here, there) })
-		flows.Go(func() { datagrams(there, here) })
-		flows.Wait()
-	}()
-}
-
-// datagrams go from one to the other until nothing has come for a while.
-func datagrams(from, to net.Conn) {
-	defer from.Close() //nolint:errcheck // datagrams are gone once they are written
-	defer to.Close()   //nolint:errcheck // likewise
-	buffer := make([]byte, maxFrame)
-	for {
-		if err := from.SetReadDeadline(time.Now().Add(idle)); err != nil {
-			return
-		}
-		size, err := from.Read(buffer)
-		if err != nil {
-			return
-		}
-		if _, err := to.Write(buffer[:size]); err != nil {
-			return
-		}
-	}
+	relay(gonet.NewTCPConn(&queue, endpoint), there)
 }
 
 // forward what comes to a port of the host to one of the machine's.
 func (n *Network) forward(ctx context.Context, l net.Listener, port uint16) error {
 	machine := tcpip.FullAddress{NIC: nic, Addr: tcpip.AddrFrom4(guest.Network.Address.As4()), Port: port}
-	for {
+	// Each port has its own limit, so that a busy service does not block SSH. Further clients wait in the
+	// listener's backlog.
+	for slots := n.newSlots(); slots.Acquire(ctx, 1) == nil; {
 		here, err := l.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			return nil
 		}
 		if err != nil { // too many open files, for instance: the next one may do better
+			slots.Release(1)
 			select {
 			case <-time.After(100 * time.Millisecond):
 				continue
@@ -123,6 +88,7 @@ func (n *Network) forward(ctx context.Context, l net.Listener, port uint16) erro
 			}
 		}
 		go func() {
+			defer slots.Release(1)
 			ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 			defer cancel()
 			there, err := gonet.DialContextTCP(ctx, n.stack, machine, ipv4.ProtocolNumber)
@@ -133,15 +99,19 @@ func (n *Network) forward(ctx context.Context, l net.Listener, port uint16) erro
 			relay(here, there)
 		}()
 	}
+	return nil
 }
 
 // relay bytes both ways until both have ended.
 func relay(a, b net.Conn) {
 	var flows sync.WaitGroup
 	flow := func(from, to net.Conn) {
-		_, _ = io.Copy(to, from) // an error ends the flow, as the end does
+		_, err := io.Copy(to, from)
 		if half, ok := to.(interface{ CloseWrite() error }); ok {
 			_ = half.CloseWrite()
+		}
+		if err != nil { // a peer that never closes its side must not hold the slot of a broken connection
+			_ = to.SetReadDeadline(time.Now().Add(drainTime))
 		}
 	}
 	flows.Go(func() { flow(a, b) })

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 
+	"golang.org/x/time/rate"
 	"gvisor.dev/gvisor/pkg/buffer"
 	"gvisor.dev/gvisor/pkg/tcpip/stack"
 )
@@ -16,10 +17,18 @@ import (
 // maxFrame is more than any that the machine may send.
 const maxFrame = 64 << 10
 
+// newLimiter returns the limiter for one direction. It allows a burst of a tenth of a second.
+func (n *Network) newLimiter() *rate.Limiter {
+	if n.config.Bandwidth == 0 {
+		return rate.NewLimiter(rate.Inf, 0)
+	}
+	return rate.NewLimiter(rate.Limit(n.config.Bandwidth), max(maxFrame, int(n.config.Bandwidth/10)))
+}
+
 // receive frames from QEMU, which writes the length of each before it: 4 bytes, the highest
 // first.
-func (n *Network) receive(wire net.Conn) error {
-	in := bufio.NewReaderSize(wire, maxFrame)
+func (n *Network) receive(ctx context.Context, wire net.Conn) error {
+	in, limiter := bufio.NewReaderSize(wire, maxFrame), n.newLimiter()
 	for {
 		var size [4]byte
 		if _, err := io.ReadFull(in, size[:]); err != nil {
@@ -33,6 +42,9 @@ func (n *Network) receive(wire net.Conn) error {
 		if _, err := io.ReadFull(in, frame); err != nil {
 			return ended(err)
 		}
+		if err := limiter.WaitN(ctx, len(frame)); err != nil {
+			return ended(err)
+		}
 		packet := stack.NewPacketBuffer(stack.PacketBufferOptions{Payload: buffer.MakeWithData(frame)})
 		n.link.InjectInbound(0, packet)
 		packet.DecRef()
@@ -40,7 +52,7 @@ func (n *Network) receive(wire net.Conn) error {
 }
 
 func (n *Network) send(ctx context.Context, wire net.Conn) error {
-	for {
+	for limiter := n.newLimiter(); ; {
 		packet := n.link.ReadContext(ctx)
 		if packet == nil {
 			return ended(ctx.Err())
@@ -48,6 +60,9 @@ func (n *Network) send(ctx context.Context, wire net.Conn) error {
 		frame := packet.ToView().AsSlice()
 		_, err := wire.Write(append(binary.BigEndian.AppendUint32(make([]byte, 0, 4+len(frame)), uint32(len(frame))), frame...))
 		packet.DecRef()
+		if err == nil {
+			err = limiter.WaitN(ctx, len(frame))
+		}
 		if err != nil {
 			return ended(err)
 		}

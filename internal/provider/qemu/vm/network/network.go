@@ -1,6 +1,6 @@
 // Package network connects one virtual machine through a user-space TCP/IP stack, so it requires no
 // privileges on the host. The machine has one address. Through its gateway, it can connect to the
-// destinations that the host can reach and Config.Reach allows.
+// destinations that the host can reach and Config.Route allows.
 package network
 
 import (
@@ -11,6 +11,7 @@ import (
 	"net/netip"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 	"gvisor.dev/gvisor/pkg/tcpip"
 	"gvisor.dev/gvisor/pkg/tcpip/link/channel"
 	"gvisor.dev/gvisor/pkg/tcpip/link/ethernet"
@@ -35,14 +36,19 @@ const (
 
 // Config of a Network.
 type Config struct {
-	// Reach tells which addresses the machine may connect to. It is asked for each
-	// connection.
-	Reach func(netip.Addr) bool
-	// Nameserver answers what the machine asks its gateway, whatever Reach says. Empty:
+	// Route returns the address to dial for a destination, and whether the machine may connect to it.
+	// The protocol is tcp or udp.
+	Route func(protocol string, to netip.AddrPort) (netip.AddrPort, bool)
+	// Nameserver answers what the machine asks its gateway, whatever Route says. Empty:
 	// there are no names.
 	Nameserver string
 	// Listeners of the host by the machine's port that they lead to.
 	Listeners map[net.Listener]uint16
+	// Connections is the maximum number of outbound TCP connections, and of inbound connections for each
+	// listener. The maximum number of UDP flows is a quarter of it. Zero means no limit.
+	Connections int
+	// Bandwidth limits each direction, in bytes per second. Zero means no limit.
+	Bandwidth int64
 }
 
 // Network of one machine.
@@ -51,11 +57,16 @@ type Network struct {
 	stack  *stack.Stack
 	link   *channel.Endpoint
 	dial   func(ctx context.Context, network, address string) (net.Conn, error)
+
+	outbound *semaphore.Weighted
+	flows    flowTable
 }
 
 // New makes a Network. Close ends it.
 func New(c Config) (*Network, error) {
 	n := &Network{config: c, link: channel.New(queued, mtu+14, gatewayMAC), dial: (&net.Dialer{Timeout: dialTimeout}).DialContext}
+	n.outbound = n.newSlots()
+	n.flows = flowTable{limit: (c.Connections + 3) / 4, idle: idle, open: map[*flow]struct{}{}}
 	n.stack = stack.New(stack.Options{
 		NetworkProtocols:   []stack.NetworkProtocolFactory{ipv4.NewProtocol, arp.NewProtocol},
 		TransportProtocols: []stack.TransportProtocolFactory{tcp.NewProtocol, udp.NewProtocol, icmp.NewProtocol4},
@@ -95,12 +106,13 @@ func (n *Network) Run(ctx context.Context, wire net.Conn) error {
 		}
 	})
 	defer stop()
-	g.Go(func() error { return n.receive(wire) })
+	g.Go(func() error { return n.receive(ctx, wire) })
 	g.Go(func() error { return n.send(ctx, wire) })
 	for l, port := range n.config.Listeners {
 		g.Go(func() error { return n.forward(ctx, l, port) })
 	}
 	err := g.Wait()
+	n.flows.closeAll()
 	n.stack.Close()
 	if errors.Is(err, errEnded) {
 		return nil

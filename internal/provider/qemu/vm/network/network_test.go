@@ -51,7 +51,7 @@ func machine(t *testing.T, c Config, dial func(ctx context.Context, network, add
 	ended := make(chan error, 3)
 	go func() { ended <- n.Run(ctx, here) }()
 	go func() { ended <- m.send(ctx, there) }()
-	go func() { ended <- m.receive(there) }()
+	go func() { ended <- m.receive(ctx, there) }()
 	t.Cleanup(func() {
 		cancel()
 		m.stack.Close()
@@ -134,7 +134,8 @@ func TestNetwork(t *testing.T) {
 	}
 	server := netip.MustParseAddrPort("93.184.216.34:7")
 	s := machine(t, Config{
-		Reach: func(a netip.Addr) bool { return a == server.Addr() }, Listeners: map[net.Listener]uint16{inside: 80}, Nameserver: "9.9.9.9",
+		Route:     func(_ string, to netip.AddrPort) (netip.AddrPort, bool) { return to, to == server },
+		Listeners: map[net.Listener]uint16{inside: 80}, Nameserver: "9.9.9.9",
 	}, func(ctx context.Context, network, address string) (net.Conn, error) {
 		for _, a := range []struct{ network, address, to string }{
 			{"tcp", server.String(), stream}, {"udp", server.String(), datagrams}, {"udp", "9.9.9.9:53", datagrams},

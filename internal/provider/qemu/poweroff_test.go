@@ -21,7 +21,7 @@ func TestCloudImage(t *testing.T) {
 	d := &provider.Deployment{
 		Ref: provider.Ref{Workspace: "default", Name: "web", Tenant: "did:web:a.example.com", Identity: "web"}, Generation: 1,
 		Spec: &v1alpha1.ManagedDeploymentSpec{SSHAuthorizedKeys: []string{string(testguest.Line(key))}, Workloads: []v1alpha1.Workload{{
-			Name: "main", Image: "file://" + path + "#sha256=" + digest(t, path), Storage: ptr.To(resource.MustParse("4Gi")),
+			Name: "main", Image: "file://" + path + "#sha256=" + digest(t, "sha256", path), Storage: ptr.To(resource.MustParse("4Gi")),
 		}}},
 	}
 	p := start(t, t.TempDir())

@@ -1,0 +1,82 @@
+package local
+
+import (
+	"context"
+	"maps"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
+
+	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+// inspectInterval is how often running guests are inspected for changes.
+const inspectInterval = 2 * time.Second
+
+// Inspector is a Kind that knows more about its guests than whether their processes run.
+type Inspector interface {
+	// Inspect returns the report for the guest in a directory. It is called often, so it must be cheap.
+	Inspect(dir string) Report
+	// Warning returns what Check found to limit the guests' isolation, or nil.
+	Warning() *provider.Warning
+}
+
+// Report describes the problems of a guest. The zero value means that there are none.
+type Report struct {
+	// Paused is the diagnostic code of a guest whose process runs but makes no progress.
+	Paused string
+	// BootProblem becomes provider.Guest.BootProblem.
+	BootProblem string
+}
+
+// Warning checks the host, and returns what limits the isolation of its guests, or nil.
+func (p *Provider) Warning(ctx context.Context) (*provider.Warning, error) {
+	k, ok := p.kind.(Inspector)
+	if !ok {
+		return nil, nil
+	}
+	if err := p.check(ctx); err != nil {
+		return nil, err
+	}
+	return k.Warning(), nil
+}
+
+// inspect adds the Kind's reports to an observation.
+func (p *Provider) inspect(at deploymentDir, o *provider.Observed) {
+	k, ok := p.kind.(Inspector)
+	if !ok {
+		return
+	}
+	o.Warning = k.Warning()
+	for i := range o.Guests {
+		g := &o.Guests[i]
+		report := k.Inspect(filepath.Join(at.guests(), g.Name))
+		g.BootProblem = report.BootProblem
+		if report.Paused != "" && g.Phase == v1alpha1.GuestRunning {
+			g.Phase = v1alpha1.GuestLost
+		}
+		if report.Paused != "" {
+			g.Reason = report.Paused
+		}
+	}
+}
+
+// pollReports notifies the controllers when the report of a running guest changes, until the provider is closed.
+func (p *Provider) pollReports(k Inspector) {
+	var previous map[string]Report
+	wait.UntilWithContext(p.ctx, func(context.Context) {
+		p.mu.Lock()
+		dirs := slices.Collect(maps.Keys(p.watches))
+		p.mu.Unlock()
+		current := map[string]Report{}
+		for _, dir := range dirs {
+			if current[dir] = k.Inspect(dir); current[dir] != previous[dir] {
+				p.tell(deploymentDir{dir: filepath.Dir(filepath.Dir(dir))})
+			}
+		}
+		previous = current
+	}, inspectInterval)
+}

@@ -1,0 +1,154 @@
+package qemu
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/klog/v2"
+
+	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
+)
+
+const (
+	// keepFailure is how long the error of a download is returned before the download is retried. Every
+	// deployment that waits for the image asks within that time.
+	keepFailure = 15 * time.Second
+	// keepUnused is how long an image stays after its last guest was deleted.
+	keepUnused = 7 * 24 * time.Hour
+	// expireInterval is how often unused images are looked for.
+	expireInterval = time.Hour
+	// partialPrefix starts the name of an unfinished download.
+	partialPrefix = ".new-"
+)
+
+// cache downloads images in the background and deletes those that are no longer used. The
+// modification time of an image is when it was last seen in use.
+type cache struct {
+	dir string
+	// guestDirs returns the directories of all guests.
+	guestDirs    func() ([]string, error)
+	stallTimeout time.Duration
+
+	ctx     context.Context // of the downloads
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+
+	mu        sync.Mutex
+	downloads map[string]*download // by URL and checksum
+}
+
+func newCache(dir string, guestDirs func() ([]string, error)) *cache {
+	c := &cache{dir: dir, guestDirs: guestDirs, stallTimeout: stallTimeout, downloads: map[string]*download{}}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	return c
+}
+
+// path returns where an image is stored.
+func (c *cache) path(i *image) string { return filepath.Join(c.dir, i.digest+".qcow2") }
+
+// ensure returns nil if the image is in the cache. Otherwise it starts a download and returns a
+// provider.PendingError, or returns why the last download failed.
+func (c *cache) ensure(i *image) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err := os.Chtimes(c.path(i), time.Time{}, time.Now()); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := c.ctx.Err(); err != nil {
+		return err
+	}
+	for key, d := range c.downloads {
+		if d.err != nil && time.Since(d.failedAt) > keepFailure {
+			delete(c.downloads, key)
+		}
+	}
+	key := i.from.String() + "#" + i.digest
+	d := c.downloads[key]
+	if d == nil {
+		d = &download{stallTimeout: c.stallTimeout}
+		c.downloads[key] = d
+		c.running.Go(func() {
+			err := c.fetch(c.ctx, i, d)
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			if d.err, d.failedAt = err, time.Now(); err == nil {
+				delete(c.downloads, key)
+			}
+		})
+	}
+	if d.err != nil {
+		return d.err
+	}
+	return &provider.PendingError{Code: provider.CodeImageDownloading, Progress: d.progress()}
+}
+
+// run deletes unused images until ctx is canceled, and then stops the downloads.
+func (c *cache) run(ctx context.Context) {
+	wait.UntilWithContext(ctx, func(ctx context.Context) {
+		if err := c.expire(time.Now()); err != nil {
+			klog.FromContext(ctx).Error(err, "Failed to delete unused images")
+		}
+	}, expireInterval)
+	c.mu.Lock()
+	c.cancel()
+	c.mu.Unlock()
+	c.running.Wait()
+}
+
+// expire deletes old images that no disk depends on, and abandoned downloads. It deletes nothing if it
+// cannot read a guest's disk.
+func (c *cache) expire(now time.Time) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	entries, err := os.ReadDir(c.dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	used, err := c.used()
+	if err != nil {
+		return err
+	}
+	var errs []error
+	for _, e := range entries {
+		path, keep := filepath.Join(c.dir, e.Name()), keepUnused
+		if strings.HasPrefix(e.Name(), partialPrefix) {
+			keep = fetchTimeout
+		} else if !cachedName.MatchString(e.Name()) {
+			continue
+		}
+		if used[e.Name()] {
+			errs = append(errs, os.Chtimes(path, time.Time{}, now))
+		} else if info, err := e.Info(); err == nil && now.Sub(info.ModTime()) > keep {
+			errs = append(errs, os.Remove(path))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// used returns the file names of the images that disks depend on.
+func (c *cache) used() (map[string]bool, error) {
+	dirs, err := c.guestDirs()
+	if err != nil {
+		return nil, err
+	}
+	used := map[string]bool{}
+	for _, dir := range dirs {
+		base, err := vm.Base(dir)
+		if err != nil {
+			return nil, err
+		}
+		used[filepath.Base(base)] = true
+	}
+	return used, nil
+}

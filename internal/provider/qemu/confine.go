@@ -1,0 +1,94 @@
+package qemu
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
+)
+
+// Reasons of the provider's warning.
+const (
+	ReasonEmulated   = "KVMUnavailable"
+	ReasonUnconfined = "Unconfined"
+)
+
+// How long a machine may take to shut down. infra-vm then kills QEMU, so it exits within exitTimeout.
+const (
+	stopTimeout         = 30 * time.Second
+	emulatedStopTimeout = 90 * time.Second
+	exitTimeout         = emulatedStopTimeout + 10*time.Second
+)
+
+// host describes how this host can confine machines.
+type host struct {
+	accelerator string
+	// users is true if each machine gets its own user, and scopes if it gets its own systemd scope.
+	users, scopes bool
+}
+
+// probeHost tries each means of confinement.
+func probeHost(ctx context.Context, firstUID int) (*host, error) {
+	h, root := &host{}, os.Geteuid() == 0
+	var err error
+	if root && firstUID != 0 {
+		h.accelerator, err = vm.Accelerator(ctx, firstUID)
+		h.users = err == nil
+	}
+	if !h.users {
+		if h.accelerator, err = vm.Accelerator(ctx, 0); err != nil {
+			return nil, err
+		}
+	}
+	if _, err := os.Stat("/run/systemd/system"); root && err == nil { // see sd_booted(3)
+		command := append(scope("probe", 1, 0), "true")
+		h.scopes = exec.CommandContext(ctx, command[0], command[1:]...).Run() == nil //nolint:gosec // a fixed command
+	}
+	return h, ctx.Err()
+}
+
+// warning returns what the host lacks, or nil.
+func (h *host) warning() *provider.Warning {
+	reason := ReasonUnconfined
+	var problems []string
+	if h.accelerator != vm.KVM {
+		reason = ReasonEmulated
+		problems = append(problems, "KVM is unavailable, so machines are emulated, which is slow and does not isolate untrusted guests: "+
+			"enable virtualization, and allow the group of /dev/kvm to use it")
+	}
+	if !h.users {
+		problems = append(problems, "machines run as the controller's user and can access its files: run the controller as root, "+
+			"with a --qemu-guests-first-uid that can run QEMU")
+	}
+	if !h.scopes {
+		problems = append(problems, "machines share the controller's cgroup: run the controller as root on a host with systemd")
+	}
+	if len(problems) == 0 {
+		return nil
+	}
+	return &provider.Warning{Reason: reason, Message: strings.Join(problems, "; ")}
+}
+
+// scope returns the command that runs its arguments in a new systemd scope, as the same process. The
+// scope is a cgroup outside the controller's unit, so a restart of that unit does not affect the machine.
+// When the host shuts down, systemd sends SIGTERM to the scope before it unmounts the disks.
+func scope(name string, cpus int, memory int64) []string {
+	// QEMU, its translation cache and the network's buffers require memory and CPU time of their own.
+	const overhead = 768 << 20
+	return []string{
+		"systemd-run", "--scope", "--quiet", "--collect", "--slice=machine.slice",
+		"--unit=infra-vm-" + name + "-" + strings.ToLower(rand.Text()[:8]), "--description=Virtual machine " + name,
+		"--property=After=local-fs.target remote-fs.target network.target",
+		fmt.Sprintf("--property=TimeoutStopSec=%d", exitTimeout/time.Second),
+		fmt.Sprintf("--property=MemoryMax=%d", memory+memory/32+overhead),
+		fmt.Sprintf("--property=CPUQuota=%d%%", 100*cpus+50),
+		fmt.Sprintf("--property=TasksMax=%d", 512+cpus),
+		"--",
+	}
+}

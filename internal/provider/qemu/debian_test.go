@@ -1,0 +1,69 @@
+//go:build e2e
+
+package qemu_test
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+// withIfupdown replaces the network with the one that cloud-init configures for images without netplan.
+const withIfupdown = `set -e
+mount -o ro /dev/disk/by-id/virtio-seed-part1 /mnt
+cloud-init devel net-convert --network-data /mnt/network-config --kind yaml --distro debian --output-kind eni --directory /tmp/eni
+umount /mnt
+systemctl mask --now --runtime systemd-networkd.socket systemd-networkd.service
+ip address flush dev enp0s2
+ifup --interfaces /tmp/eni/etc/network/interfaces.d/50-cloud-init* enp0s2
+`
+
+// inScope starts a stand-in for infra-vm from a stand-in for the controller's unit, stops that unit, and
+// prints the limits of the surviving process. The script /tmp/controller contains the provider's command.
+const inScope = `set -e
+cat > /tmp/vm <<'END'
+trap 'echo machine received SIGTERM > /dev/kmsg; exit' TERM
+echo $$ > /tmp/pid
+while :; do sleep 1000 & wait; done
+END
+systemd-run --unit=controller sh /tmp/controller
+until [ -s /tmp/pid ]; do systemctl is-active --quiet controller; sleep 1; done
+systemctl stop controller
+cd /sys/fs/cgroup$(cut -d: -f3 /proc/$(cat /tmp/pid)/cgroup)
+dmesg --console-level info
+cat memory.max cpu.max pids.max
+`
+
+// The checks share one boot of Debian 13 with GRUB, which takes minutes without KVM.
+func TestDebian(t *testing.T) {
+	image, dir := bin(t, "machine/cloud.qcow2"), t.TempDir()
+	mock, allowed := private(t)
+	r := rent(t, dir, "web", v1alpha1.Workload{
+		Image: "file://" + image + "#sha256=" + digest(t, "sha256", image), Storage: new(resource.MustParse("1Gi")), // half of the image's size
+	})
+	p := start(t, dir, func(c *qemu.Config) { c.Reach = []netip.Prefix{allowed} })
+	g := run(t, p, r.Deployment, 1, v1alpha1.GuestRunning)
+	r.expect(&g, "cloud-init status --wait", "status: done")
+	r.expect(&g, "blockdev --getsize64 /dev/disk/by-id/virtio-disk", "2147483648")
+
+	connect := "curl --silent --show-error --write-out %{http_code} " + mock
+	r.expect(&g, connect, "200")
+	r.expect(&g, withIfupdown+connect, "200")
+
+	controller := "'" + strings.Join(qemu.Scope("web", 2, 1<<30), "' '") + "' sh /tmp/vm & wait"
+	r.expect(&g, "cat > /tmp/controller <<'END'\n"+controller+"\nEND\n"+inScope, "1912602624\n250000 100000\n514\n")
+
+	must(t, p.Close())
+	r.await(p, "a stop", func(g *provider.Guest) bool { return g.Down && g.Phase != v1alpha1.GuestEnded })
+	for _, want := range []string{"machine received SIGTERM", "Power down"} {
+		if console := r.read("/state/console.log"); !strings.Contains(console, want) {
+			t.Errorf("the console lacks %q: %s", want, console[max(0, len(console)-5000):])
+		}
+	}
+}

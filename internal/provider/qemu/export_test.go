@@ -1,0 +1,4 @@
+package qemu
+
+// Scope lets a test run the command under a real systemd.
+var Scope = scope

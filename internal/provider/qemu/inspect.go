@@ -1,0 +1,70 @@
+package qemu
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
+)
+
+// maxExcerpt leaves space in a receipt's reason, and in the requester's message that quotes it.
+const maxExcerpt = 600
+
+// Inspect implements local.Inspector.
+func (*kind) Inspect(dir string) local.Report {
+	var r local.Report
+	if vm.Paused(dir) {
+		r.Paused = provider.CodeHostDiskFull
+	}
+	if output, ok := vm.BootOutput(dir); ok {
+		r.BootProblem = "its console is empty"
+		if text := excerpt(output); text != "" {
+			r.BootProblem = "its console ends with: " + text
+		}
+	}
+	return r
+}
+
+// Warning implements local.Inspector.
+func (k *kind) Warning() *provider.Warning {
+	if h := k.host.Load(); h != nil {
+		return h.warning()
+	}
+	return nil
+}
+
+// terminalCodes matches the escape sequences that firmware and init systems print.
+var terminalCodes = regexp.MustCompile(`\x1b(\[[0-?]*[ -/]*[@-~]|[ -/]*[0-~])`)
+
+// excerpt returns the last lines of a console as one line of printable ASCII that requires no escaping.
+func excerpt(output []byte) string {
+	var lines []string
+	for line := range strings.Lines(terminalCodes.ReplaceAllString(string(output), "")) {
+		line = strings.Map(func(r rune) rune {
+			switch {
+			case r == '"':
+				return '\''
+			case r < ' ' || r > '~' || r == '\\':
+				return ' '
+			}
+			return r
+		}, line)
+		if words := strings.Fields(line); len(words) > 0 {
+			lines = append(lines, strings.Join(words, " "))
+		}
+	}
+	for i, line := range slices.Backward(lines) {
+		if strings.Contains(line, "Kernel panic - not syncing") && !strings.Contains(line, "end Kernel panic") {
+			lines = lines[:i+1] // the stack trace would displace the cause
+			break
+		}
+	}
+	text := strings.Join(lines, " | ")
+	if len(text) > maxExcerpt {
+		return "..." + text[len(text)-maxExcerpt:]
+	}
+	return text
+}

@@ -1,0 +1,136 @@
+package vm
+
+import (
+	"context"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/guest"
+)
+
+// Files in the state directory.
+const (
+	// consoleFile contains the latest output of the console, including that of earlier starts.
+	consoleFile = "console.log"
+	// bootFile contains the latest output of a machine whose agent has never started.
+	bootFile = "boot.log"
+)
+
+const (
+	// consoleSize is the number of bytes that are kept.
+	consoleSize = 256 << 10
+	// bootSize is the maximum size of bootFile.
+	bootSize = 8 << 10
+	// saveInterval is how often new output is saved.
+	saveInterval = 2 * time.Second
+	// firstReport is when bootFile is first written. The interval then doubles, because each version
+	// costs the host a write to its PDS.
+	firstReport = 30 * time.Second
+)
+
+// console keeps the tail of a machine's serial console in a directory.
+type console struct {
+	dir string
+
+	mu      sync.Mutex
+	tail    []byte
+	unsaved bool
+}
+
+func newConsole(dir string) *console {
+	return &console{dir: dir, tail: readTail(filepath.Join(dir, consoleFile), consoleSize)}
+}
+
+// Write implements io.Writer. It never fails.
+func (c *console) Write(p []byte) (int, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.tail, c.unsaved = append(c.tail, p...), true
+	if len(c.tail) > 2*consoleSize {
+		c.tail = slices.Clone(last(c.tail, consoleSize))
+	}
+	return len(p), nil
+}
+
+// record reads and saves the output until it ends.
+func (c *console) record(output io.Reader) {
+	ctx, ended := context.WithCancel(context.Background())
+	go func() {
+		defer ended()
+		_, _ = io.Copy(c, output) // it ends with QEMU
+	}()
+	ticker := time.NewTicker(saveInterval)
+	defer ticker.Stop()
+	for started, reportAfter := time.Now(), firstReport; ; {
+		select {
+		case <-ctx.Done():
+			c.save(true)
+			return
+		case <-ticker.C:
+			report := time.Since(started) >= reportAfter
+			if c.save(report); report {
+				reportAfter *= 2
+			}
+		}
+	}
+}
+
+// save writes the files. A machine keeps running if that fails, as it does on a full disk.
+func (c *console) save(report bool) {
+	c.mu.Lock()
+	tail, unsaved := last(c.tail, consoleSize), c.unsaved
+	c.unsaved = false
+	c.mu.Unlock()
+	if unsaved {
+		_ = replace(filepath.Join(c.dir, consoleFile), tail)
+	}
+	// The host key is checked after the output was taken. No client can log in without the key, so
+	// the output cannot contain anything that a tenant has sent.
+	if report && !hasHostKey(c.dir) {
+		_ = replace(filepath.Join(c.dir, bootFile), last(tail, bootSize))
+	}
+}
+
+// BootOutput returns the tail of the console if the machine in a guest's directory is slow or fails to
+// boot for the first time. The output is untrusted, but contains no data of the tenant. ok is false
+// once the agent has started.
+func BootOutput(dir string) (output []byte, ok bool) {
+	state := filepath.Join(dir, stateDir)
+	if hasHostKey(state) || !exists(filepath.Join(state, bootFile)) {
+		return nil, false
+	}
+	return readTail(filepath.Join(state, bootFile), bootSize), true
+}
+
+func hasHostKey(state string) bool { return exists(filepath.Join(state, guest.HostKeyFile+".pub")) }
+
+func last(b []byte, n int) []byte { return b[max(0, len(b)-n):] }
+
+// replace replaces a file atomically, without waiting for the disk.
+func replace(path string, content []byte) error {
+	if err := os.WriteFile(path+".new", content, 0o600); err != nil {
+		return err
+	}
+	return os.Rename(path+".new", path)
+}
+
+// readTail returns the last n bytes of a regular file, or nil. The machine's user can put a link or a
+// pipe in its place.
+func readTail(path string, n int64) []byte {
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NOFOLLOW|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil
+	}
+	defer f.Close() //nolint:errcheck // only read
+	info, err := f.Stat()
+	if err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	tail, _ := io.ReadAll(io.NewSectionReader(f, max(0, info.Size()-n), n)) // a part is better than nothing
+	return tail
+}

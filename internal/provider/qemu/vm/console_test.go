@@ -1,0 +1,49 @@
+package vm
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"socialweb.computer/infra-apiserver/internal/guest"
+)
+
+func TestConsoleKeepsItsTailAndPublishesNothingAfterTheAgentStarted(t *testing.T) {
+	dir := t.TempDir()
+	state := filepath.Join(dir, stateDir)
+	if err := os.Mkdir(state, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if _, ok := BootOutput(dir); ok {
+		t.Error("a machine that was never started has a report")
+	}
+	newConsole(state).record(strings.NewReader(strings.Repeat("x", 5*consoleSize) + "panic"))
+	if output, ok := BootOutput(dir); !ok || len(output) != bootSize || !strings.HasSuffix(string(output), "xpanic") {
+		t.Errorf("the report has %d bytes, %v", len(output), ok)
+	}
+
+	if err := os.WriteFile(filepath.Join(state, guest.HostKeyFile+".pub"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	newConsole(state).record(strings.NewReader("secret"))
+	if _, ok := BootOutput(dir); ok || strings.Contains(string(readTail(filepath.Join(state, bootFile), bootSize)), "secret") {
+		t.Error("the console is reported after the agent has started")
+	}
+	if log, err := os.ReadFile(filepath.Join(state, consoleFile)); err != nil || len(log) != consoleSize || !strings.HasSuffix(string(log), "panicsecret") {
+		t.Errorf("the log has %d bytes, %v", len(log), err)
+	}
+}
+
+func TestReadTailFollowsNoLink(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(file, []byte("text"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Symlink(file, file+".link"); err != nil {
+		t.Fatal(err)
+	}
+	if direct, linked := readTail(file, 2), readTail(file+".link", 2); string(direct) != "xt" || linked != nil {
+		t.Errorf("got %q and %q", direct, linked)
+	}
+}

@@ -1,0 +1,136 @@
+package network
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"gvisor.dev/gvisor/pkg/tcpip/adapters/gonet"
+	"gvisor.dev/gvisor/pkg/tcpip/network/ipv4"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+)
+
+// anywhere is a destination that the tests' dialers replace with their own server.
+var anywhere = netip.MustParseAddrPort("192.0.2.1:7")
+
+func allow(_ string, to netip.AddrPort) (netip.AddrPort, bool) { return to, true }
+
+// counted is a connection that counts its writes and whether it is open.
+type counted struct {
+	net.Conn
+	open, writes *atomic.Int32
+	closed       atomic.Bool
+}
+
+func (c *counted) Write(p []byte) (int, error) {
+	c.writes.Add(1)
+	return c.Conn.Write(p)
+}
+
+func (c *counted) Close() error {
+	if !c.closed.Swap(true) {
+		c.open.Add(-1)
+	}
+	return c.Conn.Close()
+}
+
+func TestManyDatagramsUseFewSockets(t *testing.T) {
+	_, server := echo(t)
+	var open, writes atomic.Int32
+	s := machine(t, Config{Route: allow, Connections: 32}, func(ctx context.Context, network, _ string) (net.Conn, error) {
+		if n := open.Add(1); n > 32/4+1 {
+			t.Errorf("%d sockets are open", n)
+		}
+		c, err := new(net.Dialer).DialContext(ctx, network, server)
+		return &counted{Conn: c, open: &open, writes: &writes}, err
+	})
+	const datagrams = 300
+	for port := range uint16(datagrams) {
+		to := full(netip.AddrPortFrom(anywhere.Addr(), 1+port))
+		c, err := gonet.DialUDP(s, nil, &to, ipv4.ProtocolNumber)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := say(t, c, "datagram"); got != "datagram" {
+			t.Errorf("got %q", got)
+		}
+		_ = c.Close()
+	}
+	if writes.Load() != datagrams {
+		t.Errorf("%d datagrams were sent", writes.Load())
+	}
+}
+
+func TestConnectionsAreLimited(t *testing.T) {
+	server, _ := echo(t)
+	s := machine(t, Config{Route: allow, Connections: 1}, func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, server)
+	})
+	first, err := gonet.DialContextTCP(t.Context(), s, full(anywhere), ipv4.ProtocolNumber)
+	if err != nil {
+		t.Fatal(err)
+	}
+	connect := func() error {
+		c, err := gonet.DialContextTCP(t.Context(), s, full(anywhere), ipv4.ProtocolNumber)
+		if err != nil {
+			return fmt.Errorf("dial: %w", err)
+		}
+		return c.Close()
+	}
+	if connect() == nil {
+		t.Error("a second connection was accepted")
+	}
+	_ = first.Close()
+	testwait.Until(t, "a free slot", connect)
+}
+
+func TestAOneWayFlowLastsUntilItIsIdle(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sender, here := net.Pipe()
+		there, receiver := net.Pipe()
+		flows, f := &flowTable{idle: idle, open: map[*flow]struct{}{}}, &flow{here: here, there: there}
+		flows.add(f)
+		go flows.relay(f, here, there, make([]byte, 1))
+		go flows.relay(f, there, here, make([]byte, 1))
+		go func() {
+			for range 10 {
+				time.Sleep(idle / 2)
+				_, _ = sender.Write([]byte("x")) // the receiver counts them
+			}
+		}()
+		if got, err := io.ReadAll(receiver); len(got) != 10 || err != nil {
+			t.Errorf("received %q, %v", got, err)
+		}
+	})
+}
+
+// The clock of synctest advances only while the limiter waits.
+func TestBandwidthIsLimited(t *testing.T) {
+	n, err := New(Config{Bandwidth: 100_000})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.stack.Close()
+	synctest.Test(t, func(t *testing.T) {
+		here, there := net.Pipe()
+		go func() {
+			for range 1000 {
+				_, _ = there.Write(append(binary.BigEndian.AppendUint32(nil, 1000), make([]byte, 1000)...))
+			}
+			_ = there.Close()
+		}()
+		start := time.Now()
+		_ = n.receive(t.Context(), here) // it ends with the pipe
+		if got := time.Since(start).Round(time.Second); got != 9*time.Second {
+			t.Errorf("1 MB, less the burst, took %s", got)
+		}
+	})
+}
