@@ -215,7 +215,9 @@ func TestAFullDisk(t *testing.T) {
 
 	written = pause("second")
 	must(t, p.Delete(t.Context(), r.Ref, 2))
-	<-written
+	if err := <-written; err == nil {
+		t.Error("the write succeeded on a full disk")
+	}
 	if o, err := p.Observe(t.Context(), r.Ref); err != nil || !o.Ledger.Deleted || len(machines(t, dir)) > 0 {
 		t.Errorf("after the deletion: %+v, %v", o, err)
 	}

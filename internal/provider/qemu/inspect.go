@@ -37,7 +37,7 @@ func (k *kind) Warning() *provider.Warning {
 }
 
 // terminalCodes matches the escape sequences that firmware and init systems print.
-var terminalCodes = regexp.MustCompile(`\x1b(\[[0-?]*[ -/]*[@-~]|[ -/]*[0-~])`)
+var terminalCodes = regexp.MustCompile(`\x1b(\[[\x30-\x3f]*[\x20-\x2f]*[\x40-\x7e]|[\x20-\x2f]*[\x30-\x7e])`)
 
 // excerpt returns the last lines of a console as one line of printable ASCII that requires no escaping.
 func excerpt(output []byte) string {

@@ -127,7 +127,7 @@ type process struct {
 // run starts QEMU and serves its sockets until it exits.
 func (p *process) run(ctx context.Context) error {
 	if ctx.Err() != nil {
-		return nil //nolint:nilerr // a stop is not a failure
+		return nil
 	}
 	var ours [lockFD - networkFD]net.Conn
 	var theirs []*os.File
