@@ -38,7 +38,11 @@ func RunNetwork(t *testing.T, h Harness, internet, closed []string) {
 	}
 	guest, peer, other := of("a", "a"), of("peer", "a"), of("b", "b")
 	internet = append(slices.Clone(internet), sshAddress(peer))
-	closed = append(closed, sshAddress(other))
+	if h.OpenEndpoints {
+		internet = append(internet, sshAddress(other))
+	} else {
+		closed = append(closed, sshAddress(other))
+	}
 	for _, address := range append(internet, closed...) {
 		testwait.Until(t, "an answer from "+address, func() error {
 			return connect((&net.Dialer{Timeout: answersIn}).DialContext(t.Context(), "tcp", address))

@@ -33,6 +33,9 @@ type Harness struct {
 	// Inventory is what there is from outside, of all deployments: guests, and whatever else
 	// belongs to one. A guest that was started again has another name here, as its process has.
 	Inventory func() (guests, others []string)
+	// OpenEndpoints means that a guest reaches the endpoints of other tenants' guests, as clients on the
+	// internet do.
+	OpenEndpoints bool
 	// InMemory guests are entries in memory: nobody can log in.
 	InMemory bool
 	// Idle is the Workload of guests that are only ordered, where others would be slow; nil:

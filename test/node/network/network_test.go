@@ -28,6 +28,7 @@ func TestMachines(t *testing.T) {
 	bin := filepath.Join(root, "bin")
 	internet := strings.Fields(os.Getenv("NODE_INTERNET"))
 	c := qemu.Config{Config: local.Config{Dir: t.TempDir(), Agent: filepath.Join(bin, "infra-guest"), StopGuestsOnExit: true}, Program: filepath.Join(bin, "infra-vm")}
+	c.Address = os.Getenv("NODE_ADDRESS")
 	for _, address := range internet { // it is for documentation, and so no public one
 		c.Reach = append(c.Reach, netip.PrefixFrom(netip.MustParseAddrPort(address).Addr(), 32))
 	}
@@ -37,7 +38,8 @@ func TestMachines(t *testing.T) {
 	}
 	defer p.Close() //nolint:errcheck // the guests end with the node
 	providertest.RunNetwork(t, providertest.Harness{
-		Provider: func() provider.Provider { return p },
-		Workload: v1alpha1.Workload{Image: "file://" + filepath.Join(bin, "machine"), Memory: new(resource.MustParse("192Mi")), Storage: new(resource.MustParse("64Mi"))},
+		OpenEndpoints: true,
+		Provider:      func() provider.Provider { return p },
+		Workload:      v1alpha1.Workload{Image: "file://" + filepath.Join(bin, "machine"), Memory: new(resource.MustParse("192Mi")), Storage: new(resource.MustParse("64Mi"))},
 	}, internet, strings.Fields(os.Getenv("NODE_CLOSED")))
 }
