@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -28,22 +30,31 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// request creates a ComputeContract and waits until its status satisfies ok.
-func request(t *testing.T, d *testdev.Dev, name string, ok func(*v1alpha1.ComputeContractStatus) bool) {
+// request creates an Infra, and waits until the status of its contract front satisfies ok.
+func request(t *testing.T, d *testdev.Dev, name string, ok func(*v1alpha1.ComputeContractStatus) bool, contracts ...v1alpha1.Contract) {
 	t.Helper()
-	contracts := d.Client.SocialwebV1alpha1().ComputeContracts()
-	must(contracts.Create(t.Context(), &v1alpha1.ComputeContract{
-		ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: v1alpha1.ComputeContractSpec{UserData: "#!/bin/sh\ntest -b /dev/vda\n"},
+	for i := range contracts {
+		contracts[i].State = v1alpha1.ContractRequested
+	}
+	api := d.Client.SocialwebV1alpha1()
+	must(api.Infras().Create(t.Context(), &v1alpha1.Infra{
+		ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: v1alpha1.InfraSpec{Contracts: contracts},
 	}, metav1.CreateOptions{}))
-	testwait.Until(t, name, func() error {
-		if c := must(contracts.Get(t.Context(), name, metav1.GetOptions{})); !ok(&c.Status) {
-			return fmt.Errorf("status %+v", c.Status)
+	testwait.Within(t, 5*time.Minute, name, func() error {
+		all := must(api.ComputeContracts().List(t.Context(), metav1.ListOptions{LabelSelector: v1alpha1.LabelContract + "=front"})).Items
+		if !slices.ContainsFunc(all, func(c v1alpha1.ComputeContract) bool { return ok(&c.Status) }) {
+			return fmt.Errorf("contracts %+v", all)
 		}
 		return nil
 	})
 }
 
-// One data directory serves local guests, then machines that do not boot, and then machines that do.
+// fetchFromBack succeeds once the address in the list of peers serves a page.
+const fetchFromBack = `#!/bin/sh
+until wget -q -O - "http://$(awk '$1 == "back" && $2 == "http" {print $3 ":" $4}' /etc/infra/peers)/page"; do sleep 1; done
+`
+
+// One data directory serves local guests, then machines that do not boot, and then machines that find each other.
 func TestDevRunsMachines(t *testing.T) {
 	bin := must(filepath.Abs("../../bin"))
 	o := testdev.Options{DataDir: t.TempDir(), Controller: true, Guests: filepath.Join(bin, "infra-guest")}
@@ -75,14 +86,22 @@ func TestDevRunsMachines(t *testing.T) {
 	}
 	request(t, d, "broken", func(s *v1alpha1.ComputeContractStatus) bool {
 		return strings.Contains(s.Message, "has not booted, and its console ends with") && strings.Contains(s.Message, "Kernel panic")
-	})
-	if err := d.Client.SocialwebV1alpha1().ComputeContracts().Delete(t.Context(), "broken", metav1.DeleteOptions{}); err != nil {
+	}, v1alpha1.Contract{Name: "front"})
+	if err := d.Client.SocialwebV1alpha1().Infras().Delete(t.Context(), "broken", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
+	testwait.Until(t, "the release", func() error {
+		if left := must(d.Hosting.ManagedDeployments().List(t.Context(), metav1.ListOptions{})).Items; len(left) > 0 {
+			return fmt.Errorf("deployments %+v", left)
+		}
+		return nil
+	})
 	d.Stop(t)
 
 	o.QEMUImage = filepath.Join(bin, "machine")
 	request(t, testdev.Start(t, o), "working", func(s *v1alpha1.ComputeContractStatus) bool {
 		return s.Phase == v1alpha1.ComputeHeld && s.ExitCode != nil && *s.ExitCode == 0
+	}, v1alpha1.Contract{Name: "front", UserData: fetchFromBack}, v1alpha1.Contract{
+		Name: "back", UserData: "#!/bin/sh\necho page > /root/page; busybox httpd -p 8080 -h /root\n", Ports: []v1alpha1.ContractPort{{Name: "http", Port: 8080}},
 	})
 }

@@ -1,17 +1,27 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
+
+	"socialweb.computer/infra-apiserver/internal/guest"
 )
 
 // peersFile lists the endpoints of all guests of the deployment.
 const peersFile = "/etc/infra/peers"
 
+// inMachine succeeds in a guest of the qemu provider. A sandbox inside such a guest has no disk device.
+const inMachine = `/bin/sh -c 'test -b /dev/vda && grep -qx ` + guest.MachineLine + ` /sys/class/virtio-ports/*/name'`
+
 // WritePeers atomically replaces the guest's list of peers. It uses only the shell, so it works with
 // every version of the agent. The size check keeps the old list if the connection is lost.
 func (c *Client) WritePeers(ctx context.Context, list []byte) error {
+	// A virtual machine has its own loopback interface, and reaches the host's at its gateway.
+	if loopback := []byte(" 127.0.0.1 "); bytes.Contains(list, loopback) && c.call(ctx, inMachine, nil, io.Discard) == nil {
+		list = bytes.ReplaceAll(list, loopback, []byte(" "+guest.Network.Gateway.String()+" "))
+	}
 	script := fmt.Sprintf(`umask 022; f=%s; mkdir -p ${f%%/*} && cat >$f.new && [ $(wc -c <$f.new) -eq %d ] && mv -f $f.new $f`, peersFile, len(list))
 	return c.call(ctx, "/bin/sh -c '"+script+"'", list, io.Discard)
 }
