@@ -26,6 +26,7 @@ bootcmd:
   ExecStart=/usr/local/sbin/infra-guest serve --machine%s
   Restart=always
   KillMode=process
+  OOMPolicy=continue
   [Install]
   WantedBy=multi-user.target
   END

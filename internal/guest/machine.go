@@ -21,6 +21,10 @@ const (
 	MachineLine = "computer.socialweb.guest"
 )
 
+// ClientVersionPrefix begins the SSH identification of the requester's clients. The agent serves these
+// clients itself, even if the image has OpenSSH.
+const ClientVersionPrefix = "SSH-2.0-infra-"
+
 // HostMessage is what agent and host tell each other.
 type HostMessage struct {
 	// HostKey is the public one, as a line of authorized_keys. The agent tells it before it

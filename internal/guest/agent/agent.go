@@ -5,20 +5,25 @@ package agent
 import (
 	"context"
 	"fmt"
+	"math"
 	"net"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
 
 	"golang.org/x/crypto/ssh"
+	"golang.org/x/sys/unix"
 	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/control"
+	"socialweb.computer/infra-apiserver/internal/guest/firewall"
 	"socialweb.computer/infra-apiserver/internal/guest/logfile"
+	"socialweb.computer/infra-apiserver/internal/guest/openssh"
 	"socialweb.computer/infra-apiserver/internal/guest/process"
 	"socialweb.computer/infra-apiserver/internal/guest/sshd"
 )
@@ -28,6 +33,9 @@ type Config struct {
 	Seed   *Seed
 	State  string // directory
 	Listen string // where ssh is served
+	// System is true if the agent is a service of a complete system. It then uses the system's
+	// cloud-init and OpenSSH, if they are installed, and keeps its port open in the firewall.
+	System bool
 	// Notify the provider, where it can't see the state; nil: it can.
 	Notify func(guest.HostMessage)
 }
@@ -37,6 +45,7 @@ type Agent struct {
 	Config
 	processes *process.Table
 	server    *sshd.Server
+	openSSH   *openssh.Server
 	log       klog.Logger
 	setups    sync.WaitGroup
 
@@ -96,7 +105,18 @@ func Run(ctx context.Context, config Config) (ShutdownKind, error) {
 	if err != nil {
 		return Stopped, err
 	}
-	a.server = sshd.New(sshd.Config{HostKey: key, Keys: a.keys, Processes: a.processes, Path: guest.Path, SFTP: sftpCommand})
+	if a.System {
+		go firewall.KeepOpen(background, a.processes, listener.Addr().(*net.TCPAddr).Port)
+	}
+	a.openSSH = &openssh.Server{
+		HostKeyFile: filepath.Join(a.State, guest.HostKeyFile), RootKeys: a.rootKeys, Authorities: a.authorities, Processes: a.processes,
+	}
+	a.server = sshd.New(sshd.Config{
+		HostKey: key, Keys: a.keys, Processes: a.processes, Path: guest.Path, SFTP: sftpCommand,
+		Delegate: func(ctx context.Context, conn *net.TCPConn) bool {
+			return a.usesOpenSSH() && a.openSSH.Serve(ctx, conn)
+		},
+	})
 	failed := make(chan error, 1)
 	go func() { failed <- a.server.Serve(background, listener) }()
 	a.log.Info("Serving ssh", "address", listener.Addr().String())
@@ -114,6 +134,7 @@ func Run(ctx context.Context, config Config) (ShutdownKind, error) {
 // resetInherited keeps the settings of whoever started the agent away from the guest's processes.
 func resetInherited() {
 	syscall.Umask(0o022)
+	_ = unix.CloseRange(3, math.MaxUint32, unix.CLOSE_RANGE_CLOEXEC) // it requires Linux 5.11
 	for _, s := range []os.Signal{syscall.SIGHUP, syscall.SIGINT} {
 		if signal.Ignored(s) { // children inherit an ignored signal, but not a handled one
 			signal.Notify(make(chan os.Signal, 1), s)

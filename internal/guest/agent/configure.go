@@ -11,6 +11,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/authorized"
+	"socialweb.computer/infra-apiserver/internal/guest/cloudinit"
 	"socialweb.computer/infra-apiserver/internal/guest/logfile"
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 )
@@ -92,7 +93,7 @@ func (a *Agent) configure(ctx context.Context, c guest.Configuration) (guest.Sta
 			status.Unsupported = append(status.Unsupported, fmt.Sprintf("sshAuthorizedKeys[%d]", n))
 		}
 	}
-	i, err := newInstance(a.State, c, record{Status: status, Version: currentVersion})
+	i, err := newInstance(a.State, c, record{Status: status, Version: currentVersion, CloudInit: a.System && cloudinit.Installed()})
 	if err != nil {
 		return guest.Status{}, err
 	}

@@ -32,13 +32,15 @@ type record struct {
 	Fetched bool `json:"fetched,omitempty"`
 	// Version selects the behavior that the agent had when the guest was configured.
 	Version int `json:"version,omitempty"`
+	// CloudInit is true if the image's cloud-init applies the user data.
+	CloudInit bool `json:"cloudInit,omitempty"`
 	// Start is the startID at which the agent last saw the instance.
 	Start string `json:"start,omitempty"`
 }
 
 // The versions of a record.
 const (
-	// firstRelease runs bootcmd only once.
+	// firstRelease runs bootcmd only once, and uses neither cloud-init nor OpenSSH.
 	firstRelease = iota
 	currentVersion
 )

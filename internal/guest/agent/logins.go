@@ -8,6 +8,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/account"
 	"socialweb.computer/infra-apiserver/internal/guest/authorized"
+	"socialweb.computer/infra-apiserver/internal/guest/openssh"
 )
 
 // rootKeys returns the authorized_keys lines that the provider and the requester gave for root.
@@ -29,7 +30,15 @@ func (a *Agent) authorities() []string {
 	})
 }
 
-// keys returns the lines that admit a user: those of the contract, and the user's own.
+// usesOpenSSH reports whether the image's sshd serves logins.
+func (a *Agent) usesOpenSSH() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.System && (a.instance == nil || a.instance.Version != firstRelease) && openssh.Installed()
+}
+
+// keys returns the lines that admit a user to the agent's own server. The user's own keys do not count
+// if sshd serves logins, because they would bypass its configuration.
 func (a *Agent) keys(user *account.Account) []authorized.Line {
 	var text []string
 	switch {
@@ -38,7 +47,7 @@ func (a *Agent) keys(user *account.Account) []authorized.Line {
 	case user.CanLogIn():
 		text = a.authorities()
 	}
-	if own, err := os.ReadFile(user.AuthorizedKeys()); err == nil {
+	if own, err := os.ReadFile(user.AuthorizedKeys()); err == nil && !a.usesOpenSSH() {
 		text = append(text, string(own))
 	}
 	lines, problems := authorized.Parse(strings.Join(text, "\n"))

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/cloudinit"
 	"socialweb.computer/infra-apiserver/internal/guest/redact"
 	"socialweb.computer/infra-apiserver/internal/guest/setup"
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
@@ -28,7 +29,11 @@ func (a *Agent) setUp(ctx context.Context, i *instance, output io.Writer, restar
 	a.mu.Lock()
 	journal, finished := i.Journal, i.Status.Finished()
 	a.mu.Unlock()
-	plan, err := userdata.Parse([]byte(i.configuration.UserData))
+	parse := userdata.Parse
+	if i.CloudInit {
+		parse, s.CloudInit = userdata.ParseForCloudInit, &cloudinit.Instance{Dir: i.dir, PublicKeys: a.Seed.PublicKeys}
+	}
+	plan, err := parse([]byte(i.configuration.UserData))
 	if err == nil && restarted {
 		s.Restart(ctx, plan, &journal)
 	}

@@ -105,6 +105,9 @@ func (a *Agent) leave(ctx context.Context, how ShutdownKind) error {
 	}
 	a.mu.Unlock()
 	last.wait(quietTime)
+	draining, stop := context.WithTimeout(ctx, tellTime) // sshd has to report the exit status, too
+	defer stop()
+	a.openSSH.Drain(draining)
 	a.endProcesses()
 	told, cancel := context.WithTimeout(context.Background(), tellTime)
 	defer cancel()

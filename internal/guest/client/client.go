@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
+
+	"socialweb.computer/infra-apiserver/internal/guest"
 )
 
 // Config says which guest, and who asks.
@@ -58,6 +60,7 @@ func Dial(ctx context.Context, config Config) (*Client, error) {
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	sshConn, channels, requests, err := ssh.NewClientConn(conn, config.Endpoint, &ssh.ClientConfig{
 		User: config.User, Auth: []ssh.AuthMethod{ssh.PublicKeys(config.Signer)}, HostKeyAlgorithms: algorithms,
+		ClientVersion: guest.ClientVersionPrefix + "client",
 		HostKeyCallback: func(_ string, _ net.Addr, key ssh.PublicKey) error {
 			reached = true
 			known = slices.Contains(keys, string(key.Marshal()))

@@ -7,6 +7,8 @@ import (
 	"io"
 	"net"
 	"strings"
+
+	"socialweb.computer/infra-apiserver/internal/guest"
 )
 
 // maxGreeting limits the bytes that a server may send up to and including its SSH banner.
@@ -28,7 +30,7 @@ func Probe(ctx context.Context, dial func(ctx context.Context, network, address 
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	// OpenSSH logs an error for a client that does not identify itself. A failed write is
 	// ignored because a busy server may already have answered and closed the connection.
-	_, _ = io.WriteString(conn, "SSH-2.0-infra-probe\r\n")
+	_, _ = io.WriteString(conn, guest.ClientVersionPrefix+"probe\r\n")
 	for lines := bufio.NewScanner(io.LimitReader(conn, maxGreeting)); lines.Scan(); {
 		for _, greeting := range greetings {
 			if strings.HasPrefix(lines.Text(), greeting) {

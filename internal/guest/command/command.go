@@ -47,7 +47,7 @@ const usage = `infra-guest is the agent that turns a Linux system into a guest.
 
   infra-guest sandbox --dir DIR --listen HOST:PORT [--hostname NAME]
   infra-guest sandbox --check
-  infra-guest serve --seed DIR --state DIR --listen HOST:PORT [--end FILE]
+  infra-guest serve --seed DIR --state DIR --listen HOST:PORT [--end FILE] [--system]
   infra-guest serve --machine [--console FILE]
 
 To prepare a container before serving:

@@ -65,6 +65,7 @@ func serve(s streams, args []string) (int, error) {
 		f.StringVar(&config.State, "state", sandbox.StateDir, "`directory` for the agent's state")
 		f.StringVar(&config.Listen, "listen", ":22", "`HOST:PORT` on which to serve SSH")
 		f.BoolVar(&machine, "machine", false, "run in a virtual machine, which serves SSH on a fixed port")
+		f.BoolVar(&config.System, "system", false, "use the system's cloud-init and OpenSSH, and keep the SSH port open in its firewall")
 		f.StringVar(&console, "console", "", "console `file` for reporting status from a virtual machine that infra-vm does not run")
 		f.StringVar(&end, "end", "", "`file` that receives the termination status when the guest powers itself off")
 	}); err != nil {

@@ -61,6 +61,7 @@ func runMachine(config agent.Config, console string) error {
 		}
 	}
 	config.Listen = fmt.Sprintf(":%d", guest.MachinePort)
+	config.System = os.Getpid() != 1
 	if end, err := guest.ReadEnd(config.State); err == nil { // it was to be over
 		config.Notify(guest.HostMessage{End: end})
 		return powerMachine(agent.PoweredOff)

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 
+	"socialweb.computer/infra-apiserver/internal/guest/cloudinit"
 	"socialweb.computer/infra-apiserver/internal/guest/process"
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 )
@@ -41,16 +42,34 @@ type Setup struct {
 	Dir       string // for what is run
 	// InstanceID is the requester's name for the configuration.
 	InstanceID string
+	// CloudInit is nil unless the guest uses its image's cloud-init.
+	CloudInit *cloudinit.Instance
 	// Save stores the journal. A step begins after that.
 	Save func(Journal) error
 	// End ends the guest.
 	End func(*userdata.Power)
 }
 
-// Do does what of the plan isn't done yet. The error is of the journal alone: what fails
-// stands in there.
+// Do applies the rest of a plan, and records failed steps in the journal. It returns an error only if
+// it cannot save the journal or read the user data that cloud-init has rendered.
 func (s *Setup) Do(ctx context.Context, plan *userdata.Plan, journal *Journal) error {
-	for _, step := range s.steps(plan) {
+	s.awaitBoot(ctx)
+	if err := s.doSteps(ctx, s.steps(plan), journal); err != nil || ctx.Err() != nil || plan.CloudInit == nil || !plan.CloudInit.Opaque {
+		return err
+	}
+	rendered, err := s.CloudInit.Rendered()
+	if err != nil {
+		return err
+	}
+	rendered.BootCommands = nil // cloud-init has run them
+	return s.doSteps(ctx, s.steps(rendered), journal)
+}
+
+func (s *Setup) doSteps(ctx context.Context, steps []step, journal *Journal) error {
+	for _, step := range steps {
+		if ctx.Err() != nil {
+			return nil //nolint:nilerr // the next start continues here
+		}
 		if slices.Contains(journal.Finished, step.name) {
 			continue
 		}
@@ -88,10 +107,13 @@ func (s *Setup) Do(ctx context.Context, plan *userdata.Plan, journal *Journal) e
 // Restart repeats bootcmd after the guest has started again. A failure appears only in the log,
 // because the result of the user data is final.
 func (s *Setup) Restart(ctx context.Context, plan *userdata.Plan, journal *Journal) {
-	if !slices.Contains(journal.Finished, "bootcmd") {
-		return
+	var err error
+	if plan.CloudInit != nil && plan.CloudInit.Opaque {
+		err = s.restartOpaque(ctx, journal)
+	} else if slices.Contains(journal.Finished, "bootcmd") {
+		err = s.forBoot().runCommands(ctx, "bootcmd", plan.BootCommands)
 	}
-	if err := s.runBootCommands(ctx, plan); err != nil && ctx.Err() == nil {
+	if err != nil && ctx.Err() == nil {
 		s.Report(err)
 	}
 }

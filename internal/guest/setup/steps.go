@@ -38,7 +38,13 @@ func (s *Setup) steps(plan *userdata.Plan) []step {
 			add(file.Defer == later, "write_files["+strconv.Itoa(i)+"]", false, func(_ context.Context, again bool) error { return writeFile(file, again) })
 		}
 	}
-	add(len(plan.BootCommands) > 0, "bootcmd", true, func(ctx context.Context, _ bool) error { return s.runBootCommands(ctx, plan) })
+	add(plan.CloudInit != nil, "default user", false, s.removeDefaultUser)
+	add(len(plan.BootCommands) > 0, "bootcmd", true, func(ctx context.Context, _ bool) error {
+		return s.forBoot().runCommands(ctx, "bootcmd", plan.BootCommands)
+	})
+	if plan.CloudInit != nil {
+		steps = append(steps, s.cloudInitSteps(plan.CloudInit)...)
+	}
 	files(false)
 	add(plan.Hostname != "", "hostname", false, simple(func() error { return SetHostname(plan.Hostname, plan.FQDN) }))
 	add(len(plan.Groups) > 0, "groups", false, simple(func() error { return makeGroups(plan.Groups) }))
@@ -61,10 +67,11 @@ func (s *Setup) steps(plan *userdata.Plan) []step {
 	return steps
 }
 
-func (s *Setup) runBootCommands(ctx context.Context, plan *userdata.Plan) error {
+// forBoot returns a Setup with the environment of bootcmd.
+func (s *Setup) forBoot() *Setup {
 	boot := *s
 	boot.Env = slices.Concat(s.Env, []string{"INSTANCE_ID=" + s.InstanceID})
-	return boot.runCommands(ctx, "bootcmd", plan.BootCommands)
+	return &boot
 }
 
 func authorizeRoot(keys []string) error {

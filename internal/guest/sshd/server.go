@@ -27,6 +27,9 @@ type Config struct {
 	Path string
 	// SFTP returns the command that serves SFTP on its standard streams.
 	SFTP func() []string
+	// Delegate, if set, can pass a new connection to another server. If it returns true, the other
+	// server has its own descriptor. ctx ends when the client's time to log in is over.
+	Delegate func(ctx context.Context, conn *net.TCPConn) bool
 }
 
 // graceTime is how long a client may take to log in, and waiting how many may do so at
@@ -45,6 +48,9 @@ type Server struct {
 	Config
 	ssh      ssh.ServerConfig
 	loggedIn chan struct{} // a place for each who is logging in
+	// closing ends when Close is called.
+	closing    context.Context
+	beginClose context.CancelFunc
 
 	mu          sync.Mutex
 	closed      bool
@@ -58,6 +64,7 @@ func New(config Config) *Server {
 	s := &Server{Config: config, loggedIn: make(chan struct{}, waiting), connections: map[net.Conn]struct{}{}}
 	s.ssh = ssh.ServerConfig{PublicKeyCallback: s.admit, ServerVersion: version}
 	s.ssh.AddHostKey(config.HostKey)
+	s.closing, s.beginClose = context.WithCancel(context.Background())
 	return s
 }
 
@@ -126,8 +133,24 @@ func (s *Server) begin(ctx context.Context, conn net.Conn) {
 	})
 }
 
+func (s *Server) delegate(ctx context.Context, raw net.Conn) bool {
+	conn, ok := raw.(*net.TCPConn)
+	if !ok || s.Delegate == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, graceTime)
+	defer cancel()
+	defer context.AfterFunc(s.closing, cancel)()
+	return s.Delegate(ctx, conn)
+}
+
 func (s *Server) serve(ctx context.Context, raw net.Conn) {
 	log := klog.FromContext(ctx).WithValues("client", raw.RemoteAddr().String())
+	if s.delegate(ctx, raw) {
+		<-s.loggedIn
+		_ = raw.Close()
+		return
+	}
 	_ = raw.SetDeadline(time.Now().Add(graceTime))
 	conn, channels, requests, err := ssh.NewServerConn(raw, &s.ssh)
 	<-s.loggedIn
@@ -158,6 +181,7 @@ func (s *Server) serve(ctx context.Context, raw net.Conn) {
 // Close lets the sessions whose processes have ended say so, and ends every connection. ctx
 // bounds how long clients may take to hear it.
 func (s *Server) Close(ctx context.Context) {
+	s.beginClose()
 	await(ctx, &s.sessions)
 	s.mu.Lock()
 	s.closed = true

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"k8s.io/klog/v2"
+
+	agent "socialweb.computer/infra-apiserver/internal/guest"
 )
 
 const (
@@ -113,8 +115,10 @@ func greets(ctx context.Context, address string) bool {
 	if err != nil {
 		return false
 	}
-	defer conn.Close() //nolint:errcheck // nothing was written
+	defer conn.Close() //nolint:errcheck // only the greeting matters
 	defer context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Unix(1, 0)) })()
+	// The agent of a cloud image waits for the client's identification, to choose between itself and sshd.
+	_, _ = io.WriteString(conn, agent.ClientVersionPrefix+"probe\r\n")
 	greeting := make([]byte, len("SSH-"))
 	if _, err := io.ReadFull(conn, greeting); err != nil {
 		klog.FromContext(ctx).V(4).Info("Guest is not responding yet", "address", address, "err", err)

@@ -1,0 +1,129 @@
+package firewall
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// comment marks the agent's rules in nftables.
+const comment = "infra-guest"
+
+// rules edits the packet filter with the guest's own programs.
+type rules struct {
+	run  func(ctx context.Context, name string, args ...string) ([]byte, error)
+	port string
+}
+
+func installed(program string) bool {
+	_, err := exec.LookPath(program)
+	return err == nil
+}
+
+func (r *rules) open(ctx context.Context) error {
+	var errs []error
+	for _, program := range []string{"iptables", "ip6tables"} {
+		if installed(program) {
+			errs = append(errs, r.openIPTables(ctx, program, "INPUT", "--dport"), r.openIPTables(ctx, program, "OUTPUT", "--sport"))
+		}
+	}
+	if installed("nft") {
+		errs = append(errs, r.openNFTables(ctx))
+	}
+	return errors.Join(errs...)
+}
+
+func (r *rules) openIPTables(ctx context.Context, program, chain, match string) error {
+	out, err := r.run(ctx, program, "-w", "-S", chain)
+	if err != nil {
+		return err
+	}
+	rule := []string{chain, "-p", "tcp", "-m", "tcp", match, r.port, "-j", "ACCEPT"}
+	lines := strings.Split(strings.TrimSpace(string(out)), "\n") // the policy, then the rules
+	at := slices.Index(lines, "-A "+strings.Join(rule, " "))
+	if at == 1 || len(lines) == 1 && !strings.HasSuffix(lines[0], " DROP") {
+		return nil
+	}
+	if at > 0 {
+		if _, err := r.run(ctx, program, append([]string{"-w", "-D"}, rule...)...); err != nil {
+			return err
+		}
+	}
+	_, err = r.run(ctx, program, append([]string{"-w", "-I"}, rule...)...)
+	return err
+}
+
+// The objects of libnftables-json(5).
+type (
+	nftChain struct{ Family, Table, Name, Type, Hook, Policy string }
+	nftRule  struct {
+		Family, Table, Chain, Comment string
+		Handle                        int
+	}
+)
+
+// matches names the port that a packet of the agent has at each hook.
+var matches = map[string]string{"prerouting": "dport", "input": "dport", "output": "sport", "postrouting": "sport"}
+
+func (r *rules) openNFTables(ctx context.Context) error {
+	out, err := r.run(ctx, "nft", "--json", "--terse", "list", "ruleset")
+	if err != nil {
+		return err
+	}
+	var ruleset struct {
+		Nftables []struct {
+			Chain *nftChain
+			Rule  *nftRule
+		}
+	}
+	if err := json.Unmarshal(out, &ruleset); err != nil {
+		return err
+	}
+	var chains []*nftChain
+	byChain := map[[3]string][]*nftRule{}
+	for _, object := range ruleset.Nftables {
+		if c := object.Chain; c != nil && c.filters() {
+			chains = append(chains, c)
+		}
+		if rule := object.Rule; rule != nil {
+			key := [3]string{rule.Family, rule.Table, rule.Chain}
+			byChain[key] = append(byChain[key], rule)
+		}
+	}
+	var errs []error
+	for _, c := range chains {
+		errs = append(errs, r.openChain(ctx, c, byChain[[3]string{c.Family, c.Table, c.Name}]))
+	}
+	return errors.Join(errs...)
+}
+
+// filters reports whether a chain can drop the agent's packets and does not belong to iptables, which
+// rejects a table that contains foreign rules.
+func (c *nftChain) filters() bool {
+	ofIPTables := c.Family != "inet" && c.Name == strings.ToUpper(c.Hook) && installed("iptables")
+	return c.Type == "filter" && matches[c.Hook] != "" && slices.Contains([]string{"inet", "ip", "ip6"}, c.Family) && !ofIPTables
+}
+
+func (r *rules) openChain(ctx context.Context, c *nftChain, existing []*nftRule) error {
+	if c.Table == "firewalld" { // only firewalld can change its table
+		if c.Hook != "input" {
+			return nil
+		}
+		_, err := r.run(ctx, "firewall-cmd", "--quiet", "--add-port="+r.port+"/tcp")
+		return err
+	}
+	at := slices.IndexFunc(existing, func(rule *nftRule) bool { return rule.Comment == comment })
+	if at == 0 || len(existing) == 0 && c.Policy != "drop" {
+		return nil
+	}
+	args := []string{"insert", "rule", c.Family, c.Table, c.Name, "tcp", matches[c.Hook], r.port, "accept", "comment", strconv.Quote(comment)}
+	if at > 0 {
+		args = append(args, ";", "delete", "rule", c.Family, c.Table, c.Name, "handle", strconv.Itoa(existing[at].Handle))
+	}
+	_, err := r.run(ctx, "nft", args...)
+	return err
+}

@@ -1,0 +1,98 @@
+package openssh
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"golang.org/x/crypto/ssh"
+)
+
+// The generated files in dir.
+const (
+	configFile      = "sshd_config"
+	rootConfigFile  = "root.conf"
+	rootKeysFile    = "keys.root"
+	authoritiesFile = "authorities"
+)
+
+// settings is the output of sshd -T: the values of each lowercase keyword.
+type settings map[string][]string
+
+func parseSettings(text string) settings {
+	s := settings{}
+	for line := range strings.Lines(text) {
+		if words := strings.Fields(line); len(words) > 0 {
+			s[words[0]] = append(s[words[0]], words[1:]...)
+		}
+	}
+	return s
+}
+
+func (s settings) has(keyword string, anyOf ...string) bool {
+	return slices.ContainsFunc(s[keyword], func(value string) bool { return slices.Contains(anyOf, value) })
+}
+
+// admitsRoot reports whether root certainly gets an ordinary session with a public key.
+func (s settings) admitsRoot() bool {
+	matches := func(keyword string, anyHost bool) bool {
+		return slices.ContainsFunc(s[keyword], func(pattern string) bool {
+			if anyHost {
+				pattern, _, _ = strings.Cut(pattern, "@")
+			}
+			matched, _ := path.Match(pattern, "root") // an invalid pattern does not match
+			return matched
+		})
+	}
+	allowed := func(keyword string) bool { return s[keyword] == nil || matches(keyword, false) }
+	return s.has("permitrootlogin", "yes", "without-password", "prohibit-password") && s.has("pubkeyauthentication", "yes") &&
+		s.has("authenticationmethods", "any", "publickey") && s.has("forcecommand", "none") && s.has("chrootdirectory", "none") &&
+		allowed("allowusers") && allowed("allowgroups") && !matches("denyusers", true) && !matches("denygroups", true)
+}
+
+// contractOnly lifts the restrictions on root, for the contract's keys only. A list in a Match block
+// replaces the global list, and no user or group is named "/".
+const contractOnly = `Match User root
+AuthorizedKeysFile ` + dir + "/" + rootKeysFile + `
+AuthorizedKeysCommand none
+TrustedUserCAKeys none
+PermitRootLogin prohibit-password
+PubkeyAuthentication yes
+AuthenticationMethods publickey
+AllowUsers root
+AllowGroups *
+DenyUsers /
+DenyGroups /
+ForceCommand none
+ChrootDirectory none`
+
+// configure returns the configuration files, by name, that extend the system's settings for root.
+// The first value of a keyword applies, so the system's file comes last.
+func configure(system settings, systemFile, hostKeyFile string, hasPAM bool) map[string]string {
+	// The contract's keys come first, because cloud-init also writes them to ~root with a forced command.
+	keyFiles := append([]string{dir + "/keys.%u", dir + "/" + authoritiesFile}, system["authorizedkeysfile"]...)
+	lines := []string{
+		`HostKey "` + hostKeyFile + `"`,
+		"HostKeyAlgorithms " + ssh.KeyAlgoED25519,
+		"AuthorizedKeysFile " + strings.Join(slices.DeleteFunc(keyFiles, func(file string) bool { return file == "none" }), " "),
+	}
+	for _, required := range [][2]string{
+		{"pubkeyacceptedalgorithms", ssh.CertAlgoED25519v01},
+		{"pubkeyacceptedkeytypes", ssh.CertAlgoED25519v01}, // before OpenSSH 8.5
+		{"casignaturealgorithms", ssh.KeyAlgoED25519},
+	} {
+		if list := system[required[0]]; len(list) == 1 && !slices.Contains(strings.Split(list[0], ","), required[1]) {
+			lines = append(lines, required[0]+" "+list[0]+","+required[1])
+		}
+	}
+	if hasPAM && system.has("usepam", "no") { // PAM must not add a way to log in with a password
+		lines = append(lines, "UsePAM yes", "KbdInteractiveAuthentication no")
+	}
+	// A Match block in an included file ends with that file.
+	lines = append(lines, "Include "+dir+"/"+rootConfigFile, "Include "+systemFile)
+	files := map[string]string{configFile: strings.Join(lines, "\n"), rootConfigFile: ""}
+	if !system.admitsRoot() {
+		files[rootConfigFile] = contractOnly
+	}
+	return files
+}

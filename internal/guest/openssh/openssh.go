@@ -1,0 +1,154 @@
+// Package openssh passes the agent's SSH connections to the image's own sshd, so that sessions use PAM
+// and follow the system's sshd_config.
+//
+// User data must not be able to break the contract. The requester's connections therefore stay with the
+// agent, and the contract's keys admit root whatever sshd_config says.
+package openssh
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+	"k8s.io/klog/v2"
+
+	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/atomicfile"
+	"socialweb.computer/infra-apiserver/internal/guest/process"
+)
+
+const (
+	program = "/usr/sbin/sshd"
+	// dir contains the generated configuration and the contract's public keys.
+	dir = guest.RunDir + "/ssh"
+	// identifyTime is how long a client may take to send its identification. Some clients wait for the
+	// server's, and they go to sshd after this time.
+	identifyTime = 2 * time.Second
+)
+
+// systemConfig returns the path of the image's sshd_config, or "" if there is none.
+func systemConfig() string {
+	for _, path := range []string{"/etc/ssh/sshd_config", "/usr/etc/ssh/sshd_config"} {
+		if _, err := os.Stat(path); err == nil {
+			return path
+		}
+	}
+	return ""
+}
+
+// Installed reports whether the system has OpenSSH's server.
+func Installed() bool {
+	_, err := os.Stat(program)
+	return err == nil && systemConfig() != ""
+}
+
+// Server starts one sshd for each connection.
+type Server struct {
+	// HostKeyFile is the path of the guest's private Ed25519 key.
+	HostKeyFile string
+	// RootKeys and Authorities return the contract's authorized_keys lines for root and for every user.
+	RootKeys, Authorities func() []string
+	Processes             *process.Table
+
+	writing sync.Mutex
+	active  atomic.Int32
+}
+
+// Serve passes a connection to sshd, and returns when sshd has exited or ctx ends. In the second case,
+// sshd keeps running. Serve returns false without reading from the connection if the agent must serve
+// it, because the client is the requester or sshd_config is invalid.
+func (s *Server) Serve(ctx context.Context, conn *net.TCPConn) bool {
+	if !forOpenSSH(conn) {
+		return false
+	}
+	p, err := s.start(ctx, conn)
+	if err != nil {
+		klog.FromContext(ctx).Error(err, "Failed to start sshd, so only the contract's keys can log in; check the configuration with sshd -t")
+		return false
+	}
+	s.active.Add(1)
+	go func() {
+		<-p.Ended()
+		s.active.Add(-1)
+	}()
+	select {
+	case <-p.Ended():
+	case <-ctx.Done():
+	}
+	return true
+}
+
+// Drain waits until every sshd has exited, or ctx ends.
+func (s *Server) Drain(ctx context.Context) {
+	for s.active.Load() > 0 && ctx.Err() == nil {
+		time.Sleep(20 * time.Millisecond)
+	}
+}
+
+// forOpenSSH peeks at the client's identification.
+func forOpenSSH(conn *net.TCPConn) bool {
+	raw, err := conn.SyscallConn()
+	if err != nil || conn.SetReadDeadline(time.Now().Add(identifyTime)) != nil {
+		return false
+	}
+	start, n := make([]byte, len(guest.ClientVersionPrefix)), 0
+	err = raw.Read(func(fd uintptr) bool {
+		var err error
+		n, _, err = unix.Recvfrom(int(fd), start, unix.MSG_PEEK)
+		return !errors.Is(err, unix.EAGAIN)
+	})
+	return errors.Is(err, os.ErrDeadlineExceeded) || err == nil && n > 0 && !bytes.Equal(start, []byte(guest.ClientVersionPrefix))
+}
+
+func (s *Server) start(ctx context.Context, conn *net.TCPConn) (*process.Process, error) {
+	// sshd requires /run/sshd, which systemd removes when the system's own service stops.
+	if err := errors.Join(os.MkdirAll("/run/sshd", 0o755), os.MkdirAll(dir, 0o755)); err != nil { //nolint:gosec // sshd reads the keys as each user
+		return nil, err
+	}
+	system, client := systemConfig(), conn.RemoteAddr().(*net.TCPAddr).IP
+	effective, err := s.Processes.Capture(ctx, program, "-T", "-f", system, "-h", s.HostKeyFile, "-C", fmt.Sprintf("user=root,host=%s,addr=%[1]s", client))
+	if err != nil {
+		return nil, err
+	}
+	_, err = os.Stat("/etc/pam.d/sshd")
+	files := configure(parseSettings(string(effective)), system, s.HostKeyFile, err == nil)
+	files[rootKeysFile], files[authoritiesFile] = strings.Join(s.RootKeys(), "\n"), strings.Join(s.Authorities(), "\n")
+	if err := s.write(files); err != nil {
+		return nil, err
+	}
+	socket, err := conn.File()
+	if err != nil {
+		return nil, err
+	}
+	defer socket.Close() //nolint:errcheck // sshd has its own
+	return s.Processes.Start(&exec.Cmd{
+		Path: program, Args: []string{program, "-i", "-f", filepath.Join(dir, configFile)}, Env: []string{"PATH=" + guest.Path}, Dir: "/",
+		Stdin: socket, Stdout: socket, SysProcAttr: &syscall.SysProcAttr{Setsid: true},
+	})
+}
+
+func (s *Server) write(files map[string]string) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	for name, content := range files {
+		path, data := filepath.Join(dir, name), []byte(content+"\n")
+		if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, data) {
+			continue
+		}
+		if err := atomicfile.Write(path, data, 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,118 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"slices"
+
+	"socialweb.computer/infra-apiserver/internal/guest/cloudinit"
+	"socialweb.computer/infra-apiserver/internal/guest/userdata"
+)
+
+// awaitBoot waits until cloud-init has finished the run that the system starts at boot.
+func (s *Setup) awaitBoot(ctx context.Context) {
+	if command := cloudinit.AwaitBootCommand(); s.CloudInit != nil && command != nil {
+		if err := s.run(ctx, "waiting for cloud-init", command...); err != nil && ctx.Err() == nil {
+			s.Report(err)
+		}
+	}
+}
+
+// removeDefaultUser lets the user data decide about the image's default user. cloud-init creates the
+// user again, unless the user data lists only other users.
+func (s *Setup) removeDefaultUser(ctx context.Context, _ bool) error {
+	name := cloudinit.UnusedDefaultUser()
+	if name == "" {
+		return nil
+	}
+	quiet := *s
+	quiet.Log = io.Discard
+	if err := quiet.run(ctx, "userdel", "userdel", "--remove", name); err != nil {
+		return ctx.Err() // the user stays, for example because of a login
+	}
+	return os.Remove(cloudinit.SudoRules)
+}
+
+func stageStep(stage cloudinit.Stage) string { return "cloud-init " + stage.Name }
+
+// cloudInitSteps returns a step for each of cloud-init's stages.
+func (s *Setup) cloudInitSteps(data *userdata.CloudInit) []step {
+	run := &cloudInitRun{Setup: *s, data: data}
+	var steps []step
+	for _, stage := range cloudinit.Stages {
+		steps = append(steps, step{name: stageStep(stage), do: func(ctx context.Context, again bool) error {
+			if again {
+				if err := s.CloudInit.RetryInterrupted(); err != nil {
+					return err
+				}
+			}
+			return run.stage(ctx, stage)
+		}})
+	}
+	return steps
+}
+
+// cloudInitRun runs the stages that remain in this start of the agent.
+type cloudInitRun struct {
+	Setup
+	data *userdata.CloudInit
+	// started is true once the first stage was attempted, and loaded once it has read the user data.
+	started, loaded bool
+}
+
+func (r *cloudInitRun) stage(ctx context.Context, stage cloudinit.Stage) error {
+	var err error
+	// A boot selects the provider's instance, so a resumed run also starts with the first stage.
+	if !r.started {
+		r.started, err = true, r.load(ctx)
+	}
+	if stage.Name == cloudinit.Stages[0].Name || !r.loaded {
+		return err
+	}
+	return errors.Join(err, r.runStage(ctx, stage))
+}
+
+func (r *cloudInitRun) load(ctx context.Context) error {
+	variable, err := r.CloudInit.Prepare(r.data)
+	if err != nil {
+		return err
+	}
+	r.Env = slices.Concat(r.Env, []string{variable})
+	err = r.runStage(ctx, cloudinit.Stages[0])
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	collected := r.CloudInit.Collect()
+	r.loaded = collected == nil
+	return errors.Join(err, collected)
+}
+
+func (r *cloudInitRun) runStage(ctx context.Context, stage cloudinit.Stage) error {
+	err := r.run(ctx, stageStep(stage), stage.Command...)
+	var failed *failure
+	if errors.As(err, &failed) {
+		var module string
+		if module, failed.code = stage.Failure(); module != "" {
+			failed.what = "cloud-init's module " + module
+		}
+	}
+	return err
+}
+
+// restartOpaque repeats the boot hooks and bootcmd of user data that only cloud-init can read.
+func (s *Setup) restartOpaque(ctx context.Context, journal *Journal) error {
+	if !slices.Contains(journal.Finished, stageStep(cloudinit.Stages[len(cloudinit.Stages)-1])) {
+		return nil // the resumed first stage runs them
+	}
+	var errs []error
+	for _, hook := range s.CloudInit.BootHooks() {
+		errs = append(errs, s.forBoot().run(ctx, "#cloud-boothook", "/bin/sh", "-c", `"$0"`, hook)) // it may lack a #! line
+	}
+	plan, err := s.CloudInit.Rendered()
+	if err == nil && len(plan.BootCommands) > 0 {
+		err = s.forBoot().runCommands(ctx, "bootcmd", plan.BootCommands)
+	}
+	return errors.Join(append(errs, err)...)
+}
