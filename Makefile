@@ -98,14 +98,14 @@ STORE_PKGS := ./internal/storage/repostore ./internal/storage/quota ./internal/s
 STORE_TESTS := ^Test(StorageSuite|Crash|Order|Resum|Count|Compacted|Bound|Fault)
 
 # Compilers, linkers and most tests are short processes, so trade memory for less garbage collection.
-verify cross test test-postgres race fuzz e2e e2e-guests e2e-control-planes e2e-tools e2e-qemu node: export GOGC := 400
+verify cross test test-postgres race fuzz e2e e2e-guests e2e-control-planes e2e-tools e2e-qemu e2e-debian node: export GOGC := 400
 
 # Results are never cached, because Go cannot see the programs and scripts that a test starts.
 # `make lint` runs go vet, so the tests do not run it again.
 GO_TEST = $(GO) test -count=1 -vet=off
 
 GATE := verify test test-postgres e2e-guests
-SLOW := verify-monitoring simulation cross race fuzz e2e-control-planes e2e-tools e2e-qemu node
+SLOW := verify-monitoring simulation cross race fuzz e2e-control-planes e2e-tools e2e-qemu e2e-debian node
 
 .PHONY: gate
 gate: needs-gate user-namespaces ## Run what every change must pass: verify, test, test-postgres and e2e-guests
@@ -149,10 +149,10 @@ CONTROL_PLANE := needs-e2e build $(KUBE_PROGRAMS) $(REFERENCE_PDS)
 .PHONY: e2e
 e2e: ## Run all end-to-end suites below, or some packages of them (PKGS=…)
 ifeq ($(PKGS),./...)
-e2e: needs-node e2e-guests e2e-control-planes e2e-tools e2e-qemu node
+e2e: needs-node e2e-guests e2e-control-planes e2e-tools e2e-qemu e2e-debian node
 else
 E2E_PKGS := $(filter-out $(NODE_PKGS),$(PKGS))
-e2e: $(if $(filter ./internal/% ./test/qemu,$(E2E_PKGS)),needs-qemu bin/machine/initrd bin/machine/cloud.qcow2) $(CONTROL_PLANE) $(if $(ON_NODE),node)
+e2e: $(if $(filter ./internal/% ./test/qemu ./test/debian,$(E2E_PKGS)),needs-qemu bin/machine/initrd bin/machine/cloud.qcow2) $(CONTROL_PLANE) $(if $(ON_NODE),node)
 	$(if $(E2E_PKGS),$(E2E_TEST) $(E2E_PKGS))
 endif
 
@@ -172,6 +172,10 @@ e2e-tools: needs-test needs-tools user-namespaces ## Reach guests with rsync and
 .PHONY: e2e-qemu
 e2e-qemu: needs-qemu build bin/machine/initrd bin/machine/cloud.qcow2 ## Run guests as QEMU virtual machines, and test disk image conversion (requires root)
 	$(E2E_TEST) -timeout 30m ./internal/provider/qemu/... ./internal/guest/disk ./test/qemu
+
+.PHONY: e2e-debian
+e2e-debian: needs-qemu build bin/kubectl bin/machine/cloud.qcow2 ## Compare the agent with Debian's OpenSSH and cloud-init, and rent a Debian machine (requires root)
+	$(E2E_TEST) -timeout 45m ./test/debian
 
 # The node has no external network, so `go list` downloads the tests' modules first.
 .PHONY: node
@@ -280,9 +284,10 @@ bin/kubevirt/definition.yaml: test/node/kubevirt.sh test/node/kubevirt/go.mod te
 bin/machine/initrd: hack/test-machine.sh
 	hack/test-machine.sh $(@D)
 
-# Debian 13 with GRUB and cloud-init. Building it requires root.
+# Debian 13 with GRUB and cloud-init. Building it requires root. Go skips the copy of its files in _root.
 bin/machine/cloud.qcow2: hack/test-cloud-image.sh
-	hack/test-cloud-image.sh $@
+	rm -rf $(@D)/_root
+	hack/test-cloud-image.sh $@ $(@D)/_root
 
 bin/machine/disk.qcow2: test/node/disk.sh bin/machine/initrd
 	test/node/disk.sh $(@D)

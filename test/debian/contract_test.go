@@ -1,0 +1,96 @@
+//go:build e2e
+
+package debian
+
+import (
+	"fmt"
+	"testing"
+)
+
+// contract starts the agent with a certificate authority, and defines functions that print "in" or
+// "out" for an attempt to log in with the contract's certificate or with an ordinary key.
+const contract = accounts + `
+ssh-keygen -q -t ed25519 -N '' -f /test/authority
+ssh-keygen -q -t ed25519 -N '' -f /test/owner
+ssh-keygen -q -s /test/authority -I owner -n attempt /test/owner.pub
+mkdir /test/seed
+echo "public-keys: ['cert-authority,principals=\"attempt\" $(cat /test/authority.pub)']" >/test/seed/meta-data
+start_agent --system
+echo "[127.0.0.1]:4022 $(cat /var/lib/infra-guest/state/ssh_host_ed25519_key.pub)" >/test/known_hosts
+login() { ssh -F none -p 4022 -o BatchMode=yes -o ConnectTimeout=5 -o UserKnownHostsFile=/test/known_hosts -i /test/$1 $2@127.0.0.1 "${3-echo ok}" 2>/dev/null; }
+try() { [ "$(login $1 $2)" = ok ] && echo -n 'in ' || echo -n 'out '; }
+`
+
+// sshd_config applies to the guest's endpoint, but never locks out the contract's certificate for root.
+func TestSSHConfigurationKeepsTheContract(t *testing.T) {
+	t.Parallel()
+	// Each result lists the certificate for root and for app, then the ordinary key for root and for app.
+	cases := []struct{ config, want string }{
+		{"", "in in in in "},
+		{"PermitRootLogin no", "in in out in "},
+		{"PermitRootLogin forced-commands-only", "in in out in "},
+		{"AllowUsers app", "in in out in "},
+		{"AllowUsers ro*", "in out in out "},
+		{"AllowGroups adm", "in in out in "},
+		{"DenyUsers root app", "in out out out "},
+		{"DenyGroups root", "in in out in "},
+		{"Match User root\nPermitRootLogin no", "in in out in "},
+		{"Match User app\nForceCommand false", "in out in out "},
+		{"ForceCommand false", "in out out out "},
+		{"AuthenticationMethods publickey,password", "in out out out "},
+		{"PubkeyAuthentication no", "in out out out "},
+		{"AuthorizedKeysFile none", "in in out out "},
+		{"PubkeyAcceptedAlgorithms ssh-ed25519\nCASignatureAlgorithms rsa-sha2-512\nHostKeyAlgorithms rsa-sha2-512", "in in in in "},
+		{"Port 2222\nHostKey /etc/ssh/ssh_host_ed25519_key\nUsePAM no", "in in in in "},
+		{"NoSuchKeyword yes", "in in out out "},
+	}
+	steps := []string{contract}
+	for _, c := range cases {
+		steps = append(steps, fmt.Sprintf("echo '%s' >/etc/ssh/sshd_config.d/test.conf; try owner root; try owner app; try key root; try key app", c.config))
+	}
+	steps = append(steps, `rm /etc/ssh/sshd_config.d/test.conf; echo 'app - nofile 321' >/etc/security/limits.d/app.conf; login key app 'ulimit -n'`)
+	got := inRoot(t, nil, steps...)[1:]
+	for i, c := range cases {
+		if got[i] != c.want {
+			t.Errorf("%q: got %q, want %q", c.config, got[i], c.want)
+		}
+	}
+	if limit := got[len(cases)]; limit != "321\n" {
+		t.Errorf("got the limit %q, want 321 from PAM", limit)
+	}
+}
+
+// The agent's port opens again after any change to the firewall, and other ports stay closed.
+func TestFirewallKeepsTheContract(t *testing.T) {
+	t.Parallel()
+	firewalls := []string{
+		"iptables -P INPUT DROP; iptables -P OUTPUT DROP",
+		"iptables -F",
+		"iptables -I INPUT -p tcp -j REJECT",
+		`nft 'flush ruleset; table inet filter { chain input { type filter hook input priority 0; policy drop; }; }'`,
+		"nft insert rule inet filter input drop",
+	}
+	// The client is in a namespace of its own, so that the rules do not apply to its end.
+	steps := []string{contract + `
+kill $agent; wait $agent; start_agent --system --listen :4022
+unshare --net sleep 1000 & client=$!
+await test ! /proc/$client/ns/net -ef /proc/self/ns/net
+ip link add here type veth peer there netns $client
+ip address add 192.0.2.1/24 dev here; ip link set here up
+outside() { nsenter -t $client -n "$@"; }
+outside sh -c 'ip address add 192.0.2.2/24 dev there; ip link set there up'
+nc -lk 8080 >/dev/null & await outside nc -zw1 192.0.2.1 8080`}
+	for _, firewall := range firewalls {
+		steps = append(steps, firewall+`
+await outside ssh -o HostName=192.0.2.1 -o ConnectTimeout=2 guest true && echo open; outside nc -zw1 192.0.2.1 8080 || echo closed`)
+	}
+	got := inRoot(t, nil, steps...)
+	if got[0] != "" {
+		t.Log(got[0])
+	}
+	for i, firewall := range firewalls {
+		if got[i+1] != "open\nclosed\n" {
+			t.Errorf("%s: got %q, want only the agent's port to be open", firewall, got[i+1])
+		}
+	}
+}

@@ -1,0 +1,241 @@
+//go:build e2e
+
+package debian
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"socialweb.computer/infra-apiserver/internal/guest"
+)
+
+// cloudInit restricts cloud-init to a local seed, and defines a function that runs it as a boot does.
+const cloudInit = `
+printf '%s\n' 'datasource_list: [NoCloud]' 'network: {config: disabled}' 'growpart: {mode: "off"}' 'resize_rootfs: false' \
+  'ssh_genkeytypes: [ed25519]' 'locale: false' 'datasource: {NoCloud: {fs_label: null, seedfrom: /test/provider/}}' >/etc/cloud/cloud.cfg.d/99-test.cfg
+mkdir -p /test/provider /out
+printf 'instance-id: provider\nlocal-hostname: guest\n' >/test/provider/meta-data
+echo '#cloud-config' >/test/provider/user-data
+boot() (
+  cd /
+  rm -rf /run/cloud-init
+  for stage in 'init --local' init 'modules --mode=config' 'modules --mode=final'; do cloud-init $stage; done >/dev/null 2>&1
+)
+configure() { infra-guest configure </test/configuration >/dev/null; infra-guest status --wait >/test/status; }
+restart_agent() { # with the record of an earlier start
+  kill $agent; wait $agent
+  sed -i 's/"start":"/&earlier/' /var/lib/infra-guest/state/instances/*/record.json
+  boot
+  start_agent "$@"
+}
+`
+
+// The ways to apply /test/user-data. A provider's guest boots before it receives its user data.
+const (
+	withCloudInit = cloudInit + "cp /test/user-data /test/provider/user-data; boot"
+	withAgent     = cloudInit + "start_agent; configure"
+	withBoth      = cloudInit + "boot; start_agent --system; configure"
+)
+
+func userDataFiles(t *testing.T, userData string, secrets map[string][]byte) map[string]string {
+	t.Helper()
+	configuration, err := json.Marshal(guest.Configuration{InstanceID: "one", UserData: userData, Secrets: secrets})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return map[string]string{"user-data": userData, "configuration": string(configuration)}
+}
+
+// state prints what the cases change.
+const state = `
+hostname; readlink /etc/localtime
+awk -F: '$3 >= 1000 && $3 < 60000 { print $1, $3, $5, $6, $7 }' /etc/passwd
+for user in app web; do id $user 2>/dev/null | sed -E 's/[0-9]+\(/(/g'; getent shadow $user | cut -d: -f2; sudo -lU $user 2>&1 | tail -1; done
+stat -c '%n %a %U' /home/app/.ssh{,/authorized_keys} 2>/dev/null; cat /home/app/.ssh/authorized_keys 2>/dev/null
+find /out -mindepth 1 -printf '%p %m %u:%g\n' | sort; find /out -type f | sort | xargs -r tail -vn+1
+`
+
+const everyday = `#cloud-config
+fqdn: web.example.com
+timezone: Europe/Berlin
+groups: [crew, {staff: [root]}]
+users:
+- name: app
+  gecos: The application
+  shell: /bin/bash
+  groups: crew, adm
+  sudo: ["ALL=(ALL) NOPASSWD:ALL"]
+  passwd: $6$salt$hash
+  ssh-authorized_keys: [ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIDtqJ7zOtqQtYqOo0CpvDXNlMhV3HeJDpjrASKGLWdop app]
+- {name: web, uid: 1500, shell: /bin/sh, primary-group: crew, lock-passwd: no, hashed-passwd: $6$salt$other, sudo: no, homedir: /home/web}
+write_files:
+- {path: /out/decimal, permissions: 420, content: a}
+- {path: /out/octal, permissions: 0750, content: b}
+- {path: /out/string, permissions: '640', content: c}
+- {path: out/relative, content: ZA==, encoding: b64}
+- {path: /out/relative, content: e, append: yes}
+- {path: /out/binary, content: !!binary Zg==}
+- {path: /out/new/deep/file, owner: app, defer: true}
+- {path: /out/group/file, owner: 'app:crew', defer: true}
+bootcmd:
+- cloud-init-per once first sh -c 'echo once >>/out/order'
+- echo boot >>/out/order
+runcmd:
+- cd /out
+- cat >document <<END
+- a=1
+- ''
+- END
+- echo continued \
+- line >continued
+- for i in 1 2; do
+- echo $i >>loop
+- done
+- [sh, -c, 'echo "$0" >list', "it's $HOME"]
+- 'false'
+- echo $? $(umask) $PWD >>order
+- su - app -c 'echo $USER $PWD' >su
+`
+
+const multipart = `MIME-Version: 1.0
+Content-Type: multipart/mixed; boundary=next
+
+--next
+Content-Type: text/cloud-config
+
+#cloud-config
+users: []
+hostname: first
+runcmd: [echo one >>/out/order]
+--next
+Content-Type: text/x-shellscript
+Content-Disposition: attachment; filename=z.sh
+
+#!/bin/sh
+echo last $PWD >>/out/order
+--next
+Content-Type: text/x-shellscript
+
+#!/bin/sh
+echo first >>/out/order; exit 1
+--next
+Content-Type: text/cloud-config
+
+#cloud-config
+merge_how: [{name: list, settings: [append]}, {name: dict, settings: [no_replace, recurse_list]}]
+hostname: second
+runcmd: [echo two >>/out/order]
+--next--
+`
+
+// opaque has parts that only cloud-init can read.
+const opaque = `MIME-Version: 1.0
+Content-Type: multipart/mixed; boundary=next
+
+--next
+Content-Type: text/cloud-boothook
+
+#cloud-boothook
+#!/bin/sh
+echo hook >>/out/hook
+--next
+Content-Type: text/jinja2
+
+## template: jinja
+#cloud-config
+system_info: {default_user: {name: app}}
+hostname: on-{{ v1.distro }}
+password: secret
+chpasswd: {expire: false}
+bootcmd: [echo boot >>/out/order]
+runcmd: ['echo {{ v1.distro }} >>/out/order', 'usermod -p x app']
+--next
+Content-Type: text/x-shellscript
+
+#!/bin/sh
+echo script >>/out/order
+--next--
+`
+
+// User data has the same effect as under cloud-init, after the first start and after the second.
+func TestUserDataMatchesCloudInit(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		userData, want string
+		// lines is the number of lines in /out/order after the second start.
+		lines string
+		agent bool
+	}{
+		"everyday":  {everyday, "once\nboot\n1 0022 /out\n", "4", true},
+		"multipart": {multipart, "first\none\ntwo\nlast /\n", "4", true},
+		"opaque":    {opaque, "boot\nscript\ndebian\n", "4", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			files := userDataFiles(t, c.userData, nil)
+			settled := `; lines() { [ $(wc -l </out/order) = ` + c.lines + ` ]; }; await lines`
+			want := inRoot(t, files, withCloudInit, state, "boot", state)
+			if !strings.Contains(want[1], c.want) {
+				t.Errorf("cloud-init's result lacks %q:\n%s", c.want, want[1])
+			}
+			ways := map[string][]string{"agent with cloud-init": {withBoth, state, "restart_agent --system" + settled, state}}
+			if c.agent {
+				ways["agent"] = []string{withAgent, state, "boot() { :; }; restart_agent" + settled, state}
+			}
+			for way, steps := range ways {
+				got := inRoot(t, files, append(steps, "cat /test/status; infra-guest log")...)
+				if diff := cmp.Diff(want, got[:len(want)]); diff != "" {
+					t.Errorf("%s (-cloud-init +agent):\n%s\n%s", way, diff, got[len(want)])
+				}
+			}
+		})
+	}
+}
+
+// A job that cloud-init takes part in keeps its exit code, its log and the redaction of its Secrets.
+func TestResultsWithCloudInit(t *testing.T) {
+	t.Parallel()
+	const secret = "correct horse"
+	for name, c := range map[string]struct {
+		userData, apply string
+		want            []string
+	}{
+		"command": {
+			userData: "#cloud-config\ntimezone: UTC\nswapp: {}\nruncmd: [cat /run/secrets/infra/token, exit 7]\n",
+			want:     []string{`"exitCode":7,"message":"runcmd[1], line 4, failed with exit code 7","unsupported":["swapp"]`, "Cloud-init v.", "\n***"},
+		},
+		"module": {
+			userData: "#cloud-config\npackages: [./missing.deb]\nwrite_files: [{path: /x, owner: missing}]\nruncmd: [echo continued]\n",
+			want:     []string{`"phase":"Failed","exitCode":1,"message":"cloud-init's module write`, "\ncontinued\n"},
+		},
+		"template": {
+			userData: "## template: jinja\n#!/bin/sh\necho {{ v1.distro }}; cat /run/secrets/infra/token; exit 5\n",
+			want:     []string{`"exitCode":5`, "\ndebian\n***"},
+		},
+		// The agent stops while cloud-init waits for the content of the second file.
+		"interrupted": {
+			userData: "#cloud-config\nwrite_files: [{path: /out/a, content: a, append: true}, {path: /out/b, defer: true, source: {uri: /out/pipe}}]\n" +
+				"runcmd: [cat /out/a /out/b]\n",
+			apply: cloudInit + `boot; mkfifo /out/pipe; { echo >/test/reading; sleep 1000; } >/out/pipe &
+				start_agent --system; infra-guest configure </test/configuration >/dev/null
+				await test -s /test/reading; rm /out/pipe; echo b >/out/pipe; restart_agent --system; infra-guest status --wait >/test/status`,
+			want: []string{`"phase":"Done","exitCode":0`, "\nab\n"},
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if c.apply == "" {
+				c.apply = withBoth
+			}
+			got := inRoot(t, userDataFiles(t, c.userData, map[string][]byte{"token": []byte(secret)}), c.apply+"\ncat /test/status; infra-guest log")[0]
+			for _, want := range c.want {
+				if !strings.Contains(got, want) || strings.Contains(got, secret) {
+					t.Errorf("the result lacks %q or contains the Secret:\n%s", want, got)
+				}
+			}
+		})
+	}
+}
