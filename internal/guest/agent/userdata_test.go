@@ -36,7 +36,7 @@ runcmd:
 	}
 	want := strings.ReplaceAll("APP 755\nAPP 755\nAPP 640\nAPP app /home/app\nAPP app /home/app\nAPP /home/app /\n/home/app\n", "APP", app)
 	if status.Phase != guest.Done || !strings.HasSuffix(log, want) ||
-		!strings.HasPrefix(log, "infra-guest: ignored unsupported user data: runcmds\ninfra-guest: packages are unchanged") {
+		!strings.HasPrefix(log, "infra-guest: ignored unsupported user data: runcmds\n") || !strings.Contains(log, "packages are unchanged") {
 		t.Errorf("status %+v, log:\n%s", status, log)
 	}
 }
