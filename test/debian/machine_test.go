@@ -111,7 +111,7 @@ func TestMachineFromTheMarket(t *testing.T) {
 	config := filepath.Join(t.TempDir(), "config")
 	k.Run(t, "infra", "ssh-config", "--file", config)
 	ssh := func(user, command string) (string, error) {
-		cmd := exec.CommandContext(t.Context(), "ssh", "-F", config, "-o", "BatchMode=yes", user+"@front.web.infra", command)
+		cmd := exec.CommandContext(t.Context(), "ssh", "-F", config, "-o", "BatchMode=yes", "-o", "ConnectTimeout=120", user+"@front.web.infra", command)
 		var stderr strings.Builder
 		cmd.Env, cmd.Stderr = k.Command(t.Context()).Env, &stderr
 		out, err := cmd.Output()
@@ -210,16 +210,18 @@ func serveRepository(t *testing.T) (url, address string) {
 		t.Fatal(err)
 	}
 	for _, a := range own {
-		if ip := a.(*net.IPNet).IP; ip.To4() != nil && !ip.IsLoopback() {
-			listener, err := net.Listen("tcp", net.JoinHostPort(ip.String(), "0"))
-			if err != nil {
-				t.Fatal(err)
-			}
-			server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.FileServer(http.Dir(dir))}}
-			server.Start()
-			t.Cleanup(server.Close)
-			return server.URL, ip.String()
+		ip := a.(*net.IPNet).IP
+		if ip.To4() == nil || ip.IsLoopback() {
+			continue
 		}
+		listener, err := net.Listen("tcp", net.JoinHostPort(ip.String(), "0"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.FileServer(http.Dir(dir))}}
+		server.Start()
+		t.Cleanup(server.Close)
+		return server.URL, ip.String()
 	}
 	t.Fatal("this host has only loopback addresses")
 	return "", ""

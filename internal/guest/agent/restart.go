@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"bytes"
 	"os"
 	"strings"
 )
@@ -11,7 +12,7 @@ func startID() string {
 	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // either part can be missing
 	stat, _ := os.ReadFile("/proc/1/stat")
 	const startTime = 19 // the index after the process name; see proc_pid_stat(5)
-	fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
+	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
 	id := strings.TrimSpace(string(boot))
 	if len(fields) > startTime {
 		id += "/" + fields[startTime]

@@ -104,7 +104,8 @@ func (r *rules) openNFTables(ctx context.Context) error {
 // filters reports whether a chain can drop the agent's packets and does not belong to iptables, which
 // rejects a table that contains foreign rules.
 func (c *nftChain) filters() bool {
-	ofIPTables := c.Family != "inet" && c.Name == strings.ToUpper(c.Hook) && installed("iptables")
+	builtIn := strings.ToUpper(c.Hook) // iptables' name for the chain
+	ofIPTables := c.Family != "inet" && c.Name == builtIn && installed("iptables")
 	return c.Type == "filter" && matches[c.Hook] != "" && slices.Contains([]string{"inet", "ip", "ip6"}, c.Family) && !ofIPTables
 }
 

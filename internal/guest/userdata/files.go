@@ -47,7 +47,7 @@ func (p *parser) files(node *yaml.Node, path string) error {
 		if file.Path == "" {
 			return unusable("%s, line %d: path is required", at, resolve(item).Line)
 		}
-		file.Path = filepath.Join("/", file.Path)
+		file.Path = filepath.Clean("/" + file.Path)
 		if file.Content, err = p.budget.decodeContent(content, encoding); err != nil {
 			return unusable("%s, line %d: %w", at, resolve(item).Line, err)
 		}
@@ -58,7 +58,7 @@ func (p *parser) files(node *yaml.Node, path string) error {
 
 // missingZero matches the numbers that are meant to be octal. As decimal numbers, they would be modes
 // such as 01204, which have no use.
-var missingZero = regexp.MustCompile(`^[1-7]?[67][0-7][0-7]$`)
+var missingZero = regexp.MustCompile(`^[1-7]?[67][0-7]{2}$`)
 
 // permissions reads a file mode. A string is octal. A number follows YAML 1.1, so that 420, which is
 // how YAML and JSON libraries write 0644, is decimal.

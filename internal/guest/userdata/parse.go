@@ -44,25 +44,6 @@ func Parse(data []byte) (*Plan, error) {
 	return new(parser).parse(data)
 }
 
-func (p *parser) parse(data []byte) (*Plan, error) {
-	if len(data) > maxSize {
-		return nil, unusable("%w", errTooLarge)
-	}
-	p.scripts = map[string]bool{}
-	if err := p.part(data, "", "user-data"); err != nil {
-		return nil, err
-	}
-	read := p.cloudConfig
-	if p.cloudInit {
-		read = p.delegate
-	}
-	if err := read(); err != nil {
-		return nil, err
-	}
-	sortScripts(p.plan.Scripts)
-	return &p.plan, nil
-}
-
 func sortScripts(scripts []Script) {
 	slices.SortStableFunc(scripts, func(a, b Script) int { return strings.Compare(a.Name, b.Name) })
 }
@@ -88,6 +69,25 @@ type parser struct {
 	cloudInit bool // the guest has it
 	opaque    bool // see CloudInit.Opaque
 	decoded   []decodedPart
+}
+
+func (p *parser) parse(data []byte) (*Plan, error) {
+	if len(data) > maxSize {
+		return nil, unusable("%w", errTooLarge)
+	}
+	p.scripts = map[string]bool{}
+	if err := p.part(data, "", "user-data"); err != nil {
+		return nil, err
+	}
+	read := p.cloudConfig
+	if p.cloudInit {
+		read = p.delegate
+	}
+	if err := read(); err != nil {
+		return nil, err
+	}
+	sortScripts(p.plan.Scripts)
+	return &p.plan, nil
 }
 
 // part reads data of a MIME type, or of the one that it looks like.
