@@ -25,7 +25,7 @@ import (
 )
 
 // machineTimeout limits each wait for an emulated machine.
-const machineTimeout = 15 * time.Minute
+const machineTimeout = 25 * time.Minute
 
 const manifest = `
 apiVersion: socialweb.computer/v1alpha1
