@@ -197,13 +197,13 @@ linters:
             - socialweb.computer/infra-apiserver/internal/controller/framework
             - socialweb.computer/infra-apiserver/internal/controller/hosting
             - socialweb.computer/infra-apiserver/internal/guest
-            - socialweb.computer/infra-apiserver/internal/provider$
+            - socialweb.computer/infra-apiserver/pkg/provider$
             - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/pkg/apis
             - socialweb.computer/infra-apiserver/pkg/generated
         provider:
           list-mode: lax
-          files: ["**/internal/provider/**", "!**/internal/provider/providertest/**", "!**/internal/provider/qemu/vm/**", "!$test"]
+          files: ["**/internal/provider/**", "!**/pkg/provider/providertest/**", "!**/internal/provider/qemu/vm/**", "!$test"]
           deny: [{pkg: socialweb.computer/infra-apiserver, desc: "providers do not depend on controllers"}]
           allow:
             - socialweb.computer/infra-apiserver/internal/guest

@@ -9,10 +9,10 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/controller/hosting"
 	"socialweb.computer/infra-apiserver/internal/controller/infra"
-	"socialweb.computer/infra-apiserver/internal/provider"
 	kubernetesguests "socialweb.computer/infra-apiserver/internal/provider/kubernetes"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // hosting with the providers that are configured, whose guests outlive the program.

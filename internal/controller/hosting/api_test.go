@@ -15,12 +15,12 @@ import (
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/controller/hosting"
-	"socialweb.computer/infra-apiserver/internal/provider"
 	"socialweb.computer/infra-apiserver/internal/provider/fake"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	versioned "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // table of a resource as kubectl asks for it: the heads and the first row.

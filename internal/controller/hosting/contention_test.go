@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // hookedProvider calls beforeApply at the start of every Apply.

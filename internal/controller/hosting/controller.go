@@ -11,8 +11,8 @@ import (
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
-	"socialweb.computer/infra-apiserver/internal/provider"
 	"socialweb.computer/infra-apiserver/pkg/generated/hosting/informers/externalversions"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // Config configures a Controller.

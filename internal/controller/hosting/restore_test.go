@@ -3,9 +3,9 @@ package hosting
 import (
 	"testing"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
 	"socialweb.computer/infra-apiserver/internal/provider/fake"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // A store that is restored to one guest of three removes none, however often the spec is edited.

@@ -5,13 +5,12 @@ package fake
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // Orders that a provider is given.
@@ -165,13 +164,9 @@ func (p *Provider) decide(o Order, carryOut func(*provider.Ledger) error) error 
 		l = &provider.Ledger{Ref: o.Ref}
 		p.ledgers[idOf(o.Ref, o.Ref.Identity)] = l
 	}
-	if l.Ref != o.Ref {
-		return provider.Refuse(provider.CodeIdentityTaken, nil)
+	if err := l.Admit(o.Ref, o.Token); err != nil {
+		return err
 	}
-	if o.Token < l.Token {
-		return fmt.Errorf("%w: %d, after %d", provider.ErrStaleToken, o.Token, l.Token)
-	}
-	l.Token = o.Token
 	return carryOut(l)
 }
 

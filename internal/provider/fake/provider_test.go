@@ -3,9 +3,9 @@ package fake
 import (
 	"testing"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
-	"socialweb.computer/infra-apiserver/internal/provider/providertest"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
+	"socialweb.computer/infra-apiserver/pkg/provider/providertest"
 )
 
 // What tests rely on keeps to the contract of the true ones.

@@ -10,9 +10,9 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
-	"socialweb.computer/infra-apiserver/internal/provider/providertest"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
+	"socialweb.computer/infra-apiserver/pkg/provider/providertest"
 )
 
 // everything that there is of guests in the namespace.

@@ -14,7 +14,7 @@ import (
 	kubevirt "kubevirt.io/api/core/v1"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
-	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // Disks of a machine, and the names by which it finds them.

@@ -14,8 +14,8 @@ import (
 	"k8s.io/utils/ptr"
 	kubevirt "kubevirt.io/api/core/v1"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 var (

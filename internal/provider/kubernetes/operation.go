@@ -9,7 +9,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // operation is one that was admitted: until another one is, it may change what names its root.
@@ -27,15 +27,12 @@ type operation struct {
 func (p *Provider) admit(ctx context.Context, r provider.Ref, token int64, begin func(*ledger) error) (*operation, error) {
 	for {
 		anchor, l, err := p.read(ctx, r)
-		switch {
-		case err != nil:
+		if err != nil {
 			return nil, err
-		case l.Ref != r:
-			return nil, provider.Refuse(provider.CodeIdentityTaken, fmt.Errorf("the identity belongs to %s/%s", l.Workspace, l.Name))
-		case token < l.Token:
-			return nil, fmt.Errorf("%w: got %d, the ledger has %d", provider.ErrStaleToken, token, l.Token)
 		}
-		l.Token = token
+		if err := l.Admit(r, token); err != nil {
+			return nil, err
+		}
 		if err := begin(l); err != nil {
 			return nil, err
 		}

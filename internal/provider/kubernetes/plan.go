@@ -7,7 +7,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // maxPlan in bytes leaves room for the rest of the ledger in the MiB of its ConfigMap.

@@ -7,8 +7,8 @@ import (
 	kubevirt "kubevirt.io/api/core/v1"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
-	"socialweb.computer/infra-apiserver/internal/provider"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // sshPort is where infra-guest listens.

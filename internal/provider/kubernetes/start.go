@@ -3,7 +3,7 @@ package kubernetes
 import (
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // annotationStart is on a guest's Secret and on what runs it: a fingerprint of what a guest is told

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // Apply implements provider.Provider.

@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
-	"socialweb.computer/infra-apiserver/internal/provider/providertest"
+	"socialweb.computer/infra-apiserver/pkg/provider"
+	"socialweb.computer/infra-apiserver/pkg/provider/providertest"
 )
 
 func TestContract(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // lockPause is between two attempts to lock a place that another process changes.
@@ -58,13 +58,8 @@ func (at deploymentDir) admit(r provider.Ref, token int64) (*provider.Ledger, er
 		return nil, err
 	case l == nil:
 		return &provider.Ledger{Ref: r, Token: token}, nil
-	case l.Ref != r:
-		return nil, provider.Refuse(provider.CodeIdentityTaken, fmt.Errorf("the identity belongs to %s/%s", l.Workspace, l.Name))
-	case token < l.Token:
-		return nil, fmt.Errorf("%w: got %d, the ledger has %d", provider.ErrStaleToken, token, l.Token)
 	}
-	l.Token = token
-	return l, nil
+	return l, l.Admit(r, token)
 }
 
 // lock the place against other controllers, in this process or another. It is made first.

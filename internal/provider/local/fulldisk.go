@@ -5,7 +5,7 @@ import (
 	"os"
 	"syscall"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // recordDeletion writes a ledger that records a deletion. If the host's disk is full, it first removes

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	agent "socialweb.computer/infra-apiserver/internal/guest"
-	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // guest is one guest's part of a place.

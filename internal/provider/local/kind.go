@@ -3,7 +3,7 @@ package local
 import (
 	"context"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // Kind is a way to run a guest as a process of this host. All of it may be called at once

@@ -12,7 +12,7 @@ import (
 
 	"k8s.io/utils/clock"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // Config of a Provider.

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // Notify implements provider.Provider.

@@ -7,8 +7,8 @@ import (
 
 	"k8s.io/utils/ptr"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // Observe implements provider.Provider.

@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strconv"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 func (p *Provider) portFile(port int) string {

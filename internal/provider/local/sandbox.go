@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // Image is the one that there is: the host's own programs.

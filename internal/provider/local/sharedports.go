@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"syscall"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // recordPlan writes a plan to the ledger. If guests share the host's network, it first refuses a plan

@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // A volume that is mounted late reports its ledgers, so that orphans are found. Once it is

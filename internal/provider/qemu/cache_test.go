@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // stalling returns an image whose server sends 2 of 8 MiB and then nothing, and its number of requests.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // Reasons of the provider's warning.

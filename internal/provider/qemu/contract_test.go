@@ -12,11 +12,11 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
-	"socialweb.computer/infra-apiserver/internal/provider/providertest"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
+	"socialweb.computer/infra-apiserver/pkg/provider/providertest"
 )
 
 // bin of `make build` and `make bin/machine/initrd`.

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // fetchTimeout limits a whole download, and stallTimeout the time in which it receives nothing.

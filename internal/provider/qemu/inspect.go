@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // maxExcerpt leaves space in a receipt's reason, and in the requester's message that quotes it.

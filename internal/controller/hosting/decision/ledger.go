@@ -1,8 +1,8 @@
 package decision
 
 import (
-	"socialweb.computer/infra-apiserver/internal/provider"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // This file detects disagreements between the store and the provider's ledger. None of them is

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // providerTimeout is how long a new deployment is left to other hosting controllers before its

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // That guests are starting is written once they take a while. That they run, or can't, is written

@@ -13,13 +13,11 @@ import (
 	"github.com/gowebpki/jcs"
 )
 
-// maxInteger is the greatest integer whose neighbours JSON's numbers tell apart (RFC 8785
-// takes them as doubles).
+// maxInteger is the largest integer that RFC 8785 represents exactly.
 const maxInteger = 1<<53 - 1
 
-// Fingerprint is the sha256 of the canonical JSON (RFC 8785) of value. It depends neither on
-// the order of maps nor on the process. Integers above 2^53-1 are ErrInteger: two of them
-// would have one fingerprint.
+// Fingerprint returns the SHA-256 digest of the canonical JSON (RFC 8785) of value. It returns ErrInteger
+// for an integer above 2^53-1, because two such integers could have the same fingerprint.
 func Fingerprint(value any) (string, error) {
 	raw, err := json.Marshal(value)
 	if err != nil {

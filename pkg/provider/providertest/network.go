@@ -11,16 +11,16 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // answersIn is how long a connection may take, on one machine.
 const answersIn = 3 * time.Second
 
-// RunNetwork holds a provider to what its guests reach: the addresses that stand for the internet and
-// the tenant's other guests, and neither those that are closed to them nor the guests of another tenant. Somebody has to
-// answer at each.
+// RunNetwork checks that a guest can reach the addresses in internet and its tenant's other guests, and
+// that it can reach neither the addresses in closed nor another tenant's guests. A server must listen at
+// each address.
 func RunNetwork(t *testing.T, h Harness, internet, closed []string) {
 	t.Helper()
 	if len(internet) == 0 || len(closed) == 0 {

@@ -10,56 +10,55 @@ import (
 
 	"k8s.io/utils/ptr"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// Harness is how a provider is tested.
+// Harness connects the suite to a provider.
 type Harness struct {
-	// Workload of each guest, but for its name and replicas: what the provider can start.
+	// Workload is a workload that the provider can start. The suite sets its name and replicas.
 	Workload v1alpha1.Workload
-	// Provider over the guests of this test. Another call is another controller's: it finds
-	// those that are there. The harness ends it with the test.
+	// Provider returns a provider for the guests of this test. Each call simulates another controller,
+	// which must find the existing guests. Release its resources when the test ends.
 	Provider func() provider.Provider
-	// Stop a guest from outside, as the end of its host does.
+	// Stop kills a guest without the provider, as a crash of its host would.
 	Stop func(r provider.Ref, guest string)
 	// PowerOff makes a guest power itself off. It is required only for InMemory guests. For other guests,
 	// the suite runs poweroff over SSH.
 	PowerOff func(r provider.Ref, guest string)
-	// Interrupt has a controller give an order and end after so many steps of it. It tells whether
-	// the order had as many. Nil: what is ordered happens at once.
+	// Interrupt makes a provider call that crashes after the given number of steps, and reports whether
+	// it crashed. See [CrashAfter]. Leave it nil if calls are atomic.
 	Interrupt func(steps int, order func(provider.Provider) error) bool
-	// Inventory is what there is from outside, of all deployments: guests, and whatever else
-	// belongs to one. A guest that was started again has another name here, as its process has.
+	// Inventory lists the running guests and all other resources of all deployments, without using the
+	// provider. The entry of a guest must change when it restarts, as a process ID does.
 	Inventory func() (guests, others []string)
 	// OpenEndpoints means that a guest reaches the endpoints of other tenants' guests, as clients on the
 	// internet do.
 	OpenEndpoints bool
-	// InMemory guests are entries in memory: nobody can log in.
+	// InMemory is true if the guests are simulated, so that the suite cannot log in.
 	InMemory bool
-	// Idle is the Workload of guests that are only ordered, where others would be slow; nil:
-	// that above.
+	// Idle is a cheaper workload for tests that do not wait for a guest to run. It defaults to Workload.
 	Idle *v1alpha1.Workload
 }
 
-// Run the tests; each has a new harness.
+// Run runs the suite. It calls harness once for each test.
 func Run(t *testing.T, harness func(t *testing.T) Harness) {
 	for _, c := range []struct {
 		name string
 		test func(*suite)
 	}{
-		{"a plan is bounded, and follows from the spec alone", (*suite).plans},
-		{"orders are carried out once", (*suite).once},
+		{"a plan is bounded and depends only on the spec", (*suite).plans},
+		{"a replayed call changes nothing", (*suite).once},
 		{"a lower token changes nothing", (*suite).stale},
 		{"a deletion is final", (*suite).final},
-		{"a deletion comes before the guests", (*suite).early},
-		{"a guest that was stopped comes back as it was", (*suite).drift},
+		{"a deletion fences a delayed creation", (*suite).early},
+		{"a killed guest restarts unchanged", (*suite).drift},
 		{"guests follow the plan", (*suite).follows},
-		{"an order that was cut off is carried out by the next", (*suite).cutOff},
-		{"nobody has another's guests", (*suite).isolated},
-		{"an order that was called off can be given again", (*suite).calledOff},
-		{"orphans are told of", (*suite).orphans},
+		{"the next call completes an interrupted call", (*suite).cutOff},
+		{"deployments are isolated", (*suite).isolated},
+		{"a canceled call can be repeated", (*suite).calledOff},
+		{"orphans are reported", (*suite).orphans},
 		{"stop, start, restart and suspension keep the disk", (*suite).power},
 		{"a power-off follows the policy", (*suite).powerOff},
 		{"an interrupted stop never ends a guest", (*suite).interruptedStop},

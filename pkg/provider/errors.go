@@ -3,26 +3,25 @@ package provider
 import "errors"
 
 var (
-	// ErrStaleToken: a higher fencing token was seen, so whoever gave this one has lost the
-	// lease.
+	// ErrStaleToken means that the ledger has a higher fencing token, so the caller has lost its lease.
 	ErrStaleToken = errors.New("a higher fencing token was seen")
 	// ErrStorageUnavailable means that the storage that contains the ledgers is missing. The
 	// guests and their disks may still exist.
 	ErrStorageUnavailable = errors.New("the provider's ledger is missing: check that the guests' volume is mounted")
-	// ErrInteger: an integer that JSON can't tell from its neighbours.
+	// ErrInteger means that an integer is too large to be represented exactly in JSON.
 	ErrInteger = errors.New("the integer is above 2^53-1")
 )
 
-// Codes say in one word what keeps a deployment from being ready. They are all that anybody
-// but the reader of the controller's log learns of an error.
+// Diagnostic codes name the reason why a deployment is not ready. Tenants see only the code. The error
+// message appears only in the controller's log.
 const (
-	// CodeFailed is every error that isn't a RefusedError: it is tried again.
+	// CodeFailed is the code of every error that is not a RefusedError. The call is retried.
 	CodeFailed = "ProviderFailed"
-	// CodeIdentityUsed: the guests of this identity were deleted, and there are never others.
+	// CodeIdentityUsed means that the guests of this identity were deleted. An identity cannot be reused.
 	CodeIdentityUsed = "IdentityUsed"
-	// CodeIdentityTaken: the identity is another deployment's.
+	// CodeIdentityTaken means that the identity belongs to another deployment.
 	CodeIdentityTaken = "IdentityTaken"
-	// CodeDiskLost: the guests were there, and their disks are not.
+	// CodeDiskLost means that the disk of an existing guest is missing.
 	CodeDiskLost = "DiskLost"
 	// CodeLedgerAhead means that the ledger contains a newer plan than the ManagedDeployment.
 	CodeLedgerAhead = "LedgerAhead"
@@ -30,37 +29,37 @@ const (
 	CodeLedgerMissing = "LedgerMissing"
 	// CodeProviderUnknown means that no hosting controller with the provider has responded.
 	CodeProviderUnknown = "ProviderUnknown"
-	// CodeHostLost: the host that has the guests doesn't answer for them.
+	// CodeHostLost means that the controller on the guests' host does not respond.
 	CodeHostLost = "HostLost"
-	// CodeImageUnknown: the provider has no such image.
+	// CodeImageUnknown means that the provider has no such image.
 	CodeImageUnknown = "ImageUnknown"
 	// CodeImageDownloading means that the provider is downloading the image in the background.
 	CodeImageDownloading = "ImageDownloading"
 	// CodeHostDiskFull means that a guest is paused until the host's disk has free space.
 	CodeHostDiskFull = "HostDiskFull"
-	// CodeRegionUnknown: the provider has no such region.
+	// CodeRegionUnknown means that the provider has no such region.
 	CodeRegionUnknown = "RegionUnknown"
-	// CodeSecretsUnsupported: the provider has no store of secrets.
+	// CodeSecretsUnsupported means that the provider has no secret store.
 	CodeSecretsUnsupported = "SecretsUnsupported"
-	// CodeSecretUnknown: the provider has no such secret for this tenant, or not that version.
+	// CodeSecretUnknown means that the tenant has no such secret or version.
 	CodeSecretUnknown = "SecretUnknown"
-	// CodeTenantRefused: the provider runs no guests for this tenant.
+	// CodeTenantRefused means that the provider does not allow this tenant.
 	CodeTenantRefused = "TenantRefused"
-	// CodeNoRoom: the provider has no room for more guests.
+	// CodeNoRoom means that the provider does not have enough capacity.
 	CodeNoRoom = "NoRoom"
 	// CodePortTaken means that guests share the host's network and that a declared port is in use.
 	CodePortTaken = "PortTaken"
-	// CodeStopsAtOnce: a guest doesn't last, however often it is started.
+	// CodeStopsAtOnce means that a guest keeps stopping soon after it starts.
 	CodeStopsAtOnce = "StopsAtOnce"
-	// CodeSandboxUnavailable: the host's kernel doesn't let guests be kept apart.
+	// CodeSandboxUnavailable means that the host cannot isolate guests.
 	CodeSandboxUnavailable = "SandboxUnavailable"
 )
 
-// RefusedError is an error that stays until the spec or the provider is another.
+// RefusedError is an error that persists until the spec or the provider changes.
 type RefusedError struct {
-	// Code for everybody.
+	// Code is the diagnostic code.
 	Code string
-	// Err is for the log; nil: the code says it all.
+	// Err is the cause, for the log. It may be nil.
 	Err error
 }
 
@@ -72,13 +71,13 @@ func (r *RefusedError) Error() string {
 	return r.Code + ": " + r.Err.Error()
 }
 
-// Unwrap gives errors.Is the cause.
+// Unwrap returns the cause.
 func (r *RefusedError) Unwrap() error { return r.Err }
 
-// Refuse makes a RefusedError.
+// Refuse returns a RefusedError.
 func Refuse(code string, err error) error { return &RefusedError{code, err} }
 
-// CodeOf an error, and whether it is a RefusedError; "": there is no error.
+// CodeOf returns the diagnostic code of an error, and whether it is a RefusedError. The code of nil is empty.
 func CodeOf(err error) (code string, refused bool) {
 	var r *RefusedError
 	var pending *PendingError

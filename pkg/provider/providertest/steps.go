@@ -2,11 +2,11 @@ package providertest
 
 import "errors"
 
-// errCrash ends the work as the end of the process does.
+// errCrash simulates a crash of the process.
 var errCrash = errors.New("crash")
 
-// CrashAfter makes a hook that ends the work after so many steps, and what runs an order with
-// it: that tells whether there were as many. It is for a Harness's Cut.
+// CrashAfter helps to implement Harness.Interrupt. The provider calls step after each durable change, and
+// step panics after the given number of calls. run makes a provider call and reports whether it crashed.
 func CrashAfter(steps int) (step func(string), run func(order func() error) (crashed bool, err error)) {
 	step = func(string) {
 		if steps--; steps < 0 {

@@ -3,7 +3,7 @@ package providertest
 import (
 	"fmt"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // leastSteps of an order.

@@ -7,8 +7,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/ptr"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/validation"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // plans has the most guests planned that the API admits. Every controller comes to the same plan,

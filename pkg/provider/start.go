@@ -5,17 +5,17 @@ import (
 	"time"
 )
 
-// Steady is how long a guest has to run so that it is started again at once.
+// Steady is how long a guest must run before a crash no longer counts toward the backoff.
 const Steady = time.Minute
 
-// firstRest and lastRest bound how long one rests that doesn't run so long.
+// firstRest and lastRest are the minimum and the maximum backoff.
 const (
 	firstRest = time.Second
 	lastRest  = 5 * time.Minute
 )
 
-// NotBefore is when a guest may be started again whose last starts, so many in a row, didn't
-// last. Zero: at once.
+// NotBefore returns when a guest may be restarted. short is the number of consecutive runs that were
+// shorter than Steady. The zero time means immediately.
 func NotBefore(started time.Time, short int) time.Time {
 	if short == 0 {
 		return time.Time{}
@@ -23,7 +23,7 @@ func NotBefore(started time.Time, short int) time.Time {
 	return started.Add(min(firstRest<<min(short-1, 20), lastRest))
 }
 
-// StopReason of a guest that is down, and whose last starts, so many in a row, didn't last.
+// StopReason returns the reason of a guest that is down after the given number of consecutive short runs.
 func StopReason(short int) string {
 	if short > 1 {
 		return CodeStopsAtOnce

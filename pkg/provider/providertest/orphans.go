@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"socialweb.computer/infra-apiserver/internal/provider"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // orphans has a controller come that knows of no deployment. It is told of the one that is there,

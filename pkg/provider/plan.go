@@ -9,11 +9,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// Plan is what a provider is to run. It is bounded as the spec is, which the API sees to.
+// Plan describes the guests that a provider must run. The API's validation limits its size.
 type Plan struct {
-	// SSHAuthorizedKeys are those who may log in to each guest.
+	// SSHAuthorizedKeys lists the keys that can log in to each guest.
 	SSHAuthorizedKeys []string `json:"sshAuthorizedKeys,omitempty"`
-	// Guests in the order of the workloads.
+	// Guests lists the guests in the order of the workloads.
 	Guests []PlannedGuest `json:"guests"`
 	// Power is the power request for the guests.
 	Power Power `json:"power,omitzero"`
@@ -21,13 +21,12 @@ type Plan struct {
 
 // PlannedGuest is one guest of a plan.
 type PlannedGuest struct {
-	// Name follows from the identity, so it is known before the guest is made.
+	// Name is derived from the identity, so it is known before the guest is created.
 	Name     string `json:"name"`
 	Workload string `json:"workload"`
 	Replica  int32  `json:"replica"`
 	Image    string `json:"image,omitempty"`
-	// CPU in thousandths of a core, Memory and Storage in bytes. 0: the provider's own
-	// choice.
+	// CPU is in thousandths of a core. Memory and Storage are in bytes. Zero lets the provider choose.
 	CPU     int64 `json:"cpu,omitempty"`
 	Memory  int64 `json:"memory,omitempty"`
 	Storage int64 `json:"storage,omitempty"`
@@ -36,7 +35,7 @@ type PlannedGuest struct {
 	Secrets []v1alpha1.SecretReference `json:"secrets,omitempty"`
 }
 
-// NewPlan is the plan that follows from a spec where a provider adds nothing.
+// NewPlan returns the plan for a spec, without any provider-specific defaults.
 func NewPlan(d *Deployment) *Plan {
 	p := &Plan{SSHAuthorizedKeys: d.Spec.SSHAuthorizedKeys, Power: powerOf(d.Spec)}
 	for i := range d.Spec.Workloads {
@@ -85,7 +84,7 @@ func (p *Plan) Workloads() []v1alpha1.Workload {
 	return out
 }
 
-// GuestName is the name of a guest: a DNS label.
+// GuestName returns the name of a guest, which is a DNS label.
 func GuestName(identity, workload string, replica int32) string {
 	return fmt.Sprintf("%s-%s-%d", identity, workload, replica)
 }

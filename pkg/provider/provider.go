@@ -1,0 +1,118 @@
+package provider
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+// Provider runs guests. Several controllers can call its methods concurrently, and can repeat a call
+// after any failure, so each method must take over what already exists.
+//
+// Error messages appear only in the controller's log. Use [Refuse] for an error that a retry cannot fix.
+type Provider interface {
+	// OwnDisk reports whether the guests are stored on the controller's host. If so, only the
+	// controller of that host manages them.
+	OwnDisk() bool
+	// Plan derives the plan from a spec, usually with [NewPlan]. It must be deterministic and do no I/O.
+	Plan(d *Deployment) (*Plan, error)
+	// Apply creates the plan's missing guests, deletes the others, and brings each guest to the plan's
+	// power state with its disk. It does not start a guest that has powered itself off during the
+	// current boot. It can return before the guests are running.
+	//
+	// It returns [ErrStaleToken] and changes nothing if the ledger has a higher token.
+	Apply(ctx context.Context, d *Deployment, p *Plan, token int64) error
+	// Delete deletes the guests and their disks, including those of an interrupted Apply. Later Apply
+	// calls must fail with [CodeIdentityUsed]. It checks the token as Apply does.
+	Delete(ctx context.Context, r Ref, token int64) error
+	// Observe returns the ledger and the state of the guests without changing anything. A missing
+	// ledger is not an error.
+	Observe(ctx context.Context, r Ref) (*Observed, error)
+	// Notify calls changed whenever the state of a deployment's guests changes, until stop is called. It
+	// first calls changed for each ledger that is not Deleted, which lets the controller find orphans.
+	// changed does not block.
+	Notify(changed func(Ref)) (stop func())
+}
+
+// Ref identifies the guests of a deployment. It is known before any guest exists.
+type Ref struct {
+	// Workspace of the ManagedDeployment.
+	Workspace string `json:"workspace"`
+	// Name is the name of the ManagedDeployment. No other deployment may use its guests.
+	Name string `json:"name"`
+	// Tenant, Region and Identity are copied from the spec.
+	Tenant   string `json:"tenant"`
+	Region   string `json:"region,omitempty"`
+	Identity string `json:"identity"`
+}
+
+// Deployment is the provider's view of a ManagedDeployment.
+type Deployment struct {
+	Ref
+	// Generation of the spec.
+	Generation int64
+	// Spec must not be modified.
+	Spec *v1alpha1.ManagedDeploymentSpec
+}
+
+// Observed is the state of a deployment at the provider.
+type Observed struct {
+	// Ledger is nil if neither Apply nor Delete was ever called.
+	Ledger *Ledger
+	// Guests has one entry for each guest of the ledger's plan, in the same order.
+	Guests []Guest
+	// Warning is set if the guests are not fully isolated from their host.
+	Warning *Warning
+}
+
+// Ledger is the durable record of a deployment. Store it with the guests, and keep it after their deletion.
+type Ledger struct {
+	Ref
+	// Token is the highest fencing token that was seen.
+	Token int64 `json:"token"`
+	// Generation, Fingerprint and Plan describe the most recent Apply call.
+	Generation  int64  `json:"generation,omitempty"`
+	Fingerprint string `json:"fingerprint,omitempty"`
+	Plan        *Plan  `json:"plan,omitempty"`
+	// Applied is true if an Apply call has completed for this plan.
+	Applied bool `json:"applied,omitempty"`
+	// Boot counts the explicit starts and restarts. Store it with each run of a guest: a run from an
+	// earlier boot must be replaced, and its power-off must be ignored.
+	Boot int64 `json:"boot,omitempty"`
+	// StopOnPowerOff is true if any plan of the current boot has requested it. A later plan therefore
+	// cannot end a guest that is already Stopped.
+	StopOnPowerOff bool `json:"stopOnPowerOff,omitempty"`
+	// Deleting is true once a Delete call has begun.
+	Deleting bool `json:"deleting,omitempty"`
+	// Deleted is true once a Delete call has completed.
+	Deleted bool `json:"deleted,omitempty"`
+}
+
+// Admit checks that a call may change the deployment, and records its token. Call it under the lock or
+// precondition that protects the ledger.
+func (l *Ledger) Admit(r Ref, token int64) error {
+	switch {
+	case l.Ref != r:
+		return Refuse(CodeIdentityTaken, fmt.Errorf("the identity belongs to %s/%s", l.Workspace, l.Name))
+	case token < l.Token:
+		return fmt.Errorf("%w: got %d, the ledger has %d", ErrStaleToken, token, l.Token)
+	}
+	l.Token = token
+	return nil
+}
+
+// Guest is the state of one guest.
+type Guest struct {
+	v1alpha1.GuestStatus
+	// Down is true if the guest should run but does not. The controller then calls Apply.
+	Down bool
+	// NotBefore delays that call for a guest that keeps crashing. Zero means no delay.
+	NotBefore time.Time
+	// DiskLost is true if the guest's disk no longer exists. Apply must not create a new one.
+	DiskLost bool
+	// BootProblem is evidence of why a guest has never responded, such as "its console is empty". The
+	// bidder publishes it, so it must be empty once a tenant could have logged in.
+	BootProblem string
+}
