@@ -203,11 +203,12 @@ linters:
             - socialweb.computer/infra-apiserver/pkg/generated
         provider:
           list-mode: lax
-          files: ["**/internal/provider/**", "!**/pkg/provider/providertest/**", "!**/internal/provider/qemu/vm/**", "!$test"]
+          files: ["**/internal/provider/**", "**/pkg/provider/**", "!**/pkg/provider/providertest/**", "!**/internal/provider/qemu/vm/**", "!$test"]
           deny: [{pkg: socialweb.computer/infra-apiserver, desc: "providers do not depend on controllers"}]
           allow:
             - socialweb.computer/infra-apiserver/internal/guest
             - socialweb.computer/infra-apiserver/internal/provider
+            - socialweb.computer/infra-apiserver/pkg/provider
             - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/pkg/apis
         vm:

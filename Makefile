@@ -90,7 +90,7 @@ PACKAGES := 3
 # The race detector skips the server command, whose tests start it as a process, and the kubectl
 # plugin, which is sequential. It also skips slow packages that other tests exercise: the PDS
 # implementations, the PDS client's contract tests, and the local provider.
-RACE_PKGS = $$($(GO) list ./cmd/... ./internal/... ./pkg/apis/... ./pkg/apiserver/... ./pkg/registry/... ./test/simulation | grep -vE '/internal/(testutil/testpds|atproto/devpds|cmd/kubectlinfra|atproto/contracttest|provider/local)|/cmd/infra-apiserver')
+RACE_PKGS = $$($(GO) list ./cmd/... ./internal/... ./pkg/apis/... ./pkg/apiserver/... ./pkg/provider/... ./pkg/registry/... ./test/simulation | grep -vE '/internal/(testutil/testpds|atproto/devpds|cmd/kubectlinfra|atproto/contracttest|provider/local)|/cmd/infra-apiserver')
 
 # These tests run on both stores: the upstream storage suite, the crash matrix, and the failures
 # that guests must survive.
@@ -227,7 +227,11 @@ verify: ## Check formatting, file sizes, modules and generated files, and run th
 	hack/verify-lexicons.sh
 	hack/verify-codegen.sh
 	cd hack/deploy && $(GO) mod tidy -diff && $(GO_TEST) ./...
-	@$(MAKE) --no-print-directory verify-reference lint
+	@$(MAKE) --no-print-directory verify-reference verify-example lint
+
+.PHONY: verify-example
+verify-example: build user-namespaces
+	cd examples/provider && $(GO) mod tidy -diff && $(GO_TEST) ./...
 
 # The end-to-end tests use the same programs, so the gate builds them only once.
 .PHONY: verify-reference
@@ -247,6 +251,7 @@ lint: bin/golangci-lint ## Run golangci-lint (PKGS=./internal/…)
 	bin/golangci-lint run $(PKGS)
 ifeq ($(PKGS),./...)
 	cd hack/deploy && $(CURDIR)/bin/golangci-lint run --config $(CURDIR)/.golangci.yml
+	cd examples/provider && $(CURDIR)/bin/golangci-lint run --config $(CURDIR)/.golangci.yml
 endif
 
 .PHONY: verify-monitoring

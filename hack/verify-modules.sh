@@ -17,7 +17,7 @@ versions() {
 
 export LC_ALL=C
 status=0
-for file in test/controlplane/go.mod hack/deploy/go.mod; do
+for file in test/controlplane/go.mod hack/deploy/go.mod examples/provider/go.mod; do
   while read -r dependency want got; do
     if [ "$want" != "$got" ]; then
       echo "$file uses $dependency $got, but go.mod uses $want: require the same version in both, or add a replace directive to $file" >&2
