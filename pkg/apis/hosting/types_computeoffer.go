@@ -146,7 +146,7 @@ type ComputeOfferStatus struct {
 	Offering *RecordReference
 	// guests is the current number of guests of the offer.
 	Guests int32
-	// conditions of the offer: Ready.
+	// conditions of the offer: Ready, RecoveryNeeded and Isolated.
 	Conditions []metav1.Condition
 }
 

@@ -166,7 +166,7 @@ type ManagedDeploymentStatus struct {
 	DiagnosticCode string
 	// guests lists the status of each guest by name.
 	Guests []GuestStatus
-	// conditions of the deployment: Ready.
+	// conditions of the deployment: Ready, Booted and Isolated.
 	Conditions []metav1.Condition
 }
 

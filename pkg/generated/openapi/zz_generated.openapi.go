@@ -3099,7 +3099,7 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferStatus(ref common.ReferenceCal
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "conditions of the offer: Ready.",
+							Description: "conditions of the offer: Ready, RecoveryNeeded and Isolated.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -3770,7 +3770,7 @@ func schema_pkg_apis_hosting_v1alpha1_ManagedDeploymentStatus(ref common.Referen
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "conditions of the deployment: Ready.",
+							Description: "conditions of the deployment: Ready, Booted and Isolated.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{

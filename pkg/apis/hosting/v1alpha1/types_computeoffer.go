@@ -192,7 +192,7 @@ type ComputeOfferStatus struct {
 	// guests is the current number of guests of the offer.
 	// +optional
 	Guests int32 `json:"guests,omitempty"`
-	// conditions of the offer: Ready.
+	// conditions of the offer: Ready, RecoveryNeeded and Isolated.
 	// +optional
 	// +patchMergeKey=type
 	// +patchStrategy=merge

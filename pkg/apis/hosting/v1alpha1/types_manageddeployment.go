@@ -222,7 +222,7 @@ type ManagedDeploymentStatus struct {
 	// +listType=map
 	// +listMapKey=name
 	Guests []GuestStatus `json:"guests,omitempty" patchStrategy:"merge" patchMergeKey:"name"`
-	// conditions of the deployment: Ready.
+	// conditions of the deployment: Ready, Booted and Isolated.
 	// +optional
 	// +patchMergeKey=type
 	// +patchStrategy=merge

@@ -19,7 +19,7 @@ type ComputeOfferStatusApplyConfiguration struct {
 	Offering *RecordReferenceApplyConfiguration `json:"offering,omitempty"`
 	// guests is the current number of guests of the offer.
 	Guests *int32 `json:"guests,omitempty"`
-	// conditions of the offer: Ready.
+	// conditions of the offer: Ready, RecoveryNeeded and Isolated.
 	Conditions []v1.ConditionApplyConfiguration `json:"conditions,omitempty"`
 }
 

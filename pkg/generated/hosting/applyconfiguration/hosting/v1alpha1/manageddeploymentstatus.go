@@ -29,7 +29,7 @@ type ManagedDeploymentStatusApplyConfiguration struct {
 	DiagnosticCode *string `json:"diagnosticCode,omitempty"`
 	// guests lists the status of each guest by name.
 	Guests []GuestStatusApplyConfiguration `json:"guests,omitempty"`
-	// conditions of the deployment: Ready.
+	// conditions of the deployment: Ready, Booted and Isolated.
 	Conditions []v1.ConditionApplyConfiguration `json:"conditions,omitempty"`
 }
 
