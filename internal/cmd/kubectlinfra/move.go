@@ -111,7 +111,7 @@ func (m *move) run(ctx context.Context, c *client, t target, contracts []string)
 		if m.dryRun == "client" {
 			for i := range d.spec.Contracts {
 				if c := &d.spec.Contracts[i]; slices.Contains(changed, c.Name) {
-					patch, _ := json.Marshal(m.fields(d, c)) //nolint:errchkjson // strings always encode
+					patch, _ := json.Marshal(m.fields(d, c)) // strings always encode
 					err = errors.Join(err, json.Unmarshal(patch, c))
 				}
 			}

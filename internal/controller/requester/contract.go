@@ -9,6 +9,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // contractReconciler takes one ComputeContract from the rfp to the release of its guest.
@@ -81,13 +82,18 @@ func (r *contractReconciler) Reconcile(ctx context.Context, k Key) (requeueAt ti
 		if observed.PeersDelivered && c.Status.Attempt.PeersDigest != next.Status.Attempt.PeersDigest {
 			return time.Time{}, errDigestDropped
 		}
-		observePhase(was.Status.Phase, c.Status.Phase)
-		if a := c.Status.Attempt; a != nil && (observed.Diverged != nil || adopted(c) && was.Status.Phase != c.Status.Phase) {
-			r.Enqueue(Key{Workspace: k.Workspace, Repo: a.Repo}) // The set of orphans has changed.
-		}
-		recordEvents(framework.RecorderFor(k.Workspace, r.Recorder), klog.FromContext(ctx), was, c)
+		r.statusWritten(ctx, k, was, c, observed.Diverged != nil)
 	}
 	return r.Clock.Now(), nil
+}
+
+// statusWritten reports a change of the status in metrics and Events.
+func (r *contractReconciler) statusWritten(ctx context.Context, k Key, was, c *v1alpha1.ComputeContract, diverged bool) {
+	observePhase(was.Status.Phase, c.Status.Phase)
+	if a := c.Status.Attempt; a != nil && (diverged || adopted(c) && was.Status.Phase != c.Status.Phase) {
+		r.Enqueue(Key{Workspace: k.Workspace, Repo: a.Repo}) // The set of orphans has changed.
+	}
+	recordEvents(framework.RecorderFor(k.Workspace, r.Recorder), klog.FromContext(ctx), was, c)
 }
 
 // observePeers adds the guest's list of peers to s. It does no I/O.

@@ -59,7 +59,8 @@ func (at deploymentDir) admit(r provider.Ref, token int64) (*provider.Ledger, er
 	case l == nil:
 		return &provider.Ledger{Ref: r, Token: token}, nil
 	}
-	return l, l.Admit(r, token)
+	err = l.Admit(r, token)
+	return l, err
 }
 
 // lock the place against other controllers, in this process or another. It is made first.

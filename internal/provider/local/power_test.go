@@ -36,7 +36,7 @@ func TestPowerOffCausedByStopDoesNotEndGuest(t *testing.T) {
 	require.NoError(t, apply(t, p, deployment(), 1))
 	w.await(p, v1alpha1.GuestRunning)
 	require.NoError(t, apply(t, p, deployment(func(s *v1alpha1.ManagedDeploymentSpec) { s.PowerState = v1alpha1.PowerStopped }), 2))
-	end := filepath.Join(w.dir, "deployments/default/web/guests/web-main-0/state/end.json")
+	end := filepath.Join(w.dir, "deployments", "default", "web", "guests", "web-main-0", "state", "end.json")
 	require.NoError(t, os.WriteFile(end, []byte(`{"reason":"poweroff"}`), 0o600))
 	require.Equal(t, v1alpha1.GuestStopped, w.observe(p).Guests[0].Phase)
 
