@@ -147,7 +147,7 @@ func TestStatusUpdateChangesTheStatusAlone(t *testing.T) {
 
 func TestWarnings(t *testing.T) {
 	main, _ := stores(t, deployment.Infra())
-	key := func(o *socialweb.Infra) { o.Spec.Contracts[0].UserData = "-----BEGIN PRIVATE KEY-----" }
+	key := func(o *socialweb.Infra) { o.Spec.Contracts[0].UserData = "#!/bin/sh\n-----BEGIN PRIVATE KEY-----" }
 	if w := main.CreateStrategy.WarningsOnCreate(t.Context(), infra(key)); len(w) != 1 || !strings.Contains(w[0], "spec.contracts[0].userData") {
 		t.Errorf("at creation: %v", w)
 	}

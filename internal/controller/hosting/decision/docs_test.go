@@ -21,7 +21,7 @@ const docs = "../../../../docs/hosting.md"
 // codes are the constants that package provider has for them.
 func codes(t *testing.T) (out []string) {
 	t.Helper()
-	file, err := parser.ParseFile(token.NewFileSet(), "../../../provider/errors.go", nil, 0)
+	file, err := parser.ParseFile(token.NewFileSet(), "../../../../pkg/provider/errors.go", nil, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
