@@ -55,6 +55,9 @@ func newLogs(f *factory, s Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if stopped := stoppedError(cc); stopped != nil && logInGuest(cc) {
+				return fmt.Errorf("the user data has not finished, so its log is only in the guest: %w", stopped)
+			}
 			if logInGuest(cc) {
 				return c.liveLog(cmd.Context(), s, d, contract, name, follow)
 			}
@@ -103,7 +106,7 @@ func (f *factory) awaitGuest(ctx context.Context, s Streams, d *deployment, cont
 // user data has finished.
 func logInGuest(cc *v1alpha1.ComputeContract) bool {
 	c := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionConfigured)
-	return cc.Status.Phase == v1alpha1.ComputeHeld && stoppedError(cc) == nil && (c == nil || c.Reason == v1alpha1.ReasonUserDataRuns)
+	return cc.Status.Phase == v1alpha1.ComputeHeld && (c == nil || c.Reason == v1alpha1.ReasonUserDataRuns)
 }
 
 // liveLog prints the log from the guest. A job can power off before or during the connection, in

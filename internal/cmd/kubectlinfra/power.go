@@ -60,20 +60,22 @@ func newPower(f *factory, s Streams, v verb) *cobra.Command {
 		}
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
+		var errs []error
 		for i := range d.spec.Contracts {
 			contract := &d.spec.Contracts[i]
 			request := slices.IndexFunc(d.status.Requests, func(r v1alpha1.ContractRequest) bool { return r.Contract == contract.Name })
 			switch {
 			case !slices.Contains(contracts, contract.Name):
 			case request < 0 || contract.State != v1alpha1.ContractRequested:
-				fmt.Fprintf(s.Err, "Warning: contract %s has no guest, so the change applies to its next guest\n", contract.Name)
+				fmt.Fprintf(s.Err, "Warning: contract %s has no guest, so only its spec has changed; to get a guest, run kubectl infra request %s %s\n",
+					contract.Name, d.arg(), contract.Name)
 			default:
 				if err := c.awaitPower(ctx, d.status.Requests[request].ComputeContract, contract.Power()); err != nil {
-					return fmt.Errorf("the change is saved, but contract %s was not %s: %w", contract.Name, v.done, err)
+					errs = append(errs, fmt.Errorf("the change is saved for all selected contracts, but contract %s was not %s: %w", contract.Name, v.done, err))
 				}
 			}
 		}
-		return nil
+		return errors.Join(errs...)
 	}}
 	cmd := m.command(f)
 	cmd.Long = v.short + ".\n\nThe command changes powerState or restartToken in the named contracts. A stopped guest keeps its " +

@@ -32,7 +32,7 @@ func (d sshDomain) prepare(ctx context.Context, f *factory, host string) error {
 	}
 	deployments, contracts, err := source.connect(f)
 	if err != nil {
-		return fmt.Errorf("%w: run kubectl infra ssh-config --domain=%s --overwrite with the right context", err, d.name())
+		return fmt.Errorf("%w: run kubectl infra ssh-config --domain=%s --overwrite with the right context, and with --file if you used it before", err, d.name())
 	}
 	found, err := deployments.deployment(ctx, t)
 	if err != nil {

@@ -140,6 +140,9 @@ func (s *Observed) syncReceipt(endsAt, reason *string) Decision {
 	}
 	if d.Status.Phase == v1alpha1.DeploymentFailed {
 		why := "the guest can't be run: " + d.Status.DiagnosticCode
+		if d.Status.DiagnosticCode == codePortTaken {
+			why += " (a port in the contract is already in use on this host: declare another one)"
+		}
 		if r.State != market.ReceiptHeld {
 			return s.setState(market.ReceiptFailed, why) // the guest was never handed over, so it has no data
 		}

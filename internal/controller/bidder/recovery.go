@@ -17,6 +17,7 @@ const (
 	codeIdentityUsed    = "IdentityUsed"
 	codeLedgerAhead     = "LedgerAhead"
 	codeProviderUnknown = "ProviderUnknown"
+	codePortTaken       = "PortTaken"
 )
 
 // recreate handles a held receipt whose deployment is missing. Only the provider's ledger shows
