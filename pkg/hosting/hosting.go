@@ -1,7 +1,7 @@
 // Package hosting runs the hosting controller with providers that are not part of infra-controller.
 //
-// The controller reconciles the ManagedDeployments whose spec.provider it has, and leaves the others
-// alone. It can therefore run next to infra-controller, which continues to run the bidder.
+// The controller reconciles only the ManagedDeployments whose spec.provider names one of its providers.
+// It can therefore run next to infra-controller, which continues to run the bidder.
 package hosting
 
 import (
@@ -15,7 +15,7 @@ import (
 
 // Config configures [Run].
 type Config struct {
-	// Server is the API server that has the ManagedDeployments. It is required.
+	// Server configures the client for the API server that stores the ManagedDeployments. It is required.
 	Server *rest.Config
 	// Providers maps values of spec.provider to implementations.
 	Providers map[string]provider.Provider

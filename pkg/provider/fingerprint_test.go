@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// Canonical JSON is that of RFC 8785, whatever Go's encoder does. The sums are those of
-// the canonical text, made with sha256sum.
+// The canonical JSON follows RFC 8785, regardless of the output of Go's encoder. The expected digests were
+// computed from the canonical text with sha256sum.
 func TestFingerprintsMatchGoldenValues(t *testing.T) {
 	for text, want := range map[string]string{
 		// {"a":"<&>","b":[1,2.5,1e+30],"é":null}
@@ -23,22 +23,22 @@ func TestFingerprintsMatchGoldenValues(t *testing.T) {
 	} {
 		got, err := Fingerprint(json.RawMessage(text))
 		if err != nil || got != want {
-			t.Errorf("%s: %s, %v, want %s", text, got, err, want)
+			t.Errorf("Fingerprint(%s) = %q, %v, want %q", text, got, err, want)
 		}
 	}
 }
 
-// Integers that JSON can't tell apart are refused.
+// Fingerprint rejects integers that JSON cannot represent exactly.
 func TestFingerprintRejectsBigIntegers(t *testing.T) {
 	for value, ok := range map[int64]bool{1<<53 - 1: true, 1 << 53: false, 1<<53 + 1: false, -(1<<53 - 1): true, -(1 << 53): false} {
 		_, err := Fingerprint(map[string]any{"deep": []any{value}})
 		if ok != (err == nil) || !ok && !errors.Is(err, ErrInteger) {
-			t.Errorf("%d: %v", value, err)
+			t.Errorf("Fingerprint of %d returned error %v, want accepted = %t (ErrInteger if rejected)", value, err, ok)
 		}
 	}
 }
 
-// shuffled writes value as JSON with the fields of its objects in any order.
+// shuffled encodes value as JSON, with the fields of each object in random order.
 func shuffled(value any) string {
 	switch v := value.(type) {
 	case map[string]any:
@@ -62,7 +62,7 @@ func shuffled(value any) string {
 	return string(raw)
 }
 
-// genPlan makes any plan.
+// genPlan generates a random plan.
 func genPlan(t *rapid.T) *Plan {
 	p := &Plan{SSHAuthorizedKeys: rapid.SliceOfN(rapid.String(), 0, 2).Draw(t, "keys")}
 	for range rapid.IntRange(1, 3).Draw(t, "guests") {
@@ -76,8 +76,7 @@ func genPlan(t *rapid.T) *Plan {
 	return p
 }
 
-// A plan has one fingerprint in whatever order its fields come, and another once any
-// field is another.
+// The fingerprint of a plan does not depend on the order of its fields, and changes when any field changes.
 func TestFingerprintsFollowTheContent(t *testing.T) {
 	changes := map[string]func(p *Plan, g *PlannedGuest){
 		"key":     func(p *Plan, _ *PlannedGuest) { p.SSHAuthorizedKeys = append(p.SSHAuthorizedKeys, "another") },
@@ -106,12 +105,12 @@ func TestFingerprintsFollowTheContent(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := Fingerprint(json.RawMessage(shuffled(value))); err != nil || got != want {
-			t.Fatalf("in another order: %s, %v, want %s", got, err, want)
+			t.Fatalf("with reordered fields, Fingerprint returned %q, %v, want %q", got, err, want)
 		}
 		name := rapid.SampledFrom([]string{"key", "name", "image", "replica", "cpu", "memory", "storage", "port", "secret", "guest"}).Draw(t, "change")
 		changes[name](p, &p.Guests[len(p.Guests)-1])
 		if got, err := Fingerprint(p); err != nil || got == want {
-			t.Fatalf("with another %s: %s, %v", name, got, err)
+			t.Fatalf("after changing the %s, Fingerprint returned %q, %v, want a different fingerprint", name, got, err)
 		}
 	})
 }

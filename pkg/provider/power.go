@@ -4,7 +4,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// Reasons of a guest that is Stopped. ReasonPoweredOff is also the reason of a guest that is Ended.
+// These are the reasons of a Stopped guest. ReasonPoweredOff is also the reason of an Ended guest.
 const (
 	ReasonStopped    = "Stopped"
 	ReasonSuspended  = "Suspended"

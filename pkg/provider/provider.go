@@ -38,7 +38,7 @@ type Provider interface {
 
 // Ref identifies the guests of a deployment. It is known before any guest exists.
 type Ref struct {
-	// Workspace of the ManagedDeployment.
+	// Workspace is the workspace of the ManagedDeployment.
 	Workspace string `json:"workspace"`
 	// Name is the name of the ManagedDeployment. No other deployment may use its guests.
 	Name string `json:"name"`
@@ -51,9 +51,9 @@ type Ref struct {
 // Deployment is the provider's view of a ManagedDeployment.
 type Deployment struct {
 	Ref
-	// Generation of the spec.
+	// Generation is the generation of the spec.
 	Generation int64
-	// Spec must not be modified.
+	// Spec is the desired state. The provider must not modify it.
 	Spec *v1alpha1.ManagedDeploymentSpec
 }
 

@@ -6,14 +6,14 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// leastSteps of an order.
+// leastSteps is the minimum number of steps that an Apply or Delete call must have.
 const leastSteps = 5
 
-// cutOff ends controllers at each step of an order. The next one makes of it what it was to be:
-// no guest is there twice, none is left, and a deletion that was begun is never undone.
+// cutOff crashes a controller at each step of an Apply call and of a Delete call. The next controller must reach
+// the desired state: no guest is duplicated, no guest is leaked, and a deletion that has begun is never undone.
 func (s *suite) cutOff() {
 	if s.Interrupt == nil {
-		s.Skip("what is ordered happens at once: there is nothing to cut off")
+		s.Skip("provider calls are atomic, so there is nothing to interrupt")
 	}
 	for _, what := range []string{"apply", "delete"} {
 		for steps := 0; s.cutAt(what, steps); steps++ {
@@ -24,7 +24,8 @@ func (s *suite) cutOff() {
 	}
 }
 
-// cutAt one step; false: the order has ended before.
+// cutAt crashes a call after the given number of steps and checks the recovery. It returns false if the call
+// completed before that step.
 func (s *suite) cutAt(what string, steps int) bool {
 	s.Helper()
 	d := s.deployment(func(d *provider.Deployment) {
@@ -38,20 +39,22 @@ func (s *suite) cutAt(what string, steps int) bool {
 	}
 	more := s.Interrupt(steps, order)
 	if !more && steps < leastSteps {
-		s.Errorf("%s has only %d steps", what, steps)
+		s.Errorf("%s completed after %d steps, want at least %d", what, steps, leastSteps)
 	}
 	next := s.Provider()
 	begun := s.observe(next, d.Ref).Ledger
 	err := s.apply(s.Context(), next, d, 2)
 	if begun != nil && begun.Deleting {
 		if code, refused := provider.CodeOf(err); !refused || code != provider.CodeIdentityUsed {
-			s.Errorf("%s, cut off at step %d: an order to make guests: %v", what, steps, err)
+			s.Errorf("after %s crashed at step %d, Apply returned %v, want a RefusedError with code %s",
+				what, steps, err, provider.CodeIdentityUsed)
 		}
 	} else if guests, _ := s.Inventory(); err != nil || len(guests) != 1 {
-		s.Errorf("%s, cut off at step %d: %v, guests %q", what, steps, err, guests)
+		s.Errorf("after %s crashed at step %d, Apply returned %v and the guests are %q, want no error and one guest",
+			what, steps, err, guests)
 	}
 	s.must(next.Delete(s.Context(), d.Ref, 3))
 	s.gone(next, d, 4)
-	s.nothingLeft(fmt.Sprintf("%s, cut off at step %d", what, steps))
+	s.nothingLeft(fmt.Sprintf("after %s crashed at step %d and Delete completed", what, steps))
 	return more
 }

@@ -15,7 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// answersIn is how long a connection may take, on one machine.
+// answersIn is the timeout for opening a connection within one machine.
 const answersIn = 3 * time.Second
 
 // RunNetwork checks that a guest can reach the addresses in internet and its tenant's other guests, and
@@ -24,7 +24,7 @@ const answersIn = 3 * time.Second
 func RunNetwork(t *testing.T, h Harness, internet, closed []string) {
 	t.Helper()
 	if len(internet) == 0 || len(closed) == 0 {
-		t.Fatal("there is nobody to reach: see test/node/run.sh")
+		t.Fatal("internet or closed is empty, want at least one address in each: see test/node/run.sh")
 	}
 	s := &suite{t, h}
 	p, key := s.Provider(), s.newKey()
@@ -44,21 +44,22 @@ func RunNetwork(t *testing.T, h Harness, internet, closed []string) {
 		closed = append(closed, sshAddress(other))
 	}
 	for _, address := range append(internet, closed...) {
-		testwait.Until(t, "an answer from "+address, func() error {
+		testwait.Until(t, "waiting for "+address+" to accept a connection from the test", func() error {
 			return connect((&net.Dialer{Timeout: answersIn}).DialContext(t.Context(), "tcp", address))
 		})
 	}
 	c := s.login(guest, key)
-	defer c.Close()                                                             //nolint:errcheck // the guest may have ended
-	testwait.Until(t, "a guest that reaches the internet alone", func() error { // a network learns of a guest a moment after its start
+	defer c.Close() //nolint:errcheck // the guest may have stopped
+	// The network may apply its rules to a guest shortly after the guest starts.
+	testwait.Until(t, "waiting for the guest to reach only the allowed addresses", func() error {
 		for _, address := range internet {
 			if err := s.reach(c, address); err != nil {
-				return fmt.Errorf("it doesn't reach %s: %w", address, err)
+				return fmt.Errorf("the guest cannot connect to %s, want the connection to be allowed: %w", address, err)
 			}
 		}
 		for _, address := range closed {
 			if s.reach(c, address) == nil {
-				return fmt.Errorf("it reaches %s", address)
+				return fmt.Errorf("the guest connected to %s, want the connection to be blocked", address)
 			}
 		}
 		return nil
@@ -76,24 +77,26 @@ func (s *suite) newKey() ssh.Signer {
 
 func authorizedKey(key ssh.Signer) string { return string(ssh.MarshalAuthorizedKey(key.PublicKey())) }
 
-// login to a guest, as root.
+// login logs in to a guest as root.
 func (s *suite) login(g *provider.Guest, key ssh.Signer) (c *ssh.Client) {
 	s.Helper()
-	hostKey, _, _, _, err := ssh.ParseAuthorizedKey([]byte(g.SSHHostKeys[0])) //nolint:dogsled // the key is all that it has
+	hostKey, _, _, _, err := ssh.ParseAuthorizedKey([]byte(g.SSHHostKeys[0])) //nolint:dogsled // the line contains only the key
 	s.must(err)
-	testwait.Until(s, "a login", func() (err error) { // the way to a guest may open a moment after its start
+	// The endpoint may become reachable shortly after the guest starts.
+	testwait.Until(s, "waiting for an SSH login as root to succeed", func() (err error) {
 		c, err = ssh.Dial("tcp", sshAddress(g), &ssh.ClientConfig{User: "root", Auth: []ssh.AuthMethod{ssh.PublicKeys(key)}, HostKeyCallback: ssh.FixedHostKey(hostKey)})
 		return err
 	})
 	return c
 }
 
-// sshAddress of a guest that runs: its first endpoint.
+// sshAddress returns the SSH address of a running guest, which is its first endpoint.
 func sshAddress(g *provider.Guest) string {
 	return net.JoinHostPort(g.Endpoints[0].Address, fmt.Sprint(g.Endpoints[0].Port))
 }
 
-// reach an address from a guest: by its own network, as the forwarded port of who is logged in.
+// reach connects to an address from inside a guest. It uses SSH port forwarding, so the connection goes through
+// the guest's own network.
 func (s *suite) reach(guest *ssh.Client, address string) error {
 	ctx, cancel := context.WithTimeout(s.Context(), answersIn)
 	defer cancel()

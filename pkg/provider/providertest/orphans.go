@@ -9,30 +9,30 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// orphans has a controller come that knows of no deployment. It is told of the one that is there,
-// and by that alone can delete all of it.
+// orphans starts a controller that knows of no deployment. Notify must report the existing deployment, and the
+// reported Ref must be enough to delete all of its resources.
 func (s *suite) orphans() {
 	d := s.deployment(s.idle)
 	s.must(s.apply(s.Context(), s.Provider(), d, 7))
 	next := s.Provider()
 	var told atomic.Pointer[provider.Ref]
 	defer next.Notify(func(r provider.Ref) { told.Store(&r) })()
-	testwait.Until(s, "word of the guests that are there", func() error {
+	testwait.Until(s, "waiting for Notify to report the existing deployment", func() error {
 		if told.Load() == nil {
-			return errors.New("there is none")
+			return errors.New("the callback was not called")
 		}
 		return nil
 	})
 	r := *told.Load()
 	l := s.observe(next, r).Ledger
 	if r != d.Ref || l == nil {
-		s.Fatalf("told of %+v, whose ledger is %+v", r, l)
+		s.Fatalf("Notify reported %+v with ledger %+v, want %+v with a ledger", r, l, d.Ref)
 	}
 	s.must(next.Delete(s.Context(), r, l.Token+1))
-	s.nothingLeft("after the deletion")
+	s.nothingLeft("after Delete")
 }
 
-// idle makes guests that are only ordered.
+// idle selects the Idle workload, if there is one, for tests that do not wait for a guest to run.
 func (s *suite) idle(d *provider.Deployment) {
 	if s.Idle != nil {
 		d.Spec.Workloads[0] = *s.Idle
@@ -40,12 +40,12 @@ func (s *suite) idle(d *provider.Deployment) {
 	}
 }
 
-// nothingLeft waits for the end of all that was made.
+// nothingLeft waits until all guests and all other resources are deleted.
 func (s *suite) nothingLeft(when string) {
 	s.Helper()
 	testwait.Until(s, when, func() error {
 		if guests, others := s.Inventory(); len(guests)+len(others) > 0 {
-			return fmt.Errorf("left are %q and %q", guests, others)
+			return fmt.Errorf("the inventory lists guests %q and other resources %q, want none", guests, others)
 		}
 		return nil
 	})

@@ -11,8 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// plans has the most guests planned that the API admits. Every controller comes to the same plan,
-// which has those guests and no others, and nothing is changed on the way.
+// plans requests a plan for the maximum number of guests that the API allows. Every controller must derive the
+// same plan, the plan must contain exactly those guests, and planning must have no side effects.
 func (s *suite) plans() {
 	d := s.deployment(func(d *provider.Deployment) {
 		workload := d.Spec.Workloads[0]
@@ -32,20 +32,21 @@ func (s *suite) plans() {
 			names.Insert(plan.Guests[i].Name)
 		}
 		if len(plan.Guests) != validation.MaxGuests || len(names) != validation.MaxGuests {
-			s.Errorf("%d guests of %d names, want %d", len(plan.Guests), len(names), validation.MaxGuests)
+			s.Errorf("the plan has %d guests with %d distinct names, want %d of each",
+				len(plan.Guests), len(names), validation.MaxGuests)
 		}
 		fingerprint, err := provider.Fingerprint(plan)
 		s.must(err)
 		fingerprints.Insert(fingerprint)
 		if l := s.observe(p, d.Ref).Ledger; l != nil {
-			s.Errorf("planning has left a ledger: %+v", l)
+			s.Errorf("after Plan, Observe returned ledger %+v, want no ledger", l)
 		}
-		d.Generation++ // as with a change that is nothing to the guests
+		d.Generation++ // This simulates a change that does not affect the guests.
 	}
 	if len(fingerprints) != 1 {
-		s.Errorf("one spec has several plans: %v", sets.List(fingerprints))
+		s.Errorf("Plan returned plans with fingerprints %v for the same spec, want one fingerprint", sets.List(fingerprints))
 	}
 	if !reflect.DeepEqual(d.Spec, spec) {
-		s.Error("planning has changed the spec")
+		s.Errorf("Plan modified the spec to %+v, want it unchanged: %+v", d.Spec, spec)
 	}
 }

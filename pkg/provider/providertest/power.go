@@ -39,15 +39,15 @@ func (g *powered) set(power provider.Power) {
 // expect waits for a phase and a reason. It fails at once if the guest is Ended instead.
 func (g *powered) expect(phase v1alpha1.GuestPhase, reason string) (guest provider.Guest) {
 	g.Helper()
-	testwait.Until(g, fmt.Sprint("phase ", phase), func() error {
+	testwait.Until(g, fmt.Sprint("waiting for phase ", phase), func() error {
 		guest = g.observe(g.p, g.d.Ref).Guests[0]
 		switch {
 		case guest.Phase == phase && guest.Reason == reason && !guest.Down:
 			return nil
 		case guest.Phase == v1alpha1.GuestEnded:
-			g.Fatalf("the guest has ended, want phase %s", phase)
+			g.Fatalf("the guest has phase Ended, want phase %s", phase)
 		}
-		return fmt.Errorf("the guest is %+v", guest)
+		return fmt.Errorf("the guest is %+v, want phase %s with reason %q and Down false", guest, phase, reason)
 	})
 	return guest
 }
@@ -59,7 +59,7 @@ func (g *powered) run(command string) error {
 		return nil
 	}
 	c := g.login(&g.running(g.p, g.d.Ref, 1)[0], g.key)
-	defer c.Close() //nolint:errcheck // the guest may have ended
+	defer c.Close() //nolint:errcheck // the guest may have stopped
 	session, err := c.NewSession()
 	g.must(err)
 	return session.Run(command)
@@ -85,11 +85,11 @@ func (s *suite) power() {
 		s.Errorf("a stopped guest has the endpoints %v, want %v", stopped.Endpoints, first[0].Endpoints)
 	}
 	if guests, _ := s.Inventory(); len(guests) > 0 && !s.InMemory {
-		s.Errorf("%q still run after a stop", guests)
+		s.Errorf("after a stop, Inventory lists running guests %q, want none", guests)
 	}
 	provider.Power{}.CopyTo(g.d.Spec)
 	if err := s.apply(s.Context(), s.Provider(), g.d, g.token-1); !errors.Is(err, provider.ErrStaleToken) {
-		s.Errorf("a start with a stale token returned %v", err)
+		s.Errorf("Apply of a start with a stale token returned %v, want ErrStaleToken", err)
 	}
 	g.set(provider.Power{Suspension: "unpaid", RestartToken: "1"})
 	g.expect(v1alpha1.GuestStopped, provider.ReasonSuspended)
@@ -103,10 +103,11 @@ func (s *suite) power() {
 		before, _ := s.Inventory()
 		g.set(provider.Power{RestartToken: step.token})
 		if now := g.running(g.p, g.d.Ref, 1); !reflect.DeepEqual(now, first) {
-			s.Errorf("the guest is %+v, want %+v", now, first)
+			s.Errorf("after Apply with restartToken %q, the guests are %+v, want %+v", step.token, now, first)
 		}
 		if after, _ := s.Inventory(); slices.Equal(before, after) == step.restarts && !s.InMemory {
-			s.Errorf("restartToken %q changed %q to %q, want restart %t", step.token, before, after, step.restarts)
+			s.Errorf("restartToken %q: Inventory lists guests %q before Apply and %q after it, want restarted = %t",
+				step.token, before, after, step.restarts)
 		}
 	}
 	s.must(g.run("grep data /root/kept"))
@@ -139,7 +140,7 @@ func (s *suite) interruptedStop() {
 		provider.Power{Stopped: true}.CopyTo(g.d.Spec)
 		more = s.Interrupt(steps, func(p provider.Provider) error { return s.apply(s.Context(), p, g.d, g.token) })
 		if guest := s.observe(g.p, g.d.Ref).Guests[0]; guest.Phase == v1alpha1.GuestEnded || guest.DiskLost {
-			s.Errorf("after a crash at step %d, the guest is %+v", steps, guest)
+			s.Errorf("after a crash at step %d, the guest is %+v, want neither phase Ended nor DiskLost", steps, guest)
 		}
 		g.set(provider.Power{Stopped: true})
 		g.expect(v1alpha1.GuestStopped, provider.ReasonStopped)

@@ -112,19 +112,19 @@ func (s *suite) observe(p provider.Provider, r provider.Ref) *provider.Observed 
 	return o
 }
 
-// running waits until a deployment has so many guests, all of which run.
+// running waits until a deployment has exactly n guests and all of them are running.
 func (s *suite) running(p provider.Provider, r provider.Ref, n int) []provider.Guest {
 	s.Helper()
 	var guests []provider.Guest
-	testwait.Until(s, "guests", func() error {
+	testwait.Until(s, "waiting for the guests to run", func() error {
 		guests = s.observe(p, r).Guests
 		for i := range guests {
 			if g := &guests[i]; g.Phase != v1alpha1.GuestRunning || len(g.SSHHostKeys) == 0 || len(g.Endpoints) == 0 || g.Endpoints[0].Name != v1alpha1.EndpointSSH {
-				return fmt.Errorf("guest %+v", g)
+				return fmt.Errorf("the guest is %+v, want phase Running, an SSH host key and SSH as the first endpoint", g)
 			}
 		}
 		if len(guests) != n {
-			return fmt.Errorf("%d guests, want %d", len(guests), n)
+			return fmt.Errorf("the provider reports %d guests, want %d", len(guests), n)
 		}
 		return nil
 	})
@@ -140,13 +140,13 @@ func (s *suite) once() {
 	next := s.Provider()
 	s.must(s.apply(s.Context(), next, d, 2))
 	if again := s.running(next, d.Ref, 1); !reflect.DeepEqual(again, first) {
-		s.Errorf("guests %+v, before %+v", again, first)
+		s.Errorf("after a replayed Apply, the guests are %+v, want them unchanged: %+v", again, first)
 	}
 	if again, _ := s.Inventory(); !reflect.DeepEqual(again, started) {
-		s.Errorf("a replayed order has started %q in place of %q", again, started)
+		s.Errorf("after a replayed Apply, Inventory lists guests %q, want them unchanged: %q", again, started)
 	}
 	if l := s.observe(p, d.Ref).Ledger; l == nil || l.Token != 2 || !l.Applied || l.Generation != 1 {
-		s.Errorf("ledger %+v", l)
+		s.Errorf("the ledger is %+v, want Token 2, Generation 1 and Applied true", l)
 	}
 }
 
@@ -155,24 +155,25 @@ func (s *suite) stale() {
 	s.must(s.apply(s.Context(), p, d, 5))
 	before := s.running(p, d.Ref, 1)
 	if err := s.apply(s.Context(), s.Provider(), s.deployment(replicas(2)), 4); !errors.Is(err, provider.ErrStaleToken) {
-		s.Errorf("it applies: %v", err)
+		s.Errorf("Apply with a stale token returned %v, want ErrStaleToken", err)
 	}
 	if err := s.Provider().Delete(s.Context(), d.Ref, 4); !errors.Is(err, provider.ErrStaleToken) {
-		s.Errorf("it deletes: %v", err)
+		s.Errorf("Delete with a stale token returned %v, want ErrStaleToken", err)
 	}
 	if after := s.running(p, d.Ref, 1); !reflect.DeepEqual(after, before) {
-		s.Errorf("guests %+v, before %+v", after, before)
+		s.Errorf("after calls with a stale token, the guests are %+v, want them unchanged: %+v", after, before)
 	}
 }
 
-// gone checks that a deployment has nothing, and never gets anything.
+// gone checks that a deleted deployment has no guests, and that Apply refuses to recreate them.
 func (s *suite) gone(p provider.Provider, d *provider.Deployment, token int64) {
 	s.Helper()
 	if code, refused := provider.CodeOf(s.apply(s.Context(), p, d, token)); !refused || code != provider.CodeIdentityUsed {
-		s.Errorf("an order to make guests after the deletion: %q", code)
+		s.Errorf("Apply after Delete returned code %q, want a RefusedError with code %s", code, provider.CodeIdentityUsed)
 	}
 	if o := s.observe(p, d.Ref); o.Ledger == nil || !o.Ledger.Deleted || len(o.Guests) > 0 {
-		s.Errorf("left: %+v", o)
+		s.Errorf("after Delete, Observe returned ledger %+v and guests %+v, want a Deleted ledger and no guests",
+			o.Ledger, o.Guests)
 	}
 }
 
@@ -182,14 +183,14 @@ func (s *suite) final() {
 	s.must(p.Delete(s.Context(), d.Ref, 2))
 	s.must(p.Delete(s.Context(), d.Ref, 2))
 	s.gone(s.Provider(), d, 3)
-	s.nothingLeft("after the deletion")
+	s.nothingLeft("after Delete")
 }
 
 func (s *suite) early() {
 	p, d := s.Provider(), s.deployment()
 	s.must(p.Delete(s.Context(), d.Ref, 2))
 	if err := s.apply(s.Context(), p, d, 1); !errors.Is(err, provider.ErrStaleToken) {
-		s.Errorf("an order that was on its way: %v", err)
+		s.Errorf("a delayed Apply with a lower token than Delete returned %v, want ErrStaleToken", err)
 	}
 	s.gone(p, d, 3)
 }
@@ -206,21 +207,21 @@ func (s *suite) drift() {
 		default:
 		}
 	})()
-	<-told // that it is there
+	<-told // Notify first reports the existing deployment.
 	s.Stop(d.Ref, before[0].Name)
-	testwait.Until(s, "the end of the guest", func() error {
+	testwait.Until(s, "waiting for Observe to report the killed guest", func() error {
 		if g := s.observe(p, d.Ref).Guests[0]; !g.Down || g.Phase != v1alpha1.GuestLost {
-			return fmt.Errorf("guest %+v", g)
+			return fmt.Errorf("the guest is %+v, want phase Lost and Down true", g)
 		}
 		return nil
 	})
 	if r := <-told; r != d.Ref {
-		s.Errorf("told of %+v", r)
+		s.Errorf("Notify reported %+v, want %+v", r, d.Ref)
 	}
 	s.must(s.apply(s.Context(), p, d, 2))
 	after := s.running(p, d.Ref, 1)
 	if !reflect.DeepEqual(after, before) {
-		s.Errorf("guests %+v, before %+v", after, before)
+		s.Errorf("after a restart, the guests are %+v, want them unchanged: %+v", after, before)
 	}
 	if !s.InMemory {
 		s.must(s.login(&after[0], key).Close())
@@ -234,7 +235,8 @@ func (s *suite) follows() {
 		s.must(s.apply(s.Context(), p, d, int64(token+1)))
 		for i, g := range s.running(p, d.Ref, int(n)) {
 			if g.Name != provider.GuestName("web", "main", int32(i)) || g.Replica != int32(i) || g.Workload != "main" {
-				s.Errorf("guest %d is %+v", i, g)
+				s.Errorf("guest %d is %+v, want name %q, workload \"main\" and replica %d",
+					i, g, provider.GuestName("web", "main", int32(i)), i)
 			}
 		}
 	}
@@ -250,13 +252,15 @@ func (s *suite) isolated() {
 	} {
 		others := s.deployment(change)
 		if code, refused := provider.CodeOf(s.apply(s.Context(), p, others, 9)); !refused || code != provider.CodeIdentityTaken {
-			s.Errorf("%s takes them: %q", name, code)
+			s.Errorf("Apply for %s with the same identity returned code %q, want a RefusedError with code %s",
+				name, code, provider.CodeIdentityTaken)
 		}
 		if err := p.Delete(s.Context(), others.Ref, 9); err == nil {
-			s.Errorf("%s deletes them", name)
+			s.Errorf("Delete for %s with the same identity succeeded, want an error", name)
 		}
 		if o := s.observe(p, others.Ref); len(o.Guests) > 0 || o.Ledger != nil {
-			s.Errorf("%s sees them: %+v", name, o)
+			s.Errorf("Observe for %s with the same identity returned ledger %+v and guests %+v, want neither",
+				name, o.Ledger, o.Guests)
 		}
 	}
 	elsewhere := s.deployment(func(d *provider.Deployment) { d.Workspace = "red" })
@@ -264,7 +268,7 @@ func (s *suite) isolated() {
 	s.running(p, elsewhere.Ref, 1)
 	s.must(p.Delete(s.Context(), elsewhere.Ref, 2))
 	if after := s.running(p, d.Ref, 1); !reflect.DeepEqual(after, before) {
-		s.Errorf("guests %+v, before %+v", after, before)
+		s.Errorf("after calls for other deployments, the guests are %+v, want them unchanged: %+v", after, before)
 	}
 }
 
@@ -273,7 +277,7 @@ func (s *suite) calledOff() {
 	ctx, cancel := context.WithCancel(s.Context())
 	cancel()
 	if err := s.apply(ctx, p, d, 1); err == nil {
-		s.Error("it was carried out all the same")
+		s.Error("Apply with a canceled context succeeded, want an error")
 	}
 	s.must(s.apply(s.Context(), p, d, 1))
 	s.running(p, d.Ref, 2)

@@ -16,7 +16,7 @@ func CrashAfter(steps int) (step func(string), run func(order func() error) (cra
 	run = func(order func() error) (crashed bool, err error) {
 		defer func() {
 			if r := recover(); r != nil {
-				if r != errCrash { //nolint:errorlint // it is this very value
+				if r != errCrash { //nolint:errorlint // the panic value is never wrapped
 					panic(r)
 				}
 				crashed = true
