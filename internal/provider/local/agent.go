@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 )
 
-// FindAgent is the path of infra-guest, the program that is in each guest: the one that is
-// given, or else beside this program, or on the PATH.
+// FindAgent returns the path of infra-guest, the agent that runs in each guest. It uses given if that is not
+// empty. Otherwise it searches next to this binary and then on the PATH.
 func FindAgent(given string) (string, error) {
 	if given != "" {
 		return exec.LookPath(given)
@@ -16,7 +16,8 @@ func FindAgent(given string) (string, error) {
 	return FindProgram("infra-guest")
 }
 
-// FindProgram of ours: beside this one, or on the PATH.
+// FindProgram returns the path of one of this project's programs. It searches next to this binary and then on the
+// PATH.
 func FindProgram(name string) (string, error) {
 	if self, err := os.Executable(); err == nil {
 		beside := filepath.Join(filepath.Dir(self), name)

@@ -32,7 +32,7 @@ func (p *Provider) Apply(ctx context.Context, d *provider.Deployment, plan *prov
 	if err := os.MkdirAll(filepath.Join(p.config.Dir, "ports"), 0o700); err != nil {
 		return err
 	}
-	for i := range plan.Guests { // what there is no image for changes nothing
+	for i := range plan.Guests { // A plan with an unavailable image must not change anything.
 		if err := p.kind.Prepare(ctx, plan.Guests[i].Image); err != nil {
 			return err
 		}
@@ -68,7 +68,7 @@ func (p *Provider) ensure(ctx context.Context, at deploymentDir, planned *provid
 	}
 	disk, err := exists(g.dir)
 	if err != nil || g.record.Made && !disk {
-		return err // a disk that is lost isn't made anew
+		return err // A lost disk is not recreated.
 	}
 	if l.Plan.Power.Off() {
 		return g.stop(p.stopTimeout())
@@ -97,7 +97,7 @@ func (p *Provider) ensure(ctx context.Context, at deploymentDir, planned *provid
 		g.record.Made = true
 	}
 	running := g.running()
-	if running != nil && changed { // it reads the seed when it starts
+	if running != nil && changed { // The guest reads the seed only when it starts.
 		if err := running.end(p.stopTimeout()); err != nil {
 			return err
 		}
@@ -113,7 +113,7 @@ func (p *Provider) ensure(ctx context.Context, at deploymentDir, planned *provid
 	return g.start(p.kind.Command(told), p.config.Clock.Now())
 }
 
-// removeOthers removes the guests that the plan doesn't have.
+// removeOthers removes the guests that are not in the plan.
 func (p *Provider) removeOthers(ctx context.Context, at deploymentDir, plan *provider.Plan) error {
 	wanted := map[string]bool{}
 	for i := range plan.Guests {
@@ -137,7 +137,7 @@ func (p *Provider) removeOthers(ctx context.Context, at deploymentDir, plan *pro
 	return nil
 }
 
-// names of the guests that there is anything of.
+// names returns the names of all guests that have a disk, a record or a log.
 func (at deploymentDir) names() ([]string, error) {
 	entries, err := os.ReadDir(at.guests())
 	if err != nil {
@@ -155,8 +155,8 @@ func (at deploymentDir) names() ([]string, error) {
 	return out, nil
 }
 
-// remove a guest. What says that it is there goes last, so that the next one goes on where
-// this one ended.
+// remove deletes a guest. It deletes the guest's record last, so that the next call can resume an interrupted
+// removal.
 func (p *Provider) remove(at deploymentDir, name string) error {
 	g, err := at.guest(name)
 	if err != nil {

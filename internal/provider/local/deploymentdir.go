@@ -14,16 +14,17 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// lockPause is between two attempts to lock a place that another process changes.
+// lockPause is the interval between attempts to acquire a lock that another controller holds.
 const lockPause = 20 * time.Millisecond
 
-// deploymentDir of a deployment: the directory that has its guests.
+// deploymentDir is the directory that contains a deployment's ledger and guests.
 type deploymentDir struct {
 	dir  string
 	step func(string)
 }
 
-// place of r. Its names become paths, so they are looked at here too.
+// place returns the directory of a deployment. The workspace and the identity become path elements, so place
+// validates them again.
 func (p *Provider) place(r provider.Ref) (deploymentDir, error) {
 	for _, name := range []string{r.Workspace, r.Identity} {
 		if len(validation.IsDNS1123Label(name)) > 0 {
@@ -35,7 +36,7 @@ func (p *Provider) place(r provider.Ref) (deploymentDir, error) {
 
 func (at deploymentDir) guests() string { return filepath.Join(at.dir, "guests") }
 
-// ledger of the deployment; nil: there is none.
+// ledger returns the deployment's ledger, or nil if it has none.
 func (at deploymentDir) ledger() (*provider.Ledger, error) {
 	l := &provider.Ledger{}
 	if ok, err := readJSON(filepath.Join(at.dir, "ledger.json"), l); !ok || err != nil {
@@ -49,8 +50,8 @@ func (at deploymentDir) write(l *provider.Ledger) error {
 	return writeJSON(filepath.Join(at.dir, "ledger.json"), l)
 }
 
-// admit an order: whoever comes with a lower token than was seen has lost the lease, and
-// changes nothing. The caller holds the lock.
+// admit checks the fencing token of a provider call and returns the ledger. A caller whose token is lower than the
+// ledger's has lost its lease and must not change anything. The caller must hold the lock.
 func (at deploymentDir) admit(r provider.Ref, token int64) (*provider.Ledger, error) {
 	l, err := at.ledger()
 	switch {
@@ -63,7 +64,7 @@ func (at deploymentDir) admit(r provider.Ref, token int64) (*provider.Ledger, er
 	return l, err
 }
 
-// lock the place against other controllers, in this process or another. It is made first.
+// lock creates the directory if necessary, and locks it against other controllers in this or any other process.
 func (at deploymentDir) lock(ctx context.Context) (unlock func(), err error) {
 	if err := os.MkdirAll(at.guests(), 0o700); err != nil {
 		return nil, err

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 )
 
-// writeJSON writes a file whole or not at all, also where the machine loses its power.
+// writeJSON writes a file atomically, even if the host loses power.
 func writeJSON(path string, value any) error {
 	content, err := json.Marshal(value)
 	if err != nil {
@@ -43,7 +43,7 @@ func writeFile(path string, content []byte) (err error) {
 	return syncDir(dir)
 }
 
-// syncDir makes what a directory names last.
+// syncDir flushes the entries of a directory to disk.
 func syncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {
@@ -52,7 +52,7 @@ func syncDir(dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// readJSON returns false where there is no such file.
+// readJSON decodes a file into value. It returns false if the file does not exist.
 func readJSON(path string, value any) (bool, error) {
 	content, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -15,25 +15,26 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// guest is one guest's part of a place.
+// guest represents the files of one guest in a deployment's directory.
 type guest struct {
-	dir    string // its disk
+	dir    string // the guest's disk
 	step   func(string)
 	record record
 }
 
-// record is what is known of a guest beside its disk.
+// record is the state of a guest that is stored next to its disk.
 type record struct {
-	// Port for ssh, and those for the guest's own ports by their names.
+	// Port is the host port for SSH. Ports maps the names of the guest's declared ports to host ports.
 	Port  int            `json:"port"`
 	Ports map[string]int `json:"ports,omitempty"`
-	// Made says that the disk was there.
+	// Made is true once the disk has been created.
 	Made bool `json:"made,omitempty"`
-	// Starting says that a process may have been started that isn't written down.
+	// Starting is true if a process may have been started but is not recorded yet.
 	Starting bool `json:"starting,omitempty"`
-	// Process that runs the guest, or did last; nil: none was started.
+	// Process is the guest's current or most recent process. It is nil if no process was started.
 	Process *process `json:"process,omitempty"`
-	// StartedAt is when, and Short how many starts in a row didn't last.
+	// StartedAt is the time of the last start. Short is the number of consecutive runs that were shorter than
+	// provider.Steady.
 	StartedAt time.Time `json:"startedAt,omitzero"`
 	Short     int       `json:"short,omitempty"`
 	// Boot is the ledger's boot that the process and any power-off belong to.
@@ -51,11 +52,12 @@ func (g *guest) write() error {
 	return writeJSON(g.dir+".json", &g.record)
 }
 
-// state is what the guest says of itself. It may put anything there.
+// state returns the directory in which the guest reports its state. The guest controls the directory, so its
+// content is untrusted.
 func (g *guest) state() string { return filepath.Join(g.dir, "state") }
 
-// ended is nil where the guest hasn't powered itself off, or doesn't say it properly: nothing
-// that it writes keeps it from being started or deleted.
+// ended returns the guest's power-off report, or nil if the report is missing or invalid. An invalid report
+// therefore cannot prevent the guest from being started or deleted.
 func (g *guest) ended() *agent.End {
 	e, err := agent.ReadEnd(g.state())
 	if err != nil {
@@ -64,7 +66,7 @@ func (g *guest) ended() *agent.End {
 	return e
 }
 
-// hostKeys are there before the guest answers.
+// hostKeys returns the guest's SSH host keys, which are available before the guest accepts connections.
 func (g *guest) hostKeys() []string {
 	key, err := agent.HostKey(g.state())
 	if err != nil {
@@ -73,7 +75,7 @@ func (g *guest) hostKeys() []string {
 	return []string{key}
 }
 
-// running is the process of the guest; nil: none runs.
+// running returns the guest's process, or nil if it is not running.
 func (g *guest) running() *process {
 	switch {
 	case g.record.Process.alive():
@@ -106,8 +108,7 @@ func (g *guest) awaitUnlocked() error {
 	}
 }
 
-// seed has the guest's process find what it reads when it starts. It tells whether that was
-// something else before.
+// seed writes the files that the guest's process reads when it starts, and reports whether any file changed.
 func (g *guest) seed(k Kind, told *Guest) (changed bool, err error) {
 	files, err := k.Files(told)
 	if err != nil {
@@ -119,7 +120,7 @@ func (g *guest) seed(k Kind, told *Guest) (changed bool, err error) {
 			continue
 		}
 		changed = true
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil { //nolint:gosec // the guest reads it, as another user perhaps
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil { //nolint:gosec // the guest may read it as another user
 			return false, err
 		}
 		if err := writeFile(path, content); err != nil {
@@ -129,7 +130,7 @@ func (g *guest) seed(k Kind, told *Guest) (changed bool, err error) {
 	return changed, nil
 }
 
-// start the guest's process. It outlives this one.
+// start starts the guest's process, which outlives the controller's process.
 func (g *guest) start(command []string, now time.Time) error {
 	if now.Sub(g.record.StartedAt) < provider.Steady && !now.Before(g.record.StartedAt) {
 		g.record.Short++
@@ -145,9 +146,9 @@ func (g *guest) start(command []string, now time.Time) error {
 		return err
 	}
 	defer log.Close()                               //nolint:errcheck // the guest writes to it
-	cmd := exec.Command(command[0], command[1:]...) //nolint:gosec,noctx // the program that was configured; it ends when it is told to, not with whoever started it
+	cmd := exec.Command(command[0], command[1:]...) //nolint:gosec,noctx // a configured program that must outlive its caller
 	cmd.Stdout, cmd.Stderr = log, log
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH")} // nothing else of ours is the guest's to know
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH")} // The guest must not see the rest of the controller's environment.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("start: %w", err)
@@ -158,7 +159,7 @@ func (g *guest) start(command []string, now time.Time) error {
 	return errors.Join(g.write(), cmd.Process.Release())
 }
 
-// check once whether guests can run here.
+// check verifies that guests can run on this host. It skips the verification after the first success.
 func (p *Provider) check(ctx context.Context) error {
 	p.mu.Lock()
 	closed, checked := p.closed, p.checked

@@ -6,41 +6,41 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// Kind is a way to run a guest as a process of this host. All of it may be called at once
-// for several guests.
+// Kind is a way to run a guest as a process on this host. Its methods can be called concurrently for different
+// guests.
 type Kind interface {
 	// Plan implements provider.Provider.
 	Plan(d *provider.Deployment) (*provider.Plan, error)
-	// Check whether guests can run here. It is asked until it has said yes.
+	// Check verifies that guests can run on this host. The provider calls it until it succeeds once.
 	Check(ctx context.Context) error
-	// Prepare what guests of an image need before the first is started.
+	// Prepare sets up what the guests of an image require before the first guest starts.
 	Prepare(ctx context.Context, image string) error
-	// Files are what the guest's process reads when it starts, by their names in the guest's
-	// directory. If they change, the guest is started again.
+	// Files returns the files that the guest's process reads when it starts, keyed by their paths in the guest's
+	// directory. If the files change, the provider restarts the guest.
 	Files(g *Guest) (map[string][]byte, error)
-	// Command runs the guest until it ends, as the program and its arguments. The process
-	// is found by --dir and the guest's directory, which are among them.
+	// Command returns the program and the arguments that run the guest until it stops. The arguments must include
+	// --dir followed by the guest's directory, because the provider uses them to find the process.
 	//
-	// In that directory it keeps the disk, and what the agent says: state/end.json of
-	// package guest once the guest has powered itself off, and the public host key.
+	// The process keeps the disk and the agent's reports in that directory. The reports are the public host key
+	// and, once the guest has powered itself off, state/end.json as defined by package guest.
 	Command(g *Guest) []string
-	// OwnPorts says that guests have ports of their own, each of which needs one of the
-	// host's. Else the host's network is theirs.
+	// OwnPorts reports whether guests have their own ports, each of which requires a host port. Otherwise the
+	// guests share the host's network.
 	OwnPorts() bool
 }
 
-// Guest is what a Kind is told of one.
+// Guest describes a guest to a Kind.
 type Guest struct {
 	*provider.PlannedGuest
-	// Dir is its directory, an absolute path.
+	// Dir is the absolute path of the guest's directory.
 	Dir string
-	// SSHAuthorizedKeys are those who may log in.
+	// SSHAuthorizedKeys lists the keys that can log in to the guest.
 	SSHAuthorizedKeys []string
 	// Boot is the ledger's current boot.
 	Boot int64
-	// Address of this host that it is reached at.
+	// Address is the host address at which clients reach the guest.
 	Address string
-	// SSH is the port for ssh there, and Ports are those for its own ports, by their names.
+	// SSH is the host port for SSH. Ports maps the names of the guest's declared ports to host ports.
 	SSH   int
 	Ports map[string]int
 }

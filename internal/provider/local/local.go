@@ -15,27 +15,28 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// Config of a Provider.
+// Config configures a Provider.
 type Config struct {
-	// Dir holds the guests and what is known of them. It is made if it isn't there.
+	// Dir contains the guests and their state. It is created if it does not exist.
 	Dir string
-	// Agent is the path of the program infra-guest. NewOf doesn't need it.
+	// Agent is the path of infra-guest. NewWithKind does not use it.
 	Agent string
-	// Tenants are the accounts (DIDs) whose guests it runs, and no others': whoever is in a
-	// guest reaches all that listens on this host, and nothing bounds what it uses. NewOf
-	// doesn't need them.
+	// Tenants lists the only accounts (DIDs) that may run guests. The restriction exists because a guest can reach
+	// every service that listens on this host and has no resource limits. NewWithKind does not use it.
 	Tenants []string
-	// Address that guests listen at and are reached at; "": 127.0.0.1.
+	// Address is the address at which guests listen and clients reach them. It defaults to 127.0.0.1.
 	Address string
-	// Ports that guests get for ssh, from the first up to below the second; zero: 31000 to
-	// 32767, which systems give nobody by themselves.
+	// Ports is the range of host ports to allocate to guests, such as for SSH. It includes the first value and
+	// excludes the second. It defaults to 31000 through 32767, which operating systems do not assign as ephemeral
+	// ports.
 	Ports [2]int
-	// StopGuestsOnExit stops the guests when the provider is closed. The next one starts them
-	// again, with disk, host keys and port. Off: they go on, and the next one takes them over.
+	// StopGuestsOnExit stops the guests when the provider is closed. The next provider restarts them with the same
+	// disk, host keys and port. If it is false, the guests keep running and the next provider takes them over.
 	StopGuestsOnExit bool
-	// Clock; nil: the real one.
+	// Clock defaults to the real clock.
 	Clock clock.PassiveClock
-	// Step is called after each change, with its name; tests end the work there. Nil: nothing.
+	// Step, if set, is called with the name of each change after the change is made. Tests use it to simulate
+	// crashes.
 	Step func(string)
 }
 
@@ -48,25 +49,25 @@ type Provider struct {
 	// populated is set once the directory has been seen to contain deployments.
 	populated atomic.Bool
 
-	ctx  context.Context // of the watches
+	ctx  context.Context // controls the lifetime of the watches
 	stop context.CancelFunc
 	wg   sync.WaitGroup
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	closed  bool
-	checked bool                 // guests can be kept apart here
-	watches map[string]*watch    // by the directory of the guest
-	changed map[int]func(string) // gets the place of a deployment
+	checked bool                 // true once Kind.Check has succeeded
+	watches map[string]*watch    // keyed by guest directory
+	changed map[int]func(string) // callbacks that receive a deployment's directory
 	next    int
 }
 
 var _ provider.Provider = (*Provider)(nil)
 
-// errClosed: nothing is begun after Close.
+// errClosed is returned instead of starting new work after Close.
 var errClosed = errors.New("the provider is closed")
 
-// New makes a Provider whose guests are sandboxes. It starts nothing: guests are started and
-// followed once a controller asks for them.
+// New creates a Provider that runs guests in sandboxes. It does not start or monitor any guest until a controller
+// asks for it.
 func New(c Config) (*Provider, error) {
 	if c.Agent == "" {
 		return nil, errors.New("local provider: the infra-guest binary is required")
@@ -74,7 +75,7 @@ func New(c Config) (*Provider, error) {
 	return NewWithKind(&sandbox{agent: c.Agent, tenants: c.Tenants}, c)
 }
 
-// NewWithKind makes a Provider whose guests are of a kind.
+// NewWithKind creates a Provider that runs guests of the given Kind.
 func NewWithKind(k Kind, c Config) (*Provider, error) {
 	if c.Dir == "" {
 		return nil, errors.New("local provider: a directory is required")
@@ -113,8 +114,8 @@ func (p *Provider) Plan(d *provider.Deployment) (*provider.Plan, error) { return
 // OwnDisk implements provider.Provider.
 func (*Provider) OwnDisk() bool { return true }
 
-// Close ends the provider, and its guests where StopWithUs says so. It comes after the end of
-// the controllers that use it.
+// Close stops the provider. It also stops the guests if StopGuestsOnExit is set. Call it after the controllers
+// that use the provider have stopped.
 func (p *Provider) Close() error {
 	p.mu.Lock()
 	p.closed = true
@@ -128,7 +129,7 @@ func (p *Provider) Close() error {
 	return err
 }
 
-// stopAll ends all guests gently, at once: also one that nobody has looked at yet.
+// stopAll shuts down all guests gracefully and in parallel, including guests that have not been observed yet.
 func (p *Provider) stopAll() error {
 	records, err := filepath.Glob(filepath.Join(p.config.Dir, "deployments", "*", "*", "guests", "*.json"))
 	if err != nil {

@@ -1,4 +1,4 @@
 package local
 
-// Name by which ManagedDeployments and ComputeOffers call the provider.
+// Name is the name that ManagedDeployments and ComputeOffers use to select this provider.
 const Name = "local"

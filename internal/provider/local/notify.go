@@ -23,7 +23,7 @@ func (p *Provider) Notify(changed func(provider.Ref)) (stop func()) {
 	p.changed[id] = tell
 	p.mu.Unlock()
 	stopWaiting := p.whenPopulated(func() {
-		places, _ := fs.Glob(os.DirFS(p.config.Dir), "deployments/*/*") // it fails for a bad pattern alone
+		places, _ := fs.Glob(os.DirFS(p.config.Dir), "deployments/*/*") // it fails only for an invalid pattern
 		for _, dir := range places {
 			tell(filepath.Join(p.config.Dir, dir))
 		}
@@ -36,7 +36,7 @@ func (p *Provider) Notify(changed func(provider.Ref)) (stop func()) {
 	}
 }
 
-// tell whoever wants to know that a deployment's guests have changed.
+// tell notifies all subscribers that a deployment's guests have changed.
 func (p *Provider) tell(at deploymentDir) {
 	p.mu.Lock()
 	all := slices.Collect(maps.Values(p.changed))

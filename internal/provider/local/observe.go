@@ -21,7 +21,7 @@ func (p *Provider) Observe(ctx context.Context, r provider.Ref) (*provider.Obser
 	if err != nil || l == nil {
 		return &provider.Observed{}, err
 	}
-	if l.Ref != r { // another's: an Apply says so
+	if l.Ref != r { // The identity belongs to another deployment. Apply reports the conflict.
 		return &provider.Observed{}, nil
 	}
 	o := &provider.Observed{Ledger: l}
@@ -49,7 +49,7 @@ func (p *Provider) Observe(ctx context.Context, r provider.Ref) (*provider.Obser
 	return o, nil
 }
 
-// look at a guest, and follow it if it runs.
+// look returns the state of a guest, and starts to monitor its process if it is running.
 func (p *Provider) look(ctx context.Context, at deploymentDir, l *provider.Ledger, planned *provider.PlannedGuest) (*provider.Guest, error) {
 	g, err := at.guest(planned.Name)
 	if err != nil {
@@ -100,8 +100,8 @@ func (p *Provider) look(ctx context.Context, at deploymentDir, l *provider.Ledge
 	return out, nil
 }
 
-// endpoints of a guest. Where the network is the host's, what it listens on is reached as it
-// is.
+// endpoints returns the endpoints of a guest. If the guest shares the host's network, clients connect directly to
+// its declared ports.
 func (p *Provider) endpoints(r *record, planned *provider.PlannedGuest) []v1alpha1.GuestEndpoint {
 	out := []v1alpha1.GuestEndpoint{{Name: v1alpha1.EndpointSSH, Address: p.config.Address, Port: int32(r.Port)}}
 	for _, port := range planned.Ports {

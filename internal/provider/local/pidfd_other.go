@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// havePidfd is false, so NewOf fails and the functions below are never called.
+// havePidfd is false, so NewWithKind fails and the functions below are never called.
 const havePidfd = false
 
 func pidfdOpen(int) (int, error) { return -1, errors.ErrUnsupported }

@@ -20,7 +20,7 @@ func (p *Provider) portFile(port int) string {
 	return filepath.Join(p.config.Dir, "ports", strconv.Itoa(port))
 }
 
-// choosePorts that a guest hasn't got yet. It keeps those that it has.
+// choosePorts allocates the host ports that a guest does not have yet. The guest keeps its existing ports.
 func (p *Provider) choosePorts(ctx context.Context, g *guest, planned *provider.PlannedGuest) error {
 	names := []string{""}
 	if p.kind.OwnPorts() {
@@ -49,7 +49,7 @@ func (p *Provider) choosePorts(ctx context.Context, g *guest, planned *provider.
 	return nil
 }
 
-// port of a name, "" for ssh; 0: there is none yet.
+// port returns the host port for a port name, or 0 if none is allocated yet. The empty name means SSH.
 func (r *record) port(name string) int {
 	if name == "" {
 		return r.Port
@@ -68,7 +68,7 @@ func (r *record) setPort(name string, port int) {
 	r.Ports[name] = port
 }
 
-// allPorts of the host that the guest has.
+// allPorts returns all host ports that are allocated to the guest.
 func (r *record) allPorts() []int {
 	var out []int
 	if r.Port != 0 {
@@ -77,8 +77,8 @@ func (r *record) allPorts() []int {
 	return slices.AppendSeq(out, maps.Values(r.Ports))
 }
 
-// choosePort for an owner, who keeps it. One that was chosen by somebody who ended
-// before it could write that down is found again: the search begins at the same port.
+// choosePort allocates a port that the owner then keeps. The search always begins at the same port for an owner,
+// so it finds a port that a controller claimed but did not record before it crashed.
 func (p *Provider) choosePort(ctx context.Context, owner string) (int, error) {
 	first, n := p.config.Ports[0], p.config.Ports[1]-p.config.Ports[0]
 	h := fnv.New32a()
@@ -97,16 +97,17 @@ func (p *Provider) choosePort(ctx context.Context, owner string) (int, error) {
 		if err == nil {
 			return port, l.Close()
 		}
-		if err := p.freePort(port); err != nil { // somebody else listens there
+		if err := p.freePort(port); err != nil { // Another program listens on the port.
 			return 0, err
 		}
 	}
 	return 0, provider.Refuse(provider.CodeNoRoom, fmt.Errorf("none of the ports %d to %d is free", first, first+n-1))
 }
 
-// claim a port for an owner; false: it is another's. Whoever makes the file has it.
+// claim reserves a port for an owner, and returns false if the port has another owner. The owner that creates the
+// port's file holds the port.
 func (p *Provider) claim(port int, owner string) (bool, error) {
-	err := os.Symlink(owner, p.portFile(port)) // made and filled at once
+	err := os.Symlink(owner, p.portFile(port)) // A symbolic link is created atomically with its content.
 	if errors.Is(err, fs.ErrExist) {
 		has, err := os.Readlink(p.portFile(port))
 		return err == nil && has == owner, nil

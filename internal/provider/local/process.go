@@ -13,21 +13,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// killAfter is how long a guest may take to end when it is told to.
+// killAfter is how long a guest may take to exit after it receives a signal.
 const killAfter = 10 * time.Second
 
-// process names one for ever: numbers are used again, but not with the same start in the
-// same boot.
+// process identifies a process uniquely. PIDs are reused, but never with the same start time during the same boot
+// of the host.
 type process struct {
 	PID int `json:"pid"`
-	// Start of the process in ticks since the boot.
+	// Start is the start time of the process, in clock ticks since the host booted.
 	Start uint64 `json:"start"`
-	// Boot is the id of the boot.
+	// Boot is the host's boot ID.
 	Boot string `json:"boot"`
 }
 
-// processOf a number, as it is now; nil: there is none. One that has ended is there until it
-// is buried by whoever started it.
+// processOf returns the process that currently has a PID, or nil if there is none. A process that has exited is
+// still returned, with ended set to true, until its parent reaps it.
 func processOf(pid int) (p *process, ended bool) {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
@@ -37,8 +37,8 @@ func processOf(pid int) (p *process, ended bool) {
 	if err != nil {
 		return nil, true
 	}
-	// The name, in parentheses, may hold anything. State is the first field after it, the
-	// start the twentieth.
+	// The command name is in parentheses and can contain any character. The state is the first field after the
+	// name, and the start time is the twentieth.
 	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
 	if len(fields) < 20 {
 		return nil, true
@@ -50,7 +50,7 @@ func processOf(pid int) (p *process, ended bool) {
 	return &process{pid, start, strings.TrimSpace(string(boot))}, fields[0] == "Z" || fields[0] == "X"
 }
 
-// open a handle of the process, which is never another's; nil: it has ended.
+// open returns a handle that can never refer to another process, or nil if the process no longer exists.
 func (p *process) open() (*os.File, error) {
 	if p == nil || p.PID <= 0 {
 		return nil, nil
@@ -63,14 +63,13 @@ func (p *process) open() (*os.File, error) {
 		return nil, fmt.Errorf("process %d: %w", p.PID, err)
 	}
 	f := os.NewFile(uintptr(fd), "pidfd")
-	if now, _ := processOf(p.PID); now == nil || *now != *p { // it was another's before we had it
+	if now, _ := processOf(p.PID); now == nil || *now != *p { // The PID was reused before the handle was opened.
 		return nil, f.Close()
 	}
 	return f, nil
 }
 
-// alive tells whether the process runs. One that has ended before anybody followed it is
-// buried.
+// alive reports whether the process is running. It reaps a process that exited before it was monitored.
 func (p *process) alive() bool {
 	if p == nil {
 		return false
@@ -88,8 +87,8 @@ func (p *process) alive() bool {
 	return !ended
 }
 
-// await the end of the process that a handle is of, and bury it if it is our child. False:
-// the handle was closed, or its deadline has passed.
+// await waits for the process of a handle to exit, and reaps it if it is a child of this process. It returns false
+// if the handle was closed or its deadline has passed.
 func await(handle *os.File) bool {
 	conn, err := handle.SyscallConn()
 	if err != nil {
@@ -135,7 +134,7 @@ func (p *process) end(grace time.Duration) error {
 	return fmt.Errorf("process %d did not exit", p.PID)
 }
 
-// send a signal to the process that a handle is of. One that has ended needs none.
+// send sends a signal to the process of a handle. It is not an error if the process has already exited.
 func send(handle *os.File, signal unix.Signal) error {
 	conn, err := handle.SyscallConn()
 	if err != nil {
@@ -151,8 +150,8 @@ func send(handle *os.File, signal unix.Signal) error {
 	return sent
 }
 
-// find the process of a guest by its directory, for one that was started by somebody who
-// ended before it could write that down.
+// find searches for a guest's process by the guest's directory. It recovers a process that a controller started
+// but did not record before it crashed.
 func find(dir string) *process {
 	all, err := filepath.Glob("/proc/[0-9]*/cmdline")
 	if err != nil {

@@ -13,10 +13,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// Image is the one that there is: the host's own programs.
+// Image is the only supported image. It consists of the host's own programs.
 const Image = "host"
 
-// sandbox is the Kind of package local itself: infra-guest with the host's programs.
+// sandbox is the default Kind. It runs infra-guest with the host's programs.
 type sandbox struct {
 	agent   string
 	tenants []string
@@ -42,7 +42,7 @@ func (s *sandbox) Plan(d *provider.Deployment) (*provider.Plan, error) {
 	return provider.NewPlan(d), nil
 }
 
-// exitRefused is the exit code of infra-guest where the kernel refuses a sandbox.
+// exitRefused is the exit code of infra-guest when the kernel does not allow a sandbox.
 const exitRefused = 78
 
 // Check implements Kind.

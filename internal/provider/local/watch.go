@@ -14,22 +14,23 @@ import (
 )
 
 const (
-	// firstLook and lastLook bound the time between two attempts to reach a guest that
-	// starts.
+	// firstLook and lastLook are the minimum and the maximum interval between attempts to connect to a starting
+	// guest.
 	firstLook = 10 * time.Millisecond
 	lastLook  = 500 * time.Millisecond
-	// greetingTimeout is how long a guest may take to say that it speaks ssh.
+	// greetingTimeout is how long a guest may take to send its SSH identification string.
 	greetingTimeout = time.Second
 )
 
-// watch follows one process of a guest: until it answers, and until it ends.
+// watch monitors one process of a guest. It detects when the guest first responds and when the process exits.
 type watch struct {
 	process process
 	answers bool
 }
 
-// follow the process of a guest, if nobody does yet. It tells whether the guest answers, as it
-// is now: two controllers that learnt it at different times would contradict each other.
+// follow starts to monitor a guest's process unless it is already monitored, and reports whether the guest
+// responds. It probes a guest that has not responded yet instead of waiting for the monitor. Otherwise, two
+// controllers that detected the response at different times would report conflicting states.
 func (p *Provider) follow(ctx context.Context, at deploymentDir, g *guest, running process) bool {
 	if p.answers(g, running, false) {
 		return true
@@ -47,19 +48,19 @@ func (p *Provider) follow(ctx context.Context, at deploymentDir, g *guest, runni
 		if handle != nil {
 			_ = handle.Close() // nothing was written
 		}
-		return false // it has ended meanwhile, which the next look shows
+		return false // If the process has exited in the meantime, the next Observe call reports it.
 	}
 	p.watches[g.dir] = &watch{process: running, answers: answers}
 	watching, cancel := context.WithCancel(p.ctx)
-	p.wg.Go(func() { // until it answers
+	p.wg.Go(func() { // Wait until the guest responds.
 		if !answers && greeted(watching, address) {
 			p.answers(g, running, true)
 			p.tell(at)
 		}
 	})
-	p.wg.Go(func() { // until it ends
+	p.wg.Go(func() { // Wait until the process exits.
 		defer cancel()
-		stop := context.AfterFunc(p.ctx, func() { _ = handle.SetReadDeadline(time.Unix(1, 0)) }) // await returns
+		stop := context.AfterFunc(p.ctx, func() { _ = handle.SetReadDeadline(time.Unix(1, 0)) }) // interrupts await
 		defer stop()
 		ended := await(handle)
 		_ = handle.Close() // nothing was written
@@ -71,8 +72,8 @@ func (p *Provider) follow(ctx context.Context, at deploymentDir, g *guest, runni
 	return answers
 }
 
-// answers tells whether a process that is followed is known to answer, and remembers it where
-// that was seen now.
+// answers reports whether a monitored process is known to respond. If now is true, it first records that the
+// process has responded.
 func (p *Provider) answers(g *guest, running process, now bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -92,7 +93,7 @@ func (p *Provider) forget(g *guest, ended process) {
 	}
 }
 
-// greeted returns true once a guest answers at address, and false where ctx ends before.
+// greeted waits until a guest responds at address. It returns false if ctx is canceled first.
 func greeted(ctx context.Context, address string) bool {
 	for pause := firstLook; ; pause = min(2*pause, lastLook) {
 		if greets(ctx, address) {
@@ -106,7 +107,7 @@ func greeted(ctx context.Context, address string) bool {
 	}
 }
 
-// greets tells whether somebody speaks ssh at address.
+// greets reports whether an SSH server responds at address.
 func greets(ctx context.Context, address string) bool {
 	ctx, cancel := context.WithTimeout(ctx, greetingTimeout)
 	defer cancel()

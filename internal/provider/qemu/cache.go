@@ -23,7 +23,7 @@ const (
 	keepFailure = 15 * time.Second
 	// keepUnused is how long an image stays after its last guest was deleted.
 	keepUnused = 7 * 24 * time.Hour
-	// expireInterval is how often unused images are looked for.
+	// expireInterval is how often the cache checks for unused images.
 	expireInterval = time.Hour
 	// partialPrefix starts the name of an unfinished download.
 	partialPrefix = ".new-"
@@ -37,7 +37,7 @@ type cache struct {
 	guestDirs    func() ([]string, error)
 	stallTimeout time.Duration
 
-	ctx     context.Context // of the downloads
+	ctx     context.Context // controls the lifetime of the downloads
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 

@@ -19,7 +19,8 @@ const (
 	ReasonUnconfined = "Unconfined"
 )
 
-// How long a machine may take to shut down. infra-vm then kills QEMU, so it exits within exitTimeout.
+// These timeouts limit how long a machine may take to shut down. infra-vm then kills QEMU, so it exits within
+// exitTimeout.
 const (
 	stopTimeout         = 30 * time.Second
 	emulatedStopTimeout = 90 * time.Second

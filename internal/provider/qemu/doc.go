@@ -3,5 +3,5 @@
 // virtual machines. Downloaded images are cached in <dir>/images under their checksum.
 package qemu
 
-// Name by which ManagedDeployments and ComputeOffers call the provider.
+// Name is the name that ManagedDeployments and ComputeOffers use to select this provider.
 const Name = "qemu"

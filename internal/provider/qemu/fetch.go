@@ -64,7 +64,7 @@ func (c *cache) fetch(ctx context.Context, i *image, d *download) error {
 	if err != nil {
 		return err
 	}
-	defer os.Remove(out.Name()) //nolint:errcheck // it has another name by then
+	defer os.Remove(out.Name()) //nolint:errcheck // on success, the file has been renamed
 	sum := i.newHash()
 	err = d.read(reading, i, io.MultiWriter(out, sum, d))
 	if err != nil && reading.Err() != nil {
@@ -90,7 +90,7 @@ func (d *download) read(ctx context.Context, i *image, out io.Writer) error {
 			return provider.Refuse(provider.CodeImageUnknown, err)
 		}
 		defer in.Close()                                          //nolint:errcheck // only read
-		defer context.AfterFunc(ctx, func() { _ = in.Close() })() // it ends the copy
+		defer context.AfterFunc(ctx, func() { _ = in.Close() })() // Closing the file interrupts the copy.
 		if info, err := in.Stat(); err == nil {
 			d.total.Store(info.Size())
 		}
@@ -117,7 +117,8 @@ func (d *download) read(ctx context.Context, i *image, out io.Writer) error {
 	return err
 }
 
-// check that a file is a disk by itself. One that names others would show them to the guest.
+// check verifies that a file is a self-contained qcow2 image. An image that refers to other files would expose
+// them to the guest.
 func check(ctx context.Context, path string) error {
 	said, err := exec.CommandContext(ctx, "qemu-img", "info", "--output=json", "-f", "qcow2", path).Output() //nolint:gosec // our own file
 	if err != nil {

@@ -13,10 +13,10 @@ import (
 	"strings"
 )
 
-// image is what a workload calls a source of machines:
+// image is a parsed image reference of a workload. It has one of these forms:
 //
-//	https://example.com/debian-13.qcow2#sha512=…  a cloud image, which is fetched
-//	file:///srv/images/debian-13.qcow2#sha256=…   one that is there
+//	https://example.com/debian-13.qcow2#sha512=…  a cloud image to download
+//	file:///srv/images/debian-13.qcow2#sha256=…   a cloud image on this host
 //	file:///srv/images/small                      a directory with vmlinuz and initrd
 type image struct {
 	from *url.URL
@@ -32,7 +32,7 @@ func (i *image) newHash() hash.Hash {
 	return sha256.New()
 }
 
-// isFile tells whether there is a file at a path, of which one has to say which bytes it has.
+// isFile reports whether path exists and is not a directory. Such an image requires a checksum.
 func isFile(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && !info.IsDir()
@@ -44,7 +44,7 @@ func parseImage(source string) (*image, error) {
 	u, err := url.Parse(source)
 	switch {
 	case err != nil:
-		return nil, errors.New("image: not a valid URL") // the words of others may have a password in them
+		return nil, errors.New("image: not a valid URL") // The parser's error may contain a password.
 	case u.Scheme == "file" && (u.Host != "" || !filepath.IsAbs(u.Path)), u.Scheme != "file" && u.Host == "":
 		return nil, fmt.Errorf("image %s: use the form https://example.com/debian-13.qcow2#sha256=… or "+
 			"file:///srv/images/debian-13.qcow2#sha256=…", u.Redacted())

@@ -20,28 +20,28 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// What a directory has that machines start from.
+// An image that is a directory contains these files.
 const (
 	kernel = "vmlinuz"
 	initrd = "initrd"
 )
 
-// What a guest has that asks for nothing.
+// These defaults apply to a guest that does not request memory or storage.
 const (
 	defaultMemory = 1 << 30
 	defaultDisk   = 10 << 30
 )
 
-// Config of the provider.
+// Config configures the provider.
 type Config struct {
-	// Config of the guests' host. Agent is infra-guest, which goes into each machine.
+	// Config configures the guests' host. Its Agent is infra-guest, which is copied into each machine.
 	local.Config
 	// Program is the path of infra-vm.
 	Program string
-	// Image of guests that ask for none; "": there is none.
+	// Image is the default image for guests that do not specify one. Empty means no default.
 	Image string
-	// Reach are addresses that guests may connect to, besides public ones that aren't the
-	// host's.
+	// Reach lists the networks that guests may connect to, in addition to public addresses that do not belong to
+	// the host.
 	Reach []netip.Prefix
 	// Limits apply to each machine from its next start.
 	Limits vm.Limits
@@ -60,7 +60,7 @@ func DefaultLimits() vm.Limits {
 	return vm.Limits{Connections: 1024, Bandwidth: 125e6, DiskBandwidth: 250e6, DiskOperations: 5000, BlockedPorts: []uint16{25}}
 }
 
-// New makes the provider. It starts no guests.
+// New creates the provider. It does not start any guests.
 func New(c Config) (*local.Provider, error) {
 	if runtime.GOARCH != "amd64" {
 		return nil, fmt.Errorf("provider qemu: only amd64 is supported, not %s", runtime.GOARCH)
@@ -84,7 +84,7 @@ func New(c Config) (*local.Provider, error) {
 		}
 	}
 	if c.Ports == [2]int{} {
-		c.Ports = [2]int{20000, 30000} // those of package local are others
+		c.Ports = [2]int{20000, 30000} // This range does not overlap the default of package local.
 	}
 	return local.NewWithKind(k, c.Config)
 }
@@ -100,7 +100,7 @@ type kind struct {
 // OwnPorts implements local.Kind.
 func (*kind) OwnPorts() bool { return true }
 
-// image that a workload names, or else the provider's own.
+// image parses the image that a workload specifies, or the provider's default image if source is empty.
 func (k *kind) image(source string) (*image, error) {
 	if source == "" {
 		source = k.Image

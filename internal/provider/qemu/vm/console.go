@@ -62,7 +62,7 @@ func (c *console) record(output io.Reader) {
 	ctx, ended := context.WithCancel(context.Background())
 	go func() {
 		defer ended()
-		_, _ = io.Copy(c, output) // it ends with QEMU
+		_, _ = io.Copy(c, output) // The copy returns when QEMU exits.
 	}()
 	ticker := time.NewTicker(saveInterval)
 	defer ticker.Stop()

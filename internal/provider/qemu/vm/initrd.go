@@ -9,14 +9,14 @@ import (
 	"path/filepath"
 )
 
-// initrd is made anew at each start: that of the image, and after it, in an archive of its
-// own, what makes a guest of it. The kernel unpacks one over the other.
+// initrd is recreated at each start. It contains the image's initrd, followed by a separate archive with the agent
+// and its seed. The kernel unpacks the second archive over the first.
 const initrd = "initrd"
 
 // kernel is a copy of the image's kernel, which the machine's user may not be allowed to read.
 const kernel = "vmlinuz"
 
-// The agent is the first process, and finds its seed here.
+// These are the paths in the initrd of the agent, which runs as the first process, and of its seed.
 const (
 	initPath = "init"
 	seedPath = "infra-seed"

@@ -8,29 +8,30 @@ import (
 	"path/filepath"
 )
 
-// File of a guest's directory that has the Machine.
+// File is the name of the file in a guest's directory that contains the Machine.
 const File = "machine.json"
 
-// Machine is what one is made of.
+// Machine is the specification of a virtual machine.
 type Machine struct {
 	Name string `json:"name"`
 	CPUs int    `json:"cpus"`
 	// Memory and Disk are in bytes. The disk is at least as large as its image.
 	Memory int64 `json:"memory"`
 	Disk   int64 `json:"disk"`
-	// Image is the path of the qcow2 that the disk begins as. It must never change.
+	// Image is the path of the qcow2 image that backs the disk. The image must never change.
 	Image string `json:"image,omitempty"`
-	// Kernel and Initrd are paths, where there is no Image. The disk begins as the initrd.
+	// Kernel and Initrd are the paths to boot from if Image is empty. The initrd provides the disk's initial
+	// content.
 	Kernel string `json:"kernel,omitempty"`
 	Initrd string `json:"initrd,omitempty"`
-	// Ports of the host that lead into the machine.
+	// Ports lists the host ports that are forwarded to the machine.
 	Ports []Port `json:"ports"`
-	// Reach are addresses that the machine may connect to, besides public ones that aren't
-	// the host's.
+	// Reach lists the networks that the machine may connect to, in addition to public addresses that do not belong
+	// to the host.
 	Reach []netip.Prefix `json:"reach,omitempty"`
 }
 
-// Port of the host that leads to one of the machine's.
+// Port forwards a port of the host to a port of the machine.
 type Port struct {
 	Host    netip.AddrPort `json:"host"`
 	Machine uint16         `json:"machine"`

@@ -10,17 +10,17 @@ import (
 	"time"
 )
 
-// Accelerators by which a machine runs.
+// These are the QEMU accelerators that can run a machine.
 const (
 	KVM       = "kvm"
 	Emulation = "tcg"
 )
 
-// probeTime is how long a machine may take that ends with its first instructions.
+// probeTime is the timeout for the probe machine, which exits after its first instructions.
 const probeTime = 20 * time.Second
 
-// probe is a boot sector: mov al, 42; out 0xf4, al; hlt. The port ends QEMU with what is
-// written there.
+// probe is a boot sector: mov al, 42; out 0xf4, al; hlt. A write to that port makes QEMU exit with a code that is
+// derived from the written value.
 var probe = append([]byte{0xb0, 42, 0xe6, 0xf4, 0xf4}, append(make([]byte, 505), 0x55, 0xaa)...)
 
 // Accelerator returns KVM if a machine of the user boots with it, and is not much slower than with

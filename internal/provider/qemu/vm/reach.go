@@ -102,7 +102,7 @@ func ofThisHost(a netip.Addr) bool {
 	})
 }
 
-// listen at the ports of the host.
+// listen opens the machine's ports on the host, and maps each listener to its port in the machine.
 func (m *Machine) listen(ctx context.Context) (map[net.Listener]uint16, error) {
 	out := map[net.Listener]uint16{}
 	for _, p := range m.Ports {
@@ -118,7 +118,7 @@ func (m *Machine) listen(ctx context.Context) (map[net.Listener]uint16, error) {
 	return out, nil
 }
 
-// nameserver is the host's first; "": it has none.
+// nameserver returns the host's first name server, or "" if the host has none.
 func nameserver() string {
 	f, err := os.Open("/etc/resolv.conf")
 	if err != nil {

@@ -15,14 +15,14 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/atomicfile"
 )
 
-// serialLine is the serial one to the agent. What it says is written down where the agent of a
-// sandbox writes it itself.
+// serialLine is the serial connection to the agent. It saves the agent's reports in the same files that the agent
+// of a sandbox writes directly.
 type serialLine struct {
 	conn  net.Conn
-	state string // directory
+	state string // the state directory
 
 	mu    sync.Mutex
-	there bool // the agent has spoken
+	there bool // true once the agent has sent its host key
 	last  *guest.End
 }
 
@@ -76,7 +76,7 @@ func (l *serialLine) stop() {
 	}
 }
 
-// end writes down that the machine has powered itself off.
+// end records that the machine has powered itself off.
 func (l *serialLine) end() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

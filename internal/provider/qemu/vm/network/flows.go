@@ -68,7 +68,7 @@ func (n *Network) connect(r *tcp.ForwarderRequest) {
 	relay(gonet.NewTCPConn(&queue, endpoint), there)
 }
 
-// forward what comes to a port of the host to one of the machine's.
+// forward accepts connections on a port of the host and relays them to a port of the machine.
 func (n *Network) forward(ctx context.Context, l net.Listener, port uint16) error {
 	machine := tcpip.FullAddress{NIC: nic, Addr: tcpip.AddrFrom4(guest.Network.Address.As4()), Port: port}
 	// Each port has its own limit, so that a busy service does not block SSH. Further clients wait in the
@@ -78,7 +78,7 @@ func (n *Network) forward(ctx context.Context, l net.Listener, port uint16) erro
 		if errors.Is(err, net.ErrClosed) {
 			return nil
 		}
-		if err != nil { // too many open files, for instance: the next one may do better
+		if err != nil { // The error may be temporary, such as too many open files.
 			slots.Release(1)
 			select {
 			case <-time.After(100 * time.Millisecond):
@@ -102,7 +102,7 @@ func (n *Network) forward(ctx context.Context, l net.Listener, port uint16) erro
 	return nil
 }
 
-// relay bytes both ways until both have ended.
+// relay copies data in both directions until both are closed.
 func relay(a, b net.Conn) {
 	var flows sync.WaitGroup
 	flow := func(from, to net.Conn) {

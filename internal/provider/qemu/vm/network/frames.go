@@ -14,7 +14,7 @@ import (
 	"gvisor.dev/gvisor/pkg/tcpip/stack"
 )
 
-// maxFrame is more than any that the machine may send.
+// maxFrame is larger than any frame that the machine may send.
 const maxFrame = 64 << 10
 
 // newLimiter returns the limiter for one direction. It allows a burst of a tenth of a second.
@@ -25,8 +25,8 @@ func (n *Network) newLimiter() *rate.Limiter {
 	return rate.NewLimiter(rate.Limit(n.config.Bandwidth), max(maxFrame, int(n.config.Bandwidth/10)))
 }
 
-// receive frames from QEMU, which writes the length of each before it: 4 bytes, the highest
-// first.
+// receive reads frames from QEMU and passes them to the stack. QEMU prefixes each frame with its length as a
+// 4-byte big-endian integer.
 func (n *Network) receive(ctx context.Context, wire net.Conn) error {
 	in, limiter := bufio.NewReaderSize(wire, maxFrame), n.newLimiter()
 	for {
@@ -69,7 +69,7 @@ func (n *Network) send(ctx context.Context, wire net.Conn) error {
 	}
 }
 
-// ended is how the end of the wire is told.
+// ended converts the error that closed the connection to errEnded. It keeps the cause only if it is unexpected.
 func ended(err error) error {
 	if err == nil || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, context.Canceled) {
 		return errEnded

@@ -27,22 +27,22 @@ import (
 
 const (
 	nic = 1
-	// gatewayMAC is the gateway's: locally administered.
+	// gatewayMAC is the locally administered MAC address of the gateway.
 	gatewayMAC = "\x02\x00\x00\x00\x00\x01"
-	// queued are the frames that may wait for the machine to read them.
+	// queued is the maximum number of frames that can wait for the machine to read them.
 	queued = 1024
 	mtu    = 1500
 )
 
-// Config of a Network.
+// Config configures a Network.
 type Config struct {
 	// Route returns the address to dial for a destination, and whether the machine may connect to it.
 	// The protocol is tcp or udp.
 	Route func(protocol string, to netip.AddrPort) (netip.AddrPort, bool)
-	// Nameserver answers what the machine asks its gateway, whatever Route says. Empty:
-	// there are no names.
+	// Nameserver receives the DNS queries that the machine sends to its gateway, regardless of Route. If it is
+	// empty, the gateway does not resolve names.
 	Nameserver string
-	// Listeners of the host by the machine's port that they lead to.
+	// Listeners maps each listener on the host to the machine's port that it forwards to.
 	Listeners map[net.Listener]uint16
 	// Connections is the maximum number of outbound TCP connections, and of inbound connections for each
 	// listener. The maximum number of UDP flows is a quarter of it. Zero means no limit.
@@ -51,7 +51,7 @@ type Config struct {
 	Bandwidth int64
 }
 
-// Network of one machine.
+// Network is the network of one machine.
 type Network struct {
 	config Config
 	stack  *stack.Stack
@@ -62,7 +62,7 @@ type Network struct {
 	flows    flowTable
 }
 
-// New makes a Network. Close ends it.
+// New creates a Network. Run releases its resources when it returns.
 func New(c Config) (*Network, error) {
 	n := &Network{config: c, link: channel.New(queued, mtu+14, gatewayMAC), dial: (&net.Dialer{Timeout: dialTimeout}).DialContext}
 	n.outbound = n.newSlots()
@@ -72,7 +72,7 @@ func New(c Config) (*Network, error) {
 		TransportProtocols: []stack.TransportProtocolFactory{tcp.NewProtocol, udp.NewProtocol, icmp.NewProtocol4},
 	})
 	gateway := guest.Network.Gateway
-	// The machine takes the gateway for everybody: whatever comes is this stack's to answer.
+	// The machine sends all traffic through the gateway, so this stack must answer for every destination address.
 	errs := []tcpip.Error{
 		n.stack.CreateNIC(nic, ethernet.New(n.link)),
 		n.stack.AddProtocolAddress(nic, tcpip.ProtocolAddress{
@@ -96,11 +96,11 @@ func New(c Config) (*Network, error) {
 	return n, nil
 }
 
-// Run connects the machine at the other end of wire until that ends, or ctx does.
+// Run serves the machine at the other end of wire until wire is closed or ctx is canceled.
 func (n *Network) Run(ctx context.Context, wire net.Conn) error {
 	g, ctx := errgroup.WithContext(ctx)
 	stop := context.AfterFunc(ctx, func() {
-		_ = wire.Close() // it ends the reads
+		_ = wire.Close() // Closing the connection interrupts pending reads.
 		for l := range n.config.Listeners {
 			_ = l.Close()
 		}
@@ -120,5 +120,5 @@ func (n *Network) Run(ctx context.Context, wire net.Conn) error {
 	return err
 }
 
-// errEnded: the machine has let go of the wire.
+// errEnded means that the connection to the machine is closed.
 var errEnded = errors.New("the virtual machine has stopped")
