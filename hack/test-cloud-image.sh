@@ -10,6 +10,7 @@ set -euo pipefail
 [ -n "${IN_MOUNT_NAMESPACE:-}" ] || IN_MOUNT_NAMESPACE=1 exec unshare --mount "$0" "$@"
 out=$(realpath -m "$1")
 copy=${2:+$(realpath -m "$2")}
+mkdir -p "$(dirname "$out")" ${copy:+"$copy"}
 work=$(mktemp -d)
 loop=
 cleanup() {
@@ -72,5 +73,4 @@ if [ -n "$copy" ]; then cp -aT root "$copy"; fi
 fstrim root || true # it only makes the image smaller
 umount root
 
-mkdir -p "$(dirname "$out")"
 qemu-img convert -O qcow2 disk "$out"
