@@ -85,8 +85,19 @@ func (p *Provider) ensure(ctx context.Context, at deploymentDir, planned *provid
 		return err
 	}
 	told := &Guest{PlannedGuest: planned, Dir: g.dir, SSHAuthorizedKeys: l.Plan.SSHAuthorizedKeys, Boot: l.Boot, Address: p.config.Address, SSH: g.record.Port, Ports: g.record.Ports}
-	changed, err := g.seed(p.kind, told)
+	files, err := g.changedSeed(p.kind, told)
 	if err != nil {
+		return err
+	}
+	// The guest reads the seed only when it starts. It stops first, so that no crash leaves it running with an old seed.
+	running := g.running()
+	if running != nil && len(files) > 0 {
+		if err := running.end(p.stopTimeout()); err != nil {
+			return err
+		}
+		g.record.StartedAt, running = g.record.StartedAt.Add(-provider.Steady), nil
+	}
+	if err := g.writeSeed(files); err != nil {
 		return err
 	}
 	p.step("seed")
@@ -95,13 +106,6 @@ func (p *Provider) ensure(ctx context.Context, at deploymentDir, planned *provid
 			return err
 		}
 		g.record.Made = true
-	}
-	running := g.running()
-	if running != nil && changed { // The guest reads the seed only when it starts.
-		if err := running.end(p.stopTimeout()); err != nil {
-			return err
-		}
-		g.record.StartedAt, running = g.record.StartedAt.Add(-provider.Steady), nil
 	}
 	if running != nil {
 		if g.record.Process == nil || *g.record.Process != *running {
@@ -173,11 +177,8 @@ func (p *Provider) remove(at deploymentDir, name string) error {
 		return err
 	}
 	p.step("disk")
-	for _, port := range g.record.allPorts() {
-		if err := p.freePort(port); err != nil {
-			return err
-		}
-		p.step("port")
+	if err := p.freePortsOf(g.dir); err != nil {
+		return err
 	}
 	defer p.step("record")
 	return os.RemoveAll(g.dir + ".json")
@@ -203,6 +204,9 @@ func (p *Provider) Delete(ctx context.Context, r provider.Ref, token int64) erro
 		return err
 	}
 	if err := p.removeOthers(ctx, at, &provider.Plan{}); err != nil {
+		return err
+	}
+	if err := p.freePortsOf(at.guests()); err != nil { // A crash can leave a port whose guest has no record.
 		return err
 	}
 	l.Deleted, l.Plan = true, nil

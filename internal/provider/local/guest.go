@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -108,26 +109,27 @@ func (g *guest) awaitUnlocked() error {
 	}
 }
 
-// seed writes the files that the guest's process reads when it starts, and reports whether any file changed.
-func (g *guest) seed(k Kind, told *Guest) (changed bool, err error) {
+// changedSeed returns the files that the guest's process reads when it starts, except those that are up to date.
+func (g *guest) changedSeed(k Kind, told *Guest) (map[string][]byte, error) {
 	files, err := k.Files(told)
-	if err != nil {
-		return false, err
-	}
+	maps.DeleteFunc(files, func(name string, content []byte) bool {
+		was, err := os.ReadFile(filepath.Join(g.dir, name))
+		return err == nil && bytes.Equal(was, content)
+	})
+	return files, err
+}
+
+func (g *guest) writeSeed(files map[string][]byte) error {
 	for name, content := range files {
 		path := filepath.Join(g.dir, name)
-		if was, err := os.ReadFile(path); err == nil && bytes.Equal(was, content) {
-			continue
-		}
-		changed = true
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil { //nolint:gosec // the guest may read it as another user
-			return false, err
+			return err
 		}
 		if err := writeFile(path, content); err != nil {
-			return false, err
+			return err
 		}
 	}
-	return changed, nil
+	return nil
 }
 
 // start starts the guest's process, which outlives the controller's process.

@@ -6,12 +6,11 @@ import (
 	"fmt"
 	"hash/fnv"
 	"io/fs"
-	"maps"
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
+	"strings"
 
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
@@ -68,15 +67,6 @@ func (r *record) setPort(name string, port int) {
 	r.Ports[name] = port
 }
 
-// allPorts returns all host ports that are allocated to the guest.
-func (r *record) allPorts() []int {
-	var out []int
-	if r.Port != 0 {
-		out = append(out, r.Port)
-	}
-	return slices.AppendSeq(out, maps.Values(r.Ports))
-}
-
 // choosePort allocates a port that the owner then keeps. The search always begins at the same port for an owner,
 // so it finds a port that a controller claimed but did not record before it crashed.
 func (p *Provider) choosePort(ctx context.Context, owner string) (int, error) {
@@ -118,6 +108,28 @@ func (p *Provider) claim(port int, owner string) (bool, error) {
 func (p *Provider) freePort(port int) error {
 	if err := os.Remove(p.portFile(port)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
+	}
+	return nil
+}
+
+// freePortsOf frees the ports of a guest's directory, or of all guests below a directory. It checks each port's
+// owner, because after an interrupted removal a recorded port can belong to another guest.
+func (p *Provider) freePortsOf(dir string) error {
+	ports := filepath.Join(p.config.Dir, "ports")
+	entries, err := os.ReadDir(ports)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	relative := strings.TrimPrefix(dir, p.config.Dir) // The directory may have moved since a port was claimed.
+	for _, e := range entries {
+		path := filepath.Join(ports, e.Name())
+		owner, _ := os.Readlink(path) // Another guest may have freed its port in the meantime.
+		if strings.Contains(owner+"#", relative+"#") || strings.Contains(owner, relative+"/") {
+			if err := os.Remove(path); err != nil {
+				return err
+			}
+			p.step("port")
+		}
 	}
 	return nil
 }
