@@ -28,12 +28,15 @@ func columns(p parts) registry.Columns {
 	}
 	return registry.Columns{
 		Narrow: []registry.Column{
-			{Name: "Phase", Description: "Summary of the contracts' phases.", Cell: func(o runtime.Object) string {
+			{Name: "Phase", Description: "Summary of the contracts' phases, followed by OnHold and GuestStopped if these conditions are True.", Cell: func(o runtime.Object) string {
 				_, status := p(o)
-				if meta.IsStatusConditionTrue(status.Conditions, v1alpha1.ConditionOnHold) {
-					return registry.OrNone(string(status.Phase)) + ",OnHold"
+				phase := []string{registry.OrNone(string(status.Phase))}
+				for _, kind := range []string{v1alpha1.ConditionOnHold, v1alpha1.ConditionGuestStopped} {
+					if meta.IsStatusConditionTrue(status.Conditions, kind) {
+						phase = append(phase, kind)
+					}
 				}
-				return registry.OrNone(string(status.Phase))
+				return strings.Join(phase, ",")
 			}},
 			{Name: "Contracts", Description: "Deployed contracts out of declared contracts.", Cell: func(o runtime.Object) string {
 				return contracts(p(o))

@@ -26,6 +26,9 @@ func TestTable(t *testing.T) {
 		Record:     &socialweb.RecordStatus{URI: "at://a/b/self"},
 		Conditions: []metav1.Condition{{Type: socialweb.ConditionRecordValid, Status: metav1.ConditionFalse}},
 	}
+	stopped := socialweb.InfraStatus{Phase: socialweb.PhaseDeployed, Conditions: []metav1.Condition{
+		{Type: "GuestStopped", Status: metav1.ConditionTrue}, {Type: "OnHold", Status: metav1.ConditionTrue},
+	}}
 	created := metav1.NewTime(time.Now().Add(-100 * 24 * time.Hour))
 	wide := []any{"at://did:plc:x/computer.socialweb.infra/self", "bafy", "Pushed"}
 	for name, c := range map[string]struct {
@@ -37,11 +40,13 @@ func TestTable(t *testing.T) {
 				{ObjectMeta: metav1.ObjectMeta{Name: "one", CreationTimestamp: created}, Spec: spec, Status: published},
 				{ObjectMeta: metav1.ObjectMeta{Name: "two", CreationTimestamp: created}},
 				{ObjectMeta: metav1.ObjectMeta{Name: "bad", CreationTimestamp: created}, Status: unread},
+				{ObjectMeta: metav1.ObjectMeta{Name: "off", CreationTimestamp: created}, Status: stopped},
 			}},
 			want: [][]any{
 				append([]any{"one", "Deploying", "1/3", "self", "100d"}, wide...),
 				{"two", "<none>", "0/0", "Private", "100d", "<none>", "<none>", "<none>"},
 				{"bad", "<none>", "0/0", "self,Invalid", "100d", "at://a/b/self", "<none>", "<none>"},
+				{"off", "Deployed,OnHold,GuestStopped", "0/0", "Private", "100d", "<none>", "<none>", "<none>"},
 			},
 		},
 		"EphemeralInfra": {
