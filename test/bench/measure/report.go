@@ -20,7 +20,7 @@ const (
 	Guests      = "Guests"
 	Hosting     = "Hosting"
 	Workspaces  = "Workspaces"
-	Store       = "PostgreSQL compared with etcd"
+	Store       = "PostgreSQL beside etcd"
 	AgainstCRD  = "Against a CRD, through the aggregator"
 )
 

@@ -12,8 +12,8 @@ type Account = testpds.Client
 // Record is a record as the PDS tells it.
 type Record = testpds.Record
 
-// Account is one of Options.Accounts, by its name.
-func (p *Plane) Account(t testing.TB, name string) *Account {
+// Account returns the account in Options.Accounts that has the name.
+func (p *Plane) Account(t testing.TB, name string) *testpds.Client {
 	t.Helper()
 	a := p.accounts[name]
 	if a == nil {

@@ -10,6 +10,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
@@ -28,7 +29,7 @@ func (p *Plane) repo(ctx context.Context) error {
 
 // NewRepo makes an AtprotoRepo of an account with its credentials, and waits until it
 // is ready. It goes with the plane. The PDS is what change names, else the proxy.
-func (p *Plane) NewRepo(t testing.TB, name string, a *Account, change ...func(*v1alpha1.AtprotoRepo)) {
+func (p *Plane) NewRepo(t testing.TB, name string, a *testpds.Client, change ...func(*v1alpha1.AtprotoRepo)) {
 	t.Helper()
 	if err := p.newRepo(t.Context(), name, a, change...); err != nil {
 		t.Fatal(Explain(err))
