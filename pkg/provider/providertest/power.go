@@ -40,7 +40,7 @@ func (g *powered) set(power provider.Power) {
 func (g *powered) expect(phase v1alpha1.GuestPhase, reason string) (guest provider.Guest) {
 	g.Helper()
 	testwait.Until(g, fmt.Sprint("waiting for phase ", phase), func() error {
-		guest = g.observe(g.p, g.d.Ref).Guests[0]
+		guest = g.firstGuest(g.p, g.d.Ref)
 		switch {
 		case guest.Phase == phase && guest.Reason == reason && !guest.Down:
 			return nil
@@ -139,7 +139,7 @@ func (s *suite) interruptedStop() {
 		g.set(provider.Power{})
 		provider.Power{Stopped: true}.CopyTo(g.d.Spec)
 		more = s.Interrupt(steps, func(p provider.Provider) error { return s.apply(s.Context(), p, g.d, g.token) })
-		if guest := s.observe(g.p, g.d.Ref).Guests[0]; guest.Phase == v1alpha1.GuestEnded || guest.DiskLost {
+		if guest := s.firstGuest(g.p, g.d.Ref); guest.Phase == v1alpha1.GuestEnded || guest.DiskLost {
 			s.Errorf("after a crash at step %d, the guest is %+v, want neither phase Ended nor DiskLost", steps, guest)
 		}
 		g.set(provider.Power{Stopped: true})

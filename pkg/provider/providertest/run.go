@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"reflect"
 	"testing"
+	"time"
 
 	"k8s.io/utils/ptr"
 
@@ -112,6 +113,15 @@ func (s *suite) observe(p provider.Provider, r provider.Ref) *provider.Observed 
 	return o
 }
 
+func (s *suite) firstGuest(p provider.Provider, r provider.Ref) provider.Guest {
+	s.Helper()
+	guests := s.observe(p, r).Guests
+	if len(guests) == 0 {
+		s.Fatal("Observe returned no guests, want every guest of the plan in any phase")
+	}
+	return guests[0]
+}
+
 // running waits until a deployment has exactly n guests and all of them are running.
 func (s *suite) running(p provider.Provider, r provider.Ref, n int) []provider.Guest {
 	s.Helper()
@@ -207,15 +217,23 @@ func (s *suite) drift() {
 		default:
 		}
 	})()
-	<-told // Notify first reports the existing deployment.
+	notified := func() (r provider.Ref) {
+		select {
+		case r = <-told:
+		case <-time.After(testwait.Patience):
+			s.Fatalf("Notify did not call its callback within %s", testwait.Patience)
+		}
+		return r
+	}
+	notified() // Notify first reports the existing deployment.
 	s.Stop(d.Ref, before[0].Name)
 	testwait.Until(s, "waiting for Observe to report the killed guest", func() error {
-		if g := s.observe(p, d.Ref).Guests[0]; !g.Down || g.Phase != v1alpha1.GuestLost {
+		if g := s.firstGuest(p, d.Ref); !g.Down || g.Phase != v1alpha1.GuestLost {
 			return fmt.Errorf("the guest is %+v, want phase Lost and Down true", g)
 		}
 		return nil
 	})
-	if r := <-told; r != d.Ref {
+	if r := notified(); r != d.Ref {
 		s.Errorf("Notify reported %+v, want %+v", r, d.Ref)
 	}
 	s.must(s.apply(s.Context(), p, d, 2))
