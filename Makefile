@@ -98,14 +98,14 @@ STORE_PKGS := ./internal/storage/repostore ./internal/storage/quota ./internal/s
 STORE_TESTS := ^Test(StorageSuite|Crash|Order|Resum|Count|Compacted|Bound|Fault)
 
 # Compilers, linkers and most tests are short processes, so trade memory for less garbage collection.
-verify cross test test-postgres race fuzz e2e e2e-guests e2e-control-planes e2e-tools e2e-qemu e2e-debian node: export GOGC := 400
+verify cross test test-integration test-postgres race fuzz e2e e2e-guests e2e-control-planes e2e-tools e2e-qemu e2e-debian node: export GOGC := 400
 
 # Results are never cached, because Go cannot see the programs and scripts that a test starts.
 # `make lint` runs go vet, so the tests do not run it again.
 GO_TEST = $(GO) test -count=1 -vet=off
 
 GATE := verify test test-postgres e2e-guests
-SLOW := verify-monitoring simulation cross race fuzz e2e-control-planes e2e-tools e2e-qemu e2e-debian node
+SLOW := test-integration verify-monitoring simulation cross race fuzz e2e-control-planes e2e-tools e2e-qemu e2e-debian node
 
 .PHONY: gate
 gate: needs-gate user-namespaces ## Run what every change must pass: verify, test, test-postgres and e2e-guests
@@ -125,13 +125,21 @@ user-namespaces:
 
 ON_POSTGRES := $(filter postgres,$(STORE))
 
+# These packages each start their own reference PDS and take minutes, so they are not part of the gate.
+INTEGRATION_PKGS := ./test/kcp ./test/kubectl ./test/cases ./test/ratelimit ./internal/atproto/contracttest ./internal/testutil/testpds
+GATE_PKGS = $$($(GO) list ./... | grep -vxFf <($(GO) list $(INTEGRATION_PKGS)))
+
 # The tests start every service that they need, on loopback.
 .PHONY: test
 test: $(if $(filter ./...,$(PKGS)),needs-test user-namespaces) $(if $(ON_POSTGRES),needs-postgres)
 test: ## Run the unit and integration tests, with fuzz seeds (PKGS=…, ARGS="-run …", STORE=postgres)
 	@test -e bin/kubectl || echo "The first run installs the reference PDS and builds kubectl, which takes several minutes."
 	@$(MAKE) --no-print-directory --silent $(REFERENCE_PDS) bin/kubectl
-	$(GO_TEST) $(if $(ON_POSTGRES),-tags postgres) -p $(PACKAGES) -timeout 25m $(ARGS) $(PKGS)
+	$(GO_TEST) $(if $(ON_POSTGRES),-tags postgres) -p $(PACKAGES) -timeout 25m $(ARGS) $(if $(filter ./...,$(PKGS)),$(GATE_PKGS),$(PKGS))
+
+.PHONY: test-integration
+test-integration: needs-test user-namespaces ## Run the slow integration tests: kcp, kubectl, rate limits and the PDS client's contract
+	@$(MAKE) --no-print-directory test PKGS="$(INTEGRATION_PKGS)"
 
 .PHONY: test-postgres
 test-postgres: needs-postgres user-namespaces $(REFERENCE_PDS) ## Run the tests that require PostgreSQL, and the storage tests on PostgreSQL

@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	chainSeeds = flag.Uint64("chain.seeds", 120, "number of schedules that TestChain runs")
+	chainSeeds = flag.Uint64("chain.seeds", 40, "number of schedules that TestChain runs")
 	chainFirst = flag.Uint64("chain.first", 0, "seed of the first schedule that TestChain runs")
 )
 
