@@ -1,0 +1,174 @@
+package atproto
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/bluesky-social/indigo/atproto/identity"
+	"github.com/bluesky-social/indigo/atproto/syntax"
+	"k8s.io/utils/lru"
+)
+
+// Identities resolves DIDs and handles. DIDResolver implements it.
+type Identities interface {
+	IdentitySource
+	// ResolveHandle returns the account of a handle, if the account's DID document also lists the handle.
+	ResolveHandle(ctx context.Context, handle string) (*identity.Identity, error)
+}
+
+// ParseAccount checks the syntax of a DID or handle that a user has entered, and normalizes it. The error
+// starts with the invalid value.
+func ParseAccount(name string) (string, error) {
+	// Handles that are copied from a profile page start with @ and are wrapped in text direction marks.
+	id, err := syntax.ParseAtIdentifier(strings.TrimPrefix(strings.Trim(name, " \u202a\u202c"), "@"))
+	if err != nil {
+		return "", fmt.Errorf("%.256q: not a handle or a DID: use the form alice.example.com or did:plc:ewvi7nxzyoun6zhxrhs64oiz", name)
+	}
+	return id.Normalize().String(), nil
+}
+
+// ResolveAccount returns the DID for a handle or DID that a user has entered. A DID requires no lookup. The
+// error starts with the value.
+func ResolveAccount(ctx context.Context, ids Identities, name string) (string, error) {
+	name, err := ParseAccount(name)
+	if err != nil || strings.HasPrefix(name, "did:") {
+		return name, err
+	}
+	id, err := ids.ResolveHandle(ctx, name)
+	switch {
+	case err == nil:
+		return id.DID.String(), nil
+	case errors.Is(err, ErrRepoNotFound):
+		return "", fmt.Errorf("%q: no account has this handle: check its spelling, or use the account's DID", name)
+	case errors.Is(err, ErrBadData):
+		return "", fmt.Errorf("%q: the account does not confirm this handle: ask its owner for the current handle or the DID (%w)", name, err)
+	}
+	return "", fmt.Errorf("%q: the lookup failed: check the spelling and the network, or use the account's DID (%w)", name, err)
+}
+
+// Limits of a Handles cache. Other accounts choose the names that it looks up.
+const (
+	maxHandles        = 4096
+	maxHandleLookups  = 32
+	handleLookupLimit = 10 * time.Second
+	keepHandle        = time.Hour
+	keepNoHandle      = 5 * time.Minute
+)
+
+// Handles finds the handles of accounts for display. It returns only handles that resolve back to their DID.
+type Handles struct {
+	ids     Identities
+	ctx     context.Context // of the lookups
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+	slots   chan struct{}
+
+	mu      sync.Mutex // guards lookups
+	lookups *lru.Cache // DID → *handleLookup
+}
+
+// handleLookup is one attempt to find a handle. Its other fields are valid after done is closed.
+type handleLookup struct {
+	done    chan struct{}
+	handle  string
+	expires time.Time
+}
+
+// NewHandles returns an empty cache. The caller must close it.
+func NewHandles(ids Identities) *Handles {
+	h := &Handles{ids: ids, slots: make(chan struct{}, maxHandleLookups), lookups: lru.New(maxHandles)}
+	h.ctx, h.cancel = context.WithCancel(context.Background())
+	return h
+}
+
+// Close cancels the running lookups and waits for them.
+func (h *Handles) Close() {
+	h.mu.Lock()
+	h.cancel()
+	h.mu.Unlock()
+	h.running.Wait()
+}
+
+// Lookup returns the handles that are known when ctx ends, by DID. Slower lookups continue in the background,
+// so that a later call has their results.
+func (h *Handles) Lookup(ctx context.Context, dids []string) map[string]string {
+	lookups := map[string]*handleLookup{}
+	for _, did := range dids {
+		if _, err := syntax.ParseDID(did); err == nil && len(lookups) < maxHandles/4 {
+			lookups[did] = h.start(did)
+		}
+	}
+	handles := map[string]string{}
+	for did, l := range lookups {
+		select {
+		case <-l.done:
+		case <-ctx.Done():
+		}
+		if l.finished() && l.handle != "" {
+			handles[did] = l.handle
+		}
+	}
+	return handles
+}
+
+func (l *handleLookup) finished() bool {
+	select {
+	case <-l.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// start returns the current lookup for a DID, and starts one if there is none.
+func (h *Handles) start(did string) *handleLookup {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if cached, ok := h.lookups.Get(did); ok {
+		if l := cached.(*handleLookup); !l.finished() || time.Now().Before(l.expires) {
+			return l
+		}
+	}
+	l := &handleLookup{done: make(chan struct{})}
+	if h.ctx.Err() != nil {
+		close(l.done)
+		return l
+	}
+	h.lookups.Add(did, l)
+	h.running.Go(func() {
+		defer close(l.done)
+		l.handle, l.expires = h.find(did), time.Now().Add(keepHandle)
+		if l.handle == "" {
+			l.expires = time.Now().Add(keepNoHandle)
+		}
+	})
+	return l
+}
+
+// find returns the verified handle of a DID, or "".
+func (h *Handles) find(did string) string {
+	ctx, cancel := context.WithTimeout(h.ctx, handleLookupLimit)
+	defer cancel()
+	select {
+	case h.slots <- struct{}{}:
+		defer func() { <-h.slots }()
+	case <-ctx.Done():
+		return ""
+	}
+	id, err := h.ids.Resolve(ctx, did)
+	if err != nil {
+		return ""
+	}
+	handle, err := id.DeclaredHandle()
+	if err != nil {
+		return ""
+	}
+	if owner, err := h.ids.ResolveHandle(ctx, handle.String()); err != nil || owner.DID.String() != did {
+		return ""
+	}
+	return handle.String()
+}

@@ -1,0 +1,49 @@
+package atproto
+
+import (
+	"context"
+	"net/url"
+	"slices"
+
+	"github.com/bluesky-social/indigo/atproto/syntax"
+)
+
+// Limits of ListReposByCollection.
+const (
+	reposPageSize  = "500"
+	maxReposPages  = 20
+	maxReposAnswer = 2 << 20
+)
+
+// ListReposByCollection asks the relay at cfg.PDS for up to limit accounts that have records in a collection.
+// more is true if the list is incomplete. The result is only a hint, because the relay provides no proof.
+func ListReposByCollection(ctx context.Context, cfg Config, collection string, limit int) (dids []string, more bool, err error) {
+	cfg.DID = anyDID
+	if cfg, err = cfg.complete(); err != nil {
+		return nil, false, err
+	}
+	relay, params := newRPC(cfg), url.Values{"collection": {collection}, "limit": {reposPageSize}}
+	for range maxReposPages {
+		var page struct {
+			Cursor string
+			Repos  []struct{ DID string }
+		}
+		if err := relay.call(ctx, &call{method: "com.atproto.sync.listReposByCollection", params: params, did: anyDID, out: &page, limit: maxReposAnswer}); err != nil {
+			return nil, false, err
+		}
+		for _, repo := range page.Repos {
+			if _, err := syntax.ParseDID(repo.DID); err != nil || slices.Contains(dids, repo.DID) {
+				continue
+			}
+			if len(dids) >= limit {
+				return dids, true, nil
+			}
+			dids = append(dids, repo.DID)
+		}
+		if page.Cursor == "" || len(page.Repos) == 0 {
+			return dids, false, nil
+		}
+		params.Set("cursor", page.Cursor)
+	}
+	return dids, true, nil
+}
