@@ -27,6 +27,9 @@ const (
 	MarketRequester = Market + "requester"
 	// MarketExecutor names the installation that requests guests for an account's records.
 	MarketExecutor = Market + "executor"
+
+	// Probe is the collection of the temporary records that test a PDS's support for swapRecord. It has no lexicon.
+	Probe = "computer.socialweb.probe"
 )
 
 // Records are the NSIDs of all record collections.

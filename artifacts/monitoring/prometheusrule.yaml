@@ -205,6 +205,17 @@ spec:
         summary: The serving certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}
         description: It should have been renewed by now. When it expires, the APIService becomes unavailable.
         runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#certificate
+    - alert: InfraAPIServerSessionExpiring
+      expr: |
+        max by (workspace, atprotorepo) (infra_apiserver_oauth_session_expiration_timestamp_seconds{job="infra-apiserver"}) - time()
+          < 5 * 24 * 3600
+      for: 15m
+      labels:
+        severity: warning
+      annotations:
+        summary: The OAuth session of {{ $labels.workspace }}/{{ $labels.atprotorepo }} ends within five days, or has ended
+        description: Log in again. Hosts delete the guests of an account that stops sending heartbeats.
+        runbook_url: https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#session
     - alert: InfraAPIServerWorkspaceNearQuota
       expr: |
         max by (workspace) (infra_apiserver_workspace_objects{job="infra-apiserver",workspace!="default"})

@@ -84,6 +84,7 @@ tests:
   - {eval_time: 55m, alertname: InfraAPIServerPublisherStalled, exp_alerts: []}
   - {eval_time: 55m, alertname: InfraAPIServerNoPublisher, exp_alerts: []}
   - {eval_time: 55m, alertname: InfraAPIServerCertificateExpiring, exp_alerts: []}
+  - {eval_time: 55m, alertname: InfraAPIServerSessionExpiring, exp_alerts: []}
   - {eval_time: 55m, alertname: InfraAPIServerWorkspaceNearQuota, exp_alerts: []}
 - name: no replica answers
   interval: 1m
@@ -437,6 +438,23 @@ tests:
         summary: 'The serving certificate of a expires in 9d 22h 40m 0s'
         description: 'It should have been renewed by now. When it expires, the APIService becomes unavailable.'
         runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#certificate'
+- name: an OAuth session is about to end
+  interval: 1m
+  input_series:
+  - series: 'infra_apiserver_oauth_session_expiration_timestamp_seconds{job="infra-apiserver",instance="a",workspace="default",atprotorepo="alice"}'
+    values: '345600x30'
+  - series: 'infra_apiserver_oauth_session_expiration_timestamp_seconds{job="infra-apiserver",instance="a",workspace="default",atprotorepo="bob"}'
+    values: '864000x30'
+  alert_rule_test:
+  - {eval_time: 14m, alertname: InfraAPIServerSessionExpiring, exp_alerts: []}
+  - eval_time: 20m
+    alertname: InfraAPIServerSessionExpiring
+    exp_alerts:
+    - exp_labels: {workspace: default, atprotorepo: alice, severity: warning}
+      exp_annotations:
+        summary: 'The OAuth session of default/alice ends within five days, or has ended'
+        description: 'Log in again. Hosts delete the guests of an account that stops sending heartbeats.'
+        runbook_url: 'https://socialweb.computer/infra-apiserver/docs/troubleshooting.md#session'
 - name: a healthy controller
   interval: 1m
   input_series:

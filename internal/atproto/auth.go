@@ -6,9 +6,8 @@ import (
 	"net/http"
 )
 
-// Auth adds the account's credentials to requests. A password session
-// (NewPasswordAuth) is one implementation; OAuth with DPoP fits too, as the
-// whole request can be signed. Implementations are safe for concurrent use.
+// Auth adds the account's credentials to requests. NewPasswordAuth and package oauth
+// provide implementations, which are safe for concurrent use.
 type Auth interface {
 	// Authorize sets the credentials of req, opening a session first where there
 	// is none. The generation identifies the credentials that were used.
@@ -17,6 +16,13 @@ type Auth interface {
 	// them. If they have been replaced already it returns at once, so that many
 	// callers whose token expired at the same time cause one refresh.
 	Renew(ctx context.Context, generation uint64) error
+}
+
+// NonceAuth is an Auth that signs requests with a nonce from the PDS (RFC 9449).
+type NonceAuth interface {
+	Auth
+	// SetNonce is called with the DPoP-Nonce header of each response that has one.
+	SetNonce(nonce string)
 }
 
 // Credentials of a password session. They print as nothing but the identifier.

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -111,14 +112,21 @@ func encode(v any) ([]byte, error) {
 	return bytes.TrimSuffix(buf.Bytes(), []byte("\n")), nil
 }
 
-// authorized does c once, and once more with fresh credentials if the PDS
-// refused the first ones. A refused call was not applied, so that is safe for
-// writes too.
+// maxDPoPRetries allows for a new nonce, another replica's expired tokens, and a refresh that races with one
+// of another replica.
+const maxDPoPRetries = 4
+
+// authorized sends c, and repeats it with renewed credentials if the PDS refuses them. A refused call was not
+// applied, so this is also safe for writes.
 func (r *rpc) authorized(ctx context.Context, c *call, body []byte) error {
-	for renewed := false; ; renewed = true {
+	for retries := 0; ; retries++ {
 		gen, err := r.once(ctx, c, body)
-		if err == nil || c.auth == nil || renewed || !renewable(err) {
+		refusal, ok := errors.AsType[*XRPCError](err)
+		if !ok || c.auth == nil || !renewable(err) || retries >= maxDPoPRetries || retries > 0 && !refusal.dpop {
 			return err
+		}
+		if refusal.needsNonce {
+			continue
 		}
 		if err := c.auth.Renew(ctx, gen); err != nil {
 			return err
@@ -164,6 +172,9 @@ func (r *rpc) once(ctx context.Context, c *call, body []byte) (generation uint64
 	defer func() { _ = resp.Body.Close() }()
 	span.Set(attribute.Int("http.response.status_code", resp.StatusCode))
 	r.budget.Observe(asked, resp.StatusCode, resp.Header)
+	if auth, ok := c.auth.(NonceAuth); ok && resp.Header.Get("DPoP-Nonce") != "" {
+		auth.SetNonce(resp.Header.Get("DPoP-Nonce"))
+	}
 	return generation, r.answer(ctx, c, resp)
 }
 
@@ -250,6 +261,8 @@ func (r *rpc) refused(c *call, resp *http.Response) error {
 	}
 	xe := &XRPCError{Method: c.method.String(), Host: r.host, Status: resp.StatusCode, Name: clip(eb.Name), Message: clip(eb.Message)}
 	xe.kind = classify(xe, c.write, resp.Header, r.clock.Now())
+	xe.dpop = resp.Request != nil && resp.Request.Header.Get("DPoP") != ""
+	xe.needsNonce = xe.dpop && strings.Contains(eb.Name+resp.Header.Get("WWW-Authenticate"), "use_dpop_nonce")
 	if resp.StatusCode >= 500 && !c.post {
 		return &transient{xe}
 	}

@@ -21,6 +21,8 @@ type XRPCError struct {
 	Name, Message string
 
 	kind error
+	// dpop is true if the request had a DPoP proof, and needsNonce if the PDS refused only the proof's nonce.
+	dpop, needsNonce bool
 }
 
 // Error implements error.

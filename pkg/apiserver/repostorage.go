@@ -18,6 +18,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/budget"
+	"socialweb.computer/infra-apiserver/internal/atproto/oauth"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/kcp/bindings"
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
@@ -53,6 +54,7 @@ type repoStorage struct {
 	usage    *quota.Tracker
 	endKCP   func() // closes the connections to a kcp; nil: there are none
 	recovery *recoveryapi.Server
+	handles  *atproto.Handles
 }
 
 var _ Storage = (*repoStorage)(nil)
@@ -80,6 +82,7 @@ func newRepoStorage(etcd *clientv3.Client, prefix string, o *RepoOptions, host *
 		mappers:  mappers,
 		usage:    tracker,
 		recovery: safeguards,
+		handles:  atproto.NewHandles(o.identities()),
 	}
 	safeguards.Hub, safeguards.Locker, safeguards.Secrets = s.Hub, s.Locker, s.Secrets
 	return s
@@ -139,6 +142,7 @@ func (s *repoStorage) lead(ctx context.Context) error {
 
 // Close implements Storage.
 func (s *repoStorage) Close() error {
+	s.handles.Close()
 	if s.endKCP != nil {
 		s.endKCP()
 	}
@@ -175,13 +179,9 @@ func (s *repoStorage) manager(loopback *restclient.Config) (m *repomanager.Manag
 	}
 	client, dialer := pdsnet.NewHTTPClient(o.AllowPrivate), pdsnet.NewDialer(o.AllowPrivate)
 	budgets := budget.NewRegistry(budget.Options{Rate: o.RequestRate})
-	ids, keys := o.Identities, o.Keys
-	resolver := &atproto.DIDResolver{PLCURL: o.PLCURL, HTTP: client}
-	if ids == nil {
-		ids = resolver
-	}
+	ids, keys := o.identities(), o.Keys
 	if keys == nil {
-		keys = atproto.NewKeys(resolver, nil)
+		keys = atproto.NewKeys(&atproto.DIDResolver{PLCURL: o.PLCURL, HTTP: client}, nil)
 	}
 	collections := []string{lexicons.MarketExecutor}
 	for _, m := range s.mappers {
@@ -192,12 +192,21 @@ func (s *repoStorage) manager(loopback *restclient.Config) (m *repomanager.Manag
 		return hostingclient.NewForConfig(inWorkspace(loopback, ws))
 	}
 	config.HTTP, config.Budgets, config.Leading = client, budgets, s.leading.Load
+	config.Sessions = func(ws string) oauth.Store { return etcdstore.Sessions{Keys: s.Locker.Keys, Workspace: ws} }
 	config.NewSource = repomanager.NewEventSources(repomanager.EventOptions{
 		Collections: collections, Jetstream: o.Jetstream, PollInterval: o.PollInterval, Leading: s.leading.Load,
 		Dialer: dialer, HTTP: client, Budgets: budgets,
 	})
 	m = repomanager.New(config)
 	return m, watcher, nil
+}
+
+// identities returns the resolver for DIDs and handles.
+func (o *RepoOptions) identities() repomanager.Identities {
+	if o.Identities != nil {
+		return o.Identities
+	}
+	return &atproto.DIDResolver{PLCURL: o.PLCURL, HTTP: pdsnet.NewHTTPClient(o.AllowPrivate)}
 }
 
 // ownCredentials are those of the server's own cluster.

@@ -8,14 +8,17 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/bluesky-social/indigo/atproto/atcrypto"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
+	"socialweb.computer/infra-apiserver/internal/testutil/testinfra"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpostgres"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -31,7 +34,7 @@ const metricsFile = "../../artifacts/monitoring/metrics.txt"
 // exercised is a server that has done one of everything that is counted.
 func exercised(t *testing.T) *env {
 	t.Helper()
-	pds := testpds.StartDev(t, testpds.Options{RateLimits: true})
+	pds := testpds.StartDev(t, testpds.Options{RateLimits: true, Accounts: []string{"alice", "bob"}})
 	a := &account{Account: pds.Accounts[0], pds: pds}
 	keepSecret(a.Password)
 	a.login(t)
@@ -68,7 +71,31 @@ func exercised(t *testing.T) *env {
 	e.setRepo(t, func(s *v1alpha1.AtprotoRepoSpec) { s.EventSource, s.JetstreamURL = v1alpha1.EventSourceFirehose, "" })
 	e.awaitRepo(t, v1alpha1.ConditionReady, metav1.ConditionTrue)
 	e.create(t, newInfra("last", "by a connection of its own")) // it is told what limits are left
+	e.mountExpiringSession(t, pds.URL, pds.Accounts[1].DID)
 	return e
+}
+
+// mountExpiringSession adds an AtprotoRepo whose OAuth session ends tomorrow, and waits for its condition.
+func (e *env) mountExpiringSession(t *testing.T, pds, did string) {
+	t.Helper()
+	key, err := atcrypto.GeneratePrivateKeyP256()
+	if err != nil {
+		t.Fatal(err)
+	}
+	e.server.credential(t, "default", "session", "", "")
+	session := fmt.Sprintf(`{"did": %q, "pds": %q, "tokenEndpoint": "%[2]s/token", "expiresAt": %q, "dpopKey": %q, "tokens": {"access": "a", "refresh": "r"}}`,
+		did, pds, time.Now().Add(24*time.Hour).Format(time.RFC3339), key.Multibase())
+	keepSecret(key.Multibase())
+	if err := os.WriteFile(filepath.Join(e.creds, "default", "session", "oauth"), []byte(session), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := e.client.AtprotoRepos().Create(t.Context(), &v1alpha1.AtprotoRepo{
+		ObjectMeta: metav1.ObjectMeta{Name: "session"},
+		Spec:       v1alpha1.AtprotoRepoSpec{DID: did, PDS: pds, CredentialsRef: &v1alpha1.CredentialsReference{Name: "session"}},
+	}, metav1.CreateOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	testinfra.AwaitRepo(t, e.client.AtprotoRepos(), "session", v1alpha1.ConditionSessionExpiring, metav1.ConditionTrue)
 }
 
 // happened is a metric that must show that something has happened.
@@ -126,6 +153,7 @@ func TestMetrics(t *testing.T) {
 		{"door_refusals_total", nil},
 		{"database_bytes", nil},
 		{"serving_certificate_expiration_timestamp_seconds", nil},
+		{"oauth_session_expiration_timestamp_seconds", map[string]string{"atprotorepo": "session"}},
 		{"pds_write_points_left", map[string]string{"workspace": "default", "atprotorepo": repoName}},
 	})
 	for _, m := range metrics.Catalog() {

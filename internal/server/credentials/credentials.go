@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/oauth"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 )
 
@@ -32,6 +33,8 @@ const (
 	// PDSKey, where there is one, holds the base URL of the only PDS that the
 	// password may be sent to.
 	PDSKey = "pds"
+	// OAuthKey holds an OAuth session. If it exists, the other entries are ignored.
+	OAuthKey = "oauth"
 )
 
 // Credentials of an account, with where they may be used. They print as nothing
@@ -42,6 +45,8 @@ type Credentials struct {
 	// pdsnet.NormalizeHost writes it; "": the one that the account's DID document
 	// names.
 	PDS string
+	// OAuth is the JSON form of an oauth.Session, or empty. It replaces the password.
+	OAuth string
 }
 
 // Provider finds credentials. It may be asked often: an answer is not kept, so
@@ -62,13 +67,20 @@ func (None) Get(context.Context, string, string) (Credentials, error) {
 
 // parse makes credentials of their entries. White space around them, such as the
 // line end of a file, isn't part of them.
-func parse(identifier, password, pds []byte) (Credentials, error) {
+func parse(entries map[string][]byte) (Credentials, error) {
+	if data := entries[OAuthKey]; len(data) > 0 {
+		s, err := oauth.ParseSession(data)
+		if err != nil {
+			return Credentials{}, fmt.Errorf("%s: %w", OAuthKey, err)
+		}
+		return Credentials{Credentials: atproto.Credentials{Identifier: s.DID}, PDS: s.PDS, OAuth: string(data)}, nil
+	}
 	c := Credentials{
 		Credentials: atproto.Credentials{
-			Identifier: strings.TrimSpace(string(identifier)),
-			Password:   strings.TrimSpace(string(password)),
+			Identifier: strings.TrimSpace(string(entries[IdentifierKey])),
+			Password:   strings.TrimSpace(string(entries[PasswordKey])),
 		},
-		PDS: strings.TrimSpace(string(pds)),
+		PDS: strings.TrimSpace(string(entries[PDSKey])),
 	}
 	switch {
 	case c.Identifier == "":

@@ -11,8 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 )
 
-// Directory finds credentials in files: <root>/<workspace>/<name>/identifier,
-// …/password and, where the owner left one, …/pds.
+// Directory reads each entry of the credentials from a file in <root>/<workspace>/<name>.
 type Directory struct{ root string }
 
 var _ Provider = Directory{}
@@ -33,6 +32,11 @@ func (d Directory) Get(_ context.Context, workspace, name string) (Credentials, 
 }
 
 func readDir(dir string) (Credentials, error) {
+	if session, err := readFile(filepath.Join(dir, OAuthKey)); err == nil {
+		return parse(map[string][]byte{OAuthKey: session})
+	} else if !errors.Is(err, ErrNotFound) {
+		return Credentials{}, err
+	}
 	identifier, err := readFile(filepath.Join(dir, IdentifierKey))
 	if err != nil {
 		return Credentials{}, err
@@ -45,7 +49,7 @@ func readDir(dir string) (Credentials, error) {
 	if err != nil && !errors.Is(err, ErrNotFound) {
 		return Credentials{}, err
 	}
-	return parse(identifier, password, pds)
+	return parse(map[string][]byte{IdentifierKey: identifier, PasswordKey: password, PDSKey: pds})
 }
 
 func readFile(path string) ([]byte, error) {

@@ -38,7 +38,7 @@ func (s Secrets) Get(ctx context.Context, workspace, name string) (Credentials, 
 	if err != nil {
 		return Credentials{}, unavailable(workspace, name, err)
 	}
-	c, err := parse(secret.Data[IdentifierKey], secret.Data[PasswordKey], secret.Data[PDSKey])
+	c, err := parse(secret.Data)
 	if err != nil {
 		return Credentials{}, fmt.Errorf("credentials %s/%s: Secret %s: %w", workspace, name, secretName, err)
 	}

@@ -64,7 +64,7 @@ func (w *Workspaces) Get(ctx context.Context, workspace, name string) (Credentia
 	if err != nil {
 		return Credentials{}, unavailable(workspace, name, err)
 	}
-	c, err := parse(secret.Data[IdentifierKey], secret.Data[PasswordKey], secret.Data[PDSKey])
+	c, err := parse(secret.Data)
 	if err != nil {
 		return Credentials{}, fmt.Errorf("credentials %s/%s: Secret %s/%s of the workspace: %w", workspace, name, w.namespace, name, err)
 	}

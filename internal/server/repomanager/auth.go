@@ -25,7 +25,7 @@ type rotatingAuth struct {
 	epoch uint32
 }
 
-var _ atproto.Auth = (*rotatingAuth)(nil)
+var _ atproto.NonceAuth = (*rotatingAuth)(nil)
 
 // Authorize implements atproto.Auth.
 func (r *rotatingAuth) Authorize(ctx context.Context, req *http.Request) (uint64, error) {

@@ -22,6 +22,7 @@ import (
 type connection struct {
 	route
 	client  *atproto.Client
+	auth    *rotatingAuth // nil without credentials
 	source  events.Source
 	release func()
 }
@@ -67,10 +68,14 @@ func (m *Manager) connect(k key, rt route) (*connection, error) {
 	cfg := atproto.Config{
 		PDS: rt.pds, DID: rt.did, HTTP: m.HTTP, Keys: m.Keys, Budget: m.Budgets.For(rt.pds), Tenant: tenantOf(k.workspace), Clock: m.Clock,
 	}
+	var rotating *rotatingAuth
 	if rt.credentials != "" {
-		cfg.Auth = &rotatingAuth{
+		rotating = &rotatingAuth{
 			provider: m.Credentials, workspace: k.workspace, name: rt.credentials,
 			make: func(c credentials.Credentials) (atproto.Auth, error) {
+				if c.OAuth != "" {
+					return m.newSessionAuth(k, rt, c)
+				}
 				authCfg := cfg
 				authCfg.Auth = nil
 				auth, err := atproto.NewPasswordAuth(authCfg, c.Credentials)
@@ -81,6 +86,7 @@ func (m *Manager) connect(k key, rt route) (*connection, error) {
 				return auth, nil
 			},
 		}
+		cfg.Auth = rotating
 	}
 	client, err := atproto.NewClient(cfg)
 	if err != nil {
@@ -90,7 +96,7 @@ func (m *Manager) connect(k key, rt route) (*connection, error) {
 	if err != nil {
 		return nil, &sourceError{fmt.Errorf("event source of %s: %w", rt.pds, err)}
 	}
-	return &connection{route: rt, client: client, source: source, release: release}, nil
+	return &connection{route: rt, client: client, auth: rotating, source: source, release: release}, nil
 }
 
 // reach makes r's connection that of a's route, and keeps it where it is that

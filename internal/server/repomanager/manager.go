@@ -17,9 +17,11 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/budget"
 	"socialweb.computer/infra-apiserver/internal/atproto/events"
+	"socialweb.computer/infra-apiserver/internal/atproto/oauth"
 	"socialweb.computer/infra-apiserver/internal/kcp/bindings"
 	"socialweb.computer/infra-apiserver/internal/server/credentials"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore"
+	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 	"socialweb.computer/infra-apiserver/internal/util/fairqueue"
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 	hostingclient "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned"
@@ -65,6 +67,8 @@ type Config struct {
 	HostingFor func(workspace string) (hostingclient.Interface, error)
 	// Credentials of the accounts.
 	Credentials credentials.Provider
+	// Sessions returns the store for a workspace's OAuth sessions.
+	Sessions func(workspace string) oauth.Store
 	// Identities reads DID documents.
 	Identities Identities
 	// Keys finds signing keys; nil: the default of the atproto client.
@@ -131,6 +135,7 @@ func newQueue[T comparable](c clock.WithTicker) workqueue.TypedRateLimitingInter
 // Run works until ctx ends, and returns when all has stopped.
 func (m *Manager) Run(ctx context.Context) error {
 	defer utilruntime.HandleCrashWithContext(ctx)
+	defer metrics.AddSessions(m.sessions)()
 	g, ctx := errgroup.WithContext(ctx)
 	m.sources.start(ctx)
 	g.Go(func() error { m.mirror.follow(ctx, m.All); return nil })

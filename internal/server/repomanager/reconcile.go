@@ -12,13 +12,11 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore"
+	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 const (
-	// probeCollection is where swapRecord is probed. A PDS that honours it never
-	// writes what the probe asks for.
-	probeCollection = "computer.socialweb.probe"
 	// authEvery is how long an answer to our credentials counts.
 	authEvery = 10 * time.Minute
 	// resolveEvery is how soon the DID document of an account is read again whose
@@ -144,6 +142,7 @@ func (m *Manager) authorize(ctx context.Context, r *repo) error {
 	if fresh {
 		return nil
 	}
+	r.conn.auth.reloadSession(ctx)
 	err := r.conn.client.CheckAuth(ctx)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -160,7 +159,7 @@ func (m *Manager) toProbe(r *repo, obj *v1alpha1.AtprotoRepo) bool {
 }
 
 func (m *Manager) probe(ctx context.Context, r *repo) error {
-	honoured, err := atproto.ProbeSwap(ctx, r.conn.client, probeCollection)
+	honoured, err := atproto.ProbeSwap(ctx, r.conn.client, lexicons.Probe)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.swapErr = err

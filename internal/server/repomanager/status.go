@@ -46,6 +46,7 @@ func (m *Manager) observe(k key, r *repo, obj *v1alpha1.AtprotoRepo) *v1alpha1.A
 	c.executor(obj, st, state)
 	reachable := c.reachable(r, state, mounted && obj.Spec.Access != v1alpha1.AccessNone)
 	c.streaming(r, state)
+	c.sessionExpiring(r.sessionEndLocked())
 	authorized, swap := yes, yes
 	if write {
 		authorized, swap = c.authorized(r, obj), c.swap(r)

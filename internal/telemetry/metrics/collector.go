@@ -50,7 +50,7 @@ func newCollector() *collector { return &collector{} }
 func (*collector) DescribeWithStability(ch chan<- *metrics.Desc) {
 	for _, d := range []*metrics.Desc{
 		lagSeconds, lagRevs, reachable, streaming, pointsLeft, repositories, intents, publishing, unpublished, oldestUnpublished, build, certificate,
-		workspaceObjects, workspaceBytes, workspaceLimit, databaseBytes, databaseRows,
+		workspaceObjects, workspaceBytes, workspaceLimit, databaseBytes, databaseRows, sessionEnd,
 	} {
 		ch <- d
 	}
@@ -93,6 +93,9 @@ func (*collector) CollectWithStability(ch chan<- metrics.Metric) {
 			tell(databaseRows, float64(u.DeadRows), "dead")
 			break // tests have several
 		}
+	}
+	for repo, end := range sessionEnds() {
+		tell(sessionEnd, float64(end.Unix()), repo[0], repo[1])
 	}
 	if end := certificateEnd(); !end.IsZero() {
 		tell(certificate, float64(end.Unix()))

@@ -49,6 +49,7 @@ var sources struct {
 	// certificates tell when a serving certificate ends; zero: there is none.
 	certificates kind[func() time.Time]
 	databases    kind[func() Database]
+	sessions     kind[func() []Session]
 	workspaces   kind[func() []Workspace]
 	limits       kind[map[string]float64] // of workspaces, by name
 }

@@ -1,0 +1,217 @@
+package oauth
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strconv"
+	"sync"
+	"time"
+
+	indigo "github.com/bluesky-social/indigo/atproto/auth/oauth"
+	"golang.org/x/sync/singleflight"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+)
+
+const (
+	// lockTime is how long a refresh blocks other replicas. It covers two requests and saveTimeout, and leaves a
+	// margin for the replicas' clocks.
+	lockTime = 2 * time.Minute
+	// renewTimeout limits waiting for the lock, and saveTimeout the attempts to save the result.
+	renewTimeout, saveTimeout = 30 * time.Second, 45 * time.Second
+	// pollInterval is how often a locked or unavailable store is tried again.
+	pollInterval = 100 * time.Millisecond
+	// holdOff is how long a refused refresh is remembered.
+	holdOff = time.Minute
+	// maxToken limits the size of a token or a nonce, in bytes.
+	maxToken = 4096
+)
+
+// Auth implements atproto.NonceAuth for a Session.
+type Auth struct {
+	did    string
+	signer *indigo.ClientSession // a template without tokens
+	vault  *vault
+	http   *http.Client
+	flight singleflight.Group
+
+	renewing sync.Mutex // guards the fields below
+	// unsaved is the result of a refresh that the store has not accepted yet, and spent the tokens that it replaces.
+	unsaved, spent tokens
+	refusal        error
+	refusedUntil   time.Time
+
+	mu         sync.Mutex // guards the fields below
+	generation uint64
+	current    tokens
+	nonce      string
+}
+
+var _ atproto.NonceAuth = (*Auth)(nil)
+
+// NewAuth returns the Auth for a session. It sends nothing yet.
+func NewAuth(s *Session, store Store, client *http.Client) (*Auth, error) {
+	signer, err := s.client()
+	if err != nil {
+		return nil, errInvalidSession
+	}
+	vault, err := newVault(store, s)
+	return &Auth{did: s.DID, signer: signer, vault: vault, http: client}, err
+}
+
+// SetNonce implements atproto.NonceAuth.
+func (a *Auth) SetNonce(nonce string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(nonce) <= maxToken {
+		a.nonce = nonce
+	}
+}
+
+// Authorize implements atproto.Auth.
+func (a *Auth) Authorize(ctx context.Context, request *http.Request) (uint64, error) {
+	current, nonce, generation := a.state()
+	if generation == 0 {
+		if err := a.Renew(ctx, 0); err != nil {
+			return 0, err
+		}
+		current, nonce, generation = a.state()
+	}
+	signer, target := a.session(current), *request.URL
+	signer.Data.DPoPHostNonce, target.RawQuery = nonce, ""
+	proof, err := signer.NewHostDPoP(request.Method, target.String())
+	request.Header.Set("Authorization", "DPoP "+current.Access)
+	request.Header.Set("DPoP", proof)
+	return generation, err
+}
+
+func (a *Auth) state() (current tokens, nonce string, generation uint64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.current, a.nonce, a.generation
+}
+
+// session returns a copy of the signer with tokens.
+func (a *Auth) session(t tokens) *indigo.ClientSession {
+	data := *a.signer.Data
+	data.AccessToken, data.RefreshToken = t.Access, t.Refresh
+	return &indigo.ClientSession{
+		Config: a.signer.Config, DPoPPrivateKey: a.signer.DPoPPrivateKey, Data: &data,
+		PersistSessionCallback: func(context.Context, *indigo.ClientSessionData) {}, // it cannot report an error
+	}
+}
+
+// Renew implements atproto.Auth. The work continues if ctx ends, because an abandoned refresh loses the session.
+func (a *Auth) Renew(ctx context.Context, generation uint64) error {
+	result := a.flight.DoChan(strconv.FormatUint(generation, 10), func() (any, error) {
+		return nil, a.renew(context.WithoutCancel(ctx), generation)
+	})
+	select {
+	case r := <-result:
+		if r.Err != nil {
+			return fmt.Errorf("OAuth session of %s: %w", a.did, r.Err)
+		}
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("OAuth session of %s: %w: %w", a.did, atproto.ErrUnavailable, ctx.Err())
+	}
+}
+
+// renew adopts the stored tokens. If they are the refused ones, it refreshes them first.
+func (a *Auth) renew(ctx context.Context, generation uint64) error {
+	a.renewing.Lock()
+	defer a.renewing.Unlock()
+	refused, _, now := a.state()
+	if now != generation {
+		return nil
+	}
+	for deadline := time.Now().Add(renewTimeout); ; {
+		if err := a.save(ctx); err != nil {
+			return err
+		}
+		stored, locked, err := a.lockIfCurrent(ctx, refused)
+		switch {
+		case err != nil:
+			return err
+		case locked:
+			if err := a.refresh(ctx, stored); err != nil {
+				return err
+			}
+		case stored != refused:
+			a.mu.Lock()
+			a.current, a.generation = stored, generation+1
+			a.mu.Unlock()
+			return nil
+		case time.Now().After(deadline):
+			return fmt.Errorf("%w: another replica is refreshing the session", atproto.ErrUnavailable)
+		default:
+			time.Sleep(pollInterval)
+		}
+	}
+}
+
+// lockIfCurrent returns the stored tokens, and tries to lock them if they are the refused ones.
+func (a *Auth) lockIfCurrent(ctx context.Context, refused tokens) (stored tokens, locked bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, atproto.DefaultTimeout)
+	defer cancel()
+	s, err := a.vault.load(ctx)
+	if err != nil || s.Tokens != refused || time.Now().Before(s.LockedUntil) {
+		return s.Tokens, false, err
+	}
+	if time.Now().Before(a.refusedUntil) {
+		return s.Tokens, false, a.refusal
+	}
+	s.LockedUntil = time.Now().Add(lockTime)
+	locked, err = a.vault.swap(ctx, s)
+	return s.Tokens, locked, err
+}
+
+// refresh exchanges the locked tokens. After a success, the caller must save the result.
+func (a *Auth) refresh(ctx context.Context, sent tokens) error {
+	transport, session := newTransport(a.http), a.session(sent)
+	// Most PDSes are their own authorization server. Otherwise, indigo retries with the right nonce.
+	_, nonce, _ := a.state()
+	session.Client, session.Data.DPoPAuthServerNonce = transport.client(), nonce
+	_, err := session.RefreshTokens(ctx)
+	received := tokens{session.Data.AccessToken, session.Data.RefreshToken}
+	switch {
+	case err == nil && received.Access != sent.Access && received.Access != "" && received.Refresh != "" && len(received.Access+received.Refresh) <= maxToken:
+		a.unsaved, a.spent = received, sent
+		return nil
+	case err == nil:
+		err = fmt.Errorf("%w: the authorization server returned invalid tokens", atproto.ErrBadData)
+	case transport.status == http.StatusBadRequest || transport.status == http.StatusUnauthorized:
+		err = fmt.Errorf("%w: the session has expired or was revoked: log in again (%s)", atproto.ErrUnauthorized, clip(err))
+		a.refusal, a.refusedUntil = err, time.Now().Add(holdOff)
+	default:
+		err = fmt.Errorf("%w: %s", atproto.ErrUnavailable, clip(err))
+	}
+	ctx, cancel := context.WithTimeout(ctx, atproto.DefaultTimeout)
+	defer cancel()
+	_ = a.vault.replace(ctx, sent, sent) // otherwise the lock expires
+	return err
+}
+
+// save writes the result of the last refresh. If the store stays unavailable, the next renewal tries again.
+func (a *Auth) save(ctx context.Context) error {
+	if a.unsaved == (tokens{}) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, saveTimeout)
+	defer cancel()
+	for {
+		err := a.vault.replace(ctx, a.spent, a.unsaved)
+		if err == nil {
+			a.unsaved, a.spent = tokens{}, tokens{}
+		}
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		time.Sleep(pollInterval)
+	}
+}
+
+// clip returns an error message that may contain text from the authorization server as one short line.
+func clip(err error) string { return printable.Truncate(printable.Line(err.Error()), 300) }

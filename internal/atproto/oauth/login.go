@@ -1,0 +1,170 @@
+package oauth
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	indigo "github.com/bluesky-social/indigo/atproto/auth/oauth"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+)
+
+// approvalTimeout is how long the user has to approve a login.
+const approvalTimeout = 10 * time.Minute
+
+// LoginOptions configures Login.
+type LoginOptions struct {
+	// DID is the account.
+	DID string
+	// Resolver finds the account's PDS. Its HTTP client sends all requests.
+	Resolver *atproto.DIDResolver
+	// Client is the OAuth client.
+	Client Client
+	// Out receives the instructions. In, which may be nil, receives the address that the user pastes.
+	In  io.Reader
+	Out io.Writer
+}
+
+// Login asks the user to approve a new session in a browser, which can run on another machine.
+func Login(ctx context.Context, o LoginOptions) (*Session, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, approvalTimeout, fmt.Errorf("the login was not approved within %s: run the command again", approvalTimeout))
+	defer cancel()
+	id, err := o.Resolver.Resolve(ctx, o.DID)
+	if err != nil {
+		return nil, err
+	}
+	s := &Session{DID: o.DID}
+	if s.PDS, err = pdsnet.NormalizeHost(id.PDSEndpoint()); err != nil {
+		return nil, fmt.Errorf("the DID document of %s: %w", o.DID, err)
+	}
+	app, callbacks, lifetime := &indigo.ClientApp{Client: newTransport(o.Resolver.HTTP).client()}, make(chan callback), confidentialLifetime
+	if o.Client == (Client{}) {
+		address, stop, err := serveCallback(ctx, callbacks)
+		if err != nil {
+			return nil, err
+		}
+		defer stop()
+		app.Config, lifetime = new(indigo.NewLocalhostConfig(address, Scopes())), publicLifetime
+	} else if app.Config, s.ClientKey, err = o.Client.config(); err != nil {
+		return nil, err
+	}
+	server, err := discover(ctx, app.Client, s.PDS)
+	if err != nil {
+		return nil, fmt.Errorf("the PDS %s does not offer OAuth: use an app password, or try again later (%w)", s.PDS, err)
+	}
+	hint := o.DID
+	if handle, err := id.DeclaredHandle(); err == nil {
+		hint = handle.String()
+	}
+	request, err := app.SendAuthRequest(ctx, server, Scopes(), hint)
+	if err != nil {
+		return nil, fmt.Errorf("%s refused to start the login: check that any --client-id serves the current output of kubectl infra oauth-client, "+
+			"or use an app password (%s)", s.PDS, printable.Line(err.Error()))
+	}
+	s.ExpiresAt = time.Now().Add(lifetime).UTC().Truncate(time.Second)
+	fmt.Fprintf(o.Out, "Open this address in a browser, and approve the request:\n\n  %s?%s\n\n"+
+		"If this command does not continue, paste the address of the browser's last page here, even if that page shows an error.\n",
+		server.AuthorizationEndpoint, url.Values{"client_id": {app.Config.ClientID}, "request_uri": {request.RequestURI}}.Encode())
+	if o.In != nil {
+		go readCallbacks(ctx, o.In, callbacks) // A read from a terminal cannot be interrupted.
+	}
+	code, err := awaitCode(ctx, request, callbacks, o.Out)
+	if err != nil {
+		return nil, err
+	}
+	granted, err := app.SendInitialTokenRequest(ctx, code, *request)
+	if err != nil {
+		return nil, fmt.Errorf("%s issued no tokens: run the command again (%s)", s.PDS, printable.Line(err.Error()))
+	}
+	s.Issuer, s.TokenEndpoint, s.ClientID, s.DPoPKey = server.Issuer, server.TokenEndpoint, app.Config.ClientID, request.DPoPPrivateKeyMultibase
+	s.Tokens = tokens{granted.AccessToken, granted.RefreshToken}
+	return s, checkGrant(granted, o.DID)
+}
+
+// checkGrant returns an error unless the tokens are for the account and allow all writes.
+func checkGrant(granted *indigo.TokenResponse, did string) error {
+	if granted.Subject != did {
+		return fmt.Errorf("you approved the login as %.256q: run the command again, and sign in as %s", granted.Subject, did)
+	}
+	for _, scope := range Scopes() {
+		if !slices.Contains(strings.Fields(granted.Scope), scope) {
+			return fmt.Errorf("the PDS did not grant the scope %s: approve all permissions, or use an app password", scope)
+		}
+	}
+	return nil
+}
+
+// callback contains the parameters with which the authorization server redirects the browser.
+type callback struct {
+	url.Values
+	pasted bool
+}
+
+// serveCallback listens for the browser on the loopback interface, and returns the redirect URI.
+func serveCallback(ctx context.Context, callbacks chan<- callback) (address string, stop func(), err error) {
+	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp4", "127.0.0.1:0")
+	if err != nil {
+		return "", nil, err
+	}
+	server := &http.Server{ReadHeaderTimeout: atproto.DefaultTimeout, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintln(w, "You can close this page and return to the terminal.")
+		_ = http.NewResponseController(w).Flush() // the server may stop before this handler returns
+		select {
+		case callbacks <- callback{Values: r.URL.Query()}:
+		case <-r.Context().Done():
+		}
+	})}
+	go server.Serve(listener) //nolint:errcheck // it ends with Close
+	return "http://" + listener.Addr().String() + "/callback", func() { _ = server.Close() }, nil
+}
+
+// readCallbacks parses each line that is not empty as an address.
+func readCallbacks(ctx context.Context, in io.Reader, callbacks chan<- callback) {
+	for lines := bufio.NewScanner(in); lines.Scan(); {
+		line := strings.TrimSpace(lines.Text())
+		if line == "" {
+			continue
+		}
+		_, query, _ := strings.Cut(line, "?")
+		values, _ := url.ParseQuery(query) // awaitCode rejects an incomplete result
+		select {
+		case callbacks <- callback{values, true}:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// awaitCode returns the authorization code from the first callback that belongs to the request.
+func awaitCode(ctx context.Context, request *indigo.AuthRequestData, callbacks <-chan callback, out io.Writer) (string, error) {
+	for {
+		select {
+		case <-ctx.Done():
+			return "", context.Cause(ctx)
+		case c := <-callbacks:
+			switch {
+			case c.Get("state") != request.State:
+				if c.pasted {
+					fmt.Fprintln(out, "That address does not belong to this login. Paste the whole address of the page that follows the approval.")
+				}
+			case c.Get("error") != "":
+				return "", fmt.Errorf("the login was not approved (%.100q): run the command again", c.Get("error"))
+			case c.Get("iss") != request.AuthServerURL || c.Get("code") == "":
+				return "", errors.New("the response has no code from the account's authorization server: run the command again, and paste the whole address")
+			default:
+				return c.Get("code"), nil
+			}
+		}
+	}
+}

@@ -1,0 +1,34 @@
+package metrics
+
+import (
+	"slices"
+	"time"
+)
+
+var sessionEnd = gauge("oauth_session_expiration_timestamp_seconds",
+	"Expected end of a repository's OAuth session, in seconds since the epoch; absent if the repository uses a password.", "workspace", "atprotorepo")
+
+// Session describes the OAuth session of an AtprotoRepo.
+type Session struct {
+	// Workspace and Name identify the AtprotoRepo.
+	Workspace, Name string
+	// End is when the session is expected to end.
+	End time.Time
+}
+
+// AddSessions adds OAuth sessions to the metrics until remove is called.
+func AddSessions(list func() []Session) (remove func()) { return sources.sessions.add(list) }
+
+// sessionEnds returns the ends of the MaxRepositories sessions that end first, by workspace and name.
+func sessionEnds() map[[2]string]time.Time {
+	var all []Session
+	for _, list := range sources.sessions.all() {
+		all = append(all, list()...)
+	}
+	slices.SortFunc(all, func(a, b Session) int { return a.End.Compare(b.End) })
+	ends := map[[2]string]time.Time{}
+	for _, s := range all[:min(len(all), MaxRepositories)] {
+		ends[[2]string{s.Workspace, s.Name}] = s.End
+	}
+	return ends
+}
