@@ -15,11 +15,11 @@ import (
 // hostingResources are what the group hosting.socialweb.computer serves, by name. They are
 // in etcd alone. Run counts what tenants use.
 func (c completedConfig) hostingResources() (resources map[string]rest.Storage, run func(context.Context), err error) {
-	deployments, deploymentStatus, err := registry.NewREST(manageddeployment.Kind(), Scheme, c.generic.RESTOptionsGetter)
+	deployments, deploymentStatus, err := registry.NewREST(c.withHandles(manageddeployment.Kind()), Scheme, c.generic.RESTOptionsGetter)
 	if err != nil {
 		return nil, nil, fmt.Errorf("manageddeployments: %w", err)
 	}
-	offers, offerStatus, err := registry.NewREST(computeoffer.Kind(), Scheme, c.generic.RESTOptionsGetter)
+	offers, offerStatus, err := registry.NewREST(c.withHandles(computeoffer.Kind()), Scheme, c.generic.RESTOptionsGetter)
 	if err != nil {
 		return nil, nil, fmt.Errorf("computeoffers: %w", err)
 	}

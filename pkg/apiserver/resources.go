@@ -101,7 +101,7 @@ func (c completedConfig) kinds(repos rest.Getter, made map[string]rest.Storage) 
 				"EphemeralInfra": {Spec: deployment.SpecOf, Getter: made["ephemeralinfras"].(rest.Getter)},
 			})(ctx, obj, old)
 		}
-		kinds = append(kinds, contract)
+		kinds = append(kinds, c.withHandles(contract))
 	}
 	return kinds
 }

@@ -1,7 +1,9 @@
 package registry
 
 import (
+	"cmp"
 	"context"
+	"slices"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/api/meta/table"
@@ -16,6 +18,9 @@ type Columns struct {
 	// Narrow columns stand between NAME and AGE, Wide ones after AGE with -o wide
 	// alone.
 	Narrow, Wide []Column
+	// Handles returns the handles of accounts by DID. It omits accounts whose handle is unknown. If it is
+	// nil, the table shows DIDs.
+	Handles func(ctx context.Context, dids []string) map[string]string
 }
 
 // Column of a kind's table.
@@ -24,12 +29,14 @@ type Column struct {
 	Name, Description string
 	// Cell is the column's text for one object.
 	Cell func(runtime.Object) string
+	// Account is true if the cell can be a DID that is to be shown as a handle.
+	Account bool
 }
 
 var _ rest.TableConvertor = Columns{}
 
 // ConvertToTable implements rest.TableConvertor for an object or a list.
-func (c Columns) ConvertToTable(_ context.Context, obj, opts runtime.Object) (*metav1.Table, error) {
+func (c Columns) ConvertToTable(ctx context.Context, obj, opts runtime.Object) (*metav1.Table, error) {
 	t := &metav1.Table{}
 	rows, err := table.MetaToTableRow(obj, func(obj runtime.Object, _ metav1.Object, name, age string) ([]any, error) {
 		cells := []any{name}
@@ -46,6 +53,7 @@ func (c Columns) ConvertToTable(_ context.Context, obj, opts runtime.Object) (*m
 		return nil, err
 	}
 	t.Rows = rows
+	c.showHandles(ctx, rows)
 	if l, err := meta.ListAccessor(obj); err == nil {
 		t.ResourceVersion, t.Continue, t.RemainingItemCount = l.GetResourceVersion(), l.GetContinue(), l.GetRemainingItemCount()
 	} else if m, err := meta.CommonAccessor(obj); err == nil {
@@ -55,6 +63,23 @@ func (c Columns) ConvertToTable(_ context.Context, obj, opts runtime.Object) (*m
 		t.ColumnDefinitions = c.definitions()
 	}
 	return t, nil
+}
+
+// showHandles replaces the DIDs in the account columns.
+func (c Columns) showHandles(ctx context.Context, rows []metav1.TableRow) {
+	for i, column := range slices.Concat([]Column{{Name: "Name"}}, c.Narrow, []Column{{Name: "Age"}}, c.Wide) {
+		if !column.Account || c.Handles == nil {
+			continue
+		}
+		dids := make([]string, len(rows))
+		for n := range rows {
+			dids[n] = rows[n].Cells[i].(string)
+		}
+		handles := c.Handles(ctx, dids)
+		for n, did := range dids {
+			rows[n].Cells[i] = cmp.Or(handles[did], did)
+		}
+	}
 }
 
 func (c Columns) definitions() []metav1.TableColumnDefinition {

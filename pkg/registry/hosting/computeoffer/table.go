@@ -26,7 +26,7 @@ var columns = registry.Columns{
 	Wide: []registry.Column{
 		{Name: "Provider", Description: "Provider that runs the guests.", Cell: func(o runtime.Object) string { return offer(o).Spec.Provider }},
 		{Name: "Region", Description: "Region of the provider.", Cell: func(o runtime.Object) string { return registry.OrNone(offer(o).Spec.Region) }},
-		{Name: "Requesters", Description: "Accounts that can request guests.", Cell: requesters},
+		{Name: "Requesters", Description: "Accounts that can request guests.", Account: true, Cell: requesters},
 		{Name: "DID", Description: "DID of the account that makes the offer.", Cell: func(o runtime.Object) string { return registry.OrNone(offer(o).Status.DID) }},
 	},
 }

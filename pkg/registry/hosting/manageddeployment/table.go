@@ -25,7 +25,7 @@ var columns = registry.Columns{
 		{Name: "Code", Description: "Reason why the deployment is not ready.", Cell: func(o runtime.Object) string {
 			return registry.OrNone(deployment(o).Status.DiagnosticCode)
 		}},
-		{Name: "Tenant", Description: "Account that uses the guests.", Cell: func(o runtime.Object) string {
+		{Name: "Tenant", Description: "Handle or DID of the account that uses the guests.", Account: true, Cell: func(o runtime.Object) string {
 			return deployment(o).Spec.Tenant
 		}},
 		{Name: "Identity", Description: "Prefix of the guests' names.", Cell: func(o runtime.Object) string {

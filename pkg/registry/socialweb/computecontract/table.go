@@ -18,7 +18,7 @@ var columns = registry.Columns{
 			}
 			return registry.OrNone(string(contract(o).Status.Phase))
 		}},
-		{Name: "Winner", Description: "DID of the bidder that holds the contract.", Cell: func(o runtime.Object) string {
+		{Name: "Winner", Description: "Handle or DID of the bidder that holds the contract.", Account: true, Cell: func(o runtime.Object) string {
 			return registry.OrNone(contract(o).Status.Winner)
 		}},
 		{Name: "Release", Description: "Whether release of the contract was requested.", Cell: func(o runtime.Object) string {
