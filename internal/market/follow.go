@@ -28,7 +28,7 @@ type streams struct {
 	running map[string]*stream // by PDS
 }
 
-// Follow calls notify with the key of each market record that an account changes, until ctx is
+// Follow calls notify with the key of each market record or vouch that an account changes, until ctx is
 // canceled. An empty key means that events may have been missed, as happens at the start and after an
 // outage. Events are only hints, so callers must read the records.
 func (n *Network) Follow(ctx context.Context, did string, notify func(atproto.Key)) {
@@ -64,13 +64,10 @@ func (n *Network) followAt(ctx context.Context, host, did string, notify func(at
 			notify(atproto.Key{})
 		}
 		if e.Kind == events.Account || e.Kind == events.Identity {
-			select {
-			case changed <- struct{}{}:
-			default:
-			}
+			signal(changed)
 		}
 		for _, op := range e.Ops {
-			if strings.HasPrefix(op.Collection, lexicons.Market) {
+			if strings.HasPrefix(op.Collection, lexicons.Market) || op.Collection == VouchCollection {
 				notify(atproto.Key{Collection: op.Collection, RKey: op.RKey})
 			}
 		}

@@ -75,9 +75,9 @@ type Market struct {
 }
 
 func (m *Market) addFlags(fs *pflag.FlagSet) {
-	fs.StringSliceVar(&m.Bidders, "bidders", m.Bidders, "requester: accounts (DIDs) whose bids are considered when a contract "+
-		"lists no bidders. * allows any account, but a bidder allowed only by * receives no Secrets. If empty, no bids "+
-		"are considered for such contracts.")
+	fs.StringSliceVar(&m.Bidders, "bidders", m.Bidders, "requester: accounts (handles or DIDs) whose bids are considered when a "+
+		"contract lists no bidders. * allows any account, and vouched allows the accounts that yours has vouched for. Bidders "+
+		"allowed only in these two ways receive no Secrets. If empty, no bids are considered for such contracts.")
 	fs.StringVar(&m.MaxPrice, "max-price", m.MaxPrice, `requester: maximum price of a guest, such as "0.05 EUR/hour".`)
 	fs.BoolVar(&m.AllowPrivateGuests, "allow-private-guests", m.AllowPrivateGuests,
 		"requester: also accept guests at loopback, link-local and private addresses.")
@@ -91,7 +91,7 @@ func (m *Market) addFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&m.GuestsDir, "local-guests-dir", m.GuestsDir, "hosting: data directory of the local provider, which runs "+
 		"guests as processes on this host. If empty, the provider is disabled.")
 	fs.StringSliceVar(&m.GuestsFor, "local-guests-for", m.GuestsFor,
-		"hosting: the only accounts (DIDs) for which the local provider runs guests. List only your own accounts, because "+
+		"hosting: the only accounts (handles or DIDs) for which the local provider runs guests. List only your own accounts, because "+
 			"these guests can reach every service on this host.")
 	fs.StringVar(&m.GuestsAddress, "local-guests-address", m.GuestsAddress,
 		"hosting: address of this host on which the local provider's guests listen.")
@@ -134,15 +134,8 @@ func (o *Options) validateControllers() []error {
 			errs = append(errs, fmt.Errorf("--market-events: %w", err))
 		}
 	}
-	for _, did := range o.Market.Bidders {
-		if did != requester.Anybody && !strings.HasPrefix(did, "did:") {
-			errs = append(errs, fmt.Errorf("--bidders %q: not a DID: use the form did:plc:ewvi7nxzyoun6zhxrhs64oiz, or *", did))
-		}
-	}
-	for _, did := range o.Market.GuestsFor {
-		if !strings.HasPrefix(did, "did:") {
-			errs = append(errs, fmt.Errorf("--local-guests-for %q: not a DID: use the form did:plc:ewvi7nxzyoun6zhxrhs64oiz", did))
-		}
+	if err := o.Market.validateAccounts(); err != nil {
+		errs = append(errs, err)
 	}
 	errs = append(errs, validatePods(&o.Market.Pods)...)
 	if o.Market.GuestsDir != "" && len(o.Market.GuestsFor) == 0 {
@@ -244,10 +237,9 @@ func (s workspaceSecrets) Secret(ctx context.Context, workspace, namespace, name
 }
 
 func (m *Market) network() *market.Network {
-	client := pdsnet.NewHTTPClient(m.AllowPrivatePDS)
-	ids := &atproto.DIDResolver{PLCURL: m.PLCURL, HTTP: client}
+	ids := m.identities()
 	return market.NewNetwork(market.NetworkConfig{
-		Identities: ids, Keys: atproto.NewKeys(ids, nil), HTTP: client, Dialer: pdsnet.NewDialer(m.AllowPrivatePDS), Jetstream: m.Events,
+		Identities: ids, Keys: atproto.NewKeys(ids, nil), HTTP: ids.HTTP, Dialer: pdsnet.NewDialer(m.AllowPrivatePDS), Jetstream: m.Events,
 	})
 }
 

@@ -15,7 +15,7 @@ func TestFlagsOfProviders(t *testing.T) {
 		whole + " --kubernetes-guests-restricted --kubernetes-guests-host-users": "remove --kubernetes-guests-host-users",
 
 		whole + " --kubernetes-guests-runtime-class=Kata": `--kubernetes-guests-runtime-class "Kata": invalid RuntimeClass name`,
-		whole + " --kubernetes-guests-for=alice":          `--kubernetes-guests-for "alice": not a DID`,
+		whole + " --kubernetes-guests-for=alice":          `--kubernetes-guests-for "alice": not a handle or a DID`,
 		"--controllers=hosting":                           "no provider is enabled: set --qemu-guests-dir",
 		"--qemu-guests-address=host":                      `--qemu-guests-address "host": not an IP address`,
 		"--qemu-guests-reach=10.1.0.0":                    `--qemu-guests-reach "10.1.0.0": must be a CIDR, such as 10.1.0.0/16`,

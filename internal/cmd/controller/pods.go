@@ -17,7 +17,7 @@ func addPodFlags(fs *pflag.FlagSet, c *kubernetesguests.Config) {
 		"hosting: namespace in the host cluster where the kubernetes provider runs guests as pods or, with KubeVirt, as "+
 			"virtual machines. If empty, the provider is disabled.")
 	fs.StringSliceVar(&c.Tenants, "kubernetes-guests-for", c.Tenants,
-		"hosting: accounts (DIDs) for which the kubernetes provider runs guests, or * for any account.")
+		"hosting: accounts (handles or DIDs) for which the kubernetes provider runs guests, or * for any account.")
 	fs.StringVar(&c.Address, "kubernetes-guests-address", c.Address,
 		"hosting: external address of the cluster's NodePorts. If empty, each guest gets a load balancer.")
 	fs.StringVar(&c.AgentImage, "kubernetes-guests-agent-image", c.AgentImage,
@@ -59,11 +59,6 @@ func validatePods(c *kubernetesguests.Config) []error {
 	var errs []error
 	if len(c.Tenants) == 0 {
 		errs = append(errs, errors.New("--kubernetes-guests-namespace: requires --kubernetes-guests-for, the accounts to run guests for"))
-	}
-	for _, did := range c.Tenants {
-		if did != kubernetesguests.AnyTenant && !strings.HasPrefix(did, "did:") {
-			errs = append(errs, fmt.Errorf("--kubernetes-guests-for %q: not a DID: use the form did:plc:ewvi7nxzyoun6zhxrhs64oiz, or *", did))
-		}
 	}
 	if c.AgentImage == "" {
 		errs = append(errs, errors.New("--kubernetes-guests-namespace: requires --kubernetes-guests-agent-image, the "+

@@ -25,6 +25,9 @@ func Run(ctx context.Context, o *Options) error {
 	if err := o.Validate(); err != nil {
 		return err
 	}
+	if err := o.Market.resolveAccounts(ctx, o.Market.identities()); err != nil {
+		return err
+	}
 	host, err := o.config(o.Kubeconfig)
 	if err != nil {
 		return err

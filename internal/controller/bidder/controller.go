@@ -41,6 +41,9 @@ type Config struct {
 	Workers int
 	// Warnings are those of the providers in this process, by name. They become conditions of the offers.
 	Warnings map[string]Warning
+	// Unreachable, if set, returns why requesters cannot reach this host's guests, or nil. Meanwhile, no offer
+	// bids. Call Controller.Refresh when the result changes.
+	Unreachable func() *Warning
 }
 
 // Controller bids for the ComputeOffers of a server.
@@ -50,6 +53,7 @@ type Controller struct {
 	runner     *framework.Runner[Key]
 	reconciler *Reconciler
 	network    *market.Network
+	vouches    *market.Vouches
 
 	mu        sync.Mutex // guards the fields below
 	base      context.Context
@@ -82,9 +86,10 @@ func New(c Config) (*Controller, error) {
 	if err := ctrl.api.deployments.AddIndexers(cache.Indexers{indexOffer: byOffer}); err != nil {
 		return nil, fmt.Errorf("add index: %w", err)
 	}
+	ctrl.vouches = market.NewVouches(c.Network, ctrl.Refresh)
 	ctrl.reconciler = NewReconciler(&Environment{
 		API: ctrl.api, Remote: c.Network, Clock: c.Clock, Enqueue: func(k Key) { ctrl.runner.Queue.Add(k) }, Follow: ctrl.follow,
-		NamedOnly: c.Network.Jetstream == "", Warnings: c.Warnings,
+		NamedOnly: c.Network.Jetstream == "", Warnings: c.Warnings, Vouches: ctrl.vouches.Of, Unreachable: c.Unreachable,
 	})
 	return ctrl, nil
 }
@@ -108,8 +113,18 @@ func (c *Controller) Run(ctx context.Context) error {
 	return c.runner.Run(ctx, &framework.Loop[Key]{
 		Factories: []framework.InformerFactory{c.factory},
 		Watches:   []framework.Watch{{Informer: c.api.offers, Handler: handler}, {Informer: c.api.deployments, Handler: handler}},
+		Tasks:     []func(context.Context){c.vouches.Run},
 		Reconcile: c.reconciler.Reconcile,
 	})
+}
+
+// Refresh enqueues all offers and the requests that they have declined.
+func (c *Controller) Refresh() {
+	for _, o := range c.api.offers.GetStore().List() {
+		offer := o.(*v1alpha1.ComputeOffer)
+		k := Key{Workspace: framework.WorkspaceOf(offer), Offer: offer.Name}
+		c.reconciler.enqueueAll(append(c.reconciler.declined.changed(k), k))
+	}
 }
 
 // isNew reports whether no hosting controller has started to provision the deployment.

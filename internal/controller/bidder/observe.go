@@ -125,6 +125,9 @@ func (r *requestReconciler) readRequester(ctx context.Context, k Key, s *Observe
 					h.Full = "no hosting controller is handling the offer's guests"
 				}
 			}
+			if h.Award == nil && r.unreachable() != nil {
+				h.Full = "the offer's guests are unreachable"
+			}
 		}
 	}
 	if h.Err != nil {

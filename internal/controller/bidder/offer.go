@@ -137,7 +137,9 @@ func (r *offerReconciler) syncPublished(ctx context.Context, k Key, o *v1alpha1.
 	}
 	err = r.updateStatus(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) {
 		s.ObservedGeneration, s.DID, s.Guests, s.Offering = o.Generation, did, r.countGuests(k), ref
-		switch {
+		switch unreachable := r.unreachable(); {
+		case unreachable != nil:
+			setReady(s, o, false, unreachable.Reason, "bidding is paused: "+unreachable.Message)
 		case waits != "":
 			setReady(s, o, false, reasonNoProvider, fmt.Sprintf("ManagedDeployment %s is waiting for a hosting controller with provider %q, so bidding is paused: start such a controller, or correct spec.provider", waits, o.Spec.Provider))
 		case r.NamedOnly && slices.Contains(o.Spec.Requesters, Anyone):
@@ -155,7 +157,7 @@ func (r *offerReconciler) syncPublished(ctx context.Context, k Key, o *v1alpha1.
 // followed returns the accounts whose events an offer needs: those that it admits, and those that
 // still have guests to release.
 func (r *Environment) followed(k Key, o *v1alpha1.ComputeOffer) []string {
-	dids := slices.Clone(o.Spec.Requesters)
+	dids := r.requesters(o)
 	if r.NamedOnly || !slices.Contains(dids, Anyone) {
 		for _, d := range r.API.Guests(k) {
 			dids = append(dids, d.Spec.Tenant)

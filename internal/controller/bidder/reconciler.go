@@ -2,6 +2,7 @@ package bidder
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/bluesky-social/indigo/atproto/syntax"
@@ -103,6 +104,10 @@ type Environment struct {
 	NamedOnly bool
 	// Warnings is Config.Warnings.
 	Warnings map[string]Warning
+	// Vouches returns the accounts for which an account has vouched. It is required for offers that admit them.
+	Vouches func(did string) (subjects []string, known bool)
+	// Unreachable is Config.Unreachable.
+	Unreachable func() *Warning
 
 	records   market.RecordCache
 	declined  declinedRequests
@@ -151,7 +156,27 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
 	case k.RKey == "":
 		return r.resyncReconciler.Reconcile(ctx, k, o), ctx.Err()
 	}
-	return r.requestReconciler.Reconcile(ctx, k, o)
+	admitting := *o
+	admitting.Spec.Requesters = r.requesters(o)
+	return r.requestReconciler.Reconcile(ctx, k, &admitting)
+}
+
+// requesters returns a copy of spec.requesters in which the vouched accounts are listed by DID.
+func (r *Environment) requesters(o *v1alpha1.ComputeOffer) []string {
+	dids := slices.Clone(o.Spec.Requesters)
+	if i := slices.Index(dids, market.Vouched); i >= 0 {
+		vouched, _ := r.Vouches(o.Status.DID)
+		return slices.Replace(dids, i, i+1, vouched...)
+	}
+	return dids
+}
+
+// unreachable returns why requesters could not reach a new guest, or nil.
+func (r *Environment) unreachable() *Warning {
+	if r.Unreachable == nil {
+		return nil
+	}
+	return r.Unreachable()
 }
 
 func (r *Environment) enqueueAll(keys []Key) {

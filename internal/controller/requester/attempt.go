@@ -41,7 +41,7 @@ func (d *decider) claim() {
 	case d.Account == nil:
 		d.refuse(v1alpha1.ReasonNoAccount, d.NoAccount)
 	case len(d.namedBidders()) == 0 && !d.admitsAnyBidder():
-		d.refuse(v1alpha1.ReasonNobodyAsked, "no bidders are allowed: list them in bidderDids, or start the controller with --bidders")
+		d.refuse(v1alpha1.ReasonNobodyAsked, d.explainNoBidders())
 	case d.SecretErr != nil:
 		d.refuse(v1alpha1.ReasonSecretMissing, "no guest is requested until the Secret can be read")
 		d.setCondition(v1alpha1.ConditionConfigured, metav1.ConditionFalse, v1alpha1.ReasonSecretMissing, d.SecretErr.Error())
@@ -50,6 +50,17 @@ func (d *decider) claim() {
 		meta.RemoveStatusCondition(&d.status.Conditions, v1alpha1.ConditionConfigured)
 		d.begin(1, nil)
 	}
+}
+
+// explainNoBidders describes why the contract has no eligible bidder.
+func (d *decider) explainNoBidders() string {
+	switch {
+	case d.VouchesPending:
+		return "the account's vouches have not been read yet"
+	case len(d.Bidders) > 0 && len(d.Contract.Spec.BidderDIDs) == 0 && d.Contract.Spec.SecretsRef != nil:
+		return "no bidders are allowed, because Secrets go only to bidders that are listed by DID: list them in bidderDids"
+	}
+	return "no bidders are allowed: list them in bidderDids, or start the controller with --bidders"
 }
 
 // refuse leaves the contract Pending for other fulfillers, and sets a condition with the reason.
@@ -83,15 +94,15 @@ func (d *decider) begin(number int32, failed []string) {
 	d.setProgress(v1alpha1.ReasonAsking, "")
 }
 
-// namedBidders returns the eligible bidders that the contract or the installation lists by DID.
+// namedBidders returns the eligible bidders that the contract or the installation lists by DID, or that are vouched for.
 func (d *decider) namedBidders() []string {
 	from := d.Contract.Spec.BidderDIDs
 	if len(from) == 0 {
-		from = d.Bidders
+		from = slices.Concat(d.Bidders, d.Vouched)
 	}
 	var out []string
 	for _, did := range from {
-		if did != Anybody && d.excluded(did) == "" && !slices.Contains(out, did) {
+		if did != Anybody && did != market.Vouched && d.excluded(did) == "" && !slices.Contains(out, did) {
 			out = append(out, did)
 		}
 	}

@@ -119,7 +119,7 @@ func (d *decider) pick(open []candidate) *candidate {
 // explainNoBid describes why there is no eligible bid. hopeless is true if waiting would not help.
 func (d *decider) explainNoBid() (message string, hopeless bool) {
 	var reasons []string
-	hopeless = !d.admitsAnyBidder()
+	hopeless = !d.admitsAnyBidder() && !d.VouchesPending
 	for _, b := range d.a.Bids {
 		reasons = append(reasons, b.Bidder+": "+b.Lost)
 	}

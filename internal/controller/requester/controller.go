@@ -47,6 +47,7 @@ type Controller struct {
 	runner     *framework.Runner[Key]
 	reconciler *Reconciler
 	followers  *market.Followers[Key]
+	vouches    *market.Vouches
 	prober     *prober
 }
 
@@ -97,12 +98,13 @@ func New(c Config) (*Controller, error) {
 	enqueue := func(k Key) { ctrl.runner.Queue.Add(k) }
 	api.enqueue = enqueue
 	ctrl.followers = market.NewFollowers(c.Network, enqueue)
+	ctrl.vouches = market.NewVouches(c.Network, ctrl.enqueueUnheld)
 	dialer := pdsnet.NewDialer(c.Rules.AllowPrivate)
 	ctrl.prober = newProber(c.Clock, dialer, enqueue)
 	guests := sshGuests{api, c.Secrets, dialer}
 	ctrl.reconciler = NewReconciler(&Environment{
 		API: api, Remote: c.Network, Guests: guests, Peers: guests, Rules: &c.Rules, Clock: c.Clock, Follow: ctrl.followers.Follow, Announced: ctrl.followers.Announced, Enqueue: enqueue,
-		Recorder: c.Recorder, Secrets: c.Secrets, Reachable: ctrl.prober.reachable, AddressRefused: c.Network.AddressRefused,
+		Recorder: c.Recorder, Secrets: c.Secrets, Reachable: ctrl.prober.reachable, AddressRefused: c.Network.AddressRefused, Vouches: ctrl.vouches.Of,
 	})
 	return ctrl, nil
 }
@@ -141,7 +143,7 @@ func (c *Controller) Run(ctx context.Context) error {
 				AddFunc: func(o any) { c.repoChanged(nil, o) }, UpdateFunc: c.repoChanged, DeleteFunc: c.accessChanged,
 			}},
 		},
-		Tasks:     []func(context.Context){c.followers.Run},
+		Tasks:     []func(context.Context){c.followers.Run, c.vouches.Run},
 		Reconcile: c.reconciler.Reconcile,
 	})
 }
@@ -150,6 +152,15 @@ func (c *Controller) Run(ctx context.Context) error {
 func (c *Controller) enqueueContract(o any) {
 	cc := o.(*v1alpha1.ComputeContract)
 	c.runner.Queue.Add(keyOfContract(cc))
+}
+
+// enqueueUnheld enqueues the contracts that are still looking for a bidder.
+func (c *Controller) enqueueUnheld() {
+	for _, o := range c.api.contractInformer.GetStore().List() {
+		if phase := o.(*v1alpha1.ComputeContract).Status.Phase; phase == v1alpha1.ComputePending || phase == v1alpha1.ComputeRequesting {
+			c.enqueueContract(o)
+		}
+	}
 }
 
 func keyOfContract(cc *v1alpha1.ComputeContract) Key {

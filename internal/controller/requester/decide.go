@@ -156,7 +156,7 @@ func (d *decider) closed() {
 	if releaseRequested(d.Contract) && d.a.Outcome == "" {
 		d.a.Outcome = v1alpha1.ComputeReleased
 	}
-	another := !accepted && d.a.Outcome == "" && d.a.Number < maxAttempts && (len(d.namedBidders()) > 0 || d.admitsAnyBidder())
+	another := !accepted && d.a.Outcome == "" && d.a.Number < maxAttempts && (len(d.namedBidders()) > 0 || d.admitsAnyBidder() || d.VouchesPending)
 	limit := d.timeoutStart(d.a.ClosedAt.Time).Add(releaseWait)
 	why, outcome := d.a.ClosedBecause, d.a.Outcome
 	switch {

@@ -21,6 +21,7 @@ func (r *contractReconciler) follow(k Key, c *v1alpha1.ComputeContract) (notifie
 		return false
 	}
 	d := decider{Rules: r.Rules, Observed: &Observed{Contract: c}, a: a}
+	r.observeVouches(d.Observed)
 	asked, key := d.namedBidders(), market.BidKey(a.RFP.URI)
 	switch {
 	case a.Bid != nil:
@@ -48,6 +49,7 @@ func (r *contractReconciler) observe(ctx context.Context, c *v1alpha1.ComputeCon
 			return nil, err
 		}
 	}
+	r.observeVouches(s)
 	switch {
 	case a == nil:
 		if r.Secrets != nil && c.Status.Phase == v1alpha1.ComputePending {
@@ -63,6 +65,22 @@ func (r *contractReconciler) observe(ctx context.Context, c *v1alpha1.ComputeCon
 		r.observeBids(ctx, c, s)
 	}
 	return s, ctx.Err()
+}
+
+// observeVouches adds the bidders for which the contract's account has vouched. Secrets never go to them.
+func (r *contractReconciler) observeVouches(s *Observed) {
+	c := s.Contract
+	if !slices.Contains(r.Rules.Bidders, market.Vouched) || len(c.Spec.BidderDIDs) > 0 || c.Spec.SecretsRef != nil {
+		return
+	}
+	var known bool
+	switch {
+	case c.Status.Attempt != nil:
+		s.Vouched, known = r.Vouches(c.Status.Attempt.DID)
+	case s.Account != nil:
+		s.Vouched, known = r.Vouches(s.Account.DID)
+	}
+	s.VouchesPending = !known
 }
 
 // observeWinner reads the winner's receipt and bid. For a closed attempt it resolves the winner's DID

@@ -12,7 +12,8 @@ import (
 // Rules defines the bidders, prices and addresses that the installation allows.
 type Rules struct {
 	// Bidders lists the DIDs that may bid on contracts that name no bidders. "*" admits any account,
-	// except for contracts with a Secret.
+	// and market.Vouched the accounts for which the contract's account has vouched. Neither applies to
+	// contracts with a Secret.
 	Bidders []string
 	// MaxPrice is the price limit for one guest.
 	MaxPrice market.Price
@@ -30,6 +31,9 @@ type Observed struct {
 	NoAccount string
 	// Authority is the public key of the contract's SSH certificate authority.
 	Authority string
+	// Vouched lists the accounts that may bid because of a vouch. VouchesPending is true if they are not known yet.
+	Vouched        []string
+	VouchesPending bool
 	// Bids are the bids on the open rfp.
 	Bids []Bid
 	// Offerings maps the DID of each bidder that has not bid to its offering, or to nil if it has none.

@@ -81,6 +81,8 @@ type Environment struct {
 	Peers Peers
 	// AddressRefused reports whether an account is unreadable because it is at a private address.
 	AddressRefused func(did string) bool
+	// Vouches returns the accounts for which an account has vouched. It is required if Rules admits them.
+	Vouches func(did string) (subjects []string, known bool)
 
 	heartbeats heartbeatTimes
 	records    market.RecordCache

@@ -65,7 +65,8 @@ type ComputeOfferSpec struct {
 	// address.
 	Address string
 	// requesters lists the accounts (DIDs) that can request guests, at most 1024. Use "*" to allow any
-	// account. If empty, no account is allowed.
+	// account, and "vouched" to allow the accounts for which the offer's account has vouched. If empty,
+	// no account is allowed.
 	Requesters []string
 	// guestsPerRequester is the maximum number of concurrent guests per account, 1 to 10000.
 	GuestsPerRequester *int32

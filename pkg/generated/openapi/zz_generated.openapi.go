@@ -3010,7 +3010,7 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferSpec(ref common.ReferenceCallb
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "requesters lists the accounts (DIDs) that can request guests, at most 1024. Use \"*\" to allow any account. If empty, no account is allowed.",
+							Description: "requesters lists the accounts (DIDs) that can request guests, at most 1024. Use \"*\" to allow any account, and \"vouched\" to allow the accounts for which the offer's account has vouched. If empty, no account is allowed.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{

@@ -84,7 +84,8 @@ type ComputeOfferSpec struct {
 	// +optional
 	Address string `json:"address,omitempty"`
 	// requesters lists the accounts (DIDs) that can request guests, at most 1024. Use "*" to allow any
-	// account. If empty, no account is allowed.
+	// account, and "vouched" to allow the accounts for which the offer's account has vouched. If empty,
+	// no account is allowed.
 	// +optional
 	// +listType=atomic
 	Requesters []string `json:"requesters,omitempty"`

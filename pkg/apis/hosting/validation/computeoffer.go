@@ -18,6 +18,9 @@ import (
 // AnyRequester in requesters stands for every account.
 const AnyRequester = "*"
 
+// VouchedRequesters in requesters stands for the accounts for which the offer's account has vouched.
+const VouchedRequesters = "vouched"
+
 // ValidateComputeOfferCreate checks a ComputeOffer that is to be created, with its defaults
 // set.
 func ValidateComputeOfferCreate(o *hosting.ComputeOffer) field.ErrorList {
@@ -169,7 +172,7 @@ func validateRequesters(dids []string, path *field.Path) field.ErrorList {
 	seen := map[string]bool{}
 	for i, did := range dids {
 		at := path.Index(i)
-		if did != AnyRequester {
+		if did != AnyRequester && did != VouchedRequesters {
 			errs = append(errs, validation.ValidateDID(did, at)...)
 		}
 		if seen[did] {

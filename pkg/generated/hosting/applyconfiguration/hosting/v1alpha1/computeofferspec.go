@@ -27,7 +27,8 @@ type ComputeOfferSpecApplyConfiguration struct {
 	// address.
 	Address *string `json:"address,omitempty"`
 	// requesters lists the accounts (DIDs) that can request guests, at most 1024. Use "*" to allow any
-	// account. If empty, no account is allowed.
+	// account, and "vouched" to allow the accounts for which the offer's account has vouched. If empty,
+	// no account is allowed.
 	Requesters []string `json:"requesters,omitempty"`
 	// guestsPerRequester is the maximum number of concurrent guests per account, 1 to 10000.
 	GuestsPerRequester *int32 `json:"guestsPerRequester,omitempty"`
