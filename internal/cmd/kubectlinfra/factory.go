@@ -1,8 +1,10 @@
 package kubectlinfra
 
 import (
+	"context"
 	"fmt"
 	"io"
+	"net"
 
 	"github.com/spf13/pflag"
 	"k8s.io/client-go/rest"
@@ -17,9 +19,12 @@ type factory struct {
 	kubeconfig          string
 	contractsKubeconfig string
 	ephemeral           bool
+	plc                 string
 	overrides           clientcmd.ConfigOverrides
 	// warnings is where the server's warnings go.
 	warnings io.Writer
+	// dialDNS is Streams.dialDNS.
+	dialDNS func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 func newFactory(fs *pflag.FlagSet, warnings io.Writer) *factory {
@@ -28,6 +33,8 @@ func newFactory(fs *pflag.FlagSet, warnings io.Writer) *factory {
 	fs.StringVar(&f.contractsKubeconfig, "contracts-kubeconfig", "",
 		"Path to the kubeconfig file of the cluster that serves ComputeContracts, if that is a different cluster.")
 	fs.BoolVar(&f.ephemeral, "ephemeral", false, "Treat a NAME without a type as an EphemeralInfra.")
+	fs.StringVar(&f.plc, "plc-url", "", "URL of the did:plc directory. Defaults to https://plc.directory. If you set it, "+
+		"the plugin also reads accounts at private addresses.")
 	clientcmd.BindOverrideFlags(&f.overrides, fs, clientcmd.RecommendedConfigOverrideFlags(""))
 	return f
 }

@@ -17,6 +17,8 @@ type goal struct {
 	phase    string
 	// guest replaces phase: the contract must have a guest, or no longer expect one.
 	guest bool
+	// custom, if set, replaces phase. It is called for every version of the deployment.
+	custom func(*deployment) (reached bool, err error)
 }
 
 var (

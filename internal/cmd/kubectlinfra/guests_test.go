@@ -65,7 +65,7 @@ func TestGuests(t *testing.T) {
 	if tree := p.run(t, "tree", "web"); !strings.Contains(tree, `it has no image "debian-13"; it offers this-machine`) || !strings.Contains(tree, ", accepted") {
 		t.Errorf("tree:\n%s", tree)
 	}
-	if offers := p.run(t, "offers"); !strings.Contains(offers, "this-machine") {
+	if offers := p.run(t, "offers", "--directory=", "--plc-url", p.PDS.URL); !strings.Contains(offers, "this-machine") {
 		t.Errorf("offers:\n%s", offers)
 	}
 

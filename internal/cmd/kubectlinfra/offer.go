@@ -2,7 +2,6 @@ package kubectlinfra
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -20,17 +19,11 @@ import (
 
 const none = "<none>"
 
-// readOffer is a row of what an account offers.
-func readOffer(ctx context.Context, did, pds, plc string, s Streams) ([]string, error) {
-	repo, err := account(ctx, did, pds, plc)
-	if err != nil {
-		return nil, err
-	}
-	rec, err := repo.GetRecord(ctx, atproto.Key{Collection: lexicons.MarketOffering, RKey: "self"})
-	if errors.Is(err, atproto.ErrRecordNotFound) {
-		return []string{did, none}, nil
-	}
-	if err != nil {
+// readOffer returns the cells that describe an account's offering, or nil if it has none. The offering is read
+// with a proof.
+func readOffer(ctx context.Context, repo *atproto.Client, s Streams) ([]string, error) {
+	rec, _, err := repo.ProveRecord(ctx, atproto.Key{Collection: lexicons.MarketOffering, RKey: "self"})
+	if rec == nil || err != nil {
 		return nil, err
 	}
 	o, err := market.Decode[socialweb.MarketOffering](lexicons.MarketOffering, rec)
@@ -41,17 +34,17 @@ func readOffer(ctx context.Context, did, pds, plc string, s Streams) ([]string, 
 	if err != nil {
 		return nil, err
 	}
-	row := []string{did, imagesOf(o), sizeOf(o.LargestGuest), "free", none, none, kept, failed}
+	row := []string{printable.Truncate(imagesOf(o), 100), sizeOf(o.LargestGuest), "free", none, none, kept, failed}
 	if price, err := market.ReadPrice(o.Price); err != nil {
-		row[3] = "unreadable"
+		row[2] = "unreadable"
 	} else if price.Currency != "" {
-		row[3] = price.String()
+		row[2] = price.String()
 	}
 	if o.Region != nil {
-		row[4] = plain(*o.Region)
+		row[3] = plain(*o.Region)
 	}
 	if at, err := time.Parse(time.RFC3339, o.RefreshedAt); err == nil {
-		row[5] = duration.HumanDuration(max(s.Clock.Now().Sub(at), 0)) + " ago"
+		row[4] = duration.HumanDuration(max(s.Clock.Now().Sub(at), 0)) + " ago"
 	}
 	return row, nil
 }

@@ -1,83 +1,162 @@
 package kubectlinfra
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
-	"github.com/bluesky-social/indigo/atproto/syntax"
 	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/tools/clientcmd"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
+// Limits of `kubectl infra offers`. Anyone can publish an offering.
+const (
+	defaultDirectory = "https://relay1.us-east.bsky.network"
+	concurrentOffers = 16
+	offerTimeout     = 20 * time.Second
+)
+
+// offerSearch lists the offerings of several accounts.
+type offerSearch struct {
+	*factory
+	Streams
+	directory string
+	limit     int
+
+	// places maps the accounts that have an AtprotoRepo to their PDSes.
+	places map[string]string
+	// dids starts with the named or known accounts, and known is their number. The others were discovered.
+	dids  []string
+	known int
+}
+
 // newOffers is `kubectl infra offers`.
 func newOffers(f *factory, s Streams) *cobra.Command {
-	var plc string
+	o := &offerSearch{factory: f, Streams: s}
 	cmd := &cobra.Command{
-		Use:   "offers [DID...]",
+		Use:   "offers [HANDLE | DID]...",
 		Short: "List bidders, the guests they offer and their reliability",
-		Long: "List bidders, the guests they offer and their reliability. Without arguments, list all accounts that the " +
-			"cluster has dealt with or that its contracts name.\n\n" +
-			"The data comes from the records at each bidder's PDS. KEPT counts the contracts that a bidder still holds or " +
-			"held until they ended.",
-		Example: "  kubectl infra offers\n  kubectl infra offers did:plc:ewvi7nxzyoun6zhxrhs64oiz",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			for _, did := range args {
-				if _, err := syntax.ParseDID(did); err != nil {
-					return usage(cmd, "%q is not a DID: use the form did:plc:ewvi7nxzyoun6zhxrhs64oiz", did)
-				}
+		Long: "List bidders, the guests they offer and their reliability. Without arguments, list the accounts that the " +
+			"cluster has dealt with or that its contracts name, and the accounts that publish an offering on the network.\n\n" +
+			"The data comes from the records at each bidder's PDS. KEPT counts the contracts that a bidder says it still holds or " +
+			"held until they ended. A listed bidder may not accept your requests.",
+		Example: "  kubectl infra offers\n  kubectl infra offers bob.example.com",
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if o.limit < 1 || o.limit > 1000 {
+				return usage(cmd, "invalid --limit %d: use 1 to 1000", o.limit)
 			}
-			c, err := f.client()
-			if err != nil {
+			if o.dids, err = f.resolveAccounts(cmd.Context(), args); err != nil {
 				return err
 			}
-			contracts, err := f.contracts(c)
-			if err != nil {
+			// The command also works before an installation exists.
+			if err := o.askCluster(cmd.Context()); err != nil && !clientcmd.IsEmptyConfig(err) {
 				return err
 			}
-			return showOffers(cmd.Context(), c, contracts, args, plc, s)
+			var failure error
+			if o.known = len(o.dids); len(args) == 0 && o.directory != "" {
+				failure = o.discover(cmd.Context())
+			}
+			switch {
+			case failure != nil && o.known == 0:
+				return failure
+			case failure != nil:
+				fmt.Fprintf(s.Err, "Warning: %v\n", failure)
+			case len(o.dids) == 0:
+				return errors.New("no bidders are known yet: specify accounts with kubectl infra offers HANDLE")
+			}
+			return o.show(cmd.Context())
 		},
 	}
-	cmd.Flags().StringVar(&plc, "plc-url", "", "URL of the did:plc directory for accounts that have no AtprotoRepo in the "+
-		"cluster. Defaults to https://plc.directory.")
+	cmd.Flags().StringVar(&o.directory, "directory", defaultDirectory, "URL of the atproto relay that lists the accounts with an offering. "+
+		"If empty, only the accounts that the cluster knows are listed.")
+	cmd.Flags().IntVar(&o.limit, "limit", 100, "Maximum number of accounts to take from --directory.")
 	return cmd
 }
 
-func showOffers(ctx context.Context, c, contracts *client, dids []string, plc string, s Streams) error {
-	places, err := c.places(ctx)
+// askCluster reads where the cluster's accounts are and, unless the user has named accounts, its bidders.
+func (o *offerSearch) askCluster(ctx context.Context) error {
+	c, err := o.client()
 	if err != nil {
 		return err
 	}
-	if len(dids) == 0 {
-		if dids, err = c.bidders(ctx, contracts); err != nil {
-			return err
-		}
-	}
-	if len(dids) == 0 {
-		return errors.New("no bidders are known yet: specify accounts with kubectl infra offers DID")
-	}
-	rows := [][]string{{"BIDDER", "IMAGES", "LARGEST", "PRICE", "REGION", "SEEN", "KEPT", "FAILED"}}
-	var failed []error
-	for _, did := range dids {
-		row, err := readOffer(ctx, did, places[did], plc, s)
-		if err != nil {
-			failed = append(failed, fmt.Errorf("%s: %w", did, err))
-			continue
-		}
-		rows = append(rows, row)
-	}
-	if err := table(s.Out, rows); err != nil {
+	contracts, err := o.contracts(c)
+	if err != nil {
 		return err
 	}
-	if err := errors.Join(failed...); err != nil {
+	if o.places, err = c.places(ctx); err == nil && len(o.dids) == 0 {
+		o.dids, err = c.bidders(ctx, contracts)
+	}
+	return err
+}
+
+// discover adds the accounts that the directory lists.
+func (o *offerSearch) discover(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, offerTimeout)
+	defer cancel()
+	config := atproto.Config{PDS: o.directory, HTTP: pdsnet.NewHTTPClient(true), UserAgent: "kubectl-infra", ReadAttempts: 1}
+	found, more, err := atproto.ListReposByCollection(ctx, config, lexicons.MarketOffering, o.limit)
+	if err != nil {
+		return fmt.Errorf("--directory %q: failed to search for other bidders: use another relay, or specify accounts as arguments (%w)", o.directory, err)
+	}
+	if more {
+		fmt.Fprintf(o.Err, "Warning: the directory lists more than %d accounts: raise --limit to see more\n", len(found))
+	}
+	o.dids = append(o.dids, slices.DeleteFunc(found, func(did string) bool { return slices.Contains(o.dids, did) })...)
+	return nil
+}
+
+// show prints the offerings. An unreadable account is an error, unless it was only discovered.
+func (o *offerSearch) show(ctx context.Context) error {
+	offers, errs := make([][]string, len(o.dids)), make([]error, len(o.dids))
+	var readers errgroup.Group
+	readers.SetLimit(concurrentOffers)
+	for i, did := range o.dids {
+		readers.Go(func() error {
+			ctx, cancel := context.WithTimeout(ctx, offerTimeout)
+			defer cancel()
+			repo, err := account(ctx, did, o.places[did], o.identities())
+			if err == nil {
+				offers[i], err = readOffer(ctx, repo, o.Streams)
+			}
+			if err != nil {
+				errs[i] = fmt.Errorf("%s: %w", did, err)
+			}
+			return nil
+		})
+	}
+	_ = readers.Wait() // the readers return no errors
+	handles, skipped := o.handles(ctx, o.dids), 0
+	rows := [][]string{{"BIDDER", "IMAGES", "LARGEST", "PRICE", "REGION", "SEEN", "KEPT", "FAILED", "DID"}}
+	for i, did := range o.dids {
+		switch name := cmp.Or(handles[did], did); {
+		case offers[i] != nil:
+			rows = append(rows, slices.Concat([]string{name}, offers[i], []string{did}))
+		case i >= o.known:
+			skipped++
+		case errs[i] == nil:
+			rows = append(rows, []string{name, none})
+		}
+	}
+	if err := table(o.Out, rows); err != nil {
+		return err
+	}
+	if skipped > 0 {
+		fmt.Fprintf(o.Err, "Warning: skipped %d accounts from the directory whose offering is missing, invalid or unavailable\n", skipped)
+	}
+	if err := errors.Join(errs[:o.known]...); err != nil {
 		return &pdsError{err}
 	}
 	return nil
@@ -152,8 +231,8 @@ func (c *client) offers(ctx context.Context) ([]string, error) {
 	return out, nil
 }
 
-// account of a bidder, where the cluster knows it to be, or where its DID document says.
-func account(ctx context.Context, did, pds, plc string) (*atproto.Client, error) {
+// account returns a client for an account. If pds is empty, resolver finds it.
+func account(ctx context.Context, did, pds string, resolver *atproto.DIDResolver) (*atproto.Client, error) {
 	config := atproto.Config{PDS: pds, DID: did, HTTP: pdsnet.NewHTTPClient(true), UserAgent: "kubectl-infra"}
 	if pds != "" {
 		identity, err := atproto.NewPDSIdentity(config)
@@ -163,8 +242,7 @@ func account(ctx context.Context, did, pds, plc string) (*atproto.Client, error)
 		config.Keys = atproto.NewKeys(identity, nil)
 		return atproto.NewClient(config)
 	}
-	config.HTTP = pdsnet.NewHTTPClient(false) // a document of others names the address
-	resolver := &atproto.DIDResolver{PLCURL: plc, HTTP: config.HTTP}
+	config.HTTP = resolver.HTTP // another account's document names the address
 	id, err := resolver.Resolve(ctx, did)
 	if err != nil {
 		return nil, err

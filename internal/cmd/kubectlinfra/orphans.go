@@ -85,7 +85,11 @@ func newOrphans(f *factory, s Streams) *cobra.Command {
 				return err
 			}
 			if !cmd.Flags().Changed("release") {
-				return printOrphans(s, guests)
+				bidders := make([]string, len(guests))
+				for i := range guests {
+					bidders[i] = guests[i].Bidder
+				}
+				return printOrphans(s, guests, f.handles(cmd.Context(), bidders))
 			}
 			orphan, err := findAward(guests, release)
 			if err != nil {
@@ -103,7 +107,7 @@ func newOrphans(f *factory, s Streams) *cobra.Command {
 	return cmd
 }
 
-func printOrphans(s Streams, guests []unmanaged) error {
+func printOrphans(s Streams, guests []unmanaged, handles map[string]string) error {
 	now := s.Clock.Now()
 	header := []string{"AWARD", "REPO", "RECORD", "CONTRACT", "BIDDER", "PRICE", "AGE"}
 	ours, others := [][]string{header}, [][]string{append(slices.Clone(header), "HEARTBEAT")}
@@ -113,7 +117,7 @@ func printOrphans(s Streams, guests []unmanaged) error {
 			_, key := market.SplitURI(g.Subject.Record)
 			record, contract = strings.TrimPrefix(key.Path(), "computer.socialweb."), g.Subject.Contract
 		}
-		row := []string{plain(g.Key), g.repo, plain(record), plain(contract), plain(g.Bidder), plain(cmp.Or(g.Price, "<unknown>")), duration.HumanDuration(now.Sub(g.CreatedAt))}
+		row := []string{plain(g.Key), g.repo, plain(record), plain(contract), plain(cmp.Or(handles[g.Bidder], g.Bidder)), plain(cmp.Or(g.Price, "<unknown>")), duration.HumanDuration(now.Sub(g.CreatedAt))}
 		if g.Ours {
 			ours = append(ours, row)
 			continue

@@ -53,6 +53,11 @@ func newRebuild(f *factory, s Streams) *cobra.Command {
 				return err
 			}
 			ctx, names := cmd.Context(), args
+			if o.tenant != "" {
+				if o.tenant, err = atproto.ResolveAccount(ctx, f.identities(), o.tenant); err != nil {
+					return fmt.Errorf("--tenant %w", err)
+				}
+			}
 			if o.offer == "" {
 				if err := c.requestRebuild(ctx, args[0], &o); err != nil {
 					return err
@@ -70,7 +75,7 @@ func newRebuild(f *factory, s Streams) *cobra.Command {
 	flags := cmd.Flags()
 	flags.StringVar(&o.offer, "offer", "", "Rebuild the missing ManagedDeployment of every held receipt in this ComputeOffer's account.")
 	flags.StringVar(&o.provider, "provider", "", "The provider of a missing ManagedDeployment.")
-	flags.StringVar(&o.tenant, "tenant", "", "The tenant (DID) of a missing ManagedDeployment.")
+	flags.StringVar(&o.tenant, "tenant", "", "The tenant (handle or DID) of a missing ManagedDeployment.")
 	flags.StringVar(&o.identity, "identity", "", "The identity of a missing ManagedDeployment. Defaults to its name.")
 	flags.StringVar(&o.region, "region", "", "The region of a missing ManagedDeployment.")
 	flags.DurationVar(&o.timeout, "timeout", time.Minute, "How long to wait for the hosting controller.")
@@ -122,7 +127,7 @@ func (c *client) requestOfferRebuild(ctx context.Context, name string) (names []
 	if repo.Status.DID == "" || repo.Status.PDS == "" {
 		return nil, fmt.Errorf("atprotorepo/%s is not connected yet: check its conditions", repo.Name)
 	}
-	pds, err := account(ctx, repo.Status.DID, repo.Status.PDS, "")
+	pds, err := account(ctx, repo.Status.DID, repo.Status.PDS, nil)
 	if err != nil {
 		return nil, err
 	}

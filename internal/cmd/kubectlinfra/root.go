@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"net"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -26,6 +27,8 @@ type Streams struct {
 
 	// rawOut and rawErr are Out and Err without the escaping that Run adds.
 	rawOut, rawErr io.Writer
+	// dialDNS replaces the system's nameserver in tests.
+	dialDNS func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // raw returns streams that pass every byte through, for sessions and for manifests.
@@ -76,12 +79,13 @@ func newRoot(s Streams) *cobra.Command {
 		return fmt.Errorf("%w\nSee '%s --help' for usage.", err, cmd.CommandPath()) //nolint:revive,staticcheck // kubectl's words
 	})
 	f := newFactory(root.PersistentFlags(), s.Err)
+	f.dialDNS = s.dialDNS
 	var logs flag.FlagSet
 	klog.InitFlags(&logs)
 	root.PersistentFlags().AddGoFlag(logs.Lookup("v"))
 	root.AddCommand(newTree(f, s), newRecord(f, s), newWait(f, s), newCompletion(s), newSSH(f, s), newSCP(f, s), newSFTP(f, s), newLogs(f, s), newOffers(f, s), newAgree(f, s))
 	root.AddCommand(newOrphans(f, s), newAdopt(f, s), newTakeover(f, s), newResume(f, s), newRecoveryKey(f, s), newRebuild(f, s))
-	root.AddCommand(newSSHConfig(f, s), newSSHPrepare(f))
+	root.AddCommand(newSSHConfig(f, s), newSSHPrepare(f), newRun(f, s), newAccountLogin(f, s), newOAuthClient(s))
 	for _, v := range verbs {
 		root.AddCommand(newMove(f, s, v))
 	}

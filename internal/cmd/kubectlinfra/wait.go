@@ -143,6 +143,9 @@ func (c *client) awaitOne(ctx context.Context, t target, uid types.UID, g goal) 
 		if g.deleted {
 			return e.Type == watch.Deleted || d.meta.UID != uid, nil
 		}
+		if g.custom != nil {
+			return g.custom(d)
+		}
 		if e.Type == watch.Deleted {
 			return g.guest, nil // a deleted deployment gets no guest
 		}

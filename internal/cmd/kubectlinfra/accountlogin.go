@@ -1,0 +1,139 @@
+package kubectlinfra
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/client-go/rest"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/oauth"
+)
+
+// newAccountLogin is `kubectl infra login`.
+func newAccountLogin(f *factory, s Streams) *cobra.Command {
+	var secret, file string
+	var client oauth.Client
+	cmd := &cobra.Command{
+		Use:   "login (HANDLE | DID) (--secret=NAMESPACE/NAME | --file=PATH)",
+		Short: "Authorize the API server to write this project's records to your account",
+		Long: "Log in with OAuth in a browser, and store the session as the credentials of an AtprotoRepo. Unlike an app password, " +
+			"the session can write only the computer.socialweb collections.\n\n" +
+			"A session lasts two weeks, or two years with --client-id. Run the command again before it ends, and run it separately " +
+			"for each installation. A standalone service has its own command, infra-apiserver standalone login.",
+		Example: "  kubectl infra login alice.example.com --secret=infra-credentials/default.alice",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx, where := cmd.Context(), file
+			save := func(session []byte) error { return saveSessionFile(file, session) }
+			if secret != "" {
+				namespace, name, _ := strings.Cut(secret, "/")
+				if len(validation.IsDNS1123Label(namespace))+len(validation.IsDNS1123Subdomain(name)) > 0 {
+					return usage(cmd, "invalid --secret %q: use NAMESPACE/NAME, such as infra-credentials/default.alice", secret)
+				}
+				c, err := f.client()
+				if err != nil {
+					return err
+				}
+				where, save = "Secret "+secret, func(session []byte) error { return c.saveSession(ctx, namespace, name, session) }
+			}
+			if err := save(nil); err != nil {
+				return fmt.Errorf("cannot write %s: %w", where, err)
+			}
+			did, err := atproto.ResolveAccount(ctx, f.identities(), args[0])
+			if err != nil {
+				return err
+			}
+			session, err := oauth.Login(ctx, oauth.LoginOptions{DID: did, Resolver: f.identities(), Client: client, In: s.In, Out: s.Out})
+			if err != nil {
+				return err
+			}
+			data, err := json.Marshal(session)
+			if err == nil {
+				err = save(data)
+			}
+			if err == nil {
+				fmt.Fprintf(s.Out, "Saved the session of %s in %s. Log in again before %s.\n", did, where, session.ExpiresAt.Format(time.DateOnly))
+			}
+			return err
+		},
+		ValidArgsFunction: cobra.NoFileCompletions,
+	}
+	cmd.Flags().StringVar(&secret, "secret", "", "The Secret to create or update. Its key password is removed.")
+	cmd.Flags().StringVar(&file, "file", "", "The file to write instead of a Secret. For --credentials-dir, use <workspace>/<name>/oauth.")
+	cmd.MarkFlagsOneRequired("secret", "file")
+	cmd.MarkFlagsMutuallyExclusive("secret", "file")
+	client.AddFlags(cmd.Flags())
+	return cmd
+}
+
+// saveSessionFile replaces a file atomically. If session is nil, it only checks that this is possible.
+func saveSessionFile(path string, session []byte) error {
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return fmt.Errorf("%s is not a regular file", path)
+	}
+	f, err := os.CreateTemp(filepath.Dir(path), ".oauth-")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name()) //nolint:errcheck // it may have been renamed
+	_, err = f.Write(session)
+	if err := errors.Join(err, f.Close()); err != nil || session == nil {
+		return err
+	}
+	return os.Rename(f.Name(), path)
+}
+
+// saveSession writes a session to a Secret. If session is nil, it makes a dry run.
+func (c *client) saveSession(ctx context.Context, namespace, name string, session []byte) error {
+	send := func(r *rest.Request, data map[string]any) error {
+		body, err := json.Marshal(map[string]any{"apiVersion": "v1", "kind": "Secret", "metadata": map[string]string{"name": name}, "data": data})
+		if err != nil {
+			return err
+		}
+		if session == nil {
+			r.Param("dryRun", "All")
+		}
+		// A reader keeps the client from logging the body at high verbosity.
+		return r.Param("fieldManager", "kubectl-infra").Body(bytes.NewReader(body)).Do(ctx).Error()
+	}
+	api, secrets := c.api.RESTClient(), "/api/v1/namespaces/"+namespace+"/secrets"
+	err := send(api.Patch(types.MergePatchType).AbsPath(secrets, name), map[string]any{"oauth": session, "password": nil})
+	if apierrors.IsNotFound(err) {
+		err = send(api.Post().AbsPath(secrets).SetHeader("Content-Type", "application/json"), map[string]any{"oauth": session})
+	}
+	return err
+}
+
+// newOAuthClient is `kubectl infra oauth-client`.
+func newOAuthClient(s Streams) *cobra.Command {
+	var client oauth.Client
+	cmd := &cobra.Command{
+		Use:   "oauth-client --client-id=URL --client-key=FILE",
+		Short: "Print the metadata of an OAuth client whose sessions last two years",
+		Long: "Print the metadata of a confidential OAuth client, and create its key file if it does not exist. Publish the output at " +
+			"the URL with the content type application/json, and pass the same flags when you log in.",
+		Example: "  kubectl infra oauth-client --client-id=https://example.com/infra-client.json --client-key=client.key > infra-client.json",
+		Args:    cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			metadata, err := client.Metadata()
+			if err == nil {
+				_, err = fmt.Fprintf(s.Out, "%s\n", metadata)
+			}
+			return err
+		},
+	}
+	client.AddFlags(cmd.Flags())
+	return cmd
+}

@@ -1,0 +1,98 @@
+package kubectlinfra
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"sync"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/clock"
+
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// obstacleDelay is how long an obstacle must last before it is shown. Every request meets a few brief ones.
+const obstacleDelay = 2 * time.Second
+
+// progress prints the steps of `kubectl infra run`.
+type progress struct {
+	out     io.Writer
+	clock   clock.PassiveClock
+	started time.Time
+
+	mu sync.Mutex // guards the fields below, and out
+	// step is the last step that was shown. obstacle is the current obstacle, which may not be shown yet.
+	step, obstacle string
+}
+
+// show prints a new step, and drops the pending obstacle. An empty step prints nothing.
+func (p *progress) show(step string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if step != p.step && step != "" {
+		p.printLocked(step)
+	}
+	p.step, p.obstacle = step, ""
+}
+
+// showIfLasting prints an obstacle unless the run makes progress first.
+func (p *progress) showIfLasting(obstacle string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if obstacle == p.obstacle {
+		return
+	}
+	p.obstacle = obstacle
+	time.AfterFunc(obstacleDelay, func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.obstacle == obstacle {
+			p.printLocked("Waiting: " + obstacle)
+		}
+	})
+}
+
+func (p *progress) printLocked(message string) {
+	fmt.Fprintf(p.out, "[%5.1fs] %s\n", p.clock.Since(p.started).Seconds(), printable.Line(message))
+}
+
+// update shows the state of a run's deployment. It returns an error if the guest will not become usable.
+func (p *progress) update(d *deployment) (ready bool, err error) {
+	var status v1alpha1.ContractStatus
+	if len(d.status.Contracts) > 0 {
+		status = d.status.Contracts[0]
+	}
+	_, obstacle, _ := strings.Cut(conditionMessage(d, v1alpha1.ConditionReady), runContract+" (")
+	switch configured := meta.FindStatusCondition(d.status.Conditions, v1alpha1.ConditionContractsConfigured); {
+	case status.Phase == v1alpha1.ContractPhaseFailed:
+		return false, fmt.Errorf("no guest was provided: %s", printable.Line(status.Message))
+	case status.Phase == v1alpha1.ContractPhaseReleased || d.meta.DeletionTimestamp != nil:
+		return false, errors.New("the guest ended before the command started: check that the user data does not power it off, and that --ttl is long enough")
+	case configured != nil && configured.Status == metav1.ConditionFalse:
+		return false, errors.New(printable.Line(configured.Message))
+	case status.Phase == v1alpha1.ContractPhaseDeployed && configured == nil && d.spec.Contracts[0].UserData != "":
+		p.show("Applying the user data")
+	case status.Phase == v1alpha1.ContractPhaseDeployed:
+		p.show("The guest is ready")
+		return true, nil
+	case obstacle != "":
+		p.showIfLasting(strings.TrimSuffix(obstacle, ")"))
+	case status.Winner != "":
+		p.show("A bidder is starting the guest")
+	default:
+		p.show("Waiting for bids")
+	}
+	return false, nil
+}
+
+func conditionMessage(d *deployment, kind string) string {
+	if c := meta.FindStatusCondition(d.status.Conditions, kind); c != nil {
+		return c.Message
+	}
+	return ""
+}
