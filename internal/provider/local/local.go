@@ -30,6 +30,9 @@ type Config struct {
 	// excludes the second. It defaults to 31000 through 32767, which operating systems do not assign as ephemeral
 	// ports.
 	Ports [2]int
+	// ReservePort, if set, is called for each new port after ClaimedPorts lists it. If it returns false, another
+	// port is chosen.
+	ReservePort func(port int) bool
 	// StopGuestsOnExit stops the guests when the provider is closed. The next provider restarts them with the same
 	// disk, host keys and port. If it is false, the guests keep running and the next provider takes them over.
 	StopGuestsOnExit bool

@@ -19,6 +19,21 @@ func (p *Provider) portFile(port int) string {
 	return filepath.Join(p.config.Dir, "ports", strconv.Itoa(port))
 }
 
+// ClaimedPorts returns the host ports of all guests in a provider's directory.
+func ClaimedPorts(dir string) ([]int, error) {
+	entries, err := os.ReadDir(filepath.Join(dir, "ports"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	var ports []int
+	for _, e := range entries {
+		if port, err := strconv.Atoi(e.Name()); err == nil {
+			ports = append(ports, port)
+		}
+	}
+	return ports, nil
+}
+
 // choosePorts allocates the host ports that a guest does not have yet. The guest keeps its existing ports.
 func (p *Provider) choosePorts(ctx context.Context, g *guest, planned *provider.PlannedGuest) error {
 	names := []string{""}
@@ -84,10 +99,10 @@ func (p *Provider) choosePort(ctx context.Context, owner string) (int, error) {
 		}
 		var config net.ListenConfig
 		l, err := config.Listen(ctx, "tcp", net.JoinHostPort(p.config.Address, strconv.Itoa(port)))
-		if err == nil {
-			return port, l.Close()
+		if err == nil && l.Close() == nil && (p.config.ReservePort == nil || p.config.ReservePort(port)) {
+			return port, nil
 		}
-		if err := p.freePort(port); err != nil { // Another program listens on the port.
+		if err := p.freePort(port); err != nil { // Another program uses the port.
 			return 0, err
 		}
 	}
@@ -115,17 +130,15 @@ func (p *Provider) freePort(port int) error {
 // freePortsOf frees the ports of a guest's directory, or of all guests below a directory. It checks each port's
 // owner, because after an interrupted removal a recorded port can belong to another guest.
 func (p *Provider) freePortsOf(dir string) error {
-	ports := filepath.Join(p.config.Dir, "ports")
-	entries, err := os.ReadDir(ports)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	ports, err := ClaimedPorts(p.config.Dir)
+	if err != nil {
 		return err
 	}
 	relative := strings.TrimPrefix(dir, p.config.Dir) // The directory may have moved since a port was claimed.
-	for _, e := range entries {
-		path := filepath.Join(ports, e.Name())
-		owner, _ := os.Readlink(path) // Another guest may have freed its port in the meantime.
+	for _, port := range ports {
+		owner, _ := os.Readlink(p.portFile(port)) // Another guest may have freed its port in the meantime.
 		if strings.Contains(owner+"#", relative+"#") || strings.Contains(owner, relative+"/") {
-			if err := os.Remove(path); err != nil {
+			if err := p.freePort(port); err != nil {
 				return err
 			}
 			p.step("port")

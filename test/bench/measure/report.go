@@ -19,12 +19,13 @@ const (
 	Deployments = "Deployments"
 	Guests      = "Guests"
 	Hosting     = "Hosting"
+	Relay       = "Relay"
 	Workspaces  = "Workspaces"
 	Store       = "PostgreSQL beside etcd"
 	AgainstCRD  = "Against a CRD, through the aggregator"
 )
 
-var titles = []string{AgainstPDS, Deployments, Guests, Hosting, Workspaces, Store, AgainstCRD}
+var titles = []string{AgainstPDS, Deployments, Guests, Hosting, Relay, Workspaces, Store, AgainstCRD}
 
 const head = `# Benchmarks
 

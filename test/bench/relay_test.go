@@ -1,0 +1,152 @@
+package bench
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/relay"
+	"socialweb.computer/infra-apiserver/internal/testutil/testport"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+	"socialweb.computer/infra-apiserver/test/bench/measure"
+)
+
+// relayedMiB is the size of one transfer.
+const relayedMiB = 256
+
+var relayed []measure.Row
+
+// BenchmarkRelay compares the relay's tunnel with ssh -R, through the same sshd.
+func BenchmarkRelay(b *testing.B) {
+	me, err := user.Current()
+	require.NoError(b, err)
+	if me.Uid == "0" {
+		require.NoError(b, os.MkdirAll("/run/sshd", 0o755))
+	}
+	key, sshPort, ours, theirs, guest := filepath.Join(b.TempDir(), "key"), reservePort(b), reservePort(b), reservePort(b), serveTransfers(b)
+	require.NoError(b, exec.Command("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key).Run())
+	serveAt(b, sshPort, "/usr/sbin/sshd", "-D", "-f", "/dev/null", "-h", key, "-o", fmt.Sprint("ListenAddress=127.0.0.1:", sshPort),
+		"-o", "PidFile=none", "-o", "AuthorizedKeysFile="+key+".pub", "-o", "StrictModes=no", "-o", "UsePAM=yes")
+	serveAt(b, theirs, "ssh", "-F", "none", "-N", "-i", key, "-p", strconv.Itoa(sshPort), "-o", "StrictHostKeyChecking=no",
+		"-o", "UserKnownHostsFile=/dev/null", "-R", fmt.Sprint(theirs, ":", guest), "127.0.0.1")
+
+	data, err := os.ReadFile(key)
+	require.NoError(b, err)
+	config := relay.Config{Server: relay.Server{User: me.Username, Host: "127.0.0.1", Port: sshPort}, FirstPort: ours, LastPort: ours}
+	config.Target = func(int) string { return guest }
+	config.Key, err = relay.ParseKey(data)
+	require.NoError(b, err)
+	tunnel := relay.New(config, func() ([]int, error) { return []int{ours}, nil })
+	var running sync.WaitGroup
+	running.Go(func() { tunnel.Run(b.Context(), func() {}) })
+	b.Cleanup(running.Wait)
+	testwait.Until(b, "the tunnel", tunnel.Err)
+
+	for _, direction := range []string{"to", "from"} {
+		times := measure.Turns(b, 1, 7, transfer(ours, direction), transfer(theirs, direction))
+		row := measure.Row{
+			What: fmt.Sprintf("Time to copy %d MiB %s a guest's port", relayedMiB, direction), Ours: times[0].String(), Theirs: "`ssh -R`: " + times[1].String(),
+			Ratio: times[0].Median().Seconds() / times[1].Median().Seconds(), Goal: "≤ 1.25 (0.8 of the throughput)", Where: "encryption and copying",
+		}
+		row.Log(b)
+		relayed = append(relayed, row)
+	}
+}
+
+func reservePort(b *testing.B) int {
+	b.Helper()
+	address, err := testport.Free()
+	require.NoError(b, err)
+	return int(netip.MustParseAddrPort(address).Port())
+}
+
+// serveAt starts a program, and waits until a port accepts connections.
+func serveAt(b *testing.B, port int, program string, args ...string) {
+	b.Helper()
+	cmd := exec.CommandContext(b.Context(), program, args...)
+	require.NoError(b, cmd.Start())
+	b.Cleanup(func() { _ = cmd.Wait() }) // the context kills it
+	testwait.Until(b, program, func() error {
+		conn, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", port))
+		if err == nil {
+			err = conn.Close()
+		}
+		return err
+	})
+}
+
+// serveTransfers stands in for a guest. The first byte of a connection selects the direction.
+func serveTransfers(b *testing.B) (address string) {
+	b.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(b, err)
+	b.Cleanup(func() { _ = listener.Close() })
+	go func() {
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			if direction := []byte{0}; readAll(conn, direction) == nil {
+				_ = exchange(conn, direction[0] == 'f') // the client reports a failure
+			}
+			_ = conn.Close()
+		}
+	}()
+	return listener.Addr().String()
+}
+
+func readAll(conn net.Conn, buffer []byte) error {
+	_, err := io.ReadFull(conn, buffer)
+	return err
+}
+
+// exchange sends or receives the data, followed by an acknowledgment in the other direction.
+func exchange(conn net.Conn, send bool) error {
+	write := func(conn net.Conn, buffer []byte) error {
+		_, err := conn.Write(buffer)
+		return err
+	}
+	data, acknowledge, buffer := readAll, write, make([]byte, 1<<20)
+	if send {
+		data, acknowledge = write, readAll
+	}
+	for range relayedMiB {
+		if err := data(conn, buffer); err != nil {
+			return err
+		}
+	}
+	return acknowledge(conn, buffer[:1])
+}
+
+func transfer(port int, direction string) measure.Side {
+	return measure.Timed(func(context.Context, int) error {
+		conn, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", port))
+		if err != nil {
+			return err
+		}
+		defer conn.Close() //nolint:errcheck // the transfer is acknowledged
+		if _, err := conn.Write([]byte(direction[:1])); err != nil {
+			return err
+		}
+		return exchange(conn, direction == "to")
+	})
+}
+
+func relaySection() *measure.Section {
+	return &measure.Section{
+		Title: measure.Relay, Rows: relayed,
+		Intro: fmt.Sprintf("Measured on %s:\nthe tunnel of `infra-apiserver standalone` through OpenSSH's server on loopback. Both clients use their default cipher.", machine),
+	}
+}
