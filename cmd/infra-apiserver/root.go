@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	"socialweb.computer/infra-apiserver/internal/cmd/standalone"
 	"socialweb.computer/infra-apiserver/internal/util/buildinfo"
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
@@ -20,7 +21,7 @@ func newRoot(ctx context.Context) *cobra.Command {
 		Version:      buildinfo.Version(),
 	}
 	root.SetContext(ctx)
-	root.AddCommand(newServe(), newPreflight(), newDev(), newEtcdCertificates(), newMigrateStore(), newKCP())
+	root.AddCommand(newServe(), newPreflight(), newDev(), standalone.NewCommand(), newEtcdCertificates(), newMigrateStore(), newKCP())
 	return root
 }
 

@@ -1,6 +1,6 @@
 // Package dev runs the whole system in one process: an embedded etcd, an embedded PDS (unless you
 // supply one) and the API server. They listen only locally and keep their data and credentials in one
-// directory.
+// directory. Package standalone runs the same components as a service: see [Service].
 //
 //	d := dev.NewOptions()
 //	d.DataDir = ".infra"

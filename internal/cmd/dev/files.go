@@ -6,9 +6,8 @@ import (
 	"path/filepath"
 )
 
-// writePrivate writes a file that this user alone can read, whole or not at
-// all: the new content takes the name in one rename.
-func writePrivate(path string, content []byte) error {
+// WritePrivate atomically writes a file that only this user can read, and creates its directory.
+func WritePrivate(path string, content []byte) error {
 	dir := filepath.Dir(path)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("writing %s: %w", path, err)

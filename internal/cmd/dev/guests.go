@@ -2,7 +2,6 @@ package dev
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 
@@ -12,20 +11,17 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/rest"
 
-	"socialweb.computer/infra-apiserver/internal/atproto"
-	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/controller/bidder"
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
-	"socialweb.computer/infra-apiserver/internal/controller/hosting"
 	"socialweb.computer/infra-apiserver/internal/controller/requester"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	hostingv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 	hostingclient "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned"
-	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 const (
@@ -38,59 +34,46 @@ const (
 	annotationSeeded = "socialweb.computer/dev-image"
 )
 
-// startGuests runs the three controllers between a requested contract and its guest, until
-// end is called.
-func startGuests(ctx context.Context, steps *Steps, server *rest.Config, p *pds, o *Options) (end func() error, err error) {
-	end = func() error { return nil }
-	err = steps.Do(ctx, "guests", func(ctx context.Context) (string, error) {
-		agent, err := local.FindAgent(o.GuestAgent)
-		if err != nil {
-			return "", fmt.Errorf("--guests %s: %w", o.Guests, err)
-		}
-		g := &guests{providers: map[string]*local.Provider{}}
-		end = g.close
-		how, image, err := g.addProviders(ctx, o, agent, p.DID)
-		if err != nil {
-			return "", err
-		}
-		if err := seedOffer(ctx, server, p, o.Guests, image); err != nil {
-			return "", err
-		}
-		if err := g.addControllers(server, p, filepath.Join(o.DataDir, "secrets")); err != nil {
-			return "", err
-		}
-		end = g.start(ctx)
-		if err := g.ready(ctx); err != nil {
-			return "", err
-		}
-		return "run as " + how + ", hosted by " + p.bidder.did, published(ctx, server)
-	})
+// configureGuests sets up the market of --guests, in which a second account hosts the guests.
+func (o *Options) configureGuests(ctx context.Context, server *rest.Config, p *pds, m *Market) error {
+	agent, err := local.FindAgent(o.GuestAgent)
 	if err != nil {
-		return nil, errors.Join(err, end())
+		return fmt.Errorf("--guests %s: %w", o.Guests, err)
 	}
-	return end, nil
-}
-
-// published returns once others can see the offer. A PDS that doesn't answer must not keep
-// the server from starting.
-func published(ctx context.Context, server *rest.Config) error {
-	hosts, err := hostingclient.NewForConfig(server)
+	m.Host, m.Offer, m.Providers = "dev", offerName, map[string]*local.Provider{}
+	m.Rules = &requester.Rules{Bidders: []string{p.bidder.did}, MaxPrice: market.Free, AllowPrivate: true}
+	how, image, err := o.addProviders(ctx, m, agent, p.DID)
 	if err != nil {
 		return err
+	}
+	m.Summary = "run as " + how + ", hosted by " + p.bidder.did
+	return seedOffer(ctx, server, p, o.Guests, image)
+}
+
+// published waits until an offer is Ready. An unavailable PDS or relay must not keep the server from starting,
+// so after a timeout it returns a remark with the cause.
+func published(ctx context.Context, server *rest.Config, offer string) (problem string, err error) {
+	hosts, err := hostingclient.NewForConfig(server)
+	if err != nil {
+		return "", err
 	}
 	waiting, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
 	err = wait.PollUntilContextCancel(waiting, readyPoll, true, func(ctx context.Context) (bool, error) {
-		o, err := hosts.HostingV1alpha1().ComputeOffers().Get(ctx, offerName, metav1.GetOptions{})
+		o, err := hosts.HostingV1alpha1().ComputeOffers().Get(ctx, offer, metav1.GetOptions{})
 		if err != nil {
 			return apierrors.IsNotFound(err), framework.IgnoreGone(err) // a user has deleted it
 		}
-		return meta.IsStatusConditionTrue(o.Status.Conditions, hostingv1alpha1.ConditionReady), nil
+		ready := meta.FindStatusCondition(o.Status.Conditions, hostingv1alpha1.ConditionReady)
+		if ready != nil {
+			problem = ": " + printable.Line(ready.Message)
+		}
+		return ready != nil && ready.Status == metav1.ConditionTrue && ready.ObservedGeneration == o.Generation, nil
 	})
 	if ctx.Err() == nil && wait.Interrupted(err) {
-		return nil
+		return "; the offer is not ready yet" + problem, nil
 	}
-	return err
+	return "", err
 }
 
 // seedOffer makes the AtprotoRepo and the ComputeOffer of the account that hosts guests.
@@ -103,10 +86,10 @@ func seedOffer(ctx context.Context, server *rest.Config, p *pds, providerName st
 	if err := seedRepo(ctx, client.SocialwebV1alpha1().AtprotoRepos(), &v1alpha1.AtprotoRepo{
 		ObjectMeta: metav1.ObjectMeta{Name: bidderName},
 		Spec: v1alpha1.AtprotoRepoSpec{
-			DID: p.bidder.did, PDS: p.bidder.url, Execution: v1alpha1.ExecutionObserveOnly,
+			DID: p.bidder.did, Execution: v1alpha1.ExecutionObserveOnly,
 			CredentialsRef: &v1alpha1.CredentialsReference{Name: bidderName},
 		},
-	}); err != nil {
+	}, func(spec *v1alpha1.AtprotoRepoSpec) { spec.PDS = p.bidder.url }); err != nil {
 		return err
 	}
 	hosts, err := hostingclient.NewForConfig(server)
@@ -137,24 +120,14 @@ func seedOffer(ctx context.Context, server *rest.Config, p *pds, providerName st
 	return err
 }
 
-// guests are the controllers between a contract and its guest.
-type guests struct {
-	run       []func(context.Context) error
-	readies   []<-chan struct{}
-	network   *market.Network
-	providers map[string]*local.Provider
-	warnings  map[string]bidder.Warning
-	ended     chan error
-}
-
 // addProviders creates the providers. It returns how new guests run, and their image. The local provider
 // always runs, so that --guests=qemu keeps the guests of earlier starts.
-func (g *guests) addProviders(ctx context.Context, o *Options, agent, tenant string) (how string, image hostingv1alpha1.OfferedImage, err error) {
+func (o *Options) addProviders(ctx context.Context, m *Market, agent, tenant string) (how string, image hostingv1alpha1.OfferedImage, err error) {
 	here, err := local.New(local.Config{Dir: filepath.Join(o.DataDir, "guests"), Agent: agent, Tenants: []string{tenant}, StopGuestsOnExit: true})
 	if err != nil {
 		return "", image, err
 	}
-	g.providers[local.Name] = here
+	m.Providers[local.Name] = here
 	if o.Guests == GuestsLocal {
 		return "local processes", hostingv1alpha1.OfferedImage{Name: localImage, Description: "The programs of the machine that runs the dev server"}, nil
 	}
@@ -162,96 +135,18 @@ func (g *guests) addProviders(ctx context.Context, o *Options, agent, tenant str
 	if err != nil {
 		return "", image, fmt.Errorf("--guests qemu: %w", err)
 	}
-	g.providers[qemu.Name] = machines
+	m.Providers[qemu.Name] = machines
 	w, err := machines.Warning(ctx)
 	if err != nil {
 		return "", image, fmt.Errorf("--guests qemu: %w", err)
 	}
 	how = "virtual machines"
 	if w != nil {
-		g.warnings = map[string]bidder.Warning{qemu.Name: bidder.Warning(*w)}
+		m.Warnings = map[string]bidder.Warning{qemu.Name: bidder.Warning(*w)}
 		if w.Reason == qemu.ReasonEmulated {
 			how = "emulated virtual machines (without KVM they are slow and not isolated)"
 		}
 	}
 	image, err = o.machineImage()
 	return how, image, err
-}
-
-// close stops the guests.
-func (g *guests) close() error {
-	var errs []error
-	for _, p := range g.providers {
-		errs = append(errs, p.Close())
-	}
-	return errors.Join(errs...)
-}
-
-// addControllers creates the controllers, but does not start them.
-func (g *guests) addControllers(server *rest.Config, p *pds, secrets string) error {
-	ids, keys, client := p.ids, p.keys, pdsnet.NewHTTPClient(true)
-	if ids == nil {
-		ids = &atproto.DIDResolver{PLCURL: p.plc, HTTP: client}
-	}
-	if keys == nil {
-		keys = atproto.NewKeys(ids, nil)
-	}
-	g.network = market.NewNetwork(market.NetworkConfig{
-		Identities: ids, Keys: keys, HTTP: client, Dialer: pdsnet.NewDialer(true),
-	})
-	asks, err := requester.New(requester.Config{
-		Server: server, Workspaces: true, Network: g.network, Secrets: requester.DirectorySecrets(secrets),
-		Rules: requester.Rules{Bidders: []string{p.bidder.did}, MaxPrice: market.Free, AllowPrivate: true},
-	})
-	if err != nil {
-		return err
-	}
-	bids, err := bidder.New(bidder.Config{Server: server, Workspaces: true, Network: g.network, Warnings: g.warnings})
-	if err != nil {
-		return err
-	}
-	providers := map[string]provider.Provider{}
-	for name, p := range g.providers {
-		providers[name] = p
-	}
-	hosts, err := hosting.New(hosting.Config{Server: server, Workspaces: true, Host: "dev", Providers: providers})
-	if err != nil {
-		return err
-	}
-	g.run = []func(context.Context) error{asks.Run, bids.Run, hosts.Run}
-	g.readies = []<-chan struct{}{asks.Ready(), bids.Ready(), hosts.Ready()}
-	g.ended = make(chan error, len(g.run))
-	return nil
-}
-
-// start the controllers; end returns when they and the guests have ended.
-func (g *guests) start(ctx context.Context) (end func() error) {
-	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	for _, run := range g.run {
-		go func() { g.ended <- run(ctx) }()
-	}
-	return func() error {
-		cancel()
-		var errs []error
-		for range g.run {
-			errs = append(errs, <-g.ended)
-		}
-		g.network.Wait()
-		return errors.Join(append(errs, g.close())...)
-	}
-}
-
-// ready returns when all are at work.
-func (g *guests) ready(ctx context.Context) error {
-	for _, r := range g.readies {
-		select {
-		case <-r:
-		case <-ctx.Done():
-			return ctx.Err()
-		case err := <-g.ended:
-			g.ended <- err
-			return fmt.Errorf("a controller stopped unexpectedly: %w", err)
-		}
-	}
-	return nil
 }

@@ -35,5 +35,5 @@ func WriteKubeconfig(path, server string, pki PKI) error {
 	if err != nil {
 		return fmt.Errorf("kubeconfig: %w", err)
 	}
-	return writePrivate(path, content)
+	return WritePrivate(path, content)
 }

@@ -44,18 +44,24 @@ func (o *Options) checkMachines() []error {
 
 // machineImage returns the image that the offer lists with --guests=qemu.
 func (o *Options) machineImage() (hostingv1alpha1.OfferedImage, error) {
-	if o.QEMUImage == "" {
-		return hostingv1alpha1.OfferedImage{Name: "debian-13", Source: defaultImage, Description: "Debian 13 cloud image"}, nil
-	}
-	image := hostingv1alpha1.OfferedImage{Name: "custom", Source: o.QEMUImage, Description: "The image that the dev server was started with"}
-	if strings.Contains(o.QEMUImage, "://") {
-		return image, nil
-	}
-	var err error
-	if image.Source, err = fileSource(o.QEMUImage); err != nil {
+	image, err := PinImage(o.QEMUImage)
+	if err != nil {
 		return image, fmt.Errorf("--qemu-guests-image: %w", err)
 	}
 	return image, nil
+}
+
+// PinImage returns the offered image for a path, or for a URL with a checksum. The default is Debian 13.
+func PinImage(source string) (image hostingv1alpha1.OfferedImage, err error) {
+	if source == "" {
+		return hostingv1alpha1.OfferedImage{Name: "debian-13", Source: defaultImage, Description: "Debian 13 cloud image"}, nil
+	}
+	if !strings.Contains(source, "://") {
+		if source, err = fileSource(source); err != nil {
+			return image, err
+		}
+	}
+	return hostingv1alpha1.OfferedImage{Name: "custom", Source: source}, qemu.CheckSource(source)
 }
 
 // fileSource returns the URL of a directory, or the URL and the checksum of a file.

@@ -64,6 +64,9 @@ type Options struct {
 	// the PDS's own word where it is on loopback.
 	PLC string
 
+	// Service, if set, runs the server for a real account. Guests, PDS and the options that belong to them are then unused.
+	Service *Service
+
 	// Out gets the start steps.
 	Out io.Writer
 	// Clock for times that are shown and certificates that expire.

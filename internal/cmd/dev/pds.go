@@ -64,9 +64,9 @@ type account struct {
 func (a account) write(dataDir, repo string) error {
 	dir := filepath.Join(credentialsDir(dataDir), workspace, repo)
 	return errors.Join(
-		writePrivate(filepath.Join(dir, credentials.IdentifierKey), []byte(a.did+"\n")),
-		writePrivate(filepath.Join(dir, credentials.PasswordKey), []byte(a.password+"\n")),
-		writePrivate(filepath.Join(dir, credentials.PDSKey), []byte(a.url+"\n")),
+		WritePrivate(filepath.Join(dir, credentials.IdentifierKey), []byte(a.did+"\n")),
+		WritePrivate(filepath.Join(dir, credentials.PasswordKey), []byte(a.password+"\n")),
+		WritePrivate(filepath.Join(dir, credentials.PDSKey), []byte(a.url+"\n")),
 	)
 }
 
@@ -171,7 +171,7 @@ func (p *pds) write(dataDir string) error {
 		return fmt.Errorf("pds.json: %w", err)
 	}
 	errs := []error{
-		writePrivate(filepath.Join(dataDir, "pds.json"), append(b, '\n')),
+		WritePrivate(filepath.Join(dataDir, "pds.json"), append(b, '\n')),
 		account{p.URL, p.DID, p.creds.Password}.write(dataDir, repoName),
 	}
 	if p.bidder != nil {

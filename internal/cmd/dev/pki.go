@@ -92,10 +92,10 @@ func ensurePair(certFile, keyFile string, now time.Time, ca *certpair.Pair, temp
 	}
 	// The key first: a crash between the two leaves a certificate that doesn't
 	// fit its key, which the next start makes anew.
-	if err := writePrivate(keyFile, keyPEM); err != nil {
+	if err := WritePrivate(keyFile, keyPEM); err != nil {
 		return nil, err
 	}
-	return p, writePrivate(certFile, certPEM)
+	return p, WritePrivate(certFile, certPEM)
 }
 
 // loadPair reads a pair; nil where a file is missing, unreadable or doesn't fit the

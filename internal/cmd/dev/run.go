@@ -28,12 +28,16 @@ func Run(ctx context.Context, o *Options) (err error) {
 
 	// Taken first: a port that isn't free is the likeliest fault, and should not
 	// cost the start of everything else.
-	l, err := listen(ctx, o.Port, "--secure-port")
+	portName := "--secure-port"
+	if o.Service != nil {
+		portName = "port"
+	}
+	l, err := listen(ctx, o.Port, portName)
 	if err != nil {
 		return err
 	}
 	defer l.Close() //nolint:errcheck // the server has closed it in most cases
-	if o.PDS == "" {
+	if o.PDS == "" && o.Service == nil {
 		// The embedded PDS listens itself, later; etcd need not start for nothing.
 		free, err := listen(ctx, o.PDSPort, "--pds-port")
 		if err != nil {
@@ -50,6 +54,9 @@ func Run(ctx context.Context, o *Options) (err error) {
 	}
 	defer func() { err = errors.Join(err, etcd.Close()) }()
 
+	if o.Service != nil {
+		return serve(ctx, o, steps, etcd, &pds{PDSInfo: PDSInfo{DID: o.Service.DID}, plc: o.PLC}, l)
+	}
 	var p *pds
 	if err := steps.Do(ctx, "PDS", func(ctx context.Context) (string, error) {
 		p, err = openPDS(ctx, o)
@@ -106,13 +113,13 @@ func serve(ctx context.Context, o *Options, steps *Steps, etcd *Etcd, p *pds, l 
 	ended := make(chan error, 1)
 	server, err := startServer(ctx, serverCtx, steps, ended, func() (*infraserver.Server, error) {
 		return newServer(etcd, l, pki, p, o)
-	}, info.Server, p)
+	}, info.Server, p, o)
 	endController, endGuests := func() error { return nil }, func() error { return nil }
 	if err == nil && o.Controller && o.ComputeContracts {
 		endController, err = startController(ctx, steps, server.GenericAPIServer.LoopbackClientConfig, o.Deadlines)
 	}
-	if err == nil && o.Guests != "" {
-		if endGuests, err = startGuests(ctx, steps, server.GenericAPIServer.LoopbackClientConfig, p, o); err != nil {
+	if err == nil && (o.Guests != "" || o.Service != nil) {
+		if endGuests, err = startMarket(ctx, steps, server.GenericAPIServer.LoopbackClientConfig, p, o); err != nil {
 			err = errors.Join(err, endController())
 		}
 	}
@@ -140,7 +147,7 @@ func serve(ctx context.Context, o *Options, steps *Steps, etcd *Etcd, p *pds, l 
 
 // startServer runs the server on serverCtx until ended is closed, and returns
 // when it is ready and has its AtprotoRepo.
-func startServer(ctx, serverCtx context.Context, steps *Steps, ended chan error, newServer func() (*infraserver.Server, error), url string, p *pds) (*infraserver.Server, error) {
+func startServer(ctx, serverCtx context.Context, steps *Steps, ended chan error, newServer func() (*infraserver.Server, error), url string, p *pds, o *Options) (*infraserver.Server, error) {
 	var s *infraserver.Server
 	if err := steps.Do(ctx, "API server", func(ctx context.Context) (string, error) {
 		var err error
@@ -157,7 +164,7 @@ func startServer(ctx, serverCtx context.Context, steps *Steps, ended chan error,
 		return nil, err
 	}
 	return s, steps.Do(ctx, "AtprotoRepo "+repoName, func(ctx context.Context) (string, error) {
-		if err := seed(ctx, s.GenericAPIServer.LoopbackClientConfig, p); err != nil {
+		if err := seed(ctx, s.GenericAPIServer.LoopbackClientConfig, p, o); err != nil {
 			return "", err
 		}
 		return settled(ctx, s.GenericAPIServer.LoopbackClientConfig)

@@ -34,7 +34,7 @@ var conflicts = wait.Backoff{Steps: 9, Duration: 10 * time.Millisecond, Factor: 
 // seed makes the AtprotoRepo that binds everything to the account of the PDS, or
 // tells an existing one where the PDS is now. Whatever else a user changed in it
 // stays.
-func seed(ctx context.Context, c *rest.Config, p *pds) error {
+func seed(ctx context.Context, c *rest.Config, p *pds, o *Options) error {
 	client, err := versioned.NewForConfig(c)
 	if err != nil {
 		return err
@@ -42,14 +42,15 @@ func seed(ctx context.Context, c *rest.Config, p *pds) error {
 	return seedRepo(ctx, client.SocialwebV1alpha1().AtprotoRepos(), &v1alpha1.AtprotoRepo{
 		ObjectMeta: metav1.ObjectMeta{Name: repoName},
 		Spec: v1alpha1.AtprotoRepoSpec{
-			DID: p.DID, PDS: p.URL, Default: true,
+			DID: p.DID, Default: true,
 			CredentialsRef: &v1alpha1.CredentialsReference{Name: repoName},
 		},
-	})
+	}, func(spec *v1alpha1.AtprotoRepoSpec) { o.configureRepo(p, spec) })
 }
 
-// seedRepo makes an AtprotoRepo, or tells the one that is there where its PDS is now.
-func seedRepo(ctx context.Context, repos typed.AtprotoRepoInterface, want *v1alpha1.AtprotoRepo) error {
+// seedRepo creates an AtprotoRepo. It applies configure to the new or the existing object.
+func seedRepo(ctx context.Context, repos typed.AtprotoRepoInterface, want *v1alpha1.AtprotoRepo, configure func(*v1alpha1.AtprotoRepoSpec)) error {
+	configure(&want.Spec)
 	_, err := repos.Create(ctx, want, metav1.CreateOptions{FieldManager: "dev"})
 	if err == nil || !apierrors.IsAlreadyExists(err) {
 		return err
@@ -62,10 +63,10 @@ func seedRepo(ctx context.Context, repos typed.AtprotoRepoInterface, want *v1alp
 		if r.Spec.DID != want.Spec.DID {
 			return fmt.Errorf("AtprotoRepo %s uses account %s, not %s: the data directory or database belongs to another account", want.Name, r.Spec.DID, want.Spec.DID)
 		}
-		if r.Spec.PDS == want.Spec.PDS {
+		was := r.Spec
+		if configure(&r.Spec); r.Spec == was {
 			return nil
 		}
-		r.Spec.PDS = want.Spec.PDS
 		_, err = repos.Update(ctx, r, metav1.UpdateOptions{FieldManager: "dev"})
 		return err
 	})

@@ -18,7 +18,7 @@ import (
 func (o *Options) Validate() error {
 	errs := o.checkPorts()
 	if o.PDS+o.Identifier+o.PasswordFile == "" {
-		if o.PLC != "" {
+		if o.PLC != "" && o.Service == nil {
 			errs = append(errs, fmt.Errorf("--plc-url %q: requires --pds: set --pds or remove --plc-url", o.PLC))
 		}
 	} else {

@@ -1,0 +1,123 @@
+package standalone
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"go.yaml.in/yaml/v3"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+)
+
+// accounts resolves handles, and remembers them for the comments in the configuration.
+type accounts struct {
+	ids     atproto.Identities
+	handles map[string]string // by DID
+}
+
+func newAccounts(c *Config) *accounts { return &accounts{c.identities(), map[string]string{}} }
+
+// resolve returns the DIDs and keywords for a list of names, without duplicates. The error starts with the invalid name.
+func (a *accounts) resolve(ctx context.Context, names ...string) ([]string, error) {
+	out := []string{}
+	for _, name := range names {
+		did, err := name, error(nil)
+		if !isKeyword(name) {
+			if did, err = atproto.ResolveAccount(ctx, a.ids, name); err != nil {
+				return nil, err
+			}
+			if handle, _ := atproto.ParseAccount(name); handle != did {
+				a.handles[did] = handle
+			}
+		}
+		if !slices.Contains(out, did) {
+			out = append(out, did)
+		}
+	}
+	return out, nil
+}
+
+// format returns a valid configuration file in which each resolved DID has its handle as a comment.
+func (a *accounts) format(document *yaml.Node) ([]byte, error) {
+	walk(document, func(n *yaml.Node) {
+		if handle := a.handles[n.Value]; handle != "" && n.LineComment == "" {
+			n.LineComment = handle
+		}
+	})
+	data, err := formatYAML(document)
+	if err == nil {
+		_, err = parseConfig(data)
+	}
+	return data, err
+}
+
+// newAllow returns a command that edits the list of accounts at a key of a section.
+func (c *cli) newAllow(use, section, key, short string) *cobra.Command {
+	var remove bool
+	cmd := &cobra.Command{
+		Use:   use + " (HANDLE | DID | vouched)...",
+		Short: short,
+		Long: fmt.Sprintf("%s, by adding their DIDs to %s.%s in the configuration file. The keyword vouched stands for the accounts that "+
+			"you have vouched for. Removing an account ends no guest.", short, section, key),
+		Args: cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			config, data, err := readConfig(c.configPath())
+			if err != nil {
+				return err
+			}
+			if section == "offer" && config.Offer == nil {
+				return fmt.Errorf("%s has no offer: to add one, move the file away and run infra-apiserver standalone setup with --offer-to", c.configPath())
+			}
+			names := newAccounts(config)
+			dids, err := names.resolve(cmd.Context(), args...)
+			if err != nil {
+				return err
+			}
+			document, err := parseYAML(data)
+			if err != nil {
+				return err
+			}
+			list := child(child(document.Content[0], section, yaml.MappingNode), key, yaml.SequenceNode)
+			for _, did := range dids {
+				at := slices.IndexFunc(list.Content, func(n *yaml.Node) bool { return n.Value == did })
+				switch {
+				case remove && at < 0:
+					return fmt.Errorf("%s.%s does not contain %s, so nothing was changed", section, key, did)
+				case remove:
+					list.Content = slices.Delete(list.Content, at, at+1)
+				case at < 0:
+					list.Content = append(list.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: did})
+				}
+			}
+			if data, err = names.format(document); err != nil {
+				return err
+			}
+			if err := dev.WritePrivate(c.configPath(), data); err != nil {
+				return err
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "Updated %s. To apply the change, restart the service:\n  %s\n", c.configPath(), c.serviceCommand("restart"))
+			return nil
+		},
+	}
+	cmd.Flags().BoolVar(&remove, "remove", false, "Remove the accounts instead.")
+	return cmd
+}
+
+// child returns the value of a key in block style. It creates a value that is missing or null.
+func child(mapping *yaml.Node, key string, kind yaml.Kind) *yaml.Node {
+	for pair := range slices.Chunk(mapping.Content, 2) {
+		if value := pair[1]; pair[0].Value == key {
+			if value.Kind == yaml.AliasNode {
+				*value = yaml.Node{Kind: kind, Content: slices.Clone(value.Alias.Content)}
+			}
+			value.Kind, value.Tag, value.Value, value.Style = kind, "", "", 0
+			return value
+		}
+	}
+	value := &yaml.Node{Kind: kind}
+	mapping.Content, mapping.Style = append(mapping.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: key}, value), 0
+	return value
+}

@@ -1,0 +1,191 @@
+package standalone
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	"socialweb.computer/infra-apiserver/internal/server/credentials"
+)
+
+// backupFormat is the version of the backup's layout.
+const backupFormat = 1
+
+// backedUp lists the files and directories of the data directory that a backup contains.
+var backedUp = []string{"credentials", "pki", "secrets", relayKeyFile}
+
+// backup is the content of a backup file, which is JSON in gzip format.
+type backup struct {
+	Format    int       `json:"format"`
+	CreatedAt time.Time `json:"createdAt"`
+	// Config is the configuration file.
+	Config []byte `json:"config"`
+	// Files maps paths in the data directory to their contents.
+	Files map[string][]byte `json:"files"`
+	// Store maps the store's keys to their values.
+	Store map[string][]byte `json:"store"`
+}
+
+func (c *cli) newBackup() *cobra.Command {
+	return &cobra.Command{
+		Use:   "backup FILE",
+		Short: "Save the configuration, the credentials and the store in one file",
+		Long: "Save the configuration, the credentials, the Secrets and the store in one file. The service can keep running.\n\n" +
+			"Anyone who has the file can use your account and log in to your guests. It contains neither guests' disks nor an OAuth session.",
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if _, err := readBackup(args[0]); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return fmt.Errorf("%s exists and is not a backup: choose another name", args[0])
+			}
+			config, file, err := readConfig(c.configPath())
+			if err != nil {
+				return err
+			}
+			b := &backup{Format: backupFormat, CreatedAt: time.Now().UTC(), Config: file}
+			if b.Files, err = config.readFiles(); err != nil {
+				return err
+			}
+			if err := config.withStore(cmd.Context(), func(client *clientv3.Client) (err error) {
+				b.Store, err = dumpStore(cmd.Context(), client)
+				return err
+			}); err != nil {
+				return err
+			}
+			var data bytes.Buffer
+			compressor := gzip.NewWriter(&data)
+			if err := errors.Join(json.NewEncoder(compressor).Encode(b), compressor.Close()); err != nil {
+				return err
+			}
+			if err := dev.WritePrivate(args[0], data.Bytes()); err != nil {
+				return err
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "Saved the backup in %s. Keep it secret, and away from this machine.\n", args[0])
+			return nil
+		},
+	}
+}
+
+// readFiles returns the files to back up.
+func (c *Config) readFiles() (map[string][]byte, error) {
+	files, data := map[string][]byte{}, os.DirFS(c.DataDir)
+	for _, root := range backedUp {
+		err := fs.WalkDir(data, root, func(path string, entry fs.DirEntry, err error) error {
+			if err != nil || entry.IsDir() || root == "credentials" && entry.Name() == credentials.OAuthKey {
+				return err
+			}
+			files[path], err = fs.ReadFile(data, path)
+			return err
+		})
+		if _, missing := fs.Stat(data, root); err != nil && !errors.Is(missing, fs.ErrNotExist) {
+			return nil, err
+		}
+	}
+	return files, nil
+}
+
+// readBackup reads and validates a whole backup.
+func readBackup(path string) (*backup, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close() //nolint:errcheck // only read
+	b := &backup{}
+	var data []byte
+	reader, err := gzip.NewReader(f)
+	if err == nil {
+		data, err = io.ReadAll(reader) // only the end of the stream verifies the checksum
+	}
+	if err != nil || json.Unmarshal(data, b) != nil || b.Format == 0 {
+		return nil, fmt.Errorf("%s is damaged or not a backup: specify a file that infra-apiserver standalone backup wrote", path)
+	}
+	if b.Format != backupFormat {
+		return nil, fmt.Errorf("%s has format %d: restore it with the version that wrote it, or a later one", path, b.Format)
+	}
+	for name := range b.Files {
+		if root, _, _ := strings.Cut(name, "/"); !fs.ValidPath(name) || !slices.Contains(backedUp, root) {
+			return nil, fmt.Errorf("%s contains the unexpected file %.100q: specify a file that infra-apiserver standalone backup wrote", path, name)
+		}
+	}
+	return b, nil
+}
+
+func (c *cli) newRestore() *cobra.Command {
+	return &cobra.Command{
+		Use:   "restore FILE",
+		Short: "Restore the store from a backup, on this machine or a new one",
+		Long: "Restore the store from a backup. Stop the service first. The configuration, credentials and Secrets are restored only if " +
+			"they are missing, and guests' disks are never changed.\n\nThe previous embedded store is kept next to the new one. A database must be empty.",
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			b, err := readBackup(args[0])
+			if err != nil {
+				return err
+			}
+			return c.restore(cmd.Context(), b, cmd.OutOrStdout())
+		},
+	}
+}
+
+func (c *cli) restore(ctx context.Context, b *backup, out io.Writer) error {
+	saved, err := parseConfig(b.Config)
+	if err != nil {
+		return fmt.Errorf("the configuration in the backup: %w", err)
+	}
+	config := saved
+	if _, err := os.Lstat(c.configPath()); err == nil {
+		if config, err = c.load(); err != nil {
+			return err
+		}
+	}
+	if config.Account != saved.Account {
+		return fmt.Errorf("the backup belongs to %s, but %s uses %s: choose another backup or another --config", saved.Account, c.configPath(), config.Account)
+	}
+	lock, err := dev.AcquireLock(config.DataDir)
+	if errors.Is(err, dev.ErrLocked) {
+		return errors.New("the service is running: stop it first; its guests keep running")
+	}
+	if err != nil {
+		return err
+	}
+	defer lock.Release() //nolint:errcheck // the process exits
+	previous, err := config.loadStore(ctx, b.Store)
+	if err != nil {
+		return err
+	}
+	files := map[string][]byte{c.configPath(): b.Config}
+	for name, content := range b.Files {
+		files[config.path(filepath.FromSlash(name))] = content
+	}
+	for path, content := range files {
+		if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
+			if err := dev.WritePrivate(path, content); err != nil {
+				return err
+			}
+		}
+	}
+	fmt.Fprintf(out, "Restored the backup from %s.\n", b.CreatedAt.Format(time.RFC3339))
+	if previous != "" {
+		fmt.Fprintf(out, "The previous store is in %s.\n", previous)
+	}
+	if b.Files[credentialsDir+"/"+credentials.PasswordKey] == nil {
+		fmt.Fprintln(out, "A backup contains no OAuth session, so log in again:\n  infra-apiserver standalone login --oauth")
+	}
+	fmt.Fprintf(out, "Start the service, and then look for guests that are newer than the backup:\n  %s\n  kubectl-infra orphans\n%s",
+		c.serviceCommand("enable --now"), config.installKubeconfig())
+	return nil
+}

@@ -1,0 +1,69 @@
+package standalone
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/pkg/apiserver"
+)
+
+// cli contains what all subcommands share.
+type cli struct {
+	// config is the value of --config.
+	config string
+}
+
+func (c *cli) configPath() string {
+	path, _ := defaultPaths()
+	return cmp.Or(c.config, path)
+}
+
+func (c *cli) load() (*Config, error) {
+	config, _, err := readConfig(c.configPath())
+	return config, err
+}
+
+// serviceCommand returns the command that starts or restarts the service.
+func (c *cli) serviceCommand(systemctl string) string {
+	switch {
+	case c.configPath() == systemConfig:
+		return "sudo systemctl " + systemctl + " infra-apiserver"
+	case c.config != "":
+		return fmt.Sprintf("infra-apiserver standalone --config %q", c.config)
+	}
+	return "infra-apiserver standalone"
+}
+
+func (c *Config) identities() *atproto.DIDResolver {
+	return &atproto.DIDResolver{PLCURL: c.PLCURL, HTTP: pdsnet.NewHTTPClient(c.AllowPrivateAddresses)}
+}
+
+// NewCommand returns the standalone command with its subcommands.
+func NewCommand() *cobra.Command {
+	c := &cli{}
+	cmd := &cobra.Command{
+		Use:   "standalone",
+		Short: "Request or offer guests on one machine, without a cluster",
+		Long: "Run the API server, its store and the controllers as one service. Start with infra-apiserver standalone setup, which " +
+			"writes the configuration file. Guests keep running when the service stops.",
+		Args:              cobra.NoArgs,
+		PersistentPreRunE: func(*cobra.Command, []string) error { return apiserver.NewOptions().SetGlobals() },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			config, err := c.load()
+			if err != nil {
+				return err
+			}
+			return serve(cmd.Context(), config, cmd.OutOrStdout())
+		},
+	}
+	cmd.PersistentFlags().StringVar(&c.config, "config", "", "The configuration file. Defaults to "+systemConfig+
+		" for root, and to ~/.config/infra-apiserver/standalone.yaml for other users.")
+	cmd.AddCommand(c.newSetup(), c.newLogin(), c.newBackup(), c.newRestore(),
+		c.newAllow("offer-to", "offer", "requesters", "Allow accounts to request guests from this machine"),
+		c.newAllow("request-from", "request", "bidders", "Allow accounts to host your guests"))
+	return cmd
+}

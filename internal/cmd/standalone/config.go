@@ -1,0 +1,100 @@
+package standalone
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+// Config is the configuration file. docs/standalone.md describes its keys.
+type Config struct {
+	Account               string   `json:"account"`
+	DataDir               string   `json:"dataDir"`
+	Port                  int      `json:"port,omitempty"`
+	Database              string   `json:"database,omitempty"`
+	PLCURL                string   `json:"plcURL,omitempty"`
+	MarketEvents          string   `json:"marketEvents,omitempty"`
+	AllowPrivateAddresses bool     `json:"allowPrivateAddresses,omitempty"`
+	Request               *Request `json:"request,omitempty"`
+	Offer                 *Offer   `json:"offer,omitempty"`
+}
+
+// Request enables requesting guests.
+type Request struct {
+	Bidders  []string `json:"bidders"`
+	MaxPrice string   `json:"maxPrice,omitempty"`
+}
+
+// Offer enables hosting guests. Most fields are those of a ComputeOffer's spec.
+type Offer struct {
+	Requesters             []string                 `json:"requesters"`
+	Provider               string                   `json:"provider,omitempty"`
+	Images                 []hosting.OfferedImage   `json:"images"`
+	Capacity               *hosting.OfferedCapacity `json:"capacity,omitempty"`
+	LargestGuest           *hosting.GuestSize       `json:"largestGuest,omitempty"`
+	Price                  *hosting.Price           `json:"price,omitempty"`
+	GuestsPerRequester     *int32                   `json:"guestsPerRequester,omitempty"`
+	KeepUnreachableSeconds *int32                   `json:"keepUnreachableSeconds,omitempty"`
+	Address                string                   `json:"address,omitempty"`
+	Ports                  string                   `json:"ports,omitempty"`
+	Reach                  []string                 `json:"reach,omitempty"`
+	Relay                  *Relay                   `json:"relay,omitempty"`
+}
+
+// Relay publishes the guests' ports on an SSH server.
+type Relay struct {
+	Server  string `json:"server"`
+	HostKey string `json:"hostKey"`
+}
+
+// defaultPaths returns the configuration file and the data directory: the system's for root, and otherwise the user's.
+func defaultPaths() (config, data string) {
+	home, err := os.UserHomeDir()
+	if os.Geteuid() == 0 || err != nil {
+		return systemConfig, "/var/lib/infra-apiserver"
+	}
+	return filepath.Join(home, ".config/infra-apiserver/standalone.yaml"), filepath.Join(home, ".local/state/infra-apiserver")
+}
+
+// systemConfig is the file that the systemd unit uses.
+const systemConfig = "/etc/infra-apiserver/standalone.yaml"
+
+// readConfig returns the validated configuration and the file's content.
+func readConfig(path string) (*Config, []byte, error) {
+	data, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil, fmt.Errorf("%s does not exist: run infra-apiserver standalone setup, use sudo for the system's service, or specify --config", path)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	c, err := parseConfig(data)
+	if err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return c, data, nil
+}
+
+func parseConfig(data []byte) (*Config, error) {
+	c := &Config{}
+	if err := decodeStrict(data, c); err != nil {
+		return nil, err
+	}
+	return c, c.validate()
+}
+
+func (c *Config) path(name ...string) string {
+	return filepath.Join(append([]string{c.DataDir}, name...)...)
+}
+
+// Files in the data directory.
+const (
+	relayKeyFile   = "relay.key"
+	endpointFile   = "etcd.endpoint"
+	credentialsDir = "credentials/default/" + dev.RepoName
+)

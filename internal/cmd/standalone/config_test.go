@@ -1,0 +1,94 @@
+package standalone
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"unicode/utf16"
+
+	"github.com/stretchr/testify/require"
+)
+
+const validConfig = `# Bob's machine
+account: did:web:bob.example.com
+dataDir: /var/lib/infra-apiserver
+request:
+  maxPrice: 0
+offer:
+  requesters: [did:web:alice.example.com] # a friend
+  images:
+    - {name: small, source: "file:///srv/images/small"}
+  capacity: {cpu: 4, memory: 8Gi}
+  price: {amount: 0.10, currency: EUR, per: Hour}
+  address: bob.example.com
+`
+
+func TestConfigAsEditorsSaveIt(t *testing.T) {
+	want, err := parseConfig([]byte(validConfig))
+	require.NoError(t, err)
+	require.Equal(t, "0.10", want.Offer.Price.Amount)
+	wide := []byte{0xff, 0xfe}
+	for _, unit := range utf16.Encode([]rune(validConfig)) {
+		wide = append(wide, byte(unit), byte(unit>>8))
+	}
+	for _, variant := range []string{
+		"\ufeff" + validConfig, strings.ReplaceAll(validConfig, "\n", "\r\n"), strings.TrimSpace(validConfig),
+		"---\n" + validConfig + "---\n", string(wide),
+	} {
+		got, err := parseConfig([]byte(variant))
+		require.NoError(t, err, "%q", variant)
+		require.Equal(t, want, got)
+	}
+}
+
+func TestInvalidConfig(t *testing.T) {
+	for _, c := range []struct{ old, new, want string }{
+		{"requesters", "requestors", `line 7: unknown key "offer.requestors": use one of address, capacity,`},
+		{"dataDir", "datadir", `unknown key "datadir"`},
+		{"8Gi", "8GB", `line 10: offer.capacity.memory: invalid value "8GB": must be a quantity`},
+		{"8Gi", "1e999999999", "must be a quantity"},
+		{"[did:web:alice.example.com]", "alice.example.com", "offer.requesters: invalid value \"alice.example.com\": must be a list"},
+		{"did:web:alice.example.com", "alice.example.com", "standalone offer-to HANDLE"},
+		{"did:web:alice.example.com", `"*"`, "requires marketEvents"},
+		{"request:", "port: 1.5\nrequest:", `port: invalid value "1.5": must be a whole number`},
+		{"request:", "dataDir: /srv\nrequest:", "dataDir: the key appears twice"},
+		{"request:", "---\nrequest:", "more than one YAML document"},
+		{"EUR", "euro", "offer.price.currency"},
+		{"address: bob.example.com", "ports: 80-90", `offer.ports "80-90": must be a range`},
+		{"address: bob.example.com", "", "set either address"},
+		{"address: bob.example.com", "relay: {server: relay.example.com}", `offer.relay.server "relay.example.com": use the form USER@HOST`},
+		{"address: bob.example.com", "provider: local", "does not isolate guests"},
+		{"file:///srv/images/small", "https://example.com/a.qcow2", "a checksum is required"},
+		{validConfig, "# nothing", "the file is empty"},
+	} {
+		_, err := parseConfig([]byte(strings.Replace(validConfig, c.old, c.new, 1)))
+		require.ErrorContains(t, err, c.want)
+	}
+}
+
+func TestAllowKeepsCommentsAndRejectsBadNames(t *testing.T) {
+	m := &machine{T: t, config: filepath.Join(t.TempDir(), "standalone.yaml")}
+	require.NoError(t, os.WriteFile(m.config, []byte(validConfig), 0o600))
+	m.run("offer-to", "did:web:carol.example.com", "vouched", "did:web:alice.example.com")
+	m.run("offer-to", "--remove", "did:web:alice.example.com")
+	m.run("request-from", "did:web:carol.example.com")
+	m.fails(`"dave": not a handle or a DID`, "offer-to", "did:web:erin.example.com", "dave")
+	m.fails("requires marketEvents", "offer-to", "*")
+	c, data, err := readConfig(m.config)
+	require.NoError(t, err)
+	require.Equal(t, []string{"did:web:carol.example.com", "vouched"}, c.Offer.Requesters)
+	require.Equal(t, []string{"did:web:carol.example.com"}, c.Request.Bidders)
+	require.Contains(t, string(data), "# Bob's machine")
+}
+
+func TestCapacityFollowsTheMachine(t *testing.T) {
+	c, err := capacityFor(8, 15800<<20, 401<<30)
+	require.NoError(t, err)
+	require.Equal(t, "8 7Gi 200Gi", c.CPU.String()+" "+c.Memory.String()+" "+c.Storage.String())
+	c, err = capacityFor(1, 1900<<20, 13<<30)
+	require.NoError(t, err)
+	require.Equal(t, "1Gi 10Gi", c.Memory.String()+" "+c.Storage.String(), "a guest of the default size must fit")
+	_, err = capacityFor(8, 16<<30, 5<<30)
+	require.ErrorContains(t, err, "5 GiB free")
+}

@@ -1,0 +1,35 @@
+//go:build postgres
+
+package standalone
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testpostgres"
+)
+
+func TestRestoreIntoAnEmptyDatabase(t *testing.T) {
+	m, server := newMachine(t), testpostgres.New(t)
+	require.NoError(t, m.setup(m.pds.Accounts[0].Password, "--request", "--database", server.DSN()))
+	m.start()
+	m.request("web", nil)
+	backup := filepath.Join(t.TempDir(), "backup")
+	m.run("backup", backup)
+	m.stop()
+	m.fails("use an empty database", "restore", backup)
+
+	server.Exec(t, "CREATE DATABASE restored")
+	config, err := os.ReadFile(m.config)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(m.config, []byte(strings.Replace(string(config), "dbname=postgres", "dbname=restored", 1)), 0o600))
+	m.run("restore", backup)
+	m.start()
+	_, err = m.api.Infras().Get(t.Context(), "web", metav1.GetOptions{})
+	require.NoError(t, err)
+}

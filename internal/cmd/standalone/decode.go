@@ -1,0 +1,137 @@
+package standalone
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/apimachinery/pkg/util/validation/field"
+)
+
+// parseYAML returns the only document of a file.
+func parseYAML(data []byte) (*yaml.Node, error) {
+	decoder, document := yaml.NewDecoder(bytes.NewReader(data)), &yaml.Node{}
+	if err := decoder.Decode(document); errors.Is(err, io.EOF) {
+		return nil, errors.New("the file is empty: remove it, and run infra-apiserver standalone setup")
+	} else if err != nil {
+		return nil, err
+	}
+	for {
+		var next any
+		switch err := decoder.Decode(&next); {
+		case errors.Is(err, io.EOF):
+			return document, nil
+		case err != nil || next != nil:
+			return nil, errors.New("the file contains more than one YAML document: remove the --- between them")
+		}
+	}
+}
+
+// decodeStrict decodes YAML into a struct with JSON tags. Unlike the usual decoders, it reports every unknown
+// key and invalid value with its line, its path and the remedy.
+func decodeStrict(data []byte, out any) error {
+	document, err := parseYAML(data)
+	if err != nil {
+		return err
+	}
+	return errors.Join(decodeNode(document.Content[0], reflect.ValueOf(out).Elem(), nil)...)
+}
+
+func decodeNode(node *yaml.Node, out reflect.Value, path *field.Path) (errs []error) {
+	invalid := func(want string) []error {
+		if path == nil {
+			return []error{errors.New("the file must contain a YAML mapping, as written by infra-apiserver standalone setup")}
+		}
+		got := ""
+		if node.Kind == yaml.ScalarNode {
+			got = fmt.Sprintf(" %.100q", node.Value)
+		}
+		return []error{fmt.Errorf("line %d: %s: invalid value%s: must be %s", node.Line, path, got, want)}
+	}
+	switch quantity, isQuantity := out.Addr().Interface().(*resource.Quantity); {
+	case node.Kind == yaml.AliasNode:
+		return decodeNode(node.Alias, out, path)
+	case node.Tag == "!!null":
+	case out.Kind() == reflect.Pointer:
+		out.Set(reflect.New(out.Type().Elem()))
+		return decodeNode(node, out.Elem(), path)
+	case isQuantity:
+		// A large exponent would take long to compare.
+		parsed, err := resource.ParseQuantity(node.Value)
+		if *quantity = parsed; err != nil || len(node.Value) > 32 || strings.ContainsAny(node.Value, "eE") {
+			return invalid("a quantity, such as 4 or 8Gi")
+		}
+	case out.Kind() == reflect.Struct && node.Kind == yaml.MappingNode:
+		return decodeMapping(node, out, path)
+	case out.Kind() == reflect.Struct:
+		return invalid("a mapping")
+	case out.Kind() == reflect.Slice && node.Kind == yaml.SequenceNode:
+		out.Set(reflect.MakeSlice(out.Type(), len(node.Content), len(node.Content)))
+		for i, item := range node.Content {
+			errs = append(errs, decodeNode(item, out.Index(i), path.Index(i))...)
+		}
+	case out.Kind() == reflect.Slice:
+		return invalid("a list, such as [a, b]")
+	case node.Tag == "!!float" && out.CanInt() || node.Decode(out.Addr().Interface()) != nil:
+		return invalid(cmp.Or(map[reflect.Kind]string{reflect.String: "text", reflect.Bool: "true or false"}[out.Kind()], "a whole number"))
+	}
+	return errs
+}
+
+func decodeMapping(node *yaml.Node, out reflect.Value, path *field.Path) (errs []error) {
+	fields, seen := map[string]reflect.Value{}, map[string]bool{}
+	for f, value := range out.Fields() {
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		fields[name] = value
+	}
+	for pair := range slices.Chunk(node.Content, 2) {
+		key, at := pair[0], path.Child(pair[0].Value)
+		switch value, known := fields[key.Value]; {
+		case !known:
+			errs = append(errs, fmt.Errorf("line %d: unknown key %.100q: use one of %s", key.Line, at.String(), strings.Join(slices.Sorted(maps.Keys(fields)), ", ")))
+		case seen[key.Value]:
+			errs = append(errs, fmt.Errorf("line %d: %s: the key appears twice: remove one", key.Line, at))
+		default:
+			errs = append(errs, decodeNode(pair[1], value, at)...)
+		}
+		seen[key.Value] = true
+	}
+	return errs
+}
+
+// toNode returns the YAML form of a struct with JSON tags, with the keys in the order of its fields.
+func toNode(value any) (*yaml.Node, error) {
+	data, err := json.Marshal(value)
+	if err != nil {
+		return nil, err
+	}
+	document, err := parseYAML(data)
+	if err == nil {
+		walk(document, func(n *yaml.Node) { n.Style = 0 })
+	}
+	return document, err
+}
+
+func walk(node *yaml.Node, visit func(*yaml.Node)) {
+	visit(node)
+	for _, child := range node.Content {
+		walk(child, visit)
+	}
+}
+
+func formatYAML(document *yaml.Node) ([]byte, error) {
+	var out bytes.Buffer
+	encoder := yaml.NewEncoder(&out)
+	encoder.SetIndent(2)
+	err := errors.Join(encoder.Encode(document), encoder.Close())
+	return out.Bytes(), err
+}

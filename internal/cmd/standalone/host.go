@@ -1,0 +1,186 @@
+package standalone
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"runtime"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/crypto/ssh"
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/relay"
+	"socialweb.computer/infra-apiserver/internal/util/publicaddr"
+	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+// hostOptions contains the flags that describe an offer.
+type hostOptions struct{ relay, relayKey, address, ports, image string }
+
+func (o *hostOptions) addFlags(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&o.relay, "relay", "", "SSH server (USER@HOST or USER@HOST:PORT) on which to publish the guests' ports, for a machine behind NAT.")
+	flags.StringVar(&o.relayKey, "relay-key", "", "Private key without a passphrase that logs in to --relay. It is copied to the data directory.")
+	flags.StringVar(&o.address, "address", "", "Host name or IP address at which requesters reach this machine. Defaults to its public IPv4 address, if it has one.")
+	flags.StringVar(&o.ports, "ports", "", "Range of the guests' ports, on this machine and on the relay. Defaults to "+defaultPorts+".")
+	flags.StringVar(&o.image, "image", "", "Cloud image for the guests: the path of a qcow2 file, or a URL that ends in #sha256=… or #sha512=…. Defaults to Debian 13.")
+	cmd.MarkFlagsRequiredTogether("relay", "relay-key")
+	cmd.MarkFlagsMutuallyExclusive("relay", "address")
+}
+
+// checkHost checks that the machine can host guests, and fills in the offer.
+func (s *setup) checkHost(ctx context.Context) error {
+	o := s.config.Offer
+	o.Ports = cmp.Or(s.ports, defaultPorts)
+	if _, _, err := parsePorts(o.Ports); err != nil {
+		return fmt.Errorf("--ports %w", err)
+	}
+	image, err := dev.PinImage(s.image)
+	if err != nil {
+		return fmt.Errorf("--image: %w", err)
+	}
+	o.Images = []hosting.OfferedImage{image}
+	s.report("Image", "%s", cmp.Or(image.Description, image.Name))
+	if err := s.checkQEMU(ctx); err != nil {
+		return err
+	}
+	memory, free, err := machineSize(existingParent(s.config.DataDir))
+	if err != nil {
+		return err
+	}
+	if o.Capacity, err = capacityFor(runtime.NumCPU(), memory, free); err != nil {
+		return err
+	}
+	o.LargestGuest = &hosting.GuestSize{CPU: o.Capacity.CPU, Memory: o.Capacity.Memory, Storage: o.Capacity.Storage}
+	s.report("Capacity", "%s cores, %s of memory and %s of disk", o.Capacity.CPU, o.Capacity.Memory, o.Capacity.Storage)
+	if s.relay != "" {
+		return s.checkRelay(ctx)
+	}
+	return s.checkAddress(ctx)
+}
+
+// checkQEMU boots a test machine as the service would.
+func (s *setup) checkQEMU(ctx context.Context) error {
+	dir, err := os.MkdirTemp("", "infra-setup-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir) //nolint:errcheck // it is empty
+	guests, err := s.config.Offer.newProvider(local.Config{Dir: dir})
+	if err != nil {
+		return err
+	}
+	warning, err := guests.Warning(ctx)
+	switch err = errors.Join(err, guests.Close()); {
+	case err != nil:
+		return err
+	case warning == nil:
+		s.report("QEMU", "works with KVM, and isolates each machine")
+	case warning.Reason == qemu.ReasonEmulated:
+		s.report("QEMU", "Warning: %s", warning.Message)
+	default:
+		s.report("QEMU", "works with KVM. Warning: %s", warning.Message)
+	}
+	return nil
+}
+
+// capacityFor offers all cores, and half of the memory and the free disk space. The rest is for the host, the
+// images and QEMU's own overhead. A guest has 1 GiB of memory and a 10 GiB disk by default.
+func capacityFor(cores int, memory, freeDisk int64) (*hosting.OfferedCapacity, error) {
+	const gib = 1 << 30
+	switch {
+	case memory < 7*gib/4: // the kernel keeps a part of 2 GiB
+		return nil, fmt.Errorf("this machine has %d MiB of memory, and hosting a guest requires 2 GiB", memory>>20)
+	case freeDisk < 12*gib:
+		return nil, fmt.Errorf("the data directory's disk has %d GiB free, and hosting a guest requires 12 GiB: free some space, or choose another --data-dir", freeDisk/gib)
+	}
+	return &hosting.OfferedCapacity{
+		CPU:     resource.NewQuantity(int64(cores), resource.DecimalSI),
+		Memory:  resource.NewQuantity(max(1, (memory+gib/2)/2/gib)*gib, resource.BinarySI),
+		Storage: resource.NewQuantity(max(10, freeDisk/2/gib)*gib, resource.BinarySI),
+	}, nil
+}
+
+// checkRelay tests the relay and pins its host key.
+func (s *setup) checkRelay(ctx context.Context) error {
+	server, err := relay.ParseServer(s.relay)
+	if err != nil {
+		return fmt.Errorf("--relay %w", err)
+	}
+	key, err := os.ReadFile(s.relayKey)
+	if err != nil {
+		return fmt.Errorf("--relay-key: %w: specify a private key that the relay accepts", err)
+	}
+	o := s.config.Offer
+	o.Relay = &Relay{Server: s.relay}
+	config, err := o.relayConfig(key)
+	if err != nil {
+		return fmt.Errorf("--relay-key %q: %w", s.relayKey, err)
+	}
+	hostKey, err := relay.Check(ctx, config)
+	if err != nil {
+		return err
+	}
+	o.Relay.HostKey = string(bytes.TrimSpace(ssh.MarshalAuthorizedKey(hostKey)))
+	s.report("Relay", "%s forwards ports, and has the host key %s", server.Host, ssh.FingerprintSHA256(hostKey))
+	s.warnIfPrivate(ctx, server.Host)
+	return nil
+}
+
+// checkAddress finds and tests the address at which requesters reach this machine.
+func (s *setup) checkAddress(ctx context.Context) error {
+	o := s.config.Offer
+	if o.Address = cmp.Or(s.address, publicAddress()); o.Address == "" {
+		return errors.New("this machine has no public IPv4 address, so requesters cannot reach its guests: specify --relay USER@HOST and --relay-key, " +
+			"or --address if your router forwards the ports or the requesters are on your network")
+	}
+	first, last, _ := parsePorts(o.Ports)
+	for port := first; port <= last; port++ {
+		listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp4", ":"+strconv.Itoa(port))
+		if err != nil {
+			continue
+		}
+		// A failure is only a warning, because many routers do not forward connections from inside.
+		conn, err := (&net.Dialer{Timeout: 3 * time.Second}).DialContext(ctx, "tcp4", net.JoinHostPort(o.Address, strconv.Itoa(port)))
+		if err == nil {
+			s.report("Address", "%s; open TCP ports %s in any firewall in front of it", o.Address, o.Ports)
+			err = conn.Close()
+		}
+		if dns, ok := errors.AsType[*net.DNSError](err); ok && dns.IsNotFound {
+			return errors.Join(fmt.Errorf("--address %q: no such host: specify a host name or an IPv4 address, without a port", o.Address), listener.Close())
+		} else if err != nil {
+			s.report("Address", "Warning: %s does not lead to this machine from here. Check that TCP ports %s are forwarded", o.Address, o.Ports)
+		}
+		s.warnIfPrivate(ctx, o.Address)
+		return listener.Close()
+	}
+	return fmt.Errorf("--ports %s: all of these ports are in use: choose another range", o.Ports)
+}
+
+func (s *setup) warnIfPrivate(ctx context.Context, host string) {
+	if addresses, err := net.DefaultResolver.LookupNetIP(ctx, "ip4", host); err == nil && !publicaddr.Is(addresses[0]) {
+		s.report("", "Warning: %s is a private address, which requesters accept only with --allow-private-addresses", host)
+	}
+}
+
+// publicAddress returns a public IPv4 address of this machine, or "".
+func publicAddress() string {
+	addresses, _ := net.InterfaceAddrs() // the caller reports that there is none
+	for _, address := range addresses {
+		if prefix, err := netip.ParsePrefix(address.String()); err == nil && prefix.Addr().Is4() && publicaddr.Is(prefix.Addr()) {
+			return prefix.Addr().String()
+		}
+	}
+	return ""
+}

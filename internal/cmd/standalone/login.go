@@ -1,0 +1,143 @@
+package standalone
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/oauth"
+	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	"socialweb.computer/infra-apiserver/internal/server/credentials"
+)
+
+// loginOptions selects how the service gets access to the account.
+type loginOptions struct {
+	passwordFile string
+	oauth        bool
+	client       oauth.Client
+}
+
+func (o *loginOptions) addFlags(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&o.passwordFile, "password-file", "", "File that contains an app password. By default, the command asks for one.")
+	cmd.Flags().BoolVar(&o.oauth, "oauth", false, "Log in with a browser instead of an app password. The service can then write only this "+
+		"project's records, but you must log in again every two weeks unless you set --client-id.")
+	o.client.AddFlags(cmd.Flags())
+	cmd.MarkFlagsMutuallyExclusive("password-file", "oauth")
+	cmd.MarkFlagsMutuallyExclusive("password-file", "client-id")
+}
+
+// login returns working credentials as file names and contents.
+func (o *loginOptions) login(cmd *cobra.Command, c *Config) (map[string][]byte, error) {
+	ctx, ids, out := cmd.Context(), c.identities(), cmd.OutOrStdout()
+	if o.oauth || o.client != (oauth.Client{}) {
+		session, err := oauth.Login(ctx, oauth.LoginOptions{DID: c.Account, Resolver: ids, Client: o.client, In: cmd.InOrStdin(), Out: out})
+		if err != nil {
+			return nil, err
+		}
+		fmt.Fprintf(out, "Before %s, log in again with infra-apiserver standalone login.\n", session.ExpiresAt.Format(time.DateOnly))
+		data, err := json.Marshal(session)
+		return map[string][]byte{credentials.OAuthKey: data}, err
+	}
+	id, err := ids.Resolve(ctx, c.Account)
+	if err != nil {
+		return nil, err
+	}
+	password, err := o.password(ctx, cmd.InOrStdin(), cmd.ErrOrStderr())
+	if err != nil {
+		return nil, err
+	}
+	_, err = atproto.Login(ctx, id.PDSEndpoint(), atproto.Credentials{Identifier: c.Account, Password: password}, atproto.LoginOptions{HTTP: ids.HTTP})
+	if errors.Is(err, atproto.ErrUnauthorized) {
+		return nil, fmt.Errorf("%.256s refused the password: create an app password in the account's settings, or use --oauth", id.PDSEndpoint())
+	}
+	return map[string][]byte{credentials.IdentifierKey: []byte(c.Account), credentials.PasswordKey: []byte(password)}, err
+}
+
+// password reads the password from its file, from the terminal without an echo, or from the first line of in.
+func (o *loginOptions) password(ctx context.Context, in io.Reader, prompt io.Writer) (string, error) {
+	read := func() ([]byte, error) { return bufio.NewReader(in).ReadBytes('\n') }
+	if f, ok := in.(*os.File); o.passwordFile != "" {
+		read = func() ([]byte, error) { return os.ReadFile(o.passwordFile) }
+	} else if ok && term.IsTerminal(int(f.Fd())) {
+		if state, err := term.GetState(int(f.Fd())); err == nil {
+			defer term.Restore(int(f.Fd()), state) //nolint:errcheck // it only matters after an interrupt
+		}
+		fmt.Fprint(prompt, "App password: ")
+		defer fmt.Fprintln(prompt)
+		read = func() ([]byte, error) { return term.ReadPassword(int(f.Fd())) }
+	}
+	var data []byte
+	done := make(chan error, 1)
+	go func() { // A read from a terminal cannot be interrupted.
+		var err error
+		data, err = read()
+		done <- err
+	}()
+	select {
+	case <-ctx.Done():
+		return "", ctx.Err()
+	case err := <-done:
+		if err != nil && !errors.Is(err, io.EOF) {
+			return "", fmt.Errorf("cannot read the password: %w", err)
+		}
+	}
+	if password := strings.TrimSpace(strings.TrimPrefix(string(data), "\ufeff")); password != "" {
+		return password, nil
+	}
+	return "", errors.New("the password is empty: enter an app password, or use --password-file or --oauth")
+}
+
+// saveCredentials replaces the account's credentials.
+func (c *Config) saveCredentials(files map[string][]byte) error {
+	for name, content := range files {
+		if err := dev.WritePrivate(c.path(credentialsDir, name), content); err != nil {
+			return err
+		}
+	}
+	for _, name := range []string{credentials.OAuthKey, credentials.PasswordKey} {
+		if files[name] != nil {
+			continue
+		}
+		if err := os.Remove(c.path(credentialsDir, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *cli) newLogin() *cobra.Command {
+	var o loginOptions
+	cmd := &cobra.Command{
+		Use:   "login",
+		Short: "Replace the account's app password or OAuth session",
+		Args:  cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			config, err := c.load()
+			if err != nil {
+				return err
+			}
+			files, err := o.login(cmd, config)
+			if err != nil {
+				return err
+			}
+			if err := config.saveCredentials(files); err != nil {
+				return err
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "Saved the credentials. To use them now, restart the service:\n  %s\n", c.serviceCommand("restart"))
+			return nil
+		},
+	}
+	o.addFlags(cmd)
+	return cmd
+}

@@ -1,0 +1,163 @@
+package standalone
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"socialweb.computer/infra-apiserver/internal/cmd/kubectlinfra"
+	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
+	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
+	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
+	"socialweb.computer/infra-apiserver/internal/testutil/testport"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
+	hostingclient "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
+)
+
+func TestMain(m *testing.M) {
+	testguest.RunAgent()
+	testdev.Main(m)
+}
+
+// machine runs the commands in this process, with an account on the embedded PDS.
+type machine struct {
+	*testing.T
+	home, config, data, port string
+	pds                      *testpds.Server
+
+	api     *typed.SocialwebV1alpha1Client
+	hosting *hostingclient.HostingV1alpha1Client
+	stop    func()
+}
+
+func newMachine(t *testing.T) *machine {
+	t.Helper()
+	m := &machine{T: t, home: t.TempDir(), pds: testpds.StartDev(t, testpds.Options{})}
+	m.config, m.data = filepath.Join(m.home, "etc", "standalone.yaml"), filepath.Join(m.home, "data")
+	address, err := testport.Free()
+	require.NoError(t, err)
+	_, m.port, _ = net.SplitHostPort(address)
+	t.Setenv("HOME", m.home)
+	t.Setenv("SUDO_UID", "")
+	t.Setenv("PATH", filepath.Dir(testguest.Program(t))+":"+os.Getenv("PATH"))
+	return m
+}
+
+func (m *machine) do(ctx context.Context, out *testbinary.Buffer, stdin string, args ...string) error {
+	cmd := NewCommand()
+	cmd.SetArgs(append(args, "--config", m.config))
+	cmd.SetIn(strings.NewReader(stdin))
+	cmd.SetOut(out)
+	cmd.SetErr(out)
+	return cmd.ExecuteContext(ctx)
+}
+
+func (m *machine) run(args ...string) string {
+	m.Helper()
+	var out testbinary.Buffer
+	require.NoError(m, m.do(m.Context(), &out, "", args...))
+	return out.String()
+}
+
+func (m *machine) fails(want string, args ...string) {
+	m.Helper()
+	require.ErrorContains(m, m.do(m.Context(), &testbinary.Buffer{}, "", args...), want)
+}
+
+func (m *machine) did() string { return m.pds.Accounts[0].DID }
+
+// setup runs the command with a password on its standard input.
+func (m *machine) setup(password string, args ...string) error {
+	return m.do(m.Context(), &testbinary.Buffer{}, password+"\r\n", append([]string{
+		"setup", m.did(), "--data-dir", m.data, "--port", m.port, "--plc-url", m.pds.PLCURL, "--allow-private-addresses",
+	}, args...)...)
+}
+
+// setUpWithLocalGuests makes the machine host its own account's guests.
+func (m *machine) setUpWithLocalGuests(args ...string) {
+	m.Helper()
+	require.NoError(m, m.setup(m.pds.Accounts[0].Password, args...))
+	data, err := os.ReadFile(m.config)
+	require.NoError(m, err)
+	require.NoError(m, os.WriteFile(m.config, fmt.Appendf(data, "offer: {provider: local, ports: 31000-32767, requesters: [%q], images: [{name: host}]}\n", m.did()), 0o600))
+	m.Cleanup(func() {
+		guests, err := local.New(local.Config{Dir: filepath.Join(m.data, local.Name), Agent: "unused", StopGuestsOnExit: true})
+		require.NoError(m, err)
+		require.NoError(m, guests.Close())
+	})
+}
+
+// start runs the service until stop is called.
+func (m *machine) start() {
+	m.Helper()
+	ctx, cancel := context.WithCancel(context.Background())
+	out, ended := &testbinary.Buffer{}, make(chan error, 1)
+	go func() { ended <- m.do(ctx, out, "") }()
+	m.stop = sync.OnceFunc(func() {
+		cancel()
+		require.NoError(m, <-ended)
+	})
+	m.Cleanup(m.stop)
+	testwait.Until(m, "the service", func() error {
+		if _, err := os.Stat(filepath.Join(m.data, endpointFile)); len(ended) == 0 && (err != nil || !strings.Contains(out.String(), "\nready")) {
+			return errors.New(out.String())
+		}
+		return nil
+	})
+	require.Empty(m, ended, out.String())
+	config, err := clientcmd.BuildConfigFromFlags("", filepath.Join(m.home, ".kube", "config"))
+	require.NoError(m, err)
+	m.api, m.hosting = typed.NewForConfigOrDie(config), hostingclient.NewForConfigOrDie(config)
+}
+
+// plugin returns the output of a kubectl infra command that must succeed.
+func (m *machine) plugin(args ...string) string {
+	m.Helper()
+	var out testbinary.Buffer
+	args = append([]string{"--kubeconfig", filepath.Join(m.home, ".kube", "config"), "--plc-url", m.pds.PLCURL}, args...)
+	require.Zero(m, kubectlinfra.Run(m.Context(), args, kubectlinfra.Streams{Out: &out, Err: &out}), out.String())
+	return out.String()
+}
+
+// request creates a private Infra with the contract main.
+func (m *machine) request(name string, change func(*v1alpha1.InfraSpec)) {
+	m.Helper()
+	infra := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: v1alpha1.InfraSpec{
+		Private: new(true), Contracts: []v1alpha1.Contract{{Name: "main", State: v1alpha1.ContractRequested}},
+	}}
+	if change != nil {
+		change(&infra.Spec)
+	}
+	_, err := m.api.Infras().Create(m.Context(), infra, metav1.CreateOptions{})
+	require.NoError(m, err)
+}
+
+// awaitTree waits until the state of an Infra contains a text.
+func (m *machine) awaitTree(name, want string) {
+	m.Helper()
+	testwait.Until(m, want, func() error {
+		if tree := m.plugin("tree", name); !strings.Contains(tree, want) {
+			return errors.New(tree)
+		}
+		return nil
+	})
+}
+
+func (m *machine) awaitGuest(name string) {
+	m.Helper()
+	m.plugin("wait", name, "--for=phase=Deployed", "--timeout="+testwait.Patience.String())
+}

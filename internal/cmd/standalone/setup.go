@@ -1,0 +1,231 @@
+package standalone
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
+)
+
+// setup contains the flags and the results of infra-apiserver standalone setup.
+type setup struct {
+	*cli
+	loginOptions
+	hostOptions
+	config               Config
+	offerTo, requestFrom []string
+	offer, request       bool
+
+	out io.Writer
+}
+
+func (c *cli) newSetup() *cobra.Command {
+	s := &setup{cli: c}
+	cmd := &cobra.Command{
+		Use:   "setup (HANDLE | DID)",
+		Short: "Check this machine, log in to your account and write the configuration",
+		Long: "Check this machine, log in to your account and write the configuration. Nothing is written unless all checks pass.\n\n" +
+			"To offer guests, the command checks KVM, QEMU, the disk and how requesters can reach the machine. It then offers all " +
+			"cores, half of the memory and half of the free disk space, to the accounts that you name and to nobody else.",
+		Example: "  sudo infra-apiserver standalone setup alice.example.com --request-from bob.example.com\n" +
+			"  sudo infra-apiserver standalone setup bob.example.com --offer-to alice.example.com --relay tunnel@relay.example.com --relay-key relay-key",
+		Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			err := s.run(cmd, args[0])
+			if errors.Is(err, pdsnet.ErrAddressRefused) {
+				return fmt.Errorf("%w; if that address is yours, add --allow-private-addresses", err)
+			}
+			return err
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringSliceVar(&s.requestFrom, "request-from", nil, "Request guests from these accounts: handles, DIDs, or vouched for the accounts that you have vouched for.")
+	flags.BoolVar(&s.request, "request", false, "Request guests, but only from the bidders that each contract names.")
+	flags.StringSliceVar(&s.offerTo, "offer-to", nil, "Offer guests to these accounts: handles, DIDs, or vouched for the accounts that you have vouched for.")
+	flags.BoolVar(&s.offer, "offer", false, "Prepare an offer, but allow nobody to use it yet.")
+	flags.StringVar(&s.config.DataDir, "data-dir", "", "Directory for the store and the guests' disks. Defaults to /var/lib/infra-apiserver for "+
+		"root, and to ~/.local/state/infra-apiserver for other users.")
+	flags.IntVar(&s.config.Port, "port", dev.DefaultPort, "Port of the API server on 127.0.0.1.")
+	flags.StringVar(&s.config.Database, "database", "", "PostgreSQL database to use instead of the embedded etcd: postgres://USER@HOST/DATABASE, "+
+		"or the absolute path of a file that contains that URL.")
+	flags.StringVar(&s.config.PLCURL, "plc-url", "", "URL of the did:plc directory. Defaults to https://plc.directory.")
+	flags.BoolVar(&s.config.AllowPrivateAddresses, "allow-private-addresses", false, "Allow connections to PDSes and guests at private addresses.")
+	s.hostOptions.addFlags(cmd)
+	s.loginOptions.addFlags(cmd)
+	return cmd
+}
+
+func (s *setup) report(check, format string, args ...any) {
+	fmt.Fprintf(s.out, "%-12s %s\n", check, fmt.Sprintf(format, args...))
+}
+
+func (s *setup) run(cmd *cobra.Command, account string) error {
+	ctx, c := cmd.Context(), &s.config
+	s.out = cmd.OutOrStdout()
+	if err := s.checkFlags(); err != nil {
+		return err
+	}
+	if err := s.checkMachine(ctx); err != nil {
+		return err
+	}
+	names := newAccounts(c)
+	if err := s.resolveAccounts(ctx, names, account); err != nil {
+		return err
+	}
+	if c.Offer != nil {
+		if err := s.checkHost(ctx); err != nil {
+			return err
+		}
+	}
+	document, err := toNode(c)
+	if err != nil {
+		return err
+	}
+	document.HeadComment = "The configuration of infra-apiserver standalone. Restart the service after a change."
+	file, err := names.format(document)
+	if err != nil {
+		return err
+	}
+	secrets, err := s.login(cmd, c)
+	if err != nil {
+		return err
+	}
+	if err := s.write(file, secrets); err != nil {
+		return err
+	}
+	s.report("Saved", "%s", s.configPath())
+	s.printNextSteps(c.installKubeconfig())
+	return nil
+}
+
+func (s *setup) checkFlags() (err error) {
+	s.offer, s.request = s.offer || len(s.offerTo) > 0, s.request || len(s.requestFrom) > 0
+	if _, err := os.Lstat(s.configPath()); err == nil {
+		return fmt.Errorf("%s already exists: edit it, use the commands offer-to, request-from and login, or move it away to set up again", s.configPath())
+	}
+	switch {
+	case !s.offer && !s.request:
+		return errors.New("specify --request-from HANDLE to request guests, --offer-to HANDLE to offer them, or both")
+	case !s.offer && s.hostOptions != (hostOptions{}):
+		return errors.New("--relay, --relay-key, --address, --ports and --image apply only to an offer: add --offer-to HANDLE, or remove them")
+	case s.config.Port < 1 || s.config.Port > 65535:
+		return fmt.Errorf("--port %d: must be from 1 to 65535", s.config.Port)
+	}
+	_, dataDir := defaultPaths()
+	s.config.DataDir, err = filepath.Abs(cmp.Or(s.config.DataDir, dataDir))
+	return err
+}
+
+// checkMachine checks what every service requires, so that a login is not wasted.
+func (s *setup) checkMachine(ctx context.Context) error {
+	c := &s.config
+	for _, target := range [][2]string{{"--config", filepath.Dir(s.configPath())}, {"--data-dir", c.DataDir}} {
+		probe, err := os.MkdirTemp(existingParent(target[1]), ".infra-setup-")
+		if err == nil {
+			err = os.Remove(probe)
+		}
+		if err != nil {
+			return fmt.Errorf("cannot create %s: run the command with sudo, or choose another %s (%w)", target[1], target[0], err)
+		}
+	}
+	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp4", net.JoinHostPort("127.0.0.1", strconv.Itoa(c.Port)))
+	if err != nil {
+		return fmt.Errorf("--port %d: the API server cannot listen there: stop the program that uses the port, or choose another one (%w)", c.Port, err)
+	}
+	if err := listener.Close(); err != nil || c.Database == "" {
+		return err
+	}
+	if err := pgetcd.Check(ctx, pgetcd.Config{Database: c.Database}); err != nil {
+		return fmt.Errorf("--database: %w", err)
+	}
+	s.report("Database", "%s", pgetcd.Location(c.Database))
+	return nil
+}
+
+// existingParent returns path, or its nearest parent that exists.
+func existingParent(path string) string {
+	for {
+		if _, err := os.Stat(path); !errors.Is(err, fs.ErrNotExist) || path == filepath.Dir(path) {
+			return path
+		}
+		path = filepath.Dir(path)
+	}
+}
+
+func (s *setup) resolveAccounts(ctx context.Context, names *accounts, account string) error {
+	c := &s.config
+	own, err := names.resolve(ctx, account)
+	if err != nil {
+		return fmt.Errorf("account %w", err)
+	}
+	c.Account = own[0]
+	id, err := names.ids.Resolve(ctx, c.Account)
+	if err != nil {
+		return fmt.Errorf("account %q: check the handle or DID, and the network (%w)", account, err)
+	}
+	s.report("Account", "%s at %.256q", c.Account, id.PDSEndpoint())
+	if s.request {
+		c.Request = &Request{MaxPrice: "0"}
+		if c.Request.Bidders, err = names.resolve(ctx, s.requestFrom...); err != nil {
+			return fmt.Errorf("--request-from %w", err)
+		}
+	}
+	if s.offer {
+		c.Offer = &Offer{}
+		if c.Offer.Requesters, err = names.resolve(ctx, s.offerTo...); err != nil {
+			return fmt.Errorf("--offer-to %w", err)
+		}
+	}
+	return nil
+}
+
+// write saves the results. The configuration comes last, and a failure removes a data directory that is new.
+func (s *setup) write(config []byte, secrets map[string][]byte) (err error) {
+	c := &s.config
+	if existingParent(c.DataDir) != c.DataDir {
+		defer func() {
+			if err != nil {
+				_ = os.RemoveAll(c.DataDir) // err is the one to report
+			}
+		}()
+	}
+	if err := c.saveCredentials(secrets); err != nil {
+		return err
+	}
+	if c.Offer != nil && c.Offer.Relay != nil {
+		key, err := os.ReadFile(s.relayKey)
+		if err == nil {
+			err = dev.WritePrivate(c.path(relayKeyFile), key)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return dev.WritePrivate(s.configPath(), config)
+}
+
+func (s *setup) printNextSteps(kubeconfigAdvice string) {
+	c := &s.config
+	fmt.Fprintf(s.out, "\nStart the service:\n  %s\n%s", s.serviceCommand("enable --now"), kubeconfigAdvice)
+	if c.Offer != nil && len(c.Offer.Requesters) == 0 {
+		fmt.Fprintln(s.out, "Nobody can use the offer yet. To allow an account, run:\n  infra-apiserver standalone offer-to HANDLE")
+	} else if c.Offer != nil && !slices.Equal(c.Offer.Requesters, []string{c.Account}) {
+		fmt.Fprintf(s.out, "Ask your requesters to run:\n  sudo infra-apiserver standalone setup THEIR-HANDLE --request-from %s\n", c.Account)
+	}
+	if c.Request != nil {
+		fmt.Fprintln(s.out, "To get a shell in a temporary guest, run:\n  kubectl-infra run")
+	}
+}

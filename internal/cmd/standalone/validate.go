@@ -1,0 +1,140 @@
+package standalone
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/bluesky-social/indigo/atproto/syntax"
+	"golang.org/x/crypto/ssh"
+
+	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/relay"
+	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
+	hostingapi "socialweb.computer/infra-apiserver/pkg/apis/hosting"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/validation"
+	"socialweb.computer/infra-apiserver/pkg/apiserver"
+)
+
+// defaultPorts is the range of the qemu provider.
+const defaultPorts = "20000-29999"
+
+// problems collects validation errors.
+type problems []error
+
+func (p *problems) add(format string, args ...any) { *p = append(*p, fmt.Errorf(format, args...)) }
+
+// check adds err, if there is one, with a prefix.
+func (p *problems) check(prefix string, err error) {
+	if err != nil {
+		p.add("%s %w", prefix, err)
+	}
+}
+
+// validate returns everything that is wrong with the configuration.
+func (c *Config) validate() error {
+	var p problems
+	if _, err := syntax.ParseDID(c.Account); err != nil {
+		p.add("account %q: must be a DID, such as did:plc:ewvi7nxzyoun6zhxrhs64oiz", c.Account)
+	}
+	if !filepath.IsAbs(c.DataDir) {
+		p.add("dataDir %q: must be an absolute path", c.DataDir)
+	}
+	if c.Port < 0 || c.Port > 65535 {
+		p.add("port %d: must be from 1 to 65535", c.Port)
+	}
+	if c.Database != "" {
+		_, err := pgetcd.Parse(c.Database)
+		p.check("database:", err)
+	}
+	for _, address := range [][2]string{{"plcURL", c.PLCURL}, {"marketEvents", c.MarketEvents}} {
+		if _, err := pdsnet.NormalizeHost(address[1]); address[1] != "" && err != nil {
+			p.add("%s: not a base URL: use the form https://example.com", address[0])
+		}
+	}
+	if c.Request == nil && c.Offer == nil {
+		p.add("neither request nor offer is set: add at least one, such as request: {bidders: []}")
+	}
+	if r := c.Request; r != nil {
+		c.validateAccounts(&p, "request.bidders", "request-from", r.Bidders)
+		_, err := market.ParsePrice(cmp.Or(r.MaxPrice, "0"))
+		p.check("request.maxPrice:", err)
+	}
+	if c.Offer != nil {
+		c.validateAccounts(&p, "offer.requesters", "offer-to", c.Offer.Requesters)
+		c.validateOffer(&p)
+	}
+	return errors.Join(p...)
+}
+
+func (c *Config) validateAccounts(p *problems, key, command string, accounts []string) {
+	for i, account := range accounts {
+		switch _, err := syntax.ParseDID(account); {
+		case account == market.Everybody && c.MarketEvents == "":
+			p.add(`%s[%d] "*": requires marketEvents, the URL of a Jetstream`, key, i)
+		case err != nil && !isKeyword(account):
+			p.add("%s[%d] %q: must be a DID, vouched or \"*\": to add a handle, remove it here and run infra-apiserver standalone %s HANDLE", key, i, account, command)
+		}
+	}
+}
+
+func isKeyword(account string) bool { return account == market.Everybody || account == market.Vouched }
+
+func (c *Config) validateOffer(p *problems) {
+	o := c.Offer
+	var internal hostingapi.ComputeOffer
+	offer := c.computeOffer()
+	offer.Spec.Requesters = slices.DeleteFunc(slices.Clone(o.Requesters), func(a string) bool { return !strings.HasPrefix(a, "did:") && !isKeyword(a) })
+	apiserver.Scheme.Default(offer)
+	p.check("offer:", apiserver.Scheme.Convert(offer, &internal, nil))
+	for _, err := range validation.ValidateComputeOfferCreate(&internal) {
+		p.add("offer%s", strings.TrimPrefix(err.Error(), "spec"))
+	}
+	_, _, err := parsePorts(o.Ports)
+	p.check("offer.ports", err)
+	_, err = qemu.ParseReach(o.Reach)
+	p.check("offer.reach", err)
+	switch o.provider() {
+	case local.Name:
+		if slices.ContainsFunc(o.Requesters, func(did string) bool { return did != c.Account }) || o.Relay != nil || o.Address != "" {
+			p.add("offer.provider local: does not isolate guests from this machine: use qemu, or list only your own account and remove relay and address")
+		}
+		return
+	case qemu.Name:
+	default:
+		p.add("offer.provider %q: must be qemu or local", o.Provider)
+	}
+	for i, image := range o.Images {
+		p.check(fmt.Sprintf("offer.images[%d].source:", i), qemu.CheckSource(image.Source))
+	}
+	if (o.Relay == nil) == (o.Address == "") {
+		p.add("offer: set either address, at which requesters reach this machine, or relay")
+	}
+	if o.Relay != nil {
+		_, err := relay.ParseServer(o.Relay.Server)
+		p.check("offer.relay.server", err)
+		if _, _, _, _, err := ssh.ParseAuthorizedKey([]byte(o.Relay.HostKey)); err != nil {
+			p.add("offer.relay.hostKey %.40q: not a public key: copy the line in /etc/ssh/ssh_host_ed25519_key.pub on the relay", o.Relay.HostKey)
+		}
+	}
+}
+
+func (o *Offer) provider() string { return cmp.Or(o.Provider, qemu.Name) }
+
+// parsePorts parses an inclusive range. The error starts with the invalid value.
+func parsePorts(text string) (first, last int, err error) {
+	from, to, _ := strings.Cut(cmp.Or(text, defaultPorts), "-")
+	first, _ = strconv.Atoi(strings.TrimSpace(from))
+	last, _ = strconv.Atoi(strings.TrimSpace(to))
+	if first < 1024 || last <= first || last > 65535 {
+		return 0, 0, fmt.Errorf("%q: must be a range from 1024 to 65535, such as %s", text, defaultPorts)
+	}
+	return first, last, nil
+}
