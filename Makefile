@@ -21,7 +21,8 @@ KUBE_LDFLAGS := -s -w -X k8s.io/component-base/version.gitVersion=$(KUBE_VERSION
 	-X k8s.io/component-base/version.gitTreeState=clean -X k8s.io/component-base/version.buildDate=1970-01-01T00:00:00Z
 
 # Sets the version that --version and infra_apiserver_build_info report.
-OWN_LDFLAGS = $(KUBE_LDFLAGS) -X socialweb.computer/infra-apiserver/internal/util/buildinfo.version=$(shell git describe --tags --always --dirty 2>/dev/null)
+VERSION_FLAG := -X socialweb.computer/infra-apiserver/internal/util/buildinfo.version
+OWN_LDFLAGS = $(KUBE_LDFLAGS) $(VERSION_FLAG)=$(shell git describe --tags --always --dirty 2>/dev/null)
 
 KUBE_PROGRAMS := bin/etcd bin/kube-apiserver bin/kube-controller-manager bin/kubectl
 # The additional programs of the test node.
@@ -63,6 +64,15 @@ image: ## Build the container image as an OCI layout: dist/image (ARCH=amd64 for
 push: ## Push dist/image to a registry, as docker or podman would (IMAGE=registry/name:tag)
 	cd hack/deploy && $(GO) run . push $(CURDIR)/dist/image $(IMAGE)
 
+# Without a tag, the version contains the commit's time, so that package managers order the builds.
+VERSION ?= $(shell git describe --tags --exact-match --match 'v*' 2>/dev/null || TZ=UTC git log -1 --abbrev=12 --date=format-local:%Y%m%d%H%M%S --format=v0.0.0-%cd.g%h)
+PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
+RELEASE_URL ?= https://releases.invalid/$(VERSION)
+
+.PHONY: release
+release: bin/nfpm ## Build archives, Debian packages, the krew manifest and the chart: dist/VERSION (PLATFORMS=linux/amd64 for one platform)
+	VERSION='$(VERSION)' PLATFORMS='$(PLATFORMS)' RELEASE_URL='$(RELEASE_URL)' LDFLAGS='$(KUBE_LDFLAGS) $(VERSION_FLAG)=$(VERSION)' hack/release.sh 'dist/$(VERSION)'
+
 .PHONY: generate
 generate: ## Regenerate the code, the manifests and the reference pages
 	hack/update-lexicons.sh
@@ -98,14 +108,14 @@ STORE_PKGS := ./internal/storage/repostore ./internal/storage/quota ./internal/s
 STORE_TESTS := ^Test(StorageSuite|Crash|Order|Resum|Count|Compacted|Bound|Fault)
 
 # Compilers, linkers and most tests are short processes, so trade memory for less garbage collection.
-verify cross test test-integration test-postgres race fuzz e2e e2e-guests e2e-control-planes e2e-tools e2e-qemu e2e-debian node: export GOGC := 400
+verify cross test test-integration test-postgres race fuzz e2e e2e-guests e2e-control-planes e2e-tools e2e-qemu e2e-debian e2e-standalone node release: export GOGC := 400
 
 # Results are never cached, because Go cannot see the programs and scripts that a test starts.
 # `make lint` runs go vet, so the tests do not run it again.
 GO_TEST = $(GO) test -count=1 -vet=off
 
 GATE := verify test test-postgres e2e-guests
-SLOW := test-integration verify-monitoring simulation cross race fuzz e2e-control-planes e2e-tools e2e-qemu e2e-debian node
+SLOW := test-integration verify-monitoring simulation cross race fuzz e2e-control-planes e2e-tools e2e-qemu e2e-debian e2e-standalone node
 
 .PHONY: gate
 gate: needs-gate user-namespaces ## Run what every change must pass: verify, test, test-postgres and e2e-guests
@@ -157,10 +167,10 @@ CONTROL_PLANE := needs-e2e build $(KUBE_PROGRAMS) $(REFERENCE_PDS)
 .PHONY: e2e
 e2e: ## Run all end-to-end suites below, or some packages of them (PKGS=…)
 ifeq ($(PKGS),./...)
-e2e: needs-node e2e-guests e2e-control-planes e2e-tools e2e-qemu e2e-debian node
+e2e: needs-node e2e-guests e2e-control-planes e2e-tools e2e-qemu e2e-debian e2e-standalone node
 else
 E2E_PKGS := $(filter-out $(NODE_PKGS),$(PKGS))
-e2e: $(if $(filter ./internal/% ./test/qemu ./test/debian,$(E2E_PKGS)),needs-qemu bin/machine/initrd bin/machine/cloud.qcow2) $(CONTROL_PLANE) $(if $(ON_NODE),node)
+e2e: $(if $(filter ./internal/% ./test/qemu ./test/debian ./test/standalone,$(E2E_PKGS)),needs-qemu bin/machine/initrd bin/machine/cloud.qcow2) $(CONTROL_PLANE) $(if $(ON_NODE),node)
 	$(if $(E2E_PKGS),$(E2E_TEST) $(E2E_PKGS))
 endif
 
@@ -184,6 +194,10 @@ e2e-qemu: needs-qemu build bin/machine/initrd bin/machine/cloud.qcow2 ## Run gue
 .PHONY: e2e-debian
 e2e-debian: needs-qemu build bin/kubectl bin/machine/cloud.qcow2 ## Compare the agent with Debian's OpenSSH and cloud-init, and rent a Debian machine (requires root)
 	$(E2E_TEST) -timeout 45m ./test/debian
+
+.PHONY: e2e-standalone
+e2e-standalone: needs-qemu needs-standalone build bin/kubectl bin/nfpm bin/machine/initrd bin/machine/cloud.qcow2 $(REFERENCE_PDS) ## Run the tutorial behind NAT, log in with OAuth, and install the package (requires root)
+	$(E2E_TEST) -timeout 60m ./test/standalone
 
 # The node has no external network, so `go list` downloads the tests' modules first.
 .PHONY: node
@@ -221,7 +235,7 @@ BENCH_PKGS = $(if $(filter ./...,$(PKGS)),./test/bench ./test/bench/controlplane
 
 # Packages run one at a time, so that they do not disturb each other's measurements.
 .PHONY: bench
-bench: needs-postgres build $(KUBE_PROGRAMS) $(REFERENCE_PDS) ## Compare performance with a PDS and a CRD, and write docs/benchmarks.md (PKGS=…, ARGS=…)
+bench: needs-postgres needs-relay build $(KUBE_PROGRAMS) $(REFERENCE_PDS) ## Compare performance with a PDS and a CRD, and write docs/benchmarks.md (PKGS=…, ARGS=…)
 	$(GO) test -tags e2e -run '^$$' -bench . -benchtime 1x -p 1 -timeout 60m $(BENCH_PKGS) -report $(CURDIR)/docs/benchmarks.md $(ARGS)
 
 ##@ Check
@@ -273,6 +287,10 @@ verify-monitoring: bin/golangci-lint ## Test the alert rules, and check that the
 bin/golangci-lint: hack/tools/go.mod hack/tools/go.sum
 	@mkdir -p bin
 	cd hack/tools && $(GO) run -ldflags '-s -w' -exec 'cp --remove-destination' github.com/golangci/golangci-lint/v2/cmd/golangci-lint $(CURDIR)/$@
+
+bin/nfpm: hack/nfpm/go.mod hack/nfpm/go.sum
+	@mkdir -p bin
+	cd hack/nfpm && $(GO) run -ldflags '-s -w' -exec 'cp --remove-destination' github.com/goreleaser/nfpm/v2/cmd/nfpm $(CURDIR)/$@
 
 bin/etcd: PROGRAM := go.etcd.io/etcd/server/v3
 bin/kube-%: PROGRAM = k8s.io/kubernetes/cmd/$(@F)

@@ -6,10 +6,10 @@
 set -euo pipefail
 
 usage() {
-  echo "usage: $0 check|install SUITE... (suites: test postgres e2e gate race tools qemu node all)" >&2
+  echo "usage: $0 check|install SUITE... (suites: test postgres e2e gate race tools qemu standalone relay node all)" >&2
   exit 2
 }
-[[ "$*" =~ ^(check|install)( (test|postgres|e2e|gate|race|tools|qemu|node|all))+$ ]] || usage
+[[ "$*" =~ ^(check|install)( (test|postgres|e2e|gate|race|tools|qemu|standalone|relay|node|all))+$ ]] || usage
 action=$1
 shift
 wanted=$*
@@ -45,12 +45,14 @@ gcc                          race,node                         gcc
 qemu-system-x86              qemu,node                         qemu-system-x86_64
 e2fsprogs                    qemu,node                         mke2fs /sbin/mke2fs
 ovmf                         qemu                              /usr/share/OVMF
+openssh-server               standalone,relay                  /usr/sbin/sshd
+chromium                     standalone                        chromium
 containernetworking-plugins  node                              /usr/lib/cni/bridge
-iptables                     node                              iptables
+iptables                     standalone,node                   iptables
 ipset                        node                              ipset
 conntrack                    node                              conntrack
 busybox-static               node                              busybox
-iproute2                     node                              ip
+iproute2                     standalone,node                   ip
 openssl                      e2e,node                          openssl
 mmdebstrap                   qemu,node                         mmdebstrap
 libcap2-bin                  node                              setcap

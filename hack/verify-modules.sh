@@ -2,7 +2,7 @@
 # Fails if a module that the gate builds uses another version of a dependency than the main module.
 # One different library below Kubernetes makes Go compile all of Kubernetes a second time.
 #
-# The other modules are exempt. hack/tools does not import Kubernetes, and Prometheus, containerd
+# The other modules are exempt. hack/tools and hack/nfpm do not import Kubernetes, and Prometheus, containerd
 # and KubeVirt each require their own versions of it and of the libraries below it.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."

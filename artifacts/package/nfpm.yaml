@@ -1,0 +1,24 @@
+# The Debian package. hack/release.sh runs nfpm in an unpacked Linux archive.
+name: infra-apiserver
+arch: ${ARCH}
+version: ${VERSION}
+section: admin
+maintainer: The infra-apiserver authors
+license: Apache-2.0
+description: |
+  Request or offer virtual machines with a Kubernetes API
+  Runs the API server and its controllers as one service, and contains the
+  kubectl plugin. Run "infra-apiserver standalone setup --help" to start.
+depends: [ca-certificates, openssh-client]
+recommends: [qemu-system-x86, qemu-utils, e2fsprogs]
+contents:
+- {src: infra-apiserver, dst: /usr/bin/infra-apiserver}
+- {src: infra-guest, dst: /usr/bin/infra-guest}
+- {src: infra-vm, dst: /usr/bin/infra-vm}
+- {src: kubectl-infra, dst: /usr/bin/kubectl-infra}
+- {src: infra-apiserver.service, dst: /usr/lib/systemd/system/infra-apiserver.service}
+- {src: LICENSE, dst: /usr/share/doc/infra-apiserver/copyright}
+scripts:
+  postinstall: ../package/postinst.sh
+  preremove: ../package/prerm.sh
+  postremove: ../package/postrm.sh

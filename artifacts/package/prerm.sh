@@ -1,0 +1,6 @@
+#!/bin/sh
+# Stops the service before the package is removed. Its guests keep running.
+set -e
+if [ "$1" = remove ] && [ -d /run/systemd/system ]; then
+  systemctl disable --now infra-apiserver.service
+fi
