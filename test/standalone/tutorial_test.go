@@ -1,0 +1,134 @@
+//go:build e2e
+
+package standalone
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+)
+
+// relay is Debian's sshd with its stock configuration.
+type relay struct {
+	*testing.T
+	sshd *exec.Cmd
+}
+
+func (r *relay) start() {
+	// A PID namespace makes the sessions end with the server, as in a reboot.
+	r.sshd = exec.Command("unshare", "--pid", "--fork", "--kill-child", "/usr/sbin/sshd", "-D", "-o", "ListenAddress="+relayAddress, "-o", "PidFile=none")
+	require.NoError(r, r.sshd.Start())
+	testwait.Until(r, "the relay", func() error {
+		conn, err := net.Dial("tcp", relayAddress+":22")
+		if err == nil {
+			err = conn.Close()
+		}
+		return err
+	})
+}
+
+func (r *relay) stop() {
+	_, _ = r.sshd.Process.Kill(), r.sshd.Wait()
+	testwait.Until(r, "the end of the relay's listeners", func() error {
+		if out := sh(r.T, "ss -Hltn src 0.0.0.0 or src "+relayAddress); out != "" {
+			return fmt.Errorf("still listening: %s", out)
+		}
+		return nil
+	})
+}
+
+// testTutorial runs the commands of docs/tutorial.md, and then restarts the relay and the host.
+func testTutorial(t *testing.T, w *world) {
+	data, err := os.ReadFile(filepath.Join(w.root, "docs", "tutorial.md"))
+	require.NoError(t, err)
+	page := strings.NewReplacer("alice.example.com", "alice.test", "bob.example.com", "bob.test").Replace(string(data))
+	// The default image is on the real internet.
+	page = strings.Replace(page, " --offer-to ", " --image "+filepath.Join(w.root, "bin", "machine")+" --offer-to ", 1)
+	commands := regexp.MustCompile(`(?m)^(alice|bob)\$ ((?:.*\\\n)*.*)$`).FindAllStringSubmatch(page, -1)
+	require.LessOrEqual(t, len(commands), 5)
+	alice, bob := w.newMachine(t), w.newMachine(t)
+
+	bob.run(`ssh-keygen -q -t ed25519 -N "" -f relay-key`)
+	sh(t, `rm -f /etc/ssh/sshd_config.d/*; mkdir /run/sshd; useradd --no-log-init --create-home --home-dir /run/tunnel --shell /usr/sbin/nologin tunnel; ssh-keygen -A`)
+	r := &relay{T: t}
+	r.start()
+	t.Cleanup(r.stop)
+	refuses := func(command, want string) string {
+		t.Helper()
+		out, err := bob.do(command, w.account("bob").Password)
+		require.ErrorContains(t, err, want)
+		require.Empty(t, bob.run("find /etc/infra-apiserver /var/lib -mindepth 1"), "setup left files behind")
+		return out
+	}
+	setup := commands[0][2]
+	refuses(strings.Replace(setup, "alice.test", "alcie.test", 1), `--offer-to "alcie.test": no account has this handle`)
+	refuses(regexp.MustCompile(`--relay(-key)? \S+`).ReplaceAllString(setup, ""), "no public IPv4 address")
+	_, line, _ := strings.Cut(refuses(setup, "refused the key"), "authorized_keys: ")
+	sh(t, `install -d -o tunnel /run/tunnel/.ssh; echo "$1" >/run/tunnel/.ssh/authorized_keys`, strings.Trim(strings.SplitN(line, "\n", 2)[0], `"`))
+	refuses(setup, "set GatewayPorts")
+	r.stop()
+	sh(t, `echo "$1" >/etc/ssh/sshd_config.d/infra.conf`, regexp.MustCompile("(?s)```\n(Match User.*?)```").FindStringSubmatch(page)[1])
+	r.start()
+
+	var last string
+	for _, c := range commands {
+		stdin := w.account(c[1]).Password + "\n"
+		if !strings.Contains(c[2], "setup") {
+			stdin = "uname -r\n"
+		}
+		last, err = map[string]*machine{"alice": alice, "bob": bob}[c[1]].do(c[2], stdin)
+		require.NoError(t, err)
+		t.Logf("%s$ %s\n%s", c[1], c[2], last)
+	}
+	require.Contains(t, last, "-cloud-amd64\n", "the shell did not run on the machine's kernel")
+	bob.await("kubectl get mdep", "No resources found")
+
+	request := func(name string) {
+		alice.run(`kubectl create -f - <<<'{"apiVersion": "socialweb.computer/v1alpha1", "kind": "Infra", "metadata": {"name": "` + name +
+			`"}, "spec": {"private": true, "contracts": [{"name": "main", "state": "Requested", "resources": {"memory": "256Mi", "storage": "1Gi"}}]}}'`)
+	}
+	request("web")
+	alice.await(`kubectl infra ssh web -- 'echo kept >file; sync; cat file'`, "kept")
+	alice.await("kubectl get cc", "bob.test")
+	bob.await("kubectl get mdep -o wide", "alice.test")
+	port := bob.run(`kubectl get mdep -o 'jsonpath={.items[0].status.guests[0].endpoints[0].port}'`)
+	_, err = alice.do("timeout 5 bash -c '</dev/tcp/"+bob.public+"/"+port+"'", "")
+	require.ErrorContains(t, err, "refused", "the guest is reachable without the relay")
+
+	// While the relay is down, the offer does not bid. Another program then takes the guest's port.
+	r.stop()
+	bob.await(condition("computeoffer/standalone", "Ready"), "RelayUnavailable")
+	request("later")
+	alice.await("kubectl infra tree later", "it has not bid")
+	squatter, err := net.Listen("tcp4", "0.0.0.0:"+port)
+	require.NoError(t, err)
+	r.start()
+	bob.await(condition("computeoffer/standalone", "Ready"), "RelayPortTaken")
+	require.NoError(t, squatter.Close())
+	alice.await("kubectl infra ssh web -- cat file", "kept")
+	alice.await("kubectl get infra later", "Deployed")
+	alice.run("kubectl delete infra later")
+
+	// After a power loss, the relay still holds the port for the old connection.
+	bob.powerOff()
+	bob.powerOn()
+	bob.run("systemctl start infra-apiserver")
+	alice.await("kubectl infra ssh web -- cat file", "kept")
+	alice.run("kubectl delete infra web")
+	testwait.Until(t, "the relay releases the port", func() error {
+		listener, err := net.Listen("tcp4", "0.0.0.0:"+port)
+		if err == nil {
+			err = listener.Close()
+		}
+		return err
+	})
+}

@@ -1,0 +1,147 @@
+//go:build e2e
+
+package standalone
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/server/certs/certpair"
+	"socialweb.computer/infra-apiserver/internal/testutil/testdns"
+	"socialweb.computer/infra-apiserver/internal/testutil/testkubectl"
+	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
+)
+
+// The addresses must count as public. They exist only in the tests' network namespace.
+const (
+	servers      = "11.0.0.1"
+	relayAddress = "11.0.0.2"
+	pdsHost      = "pds.infra-test.org"
+	// siteHost serves the files in world.site.
+	siteHost = "www.infra-test.org"
+	version  = "v1.2.3"
+)
+
+// shims replace the two programs of the tutorial that require a booted system. systemctl starts the command
+// of the released unit.
+var shims = map[string]string{
+	"sudo": `exec "$@"`,
+	"systemctl": `case "$*" in
+"enable --now infra-apiserver" | "start infra-apiserver")
+  $(sed -n 's,^ExecStart=/usr/bin/,,p' "$(dirname "$(command -v infra-apiserver)")/infra-apiserver.service") </dev/null >~/service.log 2>&1 &
+  echo $! >~/service.pid
+  until grep -q '^ready' ~/service.log; do kill -0 $! || { cat ~/service.log; exit 1; }; sleep 0.1; done ;;
+"stop infra-apiserver")
+  pid=$(cat ~/service.pid) && kill "$pid"
+  while grep -qs '^State:.[^Z]' "/proc/$pid/status"; do sleep 0.1; done
+  rm ~/service.log ;;
+*) echo "unexpected arguments: $*" >&2; exit 1 ;;
+esac`,
+}
+
+// world is the internet: a nameserver, a reference PDS and its directory behind TLS, and a website.
+type world struct {
+	root, dir, site, ca string
+	pds                 *testpds.Server
+	subnets             atomic.Int32
+}
+
+// sh runs a script in the namespace of the internet.
+func sh(t *testing.T, script string, args ...string) string {
+	t.Helper()
+	out, err := exec.Command("bash", append([]string{"-euo", "pipefail", "-c", script, "sh"}, args...)...).CombinedOutput()
+	require.NoError(t, err, "%s\n%s", script, out)
+	return string(out)
+}
+
+func newWorld(t *testing.T) *world {
+	root, err := testkubectl.ModuleRoot()
+	require.NoError(t, err)
+	w := &world{root: root, dir: t.TempDir(), site: t.TempDir()}
+	w.ca = filepath.Join(w.dir, "ca.crt")
+	sh(t, fmt.Sprintf(`cp -a /etc "$1/etc"; mount --bind "$1/etc" /etc; mount -t tmpfs -o mode=755 tmpfs /run
+		rm -rf /etc/resolv.conf /etc/infra-apiserver; mkdir /etc/infra-apiserver; echo nameserver %s >/etc/resolv.conf
+		ip link set lo up; ip address add %[1]s/32 dev lo; ip address add %s/32 dev lo`, servers, relayAddress), w.dir)
+	t.Cleanup(func() { sh(t, "umount --lazy /etc") })
+	zone := testdns.Zone{Handles: map[string]string{}, Hosts: map[string]string{
+		pdsHost: servers, siteHost: servers, "plc.directory": servers, "relay.example.com": relayAddress,
+	}}
+	certificate := w.newCertificate(t, slices.Collect(maps.Keys(zone.Hosts)))
+	for _, name := range []string{"HTTPS_PROXY", "HTTP_PROXY", "https_proxy", "http_proxy", "KUBECONFIG", "SUDO_UID"} {
+		t.Setenv(name, "")
+	}
+	t.Setenv("SSL_CERT_FILE", w.ca)
+	t.Setenv("NODE_EXTRA_CA_CERTS", w.ca)
+	w.pds = testpds.StartReference(t, testpds.Options{
+		Accounts: []string{"alice", "bob", "carol", "dave"}, RateLimits: true, PublicURL: "https://" + pdsHost,
+	})
+	for _, account := range w.pds.Accounts {
+		zone.Handles[account.Handle] = account.DID
+	}
+	testdns.Start(t, servers+":53", zone)
+	w.serveHTTPS(t, certificate)
+	w.release(t, version)
+	programs := filepath.Join(w.dir, "infra-apiserver_"+version+"_linux_amd64")
+	sh(t, `cd "$1"; (cd release && sha256sum --check --quiet SHA256SUMS); tar -xf "release/${2##*/}.tar.gz"; cp "$3/bin/kubectl" "$2"`, w.dir, programs, root)
+	for name, script := range shims {
+		require.NoError(t, os.WriteFile(filepath.Join(programs, name), []byte("#!/bin/sh\n"+script), 0o755))
+	}
+	t.Setenv("PATH", programs+":"+os.Getenv("PATH"))
+	return w
+}
+
+// release packages the programs in bin.
+func (w *world) release(t *testing.T, version string) {
+	sh(t, `VERSION=$3 PLATFORMS=linux/amd64 PROGRAMS=$1/bin RELEASE_URL=https://example.com "$1/hack/release.sh" "$2/release"`, w.root, w.dir, version)
+}
+
+func (w *world) account(name string) testpds.Account { return w.pds.Clients()[name].Account }
+
+// newCertificate returns a certificate for hosts, and saves its authority in w.ca.
+func (w *world) newCertificate(t *testing.T, hosts []string) tls.Certificate {
+	begin, end := time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour)
+	ca, err := certpair.Sign(nil, begin, end, x509.Certificate{
+		Subject: pkix.Name{CommonName: "test"}, KeyUsage: x509.KeyUsageCertSign, IsCA: true, BasicConstraintsValid: true,
+	})
+	require.NoError(t, err)
+	caPEM, _, err := ca.Encode()
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(w.ca, caPEM, 0o644))
+	pair, err := certpair.Sign(ca, begin, end, x509.Certificate{Subject: pkix.Name{CommonName: "servers"}, DNSNames: hosts})
+	require.NoError(t, err)
+	certPEM, keyPEM, err := pair.Encode()
+	require.NoError(t, err)
+	certificate, err := tls.X509KeyPair(certPEM, keyPEM)
+	require.NoError(t, err)
+	return certificate
+}
+
+func (w *world) serveHTTPS(t *testing.T, certificate tls.Certificate) {
+	hosts := map[string]http.Handler{siteHost: http.FileServer(http.Dir(w.site))}
+	for host, backend := range map[string]string{pdsHost: w.pds.URL, "plc.directory": w.pds.PLCURL} {
+		target, err := url.Parse(strings.Replace(backend, "localhost", "127.0.0.1", 1))
+		require.NoError(t, err)
+		hosts[host] = httputil.NewSingleHostReverseProxy(target)
+	}
+	listener, err := tls.Listen("tcp", servers+":443", &tls.Config{Certificates: []tls.Certificate{certificate}})
+	require.NoError(t, err)
+	server := &http.Server{Handler: http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) { hosts[r.Host].ServeHTTP(rw, r) })}
+	go server.Serve(listener) //nolint:errcheck // it ends with Close
+	t.Cleanup(func() { _ = server.Close() })
+}
