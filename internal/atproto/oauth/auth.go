@@ -12,7 +12,6 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
-	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 const (
@@ -183,10 +182,10 @@ func (a *Auth) refresh(ctx context.Context, sent tokens) error {
 	case err == nil:
 		err = fmt.Errorf("%w: the authorization server returned invalid tokens", atproto.ErrBadData)
 	case transport.status == http.StatusBadRequest || transport.status == http.StatusUnauthorized:
-		err = fmt.Errorf("%w: the session has expired or was revoked: log in again (%s)", atproto.ErrUnauthorized, clip(err))
+		err = fmt.Errorf("%w: the session has expired or was revoked: log in again (%s)", atproto.ErrUnauthorized, clip(err.Error()))
 		a.refusal, a.refusedUntil = err, time.Now().Add(holdOff)
 	default:
-		err = fmt.Errorf("%w: %s", atproto.ErrUnavailable, clip(err))
+		err = fmt.Errorf("%w: %s", atproto.ErrUnavailable, clip(err.Error()))
 	}
 	ctx, cancel := context.WithTimeout(ctx, atproto.DefaultTimeout)
 	defer cancel()
@@ -212,6 +211,3 @@ func (a *Auth) save(ctx context.Context) error {
 		time.Sleep(pollInterval)
 	}
 }
-
-// clip returns an error message that may contain text from the authorization server as one short line.
-func clip(err error) string { return printable.Truncate(printable.Line(err.Error()), 300) }

@@ -2,10 +2,12 @@ package oauth
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
@@ -17,7 +19,6 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
-	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // approvalTimeout is how long the user has to approve a login.
@@ -48,7 +49,10 @@ func Login(ctx context.Context, o LoginOptions) (*Session, error) {
 	if s.PDS, err = pdsnet.NormalizeHost(id.PDSEndpoint()); err != nil {
 		return nil, fmt.Errorf("the DID document of %s: %w", o.DID, err)
 	}
-	app, callbacks, lifetime := &indigo.ClientApp{Client: newTransport(o.Resolver.HTTP).client()}, make(chan callback), confidentialLifetime
+	// indigo logs a warning for the nonce challenge that starts every login.
+	defer slog.SetLogLoggerLevel(slog.SetLogLoggerLevel(slog.LevelError))
+	transport := newTransport(o.Resolver.HTTP)
+	app, callbacks, lifetime := &indigo.ClientApp{Client: transport.client()}, make(chan callback), confidentialLifetime
 	if o.Client == (Client{}) {
 		address, stop, err := serveCallback(ctx, callbacks)
 		if err != nil {
@@ -70,7 +74,7 @@ func Login(ctx context.Context, o LoginOptions) (*Session, error) {
 	request, err := app.SendAuthRequest(ctx, server, Scopes(), hint)
 	if err != nil {
 		return nil, fmt.Errorf("%s refused to start the login: check that any --client-id serves the current output of kubectl infra oauth-client, "+
-			"or use an app password (%s)", s.PDS, printable.Line(err.Error()))
+			"or use an app password (%s)", s.PDS, clip(cmp.Or(transport.description, err.Error())))
 	}
 	s.ExpiresAt = time.Now().Add(lifetime).UTC().Truncate(time.Second)
 	fmt.Fprintf(o.Out, "Open this address in a browser, and approve the request:\n\n  %s?%s\n\n"+
@@ -85,7 +89,7 @@ func Login(ctx context.Context, o LoginOptions) (*Session, error) {
 	}
 	granted, err := app.SendInitialTokenRequest(ctx, code, *request)
 	if err != nil {
-		return nil, fmt.Errorf("%s issued no tokens: run the command again (%s)", s.PDS, printable.Line(err.Error()))
+		return nil, fmt.Errorf("%s issued no tokens: run the command again (%s)", s.PDS, clip(cmp.Or(transport.description, err.Error())))
 	}
 	s.Issuer, s.TokenEndpoint, s.ClientID, s.DPoPKey = server.Issuer, server.TokenEndpoint, app.Config.ClientID, request.DPoPPrivateKeyMultibase
 	s.Tokens = tokens{granted.AccessToken, granted.RefreshToken}

@@ -1,22 +1,28 @@
 package oauth
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/json"
+	"errors"
 	"io"
 	"net/http"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // maxResponse limits a response of an authorization server, in bytes.
 const maxResponse = 64 << 10
 
-// transport limits the responses that indigo reads, and records the last status, which indigo's errors contain
-// only as text. It is not safe for concurrent use.
+// transport limits the responses that indigo reads, and records what indigo's errors omit. It is not safe for
+// concurrent use.
 type transport struct {
-	base   http.RoundTripper
-	status int
+	base http.RoundTripper
+	// status and description belong to the last response.
+	status      int
+	description string
 }
 
 func newTransport(c *http.Client) *transport {
@@ -29,14 +35,22 @@ func (t *transport) client() *http.Client {
 
 // RoundTrip implements http.RoundTripper.
 func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
-	t.status = 0
+	t.status, t.description = 0, ""
 	response, err := t.base.RoundTrip(request)
-	if err == nil {
-		t.status = response.StatusCode
-		response.Body = struct {
-			io.Reader
-			io.Closer
-		}{io.LimitReader(response.Body, maxResponse), response.Body}
+	if err != nil {
+		return nil, err
 	}
-	return response, err
+	body, err := io.ReadAll(io.LimitReader(response.Body, maxResponse))
+	if err := errors.Join(err, response.Body.Close()); err != nil {
+		return nil, err
+	}
+	var refusal struct {
+		Description string `json:"error_description"`
+	}
+	_ = json.Unmarshal(body, &refusal) // the description is optional
+	t.status, t.description, response.Body = response.StatusCode, refusal.Description, io.NopCloser(bytes.NewReader(body))
+	return response, nil
 }
+
+// clip returns text that may come from the authorization server as one short line.
+func clip(text string) string { return printable.Truncate(printable.Line(text), 300) }
