@@ -46,7 +46,7 @@ var shims = map[string]string{
 "enable --now infra-apiserver" | "start infra-apiserver")
   $(sed -n 's,^ExecStart=/usr/bin/,,p' "$(dirname "$(command -v infra-apiserver)")/infra-apiserver.service") </dev/null >~/service.log 2>&1 &
   echo $! >~/service.pid
-  until grep -q '^ready' ~/service.log; do kill -0 $! || { cat ~/service.log; exit 1; }; sleep 0.1; done ;;
+  until grep -qs '^ready' ~/service.log; do kill -0 $! || { cat ~/service.log; exit 1; }; sleep 0.1; done ;;
 "stop infra-apiserver")
   pid=$(cat ~/service.pid) && kill "$pid"
   while grep -qs '^State:.[^Z]' "/proc/$pid/status"; do sleep 0.1; done
@@ -77,7 +77,7 @@ func newWorld(t *testing.T) *world {
 	w.ca = filepath.Join(w.dir, "ca.crt")
 	sh(t, fmt.Sprintf(`cp -a /etc "$1/etc"; mount --bind "$1/etc" /etc; mount -t tmpfs -o mode=755 tmpfs /run
 		rm -rf /etc/resolv.conf /etc/infra-apiserver; mkdir /etc/infra-apiserver; echo nameserver %s >/etc/resolv.conf
-		ip link set lo up; ip address add %[1]s/32 dev lo; ip address add %s/32 dev lo`, servers, relayAddress), w.dir)
+		echo 1 >/proc/sys/net/ipv4/ip_forward; ip link set lo up; ip address add %[1]s/32 dev lo; ip address add %s/32 dev lo`, servers, relayAddress), w.dir)
 	t.Cleanup(func() { sh(t, "umount --lazy /etc") })
 	zone := testdns.Zone{Handles: map[string]string{}, Hosts: map[string]string{
 		pdsHost: servers, siteHost: servers, "plc.directory": servers, "relay.example.com": relayAddress,

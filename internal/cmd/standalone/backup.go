@@ -171,6 +171,10 @@ func (c *cli) restore(ctx context.Context, b *backup, out io.Writer) error {
 	for name, content := range b.Files {
 		files[config.path(filepath.FromSlash(name))] = content
 	}
+	password := config.path(credentialsDir, credentials.PasswordKey)
+	if _, err := os.Lstat(config.path(credentialsDir, credentials.OAuthKey)); err == nil {
+		delete(files, password) // the owner has switched to OAuth since the backup
+	}
 	for path, content := range files {
 		if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
 			if err := dev.WritePrivate(path, content); err != nil {
@@ -182,7 +186,7 @@ func (c *cli) restore(ctx context.Context, b *backup, out io.Writer) error {
 	if previous != "" {
 		fmt.Fprintf(out, "The previous store is in %s.\n", previous)
 	}
-	if b.Files[credentialsDir+"/"+credentials.PasswordKey] == nil {
+	if _, err := os.Lstat(password); err != nil {
 		fmt.Fprintln(out, "A backup contains no OAuth session, so log in again:\n  infra-apiserver standalone login --oauth")
 	}
 	fmt.Fprintf(out, "Start the service, and then look for guests that are newer than the backup:\n  %s\n  kubectl-infra orphans\n%s",

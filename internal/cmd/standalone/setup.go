@@ -107,7 +107,7 @@ func (s *setup) run(cmd *cobra.Command, account string) error {
 		return err
 	}
 	s.report("Saved", "%s", s.configPath())
-	s.printNextSteps(c.installKubeconfig())
+	s.printNextSteps(cmp.Or(names.handles[c.Account], c.Account), c.installKubeconfig())
 	return nil
 }
 
@@ -217,13 +217,13 @@ func (s *setup) write(config []byte, secrets map[string][]byte) (err error) {
 	return dev.WritePrivate(s.configPath(), config)
 }
 
-func (s *setup) printNextSteps(kubeconfigAdvice string) {
+func (s *setup) printNextSteps(account, kubeconfigAdvice string) {
 	c := &s.config
 	fmt.Fprintf(s.out, "\nStart the service:\n  %s\n%s", s.serviceCommand("enable --now"), kubeconfigAdvice)
 	if c.Offer != nil && len(c.Offer.Requesters) == 0 {
 		fmt.Fprintln(s.out, "Nobody can use the offer yet. To allow an account, run:\n  infra-apiserver standalone offer-to HANDLE")
 	} else if c.Offer != nil && !slices.Equal(c.Offer.Requesters, []string{c.Account}) {
-		fmt.Fprintf(s.out, "Ask your requesters to run:\n  sudo infra-apiserver standalone setup THEIR-HANDLE --request-from %s\n", c.Account)
+		fmt.Fprintf(s.out, "Ask your requesters to run:\n  sudo infra-apiserver standalone setup THEIR-HANDLE --request-from %s\n", account)
 	}
 	if c.Request != nil {
 		fmt.Fprintln(s.out, "To get a shell in a temporary guest, run:\n  kubectl-infra run")
