@@ -24,36 +24,25 @@ func Check(ctx context.Context, c Config) (ssh.PublicKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer client.Close() //nolint:errcheck // the result is already known
-	return hostKey, c.checkForwarding(ctx, client)
+	s := newSession(ctx, client)
+	defer s.close()
+	return hostKey, c.checkForwarding(s)
 }
 
 // checkForwarding forwards one port and connects to it as a requester would. By default, sshd reports success
 // but listens only on its loopback interface.
-func (c *Config) checkForwarding(ctx context.Context, client *ssh.Client) error {
+func (c *Config) checkForwarding(s *session) error {
 	count := c.LastPort - c.FirstPort + 1
 	start := rand.IntN(count)
 	for i := range min(checkedPorts, count) {
 		port := c.FirstPort + (start+i*max(1, count/checkedPorts))%count
-		listener, err := listen(client, port)
-		if err != nil {
-			continue
-		}
-		var accepting sync.WaitGroup
-		defer accepting.Wait()                                //nolint:gocritic // the loop ends here
-		defer within(client, func() { _ = listener.Close() }) //nolint:gocritic // the loop ends here
 		arrived := make(chan struct{})
-		accepting.Go(func() {
-			// Every connection must be accepted, or it would block the SSH connection.
-			for signal := sync.OnceFunc(func() { close(arrived) }); ; signal() {
-				conn, err := listener.Accept()
-				if err != nil {
-					return
-				}
-				_ = conn.Close() // it has no data
-			}
-		})
-		return c.connectThrough(ctx, port, arrived)
+		signal := sync.OnceFunc(func() { close(arrived) })
+		if s.listen(port, func(context.Context, context.Context, ssh.Channel) { signal() }) == nil {
+			err := c.connectThrough(s.ctx, port, arrived)
+			s.unlisten(port)
+			return err
+		}
 	}
 	return fmt.Errorf("the relay %s refuses to forward ports %d to %d: allow it with AllowTcpForwarding in sshd_config and port-forwarding in "+
 		"authorized_keys, or choose ports that are free there", c.Server.Host, c.FirstPort, c.LastPort)

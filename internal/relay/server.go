@@ -97,7 +97,7 @@ func (c *Config) connect(ctx context.Context) (*ssh.Client, ssh.PublicKey, error
 		return nil, nil, fmt.Errorf("the relay %s has the host key %s instead of the pinned one: if you have reinstalled it, set offer.relay.hostKey to its new key",
 			address, ssh.FingerprintSHA256(presented))
 	case strings.Contains(err.Error(), "unable to authenticate"):
-		return nil, nil, fmt.Errorf("the relay %s refused the key for user %q: add this line to that user's authorized_keys: restrict,port-forwarding %s",
+		return nil, nil, fmt.Errorf("the relay %s refused the key for user %q: check the log of its sshd, and that the user's authorized_keys contains: restrict,port-forwarding %s",
 			address, c.Server.User, bytes.TrimSpace(ssh.MarshalAuthorizedKey(c.Key.PublicKey())))
 	}
 	return nil, nil, fmt.Errorf("cannot log in to the relay %s: check that it is an SSH server (%s)", address, printable.Truncate(printable.Line(err.Error()), 300))
@@ -113,18 +113,4 @@ func hostKeyAlgorithms(pinned ssh.PublicKey) []string {
 		return rsa
 	}
 	return []string{pinned.Type()}
-}
-
-// within runs a request to the relay. If the relay does not answer in time, it closes the connection, which
-// ends the request.
-func within(client *ssh.Client, request func()) {
-	timer := time.AfterFunc(timeout, func() { _ = client.Close() })
-	defer timer.Stop()
-	request()
-}
-
-// listen asks the relay to listen at a port on all its IPv4 addresses.
-func listen(client *ssh.Client, port int) (l net.Listener, err error) {
-	within(client, func() { l, err = client.ListenTCP(&net.TCPAddr{IP: net.IPv4zero, Port: port}) })
-	return l, err
 }

@@ -4,15 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
-	"golang.org/x/crypto/ssh"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/klog/v2"
 )
@@ -34,10 +31,8 @@ type Tunnel struct {
 	config Config
 	ports  func() ([]int, error)
 
-	forwarding sync.Mutex  // guards the fields below
-	client     *ssh.Client // nil while the relay is down
-	listeners  map[int]net.Listener
-	serving    sync.WaitGroup
+	forwarding sync.Mutex // guards session, and serializes the changes to its ports
+	session    *session   // nil while the relay is down
 
 	mu  sync.Mutex // guards err
 	err error
@@ -48,7 +43,7 @@ func New(c Config, ports func() ([]int, error)) *Tunnel {
 	if c.Target == nil {
 		c.Target = func(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 	}
-	return &Tunnel{config: c, ports: ports, listeners: map[int]net.Listener{}, err: errors.New("connecting to the relay " + c.Server.Host)}
+	return &Tunnel{config: c, ports: ports, err: errors.New("connecting to the relay " + c.Server.Host)}
 }
 
 // Err returns why some or all ports are not published, or nil.
@@ -63,7 +58,7 @@ func (t *Tunnel) Err() error {
 func (t *Tunnel) Reserve(port int) bool {
 	t.forwarding.Lock()
 	defer t.forwarding.Unlock()
-	return t.client == nil || !errors.Is(t.forwardLocked(port), ErrPortTaken)
+	return t.session == nil || !errors.Is(t.session.listen(port, spliceTo(t.config.Target(port))), ErrPortTaken)
 }
 
 // Run keeps the tunnel open until ctx is canceled. It calls changed after the result of Err changes.
@@ -103,30 +98,20 @@ func (t *Tunnel) runOnce(ctx context.Context, report func(error)) error {
 	if err != nil {
 		return err
 	}
-	connected, disconnect := context.WithCancel(ctx)
-	t.serving.Go(func() {
-		defer disconnect()
-		_ = client.Wait() // the remedy does not depend on the cause
-	})
-	context.AfterFunc(connected, func() { _ = client.Close() })
-	defer func() {
-		disconnect()
-		t.setClient(nil)
-		t.serving.Wait()
-	}()
-	// A relay whose ports all belong to guests cannot be tested.
+	s := newSession(ctx, client)
+	defer s.close()
+	// A relay whose ports mostly belong to guests is not tested, because the test needs a free port.
 	if ports, _ := t.ports(); len(ports) <= (t.config.LastPort-t.config.FirstPort)/2 {
-		if err := t.config.checkForwarding(connected, client); err != nil && connected.Err() == nil {
+		if err := t.config.checkForwarding(s); err != nil && s.ctx.Err() == nil {
 			return err
 		}
 	}
-	t.setClient(client)
-	t.serving.Go(func() {
-		wait.UntilWithContext(connected, func(context.Context) {
-			within(client, func() { _, _, _ = client.SendRequest("keepalive@openssh.com", true, nil) })
-		}, keepaliveInterval)
+	t.setSession(s)
+	defer t.setSession(nil)
+	s.running.Go(func() {
+		wait.Until(func() { _, _ = s.request("keepalive@openssh.com", nil) }, keepaliveInterval, s.ctx.Done())
 	})
-	wait.UntilWithContext(connected, func(ctx context.Context) {
+	wait.UntilWithContext(s.ctx, func(ctx context.Context) {
 		if err := t.sync(ctx); ctx.Err() == nil {
 			report(err)
 		}
@@ -134,11 +119,10 @@ func (t *Tunnel) runOnce(ctx context.Context, report func(error)) error {
 	return fmt.Errorf("the connection to the relay %s was lost, and is being restored", t.config.Server.Host)
 }
 
-func (t *Tunnel) setClient(client *ssh.Client) {
+func (t *Tunnel) setSession(s *session) {
 	t.forwarding.Lock()
 	defer t.forwarding.Unlock()
-	t.client = client
-	clear(t.listeners) // they ended with their connection
+	t.session = s
 }
 
 // sync forwards exactly the wanted ports.
@@ -164,72 +148,17 @@ func (t *Tunnel) forwardAll() (taken []int, err error) {
 		return nil, fmt.Errorf("failed to list the guests' ports: %w", err)
 	}
 	slices.Sort(ports)
-	for port, listener := range t.listeners {
+	for _, port := range t.session.ports() {
 		if _, wanted := slices.BinarySearch(ports, port); !wanted {
-			within(t.client, func() { _ = listener.Close() }) // a lost connection is noticed elsewhere
-			delete(t.listeners, port)
+			t.session.unlisten(port)
 		}
 	}
 	for _, port := range ports {
-		if err := t.forwardLocked(port); errors.Is(err, ErrPortTaken) {
+		if err := t.session.listen(port, spliceTo(t.config.Target(port))); errors.Is(err, ErrPortTaken) {
 			taken = append(taken, port)
 		} else if err != nil {
 			return nil, fmt.Errorf("the connection to the relay %s failed: %w", t.config.Server.Host, err)
 		}
 	}
 	return taken, nil
-}
-
-func (t *Tunnel) forwardLocked(port int) error {
-	if t.listeners[port] != nil {
-		return nil
-	}
-	listener, err := listen(t.client, port)
-	if err != nil {
-		if strings.Contains(err.Error(), "request denied") { // the library has no sentinel
-			return ErrPortTaken
-		}
-		return err
-	}
-	t.listeners[port] = listener
-	t.serving.Go(func() {
-		open, closeAll := context.WithCancel(context.Background())
-		defer closeAll()
-		for {
-			remote, err := listener.Accept()
-			if err != nil {
-				return
-			}
-			t.serving.Go(func() { splice(open, remote, t.config.Target(port)) })
-		}
-	})
-	return nil
-}
-
-// halfCloser is implemented by TCP connections and SSH channels.
-type halfCloser interface {
-	io.ReadWriteCloser
-	CloseWrite() error
-}
-
-// splice connects a forwarded connection to a local address until both directions have ended, or ctx is canceled.
-func splice(ctx context.Context, conn net.Conn, address string) {
-	defer conn.Close() //nolint:errcheck // the peers detect lost data
-	target, err := (&net.Dialer{Timeout: timeout}).DialContext(ctx, "tcp", address)
-	if err != nil {
-		return
-	}
-	defer target.Close() //nolint:errcheck // the peers detect lost data
-	defer context.AfterFunc(ctx, func() { _, _ = conn.Close(), target.Close() })()
-	remote, local := conn.(halfCloser), target.(*net.TCPConn)
-	var upload sync.WaitGroup
-	upload.Go(func() {
-		if _, err := io.Copy(local, remote); errors.Join(err, local.CloseWrite()) != nil {
-			_ = local.Close()
-		}
-	})
-	if _, err := io.Copy(remote, local); errors.Join(err, remote.CloseWrite()) != nil {
-		_ = remote.Close()
-	}
-	upload.Wait()
 }

@@ -1,0 +1,185 @@
+package relay
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/crypto/ssh"
+)
+
+// Limits of concurrent connections. Anyone on the internet can open them.
+const maxPerPort, maxTotal = 1024, 8192
+
+// session is one SSH connection to the relay. It accepts forwarded connections itself, because the library's
+// listeners can deadlock when the connection is lost while several are waiting.
+type session struct {
+	client *ssh.Client
+	// ctx ends with the connection.
+	ctx     context.Context
+	running sync.WaitGroup
+
+	mu       sync.Mutex // guards the fields below
+	forwards map[int]*forward
+	total    int
+}
+
+// forward is a port at which the relay listens.
+type forward struct {
+	ctx         context.Context
+	cancel      context.CancelFunc
+	handle      handler
+	connections int
+}
+
+// handler serves a forwarded connection. closed ends when the relay has closed it, although data may remain to be read.
+type handler func(ctx, closed context.Context, conn ssh.Channel)
+
+// newSession serves a connection until it is lost or ctx is canceled. The caller must close the session.
+func newSession(ctx context.Context, client *ssh.Client) *session {
+	ctx, cancel := context.WithCancel(ctx)
+	context.AfterFunc(ctx, func() { _ = client.Close() })
+	s := &session{client: client, ctx: ctx, forwards: map[int]*forward{}}
+	opened := client.HandleChannelOpen("forwarded-tcpip")
+	s.running.Go(func() {
+		defer cancel()
+		for open := range opened {
+			s.accept(open)
+		}
+	})
+	return s
+}
+
+func (s *session) close() {
+	_ = s.client.Close() // it may already be lost
+	s.running.Wait()
+}
+
+// request sends a global request. If the relay does not answer in time, it closes the connection.
+func (s *session) request(name string, payload []byte) (granted bool, err error) {
+	timer := time.AfterFunc(timeout, func() { _ = s.client.Close() })
+	defer timer.Stop()
+	granted, _, err = s.client.SendRequest(name, true, payload)
+	return granted, err
+}
+
+// forwardRequest returns the request for a port on all IPv4 addresses of the relay (RFC 4254, section 7.1).
+func forwardRequest(port int) []byte {
+	return ssh.Marshal(struct {
+		Address string
+		Port    uint32
+	}{"0.0.0.0", uint32(port)})
+}
+
+// listen forwards a port unless it is already forwarded. It returns ErrPortTaken if the relay refuses.
+func (s *session) listen(port int, handle handler) error {
+	s.mu.Lock()
+	exists := s.forwards[port] != nil
+	if !exists {
+		f := &forward{handle: handle}
+		f.ctx, f.cancel = context.WithCancel(s.ctx)
+		s.forwards[port] = f
+	}
+	s.mu.Unlock()
+	if exists {
+		return nil
+	}
+	granted, err := s.request("tcpip-forward", forwardRequest(port))
+	if !granted {
+		s.forget(port)
+		return cmp.Or(err, ErrPortTaken)
+	}
+	return nil
+}
+
+// unlisten stops forwarding a port, and ends its connections.
+func (s *session) unlisten(port int) {
+	s.forget(port)
+	_, _ = s.request("cancel-tcpip-forward", forwardRequest(port)) // a lost connection is noticed elsewhere
+}
+
+func (s *session) forget(port int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.forwards[port].cancel()
+	delete(s.forwards, port)
+}
+
+func (s *session) ports() []int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.forwards))
+}
+
+// count adds a connection to a forward, or removes one. It returns false if a limit would be exceeded.
+func (s *session) count(f *forward, delta int) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if f.connections+delta > maxPerPort || s.total+delta > maxTotal {
+		return false
+	}
+	f.connections, s.total = f.connections+delta, s.total+delta
+	return true
+}
+
+// accept starts the handler for a connection to a forwarded port, and rejects all others.
+func (s *session) accept(open ssh.NewChannel) {
+	var target struct {
+		Address string
+		Port    uint32
+		Origin  []byte `ssh:"rest"`
+	}
+	err := ssh.Unmarshal(open.ExtraData(), &target)
+	s.mu.Lock()
+	f := s.forwards[int(target.Port)]
+	s.mu.Unlock()
+	if err != nil || f == nil || !s.count(f, 1) {
+		_ = open.Reject(ssh.Prohibited, "the port is not forwarded or has too many connections") // a lost connection is noticed elsewhere
+		return
+	}
+	s.running.Go(func() {
+		defer s.count(f, -1)
+		conn, requests, err := open.Accept()
+		if err != nil {
+			return
+		}
+		defer conn.Close() //nolint:errcheck // the peers detect lost data
+		closed, cancel := context.WithCancel(f.ctx)
+		s.running.Go(func() {
+			defer cancel()
+			ssh.DiscardRequests(requests)
+		})
+		f.handle(f.ctx, closed, conn)
+	})
+}
+
+// spliceTo returns a handler that connects to a local address, and copies until both directions have ended.
+func spliceTo(address string) handler {
+	return func(ctx, closed context.Context, remote ssh.Channel) {
+		conn, err := (&net.Dialer{Timeout: timeout}).DialContext(ctx, "tcp", address)
+		if err != nil {
+			return
+		}
+		local := conn.(*net.TCPConn)
+		defer local.Close() //nolint:errcheck // the peers detect lost data
+		defer context.AfterFunc(ctx, func() { _, _ = local.Close(), remote.Close() })()
+		// Once the client has gone, the guest only has some time to read the remaining data.
+		defer context.AfterFunc(closed, func() { _ = local.SetDeadline(time.Now().Add(timeout)) })()
+		var upload sync.WaitGroup
+		upload.Go(func() {
+			if _, err := io.Copy(local, remote); errors.Join(err, local.CloseWrite()) != nil {
+				_ = local.Close()
+			}
+		})
+		if _, err := io.Copy(remote, local); errors.Join(err, remote.CloseWrite()) != nil {
+			_ = remote.Close()
+		}
+		upload.Wait()
+	}
+}
