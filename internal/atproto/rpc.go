@@ -128,6 +128,9 @@ func (r *rpc) authorized(ctx context.Context, c *call, body []byte) error {
 		if refusal.needsNonce {
 			continue
 		}
+		if refusal.Name == "invalid_dpop_proof" { // new tokens would not help
+			return err
+		}
 		if err := c.auth.Renew(ctx, gen); err != nil {
 			return err
 		}

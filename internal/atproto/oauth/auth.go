@@ -2,6 +2,7 @@ package oauth
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
@@ -15,11 +16,13 @@ import (
 )
 
 const (
-	// lockTime is how long a refresh blocks other replicas. It covers two requests and saveTimeout, and leaves a
-	// margin for the replicas' clocks.
-	lockTime = 2 * time.Minute
-	// renewTimeout limits waiting for the lock, and saveTimeout the attempts to save the result.
-	renewTimeout, saveTimeout = 30 * time.Second, 45 * time.Second
+	// lockTime is how long a refresh blocks other replicas. It covers two requests, and leaves a margin for the
+	// replicas' clocks.
+	lockTime = 3 * time.Minute
+	// graceTime extends an expired lock once. After an outage of the store, its holder may be about to save.
+	graceTime = 15 * time.Second
+	// renewTimeout limits waiting for the lock, and saveTimeout the attempts to save the result of a refresh.
+	renewTimeout, saveTimeout = 30 * time.Second, 24 * time.Hour
 	// pollInterval is how often a locked or unavailable store is tried again.
 	pollInterval = 100 * time.Millisecond
 	// holdOff is how long a refused refresh is remembered.
@@ -36,11 +39,9 @@ type Auth struct {
 	http   *http.Client
 	flight singleflight.Group
 
-	renewing sync.Mutex // guards the fields below
-	// unsaved is the result of a refresh that the store has not accepted yet, and spent the tokens that it replaces.
-	unsaved, spent tokens
-	refusal        error
-	refusedUntil   time.Time
+	renewing     sync.Mutex // guards the fields below
+	refusal      error
+	refusedUntil time.Time
 
 	mu         sync.Mutex // guards the fields below
 	generation uint64
@@ -127,9 +128,6 @@ func (a *Auth) renew(ctx context.Context, generation uint64) error {
 		return nil
 	}
 	for deadline := time.Now().Add(renewTimeout); ; {
-		if err := a.save(ctx); err != nil {
-			return err
-		}
 		stored, locked, err := a.lockIfCurrent(ctx, refused)
 		switch {
 		case err != nil:
@@ -162,12 +160,17 @@ func (a *Auth) lockIfCurrent(ctx context.Context, refused tokens) (stored tokens
 	if time.Now().Before(a.refusedUntil) {
 		return s.Tokens, false, a.refusal
 	}
+	if s.Extended = !s.LockedUntil.IsZero() && !s.Extended; s.Extended {
+		s.LockedUntil = time.Now().Add(graceTime)
+		_, err = a.vault.swap(ctx, s)
+		return s.Tokens, false, err
+	}
 	s.LockedUntil = time.Now().Add(lockTime)
 	locked, err = a.vault.swap(ctx, s)
 	return s.Tokens, locked, err
 }
 
-// refresh exchanges the locked tokens. After a success, the caller must save the result.
+// refresh exchanges the locked tokens. It saves the result, or unlocks them after a failure.
 func (a *Auth) refresh(ctx context.Context, sent tokens) error {
 	transport, session := newTransport(a.http), a.session(sent)
 	// Most PDSes are their own authorization server. Otherwise, indigo retries with the right nonce.
@@ -177,8 +180,7 @@ func (a *Auth) refresh(ctx context.Context, sent tokens) error {
 	received := tokens{session.Data.AccessToken, session.Data.RefreshToken}
 	switch {
 	case err == nil && received.Access != sent.Access && received.Access != "" && received.Refresh != "" && len(received.Access+received.Refresh) <= maxToken:
-		a.unsaved, a.spent = received, sent
-		return nil
+		return a.save(ctx, sent, received)
 	case err == nil:
 		err = fmt.Errorf("%w: the authorization server returned invalid tokens", atproto.ErrBadData)
 	case transport.status == http.StatusBadRequest || transport.status == http.StatusUnauthorized:
@@ -193,21 +195,15 @@ func (a *Auth) refresh(ctx context.Context, sent tokens) error {
 	return err
 }
 
-// save writes the result of the last refresh. If the store stays unavailable, the next renewal tries again.
-func (a *Auth) save(ctx context.Context) error {
-	if a.unsaved == (tokens{}) {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, saveTimeout)
-	defer cancel()
-	for {
-		err := a.vault.replace(ctx, a.spent, a.unsaved)
-		if err == nil {
-			a.unsaved, a.spent = tokens{}, tokens{}
-		}
-		if err == nil || ctx.Err() != nil {
+// save writes the result of a refresh. It outlasts an outage of the store, because nothing else has the new tokens.
+func (a *Auth) save(ctx context.Context, sent, received tokens) error {
+	for deadline, delay := time.Now().Add(saveTimeout), pollInterval; ; delay = min(2*delay, time.Second) {
+		attempt, cancel := context.WithTimeout(ctx, graceTime/3)
+		err := a.vault.replace(attempt, sent, received)
+		cancel()
+		if !errors.Is(err, atproto.ErrUnavailable) || time.Now().After(deadline) {
 			return err
 		}
-		time.Sleep(pollInterval)
+		time.Sleep(delay)
 	}
 }

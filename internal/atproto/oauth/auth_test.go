@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
 const did = "did:web:alice.example.com"
@@ -168,6 +169,25 @@ func TestStoreOutageDoesNotLoseTheSession(t *testing.T) {
 	require.NoError(t, call())
 	require.NoError(t, w.replica()())
 	require.Equal(t, 1, w.pds.refreshes)
+}
+
+func TestExpiredLockLeavesItsHolderTimeToSave(t *testing.T) {
+	w := newWorld(t)
+	holder, err := newVault(w.store, w.session)
+	require.NoError(t, err)
+	_, err = holder.swap(t.Context(), state{Tokens: w.session.Tokens, LockedUntil: time.Now().Add(-time.Hour)})
+	require.NoError(t, err)
+	w.pds.refreshes = 1 // the holder has spent the stored tokens
+	var other errgroup.Group
+	other.Go(w.replica())
+	testwait.Until(t, "the grace period", func() error {
+		if s, err := holder.load(t.Context()); err != nil || !s.Extended {
+			return errors.Join(err, errors.New("the lock was not extended"))
+		}
+		return nil
+	})
+	require.NoError(t, holder.replace(t.Context(), w.session.Tokens, tokens{"access-1", "refresh-1"}))
+	require.NoError(t, other.Wait())
 }
 
 func TestFailedRefresh(t *testing.T) {

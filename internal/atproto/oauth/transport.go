@@ -5,16 +5,23 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
+	"regexp"
+	"time"
 
-	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // maxResponse limits a response of an authorization server, in bytes.
 const maxResponse = 64 << 10
+
+// requestTimeout is long, because a refresh whose response is abandoned loses the session.
+const requestTimeout = time.Minute
+
+var errorCode = regexp.MustCompile(`^[a-z_]{1,40}$`)
 
 // transport limits the responses that indigo reads, and records what indigo's errors omit. It is not safe for
 // concurrent use.
@@ -30,7 +37,7 @@ func newTransport(c *http.Client) *transport {
 }
 
 func (t *transport) client() *http.Client {
-	return &http.Client{Transport: t, CheckRedirect: pdsnet.NoRedirect, Timeout: atproto.DefaultTimeout}
+	return &http.Client{Transport: t, CheckRedirect: pdsnet.NoRedirect, Timeout: requestTimeout}
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -45,9 +52,13 @@ func (t *transport) RoundTrip(request *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	var refusal struct {
+		Error       string `json:"error"`
 		Description string `json:"error_description"`
 	}
-	_ = json.Unmarshal(body, &refusal) // the description is optional
+	_ = json.Unmarshal(body, &refusal)                     // the description is optional
+	if response.StatusCode >= http.StatusMultipleChoices { // indigo logs the body, which might quote a token
+		body = fmt.Appendf(nil, `{"error":%q}`, errorCode.FindString(refusal.Error))
+	}
 	t.status, t.description, response.Body = response.StatusCode, refusal.Description, io.NopCloser(bytes.NewReader(body))
 	return response, nil
 }

@@ -27,6 +27,8 @@ type state struct {
 	Tokens tokens `json:"tokens"`
 	// LockedUntil is set while a replica refreshes the tokens.
 	LockedUntil time.Time `json:"lockedUntil,omitzero"`
+	// Extended is true if the lock has expired and another replica has added a grace period.
+	Extended bool `json:"extended,omitempty"`
 
 	revision int64
 }
