@@ -1,6 +1,7 @@
 package bidder
 
 import (
+	"slices"
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
@@ -68,6 +69,8 @@ func (s *Observed) decideByAward() Decision {
 		return s.checkLiveness()
 	case r != nil:
 		return s.createGuest()
+	case !serves(s.Offer, s.Requester) && slices.Contains(s.Offer.Spec.Requesters, market.Vouched):
+		return Decision{Retry: true} // the vouches have not been read yet
 	case award != nil && s.Bid != nil && market.Same(award.Value.Bid, &s.Bid.Ref):
 		return s.claim()
 	case award != nil:
@@ -165,6 +168,8 @@ func (s *Observed) claim() Decision {
 		return s.setState(market.ReceiptFailed, "the request has changed since the bid")
 	case s.Offer.DeletionTimestamp != nil || s.Offer.Spec.Drain != nil:
 		return s.setState(market.ReceiptFailed, "the offer is being withdrawn")
+	case !serves(s.Offer, s.Requester):
+		return s.setState(market.ReceiptFailed, "the offer no longer admits the requester")
 	case h.Full != "":
 		return s.setState(market.ReceiptFailed, h.Full)
 	}

@@ -87,6 +87,8 @@ func TestClaiming(t *testing.T) {
 		{"there is no room any more", awarded().but(func(s *Observed) { s.Remote.Full = "no room" }), "failed: no room"},
 		{"the request has changed", awarded().but(func(s *Observed) { s.Remote.RFP.Ref.Cid = "other" }), "failed: the request has changed since the bid"},
 		{"the offer is being withdrawn", awarded().but(ending), "failed: the offer is being withdrawn"},
+		{"the requester is no longer admitted", awarded().but(func(s *Observed) { s.Offer.Spec.Requesters = nil }), "failed: the offer no longer admits the requester"},
+		{"the vouches have not been read", awarded().but(func(s *Observed) { s.Offer.Spec.Requesters = []string{market.Vouched} }), "retry"},
 		{"the claim stands", claim(), "create"},
 		{"the claim stands, and nobody was asked again", claim().but(func(s *Observed) { s.Remote = nil }), "listen"},
 		{"the claim of another installation", claim().but(func(s *Observed) { s.Receipt.Value.Claimant = "other" }), "nothing"},

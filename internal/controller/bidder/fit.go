@@ -27,7 +27,7 @@ func Unfit(o *v1alpha1.ComputeOffer, did, requester string, rfp *socialweb.Marke
 		return "the offer is being withdrawn"
 	case o.Spec.Drain != nil:
 		return "the offer is being drained"
-	case !slices.Contains(o.Spec.Requesters, requester) && !slices.Contains(o.Spec.Requesters, Anyone):
+	case !serves(o, requester):
 		return "the offer does not admit the requester"
 	case !admits(rfp, did):
 		return "the request excludes this bidder"
@@ -35,6 +35,11 @@ func Unfit(o *v1alpha1.ComputeOffer, did, requester string, rfp *socialweb.Marke
 		return "there is no such image"
 	}
 	return market.TooLarge(sizeOf(new(effectiveSize(o.Spec.Provider, requestedSize(rfp.Size)))), sizeOf(o.Spec.LargestGuest))
+}
+
+// serves reports whether an offer allows a requester.
+func serves(o *v1alpha1.ComputeOffer, requester string) bool {
+	return slices.Contains(o.Spec.Requesters, requester) || slices.Contains(o.Spec.Requesters, Anyone)
 }
 
 // admits reports whether a request allows a bidder.

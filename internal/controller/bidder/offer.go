@@ -157,7 +157,7 @@ func (r *offerReconciler) syncPublished(ctx context.Context, k Key, o *v1alpha1.
 // followed returns the accounts whose events an offer needs: those that it admits, and those that
 // still have guests to release.
 func (r *Environment) followed(k Key, o *v1alpha1.ComputeOffer) []string {
-	dids := r.requesters(o)
+	dids := slices.DeleteFunc(r.requesters(o), func(did string) bool { return did == market.Vouched })
 	if r.NamedOnly || !slices.Contains(dids, Anyone) {
 		for _, d := range r.API.Guests(k) {
 			dids = append(dids, d.Spec.Tenant)

@@ -161,12 +161,14 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
 	return r.requestReconciler.Reconcile(ctx, k, &admitting)
 }
 
-// requesters returns a copy of spec.requesters in which the vouched accounts are listed by DID.
+// requesters returns a copy of spec.requesters in which the vouched accounts are listed by DID. The
+// keyword remains only while they are unknown.
 func (r *Environment) requesters(o *v1alpha1.ComputeOffer) []string {
 	dids := slices.Clone(o.Spec.Requesters)
 	if i := slices.Index(dids, market.Vouched); i >= 0 {
-		vouched, _ := r.Vouches(o.Status.DID)
-		return slices.Replace(dids, i, i+1, vouched...)
+		if vouched, known := r.Vouches(o.Status.DID); known {
+			return slices.Replace(dids, i, i+1, vouched...)
+		}
 	}
 	return dids
 }

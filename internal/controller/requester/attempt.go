@@ -59,6 +59,8 @@ func (d *decider) explainNoBidders() string {
 		return "the account's vouches have not been read yet"
 	case len(d.Bidders) > 0 && len(d.Contract.Spec.BidderDIDs) == 0 && d.Contract.Spec.SecretsRef != nil:
 		return "no bidders are allowed, because Secrets go only to bidders that are listed by DID: list them in bidderDids"
+	case slices.Contains(d.Bidders, market.Vouched) && len(d.Contract.Spec.BidderDIDs) == 0:
+		return "no bidders are allowed, because the account has not vouched for any: vouch for a host, or list it in bidderDids"
 	}
 	return "no bidders are allowed: list them in bidderDids, or start the controller with --bidders"
 }
