@@ -19,6 +19,9 @@ import (
 
 const none = "<none>"
 
+// maxReceiptPages limits the receipts that are counted for one account.
+const maxReceiptPages = 10
+
 // readOffer returns the cells that describe an account's offering, or nil if it has none. The offering is read
 // with a proof.
 func readOffer(ctx context.Context, repo *atproto.Client, s Streams) ([]string, error) {
@@ -79,18 +82,21 @@ func sizeOf(s *socialweb.MarketRfp_Size) string {
 // trackRecord counts the contracts that an account has kept, and those that it has failed. The
 // counts end in "+" if the account has too many receipts to list.
 func trackRecord(ctx context.Context, repo *atproto.Client) (kept, failed string, err error) {
-	receipts, complete, err := market.ListLimited(ctx, repo, lexicons.MarketReceipt)
-	if err != nil {
-		return "", "", fmt.Errorf("receipts: %w", err)
-	}
-	count := map[string]int{}
-	for _, r := range receipts {
-		state, _ := r.Value["state"].(string)
-		count[state]++
-	}
-	more := "+"
-	if complete {
-		more = ""
+	count, cursor, more := map[string]int{}, "", "+"
+	for range maxReceiptPages {
+		page, next, err := repo.ListRecords(ctx, lexicons.MarketReceipt, cursor, 100)
+		if err != nil {
+			return "", "", fmt.Errorf("receipts: %w", err)
+		}
+		for _, r := range page {
+			if state, _ := r.Value["state"].(string); market.IsFinal(state) || state == market.ReceiptHeld {
+				count[state]++
+			}
+		}
+		if cursor = next; cursor == "" || len(page) == 0 {
+			more = ""
+			break
+		}
 	}
 	return strconv.Itoa(count["held"]+count["released"]+count["ended"]) + more, strconv.Itoa(count["failed"]) + more, nil
 }

@@ -25,7 +25,7 @@ import (
 // Limits of `kubectl infra offers`. Anyone can publish an offering.
 const (
 	defaultDirectory = "https://relay1.us-east.bsky.network"
-	concurrentOffers = 16
+	concurrentOffers = 8
 	offerTimeout     = 20 * time.Second
 )
 
@@ -109,7 +109,7 @@ func (o *offerSearch) discover(ctx context.Context) error {
 	config := atproto.Config{PDS: o.directory, HTTP: pdsnet.NewHTTPClient(true), UserAgent: "kubectl-infra", ReadAttempts: 1}
 	found, more, err := atproto.ListReposByCollection(ctx, config, lexicons.MarketOffering, o.limit)
 	if err != nil {
-		return fmt.Errorf("--directory %q: failed to search for other bidders: use another relay, or specify accounts as arguments (%w)", o.directory, err)
+		return fmt.Errorf("--directory %q: failed to search for other bidders: use another relay, or specify accounts as arguments (%s)", o.directory, err.Error())
 	}
 	if more {
 		fmt.Fprintf(o.Err, "Warning: the directory lists more than %d accounts: raise --limit to see more\n", len(found))

@@ -43,7 +43,8 @@ func newRun(f *factory, s Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run [-- COMMAND...]",
 		Short: "Request a temporary guest, open a shell or run a command in it, and release it",
-		Long: "Request a temporary guest, open a shell or run a command in it, and release it. The exit code is that of the shell or command.\n\n" +
+		Long: "Request a temporary guest, open a shell or run a command in it, and release it. The exit code is that of the shell or " +
+			"command, 1 if no guest became ready, 130 after Ctrl-C, and 255 if the connection failed.\n\n" +
 			"The guest and its disk are deleted when the command ends, when you press Ctrl-C, or at the latest after --ttl. " +
 			"The guest belongs to a private EphemeralInfra, so neither the command nor the user data is published.",
 		Example: "  kubectl infra run\n  kubectl infra run --bidder bob.example.com --cpu 4 --memory 8Gi -- nproc\n" +
@@ -72,7 +73,7 @@ func newRun(f *factory, s Streams) *cobra.Command {
 	flags.Var(&o.storage, "storage", "Size of the disk, such as 20Gi. By default, the bidder chooses.")
 	flags.StringSliceVar(&o.bidders, "bidder", nil, "Accounts (handles or DIDs) that may host the guest. Defaults to those that the installation allows.")
 	flags.StringVar(&o.userData, "user-data", "", "File with a cloud-config or a script to apply before the command starts.")
-	flags.DurationVar(&o.ttl, "ttl", time.Hour, "Maximum lifetime of the guest. It also applies if this program is killed.")
+	flags.DurationVar(&o.ttl, "ttl", time.Hour, "Maximum lifetime of the guest, at least one minute. It also applies if this program is killed.")
 	flags.DurationVar(&o.timeout, "timeout", 10*time.Minute, "How long to wait until the guest is ready.")
 	flags.CountVarP(&o.terminal, "tty", "t", "Allocate a terminal for the command, like ssh -t.")
 	flags.BoolVarP(&o.quiet, "quiet", "q", false, "Do not print progress messages.")
@@ -122,10 +123,14 @@ func (o *runOptions) run(cmd *cobra.Command, f *factory, s Streams, command []st
 	if err != nil {
 		return err
 	}
-	return contracts.loggedIn(ctx, d, runContract, func(l *login) error {
+	err = contracts.loggedIn(ctx, d, runContract, func(l *login) error {
 		terminal := slices.Repeat([]string{"-t"}, min(max(o.terminal, 0), 2))
 		return s.raw().run(ctx, "ssh", slices.Concat(terminal, l.options(), []string{"--", l.address}, command))
 	})
+	if err != nil && s.Clock.Since(p.started) >= o.ttl-time.Second {
+		fmt.Fprintf(s.Err, "The guest reached its lifetime of %s. To keep it longer, raise --ttl.\n", duration.HumanDuration(o.ttl))
+	}
+	return err
 }
 
 // deployment returns the object to create. The plugin chooses its name, so that it can also delete an object

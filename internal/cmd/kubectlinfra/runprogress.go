@@ -80,6 +80,9 @@ func (p *progress) update(d *deployment) (ready bool, err error) {
 	case status.Phase == v1alpha1.ContractPhaseDeployed:
 		p.show("The guest is ready")
 		return true, nil
+	case strings.HasPrefix(obstacle, "no bidders are allowed"):
+		return false, errors.New("no bidders are allowed: specify --bidder HANDLE, or allow a host with infra-apiserver standalone request-from " +
+			"or with the --bidders flag of infra-controller")
 	case obstacle != "":
 		p.showIfLasting(strings.TrimSuffix(obstacle, ")"))
 	case status.Winner != "":
