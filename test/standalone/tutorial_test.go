@@ -72,7 +72,7 @@ func testTutorial(t *testing.T, w *world) {
 	setup := commands[0][2]
 	refuses(strings.Replace(setup, "alice.test", "alcie.test", 1), `--offer-to "alcie.test": no account has this handle`)
 	refuses(regexp.MustCompile(`--relay(-key)? \S+`).ReplaceAllString(setup, ""), "no public IPv4 address")
-	_, line, _ := strings.Cut(refuses(setup, "refused the key"), "authorized_keys: ")
+	_, line, _ := strings.Cut(refuses(setup, "refused the key"), "authorized_keys contains: ")
 	sh(t, `install -d -o tunnel /run/tunnel/.ssh; echo "$1" >/run/tunnel/.ssh/authorized_keys`, strings.Trim(strings.SplitN(line, "\n", 2)[0], `"`))
 	refuses(setup, "set GatewayPorts")
 	r.stop()

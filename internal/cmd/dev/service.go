@@ -31,6 +31,9 @@ func (o *Options) configureRepo(p *pds, spec *v1alpha1.AtprotoRepoSpec) {
 		spec.PDS = p.URL
 		return
 	}
+	if spec.Execution != "" && spec.Default == o.Controller {
+		return // The owner may have set ObserveOnly because the password has leaked.
+	}
 	spec.Default, spec.Execution = o.Controller, v1alpha1.ExecutionObserveOnly
 	if o.Controller {
 		spec.Execution = v1alpha1.ExecutionFollow

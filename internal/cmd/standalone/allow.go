@@ -2,8 +2,10 @@ package standalone
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
@@ -16,9 +18,11 @@ import (
 type accounts struct {
 	ids     atproto.Identities
 	handles map[string]string // by DID
+	// verify rejects a DID that the directory does not know.
+	verify bool
 }
 
-func newAccounts(c *Config) *accounts { return &accounts{c.identities(), map[string]string{}} }
+func newAccounts(c *Config) *accounts { return &accounts{c.identities(), map[string]string{}, true} }
 
 // resolve returns the DIDs and keywords for a list of names, without duplicates. The error starts with the invalid name.
 func (a *accounts) resolve(ctx context.Context, names ...string) ([]string, error) {
@@ -31,6 +35,10 @@ func (a *accounts) resolve(ctx context.Context, names ...string) ([]string, erro
 			}
 			if handle, _ := atproto.ParseAccount(name); handle != did {
 				a.handles[did] = handle
+			} else if a.verify && strings.HasPrefix(did, "did:plc:") {
+				if _, err := a.ids.Resolve(ctx, did); errors.Is(err, atproto.ErrRepoNotFound) {
+					return nil, fmt.Errorf("%q: no account has this DID: check its spelling, or use the handle", did)
+				}
 			}
 		}
 		if !slices.Contains(out, did) {
@@ -69,9 +77,11 @@ func (c *cli) newAllow(use, section, key, short string) *cobra.Command {
 				return err
 			}
 			if section == "offer" && config.Offer == nil {
-				return fmt.Errorf("%s has no offer: to add one, move the file away and run infra-apiserver standalone setup with --offer-to", c.configPath())
+				return fmt.Errorf("%s has no offer, and adding one requires the checks of setup: stop the service, move the file away, and run "+
+					"infra-apiserver standalone setup with --offer-to and your other flags", c.configPath())
 			}
 			names := newAccounts(config)
+			names.verify = !remove
 			dids, err := names.resolve(cmd.Context(), args...)
 			if err != nil {
 				return err

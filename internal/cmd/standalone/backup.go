@@ -142,8 +142,8 @@ func (c *cli) newRestore() *cobra.Command {
 }
 
 func (c *cli) restore(ctx context.Context, b *backup, out io.Writer) error {
-	saved, err := parseConfig(b.Config)
-	if err != nil {
+	saved := &Config{}
+	if err := decodeStrict(b.Config, saved); err != nil {
 		return fmt.Errorf("the configuration in the backup: %w", err)
 	}
 	config := saved
@@ -151,6 +151,8 @@ func (c *cli) restore(ctx context.Context, b *backup, out io.Writer) error {
 		if config, err = c.load(); err != nil {
 			return err
 		}
+	} else if err := saved.validate(); err != nil {
+		return fmt.Errorf("the configuration in the backup refers to something that this machine lacks: provide it, and run the command again: %w", err)
 	}
 	if config.Account != saved.Account {
 		return fmt.Errorf("the backup belongs to %s, but %s uses %s: choose another backup or another --config", saved.Account, c.configPath(), config.Account)

@@ -23,7 +23,7 @@ func parseYAML(data []byte) (*yaml.Node, error) {
 	if err := decoder.Decode(document); errors.Is(err, io.EOF) {
 		return nil, errors.New("the file is empty: remove it, and run infra-apiserver standalone setup")
 	} else if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w: check the YAML syntax, and indent only with ordinary spaces", err)
 	}
 	for {
 		var next any
@@ -73,7 +73,7 @@ func decodeNode(node *yaml.Node, out reflect.Value, path *field.Path) (errs []er
 	case out.Kind() == reflect.Struct && node.Kind == yaml.MappingNode:
 		return decodeMapping(node, out, path)
 	case out.Kind() == reflect.Struct:
-		return invalid("a mapping")
+		return invalid("a mapping with the keys " + strings.Join(slices.Sorted(maps.Keys(fieldsOf(out))), ", "))
 	case out.Kind() == reflect.Slice && node.Kind == yaml.SequenceNode:
 		out.Set(reflect.MakeSlice(out.Type(), len(node.Content), len(node.Content)))
 		for i, item := range node.Content {
@@ -87,12 +87,18 @@ func decodeNode(node *yaml.Node, out reflect.Value, path *field.Path) (errs []er
 	return errs
 }
 
-func decodeMapping(node *yaml.Node, out reflect.Value, path *field.Path) (errs []error) {
-	fields, seen := map[string]reflect.Value{}, map[string]bool{}
+// fieldsOf returns the fields of a struct by their keys.
+func fieldsOf(out reflect.Value) map[string]reflect.Value {
+	fields := map[string]reflect.Value{}
 	for f, value := range out.Fields() {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 		fields[name] = value
 	}
+	return fields
+}
+
+func decodeMapping(node *yaml.Node, out reflect.Value, path *field.Path) (errs []error) {
+	fields, seen := fieldsOf(out), map[string]bool{}
 	for pair := range slices.Chunk(node.Content, 2) {
 		key, at := pair[0], path.Child(pair[0].Value)
 		switch value, known := fields[key.Value]; {

@@ -6,11 +6,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"runtime"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -35,7 +38,6 @@ func (o *hostOptions) addFlags(cmd *cobra.Command) {
 	flags.StringVar(&o.address, "address", "", "Host name or IP address at which requesters reach this machine. Defaults to its public IPv4 address, if it has one.")
 	flags.StringVar(&o.ports, "ports", "", "Range of the guests' ports, on this machine and on the relay. Defaults to "+defaultPorts+".")
 	flags.StringVar(&o.image, "image", "", "Cloud image for the guests: the path of a qcow2 file, or a URL that ends in #sha256=… or #sha512=…. Defaults to Debian 13.")
-	cmd.MarkFlagsRequiredTogether("relay", "relay-key")
 	cmd.MarkFlagsMutuallyExclusive("relay", "address")
 }
 
@@ -47,6 +49,9 @@ func (s *setup) checkHost(ctx context.Context) error {
 		return fmt.Errorf("--ports %w", err)
 	}
 	image, err := dev.PinImage(s.image)
+	if err == nil && s.image != "" && !strings.Contains(s.image, "://") {
+		err = checkImage(s.image)
+	}
 	if err != nil {
 		return fmt.Errorf("--image: %w", err)
 	}
@@ -68,6 +73,23 @@ func (s *setup) checkHost(ctx context.Context) error {
 		return s.checkRelay(ctx)
 	}
 	return s.checkAddress(ctx)
+}
+
+// checkImage returns an error unless a path contains an image that the qemu provider supports.
+func checkImage(path string) error {
+	_, kernelErr := os.Stat(filepath.Join(path, "vmlinuz"))
+	if _, err := os.Stat(filepath.Join(path, "initrd")); errors.Join(kernelErr, err) == nil {
+		return nil
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close() //nolint:errcheck // only read
+	if magic, _ := io.ReadAll(io.LimitReader(f, 4)); string(magic) != "QFI\xfb" {
+		return fmt.Errorf("%q is neither a qcow2 file nor a directory with vmlinuz and initrd: convert other formats with qemu-img", path)
+	}
+	return nil
 }
 
 // checkQEMU boots a test machine as the service would.

@@ -30,10 +30,10 @@ func (c *Config) installKubeconfig() (advice string) {
 	switch {
 	case err != nil:
 		return fmt.Sprintf("To use the API, copy %s after the service has started (%v).\n", admin, err)
-	case filepath.Base(path) != "config" || os.Getenv("KUBECONFIG") != "":
+	case filepath.Base(path) != "config":
 		return fmt.Sprintf("You already have a kubeconfig, so select this service with:\n  export KUBECONFIG=%q\n", path)
 	}
-	return ""
+	return fmt.Sprintf("kubectl and the plugin use the service through %s, unless KUBECONFIG is set.\n", path)
 }
 
 // copyToHome copies a kubeconfig to ~/.kube/config, or next to it if that file exists. Under sudo, it uses the
@@ -45,26 +45,40 @@ func copyToHome(source string) (path string, err error) {
 	}
 	home, err := os.UserHomeDir()
 	uid, gid := -1, -1
-	if u, lookupErr := user.LookupId(os.Getenv("SUDO_UID")); lookupErr == nil && os.Geteuid() == 0 {
-		home, err = u.HomeDir, nil
-		uid, _ = strconv.Atoi(u.Uid)
-		gid, _ = strconv.Atoi(u.Gid)
+	if sudoer := os.Getenv("SUDO_UID"); sudoer != "" && os.Geteuid() == 0 {
+		var u *user.User
+		if u, err = user.LookupId(sudoer); err == nil {
+			home = u.HomeDir
+			uid, _ = strconv.Atoi(u.Uid)
+			gid, _ = strconv.Atoi(u.Gid)
+		}
 	}
 	if err != nil {
 		return "", err
 	}
-	dir := filepath.Join(home, ".kube")
-	if err := os.Mkdir(dir, 0o700); err == nil {
-		if err := os.Lchown(dir, uid, gid); err != nil {
+	// The user controls the links in the home directory, so root must not follow them out of it.
+	root, err := os.OpenRoot(home)
+	if err != nil {
+		return "", err
+	}
+	defer root.Close() //nolint:errcheck // it only anchors paths
+	if err := root.Mkdir(".kube", 0o700); err == nil {
+		if err := root.Lchown(".kube", uid, gid); err != nil {
 			return "", err
 		}
 	}
-	path = filepath.Join(dir, "config")
-	if existing, err := os.ReadFile(path); !errors.Is(err, fs.ErrNotExist) && !bytes.Equal(existing, content) {
-		path = filepath.Join(dir, "infra-apiserver.config")
+	name := ".kube/config"
+	if existing, _ := root.ReadFile(name); bytes.Equal(existing, content) {
+		return filepath.Join(home, name), nil
 	}
-	if err := dev.WritePrivate(path, content); err != nil {
+	if _, err := root.Lstat(name); !errors.Is(err, fs.ErrNotExist) {
+		name = ".kube/infra-apiserver.config"
+		_ = root.Remove(name) // it is from an earlier setup, or creating it fails below
+	}
+	f, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
 		return "", err
 	}
-	return path, os.Lchown(path, uid, gid)
+	_, err = f.Write(content)
+	return filepath.Join(home, name), errors.Join(err, f.Chown(uid, gid), f.Close())
 }

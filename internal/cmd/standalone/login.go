@@ -45,7 +45,11 @@ func (o *loginOptions) login(cmd *cobra.Command, c *Config) (map[string][]byte, 
 		if err != nil {
 			return nil, err
 		}
-		fmt.Fprintf(out, "Before %s, log in again with infra-apiserver standalone login.\n", session.ExpiresAt.Format(time.DateOnly))
+		flags := "--oauth"
+		if o.client.ID != "" {
+			flags = fmt.Sprintf("--client-id %q --client-key %q", o.client.ID, o.client.KeyFile)
+		}
+		fmt.Fprintf(out, "Log in again before %s, with:\n  infra-apiserver standalone login %s\n", session.ExpiresAt.Format(time.DateOnly), flags)
 		data, err := json.Marshal(session)
 		return map[string][]byte{credentials.OAuthKey: data}, err
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"strings"
 
@@ -24,6 +25,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/relay"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 	hostingclient "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
 )
 
@@ -40,12 +42,56 @@ func serve(ctx context.Context, c *Config, out io.Writer) error {
 	o.DataDir, o.Port, o.Database, o.PLC, o.Out = c.DataDir, c.port(), c.Database, c.PLCURL, out
 	o.Controller = c.Request != nil
 	o.Service = &dev.Service{DID: c.Account, AllowPrivate: c.AllowPrivateAddresses, ConfigureMarket: c.configureMarket}
+	// The API server would notify systemd before the controllers have started.
+	const notifyVariable = "NOTIFY_SOCKET"
+	socket := os.Getenv(notifyVariable)
+	if err := os.Unsetenv(notifyVariable); err != nil {
+		return err
+	}
 	o.Ready = func(info dev.Info) {
 		if err := dev.WritePrivate(c.path(endpointFile), []byte(info.Etcd)); err != nil {
 			klog.FromContext(ctx).Error(err, "Backups will fail while the service runs")
 		}
+		if err := notifyReady(ctx, socket); err != nil {
+			klog.FromContext(ctx).Error(err, "Failed to notify systemd")
+		}
 	}
-	return dev.Run(ctx, o)
+	if err := dev.Run(ctx, o); !errors.Is(err, dev.ErrLocked) {
+		return err
+	}
+	return fmt.Errorf("dataDir %q is in use: stop the service or the backup that is running", c.DataDir)
+}
+
+// notifyReady tells systemd that the service has started, if socket is not empty. See sd_notify(3).
+func notifyReady(ctx context.Context, socket string) error {
+	if socket == "" {
+		return nil
+	}
+	conn, err := (&net.Dialer{}).DialContext(ctx, "unixgram", socket)
+	if err != nil {
+		return err
+	}
+	_, err = io.WriteString(conn, "READY=1\n")
+	return errors.Join(err, conn.Close())
+}
+
+// checkNoRentedGuests returns an error if guests depend on a requester, without which their hosts would delete them.
+func checkNoRentedGuests(ctx context.Context, server *rest.Config) error {
+	client, err := typed.NewForConfig(server)
+	if err != nil {
+		return err
+	}
+	contracts, err := client.ComputeContracts().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return err
+	}
+	for i := range contracts.Items {
+		if c := &contracts.Items[i]; c.Status.Attempt != nil && !c.Status.Phase.Finished() {
+			return fmt.Errorf("the configuration has no request section, but ComputeContract %s has a guest that would be deleted without "+
+				"heartbeats: add request: {bidders: []}, and delete the deployments before you remove it again", c.Name)
+		}
+	}
+	return nil
 }
 
 func (c *Config) port() int { return cmp.Or(c.Port, dev.DefaultPort) }
@@ -61,6 +107,8 @@ func (c *Config) configureMarket(ctx context.Context, server *rest.Config, m *de
 		}
 		m.Rules = &requester.Rules{Bidders: r.Bidders, MaxPrice: price, AllowPrivate: c.AllowPrivateAddresses || c.Offer != nil && c.Offer.provider() == local.Name}
 		roles = append(roles, "requested from "+describe(r.Bidders))
+	} else if err := checkNoRentedGuests(ctx, server); err != nil {
+		return err
 	}
 	if c.Offer != nil {
 		if err := c.addHost(ctx, m); err != nil {

@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -34,6 +35,8 @@ func TestFailedSetupLeavesNothing(t *testing.T) {
 	require.ErrorContains(t, m.setup(password, "--request", "--port", port), "--port "+port)
 	require.ErrorContains(t, m.setup(password, "--request", "--allow-private-addresses=false"), "add --allow-private-addresses")
 	require.ErrorContains(t, m.setup(password, "--offer", "--image=missing.qcow2"), "--image")
+	require.ErrorContains(t, m.setup(password, "--offer", "--image=doc.go"), "neither a qcow2 file")
+	require.ErrorContains(t, m.setup(password, "--request-from=did:plc:aaaaaaaaaaaaaaaaaaaaaaaa"), "no account has this DID")
 	m.fails("run infra-apiserver standalone setup")
 	left, err := os.ReadDir(m.home)
 	require.NoError(t, err)
@@ -46,6 +49,10 @@ func TestFailedSetupLeavesNothing(t *testing.T) {
 	kept, err := os.ReadFile(kubeconfig)
 	require.NoError(t, err)
 	require.Equal(t, "mine", string(kept))
+
+	require.NoError(t, os.Remove(m.config))
+	require.NoError(t, dev.WritePrivate(filepath.Join(m.data, credentialsDir, "identifier"), []byte("did:web:bob.example.com")))
+	require.ErrorContains(t, m.setup(password, "--request"), "belongs to the account did:web:bob.example.com")
 }
 
 func TestRestoreKeepsGuestsAndTheirLogins(t *testing.T) {
@@ -77,6 +84,20 @@ func TestRestoreKeepsGuestsAndTheirLogins(t *testing.T) {
 	require.Equal(t, "kept\n", m.plugin("ssh", "web", "--", "cat file"))
 	require.Contains(t, m.plugin("orphans"), "No orphans")
 	require.Equal(t, "new\n", m.plugin("run", "-q", "--", "echo new"))
+
+	// A restart keeps an emergency stop, and refuses to abandon a rented guest.
+	_, err = m.api.AtprotoRepos().Patch(t.Context(), dev.RepoName, types.MergePatchType, []byte(`{"spec":{"execution":"ObserveOnly"}}`), metav1.PatchOptions{})
+	require.NoError(t, err)
+	m.stop()
+	m.start()
+	repo, err := m.api.AtprotoRepos().Get(t.Context(), dev.RepoName, metav1.GetOptions{})
+	require.NoError(t, err)
+	require.Equal(t, v1alpha1.ExecutionObserveOnly, repo.Spec.Execution)
+	m.stop()
+	config, err := os.ReadFile(m.config)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(m.config, regexp.MustCompile(`request:\n(  .*\n)+`).ReplaceAll(config, nil), 0o600))
+	m.fails("has a guest that would be deleted without heartbeats")
 }
 
 func TestVouches(t *testing.T) {
@@ -109,7 +130,7 @@ func TestVouches(t *testing.T) {
 	account.Delete(t, market.VouchCollection, m.did())
 	testwait.Until(t, "the withdrawal", func() error {
 		var out testbinary.Buffer
-		args := []string{"--kubeconfig", filepath.Join(m.home, ".kube", "config"), "run", "--timeout=4s", "--", "true"}
+		args := []string{"--kubeconfig", filepath.Join(m.home, ".kube", "config"), "run", "--", "true"}
 		if kubectlinfra.Run(t.Context(), args, kubectlinfra.Streams{Out: &out, Err: &out}); !strings.Contains(out.String(), "no bidders are allowed") {
 			return errors.New(out.String())
 		}

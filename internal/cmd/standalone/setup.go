@@ -17,6 +17,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	"socialweb.computer/infra-apiserver/internal/server/credentials"
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
 )
 
@@ -85,6 +86,10 @@ func (s *setup) run(cmd *cobra.Command, account string) error {
 	if err := s.resolveAccounts(ctx, names, account); err != nil {
 		return err
 	}
+	// The data directory may remain from an earlier setup.
+	if old, err := credentials.NewDirectory(c.path("credentials")).Get(ctx, "default", dev.RepoName); err == nil && old.Identifier != c.Account {
+		return fmt.Errorf("--data-dir %q belongs to the account %s: choose another directory", c.DataDir, old.Identifier)
+	}
 	if c.Offer != nil {
 		if err := s.checkHost(ctx); err != nil {
 			return err
@@ -119,6 +124,8 @@ func (s *setup) checkFlags() (err error) {
 	switch {
 	case !s.offer && !s.request:
 		return errors.New("specify --request-from HANDLE to request guests, --offer-to HANDLE to offer them, or both")
+	case (s.relay == "") != (s.relayKey == ""):
+		return errors.New("--relay and --relay-key must be used together: specify the relay, and a private key that it accepts")
 	case !s.offer && s.hostOptions != (hostOptions{}):
 		return errors.New("--relay, --relay-key, --address, --ports and --image apply only to an offer: add --offer-to HANDLE, or remove them")
 	case s.config.Port < 1 || s.config.Port > 65535:
@@ -139,6 +146,15 @@ func (s *setup) checkMachine(ctx context.Context) error {
 		}
 		if err != nil {
 			return fmt.Errorf("cannot create %s: run the command with sudo, or choose another %s (%w)", target[1], target[0], err)
+		}
+	}
+	if _, err := os.Stat(c.path("lock")); err == nil {
+		lock, err := dev.AcquireLock(c.DataDir)
+		if err == nil {
+			err = lock.Release()
+		}
+		if err != nil {
+			return err
 		}
 	}
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp4", net.JoinHostPort("127.0.0.1", strconv.Itoa(c.Port)))
@@ -225,7 +241,9 @@ func (s *setup) printNextSteps(account, kubeconfigAdvice string) {
 	} else if c.Offer != nil && !slices.Equal(c.Offer.Requesters, []string{c.Account}) {
 		fmt.Fprintf(s.out, "Ask your requesters to run:\n  sudo infra-apiserver standalone setup THEIR-HANDLE --request-from %s\n", account)
 	}
-	if c.Request != nil {
+	if c.Request != nil && len(c.Request.Bidders) == 0 {
+		fmt.Fprintln(s.out, "To get a shell in a temporary guest, run:\n  kubectl-infra run --bidder HANDLE")
+	} else if c.Request != nil {
 		fmt.Fprintln(s.out, "To get a shell in a temporary guest, run:\n  kubectl-infra run")
 	}
 }

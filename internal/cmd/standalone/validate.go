@@ -19,6 +19,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/relay"
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
 	hostingapi "socialweb.computer/infra-apiserver/pkg/apis/hosting"
+	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/validation"
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
@@ -105,6 +106,9 @@ func (c *Config) validateOffer(p *problems) {
 	case local.Name:
 		if slices.ContainsFunc(o.Requesters, func(did string) bool { return did != c.Account }) || o.Relay != nil || o.Address != "" {
 			p.add("offer.provider local: does not isolate guests from this machine: use qemu, or list only your own account and remove relay and address")
+		}
+		if slices.ContainsFunc(o.Images, func(i hosting.OfferedImage) bool { return i.Source != "" && i.Source != "host" }) {
+			p.add("offer.images: the local provider has only this machine's programs: use images: [{name: host}]")
 		}
 		return
 	case qemu.Name:
