@@ -65,12 +65,13 @@ push: ## Push dist/image to a registry, as docker or podman would (IMAGE=registr
 	cd hack/deploy && $(GO) run . push $(CURDIR)/dist/image $(IMAGE)
 
 # Without a tag, the version contains the commit's time, so that package managers order the builds.
-VERSION ?= $(shell git describe --tags --exact-match --match 'v*' 2>/dev/null || TZ=UTC git log -1 --abbrev=12 --date=format-local:%Y%m%d%H%M%S --format=v0.0.0-%cd.g%h)
+VERSION ?= $(shell git describe --tags --exact-match --dirty --match 'v*' 2>/dev/null || TZ=UTC git log -1 --abbrev=12 --date=format-local:%Y%m%d%H%M%S --format=v0.0.0-%cd.g%h)
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
 RELEASE_URL ?= https://releases.invalid/$(VERSION)
 
 .PHONY: release
 release: bin/nfpm ## Build archives, Debian packages, the krew manifest and the chart: dist/VERSION (PLATFORMS=linux/amd64 for one platform)
+	rm -f 'dist/$(VERSION)'/*.{tar.gz,tgz,deb}
 	VERSION='$(VERSION)' PLATFORMS='$(PLATFORMS)' RELEASE_URL='$(RELEASE_URL)' LDFLAGS='$(KUBE_LDFLAGS) $(VERSION_FLAG)=$(VERSION)' hack/release.sh 'dist/$(VERSION)'
 
 .PHONY: generate

@@ -62,8 +62,8 @@ func TestPrometheusReadsMetrics(t *testing.T) {
 		}
 		return nil
 	})
-	// What depends on a PDS's answers, on limits, on what they refused or on PostgreSQL needn't be there.
-	optional := []string{"infra_apiserver_pds_write_points_left", "infra_apiserver_workspace_limit", "infra_apiserver_workspace_refused_total", "infra_apiserver_database_bytes", "infra_apiserver_database_rows"}
+	// These metrics depend on a PDS's rate limits, workspace limits, PostgreSQL or an OAuth login.
+	optional := []string{"infra_apiserver_pds_write_points_left", "infra_apiserver_workspace_limit", "infra_apiserver_workspace_refused_total", "infra_apiserver_database_bytes", "infra_apiserver_database_rows", "infra_apiserver_oauth_session_expiration_timestamp_seconds"}
 	harness.Eventually(t, func(ctx context.Context) error { // some come with the first look, or what is published first
 		status, body, err := get(ctx, as(prometheus), "/metrics")
 		if err != nil || status != http.StatusOK {
