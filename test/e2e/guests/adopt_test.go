@@ -28,7 +28,7 @@ func TestAdoptOrphan(t *testing.T) {
 	root.Run(t, "patch", "cc", c.Name, "--type=merge", "-p", `{"metadata":{"finalizers":null}}`)
 	root.Run(t, "delete", "cc", c.Name)
 	root.Run(t, "wait", "arepo/"+c.Status.Attempt.Repo, "--for=condition=Orphans", "--timeout=3m")
-	require.Contains(t, ed.Run(t, "infra", "orphans"), award)
+	require.Contains(t, ed.Run(t, "infra", "orphans", "--plc-url", plane.PDS.PLCURL), award)
 	require.Contains(t, ed.Fails(t, "", "infra", "adopt", to, "web", "--force", "--award", award), "Forbidden")
 	require.Contains(t, admin.Fails(t, "", "infra", "recovery-key", "export"), "Forbidden")
 	require.Contains(t, root.RunIn(t, root.Run(t, "infra", "recovery-key", "export"), "infra", "recovery-key", "import", "-"), "0 new, 1 already known")

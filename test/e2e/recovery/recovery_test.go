@@ -115,7 +115,7 @@ func TestUnobservedRollbackAndSecondInstallation(t *testing.T) {
 	laptop.await("infras", ".items[*].status.phase", "Released Deployed Released Deployed")
 	laptop.Run(t, "patch", "infra", "web", "--type=merge", "-p", `{"spec":{"description":"edited"}}`)
 	k.await("infra/web", ".spec.description", "edited")
-	require.Contains(t, laptop.Run(t, "infra", "orphans"), "Guests of other installations")
+	require.Contains(t, laptop.Run(t, "infra", "orphans", "--plc-url", w.hostPDS.PLCURL), "Guests of other installations")
 
 	laptop.Run(t, "infra", "takeover")
 	laptop.await("infra/web", reasonOf(v1alpha1.ConditionOnHold), v1alpha1.ReasonUnknownGuest)
