@@ -13,6 +13,7 @@ import (
 // packageScript runs as root in a Debian machine. Its guest is a sandbox, because a machine inside an emulated
 // machine would take hours to boot.
 const packageScript = `set -eux
+echo nameserver ` + servers + ` >/etc/resolv.conf # the test image has no resolver
 cp ca.crt /usr/local/share/ca-certificates/test.crt
 cat ca.crt >>/etc/ssl/certs/ca-certificates.crt
 dpkg --install *_1.2.3_amd64.deb
