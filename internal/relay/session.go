@@ -172,14 +172,22 @@ func spliceTo(address string) handler {
 		// Once the client has gone, the guest only has some time to read the remaining data.
 		defer context.AfterFunc(closed, func() { _ = local.SetDeadline(time.Now().Add(timeout)) })()
 		var upload sync.WaitGroup
-		upload.Go(func() {
-			if _, err := io.Copy(local, remote); errors.Join(err, local.CloseWrite()) != nil {
-				_ = local.Close()
-			}
-		})
-		if _, err := io.Copy(remote, local); errors.Join(err, remote.CloseWrite()) != nil {
-			_ = remote.Close()
-		}
+		upload.Go(func() { copyUntilEOF(local, remote) })
+		copyUntilEOF(remote, local)
 		upload.Wait()
+	}
+}
+
+// halfCloser is a connection whose sending side can be closed alone.
+type halfCloser interface {
+	io.WriteCloser
+	CloseWrite() error
+}
+
+// copyUntilEOF copies one direction and passes its end on. After an error, it closes the destination.
+func copyUntilEOF(to halfCloser, from io.Reader) {
+	_, err := io.Copy(to, from)
+	if errors.Join(err, to.CloseWrite()) != nil {
+		_ = to.Close()
 	}
 }

@@ -113,5 +113,5 @@ func (m *machine) await(script, want string) {
 }
 
 func condition(object, kind string) string {
-	return fmt.Sprintf(`kubectl get %s -o 'jsonpath={.status.conditions[?(@.type=="%s")]}'`, object, kind)
+	return fmt.Sprintf(`kubectl get %s -o 'jsonpath={.status.conditions[?(@.type==%q)]}'`, object, kind)
 }

@@ -54,7 +54,7 @@ func testPackage(t *testing.T, w *world) {
 	for name, content := range map[string]string{"test.sh": packageScript, "password": dave.Password, "did": dave.DID} {
 		require.NoError(t, os.WriteFile(filepath.Join(m.home, name), []byte(content), 0o600))
 	}
-	m.run(`infra-apiserver dev --guests=qemu --qemu-guests-image ` + filepath.Join(w.root, "bin/machine/cloud.qcow2") + ` >service.log 2>&1 &`)
+	m.run(`infra-apiserver dev --guests=qemu --qemu-guests-image ` + filepath.Join(w.root, "bin", "machine", "cloud.qcow2") + ` >service.log 2>&1 &`)
 	m.await("cat service.log", "\nready")
 	out := m.run(`tar -c test.sh password did -C ` + w.dir + ` ca.crt -C release infra-apiserver_1.2.3_amd64.deb infra-apiserver_1.2.4_amd64.deb |
 		kubectl-infra --kubeconfig .infra/admin.kubeconfig run --memory=2Gi --timeout=25m --ttl=2h -- \

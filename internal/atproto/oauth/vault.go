@@ -74,7 +74,7 @@ func (v *vault) swap(ctx context.Context, s state) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	saved, err := v.store.Swap(ctx, v.key, v.cipher.Seal(nil, nil, plain, nil), s.revision)
+	saved, err := v.store.Swap(ctx, v.key, v.cipher.Seal(nil, nil, plain, nil), s.revision) //nolint:gosec // the cipher chooses a random nonce
 	return saved, storeError(err)
 }
 

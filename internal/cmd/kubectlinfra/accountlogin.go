@@ -59,7 +59,7 @@ func newAccountLogin(f *factory, s Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			data, err := json.Marshal(session)
+			data, err := json.Marshal(session) //nolint:gosec // it is saved in a Secret or a private file
 			if err == nil {
 				err = save(data)
 			}

@@ -28,8 +28,9 @@ func newAccounts(c *Config) *accounts { return &accounts{c.identities(), map[str
 func (a *accounts) resolve(ctx context.Context, names ...string) ([]string, error) {
 	out := []string{}
 	for _, name := range names {
-		did, err := name, error(nil)
+		did := name
 		if !isKeyword(name) {
+			var err error
 			if did, err = atproto.ResolveAccount(ctx, a.ids, name); err != nil {
 				return nil, err
 			}

@@ -58,7 +58,7 @@ func defaultPaths() (config, data string) {
 	if os.Geteuid() == 0 || err != nil {
 		return systemConfig, "/var/lib/infra-apiserver"
 	}
-	return filepath.Join(home, ".config/infra-apiserver/standalone.yaml"), filepath.Join(home, ".local/state/infra-apiserver")
+	return filepath.Join(home, ".config", "infra-apiserver", "standalone.yaml"), filepath.Join(home, ".local", "state", "infra-apiserver")
 }
 
 // systemConfig is the file that the systemd unit uses.
@@ -85,7 +85,8 @@ func parseConfig(data []byte) (*Config, error) {
 	if err := decodeStrict(data, c); err != nil {
 		return nil, err
 	}
-	return c, c.validate()
+	err := c.validate()
+	return c, err
 }
 
 func (c *Config) path(name ...string) string {

@@ -50,7 +50,7 @@ func (o *loginOptions) login(cmd *cobra.Command, c *Config) (map[string][]byte, 
 			flags = fmt.Sprintf("--client-id %q --client-key %q", o.client.ID, o.client.KeyFile)
 		}
 		fmt.Fprintf(out, "Log in again before %s, with:\n  infra-apiserver standalone login %s\n", session.ExpiresAt.Format(time.DateOnly), flags)
-		data, err := json.Marshal(session)
+		data, err := json.Marshal(session) //nolint:gosec // only the service can read the file
 		return map[string][]byte{credentials.OAuthKey: data}, err
 	}
 	id, err := ids.Resolve(ctx, c.Account)

@@ -96,7 +96,7 @@ func TestRestoreKeepsGuestsAndTheirLogins(t *testing.T) {
 	m.stop()
 	config, err := os.ReadFile(m.config)
 	require.NoError(t, err)
-	require.NoError(t, os.WriteFile(m.config, regexp.MustCompile(`request:\n(  .*\n)+`).ReplaceAll(config, nil), 0o600))
+	require.NoError(t, os.WriteFile(m.config, regexp.MustCompile(`request:\n( {2}.*\n)+`).ReplaceAll(config, nil), 0o600))
 	m.fails("has a guest that would be deleted without heartbeats")
 }
 
