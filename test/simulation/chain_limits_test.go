@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"k8s.io/utils/ptr"
@@ -23,6 +24,8 @@ import (
 //	   repository has lost the receipt that says so.
 //	L6 A contract waits until it is staged if its guest no longer exists, and the host has lost
 //	   the receipt or the ComputeOffer that wrote it.
+//	L7 A contract makes another attempt if its store is restored to before the first login, and
+//	   the guest's disk is lost.
 
 // diskFacts records which evidence of a guest the faults have destroyed.
 type diskFacts struct {
@@ -106,12 +109,14 @@ func (c *chain) mayBeDeleted(g *disk) bool {
 		slices.ContainsFunc(c.purposes(g), func(r *userRequest) bool { return r.editedAway })
 }
 
-// mayRunAgain applies L2, L4 and L5.
+// mayRunAgain applies L2, L4, L5 and L7.
 func (c *chain) mayRunAgain(earlier, next *disk) bool {
 	if earlier.exitLost && c.requests[next.userData].renews {
 		return true
 	}
-	return earlier.store != next.store && (earlier.awardLost || isPrivate(c.requests[next.userData].deployment) && !earlier.runs())
+	const uidLength = 36 // an award's key begins with the UID of its contract
+	retried := earlier.broken && earlier.award != "" && strings.HasPrefix(next.award, earlier.award[:uidLength])
+	return earlier.store != next.store && (earlier.awardLost || retried || isPrivate(c.requests[next.userData].deployment) && !earlier.runs())
 }
 
 func (c *chain) noteLostReceipts() {
