@@ -7,7 +7,10 @@ import (
 	"time"
 )
 
-// ConnectedFor makes the server believe that the database has been there for so long.
+// IsListening reports whether the listener has connected, which it does in the background.
+func (s *Server) IsListening() bool { return s.since.Load() != nil }
+
+// ConnectedFor backdates the listener's connection. A listener that connects later overwrites the time.
 func (s *Server) ConnectedFor(d time.Duration) {
 	began := time.Now().Add(-d)
 	s.since.Store(&began)

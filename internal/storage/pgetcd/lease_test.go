@@ -10,6 +10,8 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
 // hour of a lease, in seconds, which no test takes.
@@ -24,6 +26,12 @@ func TestLeasesByTheDatabasesClock(t *testing.T) {
 	lease := must[*clientv3.LeaseGrantResponse](t)(c.Grant(t.Context(), hour)).ID
 	must[*clientv3.PutResponse](t)(c.Put(t.Context(), "a", "1", clientv3.WithLease(lease)))
 	gone := c.Watch(t.Context(), "a")
+	testwait.Until(t, "the listener", func() error {
+		if !s.IsListening() {
+			return errors.New("it has not connected")
+		}
+		return nil
+	})
 
 	database(t).Exec(t, "UPDATE "+store.Schema+".lease SET ends = clock_timestamp() - interval '1 second'")
 	if ids := must[[]int64](t)(s.Expired(t.Context())); len(ids) != 0 {
