@@ -45,7 +45,10 @@ func cleanUp() {
 	}
 }
 
-// build builds the server once.
+// program returns the path of a program that build has built.
+func program(name string) string { return filepath.Join(filepath.Dir(binary), name) }
+
+// build builds the programs once.
 func build(b *testing.B) {
 	b.Helper()
 	if binary == "" {
@@ -54,7 +57,8 @@ func build(b *testing.B) {
 			b.Fatal(err)
 		}
 		binary = filepath.Join(dir, "infra-apiserver")
-		if out, err := exec.CommandContext(b.Context(), "go", "build", "-o", binary, "../../cmd/infra-apiserver").CombinedOutput(); err != nil {
+		if out, err := exec.CommandContext(b.Context(), "go", "build", "-ldflags", "-s -w", "-o", dir,
+			"../../cmd/infra-apiserver", "../../cmd/infra-controller", "../../cmd/infra-guest", "../../cmd/infra-vm").CombinedOutput(); err != nil {
 			b.Fatalf("build: %v\n%s", err, out)
 		}
 	}
@@ -87,7 +91,7 @@ func start(b *testing.B, prepare func(*env), flags ...string) *env {
 // consistent list is answered.
 func (e *env) run(b *testing.B) {
 	b.Helper()
-	kubeconfig := filepath.Join(e.dir, "data", "admin.kubeconfig")
+	kubeconfig := e.kubeconfig()
 	_ = os.Remove(kubeconfig)
 	e.cmd = exec.Command(binary, e.args...) // it outlives the call; stop ends it
 	log, err := os.Create(filepath.Join(e.dir, "server.log"))

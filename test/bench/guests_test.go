@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -40,16 +39,8 @@ var guests []measure.Row
 // guests are processes of the same machine.
 func BenchmarkGuests(b *testing.B) {
 	build(b)
-	agent := filepath.Join(filepath.Dir(binary), "infra-guest")
-	if out, err := exec.CommandContext(b.Context(), "go", "build", "-ldflags", "-s -w", "-o", agent, "../../cmd/infra-guest").CombinedOutput(); err != nil {
-		b.Fatalf("build: %v\n%s", err, out)
-	}
 	e := startDev(b, "--guests=local")
-	alone, err := local.New(local.Config{Dir: b.TempDir(), Agent: agent, Ports: [2]int{30000, 31000}, Tenants: []string{"did:web:a.example"}, StopGuestsOnExit: true})
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer func() { _ = alone.Close() }()
+	alone := startProvider(b)
 	row := func(r measure.Row) {
 		guests = append(guests, r)
 		r.Log(b)
@@ -63,7 +54,7 @@ func BenchmarkGuests(b *testing.B) {
 			if err := e.contracts(ctx, name, 1); err != nil {
 				return 0, err
 			}
-			if err := e.reachable(ctx, "infra-"+name+"-c0"); err != nil {
+			if _, err := e.reachable(ctx, "infra-"+name+"-c0"); err != nil {
 				return 0, err
 			}
 			answered := time.Since(begin)
@@ -71,14 +62,17 @@ func BenchmarkGuests(b *testing.B) {
 			held = append(held, time.Since(begin))
 			return answered, err
 		},
-		measure.Timed(func(ctx context.Context, i int) error { return runGuest(ctx, alone, i) }))
+		measure.Timed(func(ctx context.Context, i int) error {
+			_, err := runGuest(ctx, alone, i)
+			return err
+		}))
 	row(measure.Row{
 		What: "Time from requesting a contract until `kubectl infra ssh` can reach its guest", Ours: times[0].String(), Theirs: "provider only: " + times[1].String(),
 		Ratio: times[0].Median().Seconds() / times[1].Median().Seconds(), Goal: "≤ 3",
 		Where: "five record commits and their proofs; status writes for the contract, deployment and guest; starting the guest",
 	})
 
-	begin := time.Now()
+	begin, cpu := time.Now(), e.cpu(b)
 	if err := errors.Join(e.contracts(b.Context(), "many", manyGuests), e.held(b.Context(), "many", manyGuests)); err != nil {
 		b.Fatal(err)
 	}
@@ -87,6 +81,7 @@ func BenchmarkGuests(b *testing.B) {
 		What: fmt.Sprintf("%d contracts requested at once, until all are held", manyGuests), Ours: measure.Round(took).String(), Theirs: "one: " + held.String(),
 		Ratio: took.Seconds() / held.Median().Seconds(), Goal: "≤ 30", Where: "each contract requires the same work, and all share two cores",
 	})
+	row(measure.Row{What: "CPU time of the server, its controllers and the embedded PDS per contract in that burst", Ours: measure.Round((e.cpu(b) - cpu) / manyGuests).String(), Theirs: "—", Goal: "—"})
 	if err := e.allow(b.Context(), 2*heldGuests); err != nil {
 		b.Fatal(err)
 	}
@@ -121,7 +116,7 @@ func startDev(b *testing.B, flags ...string) *env {
 
 // allow a requester that many guests.
 func (e *env) allow(ctx context.Context, guests int) error {
-	config, err := clientcmd.BuildConfigFromFlags("", filepath.Join(e.dir, "data", "admin.kubeconfig"))
+	config, err := clientcmd.BuildConfigFromFlags("", e.kubeconfig())
 	if err != nil {
 		return err
 	}
@@ -145,24 +140,27 @@ func (e *env) contracts(ctx context.Context, name string, n int) error {
 }
 
 // reachable returns once users of a ComputeContract can log in to its guest.
-func (e *env) reachable(ctx context.Context, name string) error {
-	w, err := e.client.SocialwebV1alpha1().ComputeContracts().Watch(ctx, metav1.ListOptions{FieldSelector: "metadata.name=" + name})
+func (e *env) reachable(ctx context.Context, name string) (*v1alpha1.ComputeContract, error) {
+	w, err := e.client.SocialwebV1alpha1().ComputeContracts().Watch(ctx, byName(name))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer w.Stop()
 	for event := range w.ResultChan() {
-		if o, ok := event.Object.(*v1alpha1.ComputeContract); ok && o.Status.Endpoint != "" {
-			return nil
+		switch o, ok := event.Object.(*v1alpha1.ComputeContract); {
+		case ok && o.Status.Endpoint != "":
+			return o, nil
+		case ok && o.Status.Phase.Finished():
+			return nil, errors.New(o.Status.Message)
 		}
 	}
-	return errors.New("the watch has ended")
+	return nil, errors.New("the watch has ended")
 }
 
 // held returns once all contracts of a deployment are.
 func (e *env) held(ctx context.Context, name string, n int) error {
 	infras := e.client.SocialwebV1alpha1().Infras()
-	w, err := infras.Watch(ctx, metav1.ListOptions{FieldSelector: "metadata.name=" + name})
+	w, err := infras.Watch(ctx, byName(name))
 	if err != nil {
 		return err
 	}
@@ -184,16 +182,27 @@ func (e *env) held(ctx context.Context, name string, n int) error {
 	return errors.New("the watch has ended")
 }
 
+// startProvider returns a local provider that no controller uses.
+func startProvider(b *testing.B) *local.Provider {
+	b.Helper()
+	p, err := local.New(local.Config{Dir: b.TempDir(), Agent: program("infra-guest"), Ports: [2]int{30000, 31000}, Tenants: []string{"did:web:a.example"}, StopGuestsOnExit: true})
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() { _ = p.Close() })
+	return p
+}
+
 // runGuest has the provider run one, and returns once it answers.
-func runGuest(ctx context.Context, p *local.Provider, i int) error {
+func runGuest(ctx context.Context, p *local.Provider, i int, keys ...string) (*provider.Guest, error) {
 	id := fmt.Sprintf("alone-%d", i)
 	d := &provider.Deployment{
 		Ref: provider.Ref{Workspace: "default", Name: id, Tenant: "did:web:a.example", Identity: id}, Generation: 1,
-		Spec: &hosting.ManagedDeploymentSpec{Tenant: "did:web:a.example", Identity: id, Workloads: []hosting.Workload{{Name: "guest", Replicas: new(int32(1))}}},
+		Spec: &hosting.ManagedDeploymentSpec{Tenant: "did:web:a.example", Identity: id, SSHAuthorizedKeys: keys, Workloads: []hosting.Workload{{Name: "guest", Replicas: new(int32(1))}}},
 	}
 	plan, err := p.Plan(d)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	changed := make(chan struct{}, 1)
 	stop := p.Notify(func(provider.Ref) {
@@ -204,20 +213,20 @@ func runGuest(ctx context.Context, p *local.Provider, i int) error {
 	})
 	defer stop()
 	if err := p.Apply(ctx, d, plan, 1); err != nil {
-		return err
+		return nil, err
 	}
 	for {
 		o, err := p.Observe(ctx, d.Ref)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if len(o.Guests) == 1 && o.Guests[0].Phase == hosting.GuestRunning {
-			return nil
+			return &o.Guests[0], nil
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return ctx.Err()
+			return nil, ctx.Err()
 		}
 	}
 }
@@ -243,7 +252,13 @@ func (e *env) idle(b *testing.B) resting {
 // cpu that the server's process has taken.
 func (e *env) cpu(b *testing.B) time.Duration {
 	b.Helper()
-	stat, err := os.ReadFile("/proc/" + strconv.Itoa(e.cmd.Process.Pid) + "/stat")
+	return cpuOf(b, e.cmd.Process.Pid)
+}
+
+// cpuOf returns the CPU time of a process, without its children.
+func cpuOf(b *testing.B, pid int) time.Duration {
+	b.Helper()
+	stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -15,6 +15,8 @@ import (
 
 // Titles of the report's sections, in their order.
 const (
+	Market      = "Between two installations"
+	Machines    = "Virtual machines"
 	AgainstPDS  = "Against the PDS"
 	Deployments = "Deployments"
 	Guests      = "Guests"
@@ -25,7 +27,7 @@ const (
 	AgainstCRD  = "Against a CRD, through the aggregator"
 )
 
-var titles = []string{AgainstPDS, Deployments, Guests, Hosting, Relay, Workspaces, Store, AgainstCRD}
+var titles = []string{Market, Machines, AgainstPDS, Deployments, Guests, Hosting, Relay, Workspaces, Store, AgainstCRD}
 
 const head = `# Benchmarks
 
