@@ -88,7 +88,7 @@ func (f *faultRun) recovers(t *testing.T) {
 	}
 	waitFor(t, "status published", func() error {
 		value, _ := f.account.get(t, "status")
-		if status, _ := value["status"].(record); status["phase"] != "deploying" {
+		if status, _ := value["status"].(record); status["phase"] != "degraded" {
 			return fmt.Errorf("record %v", value)
 		}
 		return nil

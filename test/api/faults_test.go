@@ -92,7 +92,7 @@ func faultOps() []faultOp {
 		{"CREATE", request{method: http.MethodPost, path: infras, body: manifest("create", "made")}, both},
 		{"DELETE", request{method: http.MethodDelete, path: infras + "/delete"}, both},
 		{"PATCH of a label", patch("label", `{"metadata":{"labels":{"l":"set"}}}`), unharmed},
-		{"PATCH of the status", patch("status/status", `{"status":{"phase":"Deploying"}}`), unharmed},
+		{"PATCH of the status", patch("status/status", `{"status":{"phase":"Degraded"}}`), unharmed},
 		{"GET from the cache", request{path: infras + "/get?resourceVersion=0"}, unharmed},
 		{"LIST from the cache", request{path: infras + "?resourceVersion=0"}, unharmed},
 	}
@@ -126,7 +126,7 @@ func TestFaultsOfThePDS(t *testing.T) {
 			f.all(t)
 			w.until(t, "label", func(i *v1alpha1.Infra) bool { return i.Labels["l"] == "set" })
 			late := f.watch(t, infras+"?watch=1&resourceVersion=0")
-			late.until(t, "status", func(i *v1alpha1.Infra) bool { return i.Status.Phase == v1alpha1.PhaseDeploying })
+			late.until(t, "status", func(i *v1alpha1.Infra) bool { return i.Status.Phase == v1alpha1.PhaseDegraded })
 			waitFor(t, "readyz", func() error { // etcd may be slow beside so many tests
 				if a := f.do(t, request{path: "/readyz"}); a.status != fine {
 					return fmt.Errorf("%d %s", a.status, a.body)

@@ -88,11 +88,11 @@ func (c *invalidCase) mended(t *testing.T, e *env) {
 	if cond := condition(&got, v1alpha1.ConditionRecordValid); cond.Status != "True" || got.Spec.Description != "mended" {
 		t.Errorf("%s: mended: %q, %+v", c.Name, got.Spec.Description, cond)
 	}
-	if got.Labels["kept"] != "yes" || got.Status.Phase != v1alpha1.PhaseDeploying {
+	if got.Labels["kept"] != "yes" || got.Status.Phase != v1alpha1.PhaseDegraded {
 		t.Errorf("%s: mended: labels %v, phase %q", c.Name, got.Labels, got.Status.Phase)
 	}
 	e.must(t, request{method: http.MethodPatch, path: c.path, kind: mergePatch, body: `{"spec":{"description":"written"}}`})
-	waitFor(t, c.Name+": publishing", func() error { return contains(c.now(t, e.account), "deploying", "written") })
+	waitFor(t, c.Name+": publishing", func() error { return contains(c.now(t, e.account), "degraded", "written") })
 }
 
 // refuses checks an object whose record is not valid: the declaration is as it was,
@@ -118,7 +118,7 @@ func (c *invalidCase) refuses(t *testing.T, e *env, description string) {
 	if a := patch("", `{"metadata":{"labels":{"kept":"yes"}}}`); a.status != http.StatusOK {
 		t.Errorf("%s: a label: %d %s", c.Name, a.status, a.body)
 	}
-	if a := patch("/status", `{"status":{"phase":"Deploying"}}`); a.status != http.StatusOK {
+	if a := patch("/status", `{"status":{"phase":"Degraded"}}`); a.status != http.StatusOK {
 		t.Errorf("%s: a status: %d %s", c.Name, a.status, a.body)
 	}
 	if a := e.do(t, request{path: infras}); a.status != http.StatusOK || contains(a.body, `"name":"good"`) != nil {

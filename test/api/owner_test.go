@@ -68,7 +68,7 @@ func TestEndedRecordKeepsItsStatus(t *testing.T) {
 	want := infraRecord("old")
 	want["createdAt"], want["status"] = ownerTime, record{"phase": "ended", "endedAt": ownerTime, "endReason": "deleted"}
 	e.account.put(t, "a", want)
-	e.must(t, request{method: http.MethodPatch, path: infras + "/a/status", kind: mergePatch, body: `{"status":{"phase":"Deploying","conditions":null}}`})
+	e.must(t, request{method: http.MethodPatch, path: infras + "/a/status", kind: mergePatch, body: `{"status":{"phase":"Degraded","conditions":null}}`})
 	e.must(t, request{method: http.MethodPatch, path: infras + "/a", kind: mergePatch, body: `{"spec":{"description":"new"}}`})
 	e.settled(t)
 	want["description"] = "new"

@@ -114,8 +114,8 @@ func TestForeignFieldsSurvive(t *testing.T) {
 		patch("", `{"spec":{"description":"ours"}}`)
 		kept("description")
 		patch("", `{"metadata":{"labels":{"l":"x"}}}`)
-		patch("/status", `{"status":{"phase":"Deploying"}}`)
-		waitFor(t, "published status", func() error { return contains(a.raw(t, "a"), "deploying") })
+		patch("/status", `{"status":{"phase":"Degraded"}}`)
+		waitFor(t, "published status", func() error { return contains(a.raw(t, "a"), "degraded") })
 		kept("status")
 		e.change(t, "a", func(obj *v1alpha1.Infra) {
 			obj.Spec.Contracts[0].State = v1alpha1.ContractRequested

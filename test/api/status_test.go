@@ -124,7 +124,7 @@ func TestTwoDeploymentsOfOneAccount(t *testing.T) {
 	one.create(t, newInfra("a", "x"))
 	one.setPhase(t, "a", v1alpha1.PhaseDeployed)
 	two.infra(t, "a")
-	two.setPhase(t, "a", v1alpha1.PhaseReleasing)
+	two.setPhase(t, "a", v1alpha1.PhaseReleased)
 	waitFor(t, "condition StatusContested", func() error {
 		for _, e := range []*env{one, two} {
 			if condition(e.infra(t, "a"), v1alpha1.ConditionStatusContested).Status == metav1.ConditionTrue {

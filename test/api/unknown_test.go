@@ -25,7 +25,7 @@ func TestStatusUnderAnUnknownOutcome(t *testing.T) {
 		if put.status != timedOut {
 			t.Fatalf("the put: %d %s", put.status, put.body)
 		}
-		e.setPhase(t, "a", v1alpha1.PhaseDeploying)
+		e.setPhase(t, "a", v1alpha1.PhaseDegraded)
 		e.must(t, request{method: http.MethodPatch, path: infras + "/a?fieldManager=labeller", kind: mergePatch, body: `{"metadata":{"labels":{"between":"l"}}}`})
 		if got := e.setPhase(t, "a", v1alpha1.PhaseDeployed); got.Spec.Description != "before" || got.Labels["between"] == "" {
 			t.Errorf("meanwhile: %q, labels %v", got.Spec.Description, got.Labels)

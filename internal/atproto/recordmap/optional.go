@@ -18,6 +18,12 @@ type Releaser interface {
 	Releases(old, updated runtime.Object) bool
 }
 
+// Transitioner is a Mapper whose objects pass through phases that usually end within seconds.
+type Transitioner interface {
+	// InTransition reports whether obj is in such a phase. Its status is then published only if the phase lasts.
+	InTransition(obj runtime.Object) bool
+}
+
 // StatusFollower is a Mapper whose objects can show a status that another writer published.
 type StatusFollower interface {
 	// FollowStatus copies the relevant part of a record's status to obj, and reports whether it

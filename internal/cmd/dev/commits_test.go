@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -101,12 +102,12 @@ func inRecord(ctx context.Context, d *testdev.Dev) (string, error) {
 }
 
 // What a lifecycle costs the repository: one commit for each write of the declaration,
-// and one for each change of the status that lasts half a second. docs/architecture.md
-// tells these figures.
+// and one for each final phase. A transitional phase that does not last causes none.
 func TestCommitsOfALifecycle(t *testing.T) {
 	d := testdev.Start(t, testdev.Options{Controller: true})
 	l, c := lifecycle{t, d.Client.SocialwebV1alpha1()}, watchCommits(t, d)
 	const name = "infra-web-front"
+	const batchDelay = 500 * time.Millisecond // after which the publisher writes a final phase
 	for _, step := range []struct {
 		name    string
 		act     func()
@@ -120,20 +121,20 @@ func TestCommitsOfALifecycle(t *testing.T) {
 				t.Fatal(err)
 			}
 		}, "staged staged", 2},
-		{"requested", func() {
+		{"requested and held", func() {
 			l.patch("web", `{"spec":{"contracts":[{"name":"front","state":"Requested"}]}}`)
-		}, "deploying requesting", 3}, // The account's first request also writes the executor claim.
-		{"held", func() {
 			eventually(t, "the ComputeContract", func(context.Context) (bool, error) { return len(l.contracts()) == 1, nil })
 			l.fulfil(name, `{"phase":"Requesting"}`)
+			time.Sleep(2 * batchDelay)
 			l.fulfil(name, held)
-		}, "deployed deployed", 1},
+		}, "deployed deployed", 3}, // The account's first request also writes the executor claim.
 		{"released", func() {
 			l.patch("web", `{"spec":{"contracts":[{"name":"front","state":"Released"}]}}`)
 			eventually(t, "release", func(context.Context) (bool, error) { return l.contracts()[0].Spec.Release, nil })
 			l.fulfil(name, `{"phase":"Releasing"}`)
-		}, "releasing releasing", 2},
-		{"given back", func() { l.fulfil(name, `{"phase":"Released"}`) }, "released released", 1},
+			time.Sleep(2 * batchDelay)
+			l.fulfil(name, `{"phase":"Released"}`)
+		}, "released released", 2},
 		{"labelled, which no record shows", func() { l.patch("web", `{"metadata":{"labels":{"a":"b"}}}`) }, "released released", 0},
 	} {
 		step.act()
@@ -152,8 +153,7 @@ func TestCommitsOfALifecycle(t *testing.T) {
 		_, err := l.api.Infras().Get(ctx, "web", metav1.GetOptions{})
 		return apierrors.IsNotFound(err), nil
 	})
-	// That it is being deleted is published only if it takes half a second.
-	if n := c.since(t, d); n < 1 || n > 2 {
-		t.Errorf("deleted: %d commits, want 1, or 2 on a slow machine", n)
+	if n := c.since(t, d); n != 1 {
+		t.Errorf("deleted: %d commits, want 1", n)
 	}
 }

@@ -155,7 +155,7 @@ func (o *orderRun) status(rt *rapid.T) {
 
 func (o *orderRun) publish(rt *rapid.T) {
 	r := o.on(rt)
-	if err := r.store.publishOne(r.ctx(), r.ref(o.name(rt))); err != nil {
+	if err := r.store.publishOne(r.ctx(), r.ref(o.name(rt)), false); err != nil {
 		rt.Logf("publish: %v", err) // it would be tried again
 	}
 }

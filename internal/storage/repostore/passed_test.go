@@ -118,7 +118,7 @@ func TestPublicWriteUnderAnUnknownOutcome(t *testing.T) {
 	if _, err := r.update(r.ctx(), "o", "", public("newer", "w2")); !apierrors.IsServiceUnavailable(err) {
 		t.Errorf("a public write: %v", err)
 	}
-	if err := r.store.publishOne(r.ctx(), r.ref("o")); err == nil {
+	if err := r.store.publishOne(r.ctx(), r.ref("o"), false); err == nil {
 		t.Error("the publisher wrote under an open intent")
 	}
 	r.noPause(func() {

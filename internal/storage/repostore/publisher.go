@@ -1,7 +1,9 @@
 package repostore
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -23,6 +25,13 @@ import (
 // The publisher, which runs on one replica, copies the status to the record later with as few writes as
 // possible. It batches changes to an object, skips those that do not affect the record, and restores a
 // status that an external edit changed or removed.
+
+// transitionDelay is how long a status in a transitional phase stays unpublished. The final phase usually
+// arrives sooner, which saves the write points of each step on the way.
+const transitionDelay = 30 * time.Second
+
+// errInTransition means that a status is not published before transitionDelay has passed.
+var errInTransition = errors.New("the phase is transitional")
 
 // contestLimit is how many consecutive times another writer may replace a status before the publisher stops
 // restoring it. This keeps two installations that share an account from overwriting each other forever.
@@ -60,11 +69,12 @@ func (h *Hub) publishItem(ctx context.Context, queue workqueue.TypedRateLimiting
 	if ctx.Err() != nil {
 		return // the next publisher finds it
 	}
-	since := h.unpublished.Take(it)
+	since := cmp.Or(h.unpublished.Take(it), h.clock.Now())
 	// Let a started write finish. Canceling it could leave an intent that blocks writers until it expires.
 	toEnd, cancel := h.outlive(ctx)
 	defer cancel()
-	err := it.store.publishOne(toEnd, it.ref)
+	remaining := transitionDelay - h.clock.Since(since)
+	err := it.store.publishOne(toEnd, it.ref, remaining > 0)
 	if err == nil {
 		queue.Forget(it)
 		return
@@ -73,6 +83,10 @@ func (h *Hub) publishItem(ctx context.Context, queue workqueue.TypedRateLimiting
 		return
 	}
 	h.unpublished.Requeue(it, since)
+	if errors.Is(err, errInTransition) {
+		queue.AddAfter(it, remaining)
+		return
+	}
 	klog.FromContext(ctx).V(2).Info("Status not published yet", "object", klog.KRef(it.ref.Workspace, it.ref.Name), "err", err)
 	if wait := atproto.RetryAfter(err); wait > 0 {
 		queue.AddAfter(it, wait)
@@ -146,8 +160,9 @@ func (h *Hub) followViews(ctx context.Context, add func(item)) error {
 }
 
 // publishOne writes the object's status to its record if they differ, and sets the direction to InSync. It
-// skips invalid, deleted and contested records, and repositories without write access.
-func (s *Store) publishOne(ctx context.Context, ref objectdb.Ref) (err error) {
+// skips invalid, deleted and contested records, and repositories without write access. If recent is true,
+// it returns errInTransition instead of publishing a transitional phase.
+func (s *Store) publishOne(ctx context.Context, ref objectdb.Ref, recent bool) (err error) {
 	ctx, span := s.db.ObjectSpan(ctx, "publish", ref)
 	defer func() { span.End(kindOf(err)) }()
 	sn, err := s.db.Read(ctx, ref)
@@ -176,6 +191,9 @@ func (s *Store) publishOne(ctx context.Context, ref objectdb.Ref) (err error) {
 		return s.markInSync(ctx, ref, sn, obj)
 	case ours == sn.Stamp.Published && sn.Stamp.Overwritten >= contestLimit:
 		return nil
+	}
+	if t, ok := s.mapper.(mapping.Transitioner); ok && recent && t.InTransition(obj) {
+		return errInTransition
 	}
 	if ours != sn.Stamp.Published {
 		s.translate.ClearCondition(obj, mapping.ConditionStatusContested, "Uncontested", "the status changed and was published again")

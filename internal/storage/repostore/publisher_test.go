@@ -31,7 +31,7 @@ func (r *replica) setPhase(ctx context.Context, name, phase string) error {
 
 func (r *replica) publish(t *testing.T) {
 	t.Helper()
-	if err := r.store.publishOne(r.ctx(), r.ref("o")); err != nil {
+	if err := r.store.publishOne(r.ctx(), r.ref("o"), false); err != nil {
 		t.Fatalf("publish: %v", err)
 	}
 }
@@ -211,7 +211,7 @@ func TestPublisherPauses(t *testing.T) {
 				if err := r.setPhase(r.ctx(), "o", fmt.Sprint("Phase", i)); err != nil {
 					t.Fatalf("a status write is refused meanwhile: %v", err)
 				}
-				if err := r.store.publishOne(r.ctx(), r.ref("o")); !errors.Is(err, c.want) {
+				if err := r.store.publishOne(r.ctx(), r.ref("o"), false); !errors.Is(err, c.want) {
 					t.Errorf("publishing meanwhile: %v, want %v", err, c.want)
 				}
 			}

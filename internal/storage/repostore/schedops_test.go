@@ -131,7 +131,7 @@ func (s *schedule) act(r *schedReplica, o *schedOp) {
 	case "delete":
 		o.err = s.remove(r, o)
 	case "publish":
-		if err := r.store.publishOne(ctx, s.ref("o")); err != nil {
+		if err := r.store.publishOne(ctx, s.ref("o"), false); err != nil {
 			s.note("   %s: %v", o.id, err)
 		}
 	case "sweep":

@@ -60,7 +60,7 @@ func TestWipedViewsAreRebuilt(t *testing.T) {
 			if err := a.setPhase(a.ctx(), "ours00", "Held"); err != nil {
 				t.Fatal(err)
 			}
-			if err := a.store.publishOne(a.ctx(), a.ref("ours00")); err != nil {
+			if err := a.store.publishOne(a.ctx(), a.ref("ours00"), false); err != nil {
 				t.Fatal(err)
 			}
 			before := a.uids()

@@ -10,6 +10,7 @@ import (
 type (
 	Mapper             = recordmap.Mapper
 	Indexed            = recordmap.Indexed
+	Transitioner       = recordmap.Transitioner
 	Releaser           = recordmap.Releaser
 	StatusFollower     = recordmap.StatusFollower
 	Binding            = recordmap.Binding
