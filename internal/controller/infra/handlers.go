@@ -1,6 +1,8 @@
 package infra
 
 import (
+	"time"
+
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/cache"
@@ -14,7 +16,25 @@ import (
 // eventHandlers maps informer events to the keys that they affect.
 type eventHandlers struct {
 	*informers
-	enqueue func(Key)
+	enqueue       func(Key)
+	enqueueWithin func(Key, time.Duration)
+}
+
+const (
+	// batchAbove is the number of contracts above which a deployment's progress is handled in batches. Each
+	// reconcile writes the status of all contracts, so one write per event would take quadratic time.
+	batchAbove = 8
+	// batchPerContract is the length of a batch for each contract.
+	batchPerContract = 10 * time.Millisecond
+)
+
+// progressed enqueues a deployment after a change that its user did not make. d is nil if it is not cached.
+func (w eventHandlers) progressed(k Key, d *lifecycle.Deployment) {
+	if d != nil && len(d.Spec.Contracts) > batchAbove {
+		w.enqueueWithin(k, time.Duration(len(d.Spec.Contracts))*batchPerContract)
+		return
+	}
+	w.enqueue(k)
 }
 
 // watches pairs each informer with its handler.
@@ -37,7 +57,11 @@ func (w eventHandlers) deployment(was, is any) {
 		o = was
 	}
 	d := deploymentOf(o)
-	w.enqueue(keyOfDeployment(d))
+	if was != nil && is != nil && d.Generation == was.(metav1.Object).GetGeneration() {
+		w.progressed(keyOfDeployment(d), d)
+	} else { // The start of a deletion also changes the generation.
+		w.enqueue(keyOfDeployment(d))
+	}
 	for _, cc := range w.ContractsOf(d.UID) {
 		if is == nil || cc.DeletionTimestamp != nil {
 			w.enqueue(keyOf(kindContract, cc))
@@ -59,7 +83,8 @@ func (w eventHandlers) contract(was, is any) {
 			kind, name = ref.Kind, ref.Name
 		}
 		if kind == lifecycle.KindInfra || kind == lifecycle.KindEphemeralInfra {
-			w.enqueue(Key{kind, framework.WorkspaceOf(cc), name})
+			k := Key{kind, framework.WorkspaceOf(cc), name}
+			w.progressed(k, w.Deployment(k))
 		}
 	}
 }

@@ -43,7 +43,9 @@ func (c *Controller) watchWorkspaces(of *Config) error {
 	return nil
 }
 
-func (c *Controller) handlers() eventHandlers { return eventHandlers{c.informers, c.runner.Queue.Add} }
+func (c *Controller) handlers() eventHandlers {
+	return eventHandlers{c.informers, c.runner.Queue.Add, c.runner.Queue.AddWithin}
+}
 
 // workspaces returns the workspaces that contain objects, except for the default one.
 func (i *informers) workspaces() []string {

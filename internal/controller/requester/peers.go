@@ -34,8 +34,13 @@ type Peers interface {
 // errDigestDropped prevents an endless loop of deliveries if the server has an older schema.
 var errDigestDropped = errors.New("the API server dropped status.attempt.peersDigest: upgrade the server or its ComputeContract CRD")
 
-// peersWithin batches the updates for guests that start at about the same time.
-const peersWithin = 500 * time.Millisecond
+const (
+	// peersWithin batches the updates for guests that start at about the same time.
+	peersWithin = 500 * time.Millisecond
+	// peersPerPending extends a batch for each sibling that is still being requested. Otherwise, the number
+	// of deliveries would grow with the square of a deployment's size.
+	peersPerPending = 200 * time.Millisecond
+)
 
 // indexOwner finds ComputeContracts by workspace and owner.
 const indexOwner = "owner"
@@ -128,6 +133,17 @@ func byOwner(o any) ([]string, error) {
 	return nil, nil
 }
 
+// peersDelay returns how long the guests of a deployment may keep an outdated list.
+func peersDelay(siblings []*v1alpha1.ComputeContract) time.Duration {
+	delay := peersWithin
+	for _, s := range siblings {
+		if s.Status.Receipt == nil && !s.Status.Phase.Finished() {
+			delay += peersPerPending
+		}
+	}
+	return delay
+}
+
 // peersHandler enqueues the siblings of a ComputeContract that gains or loses its guest.
 func (c *Controller) peersHandler() cache.ResourceEventHandler {
 	enqueue := func(o any) {
@@ -135,9 +151,12 @@ func (c *Controller) peersHandler() cache.ResourceEventHandler {
 			o = last.Obj
 		}
 		cc := o.(*v1alpha1.ComputeContract)
-		for _, s := range c.reconciler.Peers.Siblings(keyOfContract(cc), cc) {
-			if s.UID != cc.UID && isPeer(s) {
-				c.runner.Queue.AddWithin(keyOfContract(s), peersWithin)
+		siblings := c.reconciler.Peers.Siblings(keyOfContract(cc), cc)
+		within := peersDelay(siblings)
+		for _, s := range siblings {
+			// The contract itself may have computed its list before the cache had an earlier sibling.
+			if isPeer(s) && (s.UID != cc.UID || len(siblings) > 1) {
+				c.runner.Queue.AddWithin(keyOfContract(s), within)
 			}
 		}
 	}
