@@ -60,6 +60,7 @@ func (n *Network) followAt(ctx context.Context, host, did string, notify func(at
 	changed := make(chan struct{}, 1)
 	cancel := source.Subscribe(did, func(e events.Event) {
 		n.recordEvent(did)
+		n.proofs.observe(e)
 		if e.Kind != events.Commit {
 			notify(atproto.Key{})
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"time"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/lexicons"
@@ -26,7 +27,13 @@ type Followers[K comparable] struct {
 type followed[K comparable] struct {
 	by   map[K]string // the record key that each waits for
 	stop context.CancelFunc
+	// unusedSince is when by became empty.
+	unusedSince time.Time
 }
+
+// keepFollowing is how long an account stays subscribed after its last key has left. The next request
+// usually goes to the same bidder, and then does not wait for a new stream.
+const keepFollowing = 10 * time.Minute
 
 // NewFollowers returns an empty set of subscriptions. The callback must not block.
 func NewFollowers[K comparable](n *Network, wake func(K)) *Followers[K] {
@@ -41,8 +48,31 @@ func (f *Followers[K]) Run(ctx context.Context) {
 		f.startLocked(did, a)
 	}
 	f.mu.Unlock()
-	<-ctx.Done()
-	f.wg.Wait()
+	defer f.wg.Wait()
+	ticker := f.network.Clock.NewTicker(keepFollowing / 10)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C():
+			f.stopUnused()
+		}
+	}
+}
+
+// stopUnused ends the subscriptions that no key has used for keepFollowing.
+func (f *Followers[K]) stopUnused() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for did, a := range f.accounts {
+		if len(a.by) == 0 && f.network.Clock.Since(a.unusedSince) >= keepFollowing {
+			if a.stop != nil {
+				a.stop()
+			}
+			delete(f.accounts, did)
+		}
+	}
 }
 
 // Announced returns the accounts that recently wrote a bid with the record key. Bids are collected
@@ -85,13 +115,9 @@ func (f *Followers[K]) dropLocked(k K, did string) {
 	}
 	a := f.accounts[did]
 	delete(a.by, k)
-	if len(a.by) > 0 {
-		return
+	if len(a.by) == 0 {
+		a.unusedSince = f.network.Clock.Now()
 	}
-	if a.stop != nil {
-		a.stop()
-	}
-	delete(f.accounts, did)
 }
 
 func (f *Followers[K]) startLocked(did string, a *followed[K]) {

@@ -28,6 +28,7 @@ func (n *Network) FollowEverybody(ctx context.Context, notify func(did string, k
 		return
 	}
 	cancel := source.Subscribe(Everybody, func(e events.Event) {
+		n.proofs.observe(e)
 		if e.Kind == events.Gap {
 			notify("", atproto.Key{})
 		}

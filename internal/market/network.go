@@ -49,6 +49,7 @@ type Network struct {
 	NetworkConfig
 	budgets *budget.Registry
 	refused *lru.Cache // set of DIDs; see AddressRefused
+	proofs  proofCache
 
 	mu       sync.Mutex // guards the fields below
 	accounts map[string]*accountLocation
@@ -74,18 +75,23 @@ func NewNetwork(c NetworkConfig) *Network {
 	}
 	return &Network{
 		NetworkConfig: c, budgets: budget.NewRegistry(budget.Options{Clock: c.Clock}), refused: lru.New(maxRefused),
+		proofs:   proofCache{entries: lru.New(maxProofs)},
 		accounts: map[string]*accountLocation{}, streams: streams{running: map[string]*stream{}},
 	}
 }
 
 // Read returns a record from an account's PDS, or nil if the PDS proves that it does not exist. An
-// error never means that the record is absent.
+// error never means that the record is absent. A record can be a few seconds old if no event has
+// announced a change. The caller must not modify it.
 func (n *Network) Read(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error) {
+	if r := n.proofs.get(did, key, n.Clock.Now()); r != nil {
+		return r, nil
+	}
 	return n.read(ctx, did, key, false)
 }
 
-// ReadFresh is like Read, but first resolves the DID again. After an account moves, its old PDS may
-// still serve a stale copy.
+// ReadFresh is like Read, but always calls the PDS, and first resolves the DID again. After an account
+// moves, its old PDS may still serve a stale copy.
 func (n *Network) ReadFresh(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error) {
 	return n.read(ctx, did, key, true)
 }
@@ -96,7 +102,9 @@ func (n *Network) read(ctx context.Context, did string, key atproto.Key, fresh b
 	if err != nil {
 		return nil, err
 	}
-	r, _, err := c.ProveRecord(ctx, key)
+	proven := n.proofs.begin(did, key, n.Clock.Now())
+	r, commit, err := c.ProveRecord(ctx, key)
+	proven(r, commit.Rev)
 	n.recordResult(ctx, did, begun, err)
 	return r, err
 }

@@ -70,6 +70,19 @@ func TestNetwork(t *testing.T) {
 		t.Errorf("list: %v, %v", all, err)
 	}
 
+	// Read reuses a recent proof, but not an absence. ReadFresh always calls the PDS.
+	for i, read := range []func() (*atproto.Record, error){
+		func() (*atproto.Record, error) { return n.Read(t.Context(), alice.DID, key) },
+		func() (*atproto.Record, error) { return n.Read(t.Context(), alice.DID, other) },
+		func() (*atproto.Record, error) { return n.ReadFresh(t.Context(), alice.DID, key) },
+	} {
+		before := sent.sent.Load()
+		if _, err := read(); err != nil || (sent.sent.Load() == before) != (i == 0) {
+			t.Errorf("read %d: %v, after %d requests", i, err, sent.sent.Load()-before)
+		}
+	}
+	clock.Step(time.Minute)
+
 	// Who doesn't answer is in no answer, and isn't asked again for a while.
 	sent.down.Store(true)
 	if each := n.ReadEach(t.Context(), []string{alice.DID}, key); len(each) > 0 {

@@ -53,13 +53,14 @@ type cacheEntry struct {
 }
 
 // Of wraps own with the cache. account is any name that uniquely identifies the account.
-func (m *RecordCache) Of(own Own, account string, c clock.PassiveClock) Own {
+func (m *RecordCache) Of(own Own, account string, c clock.PassiveClock) *CachedRecords {
 	m.once.Do(func() { m.seen = lru.New(maxCachedRecords) })
 	listings, _ := m.listings.LoadOrStore(account, new(atomic.Int64))
-	return &cachedRecords{own, m.seen, account, c, listings.(*atomic.Int64)}
+	return &CachedRecords{own, m.seen, account, c, listings.(*atomic.Int64)}
 }
 
-type cachedRecords struct {
+// CachedRecords implements Own with a RecordCache.
+type CachedRecords struct {
 	Own
 	seen     *lru.Cache
 	account  string
@@ -67,8 +68,13 @@ type cachedRecords struct {
 	listings *atomic.Int64
 }
 
+// AssumeAbsent caches a record as absent without reading it. If the record exists, the next write causes a Conflict.
+func (r *CachedRecords) AssumeAbsent(key atproto.Key) {
+	r.seen.Add(ownKey{r.account, key}, cacheEntry{nil, r.clock.Now(), r.listings.Load()})
+}
+
 // Get implements Own.
-func (r *cachedRecords) Get(ctx context.Context, key atproto.Key) (*atproto.Record, error) {
+func (r *CachedRecords) Get(ctx context.Context, key atproto.Key) (*atproto.Record, error) {
 	now, listing := r.clock.Now(), r.listings.Load()
 	if was, ok := r.seen.Get(ownKey{r.account, key}); ok && was.(cacheEntry).listing == listing && now.Sub(was.(cacheEntry).at).Abs() < recordCacheTTL {
 		return was.(cacheEntry).record, nil
@@ -81,7 +87,7 @@ func (r *cachedRecords) Get(ctx context.Context, key atproto.Key) (*atproto.Reco
 }
 
 // Put implements Own.
-func (r *cachedRecords) Put(ctx context.Context, key atproto.Key, value map[string]any, was string) error {
+func (r *CachedRecords) Put(ctx context.Context, key atproto.Key, value map[string]any, was string) error {
 	now, listing := r.clock.Now(), r.listings.Load()
 	cid, err := recordcid.Of(value)
 	if err == nil {
@@ -97,13 +103,13 @@ func (r *cachedRecords) Put(ctx context.Context, key atproto.Key, value map[stri
 
 // List implements Own. It also forgets the account's remembered records, because a listing can
 // reveal a rollback.
-func (r *cachedRecords) List(ctx context.Context, collection string) (map[string]*atproto.Record, error) {
+func (r *CachedRecords) List(ctx context.Context, collection string) (map[string]*atproto.Record, error) {
 	defer r.listings.Add(1)
 	return r.Own.List(ctx, collection)
 }
 
 // Delete implements Own.
-func (r *cachedRecords) Delete(ctx context.Context, key atproto.Key, was string) error {
+func (r *CachedRecords) Delete(ctx context.Context, key atproto.Key, was string) error {
 	r.seen.Remove(ownKey{r.account, key})
 	return r.Own.Delete(ctx, key, was)
 }

@@ -84,7 +84,7 @@ func startInstallation(b *testing.B, pds *testpds.Server, controllerFlags ...str
 	require.NoError(b, controller.Start())
 	b.Cleanup(func() {
 		_ = controller.Process.Signal(syscall.SIGTERM)
-		if err := errors.Join(controller.Wait(), log.Close()); err != nil || b.Failed() {
+		if err := errors.Join(controller.Wait(), log.Close()); err != nil {
 			out, _ := os.ReadFile(log.Name())
 			b.Errorf("controller: %v\n%s", err, out)
 		}

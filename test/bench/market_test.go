@@ -38,9 +38,14 @@ var marketRows []measure.Row
 // BenchmarkMarket measures guests that one installation rents from another. The guests are local processes.
 func BenchmarkMarket(b *testing.B) {
 	offer := &hosting.ComputeOfferSpec{Provider: local.Name, Images: []hosting.OfferedImage{{Name: "host"}}, GuestsPerRequester: new(int32(2 * manyGuests))}
-	two := startTwoInstallations(b, offer, func(tenant string) []string {
-		return []string{"--local-guests-dir", b.TempDir(), "--local-guests-for", tenant}
+	build(b)
+	dir := b.TempDir()
+	b.Cleanup(func() { // After a failure, guests outlive their controller.
+		p, err := local.New(local.Config{Dir: dir, Agent: program("infra-guest"), Tenants: []string{"did:web:a.example"}, StopGuestsOnExit: true})
+		require.NoError(b, err)
+		require.NoError(b, p.Close())
 	})
+	two := startTwoInstallations(b, offer, func(tenant string) []string { return []string{"--local-guests-dir", dir, "--local-guests-for", tenant} })
 	row := func(r measure.Row) {
 		marketRows = append(marketRows, r)
 		r.Log(b)
@@ -100,7 +105,7 @@ func (two *twoInstallations) finish(ctx context.Context, name string) error {
 	if err := two.requester.held(ctx, name, 1); err != nil {
 		return err
 	}
-	time.Sleep(2 * idlePeriod)
+	time.Sleep(4 * idlePeriod) // the controllers' proofs of other accounts' records expire
 	defer time.Sleep(2 * idlePeriod)
 	return two.requester.remove(ctx, name)
 }

@@ -90,8 +90,17 @@ func New(c Config) (*Controller, error) {
 	ctrl.reconciler = NewReconciler(&Environment{
 		API: ctrl.api, Remote: c.Network, Clock: c.Clock, Enqueue: func(k Key) { ctrl.runner.Queue.Add(k) }, Follow: ctrl.follow,
 		NamedOnly: c.Network.Jetstream == "", Warnings: c.Warnings, Vouches: ctrl.vouches.Of, Unreachable: c.Unreachable,
+		Poller: &market.Poller[Key]{}, Parallel: parallel,
 	})
 	return ctrl, nil
+}
+
+// parallel implements Environment.Parallel.
+func parallel(a, b func()) {
+	var wg sync.WaitGroup
+	wg.Go(a)
+	b()
+	wg.Wait()
 }
 
 // Ready returns a channel that is closed when the caches have synced.

@@ -92,9 +92,7 @@ func (r *requestReconciler) stopIfReleased(ctx context.Context, k Key) error {
 	if d == nil || d.DeletionTimestamp != nil || awaitsLedger(d) {
 		return nil
 	}
-	award, err := read[socialweb.MarketAward](ctx, func(ctx context.Context, key atproto.Key) (*atproto.Record, error) {
-		return r.Remote.Read(ctx, k.Requester, key)
-	}, k.Requester, atproto.Key{Collection: lexicons.MarketAward, RKey: k.RKey})
+	award, err := read[socialweb.MarketAward](ctx, r.remote(k), k.Requester, atproto.Key{Collection: lexicons.MarketAward, RKey: k.RKey})
 	if err != nil || award == nil || award.Value.Release == nil {
 		return err
 	}

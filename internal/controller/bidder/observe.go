@@ -93,9 +93,7 @@ func (r *requestReconciler) observeRequester(ctx context.Context, k Key, s *Obse
 
 func (r *requestReconciler) readRequester(ctx context.Context, k Key, s *Observed) *RequesterState {
 	h := &RequesterState{}
-	from := func(ctx context.Context, key atproto.Key) (*atproto.Record, error) {
-		return r.Remote.Read(ctx, k.Requester, key)
-	}
+	from := r.remote(k)
 	first := from
 	if s.Receipt != nil && s.Deployment == nil {
 		first = func(ctx context.Context, key atproto.Key) (*atproto.Record, error) {
@@ -118,22 +116,34 @@ func (r *requestReconciler) readRequester(ctx context.Context, k Key, s *Observe
 			h.RFP, h.Err = read[socialweb.MarketRfp](ctx, from, k.Requester, atproto.Key{Collection: lexicons.MarketRFP, RKey: k.RKey})
 		}
 		if h.RFP != nil {
-			r.rfps.add(k, h.RFP)
-			guests := r.API.Guests(k)
-			if h.Full = r.reservations.full(k, s.Offer, h.RFP.Value.Size, guests); h.Full == "" && s.Bid == nil && h.Award == nil {
-				if waits, _ := stalledGuest(s.Offer, guests, s.Now); waits != "" {
-					h.Full = "no hosting controller is handling the offer's guests"
-				}
-			}
-			if h.Award == nil && r.unreachable() != nil {
-				h.Full = "the offer's guests are unreachable"
-			}
+			r.checkCapacity(k, s, h)
 		}
 	}
 	if h.Err != nil {
 		return &RequesterState{Err: h.Err}
 	}
 	return h
+}
+
+// remote returns a getter for the requester's records.
+func (r *requestReconciler) remote(k Key) getter {
+	return func(ctx context.Context, key atproto.Key) (*atproto.Record, error) {
+		return r.Remote.Read(ctx, k.Requester, key)
+	}
+}
+
+// checkCapacity caches the rfp, and sets h.Full if the offer cannot host its guest.
+func (r *requestReconciler) checkCapacity(k Key, s *Observed, h *RequesterState) {
+	r.rfps.add(k, h.RFP)
+	guests := r.API.Guests(k)
+	if h.Full = r.reservations.full(k, s.Offer, h.RFP.Value.Size, guests); h.Full == "" && s.Bid == nil && h.Award == nil {
+		if waits, _ := stalledGuest(s.Offer, guests, s.Now); waits != "" {
+			h.Full = "no hosting controller is handling the offer's guests"
+		}
+	}
+	if h.Award == nil && r.unreachable() != nil {
+		h.Full = "the offer's guests are unreachable"
+	}
 }
 
 // read returns a record with its reference. A record that violates its lexicon is treated as absent.

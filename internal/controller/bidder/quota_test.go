@@ -7,6 +7,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
@@ -24,7 +25,7 @@ func TestOverQuota(t *testing.T) {
 	claim := request().withBid(t)
 	claim = claim.award(&claim.Bid.Ref).stand(t)
 	act := func(err error) (bool, error) {
-		return NewReconciler(&Environment{API: refusing{err: err}}).requestReconciler.apply(t.Context(), Key{}, claim, Decide(claim), nil)
+		return NewReconciler(&Environment{API: refusing{err: err}, Clock: clock.RealClock{}}).requestReconciler.apply(t.Context(), Key{}, claim, Decide(claim), nil)
 	}
 	forbidden := apierrors.NewForbidden(v1alpha1.Resource("manageddeployments"), "x", errors.New("no right"))
 	if more, err := act(forbidden); more || err == nil {

@@ -56,7 +56,7 @@ func (k Key) rfpURI() string {
 type RemoteRecords interface {
 	// Read returns a record, or nil if the PDS proves that it does not exist.
 	Read(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error)
-	// ReadFresh is like Read, but first resolves the account's DID again.
+	// ReadFresh is like Read, but bypasses all caches, including that of the account's DID.
 	ReadFresh(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error)
 	// List returns the records of a collection by record key.
 	List(ctx context.Context, did, collection string) (map[string]*atproto.Record, error)
@@ -108,6 +108,10 @@ type Environment struct {
 	Vouches func(did string) (subjects []string, known bool)
 	// Unreachable is Config.Unreachable.
 	Unreachable func() *Warning
+	// Poller requeues a request while its award is imminent. It may be nil.
+	Poller *market.Poller[Key]
+	// Parallel runs two reads concurrently and waits for both. If it is nil, they run in sequence.
+	Parallel func(a, b func())
 
 	records   market.RecordCache
 	declined  declinedRequests
@@ -116,7 +120,7 @@ type Environment struct {
 }
 
 // own returns a caching client for the account's market records.
-func (r *Environment) own(k Key, o *v1alpha1.ComputeOffer) (market.Own, error) {
+func (r *Environment) own(k Key, o *v1alpha1.ComputeOffer) (*market.CachedRecords, error) {
 	own, err := r.API.Own(k.Workspace, o.Spec.RepoRef.Name)
 	if err != nil {
 		return nil, err
@@ -138,7 +142,7 @@ func NewReconciler(env *Environment) *Reconciler {
 	return &Reconciler{
 		Environment:       env,
 		offerReconciler:   &offerReconciler{Environment: env},
-		requestReconciler: &requestReconciler{Environment: env},
+		requestReconciler: &requestReconciler{Environment: env, started: env.Clock.Now()},
 		resyncReconciler:  &resyncReconciler{Environment: env},
 	}
 }

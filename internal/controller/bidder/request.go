@@ -17,6 +17,7 @@ import (
 type requestReconciler struct {
 	*Environment
 
+	started      time.Time
 	reservations reservations
 	liveness     livenessTracker
 	rfps         rfpCache
@@ -50,6 +51,13 @@ func (r *requestReconciler) converge(ctx context.Context, k Key, o *v1alpha1.Com
 		return time.Time{}, err
 	}
 	since := r.declined.version(k)
+	if bid, err := r.bidOnNew(ctx, k, o, own); err != nil {
+		return time.Time{}, err
+	} else if bid {
+		r.report(k, "")
+		r.backoff.reset(k)
+		return r.Poller.Requeue(k, r.Clock.Now(), time.Time{}), nil
+	}
 	s, err := r.observe(ctx, k, o, own)
 	if err != nil {
 		return time.Time{}, err
@@ -60,6 +68,9 @@ func (r *requestReconciler) converge(ctx context.Context, k Key, o *v1alpha1.Com
 		if n.ReadRequester {
 			if s.Remote = r.observeRequester(ctx, k, s); ctx.Err() != nil {
 				return time.Time{}, ctx.Err()
+			}
+			if s.Remote.Award != nil {
+				r.Poller.Stop(k)
 			}
 			continue
 		}
@@ -85,7 +96,7 @@ func (r *requestReconciler) converge(ctx context.Context, k Key, o *v1alpha1.Com
 		if n.Declined && !r.declined.add(k, since) {
 			return s.Now, nil
 		}
-		return n.RequeueAt, nil
+		return r.Poller.Requeue(k, r.Clock.Now(), n.RequeueAt), nil
 	}
 	return r.Clock.Now(), nil
 }
@@ -105,6 +116,9 @@ func (r *requestReconciler) apply(ctx context.Context, k Key, s *Observed, n Dec
 	switch {
 	case n.Bid != nil:
 		_, err := market.Put(ctx, own, s.DID, key(lexicons.MarketBid), n.Bid, s.cids[lexicons.MarketBid])
+		if err == nil {
+			r.Poller.Start(k, market.AwaitAward, s.Now, r.Clock.Now())
+		}
 		return false, err // the award enqueues the request
 	case n.Receipt != nil:
 		claims := s.Receipt == nil && s.Deployment == nil && n.Receipt.State == market.ReceiptClaimed

@@ -34,4 +34,9 @@ func (r *rfpCache) get(k Key, as *market.Ref) *Record[socialweb.MarketRfp] {
 	return nil
 }
 
+func (r *rfpCache) contains(k Key) bool {
+	_, ok := r.cache().Get(k)
+	return ok
+}
+
 func (r *rfpCache) add(k Key, rfp *Record[socialweb.MarketRfp]) { r.cache().Add(k, rfp) }

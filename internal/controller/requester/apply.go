@@ -2,6 +2,7 @@ package requester
 
 import (
 	"context"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/utils/ptr"
@@ -69,15 +70,34 @@ func (r *contractReconciler) applyRecords(ctx context.Context, k Key, c *v1alpha
 		if want, s.awardRev, err = r.markRewrite(ctx, k, own, c, want); err != nil {
 			return err
 		}
+		begun := r.Clock.Now()
 		if err := own.Put(ctx, want.Key, want.Value, was); err != nil {
 			return unlessUnpublished(ctx, own, c, err)
 		}
+		r.startPolling(k, c, begun)
 		s.cids[want.Key], s.wrote, s.replaced = want.CID, true, s.replaced || was != ""
 	}
 	if a.Bid == nil && a.ClosedAt == nil { // Write the heartbeat now, so that the award does not wait for it.
 		return r.refreshHeartbeat(ctx, own, k.Workspace, a, true)
 	}
 	return nil
+}
+
+// maxPolledBidders limits the reads that one poll for bids causes.
+const maxPolledBidders = 3
+
+// startPolling begins to poll for the answer to a record whose write began at the given time.
+func (r *contractReconciler) startPolling(k Key, c *v1alpha1.ComputeContract, begun time.Time) {
+	d := decider{Rules: r.Rules, Observed: &Observed{Contract: c}, a: c.Status.Attempt}
+	r.observeVouches(d.Observed)
+	switch {
+	case d.a.ClosedAt != nil || c.Status.Receipt != nil:
+		r.Poller.Stop(k)
+	case d.a.Bid != nil:
+		r.Poller.Start(k, market.AwaitGuest, begun, r.Clock.Now())
+	case len(d.namedBidders()) <= maxPolledBidders:
+		r.Poller.Start(k, market.AwaitBid, begun, r.Clock.Now())
+	}
 }
 
 // unlessUnpublished ignores a rate limit on closing an rfp that was never written. No bidder knows

@@ -9,6 +9,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
 	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -63,8 +64,11 @@ func (r *contractReconciler) Reconcile(ctx context.Context, k Key) (requeueAt ti
 			}
 			next = Decide(r.Rules, observed)
 		}
+		if observed.Receipt != nil && observed.Receipt.Value.State != market.ReceiptClaimed {
+			r.Poller.Stop(k)
+		}
 		if next.Status == nil {
-			return next.RequeueAt, nil
+			return r.Poller.Requeue(k, r.Clock.Now(), next.RequeueAt), nil
 		}
 		was := c
 		c = c.DeepCopy()
@@ -83,6 +87,9 @@ func (r *contractReconciler) Reconcile(ctx context.Context, k Key) (requeueAt ti
 			return time.Time{}, errDigestDropped
 		}
 		r.statusWritten(ctx, k, was, c, observed.Diverged != nil)
+		if startsRelease(was) {
+			observed = nil // it lacks the receipt
+		}
 	}
 	return r.Clock.Now(), nil
 }
@@ -96,10 +103,11 @@ func (r *contractReconciler) statusWritten(ctx context.Context, k Key, was, c *v
 	recordEvents(framework.RecorderFor(k.Workspace, r.Recorder), klog.FromContext(ctx), was, c)
 }
 
-// observePeers adds the guest's list of peers to s. It does no I/O.
+// observePeers adds the guest's list of peers to s. It does no I/O. A list stays the same for the rest of the
+// reconcile, because each later change enqueues the contract.
 func (r *contractReconciler) observePeers(k Key, s *Observed) {
 	s.PeersDelivered = false
-	if r.Peers != nil {
+	if r.Peers != nil && (s.Peers == nil || !isPeer(s.Contract)) {
 		s.Peers = peerList(s.Contract, r.Peers.Siblings(k, s.Contract))
 	}
 }

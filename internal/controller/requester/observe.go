@@ -56,6 +56,8 @@ func (r *contractReconciler) observe(ctx context.Context, c *v1alpha1.ComputeCon
 			_, s.SecretErr = secretOf(ctx, r.Secrets, framework.WorkspaceOf(c), c)
 		}
 		return s, nil
+	case startsRelease(c):
+		s.ReceiptRead = false // it is read after the release is written
 	case a.Bid != nil:
 		if err := r.observeWinner(ctx, c, s); err != nil {
 			return nil, err
@@ -65,6 +67,11 @@ func (r *contractReconciler) observe(ctx context.Context, c *v1alpha1.ComputeCon
 		r.observeBids(ctx, c, s)
 	}
 	return s, ctx.Err()
+}
+
+// startsRelease reports whether the next decision closes the attempt of an accepted guest, whatever its receipt says.
+func startsRelease(c *v1alpha1.ComputeContract) bool {
+	return releaseRequested(c) && c.Status.Receipt != nil && c.Status.Attempt != nil && c.Status.Attempt.ClosedAt == nil
 }
 
 // observeVouches adds the bidders for which the contract's account has vouched. Secrets never go to them.

@@ -42,7 +42,7 @@ type API interface {
 type RemoteRecords interface {
 	// Read returns a record, or nil if the PDS proves that it does not exist.
 	Read(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error)
-	// ReadFresh is like Read, but first resolves the account's DID again.
+	// ReadFresh is like Read, but bypasses all caches, including that of the account's DID.
 	ReadFresh(ctx context.Context, did string, key atproto.Key) (*atproto.Record, error)
 	// ReadEach reads a record from each account. The result omits accounts that did not respond.
 	ReadEach(ctx context.Context, dids []string, key atproto.Key) map[string]*atproto.Record
@@ -83,6 +83,8 @@ type Environment struct {
 	AddressRefused func(did string) bool
 	// Vouches returns the accounts for which an account has vouched. It is required if Rules admits them.
 	Vouches func(did string) (subjects []string, known bool)
+	// Poller requeues a contract while a bidder's answer is imminent.
+	Poller *market.Poller[Key]
 
 	heartbeats heartbeatTimes
 	records    market.RecordCache

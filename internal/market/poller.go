@@ -1,0 +1,91 @@
+package market
+
+import (
+	"maps"
+	"sync"
+	"time"
+)
+
+// Schedule lists the times at which to poll for the answer to a record. The unit is the time that writing
+// the record took, because the other side needs a known number of similar calls to answer.
+type Schedule []int
+
+// The schedules of the protocol's three waits.
+var (
+	// AwaitBid covers the second by which the bidder may learn of the rfp late.
+	AwaitBid = Schedule{2, 3, 4, 5, 6, 7, 9, 11, 14}
+	// AwaitAward starts after the requester has read the bid, checked the executor claim and written the award.
+	AwaitAward = Schedule{3, 4, 5, 7}
+	// AwaitGuest starts after the bidder has claimed the award, started a process and written the receipt.
+	// It ends before a virtual machine can boot.
+	AwaitGuest = Schedule{6, 7, 8, 9, 11, 14, 18, 24}
+)
+
+const (
+	// minPollUnit and maxPollUnit limit the unit of a Schedule.
+	minPollUnit, maxPollUnit = 70 * time.Millisecond, 250 * time.Millisecond
+	// maxPolled is the number of simultaneous waits above which none is polled. That many requests keep the
+	// event streams busy.
+	maxPolled = 4
+)
+
+// Poller decides when to read a record that another account is about to write. An idle reference PDS
+// announces a commit up to a second late, whereas a read sees it at once. The zero value is ready to use,
+// and a nil Poller never polls.
+type Poller[K comparable] struct {
+	mu    sync.Mutex // guards waits
+	waits map[K]wait
+}
+
+type wait struct {
+	since    time.Time
+	unit     time.Duration
+	schedule Schedule
+}
+
+// next returns the first poll after now, or zero if none remains.
+func (w wait) next(now time.Time) time.Time {
+	for _, n := range w.schedule {
+		if at := w.since.Add(time.Duration(n) * w.unit); at.After(now) {
+			return at
+		}
+	}
+	return time.Time{}
+}
+
+// Start begins a wait for the answer to a record whose write lasted from begun until now.
+func (p *Poller[K]) Start(k K, schedule Schedule, begun, now time.Time) {
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.waits == nil {
+		p.waits = map[K]wait{}
+	}
+	maps.DeleteFunc(p.waits, func(_ K, w wait) bool { return w.next(now).IsZero() })
+	p.waits[k] = wait{since: now, unit: min(max(now.Sub(begun), minPollUnit), maxPollUnit), schedule: schedule}
+}
+
+// Stop ends the wait of a key.
+func (p *Poller[K]) Stop(k K) {
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.waits, k)
+}
+
+// Requeue returns the time of a key's next poll, or requeueAt if that is earlier. Zero means no requeue.
+func (p *Poller[K]) Requeue(k K, now, requeueAt time.Time) time.Time {
+	if p == nil {
+		return requeueAt
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if at := p.waits[k].next(now); !at.IsZero() && len(p.waits) <= maxPolled && (requeueAt.IsZero() || at.Before(requeueAt)) {
+		return at
+	}
+	return requeueAt
+}

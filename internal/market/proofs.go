@@ -1,0 +1,84 @@
+package market
+
+import (
+	"sync"
+	"time"
+
+	"k8s.io/utils/lru"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/events"
+	"socialweb.computer/infra-apiserver/lexicons"
+)
+
+const (
+	// proofTTL is how long a proven record is reused. It covers the second by which an idle PDS delays an event.
+	proofTTL = 3 * time.Second
+	// maxProofs limits the size of the cache.
+	maxProofs = 1024
+)
+
+// proofCache briefly keeps the proven records of other accounts. A poll often finds a record before its event
+// arrives, and that event must not cause a second read. An event for a later revision invalidates the record
+// before any follower is notified, so the cache never hides a change from a follower.
+type proofCache struct {
+	mu      sync.Mutex // guards the entries and gaps
+	entries *lru.Cache // ownKey → *proof
+	// gaps counts the times at which events of any account may have been missed.
+	gaps int64
+}
+
+// proof is an entry of the cache. It exists from the start of a read, so that it receives the events that
+// arrive during the read.
+type proof struct {
+	begun time.Time
+	gaps  int64
+	// record was proven at rev. It is nil until the read completes.
+	record *atproto.Record
+	rev    string
+	// announced is the revision of the record's latest event.
+	announced string
+}
+
+// get returns a cached record, or nil.
+func (c *proofCache) get(did string, key atproto.Key, now time.Time) *atproto.Record {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if found, ok := c.entries.Get(ownKey{did, key}); ok {
+		if p := found.(*proof); p.gaps == c.gaps && p.rev >= p.announced && now.Sub(p.begun).Abs() < proofTTL {
+			return p.record
+		}
+	}
+	return nil
+}
+
+// begin is called before a read. Call done with its result.
+func (c *proofCache) begin(did string, key atproto.Key, now time.Time) (done func(record *atproto.Record, rev string)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p := &proof{begun: now, gaps: c.gaps}
+	c.entries.Add(ownKey{did, key}, p)
+	return func(record *atproto.Record, rev string) {
+		if record == nil || key.Collection == lexicons.MarketReceipt && record.Value["state"] == ReceiptClaimed {
+			return // a Poller waits for these to change
+		}
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		p.record, p.rev = record, rev
+	}
+}
+
+// observe invalidates the records that an event may have changed.
+func (c *proofCache) observe(e events.Event) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e.Kind != events.Commit || e.Rev == "" {
+		c.gaps++
+	}
+	for _, op := range e.Ops {
+		if found, ok := c.entries.Get(ownKey{e.DID, atproto.Key{Collection: op.Collection, RKey: op.RKey}}); ok {
+			p := found.(*proof)
+			p.announced = max(p.announced, e.Rev)
+		}
+	}
+}
