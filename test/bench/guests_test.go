@@ -85,12 +85,18 @@ func BenchmarkGuests(b *testing.B) {
 	if err := e.allow(b.Context(), 2*heldGuests); err != nil {
 		b.Fatal(err)
 	}
-	for i := 0; manyGuests*(i+1) < heldGuests; i++ {
-		name := fmt.Sprintf("more-%d", i)
-		if err := errors.Join(e.contracts(b.Context(), name, manyGuests), e.held(b.Context(), name, manyGuests)); err != nil {
-			b.Fatal(err)
-		}
+	begin = time.Now()
+	if err := each(heldGuests/manyGuests, func(name string) error {
+		return errors.Join(e.contracts(b.Context(), name, manyGuests), e.held(b.Context(), name, manyGuests))
+	}); err != nil {
+		b.Fatal(err)
 	}
+	perContract := time.Since(begin) / heldGuests
+	row(measure.Row{
+		What: fmt.Sprintf("%d contracts requested at once, per contract", heldGuests), Ours: measure.Round(perContract).String(),
+		Theirs: fmt.Sprintf("of %d: %s", manyGuests, measure.Round(took/manyGuests)), Ratio: perContract.Seconds() / (took / manyGuests).Seconds(), Goal: "≤ 1.25",
+		Where: "the guests' processes and probes compete for two cores",
+	})
 	settled := e.idle(b)
 	row(measure.Row{
 		What: fmt.Sprintf("Idle CPU time of the server and its controllers, with more than %d held guests", heldGuests), Ours: settled.cpu.String(), Theirs: "with none: " + idle.cpu.String(),

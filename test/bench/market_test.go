@@ -208,8 +208,8 @@ func (f *floor) replay(ctx context.Context, i int) error {
 func marketSection() *measure.Section {
 	return &measure.Section{
 		Title: measure.Market,
-		Intro: fmt.Sprintf("Measured on %s:\na requester and a host, each with its own API server, controller and reference PDS. Every request to a PDS or to the did:plc\n"+
-			"directory is delayed by %s. Guests are local processes. The *floor* is the protocol's 14 necessary calls replayed in sequence,\n"+
+		Intro: fmt.Sprintf("Measured on %s:\na requester and a host, each with its own API server, controller and reference PDS with rate limits. Every request to a PDS or\n"+
+			"to the did:plc directory is delayed by %s. Guests are local processes. The *floor* is the protocol's 14 necessary calls replayed in sequence,\n"+
 			"plus the provider's start and one login. Points and requests count both sides, from creation to deletion.", machine, linkDelay),
 		Rows: marketRows,
 	}

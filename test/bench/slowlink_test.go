@@ -90,7 +90,7 @@ func (l *slowLink) take() calls {
 func (l *slowLink) startPDS(b *testing.B, plcURL string, accounts ...string) *testpds.Server {
 	b.Helper()
 	public, servePDS := l.listen(b)
-	pds := *testpds.StartReference(b, testpds.Options{Accounts: accounts, PLCURL: plcURL, PublicURL: public})
+	pds := *testpds.StartReference(b, testpds.Options{Accounts: accounts, RateLimits: true, PLCURL: plcURL, PublicURL: public})
 	servePDS(pds.URL)
 	if plcURL == "" {
 		var serveDirectory func(string)
