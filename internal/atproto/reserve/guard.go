@@ -34,6 +34,11 @@ func NewGuard(repo atproto.Repo, b *budget.Budget, c clock.PassiveClock) *Guard 
 	return &Guard{repo: repo, budget: b, clock: c, turn: make(chan struct{}, 1)}
 }
 
+// Serializes reports whether Do sends writes of priority p one at a time.
+func (g *Guard) Serializes(p Priority) bool {
+	return g != nil && p != Essential && !g.budget.WritesUnlimited(g.repo.DID())
+}
+
 // Do calls send, which performs w, unless w would spend reserved points.
 func (g *Guard) Do(ctx context.Context, w Write, send func() error) error {
 	if g == nil || g.budget.WritesUnlimited(g.repo.DID()) {

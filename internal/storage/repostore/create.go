@@ -15,6 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/writequeue"
 )
 
 // Create creates an object, and its record if the object is bound to a repository.
@@ -36,6 +37,8 @@ func (s *Store) Create(ctx context.Context, key string, obj, out runtime.Object,
 	if out == nil {
 		out = s.mapper.New()
 	}
+	ctx, release := s.hub.withTicket(ctx, writequeue.User)
+	defer release()
 	err = s.create(ctx, ref, obj.DeepCopyObject(), out)
 	return stripRetryAfter(ctx, obj, s.fail(err, ref))
 }
@@ -97,7 +100,7 @@ func (s *Store) create(ctx context.Context, ref objectdb.Ref, obj, out runtime.O
 		if done == finished || err != nil {
 			return err
 		}
-		if err := s.pause(ctx, i); err != nil {
+		if err := s.backOff(ctx, i); err != nil {
 			return err
 		}
 	}

@@ -11,7 +11,9 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/reserve"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/writequeue"
 )
 
 // Delete removes an object, and its record unless it is retained or gone.
@@ -20,6 +22,8 @@ func (s *Store) Delete(ctx context.Context, key string, out runtime.Object, pre 
 	if err != nil {
 		return err
 	}
+	ctx, release := s.hub.withTicket(ctx, writequeue.User)
+	defer release()
 	if opts.ExpectTransformOrDecodeError && objectdb.UnsafeDeletion() {
 		return s.fail(s.deleteCorrupt(ctx, ref, pre, validate), ref)
 	}
@@ -28,7 +32,7 @@ func (s *Store) Delete(ctx context.Context, key string, out runtime.Object, pre 
 		if done == finished {
 			return s.fail(err, ref)
 		}
-		if err := s.pause(ctx, i); err != nil {
+		if err := s.backOff(ctx, i); err != nil {
 			return s.fail(err, ref)
 		}
 	}
@@ -112,6 +116,9 @@ func (s *Store) deleteRecord(ctx context.Context, ref objectdb.Ref, sn objectdb.
 	m, uri, err := s.mountFor(ref.Workspace, sn.Stamp.URI)
 	if err == nil {
 		err = writable(m)
+	}
+	if err == nil {
+		err = m.awaitTurn(ctx, uri.Key, reserve.Progress)
 	}
 	if err != nil {
 		return finished, err

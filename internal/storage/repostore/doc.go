@@ -9,8 +9,8 @@
 //  1. GuaranteedUpdate reads the view and calls the caller's update function on it.
 //  2. A private write, such as a change to labels or status, ends here with one etcd transaction. A public
 //     write, which changes the record's declaration, continues.
-//  3. TakeIntent locks the record with an etcd key. The key contains everything needed to finish the write,
-//     so any replica can finish it if its owner crashes.
+//  3. The write waits for its turn, and TakeIntent locks the record with an etcd key. The key contains
+//     everything needed to finish the write, so any replica can finish it if its owner crashes.
 //  4. put sends putRecord, which fails unless the record still matches the view.
 //  5. writeView writes the view and deletes the intent in one transaction. The watch cache sees an ordinary
 //     etcd change and notifies watchers.
@@ -24,6 +24,7 @@
 //   - mapping: conversion between objects and records
 //   - hub.go, store.go, decorator.go: per-process state, per-kind storage, and its wrappers
 //   - update.go, create.go, delete.go, public.go, conflict.go: the write path
+//   - turn.go, writequeue: the order of concurrent writes
 //   - backlog: pending work for a repository
 //   - mounts.go, mount.go, mountloop.go: mounted repositories
 //   - ingest.go, settle.go, appear.go, rebuild.go: updating a view from its record

@@ -25,7 +25,8 @@ import (
 // Sentinel errors. This package also returns errors from package atproto and storage errors from
 // k8s.io/apiserver.
 var (
-	// ErrContended means that a write failed its compare-and-swap or lost the lock too many times.
+	// ErrContended means that a write failed its compare-and-swap or lost the lock too many times, or did
+	// not get its turn in time. Nothing was written.
 	ErrContended = errors.New("too many concurrent writes")
 	// ErrOvertaken means that the put was or may have been committed, but the write could not finish: another
 	// caller settled or changed the object first, or etcd failed. The caller must reread the object.

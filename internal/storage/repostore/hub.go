@@ -17,6 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/election"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/backlog"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/writequeue"
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
@@ -68,6 +69,7 @@ type Hub struct {
 	epochs       atomic.Int64 // source of ExecutorState.Epoch
 
 	remounted backlog.Remounted
+	writes    writequeue.Queue
 
 	rounds sync.Map // workspaces whose expired intents are being settled
 

@@ -13,6 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/reserve"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/writequeue"
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
@@ -43,6 +44,11 @@ const (
 // try makes one attempt at a public write. The order (intent, put, view) enforces I1.
 func (s *Store) try(ctx context.Context, w publicWrite, out runtime.Object) (outcome, error) {
 	if err := s.refuseIndex(ctx, w.mount, w.uri); err != nil {
+		return finished, err
+	}
+	ctx, release := s.hub.withTicket(ctx, writequeue.Status) // users' writes already have a ticket
+	defer release()
+	if err := w.mount.awaitTurn(ctx, w.uri.Key, s.priority(w)); err != nil {
 		return finished, err
 	}
 	it, record, err := s.prepare(ctx, w)
@@ -148,7 +154,7 @@ func (s *Store) put(ctx context.Context, w publicWrite, record map[string]any, b
 		s.recordWritten(w.op, err)
 	}()
 	if record == nil {
-		res.Commit, err = w.mount.writer(reserve.Progress).DeleteRecord(ctx, w.uri.Key, atproto.Swap{CID: base})
+		res.Commit, err = w.mount.writer(s.priority(w)).DeleteRecord(ctx, w.uri.Key, atproto.Swap{CID: base})
 		return res, err
 	}
 	return w.mount.writer(s.priority(w)).PutRecord(ctx, w.uri.Key, record, atproto.Swap{CID: base})

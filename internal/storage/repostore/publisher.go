@@ -74,7 +74,7 @@ func (h *Hub) publishItem(ctx context.Context, queue workqueue.TypedRateLimiting
 	toEnd, cancel := h.outlive(ctx)
 	defer cancel()
 	remaining := transitionDelay - h.clock.Since(since)
-	err := it.store.publishOne(toEnd, it.ref, remaining > 0)
+	err := it.store.publishInTurn(toEnd, it.ref, remaining > 0)
 	if err == nil {
 		queue.Forget(it)
 		return

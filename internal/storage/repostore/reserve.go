@@ -6,30 +6,42 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/reserve"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/writequeue"
 )
 
 // guardedRepo is a repository whose writes leave enough points to release every guest.
 type guardedRepo struct {
 	atproto.Repo
-	guard    *reserve.Guard
-	classify func(atproto.Key, map[string]any) reserve.Write
+	// do calls send if the write of value, or the deletion if value is nil, is admitted.
+	do func(ctx context.Context, key atproto.Key, value map[string]any, send func() error) error
 }
 
-// marketWriter returns the repository for writes of market records.
+// marketWriter returns the repository for writes of market records. Each write waits for its turn.
 func (m *mount) marketWriter() atproto.Repo {
-	return guardedRepo{m.Repo, m.reserve, reserve.MarketWrite}
+	return guardedRepo{m.Repo, func(ctx context.Context, key atproto.Key, value map[string]any, send func() error) error {
+		w, class := reserve.MarketWrite(key, value), writequeue.Market
+		if w.Priority == reserve.Essential { // a late heartbeat or release has a cost
+			class = writequeue.User
+		}
+		ctx, release := m.hub.withTicket(ctx, class)
+		defer release()
+		if err := m.awaitTurn(ctx, key, w.Priority); err != nil {
+			return err
+		}
+		return m.reserve.Do(ctx, w, send)
+	}}
 }
 
-// writer returns the repository for writes of one priority.
+// writer returns the repository for writes of one priority. The caller must have its turn.
 func (m *mount) writer(p reserve.Priority) atproto.Repo {
-	return guardedRepo{m.Repo, m.reserve, func(key atproto.Key, value map[string]any) reserve.Write {
-		return reserve.Write{Key: key, Value: value, Priority: p}
+	return guardedRepo{m.Repo, func(ctx context.Context, key atproto.Key, value map[string]any, send func() error) error {
+		return m.reserve.Do(ctx, reserve.Write{Key: key, Value: value, Priority: p}, send)
 	}}
 }
 
 // PutRecord implements atproto.Repo.
 func (r guardedRepo) PutRecord(ctx context.Context, key atproto.Key, value map[string]any, swap atproto.Swap) (res atproto.PutResult, err error) {
-	err = r.guard.Do(ctx, r.classify(key, value), func() error {
+	err = r.do(ctx, key, value, func() error {
 		res, err = r.Repo.PutRecord(ctx, key, value, swap)
 		return err
 	})
@@ -38,7 +50,7 @@ func (r guardedRepo) PutRecord(ctx context.Context, key atproto.Key, value map[s
 
 // DeleteRecord implements atproto.Repo.
 func (r guardedRepo) DeleteRecord(ctx context.Context, key atproto.Key, swap atproto.Swap) (commit *atproto.Commit, err error) {
-	err = r.guard.Do(ctx, r.classify(key, nil), func() error {
+	err = r.do(ctx, key, nil, func() error {
 		commit, err = r.Repo.DeleteRecord(ctx, key, swap)
 		return err
 	})
@@ -48,6 +60,9 @@ func (r guardedRepo) DeleteRecord(ctx context.Context, key atproto.Key, swap atp
 func (s *Store) priority(w publicWrite) reserve.Priority {
 	if w.publishes() {
 		return reserve.Background
+	}
+	if s.mapper.Binding(w.obj).RepoName == "" { // deletes the record
+		return reserve.Progress
 	}
 	if r, ok := s.mapper.(mapping.Releaser); ok && w.base.Obj != nil && r.Releases(w.base.Obj, w.obj) {
 		return reserve.Essential

@@ -14,6 +14,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/writequeue"
 )
 
 // GuaranteedUpdate updates an object. A change to the declaration is a put with compare-and-swap; any other
@@ -23,6 +24,8 @@ func (s *Store) GuaranteedUpdate(ctx context.Context, key string, out runtime.Ob
 	if err != nil {
 		return err
 	}
+	ctx, release := s.hub.withTicket(ctx, writequeue.User)
+	defer release()
 	u := update{Store: s, ref: ref, out: out, ignoreNotFound: ignoreNotFound, pre: pre, tryUpdate: tryUpdate}
 	err = u.run(ctx)
 	return stripRetryAfter(ctx, nil, s.fail(err, ref))
@@ -51,7 +54,7 @@ func (u *update) run(ctx context.Context) error {
 		}
 		u.committed = u.committed || done == repair
 		u.hub.step("update.retry")
-		if err := u.pause(ctx, i); err != nil {
+		if err := u.backOff(ctx, i); err != nil {
 			return u.wrapCommitted(err)
 		}
 	}
@@ -288,36 +291,4 @@ func (u *update) rebind(ctx context.Context, sn objectdb.Snapshot, obj runtime.O
 		return retryOr(u.occupied(ctx, m, u.ref, uri))
 	}
 	return done, err
-}
-
-// awaitIntent polls etcd until the in-flight write ends. It also ingests the record periodically, which
-// settles the intent if its owner is gone. Ingest errors are returned only after the owner's put has timed
-// out. If enough is set, the caller needs no settlement: ingest errors are ignored, and the wait ends as
-// soon as enough returns true.
-func (s *Store) awaitIntent(ctx context.Context, ref objectdb.Ref, it *objectdb.Intent, enough func(objectdb.Snapshot) bool) error {
-	m, uri, err := s.mountFor(ref.Workspace, it.URI)
-	if err != nil && enough == nil {
-		return err
-	}
-	const lookEvery = 32 // pauses, about 0.7 s
-	for i := 0; ; i++ {
-		if i%lookEvery == 0 && m != nil {
-			s.hub.step("await-intent")
-			err := s.ingest(ctx, m, uri.Key, ingestOptions{object: &ref})
-			ended := s.hub.clock.Now().After(it.Deadline.Add(s.hub.putTimeout - s.hub.intentTerm))
-			if err != nil && ended && enough == nil && !errors.Is(err, ErrBusy) {
-				return err
-			}
-		}
-		sn, err := s.db.Read(ctx, ref)
-		if err != nil {
-			return err
-		}
-		if sn.Intent == nil || sn.Intent.Nonce != it.Nonce || enough != nil && enough(sn) {
-			return nil
-		}
-		if err := s.pause(ctx, min(i, 20)); err != nil {
-			return err
-		}
-	}
 }

@@ -127,6 +127,21 @@ func (t *Table) DropIntent(ctx context.Context, ref Ref, it *Intent) (held bool,
 	return err == nil && resp.Succeeded, err
 }
 
+// WatchIntent returns a channel that is closed when an intent on ref's record is next deleted. The channel
+// stays open if the watch fails, so the caller must also poll. The caller must cancel ctx.
+func (t *Table) WatchIntent(ctx context.Context, ref Ref) <-chan struct{} {
+	deleted := make(chan struct{})
+	go func() {
+		for resp := range t.Etcd.Watch(ctx, t.Keys.Intent(ref), clientv3.WithFilterPut()) {
+			if len(resp.Events) > 0 {
+				close(deleted)
+				return
+			}
+		}
+	}()
+	return deleted
+}
+
 // Disown records that the intent's owner has responded without knowing the outcome. The lock remains until
 // the intent is settled. Errors are ignored, because the deadline eventually has the same effect.
 func (t *Table) Disown(ctx context.Context, ref Ref, it *Intent) {

@@ -1,0 +1,153 @@
+package repostore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/reserve"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
+	"socialweb.computer/infra-apiserver/internal/storage/repostore/writequeue"
+)
+
+// This file makes writes wait for their turn. A write waits in its account's queue before it takes an
+// intent, so waiting uses neither the intent's term nor the timeout of the PDS call. The write keeps its turn
+// for later attempts, because the object may have changed while it waited.
+
+type ticketKey struct{}
+
+// withTicket returns a context that carries a ticket for all attempts of one write, and a function that
+// releases the ticket. If ctx already carries a ticket, its owner releases it.
+func (h *Hub) withTicket(ctx context.Context, class writequeue.Class) (_ context.Context, release func()) {
+	if ctx.Value(ticketKey{}) != nil {
+		return ctx, func() {}
+	}
+	t := h.writes.NewTicket(ctx, class)
+	return context.WithValue(ctx, ticketKey{}, t), t.Release
+}
+
+// ticketFrom returns the ticket of a context that withTicket returned.
+func ticketFrom(ctx context.Context) *writequeue.Ticket {
+	t, _ := ctx.Value(ticketKey{}).(*writequeue.Ticket)
+	return t
+}
+
+// acquire waits for a record and for a number of the account's slots.
+func (m *mount) acquire(ctx context.Context, key atproto.Key, slots int) (waited bool, err error) {
+	// The host is part of the name, because any PDS can claim to host a DID.
+	waited, err = ticketFrom(ctx).Acquire(ctx, writequeue.Request{Account: m.Repo.Host() + " " + m.Repo.DID(), Record: key.Path(), Slots: slots})
+	if errors.Is(err, writequeue.ErrTimeout) {
+		err = fmt.Errorf("%w to %s: %w, try again", ErrContended, m.Repo.DID(), err)
+	}
+	return waited, err
+}
+
+// awaitTurn waits until a write of the record may be sent to the PDS.
+func (m *mount) awaitTurn(ctx context.Context, key atproto.Key, p reserve.Priority) error {
+	slots := 1
+	if m.reserve.Serializes(p) {
+		slots = writequeue.Slots // wait here, where no intent is open, instead of in the guard
+	}
+	waited, err := m.acquire(ctx, key, slots)
+	if err != nil || !waited {
+		return err
+	}
+	if now := m.hub.mountNamed(m.Workspace, m.Name); now == nil || now.Access != AccessReadWrite || now.Repo.DID() != m.Repo.DID() {
+		return fmt.Errorf("%w: AtprotoRepo %q changed while the write was waiting", ErrNotMounted, m.Name)
+	}
+	return nil
+}
+
+// publishInTurn calls publishOne with the lowest priority. If the object changes while the write
+// waits, the same turn is used for the new status.
+func (s *Store) publishInTurn(ctx context.Context, ref objectdb.Ref, recent bool) error {
+	ctx, release := s.hub.withTicket(ctx, writequeue.Status)
+	defer release()
+	err := s.publishOne(ctx, ref, recent)
+	if errors.Is(err, ErrBusy) && ticketFrom(ctx).Waited() {
+		return s.publishOne(ctx, ref, recent)
+	}
+	return err
+}
+
+// backOff waits before attempt i+1 of a write. The delay does not grow for a write that has its turn, because
+// the write would then lose every race against the next writer of another replica.
+func (s *Store) backOff(ctx context.Context, i int) error {
+	if ticketFrom(ctx).Holding() {
+		i = 0
+	}
+	return s.pause(ctx, i)
+}
+
+// awaitIntent waits until the caller should read the object again, because a write is in flight. The writers
+// of this process wait in the order of their arrival, and only the first one polls etcd. If enough is set,
+// the caller needs no settlement, and the wait ends as soon as enough returns true.
+func (s *Store) awaitIntent(ctx context.Context, ref objectdb.Ref, it *objectdb.Intent, enough func(objectdb.Snapshot) bool) error {
+	m, uri, err := s.mountFor(ref.Workspace, it.URI)
+	switch {
+	case err != nil && enough == nil:
+		return err
+	case err != nil, s.abandoned(ref, it):
+		ticketFrom(ctx).Release()
+	default:
+		if waited, err := m.acquire(ctx, uri.Key, 0); waited {
+			return err
+		}
+	}
+	return s.pollIntent(ctx, m, ref, uri, it, enough)
+}
+
+// abandoned reports whether an intent's owner has responded or timed out. A writer must not hold its turn
+// while it waits for such an intent, because private writes can bypass the intent.
+func (s *Store) abandoned(ref objectdb.Ref, it *objectdb.Intent) bool {
+	return it.Released || s.db.Expired(ref, it)
+}
+
+// pollIntent polls etcd until the intent is gone or enough returns true. It also ingests the record
+// periodically, which settles the intent if its owner is gone. Ingest errors are returned only if enough is
+// nil and the owner's put has timed out. m is nil if the repository is not mounted.
+func (s *Store) pollIntent(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI, it *objectdb.Intent, enough func(objectdb.Snapshot) bool) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	const ingestEvery = 32 // pauses, about 0.7 s
+	var deleted <-chan struct{}
+	for i := 0; ; i++ {
+		if i%ingestEvery == 0 && m != nil {
+			s.hub.step("await-intent")
+			err := s.ingest(ctx, m, uri.Key, ingestOptions{object: &ref})
+			ended := s.hub.clock.Now().After(it.Deadline.Add(s.hub.putTimeout - s.hub.intentTerm))
+			if err != nil && ended && enough == nil && !errors.Is(err, ErrBusy) {
+				return err
+			}
+		}
+		sn, err := s.db.Read(ctx, ref)
+		if err != nil {
+			return err
+		}
+		if sn.Intent == nil || sn.Intent.Nonce != it.Nonce || enough != nil && enough(sn) {
+			return nil
+		}
+		if s.abandoned(ref, sn.Intent) {
+			ticketFrom(ctx).Release()
+		}
+		if s.hub.step("pause") {
+			continue
+		}
+		// Another replica starts its next write within milliseconds, so polling would rarely find the record free.
+		if deleted == nil {
+			deleted = s.db.WatchIntent(ctx, ref)
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-deleted:
+			return nil
+		case <-s.hub.clock.After(intentPollInterval):
+		}
+	}
+}
+
+// intentPollInterval is the pause between two reads of an open intent.
+const intentPollInterval = 20 * time.Millisecond
