@@ -181,13 +181,13 @@ func disturb(t *testing.T, e *env) {
 	}
 }
 
-// 200 creations with one generateName, eight at a time, get 200 names.
+// 200 creations of one generateName at once get 200 names.
 func TestGenerateName(t *testing.T) {
 	e := start(t)
 	const n = 200
 	var mu sync.Mutex
 	got := map[string]bool{}
-	workqueue.ParallelizeUntil(t.Context(), 8, n, func(int) {
+	workqueue.ParallelizeUntil(t.Context(), 20, n, func(int) {
 		o := infra("")
 		o.GenerateName = "n-"
 		made, err := e.infras.Create(t.Context(), o, metav1.CreateOptions{})

@@ -17,13 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-const (
-	// writers is the number of objects that are written in each of the two workspaces.
-	writers = 50
-	// concurrentWriters limits the writers in each workspace. The reference PDS commits an account's
-	// writes one at a time, so a longer queue only causes timeouts on a slow machine.
-	concurrentWriters = 8
-)
+// writers of each of two workspaces at once.
+const writers = 50
 
 // side is one of two workspaces whose objects have the same names.
 type side struct {
@@ -87,14 +82,9 @@ func TestIsolation(t *testing.T) {
 	}
 	var g errgroup.Group
 	for _, s := range both {
-		g.Go(func() error {
-			var writing errgroup.Group
-			writing.SetLimit(concurrentWriters)
-			for i := range writers {
-				writing.Go(func() error { return s.write(t, i) })
-			}
-			return writing.Wait()
-		})
+		for i := range writers {
+			g.Go(func() error { return s.write(t, i) })
+		}
 		g.Go(func() error { // beside them, as they come
 			for range 20 {
 				for _, path := range []string{infras + "?limit=7", infras + "?resourceVersion=0", infras + "?fieldSelector=metadata.name%3Dn-1", infras + "?labelSelector=side"} {
