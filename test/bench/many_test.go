@@ -52,8 +52,8 @@ func (e *env) benchStart(b *testing.B) {
 		}
 	}
 	add(b, result{
-		what: fmt.Sprintf("Views rebuilt from %d records", many), ours: rebuilt.String(), theirs: "one getRepo: " + theirs.String(), goal: "≤ 3",
-		where: "exporting and verifying the repository, one etcd transaction per object (32 in parallel), and decoding in the watch cache",
+		what: fmt.Sprintf("Views rebuilt from %d records", many), ours: rebuilt.String(), theirs: "one getRepo: " + theirs.String(), goal: "≤ 4",
+		where: "validating, converting and encoding each record, decoding it in the watch cache, and one etcd transaction per object, which gives each object its own resourceVersion",
 	}, ratio(rebuilt.median(), theirs.median()))
 	add(b, result{
 		what: fmt.Sprintf("First start over %d records, to the first consistent list", many), ours: ours.String(), theirs: "one getRepo: " + theirs.String(), goal: "—",

@@ -77,10 +77,19 @@ func (r *rebuilder) all(ctx context.Context, keys []atproto.Key) (err error) {
 	if r.lastDeletion, err = r.db.LastDeletion(ctx, r.m.Workspace, r.m.Repo.DID()); err != nil {
 		return err
 	}
+	keys = r.named(r.admitted(keys))
+	// Workers are reused, because a new goroutine for each record would have to grow its stack again.
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(rebuildParallel)
-	for _, key := range r.named(r.admitted(keys)) {
-		group.Go(func() error { return r.one(ctx, key) })
+	workers := min(rebuildParallel, len(keys))
+	for first := range workers {
+		group.Go(func() error {
+			for i := first; i < len(keys); i += workers {
+				if err := r.one(ctx, keys[i]); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
 	}
 	return group.Wait()
 }
@@ -141,12 +150,16 @@ func (s *Store) settled(obj runtime.Object, st objectdb.Stamp) error {
 	if err != nil || ours != st.Status {
 		return err
 	}
-	return s.translate.SetRecordStatus(obj, st, mapping.InSync)
+	if rs := s.mapper.RecordStatus(obj); rs != nil {
+		rs.Direction = mapping.InSync
+		s.mapper.SetRecordStatus(obj, rs)
+	}
+	return nil
 }
 
-// rebuildParallel is how many views of a rebuild are on their way to etcd at once:
-// those that wait together reach its log, and the disk, together.
-const rebuildParallel = 32
+// rebuildParallel is the number of concurrent transactions of a rebuild. etcd and PostgreSQL commit
+// concurrent transactions in one batch, with one flush to the disk.
+const rebuildParallel = 128
 
 // one makes the view of one record, in a transaction of its own. It has a revision
 // of its own then: views that share one would not do, for a cache that has seen the
