@@ -34,4 +34,10 @@ type HostMessage struct {
 	End *End `json:"end,omitempty"`
 	// Stop is the host's word: the machine shall end, and come back.
 	Stop bool `json:"stop,omitempty"`
+	// Ready is sent by the agent of a pooled machine when the machine has finished booting.
+	Ready bool `json:"ready,omitempty"`
+	// MetaData is sent by the host to hand a pooled machine over. It replaces the meta-data of the seed.
+	MetaData string `json:"metaData,omitempty"`
+	// HandedOver is the agent's reply once it has applied MetaData.
+	HandedOver bool `json:"handedOver,omitempty"`
 }

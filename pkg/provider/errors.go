@@ -8,6 +8,8 @@ var (
 	// ErrStorageUnavailable means that the storage that contains the ledgers is missing. The
 	// guests and their disks may still exist.
 	ErrStorageUnavailable = errors.New("the provider's ledger is missing: check that the guests' volume is mounted")
+	// ErrPoolUnsupported means that the provider cannot boot guests before they are requested.
+	ErrPoolUnsupported = errors.New("the provider does not support a warm pool")
 	// ErrInteger means that an integer is too large to be represented exactly in JSON.
 	ErrInteger = errors.New("the integer is above 2^53-1")
 )

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -99,6 +100,7 @@ func seedOffer(ctx context.Context, server *rest.Config, p *pds, providerName st
 	offers := hosts.HostingV1alpha1().ComputeOffers()
 	seeded := func(o *hostingv1alpha1.ComputeOffer) *hostingv1alpha1.ComputeOffer {
 		o.Spec.Provider, o.Spec.Images = providerName, []hostingv1alpha1.OfferedImage{image}
+		o.Spec.WarmPool = slices.DeleteFunc(o.Spec.WarmPool, func(w hostingv1alpha1.WarmGuests) bool { return w.Image != "" && w.Image != image.Name })
 		metav1.SetMetaDataAnnotation(&o.ObjectMeta, annotationSeeded, image.Source)
 		return o
 	}

@@ -37,6 +37,7 @@ type Offer struct {
 	Images                 []hosting.OfferedImage   `json:"images"`
 	Capacity               *hosting.OfferedCapacity `json:"capacity,omitempty"`
 	LargestGuest           *hosting.GuestSize       `json:"largestGuest,omitempty"`
+	WarmPool               []hosting.WarmGuests     `json:"warmPool,omitempty"`
 	Price                  *hosting.Price           `json:"price,omitempty"`
 	GuestsPerRequester     *int32                   `json:"guestsPerRequester,omitempty"`
 	KeepUnreachableSeconds *int32                   `json:"keepUnreachableSeconds,omitempty"`

@@ -21,6 +21,7 @@ offer:
     - {name: small, source: "file:///srv/images/small"}
   capacity: {cpu: 4, memory: 8Gi}
   price: {amount: 0.10, currency: EUR, per: Hour}
+  warmPool: [{guests: 2, image: small, size: {memory: 2Gi}}]
   address: bob.example.com
 `
 
@@ -28,6 +29,7 @@ func TestConfigAsEditorsSaveIt(t *testing.T) {
 	want, err := parseConfig([]byte(validConfig))
 	require.NoError(t, err)
 	require.Equal(t, "0.10", want.Offer.Price.Amount)
+	require.Equal(t, "2Gi", want.computeOffer().Spec.WarmPool[0].Size.Memory.String())
 	wide := []byte{0xff, 0xfe}
 	for _, unit := range utf16.Encode([]rune(validConfig)) {
 		wide = append(wide, byte(unit), byte(unit>>8))
@@ -54,6 +56,9 @@ func TestInvalidConfig(t *testing.T) {
 		{"request:", "port: 1.5\nrequest:", `port: invalid value "1.5": must be a whole number`},
 		{"request:", "dataDir: /srv\nrequest:", "dataDir: the key appears twice"},
 		{"request:", "---\nrequest:", "more than one YAML document"},
+		{"guests: 2", "guests: 0", "offer.warmPool[0].guests: Invalid value: 0: must be 1 to 100"},
+		{"image: small", "image: large", `offer.warmPool[0].image: Invalid value: "large": the offer has no such image`},
+		{"address: bob.example.com", "provider: local", "offer.warmPool: the local provider does not support"},
 		{"EUR", "euro", "offer.price.currency"},
 		{"address: bob.example.com", "ports: 80-90", `offer.ports "80-90": must be a range`},
 		{"address: bob.example.com", "", "set either address"},

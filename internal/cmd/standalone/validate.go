@@ -110,6 +110,9 @@ func (c *Config) validateOffer(p *problems) {
 		if slices.ContainsFunc(o.Images, func(i hosting.OfferedImage) bool { return i.Source != "" && i.Source != "host" }) {
 			p.add("offer.images: the local provider has only this machine's programs: use images: [{name: host}]")
 		}
+		if len(o.WarmPool) > 0 {
+			p.add("offer.warmPool: the local provider does not support a warm pool: remove warmPool, or use the provider qemu")
+		}
 		return
 	case qemu.Name:
 	default:

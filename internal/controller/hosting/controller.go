@@ -41,6 +41,7 @@ type Controller struct {
 	runner      *framework.Runner[Key]
 	orphans     *orphanReconciler
 	orphanQueue *framework.Queue[hostedKey] // guests whose orphan status may have changed
+	pools       *poolController
 }
 
 // New returns a Controller. It does not contact the server.
@@ -71,6 +72,9 @@ func New(c Config) (*Controller, error) {
 	RegisterMetrics()
 	ctrl.orphans = &orphanReconciler{cached: ctrl.cached, providers: c.Providers, known: sets.New[hostedKey]()}
 	ctrl.orphanQueue = framework.NewQueue[hostedKey]("infra_hosting_orphans", c.Clock)
+	if ctrl.pools, err = newPoolController(&c, clients, ctrl.factory.Hosting().V1alpha1().ComputeOffers().Informer(), ctrl.informer); err != nil {
+		return nil, err
+	}
 	return ctrl, nil
 }
 
@@ -100,11 +104,12 @@ func (c *Controller) watchProviders() (stop func()) {
 func (c *Controller) Run(ctx context.Context) error {
 	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithName("infra-hosting"))
 	defer c.orphanQueue.ShutDown()
+	defer c.pools.queue.ShutDown()
 	return c.runner.Run(ctx, &framework.Loop[Key]{
 		Factories: []framework.InformerFactory{c.factory},
 		Watches:   []framework.Watch{framework.OnChange(c.informer, c.changed)},
 		Setup:     c.watchProviders,
-		Tasks:     []func(context.Context){func(ctx context.Context) { c.orphanQueue.Run(ctx, 1, c.orphans.Reconcile) }},
+		Tasks:     []func(context.Context){func(ctx context.Context) { c.orphanQueue.Run(ctx, 1, c.orphans.Reconcile) }, c.pools.run},
 		Reconcile: c.reconciler.Reconcile,
 	})
 }

@@ -22,6 +22,7 @@ func (k Key) GetName() string { return k.Name }
 // changed enqueues a deployment after an informer event. Either argument may be nil. After a gap in
 // the watch, the two may be different objects with the same name.
 func (c *Controller) changed(was, is any) {
+	c.pools.changed(was, is)
 	var named []hostedKey
 	for _, o := range []any{was, is} {
 		if d, ok := o.(*v1alpha1.ManagedDeployment); ok {

@@ -38,6 +38,8 @@ type Config struct {
 	System bool
 	// Notify the provider, where it can't see the state; nil: it can.
 	Notify func(guest.HostMessage)
+	// MetaData delivers the meta-data with which the host hands a pooled guest over.
+	MetaData <-chan string
 }
 
 // Agent is the one of a guest.
@@ -49,7 +51,7 @@ type Agent struct {
 	log       klog.Logger
 	setups    sync.WaitGroup
 
-	mu       sync.Mutex
+	mu       sync.Mutex    // guards the fields below and Seed.PublicKeys
 	instance *instance     // nil: nobody has configured the guest
 	output   *logfile.Log  // of the instance
 	changed  chan struct{} // closed and made anew with each change of the instance
@@ -120,6 +122,9 @@ func Run(ctx context.Context, config Config) (ShutdownKind, error) {
 	failed := make(chan error, 1)
 	go func() { failed <- a.server.Serve(background, listener) }()
 	a.log.Info("Serving ssh", "address", listener.Addr().String())
+	if a.Seed.Pooled {
+		go a.awaitHandOver(background)
+	}
 
 	select {
 	case err := <-failed:

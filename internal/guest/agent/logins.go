@@ -11,9 +11,16 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/openssh"
 )
 
+// providerKeys returns a copy of the seed's authorized_keys lines.
+func (a *Agent) providerKeys() []string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.Clone([]string(a.Seed.PublicKeys))
+}
+
 // rootKeys returns the authorized_keys lines that the provider and the requester gave for root.
 func (a *Agent) rootKeys() []string {
-	lines := slices.Clone([]string(a.Seed.PublicKeys))
+	lines := a.providerKeys()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.instance != nil {
@@ -25,7 +32,7 @@ func (a *Agent) rootKeys() []string {
 // authorities returns the seed's lines for the contract's certificate authority. They apply to every
 // user, because the holder of such a certificate can already log in as root.
 func (a *Agent) authorities() []string {
-	return slices.DeleteFunc(strings.Split(strings.Join(a.Seed.PublicKeys, "\n"), "\n"), func(line string) bool {
+	return slices.DeleteFunc(strings.Split(strings.Join(a.providerKeys(), "\n"), "\n"), func(line string) bool {
 		return !strings.HasPrefix(line, "cert-authority,principals=")
 	})
 }

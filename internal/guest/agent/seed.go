@@ -18,14 +18,17 @@ type Seed struct {
 	Hostname   string     `yaml:"local-hostname"`
 	PublicKeys publicKeys `yaml:"public-keys"`
 	// Boot changes whenever the provider is instructed to start or restart the guest.
-	Boot     int64  `yaml:"infra-boot"`
+	Boot int64 `yaml:"infra-boot"`
+	// Pooled is true if the guest has no tenant yet, and waits for a hand-over.
+	Pooled   bool `yaml:"infra-pooled"`
+	dir      string
 	userData []byte // nil: none
 	hostKey  []byte // private; nil: the guest makes its own
 }
 
 // ReadSeed reads the files in a directory. None of them has to be there.
 func ReadSeed(dir string) (*Seed, error) {
-	s := &Seed{}
+	s := &Seed{dir: dir}
 	data, err := os.ReadFile(filepath.Join(dir, "meta-data"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("seed: %w", err)

@@ -31,7 +31,7 @@ func (a *Agent) setUp(ctx context.Context, i *instance, output io.Writer, restar
 	a.mu.Unlock()
 	parse := userdata.Parse
 	if i.CloudInit {
-		parse, s.CloudInit = userdata.ParseForCloudInit, &cloudinit.Instance{Dir: i.dir, PublicKeys: a.Seed.PublicKeys}
+		parse, s.CloudInit = userdata.ParseForCloudInit, &cloudinit.Instance{Dir: i.dir, PublicKeys: a.providerKeys()}
 	}
 	plan, err := parse([]byte(i.configuration.UserData))
 	if err == nil && restarted {

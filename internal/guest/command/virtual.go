@@ -42,15 +42,12 @@ func runMachine(config agent.Config, console string) error {
 			return err
 		}
 		config.Notify = func(w guest.HostMessage) { tell(line, w) }
-		go func() {
-			for words := bufio.NewScanner(line); words.Scan(); {
-				var w guest.HostMessage
-				if json.Unmarshal(words.Bytes(), &w) == nil && w.Stop {
-					told.Store(true)
-					stop()
-				}
-			}
-		}()
+		metaData := make(chan string, 1)
+		config.MetaData = metaData
+		go readHost(line, metaData, func() {
+			told.Store(true)
+			stop()
+		})
 	} else {
 		config.Notify = func(w guest.HostMessage) {
 			// Who offers a login there takes it from all that had it open.
@@ -71,6 +68,28 @@ func runMachine(config agent.Config, console string) error {
 		return err // as a service it may be started again
 	}
 	return powerMachine(how)
+}
+
+// maxHostMessage is the maximum size of a message from the host, which can contain all authorized keys.
+const maxHostMessage = 4 << 20
+
+// readHost handles the host's messages until the line is closed.
+func readHost(line io.Reader, metaData chan<- string, stop func()) {
+	messages := bufio.NewScanner(line)
+	messages.Buffer(nil, maxHostMessage)
+	for messages.Scan() {
+		var m guest.HostMessage
+		switch err := json.Unmarshal(messages.Bytes(), &m); {
+		case err != nil:
+		case m.Stop:
+			stop()
+		case m.MetaData != "":
+			select {
+			case metaData <- m.MetaData:
+			default: // A guest is handed over only once.
+			}
+		}
+	}
 }
 
 // tell the host, which may have stopped listening. A console may be in the middle of a line.

@@ -62,7 +62,7 @@ func (p *Provider) Apply(ctx context.Context, d *provider.Deployment, plan *prov
 // ensure creates a guest and brings it to the ledger's power state. It does not start a guest that has
 // powered itself off during the current boot.
 func (p *Provider) ensure(ctx context.Context, at deploymentDir, planned *provider.PlannedGuest, l *provider.Ledger) error {
-	g, err := at.guest(planned.Name)
+	g, err := p.guestOrPooled(ctx, at, planned, l)
 	if err != nil {
 		return err
 	}
@@ -81,10 +81,30 @@ func (p *Provider) ensure(ctx context.Context, at deploymentDir, planned *provid
 	if g.ended() != nil {
 		return nil
 	}
-	if err := p.choosePorts(ctx, g, planned); err != nil {
+	if err := p.choosePortsOrEvict(ctx, g, planned); err != nil {
 		return err
 	}
-	told := &Guest{PlannedGuest: planned, Dir: g.dir, SSHAuthorizedKeys: l.Plan.SSHAuthorizedKeys, Boot: l.Boot, Address: p.config.Address, SSH: g.record.Port, Ports: g.record.Ports}
+	told := p.describe(g, planned)
+	told.SSHAuthorizedKeys, told.Boot = l.Plan.SSHAuthorizedKeys, l.Boot
+	if g.record.Pooled != nil {
+		if err := p.completeHandOver(ctx, g, told); err != nil {
+			return err
+		}
+	}
+	return p.run(at, g, told)
+}
+
+// describe returns the description of a guest for the Kind, without the fields that come from a ledger.
+func (p *Provider) describe(g *guest, planned *provider.PlannedGuest) *Guest {
+	told := &Guest{PlannedGuest: planned, Dir: g.dir, Address: p.config.Address, SSH: g.record.Port, Ports: g.record.Ports}
+	if g.record.Origin != "" {
+		told.PoolName = filepath.Base(g.record.Origin)
+	}
+	return told
+}
+
+// run writes a guest's seed and starts its process, unless the process is running with that seed.
+func (p *Provider) run(at deploymentDir, g *guest, told *Guest) error {
 	files, err := g.changedSeed(p.kind, told)
 	if err != nil {
 		return err
@@ -173,12 +193,20 @@ func (p *Provider) remove(at deploymentDir, name string) error {
 		return err
 	}
 	p.step("process")
+	if err := g.moveRecordOut(); err != nil { // The record must outlive the disk, because it names the port's owner.
+		return err
+	}
 	if err := errors.Join(os.RemoveAll(g.dir), os.RemoveAll(g.dir+".log")); err != nil {
 		return err
 	}
 	p.step("disk")
 	if err := p.freePortsOf(g.dir); err != nil {
 		return err
+	}
+	if g.record.Origin != "" {
+		if err := p.freePortsOf(filepath.Join(p.config.Dir, g.record.Origin)); err != nil {
+			return err
+		}
 	}
 	defer p.step("record")
 	return os.RemoveAll(g.dir + ".json")

@@ -76,9 +76,27 @@ func exists(path string) (bool, error) {
 }
 
 // GuestDirs returns the directories of all guests in a provider's directory. It fails if that contains
-// no deployments, because its volume may not be mounted.
+// neither deployments nor pools, because its volume may not be mounted.
 func GuestDirs(dir string) ([]string, error) {
-	dirs := []string{filepath.Join(dir, "deployments")}
+	// A guest moves from a pool to a deployment, so this order lists it at least once.
+	pooled, poolErr := guestDirsIn(filepath.Join(dir, poolsDir))
+	if poolErr != nil && !errors.Is(poolErr, fs.ErrNotExist) {
+		return nil, poolErr
+	}
+	root := filepath.Join(dir, "deployments")
+	if found, err := exists(root); poolErr == nil && err == nil && !found {
+		return pooled, nil
+	}
+	deployed, err := guestDirsIn(root)
+	if err != nil {
+		return nil, err
+	}
+	return append(pooled, deployed...), nil
+}
+
+// guestDirsIn returns the directories of the guests of all deployments, or of all pools.
+func guestDirsIn(root string) ([]string, error) {
+	dirs := []string{root}
 	for _, below := range []string{"", "", "guests"} { // workspaces, identities and guests
 		var next []string
 		for _, parent := range dirs {

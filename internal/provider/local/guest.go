@@ -21,6 +21,8 @@ type guest struct {
 	dir    string // the guest's disk
 	step   func(string)
 	record record
+	// inside is true while the record and the log are in the guest's directory, as they are in a pool.
+	inside bool
 }
 
 // record is the state of a guest that is stored next to its disk.
@@ -40,17 +42,42 @@ type record struct {
 	Short     int       `json:"short,omitempty"`
 	// Boot is the ledger's boot that the process and any power-off belong to.
 	Boot int64 `json:"boot,omitempty"`
+	// Origin is set if the guest was started in a pool. It is the directory that the guest had there, relative
+	// to the provider's directory. That path remains the owner of the SSH port.
+	Origin string `json:"origin,omitempty"`
+	// Pooled describes a guest from a pool until its hand-over is complete.
+	Pooled *provider.PooledGuest `json:"pooled,omitempty"`
 }
 
 func (at deploymentDir) guest(name string) (*guest, error) {
 	g := &guest{dir: filepath.Join(at.guests(), name), step: at.step}
-	_, err := readJSON(g.dir+".json", &g.record)
-	return g, err
+	return g, g.read()
+}
+
+// read reads the guest's record. The record of a guest without one remains empty.
+func (g *guest) read() error {
+	found, err := readJSON(g.dir+".json", &g.record)
+	if found || err != nil {
+		return err
+	}
+	g.inside, err = readJSON(filepath.Join(g.dir, pooledFile+".json"), &g.record)
+	if errors.Is(err, syscall.ENOTDIR) { // A stray file has no record.
+		return nil
+	}
+	return err
+}
+
+// file returns the path of the guest's record (.json) or log (.log).
+func (g *guest) file(extension string) string {
+	if g.inside {
+		return filepath.Join(g.dir, pooledFile+extension)
+	}
+	return g.dir + extension
 }
 
 func (g *guest) write() error {
 	defer g.step("record")
-	return writeJSON(g.dir+".json", &g.record)
+	return writeJSON(g.file(".json"), &g.record)
 }
 
 // state returns the directory in which the guest reports its state. The guest controls the directory, so its
@@ -143,7 +170,7 @@ func (g *guest) start(command []string, now time.Time) error {
 	if err := g.write(); err != nil {
 		return err
 	}
-	log, err := os.OpenFile(g.dir+".log", os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	log, err := os.OpenFile(g.file(".log"), os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}

@@ -43,4 +43,8 @@ type Guest struct {
 	// SSH is the host port for SSH. Ports maps the names of the guest's declared ports to host ports.
 	SSH   int
 	Ports map[string]int
+	// PoolName is the name that the guest had in a pool, or empty if it was not started in one.
+	PoolName string
+	// Pooled is true while the guest is in the pool.
+	Pooled bool
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/pkg/provider"
@@ -34,7 +35,7 @@ type Config struct {
 	// port is chosen.
 	ReservePort func(port int) bool
 	// StopGuestsOnExit stops the guests when the provider is closed. The next provider restarts them with the same
-	// disk, host keys and port. If it is false, the guests keep running and the next provider takes them over.
+	// disk, host keys and port. Pooled guests are deleted. If it is false, the guests keep running and the next provider takes them over.
 	StopGuestsOnExit bool
 	// Clock defaults to the real clock.
 	Clock clock.PassiveClock
@@ -58,6 +59,7 @@ type Provider struct {
 
 	mu      sync.Mutex // guards the fields below
 	closed  bool
+	refill  refillDelay
 	checked bool                 // true once Kind.Check has succeeded
 	watches map[string]*watch    // keyed by guest directory
 	changed map[int]func(string) // callbacks that receive a deployment's directory
@@ -125,7 +127,7 @@ func (p *Provider) Close() error {
 	p.mu.Unlock()
 	var err error
 	if p.config.StopGuestsOnExit {
-		err = p.stopAll()
+		err = errors.Join(p.deletePools(), p.stopAll())
 	}
 	p.stop()
 	p.wg.Wait()
@@ -138,15 +140,24 @@ func (p *Provider) stopAll() error {
 	if err != nil {
 		return err
 	}
-	ended := make(chan error)
+	dirs := sets.New[string]()
 	for _, path := range records {
+		dirs.Insert(strings.TrimSuffix(path, ".json"))
+	}
+	// After an interrupted hand-over, the only record is in the guest's directory.
+	records, err = filepath.Glob(filepath.Join(p.config.Dir, "deployments", "*", "*", "guests", "*", pooledFile+".json"))
+	for _, path := range records {
+		dirs.Insert(filepath.Dir(path))
+	}
+	ended := make(chan error)
+	for dir := range dirs {
 		go func() {
-			g := &guest{dir: strings.TrimSuffix(path, ".json")}
-			_, err := readJSON(path, &g.record)
+			g := &guest{dir: dir}
+			err := g.read()
 			ended <- errors.Join(err, g.running().end(p.stopTimeout()))
 		}()
 	}
-	for range records {
+	for range dirs {
 		err = errors.Join(err, <-ended)
 	}
 	return err

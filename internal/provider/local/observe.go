@@ -94,6 +94,8 @@ func (p *Provider) look(ctx context.Context, at deploymentDir, l *provider.Ledge
 		if g.record.Process != nil {
 			out.Phase, out.Reason = v1alpha1.GuestLost, provider.StopReason(g.record.Short)
 		}
+	case g.record.Pooled != nil: // Apply must complete the hand-over.
+		out.Down = true
 	case p.follow(ctx, at, g, *running) && len(out.SSHHostKeys) > 0:
 		out.Phase = v1alpha1.GuestRunning
 	}

@@ -79,36 +79,41 @@ func machines(t *testing.T, dir string) []string {
 	return out
 }
 
-func TestContract(t *testing.T) {
-	providertest.Run(t, func(t *testing.T) providertest.Harness {
-		dir := t.TempDir()
-		return providertest.Harness{
-			Workload: workload(t),
-			Provider: func() provider.Provider { return start(t, dir) },
-			Inventory: func() (guests, others []string) {
-				return machines(t, dir), names(t, filepath.Join(dir, "ports", "*"))
-			},
-			Interrupt: func(steps int, order func(provider.Provider) error) bool {
-				step, run := providertest.CrashAfter(steps)
-				crashed, err := run(func() error { return order(start(t, dir, func(c *qemu.Config) { c.Step = step })) })
-				if err != nil {
-					t.Error(err)
-				}
-				return crashed
-			},
-			Stop: func(r provider.Ref, guest string) {
-				data, err := os.ReadFile(filepath.Join(dir, "deployments", r.Workspace, r.Identity, "guests", guest+".json"))
-				if err != nil {
-					t.Fatal(err)
-				}
-				var record struct{ Process struct{ PID int } }
-				if err := json.Unmarshal(data, &record); err != nil {
-					t.Fatal(err)
-				}
-				if err := syscall.Kill(record.Process.PID, syscall.SIGKILL); err != nil {
-					t.Error(err)
-				}
-			},
-		}
-	})
+func TestContract(t *testing.T) { providertest.Run(t, harness) }
+
+func TestPoolContract(t *testing.T) { providertest.RunPool(t, harness) }
+
+func harness(t *testing.T) providertest.Harness {
+	t.Helper()
+	dir := t.TempDir()
+	return providertest.Harness{
+		Workload: workload(t),
+		Provider: func() provider.Provider { return start(t, dir) },
+		Inventory: func() (guests, others []string) {
+			return machines(t, dir), names(t, filepath.Join(dir, "ports", "*"))
+		},
+		Interrupt: func(steps int, order func(provider.Provider) error) bool {
+			step, run := providertest.CrashAfter(steps)
+			p := start(t, dir, func(c *qemu.Config) { c.Step = func(name string) { step(name) } })
+			crashed, err := run(func() error { return order(p) })
+			step = func(string) {} // Close must not crash.
+			if err != nil {
+				t.Error(err)
+			}
+			return crashed
+		},
+		Stop: func(r provider.Ref, guest string) {
+			data, err := os.ReadFile(filepath.Join(dir, "deployments", r.Workspace, r.Identity, "guests", guest+".json"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			var record struct{ Process struct{ PID int } }
+			if err := json.Unmarshal(data, &record); err != nil {
+				t.Fatal(err)
+			}
+			if err := syscall.Kill(record.Process.PID, syscall.SIGKILL); err != nil {
+				t.Error(err)
+			}
+		},
+	}
 }

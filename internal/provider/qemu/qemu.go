@@ -172,10 +172,24 @@ func size(g *local.Guest) (cpus int, memory int64) {
 
 // Files implements local.Kind.
 func (k *kind) Files(g *local.Guest) (map[string][]byte, error) {
-	meta, err := provider.MetaData(g.PlannedGuest, g.SSHAuthorizedKeys, g.Boot)
+	meta, err := metaData(g)
 	if err != nil {
 		return nil, err
 	}
+	m, err := k.machine(g)
+	if err != nil {
+		return nil, err
+	}
+	machine, err := json.Marshal(m)
+	files := map[string][]byte{"seed/meta-data": meta, vm.File: machine}
+	if g.Pooled { // A tenant must not get a machine with outdated limits, so a change replaces the machine.
+		files["pooled-limits"] = fmt.Appendln(nil, k.limits, k.FirstUID)
+	}
+	return files, err
+}
+
+// machine returns the specification of a guest's virtual machine.
+func (k *kind) machine(g *local.Guest) (*vm.Machine, error) {
 	i, err := k.image(g.Image)
 	if err != nil {
 		return nil, err
@@ -185,7 +199,7 @@ func (k *kind) Files(g *local.Guest) (map[string][]byte, error) {
 		return nil, fmt.Errorf("address of the host: %w", err)
 	}
 	m := &vm.Machine{
-		Name: g.Name, Disk: cmp.Or(g.Storage, defaultDisk), Reach: k.Reach,
+		Name: g.Name, Disk: cmp.Or(g.Storage, defaultDisk), Reach: k.Reach, Pooled: g.Pooled, PreserveHostname: g.PoolName != "",
 		Ports: []vm.Port{{Host: netip.AddrPortFrom(address, uint16(g.SSH)), Machine: guest.MachinePort}},
 	}
 	m.CPUs, m.Memory = size(g)
@@ -197,8 +211,7 @@ func (k *kind) Files(g *local.Guest) (map[string][]byte, error) {
 	for _, p := range g.PlannedGuest.Ports {
 		m.Ports = append(m.Ports, vm.Port{Host: netip.AddrPortFrom(address, uint16(g.Ports[p.Name])), Machine: uint16(p.Port)})
 	}
-	machine, err := json.Marshal(m)
-	return map[string][]byte{"seed/meta-data": meta, vm.File: machine}, err
+	return m, nil
 }
 
 // Command implements local.Kind.

@@ -76,6 +76,10 @@ type ComputeOfferSpec struct {
 	// drain stops accepting new guests and schedules the deletion of existing guests. Their requesters are
 	// notified in advance. If omitted, guests keep running.
 	Drain *Drain
+	// warmPool lists the guests that the provider boots in advance, at most 16 entries. A request for the
+	// same image and size gets one of them. They use only the capacity that rented guests leave free, and
+	// earlier entries take precedence. If omitted, each guest boots when it is requested.
+	WarmPool []WarmGuests
 }
 
 // Drain schedules the deletion of all guests of an offer.
@@ -147,7 +151,9 @@ type ComputeOfferStatus struct {
 	Offering *RecordReference
 	// guests is the current number of guests of the offer.
 	Guests int32
-	// conditions of the offer: Ready, RecoveryNeeded and Isolated.
+	// warmPool is the state of the warm pool. The hosting controller writes it.
+	WarmPool *WarmPoolStatus
+	// conditions of the offer: Ready, RecoveryNeeded, Isolated and WarmPoolReady.
 	Conditions []metav1.Condition
 }
 

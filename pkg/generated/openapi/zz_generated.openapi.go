@@ -100,6 +100,8 @@ func GetOpenAPIDefinitions(ref common.ReferenceCallback) map[string]common.OpenA
 		v1alpha1.TenantQuotaSpec{}.OpenAPIModelName():                       schema_pkg_apis_hosting_v1alpha1_TenantQuotaSpec(ref),
 		v1alpha1.TenantQuotaStatus{}.OpenAPIModelName():                     schema_pkg_apis_hosting_v1alpha1_TenantQuotaStatus(ref),
 		v1alpha1.TenantResources{}.OpenAPIModelName():                       schema_pkg_apis_hosting_v1alpha1_TenantResources(ref),
+		v1alpha1.WarmGuests{}.OpenAPIModelName():                            schema_pkg_apis_hosting_v1alpha1_WarmGuests(ref),
+		v1alpha1.WarmPoolStatus{}.OpenAPIModelName():                        schema_pkg_apis_hosting_v1alpha1_WarmPoolStatus(ref),
 		v1alpha1.Workload{}.OpenAPIModelName():                              schema_pkg_apis_hosting_v1alpha1_Workload(ref),
 		v1alpha1.WorkloadPort{}.OpenAPIModelName():                          schema_pkg_apis_hosting_v1alpha1_WorkloadPort(ref),
 		socialwebv1alpha1.AtprotoRepo{}.OpenAPIModelName():                  schema_pkg_apis_socialweb_v1alpha1_AtprotoRepo(ref),
@@ -3044,12 +3046,30 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferSpec(ref common.ReferenceCallb
 							Ref:         ref(v1alpha1.Drain{}.OpenAPIModelName()),
 						},
 					},
+					"warmPool": {
+						VendorExtensible: spec.VendorExtensible{
+							Extensions: spec.Extensions{
+								"x-kubernetes-list-type": "atomic",
+							},
+						},
+						SchemaProps: spec.SchemaProps{
+							Description: "warmPool lists the guests that the provider boots in advance, at most 16 entries. A request for the same image and size gets one of them. They use only the capacity that rented guests leave free, and earlier entries take precedence. If omitted, each guest boots when it is requested.",
+							Type:        []string{"array"},
+							Items: &spec.SchemaOrArray{
+								Schema: &spec.Schema{
+									SchemaProps: spec.SchemaProps{
+										Ref: ref(v1alpha1.WarmGuests{}.OpenAPIModelName()),
+									},
+								},
+							},
+						},
+					},
 				},
 				Required: []string{"repoRef", "provider", "images"},
 			},
 		},
 		Dependencies: []string{
-			v1alpha1.Drain{}.OpenAPIModelName(), v1alpha1.GuestSize{}.OpenAPIModelName(), v1alpha1.OfferedCapacity{}.OpenAPIModelName(), v1alpha1.OfferedImage{}.OpenAPIModelName(), v1alpha1.Price{}.OpenAPIModelName(), v1alpha1.RepoReference{}.OpenAPIModelName()},
+			v1alpha1.Drain{}.OpenAPIModelName(), v1alpha1.GuestSize{}.OpenAPIModelName(), v1alpha1.OfferedCapacity{}.OpenAPIModelName(), v1alpha1.OfferedImage{}.OpenAPIModelName(), v1alpha1.Price{}.OpenAPIModelName(), v1alpha1.RepoReference{}.OpenAPIModelName(), v1alpha1.WarmGuests{}.OpenAPIModelName()},
 	}
 }
 
@@ -3087,6 +3107,12 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferStatus(ref common.ReferenceCal
 							Format:      "int32",
 						},
 					},
+					"warmPool": {
+						SchemaProps: spec.SchemaProps{
+							Description: "warmPool is the state of the warm pool. The hosting controller writes it.",
+							Ref:         ref(v1alpha1.WarmPoolStatus{}.OpenAPIModelName()),
+						},
+					},
 					"conditions": {
 						VendorExtensible: spec.VendorExtensible{
 							Extensions: spec.Extensions{
@@ -3099,7 +3125,7 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferStatus(ref common.ReferenceCal
 							},
 						},
 						SchemaProps: spec.SchemaProps{
-							Description: "conditions of the offer: Ready, RecoveryNeeded and Isolated.",
+							Description: "conditions of the offer: Ready, RecoveryNeeded, Isolated and WarmPoolReady.",
 							Type:        []string{"array"},
 							Items: &spec.SchemaOrArray{
 								Schema: &spec.Schema{
@@ -3114,7 +3140,7 @@ func schema_pkg_apis_hosting_v1alpha1_ComputeOfferStatus(ref common.ReferenceCal
 			},
 		},
 		Dependencies: []string{
-			v1.Condition{}.OpenAPIModelName(), v1alpha1.RecordReference{}.OpenAPIModelName()},
+			v1.Condition{}.OpenAPIModelName(), v1alpha1.RecordReference{}.OpenAPIModelName(), v1alpha1.WarmPoolStatus{}.OpenAPIModelName()},
 	}
 }
 
@@ -4195,6 +4221,79 @@ func schema_pkg_apis_hosting_v1alpha1_TenantResources(ref common.ReferenceCallba
 		},
 		Dependencies: []string{
 			resource.Quantity{}.OpenAPIModelName()},
+	}
+}
+
+func schema_pkg_apis_hosting_v1alpha1_WarmGuests(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "WarmGuests describes guests of one image and size that are booted before they are requested.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"guests": {
+						SchemaProps: spec.SchemaProps{
+							Description: "guests is the number of guests to keep ready, 1 to 100.",
+							Default:     0,
+							Type:        []string{"integer"},
+							Format:      "int32",
+						},
+					},
+					"image": {
+						SchemaProps: spec.SchemaProps{
+							Description: "image is the name of one of the offer's images. Defaults to the first.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"size": {
+						SchemaProps: spec.SchemaProps{
+							Description: "size is the size of each guest. An omitted resource has the same default as in a request: 1 core, 1Gi of memory and 10Gi of storage.",
+							Ref:         ref(v1alpha1.GuestSize{}.OpenAPIModelName()),
+						},
+					},
+				},
+				Required: []string{"guests"},
+			},
+		},
+		Dependencies: []string{
+			v1alpha1.GuestSize{}.OpenAPIModelName()},
+	}
+}
+
+func schema_pkg_apis_hosting_v1alpha1_WarmPoolStatus(ref common.ReferenceCallback) common.OpenAPIDefinition {
+	return common.OpenAPIDefinition{
+		Schema: spec.Schema{
+			SchemaProps: spec.SchemaProps{
+				Description: "WarmPoolStatus is the observed state of an offer's warm pool.",
+				Type:        []string{"object"},
+				Properties: map[string]spec.Schema{
+					"host": {
+						SchemaProps: spec.SchemaProps{
+							Description: "host is the host that runs the pool, if the provider stores its guests on one host.",
+							Type:        []string{"string"},
+							Format:      "",
+						},
+					},
+					"desired": {
+						SchemaProps: spec.SchemaProps{
+							Description: "desired is the number of guests in spec.warmPool that fit in the offer's free capacity.",
+							Default:     0,
+							Type:        []string{"integer"},
+							Format:      "int32",
+						},
+					},
+					"ready": {
+						SchemaProps: spec.SchemaProps{
+							Description: "ready is the number of guests that have booted and are waiting for a request.",
+							Default:     0,
+							Type:        []string{"integer"},
+							Format:      "int32",
+						},
+					},
+				},
+			},
+		},
 	}
 }
 

@@ -36,7 +36,7 @@ config:
 `
 
 // makeCloudSeed writes the NoCloud disk.
-func makeCloudSeed(dir, agent string) error {
+func (m *Machine) makeCloudSeed(dir, agent string) error {
 	network, err := os.ReadFile(filepath.Join(dir, legacyNetworkConfig))
 	if errors.Is(err, fs.ErrNotExist) {
 		n := &guest.Network
@@ -53,8 +53,12 @@ func makeCloudSeed(dir, agent string) error {
 	if err != nil {
 		return err
 	}
+	config := userData
+	if m.PreserveHostname {
+		config += "preserve_hostname: true\n"
+	}
 	return writeFAT(filepath.Join(dir, seedDisk), "cidata", []archiveFile{
-		{name: "user-data", content: []byte(userData)}, {name: "network-config", content: network},
+		{name: "user-data", content: []byte(config)}, {name: "network-config", content: network},
 		{name: "meta-data", content: meta}, {name: "infra-guest", content: program},
 	})
 }

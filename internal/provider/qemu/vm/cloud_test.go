@@ -45,7 +45,7 @@ func TestCloudSeed(t *testing.T) {
 		rand.Read(content)
 		write(t, agent, string(content))
 		write(t, filepath.Join(dir, "seed", "meta-data"), fmt.Sprint(size))
-		if err := makeCloudSeed(dir, agent); err != nil {
+		if err := new(Machine).makeCloudSeed(dir, agent); err != nil {
 			t.Fatal(err)
 		}
 		for name, want := range map[string]string{"infra-guest": string(content), "meta-data": fmt.Sprint(size), "user-data": userData} {
@@ -60,7 +60,7 @@ func TestCloudSeed(t *testing.T) {
 		t.Errorf("network-config: %s", got)
 	}
 	write(t, filepath.Join(dir, legacyNetworkConfig), "as before")
-	if err := makeCloudSeed(dir, agent); err != nil || read("network-config") != "as before" {
+	if err := new(Machine).makeCloudSeed(dir, agent); err != nil || read("network-config") != "as before" {
 		t.Errorf("the network of an existing machine has changed: %v", err)
 	}
 }

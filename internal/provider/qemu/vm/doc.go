@@ -10,6 +10,7 @@
 //	base.qcow2      a link to that image
 //	uefi-*.fd       its firmware, if the image does not boot with a BIOS
 //	paused          locked while the host's disk is full
+//	handover.sock   where a pooled machine receives its ports and identity
 //	state/          its console, and the host key and termination status that its agent reported
 //
 // The agent is infra-guest. With a kernel and an initrd, it is the first process. In a cloud image,

@@ -29,6 +29,11 @@ type Machine struct {
 	// Reach lists the networks that the machine may connect to, in addition to public addresses that do not belong
 	// to the host.
 	Reach []netip.Prefix `json:"reach,omitempty"`
+	// Pooled is true if the machine waits for a [HandOver]. Until then, its ports are not forwarded.
+	Pooled bool `json:"pooled,omitempty"`
+	// PreserveHostname leaves the hostname to the agent. Otherwise cloud-init would apply the name from a
+	// hand-over at the next boot, and replace a name that the tenant has set since.
+	PreserveHostname bool `json:"preserveHostname,omitempty"`
 }
 
 // Port forwards a port of the host to a port of the machine.

@@ -26,7 +26,11 @@ func (m *Machine) network(ctx context.Context, c *Config) (*network.Network, err
 		}
 		p.host = m.Ports[0].Host.Addr()
 	}
-	listeners, err := m.listen(ctx)
+	ports := m.Ports
+	if m.Pooled { // Even an image with a built-in password must accept no login.
+		ports = nil
+	}
+	listeners, err := listen(ctx, ports)
 	if err != nil {
 		return nil, err
 	}
@@ -103,9 +107,9 @@ func ofThisHost(a netip.Addr) bool {
 }
 
 // listen opens the machine's ports on the host, and maps each listener to its port in the machine.
-func (m *Machine) listen(ctx context.Context) (map[net.Listener]uint16, error) {
+func listen(ctx context.Context, ports []Port) (map[net.Listener]uint16, error) {
 	out := map[net.Listener]uint16{}
-	for _, p := range m.Ports {
+	for _, p := range ports {
 		l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", p.Host.String())
 		if err != nil {
 			for l := range out {

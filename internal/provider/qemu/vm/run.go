@@ -68,7 +68,7 @@ func Run(ctx context.Context, c Config) error {
 	}
 	seed := m.makeInitrd
 	if m.Image != "" {
-		seed = makeCloudSeed
+		seed = m.makeCloudSeed
 	}
 	if err := seed(c.Dir, c.Agent); err != nil {
 		return fmt.Errorf("seed: %w", err)
@@ -86,6 +86,13 @@ func Run(ctx context.Context, c Config) error {
 	if command.err != nil {
 		return command.err
 	}
+	var handOvers net.Listener
+	if m.Pooled {
+		if handOvers, err = listenForHandOver(ctx, c.Dir); err != nil {
+			return err
+		}
+		defer handOvers.Close() //nolint:errcheck // it is usually closed already
+	}
 	if err := enterState(c.Dir, c.User); err != nil {
 		return err
 	}
@@ -93,7 +100,7 @@ func Run(ctx context.Context, c Config) error {
 	cmd.Stdout, cmd.Stderr, cmd.Dir = c.Log, c.Log, "/"
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
 	cmd.ExtraFiles = append([]*os.File{lock}, command.files...)
-	return (&process{cmd: cmd, wires: wires, paused: paused, stopTimeout: c.StopTimeout, cloud: m.Image != ""}).run(ctx)
+	return (&process{cmd: cmd, wires: wires, paused: paused, stopTimeout: c.StopTimeout, cloud: m.Image != "", handOvers: handOvers}).run(ctx)
 }
 
 // hold locks the directory against a second machine. QEMU inherits the lock.
@@ -119,6 +126,7 @@ type process struct {
 	paused      *os.File
 	stopTimeout time.Duration
 	cloud       bool
+	handOvers   net.Listener // nil unless the machine is pooled
 
 	line    *serialLine
 	monitor *monitor
@@ -155,6 +163,11 @@ func (p *process) run(ctx context.Context) error {
 	var poweredOff bool
 	var parts errgroup.Group
 	running, ended := context.WithCancel(context.Background())
+	if p.handOvers != nil {
+		h := newHandOverServer(p.line, p.wires)
+		p.line.received = h.received
+		parts.Go(func() error { h.serve(running, p.handOvers); return nil })
+	}
 	parts.Go(func() error { return p.wires.Run(running, at(networkFD)) })
 	parts.Go(func() error { poweredOff = p.monitor.run(); return nil })
 	parts.Go(func() error { newConsole(".").record(at(consoleFD)); return nil })

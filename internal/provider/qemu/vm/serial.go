@@ -20,6 +20,8 @@ import (
 type serialLine struct {
 	conn  net.Conn
 	state string // the state directory
+	// received, if set, is called for each valid message.
+	received func(running context.Context, m *guest.HostMessage)
 
 	mu    sync.Mutex
 	there bool // true once the agent has sent its host key
@@ -45,15 +47,18 @@ func (l *serialLine) read(running context.Context) {
 		l.mu.Unlock()
 		if w.HostKey != "" && w.HostKey != saved {
 			saved = w.HostKey
-			l.saveHostKey(running, saved)
+			l.save(running, guest.HostKeyFile+".pub", saved+"\n")
+		}
+		if l.received != nil {
+			l.received(running, &w)
 		}
 	}
 	_, _ = io.Copy(io.Discard, l.conn) // nothing is read after a line that is too long
 }
 
-// saveHostKey retries until the key is saved or QEMU exits, because the host's disk may be full.
-func (l *serialLine) saveHostKey(running context.Context, key string) {
-	for atomicfile.Write(filepath.Join(l.state, guest.HostKeyFile+".pub"), []byte(key+"\n"), 0o600) != nil {
+// save writes a file in the state directory. It retries until QEMU exits, because the host's disk may be full.
+func (l *serialLine) save(running context.Context, name, content string) {
+	for atomicfile.Write(filepath.Join(l.state, name), []byte(content), 0o600) != nil {
 		select {
 		case <-running.Done():
 			return
@@ -70,8 +75,10 @@ func (l *serialLine) agentStarted() bool {
 }
 
 // stop asks the agent to shut the machine down. QEMU queues the message until the agent opens the port.
-func (l *serialLine) stop() {
-	if data, err := json.Marshal(guest.HostMessage{Stop: true}); err == nil {
+func (l *serialLine) stop() { l.send(guest.HostMessage{Stop: true}) }
+
+func (l *serialLine) send(m guest.HostMessage) {
+	if data, err := json.Marshal(m); err == nil {
 		_, _ = l.conn.Write(append(data, '\n')) // it fails only if QEMU has exited
 	}
 }

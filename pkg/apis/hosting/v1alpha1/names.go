@@ -48,3 +48,7 @@ const ConditionBooted = "Booted"
 // ConditionIsolated is False while the provider of a ManagedDeployment or ComputeOffer lacks a means to
 // isolate its guests, such as KVM. Otherwise the condition is absent.
 const ConditionIsolated = "Isolated"
+
+// ConditionWarmPoolReady is True while all guests in the spec.warmPool of a ComputeOffer are ready. It is
+// absent if the offer has no pool.
+const ConditionWarmPoolReady = "WarmPoolReady"

@@ -102,6 +102,12 @@ type ComputeOfferSpec struct {
 	// notified in advance. If omitted, guests keep running.
 	// +optional
 	Drain *Drain `json:"drain,omitempty"`
+	// warmPool lists the guests that the provider boots in advance, at most 16 entries. A request for the
+	// same image and size gets one of them. They use only the capacity that rented guests leave free, and
+	// earlier entries take precedence. If omitted, each guest boots when it is requested.
+	// +optional
+	// +listType=atomic
+	WarmPool []WarmGuests `json:"warmPool,omitempty"`
 }
 
 // Drain schedules the deletion of all guests of an offer.
@@ -193,7 +199,10 @@ type ComputeOfferStatus struct {
 	// guests is the current number of guests of the offer.
 	// +optional
 	Guests int32 `json:"guests,omitempty"`
-	// conditions of the offer: Ready, RecoveryNeeded and Isolated.
+	// warmPool is the state of the warm pool. The hosting controller writes it.
+	// +optional
+	WarmPool *WarmPoolStatus `json:"warmPool,omitempty"`
+	// conditions of the offer: Ready, RecoveryNeeded, Isolated and WarmPoolReady.
 	// +optional
 	// +patchMergeKey=type
 	// +patchStrategy=merge

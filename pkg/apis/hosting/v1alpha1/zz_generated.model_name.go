@@ -141,6 +141,16 @@ func (in TenantResources) OpenAPIModelName() string {
 }
 
 // OpenAPIModelName returns the OpenAPI model name for this type.
+func (in WarmGuests) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.WarmGuests"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
+func (in WarmPoolStatus) OpenAPIModelName() string {
+	return "computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.WarmPoolStatus"
+}
+
+// OpenAPIModelName returns the OpenAPI model name for this type.
 func (in Workload) OpenAPIModelName() string {
 	return "computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.Workload"
 }

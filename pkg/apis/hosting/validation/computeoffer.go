@@ -60,6 +60,7 @@ func ValidateComputeOfferStatusUpdate(o, old *hosting.ComputeOffer) field.ErrorL
 	path, s := field.NewPath("status"), &o.Status
 	errs = append(errs, validateObservedGeneration(s.ObservedGeneration, old.Status.ObservedGeneration, old.Generation, path.Child("observedGeneration"))...)
 	errs = append(errs, validateNotNegative(int64(s.Guests), path.Child("guests"))...)
+	errs = append(errs, validateWarmPoolStatus(s.WarmPool, path.Child("warmPool"))...)
 	if s.DID != "" {
 		errs = append(errs, validation.ValidateDID(s.DID, path.Child("did"))...)
 	}
@@ -86,6 +87,7 @@ func validateComputeOfferSpec(spec *hosting.ComputeOfferSpec, path *field.Path) 
 	if g := spec.LargestGuest; g != nil {
 		errs = append(errs, validation.ValidateResources(g.CPU, g.Memory, g.Storage, path.Child("largestGuest"))...)
 	}
+	errs = append(errs, validateWarmPool(spec, path.Child("warmPool"))...)
 	errs = append(errs, validatePrice(spec.Price, path.Child("price"))...)
 	if spec.Address != "" {
 		errs = append(errs, validateAddress(spec.Address, path.Child("address"))...)

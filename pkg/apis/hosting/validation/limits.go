@@ -48,4 +48,8 @@ const (
 	MaxKeepUnreachableSeconds = 315_360_000
 	// MaxOfferedGuests bounds the guests of a capacity.
 	MaxOfferedGuests = 100_000
+	// MaxWarmPoolEntries is the maximum number of entries in warmPool.
+	MaxWarmPoolEntries = 16
+	// MaxWarmGuests is the maximum number of guests in one entry of warmPool.
+	MaxWarmGuests = 100
 )

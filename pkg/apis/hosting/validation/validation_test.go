@@ -186,7 +186,15 @@ func TestComputeOffer(t *testing.T) {
 		"requester twice":        {func(s *spec) { s.Requesters = []string{"*", "*"} }, duplicate, "spec.requesters[1]"},
 		"guests for each":        {func(s *spec) { s.GuestsPerRequester = ptr.To[int32](0) }, invalid, "spec.guestsPerRequester"},
 		"a drain without a time": {func(s *spec) { s.Drain = &hosting.Drain{} }, required, "spec.drain.at"},
-		"kept too short":         {func(s *spec) { s.KeepUnreachableSeconds = ptr.To[int32](604799) }, invalid, "spec.keepUnreachableSeconds"},
+		"warm pool":              {func(s *spec) { s.WarmPool = []hosting.WarmGuests{{Guests: 1}, {Guests: 100, Image: "debian:13"}} }, "", ""},
+		"no warm guests":         {func(s *spec) { s.WarmPool = []hosting.WarmGuests{{}} }, invalid, "spec.warmPool[0].guests"},
+		"too many warm entries":  {func(s *spec) { s.WarmPool = make([]hosting.WarmGuests, 17) }, tooMany, "spec.warmPool"},
+		"unknown warm image":     {func(s *spec) { s.WarmPool = []hosting.WarmGuests{{Guests: 1, Image: "host"}} }, invalid, "spec.warmPool[0].image"},
+		"warm size": {func(s *spec) {
+			s.LargestGuest = &hosting.GuestSize{CPU: new(resource.MustParse("2"))}
+			s.WarmPool = []hosting.WarmGuests{{Guests: 1, Size: &hosting.GuestSize{CPU: new(resource.MustParse("3"))}}}
+		}, invalid, "spec.warmPool[0].size.cpu"},
+		"kept too short": {func(s *spec) { s.KeepUnreachableSeconds = ptr.To[int32](604799) }, invalid, "spec.keepUnreachableSeconds"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := newOffer(t)

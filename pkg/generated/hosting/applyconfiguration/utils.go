@@ -58,6 +58,10 @@ func ForKind(kind schema.GroupVersionKind) interface{} {
 		return &hostingv1alpha1.TenantQuotaStatusApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("TenantResources"):
 		return &hostingv1alpha1.TenantResourcesApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("WarmGuests"):
+		return &hostingv1alpha1.WarmGuestsApplyConfiguration{}
+	case v1alpha1.SchemeGroupVersion.WithKind("WarmPoolStatus"):
+		return &hostingv1alpha1.WarmPoolStatusApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("Workload"):
 		return &hostingv1alpha1.WorkloadApplyConfiguration{}
 	case v1alpha1.SchemeGroupVersion.WithKind("WorkloadPort"):

@@ -28,6 +28,7 @@ var columns = registry.Columns{
 		{Name: "Region", Description: "Region of the provider.", Cell: func(o runtime.Object) string { return registry.OrNone(offer(o).Spec.Region) }},
 		{Name: "Requesters", Description: "Accounts that can request guests.", Account: true, Cell: requesters},
 		{Name: "DID", Description: "DID of the account that makes the offer.", Cell: func(o runtime.Object) string { return registry.OrNone(offer(o).Status.DID) }},
+		{Name: "Warm", Description: "Ready and desired guests of the warm pool.", Cell: warm},
 	},
 }
 
@@ -72,4 +73,12 @@ func ready(o runtime.Object) string {
 		status += ",Draining"
 	}
 	return status
+}
+
+func warm(o runtime.Object) string {
+	pool := offer(o).Status.WarmPool
+	if pool == nil {
+		return registry.OrNone("")
+	}
+	return strconv.Itoa(int(pool.Ready)) + "/" + strconv.Itoa(int(pool.Desired))
 }

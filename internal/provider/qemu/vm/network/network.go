@@ -60,12 +60,21 @@ type Network struct {
 
 	outbound *semaphore.Weighted
 	flows    flowTable
+
+	added chan forwarding // listeners from Forward
+	ended chan struct{}   // closed when Run no longer accepts listeners
+}
+
+// forwarding is a listener on the host and the machine's port that it forwards to.
+type forwarding struct {
+	listener net.Listener
+	port     uint16
 }
 
 // New creates a Network. Run releases its resources when it returns.
 func New(c Config) (*Network, error) {
 	n := &Network{config: c, link: channel.New(queued, mtu+14, gatewayMAC), dial: (&net.Dialer{Timeout: dialTimeout}).DialContext}
-	n.outbound = n.newSlots()
+	n.outbound, n.added, n.ended = n.newSlots(), make(chan forwarding), make(chan struct{})
 	n.flows = flowTable{limit: (c.Connections + 3) / 4, idle: idle, open: map[*flow]struct{}{}}
 	n.stack = stack.New(stack.Options{
 		NetworkProtocols:   []stack.NetworkProtocolFactory{ipv4.NewProtocol, arp.NewProtocol},
@@ -99,18 +108,24 @@ func New(c Config) (*Network, error) {
 // Run serves the machine at the other end of wire until wire is closed or ctx is canceled.
 func (n *Network) Run(ctx context.Context, wire net.Conn) error {
 	g, ctx := errgroup.WithContext(ctx)
-	stop := context.AfterFunc(ctx, func() {
-		_ = wire.Close() // Closing the connection interrupts pending reads.
-		for l := range n.config.Listeners {
-			_ = l.Close()
-		}
-	})
-	defer stop()
+	context.AfterFunc(ctx, func() { _ = wire.Close() }) // Closing the connection interrupts pending reads.
 	g.Go(func() error { return n.receive(ctx, wire) })
 	g.Go(func() error { return n.send(ctx, wire) })
-	for l, port := range n.config.Listeners {
+	forward := func(l net.Listener, port uint16) {
+		context.AfterFunc(ctx, func() { _ = l.Close() })
 		g.Go(func() error { return n.forward(ctx, l, port) })
 	}
+	for l, port := range n.config.Listeners {
+		forward(l, port)
+	}
+	for ctx.Err() == nil {
+		select {
+		case f := <-n.added:
+			forward(f.listener, f.port)
+		case <-ctx.Done():
+		}
+	}
+	close(n.ended)
 	err := g.Wait()
 	n.flows.closeAll()
 	n.stack.Close()
@@ -118,6 +133,15 @@ func (n *Network) Run(ctx context.Context, wire net.Conn) error {
 		return nil
 	}
 	return err
+}
+
+// Forward adds an entry to Config.Listeners. It blocks until Run has started. The Network closes the listener.
+func (n *Network) Forward(l net.Listener, port uint16) {
+	select {
+	case n.added <- forwarding{l, port}:
+	case <-n.ended:
+		_ = l.Close() // it has no connections
+	}
 }
 
 // errEnded means that the connection to the machine is closed.

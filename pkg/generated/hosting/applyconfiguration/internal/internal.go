@@ -95,6 +95,12 @@ var schemaYAML = typed.YAMLObject(`types:
           elementType:
             scalar: string
           elementRelationship: atomic
+    - name: warmPool
+      type:
+        list:
+          elementType:
+            namedType: computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.WarmGuests
+          elementRelationship: atomic
 - name: computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.ComputeOfferStatus
   map:
     fields:
@@ -118,6 +124,9 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: offering
       type:
         namedType: computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.RecordReference
+    - name: warmPool
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.WarmPoolStatus
 - name: computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.Drain
   map:
     fields:
@@ -432,6 +441,33 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: storage
       type:
         namedType: io.k8s.apimachinery.pkg.api.resource.Quantity
+- name: computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.WarmGuests
+  map:
+    fields:
+    - name: guests
+      type:
+        scalar: numeric
+      default: 0
+    - name: image
+      type:
+        scalar: string
+    - name: size
+      type:
+        namedType: computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.GuestSize
+- name: computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.WarmPoolStatus
+  map:
+    fields:
+    - name: desired
+      type:
+        scalar: numeric
+      default: 0
+    - name: host
+      type:
+        scalar: string
+    - name: ready
+      type:
+        scalar: numeric
+      default: 0
 - name: computer.socialweb.infra-apiserver.pkg.apis.hosting.v1alpha1.Workload
   map:
     fields:

@@ -38,6 +38,10 @@ type ComputeOfferSpecApplyConfiguration struct {
 	// drain stops accepting new guests and schedules the deletion of existing guests. Their requesters are
 	// notified in advance. If omitted, guests keep running.
 	Drain *DrainApplyConfiguration `json:"drain,omitempty"`
+	// warmPool lists the guests that the provider boots in advance, at most 16 entries. A request for the
+	// same image and size gets one of them. They use only the capacity that rented guests leave free, and
+	// earlier entries take precedence. If omitted, each guest boots when it is requested.
+	WarmPool []WarmGuestsApplyConfiguration `json:"warmPool,omitempty"`
 }
 
 // ComputeOfferSpecApplyConfiguration constructs a declarative configuration of the ComputeOfferSpec type for use with
@@ -146,5 +150,18 @@ func (b *ComputeOfferSpecApplyConfiguration) WithKeepUnreachableSeconds(value in
 // If called multiple times, the Drain field is set to the value of the last call.
 func (b *ComputeOfferSpecApplyConfiguration) WithDrain(value *DrainApplyConfiguration) *ComputeOfferSpecApplyConfiguration {
 	b.Drain = value
+	return b
+}
+
+// WithWarmPool adds the given value to the WarmPool field in the declarative configuration
+// and returns the receiver, so that objects can be build by chaining "With" function invocations.
+// If called multiple times, values provided by each call will be appended to the WarmPool field.
+func (b *ComputeOfferSpecApplyConfiguration) WithWarmPool(values ...*WarmGuestsApplyConfiguration) *ComputeOfferSpecApplyConfiguration {
+	for i := range values {
+		if values[i] == nil {
+			panic("nil value passed to WithWarmPool")
+		}
+		b.WarmPool = append(b.WarmPool, *values[i])
+	}
 	return b
 }

@@ -19,7 +19,9 @@ type ComputeOfferStatusApplyConfiguration struct {
 	Offering *RecordReferenceApplyConfiguration `json:"offering,omitempty"`
 	// guests is the current number of guests of the offer.
 	Guests *int32 `json:"guests,omitempty"`
-	// conditions of the offer: Ready, RecoveryNeeded and Isolated.
+	// warmPool is the state of the warm pool. The hosting controller writes it.
+	WarmPool *WarmPoolStatusApplyConfiguration `json:"warmPool,omitempty"`
+	// conditions of the offer: Ready, RecoveryNeeded, Isolated and WarmPoolReady.
 	Conditions []v1.ConditionApplyConfiguration `json:"conditions,omitempty"`
 }
 
@@ -58,6 +60,14 @@ func (b *ComputeOfferStatusApplyConfiguration) WithOffering(value *RecordReferen
 // If called multiple times, the Guests field is set to the value of the last call.
 func (b *ComputeOfferStatusApplyConfiguration) WithGuests(value int32) *ComputeOfferStatusApplyConfiguration {
 	b.Guests = &value
+	return b
+}
+
+// WithWarmPool sets the WarmPool field in the declarative configuration to the given value
+// and returns the receiver, so that objects can be built by chaining "With" function invocations.
+// If called multiple times, the WarmPool field is set to the value of the last call.
+func (b *ComputeOfferStatusApplyConfiguration) WithWarmPool(value *WarmPoolStatusApplyConfiguration) *ComputeOfferStatusApplyConfiguration {
+	b.WarmPool = value
 	return b
 }
 

@@ -1,0 +1,46 @@
+package agent
+
+import (
+	"context"
+	"path/filepath"
+
+	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/atomicfile"
+	"socialweb.computer/infra-apiserver/internal/guest/cloudinit"
+)
+
+// awaitHandOver reports when a pooled guest has finished booting, and then accepts one hand-over.
+func (a *Agent) awaitHandOver(ctx context.Context) {
+	if command := cloudinit.AwaitBootCommand(); a.System && command != nil {
+		if _, err := a.processes.Capture(ctx, command[0], command[1:]...); err != nil && ctx.Err() == nil {
+			a.log.Error(err, "Failed to wait for cloud-init")
+		}
+	}
+	a.Notify(guest.HostMessage{Ready: true})
+	select {
+	case <-ctx.Done():
+	case metaData := <-a.MetaData:
+		if err := a.replaceSeed(metaData); err != nil { // The host restarts a guest that does not reply.
+			a.log.Error(err, "Failed to apply the hand-over")
+			return
+		}
+		a.Notify(guest.HostMessage{HandedOver: true})
+	}
+}
+
+// replaceSeed applies the keys and the hostname of new meta-data. It stores the meta-data first, because the
+// agent can restart without the machine.
+func (a *Agent) replaceSeed(metaData string) error {
+	if err := atomicfile.Write(filepath.Join(a.Seed.dir, "meta-data"), []byte(metaData), 0o644); err != nil {
+		return err
+	}
+	seed, err := ReadSeed(a.Seed.dir)
+	if err != nil {
+		return err
+	}
+	a.name(seed.Hostname)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.Seed.PublicKeys = seed.PublicKeys
+	return nil
+}

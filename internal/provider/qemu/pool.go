@@ -1,0 +1,46 @@
+package qemu
+
+import (
+	"context"
+	"encoding/json"
+
+	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
+	"socialweb.computer/infra-apiserver/pkg/provider"
+)
+
+var _ local.Warmer = (*kind)(nil)
+
+// Ready implements local.Warmer.
+func (*kind) Ready(dir string) bool { return vm.Ready(dir) && !vm.Paused(dir) }
+
+// HandOver implements local.Warmer.
+func (k *kind) HandOver(ctx context.Context, g *local.Guest) error {
+	meta, err := metaData(g)
+	if err != nil {
+		return err
+	}
+	m, err := k.machine(g)
+	if err != nil {
+		return err
+	}
+	return vm.HandOver(ctx, g.Dir, &vm.Identity{Ports: m.Ports, MetaData: string(meta)})
+}
+
+// metaData returns the meta-data of a guest's seed. A guest from a pool keeps the instance ID of its first
+// boot, because cloud-init replaces the host keys of a new instance.
+func metaData(g *local.Guest) ([]byte, error) {
+	meta, err := provider.MetaData(g.PlannedGuest, g.SSHAuthorizedKeys, g.Boot)
+	if err != nil || g.PoolName == "" {
+		return meta, err
+	}
+	var fields map[string]any
+	if err := json.Unmarshal(meta, &fields); err != nil {
+		return nil, err
+	}
+	fields["instance-id"] = g.PoolName
+	if g.Pooled {
+		fields["infra-pooled"] = true
+	}
+	return json.Marshal(fields)
+}

@@ -1,0 +1,60 @@
+package validation
+
+import (
+	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/apimachinery/pkg/util/validation/field"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
+)
+
+func validateWarmPool(spec *hosting.ComputeOfferSpec, path *field.Path) field.ErrorList {
+	if n := len(spec.WarmPool); n > MaxWarmPoolEntries {
+		return field.ErrorList{field.TooMany(path, n, MaxWarmPoolEntries)}
+	}
+	var errs field.ErrorList
+	for i, w := range spec.WarmPool {
+		at := path.Index(i)
+		if w.Guests < 1 || w.Guests > MaxWarmGuests {
+			errs = append(errs, field.Invalid(at.Child("guests"), w.Guests, fmt.Sprintf("must be 1 to %d: remove the entry to keep no guests ready", MaxWarmGuests)))
+		}
+		if w.Image != "" && !slices.ContainsFunc(spec.Images, func(i hosting.OfferedImage) bool { return i.Name == w.Image }) {
+			errs = append(errs, field.Invalid(at.Child("image"), shorten(w.Image), "the offer has no such image: use a name from images, or omit it for the first image"))
+		}
+		if w.Size != nil {
+			errs = append(errs, validateWarmSize(w.Size, spec.LargestGuest, at.Child("size"))...)
+		}
+	}
+	return errs
+}
+
+// validateWarmSize rejects a size that no request can have. largest may be nil.
+func validateWarmSize(size, largest *hosting.GuestSize, path *field.Path) field.ErrorList {
+	errs := validation.ValidateResources(size.CPU, size.Memory, size.Storage, path)
+	if largest == nil {
+		return errs
+	}
+	check := func(name string, value, limit *resource.Quantity) {
+		if value != nil && limit != nil && value.Cmp(*limit) > 0 {
+			errs = append(errs, field.Invalid(path.Child(name), value.String(), fmt.Sprintf("exceeds largestGuest.%s, so no request can use it: specify at most %s", name, limit)))
+		}
+	}
+	check("cpu", size.CPU, largest.CPU)
+	check("memory", size.Memory, largest.Memory)
+	check("storage", size.Storage, largest.Storage)
+	return errs
+}
+
+func validateWarmPoolStatus(s *hosting.WarmPoolStatus, path *field.Path) field.ErrorList {
+	if s == nil {
+		return nil
+	}
+	return slices.Concat(
+		validateText(s.Host, MaxName, path.Child("host")),
+		validateNotNegative(int64(s.Desired), path.Child("desired")),
+		validateNotNegative(int64(s.Ready), path.Child("ready")),
+	)
+}
