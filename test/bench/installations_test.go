@@ -102,29 +102,38 @@ func (two *twoInstallations) cpu(b *testing.B) time.Duration {
 
 // requestShell creates an Infra with one contract, and returns when a command has run in its guest.
 func (e *env) requestShell(ctx context.Context, name string) error {
-	if err := e.contracts(ctx, name, 1); err != nil {
+	login, err := e.requestLogin(ctx, name)
+	if err != nil {
 		return err
+	}
+	return runCommand(ctx, login)
+}
+
+// requestLogin creates an Infra with one contract, and returns what is required to log in to its guest.
+func (e *env) requestLogin(ctx context.Context, name string) (login client.Config, err error) {
+	if err := e.contracts(ctx, name, 1); err != nil {
+		return login, err
 	}
 	c, err := e.reachable(ctx, "infra-"+name+"-c0")
 	if err != nil {
-		return err
+		return login, err
 	}
 	key, err := newKey()
 	if err != nil {
-		return err
+		return login, err
 	}
 	request := &v1alpha1.SSHCertificateRequest{Spec: v1alpha1.SSHCertificateRequestSpec{PublicKey: string(ssh.MarshalAuthorizedKey(key.PublicKey()))}}
 	if err := e.client.SocialwebV1alpha1().RESTClient().Post().Resource("computecontracts").Name(c.Name).SubResource("ssh").Body(request).Do(ctx).Into(request); err != nil {
-		return err
+		return login, err
 	}
 	certificate, _, _, _, err := ssh.ParseAuthorizedKey([]byte(request.Status.Certificate))
 	if err != nil {
-		return err
+		return login, err
 	}
 	if key, err = ssh.NewCertSigner(certificate.(*ssh.Certificate), key); err != nil {
-		return err
+		return login, err
 	}
-	return runCommand(ctx, client.Config{Endpoint: c.Status.Endpoint, HostKeys: c.Status.SSHHostKeys, Signer: key})
+	return client.Config{Endpoint: c.Status.Endpoint, HostKeys: c.Status.SSHHostKeys, Signer: key}, nil
 }
 
 func newKey() (ssh.Signer, error) {

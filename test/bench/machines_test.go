@@ -1,0 +1,331 @@
+package bench
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/crypto/ssh"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
+	"socialweb.computer/infra-apiserver/test/bench/measure"
+)
+
+const (
+	// bootTimeout is enough for an emulated boot of Debian.
+	bootTimeout = 15 * time.Minute
+	// sinkPort is the machine's port that receives the transfers.
+	sinkPort = 8080
+)
+
+var (
+	machineRows []measure.Row
+	// accelerator is the one that both sides of a row use.
+	accelerator string
+)
+
+// BenchmarkMachines compares the qemu provider with bare QEMU.
+func BenchmarkMachines(b *testing.B) {
+	build(b)
+	var err error
+	accelerator, err = vm.Accelerator(b.Context(), 0)
+	require.NoError(b, err)
+	for _, c := range []struct {
+		name    string
+		measure func(*testing.B) measure.Row
+	}{{"WarmPool", warmPoolRow}, {"Network", networkRow}} {
+		b.Run(c.name, func(b *testing.B) {
+			row := c.measure(b)
+			row.Log(b)
+			machineRows = append(machineRows, row)
+		})
+	}
+}
+
+// warmPoolRow boots Debian once for each side.
+func warmPoolRow(b *testing.B) measure.Row {
+	b.Helper()
+	path, dir := machineImage(b, "cloud.qcow2"), b.TempDir()
+	cold := bootDebian(b, path)
+
+	image, err := dev.PinImage(path)
+	require.NoError(b, err)
+	startMachines(b, dir) // Its cleanup stops the machines that the controller leaves behind.
+	two := startTwoInstallations(b, &hosting.ComputeOfferSpec{
+		Provider: qemu.Name, Images: []hosting.OfferedImage{image}, WarmPool: []hosting.WarmGuests{{Guests: 1}},
+	}, func(string) []string { return []string{"--qemu-guests-dir", dir} })
+	offers := two.hosting.ComputeOffers()
+	testwait.Within(b, bootTimeout, "the warm pool", func() error {
+		time.Sleep(idlePeriod) // Frequent polling would slow down the boot.
+		o, err := offers.Get(b.Context(), "bench", metav1.GetOptions{})
+		if err == nil && !meta.IsStatusConditionTrue(o.Status.Conditions, hosting.ConditionWarmPoolReady) {
+			err = fmt.Errorf("conditions: %+v", o.Status.Conditions)
+		}
+		return err
+	})
+
+	begin := time.Now()
+	login, err := two.requester.requestLogin(b.Context(), "warm")
+	require.NoError(b, err)
+	reachable := time.Since(begin)
+	require.NoError(b, runAsRoot(login.Endpoint, login.Signer, "true", testwait.Patience))
+	warm := time.Since(begin)
+
+	_, err = offers.Patch(b.Context(), "bench", types.MergePatchType, []byte(`{"spec":{"warmPool":null}}`), metav1.PatchOptions{})
+	require.NoError(b, errors.Join(err, two.requester.remove(b.Context(), "warm")))
+	return measure.Row{
+		What: "Request to shell for a Debian machine from a warm pool, between two installations", Ours: measure.Round(warm).String(),
+		Theirs: "a cold boot under bare QEMU: " + measure.Round(cold).String(), Ratio: warm.Seconds() / cold.Seconds(), Goal: "≤ 0.1",
+		Where: fmt.Sprintf("%s for the market and the hand-over, and %s for the login to OpenSSH", measure.Round(reachable), measure.Round(warm-reachable)),
+	}
+}
+
+// bootDebian returns how long bare QEMU takes from its start to the first login. The machine has the default
+// size of a guest.
+func bootDebian(b *testing.B, image string) time.Duration {
+	b.Helper()
+	key, err := newKey()
+	require.NoError(b, err)
+	seed, disk, port := b.TempDir(), filepath.Join(b.TempDir(), "disk.qcow2"), reservePort(b)
+	userData := fmt.Sprintf("#cloud-config\ndisable_root: false\nssh_authorized_keys: [%q]\n", authorizedKey(key))
+	require.NoError(b, errors.Join(
+		os.WriteFile(filepath.Join(seed, "meta-data"), []byte("instance-id: bare\n"), 0o600),
+		os.WriteFile(filepath.Join(seed, "user-data"), []byte(userData), 0o600),
+		exec.Command("qemu-img", "create", "-q", "-f", "qcow2", "-F", "qcow2", "-b", image, disk, "10G").Run(),
+	))
+	begin := time.Now()
+	_, stop := startBareQEMU(b, fmt.Sprintf("hostfwd=tcp:127.0.0.1:%d-:22", port), "-device", "VGA",
+		"-drive", "if=virtio,format=qcow2,file="+disk, "-drive", "if=virtio,driver=vvfat,readonly=on,label=cidata,dir="+seed)
+	defer stop()
+	awaitLogin(b, fmt.Sprint("127.0.0.1:", port), key, "true", bootTimeout)
+	return time.Since(begin)
+}
+
+// networkRow sends the same data to two machines with the same kernel and programs.
+func networkRow(b *testing.B) measure.Row {
+	b.Helper()
+	key, err := newKey()
+	require.NoError(b, err)
+	dir := b.TempDir()
+	g := startSmallMachine(b, startMachines(b, dir), key)
+	guestDir := filepath.Join(dir, "deployments", "default", "sink", "guests", g.Name)
+	address := func(e hosting.GuestEndpoint) string { return net.JoinHostPort(e.Address, strconv.Itoa(int(e.Port))) }
+
+	disk, sshPort, port := filepath.Join(b.TempDir(), "disk.raw"), reservePort(b), reservePort(b)
+	require.NoError(b, exec.Command("mke2fs", "-q", "-F", "-t", "ext4", disk, "128M").Run())
+	n := &guest.Network
+	bare, _ := startBareQEMU(b,
+		fmt.Sprintf("net=%s,host=%s,hostfwd=tcp:127.0.0.1:%d-%s:%d,hostfwd=tcp:127.0.0.1:%d-%[4]s:%[7]d", n.Prefix, n.Gateway, sshPort, n.Address, guest.MachinePort, port, sinkPort),
+		"-kernel", filepath.Join(guestDir, "vmlinuz"), "-initrd", filepath.Join(guestDir, "initrd"), "-append", "console=ttyS0 panic=-1 quiet",
+		"-drive", "if=virtio,format=raw,file="+disk,
+		"-chardev", "file,id=line,path=/dev/null", "-device", "virtio-serial-pci", "-device", "virtserialport,chardev=line,name="+guest.MachineLine)
+
+	// The sink replies with the number of bytes that it has received.
+	sink := fmt.Sprintf(`echo 'busybox dd of=/dev/null bs=256k status=noxfer 2>/dev/null; busybox awk "/^rchar/ {print \$2}" /proc/$$/io' > /sink
+		busybox setsid nc -ll -p %d -e sh /sink < /dev/null > /dev/null 2>&1 &
+		until busybox netstat -ltn | busybox grep -q :%[1]d; do sleep 1; done`, sinkPort)
+	awaitLogin(b, address(g.Endpoints[0]), key, sink, testwait.Patience)
+	awaitLogin(b, fmt.Sprint("127.0.0.1:", sshPort), key, sink, testwait.Patience)
+
+	supervisor, emulator := machineProcesses(b, guestDir)
+	before := cpuOf(b, supervisor)
+	const warm, samples = 2, 11
+	times := measure.Turns(b, warm, samples, stream(b, address(g.Endpoints[1]), supervisor, emulator), stream(b, fmt.Sprint("127.0.0.1:", port), bare))
+	describe := func(t measure.Times) string {
+		return fmt.Sprintf("%.0f MiB per CPU second", float64(streamMiB())/t.Median().Seconds())
+	}
+	return measure.Row{
+		What: "CPU time of QEMU and `infra-vm` for TCP into a machine", Ours: describe(times[0]), Theirs: "`-netdev user`: " + describe(times[1]),
+		Ratio: times[0].Median().Seconds() / times[1].Median().Seconds(), Goal: "≤ 1",
+		Where: fmt.Sprintf("`infra-vm` uses %s of the %s for %d MiB", measure.Round((cpuOf(b, supervisor)-before)/(warm+samples)), measure.Round(times[0].Mean()), streamMiB()),
+	}
+}
+
+// streamMiB returns the size of one transfer, which must take many ticks of the CPU clock.
+func streamMiB() int {
+	if accelerator == vm.Emulation {
+		return 32
+	}
+	return 512
+}
+
+// stream sends data to a sink, and returns the CPU time that the processes have used for it.
+func stream(b *testing.B, address string, pids ...int) measure.Side {
+	b.Helper()
+	cpu := func() (sum time.Duration) {
+		for _, pid := range pids {
+			sum += cpuOf(b, pid)
+		}
+		return sum
+	}
+	data := make([]byte, streamMiB()<<20)
+	return func(context.Context, int) (time.Duration, error) {
+		before := cpu()
+		conn, err := net.Dial("tcp", address)
+		if err != nil {
+			return 0, err
+		}
+		defer conn.Close() //nolint:errcheck // the sink has replied
+		_, err = conn.Write(data)
+		err = errors.Join(err, conn.(*net.TCPConn).CloseWrite())
+		reply, readErr := io.ReadAll(conn)
+		if received, _ := strconv.Atoi(strings.TrimSpace(string(reply))); received < len(data) {
+			err = errors.Join(err, readErr, fmt.Errorf("the sink at %s replied %q, want at least %d bytes", address, reply, len(data)))
+		}
+		return cpu() - before, err
+	}
+}
+
+func machineImage(b *testing.B, name string) string {
+	b.Helper()
+	path, err := filepath.Abs(filepath.Join("../../bin/machine", name))
+	require.NoError(b, err)
+	_, err = os.Stat(path)
+	require.NoError(b, err, "run make bin/machine/initrd bin/machine/cloud.qcow2")
+	return path
+}
+
+// startMachines returns a qemu provider that stops all machines in dir when the benchmark ends.
+func startMachines(b *testing.B, dir string) *local.Provider {
+	b.Helper()
+	p, err := qemu.New(qemu.Config{
+		Config: local.Config{Dir: dir, Agent: program("infra-guest"), StopGuestsOnExit: true}, Program: program("infra-vm"), Limits: qemu.DefaultLimits(),
+	})
+	require.NoError(b, err)
+	b.Cleanup(func() { require.NoError(b, p.Close()) })
+	return p
+}
+
+// startSmallMachine starts a guest that declares sinkPort, and waits until it runs.
+func startSmallMachine(b *testing.B, p *local.Provider, key ssh.Signer) (g provider.Guest) {
+	b.Helper()
+	d := &provider.Deployment{Ref: provider.Ref{Workspace: "default", Name: "sink", Identity: "sink"}, Spec: &hosting.ManagedDeploymentSpec{
+		SSHAuthorizedKeys: []string{authorizedKey(key)},
+		Workloads:         []hosting.Workload{{Name: "main", Image: "file://" + machineImage(b, ""), Ports: []hosting.WorkloadPort{{Name: "sink", Port: sinkPort}}}},
+	}}
+	require.NoError(b, p.Apply(b.Context(), d, provider.NewPlan(d), 1))
+	testwait.Until(b, "the machine", func() error {
+		o, err := p.Observe(b.Context(), d.Ref)
+		require.NoError(b, err)
+		if g = o.Guests[0]; g.Phase != hosting.GuestRunning {
+			return fmt.Errorf("guest: %+v", g)
+		}
+		return nil
+	})
+	return g
+}
+
+// machineProcesses returns the process IDs of infra-vm and QEMU for a guest's directory.
+func machineProcesses(b *testing.B, dir string) (supervisor, emulator int) {
+	b.Helper()
+	var record struct{ Process struct{ PID int } }
+	data, err := os.ReadFile(dir + ".json")
+	require.NoError(b, errors.Join(err, json.Unmarshal(data, &record)))
+	paths, err := filepath.Glob("/proc/[0-9]*/status")
+	require.NoError(b, err)
+	for _, path := range paths {
+		if status, err := os.ReadFile(path); err == nil && strings.Contains(string(status), fmt.Sprintf("\nPPid:\t%d\n", record.Process.PID)) {
+			emulator, err = strconv.Atoi(filepath.Base(filepath.Dir(path)))
+			require.NoError(b, err)
+		}
+	}
+	require.NotZero(b, emulator, "infra-vm has no child process")
+	return record.Process.PID, emulator
+}
+
+// startBareQEMU starts a machine with QEMU's user network, which has no access to the outside.
+func startBareQEMU(b *testing.B, network string, args ...string) (pid int, stop func()) {
+	b.Helper()
+	cmd := exec.Command("qemu-system-x86_64", append([]string{
+		"-nodefaults", "-no-user-config", "-display", "none", "-serial", "null", "-machine", "q35", "-accel", accelerator, "-cpu", "max", "-m", "1024",
+		"-netdev", "user,id=network,restrict=on," + network, "-device", "virtio-net-pci,netdev=network,romfile=", "-device", "virtio-rng-pci",
+	}, args...)...)
+	cmd.Stderr = os.Stderr
+	require.NoError(b, cmd.Start())
+	stop = func() { _, _ = cmd.Process.Kill(), cmd.Wait() } // Both fail if it has stopped already.
+	b.Cleanup(stop)
+	return cmd.Process.Pid, stop
+}
+
+func authorizedKey(key ssh.Signer) string {
+	return strings.TrimSpace(string(ssh.MarshalAuthorizedKey(key.PublicKey())))
+}
+
+// awaitLogin tries once a second to run a command, until it succeeds.
+func awaitLogin(b *testing.B, address string, key ssh.Signer, command string, timeout time.Duration) {
+	b.Helper()
+	testwait.Within(b, timeout, "a login at "+address, func() error {
+		err := runAsRoot(address, key, command, 3*time.Second)
+		if err != nil {
+			time.Sleep(time.Second)
+		}
+		return err
+	})
+}
+
+// runAsRoot logs in as any SSH client does, so an image's OpenSSH serves the session.
+func runAsRoot(address string, key ssh.Signer, command string, greetingTimeout time.Duration) error {
+	conn, err := net.Dial("tcp", address)
+	if err != nil {
+		return err
+	}
+	defer conn.Close() //nolint:errcheck // the command has its own result
+	// QEMU accepts a connection even if the machine does not, so an attempt without a greeting must end early.
+	noGreeting := time.AfterFunc(greetingTimeout, func() { _ = conn.Close() })
+	defer noGreeting.Stop()
+	c, channels, requests, err := ssh.NewClientConn(&greetedConn{conn, noGreeting}, address, &ssh.ClientConfig{
+		User: "root", Auth: []ssh.AuthMethod{ssh.PublicKeys(key)}, HostKeyCallback: ssh.InsecureIgnoreHostKey(),
+	})
+	if err != nil {
+		return err
+	}
+	session, err := ssh.NewClient(c, channels, requests).NewSession()
+	if err != nil {
+		return err
+	}
+	return session.Run(command)
+}
+
+// greetedConn stops a timer when it receives data.
+type greetedConn struct {
+	net.Conn
+	timer *time.Timer
+}
+
+func (c *greetedConn) Read(p []byte) (int, error) {
+	defer c.timer.Stop()
+	return c.Conn.Read(p)
+}
+
+func machinesSection() *measure.Section {
+	how := "use KVM"
+	if accelerator == vm.Emulation {
+		how = "are emulated, because KVM is unavailable"
+	}
+	return &measure.Section{
+		Title: measure.Machines, Rows: machineRows,
+		Intro: fmt.Sprintf("Measured on %s:\nthe `qemu` provider against bare QEMU. All machines %s. The row for the warm pool has one sample\n"+
+			"for each side, and ends with a command through the image's OpenSSH. It uses the installations of the previous section.", machine, how),
+	}
+}
