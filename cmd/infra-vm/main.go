@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"runtime"
 	"syscall"
 	"time"
 
@@ -28,6 +29,8 @@ func main() {
 		flag.Usage()
 		os.Exit(2)
 	}
+	// The network passes each frame through several goroutines. On one thread, that requires no wake-ups.
+	runtime.GOMAXPROCS(1)
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
 	defer stop()
 	if err := vm.Run(ctx, c); err != nil {

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm/network"
 )
 
 // The descriptors that QEMU inherits. The lock of the directory is held until both processes have
@@ -89,7 +90,8 @@ func (m *Machine) command(config *Config) *command {
 		"-chardev", fmt.Sprintf("socket,id=monitor,fd=%d", monitorFD), "-mon", "chardev=monitor,mode=control",
 		"-chardev", fmt.Sprintf("socket,id=console,fd=%d", consoleFD), "-serial", "chardev:console",
 		"-chardev", fmt.Sprintf("socket,id=line,fd=%d", lineFD), "-device", "virtio-serial-pci", "-device", "virtserialport,chardev=line,name="+guest.MachineLine,
-		"-netdev", fmt.Sprintf("socket,id=network,fd=%d", networkFD), "-device", "virtio-net-pci,netdev=network,romfile=,mac="+mac,
+		"-netdev", fmt.Sprintf("socket,id=network,fd=%d", networkFD),
+		"-device", fmt.Sprintf("virtio-net-pci,netdev=network,romfile=,mac=%s,host_mtu=%d", mac, network.MTU(config.Limits.Bandwidth)),
 		"-device", "virtio-rng-pci",
 	)
 	c.addJSON("-object", object{

@@ -14,23 +14,29 @@ import (
 	"gvisor.dev/gvisor/pkg/tcpip/stack"
 )
 
-// maxFrame is larger than any frame that the machine may send.
-const maxFrame = 64 << 10
+const (
+	// maxFrame is the size of the largest frame that QEMU passes on.
+	maxFrame = 68 << 10
+	// batchSize is the size at which no further frame is added to a write.
+	batchSize = 64 << 10
+	// maxBatch is the maximum size of a write.
+	maxBatch = batchSize + 4 + maxFrame
+)
 
 // newLimiter returns the limiter for one direction. It allows a burst of a tenth of a second.
 func (n *Network) newLimiter() *rate.Limiter {
 	if n.config.Bandwidth == 0 {
 		return rate.NewLimiter(rate.Inf, 0)
 	}
-	return rate.NewLimiter(rate.Limit(n.config.Bandwidth), max(maxFrame, int(n.config.Bandwidth/10)))
+	return rate.NewLimiter(rate.Limit(n.config.Bandwidth), max(maxBatch, int(n.config.Bandwidth/10)))
 }
 
 // receive reads frames from QEMU and passes them to the stack. QEMU prefixes each frame with its length as a
 // 4-byte big-endian integer.
 func (n *Network) receive(ctx context.Context, wire net.Conn) error {
 	in, limiter := bufio.NewReaderSize(wire, maxFrame), n.newLimiter()
+	var size [4]byte
 	for {
-		var size [4]byte
 		if _, err := io.ReadFull(in, size[:]); err != nil {
 			return ended(err)
 		}
@@ -38,35 +44,53 @@ func (n *Network) receive(ctx context.Context, wire net.Conn) error {
 		if length > maxFrame {
 			return fmt.Errorf("virtual machine network: invalid frame length of %d bytes", length)
 		}
-		frame := make([]byte, length)
-		if _, err := io.ReadFull(in, frame); err != nil {
+		frame := buffer.NewViewSize(int(length))
+		_, err := io.ReadFull(in, frame.AsSlice())
+		if err == nil {
+			err = limiter.WaitN(ctx, frame.Size())
+		}
+		if err != nil {
+			frame.Release()
 			return ended(err)
 		}
-		if err := limiter.WaitN(ctx, len(frame)); err != nil {
-			return ended(err)
-		}
-		packet := stack.NewPacketBuffer(stack.PacketBufferOptions{Payload: buffer.MakeWithData(frame)})
+		packet := stack.NewPacketBuffer(stack.PacketBufferOptions{Payload: buffer.MakeWithView(frame)})
 		n.link.InjectInbound(0, packet)
 		packet.DecRef()
 	}
 }
 
+// send passes the stack's frames to QEMU. It writes the frames that are waiting with one system call.
 func (n *Network) send(ctx context.Context, wire net.Conn) error {
-	for limiter := n.newLimiter(); ; {
+	var batch []byte
+	for limiter := n.newLimiter(); ; batch = batch[:0] {
 		packet := n.link.ReadContext(ctx)
 		if packet == nil {
 			return ended(ctx.Err())
 		}
-		frame := packet.ToView().AsSlice()
-		_, err := wire.Write(append(binary.BigEndian.AppendUint32(make([]byte, 0, 4+len(frame)), uint32(len(frame))), frame...))
-		packet.DecRef()
+		for ; packet != nil; packet = n.link.Read() {
+			batch = appendFrame(batch, packet)
+			packet.DecRef()
+			if len(batch) >= batchSize {
+				break
+			}
+		}
+		_, err := wire.Write(batch)
 		if err == nil {
-			err = limiter.WaitN(ctx, len(frame))
+			err = limiter.WaitN(ctx, len(batch))
 		}
 		if err != nil {
 			return ended(err)
 		}
 	}
+}
+
+// appendFrame appends the length and the content of a frame.
+func appendFrame(batch []byte, packet *stack.PacketBuffer) []byte {
+	batch = binary.BigEndian.AppendUint32(batch, uint32(packet.Size()))
+	for _, part := range packet.AsSlices() {
+		batch = append(batch, part...)
+	}
+	return batch
 }
 
 // ended converts the error that closed the connection to errEnded. It keeps the cause only if it is unexpected.

@@ -134,3 +134,11 @@ func TestBandwidthIsLimited(t *testing.T) {
 		}
 	})
 }
+
+func TestALowBandwidthLimitsTheMTU(t *testing.T) {
+	for bandwidth, want := range map[int64]int{0: 65520, 125e6: 65520, 1e6: 10000, 1e4: 1500} {
+		if got := MTU(bandwidth); got != want {
+			t.Errorf("MTU(%d) = %d, want %d", bandwidth, got, want)
+		}
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
 	"gvisor.dev/gvisor/pkg/tcpip"
+	"gvisor.dev/gvisor/pkg/tcpip/header"
 	"gvisor.dev/gvisor/pkg/tcpip/link/channel"
 	"gvisor.dev/gvisor/pkg/tcpip/link/ethernet"
 	"gvisor.dev/gvisor/pkg/tcpip/network/arp"
@@ -31,8 +32,18 @@ const (
 	gatewayMAC = "\x02\x00\x00\x00\x00\x01"
 	// queued is the maximum number of frames that can wait for the machine to read them.
 	queued = 1024
-	mtu    = 1500
+	// minMTU is the MTU of Ethernet. maxMTU is close to the largest IPv4 packet.
+	minMTU, maxMTU = 1500, 65520
 )
+
+// MTU returns the MTU of the link for a Config.Bandwidth. Large frames save CPU time in the machine, in QEMU and
+// in this process, and never leave the host. With a low limit, a frame must still pass within 10 milliseconds.
+func MTU(bandwidth int64) int {
+	if bandwidth == 0 {
+		return maxMTU
+	}
+	return int(min(max(bandwidth/100, minMTU), maxMTU))
+}
 
 // Config configures a Network.
 type Config struct {
@@ -73,13 +84,15 @@ type forwarding struct {
 
 // New creates a Network. Run releases its resources when it returns.
 func New(c Config) (*Network, error) {
-	n := &Network{config: c, link: channel.New(queued, mtu+14, gatewayMAC), dial: (&net.Dialer{Timeout: dialTimeout}).DialContext}
+	n := &Network{config: c, link: channel.New(queued, uint32(MTU(c.Bandwidth)+header.EthernetMinimumSize), gatewayMAC), dial: (&net.Dialer{Timeout: dialTimeout}).DialContext}
 	n.outbound, n.added, n.ended = n.newSlots(), make(chan forwarding), make(chan struct{})
 	n.flows = flowTable{limit: (c.Connections + 3) / 4, idle: idle, open: map[*flow]struct{}{}}
 	n.stack = stack.New(stack.Options{
 		NetworkProtocols:   []stack.NetworkProtocolFactory{ipv4.NewProtocol, arp.NewProtocol},
 		TransportProtocols: []stack.TransportProtocolFactory{tcp.NewProtocol, udp.NewProtocol, icmp.NewProtocol4},
 	})
+	// The link is a socket, which cannot corrupt a frame. With segmentation offload, TCP passes many frames at once.
+	n.link.LinkEPCapabilities, n.link.SupportedGSOKind = stack.CapabilityRXChecksumOffload, stack.GVisorGSOSupported
 	gateway := guest.Network.Gateway
 	// The machine sends all traffic through the gateway, so this stack must answer for every destination address.
 	errs := []tcpip.Error{

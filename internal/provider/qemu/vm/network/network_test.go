@@ -25,7 +25,7 @@ import (
 // machine is the other end of a Network: a stack with the address that each machine has.
 func machine(t *testing.T, c Config, dial func(ctx context.Context, network, address string) (net.Conn, error)) *stack.Stack {
 	t.Helper()
-	m := &Network{link: channel.New(queued, mtu+14, "\x02\x00\x00\x00\x00\x02")}
+	m := &Network{link: channel.New(queued, minMTU+14, "\x02\x00\x00\x00\x00\x02")}
 	m.stack = stack.New(stack.Options{
 		NetworkProtocols:   []stack.NetworkProtocolFactory{ipv4.NewProtocol, arp.NewProtocol},
 		TransportProtocols: []stack.TransportProtocolFactory{tcp.NewProtocol, udp.NewProtocol},
