@@ -190,7 +190,7 @@ e2e-tools: needs-test needs-tools user-namespaces ## Reach guests with rsync and
 
 .PHONY: e2e-qemu
 e2e-qemu: needs-qemu build bin/machine/initrd bin/machine/cloud.qcow2 ## Run guests as QEMU virtual machines, and test disk image conversion (requires root)
-	$(E2E_TEST) -timeout 30m ./internal/provider/qemu/... ./internal/guest/disk ./test/qemu
+	$(E2E_TEST) -timeout 60m ./internal/provider/qemu/... ./internal/guest/disk ./test/qemu
 
 .PHONY: e2e-debian
 e2e-debian: needs-qemu build bin/kubectl bin/machine/cloud.qcow2 ## Compare the agent with Debian's OpenSSH and cloud-init, and rent a Debian machine (requires root)

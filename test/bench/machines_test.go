@@ -199,7 +199,7 @@ func stream(b *testing.B, address string, pids ...int) measure.Side {
 
 func machineImage(b *testing.B, name string) string {
 	b.Helper()
-	path, err := filepath.Abs(filepath.Join("../../bin/machine", name))
+	path, err := filepath.Abs(filepath.Join("..", "..", "bin", "machine", name))
 	require.NoError(b, err)
 	_, err = os.Stat(path)
 	require.NoError(b, err, "run make bin/machine/initrd bin/machine/cloud.qcow2")

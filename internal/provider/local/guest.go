@@ -51,7 +51,8 @@ type record struct {
 
 func (at deploymentDir) guest(name string) (*guest, error) {
 	g := &guest{dir: filepath.Join(at.guests(), name), step: at.step}
-	return g, g.read()
+	err := g.read()
+	return g, err
 }
 
 // read reads the guest's record. The record of a guest without one remains empty.

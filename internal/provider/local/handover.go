@@ -39,7 +39,8 @@ func (p *Provider) guestOrPooled(ctx context.Context, at deploymentDir, planned 
 			return nil, err
 		}
 	}
-	return g, g.moveRecordOut()
+	err = g.moveRecordOut()
+	return g, err
 }
 
 // takePooled moves a ready guest from one of a workspace's pools to dir. It does nothing if there is no such

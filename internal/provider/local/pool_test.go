@@ -127,7 +127,7 @@ func TestAGuestThatRefusesItsIdentityRestartsWithIt(t *testing.T) {
 	p := w.warmProvider()
 	p.kind.(*warmSandbox).handOver = errors.New("no reply")
 	w.fillPool(p)
-	before, hostKeys := w.pids(), (&guest{dir: filepath.Join(w.dir, "pools/default/offer/guests", w.pooled()[0])}).hostKeys()
+	before, hostKeys := w.pids(), (&guest{dir: filepath.Join(w.dir, "pools", "default", "offer", "guests", w.pooled()[0])}).hostKeys()
 	if err := apply(t, p, deployment(), 1); err != nil {
 		t.Fatal(err)
 	}
@@ -141,7 +141,7 @@ func TestAPooledGuestThatExitsIsReplacedAfterABackoff(t *testing.T) {
 	p := w.warmProvider(func(c *Config) { c.Clock = now })
 	w.fillPool(p)
 	first := w.pooled()
-	if err := find(filepath.Join(w.dir, "pools/default/offer/guests", first[0])).end(0); err != nil {
+	if err := find(filepath.Join(w.dir, "pools", "default", "offer", "guests", first[0])).end(0); err != nil {
 		t.Fatal(err)
 	}
 	if err := apply(t, p, deployment(), 1); err != nil {

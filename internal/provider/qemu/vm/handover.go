@@ -128,7 +128,7 @@ func (h *handOverServer) serve(running context.Context, l net.Listener) {
 			if err := h.accept(running, identity); err != nil {
 				reply.Error = err.Error()
 			}
-			_ = json.NewEncoder(conn).Encode(reply) // a provider that has crashed asks again
+			_ = json.NewEncoder(conn).Encode(reply) //nolint:errchkjson // a provider that has crashed asks again
 		}
 		_ = conn.Close()
 	}
