@@ -258,7 +258,8 @@ func machineProcesses(b *testing.B, dir string) (supervisor, emulator int) {
 func startBareQEMU(b *testing.B, network string, args ...string) (pid int, stop func()) {
 	b.Helper()
 	cmd := exec.Command("qemu-system-x86_64", append([]string{
-		"-nodefaults", "-no-user-config", "-display", "none", "-serial", "null", "-machine", "q35", "-accel", accelerator, "-cpu", "max", "-m", "1024",
+		"-nodefaults", "-no-user-config", "-display", "none", "-serial", "null", "-machine", "q35", "-accel", accelerator, "-m", "1024",
+		"-cpu", vm.CPUModel(accelerator),
 		"-netdev", "user,id=network,restrict=on," + network, "-device", "virtio-net-pci,netdev=network,romfile=", "-device", "virtio-rng-pci",
 	}, args...)...)
 	cmd.Stderr = os.Stderr

@@ -74,6 +74,15 @@ func (c *command) close() {
 	}
 }
 
+// CPUModel returns QEMU's CPU model for an accelerator. An emulated CPU does not announce fast string
+// instructions, because Linux then copies memory with them, and QEMU emulates them one byte at a time.
+func CPUModel(accelerator string) string {
+	if accelerator == Emulation {
+		return "max,erms=off,fsrm=off"
+	}
+	return "max"
+}
+
 // command returns the command line of QEMU. A machine that reboots exits, and the provider starts it
 // again as after a crash.
 func (m *Machine) command(config *Config) *command {
@@ -85,7 +94,7 @@ func (m *Machine) command(config *Config) *command {
 	}
 	c.add(
 		"-name", m.Name, "-nodefaults", "-no-user-config", "-display", "none", "-no-reboot",
-		"-machine", "q35", "-accel", accelerator, "-cpu", "max", "-smp", fmt.Sprint(m.CPUs), "-m", fmt.Sprint(m.Memory>>20),
+		"-machine", "q35", "-accel", accelerator, "-cpu", CPUModel(config.Accelerator), "-smp", fmt.Sprint(m.CPUs), "-m", fmt.Sprint(m.Memory>>20),
 		"-sandbox", "on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny",
 		"-chardev", fmt.Sprintf("socket,id=monitor,fd=%d", monitorFD), "-mon", "chardev=monitor,mode=control",
 		"-chardev", fmt.Sprintf("socket,id=console,fd=%d", consoleFD), "-serial", "chardev:console",
