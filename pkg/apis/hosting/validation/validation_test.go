@@ -194,6 +194,9 @@ func TestComputeOffer(t *testing.T) {
 			s.LargestGuest = &hosting.GuestSize{CPU: new(resource.MustParse("2"))}
 			s.WarmPool = []hosting.WarmGuests{{Guests: 1, Size: &hosting.GuestSize{CPU: new(resource.MustParse("3"))}}}
 		}, invalid, "spec.warmPool[0].size.cpu"},
+		"default warm size": {func(s *spec) {
+			s.LargestGuest, s.WarmPool = &hosting.GuestSize{Memory: new(resource.MustParse("512Mi"))}, []hosting.WarmGuests{{Guests: 1}}
+		}, invalid, "spec.warmPool[0].size.memory"},
 		"kept too short": {func(s *spec) { s.KeepUnreachableSeconds = ptr.To[int32](604799) }, invalid, "spec.keepUnreachableSeconds"},
 	} {
 		t.Run(name, func(t *testing.T) {

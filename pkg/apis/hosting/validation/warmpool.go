@@ -1,6 +1,7 @@
 package validation
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -19,14 +20,12 @@ func validateWarmPool(spec *hosting.ComputeOfferSpec, path *field.Path) field.Er
 	for i, w := range spec.WarmPool {
 		at := path.Index(i)
 		if w.Guests < 1 || w.Guests > MaxWarmGuests {
-			errs = append(errs, field.Invalid(at.Child("guests"), w.Guests, fmt.Sprintf("must be 1 to %d: remove the entry to keep no guests ready", MaxWarmGuests)))
+			errs = append(errs, field.Invalid(at.Child("guests"), w.Guests, fmt.Sprintf("must be 1 to %d: specify such a number, or remove the entry", MaxWarmGuests)))
 		}
 		if w.Image != "" && !slices.ContainsFunc(spec.Images, func(i hosting.OfferedImage) bool { return i.Name == w.Image }) {
 			errs = append(errs, field.Invalid(at.Child("image"), shorten(w.Image), "the offer has no such image: use a name from images, or omit it for the first image"))
 		}
-		if w.Size != nil {
-			errs = append(errs, validateWarmSize(w.Size, spec.LargestGuest, at.Child("size"))...)
-		}
+		errs = append(errs, validateWarmSize(cmp.Or(w.Size, &hosting.GuestSize{}), spec.LargestGuest, at.Child("size"))...)
 	}
 	return errs
 }
@@ -37,14 +36,15 @@ func validateWarmSize(size, largest *hosting.GuestSize, path *field.Path) field.
 	if largest == nil {
 		return errs
 	}
-	check := func(name string, value, limit *resource.Quantity) {
-		if value != nil && limit != nil && value.Cmp(*limit) > 0 {
+	check := func(name string, value *resource.Quantity, byDefault string, limit *resource.Quantity) {
+		if value = cmp.Or(value, new(resource.MustParse(byDefault))); limit != nil && value.Cmp(*limit) > 0 {
 			errs = append(errs, field.Invalid(path.Child(name), value.String(), fmt.Sprintf("exceeds largestGuest.%s, so no request can use it: specify at most %s", name, limit)))
 		}
 	}
-	check("cpu", size.CPU, largest.CPU)
-	check("memory", size.Memory, largest.Memory)
-	check("storage", size.Storage, largest.Storage)
+	// The defaults are those of package guestsize.
+	check("cpu", size.CPU, "1", largest.CPU)
+	check("memory", size.Memory, "1Gi", largest.Memory)
+	check("storage", size.Storage, "10Gi", largest.Storage)
 	return errs
 }
 
