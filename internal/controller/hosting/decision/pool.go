@@ -119,12 +119,13 @@ func PoolCondition(o *v1alpha1.ComputeOffer, desired int, seen provider.PoolStat
 	case !acceptsRequests(o):
 		c.Reason, c.Message = ReasonPoolInactive, "the pool is empty while the offer is not published, is drained or is being deleted"
 	case seen.BootProblem != "":
-		c.Reason, c.Message = ReasonPoolBootFailed, "a guest of the pool has not booted, and "+seen.BootProblem
+		c.Reason, c.Message = ReasonPoolBootFailed, "check the images and sizes in spec.warmPool, and pooled.log in the guest's directory: "+
+			"a guest has not booted, and "+seen.BootProblem
 	case seen.Ready < desired:
 		c.Reason, c.Message = ReasonPoolFilling, fmt.Sprintf("%d of %d guests are ready", seen.Ready, desired)
 	case desired < configured:
 		c.Reason, c.Message = ReasonPoolNoCapacity, fmt.Sprintf(
-			"only %d of the %d guests in spec.warmPool fit in the free capacity: raise spec.capacity, or wait until guests are released", desired, configured)
+			"the free capacity is enough for %d of %d guests in spec.warmPool: raise spec.capacity, or wait until guests are released", desired, configured)
 	default:
 		c.Status, c.Reason = metav1.ConditionTrue, ReasonPoolFilled
 	}

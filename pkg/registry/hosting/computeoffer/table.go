@@ -28,7 +28,7 @@ var columns = registry.Columns{
 		{Name: "Region", Description: "Region of the provider.", Cell: func(o runtime.Object) string { return registry.OrNone(offer(o).Spec.Region) }},
 		{Name: "Requesters", Description: "Accounts that can request guests.", Account: true, Cell: requesters},
 		{Name: "DID", Description: "DID of the account that makes the offer.", Cell: func(o runtime.Object) string { return registry.OrNone(offer(o).Status.DID) }},
-		{Name: "Warm", Description: "Ready and desired guests of the warm pool.", Cell: warm},
+		{Name: "Warm", Description: "Ready and configured guests of the warm pool.", Cell: warm},
 	},
 }
 
@@ -80,5 +80,9 @@ func warm(o runtime.Object) string {
 	if pool == nil {
 		return registry.OrNone("")
 	}
-	return strconv.Itoa(int(pool.Ready)) + "/" + strconv.Itoa(int(pool.Desired))
+	configured := 0
+	for _, w := range offer(o).Spec.WarmPool {
+		configured += int(w.Guests)
+	}
+	return strconv.Itoa(int(pool.Ready)) + "/" + strconv.Itoa(configured)
 }
