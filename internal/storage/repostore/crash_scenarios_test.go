@@ -53,7 +53,9 @@ var crashScenarios = map[string]crashScenario{
 	},
 	"status": {
 		before: inOrder(crashCreate, change(func(w *widget) error { w.Status.Phase = "Held"; return nil })),
-		act:    func(ctx context.Context, r *replica, name string) error { return r.store.publishOne(ctx, r.ref(name), false) },
+		act: func(ctx context.Context, r *replica, name string) error {
+			return r.store.publishOne(ctx, r.ref(name), false)
+		},
 		whole: func(obj *widget, record map[string]any) bool {
 			return is("created", "created")(obj, record) && obj.Status.Phase == "Held" && record["status"] != nil
 		},
