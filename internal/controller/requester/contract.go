@@ -64,11 +64,8 @@ func (r *contractReconciler) Reconcile(ctx context.Context, k Key) (requeueAt ti
 			}
 			next = Decide(r.Rules, observed)
 		}
-		if observed.Receipt != nil && observed.Receipt.Value.State != market.ReceiptClaimed {
-			r.Poller.Stop(k)
-		}
 		if next.Status == nil {
-			return r.Poller.Requeue(k, r.Clock.Now(), next.RequeueAt), nil
+			return r.nextPoll(k, observed, next.RequeueAt), nil
 		}
 		was := c
 		c = c.DeepCopy()
@@ -92,6 +89,14 @@ func (r *contractReconciler) Reconcile(ctx context.Context, k Key) (requeueAt ti
 		}
 	}
 	return r.Clock.Now(), nil
+}
+
+// nextPoll returns when to poll for the bidder's answer, or requeueAt if that is earlier or the bidder has answered.
+func (r *contractReconciler) nextPoll(k Key, s *Observed, requeueAt time.Time) time.Time {
+	if s.Receipt != nil && s.Receipt.Value.State != market.ReceiptClaimed {
+		r.Poller.Stop(k)
+	}
+	return r.Poller.Requeue(k, r.Clock.Now(), requeueAt)
 }
 
 // statusWritten reports a change of the status in metrics and Events.
