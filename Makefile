@@ -237,7 +237,7 @@ BENCH_PKGS = $(if $(filter ./...,$(PKGS)),./test/bench ./test/bench/controlplane
 # Packages run one at a time, so that they do not disturb each other's measurements.
 .PHONY: bench
 bench: needs-postgres needs-relay needs-qemu build bin/machine/initrd bin/machine/cloud.qcow2 $(KUBE_PROGRAMS) $(REFERENCE_PDS) ## Compare performance with a PDS and a CRD, and write docs/benchmarks.md (PKGS=…, ARGS=…)
-	$(GO) test -tags e2e -run '^$$' -bench . -benchtime 1x -p 1 -timeout 60m $(BENCH_PKGS) -report $(CURDIR)/docs/benchmarks.md $(ARGS)
+	$(GO) test -tags e2e -run '^$$' -bench . -benchtime 1x -p 1 -timeout 90m $(BENCH_PKGS) -report $(CURDIR)/docs/benchmarks.md $(ARGS)
 
 ##@ Check
 
