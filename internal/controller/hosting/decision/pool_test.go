@@ -78,7 +78,7 @@ func TestPoolCondition(t *testing.T) {
 	}{
 		{3, provider.PoolStatus{Ready: 3}, nil, ReasonPoolFilled, ""},
 		{3, provider.PoolStatus{Ready: 1}, nil, ReasonPoolFilling, "1 of 3"},
-		{2, provider.PoolStatus{Ready: 2}, nil, ReasonPoolNoCapacity, "only 2 of the 3"},
+		{2, provider.PoolStatus{Ready: 2}, nil, ReasonPoolNoCapacity, "enough for 2 of 3"},
 		{3, provider.PoolStatus{BootProblem: "its console is empty"}, nil, ReasonPoolBootFailed, "its console is empty"},
 		{3, provider.PoolStatus{}, provider.ErrPoolUnsupported, ReasonPoolUnsupported, "remove spec.warmPool"},
 		{3, provider.PoolStatus{}, &provider.PendingError{Code: provider.CodeImageDownloading, Progress: "5%"}, provider.CodeImageDownloading, "5%"},
