@@ -95,7 +95,7 @@ func BenchmarkGuests(b *testing.B) {
 	row(measure.Row{
 		What: fmt.Sprintf("%d contracts requested at once, per contract", heldGuests), Ours: measure.Round(perContract).String(),
 		Theirs: fmt.Sprintf("of %d: %s", manyGuests, measure.Round(took/manyGuests)), Ratio: perContract.Seconds() / (took / manyGuests).Seconds(), Goal: "≤ 1.25",
-		Where: "the guests' processes and probes compete for two cores",
+		Where: "not profiled yet",
 	})
 	settled := e.idle(b)
 	row(measure.Row{
