@@ -183,7 +183,6 @@ linters:
           allow:
             - socialweb.computer/infra-apiserver/internal/atproto
             - socialweb.computer/infra-apiserver/internal/controller/framework
-            - socialweb.computer/infra-apiserver/internal/controller/guestsize
             - socialweb.computer/infra-apiserver/internal/guest
             - socialweb.computer/infra-apiserver/internal/market
             - socialweb.computer/infra-apiserver/internal/util
@@ -196,7 +195,6 @@ linters:
           deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the hosting controller uses the API and the provider interface"}]
           allow:
             - socialweb.computer/infra-apiserver/internal/controller/framework
-            - socialweb.computer/infra-apiserver/internal/controller/guestsize
             - socialweb.computer/infra-apiserver/internal/controller/hosting
             - socialweb.computer/infra-apiserver/internal/guest
             - socialweb.computer/infra-apiserver/pkg/provider$

@@ -9,8 +9,8 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
-	"socialweb.computer/infra-apiserver/internal/controller/guestsize"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/util/guestsize"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
@@ -35,7 +35,7 @@ func Unfit(o *v1alpha1.ComputeOffer, did, requester string, rfp *socialweb.Marke
 	case imageOf(o, rfp) == nil:
 		return "there is no such image"
 	}
-	return market.TooLarge(sizeOf(new(guestsize.Effective(o.Spec.Provider, requestedSize(rfp.Size)))), sizeOf(o.Spec.LargestGuest))
+	return market.TooLarge(sizeOf(new(v1alpha1.GuestSize(guestsize.Effective(o.Spec.Provider, requestedSize(rfp.Size))))), sizeOf(o.Spec.LargestGuest))
 }
 
 // serves reports whether an offer allows a requester.

@@ -8,8 +8,8 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
-	"socialweb.computer/infra-apiserver/internal/controller/guestsize"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/util/guestsize"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
@@ -145,7 +145,7 @@ func (r *requestReconciler) apply(ctx context.Context, k Key, s *Observed, n Dec
 	case n.Create != nil:
 		err := r.API.Create(ctx, k.Workspace, n.Create)
 		if w := &n.Create.Spec.Workloads[0]; apierrors.HasStatusCause(err, "quota-cpu-unstated") {
-			w.CPU = guestsize.Effective(n.Create.Spec.Provider, v1alpha1.GuestSize{}).CPU
+			w.CPU = guestsize.Effective(n.Create.Spec.Provider, guestsize.Size{}).CPU
 			err = r.API.Create(ctx, k.Workspace, n.Create)
 		}
 		if apierrors.IsAlreadyExists(err) { // created before a crash, or by another replica

@@ -4,12 +4,12 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
-	"socialweb.computer/infra-apiserver/internal/controller/guestsize"
+	"socialweb.computer/infra-apiserver/internal/util/guestsize"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
 // requestedSize converts the size of an rfp, which may be nil.
-func requestedSize(s *socialweb.MarketRfp_Size) (size v1alpha1.GuestSize) {
+func requestedSize(s *socialweb.MarketRfp_Size) (size guestsize.Size) {
 	if s == nil {
 		return size
 	}
@@ -40,7 +40,7 @@ func setSize(w *v1alpha1.Workload, providerName string, s *socialweb.MarketRfp_S
 // memory or storage than the offer's capacity, which must not be nil.
 func exceedsCapacity(o *v1alpha1.ComputeOffer, size *socialweb.MarketRfp_Size, guests []*v1alpha1.ManagedDeployment) bool {
 	var cpu, memory, storage resource.Quantity
-	add := func(s v1alpha1.GuestSize) {
+	add := func(s guestsize.Size) {
 		cpu.Add(*s.CPU)
 		memory.Add(*s.Memory)
 		storage.Add(*s.Storage)
@@ -49,7 +49,7 @@ func exceedsCapacity(o *v1alpha1.ComputeOffer, size *socialweb.MarketRfp_Size, g
 	for _, g := range guests {
 		for i := range g.Spec.Workloads {
 			w := &g.Spec.Workloads[i]
-			add(guestsize.Effective(g.Spec.Provider, v1alpha1.GuestSize{CPU: w.CPU, Memory: w.Memory, Storage: w.Storage}))
+			add(guestsize.Effective(g.Spec.Provider, guestsize.Size{CPU: w.CPU, Memory: w.Memory, Storage: w.Storage}))
 		}
 	}
 	exceeds := func(used, limit *resource.Quantity) bool { return limit != nil && used.Cmp(*limit) > 0 }

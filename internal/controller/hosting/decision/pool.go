@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
-	"socialweb.computer/infra-apiserver/internal/controller/guestsize"
+	"socialweb.computer/infra-apiserver/internal/util/guestsize"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
@@ -28,14 +28,14 @@ const (
 // PoolGuests returns the guests of an offer's warm pool that fit in the capacity that the offer's deployments
 // leave free.
 func PoolGuests(o *v1alpha1.ComputeOffer, deployments []*v1alpha1.ManagedDeployment) []provider.PooledGuest {
-	if !acceptsRequests(o) {
+	if inactiveBecause(o) != "" {
 		return nil
 	}
 	var configured, fitting []provider.PooledGuest
 	for _, w := range o.Spec.WarmPool {
 		// Validation ensures that the image exists.
 		if i := slices.IndexFunc(o.Spec.Images, func(i v1alpha1.OfferedImage) bool { return w.Image == "" || i.Name == w.Image }); i >= 0 {
-			g := sized(o.Spec.Provider, o.Spec.Images[i].Source, ptr.Deref(w.Size, v1alpha1.GuestSize{}))
+			g := sized(o.Spec.Provider, o.Spec.Images[i].Source, guestsize.Size(ptr.Deref(w.Size, v1alpha1.GuestSize{})))
 			configured = append(configured, slices.Repeat([]provider.PooledGuest{g}, int(w.Guests))...)
 		}
 	}
@@ -46,7 +46,7 @@ func PoolGuests(o *v1alpha1.ComputeOffer, deployments []*v1alpha1.ManagedDeploym
 		}
 		for i := range d.Spec.Workloads {
 			w := &d.Spec.Workloads[i]
-			g := sized(d.Spec.Provider, w.Image, v1alpha1.GuestSize{CPU: w.CPU, Memory: w.Memory, Storage: w.Storage})
+			g := sized(d.Spec.Provider, w.Image, guestsize.Size{CPU: w.CPU, Memory: w.Memory, Storage: w.Storage})
 			// A deployment that is about to take a pooled guest must not displace that guest first.
 			if hasGuests(d) || !slices.Contains(configured, g) {
 				free = free.without(g)
@@ -61,9 +61,18 @@ func PoolGuests(o *v1alpha1.ComputeOffer, deployments []*v1alpha1.ManagedDeploym
 	return fitting
 }
 
-// acceptsRequests reports whether an offer is published, and neither drained nor deleted.
-func acceptsRequests(o *v1alpha1.ComputeOffer) bool {
-	return o.Status.DID != "" && o.Spec.Drain == nil && o.DeletionTimestamp == nil
+// inactiveBecause returns why an offer accepts no requests, or "" if it accepts them.
+func inactiveBecause(o *v1alpha1.ComputeOffer) string {
+	switch {
+	case o.DeletionTimestamp != nil:
+		return "the offer is being deleted"
+	case o.Spec.Drain != nil:
+		return "spec.drain is set"
+	case o.Status.DID == "":
+		return "the offer is not published yet"
+	default:
+		return ""
+	}
 }
 
 // hasGuests reports whether the first Apply call of a deployment is over.
@@ -76,7 +85,7 @@ func hasGuests(d *v1alpha1.ManagedDeployment) bool {
 	}
 }
 
-func sized(providerName, image string, requested v1alpha1.GuestSize) provider.PooledGuest {
+func sized(providerName, image string, requested guestsize.Size) provider.PooledGuest {
 	size := guestsize.Effective(providerName, requested)
 	return provider.PooledGuest{Image: image, CPU: size.CPU.MilliValue(), Memory: size.Memory.Value(), Storage: size.Storage.Value()}
 }
@@ -116,8 +125,8 @@ func PoolCondition(o *v1alpha1.ComputeOffer, desired int, seen provider.PoolStat
 	case err != nil:
 		c.Reason, _ = provider.CodeOf(err)
 		c.Message = "the provider failed to update the pool: run the hosting controller with -v=2 to log the error"
-	case !acceptsRequests(o):
-		c.Reason, c.Message = ReasonPoolInactive, "the pool is empty while the offer is not published, is drained or is being deleted"
+	case inactiveBecause(o) != "":
+		c.Reason, c.Message = ReasonPoolInactive, "the pool is empty because "+inactiveBecause(o)
 	case seen.BootProblem != "":
 		c.Reason, c.Message = ReasonPoolBootFailed, "check the images and sizes in spec.warmPool, and pooled.log in the guest's directory: "+
 			"a guest has not booted, and "+seen.BootProblem

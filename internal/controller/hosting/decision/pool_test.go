@@ -92,3 +92,13 @@ func TestPoolCondition(t *testing.T) {
 		require.NotContains(t, got.Message, "canary")
 	}
 }
+
+func TestPoolConditionOfAnInactiveOffer(t *testing.T) {
+	unpublished, deleted := pooledOffer(), pooledOffer()
+	unpublished.Status.DID, deleted.DeletionTimestamp = "", &metav1.Time{}
+	for message, o := range map[string]*v1alpha1.ComputeOffer{"not published": unpublished, "being deleted": deleted} {
+		got := PoolCondition(o, 0, provider.PoolStatus{}, nil)
+		require.Equal(t, ReasonPoolInactive, got.Reason)
+		require.Contains(t, got.Message, message)
+	}
+}

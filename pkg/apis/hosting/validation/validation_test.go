@@ -194,6 +194,10 @@ func TestComputeOffer(t *testing.T) {
 			s.LargestGuest = &hosting.GuestSize{CPU: new(resource.MustParse("2"))}
 			s.WarmPool = []hosting.WarmGuests{{Guests: 1, Size: &hosting.GuestSize{CPU: new(resource.MustParse("3"))}}}
 		}, invalid, "spec.warmPool[0].size.cpu"},
+		"warm size rounded up": {func(s *spec) {
+			s.Provider, s.LargestGuest = "qemu", &hosting.GuestSize{CPU: new(resource.MustParse("1500m"))}
+			s.WarmPool = []hosting.WarmGuests{{Guests: 1, Size: s.LargestGuest}}
+		}, invalid, "spec.warmPool[0].size.cpu"},
 		"default warm size": {func(s *spec) {
 			s.LargestGuest, s.WarmPool = &hosting.GuestSize{Memory: new(resource.MustParse("512Mi"))}, []hosting.WarmGuests{{Guests: 1}}
 		}, invalid, "spec.warmPool[0].size.memory"},

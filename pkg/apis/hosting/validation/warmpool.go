@@ -1,13 +1,14 @@
 package validation
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/util/validation/field"
+	"k8s.io/utils/ptr"
 
+	"socialweb.computer/infra-apiserver/internal/util/guestsize"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
 )
@@ -17,34 +18,39 @@ func validateWarmPool(spec *hosting.ComputeOfferSpec, path *field.Path) field.Er
 		return field.ErrorList{field.TooMany(path, n, MaxWarmPoolEntries)}
 	}
 	var errs field.ErrorList
+	var images []string
+	for _, image := range spec.Images {
+		images = append(images, image.Name)
+	}
 	for i, w := range spec.WarmPool {
 		at := path.Index(i)
 		if w.Guests < 1 || w.Guests > MaxWarmGuests {
 			errs = append(errs, field.Invalid(at.Child("guests"), w.Guests, fmt.Sprintf("must be 1 to %d: specify such a number, or remove the entry", MaxWarmGuests)))
 		}
-		if w.Image != "" && !slices.ContainsFunc(spec.Images, func(i hosting.OfferedImage) bool { return i.Name == w.Image }) {
-			errs = append(errs, field.Invalid(at.Child("image"), shorten(w.Image), "the offer has no such image: use a name from images, or omit it for the first image"))
+		if w.Image != "" && !slices.Contains(images, w.Image) {
+			errs = append(errs, field.Invalid(at.Child("image"), shorten(w.Image), fmt.Sprintf("the offer has no such image: use one of %q, or omit it for the first image", images)))
 		}
-		errs = append(errs, validateWarmSize(cmp.Or(w.Size, &hosting.GuestSize{}), spec.LargestGuest, at.Child("size"))...)
+		errs = append(errs, validateWarmSize(spec, ptr.Deref(w.Size, hosting.GuestSize{}), at.Child("size"))...)
 	}
 	return errs
 }
 
-// validateWarmSize rejects a size that no request can have. largest may be nil.
-func validateWarmSize(size, largest *hosting.GuestSize, path *field.Path) field.ErrorList {
+// validateWarmSize rejects a size that no request to the offer can have.
+func validateWarmSize(spec *hosting.ComputeOfferSpec, size hosting.GuestSize, path *field.Path) field.ErrorList {
 	errs := validation.ValidateResources(size.CPU, size.Memory, size.Storage, path)
-	if largest == nil {
+	if len(errs) > 0 || spec.LargestGuest == nil {
 		return errs
 	}
-	check := func(name string, value *resource.Quantity, byDefault string, limit *resource.Quantity) {
-		if value = cmp.Or(value, new(resource.MustParse(byDefault))); limit != nil && value.Cmp(*limit) > 0 {
-			errs = append(errs, field.Invalid(path.Child(name), value.String(), fmt.Sprintf("exceeds largestGuest.%s, so no request can use it: specify at most %s", name, limit)))
+	check := func(name string, value, limit *resource.Quantity) {
+		if limit != nil && value.Cmp(*limit) > 0 {
+			errs = append(errs, field.Invalid(path.Child(name), value.String(), fmt.Sprintf(
+				"the guest's effective size exceeds largestGuest.%s (%s), so no request can use it: specify less, or raise the limit", name, limit)))
 		}
 	}
-	// The defaults are those of package guestsize.
-	check("cpu", size.CPU, "1", largest.CPU)
-	check("memory", size.Memory, "1Gi", largest.Memory)
-	check("storage", size.Storage, "10Gi", largest.Storage)
+	effective := guestsize.Effective(spec.Provider, guestsize.Size(size))
+	check("cpu", effective.CPU, spec.LargestGuest.CPU)
+	check("memory", effective.Memory, spec.LargestGuest.Memory)
+	check("storage", effective.Storage, spec.LargestGuest.Storage)
 	return errs
 }
 

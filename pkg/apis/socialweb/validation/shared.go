@@ -58,5 +58,5 @@ func validateQuantity(q *resource.Quantity, b quantityRange, path *field.Path) f
 	if q == nil || (q.Cmp(b.least) >= 0 && q.Cmp(b.most) <= 0) {
 		return nil
 	}
-	return field.ErrorList{field.Invalid(path, q.String(), fmt.Sprintf("must be %s to %s: omit it to let the fulfiller choose", b.least.String(), b.most.String()))}
+	return field.ErrorList{field.Invalid(path, q.String(), fmt.Sprintf("must be %s to %s: omit it to use the default", b.least.String(), b.most.String()))}
 }

@@ -5,18 +5,19 @@ import (
 	"cmp"
 
 	"k8s.io/apimachinery/pkg/api/resource"
-
-	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
 // ProviderKubernetes is the name of the only provider that enforces fractions of a core.
 const ProviderKubernetes = "kubernetes"
 
+// Size holds the resources of a guest. It converts to and from the API's GuestSize.
+type Size struct{ CPU, Memory, Storage *resource.Quantity }
+
 // Effective returns the resources that a provider gives a guest of the requested size.
 // Missing values default to 1 core, 1Gi of memory and 10Gi of storage. CPU is rounded up to whole
 // cores, except for the provider kubernetes, which enforces fractions of a core.
-func Effective(providerName string, requested v1alpha1.GuestSize) v1alpha1.GuestSize {
-	size := v1alpha1.GuestSize{
+func Effective(providerName string, requested Size) Size {
+	size := Size{
 		CPU:     cmp.Or(requested.CPU, resource.NewQuantity(1, resource.DecimalSI)),
 		Memory:  cmp.Or(requested.Memory, resource.NewQuantity(1<<30, resource.BinarySI)),
 		Storage: cmp.Or(requested.Storage, resource.NewQuantity(10<<30, resource.BinarySI)),
