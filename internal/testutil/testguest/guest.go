@@ -110,7 +110,10 @@ func (g *Guest) Start(t testing.TB) {
 		if err != nil {
 			return err
 		}
-		return conn.Close()
+		// A killed guest's listener can still accept a connection, but it sends no SSH banner.
+		deadlineErr := conn.SetDeadline(time.Now().Add(testwait.Patience))
+		_, err = conn.Read(make([]byte, 1))
+		return errors.Join(deadlineErr, err, conn.Close())
 	})
 }
 
