@@ -76,6 +76,7 @@ func (h *center) restart() {
 	following := false
 	launch(h.bidder, bidder.NewReconciler(&bidder.Environment{
 		API: h, Remote: &network{h.world, map[string]place{}}, Clock: skewed{world: h.world}, Enqueue: func(k bidder.Key) { h.bidder.enqueue(k) },
+		Poller: &market.Poller[bidder.Key]{},
 		Follow: func(bidder.Key, []string) {
 			if !following {
 				following = true

@@ -111,6 +111,7 @@ func (s *site) restartControllers() {
 		API: requesterAPI{s}, Remote: &network{s.world, map[string]place{}}, Guests: s, Rules: rules, Clock: skewed{world: s.world},
 		Follow:  func(k requester.Key, rkey string, dids []string) { s.follows[k] = followed{rkey, dids} },
 		Enqueue: func(k requester.Key) { s.requester.enqueue(k) },
+		Poller:  &market.Poller[requester.Key]{},
 	}).Reconcile)
 	s.enqueueAll()
 }
