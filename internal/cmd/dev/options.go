@@ -121,8 +121,8 @@ func (o *Options) AddFlags(fs *pflag.FlagSet) {
 		"postgres://USER@HOST/DATABASE, or the absolute path of a file that contains that URL.")
 	fs.StringVar(&o.Guests, "guests", o.Guests, "How to host the guests of requested contracts. A second account hosts them on "+
 		"this machine: as processes with local, or as virtual machines with qemu. If empty, contracts wait for your own fulfiller.")
-	fs.StringVar(&o.QEMUImage, "qemu-guests-image", o.QEMUImage, "Cloud image for --guests=qemu: the path of a qcow2 file, or a "+
-		"URL that ends in #sha256=… or #sha512=…. Defaults to Debian 13, which is downloaded for the first guest.")
+	fs.StringVar(&o.QEMUImage, "qemu-guests-image", o.QEMUImage, "Cloud image for --guests=qemu: the path of a qcow2 file, a "+
+		"URL that ends in #sha256=… or #sha512=…, or a directory with vmlinuz and initrd. Defaults to Debian 13, which is downloaded for the first guest.")
 	fs.StringSliceVar(&o.QEMUReach, "qemu-guests-reach", o.QEMUReach,
 		"Networks (CIDR) that the guests of --guests=qemu may connect to in addition to the internet.")
 	fs.StringVar(&o.PDS, "pds", o.PDS, "Base URL of a PDS to use instead of the embedded one. Requires --identifier and "+
