@@ -72,6 +72,7 @@ func (p *Provider) takePooled(ctx context.Context, workspace string, wanted prov
 			return err
 		}
 		p.delayRefill()
+		klog.FromContext(ctx).Info("Took a guest from the warm pool", "offer", r.Name)
 		p.step("disk")
 		return syncDir(filepath.Dir(ready[i].dir)) // moveRecordOut flushes the other directory.
 	}

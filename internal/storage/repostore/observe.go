@@ -67,6 +67,7 @@ func (h *Hub) observe() metrics.State {
 	h.mu.RUnlock()
 	st.IntentsLive, st.IntentsExpired = int(h.intents.live.Load()), int(h.intents.expired.Load())
 	st.Publishing, st.Unpublished, st.OldestUnpublished = h.unpublished.Observe(h.clock.Now())
+	st.WritesQueued = h.writes.Waiting()
 	return st
 }
 

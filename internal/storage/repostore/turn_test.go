@@ -56,9 +56,9 @@ func (p *slowPDS) fill(r *replica) (creates []<-chan result) {
 // enqueue starts a write and returns when it waits for its turn.
 func (r *replica) enqueue(write func() (*widget, error)) <-chan result {
 	r.t.Helper()
-	before := r.hub.writes.Waiting()
+	before := r.hub.observe().WritesQueued
 	c := start(write)
-	eventually(r.t, "the write to wait for its turn", func() bool { return r.hub.writes.Waiting() > before })
+	eventually(r.t, "the write to wait for its turn", func() bool { return r.hub.observe().WritesQueued > before })
 	return c
 }
 

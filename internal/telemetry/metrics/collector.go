@@ -29,6 +29,8 @@ var (
 		"Number of objects that the publisher has yet to process or retry; 0 on replicas that do not publish.")
 	oldestUnpublished = gauge("publisher_oldest_pending_seconds",
 		"How long the oldest object in publisher_pending has waited.")
+	writesQueued = gauge("writes_queued",
+		"Number of writes that are waiting in this replica's write queues for their turn at a PDS.")
 	build = gauge("build_info",
 		"The running version, as a label; always 1.", "version")
 	databaseBytes = gauge("database_bytes",
@@ -49,7 +51,7 @@ func newCollector() *collector { return &collector{} }
 // DescribeWithStability implements metrics.StableCollector.
 func (*collector) DescribeWithStability(ch chan<- *metrics.Desc) {
 	for _, d := range []*metrics.Desc{
-		lagSeconds, lagRevs, reachable, streaming, pointsLeft, repositories, intents, publishing, unpublished, oldestUnpublished, build, certificate,
+		lagSeconds, lagRevs, reachable, streaming, pointsLeft, repositories, intents, publishing, unpublished, oldestUnpublished, writesQueued, build, certificate,
 		workspaceObjects, workspaceBytes, workspaceLimit, databaseBytes, databaseRows, sessionEnd,
 	} {
 		ch <- d
@@ -79,6 +81,7 @@ func (*collector) CollectWithStability(ch chan<- metrics.Metric) {
 	tell(publishing, number(s.Publishing))
 	tell(unpublished, float64(s.Unpublished))
 	tell(oldestUnpublished, s.OldestUnpublished.Seconds())
+	tell(writesQueued, float64(s.WritesQueued))
 	for label, w := range workspaces(time.Now()) {
 		tell(workspaceObjects, float64(w.Objects), label)
 		tell(workspaceBytes, float64(w.Bytes), label)

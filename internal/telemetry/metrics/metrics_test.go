@@ -65,7 +65,7 @@ func TestSeriesOfRepositories(t *testing.T) {
 		{Workspace: "w", Name: "b", Reachable: true, Lag: time.Minute, LagRevs: 3},
 	}
 	end := AddSource(func() State {
-		return State{Repositories: repos, Publishing: true, Unpublished: 2, OldestUnpublished: time.Second}
+		return State{Repositories: repos, Publishing: true, Unpublished: 2, OldestUnpublished: time.Second, WritesQueued: 3}
 	})
 	endTwin := AddSource(func() State {
 		return State{Repositories: []Repository{{Workspace: "w", Name: "a", Lag: time.Second, WritePoints: 5, WritePointsKnown: true}}, IntentsExpired: 1}
@@ -81,6 +81,7 @@ func TestSeriesOfRepositories(t *testing.T) {
 		"publisher_leading":                "[ 1]",
 		"publisher_pending":                "[ 2]",
 		"publisher_oldest_pending_seconds": "[ 1]",
+		"writes_queued":                    "[ 3]",
 	} {
 		if got := fmt.Sprint(gathered(t, name)); got != want {
 			t.Errorf("%s: %s, want %s", name, got, want)

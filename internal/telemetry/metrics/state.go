@@ -37,6 +37,8 @@ type State struct {
 	Publishing        bool
 	Unpublished       int
 	OldestUnpublished time.Duration
+	// WritesQueued is the number of writes that are waiting for their turn.
+	WritesQueued int
 }
 
 // Source tells a state. It is asked at each scrape and must answer at once.
@@ -122,6 +124,7 @@ func current() (sum State, mounted int) {
 		sum.IntentsExpired += st.IntentsExpired
 		sum.Publishing = sum.Publishing || st.Publishing
 		sum.Unpublished += st.Unpublished
+		sum.WritesQueued += st.WritesQueued
 		sum.OldestUnpublished = max(sum.OldestUnpublished, st.OldestUnpublished)
 	}
 	sum.Repositories, mounted = bounded(sum.Repositories)
