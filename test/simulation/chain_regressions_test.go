@@ -53,6 +53,19 @@ func TestChainLostReceiptIsWrittenAgain(t *testing.T) {
 	})
 }
 
+func TestChainLostBidDoesNotEndGuestOfRestoredStore(t *testing.T) {
+	scenario(t, 1, func(c *chain, s *site) {
+		c.must(s.apply("web", "", "a"))
+		c.until(func() bool { return len(c.disks) > 0 })
+		beforeLogin := s.backUp()
+		s.expectState("web", v1alpha1.ContractPhaseDeployed, "")
+		c.disks[0].center.pds.lose()
+		s.restore(beforeLogin)
+		c.settle(time.Hour)
+		c.expect("guest runs", c.disks[0].runs(), true)
+	})
+}
+
 func TestChainHoldSurvivesRestoredStore(t *testing.T) {
 	scenario(t, 1, func(c *chain, s *site) {
 		repository := c.alice.backUp()

@@ -213,7 +213,8 @@ func (r *contractReconciler) checkTransition(ctx context.Context, k Key, s *Obse
 		return diverged, nil
 	}
 	givesUp := last.ClosedAt == nil && a.ClosedAt != nil && a.Bid != nil && a.Outcome == ""
-	neverReachable := s.ReceiptRead && (s.Receipt == nil || len(s.Receipt.Value.SshHostKeys) == 0)
+	// A missing receipt proves nothing if the bid is missing too, because the bidder's PDS may have lost both.
+	neverReachable := s.ReceiptRead && !s.Withdrawn && (s.Receipt == nil || len(s.Receipt.Value.SshHostKeys) == 0)
 	if !givesUp || neverReachable {
 		return nil, nil
 	}
