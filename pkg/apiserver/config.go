@@ -97,7 +97,7 @@ func (c *Config) Complete() CompletedConfig {
 	c.ExtraConfig.limits.Share(c.GenericConfig.MaxRequestsInFlight, c.GenericConfig.MaxMutatingRequestsInFlight)
 	build := c.GenericConfig.BuildHandlerChainFunc
 	c.GenericConfig.BuildHandlerChainFunc = func(h http.Handler, cfg *genericapiserver.Config) http.Handler {
-		return filters.New(c.ExtraConfig.limits.Handler(build(readBodies(h, cfg.MaxRequestBodyBytes, cfg.Serializer), cfg), cfg.RequestInfoResolver, cfg.Serializer), cfg.Serializer, c.ExtraConfig.kcp)
+		return filters.New(c.ExtraConfig.limits.Handler(build(bufferWarnings(readBodies(h, cfg.MaxRequestBodyBytes, cfg.Serializer)), cfg), cfg.RequestInfoResolver, cfg.Serializer), cfg.Serializer, c.ExtraConfig.kcp)
 	}
 	generic := c.GenericConfig.Complete()
 	// Around all of them, the server's own too, which completing has added: nobody behind
