@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
@@ -26,6 +27,11 @@ func TestReleaseEndsGuests(t *testing.T) {
 	if err := os.CopyFS(filepath.Join(credentials, "goes", "alice"), os.DirFS(filepath.Join(credentials, "default", "default"))); err != nil {
 		t.Fatal(err)
 	}
+	// The default workspace has the same account, and would compete for its executor claim.
+	s.eventually("the deletion of the default AtprotoRepo", func(ctx context.Context) (bool, error) {
+		err := s.in("default").AtprotoRepos().Delete(ctx, "default", metav1.DeleteOptions{})
+		return apierrors.IsNotFound(err), framework.IgnoreGone(err)
+	})
 	s.repo("goes", &v1alpha1.AtprotoRepo{ObjectMeta: metav1.ObjectMeta{Name: "alice"}, Spec: v1alpha1.AtprotoRepoSpec{
 		DID: s.dev.PDS.DID, PDS: s.dev.PDS.URL, Default: true, CredentialsRef: &v1alpha1.CredentialsReference{Name: "alice"},
 	}})
@@ -46,7 +52,6 @@ func TestReleaseEndsGuests(t *testing.T) {
 	if out, err := s.run(release.Options{Force: true}); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	// The server's own workspace shows the same record, and keeps its guest.
 	left, err := s.dev.Hosting.ManagedDeployments().List(t.Context(), metav1.ListOptions{})
 	if err != nil {
 		t.Fatal(err)
