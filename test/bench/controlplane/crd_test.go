@@ -94,6 +94,10 @@ func structural(v any, schemas map[string]map[string]any) any {
 				out[k] = structural(x, schemas)
 			}
 		}
+		if _, isQuantity := out["oneOf"]; isQuantity {
+			delete(out, "oneOf")
+			out["x-kubernetes-int-or-string"] = true
+		}
 		// The zero values of Go's types are published as defaults, which the rest of the
 		// schema may not allow.
 		if d, ok := v["default"]; ok && (d == "" || reflect.DeepEqual(d, map[string]any{})) {
