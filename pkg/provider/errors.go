@@ -17,7 +17,7 @@ var (
 // Diagnostic codes name the reason why a deployment is not ready. Tenants see only the code. The error
 // message appears only in the controller's log.
 const (
-	// CodeFailed is the code of every error that is not a RefusedError. The call is retried.
+	// CodeFailed is the code of every error that has no other code. The call is retried.
 	CodeFailed = "ProviderFailed"
 	// CodeIdentityUsed means that the guests of this identity were deleted. An identity cannot be reused.
 	CodeIdentityUsed = "IdentityUsed"
@@ -39,8 +39,14 @@ const (
 	CodeImageUnknown = "ImageUnknown"
 	// CodeImageDownloading means that the provider is downloading the image in the background.
 	CodeImageDownloading = "ImageDownloading"
-	// CodeHostDiskFull means that a guest is paused until the host's disk has free space.
+	// CodeImageUnavailable means that the provider cannot download the image at the moment.
+	CodeImageUnavailable = "ImageUnavailable"
+	// CodeHostDiskFull means that a guest is paused, or cannot start, until the host's disk has free space.
 	CodeHostDiskFull = "HostDiskFull"
+	// CodeHostDiskReadOnly means that the provider cannot write to the guests' volume.
+	CodeHostDiskReadOnly = "HostDiskReadOnly"
+	// CodeHypervisorUnavailable means that the program that runs virtual machines is missing, too old or broken.
+	CodeHypervisorUnavailable = "HypervisorUnavailable"
 	// CodeRegionUnknown means that the provider has no such region.
 	CodeRegionUnknown = "RegionUnknown"
 	// CodeSecretsUnsupported means that the provider has no secret store.
@@ -85,6 +91,7 @@ func Refuse(code string, err error) error { return &RefusedError{code, err} }
 func CodeOf(err error) (code string, refused bool) {
 	var r *RefusedError
 	var pending *PendingError
+	var problem *Problem
 	switch {
 	case err == nil:
 		return "", false
@@ -92,6 +99,8 @@ func CodeOf(err error) (code string, refused bool) {
 		return r.Code, true
 	case errors.As(err, &pending):
 		return pending.Code, false
+	case errors.As(err, &problem):
+		return problem.Code, false
 	}
 	return CodeFailed, false
 }

@@ -9,6 +9,8 @@ const (
 	ReasonStopped    = "Stopped"
 	ReasonSuspended  = "Suspended"
 	ReasonPoweredOff = "PoweredOff"
+	// ReasonPowerCut replaces ReasonStopped if the guest did not shut down in time and was powered off.
+	ReasonPowerCut = "PowerCut"
 )
 
 // Power is the power request of a plan. It applies to all guests, and its zero value is the default.

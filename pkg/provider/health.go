@@ -1,0 +1,28 @@
+package provider
+
+import "context"
+
+// HealthChecker is a Provider that knows in advance when it cannot start new guests. Implementing it is optional.
+type HealthChecker interface {
+	// Health returns what prevents new guests from starting, or nothing. images lists the sources that are
+	// offered, and an empty source means the provider's default image. Problems of the whole host come first.
+	//
+	// The caller polls it every few seconds, so it must not wait for the network. A problem disappears by itself
+	// after its cause is removed.
+	Health(ctx context.Context, images []string) []Problem
+}
+
+// Problem is a fault of the host that prevents guests from starting. Apply and SetPool can return it as an error,
+// and are then retried.
+type Problem struct {
+	// Code is the diagnostic code.
+	Code string
+	// Message names the cause and the remedy for the host's administrator. It contains no secrets, but can
+	// contain paths and URLs, so it must not be published. It does not change while the cause stays the same.
+	Message string
+	// Image is the source of the only image that is affected. It is empty if all guests are affected.
+	Image string
+}
+
+// Error implements error.
+func (p *Problem) Error() string { return p.Code + ": " + p.Message }
