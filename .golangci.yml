@@ -150,6 +150,7 @@ linters:
           deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the plugin is a client and must not link the server"}]
           allow:
             - socialweb.computer/infra-apiserver/internal/atproto
+            - socialweb.computer/infra-apiserver/internal/guest/client
             - socialweb.computer/infra-apiserver/internal/market
             - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/lexicons

@@ -25,6 +25,10 @@ const (
 // clients itself, even if the image has OpenSSH.
 const ClientVersionPrefix = "SSH-2.0-infra-"
 
+// ClockBanner begins the SSH banner with which the agent refuses a certificate that is expired or not yet valid.
+// The guest's time follows in the format of RFC 3339.
+const ClockBanner = "infra-guest: the certificate is not valid at this guest's time, which is "
+
 // HostMessage is what agent and host tell each other.
 type HostMessage struct {
 	// HostKey is the public one, as a line of authorized_keys. The agent tells it before it

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"golang.org/x/crypto/ssh"
 
@@ -25,6 +26,8 @@ type login struct {
 	*access
 	dir   string
 	files loginFiles
+	// created is when the certificate was received.
+	created time.Time
 	// useAgent makes the user's SSH agent available, which agent forwarding requires.
 	useAgent bool
 }
@@ -43,7 +46,7 @@ func (c *client) login(ctx context.Context, g guestRef) (*login, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &login{access: a, dir: dir, files: loginFiles{
+	l := &login{access: a, dir: dir, created: time.Now(), files: loginFiles{
 		key: filepath.Join(dir, "key"), certificate: filepath.Join(dir, "key-cert.pub"), knownHosts: filepath.Join(dir, "known_hosts"),
 	}}
 	err = errors.Join(

@@ -183,7 +183,7 @@ func (c *client) loggedIn(ctx context.Context, g guestRef, do func(*login) error
 	if err != nil {
 		return err
 	}
-	return errors.Join(do(l), l.close())
+	return errors.Join(l.explain(ctx, do(l)), l.close())
 }
 
 // run a program of OpenSSH on our own terminal. Its exit code becomes ours.

@@ -16,6 +16,9 @@ import (
 // ErrRefused: no line lets the key in.
 var ErrRefused = errors.New("key is not authorized")
 
+// ErrClock means that a certificate would be accepted if the guest's clock showed another time.
+var ErrClock = errors.New("certificate is not valid at the guest's time")
+
 // Line is one line: a key, or an authority whose certificates get in.
 type Line struct {
 	key        ssh.PublicKey
@@ -158,6 +161,10 @@ func (l *Line) certified(user string, c *ssh.Certificate, now time.Time) (*Permi
 	}
 	checker := ssh.CertChecker{SupportedCriticalOptions: []string{forceCommand}, Clock: func() time.Time { return now }}
 	if err := checker.CheckCert(principals[at], c); err != nil {
+		checker.Clock = func() time.Time { return time.Unix(int64(c.ValidAfter), 0) }
+		if checker.CheckCert(principals[at], c) == nil {
+			return nil, ErrClock
+		}
 		return nil, err
 	}
 	rights := l.rights

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -57,10 +58,15 @@ func Dial(ctx context.Context, config Config) (*Client, error) {
 		return nil, unreachable(ctx, err)
 	}
 	known, reached := false, false
+	var wrongClock *ClockError
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	sshConn, channels, requests, err := ssh.NewClientConn(conn, config.Endpoint, &ssh.ClientConfig{
 		User: config.User, Auth: []ssh.AuthMethod{ssh.PublicKeys(config.Signer)}, HostKeyAlgorithms: algorithms,
 		ClientVersion: guest.ClientVersionPrefix + "client",
+		BannerCallback: func(banner string) error {
+			wrongClock = parseClockBanner(banner)
+			return nil
+		},
 		HostKeyCallback: func(_ string, _ net.Addr, key ssh.PublicKey) error {
 			reached = true
 			known = slices.Contains(keys, string(key.Marshal()))
@@ -80,6 +86,8 @@ func Dial(ctx context.Context, config Config) (*Client, error) {
 		return nil, unreachable(ctx, err)
 	case reached && !known, errors.As(err, &negotiation) && negotiation.What == "host key":
 		return nil, fmt.Errorf("%w: %s", ErrHostKey, config.Endpoint)
+	case wrongClock != nil:
+		return nil, wrongClock
 	case known && !broken(err):
 		return nil, fmt.Errorf("%w: %w", ErrLogin, err)
 	default:
@@ -92,6 +100,16 @@ func Dial(ctx context.Context, config Config) (*Client, error) {
 	})
 	c.calls.Go(c.keepAlive)
 	return c, nil
+}
+
+// parseClockBanner returns nil for any banner other than the agent's report of its time.
+func parseClockBanner(banner string) *ClockError {
+	text, found := strings.CutPrefix(banner, guest.ClockBanner)
+	at, err := time.Parse(time.RFC3339, strings.TrimSpace(text))
+	if !found || err != nil {
+		return nil
+	}
+	return &ClockError{GuestTime: at}
 }
 
 // parseHostKeys reads keys, and says by which algorithms they are shown.

@@ -75,6 +75,9 @@ func TestErrors(t *testing.T) {
 		"another's certificate": {func(c *client.Config) {
 			c.Signer = g.Certify(t, testguest.NewKey(t), func(c *ssh.Certificate) { c.ValidPrincipals = []string{"attempt-2"} })
 		}, client.ErrLogin},
+		"a certificate from a server whose clock is behind": {func(c *client.Config) {
+			c.Signer = g.Certify(t, testguest.NewKey(t), func(c *ssh.Certificate) { c.ValidAfter, c.ValidBefore = 0, c.ValidBefore-3600 })
+		}, client.ErrClock},
 	} {
 		t.Run(name, func(t *testing.T) {
 			config := good
@@ -86,7 +89,7 @@ func TestErrors(t *testing.T) {
 				defer cancel()
 			}
 			_, err := client.Dial(ctx, config)
-			if !errors.Is(err, c.want) {
+			if !errors.Is(err, c.want) || errors.Is(err, client.ErrClock) != errors.Is(c.want, client.ErrClock) {
 				t.Errorf("error %v, want %v", err, c.want)
 			}
 		})

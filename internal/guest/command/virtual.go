@@ -19,6 +19,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/agent"
+	"socialweb.computer/infra-apiserver/internal/guest/clock"
 	"socialweb.computer/infra-apiserver/internal/guest/machine"
 )
 
@@ -76,6 +77,7 @@ func runMachine(config agent.Config, console string) error {
 		config.Notify(guest.HostMessage{End: end})
 		return powerMachine(agent.PoweredOff)
 	}
+	go clock.Keep(ctx)
 	how, err := agent.Run(ctx, config)
 	if err != nil || how == agent.Stopped && !told.Load() && os.Getpid() != 1 {
 		return err // as a service it may be started again

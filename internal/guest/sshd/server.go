@@ -78,7 +78,11 @@ func (s *Server) admit(conn ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissio
 	if err != nil {
 		return nil, err
 	}
-	rights, err := authorized.Check(s.Keys(user), user.Name, key, time.Now())
+	now := time.Now()
+	rights, err := authorized.Check(s.Keys(user), user.Name, key, now)
+	if errors.Is(err, authorized.ErrClock) {
+		return nil, &ssh.BannerError{Err: err, Message: guest.ClockBanner + now.UTC().Format(time.RFC3339) + "\r\n"}
+	}
 	if err != nil {
 		return nil, err
 	}

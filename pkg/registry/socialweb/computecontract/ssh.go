@@ -28,9 +28,9 @@ import (
 )
 
 const (
-	// sshTerm is how long a certificate is valid, and sshSlack how long before it is
-	// signed: clocks differ.
-	sshTerm, sshSlack = 10 * time.Minute, time.Minute
+	// sshTerm is how long a certificate is valid after it is signed. A certificate has no start time: nobody
+	// can use it before it exists, and a guest whose clock is behind the server's would refuse it.
+	sshTerm = 10 * time.Minute
 	// sshUser of every guest.
 	sshUser = "root"
 )
@@ -126,7 +126,7 @@ func (r *SSHREST) sign(ctx context.Context, out *socialweb.SSHCertificateRequest
 	now := r.clock.Now()
 	cert := &ssh.Certificate{
 		Key: key, CertType: ssh.UserCert, KeyId: who, ValidPrincipals: []string{principal(c.Status.Attempt)}, Serial: serial(),
-		ValidAfter: uint64(now.Add(-sshSlack).Unix()), ValidBefore: uint64(now.Add(sshTerm).Unix()),
+		ValidBefore: uint64(now.Add(sshTerm).Unix()),
 		Permissions: ssh.Permissions{Extensions: map[string]string{"permit-pty": "", "permit-port-forwarding": "", "permit-agent-forwarding": ""}},
 	}
 	if err := cert.SignCert(rand.Reader, authority); err != nil {

@@ -1,0 +1,73 @@
+package kubectlinfra
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strconv"
+	"time"
+
+	"golang.org/x/crypto/ssh"
+
+	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
+)
+
+// explainTimeout limits the second login, which delays the report of a failure.
+const explainTimeout = 3 * time.Second
+
+// explain adds the cause to a failure of OpenSSH if the cause is a clock. OpenSSH prints only "Permission
+// denied", so explain repeats the login with the guest's agent, which reports its time.
+func (l *login) explain(ctx context.Context, failure error) error {
+	result, ok := errors.AsType[*exit](failure)
+	// The certificate expires during a long session, which proves nothing about the clocks.
+	if !ok || result.code != sshFailed || time.Since(l.created) > time.Minute {
+		return failure
+	}
+	certificate, signer, err := l.signer()
+	if err != nil {
+		return failure
+	}
+	config := guestclient.Config{Endpoint: net.JoinHostPort(l.address, strconv.Itoa(int(l.port))), User: l.user, Signer: signer}
+	for _, key := range l.hostKeys {
+		config.HostKeys = append(config.HostKeys, string(ssh.MarshalAuthorizedKey(key)))
+	}
+	ctx, cancel := context.WithTimeout(ctx, explainTimeout)
+	defer cancel()
+	g, err := guestclient.Dial(ctx, config)
+	if err == nil {
+		_ = g.Close() // nothing was sent
+		return failure
+	}
+	expiry := time.Unix(int64(certificate.ValidBefore), 0).UTC().Format(time.RFC3339)
+	if clock, ok := errors.AsType[*guestclient.ClockError](err); ok {
+		return &exit{code: sshFailed, err: fmt.Errorf("a wrong clock prevents the login: the API server has just signed a certificate that expires at %s, "+
+			"but the guest's time is %s; if the API server's clock is behind, correct it; if the guest's clock is ahead, "+
+			"run `kubectl infra restart`, which sets it to the host's time", expiry, clock.GuestTime.UTC().Format(time.RFC3339))}
+	}
+	if errors.Is(err, guestclient.ErrLogin) { // the agents of earlier releases do not report their time
+		return &exit{code: sshFailed, err: errors.Join(result.err, fmt.Errorf("the guest refused a new certificate that expires at %s; "+
+			"if that time has passed, correct the API server's clock", expiry))}
+	}
+	return failure
+}
+
+// signer returns the login's certificate and a signer that presents it.
+func (l *login) signer() (*ssh.Certificate, ssh.Signer, error) {
+	private, err := os.ReadFile(l.files.key)
+	if err != nil {
+		return nil, nil, err
+	}
+	key, err := ssh.ParsePrivateKey(private)
+	if err != nil {
+		return nil, nil, err
+	}
+	public, _, _, _, err := ssh.ParseAuthorizedKey([]byte(l.certificate))
+	certificate, ok := public.(*ssh.Certificate)
+	if !ok {
+		return nil, nil, errors.Join(errors.New("the API server did not return a certificate"), err)
+	}
+	signer, err := ssh.NewCertSigner(certificate, key)
+	return certificate, signer, err
+}

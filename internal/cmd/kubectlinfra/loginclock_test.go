@@ -1,0 +1,47 @@
+package kubectlinfra
+
+import (
+	"encoding/pem"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/crypto/ssh"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+)
+
+func TestAFailedLoginNamesTheClock(t *testing.T) {
+	t.Parallel()
+	g := testguest.Start(t, nil)
+	endpoint := netip.MustParseAddrPort(g.Address)
+	hostKey, _, _, _, err := ssh.ParseAuthorizedKey([]byte(g.HostKey(t)))
+	require.NoError(t, err)
+	key, private := testguest.NewKeyPair(t)
+	block, err := ssh.MarshalPrivateKey(private, "")
+	require.NoError(t, err)
+	path := filepath.Join(t.TempDir(), "key")
+	require.NoError(t, os.WriteFile(path, pem.EncodeToMemory(block), 0o600))
+
+	for name, c := range map[string]struct {
+		change func(*ssh.Certificate)
+		want   string
+	}{
+		"the remote command exits with 255": {},
+		"the server's clock is behind":      {func(c *ssh.Certificate) { c.ValidAfter, c.ValidBefore = 0, c.ValidBefore-3600 }, "a wrong clock prevents the login"},
+		"the guest gives no reason":         {func(c *ssh.Certificate) { c.ValidPrincipals = []string{"other"} }, "the guest refused a new certificate"},
+	} {
+		l := &login{created: time.Now(), files: loginFiles{key: path}, access: &access{
+			user: "root", address: endpoint.Addr().String(), port: int32(endpoint.Port()), hostKeys: []ssh.PublicKey{hostKey},
+			certificate: string(testguest.Line(g.Certify(t, key, c.change))),
+		}}
+		message, code := describe(l.explain(t.Context(), &exit{code: sshFailed}))
+		if code != sshFailed || !strings.Contains(message, c.want) || c.want == "" && message != "" {
+			t.Errorf("%s: got %q and the exit code %d, want %q and %d", name, message, code, c.want, sshFailed)
+		}
+	}
+}

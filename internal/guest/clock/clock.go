@@ -1,0 +1,102 @@
+// Package clock corrects the system clock of a virtual machine that has lost time.
+//
+// The system clock stops while the machine is paused or its host sleeps, but the emulated hardware clock
+// keeps following the host's. The package therefore adds only the time by which the hardware clock has
+// jumped, which preserves any offset that NTP or the guest's owner has chosen.
+package clock
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os"
+	"strconv"
+	"time"
+
+	"golang.org/x/sys/unix"
+	"k8s.io/klog/v2"
+)
+
+const (
+	// interval is how often the clocks are compared.
+	interval = 5 * time.Second
+	// tolerance exceeds the error of two readings of the hardware clock, which counts whole seconds.
+	tolerance = 3 * time.Second
+	// maxReadTime is the longest time in which a usable reading is taken.
+	maxReadTime = 500 * time.Millisecond
+)
+
+// reading contains the values of all clocks at one moment.
+type reading struct {
+	hardware, system time.Time
+	// running is the time for which the machine has run since an arbitrary start.
+	running time.Duration
+	// synchronized is true if an NTP client controls the system clock.
+	synchronized bool
+}
+
+// correction returns the duration to add to the system clock. last is nil for the first reading.
+func correction(last, now *reading) time.Duration {
+	behind := now.hardware.Sub(now.system)
+	lost := behind // the system clock was set from the hardware clock at boot
+	if last != nil {
+		lost = now.hardware.Sub(last.hardware) - (now.running - last.running)
+	} else if now.synchronized {
+		return 0
+	}
+	// If the jump does not bring the clocks closer, NTP was faster or the guest has set its hardware clock.
+	if lost.Abs() < tolerance || (behind-lost).Abs() >= behind.Abs() {
+		return 0
+	}
+	return lost
+}
+
+// Keep corrects the system clock until ctx ends. It does nothing in a machine without a hardware clock.
+func Keep(ctx context.Context) {
+	log, start := klog.FromContext(ctx), time.Now()
+	var last *reading
+	for {
+		if now, err := read(start); err == nil {
+			if step := correction(last, now); step != 0 && !hardwareUsesLocalTime() {
+				to := unix.NsecToTimeval(time.Now().Add(step).UnixNano())
+				if err := unix.Settimeofday(&to); err != nil {
+					log.Error(err, "Failed to correct the clock", "step", step)
+				} else {
+					log.Info("Corrected the clock after a pause or a change of the host's clock", "step", step)
+				}
+			}
+			last = now
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(interval):
+		}
+	}
+}
+
+func read(start time.Time) (*reading, error) {
+	before := time.Now()
+	text, err := os.ReadFile("/sys/class/rtc/rtc0/since_epoch")
+	if err != nil {
+		return nil, err
+	}
+	now := time.Now()
+	if now.Sub(before) > maxReadTime {
+		return nil, errors.New("reading the hardware clock took too long")
+	}
+	seconds, err := strconv.ParseInt(string(bytes.TrimSpace(text)), 10, 64)
+	if err != nil {
+		return nil, err
+	}
+	state, err := unix.Adjtimex(&unix.Timex{})
+	return &reading{
+		hardware: time.Unix(seconds, 0), system: now.Round(0), running: now.Sub(start), synchronized: err == nil && state != unix.TIME_ERROR,
+	}, nil
+}
+
+// hardwareUsesLocalTime reports whether the guest has chosen to keep its time zone's time in the hardware clock.
+func hardwareUsesLocalTime() bool {
+	settings, _ := os.ReadFile("/etc/adjtime") // the default is UTC
+	return bytes.Contains(settings, []byte("LOCAL"))
+}

@@ -1,0 +1,64 @@
+//go:build e2e
+
+package qemu_test
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
+)
+
+// pauseTime is how long a machine stays paused, and so how far its clock falls behind.
+const pauseTime = 20 * time.Second
+
+// smallDisk returns a directory on a file system that a test can fill.
+func smallDisk(t *testing.T, size string) string {
+	t.Helper()
+	dir := t.TempDir()
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size="+size); err != nil {
+		t.Fatalf("this test mounts a file system: run it as root: %v", err)
+	}
+	t.Cleanup(func() { must(t, syscall.Unmount(dir, syscall.MNT_DETACH)) })
+	return dir
+}
+
+func TestTheClockIsCorrectedAfterAPause(t *testing.T) {
+	dir := smallDisk(t, "256m")
+	r, p := rent(t, dir, "web", workload(t)), start(t, dir)
+	g := run(t, p, r.Deployment, 1, v1alpha1.GuestRunning)
+	filler := filepath.Join(dir, "filler")
+	if err := exec.CommandContext(t.Context(), "dd", "if=/dev/zero", "of="+filler, "bs=1M").Run(); err == nil {
+		t.Fatal("the disk is not full")
+	}
+	written := make(chan error, 1)
+	go func() {
+		_, err := r.shell(&g, "busybox dd if=/dev/urandom of=/root/file bs=1M count=4 conv=fsync")
+		written <- err
+	}()
+	r.await(p, "a pause", func(g *provider.Guest) bool { return g.Reason == provider.CodeHostDiskFull })
+	time.Sleep(pauseTime)
+	must(t, os.Remove(filler))
+	must(t, <-written)
+
+	testwait.Until(t, "the correction of the clock", func() error {
+		before := time.Now()
+		output, err := r.shell(&g, "busybox date +%s")
+		must(t, err)
+		seconds, err := strconv.ParseInt(strings.TrimSpace(output), 10, 64)
+		must(t, err)
+		if got := time.Unix(seconds, 0); got.Before(before.Add(-pauseTime/4)) || got.After(time.Now().Add(pauseTime/4)) {
+			return fmt.Errorf("the guest's time is %s, want %s", got, before)
+		}
+		return nil
+	})
+}
