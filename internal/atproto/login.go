@@ -2,8 +2,11 @@ package atproto
 
 import (
 	"context"
+	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"k8s.io/utils/clock"
@@ -55,11 +58,26 @@ func Login(ctx context.Context, pds string, creds Credentials, o LoginOptions) (
 		return nil, fmt.Errorf("log in as %s at %s: %w: %w", creds.Identifier, cfg.PDS, ErrBadData, err)
 	}
 	auth := newPasswordAuth(newRPC(cfg), cfg, creds)
-	if err := auth.adopt(s); err != nil {
+	if err := auth.adopt(ctx, s); err != nil {
 		return nil, err
 	}
 	cfg.Auth = auth
 	return NewClient(cfg)
+}
+
+// UsesMainPassword reports whether Login was given the account's own password instead of an app password. It is
+// false if the PDS's tokens do not say.
+func (c *Client) UsesMainPassword() bool {
+	auth, ok := c.cfg.Auth.(*PasswordAuth)
+	if !ok {
+		return false
+	}
+	token, _ := auth.token()
+	_, rest, _ := strings.Cut(token, ".")
+	payload, _, _ := strings.Cut(rest, ".")
+	var claims struct{ Scope string }
+	data, err := base64.RawURLEncoding.DecodeString(payload)
+	return err == nil && json.Unmarshal(data, &claims) == nil && claims.Scope == "com.atproto.access"
 }
 
 // anyDID stands for the account until the session says which one it is.

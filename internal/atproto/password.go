@@ -31,6 +31,7 @@ type PasswordAuth struct {
 	creds Credentials
 	did   string
 	clock clock.PassiveClock
+	saved *savedSession
 
 	flight singleflight.Group
 
@@ -110,17 +111,16 @@ func (a *PasswordAuth) renew(ctx context.Context, generation uint64) error {
 	if refused != nil {
 		return refused
 	}
-	if refresh != "" {
-		out, err := a.rpc.refreshSession(ctx, a.did, refresh)
-		if err == nil {
-			return a.adopt(out)
-		}
-		if !errors.Is(err, ErrUnauthorized) {
-			return err
-		}
+	if done, err := a.resume(ctx, refresh); done {
+		return err
 	}
 	if a.Permit != nil {
 		if err := a.Permit(ctx); err != nil {
+			return err
+		}
+	}
+	if saved := a.saved.load(ctx); saved != refresh {
+		if done, err := a.resume(ctx, saved); done {
 			return err
 		}
 	}
@@ -129,16 +129,29 @@ func (a *PasswordAuth) renew(ctx context.Context, generation uint64) error {
 		a.holdOff(err)
 		return err
 	}
-	return a.adopt(out)
+	return a.adopt(ctx, out)
+}
+
+// resume exchanges a refresh token. done is false if the token is empty or the PDS refuses it.
+func (a *PasswordAuth) resume(ctx context.Context, refresh string) (done bool, err error) {
+	if refresh == "" {
+		return false, nil
+	}
+	out, err := a.rpc.refreshSession(ctx, a.did, refresh)
+	if err != nil {
+		return !errors.Is(err, ErrUnauthorized), err
+	}
+	return true, a.adopt(ctx, out)
 }
 
 // adopt takes a session if it is the configured account's.
-func (a *PasswordAuth) adopt(s session) error {
+func (a *PasswordAuth) adopt(ctx context.Context, s session) error {
 	if s.DID != a.did || s.AccessJwt == "" || s.RefreshJwt == "" {
 		err := fmt.Errorf("%w: the session belongs to account %q, not %q", ErrUnauthorized, s.DID, a.did)
 		a.holdOff(err)
 		return err
 	}
+	a.saved.save(ctx, s.RefreshJwt)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.generation++

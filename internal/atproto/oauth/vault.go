@@ -15,12 +15,7 @@ import (
 )
 
 // Store is the storage that all replicas share.
-type Store interface {
-	// Load returns a value and its revision. The revision is 0 if the key does not exist.
-	Load(ctx context.Context, key string) (value []byte, revision int64, err error)
-	// Swap writes a value if the key still has the revision, and reports whether it did.
-	Swap(ctx context.Context, key string, value []byte, revision int64) (bool, error)
-}
+type Store = atproto.SessionStore
 
 // state is the stored part of a session.
 type state struct {

@@ -1,6 +1,7 @@
 package dev
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -124,17 +125,7 @@ func loginPDS(ctx context.Context, o *Options) (*pds, error) {
 	}
 	// An account of a PDS on loopback is in no directory that we know of.
 	trust := o.PLC == "" && isLoopback(host)
-	client, err := atproto.Login(ctx, host, p.creds, atproto.LoginOptions{AllowPrivate: true, TrustPDS: trust, PLCURL: o.PLC})
-	switch {
-	case err == nil:
-		p.DID = client.DID()
-	case errors.Is(err, atproto.ErrUnavailable):
-		if p.DID = rememberedDID(o.DataDir, host); p.DID == "" {
-			return nil, err
-		}
-	case errors.Is(err, atproto.ErrUnauthorized):
-		return nil, fmt.Errorf("%w; --password-file must contain the password or an app password of --identifier", err)
-	default:
+	if err := p.findAccount(ctx, o, trust); err != nil {
 		return nil, err
 	}
 	if trust {
@@ -151,17 +142,36 @@ func loginPDS(ctx context.Context, o *Options) (*pds, error) {
 	return p, nil
 }
 
-// rememberedDID is the account that an earlier start found at the PDS.
-func rememberedDID(dataDir, host string) string {
-	b, err := os.ReadFile(filepath.Join(dataDir, "pds.json"))
-	if err != nil {
-		return ""
+// findAccount sets the DID. It logs in only if the credentials differ from those of the previous start, because a
+// PDS allows few logins a day.
+func (p *pds) findAccount(ctx context.Context, o *Options, trust bool) error {
+	previous := previousPDS(o.DataDir, p.URL)
+	saved, err := credentials.NewDirectory(credentialsDir(o.DataDir)).Get(ctx, workspace, repoName)
+	if err == nil && saved.Password == p.creds.Password && o.Identifier == cmp.Or(previous.Handle, previous.DID) {
+		p.DID = previous.DID
+		return nil
 	}
+	client, err := atproto.Login(ctx, p.URL, p.creds, atproto.LoginOptions{AllowPrivate: true, TrustPDS: trust, PLCURL: o.PLC})
+	switch {
+	case err == nil:
+		p.DID = client.DID()
+	case errors.Is(err, atproto.ErrUnavailable) && previous.DID != "":
+		p.DID = previous.DID
+	case errors.Is(err, atproto.ErrUnauthorized):
+		return fmt.Errorf("%w; --password-file must contain the password or an app password of --identifier", err)
+	default:
+		return err
+	}
+	return nil
+}
+
+// previousPDS returns the account that the previous start found at a PDS, or the zero value.
+func previousPDS(dataDir, host string) PDSInfo {
 	var info PDSInfo
-	if json.Unmarshal(b, &info) != nil || info.URL != host {
-		return ""
+	if b, err := os.ReadFile(filepath.Join(dataDir, "pds.json")); err != nil || json.Unmarshal(b, &info) != nil || info.URL != host {
+		return PDSInfo{}
 	}
-	return info.DID
+	return info
 }
 
 // write leaves pds.json for scripts, and the credentials for the server.

@@ -83,6 +83,9 @@ func (m *Manager) connect(k key, rt route) (*connection, error) {
 					return nil, err
 				}
 				auth.Permit = func(ctx context.Context) error { return m.permit(ctx, k, rt, c) }
+				if m.Sessions != nil {
+					auth.SaveIn(m.Sessions(k.workspace), rt.credentials)
+				}
 				return auth, nil
 			},
 		}

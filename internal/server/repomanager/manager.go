@@ -68,7 +68,7 @@ type Config struct {
 	HostingFor func(workspace string) (hostingclient.Interface, error)
 	// Credentials of the accounts.
 	Credentials credentials.Provider
-	// Sessions returns the store for a workspace's OAuth sessions.
+	// Sessions returns the store for a workspace's sessions.
 	Sessions func(workspace string) oauth.Store
 	// Identities reads DID documents.
 	Identities Identities

@@ -10,7 +10,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// maxSessions limits the OAuth sessions of a workspace. A session that is in use is rewritten at every refresh,
+// maxSessions limits the saved sessions of a workspace. A session that is in use is rewritten at every refresh,
 // so the abandoned ones are deleted first.
 const maxSessions = 1000
 
