@@ -21,8 +21,12 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 )
 
-// approvalTimeout is how long the user has to approve a login.
-const approvalTimeout = 10 * time.Minute
+const (
+	// addressLifetime is how long the reference PDS accepts an authorization address that nobody has opened.
+	addressLifetime = 5 * time.Minute
+	// approvalTimeout is how long the user has to approve a login. The address is replaced once in that time.
+	approvalTimeout = 2 * addressLifetime
+)
 
 // LoginOptions configures Login.
 type LoginOptions struct {
@@ -71,19 +75,22 @@ func Login(ctx context.Context, o LoginOptions) (*Session, error) {
 	if handle, err := id.DeclaredHandle(); err == nil {
 		hint = handle.String()
 	}
-	request, err := app.SendAuthRequest(ctx, server, Scopes(), hint)
-	if err != nil {
-		return nil, fmt.Errorf("%s refused to start the login: check that any --client-id serves the current output of kubectl infra oauth-client, "+
-			"or use an app password (%s)", s.PDS, clip(cmp.Or(transport.description, err.Error())))
+	start := func(instruction string) (*indigo.AuthRequestData, error) {
+		request, err := app.SendAuthRequest(ctx, server, Scopes(), hint)
+		if err != nil {
+			return nil, fmt.Errorf("%s refused to start the login: check that any --client-id serves the current output of kubectl infra oauth-client, "+
+				"or use an app password (%s)", s.PDS, clip(cmp.Or(transport.description, err.Error())))
+		}
+		fmt.Fprintf(o.Out, "%s within %.0f minutes, and approve the request:\n\n  %s?%s\n\n"+
+			"If this command does not continue, paste the address of the browser's last page here, even if that page shows an error.\n",
+			instruction, addressLifetime.Minutes(), server.AuthorizationEndpoint, url.Values{"client_id": {app.Config.ClientID}, "request_uri": {request.RequestURI}}.Encode())
+		return request, nil
 	}
 	s.ExpiresAt = time.Now().Add(lifetime).UTC().Truncate(time.Second)
-	fmt.Fprintf(o.Out, "Open this address in a browser, and approve the request:\n\n  %s?%s\n\n"+
-		"If this command does not continue, paste the address of the browser's last page here, even if that page shows an error.\n",
-		server.AuthorizationEndpoint, url.Values{"client_id": {app.Config.ClientID}, "request_uri": {request.RequestURI}}.Encode())
 	if o.In != nil {
 		go readCallbacks(ctx, o.In, callbacks) // A read from a terminal cannot be interrupted.
 	}
-	code, err := awaitCode(ctx, request, callbacks, o.Out)
+	request, code, err := awaitCode(ctx, start, time.After(addressLifetime), callbacks, o.Out)
 	if err != nil {
 		return nil, err
 	}
@@ -150,24 +157,38 @@ func readCallbacks(ctx context.Context, in io.Reader, callbacks chan<- callback)
 	}
 }
 
-// awaitCode returns the authorization code from the first callback that belongs to the request.
-func awaitCode(ctx context.Context, request *indigo.AuthRequestData, callbacks <-chan callback, out io.Writer) (string, error) {
+// awaitCode starts a request, and another one when the first one's address has expired. It returns the request that
+// the user approves, and its authorization code. A page that is already open outlives its address.
+func awaitCode(ctx context.Context, start func(instruction string) (*indigo.AuthRequestData, error), expired <-chan time.Time,
+	callbacks <-chan callback, out io.Writer,
+) (*indigo.AuthRequestData, string, error) {
+	first, err := start("Open this address in a browser")
+	if err != nil {
+		return nil, "", err
+	}
+	requests := map[string]*indigo.AuthRequestData{first.State: first}
 	for {
 		select {
 		case <-ctx.Done():
-			return "", context.Cause(ctx)
+			return nil, "", context.Cause(ctx)
+		case <-expired:
+			next, err := start("\nThe address above has expired. Unless its page is already open, open this one")
+			if err != nil {
+				return nil, "", err
+			}
+			requests[next.State] = next
 		case c := <-callbacks:
-			switch {
-			case c.Get("state") != request.State:
+			switch request := requests[c.Get("state")]; {
+			case request == nil:
 				if c.pasted {
 					fmt.Fprintln(out, "That address does not belong to this login. Paste the whole address of the page that follows the approval.")
 				}
 			case c.Get("error") != "":
-				return "", fmt.Errorf("the login was not approved (%.100q): run the command again", c.Get("error"))
+				return nil, "", fmt.Errorf("the login was not approved (%.100q): run the command again", c.Get("error"))
 			case c.Get("iss") != request.AuthServerURL || c.Get("code") == "":
-				return "", errors.New("the response has no code from the account's authorization server: run the command again, and paste the whole address")
+				return nil, "", errors.New("the response has no code from the account's authorization server: run the command again, and paste the whole address")
 			default:
-				return c.Get("code"), nil
+				return request, c.Get("code"), nil
 			}
 		}
 	}
