@@ -88,7 +88,7 @@ const maxPolledBidders = 3
 
 // startPolling begins to poll for the answer to a record whose write began at the given time.
 func (r *contractReconciler) startPolling(k Key, c *v1alpha1.ComputeContract, begun time.Time) {
-	d := decider{Rules: r.Rules, Observed: &Observed{Contract: c}, a: c.Status.Attempt}
+	d := decider{Rules: r.rules(), Observed: &Observed{Contract: c}, a: c.Status.Attempt}
 	r.observeVouches(d.Observed)
 	switch {
 	case d.a.ClosedAt != nil || c.Status.Receipt != nil:

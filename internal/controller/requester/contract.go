@@ -72,7 +72,7 @@ func (r *contractReconciler) advance(ctx context.Context, k Key, c *v1alpha1.Com
 			if answer = r.callGuest(ctx, k, observed, next); ctx.Err() != nil {
 				return time.Time{}, ctx.Err()
 			}
-			next = Decide(r.Rules, observed)
+			next = Decide(r.rules(), observed)
 		}
 		if next.Status == nil {
 			return r.nextPoll(k, observed, next.RequeueAt), nil

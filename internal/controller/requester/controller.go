@@ -129,6 +129,14 @@ func (c *Controller) createInformers() error {
 // Ready returns a channel that is closed when the caches have synced.
 func (c *Controller) Ready() <-chan struct{} { return c.runner.Ready() }
 
+// SetBidders replaces Rules.Bidders, also while the controller runs. It ends no guest.
+func (c *Controller) SetBidders(bidders []string) {
+	rules := *c.reconciler.Rules
+	rules.Bidders = bidders
+	c.reconciler.changedRules.Store(&rules)
+	c.enqueueUnheld()
+}
+
 // Run runs the controller until ctx is canceled, and waits for it to stop. Guests keep running.
 // Call it only once.
 func (c *Controller) Run(ctx context.Context) error {

@@ -30,7 +30,7 @@ func acceptsReceipt(c *v1alpha1.ComputeContract, next *v1alpha1.ComputeContractS
 // decide calls Decide, and lets it accept a receipt only after a successful login to the guest.
 func (r *contractReconciler) decide(ctx context.Context, s *Observed) (Decision, error) {
 	s.LoginErr = nil
-	next := Decide(r.Rules, s)
+	next := Decide(r.rules(), s)
 	if !acceptsReceipt(s.Contract, next.Status) || adoptedAndStopped(s.Contract, next.Status) {
 		return next, nil
 	}
@@ -41,7 +41,7 @@ func (r *contractReconciler) decide(ctx context.Context, s *Observed) (Decision,
 		return Decision{}, s.LoginErr
 	}
 	r.observeTime(s)
-	return Decide(r.Rules, s), ctx.Err()
+	return Decide(r.rules(), s), ctx.Err()
 }
 
 // awaitLogin handles a failed login to a guest that has not been sent anything.

@@ -203,7 +203,7 @@ func (r *contractReconciler) decideChecked(ctx context.Context, k Key, s *Observ
 		return next, err
 	}
 	if s.Diverged, err = r.checkTransition(ctx, k, s, next.Status); s.Diverged != nil {
-		next = Decide(r.Rules, s)
+		next = Decide(r.rules(), s)
 	}
 	return next, err
 }

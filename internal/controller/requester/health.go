@@ -49,7 +49,7 @@ func (r *contractReconciler) writeFailed(ctx context.Context, k Key, c *v1alpha1
 	s := &Observed{Contract: c, WriteErr: writeErr}
 	r.observeTime(s)
 	r.observeHealth(k, s)
-	if status := Decide(r.Rules, s).Status; status != nil {
+	if status := Decide(r.rules(), s).Status; status != nil {
 		next := c.DeepCopy()
 		next.Status = *status
 		written, err := r.API.UpdateStatus(ctx, next)

@@ -20,7 +20,7 @@ func (r *contractReconciler) follow(k Key, c *v1alpha1.ComputeContract) (notifie
 	if a == nil {
 		return false
 	}
-	d := decider{Rules: r.Rules, Observed: &Observed{Contract: c}, a: a}
+	d := decider{Rules: r.rules(), Observed: &Observed{Contract: c}, a: a}
 	r.observeVouches(d.Observed)
 	asked, key := d.namedBidders(), market.BidKey(a.RFP.URI)
 	switch {
@@ -77,7 +77,7 @@ func startsRelease(c *v1alpha1.ComputeContract) bool {
 // observeVouches adds the bidders for which the contract's account has vouched. Secrets never go to them.
 func (r *contractReconciler) observeVouches(s *Observed) {
 	c := s.Contract
-	if !slices.Contains(r.Rules.Bidders, market.Vouched) || len(c.Spec.BidderDIDs) > 0 || c.Spec.SecretsRef != nil {
+	if !slices.Contains(r.rules().Bidders, market.Vouched) || len(c.Spec.BidderDIDs) > 0 || c.Spec.SecretsRef != nil {
 		return
 	}
 	var known bool
@@ -125,7 +125,7 @@ func (r *contractReconciler) observeWinner(ctx context.Context, c *v1alpha1.Comp
 // After bidWindow, it also reads the offerings of those that have not bid, to explain why.
 func (r *contractReconciler) observeBids(ctx context.Context, c *v1alpha1.ComputeContract, s *Observed) {
 	a := c.Status.Attempt
-	d := decider{Rules: r.Rules, Observed: s, a: a}
+	d := decider{Rules: r.rules(), Observed: s, a: a}
 	key := atproto.Key{Collection: lexicons.MarketBid, RKey: market.BidKey(a.RFP.URI)}
 	asked := d.namedBidders()
 	if d.admitsAnyBidder() {

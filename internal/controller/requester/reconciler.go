@@ -1,7 +1,9 @@
 package requester
 
 import (
+	"cmp"
 	"context"
+	"sync/atomic"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -94,7 +96,11 @@ type Environment struct {
 
 	heartbeats heartbeatTimes
 	records    market.RecordCache
+	// changedRules replaces Rules after Controller.SetBidders.
+	changedRules atomic.Pointer[Rules]
 }
+
+func (r *Environment) rules() *Rules { return cmp.Or(r.changedRules.Load(), r.Rules) }
 
 // own returns a caching client for the account's market records.
 func (r *Environment) own(workspace, repo string) (market.Own, error) {

@@ -35,7 +35,7 @@ func copied(c *v1alpha1.ComputeContract) *Divergence {
 
 // endCopy fails a copied contract without writing a record.
 func (r *contractReconciler) endCopy(ctx context.Context, k Key, c *v1alpha1.ComputeContract, why *Divergence) error {
-	d := decider{Rules: r.Rules, Observed: &Observed{Contract: c, Now: r.Clock.Now(), Diverged: why}, status: c.Status.DeepCopy()}
+	d := decider{Rules: r.rules(), Observed: &Observed{Contract: c, Now: r.Clock.Now(), Diverged: why}, status: c.Status.DeepCopy()}
 	d.status.ObservedGeneration = c.Generation
 	d.diverge()
 	next := c.DeepCopy()
