@@ -18,7 +18,6 @@ import (
 	"k8s.io/apiserver/pkg/authorization/authorizerfactory"
 	genericapiserver "k8s.io/apiserver/pkg/server"
 	"k8s.io/client-go/rest"
-	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/cmd/dev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testetcd"
@@ -142,7 +141,7 @@ func (s *server) start(t *testing.T) {
 
 // certificates of all servers, made once.
 var certificates = sync.OnceValues(func() (dev.PKI, error) {
-	return dev.EnsurePKI(filepath.Join(shared.dir, "pki"), clock.RealClock{})
+	return dev.EnsurePKI(filepath.Join(shared.dir, "pki"))
 })
 
 func (s *server) connect(t *testing.T, c *rest.Config) {

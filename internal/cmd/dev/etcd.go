@@ -38,6 +38,9 @@ func StartEtcd(ctx context.Context, dir string) (*Etcd, error) {
 	if err != nil {
 		return nil, fmt.Errorf("etcd: %w", err)
 	}
+	if err := checkStore(dir); err != nil {
+		return nil, explainStoreError(dir, err)
+	}
 	e := &Etcd{}
 	sockets := dir
 	if len(filepath.Join(dir, "client.sock")) > maxSocketPath {
@@ -50,9 +53,10 @@ func StartEtcd(ctx context.Context, dir string) (*Etcd, error) {
 	peer := url.URL{Scheme: "unix", Path: filepath.Join(sockets, "peer.sock")}
 	e.endpoint = client.String()
 
-	e.server, err = embed.StartEtcd(etcdConfig(dir, client, peer))
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("etcd: %w", err), e.Close())
+	config := etcdConfig(dir, client, peer)
+	config.ZapLoggerBuilder = embed.NewZapLoggerBuilder(newEtcdLogger(dir))
+	if e.server, err = embed.StartEtcd(config); err != nil {
+		return nil, errors.Join(explainStoreError(dir, err), e.Close())
 	}
 	select {
 	case <-e.server.Server.ReadyNotify():
@@ -79,8 +83,6 @@ func etcdConfig(dir string, client, peer url.URL) *embed.Config {
 	// Bookmarks of a resource that nobody writes to follow what etcd tells about
 	// its revision.
 	cfg.WatchProgressNotifyInterval = 5 * time.Second
-	cfg.LogLevel = "warn"
-	cfg.LogOutputs = []string{filepath.Join(dir, "etcd.log")}
 	return cfg
 }
 

@@ -1,13 +1,20 @@
 package dev
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
 )
 
-// WritePrivate atomically writes a file that only this user can read, and creates its directory.
+// WritePrivate atomically writes a file that only this user can read, and creates its directory. It leaves such a
+// file alone if the content is the same, so that a start requires no free space.
 func WritePrivate(path string, content []byte) error {
+	if info, err := os.Lstat(path); err == nil && info.Mode() == 0o600 {
+		if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, content) {
+			return nil
+		}
+	}
 	dir := filepath.Dir(path)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return fmt.Errorf("writing %s: %w", path, err)

@@ -15,11 +15,8 @@ import (
 	clock "k8s.io/utils/clock/testing"
 )
 
-// The same files serve until they are about to expire; then all is made anew
-// and fits together.
 func TestPKIIsKept(t *testing.T) {
 	dir := t.TempDir()
-	clk := clock.NewFakePassiveClock(time.Now())
 	read := func(p PKI) string {
 		var all []byte
 		for _, f := range []string{p.CACert, p.ServerCert, p.ServerKey, p.AdminCert, p.AdminKey} {
@@ -44,7 +41,7 @@ func TestPKIIsKept(t *testing.T) {
 		return string(all)
 	}
 	ensure := func() PKI {
-		p, err := EnsurePKI(dir, clk)
+		p, err := EnsurePKI(dir)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -63,16 +60,11 @@ func TestPKIIsKept(t *testing.T) {
 	if second == first {
 		t.Error("a lost key was not made anew")
 	}
-
-	clk.SetTime(clk.Now().Add(certLifetime - certMargin/2))
-	if read(ensure()) == second {
-		t.Error("certificates about to expire were kept")
-	}
 }
 
 func TestKubeconfigIsPrivateAndSelfContained(t *testing.T) {
 	dir := t.TempDir()
-	p, err := EnsurePKI(filepath.Join(dir, "pki"), clock.NewFakePassiveClock(time.Now()))
+	p, err := EnsurePKI(filepath.Join(dir, "pki"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -38,12 +38,9 @@ func AcquireLock(dir string) (*Lock, error) {
 		}
 		return nil, fmt.Errorf("%w: %s is held by %s; stop it or choose another --data-dir", ErrLocked, dir, holder)
 	}
-	// The process id is for the message above alone: the lock is the flock.
+	// Only the message above uses the process ID, so a full disk is no reason to fail.
 	if err := f.Truncate(0); err == nil {
-		_, err = fmt.Fprintf(f, "%d\n", os.Getpid())
-		if err != nil {
-			return nil, errors.Join(fmt.Errorf("locking %s: %w", path, err), f.Close())
-		}
+		_, _ = fmt.Fprintf(f, "%d\n", os.Getpid())
 	}
 	return &Lock{file: f}, nil
 }

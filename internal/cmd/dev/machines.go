@@ -51,10 +51,15 @@ func (o *Options) machineImage() (hostingv1alpha1.OfferedImage, error) {
 	return image, nil
 }
 
+// DefaultImage returns the image that this release offers by default.
+func DefaultImage() hostingv1alpha1.OfferedImage {
+	return hostingv1alpha1.OfferedImage{Name: "debian-13", Source: defaultImage, Description: "Debian 13 cloud image"}
+}
+
 // PinImage returns the offered image for a path, or for a URL with a checksum. The default is Debian 13.
 func PinImage(source string) (image hostingv1alpha1.OfferedImage, err error) {
 	if source == "" {
-		return hostingv1alpha1.OfferedImage{Name: "debian-13", Source: defaultImage, Description: "Debian 13 cloud image"}, nil
+		return DefaultImage(), nil
 	}
 	if !strings.Contains(source, "://") {
 		if source, err = fileSource(source); err != nil {

@@ -30,6 +30,10 @@ type Market struct {
 	Warnings map[string]bidder.Warning
 	// Relay, if set, publishes the guests' ports.
 	Relay *relay.Tunnel
+	// Unavailable, if set, returns why the host must not bid now, or nil.
+	Unavailable func() *bidder.Warning
+	// Tasks run as long as the controllers do.
+	Tasks []func(context.Context, Running)
 	// Events is the URL of a Jetstream, or empty.
 	Events string
 	// Offer names the ComputeOffer for which the start waits, or is empty.
@@ -38,18 +42,19 @@ type Market struct {
 	Summary string
 }
 
+// Running gives a task access to the running components.
+type Running struct {
+	Server *rest.Config
+	// Requester and Bidder are nil if they are not enabled.
+	Requester *requester.Controller
+	Bidder    *bidder.Controller
+}
+
 // startMarket runs the requester, the bidder and the hosting controller until end is called.
-func startMarket(ctx context.Context, steps *Steps, server *rest.Config, p *pds, o *Options) (end func() error, err error) {
-	g := &marketControllers{}
+func (g *marketControllers) startMarket(ctx context.Context, steps *Steps, server *rest.Config, p *pds, o *Options) (end func() error, err error) {
 	end = g.close
 	err = steps.Do(ctx, "guests", func(ctx context.Context) (string, error) {
-		configure := func(ctx context.Context, server *rest.Config, m *Market) error {
-			return o.configureGuests(ctx, server, p, m)
-		}
-		if o.Service != nil {
-			configure = o.Service.ConfigureMarket
-		}
-		if err := configure(ctx, server, &g.Market); err != nil {
+		if err := g.configure(ctx, server, p, o); err != nil {
 			return "", err
 		}
 		if err := g.addControllers(server, p, o); err != nil {
@@ -77,12 +82,20 @@ type marketControllers struct {
 	ended   chan error
 }
 
-// close closes the providers.
+func (g *marketControllers) configure(ctx context.Context, server *rest.Config, p *pds, o *Options) error {
+	if o.Service != nil {
+		return o.Service.Apply(ctx, server)
+	}
+	return o.configureGuests(ctx, server, p, &g.Market)
+}
+
+// close closes the providers. A second call does nothing.
 func (g *marketControllers) close() error {
 	var errs []error
 	for _, p := range g.Providers {
 		errs = append(errs, p.Close())
 	}
+	g.Providers = nil
 	return errors.Join(errs...)
 }
 
@@ -98,6 +111,13 @@ func (g *marketControllers) addControllers(server *rest.Config, p *pds, o *Optio
 	g.network = market.NewNetwork(market.NetworkConfig{
 		Identities: ids, Keys: keys, HTTP: client, Dialer: pdsnet.NewDialer(o.allowPrivate()), Jetstream: g.Events,
 	})
+	running := &Running{Server: server}
+	for _, task := range g.Tasks {
+		g.run = append(g.run, func(ctx context.Context) error {
+			task(ctx, *running)
+			return nil
+		})
+	}
 	if g.Rules != nil {
 		asks, err := requester.New(requester.Config{
 			Server: server, Workspaces: true, Network: g.network, Rules: *g.Rules,
@@ -106,6 +126,7 @@ func (g *marketControllers) addControllers(server *rest.Config, p *pds, o *Optio
 		if err != nil {
 			return err
 		}
+		running.Requester = asks
 		g.run, g.readies = append(g.run, asks.Run), append(g.readies, asks.Ready())
 	}
 	if len(g.Providers) == 0 {
@@ -115,6 +136,7 @@ func (g *marketControllers) addControllers(server *rest.Config, p *pds, o *Optio
 	if err != nil {
 		return err
 	}
+	running.Bidder = bids
 	providers := map[string]provider.Provider{}
 	for name, p := range g.Providers {
 		providers[name] = p
@@ -135,6 +157,11 @@ func (g *marketControllers) addControllers(server *rest.Config, p *pds, o *Optio
 
 // unreachable implements bidder.Config.Unreachable.
 func (g *marketControllers) unreachable() *bidder.Warning {
+	if g.Unavailable != nil {
+		if warning := g.Unavailable(); warning != nil {
+			return warning
+		}
+	}
 	if g.Relay == nil {
 		return nil
 	}

@@ -69,7 +69,7 @@ type Options struct {
 
 	// Out gets the start steps.
 	Out io.Writer
-	// Clock for times that are shown and certificates that expire.
+	// Clock measures the start steps.
 	Clock clock.PassiveClock
 	// Deadlines is the controller's clock; nil: the real one.
 	Deadlines clock.WithTicker

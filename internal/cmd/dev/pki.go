@@ -9,18 +9,14 @@ import (
 	"path/filepath"
 	"time"
 
-	"k8s.io/utils/clock"
-
 	"socialweb.computer/infra-apiserver/internal/server/certs/certpair"
 )
 
-const (
-	// certLifetime of everything in the PKI of dev.
-	certLifetime = 10 * 365 * 24 * time.Hour
-	// certMargin before its expiry a certificate is made anew.
-	certMargin = 30 * 24 * time.Hour
-	// certBackdate is how long before its making a certificate is valid.
-	certBackdate = time.Hour
+// The certificates are valid at any time (RFC 5280, section 4.1.2.5), because a machine may start with a wrong clock.
+// They protect a port on the loopback interface, and nothing would distribute renewed ones.
+var (
+	certBegin = time.Unix(0, 0)
+	certEnd   = time.Date(9999, time.December, 31, 23, 59, 59, 0, time.UTC)
 )
 
 // PKI names the files of dev's certificate authority and of what it signed. The
@@ -36,10 +32,9 @@ type PKI struct {
 	AdminCert, AdminKey string
 }
 
-// EnsurePKI returns the PKI under dir and makes what is missing or about to
-// expire. What is good is kept, so that kubeconfigs of an earlier start go on
-// to work.
-func EnsurePKI(dir string, clk clock.PassiveClock) (PKI, error) {
+// EnsurePKI returns the PKI under dir, and creates what is missing. It never replaces an intact key, so existing
+// kubeconfigs keep working.
+func EnsurePKI(dir string) (PKI, error) {
 	p := PKI{
 		CACert:     filepath.Join(dir, "ca.crt"),
 		ServerCert: filepath.Join(dir, "server.crt"),
@@ -47,8 +42,7 @@ func EnsurePKI(dir string, clk clock.PassiveClock) (PKI, error) {
 		AdminCert:  filepath.Join(dir, "admin.crt"),
 		AdminKey:   filepath.Join(dir, "admin.key"),
 	}
-	now := clk.Now()
-	ca, err := ensurePair(p.CACert, filepath.Join(dir, "ca.key"), now, nil, x509.Certificate{
+	ca, err := ensurePair(p.CACert, filepath.Join(dir, "ca.key"), nil, x509.Certificate{
 		Subject:               pkix.Name{CommonName: "infra-apiserver dev CA"},
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature,
 		IsCA:                  true,
@@ -57,7 +51,7 @@ func EnsurePKI(dir string, clk clock.PassiveClock) (PKI, error) {
 	if err != nil {
 		return PKI{}, err
 	}
-	if _, err := ensurePair(p.ServerCert, p.ServerKey, now, ca, x509.Certificate{
+	if _, err := ensurePair(p.ServerCert, p.ServerKey, ca, x509.Certificate{
 		Subject:     pkix.Name{CommonName: "infra-apiserver"},
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
@@ -66,7 +60,7 @@ func EnsurePKI(dir string, clk clock.PassiveClock) (PKI, error) {
 	}); err != nil {
 		return PKI{}, err
 	}
-	if _, err := ensurePair(p.AdminCert, p.AdminKey, now, ca, x509.Certificate{
+	if _, err := ensurePair(p.AdminCert, p.AdminKey, ca, x509.Certificate{
 		Subject:     pkix.Name{CommonName: "admin", Organization: []string{"system:masters"}},
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
@@ -76,13 +70,18 @@ func EnsurePKI(dir string, clk clock.PassiveClock) (PKI, error) {
 	return p, nil
 }
 
-// ensurePair loads a pair, or makes it from template, signed by ca (by itself
-// where ca is nil), when there is none that ca signed and that lasts.
-func ensurePair(certFile, keyFile string, now time.Time, ca *certpair.Pair, template x509.Certificate) (*certpair.Pair, error) {
-	if p := loadPair(certFile, keyFile); p != nil && lasts(p, now) && signedBy(p, ca) {
+// ensurePair loads a pair, or creates it from template. ca signs it, or its own key if ca is nil. A certificate with
+// a limited lifetime is issued again for the same key.
+func ensurePair(certFile, keyFile string, ca *certpair.Pair, template x509.Certificate) (p *certpair.Pair, err error) {
+	switch p = loadPair(certFile, keyFile); {
+	case p == nil || !signedBy(p, ca):
+		p, err = certpair.Sign(ca, certBegin, certEnd, template)
+	case p.Cert.NotAfter.Equal(certEnd):
 		return p, nil
+	default:
+		template.SubjectKeyId = p.Cert.SubjectKeyId
+		p, err = certpair.SignKey(ca, p.Key, certBegin, certEnd, template)
 	}
-	p, err := certpair.Sign(ca, now.Add(-certBackdate), now.Add(certLifetime), template)
 	if err != nil {
 		return nil, fmt.Errorf("certificate %s: %w", certFile, err)
 	}
@@ -110,10 +109,6 @@ func loadPair(certFile, keyFile string) *certpair.Pair {
 		return nil
 	}
 	return certpair.Parse(certPEM, keyPEM)
-}
-
-func lasts(p *certpair.Pair, now time.Time) bool {
-	return now.After(p.Cert.NotBefore) && now.Add(certMargin).Before(p.Cert.NotAfter)
 }
 
 // signedBy tells whether ca signed p, or p itself where ca is nil.

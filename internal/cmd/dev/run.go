@@ -48,6 +48,14 @@ func Run(ctx context.Context, o *Options) (err error) {
 		}
 	}
 
+	g := &marketControllers{}
+	defer func() { err = errors.Join(err, g.close()) }()
+	if o.Service != nil {
+		if err := o.Service.Prepare(ctx, &g.Market); err != nil {
+			return err
+		}
+	}
+
 	etcd, err := startStore(ctx, steps, o)
 	if err != nil {
 		return err
@@ -55,7 +63,7 @@ func Run(ctx context.Context, o *Options) (err error) {
 	defer func() { err = errors.Join(err, etcd.Close()) }()
 
 	if o.Service != nil {
-		return serve(ctx, o, steps, etcd, &pds{PDSInfo: PDSInfo{DID: o.Service.DID}, plc: o.PLC}, l)
+		return serve(ctx, o, steps, etcd, &pds{PDSInfo: PDSInfo{DID: o.Service.DID}, plc: o.PLC}, l, g)
 	}
 	var p *pds
 	if err := steps.Do(ctx, "PDS", func(ctx context.Context) (string, error) {
@@ -69,7 +77,7 @@ func Run(ctx context.Context, o *Options) (err error) {
 	}
 	defer func() { err = errors.Join(err, p.close()) }()
 
-	return serve(ctx, o, steps, etcd, p, l)
+	return serve(ctx, o, steps, etcd, p, l, g)
 }
 
 // startStore starts etcd, or looks at the database that has its place: nil.
@@ -89,7 +97,7 @@ func startStore(ctx context.Context, steps *Steps, o *Options) (etcd *Etcd, err 
 }
 
 // serve runs the API server over what it needs.
-func serve(ctx context.Context, o *Options, steps *Steps, etcd *Etcd, p *pds, l net.Listener) (err error) {
+func serve(ctx context.Context, o *Options, steps *Steps, etcd *Etcd, p *pds, l net.Listener, g *marketControllers) (err error) {
 	info := Info{
 		Server:     "https://" + l.Addr().String(),
 		Kubeconfig: filepath.Join(o.DataDir, "admin.kubeconfig"),
@@ -99,7 +107,7 @@ func serve(ctx context.Context, o *Options, steps *Steps, etcd *Etcd, p *pds, l 
 	var pki PKI
 	if err := steps.Do(ctx, "certificates", func(context.Context) (string, error) {
 		var err error
-		if pki, err = EnsurePKI(filepath.Join(o.DataDir, "pki"), o.Clock); err != nil {
+		if pki, err = EnsurePKI(filepath.Join(o.DataDir, "pki")); err != nil {
 			return "", err
 		}
 		return info.Kubeconfig, WriteKubeconfig(info.Kubeconfig, info.Server, pki)
@@ -119,7 +127,7 @@ func serve(ctx context.Context, o *Options, steps *Steps, etcd *Etcd, p *pds, l 
 		endController, err = startController(ctx, steps, server.GenericAPIServer.LoopbackClientConfig, o.Deadlines)
 	}
 	if err == nil && (o.Guests != "" || o.Service != nil) {
-		if endGuests, err = startMarket(ctx, steps, server.GenericAPIServer.LoopbackClientConfig, p, o); err != nil {
+		if endGuests, err = g.startMarket(ctx, steps, server.GenericAPIServer.LoopbackClientConfig, p, o); err != nil {
 			err = errors.Join(err, endController())
 		}
 	}

@@ -59,6 +59,9 @@ func newServer(etcd *Etcd, l net.Listener, pki PKI, p *pds, o *Options) (*infras
 	so.Repos.PLCURL, so.Repos.Identities, so.Repos.Keys = p.plc, p.ids, p.keys
 	so.Modify = func(c *genericapiserver.RecommendedConfig) error {
 		c.ShutdownWatchTerminationGracePeriod = drainTimeout
+		// The library's own loopback certificate becomes invalid when a wrong clock is corrected.
+		loopback := &c.LoopbackClientConfig.TLSClientConfig
+		loopback.ServerName, loopback.CAData, loopback.CAFile = "", nil, pki.CACert
 		return authenticateBy(pki, &c.Config)
 	}
 	s, err := so.NewServer()

@@ -18,8 +18,11 @@ type Service struct {
 	DID string
 	// AllowPrivate allows PDSes and directories at private addresses.
 	AllowPrivate bool
-	// ConfigureMarket creates the offer and fills in m. Providers that it adds are closed even if it fails.
-	ConfigureMarket func(ctx context.Context, server *rest.Config, m *Market) error
+	// Prepare fills in m, after the data directory is locked and before anything uses the store or the account.
+	// Providers that it adds are closed even if it fails.
+	Prepare func(ctx context.Context, m *Market) error
+	// Apply updates the API objects before the controllers start.
+	Apply func(ctx context.Context, server *rest.Config) error
 }
 
 func (o *Options) allowPrivate() bool { return o.Service == nil || o.Service.AllowPrivate }

@@ -109,7 +109,11 @@ func (c *cli) newAllow(use, section, key, short string) *cobra.Command {
 			if err := dev.WritePrivate(c.configPath(), data); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Updated %s. To apply the change, restart the service:\n  %s\n", c.configPath(), c.serviceCommand("restart"))
+			if section == "request" && config.Request == nil {
+				fmt.Fprintf(cmd.OutOrStdout(), "Updated %s. To enable requests, restart the service:\n  %s\n", c.configPath(), c.serviceCommand("restart"))
+			} else {
+				fmt.Fprintf(cmd.OutOrStdout(), "Updated %s. A running service applies the change within a second.\n", c.configPath())
+			}
 			return nil
 		},
 	}

@@ -57,7 +57,7 @@ func NewCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return serve(cmd.Context(), config, cmd.OutOrStdout())
+			return serve(cmd.Context(), config, c.configPath(), cmd.OutOrStdout())
 		},
 	}
 	cmd.PersistentFlags().StringVar(&c.config, "config", "", "The configuration file. Defaults to "+systemConfig+

@@ -1,13 +1,17 @@
 package standalone
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
@@ -46,6 +50,21 @@ type Offer struct {
 	Ports                  string                   `json:"ports,omitempty"`
 	Reach                  []string                 `json:"reach,omitempty"`
 	Relay                  *Relay                   `json:"relay,omitempty"`
+}
+
+// pinnedDefault starts the URL that setup wrote for the default image in the first release.
+const pinnedDefault = "https://cloud.debian.org/images/cloud/trixie/20261103-2651/debian-13-genericcloud-amd64-20261103-2651.qcow2#"
+
+// images returns the offered images. An entry with the default image's name and no source of its own gets the
+// default image, so that an upgrade replaces it.
+func (o *Offer) images(standard hosting.OfferedImage) []hosting.OfferedImage {
+	images := slices.Clone(o.Images)
+	for i, image := range images {
+		if o.provider() == qemu.Name && image.Name == standard.Name && (image.Source == "" || strings.HasPrefix(image.Source, pinnedDefault)) {
+			images[i].Source, images[i].Description = standard.Source, cmp.Or(image.Description, standard.Description)
+		}
+	}
+	return images
 }
 
 // Relay publishes the guests' ports on an SSH server.
@@ -99,5 +118,6 @@ func (c *Config) path(name ...string) string {
 const (
 	relayKeyFile   = "relay.key"
 	endpointFile   = "etcd.endpoint"
+	reserveFile    = "reserve"
 	credentialsDir = "credentials/default/" + dev.RepoName
 )

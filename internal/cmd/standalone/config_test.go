@@ -8,6 +8,8 @@ import (
 	"unicode/utf16"
 
 	"github.com/stretchr/testify/require"
+
+	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
 const validConfig = `# Bob's machine
@@ -96,4 +98,11 @@ func TestCapacityFollowsTheMachine(t *testing.T) {
 	require.Equal(t, "1Gi 10Gi", c.Memory.String()+" "+c.Storage.String(), "a guest of the default size must fit")
 	_, err = capacityFor(8, 16<<30, 5<<30)
 	require.ErrorContains(t, err, "5 GiB free")
+}
+
+func TestUpgradeReplacesOnlyTheDefaultImage(t *testing.T) {
+	next := hosting.OfferedImage{Name: "debian-13", Source: "https://example.com/next#sha256=1", Description: "next"}
+	own := hosting.OfferedImage{Name: "debian-13", Source: "https://example.com/own#sha256=2"}
+	offer := &Offer{Images: []hosting.OfferedImage{{Name: "debian-13"}, {Name: "debian-13", Source: pinnedDefault + "sha512=d259"}, own, {Name: "other"}}}
+	require.Equal(t, []hosting.OfferedImage{next, next, own, {Name: "other"}}, offer.images(next))
 }

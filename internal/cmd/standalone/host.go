@@ -55,7 +55,9 @@ func (s *setup) checkHost(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("--image: %w", err)
 	}
-	o.Images = []hosting.OfferedImage{image}
+	if o.Images = []hosting.OfferedImage{image}; s.image == "" {
+		o.Images[0] = hosting.OfferedImage{Name: image.Name} // each release supplies the source
+	}
 	s.report("Image", "%s", cmp.Or(image.Description, image.Name))
 	if err := s.checkQEMU(ctx); err != nil {
 		return err

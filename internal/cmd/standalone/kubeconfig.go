@@ -10,8 +10,6 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"k8s.io/utils/clock"
-
 	"socialweb.computer/infra-apiserver/internal/cmd/dev"
 )
 
@@ -19,7 +17,7 @@ import (
 // never changes a kubeconfig that it did not write.
 func (c *Config) installKubeconfig() (advice string) {
 	admin := c.path("admin.kubeconfig")
-	pki, err := dev.EnsurePKI(c.path("pki"), clock.RealClock{})
+	pki, err := dev.EnsurePKI(c.path("pki"))
 	if err == nil {
 		err = dev.WriteKubeconfig(admin, "https://127.0.0.1:"+strconv.Itoa(c.port()), pki)
 	}

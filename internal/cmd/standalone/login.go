@@ -61,9 +61,13 @@ func (o *loginOptions) login(cmd *cobra.Command, c *Config) (map[string][]byte, 
 	if err != nil {
 		return nil, err
 	}
-	_, err = atproto.Login(ctx, id.PDSEndpoint(), atproto.Credentials{Identifier: c.Account, Password: password}, atproto.LoginOptions{HTTP: ids.HTTP})
+	client, err := atproto.Login(ctx, id.PDSEndpoint(), atproto.Credentials{Identifier: c.Account, Password: password}, atproto.LoginOptions{HTTP: ids.HTTP})
 	if errors.Is(err, atproto.ErrUnauthorized) {
 		return nil, fmt.Errorf("%.256s refused the password: create an app password in the account's settings, or use --oauth", id.PDSEndpoint())
+	}
+	if err == nil && client.UsesMainPassword() {
+		fmt.Fprintln(out, "Warning: this is the account's main password, with which anyone who reads the data directory or a backup can take over "+
+			"the account. To replace it, create an app password in the account's settings, and run:\n  infra-apiserver standalone login")
 	}
 	return map[string][]byte{credentials.IdentifierKey: []byte(c.Account), credentials.PasswordKey: []byte(password)}, err
 }
@@ -138,7 +142,7 @@ func (c *cli) newLogin() *cobra.Command {
 			if err := config.saveCredentials(files); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Saved the credentials. To use them now, restart the service:\n  %s\n", c.serviceCommand("restart"))
+			fmt.Fprintf(cmd.OutOrStdout(), "Saved the credentials. A running service switches to them when the previous ones stop working. To switch now, restart it:\n  %s\n", c.serviceCommand("restart"))
 			return nil
 		},
 	}

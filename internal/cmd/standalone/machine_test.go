@@ -161,3 +161,15 @@ func (m *machine) awaitGuest(name string) {
 	m.Helper()
 	m.plugin("wait", name, "--for=phase=Deployed", "--timeout="+testwait.Patience.String())
 }
+
+// awaitRequesters waits until the offer allows a number of accounts.
+func (m *machine) awaitRequesters(want int) {
+	m.Helper()
+	testwait.Until(m, "the offer's requesters", func() error {
+		offer, err := m.hosting.ComputeOffers().Get(m.Context(), name, metav1.GetOptions{})
+		if err == nil && len(offer.Spec.Requesters) != want {
+			err = fmt.Errorf("requesters = %q, want %d", offer.Spec.Requesters, want)
+		}
+		return err
+	})
+}

@@ -34,14 +34,21 @@ import (
 const name = "standalone"
 
 // serve runs the service until ctx is canceled. Guests keep running.
-func serve(ctx context.Context, c *Config, out io.Writer) error {
+func serve(ctx context.Context, c *Config, configPath string, out io.Writer) error {
 	if _, err := os.Stat(c.path(credentialsDir)); err != nil {
 		return fmt.Errorf("dataDir %q contains no credentials: mount its volume, or run infra-apiserver standalone restore or login (%w)", c.DataDir, err)
 	}
 	o := dev.NewOptions()
 	o.DataDir, o.Port, o.Database, o.PLC, o.Out = c.DataDir, c.port(), c.Database, c.PLCURL, out
 	o.Controller = c.Request != nil
-	o.Service = &dev.Service{DID: c.Account, AllowPrivate: c.AllowPrivateAddresses, ConfigureMarket: c.configureMarket}
+	o.Service = &dev.Service{DID: c.Account, AllowPrivate: c.AllowPrivateAddresses, Apply: c.apply}
+	o.Service.Prepare = func(ctx context.Context, m *dev.Market) error {
+		space := &reserve{dir: c.DataDir, space: diskSpace}
+		space.adjust(ctx)
+		m.Unavailable = space.problem.Load
+		m.Tasks = append(m.Tasks, space.run, (&reloader{path: configPath, applied: c}).run)
+		return c.prepare(ctx, m)
+	}
 	// The API server would notify systemd before the controllers have started.
 	const notifyVariable = "NOTIFY_SOCKET"
 	socket := os.Getenv(notifyVariable)
@@ -96,8 +103,8 @@ func checkNoRentedGuests(ctx context.Context, server *rest.Config) error {
 
 func (c *Config) port() int { return cmp.Or(c.Port, dev.DefaultPort) }
 
-// configureMarket implements dev.Service.ConfigureMarket.
-func (c *Config) configureMarket(ctx context.Context, server *rest.Config, m *dev.Market) error {
+// prepare describes the controllers and creates the provider.
+func (c *Config) prepare(ctx context.Context, m *dev.Market) error {
 	var roles []string
 	m.Events = c.MarketEvents
 	if r := c.Request; r != nil {
@@ -107,8 +114,6 @@ func (c *Config) configureMarket(ctx context.Context, server *rest.Config, m *de
 		}
 		m.Rules = &requester.Rules{Bidders: r.Bidders, MaxPrice: price, AllowPrivate: c.AllowPrivateAddresses || c.Offer != nil && c.Offer.provider() == local.Name}
 		roles = append(roles, "requested from "+describe(r.Bidders))
-	} else if err := checkNoRentedGuests(ctx, server); err != nil {
-		return err
 	}
 	if c.Offer != nil {
 		if err := c.addHost(ctx, m); err != nil {
@@ -117,6 +122,16 @@ func (c *Config) configureMarket(ctx context.Context, server *rest.Config, m *de
 		roles = append(roles, "offered to "+describe(c.Offer.Requesters))
 	}
 	m.Summary = strings.Join(roles, "; ")
+	return nil
+}
+
+// apply implements dev.Service.Apply.
+func (c *Config) apply(ctx context.Context, server *rest.Config) error {
+	if c.Request == nil {
+		if err := checkNoRentedGuests(ctx, server); err != nil {
+			return err
+		}
+	}
 	return c.applyOffer(ctx, server)
 }
 
@@ -193,7 +208,7 @@ func (c *Config) computeOffer() *hosting.ComputeOffer {
 	}
 	return &hosting.ComputeOffer{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: hosting.ComputeOfferSpec{
 		RepoRef: hosting.RepoReference{Name: dev.RepoName}, Provider: o.provider(), Address: address, Requesters: o.Requesters,
-		Images: o.Images, Capacity: o.Capacity, LargestGuest: o.LargestGuest, WarmPool: o.WarmPool, Price: o.Price,
+		Images: o.images(dev.DefaultImage()), Capacity: o.Capacity, LargestGuest: o.LargestGuest, WarmPool: o.WarmPool, Price: o.Price,
 		GuestsPerRequester: o.GuestsPerRequester, KeepUnreachableSeconds: o.KeepUnreachableSeconds, KeepEndedSeconds: o.KeepEndedSeconds,
 	}}
 }

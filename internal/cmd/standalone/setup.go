@@ -99,7 +99,7 @@ func (s *setup) run(cmd *cobra.Command, account string) error {
 	if err != nil {
 		return err
 	}
-	document.HeadComment = "The configuration of infra-apiserver standalone. Restart the service after a change."
+	document.HeadComment = "The configuration of infra-apiserver standalone. Restart the service after you change anything but the lists of accounts."
 	file, err := names.format(document)
 	if err != nil {
 		return err

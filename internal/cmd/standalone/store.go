@@ -72,7 +72,7 @@ func withEtcd(ctx context.Context, dir string, do func(*clientv3.Client) error) 
 }
 
 // dumpStore returns the store's keys at one revision, without their prefix. It omits the keys that would be wrong
-// after a restore: locks, writes in flight, and OAuth tokens, which work only once.
+// after a restore: locks, writes in flight, and sessions, whose tokens work only once.
 func dumpStore(ctx context.Context, client *clientv3.Client) (map[string][]byte, error) {
 	keys, revision := map[string][]byte{}, int64(0)
 	for next := storePrefix; ; {

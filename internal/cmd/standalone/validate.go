@@ -118,7 +118,7 @@ func (c *Config) validateOffer(p *problems) {
 	default:
 		p.add("offer.provider %q: must be qemu or local", o.Provider)
 	}
-	for i, image := range o.Images {
+	for i, image := range offer.Spec.Images {
 		p.check(fmt.Sprintf("offer.images[%d].source:", i), qemu.CheckSource(image.Source))
 	}
 	if (o.Relay == nil) == (o.Address == "") {

@@ -36,6 +36,11 @@ func Sign(ca *Pair, begin, end time.Time, template x509.Certificate) (*Pair, err
 	if err != nil {
 		return nil, fmt.Errorf("key: %w", err)
 	}
+	return SignKey(ca, key, begin, end, template)
+}
+
+// SignKey is like Sign, but uses an existing key.
+func SignKey(ca *Pair, key crypto.Signer, begin, end time.Time, template x509.Certificate) (_ *Pair, err error) {
 	if template.SerialNumber, err = rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), serialBits)); err != nil {
 		return nil, fmt.Errorf("serial number: %w", err)
 	}

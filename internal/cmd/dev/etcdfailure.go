@@ -1,0 +1,120 @@
+package dev
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"strings"
+	"syscall"
+	"time"
+
+	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+)
+
+// maxEtcdLog is the size in bytes at which etcd.log starts over.
+const maxEtcdLog = 8 << 20
+
+// EtcdDatabase returns the path of the database file of the etcd in dir.
+func EtcdDatabase(dir string) string { return filepath.Join(dir, "data", "member", "snap", "db") }
+
+// explainStoreError adds the likely cause and the remedy to an error that stops the etcd in dir.
+func explainStoreError(dir string, err error) error {
+	is := func(errno syscall.Errno) bool {
+		// bbolt does not wrap all causes.
+		return strings.Contains(err.Error(), errno.Error())
+	}
+	switch {
+	case is(syscall.ENOSPC), is(syscall.EDQUOT):
+		return fmt.Errorf("the disk of the store %s is full: free some space, and start again; the store is intact (%w)", dir, err)
+	case is(syscall.EROFS), is(syscall.EIO):
+		return fmt.Errorf("the disk of the store %s is read-only or failing: look for its errors in the kernel's log, repair it, and start again (%w)", dir, err)
+	case is(syscall.EACCES), is(syscall.EMFILE), is(syscall.ENOMEM), is(syscall.EADDRINUSE), errors.Is(err, bolterrors.ErrTimeout):
+		return fmt.Errorf("cannot use the store %s: %w", dir, err)
+	}
+	return fmt.Errorf("the store %s is damaged: run infra-apiserver standalone restore FILE, or if you have no backup, move that directory away, "+
+		"start again and follow \"The store was lost\" in docs/recovery.md; guests keep their disks (%w)", dir, err)
+}
+
+// checkStore reads the whole database of the etcd in dir, if there is one. etcd itself opens it in a goroutine,
+// where a damaged page ends the process with a stack trace.
+func checkStore(dir string) (err error) {
+	path := EtcdDatabase(dir)
+	info, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
+		return nil // etcd rebuilds it from its log, or reports that it cannot
+	}
+	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
+	defer func() {
+		if r := recover(); r != nil {
+			err = fmt.Errorf("%s: %.200s", path, fmt.Sprint(r))
+		}
+	}()
+	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
+	if err != nil {
+		return err
+	}
+	defer db.Close() //nolint:errcheck // only read
+	return db.View(func(tx *bbolt.Tx) error {
+		if tx.Size() > info.Size() {
+			return fmt.Errorf("%s has %d of its %d bytes", path, info.Size(), tx.Size())
+		}
+		return tx.ForEach(func(name []byte, b *bbolt.Bucket) error {
+			// Without its log, etcd would start as a new member and ignore every write.
+			if first, _ := b.Cursor().First(); first != nil && string(name) == "key" {
+				if logs, _ := filepath.Glob(filepath.Join(dir, "data", "member", "wal", "*.wal")); len(logs) == 0 {
+					return errors.New("its write-ahead log is missing")
+				}
+			}
+			return b.ForEach(func(_, _ []byte) error { return nil })
+		})
+	})
+}
+
+// newEtcdLogger returns a logger that writes warnings to etcd.log in dir. etcd ends the process through its logger,
+// so the logger also tells the user why.
+func newEtcdLogger(dir string) *zap.Logger {
+	encoding := zap.NewProductionEncoderConfig()
+	encoding.EncodeTime = zapcore.RFC3339TimeEncoder
+	core := zapcore.NewCore(zapcore.NewJSONEncoder(encoding), zapcore.Lock(zapcore.AddSync(logFile(filepath.Join(dir, "etcd.log")))), zap.WarnLevel)
+	return zap.New(core, zap.AddCaller(), zap.AddStacktrace(zap.PanicLevel), zap.ErrorOutput(zapcore.AddSync(io.Discard)),
+		zap.WithFatalHook(exitWithRemedy(dir)), zap.WithPanicHook(exitWithRemedy(dir)))
+}
+
+// logFile is the path of a log whose size is limited to maxEtcdLog.
+type logFile string
+
+// Write implements io.Writer.
+func (path logFile) Write(line []byte) (int, error) {
+	flags := os.O_WRONLY | os.O_CREATE | os.O_APPEND
+	if info, err := os.Stat(string(path)); err == nil && info.Size() > maxEtcdLog {
+		flags |= os.O_TRUNC
+	}
+	f, err := os.OpenFile(string(path), flags, 0o600)
+	if err != nil {
+		return 0, err
+	}
+	n, err := f.Write(line)
+	return n, errors.Join(err, f.Close())
+}
+
+// exitWithRemedy ends the process after a fatal error of the etcd in a directory.
+type exitWithRemedy string
+
+// OnWrite implements zapcore.CheckWriteHook.
+func (dir exitWithRemedy) OnWrite(entry *zapcore.CheckedEntry, fields []zapcore.Field) {
+	err := errors.New(entry.Message)
+	for _, field := range fields {
+		if cause, ok := field.Interface.(error); ok {
+			err = fmt.Errorf("%w: %w", err, cause)
+		}
+	}
+	fmt.Fprintln(os.Stderr, "Error:", explainStoreError(string(dir), err))
+	os.Exit(1)
+}

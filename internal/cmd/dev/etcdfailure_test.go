@@ -1,0 +1,64 @@
+package dev
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// etcd ends the process for some kinds of damage, so each start runs in a child process.
+func TestDamagedStoreNamesTheRemedy(t *testing.T) {
+	const storeVariable = "TEST_DAMAGED_STORE"
+	if dir := os.Getenv(storeVariable); dir != "" {
+		_, err := StartEtcd(t.Context(), dir)
+		fmt.Println(err)
+		os.Exit(1) // a failed start leaves goroutines behind
+	}
+	intact := t.TempDir()
+	withEtcd(t.Context(), t, intact, func(c *clientv3.Client) {
+		for i := range 20 {
+			_, err := c.Put(t.Context(), fmt.Sprint(i), strings.Repeat("x", 2000))
+			require.NoError(t, err)
+		}
+	})
+	overwrite := func(path string, offset int64, length int) error {
+		f, err := os.OpenFile(path, os.O_WRONLY, 0)
+		if err == nil {
+			_, err = f.WriteAt(bytes.Repeat([]byte{0x55}, length), offset)
+			_ = f.Close()
+		}
+		return err
+	}
+	const log = "data/member/wal/0000000000000000-0000000000000000.wal"
+	for name, damage := range map[string]func(dir string) error{
+		"header":             func(dir string) error { return overwrite(EtcdDatabase(dir), 0, 8192) },
+		"pages":              func(dir string) error { return overwrite(EtcdDatabase(dir), 8192, 1<<20) },
+		"truncated database": func(dir string) error { return os.Truncate(EtcdDatabase(dir), 16384) },
+		"log":                func(dir string) error { return overwrite(filepath.Join(dir, log), 4000, 64) },
+		"missing log":        func(dir string) error { return os.RemoveAll(filepath.Join(dir, filepath.Dir(log))) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			require.NoError(t, exec.CommandContext(t.Context(), "cp", "-R", filepath.Join(intact, "data"), dir).Run())
+			require.NoError(t, damage(dir))
+			child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestDamagedStoreNamesTheRemedy$")
+			child.Env = append(os.Environ(), storeVariable+"="+dir)
+			out, _ := child.CombinedOutput()
+			require.Contains(t, string(out), "is damaged: run infra-apiserver standalone restore")
+			require.NotContains(t, string(out), "goroutine ")
+		})
+	}
+}
+
+func TestFullDiskIsNotReportedAsDamage(t *testing.T) {
+	require.ErrorContains(t, explainStoreError("store", fmt.Errorf("file resize error: %s", syscall.ENOSPC.Error())), "is full: free some space")
+	require.ErrorContains(t, explainStoreError("store", syscall.EROFS), "is read-only or failing")
+}

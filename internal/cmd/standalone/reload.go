@@ -1,0 +1,100 @@
+package standalone
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"os"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/klog/v2"
+
+	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	hostingclient "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
+)
+
+// reloader applies changes of request.bidders and offer.requesters to the running service, because a restart ends
+// every connection through the relay. It only reports other changes, since the file may be half edited.
+type reloader struct {
+	path string
+	// applied is the configuration in effect, and seen the file's content when it was last handled.
+	applied *Config
+	seen    []byte
+}
+
+// run checks the file twice a second until ctx is canceled.
+func (r *reloader) run(ctx context.Context, running dev.Running) {
+	wait.UntilWithContext(ctx, func(ctx context.Context) {
+		data, _ := os.ReadFile(r.path) // an editor may be replacing the file
+		if len(data) == 0 || bytes.Equal(data, r.seen) {
+			return
+		}
+		if err := r.reload(ctx, running, data); err != nil {
+			klog.FromContext(ctx).Error(err, "Failed to apply the configuration, and will retry", "path", r.path)
+			return
+		}
+		r.seen = data
+	}, time.Second/2)
+}
+
+// reload handles a new version of the file. It returns only errors that are worth a retry.
+func (r *reloader) reload(ctx context.Context, running dev.Running, data []byte) error {
+	log := klog.FromContext(ctx).WithValues("path", r.path)
+	file, err := parseConfig(data)
+	var next *Config
+	if err == nil {
+		next = r.applied.withAccountsOf(file)
+		err = next.validate()
+	}
+	if err != nil {
+		log.Error(err, "Ignoring the changed configuration: correct it, or the next start may fail")
+		return nil
+	}
+	if next.Request != nil && !slices.Equal(next.Request.Bidders, r.applied.Request.Bidders) {
+		running.Requester.SetBidders(next.Request.Bidders)
+		log.Info("Applied request.bidders", "accounts", describe(next.Request.Bidders))
+	}
+	if next.Offer != nil && !slices.Equal(next.Offer.Requesters, r.applied.Offer.Requesters) {
+		if err := setRequesters(ctx, running, next.Offer.Requesters); err != nil {
+			return err
+		}
+		log.Info("Applied offer.requesters", "accounts", describe(next.Offer.Requesters))
+	}
+	if r.applied = next; !equality.Semantic.DeepEqual(next, file) {
+		log.Info("The configuration has changes that take effect only when you restart the service")
+	}
+	return nil
+}
+
+// withAccountsOf returns a copy of c with the other configuration's lists of accounts, in the sections that both have.
+func (c *Config) withAccountsOf(other *Config) *Config {
+	next := *c
+	if c.Request != nil && other.Request != nil {
+		next.Request = new(*c.Request)
+		next.Request.Bidders = other.Request.Bidders
+	}
+	if c.Offer != nil && other.Offer != nil {
+		next.Offer = new(*c.Offer)
+		next.Offer.Requesters = other.Offer.Requesters
+	}
+	return &next
+}
+
+func setRequesters(ctx context.Context, running dev.Running, requesters []string) error {
+	client, err := hostingclient.NewForConfig(running.Server)
+	if err != nil {
+		return err
+	}
+	patch, err := json.Marshal(map[string]any{"spec": map[string]any{"requesters": requesters}})
+	if err != nil {
+		return err
+	}
+	_, err = client.ComputeOffers().Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: name})
+	return framework.IgnoreGone(err)
+}

@@ -1,0 +1,87 @@
+package standalone
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/klog/v2"
+
+	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	"socialweb.computer/infra-apiserver/internal/controller/bidder"
+)
+
+const (
+	// maxReserve is the size of the reserve in bytes. On a small disk, it is a sixteenth of the disk.
+	maxReserve = 256 << 20
+	// databaseMargin is allocated beyond the end of the store's database. It lets the database grow between the
+	// moment at which the disk fills up and the next check.
+	databaseMargin = 16 << 20
+	// reasonDiskFull is the reason of the offer's Ready condition while the service lives on its reserve.
+	reasonDiskFull = "DataDiskFull"
+)
+
+// reserve keeps disk space for the store and the ledgers in a file, and releases it when the disk is full.
+type reserve struct {
+	dir string
+	// space returns the size and the free space of the directory's disk.
+	space func(dir string) (total, free int64, err error)
+	// problem is set from the release of the reserve until there is enough free space again.
+	problem atomic.Pointer[bidder.Warning]
+	// database is the size of the store's database at its last allocation.
+	database int64
+}
+
+// run adjusts the reserve until ctx is canceled.
+func (r *reserve) run(ctx context.Context, running dev.Running) {
+	wait.UntilWithContext(ctx, func(ctx context.Context) {
+		before := r.problem.Load()
+		if r.adjust(ctx); r.problem.Load() != before && running.Bidder != nil {
+			running.Bidder.Refresh()
+		}
+	}, time.Second)
+}
+
+// adjust releases or restores the reserve. It ignores a file system that cannot allocate space in advance.
+func (r *reserve) adjust(ctx context.Context) {
+	total, free, err := r.space(r.dir)
+	if err != nil || total == 0 {
+		return
+	}
+	size, path, log := min(maxReserve, total/16), filepath.Join(r.dir, reserveFile), klog.FromContext(ctx)
+	switch enough := 3 * size; {
+	case free < size/8:
+		_ = os.Remove(path) // it is missing after the first time
+		problem := &bidder.Warning{Reason: reasonDiskFull, Message: fmt.Sprintf(
+			"the disk of %s is full, and the service is using its reserve: make at least %d MiB available", r.dir, enough>>20+1)}
+		if r.problem.CompareAndSwap(nil, problem) {
+			log.Error(errors.New(problem.Message), "The disk is full")
+		}
+	case free >= enough:
+		if _, err := os.Stat(path); err != nil {
+			if err := allocateFile(path, os.O_CREATE, size); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+				_ = os.Remove(path) // the next call tries again
+			}
+		}
+		if r.problem.Swap(nil) != nil {
+			log.Info("The disk has enough free space again", "dataDir", r.dir)
+		}
+	}
+	database := dev.EtcdDatabase(filepath.Join(r.dir, "etcd"))
+	if info, err := os.Stat(database); err == nil && info.Size() != r.database && allocateFile(database, 0, info.Size()+databaseMargin) == nil {
+		r.database = info.Size()
+	}
+}
+
+func allocateFile(path string, flags int, size int64) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|flags, 0o600)
+	if err != nil {
+		return err
+	}
+	return errors.Join(allocate(f, size), f.Close())
+}
