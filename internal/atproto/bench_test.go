@@ -22,7 +22,7 @@ func BenchmarkExport(b *testing.B) {
 	built := r.Build(b)
 	car := built.CAR(b, nil)
 	f := newFakePDS(b)
-	f.on(exportMethod, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(car) })
+	f.on(proveMethod, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(car) })
 	c := f.client(b, func(cfg *Config) { cfg.Keys = oneKey{built.Public} })
 	b.SetBytes(int64(len(car)))
 	b.ReportAllocs()

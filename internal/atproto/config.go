@@ -16,11 +16,11 @@ import (
 const (
 	// DefaultTimeout bounds one XRPC call, retries not included.
 	DefaultTimeout = 10 * time.Second
-	// DefaultExportTimeout bounds one download of a whole repository.
+	// DefaultExportTimeout bounds one export.
 	DefaultExportTimeout = 2 * time.Minute
 	// DefaultReadAttempts is how often a read is tried before it is given up.
 	DefaultReadAttempts = 3
-	// DefaultMaxExportBytes bounds a repository export.
+	// DefaultMaxExportBytes bounds an export.
 	DefaultMaxExportBytes = 512 << 20
 	// maxAnswerBytes bounds every answer but an export. A page of 100 records of
 	// at most 1 MB each is the largest honest one.

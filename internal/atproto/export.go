@@ -3,56 +3,36 @@ package atproto
 import (
 	"context"
 	"fmt"
-	"net/url"
-	"slices"
 	"strings"
-
-	"github.com/ipfs/go-cid"
-
-	"socialweb.computer/infra-apiserver/internal/atproto/carproof"
 )
 
 // Export implements Repo.
 func (c *Client) Export(ctx context.Context, collections []string) (map[Key]Record, Commit, error) {
-	var records map[Key]Record
-	var at Commit
-	err := c.fetchCAR(ctx,
-		&call{
-			method: "com.atproto.sync.getRepo", params: url.Values{"did": {c.cfg.DID}}, did: c.cfg.DID,
-			limit: c.cfg.MaxExportBytes, timeout: c.cfg.ExportTimeout,
-		},
-		func(b *carproof.Blocks) (err error) {
-			records, at, err = c.collect(ctx, b, collections)
-			return err
-		})
+	bounded, cancel := context.WithTimeout(ctx, c.cfg.ExportTimeout)
+	defer cancel()
+	t := c.newTree(collections, c.cfg.MaxExportBytes)
+	t.withRecords = true
+	selection, err := t.load(bounded)
+	if err != nil && bounded.Err() != nil && ctx.Err() == nil {
+		// Another export would take as long, whereas a listing has a timeout for each page.
+		err = fmt.Errorf("%w: not finished after %s", ErrIncomplete, c.cfg.ExportTimeout)
+	}
 	if err != nil {
 		return nil, Commit{}, fmt.Errorf("export %s: %w", c.cfg.DID, err)
 	}
-	return records, at, nil
+	records := make(map[Key]Record, len(selection.Records))
+	for path, id := range selection.Records {
+		rec, err := record(t.blocks, id)
+		if err != nil {
+			return nil, Commit{}, fmt.Errorf("export %s: %w", c.cfg.DID, badData(err))
+		}
+		records[keyOf(path)] = *rec
+	}
+	return records, t.at, nil
 }
 
-// collect takes the records of the collections from a complete tree. The whole
-// tree is walked: a node that is missing could hold any of them.
-func (c *Client) collect(ctx context.Context, b *carproof.Blocks, collections []string) (map[Key]Record, Commit, error) {
-	commit, at, err := c.verifiedCommit(ctx, b)
-	if err != nil {
-		return nil, Commit{}, err
-	}
-	records := map[Key]Record{}
-	err = b.Walk(commit.Data, func(path string, id cid.Cid) error {
-		collection, rkey, _ := strings.Cut(path, "/")
-		if !slices.Contains(collections, collection) {
-			return nil
-		}
-		rec, err := record(b, id)
-		if err != nil {
-			return err
-		}
-		records[Key{Collection: collection, RKey: rkey}] = *rec
-		return nil
-	})
-	if err != nil {
-		return nil, Commit{}, badData(err)
-	}
-	return records, at, nil
+// keyOf is the inverse of Key.Path.
+func keyOf(path string) Key {
+	collection, rkey, _ := strings.Cut(path, "/")
+	return Key{Collection: collection, RKey: rkey}
 }

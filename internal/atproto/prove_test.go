@@ -1,10 +1,12 @@
 package atproto
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"net/http"
 	"testing"
+	"time"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/internal/cartest"
 )
@@ -47,7 +49,7 @@ func TestIncompleteCARsAreFetchedAgain(t *testing.T) {
 	c := p.client(t)
 	whole := p.built.CAR(t, nil)
 	cut := p.built.CAR(t, func(b cartest.Block) bool { return b.CID != p.built.Data })
-	for _, method := range []string{proveMethod, exportMethod} {
+	for _, method := range []string{proveMethod, blocksMethod} {
 		p.on(method, func(w http.ResponseWriter, _ *http.Request) {
 			if p.count(method) < 3 {
 				_, _ = w.Write(cut)
@@ -59,15 +61,40 @@ func TestIncompleteCARsAreFetchedAgain(t *testing.T) {
 	if rec, _, err := c.ProveRecord(t.Context(), testKey); err != nil || rec == nil {
 		t.Errorf("prove: %+v, %v", rec, err)
 	}
+	p.sayCAR(proveMethod, cut)
 	if all, _, err := c.Export(t.Context(), []string{testKey.Collection}); err != nil || len(all) != 1 {
 		t.Errorf("export: %+v, %v", all, err)
 	}
-	p.sayCAR(exportMethod, cut)
+	p.sayCAR(blocksMethod, cut)
 	if _, _, err := c.Export(t.Context(), []string{testKey.Collection}); !errors.Is(err, ErrIncomplete) {
 		t.Errorf("never whole: %v", err)
 	}
-	if n := p.count(exportMethod); n != 3+carAttempts {
-		t.Errorf("%d exports", n)
+	if n := p.count(blocksMethod); n != 3+carAttempts {
+		t.Errorf("%d requests for blocks", n)
+	}
+}
+
+func TestExportAsksForAListingIfItCannotFinish(t *testing.T) {
+	for name, blocks := range map[string]http.HandlerFunc{
+		"getBlocks is not implemented": nil,
+		"getBlocks takes too long":     func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() },
+	} {
+		p := newRepoPDS(t, one("A"))
+		p.sayCAR(proveMethod, p.built.CAR(t, func(b cartest.Block) bool { return b.CID != p.built.Data }))
+		p.on(blocksMethod, blocks)
+		c := p.fakePDS.client(t, func(cfg *Config) { cfg.Keys, cfg.ExportTimeout = oneKey{p.built.Public}, 300*time.Millisecond })
+		if _, _, err := c.Export(t.Context(), []string{testKey.Collection}); !errors.Is(err, ErrIncomplete) {
+			t.Errorf("%s: got %v, want ErrIncomplete", name, err)
+		}
+	}
+}
+
+func TestExportRefusesAnAlteredBlock(t *testing.T) {
+	p := newRepoPDS(t, one("original"))
+	p.sayCAR(proveMethod, p.built.CAR(t, func(b cartest.Block) bool { return b.CID == p.built.Root }))
+	p.sayCAR(blocksMethod, bytes.Replace(p.built.CAR(t, nil), []byte("original"), []byte("replaced"), 1))
+	if _, _, err := p.client(t).Export(t.Context(), []string{testKey.Collection}); !errors.Is(err, ErrBadData) {
+		t.Errorf("got %v, want ErrBadData", err)
 	}
 }
 

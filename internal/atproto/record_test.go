@@ -13,7 +13,7 @@ const (
 	getMethod    = "com.atproto.repo.getRecord"
 	listMethod   = "com.atproto.repo.listRecords"
 	proveMethod  = "com.atproto.sync.getRecord"
-	exportMethod = "com.atproto.sync.getRepo"
+	blocksMethod = "com.atproto.sync.getBlocks"
 )
 
 // repoPDS is a fake PDS that serves a repository, honestly at first.
@@ -27,7 +27,6 @@ func newRepoPDS(t *testing.T, r cartest.Repo) *repoPDS {
 	r.DID = testDID
 	p := &repoPDS{fakePDS: newFakePDS(t), built: r.Build(t)}
 	p.sayCAR(proveMethod, p.built.CAR(t, nil))
-	p.sayCAR(exportMethod, p.built.CAR(t, nil))
 	p.say(latestMethod, 200, map[string]any{"cid": p.built.Root.String(), "rev": "3kabcdefghi22"})
 	return p
 }

@@ -82,9 +82,9 @@ type Repo interface {
 	// the next ("" when there is none). A walk is not a snapshot, but a record
 	// that does not change during the walk is in it exactly once.
 	ListRecords(ctx context.Context, collection, cursor string, limit int) ([]ListedRecord, string, error)
-	// Export returns every record of the collections at one commit
-	// (com.atproto.sync.getRepo), complete and verified, or ErrIncomplete when
-	// the PDS could not give a consistent export; the caller lists then.
+	// Export returns every record of one or more collections at one commit, complete
+	// and verified. It does not download other collections. It returns ErrIncomplete
+	// if the PDS did not provide all blocks in time; the caller then lists the records.
 	Export(ctx context.Context, collections []string) (map[Key]Record, Commit, error)
 
 	// PutRecord creates or replaces a record under the swap. ErrInvalidSwap when

@@ -14,7 +14,7 @@ import (
 func TestCommitThatCannotBeFetched(t *testing.T) {
 	t.Parallel()
 	contents := []string{
-		"com.atproto.repo.getRecord", "com.atproto.repo.listRecords", "com.atproto.sync.getRecord", "com.atproto.sync.getRepo",
+		"com.atproto.repo.getRecord", "com.atproto.repo.listRecords", "com.atproto.sync.getRecord", "com.atproto.sync.getBlocks",
 	}
 	for _, kind := range []testproxy.Kind{testproxy.Status500, testproxy.Truncated, testproxy.AlteredRecord, testproxy.Garbage} {
 		t.Run(kind.String(), func(t *testing.T) {

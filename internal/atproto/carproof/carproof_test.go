@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/bluesky-social/indigo/atproto/repo/mst"
@@ -180,6 +181,10 @@ func TestMalformedTreesAreRefused(t *testing.T) {
 		err := m.blocks.Walk(*root, func(string, cid.Cid) error { return nil })
 		if !errors.Is(err, ErrInvalid) {
 			t.Errorf("%s: %v", name, err)
+		}
+		collection, _, _ := strings.Cut(string(a0), "/")
+		if _, err := m.blocks.Select(*root, []string{collection}); !errors.Is(err, ErrInvalid) {
+			t.Errorf("%s: Select returned %v, want ErrInvalid", name, err)
 		}
 	}
 	if _, err := m.blocks.Lookup(*leaf(a0), "nokey"); !errors.Is(err, ErrInvalid) {

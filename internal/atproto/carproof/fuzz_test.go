@@ -2,6 +2,7 @@ package carproof
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 
 	"github.com/ipfs/go-cid"
@@ -36,6 +37,12 @@ func FuzzCAR(f *testing.F) {
 		for path, c := range seen {
 			if got, err := blocks.Lookup(commit.Data, path); err != nil || got == nil || *got != c {
 				t.Errorf("%s: %v, %v", path, got, err)
+			}
+		}
+		for path, c := range seen {
+			collection, _, _ := strings.Cut(path, "/")
+			if s, serr := blocks.Select(commit.Data, []string{collection}); err == nil && (serr != nil || s.Records[path] != c) {
+				t.Errorf("Select of a whole tree did not find %s: %v", path, serr)
 			}
 		}
 		if err == nil {

@@ -39,6 +39,7 @@ func init() {
 		"com.atproto.sync.getLatestCommit": {params: []string{"did"}, auth: syncAuth, handle: (*Server).getLatestCommit},
 		"com.atproto.sync.getRecord":       {params: []string{"did", "collection", "rkey"}, auth: syncAuth, handle: (*Server).syncGetRecord},
 		"com.atproto.sync.getRepo":         {params: []string{"did"}, auth: optionalAuth(append([]string{scopeTakendown}, accessStandard...)...), charges: chargeGetRepo, uncounted: true, handle: (*Server).getRepo},
+		"com.atproto.sync.getBlocks":       {params: []string{"did", "cids"}, auth: syncAuth, handle: (*Server).getBlocks},
 		"com.atproto.sync.getRepoStatus":   {params: []string{"did"}, handle: (*Server).getRepoStatus},
 		"com.atproto.sync.listRepos":       {handle: (*Server).listRepos},
 

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/ipfs/go-cid"
 	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/devpds/repository"
@@ -82,6 +83,29 @@ func (s *Server) getRepo(r *request) (any, error) {
 	if err := snap.Export(r.w, r.params.Get("since")); err != nil {
 		klog.FromContext(r.ctx).V(4).Info("Embedded PDS could not send the complete export", "err", err)
 	}
+	return handled{}, nil
+}
+
+// getBlocks is com.atproto.sync.getBlocks. It fails if the current snapshot lacks one of the blocks.
+func (s *Server) getBlocks(r *request) (any, error) {
+	snap, err := s.syncTarget(r)
+	if err != nil {
+		return nil, err
+	}
+	var ids []cid.Cid
+	for _, text := range r.params["cids"] {
+		id, err := cid.Decode(text)
+		if err != nil {
+			return nil, invalidRequest("Invalid cid (got %q) at $.cids", text)
+		}
+		ids = append(ids, id)
+	}
+	car, err := snap.Blocks(ids)
+	if err != nil {
+		return nil, invalidRequest("Could not find cids: %v", err)
+	}
+	r.w.Header().Set("Content-Type", carType)
+	_, _ = r.w.Write(car) // the client is gone otherwise
 	return handled{}, nil
 }
 

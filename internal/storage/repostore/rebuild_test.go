@@ -46,6 +46,18 @@ func TestRebuildGivesEachViewARevision(t *testing.T) {
 	}
 }
 
+func TestStartListsAFewRecords(t *testing.T) {
+	w := newWorld(t)
+	w.repo.foreign(recordKey("only"), widgetRecord("x"))
+	r := w.replica("A")
+	if all, err := r.list(r.ctx()); err != nil || len(all) != 1 {
+		t.Fatalf("got %d objects and error %v, want 1 object", len(all), err)
+	}
+	if proofs, exports := w.repo.count("prove"), w.repo.count("export"); proofs != 1 || exports != 0 {
+		t.Errorf("got %d proofs and %d exports, want 1 proof and no export", proofs, exports)
+	}
+}
+
 // An export that is older than what another replica has compared makes no view: a
 // record that it holds may be gone since.
 func TestRebuildFromAnExportBehindTheHorizon(t *testing.T) {

@@ -257,14 +257,16 @@ const smallRepo = 300
 // an export is better: their views are made of it without asking for each again.
 var errMany = errors.New("many records have no view")
 
-// records reads what the repository holds of our collections: a verified export
-// where there is much to compare, else, or where the PDS can't give a consistent
-// one, a listing. exported is the commit of an export. expected is how many views
-// show the repository.
+// records reads our collections, and never the account's other records. It lists them if
+// there are few records or if the export fails, and otherwise uses a verified export, whose
+// commit it returns. expected is the number of the repository's views.
 func (m *mount) records(ctx context.Context, stores []*Store, expected int) (map[atproto.Key]atproto.Record, atproto.Commit, error) {
-	if m.progress.KnownRev() != "" && expected <= smallRepo {
-		most := math.MaxInt
-		if m.Default { // of another, few of many appear
+	if expected <= smallRepo {
+		most := math.MaxInt // few records of another repository get a view
+		switch {
+		case m.progress.KnownRev() == "":
+			most = expected + rebuildMin - 1
+		case m.Default:
 			most = expected + smallRepo
 		}
 		held, err := m.listed(ctx, stores, most)

@@ -1,6 +1,7 @@
 package repostore
 
 import (
+	"fmt"
 	"testing"
 
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/backlog"
@@ -63,9 +64,11 @@ func TestHorizonOfAComparison(t *testing.T) {
 	t.Run("an export that is newer than the head", func(t *testing.T) {
 		a, b, _ := begin(t)
 		a.src.disconnect()
-		a.repo.foreign(recordKey("p"), widgetRecord("p")) // there is something to compare
+		for i := range rebuildMin { // enough new records for an export
+			a.repo.foreign(recordKey(fmt.Sprint("p", i)), widgetRecord("p"))
+		}
 		listing := a.gates.stop("compare.before-listing")
-		a.m().progress = backlog.NewProgress(nil) // as after a start: it takes an export
+		a.m().progress = backlog.NewProgress(nil) // as after a start
 		list := start(func() (*widget, error) { _, err := a.list(a.ctx()); return nil, err })
 		listing.reached(t)
 		a.thereAndBack(func() {})
@@ -73,7 +76,7 @@ func TestHorizonOfAComparison(t *testing.T) {
 		if r := ended(t, "the list", list); r.err != nil {
 			t.Fatal(r.err)
 		}
-		for range 2 { // the event of p, and of the edit
+		for range rebuildMin + 1 { // the events of the new records, and of the edit
 			b.src.deliver(0, false)
 		}
 		if err := b.m().catchUp(b.ctx()); err != nil {

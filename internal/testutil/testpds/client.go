@@ -177,11 +177,16 @@ func procedure(ctx context.Context, pds, method, token string, in, out any) erro
 	if err != nil {
 		return err
 	}
+	if in == nil {
+		body = nil
+	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, pds+"/xrpc/"+method, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
-	req.Header.Set("Content-Type", "application/json")
+	if in != nil {
+		req.Header.Set("Content-Type", "application/json")
+	}
 	if token != "" {
 		req.Header.Set("Authorization", "Bearer "+token)
 	}

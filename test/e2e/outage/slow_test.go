@@ -82,7 +82,7 @@ func pdsCalls() int {
 	sum := 0
 	for _, method := range []string{
 		"com.atproto.repo.getRecord", "com.atproto.repo.putRecord", "com.atproto.repo.listRecords",
-		"com.atproto.sync.getRecord", "com.atproto.sync.getRepo",
+		"com.atproto.sync.getRecord", "com.atproto.sync.getBlocks",
 	} {
 		sum += plane.Proxy.Calls(method)
 	}

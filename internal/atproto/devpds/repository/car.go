@@ -44,6 +44,23 @@ func carFile(root cid.Cid, blocks []CARBlock) ([]byte, error) {
 	return buf.Bytes(), nil
 }
 
+// Blocks returns a CAR v1 file without a root that contains the blocks. It fails if one is missing.
+func (s *Snapshot) Blocks(ids []cid.Cid) ([]byte, error) {
+	var buf bytes.Buffer
+	if err := car.WriteHeader(&car.CarHeader{Roots: []cid.Cid{}, Version: 1}, &buf); err != nil {
+		return nil, fmt.Errorf("write CAR header: %w", err)
+	}
+	for _, id := range ids {
+		if !s.has(id) {
+			return nil, fmt.Errorf("no block %s", id)
+		}
+		if err := (&carWriter{&buf}).put(id, s.bytes(id)); err != nil {
+			return nil, err
+		}
+	}
+	return buf.Bytes(), nil
+}
+
 // CARBlock is a block of a CAR file.
 type CARBlock struct {
 	// CID of Data.

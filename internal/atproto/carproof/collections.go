@@ -1,0 +1,121 @@
+package carproof
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/ipfs/go-cid"
+	"github.com/ipld/go-car"
+	"github.com/ipld/go-car/util"
+)
+
+// NewBlocks returns an empty set of blocks.
+func NewBlocks() *Blocks { return &Blocks{blocks: map[string][]byte{}} }
+
+// ReadRootless is like Read for the response of com.atproto.sync.getBlocks, whose header names no root. The
+// result has the given root.
+func ReadRootless(r io.Reader, root cid.Cid) (*Blocks, error) {
+	buffered := bufio.NewReader(r)
+	if _, err := car.ReadHeader(buffered); err != nil {
+		return nil, fmt.Errorf("%w: header: %w", ErrInvalid, err)
+	}
+	b := &Blocks{root: root, blocks: map[string][]byte{}}
+	for {
+		id, data, err := util.ReadNode(buffered)
+		if errors.Is(err, io.EOF) {
+			return b, nil
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+		}
+		if sum, err := id.Prefix().Sum(data); err != nil || !sum.Equals(id) {
+			return nil, fmt.Errorf("%w: block %s does not match its CID", ErrInvalid, id)
+		}
+		b.blocks[id.KeyString()] = data
+	}
+}
+
+// Add adds the blocks of other, and returns the size of those that are new, in bytes.
+func (b *Blocks) Add(other *Blocks) (added int64) {
+	for key, data := range other.blocks {
+		if _, ok := b.blocks[key]; !ok {
+			b.blocks[key] = data
+			added += int64(len(key) + len(data))
+		}
+	}
+	return added
+}
+
+// Has reports whether a block is present.
+func (b *Blocks) Has(c cid.Cid) bool {
+	_, ok := b.blocks[c.KeyString()]
+	return ok
+}
+
+// Selection is the part of a tree that contains some collections.
+type Selection struct {
+	// Records maps paths to CIDs. It is complete only if Missing is empty.
+	Records map[string]cid.Cid
+	// Nodes contains the nodes that were visited.
+	Nodes *Blocks
+	// Missing lists the absent nodes that can contain records of the collections.
+	Missing []cid.Cid
+}
+
+// Select walks the tree with this root, and skips the subtrees whose keys cannot belong to the collections.
+func (b *Blocks) Select(root cid.Cid, collections []string) (*Selection, error) {
+	s := selector{blocks: b, Selection: Selection{Records: map[string]cid.Cid{}, Nodes: NewBlocks()}}
+	for _, collection := range collections {
+		s.prefixes = append(s.prefixes, []byte(collection+"/"))
+	}
+	if err := s.walk(&root, anyHeight, nil); err != nil {
+		return nil, err
+	}
+	return &s.Selection, nil
+}
+
+type selector struct {
+	Selection
+	blocks   *Blocks
+	prefixes [][]byte
+	// last is the latest key of the walk, and therefore the lower bound of the next subtree.
+	last []byte
+}
+
+// walk visits a subtree whose keys are between s.last and upper. A nil upper is unbounded.
+func (s *selector) walk(c *cid.Cid, height int, upper []byte) error {
+	overlaps := func(prefix []byte) bool {
+		return (upper == nil || bytes.Compare(prefix, upper) < 0) && (bytes.Compare(s.last, prefix) < 0 || bytes.HasPrefix(s.last, prefix))
+	}
+	if c == nil || !slices.ContainsFunc(s.prefixes, overlaps) {
+		return nil
+	}
+	if !s.blocks.Has(*c) {
+		s.Missing = append(s.Missing, *c)
+		return nil
+	}
+	n, err := s.blocks.load(*c, height)
+	if err != nil {
+		return err
+	}
+	s.Nodes.blocks[c.KeyString()] = s.blocks.blocks[c.KeyString()]
+	child := n.left
+	for _, e := range n.entries {
+		if err := s.walk(child, n.height-1, e.key); err != nil {
+			return err
+		}
+		// A subtree that is referenced twice fails at its first key, which bounds the walk.
+		if bytes.Compare(e.key, s.last) <= 0 || upper != nil && bytes.Compare(e.key, upper) >= 0 {
+			return fmt.Errorf("%w: node %s: keys out of order", ErrInvalid, c)
+		}
+		s.last, child = e.key, e.right
+		if slices.ContainsFunc(s.prefixes, func(prefix []byte) bool { return bytes.HasPrefix(e.key, prefix) }) {
+			s.Records[string(e.key)] = e.value
+		}
+	}
+	return s.walk(child, n.height-1, upper)
+}

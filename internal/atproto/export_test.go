@@ -1,0 +1,73 @@
+package atproto_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
+	"socialweb.computer/infra-apiserver/lexicons"
+)
+
+// countingTransport counts the bytes of response bodies.
+type countingTransport struct{ bytes atomic.Int64 }
+
+func (c *countingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	resp, err := http.DefaultTransport.RoundTrip(r)
+	if err == nil {
+		resp.Body = struct {
+			io.Reader
+			io.Closer
+		}{io.TeeReader(resp.Body, c), resp.Body}
+	}
+	return resp, err
+}
+
+func (c *countingTransport) Write(p []byte) (int, error) {
+	c.bytes.Add(int64(len(p)))
+	return len(p), nil
+}
+
+func TestExportAndIndexSkipPosts(t *testing.T) {
+	for name, start := range map[string]func(testing.TB, testpds.Options) *testpds.Server{
+		"embedded": testpds.StartDev, "reference": testpds.StartReference, "other": testpds.StartOther,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Cleanup(http.DefaultClient.CloseIdleConnections)
+			pds, counter := start(t, testpds.Options{}), &countingTransport{}
+			alice := pds.Clients()["alice"]
+			client, err := atproto.NewClient(atproto.Config{PDS: pds.URL, PLCURL: pds.PLCURL, DID: alice.DID, HTTP: &http.Client{Transport: counter}})
+			require.NoError(t, err)
+			var writes []any
+			for i := range 150 { // more than one request for blocks
+				writes = append(writes, map[string]any{
+					"$type": "com.atproto.repo.applyWrites#create", "collection": lexicons.Infra, "rkey": fmt.Sprint("r", i),
+					"value": map[string]any{"$type": lexicons.Infra, "description": fmt.Sprint(i)},
+				})
+			}
+			require.NoError(t, alice.Procedure(t.Context(), "com.atproto.repo.applyWrites", map[string]any{"repo": alice.DID, "writes": writes}, nil))
+			alice.Post(t, 600) // about 200 kB
+
+			records, _, err := client.Export(t.Context(), []string{lexicons.Infra, lexicons.EphemeralInfra})
+			require.NoError(t, err)
+			require.Len(t, records, len(writes))
+			require.Equal(t, "77", records[atproto.Key{Collection: lexicons.Infra, RKey: "r77"}].Value["description"])
+			require.Less(t, counter.bytes.Load(), int64(60_000), "bytes of the export")
+
+			index := client.NewIndex([]string{lexicons.Infra})
+			changes, _, err := index.Update(t.Context())
+			require.NoError(t, err)
+			require.Len(t, changes, len(writes))
+			alice.Delete(t, lexicons.Infra, "r77")
+			changes, _, err = index.Update(t.Context())
+			require.NoError(t, err)
+			key := atproto.Key{Collection: lexicons.Infra, RKey: "r77"}
+			require.Equal(t, []atproto.Change{{Key: key, Before: records[key].CID}}, changes)
+		})
+	}
+}

@@ -1,0 +1,60 @@
+package atproto
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/ipfs/go-cid"
+
+	"socialweb.computer/infra-apiserver/internal/atproto/carproof"
+)
+
+// maxIndexBytes limits the memory of an Index. It is enough for about 50,000 records.
+const maxIndexBytes = 8 << 20
+
+// Index finds the records of some collections that change between commits, without an event stream. Commits to
+// other collections usually cost one request of a few kilobytes. An Index is not safe for concurrent use.
+type Index struct {
+	tree    *tree
+	records map[string]cid.Cid // by path
+}
+
+// Change is a record that differs between two commits.
+type Change struct {
+	Key
+	// Before and After are the record's CIDs. Each is empty if the record did not exist.
+	Before, After string
+}
+
+// NewIndex returns an empty index of at least one collection.
+func (c *Client) NewIndex(collections []string) *Index {
+	return &Index{tree: c.newTree(collections, maxIndexBytes)}
+}
+
+// Update reads the latest commit, and returns the changes since the last successful Update.
+func (x *Index) Update(ctx context.Context) ([]Change, Commit, error) {
+	t := x.tree
+	selection, err := t.load(ctx)
+	if err != nil {
+		x.tree = t.client.newTree(t.collections, t.limit)
+		return nil, Commit{}, fmt.Errorf("index %s: %w", t.client.cfg.DID, err)
+	}
+	t.blocks = carproof.NewBlocks()
+	t.size = t.blocks.Add(selection.Nodes)
+	var changes []Change
+	for path, id := range selection.Records {
+		switch before, ok := x.records[path]; {
+		case !ok:
+			changes = append(changes, Change{Key: keyOf(path), After: id.String()})
+		case !before.Equals(id):
+			changes = append(changes, Change{Key: keyOf(path), Before: before.String(), After: id.String()})
+		}
+	}
+	for path, before := range x.records {
+		if _, ok := selection.Records[path]; !ok {
+			changes = append(changes, Change{Key: keyOf(path), Before: before.String()})
+		}
+	}
+	x.records = selection.Records
+	return changes, t.at, nil
+}

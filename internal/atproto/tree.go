@@ -1,0 +1,223 @@
+package atproto
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"sync"
+
+	"github.com/ipfs/go-cid"
+	"golang.org/x/sync/errgroup"
+
+	"socialweb.computer/infra-apiserver/internal/atproto/carproof"
+)
+
+const (
+	// blocksPerRequest keeps the URL of a getBlocks request below 8 KiB, which is a common limit of proxies.
+	blocksPerRequest = 100
+	// parallelBlockRequests is the number of concurrent getBlocks requests of one tree.
+	parallelBlockRequests = 8
+	// maxChangeBytes limits the download of a repository's recent changes.
+	maxChangeBytes = 1 << 20
+)
+
+// tree downloads the part of a repository's Merkle search tree that contains some collections. The cost depends on
+// the size of these collections, and only logarithmically on the rest of the repository. Every block is verified up to
+// a signed commit, so the PDS can neither add nor omit a record.
+type tree struct {
+	client      *Client
+	collections []string
+	// withRecords also downloads the records.
+	withRecords bool
+	// limit is the maximum of size, in bytes.
+	limit, size int64
+	blocks      *carproof.Blocks
+	// at is the newest commit that was read, and root is the root of its tree.
+	at   Commit
+	root cid.Cid
+	// skipChanges is set if the recent changes are too costly to read. Some PDSes ignore the parameter since.
+	skipChanges bool
+}
+
+func (c *Client) newTree(collections []string, limit int64) *tree {
+	return &tree{client: c, collections: slices.Sorted(slices.Values(collections)), limit: limit, blocks: carproof.NewBlocks()}
+}
+
+// load reads the latest commit and downloads the blocks that are missing. It returns ErrIncomplete if the PDS does
+// not provide them.
+func (t *tree) load(ctx context.Context) (*carproof.Selection, error) {
+	since := t.at.Rev
+	if err := t.readHead(ctx); err != nil {
+		return nil, err
+	}
+	for failures := 0; ; {
+		selection, missing, err := t.missing()
+		if err != nil || len(missing) == 0 {
+			return selection, err
+		}
+		// One request returns all changes, whereas getBlocks requires a request for each level of the tree.
+		if since != "" && !t.skipChanges {
+			if err := t.readChanges(ctx, since); err != nil {
+				return nil, err
+			}
+			since = ""
+			continue
+		}
+		err = t.readBlocks(ctx, missing)
+		if err == nil {
+			continue
+		}
+		// A PDS deletes the blocks that a commit replaces, so continue with its new head.
+		if failures++; !errors.Is(err, errBlocksGone) || failures == carAttempts {
+			return nil, err
+		}
+		since = t.at.Rev
+		if err := t.readHead(ctx); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// missing returns the known part of the tree, and the blocks to download next.
+func (t *tree) missing() (*carproof.Selection, []cid.Cid, error) {
+	if t.size > t.limit {
+		return nil, nil, fmt.Errorf("%w: the collections exceed the limit of %d bytes", ErrBadData, t.limit)
+	}
+	selection, err := t.blocks.Select(t.root, t.collections)
+	if err != nil {
+		return nil, nil, badData(err)
+	}
+	missing := cid.NewSet()
+	for _, id := range selection.Missing {
+		missing.Add(id)
+	}
+	for _, id := range selection.Records {
+		if t.withRecords && !t.blocks.Has(id) {
+			missing.Add(id)
+		}
+	}
+	return selection, missing.Keys(), nil
+}
+
+// readHead reads the latest commit with the path to the start of the first collection. Bluesky's collections sort
+// before ours, so this path contains every node of the tree that a post or a like replaces.
+func (t *tree) readHead(ctx context.Context) error {
+	c := t.client
+	params := url.Values{"did": {c.cfg.DID}, "collection": {t.collections[0]}, "rkey": {"-"}}
+	err := c.fetchCAR(ctx, &call{method: "com.atproto.sync.getRecord", params: params, did: c.cfg.DID, limit: maxProofBytes},
+		func(b *carproof.Blocks) error { return t.advance(ctx, b) })
+	if !errors.Is(err, ErrRecordNotFound) {
+		return err
+	}
+	// This PDS does not prove that a record is absent. Without the proof, every post would cause a download of the changes.
+	t.skipChanges = true
+	latest, err := c.LatestCommit(ctx)
+	if err != nil {
+		return err
+	}
+	id, err := cid.Decode(latest.CID)
+	if err != nil {
+		return fmt.Errorf("%w: CID of the latest commit: %w", ErrBadData, err)
+	}
+	b, err := c.getBlocks(ctx, []cid.Cid{id}, maxProofBytes)
+	if err != nil {
+		return err
+	}
+	return t.advance(ctx, b)
+}
+
+// readChanges reads the latest commit and the blocks that were written after a rev. It is only a shortcut, so it
+// ignores failures of the request.
+func (t *tree) readChanges(ctx context.Context, since string) error {
+	c := t.client
+	var b *carproof.Blocks
+	err := c.rpc.call(ctx, &call{
+		method: "com.atproto.sync.getRepo", params: url.Values{"did": {c.cfg.DID}, "since": {since}}, did: c.cfg.DID, limit: maxChangeBytes,
+		consume: func(r io.Reader) (err error) {
+			if b, err = carproof.Read(r); err != nil {
+				return badData(err)
+			}
+			return nil
+		},
+	})
+	if t.skipChanges = errors.Is(err, ErrBadData); err == nil && b.Has(b.Root()) {
+		return t.advance(ctx, b)
+	}
+	return nil
+}
+
+// advance verifies the commit at the root of b, makes it the current commit, and keeps the blocks.
+func (t *tree) advance(ctx context.Context, b *carproof.Blocks) error {
+	commit, at, err := t.client.verifiedCommit(ctx, b)
+	if err != nil {
+		return err
+	}
+	t.at, t.root = at, commit.Data
+	t.size += t.blocks.Add(b)
+	return nil
+}
+
+// readBlocks downloads blocks. If some no longer exist, it still downloads the others.
+func (t *tree) readBlocks(ctx context.Context, ids []cid.Cid) error {
+	var mu sync.Mutex // guards gone, t.blocks and t.size
+	var gone error
+	requests, ctx := errgroup.WithContext(ctx)
+	requests.SetLimit(parallelBlockRequests)
+	for batch := range slices.Chunk(ids, blocksPerRequest) {
+		requests.Go(func() error {
+			b, err := t.client.getBlocks(ctx, batch, min(t.limit, maxAnswerBytes))
+			mu.Lock()
+			defer mu.Unlock()
+			switch {
+			case errors.Is(err, errBlocksGone):
+				gone = err
+			case err != nil:
+				return err
+			default:
+				if t.size += t.blocks.Add(b); t.size > t.limit {
+					return fmt.Errorf("%w: the collections exceed the limit of %d bytes", ErrBadData, t.limit)
+				}
+			}
+			return nil
+		})
+	}
+	if err := requests.Wait(); err != nil {
+		return err
+	}
+	return gone
+}
+
+// errBlocksGone means that the PDS no longer has a requested block.
+var errBlocksGone = fmt.Errorf("%w: the PDS did not return all requested blocks", ErrIncomplete)
+
+// getBlocks calls com.atproto.sync.getBlocks. The first block is the root of the result.
+func (c *Client) getBlocks(ctx context.Context, ids []cid.Cid, limit int64) (b *carproof.Blocks, err error) {
+	params := url.Values{"did": {c.cfg.DID}}
+	for _, id := range ids {
+		params.Add("cids", id.String())
+	}
+	err = c.rpc.call(ctx, &call{
+		method: "com.atproto.sync.getBlocks", params: params, did: c.cfg.DID, limit: limit,
+		consume: func(r io.Reader) (err error) {
+			if b, err = carproof.ReadRootless(r, ids[0]); err != nil {
+				return badData(err)
+			}
+			return nil
+		},
+	})
+	refusal, refused := errors.AsType[*XRPCError](err)
+	switch {
+	case err == nil && !slices.ContainsFunc(ids, func(id cid.Cid) bool { return !b.Has(id) }):
+		return b, nil
+	case err == nil, refused && refusal.Status == http.StatusBadRequest && errors.Is(err, ErrUnavailable):
+		return nil, errBlocksGone
+	case errors.Is(err, ErrUnavailable), errors.Is(err, errNotLocated), errors.Is(err, ErrUnauthorized):
+		// The PDS may not implement the method. The caller's fallback finds out whether the PDS is unavailable.
+		return nil, fmt.Errorf("%w: %s", ErrIncomplete, err.Error())
+	}
+	return nil, err
+}
