@@ -48,3 +48,24 @@ func (p *PDSIdentity) Resolve(ctx context.Context, did string) (*identity.Identi
 	ident := identity.ParseIdentity(&doc)
 	return &ident, nil
 }
+
+// Host returns the base URL of the PDS.
+func (p *PDSIdentity) Host() string { return p.rpc.host }
+
+// ResolveHandle implements Identities for the handles that the PDS itself resolves.
+func (p *PDSIdentity) ResolveHandle(ctx context.Context, handle string) (*identity.Identity, error) {
+	var out struct{ DID string }
+	if err := p.rpc.call(ctx, &call{
+		method: "com.atproto.identity.resolveHandle", params: url.Values{"handle": {handle}}, did: anyDID, out: &out, limit: maxDIDDocument,
+	}); err != nil {
+		return nil, err
+	}
+	ident, err := p.Resolve(ctx, out.DID)
+	if err != nil {
+		return nil, err
+	}
+	if ident.Handle, err = ident.DeclaredHandle(); err != nil || ident.Handle.String() != handle {
+		return nil, fmt.Errorf("resolve handle %s: %w: the document of %s lists a different handle", handle, ErrBadData, ident.DID)
+	}
+	return ident, nil
+}

@@ -19,8 +19,9 @@ func (f *factory) identities() *atproto.DIDResolver {
 
 // resolveAccounts returns the DIDs for a list of handles and DIDs.
 func (f *factory) resolveAccounts(ctx context.Context, names []string) (dids []string, err error) {
+	ids := f.clusterIdentities()
 	for _, name := range names {
-		did, err := atproto.ResolveAccount(ctx, f.identities(), name)
+		did, err := atproto.ResolveAccount(ctx, ids, name)
 		if err != nil {
 			return nil, err
 		}
@@ -33,7 +34,7 @@ func (f *factory) resolveAccounts(ctx context.Context, names []string) (dids []s
 func (f *factory) handles(ctx context.Context, dids []string) map[string]string {
 	ctx, cancel := context.WithTimeout(ctx, handleTimeout)
 	defer cancel()
-	handles := atproto.NewHandles(f.identities())
+	handles := atproto.NewHandles(f.clusterIdentities())
 	defer handles.Close()
 	return handles.Lookup(ctx, dids)
 }

@@ -65,6 +65,9 @@ func newOffers(f *factory, s Streams) *cobra.Command {
 			if err := o.askCluster(cmd.Context()); err != nil && !clientcmd.IsEmptyConfig(err) {
 				return err
 			}
+			if !cmd.Flags().Changed("directory") && onlyPrivate(o.places) {
+				o.directory = "" // no public bidder can read this cluster's requests
+			}
 			var failure error
 			if o.known = len(o.dids); len(args) == 0 && o.directory != "" {
 				failure = o.discover(cmd.Context())
@@ -81,7 +84,8 @@ func newOffers(f *factory, s Streams) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&o.directory, "directory", defaultDirectory, "URL of the atproto relay that lists the accounts with an offering. "+
-		"If empty, only the accounts that the cluster knows are listed.")
+		"If empty, only the accounts that the cluster knows are listed. The default is not used if the cluster's accounts are all on "+
+		"the embedded PDS or at other private addresses.")
 	cmd.Flags().IntVar(&o.limit, "limit", 100, "Maximum number of accounts to take from --directory.")
 	return cmd
 }
@@ -123,11 +127,16 @@ func (o *offerSearch) show(ctx context.Context) error {
 	offers, errs := make([][]string, len(o.dids)), make([]error, len(o.dids))
 	var readers errgroup.Group
 	readers.SetLimit(concurrentOffers)
+	ids := o.clusterIdentities()
 	for i, did := range o.dids {
 		readers.Go(func() error {
 			ctx, cancel := context.WithTimeout(ctx, offerTimeout)
 			defer cancel()
-			repo, err := account(ctx, did, o.places[did], o.identities())
+			pds := o.places[did]
+			if pds == "" {
+				_, pds = ids.resolveLocal(ctx, did)
+			}
+			repo, err := account(ctx, did, pds, ids.DIDResolver)
 			if err == nil {
 				offers[i], err = readOffer(ctx, repo, o.Streams)
 			}

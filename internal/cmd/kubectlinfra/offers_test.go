@@ -81,3 +81,31 @@ func TestOffersFindsBiddersWithoutACluster(t *testing.T) {
 	require.Equal(t, 1, code)
 	require.Empty(t, rows)
 }
+
+func TestOffersOnTheEmbeddedPDSNeedsNoPublicService(t *testing.T) {
+	t.Parallel()
+	pds := testpds.StartDev(t, testpds.Options{Accounts: []string{"alice", "bob"}})
+	alice, bob := pds.Accounts[0].DID, pds.Accounts[1].DID
+	pds.Clients()["bob"].Put(t, lexicons.MarketOffering, "self", map[string]any{
+		"images": []any{map[string]any{"name": "bob-linux"}}, "keepUnreachableSeconds": 604800, "refreshedAt": "2026-01-01T00:00:00Z",
+	})
+	cluster := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		items := map[string][]any{
+			"atprotorepos":  {map[string]any{"status": map[string]string{"did": alice, "pds": pds.URL}}},
+			"computeoffers": {map[string]any{"status": map[string]string{"did": bob}}},
+		}
+		_ = json.NewEncoder(w).Encode(map[string]any{"items": items[filepath.Base(r.URL.Path)]})
+	}))
+	t.Cleanup(cluster.Close)
+	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
+	require.NoError(t, os.WriteFile(kubeconfig, nil, 0o600))
+	dns := testdns.Start(t, "127.0.0.1:0", testdns.Zone{})
+	for _, args := range [][]string{nil, {"bob.test"}, {bob}} {
+		var out, errOut bytes.Buffer
+		args = append([]string{"offers", "--kubeconfig", kubeconfig, "--server", cluster.URL}, args...)
+		require.Zero(t, Run(t.Context(), args, Streams{Out: &out, Err: &errOut, dialDNS: dns.Dial}), errOut.String())
+		require.Empty(t, errOut.String())
+		require.Regexp(t, `\nbob\.test +bob-linux `, out.String())
+	}
+}

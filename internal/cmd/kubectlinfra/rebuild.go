@@ -54,7 +54,7 @@ func newRebuild(f *factory, s Streams) *cobra.Command {
 			}
 			ctx, names := cmd.Context(), args
 			if o.tenant != "" {
-				if o.tenant, err = atproto.ResolveAccount(ctx, f.identities(), o.tenant); err != nil {
+				if o.tenant, err = atproto.ResolveAccount(ctx, f.clusterIdentities(), o.tenant); err != nil {
 					return fmt.Errorf("--tenant %w", err)
 				}
 			}

@@ -1,0 +1,110 @@
+package kubectlinfra
+
+import (
+	"context"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/bluesky-social/indigo/atproto/identity"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/util/publicaddr"
+)
+
+// testDomain ends the handles of the embedded PDS. It is reserved, so DNS cannot resolve them.
+const testDomain = ".test"
+
+// clusterIdentities asks the cluster's own PDSes at private addresses before it asks the public directory and DNS,
+// which do not know the accounts of the embedded PDS.
+type clusterIdentities struct {
+	*atproto.DIDResolver
+	factory *factory
+
+	once  sync.Once
+	local []*atproto.PDSIdentity
+}
+
+// clusterIdentities returns the resolver for the accounts that the cluster deals with.
+func (f *factory) clusterIdentities() *clusterIdentities {
+	return &clusterIdentities{DIDResolver: f.identities(), factory: f}
+}
+
+// localPDSes returns the cluster's PDSes at private addresses. It returns none if the user has chosen a directory,
+// or if the cluster cannot be read.
+func (c *clusterIdentities) localPDSes(ctx context.Context) []*atproto.PDSIdentity {
+	c.once.Do(func() {
+		cluster, err := c.factory.client()
+		if err != nil || c.factory.plc != "" {
+			return
+		}
+		places, _ := cluster.places(ctx) // the public directory remains
+		var seen []string
+		for did, pds := range places {
+			if !isPrivateURL(pds) || slices.Contains(seen, pds) {
+				continue
+			}
+			seen = append(seen, pds)
+			config := atproto.Config{PDS: pds, DID: did, HTTP: pdsnet.NewHTTPClient(true), UserAgent: "kubectl-infra", ReadAttempts: 1}
+			if source, err := atproto.NewPDSIdentity(config); err == nil {
+				c.local = append(c.local, source)
+			}
+		}
+	})
+	return c.local
+}
+
+// resolveLocal returns an account of a local PDS, and the URL of that PDS. It returns nil if none has the account.
+func (c *clusterIdentities) resolveLocal(ctx context.Context, did string) (id *identity.Identity, pds string) {
+	for _, source := range c.localPDSes(ctx) {
+		if id, err := source.Resolve(ctx, did); err == nil {
+			return id, source.Host()
+		}
+	}
+	return nil, ""
+}
+
+// Resolve implements atproto.Identities.
+func (c *clusterIdentities) Resolve(ctx context.Context, did string) (*identity.Identity, error) {
+	if id, _ := c.resolveLocal(ctx, did); id != nil {
+		return id, nil
+	}
+	return c.DIDResolver.Resolve(ctx, did)
+}
+
+// ResolveHandle implements atproto.Identities.
+func (c *clusterIdentities) ResolveHandle(ctx context.Context, handle string) (*identity.Identity, error) {
+	if strings.HasSuffix(handle, testDomain) {
+		for _, source := range c.localPDSes(ctx) {
+			if id, err := source.ResolveHandle(ctx, handle); err == nil {
+				return id, nil
+			}
+		}
+	}
+	return c.DIDResolver.ResolveHandle(ctx, handle)
+}
+
+// onlyPrivate reports whether a cluster has accounts, and all of their PDSes are at private addresses.
+func onlyPrivate(places map[string]string) bool {
+	private := false
+	for _, pds := range places {
+		if pds != "" && !isPrivateURL(pds) {
+			return false
+		}
+		private = private || pds != ""
+	}
+	return private
+}
+
+// isPrivateURL reports whether the host of a URL is localhost or an address that is not public.
+func isPrivateURL(raw string) bool {
+	u, err := url.Parse(raw)
+	if err != nil {
+		return false
+	}
+	address, err := netip.ParseAddr(u.Hostname())
+	return u.Hostname() == "localhost" || err == nil && !publicaddr.Is(address)
+}
