@@ -21,7 +21,7 @@ spec:
   resources:
   - group: socialweb.computer
     name: atprotorepos
-    schema: v1alpha1-3422c3a6.atprotorepos.socialweb.computer
+    schema: v1alpha1-fc896d94.atprotorepos.socialweb.computer
     storage:
       virtual:
         identityHash: infra-apiserver

@@ -2,7 +2,6 @@ package market
 
 import (
 	"context"
-	"strings"
 	"sync"
 	"time"
 
@@ -16,9 +15,18 @@ import (
 // migrationCheckInterval is how often a followed account's DID is resolved again, in case it has moved without an event.
 const migrationCheckInterval = time.Hour
 
-// stream is the event stream of one PDS. It runs while any account on that PDS is followed.
+// An outage is reported when a source was disconnected at outageChecks consecutive checks.
+const connectionCheckInterval, outageChecks = 10 * time.Second, 3
+
+// followedCollections are the collections whose changes Follow reports.
+var followedCollections = []string{
+	lexicons.MarketOffering, lexicons.MarketRFP, lexicons.MarketBid, lexicons.MarketAward, lexicons.MarketReceipt,
+	lexicons.MarketRequester, lexicons.MarketExecutor, VouchCollection,
+}
+
+// stream is the event source of one PDS. It runs while any account on that PDS is followed.
 type stream struct {
-	events.Source
+	*events.Auto
 	followers int
 	stop      context.CancelFunc
 }
@@ -29,13 +37,18 @@ type streams struct {
 }
 
 // Follow calls notify with the key of each market record or vouch that an account changes, until ctx is
-// canceled. An empty key means that events may have been missed, as happens at the start and after an
-// outage. Events are only hints, so callers must read the records.
+// canceled. An empty key means that events may have been missed, as happens at the start, during an outage
+// and after it. Events are only hints, so callers must read the records.
 func (n *Network) Follow(ctx context.Context, did string, notify func(atproto.Key)) {
+	n.follow(ctx, did, nil, notify)
+}
+
+// follow implements Follow. A signal on expected means that the account is about to respond to a record.
+func (n *Network) follow(ctx context.Context, did string, expected <-chan struct{}, notify func(atproto.Key)) {
 	for wait := time.Second; ; {
 		c, err := n.client(ctx, did, false)
 		if err == nil {
-			n.followAt(ctx, c.Host(), did, notify)
+			n.followAt(ctx, c.Host(), did, expected, notify)
 			wait = time.Second
 		} else if ctx.Err() == nil {
 			klog.FromContext(ctx).V(1).Info("Failed to follow account, retrying", "did", did, "err", err)
@@ -50,7 +63,7 @@ func (n *Network) Follow(ctx context.Context, did string, notify func(atproto.Ke
 }
 
 // followAt follows an account on one PDS until ctx is canceled or the account moves.
-func (n *Network) followAt(ctx context.Context, host, did string, notify func(atproto.Key)) {
+func (n *Network) followAt(ctx context.Context, host, did string, expected <-chan struct{}, notify func(atproto.Key)) {
 	source, release, err := n.acquireStream(ctx, host)
 	if err != nil {
 		klog.FromContext(ctx).Error(err, "Failed to subscribe to PDS events", "pds", host)
@@ -68,18 +81,33 @@ func (n *Network) followAt(ctx context.Context, host, did string, notify func(at
 			signal(changed)
 		}
 		for _, op := range e.Ops {
-			if strings.HasPrefix(op.Collection, lexicons.Market) || op.Collection == VouchCollection {
-				notify(atproto.Key{Collection: op.Collection, RKey: op.RKey})
-			}
+			notify(atproto.Key{Collection: op.Collection, RKey: op.RKey})
 		}
 	})
 	defer cancel()
-	for {
+	check := n.Clock.NewTicker(migrationCheckInterval)
+	defer check.Stop()
+	health := n.Clock.NewTicker(connectionCheckInterval)
+	defer health.Stop()
+	for failedChecks := 0; ; {
 		select {
 		case <-ctx.Done():
 			return
+		case <-health.C():
+			wasDown := failedChecks >= outageChecks
+			if failedChecks++; source.Connected() {
+				failedChecks = 0
+			}
+			if wasDown != (failedChecks >= outageChecks) {
+				n.recordEvent(did)
+				notify(atproto.Key{})
+			}
+			continue
+		case <-expected:
+			source.Expect(did)
+			continue
 		case <-changed:
-		case <-n.Clock.After(migrationCheckInterval):
+		case <-check.C():
 		}
 		if c, err := n.client(ctx, did, true); err == nil && c.Host() != host {
 			return
@@ -88,20 +116,22 @@ func (n *Network) followAt(ctx context.Context, host, did string, notify func(at
 }
 
 // acquireStream returns the shared event stream of a PDS. Call release when you no longer need it.
-func (n *Network) acquireStream(ctx context.Context, host string) (source events.Source, release func(), err error) {
+func (n *Network) acquireStream(ctx context.Context, host string) (source *events.Auto, release func(), err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	s := n.streams.running[host]
 	if s == nil {
-		source, err := events.NewFirehose(events.FirehoseOptions{
-			Stream: events.Stream{URL: host, Dialer: n.Dialer, Clock: n.Clock},
+		source, err := events.NewAuto(events.AutoOptions{
+			Stream:    events.Stream{URL: host, Collections: followedCollections, Dialer: n.Dialer, Clock: n.Clock},
+			Client:    func(did string) (*atproto.Client, error) { return n.newClient(host, did) },
+			Jetstream: n.Jetstream, DisablePublicJetstream: n.DisablePublicJetstream,
 		})
 		if err != nil {
 			return nil, nil, err
 		}
 		// The stream outlives its first follower, and stops when the last one releases it.
 		running, stop := context.WithCancel(context.WithoutCancel(ctx))
-		s = &stream{Source: source, stop: stop}
+		s = &stream{Auto: source, stop: stop}
 		n.streams.running[host] = s
 		n.streams.wg.Go(func() {
 			if err := source.Run(running); err != nil && running.Err() == nil {
@@ -110,7 +140,7 @@ func (n *Network) acquireStream(ctx context.Context, host string) (source events
 		})
 	}
 	s.followers++
-	return s.Source, func() { n.release(host, s) }, nil
+	return s.Auto, func() { n.release(host, s) }, nil
 }
 
 func (n *Network) release(host string, s *stream) {

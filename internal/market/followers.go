@@ -27,6 +27,8 @@ type Followers[K comparable] struct {
 type followed[K comparable] struct {
 	by   map[K]string // the record key that each waits for
 	stop context.CancelFunc
+	// expected is signaled when a key starts to wait for a record.
+	expected chan struct{}
 	// unusedSince is when by became empty.
 	unusedSince time.Time
 }
@@ -92,9 +94,12 @@ func (f *Followers[K]) Follow(k K, rkey string, dids []string) {
 	for _, did := range dids {
 		a := f.accounts[did]
 		if a == nil {
-			a = &followed[K]{by: map[K]string{}}
+			a = &followed[K]{by: map[K]string{}, expected: make(chan struct{}, 1)}
 			f.accounts[did] = a
 			f.startLocked(did, a)
+		}
+		if a.by[k] != rkey {
+			signal(a.expected)
 		}
 		a.by[k] = rkey
 	}
@@ -146,7 +151,7 @@ func (f *Followers[K]) startLocked(did string, a *followed[K]) {
 			}, lexicons.MarketBid)
 			return
 		}
-		f.network.Follow(ctx, did, func(changed atproto.Key) {
+		f.network.follow(ctx, did, a.expected, func(changed atproto.Key) {
 			f.mu.Lock()
 			defer f.mu.Unlock()
 			wakeLocked(changed)

@@ -41,6 +41,8 @@ type NetworkConfig struct {
 	// Jetstream is the URL of an event stream for all accounts. If it is empty, only listed accounts can
 	// be followed.
 	Jetstream string
+	// DisablePublicJetstream prevents the use of events.PublicJetstream for accounts on a busy PDS if Jetstream is empty.
+	DisablePublicJetstream bool
 	// Clock defaults to the real clock.
 	Clock clock.WithTicker
 }
@@ -210,13 +212,17 @@ func (n *Network) client(ctx context.Context, did string, fresh bool) (*atproto.
 	found := &accountLocation{at: now}
 	if was.client != nil && was.client.Host() == host {
 		found.client, found.wait, found.lastEvent = was.client, was.wait, was.lastEvent
-	} else if found.client, err = atproto.NewClient(atproto.Config{
-		PDS: host, DID: did, HTTP: n.HTTP, Keys: n.Keys, Budget: n.budgets.For(host), Clock: n.Clock, UserAgent: "infra-controller",
-	}); err != nil {
+	} else if found.client, err = n.newClient(host, did); err != nil {
 		return nil, fmt.Errorf("account %s: %w", did, err)
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.accounts[did] = found
 	return found.client, nil
+}
+
+func (n *Network) newClient(host, did string) (*atproto.Client, error) {
+	return atproto.NewClient(atproto.Config{
+		PDS: host, DID: did, HTTP: n.HTTP, Keys: n.Keys, Budget: n.budgets.For(host), Clock: n.Clock, UserAgent: "infra-controller",
+	})
 }

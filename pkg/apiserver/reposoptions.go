@@ -12,6 +12,7 @@ import (
 	"k8s.io/apiserver/pkg/storage/storagebackend"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/events"
 	"socialweb.computer/infra-apiserver/internal/server/repomanager"
 	"socialweb.computer/infra-apiserver/internal/storage/etcdstore"
 )
@@ -32,9 +33,11 @@ type RepoOptions struct {
 	AllowPrivate bool
 	// PLCURL is the did:plc directory; "": the public one.
 	PLCURL string
-	// Jetstream is the server of AtprotoRepos whose event source is Jetstream and
-	// that name none.
+	// Jetstream is the server for the event source Auto, and for AtprotoRepos whose
+	// event source is Jetstream and that name none.
 	Jetstream string
+	// DisablePublicJetstream keeps the event source Auto from using Bluesky's Jetstream if Jetstream is empty.
+	DisablePublicJetstream bool
 	// PollInterval of the event source Poll; 0: its default.
 	PollInterval time.Duration
 	// RequestRate is how many requests a second one PDS host gets from this
@@ -67,6 +70,9 @@ func (o *RepoOptions) AddFlags(fs *pflag.FlagSet) {
 			"server send requests to such addresses.")
 	fs.StringVar(&o.PLCURL, "plc-url", o.PLCURL, "URL of the did:plc directory. If empty, https://plc.directory is used.")
 	fs.StringVar(&o.Jetstream, "jetstream-url", o.Jetstream, "Default Jetstream server for AtprotoRepos that do not specify one.")
+	fs.BoolVar(&o.DisablePublicJetstream, "disable-public-jetstream", o.DisablePublicJetstream,
+		"Never connect to "+events.PublicJetstream+". By default, the event source Auto uses it for a busy PDS at a public "+
+			"address, unless --jetstream-url is set.")
 	fs.DurationVar(&o.PollInterval, "poll-interval", o.PollInterval, "Polling interval for repositories whose event source "+
 		"is Poll. 0 means 5s.")
 	fs.Float64Var(&o.RequestRate, "pds-request-rate", o.RequestRate,

@@ -200,7 +200,7 @@ func (s *repoStorage) manager(loopback *restclient.Config) (m *repomanager.Manag
 	config.Sessions = func(ws string) oauth.Store { return etcdstore.Sessions{Keys: s.Locker.Keys, Workspace: ws} }
 	config.NewSource = repomanager.NewEventSources(repomanager.EventOptions{
 		Collections: collections, Jetstream: o.Jetstream, PollInterval: o.PollInterval, Leading: s.leading.Load,
-		Dialer: dialer, HTTP: client, Budgets: budgets,
+		Dialer: dialer, HTTP: client, Budgets: budgets, Keys: keys, DisablePublicJetstream: o.DisablePublicJetstream,
 	})
 	m = repomanager.New(config)
 	return m, watcher, nil

@@ -30,7 +30,7 @@ func TestRefusedRepos(t *testing.T) {
 		{record{"eventSource": "Jetstream", "jetstreamURL": "https://jet.example"}, []string{"spec.jetstreamURL", "https://jet.example", "wss"}},
 		{record{"eventSource": "Jetstream", "jetstreamURL": "wss://jet.example/subscribe"}, []string{"spec.jetstreamURL", "/subscribe", "only the base URL"}},
 		{record{"eventSource": "Poll", "jetstreamURL": "wss://jet.example"}, []string{"spec.jetstreamURL", "set eventSource to Jetstream, or remove it"}},
-		{record{"eventSource": "Push"}, []string{"spec.eventSource", `"Push"`, `"Firehose", "Jetstream", "Poll"`}},
+		{record{"eventSource": "Push"}, []string{"spec.eventSource", `"Push"`, `"Auto", "Firehose", "Jetstream", "Poll"`}},
 		{record{"did": "did:key:zQ3shokFTS3brHcDQrn82RUDfCZESWL1ZdCEJwekUDPQiYBme"}, []string{"spec.did", "did:key:zQ3s", "did:plc or did:web"}},
 		{record{"did": "alice.example.com"}, []string{"spec.did", `"alice.example.com"`, "use a value such as"}},
 		{record{"did": ""}, []string{"spec.did", "set did, or set handle"}},

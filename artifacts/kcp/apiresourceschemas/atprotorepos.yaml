@@ -4,7 +4,7 @@ kind: APIResourceSchema
 metadata:
   labels:
     app.kubernetes.io/name: infra-apiserver
-  name: v1alpha1-3422c3a6.atprotorepos.socialweb.computer
+  name: v1alpha1-fc896d94.atprotorepos.socialweb.computer
 spec:
   group: socialweb.computer
   names:
@@ -72,15 +72,17 @@ spec:
                 is set.
               type: string
             eventSource:
-              default: Firehose
+              default: Auto
               description: |-
-                eventSource selects how the server detects changes: Firehose (the default), Jetstream or Poll.
+                eventSource selects how the server detects changes: Auto (the default), Firehose, Jetstream or Poll.
 
                 Possible enum values:
+                 - `"Auto"` uses the firehose while the PDS is quiet, and otherwise polls, with a Jetstream if one is available.
                  - `"Firehose"` subscribes to the PDS (com.atproto.sync.subscribeRepos).
                  - `"Jetstream"` subscribes to a Jetstream server.
                  - `"Poll"` periodically polls the PDS for its latest commit.
               enum:
+              - Auto
               - Firehose
               - Jetstream
               - Poll

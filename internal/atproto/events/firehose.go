@@ -11,6 +11,8 @@ import (
 
 	"github.com/gorilla/websocket"
 	"k8s.io/klog/v2"
+
+	"socialweb.computer/infra-apiserver/internal/util/awake"
 )
 
 // FirehoseOptions of NewFirehose.
@@ -27,6 +29,11 @@ type Firehose struct {
 	o          FirehoseOptions
 	hub        *hub
 	complaints throttledLogger
+	// meter is called with the size of each frame or refused handshake of the main connection. m is nil if there
+	// is no message.
+	meter func(bytes int, m *message)
+	// heard is when the main connection last received a frame. Only Run uses it.
+	heard time.Time
 
 	// mu serializes the processing of messages, whichever connection they come
 	// from, and guards the fields below.
@@ -50,7 +57,15 @@ func NewFirehose(o FirehoseOptions) (*Firehose, error) {
 		return nil, fmt.Errorf("firehose: %w", err)
 	}
 	o.Stream = s
-	return &Firehose{o: o, hub: newHub(), cursor: o.Cursor, revs: map[string]string{}, progress: make(chan struct{})}, nil
+	return firehoseFor(o, newHub()), nil
+}
+
+// firehoseFor returns a Firehose for complete options and existing subscriptions.
+func firehoseFor(o FirehoseOptions, subscriptions *hub) *Firehose {
+	return &Firehose{
+		o: o, hub: subscriptions, meter: func(int, *message) {}, heard: o.Clock.Now(),
+		cursor: o.Cursor, revs: map[string]string{}, progress: make(chan struct{}),
+	}
 }
 
 // Subscribe implements Source.
@@ -87,8 +102,14 @@ func (f *Firehose) Run(ctx context.Context) error {
 // session connects and processes messages until the connection ends. received
 // tells whether there were any.
 func (f *Firehose) session(ctx context.Context) (received bool, err error) {
+	if awake.Elapsed(f.heard, f.o.Clock.Now()) > maxReplay {
+		f.forgetCursor()
+	}
 	anew := f.Cursor() == 0
 	k, err := f.connect(ctx)
+	if errors.Is(err, websocket.ErrBadHandshake) {
+		f.meter(handshakeBytes, nil)
+	}
 	if err != nil {
 		return false, err
 	}
@@ -98,20 +119,36 @@ func (f *Firehose) session(ctx context.Context) (received bool, err error) {
 		defer f.settle(ctx)()
 	}
 	f.hub.setConnected(true)
-	for {
+	for ctx.Err() == nil {
 		b, err := k.read(websocket.BinaryMessage)
 		if err != nil {
 			return received, fmt.Errorf("read: %w", err)
 		}
+		f.heard = f.o.Clock.Now()
 		if err := f.receive(ctx, b); err != nil {
 			return received, err
 		}
 		received = true
 	}
+	return received, ctx.Err()
 }
 
+// maxReplay is the longest time whose events a new connection requests. After a longer sleep or outage, a resync of
+// the subscribed repositories costs less than the backlog of all accounts.
+const maxReplay = 10 * time.Minute
+
+// forgetCursor makes the next connection start with the live events, and therefore with a Gap.
+func (f *Firehose) forgetCursor() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	clear(f.revs)
+	f.cursor = 0
+}
+
+const subscribeRepos = "/xrpc/com.atproto.sync.subscribeRepos"
+
 func (f *Firehose) connect(ctx context.Context) (*socket, error) {
-	path := "/xrpc/com.atproto.sync.subscribeRepos"
+	path := subscribeRepos
 	if c := f.Cursor(); c > 0 {
 		path += "?" + url.Values{"cursor": {strconv.FormatInt(c, 10)}}.Encode()
 	}
@@ -145,6 +182,7 @@ func (f *Firehose) settle(ctx context.Context) (stop func()) {
 // receive processes one frame.
 func (f *Firehose) receive(ctx context.Context, frame []byte) error {
 	m, err := decodeFrame(frame)
+	f.meter(len(frame), m)
 	var se *streamError
 	switch {
 	case errors.As(err, &se):

@@ -158,6 +158,13 @@ func (u *hub) subscribed(did string) bool {
 	return len(u.subs[did]) > 0
 }
 
+// count returns the number of DIDs with a subscription.
+func (u *hub) count() int {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return len(u.subs)
+}
+
 // dids are those with a subscription, sorted. Of changes that they show nobody is told
 // any more.
 func (u *hub) dids() []string {

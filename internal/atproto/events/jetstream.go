@@ -26,6 +26,8 @@ type JetstreamOptions struct {
 	// subscribers get a Gap; 0: 10 min. A Jetstream keeps events for a day or
 	// more.
 	MaxDowntime time.Duration
+	// NoReplay makes every connection start with the live events and a Gap.
+	NoReplay bool
 }
 
 // Jetstream is the Source over a Jetstream server: JSON events, filtered by the
@@ -46,8 +48,9 @@ type Jetstream struct {
 
 var _ Source = (*Jetstream)(nil)
 
-// NewJetstream makes a Jetstream; Run starts it.
+// NewJetstream makes a Jetstream; Run starts it. Its URL can also have the scheme ws or wss.
 func NewJetstream(o JetstreamOptions) (*Jetstream, error) {
+	o.URL = httpScheme(o.URL)
 	s, err := o.complete()
 	if err != nil {
 		return nil, fmt.Errorf("jetstream: %w", err)
@@ -172,6 +175,8 @@ func (j *Jetstream) resume(dids []string) (path string, missed bool) {
 		q["wantedDids"] = dids
 	}
 	switch {
+	case j.o.NoReplay:
+		return "/subscribe?" + q.Encode(), true
 	case j.cursor > 0:
 		q.Set("cursor", strconv.FormatInt(max(1, j.cursor-j.o.Overlap.Microseconds()), 10))
 	case len(dids) == 0: // a Gap makes nobody compare all repositories

@@ -15,6 +15,7 @@ import (
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/events"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/controller/bidder"
 	"socialweb.computer/infra-apiserver/internal/controller/infra"
@@ -49,6 +50,8 @@ type Market struct {
 	PLCURL string
 	// Events is the URL of a Jetstream, by which those are heard that nobody names.
 	Events string
+	// DisablePublicJetstream keeps the market from using Bluesky's Jetstream if Events is empty.
+	DisablePublicJetstream bool
 	// SecretsNamespace is that of a Secret whose reference names none, and of those of the
 	// workspaces of a kcp.
 	SecretsNamespace string
@@ -85,6 +88,8 @@ func (m *Market) addFlags(fs *pflag.FlagSet) {
 		"requester, bidder: also read accounts from PDSes at loopback, link-local and private addresses.")
 	fs.StringVar(&m.Events, "market-events", m.Events, "requester, bidder: URL of a Jetstream that reports the writes of all "+
 		"accounts, such as https://jetstream2.us-east.bsky.network. Required if you use * to allow any account.")
+	fs.BoolVar(&m.DisablePublicJetstream, "disable-public-jetstream", m.DisablePublicJetstream, "requester, bidder: never connect to "+
+		events.PublicJetstream+". By default, it is used to follow accounts on a busy PDS at a public address, unless --market-events is set.")
 	fs.StringVar(&m.PLCURL, "plc-url", m.PLCURL, "requester, bidder: URL of the did:plc directory. Defaults to https://plc.directory.")
 	fs.StringVar(&m.SecretsNamespace, "secrets-namespace", m.SecretsNamespace,
 		"requester: default namespace for a contract's Secret reference. With kcp, the namespace of the Secrets in each workspace.")
@@ -240,6 +245,7 @@ func (m *Market) network() *market.Network {
 	ids := m.identities()
 	return market.NewNetwork(market.NetworkConfig{
 		Identities: ids, Keys: atproto.NewKeys(ids, nil), HTTP: ids.HTTP, Dialer: pdsnet.NewDialer(m.AllowPrivatePDS), Jetstream: m.Events,
+		DisablePublicJetstream: m.DisablePublicJetstream,
 	})
 }
 

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"k8s.io/utils/clock"
@@ -25,6 +24,10 @@ type EventOptions struct {
 	Collections []string
 	// Jetstream is the server for AtprotoRepos that name none; "": there is none.
 	Jetstream string
+	// DisablePublicJetstream keeps the source type Auto from using events.PublicJetstream.
+	DisablePublicJetstream bool
+	// Keys verify the commits that the source type Auto polls.
+	Keys atproto.KeyResolver
 	// PollInterval of the source type Poll; 0: its default.
 	PollInterval time.Duration
 	// Leading tells whether this replica is the one that polls; nil: always.
@@ -43,6 +46,13 @@ func NewEventSources(o EventOptions) func(SourceKey) (events.Source, error) {
 	return func(k SourceKey) (events.Source, error) {
 		stream := events.Stream{URL: k.PDS, Collections: o.Collections, Dialer: o.Dialer, Clock: o.Clock}
 		switch k.Type {
+		case v1alpha1.EventSourceAuto:
+			return events.NewAuto(events.AutoOptions{
+				Stream: stream, Jetstream: o.Jetstream, DisablePublicJetstream: o.DisablePublicJetstream,
+				Client: func(did string) (*atproto.Client, error) {
+					return atproto.NewClient(atproto.Config{PDS: k.PDS, DID: did, HTTP: o.HTTP, Keys: o.Keys, Budget: o.Budgets.For(k.PDS), Clock: o.Clock})
+				},
+			})
 		case v1alpha1.EventSourceFirehose:
 			return events.NewFirehose(events.FirehoseOptions{Stream: stream})
 		case v1alpha1.EventSourceJetstream:
@@ -51,9 +61,8 @@ func NewEventSources(o EventOptions) func(SourceKey) (events.Source, error) {
 			}
 			if stream.URL == "" {
 				return nil, errors.New("spec.jetstreamURL is empty, and the server has no default Jetstream: set the URL, or " +
-					"set spec.eventSource to Firehose or Poll")
+					"set spec.eventSource to Auto, Firehose or Poll")
 			}
-			stream.URL = httpScheme(stream.URL)
 			return events.NewJetstream(events.JetstreamOptions{Stream: stream})
 		case v1alpha1.EventSourcePoll:
 			latest, err := atproto.LatestCommits(atproto.Config{
@@ -67,12 +76,4 @@ func NewEventSources(o EventOptions) func(SourceKey) (events.Source, error) {
 			return nil, fmt.Errorf("spec.eventSource %q is not supported", k.Type)
 		}
 	}
-}
-
-// httpScheme is a ws or wss URL as the event sources want it.
-func httpScheme(url string) string {
-	if rest, ok := strings.CutPrefix(url, "ws"); ok {
-		return "http" + rest
-	}
-	return url
 }

@@ -73,6 +73,7 @@ type observedState struct {
 	turns     int
 	rev       string // which all views have reached
 	streaming bool
+	polling   bool
 	told      time.Time
 	beyond    int
 	workspace presence
@@ -86,7 +87,7 @@ func (r *repo) sight(obj *v1alpha1.AtprotoRepo, state repostore.RepoState, works
 	if !state.CaughtUp || state.Err != nil || state.Rev != state.IngestedRev {
 		return observedState{}, false
 	}
-	s = observedState{obj, r.turns, state.Rev, state.Streaming, state.Told, state.Beyond, workspace, state.Executor}
+	s = observedState{obj, r.turns, state.Rev, state.Streaming, state.Polling, state.Told, state.Beyond, workspace, state.Executor}
 	return s, s == r.shown
 }
 

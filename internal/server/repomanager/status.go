@@ -111,6 +111,10 @@ func (c conditions) streaming(r *repo, state repostore.RepoState) {
 		c.set(v1alpha1.ConditionStreaming, no, "NotConfigured", source.Error())
 		return
 	}
+	if state.Streaming && state.Polling {
+		c.set(v1alpha1.ConditionStreaming, yes, "Polling", "the firehose of the PDS is too busy or is blocked, so the repository is polled")
+		return
+	}
 	c.set(v1alpha1.ConditionStreaming, verdictIf(state.Streaming), map[bool]string{true: "Connected", false: "Disconnected"}[state.Streaming], "")
 }
 

@@ -110,6 +110,13 @@ type catchUpSource interface {
 	CatchUp(ctx context.Context, did, rev string) error
 }
 
+// polling reports whether the event source currently polls. Such a source announces nothing by itself
+// soon, but finds the changed records with a few requests.
+func (m *mount) polling() bool {
+	p, ok := m.Source.(interface{ Polling() bool })
+	return ok && p.Polling()
+}
+
 // reach returns when every change up to rev is in the views. It gives the event
 // source a moment, for an idle PDS announces late; then it fetches what is
 // missing from the source, where the source can; and if that fails, or takes
@@ -127,7 +134,7 @@ func (m *mount) reach(ctx context.Context, rev string, moment time.Duration) (er
 	}
 	by = metrics.CatchUpEvents
 	streaming := m.Source != nil && m.Source.Connected()
-	if streaming && m.progress.Wait(ctx, m.hub.clock, rev, moment) {
+	if streaming && !m.polling() && m.progress.Wait(ctx, m.hub.clock, rev, moment) {
 		return nil
 	}
 	by = metrics.CatchUpAsked
@@ -144,11 +151,16 @@ func (m *mount) reach(ctx context.Context, rev string, moment time.Duration) (er
 const (
 	catchUpSmall = 100 * time.Millisecond
 	catchUpBig   = time.Second
+	// catchUpPolled is longer, because a resync would have to wait for the same slow PDS.
+	catchUpPolled = 5 * time.Second
 )
 
 func (m *mount) catchUpFrom(ctx context.Context, c catchUpSource, rev string) bool {
 	patience := catchUpSmall
-	if m.big.Load() {
+	switch {
+	case m.polling():
+		patience = catchUpPolled
+	case m.big.Load():
 		patience = catchUpBig
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)

@@ -181,6 +181,8 @@ type RepoState struct {
 	Told time.Time
 	// Streaming tells whether the event source is connected.
 	Streaming bool
+	// Polling is true while the event source Auto polls instead of reading the firehose.
+	Polling bool
 	// CaughtUp tells whether the views have reached the newest rev that is known.
 	CaughtUp bool
 	// Since is when the views began to lag; zero when caught up.

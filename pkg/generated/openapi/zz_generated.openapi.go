@@ -4770,11 +4770,11 @@ func schema_pkg_apis_socialweb_v1alpha1_AtprotoRepoSpec(ref common.ReferenceCall
 					},
 					"eventSource": {
 						SchemaProps: spec.SchemaProps{
-							Description: "eventSource selects how the server detects changes: Firehose (the default), Jetstream or Poll.\n\nPossible enum values:\n - `\"Firehose\"` subscribes to the PDS (com.atproto.sync.subscribeRepos).\n - `\"Jetstream\"` subscribes to a Jetstream server.\n - `\"Poll\"` periodically polls the PDS for its latest commit.",
-							Default:     "Firehose",
+							Description: "eventSource selects how the server detects changes: Auto (the default), Firehose, Jetstream or Poll.\n\nPossible enum values:\n - `\"Auto\"` uses the firehose while the PDS is quiet, and otherwise polls, with a Jetstream if one is available.\n - `\"Firehose\"` subscribes to the PDS (com.atproto.sync.subscribeRepos).\n - `\"Jetstream\"` subscribes to a Jetstream server.\n - `\"Poll\"` periodically polls the PDS for its latest commit.",
+							Default:     "Auto",
 							Type:        []string{"string"},
 							Format:      "",
-							Enum:        []interface{}{"Firehose", "Jetstream", "Poll"},
+							Enum:        []interface{}{"Auto", "Firehose", "Jetstream", "Poll"},
 						},
 					},
 					"jetstreamURL": {

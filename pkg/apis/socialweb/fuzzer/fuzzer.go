@@ -49,7 +49,7 @@ var Funcs = func(runtimeserializer.CodecFactory) []any {
 				s.Access = socialweb.AccessReadWrite
 			}
 			if s.EventSource == "" {
-				s.EventSource = socialweb.EventSourceFirehose
+				s.EventSource = socialweb.EventSourceAuto
 			}
 			if s.StaleReads == "" {
 				s.StaleReads = socialweb.StaleReadsDeny

@@ -58,7 +58,7 @@ func TestDefaults(t *testing.T) {
 		{
 			"repository",
 			&AtprotoRepo{},
-			&AtprotoRepo{Spec: AtprotoRepoSpec{Access: AccessReadWrite, EventSource: EventSourceFirehose, StaleReads: StaleReadsDeny}},
+			&AtprotoRepo{Spec: AtprotoRepoSpec{Access: AccessReadWrite, EventSource: EventSourceAuto, StaleReads: StaleReadsDeny}},
 		},
 		{
 			"repository, all chosen",

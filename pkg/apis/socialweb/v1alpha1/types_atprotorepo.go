@@ -21,6 +21,8 @@ const (
 type EventSourceType string
 
 const (
+	// EventSourceAuto uses the firehose while the PDS is quiet, and otherwise polls, with a Jetstream if one is available.
+	EventSourceAuto EventSourceType = "Auto"
 	// EventSourceFirehose subscribes to the PDS (com.atproto.sync.subscribeRepos).
 	EventSourceFirehose EventSourceType = "Firehose"
 	// EventSourceJetstream subscribes to a Jetstream server.
@@ -108,9 +110,9 @@ type AtprotoRepoSpec struct {
 	// workspace can be the default.
 	// +optional
 	Default bool `json:"default,omitempty"`
-	// eventSource selects how the server detects changes: Firehose (the default), Jetstream or Poll.
+	// eventSource selects how the server detects changes: Auto (the default), Firehose, Jetstream or Poll.
 	// +optional
-	// +default="Firehose"
+	// +default="Auto"
 	EventSource EventSourceType `json:"eventSource,omitempty"`
 	// jetstreamURL is the address of the Jetstream server, a wss or ws URL without a path. It is allowed
 	// only if eventSource is Jetstream. Defaults to the server's --jetstream-url, if set.

@@ -33,7 +33,7 @@ func SetObjectDefaults_AtprotoRepo(in *AtprotoRepo) {
 		in.Spec.Access = "ReadWrite"
 	}
 	if in.Spec.EventSource == "" {
-		in.Spec.EventSource = "Firehose"
+		in.Spec.EventSource = "Auto"
 	}
 	if in.Spec.StaleReads == "" {
 		in.Spec.StaleReads = "Deny"

@@ -18,7 +18,7 @@ import (
 // The values of AtprotoRepo's enumerations.
 var (
 	repoAccesses      = []socialweb.RepoAccess{socialweb.AccessNone, socialweb.AccessRead, socialweb.AccessReadWrite}
-	eventSources      = []socialweb.EventSourceType{socialweb.EventSourceFirehose, socialweb.EventSourceJetstream, socialweb.EventSourcePoll}
+	eventSources      = []socialweb.EventSourceType{socialweb.EventSourceAuto, socialweb.EventSourceFirehose, socialweb.EventSourceJetstream, socialweb.EventSourcePoll}
 	staleReads        = []socialweb.StaleReadsPolicy{socialweb.StaleReadsDeny, socialweb.StaleReadsAllow}
 	executionPolicies = []socialweb.ExecutionPolicy{socialweb.ExecutionFollow, socialweb.ExecutionObserveOnly}
 )
@@ -100,7 +100,7 @@ func ValidateEventSource(repo, old *socialweb.AtprotoRepo, serverHasJetstream bo
 		return nil
 	}
 	return field.ErrorList{field.Required(field.NewPath("spec", "jetstreamURL"),
-		`eventSource is "Jetstream", but this server has no default Jetstream (--jetstream-url): specify an address such as wss://jetstream.example.com, or choose Firehose or Poll`)}
+		`eventSource is "Jetstream", but this server has no default Jetstream (--jetstream-url): specify an address such as wss://jetstream.example.com, or choose Auto, Firehose or Poll`)}
 }
 
 // validateAccount checks did and handle.

@@ -63,7 +63,7 @@ var schemaYAML = typed.YAMLObject(`types:
     - name: eventSource
       type:
         scalar: string
-      default: Firehose
+      default: Auto
     - name: execution
       type:
         scalar: string

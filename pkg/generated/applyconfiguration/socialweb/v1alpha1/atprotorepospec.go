@@ -28,7 +28,7 @@ type AtprotoRepoSpecApplyConfiguration struct {
 	// default makes this the repository for objects that do not specify one. At most one AtprotoRepo of a
 	// workspace can be the default.
 	Default *bool `json:"default,omitempty"`
-	// eventSource selects how the server detects changes: Firehose (the default), Jetstream or Poll.
+	// eventSource selects how the server detects changes: Auto (the default), Firehose, Jetstream or Poll.
 	EventSource *socialwebv1alpha1.EventSourceType `json:"eventSource,omitempty"`
 	// jetstreamURL is the address of the Jetstream server, a wss or ws URL without a path. It is allowed
 	// only if eventSource is Jetstream. Defaults to the server's --jetstream-url, if set.

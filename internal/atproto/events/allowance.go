@@ -1,0 +1,62 @@
+package events
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	comatproto "github.com/bluesky-social/indigo/api/atproto"
+
+	"socialweb.computer/infra-apiserver/internal/util/awake"
+)
+
+const (
+	// allowancePerAccount is the rate, in bytes per second, at which the allowance grows for each subscribed
+	// account. It is about what polling an account costs, or 2 MB a day.
+	allowancePerAccount = 24
+	// maxAllowance is the initial and the largest allowance, in bytes.
+	maxAllowance = 256 << 10
+	// handshakeBytes is the approximate cost of a TLS connection whose WebSocket upgrade is refused.
+	handshakeBytes = 6 << 10
+
+	// namespace is the prefix of this project's collections.
+	namespace = "computer.socialweb."
+	// namespaceDiscount divides the cost of other accounts' commits to these collections. Other installations on
+	// the same PDS write in short bursts, which do not justify polling.
+	namespaceDiscount = 128
+)
+
+// allowance is a token bucket for the bytes of a firehose that no subscriber wants.
+type allowance struct {
+	mu    sync.Mutex // guards the fields below
+	bytes float64
+	at    time.Time
+}
+
+// spend subtracts bytes from the allowance and returns the rest, which is negative if it is used up.
+func (a *Auto) spend(bytes int) int {
+	rate, now, b := float64(allowancePerAccount*max(1, a.hub.count())), a.o.Clock.Now(), &a.allowance
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.bytes = min(b.bytes+rate*max(0, awake.Elapsed(b.at, now).Seconds()), maxAllowance) - float64(bytes)
+	b.at = now
+	return int(b.bytes)
+}
+
+// cost returns how much of a frame's size counts against the allowance. m is nil if the frame has no message.
+func (a *Auto) cost(size int, m *message) int {
+	if m == nil || m.commit == nil {
+		return size
+	}
+	ours := slices.ContainsFunc(m.commit.Ops, func(op *comatproto.SyncSubscribeRepos_RepoOp) bool {
+		return op != nil && strings.HasPrefix(op.Path, namespace)
+	})
+	switch {
+	case !ours:
+		return size
+	case a.hub.subscribed(m.commit.Repo):
+		return 0
+	}
+	return size / namespaceDiscount
+}
