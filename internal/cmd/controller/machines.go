@@ -21,6 +21,9 @@ import (
 type MachineLimits struct {
 	// FirstUID is qemu.Config.FirstUID.
 	FirstUID int
+	// Deny and NestedVirtualization are the fields of qemu.Config.
+	Deny                 []string
+	NestedVirtualization bool
 	// The other fields are those of vm.Limits.
 	Connections              int
 	Bandwidth, DiskBandwidth resource.QuantityValue
@@ -42,6 +45,10 @@ func defaultMachineLimits() MachineLimits {
 func (l *MachineLimits) addFlags(fs *pflag.FlagSet) {
 	fs.IntVar(&l.FirstUID, "qemu-guests-first-uid", l.FirstUID, "hosting: first of 65536 unused user and group IDs. If the "+
 		"controller runs as root, each virtual machine runs with one of them. Use 0 to run them as the controller's user.")
+	fs.StringSliceVar(&l.Deny, "qemu-guests-deny", l.Deny, "hosting: IPv4 addresses and networks (CIDR) that virtual machines cannot connect to, "+
+		"such as the public address of this host's router. It takes precedence over --qemu-guests-reach, and also applies to running machines.")
+	fs.BoolVar(&l.NestedVirtualization, "qemu-guests-nested-virtualization", l.NestedVirtualization, "hosting: let virtual machines use "+
+		"the CPU's virtualization extensions. This exposes more of the host's kernel, so enable it only for trusted tenants.")
 	fs.IntVar(&l.Connections, "qemu-guests-max-connections", l.Connections, "hosting: maximum number of outbound TCP connections of "+
 		"each virtual machine, and of inbound connections to each of its ports. UDP flows are limited to a quarter of it. Use 0 for no limit.")
 	fs.Var(&l.Bandwidth, "qemu-guests-bandwidth",
@@ -71,7 +78,17 @@ func (l *MachineLimits) limits() (vm.Limits, error) {
 		check("blocked-ports", int64(port), 1, math.MaxUint16)
 		out.BlockedPorts = append(out.BlockedPorts, uint16(port))
 	}
-	return out, errors.Join(errs...)
+	_, err := l.deny()
+	return out, errors.Join(append(errs, err)...)
+}
+
+// deny returns the networks of Deny.
+func (l *MachineLimits) deny() ([]netip.Prefix, error) {
+	deny, err := qemu.ParseDeny(l.Deny)
+	if err != nil {
+		return nil, fmt.Errorf("--qemu-guests-deny %w", err)
+	}
+	return deny, nil
 }
 
 // machines returns the qemu provider.
@@ -88,9 +105,14 @@ func (m *Market) machines(agent string) (*local.Provider, error) {
 	if err != nil {
 		return nil, err
 	}
+	deny, err := m.MachineLimits.deny()
+	if err != nil {
+		return nil, err
+	}
 	return qemu.New(qemu.Config{
 		Config:  local.Config{Dir: m.MachinesDir, Agent: agent, Address: m.MachinesAddress},
 		Program: program, Reach: reach, Limits: limits, FirstUID: m.MachineLimits.FirstUID,
+		Deny: deny, NestedVirtualization: m.MachineLimits.NestedVirtualization,
 	})
 }
 

@@ -30,6 +30,8 @@ type Report struct {
 	Paused string
 	// BootProblem becomes provider.Guest.BootProblem.
 	BootProblem string
+	// Warning is what limits the isolation of this guest while it runs.
+	Warning provider.Warning
 }
 
 // Warning checks the host, and returns what limits the isolation of its guests, or nil.
@@ -55,6 +57,9 @@ func (p *Provider) inspect(at deploymentDir, o *provider.Observed) {
 		g := &o.Guests[i]
 		report := k.Inspect(filepath.Join(at.guests(), g.Name))
 		g.BootProblem = report.BootProblem
+		if report.Warning.Reason != "" && g.Phase == v1alpha1.GuestRunning && o.Warning == nil {
+			o.Warning = &report.Warning
+		}
 		if report.Paused != "" && g.Phase == v1alpha1.GuestRunning {
 			g.Phase = v1alpha1.GuestLost
 		}

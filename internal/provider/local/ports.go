@@ -34,6 +34,16 @@ func ClaimedPorts(dir string) ([]int, error) {
 	return ports, nil
 }
 
+// PortOwner returns a value that is the same for the ports of one guest in a provider's directory. It is empty
+// if the port is not claimed. The SSH port of a guest from a pool has a value of its own.
+func PortOwner(dir string, port int) string {
+	owner, _ := os.Readlink(filepath.Join(dir, "ports", strconv.Itoa(port))) // the port may have been freed
+	if i := strings.LastIndexByte(owner, '#'); i > strings.LastIndexByte(owner, '/') {
+		return owner[:i]
+	}
+	return owner
+}
+
 // choosePorts allocates the host ports that a guest does not have yet. The guest keeps its existing ports.
 func (p *Provider) choosePorts(ctx context.Context, g *guest, planned *provider.PlannedGuest) error {
 	names := []string{""}

@@ -17,6 +17,7 @@ import (
 const (
 	ReasonEmulated   = "KVMUnavailable"
 	ReasonUnconfined = "Unconfined"
+	ReasonOutdated   = "RestartRequired"
 )
 
 // These timeouts limit how long a machine may take to shut down. infra-vm then kills QEMU, so it exits within

@@ -1,12 +1,15 @@
 package qemu
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"net/netip"
 	"os/exec"
 	"path/filepath"
 
 	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
 )
 
 // FindProgram returns the path of infra-vm. It is next to the guest agent or this binary, or on the PATH.
@@ -34,4 +37,28 @@ func ParseReach(networks []string) ([]netip.Prefix, error) {
 func CheckSource(source string) error {
 	_, err := parseImage(source)
 	return err
+}
+
+// ParseDeny parses the networks and the single addresses of Config.Deny. The error starts with the invalid value.
+func ParseDeny(destinations []string) ([]netip.Prefix, error) {
+	var out []netip.Prefix
+	for _, text := range destinations {
+		p, err := netip.ParsePrefix(text)
+		if address, addressErr := netip.ParseAddr(text); addressErr == nil {
+			p, err = address.Prefix(address.BitLen())
+		}
+		if err != nil || !p.Addr().Is4() {
+			return nil, fmt.Errorf("%q: must be an IPv4 address or CIDR, such as 203.0.113.7 or 203.0.113.0/24", text)
+		}
+		out = append(out, p)
+	}
+	return out, nil
+}
+
+// Dialer returns a function that connects to a guest's port on behalf of a remote client, so that the guest
+// sees the client's address. firstUID is Config.FirstUID.
+func Dialer(firstUID int) func(ctx context.Context, address string, client netip.Addr) (net.Conn, error) {
+	return func(ctx context.Context, address string, client netip.Addr) (net.Conn, error) {
+		return vm.DialFor(ctx, address, client, firstUID)
+	}
 }

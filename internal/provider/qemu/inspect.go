@@ -13,11 +13,18 @@ import (
 // maxExcerpt leaves space in a receipt's reason, and in the requester's message that quotes it.
 const maxExcerpt = 600
 
+// outdated is the warning for a machine that has been running since before an upgrade.
+var outdated = provider.Warning{Reason: ReasonOutdated, Message: "an earlier release has started a guest, so it can use nested virtualization, " +
+	"ignores the denied addresses and sees every client as a private address: restart the guest"}
+
 // Inspect implements local.Inspector.
 func (*kind) Inspect(dir string) local.Report {
 	var r local.Report
 	if vm.Paused(dir) {
 		r.Paused = provider.CodeHostDiskFull
+	}
+	if vm.Outdated(dir) {
+		r.Warning = outdated
 	}
 	if output, ok := vm.BootOutput(dir); ok {
 		r.BootProblem = "its console is empty"

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -44,11 +45,25 @@ type Config struct {
 	// Reach lists the networks that guests may connect to, in addition to public addresses that do not belong to
 	// the host.
 	Reach []netip.Prefix
+	// Deny lists the networks that guests must not connect to. It takes precedence over Reach, and also applies to
+	// guests that are already running.
+	Deny []netip.Prefix
+	// Advertised is the host name or address at which clients reach the guests, such as a router or a relay. Guests
+	// can connect only to the guests' ports there. It may be empty.
+	Advertised string
+	// PublicAddress, if set, returns the host's address on the internet, or the zero value while that is unknown.
+	// Guests cannot connect to it. The function must not block.
+	PublicAddress func() netip.Addr
+	// NestedVirtualization shows the CPU's virtualization extensions to each machine from its next start.
+	NestedVirtualization bool
 	// Limits apply to each machine from its next start.
 	Limits vm.Limits
 	// FirstUID is the first of 65536 IDs. If this process runs as root, each machine runs with its own
 	// user and group ID from that range. If it is zero, machines run as this process does.
 	FirstUID int
+	// TolerateMissingQEMU makes New succeed even if QEMU is unusable, so that the running guests are still
+	// managed. Health then reports the problem.
+	TolerateMissingQEMU bool
 	// ShutdownTimeout, if set, shortens the time that a machine may take to shut down.
 	ShutdownTimeout time.Duration
 }
@@ -66,7 +81,7 @@ func New(c Config) (*local.Provider, error) {
 	if runtime.GOARCH != "amd64" {
 		return nil, fmt.Errorf("provider qemu: only amd64 is supported, not %s", runtime.GOARCH)
 	}
-	if err := vm.CheckPrograms(); err != nil {
+	if err := vm.CheckPrograms(); err != nil && !c.TolerateMissingQEMU {
 		return nil, fmt.Errorf("provider qemu: %w", err)
 	}
 	limits, err := json.Marshal(c.Limits)
@@ -79,6 +94,7 @@ func New(c Config) (*local.Provider, error) {
 	}
 	k := &kind{Config: c, limits: string(limits)}
 	k.Dir, k.images = dir, newCache(filepath.Join(dir, "images"), func() ([]string, error) { return local.GuestDirs(dir) })
+	k.denied = newDenyList(filepath.Join(dir, "network"), &c)
 	if c.Image != "" {
 		if _, err := parseImage(c.Image); err != nil {
 			return nil, err
@@ -95,6 +111,7 @@ type kind struct {
 	Config
 	limits string // Limits in JSON
 	images *cache
+	denied *denyList
 	host   atomic.Pointer[host] // nil until Check has succeeded
 }
 
@@ -161,7 +178,12 @@ func (k *kind) Prepare(_ context.Context, source string) error {
 }
 
 // Run implements local.Runner.
-func (k *kind) Run(ctx context.Context) { k.images.run(ctx) }
+func (k *kind) Run(ctx context.Context) {
+	var running sync.WaitGroup
+	running.Go(func() { k.denied.run(ctx) })
+	k.images.run(ctx)
+	running.Wait()
+}
 
 // StopTimeout implements local.SlowStopper.
 func (*kind) StopTimeout() time.Duration { return exitTimeout }
@@ -187,7 +209,7 @@ func (k *kind) Files(g *local.Guest) (map[string][]byte, error) {
 	machine, err := json.Marshal(m)
 	files := map[string][]byte{"seed/meta-data": meta, vm.File: machine}
 	if g.Pooled { // A tenant must not get a machine with outdated limits, so a change replaces the machine.
-		files["pooled-limits"] = fmt.Appendln(nil, k.limits, k.FirstUID)
+		files["pooled-limits"] = fmt.Appendln(nil, k.limits, k.FirstUID, k.NestedVirtualization)
 	}
 	return files, err
 }
@@ -242,9 +264,13 @@ func (k *kind) Command(g *local.Guest) []string {
 	if k.ShutdownTimeout != 0 {
 		timeout = min(timeout, k.ShutdownTimeout)
 	}
+	_ = k.denied.publish() // Run logs the error, and infra-vm does not start without the file
 	command := []string{
-		k.Program, "--dir", g.Dir, "--agent", k.Agent, "--accelerator", h.accelerator,
+		k.Program, "--dir", g.Dir, "--agent", k.Agent, "--accelerator", h.accelerator, "--denied", k.denied.dir,
 		"--published", filepath.Join(k.Dir, "ports"), "--stop-timeout", timeout.String(), "--limits", k.limits,
+	}
+	if k.NestedVirtualization {
+		command = append(command, "--nested-virtualization")
 	}
 	if h.users { // no other guest has the same SSH port
 		command = append(command, "--user", strconv.Itoa(k.FirstUID+g.SSH))

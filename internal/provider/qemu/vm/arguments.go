@@ -74,9 +74,20 @@ func (c *command) close() {
 	}
 }
 
-// CPUModel returns QEMU's CPU model for an accelerator. An emulated CPU does not announce fast string
-// instructions, because Linux then copies memory with them, and QEMU emulates them one byte at a time.
+// CPUModel returns QEMU's default CPU model for an accelerator. It hides the virtualization extensions, because
+// they expose complex code of the host's kernel to the tenant.
 func CPUModel(accelerator string) string {
+	model := nestingCPUModel(accelerator) + ",vmx=off,svm=off"
+	if accelerator == Emulation {
+		// Without svm, an emulated CPU has fewer CPUID leaves, and programs that use some versions of glibc abort.
+		model += ",min-xlevel=0x8000000a"
+	}
+	return model
+}
+
+// nestingCPUModel returns the model with all features. An emulated CPU does not announce fast string
+// instructions, because Linux then copies memory with them, and QEMU emulates them one byte at a time.
+func nestingCPUModel(accelerator string) string {
 	if accelerator == Emulation {
 		return "max,erms=off,fsrm=off"
 	}
@@ -92,9 +103,13 @@ func (m *Machine) command(config *Config) *command {
 	if accelerator == Emulation {
 		accelerator += ",tb-size=256" // the default cache of 1 GiB exceeds the memory limit
 	}
+	cpu := CPUModel(config.Accelerator)
+	if config.NestedVirtualization {
+		cpu = nestingCPUModel(config.Accelerator)
+	}
 	c.add(
 		"-name", m.Name, "-nodefaults", "-no-user-config", "-display", "none", "-no-reboot",
-		"-machine", "q35", "-accel", accelerator, "-cpu", CPUModel(config.Accelerator), "-smp", fmt.Sprint(m.CPUs), "-m", fmt.Sprint(m.Memory>>20),
+		"-machine", "q35", "-accel", accelerator, "-cpu", cpu, "-smp", fmt.Sprint(m.CPUs), "-m", fmt.Sprint(m.Memory>>20),
 		"-sandbox", "on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny",
 		"-chardev", fmt.Sprintf("socket,id=monitor,fd=%d", monitorFD), "-mon", "chardev=monitor,mode=control",
 		"-chardev", fmt.Sprintf("socket,id=console,fd=%d", consoleFD), "-serial", "chardev:console",

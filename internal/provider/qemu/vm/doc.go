@@ -10,6 +10,7 @@
 //	base.qcow2      a link to that image
 //	uefi-*.fd       its firmware, if the image does not boot with a BIOS
 //	paused          locked while the host's disk is full
+//	isolated        locked while it runs, except by earlier releases
 //	handover.sock   where a pooled machine receives its ports and identity
 //	state/          its console, and the host key and termination status that its agent reported
 //

@@ -19,9 +19,16 @@ import (
 // network listens on the machine's ports and returns its network.
 func (m *Machine) network(ctx context.Context, c *Config) (*network.Network, error) {
 	p := &policy{reach: m.Reach, blocked: c.Limits.BlockedPorts, own: ofThisHost}
+	if c.Denied != "" {
+		denied, err := openDenied(c.Denied)
+		if err != nil {
+			return nil, err
+		}
+		p.denied = denied.current
+	}
 	if c.Published != "" && len(m.Ports) > 0 {
 		var err error
-		if p.published, err = openPublished(c.Published); err != nil {
+		if p.published, err = openShared(c.Published); err != nil {
 			return nil, err
 		}
 		p.host = m.Ports[0].Host.Addr()
@@ -34,14 +41,18 @@ func (m *Machine) network(ctx context.Context, c *Config) (*network.Network, err
 	if err != nil {
 		return nil, err
 	}
+	ping, err := network.OpenPingSocket()
+	if err != nil {
+		_, _ = fmt.Fprintf(c.Log, "infra-vm: the machine cannot ping other hosts: add this user's group to net.ipv4.ping_group_range (%v)\n", err)
+	}
 	return network.New(network.Config{
-		Route: p.route, Nameserver: nameserver(), Listeners: listeners, Connections: c.Limits.Connections, Bandwidth: c.Limits.Bandwidth,
+		Route: p.route, Nameserver: nameserver(), Listeners: listeners, Ping: ping, Connections: c.Limits.Connections, Bandwidth: c.Limits.Bandwidth,
 	})
 }
 
-// openPublished opens the directory of published ports, so that the machine's user can look up its entries.
-func openPublished(dir string) (*os.Root, error) {
-	if err := os.Chmod(dir, 0o711); err != nil { //nolint:gosec // a directory that contains only port numbers
+// openShared opens a directory that all machines use, so that the machine's user can look up its entries.
+func openShared(dir string) (*os.Root, error) {
+	if err := os.Chmod(dir, 0o711); err != nil { //nolint:gosec // the directory contains no secrets
 		return nil, err
 	}
 	return os.OpenRoot(dir)
@@ -51,6 +62,8 @@ func openPublished(dir string) (*os.Root, error) {
 type policy struct {
 	reach   []netip.Prefix
 	blocked []uint16
+	// denied returns the host's current list. It may be nil.
+	denied func() *Denied
 	// own reports whether an address belongs to the host.
 	own func(netip.Addr) bool
 	// published has an entry for each port at host that leads to a guest. It may be nil.
@@ -59,17 +72,26 @@ type policy struct {
 }
 
 // route implements network.Config.Route. A machine can connect to the published ports of guests, to the
-// networks in Reach, and to public addresses that do not belong to the host.
+// networks in Reach, and to public addresses that do not lead to the host. Denied networks take precedence.
 func (p *policy) route(protocol string, to netip.AddrPort) (netip.AddrPort, bool) {
-	a := to.Addr()
+	a, denied := to.Addr(), &Denied{}
+	if p.denied != nil {
+		denied = p.denied()
+	}
+	contains := func(n netip.Prefix) bool { return n.Contains(a) }
+	if slices.ContainsFunc(denied.Networks, contains) {
+		return to, false
+	}
 	if target, ok := p.toGuest(to); ok && protocol == "tcp" {
 		return target, true
 	}
 	switch {
 	case guest.Network.Prefix.Contains(a):
 		return to, false
-	case slices.ContainsFunc(p.reach, func(n netip.Prefix) bool { return n.Contains(a) }):
+	case slices.ContainsFunc(p.reach, contains):
 		return to, true
+	case denied.leadsToHost(a) && (protocol != "tcp" || !slices.Contains(denied.Advertised, a) || !p.isPublished(to.Port())):
+		return to, false
 	}
 	return to, publicaddr.Is(a) && !slices.Contains(p.blocked, to.Port()) && !p.own(a)
 }
@@ -77,10 +99,7 @@ func (p *policy) route(protocol string, to netip.AddrPort) (netip.AddrPort, bool
 // toGuest returns the host's address if to is the published port of a guest. A machine cannot send to the
 // host's loopback address, so the gateway stands for it.
 func (p *policy) toGuest(to netip.AddrPort) (netip.AddrPort, bool) {
-	if p.published == nil {
-		return to, false
-	}
-	if _, err := p.published.Lstat(strconv.Itoa(int(to.Port()))); err != nil {
+	if !p.isPublished(to.Port()) {
 		return to, false
 	}
 	switch a := to.Addr(); {
@@ -91,6 +110,15 @@ func (p *policy) toGuest(to netip.AddrPort) (netip.AddrPort, bool) {
 	default:
 		return to, a == p.host
 	}
+}
+
+// isPublished reports whether a port of the host leads to a guest.
+func (p *policy) isPublished(port uint16) bool {
+	if p.published == nil {
+		return false
+	}
+	_, err := p.published.Lstat(strconv.Itoa(int(port)))
+	return err == nil
 }
 
 // ofThisHost reports whether an address belongs to the host. If that is unknown, it assumes so for
@@ -110,7 +138,12 @@ func ofThisHost(a netip.Addr) bool {
 func listen(ctx context.Context, ports []Port) (map[net.Listener]uint16, error) {
 	out := map[net.Listener]uint16{}
 	for _, p := range ports {
-		l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", p.Host.String())
+		// The Unix socket is opened first, so that DialFor never finds only the TCP port.
+		l, err := (&net.ListenConfig{}).Listen(ctx, "unix", clientSocket(p.Host.String()))
+		if err == nil {
+			out[trustedListener{l}] = p.Machine
+			l, err = (&net.ListenConfig{}).Listen(ctx, "tcp", p.Host.String())
+		}
 		if err != nil {
 			for l := range out {
 				_ = l.Close()

@@ -14,7 +14,7 @@ func TestRoute(t *testing.T) {
 	if err := os.Symlink("/guests/web", filepath.Join(dir, "20001")); err != nil {
 		t.Fatal(err)
 	}
-	published, err := openPublished(dir)
+	published, err := openShared(dir)
 	if err != nil {
 		t.Fatal(err)
 	}

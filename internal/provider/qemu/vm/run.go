@@ -33,6 +33,8 @@ type Config struct {
 	Agent string
 	// Accelerator is KVM or Emulation.
 	Accelerator string
+	// NestedVirtualization lets the machine run virtual machines of its own with the CPU's extensions.
+	NestedVirtualization bool
 	// User is the user and group ID that this process and QEMU switch to. Zero keeps the current user.
 	User int
 	// Limits restrict the machine's network and disk.
@@ -40,6 +42,8 @@ type Config struct {
 	// Published is a directory with an entry for each port of the host that leads to a guest. The
 	// machine can connect to those ports. If it is empty, the machine cannot reach other guests.
 	Published string
+	// Denied is the directory that contains [DeniedFile]. If it is empty, nothing is denied beyond the default.
+	Denied string
 	// StopTimeout is how long the machine may take to shut down before it is killed.
 	StopTimeout time.Duration
 	// Flush receives [FlushSignal]. It may be nil.
@@ -61,6 +65,11 @@ func Run(ctx context.Context, c Config) error {
 		return err
 	}
 	defer paused.Close() //nolint:errcheck // nothing was written
+	isolated, err := markIsolated(c.Dir)
+	if err != nil {
+		return err
+	}
+	defer isolated.Close() //nolint:errcheck // nothing was written
 	m, err := ReadMachine(c.Dir)
 	if err != nil {
 		return err

@@ -70,7 +70,6 @@ func (n *Network) connect(r *tcp.ForwarderRequest) {
 
 // forward accepts connections on a port of the host and relays them to a port of the machine.
 func (n *Network) forward(ctx context.Context, l net.Listener, port uint16) error {
-	machine := tcpip.FullAddress{NIC: nic, Addr: tcpip.AddrFrom4(guest.Network.Address.As4()), Port: port}
 	// Each port has its own limit, so that a busy service does not block SSH. Further clients wait in the
 	// listener's backlog.
 	for slots := n.newSlots(); slots.Acquire(ctx, 1) == nil; {
@@ -89,9 +88,7 @@ func (n *Network) forward(ctx context.Context, l net.Listener, port uint16) erro
 		}
 		go func() {
 			defer slots.Release(1)
-			ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-			defer cancel()
-			there, err := gonet.DialContextTCP(ctx, n.stack, machine, ipv4.ProtocolNumber)
+			there, err := n.dialMachine(ctx, here, port)
 			if err != nil {
 				_ = here.Close() // nothing was written
 				return
@@ -100,6 +97,19 @@ func (n *Network) forward(ctx context.Context, l net.Listener, port uint16) erro
 		}()
 	}
 	return nil
+}
+
+// dialMachine connects to a port of the machine from the address of an inbound connection's client.
+func (n *Network) dialMachine(ctx context.Context, inbound net.Conn, port uint16) (net.Conn, error) {
+	client, err := clientOf(inbound)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	from := tcpip.FullAddress{NIC: nic, Addr: tcpip.AddrFrom4(client.As4())}
+	machine := tcpip.FullAddress{NIC: nic, Addr: tcpip.AddrFrom4(guest.Network.Address.As4()), Port: port}
+	return gonet.DialTCPWithBind(ctx, n.stack, from, machine, ipv4.ProtocolNumber)
 }
 
 // relay copies data in both directions until both are closed.

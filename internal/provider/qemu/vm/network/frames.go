@@ -53,10 +53,19 @@ func (n *Network) receive(ctx context.Context, wire net.Conn) error {
 			frame.Release()
 			return ended(err)
 		}
-		packet := stack.NewPacketBuffer(stack.PacketBufferOptions{Payload: buffer.MakeWithView(frame)})
-		n.link.InjectInbound(0, packet)
-		packet.DecRef()
+		if n.holdPing(frame.AsSlice()) {
+			frame.Release()
+		} else {
+			n.inject(frame)
+		}
 	}
+}
+
+// inject passes a frame of the machine to the stack, which releases it.
+func (n *Network) inject(frame *buffer.View) {
+	packet := stack.NewPacketBuffer(stack.PacketBufferOptions{Payload: buffer.MakeWithView(frame)})
+	n.link.InjectInbound(0, packet)
+	packet.DecRef()
 }
 
 // send passes the stack's frames to QEMU. It writes the frames that are waiting with one system call.

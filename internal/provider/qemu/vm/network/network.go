@@ -48,13 +48,16 @@ func MTU(bandwidth int64) int {
 // Config configures a Network.
 type Config struct {
 	// Route returns the address to dial for a destination, and whether the machine may connect to it.
-	// The protocol is tcp or udp.
+	// The protocol is tcp, udp or icmp.
 	Route func(protocol string, to netip.AddrPort) (netip.AddrPort, bool)
 	// Nameserver receives the DNS queries that the machine sends to its gateway, regardless of Route. If it is
 	// empty, the gateway does not resolve names.
 	Nameserver string
-	// Listeners maps each listener on the host to the machine's port that it forwards to.
+	// Listeners maps each listener on the host to the machine's port that it forwards to. The machine sees the
+	// address of each client. A connection to a Unix listener must start with [AnnounceClient].
 	Listeners map[net.Listener]uint16
+	// Ping sends the machine's echo requests, and is closed by Run. If it is nil, only the gateway replies.
+	Ping net.PacketConn
 	// Connections is the maximum number of outbound TCP connections, and of inbound connections for each
 	// listener. The maximum number of UDP flows is a quarter of it. Zero means no limit.
 	Connections int
@@ -71,6 +74,7 @@ type Network struct {
 
 	outbound *semaphore.Weighted
 	flows    flowTable
+	pings    *pings // nil without Config.Ping
 
 	added chan forwarding // listeners from Forward
 	ended chan struct{}   // closed when Run no longer accepts listeners
@@ -86,6 +90,7 @@ type forwarding struct {
 func New(c Config) (*Network, error) {
 	n := &Network{config: c, link: channel.New(queued, uint32(MTU(c.Bandwidth)+header.EthernetMinimumSize), gatewayMAC), dial: (&net.Dialer{Timeout: dialTimeout}).DialContext}
 	n.outbound, n.added, n.ended = n.newSlots(), make(chan forwarding), make(chan struct{})
+	n.pings = newPings(c.Ping)
 	n.flows = flowTable{limit: (c.Connections + 3) / 4, idle: idle, open: map[*flow]struct{}{}}
 	n.stack = stack.New(stack.Options{
 		NetworkProtocols:   []stack.NetworkProtocolFactory{ipv4.NewProtocol, arp.NewProtocol},
@@ -124,6 +129,10 @@ func (n *Network) Run(ctx context.Context, wire net.Conn) error {
 	context.AfterFunc(ctx, func() { _ = wire.Close() }) // Closing the connection interrupts pending reads.
 	g.Go(func() error { return n.receive(ctx, wire) })
 	g.Go(func() error { return n.send(ctx, wire) })
+	if n.pings != nil {
+		context.AfterFunc(ctx, func() { _ = n.pings.conn.Close() })
+		g.Go(func() error { n.answerPings(); return nil })
+	}
 	forward := func(l net.Listener, port uint16) {
 		context.AfterFunc(ctx, func() { _ = l.Close() })
 		g.Go(func() error { return n.forward(ctx, l, port) })

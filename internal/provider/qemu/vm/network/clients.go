@@ -1,0 +1,61 @@
+package network
+
+import (
+	"crypto/sha256"
+	"io"
+	"net"
+	"net/netip"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/guest"
+)
+
+// Address ranges that netip has no predicate for.
+var (
+	thisNetwork = netip.MustParsePrefix("0.0.0.0/8")
+	carrierNAT  = netip.MustParsePrefix("100.64.0.0/10")
+	// StandIns contains the addresses that the machine sees for clients whose own address it cannot or must
+	// not see. The range is reserved, so it is neither private nor in use on the internet.
+	StandIns = netip.MustParsePrefix("240.0.0.0/5")
+)
+
+// AnnounceClient starts a connection to a Unix listener of Config.Listeners with the address of the client
+// that it is made for. The zero address means that the client is unknown.
+func AnnounceClient(conn io.Writer, client netip.Addr) error {
+	address := client.As16()
+	_, err := conn.Write(address[:])
+	return err
+}
+
+// clientOf returns the source address that the machine sees for an inbound connection. Only a Unix socket
+// carries an announcement, so the data of a TCP client cannot influence the result.
+func clientOf(conn net.Conn) (netip.Addr, error) {
+	if remote, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
+		client := remote.AddrPort().Addr().Unmap()
+		// A connection from the host itself can belong to another tenant's guest.
+		return visibleAddress(client, !remote.IP.Equal(conn.LocalAddr().(*net.TCPAddr).IP)), nil
+	}
+	if err := conn.SetReadDeadline(time.Now().Add(dialTimeout)); err != nil {
+		return netip.Addr{}, err
+	}
+	var address [16]byte
+	if _, err := io.ReadFull(conn, address[:]); err != nil {
+		return netip.Addr{}, err
+	}
+	// A private address at the relay is not part of the host's network, and the relay is not trusted.
+	return visibleAddress(netip.AddrFrom16(address).Unmap(), false), conn.SetReadDeadline(time.Time{})
+}
+
+// visibleAddress returns the address of a client, or its stand-in.
+func visibleAddress(client netip.Addr, allowPrivate bool) netip.Addr {
+	usable := client.Is4() && client.IsGlobalUnicast() && !thisNetwork.Contains(client) && !guest.Network.Prefix.Contains(client)
+	private := client.IsPrivate() || carrierNAT.Contains(client)
+	if usable && (allowPrivate || !private) {
+		return client
+	}
+	// An IPv6 client can choose any address of its network, so the network has one stand-in.
+	network, _ := client.Prefix(min(client.BitLen(), 64)) // the length is valid
+	sum := sha256.Sum256(network.Addr().AsSlice())
+	sum[0] = StandIns.Addr().As4()[0] | sum[0]>>StandIns.Bits()
+	return netip.AddrFrom4([4]byte(sum[:4]))
+}
