@@ -2,10 +2,14 @@ package relay
 
 import (
 	"context"
+	"crypto/rand"
+	"errors"
 	"fmt"
-	"math/rand/v2"
+	"io"
+	mathrand "math/rand/v2"
 	"net"
-	"sync"
+	"net/netip"
+	"slices"
 	"time"
 
 	"golang.org/x/crypto/ssh"
@@ -26,40 +30,74 @@ func Check(ctx context.Context, c Config) (ssh.PublicKey, error) {
 	}
 	s := newSession(ctx, client)
 	defer s.close()
-	return hostKey, c.checkForwarding(s)
+	_, err = c.checkForwarding(s, nil)
+	return hostKey, err
 }
 
-// checkForwarding forwards one port and connects to it as a requester would. By default, sshd reports success
-// but listens only on its loopback interface.
-func (c *Config) checkForwarding(s *session) error {
-	count := c.LastPort - c.FirstPort + 1
-	start := rand.IntN(count)
-	for i := range min(checkedPorts, count) {
-		port := c.FirstPort + (start+i*max(1, count/checkedPorts))%count
-		arrived := make(chan struct{})
-		signal := sync.OnceFunc(func() { close(arrived) })
-		if s.listen(port, func(context.Context, context.Context, ssh.Channel) { signal() }) == nil {
-			err := c.connectThrough(s.ctx, port, arrived)
-			s.unlisten(port)
-			return err
+// checkForwarding forwards a port that is not in use, and connects to it as a requester would. By default, sshd
+// reports success but listens only on its loopback interface. It returns the address at which the relay saw this host.
+func (c *Config) checkForwarding(s *session, used []int) (netip.Addr, error) {
+	slices.Sort(used)
+	var unused []int
+	for port := c.FirstPort; port <= c.LastPort; port++ {
+		if _, found := slices.BinarySearch(used, port); !found {
+			unused = append(unused, port)
 		}
 	}
-	return fmt.Errorf("the relay %s refuses to forward ports %d to %d: allow it with AllowTcpForwarding in sshd_config and port-forwarding in "+
+	mathrand.Shuffle(len(unused), func(i, j int) { unused[i], unused[j] = unused[j], unused[i] })
+	// The token distinguishes the test connection from that of a port scanner.
+	token, arrived := rand.Text(), make(chan netip.Addr, 1)
+	receive := func(ctx, _ context.Context, conn ssh.Channel, client netip.Addr) {
+		defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+		if got, _ := io.ReadAll(io.LimitReader(conn, int64(len(token)))); string(got) == token { // an error leaves it incomplete
+			select {
+			case arrived <- client:
+			default:
+			}
+		}
+	}
+	for _, port := range unused[:min(checkedPorts, len(unused))] {
+		if s.listen(port, "", receive) == nil {
+			address, err := c.connectThrough(s.ctx, port, token, arrived)
+			s.unlisten(port)
+			return address, err
+		}
+	}
+	return netip.Addr{}, fmt.Errorf("the relay %s refuses to forward ports %d to %d: allow it with AllowTcpForwarding in sshd_config and port-forwarding in "+
 		"authorized_keys, or choose ports that are free there", c.Server.Host, c.FirstPort, c.LastPort)
 }
 
-// connectThrough connects to a forwarded port, and waits until the connection arrives.
-func (c *Config) connectThrough(ctx context.Context, port int, arrived <-chan struct{}) error {
+// connectThrough sends a token to a forwarded port, and waits until it arrives.
+func (c *Config) connectThrough(ctx context.Context, port int, token string, arrived <-chan netip.Addr) (netip.Addr, error) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	if conn, err := (&net.Dialer{}).DialContext(ctx, "tcp4", c.Server.address(port)); err == nil {
-		defer conn.Close() //nolint:errcheck // it has no data
+		defer conn.Close()                 //nolint:errcheck // only the arrival matters
+		_, _ = io.WriteString(conn, token) // only the arrival matters
 		select {
-		case <-arrived:
-			return nil
+		case address := <-arrived:
+			return address, nil
 		case <-ctx.Done():
 		}
 	}
-	return fmt.Errorf("forwarded ports are not reachable at %s: set GatewayPorts clientspecified in its sshd_config, and open TCP ports %d to %d in its firewall",
+	return netip.Addr{}, fmt.Errorf("forwarded ports are not reachable at %s: set GatewayPorts clientspecified in its sshd_config, and open TCP ports %d to %d in its firewall",
 		c.Server.Host, c.FirstPort, c.LastPort)
+}
+
+// errMoved means that the relay's name no longer leads to the server that the tunnel is connected to.
+var errMoved = errors.New("has a new address, and the tunnel is moving to it")
+
+// checkName returns errMoved if requesters would connect to another server. A failed lookup proves nothing.
+func (c *Config) checkName(s *session) error {
+	ctx, cancel := context.WithTimeout(s.ctx, timeout)
+	defer cancel()
+	connected, network := s.client.RemoteAddr().(*net.TCPAddr).IP, "ip6"
+	if connected.To4() != nil {
+		network = "ip4"
+	}
+	addresses, err := c.lookup(ctx, network, c.Server.Host)
+	if err == nil && !slices.ContainsFunc(addresses, connected.Equal) {
+		return fmt.Errorf("the relay %s %w", c.Server.Host, errMoved)
+	}
+	return nil
 }

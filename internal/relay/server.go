@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"net/url"
 	"strconv"
 	"strings"
@@ -16,8 +17,15 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
-// timeout limits connecting to the relay and each request to it.
-const timeout = 15 * time.Second
+const (
+	// timeout limits the login, each request to the relay, and the time in which the relay sends nothing.
+	timeout = 15 * time.Second
+	// dialTimeout is short, because TCP retries less and less often while the network is down.
+	dialTimeout = 10 * time.Second
+)
+
+// errUnreachable means that no login was attempted.
+var errUnreachable = errors.New("cannot connect to the relay")
 
 // Server identifies an account on a relay.
 type Server struct {
@@ -68,14 +76,58 @@ type Config struct {
 	FirstPort, LastPort int
 	// Target returns the local address for a forwarded port. The default is the same port at 127.0.0.1.
 	Target func(port int) string
+	// Dial connects to a target on behalf of a client, whose address is the zero value if it is unknown. The
+	// connection must have a CloseWrite method. The default is a TCP connection that hides the client.
+	Dial func(ctx context.Context, target string, client netip.Addr) (net.Conn, error)
+	// Owner identifies the guest of a port. The ports of a guest share one limit of connections. By default, each
+	// port has its own.
+	Owner func(port int) string
+
+	// lookup resolves the relay's name while the tunnel is open.
+	lookup func(ctx context.Context, network, host string) ([]net.IP, error)
+}
+
+// setDefaults sets the optional functions.
+func (c *Config) setDefaults() {
+	if c.Target == nil {
+		c.Target = func(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
+	}
+	if c.Dial == nil {
+		c.Dial = func(ctx context.Context, target string, _ netip.Addr) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "tcp", target)
+		}
+	}
+	if c.Owner == nil {
+		c.Owner = strconv.Itoa
+	}
+	c.lookup = net.DefaultResolver.LookupIP
+}
+
+// watchedConn is a connection whose reads fail once the peer has been silent for the timeout.
+type watchedConn struct{ net.Conn }
+
+// Read implements io.Reader.
+func (c watchedConn) Read(p []byte) (int, error) {
+	_ = c.SetReadDeadline(time.Now().Add(timeout)) // it fails only if the connection is closed
+	return c.Conn.Read(p)
+}
+
+// dialError explains a failed connection. The message is the same for each attempt, so that it is logged once.
+func (c *Config) dialError(err error) error {
+	if lookup, ok := errors.AsType[*net.DNSError](err); ok && lookup.IsNotFound {
+		return fmt.Errorf("%w: the name %s was not found: check its DNS record, and this machine's network", errUnreachable, c.Server.Host)
+	} else if ok {
+		return fmt.Errorf("%w: the name %s cannot be resolved: check this machine's network and its nameserver", errUnreachable, c.Server.Host)
+	}
+	return fmt.Errorf("%w: check this machine's network, the relay's address and that sshd is running (%w)", errUnreachable, err)
 }
 
 // connect logs in to the relay, and returns the host key that it presented.
 func (c *Config) connect(ctx context.Context) (*ssh.Client, ssh.PublicKey, error) {
 	address := c.Server.address(c.Server.Port)
-	conn, err := (&net.Dialer{Timeout: timeout}).DialContext(ctx, "tcp", address)
+	conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", address)
 	if err != nil {
-		return nil, nil, fmt.Errorf("cannot connect to the relay: check its address and that sshd is running (%w)", err)
+		return nil, nil, c.dialError(err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -89,7 +141,7 @@ func (c *Config) connect(ctx context.Context) (*ssh.Client, ssh.PublicKey, error
 		return ssh.FixedHostKey(c.HostKey)(host, remote, key)
 	}
 	config.HostKeyAlgorithms = hostKeyAlgorithms(c.HostKey)
-	sshConn, channels, requests, err := ssh.NewClientConn(conn, address, config)
+	sshConn, channels, requests, err := ssh.NewClientConn(watchedConn{conn}, address, config)
 	switch {
 	case err == nil:
 		return ssh.NewClient(sshConn, channels, requests), presented, nil

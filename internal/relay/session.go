@@ -6,16 +6,13 @@ import (
 	"errors"
 	"io"
 	"maps"
-	"net"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
 
 	"golang.org/x/crypto/ssh"
 )
-
-// Limits of concurrent connections. Anyone on the internet can open them.
-const maxPerPort, maxTotal = 1024, 8192
 
 // session is one SSH connection to the relay. It accepts forwarded connections itself, because the library's
 // listeners can deadlock when the connection is lost while several are waiting.
@@ -32,14 +29,16 @@ type session struct {
 
 // forward is a port at which the relay listens.
 type forward struct {
-	ctx         context.Context
-	cancel      context.CancelFunc
-	handle      handler
-	connections int
+	ctx    context.Context
+	cancel context.CancelFunc
+	handle handler
+	owner  string
+	// connections and rejected are guarded by the lock of the session.
+	connections, rejected int
 }
 
 // handler serves a forwarded connection. closed ends when the relay has closed it, although data may remain to be read.
-type handler func(ctx, closed context.Context, conn ssh.Channel)
+type handler func(ctx, closed context.Context, conn ssh.Channel, client netip.Addr)
 
 // newSession serves a connection until it is lost or ctx is canceled. The caller must close the session.
 func newSession(ctx context.Context, client *ssh.Client) *session {
@@ -78,11 +77,11 @@ func forwardRequest(port int) []byte {
 }
 
 // listen forwards a port unless it is already forwarded. It returns ErrPortTaken if the relay refuses.
-func (s *session) listen(port int, handle handler) error {
+func (s *session) listen(port int, owner string, handle handler) error {
 	s.mu.Lock()
 	exists := s.forwards[port] != nil
 	if !exists {
-		f := &forward{handle: handle}
+		f := &forward{handle: handle, owner: owner}
 		f.ctx, f.cancel = context.WithCancel(s.ctx)
 		s.forwards[port] = f
 	}
@@ -117,17 +116,6 @@ func (s *session) ports() []int {
 	return slices.Collect(maps.Keys(s.forwards))
 }
 
-// count adds a connection to a forward, or removes one. It returns false if a limit would be exceeded.
-func (s *session) count(f *forward, delta int) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if f.connections+delta > maxPerPort || s.total+delta > maxTotal {
-		return false
-	}
-	f.connections, s.total = f.connections+delta, s.total+delta
-	return true
-}
-
 // accept starts the handler for a connection to a forwarded port, and rejects all others.
 func (s *session) accept(open ssh.NewChannel) {
 	var target struct {
@@ -139,40 +127,57 @@ func (s *session) accept(open ssh.NewChannel) {
 	s.mu.Lock()
 	f := s.forwards[int(target.Port)]
 	s.mu.Unlock()
-	if err != nil || f == nil || !s.count(f, 1) {
+	if err != nil || f == nil || !s.acquire(f) {
 		_ = open.Reject(ssh.Prohibited, "the port is not forwarded or has too many connections") // a lost connection is noticed elsewhere
 		return
 	}
 	s.running.Go(func() {
-		defer s.count(f, -1)
+		defer s.release(f)
 		conn, requests, err := open.Accept()
 		if err != nil {
 			return
 		}
-		defer conn.Close() //nolint:errcheck // the peers detect lost data
 		closed, cancel := context.WithCancel(f.ctx)
-		s.running.Go(func() {
+		// The connection also counts until the relay closes it, which a client that does not read can delay.
+		var relayed sync.WaitGroup
+		relayed.Go(func() {
 			defer cancel()
 			ssh.DiscardRequests(requests)
 		})
-		f.handle(f.ctx, closed, conn)
+		f.handle(f.ctx, closed, conn, parseOrigin(target.Origin))
+		_ = conn.Close() // the peers detect lost data
+		relayed.Wait()
 	})
 }
 
-// spliceTo returns a handler that connects to a local address, and copies until both directions have ended.
-func spliceTo(address string) handler {
-	return func(ctx, closed context.Context, remote ssh.Channel) {
-		conn, err := (&net.Dialer{Timeout: timeout}).DialContext(ctx, "tcp", address)
+// parseOrigin returns the client's address from a request to open a channel (RFC 4254, section 7.2), or the zero value.
+func parseOrigin(data []byte) netip.Addr {
+	var origin struct {
+		Address string
+		Port    uint32
+	}
+	if ssh.Unmarshal(data, &origin) != nil {
+		return netip.Addr{}
+	}
+	address, _ := netip.ParseAddr(origin.Address) // an invalid address is unknown
+	return address.Unmap().WithZone("")
+}
+
+// spliceTo returns a handler that connects to a port of this host, and copies until both directions have ended.
+func (c *Config) spliceTo(port int) handler {
+	return func(ctx, closed context.Context, remote ssh.Channel, client netip.Addr) {
+		dialing, cancel := context.WithTimeout(ctx, timeout)
+		local, err := c.Dial(dialing, c.Target(port), client)
+		cancel()
 		if err != nil {
 			return
 		}
-		local := conn.(*net.TCPConn)
 		defer local.Close() //nolint:errcheck // the peers detect lost data
 		defer context.AfterFunc(ctx, func() { _, _ = local.Close(), remote.Close() })()
 		// Once the client has gone, the guest only has some time to read the remaining data.
 		defer context.AfterFunc(closed, func() { _ = local.SetDeadline(time.Now().Add(timeout)) })()
 		var upload sync.WaitGroup
-		upload.Go(func() { copyUntilEOF(local, remote) })
+		upload.Go(func() { copyUntilEOF(local.(halfCloser), remote) })
 		copyUntilEOF(remote, local)
 		upload.Wait()
 	}

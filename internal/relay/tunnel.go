@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -18,9 +18,14 @@ const (
 	// syncInterval is how often the forwarded ports are compared with the wanted ones.
 	syncInterval = 2 * time.Second
 	// keepaliveInterval keeps the NAT's mapping, and reveals a connection that was dropped silently.
-	keepaliveInterval = 15 * time.Second
-	// maxBackoff limits the delay between attempts to connect.
-	maxBackoff = 30 * time.Second
+	keepaliveInterval = 5 * time.Second
+	// recheckInterval is how often an open tunnel checks the relay's name and this host's public address.
+	recheckInterval = time.Minute
+	// maxBackoff limits the delay between logins, and maxDialBackoff the delay while the relay is unreachable.
+	// Common firewall rules allow five connections in 30 seconds.
+	maxBackoff, maxDialBackoff = 30 * time.Second, 8 * time.Second
+	// nudgeDelay is how long a relay gets to end the connection from a previous public address by itself.
+	nudgeDelay = 3 * time.Minute
 )
 
 // ErrPortTaken means that the relay refuses to listen at a port.
@@ -34,16 +39,18 @@ type Tunnel struct {
 	forwarding sync.Mutex // guards session, and serializes the changes to its ports
 	session    *session   // nil while the relay is down
 
-	mu  sync.Mutex // guards err
-	err error
+	// recheck replaces recheckInterval in tests.
+	recheck time.Duration
+
+	mu     sync.Mutex // guards the fields below
+	err    error
+	public netip.Addr
 }
 
 // New returns a tunnel for the ports that a function lists.
 func New(c Config, ports func() ([]int, error)) *Tunnel {
-	if c.Target == nil {
-		c.Target = func(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
-	}
-	return &Tunnel{config: c, ports: ports, err: errors.New("connecting to the relay " + c.Server.Host)}
+	c.setDefaults()
+	return &Tunnel{config: c, ports: ports, recheck: recheckInterval, err: errors.New("connecting to the relay " + c.Server.Host)}
 }
 
 // Err returns why some or all ports are not published, or nil.
@@ -53,12 +60,24 @@ func (t *Tunnel) Err() error {
 	return t.err
 }
 
+// PublicAddress returns the address at which the relay last saw this host, or the zero value.
+func (t *Tunnel) PublicAddress() netip.Addr {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.public
+}
+
 // Reserve forwards a port that the list of ports has just gained. It returns false if the relay refuses the port,
 // so that the caller can choose another one. While the relay is down, it returns true.
 func (t *Tunnel) Reserve(port int) bool {
 	t.forwarding.Lock()
 	defer t.forwarding.Unlock()
-	return t.session == nil || !errors.Is(t.session.listen(port, spliceTo(t.config.Target(port))), ErrPortTaken)
+	return t.session == nil || !errors.Is(t.listen(port), ErrPortTaken)
+}
+
+// listen forwards a guest's port. The caller must hold t.forwarding.
+func (t *Tunnel) listen(port int) error {
+	return t.session.listen(port, t.config.Owner(port), t.config.spliceTo(port))
 }
 
 // Run keeps the tunnel open until ctx is canceled. It calls changed after the result of Err changes.
@@ -80,8 +99,12 @@ func (t *Tunnel) Run(ctx context.Context, changed func()) {
 	}
 	for backoff := time.Second; ; backoff = min(2*backoff, maxBackoff) {
 		started := time.Now()
-		report(t.runOnce(ctx, report))
-		if time.Since(started) > maxBackoff {
+		err := t.runOnce(ctx, report)
+		report(err)
+		switch {
+		case errors.Is(err, errUnreachable):
+			backoff = min(backoff, maxDialBackoff)
+		case time.Since(started) > maxBackoff, errors.Is(err, errMoved):
 			backoff = time.Second
 		}
 		select {
@@ -100,23 +123,63 @@ func (t *Tunnel) runOnce(ctx context.Context, report func(error)) error {
 	}
 	s := newSession(ctx, client)
 	defer s.close()
-	// A relay whose ports mostly belong to guests is not tested, because the test needs a free port.
-	if ports, _ := t.ports(); len(ports) <= (t.config.LastPort-t.config.FirstPort)/2 {
-		if err := t.config.checkForwarding(s); err != nil && s.ctx.Err() == nil {
-			return err
-		}
-	}
-	t.setSession(s)
-	defer t.setSession(nil)
 	s.running.Go(func() {
 		wait.Until(func() { _, _ = s.request("keepalive@openssh.com", nil) }, keepaliveInterval, s.ctx.Done())
 	})
-	wait.UntilWithContext(s.ctx, func(ctx context.Context) {
-		if err := t.sync(ctx); ctx.Err() == nil {
+	previous := t.PublicAddress()
+	if err := t.check(s); err != nil && s.ctx.Err() == nil {
+		return err
+	}
+	t.setSession(s)
+	defer t.setSession(nil)
+	held := &heldPorts{config: &t.config, since: time.Now(), addressChanged: previous.IsValid() && previous != t.PublicAddress()}
+	for checked := time.Now(); s.ctx.Err() == nil; {
+		taken, err := t.forwardAll()
+		if err == nil {
+			err = held.explain(s.ctx, taken)
+		}
+		if s.ctx.Err() == nil {
 			report(err)
 		}
-	}, syncInterval)
+		if time.Since(checked) >= t.recheck {
+			if err := t.config.checkName(s); err != nil {
+				return err
+			}
+			_ = t.check(s) // a failed test must not end the connections that work
+			logRejections(s)
+			checked = time.Now()
+		}
+		select {
+		case <-s.ctx.Done():
+		case <-time.After(min(syncInterval, t.recheck)):
+		}
+	}
 	return fmt.Errorf("the connection to the relay %s was lost, and is being restored", t.config.Server.Host)
+}
+
+// check tests the relay, and records this host's public address.
+func (t *Tunnel) check(s *session) error {
+	t.forwarding.Lock()
+	defer t.forwarding.Unlock()
+	ports, _ := t.ports() // forwardAll reports the error
+	address, err := t.config.checkForwarding(s, append(s.ports(), ports...))
+	if len(ports) > (t.config.LastPort-t.config.FirstPort)/2 { // The test may have failed for lack of a free port.
+		err = nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if address.IsValid() && address != t.public {
+		klog.FromContext(s.ctx).Info("The relay sees this host at a new public address", "address", address)
+		t.public = address
+	}
+	return err
+}
+
+func logRejections(s *session) {
+	for port, count := range s.takeRejections() {
+		klog.FromContext(s.ctx).Info("Rejected connections to a guest's port, because the guest has used up its share of the relay's open files",
+			"port", port, "connections", count)
+	}
 }
 
 func (t *Tunnel) setSession(s *session) {
@@ -125,21 +188,44 @@ func (t *Tunnel) setSession(s *session) {
 	t.session = s
 }
 
-// sync forwards exactly the wanted ports.
-func (t *Tunnel) sync(ctx context.Context) error {
-	taken, err := t.forwardAll()
-	if err != nil || len(taken) == 0 {
-		return err
-	}
-	// After a power loss, the relay still holds the ports for the old connection. Traffic makes it notice sooner.
-	if conn, err := (&net.Dialer{Timeout: syncInterval}).DialContext(ctx, "tcp4", t.config.Server.address(taken[0])); err == nil {
-		_ = conn.Close() // it has no data
-	}
-	return fmt.Errorf("%d guest ports, such as %s: %w: stop the program that uses it, or set ClientAliveInterval in sshd_config so that old connections end",
-		len(taken), t.config.Server.address(taken[0]), ErrPortTaken)
+// heldPorts handles the ports that the relay refuses to one session, usually because it still holds them for
+// the previous connection.
+type heldPorts struct {
+	config *Config
+	// since is when the session began.
+	since          time.Time
+	addressChanged bool
+	nudged         bool
 }
 
-// forwardAll returns the ports that the relay refuses.
+// explain returns the error for the refused ports, or nil if there are none.
+//
+// It connects to one of them once. The relay then sends data over the previous connection, and TCP repeats that
+// data until this host resets the connection or the relay's kernel gives up. Every connection to a held port also
+// restarts sshd's ClientAliveInterval, so further connections would keep the previous one alive. After a change of
+// the public address, no reset can arrive, and sshd's timeout is faster.
+func (h *heldPorts) explain(ctx context.Context, taken []int) error {
+	if len(taken) == 0 {
+		h.addressChanged = false
+		return nil
+	}
+	address := h.config.Server.address(taken[0])
+	if !h.nudged && (!h.addressChanged || time.Since(h.since) > nudgeDelay) {
+		h.nudged = true
+		if conn, err := (&net.Dialer{Timeout: syncInterval}).DialContext(ctx, "tcp4", address); err == nil {
+			_ = conn.Close() // it has no data
+		}
+	}
+	const timeouts = "set ClientAliveInterval 15 in its sshd_config and net.ipv4.tcp_retries2=7 with sysctl"
+	if h.addressChanged {
+		return fmt.Errorf("%d guest ports, such as %s: %w: this host has a new public address, and the ports return when the relay ends "+
+			"the previous connection: if that takes more than two minutes, %s", len(taken), address, ErrPortTaken, timeouts)
+	}
+	return fmt.Errorf("%d guest ports, such as %s: %w: stop the program that uses it, or make the relay end old connections: %s",
+		len(taken), address, ErrPortTaken, timeouts)
+}
+
+// forwardAll forwards exactly the wanted ports, and returns the ports that the relay refuses.
 func (t *Tunnel) forwardAll() (taken []int, err error) {
 	t.forwarding.Lock()
 	defer t.forwarding.Unlock()
@@ -154,7 +240,7 @@ func (t *Tunnel) forwardAll() (taken []int, err error) {
 		}
 	}
 	for _, port := range ports {
-		if err := t.session.listen(port, spliceTo(t.config.Target(port))); errors.Is(err, ErrPortTaken) {
+		if err := t.listen(port); errors.Is(err, ErrPortTaken) {
 			taken = append(taken, port)
 		} else if err != nil {
 			return nil, fmt.Errorf("the connection to the relay %s failed: %w", t.config.Server.Host, err)

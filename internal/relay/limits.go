@@ -1,0 +1,66 @@
+package relay
+
+const (
+	// fileBudget is the number of listeners and connections that one session may use on the relay. Each takes a
+	// file descriptor of one sshd process, whose usual limit is 1024. The rest is left for sshd itself, and for
+	// the connections that it has accepted and that are about to be rejected.
+	fileBudget = 900
+	// maxGuaranteed is the number of connections that a port can have however busy the other ports are.
+	maxGuaranteed = 8
+	// shareFactor lets the ports of one guest take three quarters of the connections that other guests leave.
+	shareFactor = 3
+)
+
+// admits reports whether a forward may have another connection. Anyone on the internet can open connections, so
+// a guest must be able to block neither other guests nor its own SSH port. The caller must hold s.mu.
+func (s *session) admits(f *forward) bool {
+	ports := max(1, len(s.forwards))
+	guaranteed := min(max(fileBudget/(3*ports), 1), maxGuaranteed)
+	if s.total+ports >= fileBudget {
+		return f.connections == 0 // The limit is only an estimate, and the port would be unusable otherwise.
+	}
+	if f.connections < guaranteed {
+		return true
+	}
+	free, owned := fileBudget-ports-s.total, 0
+	for _, other := range s.forwards {
+		free -= max(0, guaranteed-other.connections)
+		if other.owner == f.owner {
+			owned += other.connections
+		}
+	}
+	return owned < shareFactor*free
+}
+
+// acquire counts a new connection of a forward, or returns false if the forward has too many.
+func (s *session) acquire(f *forward) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.admits(f) {
+		f.rejected++
+		return false
+	}
+	f.connections++
+	s.total++
+	return true
+}
+
+func (s *session) release(f *forward) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f.connections--
+	s.total--
+}
+
+// takeRejections returns how many connections each port has rejected since the previous call.
+func (s *session) takeRejections() map[int]int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	counts := map[int]int{}
+	for port, f := range s.forwards {
+		if f.rejected > 0 {
+			counts[port], f.rejected = f.rejected, 0
+		}
+	}
+	return counts
+}
