@@ -1,12 +1,15 @@
 package bench
 
 import (
+	"context"
 	"fmt"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/util/workqueue"
 )
@@ -66,4 +69,86 @@ func BenchmarkContention(b *testing.B) {
 		theirs: "one putRecord: " + direct.String(), goal: "—",
 		where: "one putRecord and two etcd transactions per patch, and a failed swap and an ingest for each edit",
 	}, ratio(each, direct.median()))
+}
+
+// BenchmarkAnnotations measures private writes of one object by many clients, while its status is written 20
+// times a second and its record is edited 10 times a second. The baseline is one client that adds the same
+// annotations to another object, which nobody else writes.
+func BenchmarkAnnotations(b *testing.B) {
+	const clients, patches = 50, 1000
+	e := start(b, func(e *env) {
+		for _, name := range []string{"contended", "quiet"} {
+			if _, err := e.put(b.Context(), name, "initial", ""); err != nil {
+				b.Fatal(err)
+			}
+		}
+	})
+	patch := func(ctx context.Context, name, body string, subresource ...string) error {
+		return e.client.SocialwebV1alpha1().RESTClient().Patch(types.MergePatchType).Resource("infras").Name(name).SubResource(subresource...).
+			Body([]byte(body)).MaxRetries(0).Do(ctx).Error()
+	}
+	var timedOut, failed atomic.Int64
+	annotate := func(name string, workers int) (cpu time.Duration) {
+		before := e.cpu(b)
+		workqueue.ParallelizeUntil(b.Context(), workers, patches, func(i int) {
+			err := patch(b.Context(), name, fmt.Sprintf(`{"metadata":{"annotations":{"example.com/a%d":"v"}}}`, i))
+			if apierrors.IsTimeout(err) {
+				timedOut.Add(1)
+			}
+			if err != nil && failed.Add(1) == 1 {
+				b.Logf("patch %d of %s failed: %v", i, name, err)
+			}
+		})
+		return e.cpu(b) - before
+	}
+	alone := annotate("quiet", 1)
+
+	stopStatus := repeat(b, 50*time.Millisecond, func(i int) error {
+		return patch(b.Context(), "contended", fmt.Sprintf(
+			`{"status":{"conditions":[{"type":"Example","status":"True","reason":"Written","message":"%d","lastTransitionTime":"2026-01-01T00:00:00Z"}]}}`, i), "status")
+	})
+	stopEdits := repeat(b, 100*time.Millisecond, func(i int) error {
+		in := map[string]any{"repo": e.did(), "collection": collection, "rkey": "contended", "record": record(fmt.Sprint("edit ", i))}
+		return e.xrpc(b.Context(), http.MethodPost, "com.atproto.repo.putRecord", in, nil)
+	})
+	contended := annotate("contended", clients)
+	statuses, edits := stopStatus(), stopEdits()
+
+	add(b, result{
+		what: fmt.Sprintf("%d clients annotate one object while its status and record are written: failures", clients),
+		ours: fmt.Sprintf("%d failed, %d of them with 504", failed.Load(), timedOut.Load()), goal: "≤ 0",
+		theirs: fmt.Sprintf("%d patches, during %d status writes and %d edits", patches, statuses, edits),
+		where:  "the patches of a contended object run one at a time, in the order of their arrival",
+	}, float64(failed.Load()))
+	add(b, result{
+		what: "The same: CPU time of the server", ours: contended.String(), theirs: "one client and no other writer: " + alone.String(), goal: "≤ 3",
+		where: "ingesting each edit, and computing again the patch that the ingest has overtaken",
+	}, ratio(contended, alone))
+}
+
+// repeat calls write once in each interval. stop ends the calls, and returns how many have succeeded.
+func repeat(b *testing.B, interval time.Duration, write func(i int) error) (stop func() int) {
+	b.Helper()
+	ctx, cancel := context.WithCancel(b.Context())
+	var wg sync.WaitGroup
+	succeeded := 0
+	wg.Go(func() {
+		for i, tick := 0, time.Tick(interval); ; i++ {
+			select {
+			case <-ctx.Done():
+				return
+			case <-tick:
+			}
+			if err := write(i); err != nil {
+				b.Errorf("concurrent write %d: %v", i, err)
+			} else {
+				succeeded++
+			}
+		}
+	})
+	return func() int {
+		cancel()
+		wg.Wait()
+		return succeeded
+	}
 }

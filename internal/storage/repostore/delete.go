@@ -282,6 +282,7 @@ func (u *update) mayTerminate(ctx context.Context, sn objectdb.Snapshot, obj run
 		!sn.Stamp.Bound() || sn.Stamp.Missing() || u.mapper.Binding(obj).Retain {
 		return nil
 	}
+	u.object.Release()
 	if _, err = u.viewAlone(ctx, u.ref, sn.Stamp.URI); errors.Is(err, ErrNotMounted) {
 		return nil // the repository may be mounted by the time the finalizers are removed
 	}

@@ -70,6 +70,7 @@ type Hub struct {
 
 	remounted backlog.Remounted
 	writes    writequeue.Queue
+	updates   writequeue.Queue // orders the updates of each contended object; see update.awaitObject
 
 	rounds sync.Map // workspaces whose expired intents are being settled
 

@@ -60,6 +60,21 @@ func (m *mount) awaitTurn(ctx context.Context, key atproto.Key, p reserve.Priori
 	return nil
 }
 
+// awaitObject makes the updates of a contended object run one at a time, in the order of their arrival. If they
+// ran concurrently, each would compute its result, and all results but one would be discarded. An update waits
+// only after it has lost a race or while others are waiting, so a slow admission webhook does not delay the
+// other writers of a quiet object.
+func (u *update) awaitObject(ctx context.Context) error {
+	if !u.outdated && !u.hub.updates.Active(u.ref.Key) {
+		return nil
+	}
+	_, err := u.object.Acquire(ctx, writequeue.Request{Account: u.ref.Key})
+	if errors.Is(err, writequeue.ErrTimeout) {
+		return u.contended(u.ref)
+	}
+	return err
+}
+
 // publishInTurn calls publishOne with the lowest priority. If the object changes while the write
 // waits, the same turn is used for the new status.
 func (s *Store) publishInTurn(ctx context.Context, ref objectdb.Ref, recent bool) error {

@@ -26,7 +26,7 @@ func (s *Store) GuaranteedUpdate(ctx context.Context, key string, out runtime.Ob
 	}
 	ctx, release := s.hub.withTicket(ctx, writequeue.User)
 	defer release()
-	u := update{Store: s, ref: ref, out: out, ignoreNotFound: ignoreNotFound, pre: pre, tryUpdate: tryUpdate}
+	u := update{Store: s, ref: ref, out: out, ignoreNotFound: ignoreNotFound, pre: pre, tryUpdate: tryUpdate, object: s.hub.updates.NewTicket(ctx, writequeue.User)}
 	err = u.run(ctx)
 	return stripRetryAfter(ctx, nil, s.fail(err, ref))
 }
@@ -39,6 +39,11 @@ type update struct {
 	ignoreNotFound bool
 	pre            *storage.Preconditions
 	tryUpdate      storage.UpdateFunc
+	// object is the update's place among the updates of the same object. The update must release it before it
+	// waits for the PDS or for an intent, so that private writes work during an outage.
+	object *writequeue.Ticket
+	// outdated is true if another write has changed the view while this update computed a private write.
+	outdated bool
 	// committed is true if a put is committed but the private part is not in the view yet. Later errors must
 	// not imply that nothing was written.
 	committed bool
@@ -72,11 +77,19 @@ func (u *update) wrapCommitted(err error) error {
 }
 
 func (u *update) once(ctx context.Context, first bool) (outcome, error) {
+	if err := u.awaitObject(ctx); err != nil {
+		return finished, err
+	}
+	defer u.object.Release()
 	sn, err := u.db.Read(ctx, u.ref)
 	if err != nil {
 		return finished, err
 	}
+	if !sn.Exists() {
+		u.object.Release()
+	}
 	if sn.Intent != nil && !u.db.CanBypass(u.ref, sn) {
+		u.object.Release()
 		return again, u.awaitIntent(ctx, u.ref, sn.Intent, func(sn objectdb.Snapshot) bool { return u.db.CanBypass(u.ref, sn) })
 	}
 	if !sn.Exists() && first { // the record may exist without a view
@@ -154,6 +167,7 @@ func (u *update) write(ctx context.Context, sn objectdb.Snapshot, obj runtime.Ob
 		return finished, err
 	}
 	if choice != "" && sn.Stamp.Held && u.mapper.Binding(sn.Obj) == u.mapper.Binding(obj) {
+		u.object.Release()
 		return u.resume(ctx, sn, obj, choice)
 	}
 	return u.dispatch(ctx, sn, obj)
@@ -165,6 +179,9 @@ func (u *update) dispatch(ctx context.Context, sn objectdb.Snapshot, obj runtime
 	same, err := u.translate.SameDeclaration(sn.Obj, obj)
 	if err != nil {
 		return finished, err
+	}
+	if was != is || !same && (sn.Stamp.Bound() || sn.Intent != nil) {
+		u.object.Release()
 	}
 	if sn.Intent != nil {
 		if same && was == is {
@@ -233,6 +250,7 @@ func (u *update) private(ctx context.Context, sn objectdb.Snapshot, obj runtime.
 	u.hub.step("update.private.before-view")
 	err = u.db.PutView(ctx, u.ref, sn.View, obj, st, objectdb.Guard{Passed: sn.Intent}, u.out, extra...)
 	if errors.Is(err, objectdb.ErrMoved) {
+		u.outdated = true
 		return again, nil
 	}
 	return finished, unanswered(err)

@@ -100,6 +100,13 @@ func (q *Queue) Waiting() (n int) {
 	return n
 }
 
+// Active reports whether any ticket is waiting for or holding a record of the account.
+func (q *Queue) Active(account string) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.accounts[account] != nil
+}
+
 // Acquire exchanges whatever the ticket holds for r, and reports whether it had to wait. The ticket holds
 // nothing while it waits, or after an error. The error is ErrTimeout or the error of ctx.
 func (t *Ticket) Acquire(ctx context.Context, r Request) (waited bool, err error) {
