@@ -28,6 +28,7 @@ type center struct {
 	deployments             table[managed, *managed]
 	volume                  *volume
 	bidder, hosting, keeper *process
+	bids                    *bidder.Reconciler
 	dumps                   []centerDump
 }
 
@@ -75,7 +76,7 @@ func (h *center) restore(dump centerDump) {
 func (h *center) restart() {
 	h.note("%s restarts", short(h.pds.did))
 	following := false
-	launch(h.bidder, bidder.NewReconciler(&bidder.Environment{
+	h.bids = bidder.NewReconciler(&bidder.Environment{
 		API: h, Remote: &network{world: h.world, places: map[string]place{}}, Clock: skewed{world: h.world}, Enqueue: func(k bidder.Key) { h.bidder.enqueue(k) },
 		Poller: &market.Poller[bidder.Key]{},
 		Follow: func(bidder.Key, []string) {
@@ -84,7 +85,8 @@ func (h *center) restart() {
 				h.resyncRequester()
 			}
 		},
-	}).Reconcile)
+	})
+	launch(h.bidder, h.bids.Reconcile)
 	keys := func(yield func(hosting.Key) bool) {
 		for _, d := range sortedValues(h.deployments.items) {
 			if !yield(hosting.Key{Workspace: workspace, Name: d.Name}) {
@@ -118,6 +120,7 @@ func (h *center) deploymentChanged(d *managed) {
 		h.resyncRequester()
 		return
 	}
+	h.bids.DeploymentChanged(requestKey(rfpOf(d)), d)
 	h.bidder.enqueue(offerKey)
 	h.bidder.enqueue(requestKey(rfpOf(d)))
 }

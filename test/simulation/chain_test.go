@@ -29,6 +29,8 @@ func TestOldDeadlineDoesNotEndRecreatedEphemeralInfra(t *testing.T) { checkSeed(
 
 func TestClosingAnAbandonedRFPDoesNotEndItsGuest(t *testing.T) { checkSeed(t, 1308) }
 
+func TestRestoredHostDoesNotPromiseAnExpiredDisk(t *testing.T) { checkSeed(t, 933) }
+
 func checkSeed(t *testing.T, seed uint64) {
 	t.Helper()
 	checkSchedule(t, seed, newSchedule(seed))

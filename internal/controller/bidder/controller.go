@@ -152,7 +152,7 @@ func isRelevantUpdate(was, is any) bool {
 	if before.UID != d.UID || before.Labels[v1alpha1.LabelOffer] != d.Labels[v1alpha1.LabelOffer] || awaitsLedger(before) != awaitsLedger(d) || before.Generation != d.Generation {
 		return true
 	}
-	if delayReason(before) != delayReason(d) || isolationOf(before) != isolationOf(d) {
+	if delayReason(before) != delayReason(d) || isolationOf(before) != isolationOf(d) || !before.Status.KeptUntil.Equal(d.Status.KeptUntil) {
 		return true
 	}
 	provisioning := isNew(d) || d.Status.Phase == v1alpha1.DeploymentProvisioning
@@ -195,9 +195,7 @@ func (c *Controller) changed(o any) {
 		}
 		did, key := market.SplitURI(o.Annotations[market.AnnotationRFP])
 		if k.Requester, k.RKey = did, key.RKey; did != "" {
-			if o.DeletionTimestamp != nil {
-				c.reconciler.deletions.add(k, o, false)
-			}
+			c.reconciler.DeploymentChanged(k, o)
 			c.runner.Queue.Add(k)
 		}
 	}

@@ -25,7 +25,8 @@ type deletions struct {
 }
 
 type deletion struct {
-	// last is the first version of the deployment that was seen with a deletion timestamp.
+	// last is the first version of the deployment that was seen with a deletion timestamp. Only its
+	// status.keptUntil comes from later versions, because the hosting controller sets that field last.
 	last     *v1alpha1.ManagedDeployment
 	released bool
 }
@@ -38,7 +39,20 @@ func (d *deletions) add(k Key, deployment *v1alpha1.ManagedDeployment, byRelease
 		d.of = map[Key]deletion{}
 	}
 	was := d.of[k]
-	d.of[k] = deletion{cmp.Or(was.last, deployment), was.released || byRelease}
+	last := cmp.Or(was.last, deployment)
+	if until := deployment.Status.KeptUntil; until != nil && !until.Equal(last.Status.KeptUntil) {
+		last = last.DeepCopy()
+		last.Status.KeptUntil = until
+	}
+	d.of[k] = deletion{last, was.released || byRelease}
+}
+
+// DeploymentChanged must be called with the versions of a request's deployment that a watch delivers, including
+// the last one. A reconcile may never read the versions that exist only during the deletion.
+func (r *Reconciler) DeploymentChanged(k Key, d *v1alpha1.ManagedDeployment) {
+	if d.DeletionTimestamp != nil {
+		r.deletions.add(k, d, false)
+	}
 }
 
 // get returns the deleted deployment of a request, or nil.

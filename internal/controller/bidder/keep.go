@@ -89,8 +89,11 @@ func (s *Observed) keptUntil() time.Time {
 	if d == nil {
 		return time.Time{}
 	}
-	if d.Status.KeptUntil != nil {
-		return d.Status.KeptUntil.Time
+	if until := d.Status.KeptUntil; until != nil {
+		if d.DeletionTimestamp != nil && !until.After(d.DeletionTimestamp.Time) {
+			return time.Time{} // No disk was left when the deployment was deleted.
+		}
+		return until.Time
 	}
 	switch d.Status.DiagnosticCode {
 	case codeIdentityUsed, codeDiskLost, codeDiskNotKept:

@@ -73,6 +73,11 @@ func (r *Reconciler) Reconcile(ctx context.Context, k Key) (time.Time, error) {
 		}
 		return r.finish(ctx, d, o, &next)
 	case decision.RemoveFinalizer:
+		if !next.Status.KeptUntil.Equal(d.Status.KeptUntil) { // The bidder reads it from the last version.
+			if d, err = r.updateStatus(ctx, d, &next); err != nil {
+				return time.Time{}, framework.IgnoreGone(err)
+			}
+		}
 		return time.Time{}, framework.IgnoreGone(r.api.RemoveFinalizer(ctx, d))
 	}
 	var seen int64

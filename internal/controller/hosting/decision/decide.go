@@ -86,8 +86,8 @@ func Decide(observed *Observed) Decision {
 	default:
 		out.decideWork(o)
 		out.recordGuests(o)
-		out.recordKeptUntil(o)
 	}
+	out.recordKeptUntil(o)
 	switch {
 	case out.Do == Wait, out.Do == Rebuild:
 		o.Failed = nil // the call took effect despite the error, or is no longer needed

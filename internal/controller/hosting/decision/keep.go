@@ -51,10 +51,14 @@ func neverUndeleted(o *Observed) bool {
 		!slices.ContainsFunc(o.Seen.Guests, func(g provider.Guest) bool { return g.Phase == v1alpha1.GuestRunning })
 }
 
-// recordKeptUntil copies the fate of a deleted guest's disk into the status. A bidder that has restarted since
-// the deletion reads it there.
+// recordKeptUntil copies the fate of a deleted guest's disk into the status. The bidder requires it after its
+// own restart, and after a restore has brought back a deployment whose guest was deleted long ago.
 func (out *Decision) recordKeptUntil(o *Observed) {
-	if l := o.Seen.Ledger; l != nil && l.Deleting && !l.KeptUntil.IsZero() {
+	switch l, deleted := o.Seen.Ledger, o.Deployment.DeletionTimestamp; {
+	case l == nil || !l.Deleting:
+	case !l.KeptUntil.IsZero():
 		out.Status.KeptUntil = new(metav1.NewTime(l.KeptUntil).Rfc3339Copy())
+	case deleted != nil && !keepUntil(o).IsZero(): // The deployment asks for a period, but no disk is left.
+		out.Status.KeptUntil = new(deleted.Rfc3339Copy())
 	}
 }
