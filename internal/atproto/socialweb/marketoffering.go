@@ -28,6 +28,8 @@ type MarketOffering struct {
 	RefreshedAt string `json:"refreshedAt" cborgen:"refreshedAt"`
 	// region: The location of the guests, as named by the bidder.
 	Region *string `json:"region,omitempty" cborgen:"region,omitempty"`
+	// unavailable: Why the bidder cannot start new guests now. It does not bid while this field is present. Its existing guests are not affected.
+	Unavailable *string `json:"unavailable,omitempty" cborgen:"unavailable,omitempty"`
 }
 
 // MarketOffering_Image is a "image" in the computer.socialweb.market.offering schema.

@@ -3298,7 +3298,7 @@ func (t *MarketOffering) MarshalCBOR(w io.Writer) error {
 	}
 
 	cw := cbg.NewCborWriter(w)
-	fieldCount := 8
+	fieldCount := 9
 
 	if t.Features == nil {
 		fieldCount--
@@ -3313,6 +3313,10 @@ func (t *MarketOffering) MarshalCBOR(w io.Writer) error {
 	}
 
 	if t.Region == nil {
+		fieldCount--
+	}
+
+	if t.Unavailable == nil {
 		fieldCount--
 	}
 
@@ -3473,6 +3477,38 @@ func (t *MarketOffering) MarshalCBOR(w io.Writer) error {
 	}
 	if _, err := cw.WriteString(string(t.RefreshedAt)); err != nil {
 		return err
+	}
+
+	// t.Unavailable (string) (string)
+	if t.Unavailable != nil {
+
+		if len("unavailable") > 1000000 {
+			return xerrors.Errorf("Value in field \"unavailable\" was too long")
+		}
+
+		if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len("unavailable"))); err != nil {
+			return err
+		}
+		if _, err := cw.WriteString(string("unavailable")); err != nil {
+			return err
+		}
+
+		if t.Unavailable == nil {
+			if _, err := cw.Write(cbg.CborNull); err != nil {
+				return err
+			}
+		} else {
+			if len(*t.Unavailable) > 1000000 {
+				return xerrors.Errorf("Value in field t.Unavailable was too long")
+			}
+
+			if err := cw.WriteMajorTypeHeader(cbg.MajTextString, uint64(len(*t.Unavailable))); err != nil {
+				return err
+			}
+			if _, err := cw.WriteString(string(*t.Unavailable)); err != nil {
+				return err
+			}
+		}
 	}
 
 	// t.LargestGuest (socialweb.MarketRfp_Size) (struct)
@@ -3711,6 +3747,27 @@ func (t *MarketOffering) UnmarshalCBOR(r io.Reader) (err error) {
 				}
 
 				t.RefreshedAt = string(sval)
+			}
+			// t.Unavailable (string) (string)
+		case "unavailable":
+
+			{
+				b, err := cr.ReadByte()
+				if err != nil {
+					return err
+				}
+				if b != cbg.CborNull[0] {
+					if err := cr.UnreadByte(); err != nil {
+						return err
+					}
+
+					sval, err := cbg.ReadStringWithMax(cr, 1000000)
+					if err != nil {
+						return err
+					}
+
+					t.Unavailable = (*string)(&sval)
+				}
 			}
 			// t.LargestGuest (socialweb.MarketRfp_Size) (struct)
 		case "largestGuest":

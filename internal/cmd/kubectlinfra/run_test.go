@@ -89,3 +89,16 @@ func TestRun(t *testing.T) {
 		released(t)
 	})
 }
+
+func TestRunReportsAHostThatCannotStartGuests(t *testing.T) {
+	t.Parallel()
+	agent := filepath.Join(t.TempDir(), "infra-guest")
+	require.NoError(t, os.WriteFile(agent, []byte("#!/bin/sh\necho /host/path is broken >&2\nexit 78\n"), 0o755))
+	p := plugin{testdev.Start(t, testdev.Options{Controller: true, Guests: agent})}
+	r := p.do(t.Context(), "run", "--timeout=2m", "--", "true")
+	require.Equal(t, 1, r.code, r.err)
+	require.Contains(t, r.err, "no guest was provided: ")
+	require.Contains(t, r.err, "SandboxUnavailable (the host cannot isolate guests")
+	require.NotContains(t, r.err, "/host/path")
+	require.NotContains(t, r.err, "provided no guest within")
+}

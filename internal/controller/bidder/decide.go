@@ -19,6 +19,9 @@ func Decide(s *Observed) Decision {
 	if drain := s.Offer.Spec.Drain; drain != nil && s.Deployment != nil && s.Now.Before(drain.At.Time) && (n.RequeueAt.IsZero() || drain.At.Time.Before(n.RequeueAt)) {
 		n.RequeueAt = drain.At.Time
 	}
+	if at := s.startDeadline(); s.Now.Before(at) && (n.RequeueAt.IsZero() || at.Before(n.RequeueAt)) {
+		n.RequeueAt = at
+	}
 	if s.drainMissed() && n.Problem == "" {
 		n.Problem = reasonDrainMissed
 	}

@@ -1,18 +1,52 @@
 package bidder
 
 import (
+	"slices"
+	"time"
+
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// Diagnostic codes that the requester of a new guest is told about.
+// Diagnostic codes that affect how long a new guest is awaited.
 const (
 	codeImageDownloading = "ImageDownloading"
 	codeHostDiskFull     = "HostDiskFull"
+	codeStopsAtOnce      = "StopsAtOnce"
+	codeProviderFailed   = "ProviderFailed"
 )
+
+// causes explains diagnostic codes to requesters. The explanations are public, so they are fixed texts, and
+// never a provider's or a condition's message.
+var causes = map[string]string{
+	codeImageDownloading:    "the host is downloading the image",
+	codeHostDiskFull:        "the host's disk is full",
+	codeStopsAtOnce:         "the guest stops as soon as it starts: choose another image or size, or ask the host to check the guest's log",
+	codeProviderFailed:      "the host cannot start the guest: ask the host to check its log",
+	codeProviderUnknown:     "the host's provider is not running: ask the host to start it",
+	codeDiskNotKept:         "the disk's period has passed, the host has deleted it, or another guest has it",
+	codePortTaken:           "a port in the contract is already in use on this host: declare another one",
+	"HostDiskReadOnly":      "the host's disk is read-only: ask the host to repair it",
+	"HypervisorUnavailable": "the host cannot run virtual machines: ask the host to check its log",
+	"ImageUnavailable":      "the host cannot download the image: choose another image, or try again later",
+	"HostLost":              "the guest's machine does not respond: ask the host to check it",
+	"ImageUnknown":          "the host cannot load the image: choose another image, or ask the host to fix this one",
+	"LedgerMissing":         "the host's storage is unavailable: ask the host to check it",
+	"NoRoom":                "the host does not have enough capacity: request a smaller guest, or try again later",
+	"RegionUnknown":         "the host's offer names a region that it does not have: ask the host to correct the offer",
+	"SandboxUnavailable":    "the host cannot isolate guests: ask the host to check its log",
+	"TenantRefused":         "the host does not run guests for this account: ask the host to allow it",
+}
+
+// retriedCodes are the codes of provider calls that have failed and are retried.
+var retriedCodes = []string{codeProviderFailed, codeHostDiskFull, "HostDiskReadOnly", "HypervisorUnavailable", "ImageUnavailable", "ImageUnknown", "SandboxUnavailable"}
+
+// providerRetryTimeout is how long a provider may fail to start a new guest before the claim fails.
+const providerRetryTimeout = 30 * time.Second
 
 // maxDelayReason leaves space for an ellipsis in the 1024 bytes of a receipt's reason.
 const maxDelayReason = 1000
@@ -22,16 +56,43 @@ type Warning struct{ Reason, Message string }
 
 // delayReason returns why a guest that was never handed over is not running yet, or "". The reason is public.
 func delayReason(d *v1alpha1.ManagedDeployment) string {
-	switch d.Status.DiagnosticCode {
-	case codeImageDownloading:
-		return "the host is downloading the image"
-	case codeHostDiskFull:
-		return "the host's disk is full"
+	if cause := causes[d.Status.DiagnosticCode]; cause != "" {
+		return cause
 	}
 	if c := meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionBooted); c != nil && c.Status == metav1.ConditionFalse {
 		return printable.Truncate(c.Message, maxDelayReason)
 	}
 	return ""
+}
+
+// failureReason returns the public reason for a deployment that cannot run.
+func failureReason(d *v1alpha1.ManagedDeployment, held bool) string {
+	code := d.Status.DiagnosticCode
+	why := "the guest can't be run: " + code
+	switch {
+	case code == codePortTaken && d.Spec.KeptDisk != "":
+		return why + " (one of its ports is in use on this host: release the guest that uses it)"
+	case causes[code] == "", held && code != codePortTaken && code != codeDiskNotKept:
+		return why // The reason in a held receipt is compared with the stored one, so it must not change.
+	}
+	return why + " (" + causes[code] + ")"
+}
+
+// startDeadline returns when the bidder stops waiting for a guest that keeps failing to start, so that the
+// requester can turn to another host. It returns the zero time if the guest is not failing or may contain data.
+func (s *Observed) startDeadline() time.Time {
+	d := s.Deployment
+	if d == nil || s.Receipt == nil || s.Receipt.Value.State != market.ReceiptClaimed || s.mayHoldData(d) || d.DeletionTimestamp != nil ||
+		slices.ContainsFunc(d.Status.Guests, func(g v1alpha1.GuestStatus) bool { return len(g.SSHHostKeys) > 0 }) {
+		return time.Time{}
+	}
+	switch code := d.Status.DiagnosticCode; {
+	case code == codeStopsAtOnce:
+		return s.Now
+	case slices.Contains(retriedCodes, code) && d.Status.ObservedGeneration == 0:
+		return d.CreationTimestamp.Add(providerRetryTimeout)
+	}
+	return time.Time{}
 }
 
 // isolationOf returns the warning of a deployment's provider, or the zero value.

@@ -2,6 +2,7 @@ package bidder
 
 import (
 	"testing"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -51,5 +52,33 @@ func TestAnOfferShowsTheWarningOfItsProvider(t *testing.T) {
 		if got := meta.FindStatusCondition(status.Conditions, v1alpha1.ConditionIsolated); (got == nil) != (c.want == "") || got != nil && got.Reason != c.want {
 			t.Errorf("got %+v, want %q", got, c.want)
 		}
+	}
+}
+
+func TestClaimFailsWhenItsGuestCannotStart(t *testing.T) {
+	claimed := func(phase v1alpha1.DeploymentPhase, code string, age time.Duration, hostKeys ...string) *Observed {
+		s := request().withBid(t)
+		s.award(&s.Bid.Ref).stand(t)
+		s.Deployment = Decide(s).Create
+		s.Deployment.CreationTimestamp = metav1.NewTime(start.Add(-age))
+		s.Deployment.Status = v1alpha1.ManagedDeploymentStatus{
+			Phase: phase, DiagnosticCode: code, Guests: []v1alpha1.GuestStatus{{Phase: v1alpha1.GuestLost, SSHHostKeys: hostKeys}},
+			Conditions: []metav1.Condition{{Type: v1alpha1.ConditionReady, Status: metav1.ConditionFalse, Message: "open /srv/secret"}},
+		}
+		return s
+	}
+	const starting = v1alpha1.DeploymentProvisioning
+	failed := func(code string) string { return "failed: the guest can't be run: " + code + " (" + causes[code] + ")" }
+	check(t, []wanted{
+		{"the provider refuses", claimed(v1alpha1.DeploymentFailed, "SandboxUnavailable", 0), failed("SandboxUnavailable")},
+		{"the guest keeps stopping", claimed(starting, codeStopsAtOnce, 0), failed(codeStopsAtOnce)},
+		{"a guest that has booted keeps stopping", claimed(starting, codeStopsAtOnce, 0, "k"), "claimed: " + causes[codeStopsAtOnce]},
+		{"a guest that was ready keeps stopping", claimed(v1alpha1.DeploymentDegraded, codeStopsAtOnce, 0), "claimed: " + causes[codeStopsAtOnce]},
+		{"the provider fails", claimed(starting, codeProviderFailed, 0), "claimed: " + causes[codeProviderFailed]},
+		{"the provider keeps failing", claimed(starting, codeProviderFailed, providerRetryTimeout), failed(codeProviderFailed)},
+		{"the storage is missing", claimed(starting, "LedgerMissing", time.Minute), "claimed: " + causes["LedgerMissing"]},
+	})
+	if got, want := Decide(claimed(starting, codeProviderFailed, 0).stand(t)).RequeueAt, start.Add(providerRetryTimeout); !got.Equal(want) {
+		t.Errorf("the claim is requeued at %v, want %v", got, want)
 	}
 }

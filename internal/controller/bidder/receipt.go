@@ -142,16 +142,8 @@ func (s *Observed) syncReceipt(endsAt, reason *string) Decision {
 			r.EndsAt, r.Reason = new(g.EndsAt.UTC().Format(time.RFC3339)), &g.Reason
 		}
 	}
-	if d.Status.Phase == v1alpha1.DeploymentFailed {
-		why := "the guest can't be run: " + d.Status.DiagnosticCode
-		switch code := d.Status.DiagnosticCode; {
-		case code == codeDiskNotKept:
-			why += " (the disk's period has passed, the host has deleted it, or another guest has it)"
-		case code == codePortTaken && d.Spec.KeptDisk != "":
-			why += " (one of its ports is in use on this host: release the guest that uses it)"
-		case code == codePortTaken:
-			why += " (a port in the contract is already in use on this host: declare another one)"
-		}
+	if at := s.startDeadline(); d.Status.Phase == v1alpha1.DeploymentFailed || !at.IsZero() && !s.Now.Before(at) {
+		why := failureReason(d, r.State == market.ReceiptHeld)
 		if r.State != market.ReceiptHeld {
 			return s.setState(market.ReceiptFailed, why) // the guest was never handed over, so it has no data
 		}

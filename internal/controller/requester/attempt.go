@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -85,6 +86,9 @@ func (d *decider) begin(number int32, failed []string) {
 		ReadyWithinSeconds: int32(d.readyTimeout().Seconds()), FailedBidders: failed, Subject: recovery.SubjectOf(d.Contract),
 		RFP: v1alpha1.RecordReference{URI: market.URI(who.DID, atproto.Key{Collection: lexicons.MarketRFP, RKey: key})},
 	}
+	if d.a != nil {
+		a.Bids = d.earlierFailures()
+	}
 	r, err := record(lexicons.MarketRFP, key, recovery.RequestOf(d.Contract, a))
 	if err != nil {
 		d.refuse(v1alpha1.ReasonNoAccount, err.Error())
@@ -124,9 +128,27 @@ func (d *decider) excluded(did string) string {
 	case slices.Contains(d.Contract.Spec.DenyBidderDIDs, did):
 		return "it is in denyBidderDids"
 	case d.a != nil && slices.Contains(d.a.FailedBidders, did):
-		return "it failed an earlier attempt of this contract"
+		return failedEarlier
 	}
 	return ""
+}
+
+// failedEarlier is why a bidder in status.attempt.failedBidders is excluded.
+const failedEarlier = "it failed an earlier attempt of this contract"
+
+// earlierFailures returns the entries of status.attempt.bids that state why bidders have failed. Later attempts
+// inherit them, so that the cause remains visible while the contract waits for another bidder.
+func (d *decider) earlierFailures() (failures []v1alpha1.ConsideredBid) {
+	for _, b := range d.a.Bids {
+		switch {
+		case strings.HasPrefix(b.Lost, failedEarlier+": "):
+			failures = append(failures, b)
+		case b.Bidder == d.status.Winner && slices.Contains(d.a.FailedBidders, b.Bidder):
+			b.Lost = clip(failedEarlier + ": it " + strings.TrimPrefix(d.a.ClosedBecause, b.Bidder+" "))
+			failures = append(failures, b)
+		}
+	}
+	return failures
 }
 
 // clip escapes control characters and truncates s to the size limit of a message.

@@ -26,8 +26,11 @@ type candidate struct {
 // choose awards a bid, or reports why none can be awarded.
 func (d *decider) choose() {
 	var open []candidate
-	var considered []v1alpha1.ConsideredBid
+	considered := d.earlierFailures()
 	for _, b := range d.Bids {
+		if slices.ContainsFunc(considered, func(c v1alpha1.ConsideredBid) bool { return c.Bidder == b.DID }) {
+			continue
+		}
 		price, lost := d.evaluate(b)
 		if lost == "" {
 			open = append(open, candidate{b, price})
@@ -153,6 +156,9 @@ func (d *decider) explainNoBid() (message string, hopeless bool) {
 
 // unfit returns why an offering does not satisfy the contract, or "".
 func (d *decider) unfit(o *socialweb.MarketOffering) string {
+	if o.Unavailable != nil {
+		return "it cannot start guests now" + reasonOf(o.Unavailable)
+	}
 	if image := d.Contract.Spec.Image; image != "" {
 		var names []string
 		for _, i := range o.Images {

@@ -56,6 +56,7 @@ func was(phase v1alpha1.DeploymentPhase, generation int64) func(*Observed) {
 func deleting(o *Observed)  { o.Deployment.DeletionTimestamp = &metav1.Time{Time: now} }
 func elsewhere(o *Observed) { o.Deployment.Status.Host = "there" }
 func paused(o *Observed)    { o.Deployment.Spec.Paused = true }
+func unapplied(o *Observed) { o.Seen.Ledger.Applied = false }
 func lost(g *provider.Guest) {
 	g.DiskLost = true
 }
@@ -104,6 +105,9 @@ func TestDecide(t *testing.T) {
 		{name: "no such image", is: observed(func(o *Observed) { o.Refused = refused }), do: Wait, phase: v1alpha1.DeploymentFailed, code: provider.CodeImageUnknown},
 		{name: "no such image any more", is: observed(ledger(1, "old", running), was(v1alpha1.DeploymentReady, 1), func(o *Observed) { o.Refused = refused }), do: Wait, phase: v1alpha1.DeploymentReady, generation: 1, code: provider.CodeImageUnknown},
 		{name: "failed", is: observed(failed(errors.New("x"), time.Second)), do: Wait, phase: v1alpha1.DeploymentProvisioning, code: provider.CodeFailed, at: time.Second},
+		{name: "refused before the first start", is: observed(failed(refused, time.Minute), ledger(2, "new", guest(v1alpha1.GuestStarting, down(0))), unapplied), do: Wait, phase: v1alpha1.DeploymentFailed, code: provider.CodeImageUnknown, at: time.Minute},
+		{name: "refused after one of two has started", is: observed(failed(refused, time.Minute), ledger(2, "new", guest(v1alpha1.GuestStarting), guest(v1alpha1.GuestStarting, down(0))), unapplied), do: Wait, phase: v1alpha1.DeploymentProvisioning, code: provider.CodeImageUnknown, at: time.Minute},
+		{name: "refused for a guest that has run", is: observed(failed(refused, time.Minute), ledger(2, "new", guest(v1alpha1.GuestLost, down(0), func(g *provider.Guest) { g.SSHHostKeys = []string{"k"} })), unapplied), do: Wait, phase: v1alpha1.DeploymentProvisioning, code: provider.CodeImageUnknown, at: time.Minute},
 		{name: "failed before", is: observed(failed(errors.New("x"), 0)), do: Apply, phase: v1alpha1.DeploymentProvisioning, code: provider.CodeFailed},
 		{name: "failed, and carried out", is: observed(failed(errors.New("x"), time.Second), ledger(2, "new", running)), do: Wait, phase: v1alpha1.DeploymentReady, generation: 2},
 		{name: "deleted", is: observed(deleting, ledger(2, "new", running), was(v1alpha1.DeploymentReady, 2)), do: Delete, phase: v1alpha1.DeploymentReady, generation: 2},

@@ -121,7 +121,7 @@ func (out *Decision) phase(o *Observed) v1alpha1.DeploymentPhase {
 	_, refused := provider.CodeOf(o.Failed)
 	stuck := refused || o.Refused != nil || out.Status.DiagnosticCode == provider.CodeIdentityUsed
 	switch {
-	case all == 0 && stuck && !ledgerMissing(o), refused && neverUndeleted(o):
+	case all == 0 && stuck && !ledgerMissing(o), refused && (neverUndeleted(o) || neverStarted(o)):
 		return v1alpha1.DeploymentFailed
 	case all == 0 && out.Do == Wait && o.Seen.Ledger == nil && o.Failed == nil:
 		return v1alpha1.DeploymentPending
@@ -141,26 +141,36 @@ func (out *Decision) phase(o *Observed) v1alpha1.DeploymentPhase {
 	return v1alpha1.DeploymentProvisioning
 }
 
+// neverStarted reports whether the provider has recorded the first plan, but has started none of its guests.
+func neverStarted(o *Observed) bool {
+	l := o.Seen.Ledger
+	started := func(g provider.Guest) bool { return !g.Down || len(g.SSHHostKeys) > 0 }
+	return l != nil && !l.Applied && o.Deployment.Status.ObservedGeneration == 0 && !slices.ContainsFunc(o.Seen.Guests, started)
+}
+
 // remedies maps each diagnostic code to "cause: remedy". The table in docs/hosting.md is generated from it.
 var remedies = map[string]string{
-	provider.CodeFailed:             "a provider call failed and will be retried: run the hosting controller with -v=2 to log the error",
-	provider.CodeIdentityUsed:       "the guests of this identity were deleted, and an identity cannot be reused: create a ManagedDeployment with another identity",
-	provider.CodeIdentityTaken:      "the identity belongs to another ManagedDeployment: recreate this one with a different identity",
-	provider.CodeDiskLost:           "guests have lost their disks and are not recreated automatically: create a new ManagedDeployment",
-	provider.CodeDiskNotKept:        "the provider keeps no such disk for this tenant, because its period has passed, it was deleted, or another guest has it: run `kubectl infra kept-disks` to list the kept disks",
-	provider.CodeLedgerAhead:        "the provider's ledger is newer than this object, as after a restore, so no guest is changed, restarted or removed: run `kubectl infra rebuild NAME` to take the spec from the ledger",
-	provider.CodeLedgerMissing:      "the provider cannot find its ledger, so no guest is created or deleted: mount the guests' volume, or check the controller's directory or namespace; if the disks are permanently lost, delete the ManagedDeployments that had them and remove their finalizers",
-	provider.CodeProviderUnknown:    "no hosting controller with the provider in spec.provider has responded: start one with --local-guests-dir, --qemu-guests-dir or --kubernetes-guests-namespace, or recreate the ManagedDeployment with another provider",
-	provider.CodeHostLost:           "the host of the guests has not applied the latest change: check that its hosting controller is running",
-	provider.CodeImageUnknown:       "the provider has no such image: choose an available image, or run the hosting controller with -v=2 to log the failed lookup",
-	provider.CodeImageDownloading:   "the provider is downloading the image: wait for the download to finish",
-	provider.CodeHostDiskFull:       "a guest is paused because the host's disk is full: free some space, and the guest resumes automatically",
-	provider.CodeRegionUnknown:      "the provider has no such region: create a ManagedDeployment in another region",
-	provider.CodeSecretsUnsupported: "the provider does not support secrets: remove secretReferences",
-	provider.CodeSecretUnknown:      "the provider has no such secret for this tenant: run the hosting controller with -v=2 to log the failed lookup",
-	provider.CodeTenantRefused:      "the provider does not allow this tenant: add the tenant to --local-guests-for or --kubernetes-guests-for on the hosting controller",
-	provider.CodeNoRoom:             "the provider does not have enough capacity: request fewer or smaller guests, or delete other guests",
-	provider.CodePortTaken:          "a declared port is already in use, and the provider's guests share the host's network: declare another port, or delete the guest that uses it",
-	provider.CodeStopsAtOnce:        "a guest keeps stopping soon after it starts, and is restarted with backoff: check its log, which is next to its directory on the host or in its pod",
-	provider.CodeSandboxUnavailable: "the host cannot isolate guests: run the hosting controller with -v=2 to log what is missing",
+	provider.CodeFailed:                "a provider call failed and will be retried: run the hosting controller with -v=2 to log the error",
+	provider.CodeIdentityUsed:          "the guests of this identity were deleted, and an identity cannot be reused: create a ManagedDeployment with another identity",
+	provider.CodeIdentityTaken:         "the identity belongs to another ManagedDeployment: recreate this one with a different identity",
+	provider.CodeDiskLost:              "guests have lost their disks and are not recreated automatically: create a new ManagedDeployment",
+	provider.CodeDiskNotKept:           "the provider keeps no such disk for this tenant, because its period has passed, it was deleted, or another guest has it: run `kubectl infra kept-disks` to list the kept disks",
+	provider.CodeLedgerAhead:           "the provider's ledger is newer than this object, as after a restore, so no guest is changed, restarted or removed: run `kubectl infra rebuild NAME` to take the spec from the ledger",
+	provider.CodeLedgerMissing:         "the provider cannot find its ledger, so no guest is created or deleted: mount the guests' volume, or check the controller's directory or namespace; if the disks are permanently lost, delete the ManagedDeployments that had them and remove their finalizers",
+	provider.CodeProviderUnknown:       "no hosting controller with the provider in spec.provider has responded: start one with --local-guests-dir, --qemu-guests-dir or --kubernetes-guests-namespace, or recreate the ManagedDeployment with another provider",
+	provider.CodeHostLost:              "the host of the guests has not applied the latest change: check that its hosting controller is running",
+	provider.CodeImageUnknown:          "the provider has no such image: choose an available image, or run the hosting controller with -v=2 to log the failed lookup",
+	provider.CodeImageDownloading:      "the provider is downloading the image: wait for the download to finish",
+	provider.CodeHostDiskFull:          "the host's disk is full, so guests are paused or cannot start: free some space, and they continue automatically",
+	provider.CodeHostDiskReadOnly:      "the guests' volume on the host is read-only: check the kernel's log for disk errors, and mount the volume read-write",
+	provider.CodeImageUnavailable:      "the host cannot download the image, and keeps trying: check the host's network and the image's URL",
+	provider.CodeHypervisorUnavailable: "QEMU is missing, too old or broken on the host: install QEMU 7 or later",
+	provider.CodeRegionUnknown:         "the provider has no such region: create a ManagedDeployment in another region",
+	provider.CodeSecretsUnsupported:    "the provider does not support secrets: remove secretReferences",
+	provider.CodeSecretUnknown:         "the provider has no such secret for this tenant: run the hosting controller with -v=2 to log the failed lookup",
+	provider.CodeTenantRefused:         "the provider does not allow this tenant: add the tenant to --local-guests-for or --kubernetes-guests-for on the hosting controller",
+	provider.CodeNoRoom:                "the provider does not have enough capacity: request fewer or smaller guests, or delete other guests",
+	provider.CodePortTaken:             "a declared port is already in use, and the provider's guests share the host's network: declare another port, or delete the guest that uses it",
+	provider.CodeStopsAtOnce:           "a guest keeps stopping soon after it starts, and is restarted with backoff: check its log, which is next to its directory on the host or in its pod",
+	provider.CodeSandboxUnavailable:    "the host cannot isolate guests: run the hosting controller with -v=2 to log what is missing",
 }
