@@ -83,33 +83,35 @@ func BenchmarkAnnotations(b *testing.B) {
 			}
 		}
 	})
-	patch := func(ctx context.Context, name, body string, subresource ...string) error {
-		return e.client.SocialwebV1alpha1().RESTClient().Patch(types.MergePatchType).Resource("infras").Name(name).SubResource(subresource...).
-			Body([]byte(body)).MaxRetries(0).Do(ctx).Error()
-	}
 	var timedOut, failed atomic.Int64
+	patch := func(name, body string, subresource ...string) {
+		err := e.client.SocialwebV1alpha1().RESTClient().Patch(types.MergePatchType).Resource("infras").Name(name).SubResource(subresource...).
+			Body([]byte(body)).MaxRetries(0).Do(b.Context()).Error()
+		if apierrors.IsTimeout(err) {
+			timedOut.Add(1)
+		}
+		if err != nil && failed.Add(1) == 1 {
+			b.Logf("patch %s of %s failed: %v", body, name, err)
+		}
+	}
 	annotate := func(name string, workers int) (cpu time.Duration) {
 		before := e.cpu(b)
 		workqueue.ParallelizeUntil(b.Context(), workers, patches, func(i int) {
-			err := patch(b.Context(), name, fmt.Sprintf(`{"metadata":{"annotations":{"example.com/a%d":"v"}}}`, i))
-			if apierrors.IsTimeout(err) {
-				timedOut.Add(1)
-			}
-			if err != nil && failed.Add(1) == 1 {
-				b.Logf("patch %d of %s failed: %v", i, name, err)
-			}
+			patch(name, fmt.Sprintf(`{"metadata":{"annotations":{"example.com/a%d":"v"}}}`, i))
 		})
 		return e.cpu(b) - before
 	}
 	alone := annotate("quiet", 1)
 
-	stopStatus := repeat(b, 50*time.Millisecond, func(i int) error {
-		return patch(b.Context(), "contended", fmt.Sprintf(
+	stopStatus := repeat(b, 50*time.Millisecond, func(i int) {
+		patch("contended", fmt.Sprintf(
 			`{"status":{"conditions":[{"type":"Example","status":"True","reason":"Written","message":"%d","lastTransitionTime":"2026-01-01T00:00:00Z"}]}}`, i), "status")
 	})
-	stopEdits := repeat(b, 100*time.Millisecond, func(i int) error {
+	stopEdits := repeat(b, 100*time.Millisecond, func(i int) {
 		in := map[string]any{"repo": e.did(), "collection": collection, "rkey": "contended", "record": record(fmt.Sprint("edit ", i))}
-		return e.xrpc(b.Context(), http.MethodPost, "com.atproto.repo.putRecord", in, nil)
+		if err := e.xrpc(b.Context(), http.MethodPost, "com.atproto.repo.putRecord", in, nil); err != nil {
+			b.Errorf("edit the record: %v", err)
+		}
 	})
 	contended := annotate("contended", clients)
 	statuses, edits := stopStatus(), stopEdits()
@@ -126,29 +128,27 @@ func BenchmarkAnnotations(b *testing.B) {
 	}, ratio(contended, alone))
 }
 
-// repeat calls write once in each interval. stop ends the calls, and returns how many have succeeded.
-func repeat(b *testing.B, interval time.Duration, write func(i int) error) (stop func() int) {
+// repeat starts a write in each interval, even if earlier writes are still running. stop waits for the writes, and
+// returns their number.
+func repeat(b *testing.B, interval time.Duration, write func(i int)) (stop func() int) {
 	b.Helper()
 	ctx, cancel := context.WithCancel(b.Context())
 	var wg sync.WaitGroup
-	succeeded := 0
+	started := 0
 	wg.Go(func() {
-		for i, tick := 0, time.Tick(interval); ; i++ {
+		for tick := time.Tick(interval); ; started++ {
 			select {
 			case <-ctx.Done():
 				return
 			case <-tick:
 			}
-			if err := write(i); err != nil {
-				b.Errorf("concurrent write %d: %v", i, err)
-			} else {
-				succeeded++
-			}
+			i := started
+			wg.Go(func() { write(i) })
 		}
 	})
 	return func() int {
 		cancel()
 		wg.Wait()
-		return succeeded
+		return started
 	}
 }
