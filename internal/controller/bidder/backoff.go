@@ -33,6 +33,16 @@ func (s *outageBackoff) between(k Key, now time.Time, shortest, longest time.Dur
 	return now.Add(min(max(now.Sub(s.since[k])/4, shortest), longest))
 }
 
+// duration returns how long the outage of a key has lasted, or zero if it has none.
+func (s *outageBackoff) duration(k Key, now time.Time) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if since, known := s.since[k]; known {
+		return now.Sub(since)
+	}
+	return 0
+}
+
 // reset ends the outage of a key.
 func (s *outageBackoff) reset(k Key) {
 	s.mu.Lock()

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/tools/cache"
@@ -130,13 +131,20 @@ func (c *apiClient) Account(ctx context.Context, workspace, repo string) (did, r
 		return "", "", err
 	}
 	r, err := client.AtprotoRepos().Get(ctx, repo, metav1.GetOptions{ResourceVersion: "0"})
-	switch {
-	case err != nil:
+	if err != nil {
 		return "", "", err
-	case r.Status.Access != socialwebv1alpha1.AccessReadWrite:
-		return "", fmt.Sprintf("AtprotoRepo %q is not writable; check its conditions", repo), nil
 	}
-	return r.Status.DID, "", nil
+	unreachable := meta.IsStatusConditionFalse(r.Status.Conditions, socialwebv1alpha1.ConditionReachable)
+	if unreachable || meta.IsStatusConditionFalse(r.Status.Conditions, socialwebv1alpha1.ConditionStreaming) {
+		reason = fmt.Sprintf("AtprotoRepo %q cannot reach its PDS: check its conditions, and this host's network, DNS and clock", repo)
+	}
+	switch {
+	case r.Status.Access == socialwebv1alpha1.AccessReadWrite:
+		return r.Status.DID, reason, nil
+	case unreachable:
+		return "", reason, nil
+	}
+	return "", fmt.Sprintf("AtprotoRepo %q is not writable; check its conditions", repo), nil
 }
 
 // UpdateOffer implements API.

@@ -90,7 +90,7 @@ func New(c Config) (*Controller, error) {
 	ctrl.reconciler = NewReconciler(&Environment{
 		API: ctrl.api, Remote: c.Network, Clock: c.Clock, Enqueue: func(k Key) { ctrl.runner.Queue.Add(k) }, Follow: ctrl.follow,
 		NamedOnly: c.Network.Jetstream == "", Warnings: c.Warnings, Vouches: ctrl.vouches.Of, Unreachable: c.Unreachable,
-		Poller: &market.Poller[Key]{}, Parallel: parallel, AwakeSince: ctrl.runner.Awake.Since,
+		Poller: &market.Poller[Key]{}, Parallel: parallel, AwakeSince: ctrl.runner.Awake.Since, AccountInterval: accountInterval,
 	})
 	return ctrl, nil
 }

@@ -21,8 +21,9 @@ type declinedByOffer struct {
 	requests map[Key]bool
 	// changes counts the events that may have made a bid possible.
 	changes int
-	// generation and guests are from the offer's last reconcile.
+	// generation, paused and guests are from the offer's last reconcile.
 	generation int64
+	paused     bool
 	guests     map[string]bool
 }
 
@@ -62,7 +63,8 @@ func (t *declinedRequests) changed(k Key) []Key {
 	return t.lockedOf(k).take()
 }
 
-// observe returns the requests to enqueue if the offer has a new generation or has lost a guest.
+// observe returns the requests to enqueue if the offer has a new generation, has lost a guest, or its provider
+// has recovered.
 func (t *declinedRequests) observe(k Key, o *v1alpha1.ComputeOffer, guests []*v1alpha1.ManagedDeployment) []Key {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -74,8 +76,9 @@ func (t *declinedRequests) observe(k Key, o *v1alpha1.ComputeOffer, guests []*v1
 			left++
 		}
 	}
-	same := of.generation == o.Generation && left == len(of.guests)
-	of.generation, of.guests = o.Generation, are
+	paused := unavailableReason(o) != ""
+	same := of.generation == o.Generation && left == len(of.guests) && of.paused == paused
+	of.generation, of.paused, of.guests = o.Generation, paused, are
 	if same {
 		return nil
 	}

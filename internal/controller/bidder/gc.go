@@ -26,15 +26,17 @@ type gcSchedule struct {
 
 type gcEntry struct {
 	generation int64
-	keeps      bool // The offering depends on this part of the status.
-	due        time.Time
+	// The offering depends on these parts of the status.
+	keeps       bool
+	unavailable string
+	due         time.Time
 }
 
 // due returns the time of an offer's next garbage collection. Zero means now.
 func (u *gcSchedule) due(k Key, o *v1alpha1.ComputeOffer) time.Time {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if is := u.of[k]; is.generation == o.Generation && is.keeps == offersKeep(o) {
+	if is := u.of[k]; is.generation == o.Generation && is.keeps == offersKeep(o) && is.unavailable == unavailableReason(o) {
 		return is.due
 	}
 	return time.Time{}
@@ -46,7 +48,7 @@ func (u *gcSchedule) done(k Key, o *v1alpha1.ComputeOffer, due time.Time) {
 	if u.of == nil {
 		u.of = map[Key]gcEntry{}
 	}
-	u.of[k] = gcEntry{o.Generation, offersKeep(o), due}
+	u.of[k] = gcEntry{o.Generation, offersKeep(o), unavailableReason(o), due}
 }
 
 func (u *gcSchedule) forget(k Key) {

@@ -159,6 +159,9 @@ func (r *requestReconciler) checkCapacity(k Key, s *Observed, h *RequesterState)
 	if h.Award == nil && r.unreachable() != nil {
 		h.Full = "the offer's guests are unreachable"
 	}
+	if why := unavailableReason(s.Offer); h.Award == nil && why != "" {
+		h.Full = why
+	}
 }
 
 // read returns a record with its reference. A record that violates its lexicon is treated as absent.

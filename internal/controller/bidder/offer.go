@@ -47,12 +47,21 @@ type offerReconciler struct {
 	*Environment
 
 	gc      gcSchedule
-	backoff outageBackoff
+	backoff outageBackoff // while the account is not writable
+	outages outageBackoff // while its PDS is unreachable
+	log     readinessLog
 }
 
-// Reconcile reconciles an offer, which is nil if it was deleted, and reports rate limits in its status.
+// Reconcile reconciles an offer, which is nil if it was deleted, and reports rate limits and outages in its status.
 func (r *offerReconciler) Reconcile(ctx context.Context, k Key, o *v1alpha1.ComputeOffer) (requeueAt time.Time, err error) {
 	requeueAt, err = r.sync(ctx, k, o)
+	if o != nil && isOutage(err) {
+		return r.reportOutage(ctx, k, o, err)
+	}
+	r.outages.reset(k)
+	if next := r.Clock.Now().Add(r.AccountInterval); r.AccountInterval > 0 && next.Before(requeueAt) {
+		requeueAt = next
+	}
 	if o != nil && apierrors.IsTooManyRequests(err) {
 		err = cmp.Or(r.updateStatus(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) { setReady(s, o, false, reasonRateLimited, messageRateLimited) }), err)
 	}
@@ -66,6 +75,7 @@ func (r *offerReconciler) sync(ctx context.Context, k Key, o *v1alpha1.ComputeOf
 		r.declined.forget(k)
 		r.problems.forget(k)
 		r.backoff.reset(k)
+		r.log.forget(k)
 		for _, other := range r.API.Offers(k.Workspace) {
 			if other.Status.DID == "" { // it may have yielded to the deleted offer
 				r.Enqueue(Key{Workspace: k.Workspace, Offer: other.Name})
@@ -99,6 +109,11 @@ func (r *offerReconciler) sync(ctx context.Context, k Key, o *v1alpha1.ComputeOf
 		})
 	}
 	r.backoff.reset(k)
+	if why != "" || readyCondition(o).Reason == reasonPDSUnreachable {
+		if err := r.probeAccount(ctx, k, o); err != nil {
+			return time.Time{}, err
+		}
+	}
 	own, err := r.own(k, o)
 	if err != nil {
 		return time.Time{}, err
@@ -138,16 +153,7 @@ func (r *offerReconciler) syncPublished(ctx context.Context, k Key, o *v1alpha1.
 	}
 	err = r.updateStatus(ctx, k, o, func(s *v1alpha1.ComputeOfferStatus) {
 		s.DID, s.Guests, s.Offering = did, r.countGuests(k), ref
-		switch unreachable := r.unreachable(); {
-		case unreachable != nil:
-			setReady(s, o, false, unreachable.Reason, "bidding is paused: "+unreachable.Message)
-		case waits != "":
-			setReady(s, o, false, reasonNoProvider, fmt.Sprintf("ManagedDeployment %s is waiting for a hosting controller with provider %q, so bidding is paused: start such a controller, or correct spec.provider", waits, o.Spec.Provider))
-		case r.NamedOnly && slices.Contains(o.Spec.Requesters, Anyone):
-			setReady(s, o, false, reasonUnheard, "the offer is published and spec.requesters contains *, but only requests from listed accounts are received: start the controller with --market-events")
-		default:
-			setReady(s, o, true, reasonPublished, "")
-		}
+		r.setPublished(s, o, waits)
 	})
 	if err == nil && collected {
 		r.gc.done(k, o, due)
@@ -258,6 +264,9 @@ func offering(o *v1alpha1.ComputeOffer) *socialweb.MarketOffering {
 	if o.Spec.Price != nil {
 		v.Price = priceOf(o)
 	}
+	if why := unavailableReason(o); why != "" {
+		v.Unavailable = &why
+	}
 	if o.Spec.Region != "" {
 		v.Region = &o.Spec.Region
 	}
@@ -297,6 +306,7 @@ func (r *offerReconciler) updateStatus(ctx context.Context, k Key, o *v1alpha1.C
 	if c, was := meta.FindStatusCondition(next.Status.Conditions, v1alpha1.ConditionReady), readyCondition(o); c != nil && c.Status == was.Status {
 		c.LastTransitionTime = was.LastTransitionTime // setProblems may have reverted a transition
 	}
+	r.log.record(ctx, k, readyCondition(next))
 	if sameStatus(&next.Status, &o.Status) {
 		return nil
 	}

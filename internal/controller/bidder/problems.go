@@ -47,6 +47,13 @@ func (p *problems) set(k Key, reason string) bool {
 	return true
 }
 
+// get returns the reason for a key, or "".
+func (p *problems) get(k Key) string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.reasons[k]
+}
+
 // of returns one affected key for each reason of an offer. It picks the smallest key, which keeps
 // the messages stable.
 func (p *problems) of(offer Key) map[string]*Key {
@@ -85,6 +92,8 @@ func (r *offerReconciler) setProblems(k Key, o *v1alpha1.ComputeOffer, s *v1alph
 	case private != nil && slices.Contains(r.followed(k, o), private.Requester) && meta.IsStatusConditionTrue(s.Conditions, v1alpha1.ConditionReady):
 		setReady(s, o, false, reasonPrivatePDS, fmt.Sprintf(
 			"cannot read requester %.256q because its PDS or DID document has a private address: start the controller with --allow-private-pds, or remove the requester from spec.requesters", private.Requester))
+	case found[reasonRequestersUnreachable] != nil && r.hearsNobody(k, o) && meta.IsStatusConditionTrue(s.Conditions, v1alpha1.ConditionReady):
+		setReady(s, o, false, reasonRequestersUnreachable, messageRequestersUnreachable)
 	}
 	c := metav1.Condition{Type: v1alpha1.ConditionRecoveryNeeded, Status: metav1.ConditionTrue, ObservedGeneration: o.Generation}
 	switch missing := found[reasonDeploymentMissing]; {

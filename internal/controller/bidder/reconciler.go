@@ -81,7 +81,8 @@ type API interface {
 	SetPower(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error
 	// Delete deletes a deployment if its UID matches.
 	Delete(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error
-	// Account returns the DID of a writable AtprotoRepo, or the reason why it is not writable.
+	// Account returns the DID of a writable AtprotoRepo, or the reason why it is not writable. If it returns
+	// both, the AtprotoRepo's conditions suggest that its PDS is unreachable.
 	Account(ctx context.Context, workspace, repo string) (did, reason string, err error)
 	// UpdateOffer writes an offer's status if the resourceVersion is current.
 	UpdateOffer(ctx context.Context, workspace string, o *v1alpha1.ComputeOffer) error
@@ -108,6 +109,8 @@ type Environment struct {
 	Vouches func(did string) (subjects []string, known bool)
 	// Unreachable is Config.Unreachable.
 	Unreachable func() *Warning
+	// AccountInterval is how often an offer checks its AtprotoRepo. Zero disables the periodic check.
+	AccountInterval time.Duration
 	// Poller requeues a request while its award is imminent. It may be nil.
 	Poller *market.Poller[Key]
 	// AwakeSince returns when the bidder started or its machine last woke up. It may be nil.

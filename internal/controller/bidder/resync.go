@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/lexicons"
@@ -24,16 +25,23 @@ type resyncReconciler struct {
 // to retry.
 func (r *resyncReconciler) Reconcile(ctx context.Context, k Key, o *v1alpha1.ComputeOffer) time.Time {
 	err := r.enqueueMissed(ctx, k)
-	problem := ""
-	if errors.Is(err, pdsnet.ErrAddressRefused) && slices.Contains(r.followed(k, o), k.Requester) {
+	problem, now := "", r.Clock.Now()
+	switch {
+	case err == nil || !slices.Contains(r.followed(k, o), k.Requester):
+	case errors.Is(err, pdsnet.ErrAddressRefused):
 		problem = reasonPrivatePDS
+	case errors.Is(err, atproto.ErrUnavailable) && r.backoff.duration(k, now) >= requesterGrace:
+		problem = reasonRequestersUnreachable
 	}
 	r.report(k, problem)
-	if err != nil {
-		return r.backoff.next(k, r.Clock.Now())
+	switch {
+	case err == nil:
+		r.backoff.reset(k)
+		return time.Time{}
+	case readyCondition(o).Reason == reasonRequestersUnreachable:
+		return r.backoff.between(k, now, retryFirst, accountInterval)
 	}
-	r.backoff.reset(k)
-	return time.Time{}
+	return r.backoff.next(k, now)
 }
 
 // enqueueMissed enqueues the requests that may have changed unnoticed: open rfps, awards without a guest, and

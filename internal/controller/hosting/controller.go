@@ -43,6 +43,7 @@ type Controller struct {
 	orphanQueue *framework.Queue[hostedKey] // guests whose orphan status may have changed
 	pools       *poolController
 	kept        *keptController
+	health      *healthController
 }
 
 // New returns a Controller. It does not contact the server.
@@ -80,6 +81,9 @@ func New(c Config) (*Controller, error) {
 	if ctrl.kept, err = newKeptController(&c, clients, offers); err != nil {
 		return nil, err
 	}
+	if ctrl.health, err = newHealthController(&c, ctrl.pools.reconciler, offers); err != nil {
+		return nil, err
+	}
 	return ctrl, nil
 }
 
@@ -111,11 +115,12 @@ func (c *Controller) Run(ctx context.Context) error {
 	defer c.orphanQueue.ShutDown()
 	defer c.pools.queue.ShutDown()
 	defer c.kept.queue.ShutDown()
+	defer c.health.queue.ShutDown()
 	return c.runner.Run(ctx, &framework.Loop[Key]{
 		Factories: []framework.InformerFactory{c.factory},
 		Watches:   []framework.Watch{framework.OnChange(c.informer, c.changed)},
 		Setup:     c.watchProviders,
-		Tasks:     []func(context.Context){func(ctx context.Context) { c.orphanQueue.Run(ctx, 1, c.orphans.Reconcile) }, c.pools.run, c.kept.run},
+		Tasks:     []func(context.Context){func(ctx context.Context) { c.orphanQueue.Run(ctx, 1, c.orphans.Reconcile) }, c.pools.run, c.kept.run, c.health.run},
 		Reconcile: c.reconciler.Reconcile,
 	})
 }

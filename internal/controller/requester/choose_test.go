@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -132,7 +134,8 @@ func TestNobodyBids(t *testing.T) {
 			"its largest guest has cpu 2, but 8 was requested", true},
 		"too dear": {spec, &socialweb.MarketOffering{Images: debian, Price: &socialweb.MarketBid_Price{Amount: "1", Currency: "EUR", Per: "hour"}},
 			"it costs 1 EUR/hour, but the limit is 0.05 EUR/hour", true},
-		"no room": {spec, &socialweb.MarketOffering{Images: debian}, "it has not bid: it may be out of capacity, or may not accept requests from " + us, false},
+		"unavailable": {spec, &socialweb.MarketOffering{Images: debian, Unavailable: new("full\u009b")}, `it cannot start guests now: "full\u009b"`, true},
+		"no room":     {spec, &socialweb.MarketOffering{Images: debian}, "it has not bid: it may be out of capacity, or may not accept requests from " + us, false},
 	} {
 		s := newStory(t, &c.spec, ann)
 		s.decide()
@@ -161,5 +164,22 @@ func TestAnybody(t *testing.T) {
 	s.bid(eve, "", "")
 	if s.decide(); s.Contract.Status.Winner != eve {
 		t.Errorf("%+v", s.Contract.Status.Attempt)
+	}
+}
+
+func TestLaterAttemptsKeepTheCauseOfAFailure(t *testing.T) {
+	s := newStory(t, &v1alpha1.ComputeContractSpec{}, ann, ben)
+	s.decide()
+	s.bid(ann, "", "")
+	s.decide()
+	a := s.Contract.Status.Attempt
+	a.FailedBidders, a.ClosedBecause, a.ClosedAt = []string{ann}, ann+" did not create the guest: SandboxUnavailable", new(metav1.NewTime(start))
+	s.Bids = nil
+	s.decide()
+	s.Now = start.Add(bidWindow)
+	s.decide()
+	want := ann + ": it failed an earlier attempt of this contract: it did not create the guest: SandboxUnavailable; " + ben
+	if got := s.Contract.Status.Message; s.Contract.Status.Attempt.Number != 2 || !strings.Contains(got, want) {
+		t.Errorf("attempt %d has the message %q, want attempt 2 with %q", s.Contract.Status.Attempt.Number, got, want)
 	}
 }

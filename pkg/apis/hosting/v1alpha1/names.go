@@ -64,3 +64,11 @@ const ConditionIsolated = "Isolated"
 // ConditionWarmPoolReady is True while all guests in the spec.warmPool of a ComputeOffer are ready. It is
 // absent if the offer has no pool.
 const ConditionWarmPoolReady = "WarmPoolReady"
+
+// ConditionProviderReady is False while the provider of a ComputeOffer cannot start any guest, and the offer
+// does not bid. Otherwise the condition is absent.
+const ConditionProviderReady = "ProviderReady"
+
+// ConditionImagesReady is False while the provider of a ComputeOffer cannot load some of its images, but can
+// start guests from the others. Otherwise the condition is absent.
+const ConditionImagesReady = "ImagesReady"

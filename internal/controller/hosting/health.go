@@ -1,0 +1,122 @@
+package hosting
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/utils/clock"
+
+	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
+)
+
+const (
+	// healthInterval is how often a provider is asked whether it can start guests.
+	healthInterval = 5 * time.Second
+	// maxHealthMessage limits a provider's message, in bytes.
+	maxHealthMessage = 2000
+)
+
+// healthReconciler copies the problems that a provider reports to the conditions of its offers. The bidder reads
+// them there, so it can run in another process.
+type healthReconciler struct {
+	// offer returns a cached offer, or nil. updateStatus writes its status if the resourceVersion is current.
+	offer        func(poolKey) *v1alpha1.ComputeOffer
+	updateStatus func(context.Context, poolKey, *v1alpha1.ComputeOffer) error
+
+	providers map[string]provider.Provider
+	host      string
+	clock     clock.PassiveClock
+}
+
+// Reconcile updates the conditions ProviderReady and ImagesReady of an offer.
+func (r *healthReconciler) Reconcile(ctx context.Context, k poolKey) (requeueAt time.Time, err error) {
+	o := r.offer(k)
+	if o == nil {
+		return time.Time{}, nil
+	}
+	var problems map[string]*provider.Problem
+	p, prefix := r.providers[o.Spec.Provider], ""
+	checker, checks := p.(provider.HealthChecker)
+	if checks {
+		problems, requeueAt = problemsOf(ctx, checker, o), r.clock.Now().Add(healthInterval)
+		if p.OwnDisk() {
+			prefix = fmt.Sprintf("on host %s, ", r.host)
+		}
+	}
+	next := o.DeepCopy()
+	for _, kind := range []string{v1alpha1.ConditionProviderReady, v1alpha1.ConditionImagesReady} {
+		// Several hosts can have the provider. A report belongs to its host until the offer's spec changes.
+		was := meta.FindStatusCondition(o.Status.Conditions, kind)
+		switch problem := problems[kind]; {
+		case was != nil && was.ObservedGeneration == o.Generation && (!checks || !strings.HasPrefix(was.Message, prefix)):
+		case problem == nil:
+			meta.RemoveStatusCondition(&next.Status.Conditions, kind)
+		default:
+			meta.SetStatusCondition(&next.Status.Conditions, metav1.Condition{
+				Type: kind, Status: metav1.ConditionFalse, Reason: problem.Code, ObservedGeneration: o.Generation,
+				Message: prefix + printable.Truncate(printable.Line(problem.Message), maxHealthMessage),
+			})
+		}
+	}
+	if equality.Semantic.DeepEqual(next.Status, o.Status) {
+		return requeueAt, nil
+	}
+	return requeueAt, framework.IgnoreGone(r.updateStatus(ctx, k, next))
+}
+
+// problemsOf returns the most severe problem of an offer's provider by the type of the condition that reports it.
+func problemsOf(ctx context.Context, checker provider.HealthChecker, o *v1alpha1.ComputeOffer) map[string]*provider.Problem {
+	var images []string
+	for _, i := range o.Spec.Images {
+		images = append(images, i.Source)
+	}
+	problems := checker.Health(ctx, slices.Clone(images))
+	for i := range problems {
+		if problems[i].Image == "" {
+			return map[string]*provider.Problem{v1alpha1.ConditionProviderReady: &problems[i]}
+		}
+		images = slices.DeleteFunc(images, func(source string) bool { return source == problems[i].Image })
+	}
+	switch {
+	case len(problems) == 0:
+		return nil
+	case len(images) == 0:
+		return map[string]*provider.Problem{v1alpha1.ConditionProviderReady: &problems[0]}
+	}
+	return map[string]*provider.Problem{v1alpha1.ConditionImagesReady: &problems[0]}
+}
+
+// healthController connects a healthReconciler to the informer of offers.
+type healthController struct {
+	queue      *framework.Queue[poolKey]
+	reconciler *healthReconciler
+}
+
+func newHealthController(c *Config, pools *poolReconciler, offers cache.SharedIndexInformer) (*healthController, error) {
+	h := &healthController{
+		queue:      framework.NewQueue[poolKey]("infra_hosting_health", c.Clock),
+		reconciler: &healthReconciler{offer: pools.offer, updateStatus: pools.updateStatus, providers: c.Providers, host: c.Host, clock: c.Clock},
+	}
+	changed := func(_, is any) {
+		if o, ok := is.(*v1alpha1.ComputeOffer); ok {
+			h.queue.Add(poolKey{Key{framework.WorkspaceOf(o), o.Name}})
+		}
+	}
+	if _, err := offers.AddEventHandler(framework.OnChange(offers, changed).Handler); err != nil {
+		return nil, fmt.Errorf("add event handler: %w", err)
+	}
+	return h, nil
+}
+
+// run reconciles offers until ctx is canceled.
+func (h *healthController) run(ctx context.Context) { h.queue.Run(ctx, 1, h.reconciler.Reconcile) }

@@ -1,0 +1,61 @@
+package hosting
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	clocktesting "k8s.io/utils/clock/testing"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
+)
+
+// checkedProvider is a provider on a host's own disk that reports the given problems.
+type checkedProvider struct {
+	provider.Provider
+	problems []provider.Problem
+}
+
+func (*checkedProvider) OwnDisk() bool { return true }
+
+func (p *checkedProvider) Health(context.Context, []string) []provider.Problem { return p.problems }
+
+func TestOfferShowsTheProblemsOfItsProvider(t *testing.T) {
+	offer := &v1alpha1.ComputeOffer{
+		ObjectMeta: metav1.ObjectMeta{Generation: 1},
+		Spec:       v1alpha1.ComputeOfferSpec{Provider: "p", Images: []v1alpha1.OfferedImage{{Source: "a"}, {Source: "b"}}},
+	}
+	clock := clocktesting.NewFakePassiveClock(time.Now())
+	reconcile := func(host string, problems ...provider.Problem) (conditions []string) {
+		r := &healthReconciler{
+			providers: map[string]provider.Provider{"p": &checkedProvider{problems: problems}}, host: host, clock: clock,
+			offer:        func(poolKey) *v1alpha1.ComputeOffer { return offer },
+			updateStatus: func(_ context.Context, _ poolKey, o *v1alpha1.ComputeOffer) error { offer = o; return nil },
+		}
+		requeueAt, err := r.Reconcile(t.Context(), poolKey{})
+		require.NoError(t, err)
+		require.Equal(t, clock.Now().Add(healthInterval), requeueAt)
+		for _, c := range offer.Status.Conditions {
+			conditions = append(conditions, c.Type+"="+string(c.Status)+" "+c.Reason+": "+c.Message)
+		}
+		return conditions
+	}
+	full := provider.Problem{Code: provider.CodeHostDiskFull, Message: "the disk is full"}
+	missing := func(image string) provider.Problem {
+		return provider.Problem{Code: provider.CodeImageUnknown, Message: image + " is missing", Image: image}
+	}
+
+	require.Equal(t, []string{"ImagesReady=False ImageUnknown: on host one, b is missing"}, reconcile("one", missing("b")))
+	require.Equal(t, []string{"ProviderReady=False ImageUnknown: on host one, a is missing"}, reconcile("one", missing("a"), missing("b")))
+	diskFull := []string{"ProviderReady=False HostDiskFull: on host one, the disk is full"}
+	require.Equal(t, diskFull, reconcile("one", missing("a"), full))
+	require.Equal(t, diskFull, reconcile("two"), "a healthy host must not remove the report of another host")
+	require.Empty(t, reconcile("one"))
+
+	reconcile("one", full)
+	offer.Generation++
+	require.Empty(t, reconcile("two"), "a change to the spec must remove the report of a lost host")
+}
