@@ -10,6 +10,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apiserver/pkg/registry/rest"
+
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // Columns is a table convertor: the name, the kind's own columns, the age, and
@@ -41,11 +43,11 @@ func (c Columns) ConvertToTable(ctx context.Context, obj, opts runtime.Object) (
 	rows, err := table.MetaToTableRow(obj, func(obj runtime.Object, _ metav1.Object, name, age string) ([]any, error) {
 		cells := []any{name}
 		for _, col := range c.Narrow {
-			cells = append(cells, col.Cell(obj))
+			cells = append(cells, cellOf(col, obj))
 		}
 		cells = append(cells, age)
 		for _, col := range c.Wide {
-			cells = append(cells, col.Cell(obj))
+			cells = append(cells, cellOf(col, obj))
 		}
 		return cells, nil
 	})
@@ -64,6 +66,9 @@ func (c Columns) ConvertToTable(ctx context.Context, obj, opts runtime.Object) (
 	}
 	return t, nil
 }
+
+// cellOf returns the text of a cell. kubectl prints it to a terminal, and it can come from another account's record.
+func cellOf(col Column, obj runtime.Object) string { return printable.Line(col.Cell(obj)) }
 
 // showHandles replaces the DIDs in the account columns.
 func (c Columns) showHandles(ctx context.Context, rows []metav1.TableRow) {

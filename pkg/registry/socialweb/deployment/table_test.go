@@ -41,12 +41,14 @@ func TestTable(t *testing.T) {
 				{ObjectMeta: metav1.ObjectMeta{Name: "two", CreationTimestamp: created}},
 				{ObjectMeta: metav1.ObjectMeta{Name: "bad", CreationTimestamp: created}, Status: unread},
 				{ObjectMeta: metav1.ObjectMeta{Name: "off", CreationTimestamp: created}, Status: stopped},
+				{ObjectMeta: metav1.ObjectMeta{Name: "odd", CreationTimestamp: created}, Status: socialweb.InfraStatus{Phase: "a\u009bb"}},
 			}},
 			want: [][]any{
 				append([]any{"one", "Deploying", "1/3", "self", "100d"}, wide...),
 				{"two", "<none>", "0/0", "Private", "100d", "<none>", "<none>", "<none>"},
 				{"bad", "<none>", "0/0", "self,Invalid", "100d", "at://a/b/self", "<none>", "<none>"},
 				{"off", "Deployed,OnHold,GuestStopped", "0/0", "Private", "100d", "<none>", "<none>", "<none>"},
+				{"odd", `a\u009bb`, "0/0", "Private", "100d", "<none>", "<none>", "<none>"},
 			},
 		},
 		"EphemeralInfra": {

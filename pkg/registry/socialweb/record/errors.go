@@ -66,7 +66,7 @@ func invalid(faults field.ErrorList) error {
 	if more := len(faults) - maxFaults; more > 0 {
 		told = append(told, fmt.Sprintf("and %d more", more))
 	}
-	return &recordmap.InvalidRecordError{Field: faults[0].Field, Reason: strings.Join(told, "; ")}
+	return &recordmap.InvalidRecordError{Field: faults[0].Field, Reason: printable.Line(strings.Join(told, "; "))}
 }
 
 // shorten keeps a value that is shown in bounds.

@@ -14,6 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/lexicons"
 	"socialweb.computer/infra-apiserver/internal/atproto/recordmap"
 	"socialweb.computer/infra-apiserver/internal/util/origin"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	schemas "socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
@@ -121,7 +122,7 @@ func (m mapper) Decode(record map[string]any, obj runtime.Object) (map[string]an
 		}
 		faults = mergeFaults(shapeFaults(m.collection, clean), faults)
 		if len(faults) == 0 { // a fault that the lexicon's validator alone knows
-			return nil, &recordmap.InvalidRecordError{Field: broken.Field, Reason: broken.Reason}
+			return nil, &recordmap.InvalidRecordError{Field: printable.Line(broken.Field), Reason: printable.Line(broken.Reason)}
 		}
 	}
 	if len(faults) > 0 {

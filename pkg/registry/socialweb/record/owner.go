@@ -63,6 +63,9 @@ func normalize(record map[string]any) map[string]any {
 	if ttl, _ := record["ttlSeconds"].(int64); lenient && record["$type"] == schemas.EphemeralInfra && ttl > validation.MaxTTLSeconds {
 		original["ttlSeconds"], record["ttlSeconds"] = ttl, int64(validation.MaxTTLSeconds)
 	}
+	if s := text(record, "description"); maskControls(s) != s {
+		original["description"], record["description"] = s, maskControls(s)
+	}
 	for _, c := range contractsOf(record) {
 		before, replaced := maps.Clone(c), map[string]any{}
 		normalizeContract(c, lenient)
@@ -89,6 +92,9 @@ func (r remainder) restore(record map[string]any) {
 	if ttl := r.original["ttlSeconds"]; ttl != nil && record["ttlSeconds"] == int64(validation.MaxTTLSeconds) {
 		record["ttlSeconds"] = ttl
 	}
+	if s := text(r.original, "description"); s != "" && maskControls(s) == text(record, "description") {
+		record["description"] = s
+	}
 	originals, _ := r.original["contracts"].(map[string]any)
 	for _, c := range contractsOf(record) {
 		original, _ := originals[text(c, "name")].(map[string]any)
@@ -106,7 +112,8 @@ func (r remainder) restore(record map[string]any) {
 		if _, derived := original["resources"]; !derived && r.dialect != "" && hasOwnerSize(c) && c["resources"] == nil {
 			writeOwnerSize(c) // resources was removed, and cpus and mem must not take its place
 		}
-		if args := texts(c, "policyArgs"); len(args) > 0 && (r.dialect != "" || original["policyArgs"] != nil) {
+		_, wasString := original["policyArgs"].(string)
+		if args := texts(c, "policyArgs"); len(args) > 0 && (r.dialect != "" || wasString) {
 			c["policyArgs"] = joinPolicyArgs(args)
 		}
 	}

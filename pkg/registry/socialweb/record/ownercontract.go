@@ -25,13 +25,15 @@ func normalizeContract(c map[string]any, lenient bool) {
 	if c["resources"] == nil && hasOwnerSize(c) {
 		c["resources"] = readOwnerSize(c)
 	}
+	if c["vmReadyTimeoutSec"] == int64(0) { // Many clients write zero for a number that is not set.
+		delete(c, "vmReadyTimeoutSec")
+	}
+	maskContract(c)
 	if !lenient {
 		return
 	}
 	if timeout, ok := c["vmReadyTimeoutSec"].(int64); ok {
-		if c["vmReadyTimeoutSec"] = min(timeout, validation.MaxVMReadyTimeoutSec); timeout == 0 {
-			delete(c, "vmReadyTimeoutSec")
-		}
+		c["vmReadyTimeoutSec"] = min(timeout, validation.MaxVMReadyTimeoutSec)
 	}
 	if name := text(c, "vmName"); name != "" && len(name) <= validation.MaxVMName && len(utilvalidation.IsDNS1123Subdomain(name)) > 0 {
 		delete(c, "vmName")

@@ -47,7 +47,7 @@ func decodeContractStatuses(status map[string]any) []socialweb.ContractStatus {
 			continue
 		}
 		for key, to := range map[string]*string{"winner": &c.Winner, "receipt": &c.Receipt, "message": &c.Message} {
-			if *to = text(m, key); !valid(c) {
+			if *to = maskControls(text(m, key)); !valid(c) {
 				*to = ""
 			}
 		}

@@ -1,0 +1,45 @@
+package record
+
+import (
+	"strings"
+	"unicode"
+)
+
+// kubectl prints the fields of an object almost unchanged, so a record's author could send commands to the
+// terminal of whoever describes the object. The object therefore shows a question mark for each control
+// character, while the record keeps its text. User data is exempt, because a guest must receive it unchanged.
+
+// maskControls replaces the characters that control a terminal or reorder text, except for line breaks and tabs.
+// The result is never longer than s, so it stays within the field's limit.
+func maskControls(s string) string {
+	const firstBidiOverride = '\u202a' // The earlier bidirectional controls are marks that ordinary text contains.
+	lines := strings.Split(s, "\r\n")
+	for i, line := range lines {
+		lines[i] = strings.Map(func(r rune) rune {
+			if r != '\n' && r != '\t' && unicode.IsControl(r) || r >= firstBidiOverride && unicode.Is(unicode.Bidi_Control, r) {
+				return '?'
+			}
+			return r
+		}, line)
+	}
+	return strings.Join(lines, "\r\n")
+}
+
+// maskContract applies maskControls to the free-form text of a contract. Validation restricts the other fields.
+func maskContract(c map[string]any) {
+	for _, key := range []string{"policy", "image", "computeKind", "restartToken"} {
+		if s, ok := c[key].(string); ok {
+			c[key] = maskControls(s)
+		}
+	}
+	if args, ok := c["policyArgs"].([]any); ok {
+		masked := make([]any, len(args))
+		for i, arg := range args {
+			masked[i] = arg
+			if s, ok := arg.(string); ok {
+				masked[i] = maskControls(s)
+			}
+		}
+		c["policyArgs"] = masked
+	}
+}
