@@ -45,6 +45,11 @@ type Tracker struct {
 	accounts map[string]*account // by workspace
 	unknown  []*Reservation      // ended by Unknown, in the order of their ends
 	moved    chan struct{}       // closed and made anew when the tracker gets on
+
+	intents *trackedPrefix // nil if no resource has views
+	// deletions are the recent deletions of views in their order, and deletedAt has the last revision for each object.
+	deletions []deletedView
+	deletedAt map[objectKey]int64
 }
 
 // contentKind is what lies at a place.
@@ -72,14 +77,15 @@ func New(c Config) *Tracker {
 	t := &Tracker{
 		etcd: c.Etcd, prefix: prefix, limits: c.Limits, exempt: c.Exempt, clock: c.Clock,
 		resource: map[string]*trackedPrefix{}, accounts: map[string]*account{}, moved: make(chan struct{}),
+		deletedAt: map[objectKey]int64{},
 	}
 	if t.clock == nil {
 		t.clock = clock.RealClock{}
 	}
 	if len(c.Views) > 0 {
 		views := &trackedPrefix{prefix: prefix + "views/", cut: prefix + "views/"}
-		t.places = append(t.places, views,
-			&trackedPrefix{prefix: prefix + "intents/", cut: prefix + "intents/", holds: holdsIntents, of: views},
+		t.intents = &trackedPrefix{prefix: prefix + "intents/", cut: prefix + "intents/", holds: holdsIntents, of: views}
+		t.places = append(t.places, views, t.intents,
 			&trackedPrefix{prefix: prefix + "tombstones/", cut: prefix + "tombstones/", holds: holdsRemains})
 		for _, r := range c.Views {
 			t.resource[r] = views
@@ -224,11 +230,15 @@ func (t *Tracker) apply(p *trackedPrefix, events []*clientv3.Event, names map[st
 			continue
 		}
 		size := len(e.Kv.Value)
-		if e.Type == clientv3.EventTypeDelete {
+		key := objectKey{ws, i}
+		if e.Type == clientv3.EventTypeDelete || p == t.intents && e.Kv.ModRevision < t.deletedAt[key] {
 			size = -1
 		}
 		a := t.accountLocked(ws)
 		a.set(p, i, size)
+		if size < 0 && t.intents != nil && p == t.intents.of {
+			t.viewDeletedLocked(a, key, e.Kv.ModRevision)
+		}
 		t.dropIdleLocked(ws)
 	}
 	t.reachedLocked(p, last)
@@ -249,6 +259,7 @@ func (t *Tracker) reachedLocked(p *trackedPrefix, revision int64) {
 	for now := t.clock.Now(); len(t.unknown) > 0 && now.After(t.unknown[0].until); t.unknown = t.unknown[1:] {
 		t.releaseLocked(t.unknown[0]) // else what nobody writes to any more would be kept for ever
 	}
+	t.forgetDeletionsLocked()
 	close(t.moved)
 	t.moved = make(chan struct{})
 }

@@ -1,0 +1,43 @@
+package quota
+
+import "time"
+
+// Views and intents are followed by separate watches. If the watch of intents is behind, the intents of an object
+// that has been deleted look like a create in progress, and would keep its quota in use. A view is deleted together
+// with its intent, so the deletion of the view shows that all earlier intents of the object are gone.
+
+// objectKey identifies an object among all workspaces.
+type objectKey struct {
+	workspace string
+	id        id
+}
+
+// deletedView is the deletion of a view that the watch of intents had not reached.
+type deletedView struct {
+	key      objectKey
+	revision int64
+	until    time.Time // The watch never reaches a revision that changes no intent, so the entry expires.
+}
+
+// viewDeletedLocked stops counting the intents that an object had before its view was deleted at revision.
+func (t *Tracker) viewDeletedLocked(a *account, key objectKey, revision int64) {
+	if t.intents.revision >= revision {
+		return
+	}
+	a.set(t.intents, key.id, -1)
+	t.deletedAt[key] = revision
+	t.deletions = append(t.deletions, deletedView{key, revision, t.clock.Now().Add(unknownTerm)})
+}
+
+// forgetDeletionsLocked drops the deletions that have expired, or that the watch of intents has reached.
+func (t *Tracker) forgetDeletionsLocked() {
+	for now := t.clock.Now(); len(t.deletions) > 0; t.deletions = t.deletions[1:] {
+		d := t.deletions[0]
+		if d.revision > t.intents.revision && !now.After(d.until) {
+			return
+		}
+		if t.deletedAt[d.key] == d.revision {
+			delete(t.deletedAt, d.key)
+		}
+	}
+}
