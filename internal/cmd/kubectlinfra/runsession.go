@@ -141,7 +141,7 @@ func (r *runSession) connect(ctx context.Context, d *deployment) (outcome, error
 	case !ran:
 		return refused, err
 	case log.neverLoggedIn() && log.permanent():
-		return refused, &exit{code: sshFailed, err: fmt.Errorf("failed to log in: %s", strings.Join(log.errors(), "\n"))}
+		return refused, l.explain(ctx, &exit{code: sshFailed, err: fmt.Errorf("failed to log in: %s", strings.Join(log.errors(), "\n"))})
 	case log.neverLoggedIn():
 		return unavailable, failure("failed to connect to the guest")
 	case ctx.Err() != nil || log.interrupted():

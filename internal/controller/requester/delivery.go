@@ -98,7 +98,7 @@ func (d *decider) retryGuest() {
 // describeGuestError returns a fixed text that is safe to publish. The error itself can contain
 // resolved addresses, details of the requester's network, or output of the guest.
 func describeGuestError(err error) string {
-	for _, kind := range []error{errNoCertificate, client.ErrHostKey, client.ErrLogin, client.ErrNoAgent, client.ErrRefused} {
+	for _, kind := range []error{errNoCertificate, client.ErrHostKey, client.ErrClock, client.ErrLogin, client.ErrNoAgent, client.ErrRefused} {
 		if errors.Is(err, kind) {
 			return kind.Error()
 		}
