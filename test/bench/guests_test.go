@@ -95,7 +95,7 @@ func BenchmarkGuests(b *testing.B) {
 	row(measure.Row{
 		What: fmt.Sprintf("%d contracts requested at once, per contract", heldGuests), Ours: measure.Round(perContract).String(),
 		Theirs: fmt.Sprintf("of %d: %s", manyGuests, measure.Round(took/manyGuests)), Ratio: perContract.Seconds() / (took / manyGuests).Seconds(), Goal: "≤ 1.25",
-		Where: "progress and peer lists are batched by time, so a longer burst rewrites each Infra's status and each guest's list more often",
+		Where: "a deeper repository tree, and the bidder's scans of its guests; the batches of progress and peer lists grow with the burst",
 	})
 	settled := e.idle(b)
 	row(measure.Row{

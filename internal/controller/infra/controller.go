@@ -40,6 +40,7 @@ type Config struct {
 
 // Controller reconciles the deployments of a server.
 type Controller struct {
+	activity   *framework.Activity
 	informers  *informers
 	reconciler *reconciler
 	runner     *framework.Runner[Key]
@@ -72,6 +73,7 @@ func New(c Config) (*Controller, error) {
 	ctrl := &Controller{
 		informers: seen,
 		runner:    framework.NewRunner[Key]("infra_controller", c.Workers, c.Clock),
+		activity:  &framework.Activity{Clock: c.Clock},
 		reconciler: &reconciler{
 			api: &apiClient{deployments, contracts}, cache: seen, clock: c.Clock, report: newChangeReporter(c.Recorder),
 		},

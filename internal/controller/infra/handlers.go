@@ -1,6 +1,7 @@
 package infra
 
 import (
+	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -18,6 +19,7 @@ type eventHandlers struct {
 	*informers
 	enqueue       func(Key)
 	enqueueWithin func(Key, time.Duration)
+	activity      *framework.Activity
 }
 
 const (
@@ -30,11 +32,20 @@ const (
 
 // progressed enqueues a deployment after a change that its user did not make. d is nil if it is not cached.
 func (w eventHandlers) progressed(k Key, d *lifecycle.Deployment) {
-	if d != nil && len(d.Spec.Contracts) > batchAbove {
-		w.enqueueWithin(k, time.Duration(len(d.Spec.Contracts))*batchPerContract)
+	if d == nil || len(d.Spec.Contracts) <= batchAbove {
+		w.enqueue(k)
 		return
 	}
-	w.enqueue(k)
+	batch := time.Duration(len(d.Spec.Contracts)) * batchPerContract
+	if slices.ContainsFunc(w.ContractsOf(d.UID), inProgress) { // The last change is never delayed by other deployments.
+		batch = w.activity.Stretch(k.Workspace, string(d.UID), len(d.Spec.Contracts), batch)
+	}
+	w.enqueueWithin(k, batch)
+}
+
+// inProgress reports whether a ComputeContract is waiting for a guest or for its release.
+func inProgress(cc *v1alpha1.ComputeContract) bool {
+	return !cc.Status.Phase.Finished() && (cc.Status.Phase != v1alpha1.ComputeHeld || cc.Spec.Release)
 }
 
 // watches pairs each informer with its handler.

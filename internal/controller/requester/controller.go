@@ -49,6 +49,7 @@ type Controller struct {
 	followers  *market.Followers[Key]
 	vouches    *market.Vouches
 	prober     *prober
+	activity   *framework.Activity
 }
 
 // Key identifies a ComputeContract by Name, or an AtprotoRepo by Repo.
@@ -91,7 +92,7 @@ func New(c Config) (*Controller, error) {
 		}
 	}
 	RegisterMetrics()
-	ctrl := &Controller{api: api, runner: framework.NewRunner[Key]("infra_requester", c.Workers, c.Clock)}
+	ctrl := &Controller{api: api, activity: &framework.Activity{Clock: c.Clock}, runner: framework.NewRunner[Key]("infra_requester", c.Workers, c.Clock)}
 	if err := ctrl.createInformers(); err != nil {
 		return nil, err
 	}

@@ -153,6 +153,9 @@ func (c *Controller) peersHandler() cache.ResourceEventHandler {
 		cc := o.(*v1alpha1.ComputeContract)
 		siblings := c.reconciler.Peers.Siblings(keyOfContract(cc), cc)
 		within := peersDelay(siblings)
+		if owner := v1alpha1.ControllerOf(cc); owner != nil && within > peersWithin { // The last list is never delayed.
+			within = c.activity.Stretch(framework.WorkspaceOf(cc), string(owner.UID), len(siblings), within)
+		}
 		for _, s := range siblings {
 			// The contract itself may have computed its list before the cache had an earlier sibling.
 			if isPeer(s) && (s.UID != cc.UID || len(siblings) > 1) {
