@@ -47,6 +47,7 @@ func (m *machine) approve(address, password string) (last string) {
 		Result              struct{ Value string }
 	}
 	id, reader := 0, bufio.NewReader(events)
+	var failures []string
 	call := func(session, method string, params map[string]any) result {
 		id++
 		request := map[string]any{"id": id, "method": method, "params": params}
@@ -62,19 +63,25 @@ func (m *machine) approve(address, password string) (last string) {
 			var response struct {
 				ID     int
 				Result result
+				Params struct{ Entry struct{ Level, Text, URL string } }
 			}
-			if json.Unmarshal(data[:len(data)-1], &response) == nil && response.ID == id {
+			require.NoError(m, json.Unmarshal(data[:len(data)-1], &response))
+			if entry := response.Params.Entry; entry.Level == "error" {
+				failures = append(failures, entry.Text+" "+entry.URL)
+			}
+			if response.ID == id {
 				return response.Result
 			}
 		}
 	}
 	target := call("", "Target.createTarget", map[string]any{"url": address}).TargetID
 	session := call("", "Target.attachToTarget", map[string]any{"targetId": target, "flatten": true}).SessionID
+	call(session, "Log.enable", map[string]any{})
 	testwait.Within(m, 3*time.Minute, "the redirect", func() error {
 		time.Sleep(500 * time.Millisecond) // the page must handle each action
 		page := call(session, "Runtime.evaluate", map[string]any{"expression": fmt.Sprintf(approveScript, password)}).Result.Value
 		if last, _, _ = strings.Cut(page, " "); !strings.Contains(last, "code=") || strings.HasPrefix(last, "https://"+pdsHost) {
-			return errors.New(page)
+			return fmt.Errorf("the page shows %q, and the browser reported %q", page, failures)
 		}
 		return nil
 	})

@@ -38,7 +38,8 @@ func (w *world) newMachine(t *testing.T) *machine {
 	m.router.run(fmt.Sprintf(`ip address add %s/24 dev wan; ip link set wan up; ip route add default via 11.0.%d.1
 		ip link add lan type veth peer eth0 netns %s; ip address add 192.168.1.1/24 dev lan; ip link set lan up
 		echo 1 >/proc/sys/net/ipv4/ip_forward; iptables -t nat -A POSTROUTING -o wan -j MASQUERADE`, m.public, n, m.pid))
-	m.run(`ip address add 192.168.1.2/24 dev eth0; ip link set eth0 up; ip route add default via 192.168.1.1`)
+	// A link-local IPv6 address would appear seconds later, and Chromium aborts its requests when an address changes.
+	m.run(`ip link set eth0 addrgenmode none; ip address add 192.168.1.2/24 dev eth0; ip link set eth0 up; ip route add default via 192.168.1.1`)
 	t.Cleanup(func() {
 		if log, err := os.ReadFile(filepath.Join(m.home, "service.log")); err == nil && t.Failed() {
 			t.Logf("The service's log:\n%s", log)
@@ -65,10 +66,20 @@ func newNamespace(t *testing.T) *machine {
 
 // powerOff kills the machine's processes. It disconnects the machine first, so that no peer notices.
 func (m *machine) powerOff() {
-	m.run(`ip link set eth0 down
-		for p in /proc/[0-9]*; do
-			if [ "$p/ns/net" -ef /proc/self/ns/net ] && [[ " $$ ` + m.pid + ` " != *" ${p#/proc/} "* ]]; then kill -KILL "${p#/proc/}" || true; fi
-		done; rm -f service.log`)
+	m.run("ip link set eth0 down; rm -f service.log")
+	m.signalAll("KILL")
+}
+
+// signalAll sends a signal to all processes of the machine.
+func (m *machine) signalAll(signal string) {
+	m.run(`for p in /proc/[0-9]*; do
+			if [ "$p/ns/net" -ef /proc/self/ns/net ] && [[ " $$ ` + m.pid + ` " != *" ${p#/proc/} "* ]]; then kill -` + signal + ` "${p#/proc/}" || true; fi
+		done`)
+}
+
+// useOwnDisk puts /var/lib on a file system that is just large enough for an offer, and reserves no blocks for root.
+func (m *machine) useOwnDisk() {
+	m.run(`truncate --size 14G .disk; mkfs.ext4 -q -m 0 .disk; mount -o loop .disk /var/lib; rmdir /var/lib/lost+found`)
 }
 
 // powerOn connects the machine again.

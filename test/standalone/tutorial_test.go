@@ -17,6 +17,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
+// strangersTraffic is what other accounts add to the firehose of one of Bluesky's PDSes, in bytes per second.
+const strangersTraffic = 40_000
+
 // relay is Debian's sshd with its stock configuration.
 type relay struct {
 	*testing.T
@@ -46,7 +49,7 @@ func (r *relay) stop() {
 	})
 }
 
-// testTutorial runs the commands of docs/tutorial.md, and then restarts the relay and the host.
+// testTutorial runs the commands of docs/tutorial.md, with accounts that are in use, and then disturbs the relay and the host.
 func testTutorial(t *testing.T, w *world) {
 	data, err := os.ReadFile(filepath.Join(w.root, "docs", "tutorial.md"))
 	require.NoError(t, err)
@@ -56,6 +59,11 @@ func testTutorial(t *testing.T, w *world) {
 	commands := regexp.MustCompile(`(?m)^(alice|bob)\$ ((?:.*\\\n)*.*)$`).FindAllStringSubmatch(page, -1)
 	require.LessOrEqual(t, len(commands), 5)
 	alice, bob := w.newMachine(t), w.newMachine(t)
+	bob.useOwnDisk()
+	clients := w.pds.Clients()
+	clients["alice"].Post(t, 400)
+	clients["bob"].Post(t, 400)
+	stopStranger := clients["stranger1"].KeepPosting(t, strangersTraffic)
 
 	bob.run(`ssh-keygen -q -t ed25519 -N "" -f relay-key`)
 	sh(t, `rm -f /etc/ssh/sshd_config.d/*; mkdir /run/sshd; useradd --no-log-init --create-home --home-dir /run/tunnel --shell /usr/sbin/nologin tunnel; ssh-keygen -A`)
@@ -77,6 +85,7 @@ func testTutorial(t *testing.T, w *world) {
 	refuses(setup, "set GatewayPorts")
 	r.stop()
 	sh(t, `echo "$1" >/etc/ssh/sshd_config.d/infra.conf`, regexp.MustCompile("(?s)```\n(Match User.*?)```").FindStringSubmatch(page)[1])
+	sh(t, `echo "$1" >/proc/sys/net/ipv4/tcp_retries2`, regexp.MustCompile(`net.ipv4.tcp_retries2=(\d+)`).FindStringSubmatch(page)[1])
 	r.start()
 
 	var last string
@@ -103,6 +112,12 @@ func testTutorial(t *testing.T, w *world) {
 	port := bob.run(`kubectl get mdep -o 'jsonpath={.items[0].status.guests[0].endpoints[0].port}'`)
 	_, err = alice.do("timeout 5 bash -c '</dev/tcp/"+bob.public+"/"+port+"'", "")
 	require.ErrorContains(t, err, "refused", "the guest is reachable without the relay")
+	require.Contains(t, alice.run("kubectl infra ssh web -- 'echo $SSH_CONNECTION'"), alice.public+" ", "the guest does not see its client's address")
+
+	// The first stranger has used much of its rate limit.
+	stopStranger()
+	clients["stranger2"].KeepPosting(t, strangersTraffic)
+	survivesOrdinaryLife(alice, bob)
 
 	// While the relay is down, the offer does not bid. Another program then takes the guest's port.
 	r.stop()

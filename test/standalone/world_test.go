@@ -89,7 +89,7 @@ func newWorld(t *testing.T) *world {
 	t.Setenv("SSL_CERT_FILE", w.ca)
 	t.Setenv("NODE_EXTRA_CA_CERTS", w.ca)
 	w.pds = testpds.StartReference(t, testpds.Options{
-		Accounts: []string{"alice", "bob", "carol", "dave"}, RateLimits: true, PublicURL: "https://" + pdsHost,
+		Accounts: []string{"alice", "bob", "carol", "dave", "stranger1", "stranger2"}, RateLimits: true, PublicURL: "https://" + pdsHost,
 	})
 	for _, account := range w.pds.Accounts {
 		zone.Handles[account.Handle] = account.DID

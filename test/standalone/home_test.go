@@ -1,0 +1,93 @@
+//go:build e2e
+
+package standalone
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// home is a host behind NAT with a running guest named web, which contains a file.
+type home struct {
+	requester, host *machine
+	// boot identifies the guest's current boot.
+	boot string
+}
+
+const (
+	readFile   = "kubectl infra ssh web -- cat file"
+	readBootID = "kubectl infra ssh web -- cat /proc/sys/kernel/random/boot_id"
+	offer      = "computeoffer/standalone"
+)
+
+// survivesOrdinaryLife takes the guest through the events of a home machine. The scripts on the host only cause
+// the events, read the state and free space.
+func survivesOrdinaryLife(requester, host *machine) {
+	h := &home{requester, host, requester.run(readBootID)}
+	for _, event := range []struct {
+		name   string
+		happen func()
+	}{
+		{"a new public address", host.renumber},
+		{"a paused machine", h.pause},
+		{"a full disk", h.fillDisk},
+		{"a restart of the service", h.restartOffline},
+	} {
+		event.happen()
+		ended := time.Now()
+		requester.await(readFile, "kept")
+		host.Logf("The guest was reachable %s after %s", time.Since(ended).Round(time.Second), event.name)
+		require.Equal(host, h.boot, requester.run(readBootID), "the guest restarted after %s", event.name)
+		host.await(condition(offer, "Ready"), `"status":"True"`)
+	}
+}
+
+// renumber gives the router another public address, and drops its connections without telling their peers.
+func (m *machine) renumber() {
+	subnet := strings.TrimSuffix(m.public, "2")
+	m.router.run(fmt.Sprintf(`ip address flush dev wan; ip address add %s3/24 dev wan; ip route add default via %[1]s1`, subnet))
+	m.public = subnet + "3"
+}
+
+// pause freezes the machine for longer than the relay keeps its connection.
+func (h *home) pause() {
+	h.host.run("ip link set eth0 down")
+	h.host.signalAll("STOP")
+	time.Sleep(2 * time.Minute)
+	h.host.signalAll("CONT")
+	h.host.powerOn()
+}
+
+// fillDisk lets the guest fill the host's disk, and another program take the rest.
+func (h *home) fillDisk() {
+	const free = `$(df --output=avail --block-size=1M /var/lib | tail -1)`
+	h.host.run(`fallocate --length $((` + free + ` - 540))M /var/lib/photos`)
+	h.requester.run(`kubectl infra ssh web -- '(dd if=/dev/urandom of=big bs=1M count=200 && sync && echo done >big.done) >/dev/null 2>&1 </dev/null &'`)
+	h.host.await("kubectl get mdep -o yaml", "HostDiskFull")
+	paused := time.Now()
+	h.host.await(condition(offer, "Ready"), `"status":"False"`)
+
+	h.host.run(`fallocate --length 1G /var/lib/videos || true; cat /dev/zero >/var/lib/rest || true`)
+	h.host.await(condition(offer, "Ready"), "DataDiskFull")
+	h.host.await("cat service.log", "is full, and the service is using its reserve")
+	h.host.run(`kubectl annotate atprotorepo default written=on-a-full-disk`)
+
+	// Not even the loss of the reserve keeps the service from starting.
+	h.host.run(`systemctl stop infra-apiserver; cat /dev/zero >>/var/lib/rest || true; systemctl start infra-apiserver`)
+	h.host.await(condition(offer, "Ready"), "DataDiskFull")
+
+	time.Sleep(time.Until(paused.Add(2 * time.Minute))) // the guest's clock falls behind
+	h.host.run(`rm /var/lib/photos /var/lib/videos /var/lib/rest`)
+	h.requester.await(`kubectl infra ssh web -- cat big.done`, "done")
+	h.requester.await(`before=$(date +%s); [ "$(kubectl infra ssh web -- date +%s)" -ge $((before - 5)) ]`, "")
+}
+
+// restartOffline restarts the service while the machine has no network, as at a boot before the router is up.
+func (h *home) restartOffline() {
+	h.host.run("systemctl stop infra-apiserver; ip link set eth0 down; systemctl start infra-apiserver")
+	h.host.await(condition(offer, "Ready"), `"status":"False"`)
+	h.host.powerOn()
+}
