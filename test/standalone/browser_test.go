@@ -63,7 +63,9 @@ func (m *machine) approve(address, password string) (last string) {
 			var response struct {
 				ID     int
 				Result result
-				Params struct{ Entry struct{ Level, Text, URL string } }
+				Params struct {
+					Entry struct{ Level, Text, URL string }
+				}
 			}
 			require.NoError(m, json.Unmarshal(data[:len(data)-1], &response))
 			if entry := response.Params.Entry; entry.Level == "error" {

@@ -3,6 +3,7 @@
 package standalone
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -113,6 +114,13 @@ func testTutorial(t *testing.T, w *world) {
 	_, err = alice.do("timeout 5 bash -c '</dev/tcp/"+bob.public+"/"+port+"'", "")
 	require.ErrorContains(t, err, "refused", "the guest is reachable without the relay")
 	require.Contains(t, alice.run("kubectl infra ssh web -- 'echo $SSH_CONNECTION'"), alice.public+" ", "the guest does not see its client's address")
+	bob.await(condition("atprotorepo/default", "Streaming"), "Polling")
+	testwait.Until(t, "the host's connection to the Jetstream", func() error {
+		if _, found := w.jetstreamClients.Load(bob.public); !found {
+			return errors.New("there is none")
+		}
+		return nil
+	})
 
 	// The first stranger has used much of its rate limit.
 	stopStranger()

@@ -8,6 +8,7 @@ import (
 	"crypto/x509/pkix"
 	"fmt"
 	"maps"
+	"net"
 	"net/http"
 	"net/http/httputil"
 	"net/url"
@@ -16,14 +17,17 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"socialweb.computer/infra-apiserver/internal/atproto/events"
 	"socialweb.computer/infra-apiserver/internal/server/certs/certpair"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdns"
+	"socialweb.computer/infra-apiserver/internal/testutil/testjetstream"
 	"socialweb.computer/infra-apiserver/internal/testutil/testkubectl"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 )
@@ -37,6 +41,9 @@ const (
 	siteHost = "www.infra-test.org"
 	version  = "v1.2.3"
 )
+
+// jetstreamHost is a stand-in here, under the name that the service uses by default.
+var jetstreamHost = strings.TrimPrefix(events.PublicJetstream, "wss://")
 
 // shims replace the two programs of the tutorial that require a booted system. systemctl starts the command
 // of the released unit.
@@ -55,11 +62,13 @@ var shims = map[string]string{
 esac`,
 }
 
-// world is the internet: a nameserver, a reference PDS and its directory behind TLS, and a website.
+// world is the internet: a nameserver, a reference PDS and its directory behind TLS, a Jetstream and a website.
 type world struct {
 	root, dir, site, ca string
 	pds                 *testpds.Server
 	subnets             atomic.Int32
+	// jetstreamClients contains the addresses that have connected to the Jetstream.
+	jetstreamClients sync.Map
 }
 
 // sh runs a script in the namespace of the internet.
@@ -80,7 +89,7 @@ func newWorld(t *testing.T) *world {
 		echo 1 >/proc/sys/net/ipv4/ip_forward; ip link set lo up; ip address add %[1]s/32 dev lo; ip address add %s/32 dev lo`, servers, relayAddress), w.dir)
 	t.Cleanup(func() { sh(t, "umount --lazy /etc") })
 	zone := testdns.Zone{Handles: map[string]string{}, Hosts: map[string]string{
-		pdsHost: servers, siteHost: servers, "plc.directory": servers, "relay.example.com": relayAddress,
+		pdsHost: servers, siteHost: servers, "plc.directory": servers, "relay.example.com": relayAddress, jetstreamHost: servers,
 	}}
 	certificate := w.newCertificate(t, slices.Collect(maps.Keys(zone.Hosts)))
 	for _, name := range []string{"HTTPS_PROXY", "HTTP_PROXY", "https_proxy", "http_proxy", "KUBECONFIG", "SUDO_UID"} {
@@ -133,7 +142,12 @@ func (w *world) newCertificate(t *testing.T, hosts []string) tls.Certificate {
 }
 
 func (w *world) serveHTTPS(t *testing.T, certificate tls.Certificate) {
-	hosts := map[string]http.Handler{siteHost: http.FileServer(http.Dir(w.site))}
+	jetstream := testjetstream.Handler(t, w.pds.URL)
+	hosts := map[string]http.Handler{siteHost: http.FileServer(http.Dir(w.site)), jetstreamHost: http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+		client, _, _ := net.SplitHostPort(r.RemoteAddr)
+		w.jetstreamClients.Store(client, true)
+		jetstream.ServeHTTP(rw, r)
+	})}
 	for host, backend := range map[string]string{pdsHost: w.pds.URL, "plc.directory": w.pds.PLCURL} {
 		target, err := url.Parse(strings.Replace(backend, "localhost", "127.0.0.1", 1))
 		require.NoError(t, err)

@@ -34,8 +34,6 @@ type Market struct {
 	Unavailable func() *bidder.Warning
 	// Tasks run as long as the controllers do.
 	Tasks []func(context.Context, Running)
-	// Events is the URL of a Jetstream, or empty.
-	Events string
 	// Offer names the ComputeOffer for which the start waits, or is empty.
 	Offer string
 	// Summary is printed when the controllers have started.
@@ -109,7 +107,8 @@ func (g *marketControllers) addControllers(server *rest.Config, p *pds, o *Optio
 		keys = atproto.NewKeys(ids, nil)
 	}
 	g.network = market.NewNetwork(market.NetworkConfig{
-		Identities: ids, Keys: keys, HTTP: client, Dialer: pdsnet.NewDialer(o.allowPrivate()), Jetstream: g.Events,
+		Identities: ids, Keys: keys, HTTP: client, Dialer: pdsnet.NewDialer(o.allowPrivate()),
+		Jetstream: o.Jetstream, DisablePublicJetstream: o.DisablePublicJetstream,
 	})
 	running := &Running{Server: server}
 	for _, task := range g.Tasks {

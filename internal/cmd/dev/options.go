@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/pflag"
 	"k8s.io/utils/clock"
 
+	"socialweb.computer/infra-apiserver/internal/atproto/events"
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
@@ -63,6 +64,10 @@ type Options struct {
 	// PLC is the did:plc directory of the account at PDS; "": the public one, or
 	// the PDS's own word where it is on loopback.
 	PLC string
+	// Jetstream is the URL of a Jetstream for the server and the market, or empty.
+	Jetstream string
+	// DisablePublicJetstream prevents the use of Bluesky's Jetstream for a busy PDS.
+	DisablePublicJetstream bool
 
 	// Service, if set, runs the server for a real account. Guests, PDS and the options that belong to them are then unused.
 	Service *Service
@@ -130,6 +135,8 @@ func (o *Options) AddFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&o.Identifier, "identifier", o.Identifier, "Handle or DID of the account at --pds.")
 	fs.StringVar(&o.PasswordFile, "password-file", o.PasswordFile,
 		"File that contains the password or an app password of the account at --pds.")
+	fs.BoolVar(&o.DisablePublicJetstream, "disable-public-jetstream", o.DisablePublicJetstream,
+		"Never connect to "+events.PublicJetstream+". By default, it is used if --pds is busy and has a public address.")
 	fs.StringVar(&o.PLC, "plc-url", o.PLC, "URL of the did:plc directory for the account at --pds. Defaults to "+
 		"https://plc.directory; a PDS on loopback is trusted to resolve its own accounts.")
 }

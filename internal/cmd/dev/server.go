@@ -56,6 +56,7 @@ func newServer(etcd *Etcd, l net.Listener, pki PKI, p *pds, o *Options) (*infras
 	so.Workspaces, so.KCP, so.ComputeContracts = o.Workspaces, o.KCP, o.ComputeContracts
 	so.Repos.CredentialsDir = credentialsDir(o.DataDir)
 	so.Repos.AllowPrivate = o.allowPrivate()
+	so.Repos.Jetstream, so.Repos.DisablePublicJetstream = o.Jetstream, o.DisablePublicJetstream
 	so.Repos.PLCURL, so.Repos.Identities, so.Repos.Keys = p.plc, p.ids, p.keys
 	so.Modify = func(c *genericapiserver.RecommendedConfig) error {
 		c.ShutdownWatchTerminationGracePeriod = drainTimeout

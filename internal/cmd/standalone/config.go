@@ -17,15 +17,16 @@ import (
 
 // Config is the configuration file. docs/standalone.md describes its keys.
 type Config struct {
-	Account               string   `json:"account"`
-	DataDir               string   `json:"dataDir"`
-	Port                  int      `json:"port,omitempty"`
-	Database              string   `json:"database,omitempty"`
-	PLCURL                string   `json:"plcURL,omitempty"`
-	MarketEvents          string   `json:"marketEvents,omitempty"`
-	AllowPrivateAddresses bool     `json:"allowPrivateAddresses,omitempty"`
-	Request               *Request `json:"request,omitempty"`
-	Offer                 *Offer   `json:"offer,omitempty"`
+	Account                string   `json:"account"`
+	DataDir                string   `json:"dataDir"`
+	Port                   int      `json:"port,omitempty"`
+	Database               string   `json:"database,omitempty"`
+	PLCURL                 string   `json:"plcURL,omitempty"`
+	MarketEvents           string   `json:"marketEvents,omitempty"`
+	DisablePublicJetstream bool     `json:"disablePublicJetstream,omitempty"`
+	AllowPrivateAddresses  bool     `json:"allowPrivateAddresses,omitempty"`
+	Request                *Request `json:"request,omitempty"`
+	Offer                  *Offer   `json:"offer,omitempty"`
 }
 
 // Request enables requesting guests.

@@ -40,7 +40,7 @@ func serve(ctx context.Context, c *Config, configPath string, out io.Writer) err
 	}
 	o := dev.NewOptions()
 	o.DataDir, o.Port, o.Database, o.PLC, o.Out = c.DataDir, c.port(), c.Database, c.PLCURL, out
-	o.Controller = c.Request != nil
+	o.Controller, o.Jetstream, o.DisablePublicJetstream = c.Request != nil, c.MarketEvents, c.DisablePublicJetstream
 	o.Service = &dev.Service{DID: c.Account, AllowPrivate: c.AllowPrivateAddresses, Apply: c.apply}
 	o.Service.Prepare = func(ctx context.Context, m *dev.Market) error {
 		space := &reserve{dir: c.DataDir, space: diskSpace}
@@ -106,7 +106,6 @@ func (c *Config) port() int { return cmp.Or(c.Port, dev.DefaultPort) }
 // prepare describes the controllers and creates the provider.
 func (c *Config) prepare(ctx context.Context, m *dev.Market) error {
 	var roles []string
-	m.Events = c.MarketEvents
 	if r := c.Request; r != nil {
 		price, err := market.ParsePrice(cmp.Or(r.MaxPrice, "0"))
 		if err != nil {
