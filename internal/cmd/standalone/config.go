@@ -50,6 +50,8 @@ type Offer struct {
 	Address                string                   `json:"address,omitempty"`
 	Ports                  string                   `json:"ports,omitempty"`
 	Reach                  []string                 `json:"reach,omitempty"`
+	Deny                   []string                 `json:"deny,omitempty"`
+	NestedVirtualization   bool                     `json:"nestedVirtualization,omitempty"`
 	Relay                  *Relay                   `json:"relay,omitempty"`
 }
 

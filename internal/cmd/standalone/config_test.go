@@ -63,6 +63,7 @@ func TestInvalidConfig(t *testing.T) {
 		{"address: bob.example.com", "provider: local", "offer.warmPool: the local provider does not support"},
 		{"EUR", "euro", "offer.price.currency"},
 		{"address: bob.example.com", "ports: 80-90", `offer.ports "80-90": must be a range`},
+		{"address: bob.example.com", "deny: [router]", `offer.deny "router": must be an IPv4 address or CIDR`},
 		{"address: bob.example.com", "", "set either address"},
 		{"address: bob.example.com", "relay: {server: relay.example.com}", `offer.relay.server "relay.example.com": use the form USER@HOST`},
 		{"address: bob.example.com", "provider: local", "does not isolate guests"},

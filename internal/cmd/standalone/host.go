@@ -101,7 +101,7 @@ func (s *setup) checkQEMU(ctx context.Context) error {
 		return err
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // it is empty
-	guests, err := s.config.Offer.newProvider(local.Config{Dir: dir})
+	guests, err := s.config.Offer.newProvider(qemu.Config{Config: local.Config{Dir: dir}})
 	if err != nil {
 		return err
 	}

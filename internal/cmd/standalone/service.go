@@ -139,7 +139,10 @@ func describe(accounts []string) string { return cmp.Or(strings.Join(accounts, "
 // addHost adds the provider and the relay.
 func (c *Config) addHost(ctx context.Context, m *dev.Market) error {
 	o, kind := c.Offer, c.Offer.provider()
-	config := local.Config{Dir: c.path(kind), Tenants: []string{c.Account}}
+	config := qemu.Config{
+		Config:     local.Config{Dir: c.path(kind), Tenants: []string{c.Account}},
+		Advertised: c.computeOffer().Spec.Address, TolerateMissingQEMU: true,
+	}
 	if o.Address != "" {
 		config.Address = "0.0.0.0"
 	}
@@ -152,24 +155,28 @@ func (c *Config) addHost(ctx context.Context, m *dev.Market) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", c.path(relayKeyFile), err)
 		}
+		tunnel.Dial = qemu.Dialer(qemu.DefaultFirstUID)
+		tunnel.Owner = func(port int) string { return local.PortOwner(c.path(kind), port) }
 		m.Relay = relay.New(tunnel, func() ([]int, error) { return local.ClaimedPorts(c.path(kind)) })
-		config.ReservePort = m.Relay.Reserve
+		config.ReservePort, config.PublicAddress = m.Relay.Reserve, m.Relay.PublicAddress
 	}
 	guests, err := o.newProvider(config)
 	if err != nil {
 		return err
 	}
 	m.Host, m.Offer, m.Providers = name, name, map[string]*local.Provider{kind: guests}
-	warning, err := guests.Warning(ctx)
-	if warning != nil {
+	// The running guests still need the relay, and the offer's Ready condition reports the problem.
+	if warning, err := guests.Warning(ctx); err != nil {
+		klog.FromContext(ctx).Error(err, "New guests cannot start")
+	} else if warning != nil {
 		klog.FromContext(ctx).Info("Warning: guests are not isolated from this host", "reason", warning.Reason, "message", warning.Message)
 		m.Warnings = map[string]bidder.Warning{kind: bidder.Warning(*warning)}
 	}
-	return err
+	return nil
 }
 
 // newProvider returns the offer's provider.
-func (o *Offer) newProvider(config local.Config) (*local.Provider, error) {
+func (o *Offer) newProvider(config qemu.Config) (*local.Provider, error) {
 	first, last, err := parsePorts(o.Ports)
 	if err != nil {
 		return nil, err
@@ -179,14 +186,15 @@ func (o *Offer) newProvider(config local.Config) (*local.Provider, error) {
 		return nil, err
 	}
 	if o.provider() == local.Name {
-		return local.New(config)
+		return local.New(config.Config)
 	}
-	program, err := qemu.FindProgram(config.Agent)
-	reach, reachErr := qemu.ParseReach(o.Reach)
-	if err := errors.Join(err, reachErr); err != nil {
+	if config.Program, err = qemu.FindProgram(config.Agent); err != nil {
 		return nil, err
 	}
-	return qemu.New(qemu.Config{Config: config, Program: program, Reach: reach, Limits: qemu.DefaultLimits(), FirstUID: qemu.DefaultFirstUID})
+	config.Reach, _ = qemu.ParseReach(o.Reach) // validate reports the errors
+	config.Deny, _ = qemu.ParseDeny(o.Deny)
+	config.NestedVirtualization, config.Limits, config.FirstUID = o.NestedVirtualization, qemu.DefaultLimits(), qemu.DefaultFirstUID
+	return qemu.New(config)
 }
 
 // relayConfig combines the validated offer with a private key. The host key is nil until setup has pinned it.

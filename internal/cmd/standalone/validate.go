@@ -102,8 +102,13 @@ func (c *Config) validateOffer(p *problems) {
 	p.check("offer.ports", err)
 	_, err = qemu.ParseReach(o.Reach)
 	p.check("offer.reach", err)
+	_, err = qemu.ParseDeny(o.Deny)
+	p.check("offer.deny", err)
 	switch o.provider() {
 	case local.Name:
+		if len(o.Deny) > 0 {
+			p.add("offer.deny: the local provider does not restrict guests' connections: remove deny, or use the provider qemu")
+		}
 		if slices.ContainsFunc(o.Requesters, func(did string) bool { return did != c.Account }) || o.Relay != nil || o.Address != "" {
 			p.add("offer.provider local: does not isolate guests from this machine: use qemu, or list only your own account and remove relay and address")
 		}
