@@ -16,6 +16,10 @@ import (
 // so that they work while a session can't be had; writes are signed by
 // Config.Auth.
 type Client struct {
+	// exported is true after the first export, and lastExport is the tree of the latest later one.
+	exported   atomic.Bool
+	lastExport atomic.Pointer[tree]
+
 	cfg Config
 	rpc *rpc
 	// What ProbeSwap has found out about the PDS, which the lexicons leave open: that a

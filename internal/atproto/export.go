@@ -3,6 +3,7 @@ package atproto
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -12,6 +13,9 @@ func (c *Client) Export(ctx context.Context, collections []string) (map[Key]Reco
 	defer cancel()
 	t := c.newTree(collections, c.cfg.MaxExportBytes)
 	t.withRecords = true
+	if last := c.lastExport.Swap(nil); last != nil && slices.Equal(last.collections, t.collections) {
+		t = last
+	}
 	selection, err := t.load(bounded)
 	if err != nil && bounded.Err() != nil && ctx.Err() == nil {
 		// Another export would take as long, whereas a listing has a timeout for each page.
@@ -28,7 +32,14 @@ func (c *Client) Export(ctx context.Context, collections []string) (map[Key]Reco
 		}
 		records[keyOf(path)] = *rec
 	}
-	return records, t.at, nil
+	at := t.at
+	// Most repositories are exported only at the start. Others keep their blocks, so that repeated resyncs download only
+	// the changes and stay within the PDS's rate limit.
+	if c.exported.Swap(true) {
+		t.prune(selection)
+		c.lastExport.Store(t)
+	}
+	return records, at, nil
 }
 
 // keyOf is the inverse of Key.Path.

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -43,31 +44,77 @@ func TestExportAndIndexSkipPosts(t *testing.T) {
 			alice := pds.Clients()["alice"]
 			client, err := atproto.NewClient(atproto.Config{PDS: pds.URL, PLCURL: pds.PLCURL, DID: alice.DID, HTTP: &http.Client{Transport: counter}})
 			require.NoError(t, err)
-			var writes []any
-			for i := range 150 { // more than one request for blocks
-				writes = append(writes, map[string]any{
-					"$type": "com.atproto.repo.applyWrites#create", "collection": lexicons.Infra, "rkey": fmt.Sprint("r", i),
-					"value": map[string]any{"$type": lexicons.Infra, "description": fmt.Sprint(i)},
-				})
-			}
-			require.NoError(t, alice.Procedure(t.Context(), "com.atproto.repo.applyWrites", map[string]any{"repo": alice.DID, "writes": writes}, nil))
+			const ours = 150 // more than one request for blocks
+			createRecords(t, alice, 0, ours)
 			alice.Post(t, 600) // about 200 kB
 
 			records, _, err := client.Export(t.Context(), []string{lexicons.Infra, lexicons.EphemeralInfra})
 			require.NoError(t, err)
-			require.Len(t, records, len(writes))
+			require.Len(t, records, ours)
 			require.Equal(t, "77", records[atproto.Key{Collection: lexicons.Infra, RKey: "r77"}].Value["description"])
 			require.Less(t, counter.bytes.Load(), int64(60_000), "bytes of the export")
 
 			index := client.NewIndex([]string{lexicons.Infra})
 			changes, _, err := index.Update(t.Context())
 			require.NoError(t, err)
-			require.Len(t, changes, len(writes))
+			require.Len(t, changes, ours)
 			alice.Delete(t, lexicons.Infra, "r77")
 			changes, _, err = index.Update(t.Context())
 			require.NoError(t, err)
 			key := atproto.Key{Collection: lexicons.Infra, RKey: "r77"}
 			require.Equal(t, []atproto.Change{{Key: key, Before: records[key].CID}}, changes)
+
+			for _, rkey := range []string{"r1", "r2"} {
+				alice.Delete(t, lexicons.Infra, rkey)
+				counter.bytes.Store(0)
+				records, _, err = client.Export(t.Context(), []string{lexicons.Infra, lexicons.EphemeralInfra})
+				require.NoError(t, err)
+				require.NotContains(t, records, atproto.Key{Collection: lexicons.Infra, RKey: rkey})
+			}
+			require.Len(t, records, ours-3)
+			require.Less(t, counter.bytes.Load(), int64(15_000), "bytes of a repeated export")
 		})
 	}
+}
+
+func TestExportDownloadsTheRepositoryOnlyIfItIsMostlyOurs(t *testing.T) {
+	t.Cleanup(http.DefaultClient.CloseIdleConnections)
+	pds := testpds.StartDev(t, testpds.Options{})
+	alice := pds.Clients()["alice"]
+	const ours = 6000
+	for first := 0; first < ours; first += 200 {
+		createRecords(t, alice, first, 200)
+	}
+	downloads := func() int32 {
+		var n atomic.Int32
+		client, err := atproto.NewClient(atproto.Config{
+			PDS: pds.URL, PLCURL: pds.PLCURL, DID: alice.DID, HTTP: http.DefaultClient,
+			Observe: func(method string, _ int, _ time.Duration) {
+				if method == "com.atproto.sync.getRepo" {
+					n.Add(1)
+				}
+			},
+		})
+		require.NoError(t, err)
+		records, _, err := client.Export(t.Context(), []string{lexicons.Infra})
+		require.NoError(t, err)
+		require.Len(t, records, ours)
+		return n.Load()
+	}
+	require.EqualValues(t, 1, downloads(), "downloads without posts")
+	alice.Post(t, 5*ours)
+	require.Zero(t, downloads(), "downloads with posts")
+}
+
+// createRecords creates n Infra records in one commit. Their keys are r and a number from first on.
+func createRecords(t *testing.T, account *testpds.Client, first, n int) {
+	t.Helper()
+	var writes []any
+	for i := first; i < first+n; i++ {
+		writes = append(writes, map[string]any{
+			"$type": "com.atproto.repo.applyWrites#create", "collection": lexicons.Infra, "rkey": fmt.Sprint("r", i),
+			"value": map[string]any{"$type": lexicons.Infra, "description": fmt.Sprint(i)},
+		})
+	}
+	require.NoError(t, account.Procedure(t.Context(), "com.atproto.repo.applyWrites", map[string]any{"repo": account.DID, "writes": writes}, nil))
 }

@@ -5,8 +5,6 @@ import (
 	"fmt"
 
 	"github.com/ipfs/go-cid"
-
-	"socialweb.computer/infra-apiserver/internal/atproto/carproof"
 )
 
 // maxIndexBytes limits the memory of an Index. It is enough for about 50,000 records.
@@ -39,8 +37,7 @@ func (x *Index) Update(ctx context.Context) ([]Change, Commit, error) {
 		x.tree = t.client.newTree(t.collections, t.limit)
 		return nil, Commit{}, fmt.Errorf("index %s: %w", t.client.cfg.DID, err)
 	}
-	t.blocks = carproof.NewBlocks()
-	t.size = t.blocks.Add(selection.Nodes)
+	t.prune(selection)
 	var changes []Change
 	for path, id := range selection.Records {
 		switch before, ok := x.records[path]; {

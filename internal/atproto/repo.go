@@ -83,7 +83,7 @@ type Repo interface {
 	// that does not change during the walk is in it exactly once.
 	ListRecords(ctx context.Context, collection, cursor string, limit int) ([]ListedRecord, string, error)
 	// Export returns every record of one or more collections at one commit, complete
-	// and verified. It does not download other collections. It returns ErrIncomplete
+	// and verified. It downloads other collections only if they are small. It returns ErrIncomplete
 	// if the PDS did not provide all blocks in time; the caller then lists the records.
 	Export(ctx context.Context, collections []string) (map[Key]Record, Commit, error)
 

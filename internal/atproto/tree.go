@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -23,6 +24,9 @@ const (
 	parallelBlockRequests = 8
 	// maxChangeBytes limits the download of a repository's recent changes.
 	maxChangeBytes = 1 << 20
+	// The whole repository is downloaded if it has at least manyRecords in the collections, and at most one other record
+	// for each oursPerOther of them. The download is abandoned after bytesPerRecord for each of them.
+	manyRecords, oursPerOther, bytesPerRecord = 1000, 4, 4 << 10
 )
 
 // tree downloads the part of a repository's Merkle search tree that contains some collections. The cost depends on
@@ -51,6 +55,7 @@ func (c *Client) newTree(collections []string, limit int64) *tree {
 // not provide them.
 func (t *tree) load(ctx context.Context) (*carproof.Selection, error) {
 	since := t.at.Rev
+	mayReadAll := t.withRecords && since == ""
 	if err := t.readHead(ctx); err != nil {
 		return nil, err
 	}
@@ -61,10 +66,18 @@ func (t *tree) load(ctx context.Context) (*carproof.Selection, error) {
 		}
 		// One request returns all changes, whereas getBlocks requires a request for each level of the tree.
 		if since != "" && !t.skipChanges {
-			if err := t.readChanges(ctx, since); err != nil {
+			if err := t.readChanges(ctx, since, maxChangeBytes); err != nil {
 				return nil, err
 			}
 			since = ""
+			continue
+		}
+		// The reference PDS serves a whole repository four times as fast as its blocks.
+		if mayReadAll && selection.Inside >= max(manyRecords, oursPerOther*selection.Outside) {
+			if err := t.readChanges(ctx, "", min(selection.Inside*bytesPerRecord, t.limit/2)); err != nil {
+				return nil, err
+			}
+			mayReadAll = false
 			continue
 		}
 		err = t.readBlocks(ctx, missing)
@@ -80,6 +93,16 @@ func (t *tree) load(ctx context.Context) (*carproof.Selection, error) {
 			return nil, err
 		}
 	}
+}
+
+// prune discards the blocks that do not belong to the current commit's selection.
+func (t *tree) prune(selection *carproof.Selection) {
+	kept := carproof.NewBlocks()
+	t.size = kept.Add(selection.Nodes)
+	if t.withRecords {
+		t.size += kept.Add(t.blocks.Subset(maps.Values(selection.Records)))
+	}
+	t.blocks = kept
 }
 
 // missing returns the known part of the tree, and the blocks to download next.
@@ -130,13 +153,17 @@ func (t *tree) readHead(ctx context.Context) error {
 	return t.advance(ctx, b)
 }
 
-// readChanges reads the latest commit and the blocks that were written after a rev. It is only a shortcut, so it
-// ignores failures of the request.
-func (t *tree) readChanges(ctx context.Context, since string) error {
+// readChanges reads the latest commit and the blocks that were written after a rev, or all blocks if since is empty.
+// It is only a shortcut, so it ignores failures of the request.
+func (t *tree) readChanges(ctx context.Context, since string, limit int64) error {
 	c := t.client
+	params := url.Values{"did": {c.cfg.DID}}
+	if since != "" {
+		params.Set("since", since)
+	}
 	var b *carproof.Blocks
 	err := c.rpc.call(ctx, &call{
-		method: "com.atproto.sync.getRepo", params: url.Values{"did": {c.cfg.DID}, "since": {since}}, did: c.cfg.DID, limit: maxChangeBytes,
+		method: "com.atproto.sync.getRepo", params: params, did: c.cfg.DID, limit: limit,
 		consume: func(r io.Reader) (err error) {
 			if b, err = carproof.Read(r); err != nil {
 				return badData(err)

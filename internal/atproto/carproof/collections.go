@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"slices"
 
 	"github.com/ipfs/go-cid"
@@ -50,6 +51,17 @@ func (b *Blocks) Add(other *Blocks) (added int64) {
 	return added
 }
 
+// Subset returns those of the blocks that are present.
+func (b *Blocks) Subset(ids iter.Seq[cid.Cid]) *Blocks {
+	subset := NewBlocks()
+	for id := range ids {
+		if data, ok := b.blocks[id.KeyString()]; ok {
+			subset.blocks[id.KeyString()] = data
+		}
+	}
+	return subset
+}
+
 // Has reports whether a block is present.
 func (b *Blocks) Has(c cid.Cid) bool {
 	_, ok := b.blocks[c.KeyString()]
@@ -64,6 +76,9 @@ type Selection struct {
 	Nodes *Blocks
 	// Missing lists the absent nodes that can contain records of the collections.
 	Missing []cid.Cid
+	// Inside and Outside estimate how many records belong to the collections and how many do not. A missing subtree that
+	// can contain both counts as outside.
+	Inside, Outside int64
 }
 
 // Select walks the tree with this root, and skips the subtrees whose keys cannot belong to the collections.
@@ -76,6 +91,12 @@ func (b *Blocks) Select(root cid.Cid, collections []string) (*Selection, error) 
 		return nil, err
 	}
 	return &s.Selection, nil
+}
+
+// expectedKeys returns the average number of keys in a subtree. Each level has four times as many as the one above.
+func expectedKeys(height int) int64 {
+	const tallest = 15
+	return 1 << (2 * (min(height, tallest) + 1))
 }
 
 type selector struct {
@@ -91,11 +112,20 @@ func (s *selector) walk(c *cid.Cid, height int, upper []byte) error {
 	overlaps := func(prefix []byte) bool {
 		return (upper == nil || bytes.Compare(prefix, upper) < 0) && (bytes.Compare(s.last, prefix) < 0 || bytes.HasPrefix(s.last, prefix))
 	}
-	if c == nil || !slices.ContainsFunc(s.prefixes, overlaps) {
+	within := func(prefix []byte) bool { return bytes.HasPrefix(s.last, prefix) && bytes.HasPrefix(upper, prefix) }
+	switch {
+	case c == nil:
 		return nil
-	}
-	if !s.blocks.Has(*c) {
+	case !slices.ContainsFunc(s.prefixes, overlaps):
+		s.Outside += expectedKeys(height)
+		return nil
+	case !s.blocks.Has(*c):
 		s.Missing = append(s.Missing, *c)
+		if slices.ContainsFunc(s.prefixes, within) {
+			s.Inside += expectedKeys(height)
+		} else {
+			s.Outside += expectedKeys(height)
+		}
 		return nil
 	}
 	n, err := s.blocks.load(*c, height)
@@ -115,6 +145,9 @@ func (s *selector) walk(c *cid.Cid, height int, upper []byte) error {
 		s.last, child = e.key, e.right
 		if slices.ContainsFunc(s.prefixes, func(prefix []byte) bool { return bytes.HasPrefix(e.key, prefix) }) {
 			s.Records[string(e.key)] = e.value
+			s.Inside++
+		} else {
+			s.Outside++
 		}
 	}
 	return s.walk(child, n.height-1, upper)
