@@ -83,6 +83,9 @@ func (e *env) mount(t *testing.T, change ...func(*v1alpha1.AtprotoRepo)) {
 			CredentialsRef: &v1alpha1.CredentialsReference{Name: repoName},
 		},
 	}
+	if e.account.shared { // the other tests keep the shared reference PDS busy
+		repo.Spec.EventSource = v1alpha1.EventSourceFirehose
+	}
 	for _, f := range change {
 		f(repo)
 	}

@@ -24,6 +24,8 @@ type record = map[string]any
 
 // account is one account of a PDS, and a plain XRPC client straight to it.
 type account struct {
+	// shared is true if other tests use the same PDS.
+	shared bool
 	testpds.Account
 	pds *testpds.Server
 

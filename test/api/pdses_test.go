@@ -40,7 +40,7 @@ func onReference(t *testing.T) *account {
 	if reference.next == referenceAccounts {
 		t.Fatalf("raise referenceAccounts: more than %d tests use the reference PDS", referenceAccounts)
 	}
-	a := &account{Account: reference.server.Accounts[reference.next], pds: reference.server}
+	a := &account{Account: reference.server.Accounts[reference.next], pds: reference.server, shared: true}
 	reference.next++
 	keepSecret(a.Password)
 	a.login(t)
