@@ -47,7 +47,7 @@ func add(b *testing.B, r result, ratio float64) {
 // writeReport writes the sections that were measured: each of a benchmark of its own, and the
 // one of all others if all were run.
 func writeReport(path string) error {
-	sections := []*measure.Section{marketSection(), machinesSection(), deploymentsSection(), guestsSection(), hostingSection(), relaySection(), workspacesSection(), storeSection()}
+	sections := []*measure.Section{marketSection(), accountsSection(), machinesSection(), deploymentsSection(), guestsSection(), hostingSection(), relaySection(), workspacesSection(), storeSection()}
 	if measure.Whole() {
 		sections = append(sections, &measure.Section{
 			Title: measure.AgainstPDS,

@@ -257,7 +257,7 @@ const smallRepo = 300
 // an export is better: their views are made of it without asking for each again.
 var errMany = errors.New("many records have no view")
 
-// records reads our collections, and never the account's other records. It lists them if
+// records reads our collections without the account's posts. It lists them if
 // there are few records or if the export fails, and otherwise uses a verified export, whose
 // commit it returns. expected is the number of the repository's views.
 func (m *mount) records(ctx context.Context, stores []*Store, expected int) (map[atproto.Key]atproto.Record, atproto.Commit, error) {

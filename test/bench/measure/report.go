@@ -16,6 +16,7 @@ import (
 // Titles of the report's sections, in their order.
 const (
 	Market      = "Between two installations"
+	Accounts    = "Accounts as people have them"
 	Machines    = "Virtual machines"
 	AgainstPDS  = "Against the PDS"
 	Deployments = "Deployments"
@@ -27,7 +28,7 @@ const (
 	AgainstCRD  = "Against a CRD, through the aggregator"
 )
 
-var titles = []string{Market, Machines, AgainstPDS, Deployments, Guests, Hosting, Relay, Workspaces, Store, AgainstCRD}
+var titles = []string{Market, Accounts, Machines, AgainstPDS, Deployments, Guests, Hosting, Relay, Workspaces, Store, AgainstCRD}
 
 const head = `# Benchmarks
 
