@@ -136,10 +136,9 @@ func (a *Auto) Run(ctx context.Context) error {
 	log := klog.FromContext(ctx).WithValues("pds", a.o.URL)
 	for a.stream(ctx); ctx.Err() == nil; a.stream(ctx) {
 		log.Info("The firehose is too busy or is blocked, polling instead", "jetstream", a.jetstream())
-		if a.poll(ctx); ctx.Err() != nil {
-			break
+		if a.poll(ctx); ctx.Err() == nil {
+			log.Info("The firehose is quiet, reading it again")
 		}
-		log.Info("The firehose is quiet, reading it again")
 	}
 	a.hub.setConnected(false)
 	return nil
