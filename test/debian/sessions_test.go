@@ -72,6 +72,9 @@ var sessions = []struct{ name, script, want string }{
 		printf '%s\n' 'mkdir dir' 'put -p file dir/file' 'put other' 'ln -s dir/file soft' 'ln dir/file hard' 'rename other dir/other' \
 			'chmod 600 dir/other' '-rmdir dir' '-get missing' '-put file /root/file' 'get soft back' 'cd dir' pwd 'ls -1' | sftp -q -b - app@guest 2>&1
 		cat back; cd ~app; stat -c '%N %a %U %h' dir dir/* soft; stat -c %Y hard`, "'soft' -> 'dir/file'"},
+	{"sftp removes only what is named", `ssh app@guest 'mkdir -p keep/empty keep/deep/er; cd keep; touch file deep/file; ln -s deep/er link'
+		printf '%s\n' 'cd keep' '-rmdir file' '-rmdir link' '-rm empty' '-rmdir deep' '-mkdir empty' 'cd link' pwd 'rm ../file' 'cd missing/a' | sftp -q -b - app@guest 2>&1
+		cd ~app/keep; find . | sort`, "./deep/er\n./empty\n./file\n./link"},
 	{"resumed upload", `cd $(mktemp -d); echo one >file; scp file app@guest:resumed; echo two >>file
 		echo 'reput file resumed' | sftp -q -b - app@guest >/dev/null; cat ~app/resumed`, "one\ntwo"},
 	{"scp", `cd $(mktemp -d); mkdir -p 'a b/c'; echo x >'a b/c/d'; chmod 700 'a b/c'; scp -r 'a b' app@guest:'~/new'; scp -rO 'a b' app@guest:old

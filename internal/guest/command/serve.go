@@ -4,15 +4,12 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"io"
-	"os"
 	"os/signal"
 	"syscall"
 
-	"github.com/pkg/sftp"
-
 	"socialweb.computer/infra-apiserver/internal/guest/agent"
 	"socialweb.computer/infra-apiserver/internal/guest/sandbox"
+	"socialweb.computer/infra-apiserver/internal/guest/sftpd"
 )
 
 // Commands that the program calls itself by.
@@ -101,25 +98,5 @@ func runAgent(config agent.Config) error {
 	return endMachine(how)
 }
 
-// serveSFTP serves one client as whom it was started, from that user's home.
-func serveSFTP(s streams, _ []string) (int, error) {
-	home, err := os.Getwd()
-	if err != nil {
-		return 0, err
-	}
-	server, err := sftp.NewServer(struct {
-		io.Reader
-		io.WriteCloser
-	}{s.in, closer{s.out}}, sftp.WithServerWorkingDirectory(home))
-	if err != nil {
-		return 0, err
-	}
-	if err := server.Serve(); err != nil && !errors.Is(err, io.EOF) {
-		return 0, err
-	}
-	return 0, server.Close()
-}
-
-type closer struct{ io.Writer }
-
-func (closer) Close() error { return nil }
+// serveSFTP serves one client on the standard streams.
+func serveSFTP(s streams, _ []string) (int, error) { return 0, sftpd.Serve(s.in, s.out) }
