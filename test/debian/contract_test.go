@@ -60,6 +60,61 @@ func TestSSHConfigurationKeepsTheContract(t *testing.T) {
 	}
 }
 
+// While SELinux is enforcing, the agent serves logins and applies sshd_config itself. The test only simulates the mode.
+func TestLoginsUnderSELinux(t *testing.T) {
+	t.Parallel()
+	cases := []struct{ config, want string }{
+		{"", "in in in in "},
+		{"PermitRootLogin no", "in in out in "},
+		{"AllowUsers root", "in out in out "},
+		{"AllowGroups adm", "in in out in "},
+		{"DenyGroups adm", "in out in out "},
+		{"Match User app\nForceCommand false", "in out in out "},
+		{"AuthorizedKeysFile none", "in in out out "},
+		{"NoSuchKeyword yes", "in in out out "},
+	}
+	const parent = `login key app 'ps -o comm= $PPID'; `
+	steps := []string{contract + `mount -t tmpfs none /sys/fs; mkdir /sys/fs/selinux`,
+		`echo -n 0 >/sys/fs/selinux/enforce; ` + parent + `echo -n 1 >/sys/fs/selinux/enforce; ` + parent}
+	for _, c := range cases {
+		steps = append(steps, fmt.Sprintf("echo '%s' >/etc/ssh/sshd_config.d/test.conf; try owner root; try owner app; try key root; try key app", c.config))
+	}
+	got := inRoot(t, nil, steps...)[1:]
+	if want := "sshd-session\ninfra-guest\n"; got[0] != want {
+		t.Errorf("the servers in permissive and enforcing mode are %q, want %q", got[0], want)
+	}
+	for i, c := range cases {
+		if got[i+1] != c.want {
+			t.Errorf("%q: got %q, want %q", c.config, got[i+1], c.want)
+		}
+	}
+}
+
+// OpenSSH accepts a certificate without a start time, which the API server signs, until it expires.
+func TestCertificatesWithoutAStartTime(t *testing.T) {
+	t.Parallel()
+	const sign = `ssh-keygen -q -s /test/authority -I owner -n attempt -V always:%s /test/owner.pub; try owner root; `
+	if got := inRoot(t, nil, contract, fmt.Sprintf(sign+sign, "+10m", "-1m"))[1]; got != "in out " {
+		t.Errorf("got %q, want only the unexpired certificate to log in", got)
+	}
+}
+
+// The contract's sshAuthorizedKeys admit the default user, whether or not cloud-init runs again.
+func TestContractKeysAdmitTheDefaultUser(t *testing.T) {
+	t.Parallel()
+	const configure = `echo '{"instanceId": "%s", "userData": "%s", "sshAuthorizedKeys": ["'"$(cat /test/mine.pub)"'"]}' | infra-guest configure >/dev/null
+		infra-guest status --wait >/dev/null; try mine root; try mine %s; try mine app`
+	got := inRoot(t, nil, cloudInit+"boot\n"+contract+"ssh-keygen -q -t ed25519 -N '' -f /test/mine",
+		fmt.Sprintf(configure, "one", "", "debian"),
+		"echo NoSuchKeyword >/etc/ssh/sshd_config.d/test.conf; try mine root; try mine debian; try mine app; rm /etc/ssh/sshd_config.d/test.conf",
+		fmt.Sprintf(configure, "two", `#cloud-config\nuser: {name: renamed}`, "renamed"))
+	for i, name := range []string{"without user data", "with the agent's own server", "with another default user"} {
+		if got[i+1] != "in in out " {
+			t.Errorf("%s: got %q, want the key to admit only root and the default user", name, got[i+1])
+		}
+	}
+}
+
 // The agent's port opens again after any change to the firewall, and other ports stay closed.
 func TestFirewallKeepsTheContract(t *testing.T) {
 	t.Parallel()

@@ -4,6 +4,7 @@ package debian
 
 import (
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -16,7 +17,8 @@ import (
 const cloudInit = `
 printf '%s\n' 'datasource_list: [NoCloud]' 'network: {config: disabled}' 'growpart: {mode: "off"}' 'resize_rootfs: false' \
   'ssh_genkeytypes: [ed25519]' 'locale: false' 'datasource: {NoCloud: {fs_label: null, seedfrom: /test/provider/}}' >/etc/cloud/cloud.cfg.d/99-test.cfg
-mkdir -p /test/provider /out
+mkdir -p /test/provider /out /var/lib/cloud/scripts/per-once
+printf '#!/bin/sh\necho once >>/var/tmp/image\n' >/var/lib/cloud/scripts/per-once/image; chmod +x /var/lib/cloud/scripts/per-once/image
 printf 'instance-id: provider\nlocal-hostname: guest\n' >/test/provider/meta-data
 echo '#cloud-config' >/test/provider/user-data
 boot() (
@@ -36,7 +38,7 @@ restart_agent() { # with the record of an earlier start
 // The ways to apply /test/user-data. A provider's guest boots before it receives its user data.
 const (
 	withCloudInit = cloudInit + "cp /test/user-data /test/provider/user-data; boot"
-	withAgent     = cloudInit + "start_agent; configure"
+	withAgent     = cloudInit + "/var/lib/cloud/scripts/per-once/image; start_agent; configure"
 	withBoth      = cloudInit + "boot; start_agent --system; configure"
 )
 
@@ -51,7 +53,7 @@ func userDataFiles(t *testing.T, userData string, secrets map[string][]byte) map
 
 // state prints what the cases change.
 const state = `
-hostname; readlink /etc/localtime
+hostname; readlink /etc/localtime; cat /var/tmp/image
 awk -F: '$3 >= 1000 && $3 < 60000 { print $1, $3, $5, $6, $7 }' /etc/passwd
 for user in app web; do id $user 2>/dev/null | sed -E 's/[0-9]+\(/(/g'; getent shadow $user | cut -d: -f2; sudo -lU $user 2>&1 | tail -1; done
 stat -c '%n %a %U' /home/app/.ssh{,/authorized_keys} 2>/dev/null; cat /home/app/.ssh/authorized_keys 2>/dev/null
@@ -160,6 +162,53 @@ echo script >>/out/order
 --next--
 `
 
+// odd contains mistakes and rare forms that cloud-init tolerates. It also lacks its closing boundary.
+const odd = `MIME-Version: 1.0
+Content-Type: multipart/mixed; boundary=next
+
+--next
+Content-Type: text/x-unknown
+
+ignored
+--next
+Content-Type: text/cloud-config
+
+#cloud-config
+- not a mapping
+--next
+Content-Type: text/x-shellscript
+
+#cloud-config
+users: {app: {shell: /bin/sh, shell: /bin/bash}, web: false}
+no_ssh_fingerprints: true
+power_state: {mode: never}
+bootcmd: [echo boot >>/out/order]
+runcmd: [echo lost >>/out/order]
+runcmd:
+- [sh, -c, 'echo "$@" >>/out/order', sh, {}, [a, {b: 1}]]
+`
+
+// dialect is YAML that only cloud-init's parser accepts.
+const dialect = "#cloud-config\nbootcmd: [\"echo boot >>\\/out\\/order\"]\nruncmd:\n- |\n  \techo tab >>/out/order\n"
+
+// perOnce adds a script to a directory whose module the first boot has already run.
+const perOnce = `#cloud-config
+bootcmd: [echo boot >>/out/order]
+write_files:
+- {path: /var/lib/cloud/scripts/per-once/new, permissions: '0755', content: "#!/bin/sh\necho new >>/out/order"}
+runcmd: [echo run >>/out/order]
+`
+
+// plainFiles is written by the agent even if the image has cloud-init.
+const plainFiles = `#cloud-config
+bootcmd: ['echo boot >>/out/order; test -e /out/old || install -o nobody /dev/null /out/old']
+write_files:
+- {path: /out/old, content: a, append: true}
+- {path: /out/new/file, content: Yg==, encoding: b64, permissions: '0750', owner: 'root:root'}
+- {path: /out/order, content: "late\n", append: true, defer: true}
+runcmd: [echo run >>/out/order]
+`
+
 // User data has the same effect as under cloud-init, after the first start and after the second.
 func TestUserDataMatchesCloudInit(t *testing.T) {
 	t.Parallel()
@@ -171,6 +220,10 @@ func TestUserDataMatchesCloudInit(t *testing.T) {
 	}{
 		"everyday":  {everyday, "once\nboot\n1 0022 /out\n", "4", true},
 		"multipart": {multipart, "first\none\ntwo\nlast /\n", "4", true},
+		"odd":       {odd, "boot\n{} ['a', {'b': 1}]\n", "3", false},
+		"dialect":   {dialect, "boot\ntab\n", "3", false},
+		"per-once":  {perOnce, "boot\nnew\nrun\n", "4", false},
+		"files":     {plainFiles, "boot\nlate\nrun\n", "4", false},
 		"opaque":    {opaque, "boot\nscript\ndebian\n", "4", false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -211,6 +264,14 @@ func TestResultsWithCloudInit(t *testing.T) {
 			userData: "#cloud-config\npackages: [./missing.deb]\nwrite_files: [{path: /x, owner: missing}]\nruncmd: [echo continued]\n",
 			want:     []string{`"phase":"Failed","exitCode":1,"message":"cloud-init's module write`, "\ncontinued\n"},
 		},
+		"invalid": {
+			userData: "#cloud-config\nruncmd: [",
+			want:     []string{`"phase":"Failed","message":"invalid user data: #cloud-config: yaml: line`},
+		},
+		"invalid part": {
+			userData: "Content-Type: multipart/mixed; boundary=x\n\n--x\n\n#cloud-config\nruncmd: [\n--x\n\n#!/bin/sh\necho continued\n--x--\n",
+			want:     []string{`"exitCode":1,"message":"invalid user data: part-001: #cloud-config: yaml: line`, "\ncontinued\n"},
+		},
 		"template": {
 			userData: "## template: jinja\n#!/bin/sh\necho {{ v1.distro }}; cat /run/secrets/infra/token; exit 5\n",
 			want:     []string{`"exitCode":5`, "\ndebian\n***"},
@@ -237,5 +298,23 @@ func TestResultsWithCloudInit(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// `cloud-init status` covers all of the user data, including the commands that the agent runs.
+func TestCloudInitStatusWaitsForTheUserData(t *testing.T) {
+	t.Parallel()
+	const (
+		userData = "#cloud-config\ntimezone: UTC\nruncmd: [touch /out/started, cat /out/pipe, exit 3]\n"
+		next     = `echo '{"instanceId": "%s", "userData": "#!/bin/sh\n%s"}' | infra-guest configure >/dev/null; infra-guest status --wait >/dev/null; `
+	)
+	got := inRoot(t, userDataFiles(t, userData, nil), cloudInit+`boot; mkfifo /out/pipe; start_agent --system
+		infra-guest configure </test/configuration >/dev/null
+		{ cloud-init status --wait | tr -d .; ls /out/started; } >/test/waited & waiter=$!
+		await test -e /out/started; runuser -u nobody cloud-init status 2>/dev/null; cat /test/waited /run/cloud-init/cloud-id`,
+		`echo >/out/pipe; wait $waiter; cat /test/waited`,
+		fmt.Sprintf(next, "two", "cloud-init status --wait")+fmt.Sprintf(next, "three", "true")+"cloud-init status; ls -d /run/cloud-init*")
+	if diff := cmp.Diff([]string{"status: running\nnocloud\n", "status: error\n/out/started\n", "status: done\n/run/cloud-init\n"}, got); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
 	}
 }

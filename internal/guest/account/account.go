@@ -114,6 +114,18 @@ func LookupGroup(name string) (uint32, error) {
 	return gid, err
 }
 
+// GroupNames returns the names of the user's primary and other groups.
+func (a *Account) GroupNames() ([]string, error) {
+	var names []string
+	err := fields("/etc/group", 4, func(f []string) error {
+		if gid, err := number(f[2]); err == nil && (gid == a.GID || slices.Contains(a.Groups, gid)) {
+			names = append(names, f[0])
+		}
+		return nil
+	})
+	return names, err
+}
+
 // OnlyRootMapped tells whether no process here can ever become another user, as in a container without
 // capabilities.
 func OnlyRootMapped() bool {

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -20,11 +21,15 @@ import (
 	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/account"
+	"socialweb.computer/infra-apiserver/internal/guest/authorized"
+	"socialweb.computer/infra-apiserver/internal/guest/cloudinit"
 	"socialweb.computer/infra-apiserver/internal/guest/control"
 	"socialweb.computer/infra-apiserver/internal/guest/firewall"
 	"socialweb.computer/infra-apiserver/internal/guest/logfile"
 	"socialweb.computer/infra-apiserver/internal/guest/openssh"
 	"socialweb.computer/infra-apiserver/internal/guest/process"
+	"socialweb.computer/infra-apiserver/internal/guest/selinux"
 	"socialweb.computer/infra-apiserver/internal/guest/sshd"
 )
 
@@ -50,15 +55,17 @@ type Agent struct {
 	openSSH   *openssh.Server
 	log       klog.Logger
 	setups    sync.WaitGroup
+	booted    atomic.Bool // true once cloud-init's run at boot is known to have finished
 
-	mu       sync.Mutex    // guards the fields below and Seed.PublicKeys
-	instance *instance     // nil: nobody has configured the guest
-	output   *logfile.Log  // of the instance
-	changed  chan struct{} // closed and made anew with each change of the instance
-	running  context.CancelCauseFunc
-	callers  callers
-	planned  *time.Timer       // an end in some minutes
-	end      chan ShutdownKind // takes one
+	mu        sync.Mutex    // guards the fields below and Seed.PublicKeys
+	instance  *instance     // nil: nobody has configured the guest
+	output    *logfile.Log  // of the instance
+	changed   chan struct{} // closed and made anew with each change of the instance
+	running   context.CancelCauseFunc
+	callers   callers
+	warmUpKey string            // admits root during the warm-up of a pooled guest
+	planned   *time.Timer       // an end in some minutes
+	end       chan ShutdownKind // takes one
 }
 
 // ShutdownKind is how a guest ended.
@@ -107,24 +114,29 @@ func Run(ctx context.Context, config Config) (ShutdownKind, error) {
 	if err != nil {
 		return Stopped, err
 	}
-	if a.System {
-		go firewall.KeepOpen(background, a.processes, listener.Addr().(*net.TCPAddr).Port)
-	}
+	port := listener.Addr().(*net.TCPAddr).Port
 	a.openSSH = &openssh.Server{
 		HostKeyFile: filepath.Join(a.State, guest.HostKeyFile), RootKeys: a.rootKeys, Authorities: a.authorities, Processes: a.processes,
 	}
+	if a.System {
+		go firewall.KeepOpen(background, a.processes, port)
+		a.openSSH.DefaultUser = cloudinit.DefaultUser()
+	}
 	a.server = sshd.New(sshd.Config{
-		HostKey: key, Keys: a.keys, Processes: a.processes, Path: guest.Path, SFTP: sftpCommand, Maintenance: Maintenance,
+		Keys: func(user *account.Account, client net.Addr) []authorized.Line {
+			return a.keys(background, user, client)
+		},
+		HostKey: key, Processes: a.processes, Path: guest.Path, SFTP: sftpCommand, Maintenance: Maintenance,
 		Delegate: func(ctx context.Context, conn *net.TCPConn) bool {
 			// In maintenance, sshd and PAM may lack the file systems and services that they require.
-			return Maintenance() == "" && a.usesOpenSSH() && a.openSSH.Serve(ctx, conn)
+			return Maintenance() == "" && a.usesOpenSSH() && !selinux.Enforcing() && a.openSSH.Serve(ctx, conn)
 		},
 	})
 	failed := make(chan error, 1)
 	go func() { failed <- a.server.Serve(background, listener) }()
 	a.log.Info("Serving ssh", "address", listener.Addr().String())
 	if a.Seed.Pooled {
-		go a.awaitHandOver(background)
+		go a.awaitHandOver(background, port, key.PublicKey())
 	}
 
 	select {

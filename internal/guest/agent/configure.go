@@ -123,8 +123,16 @@ func (a *Agent) begin(ctx context.Context, i *instance) error {
 	if a.running != nil {
 		a.running(context.Canceled) // the previous instance's bootcmd may still be running
 	}
+	if i.CloudInit && i.Status.Finished() {
+		a.releaseCloudInitStatus() // the agent may have been killed before it did so
+	}
 	if i.Status.Finished() && !restarted {
 		return nil
+	}
+	if i.CloudInit && !i.Status.Finished() {
+		if err := cloudinit.HoldStatus(); err != nil {
+			a.log.Error(err, "Failed to make cloud-init status wait for the user data")
+		}
 	}
 	ctx, a.running = context.WithCancelCause(ctx)
 	a.setups.Go(func() { a.setUp(ctx, i, output, restarted) })

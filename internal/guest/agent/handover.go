@@ -4,17 +4,24 @@ import (
 	"context"
 	"path/filepath"
 
+	"golang.org/x/crypto/ssh"
+
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/atomicfile"
 	"socialweb.computer/infra-apiserver/internal/guest/cloudinit"
 )
 
 // awaitHandOver reports when a pooled guest has finished booting, and then accepts one hand-over.
-func (a *Agent) awaitHandOver(ctx context.Context) {
+func (a *Agent) awaitHandOver(ctx context.Context, port int, hostKey ssh.PublicKey) {
 	if command := cloudinit.AwaitBootCommand(); a.System && command != nil {
-		if _, err := a.processes.Capture(ctx, command[0], command[1:]...); err != nil && ctx.Err() == nil {
+		_, err := a.processes.Capture(ctx, command[0], command[1:]...)
+		if err != nil && ctx.Err() == nil {
 			a.log.Error(err, "Failed to wait for cloud-init")
 		}
+		a.booted.Store(err == nil)
+	}
+	if err := a.warmUp(ctx, port, hostKey); err != nil && ctx.Err() == nil {
+		a.log.Error(err, "Failed to warm up, so the first login will be slower")
 	}
 	a.Notify(guest.HostMessage{Ready: true})
 	select {

@@ -1,14 +1,18 @@
 package agent
 
 import (
+	"context"
+	"net"
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/account"
 	"socialweb.computer/infra-apiserver/internal/guest/authorized"
 	"socialweb.computer/infra-apiserver/internal/guest/openssh"
+	"socialweb.computer/infra-apiserver/internal/guest/selinux"
 )
 
 // providerKeys returns a copy of the seed's authorized_keys lines.
@@ -23,6 +27,9 @@ func (a *Agent) rootKeys() []string {
 	lines := a.providerKeys()
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	if a.warmUpKey != "" {
+		lines = append(lines, a.warmUpKey)
+	}
 	if a.instance != nil {
 		lines = append(lines, a.instance.configuration.SSHAuthorizedKeys...)
 	}
@@ -37,24 +44,49 @@ func (a *Agent) authorities() []string {
 	})
 }
 
-// usesOpenSSH reports whether the image's sshd serves logins.
+// usesOpenSSH reports whether the image's sshd_config applies to logins.
 func (a *Agent) usesOpenSSH() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.System && (a.instance == nil || a.instance.Version != firstRelease) && openssh.Installed()
 }
 
-// keys returns the lines that admit a user to the agent's own server. The user's own keys do not count
-// if sshd serves logins, because they would bypass its configuration.
-func (a *Agent) keys(user *account.Account) []authorized.Line {
+// sshdPolicy reports whether the agent's own server accepts the contract's keys for a user other than root, and
+// whether it accepts the user's own keys. If the image has OpenSSH, those keys must not bypass its configuration.
+func (a *Agent) sshdPolicy(ctx context.Context, user *account.Account, client net.Addr) (contractKeys, ownKeys bool) {
+	if !a.usesOpenSSH() {
+		return true, true
+	}
+	if !selinux.Enforcing() || Maintenance() != "" {
+		return true, false
+	}
+	ctx, cancel := context.WithTimeout(ctx, policyTime)
+	defer cancel()
+	contractKeys, ownKeys, err := a.openSSH.Admits(ctx, user, client.(*net.TCPAddr).IP)
+	if err != nil {
+		a.log.Error(err, "Failed to read sshd's settings, so only the contract's keys can log in; check the configuration with sshd -t")
+		return true, false
+	}
+	return contractKeys, ownKeys
+}
+
+// policyTime limits how long a broken sshd can delay a login.
+const policyTime = 5 * time.Second
+
+// keys returns the lines that admit a user to the agent's own server.
+func (a *Agent) keys(ctx context.Context, user *account.Account, client net.Addr) []authorized.Line {
+	contractKeys, ownKeys := a.sshdPolicy(ctx, user, client)
 	var text []string
 	switch {
 	case user.Name == "root":
 		text = a.rootKeys()
-	case user.CanLogIn():
+	case !contractKeys || !user.CanLogIn():
+	case user.Name == a.openSSH.DefaultUser:
+		text = a.rootKeys()
+	default:
 		text = a.authorities()
 	}
-	if own, err := os.ReadFile(user.AuthorizedKeys()); err == nil && !a.usesOpenSSH() {
+	if own, err := os.ReadFile(user.AuthorizedKeys()); err == nil && ownKeys {
 		text = append(text, string(own))
 	}
 	lines, problems := authorized.Parse(strings.Join(text, "\n"))

@@ -34,9 +34,12 @@ func (a *Agent) setUp(ctx context.Context, i *instance, output io.Writer, restar
 	a.mu.Unlock()
 	parse := userdata.Parse
 	if i.CloudInit {
-		parse, s.CloudInit = userdata.ParseForCloudInit, &cloudinit.Instance{Dir: i.dir, PublicKeys: a.providerKeys()}
+		parse, s.CloudInit = userdata.ParseForCloudInit, &cloudinit.Instance{Dir: i.dir, PublicKeys: a.rootKeys()}
 	}
 	plan, err := parse([]byte(i.configuration.UserData))
+	if err == nil && plan.QueriesCloudInit {
+		a.releaseCloudInitStatus()
+	}
 	if err == nil && restarted {
 		s.Restart(ctx, plan, &journal)
 	}
@@ -61,7 +64,7 @@ func (a *Agent) setUp(ctx context.Context, i *instance, output io.Writer, restar
 
 func (a *Agent) newSetup(i *instance, log io.Writer) *setup.Setup {
 	return &setup.Setup{
-		Processes: a.processes, Log: log, Env: environment, Dir: i.dir, InstanceID: i.configuration.InstanceID,
+		Processes: a.processes, Log: log, Env: environment, Dir: i.dir, InstanceID: i.configuration.InstanceID, Booted: a.booted.Load(),
 		End: func(p *userdata.Power) {
 			how := PoweredOff
 			if p.Reboot {
@@ -106,7 +109,19 @@ func (a *Agent) finish(i *instance, err error) {
 	if err := i.save(); err != nil {
 		a.log.Error(err, "Failed to store the result")
 	}
+	if i.CloudInit {
+		if err := cloudinit.RecordResult(i.Status.Phase == guest.Failed); err != nil {
+			a.log.Error(err, "Failed to add the result to cloud-init's status")
+		}
+		a.releaseCloudInitStatus()
+	}
 	a.tell()
+}
+
+func (a *Agent) releaseCloudInitStatus() {
+	if err := cloudinit.ReleaseStatus(); err != nil {
+		a.log.Error(err, "Failed to release cloud-init's status, so cloud-init status --wait does not return until the next boot")
+	}
 }
 
 // name gives the guest a name. Where it may have none of its own, it keeps its host's.

@@ -105,11 +105,10 @@ func Dial(ctx context.Context, config Config) (*Client, error) {
 // parseClockBanner returns nil for any banner other than the agent's report of its time.
 func parseClockBanner(banner string) *ClockError {
 	text, found := strings.CutPrefix(banner, guest.ClockBanner)
-	at, err := time.Parse(time.RFC3339, strings.TrimSpace(text))
-	if !found || err != nil {
-		return nil
+	if at, err := time.Parse(time.RFC3339, strings.TrimSpace(text)); found && err == nil {
+		return &ClockError{GuestTime: at}
 	}
-	return &ClockError{GuestTime: at}
+	return nil
 }
 
 // parseHostKeys reads keys, and says by which algorithms they are shown.

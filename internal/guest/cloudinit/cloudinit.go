@@ -63,7 +63,7 @@ func AwaitBootCommand() []string {
 type Instance struct {
 	// Dir is the agent's directory for the configuration. Its base name is unique.
 	Dir string
-	// PublicKeys are the provider's authorized_keys lines.
+	// PublicKeys are the authorized_keys lines of the provider and of the contract.
 	PublicKeys []string
 }
 
@@ -112,8 +112,7 @@ func (i *Instance) Prepare(data *userdata.CloudInit) (variable string, err error
 	errs := []error{atomicfile.Write(path, encoded, 0o600)}
 	// The link leads to the cached datasource. The other files contain the result of an earlier run.
 	for _, stale := range []string{
-		cloudDir + "/instance", runDir + "/.instance-id",
-		cloudDir + "/data/status.json", cloudDir + "/data/result.json", runDir + "/result.json",
+		cloudDir + "/instance", runDir + "/.instance-id", statusFile, resultFile, runDir + "/result.json",
 	} {
 		errs = append(errs, os.RemoveAll(stale))
 	}
@@ -157,7 +156,7 @@ var (
 func (s Stage) Failure() (module string, exitCode int) {
 	var status struct{ V1 map[string]json.RawMessage }
 	var stage struct{ Errors []string }
-	data, err := os.ReadFile(cloudDir + "/data/status.json")
+	data, err := os.ReadFile(statusFile)
 	if err != nil || json.Unmarshal(data, &status) != nil || json.Unmarshal(status.V1[s.Name], &stage) != nil || len(stage.Errors) == 0 {
 		return "", 1
 	}

@@ -2,10 +2,14 @@ package cloudinit
 
 import (
 	"bytes"
+	"cmp"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
 
 	"socialweb.computer/infra-apiserver/internal/guest/account"
 )
@@ -14,6 +18,26 @@ import (
 const SudoRules = "/etc/sudoers.d/90-cloud-init-users"
 
 var rulesFor = regexp.MustCompile(`(?m)^# User rules for (\S+)$`)
+
+// DefaultUser returns the name of the image's default user, or "" if its configuration names none.
+func DefaultUser() string {
+	files, _ := filepath.Glob("/etc/cloud/cloud.cfg.d/*.cfg") // the pattern is valid
+	name := ""
+	for _, path := range append([]string{"/etc/cloud/cloud.cfg"}, files...) { // a later file wins
+		var config struct {
+			System struct {
+				User struct{ Name string } `yaml:"default_user"`
+			} `yaml:"system_info"`
+		}
+		if data, err := os.ReadFile(path); err == nil && yaml.Unmarshal(data, &config) == nil {
+			name = cmp.Or(config.System.User.Name, name)
+		}
+	}
+	if strings.Contains(name, "/") { // the name becomes part of a path
+		return ""
+	}
+	return name
+}
 
 // UnusedDefaultUser returns the user that cloud-init created at the first boot, before the user data
 // arrived. On other clouds, the user data decides whether this user exists and what its settings are.

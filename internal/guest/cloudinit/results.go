@@ -33,7 +33,7 @@ func (i *Instance) Collect() error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(atomicfile.Write(filepath.Join(i.Dir, renderedConfig), config, 0o600), i.takeScripts()); err != nil {
+	if err := errors.Join(atomicfile.Write(filepath.Join(i.Dir, renderedConfig), config, 0o600), i.takeScripts(), restoreCloudID()); err != nil {
 		return err
 	}
 	var all map[string]yaml.Node
@@ -80,7 +80,7 @@ func (i *Instance) takeScripts() error {
 
 // Rendered returns the agent's part of opaque user data, from the files that Collect has saved. The
 // plan is empty if the first stage did not get that far.
-func (i *Instance) Rendered() (*userdata.Plan, error) {
+func (i *Instance) Rendered(data *userdata.CloudInit) (*userdata.Plan, error) {
 	config, err := os.ReadFile(filepath.Join(i.Dir, renderedConfig))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -89,7 +89,16 @@ func (i *Instance) Rendered() (*userdata.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return userdata.ParseRendered(config, scripts)
+	rejected, err := data.Rejected(config)
+	if err != nil {
+		return nil, err
+	}
+	plan, err := userdata.ParseRendered(config, scripts)
+	if err != nil {
+		return nil, err
+	}
+	plan.Invalid = append(rejected, plan.Invalid...)
+	return plan, nil
 }
 
 // BootHooks returns the paths of the instance's #cloud-boothook scripts, in order.

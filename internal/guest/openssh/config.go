@@ -12,7 +12,8 @@ import (
 const (
 	configFile      = "sshd_config"
 	rootConfigFile  = "root.conf"
-	rootKeysFile    = "keys.root"
+	keysPrefix      = "keys."
+	rootKeysFile    = keysPrefix + "root"
 	authoritiesFile = "authorities"
 )
 
@@ -23,7 +24,8 @@ func parseSettings(text string) settings {
 	s := settings{}
 	for line := range strings.Lines(text) {
 		if words := strings.Fields(line); len(words) > 0 {
-			s[words[0]] = append(s[words[0]], words[1:]...)
+			keyword := strings.ToLower(words[0]) // OpenSSH 10.4 and later print mixed case
+			s[keyword] = append(s[keyword], words[1:]...)
 		}
 	}
 	return s
@@ -33,21 +35,25 @@ func (s settings) has(keyword string, anyOf ...string) bool {
 	return slices.ContainsFunc(s[keyword], func(value string) bool { return slices.Contains(anyOf, value) })
 }
 
-// admitsRoot reports whether root certainly gets an ordinary session with a public key.
-func (s settings) admitsRoot() bool {
-	matches := func(keyword string, anyHost bool) bool {
+// admits reports whether a user certainly gets an ordinary session with a public key.
+func (s settings) admits(user string, groups []string) bool {
+	matches := func(keyword string, anyHost bool, names ...string) bool {
 		return slices.ContainsFunc(s[keyword], func(pattern string) bool {
 			if anyHost {
 				pattern, _, _ = strings.Cut(pattern, "@")
 			}
-			matched, _ := path.Match(pattern, "root") // an invalid pattern does not match
-			return matched
+			return slices.ContainsFunc(names, func(name string) bool {
+				matched, _ := path.Match(pattern, name) // an invalid pattern does not match
+				return matched
+			})
 		})
 	}
-	allowed := func(keyword string) bool { return s[keyword] == nil || matches(keyword, false) }
-	return s.has("permitrootlogin", "yes", "without-password", "prohibit-password") && s.has("pubkeyauthentication", "yes") &&
+	allowed := func(keyword string, names ...string) bool {
+		return s[keyword] == nil || matches(keyword, false, names...)
+	}
+	return (user != "root" || s.has("permitrootlogin", "yes", "without-password", "prohibit-password")) && s.has("pubkeyauthentication", "yes") &&
 		s.has("authenticationmethods", "any", "publickey") && s.has("forcecommand", "none") && s.has("chrootdirectory", "none") &&
-		allowed("allowusers") && allowed("allowgroups") && !matches("denyusers", true) && !matches("denygroups", true)
+		allowed("allowusers", user) && allowed("allowgroups", groups...) && !matches("denyusers", true, user) && !matches("denygroups", true, groups...)
 }
 
 // contractOnly lifts the restrictions on root, for the contract's keys only. A list in a Match block
@@ -70,7 +76,7 @@ ChrootDirectory none`
 // The first value of a keyword applies, so the system's file comes last.
 func configure(system settings, systemFile, hostKeyFile string, hasPAM bool) map[string]string {
 	// The contract's keys come first, because cloud-init also writes them to ~root with a forced command.
-	keyFiles := append([]string{dir + "/keys.%u", dir + "/" + authoritiesFile}, system["authorizedkeysfile"]...)
+	keyFiles := append([]string{dir + "/" + keysPrefix + "%u", dir + "/" + authoritiesFile}, system["authorizedkeysfile"]...)
 	lines := []string{
 		`HostKey "` + hostKeyFile + `"`,
 		"HostKeyAlgorithms " + ssh.KeyAlgoED25519,
@@ -91,7 +97,7 @@ func configure(system settings, systemFile, hostKeyFile string, hasPAM bool) map
 	// A Match block in an included file ends with that file.
 	lines = append(lines, "Include "+dir+"/"+rootConfigFile, "Include "+systemFile)
 	files := map[string]string{configFile: strings.Join(lines, "\n"), rootConfigFile: ""}
-	if !system.admitsRoot() {
+	if !system.admits("root", []string{"root"}) {
 		files[rootConfigFile] = contractOnly
 	}
 	return files

@@ -9,7 +9,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"os"
 	"os/exec"
@@ -24,6 +23,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/account"
 	"socialweb.computer/infra-apiserver/internal/guest/atomicfile"
 	"socialweb.computer/infra-apiserver/internal/guest/process"
 )
@@ -59,8 +59,11 @@ type Server struct {
 	HostKeyFile string
 	// RootKeys and Authorities return the contract's authorized_keys lines for root and for every user.
 	RootKeys, Authorities func() []string
-	Processes             *process.Table
+	// DefaultUser is another user whom RootKeys admit. It may be empty.
+	DefaultUser string
+	Processes   *process.Table
 
+	last    atomic.Pointer[cachedSettings]
 	writing sync.Mutex
 	active  atomic.Int32
 }
@@ -111,19 +114,43 @@ func forOpenSSH(conn *net.TCPConn) bool {
 	return errors.Is(err, os.ErrDeadlineExceeded) || err == nil && n > 0 && !bytes.Equal(start, []byte(guest.ClientVersionPrefix))
 }
 
+// makeDirs also creates /run/sshd, which systemd removes when the system's own service stops.
+func makeDirs() error {
+	return errors.Join(os.MkdirAll("/run/sshd", 0o755), os.MkdirAll(dir, 0o755)) //nolint:gosec // sshd reads the keys as each user
+}
+
+// Admits reports whether sshd would give a user an ordinary session with a key, and whether it would read the
+// user's ~/.ssh/authorized_keys. The agent applies this decision when it has to serve a login in sshd's place.
+func (s *Server) Admits(ctx context.Context, user *account.Account, client net.IP) (admitted, ownKeys bool, err error) {
+	if err := makeDirs(); err != nil {
+		return false, false, err
+	}
+	effective, err := s.effective(ctx, user.Name, client)
+	if err != nil {
+		return false, false, err
+	}
+	groups, err := user.GroupNames()
+	if err != nil {
+		return false, false, err
+	}
+	admitted = effective.admits(user.Name, groups)
+	return admitted, admitted && effective.has("authorizedkeysfile", ".ssh/authorized_keys", "%h/.ssh/authorized_keys"), nil
+}
+
 func (s *Server) start(ctx context.Context, conn *net.TCPConn) (*process.Process, error) {
-	// sshd requires /run/sshd, which systemd removes when the system's own service stops.
-	if err := errors.Join(os.MkdirAll("/run/sshd", 0o755), os.MkdirAll(dir, 0o755)); err != nil { //nolint:gosec // sshd reads the keys as each user
+	if err := makeDirs(); err != nil {
 		return nil, err
 	}
-	system, client := systemConfig(), conn.RemoteAddr().(*net.TCPAddr).IP
-	effective, err := s.Processes.Capture(ctx, program, "-T", "-f", system, "-h", s.HostKeyFile, "-C", fmt.Sprintf("user=root,host=%s,addr=%[1]s", client))
+	effective, err := s.effective(ctx, "root", conn.RemoteAddr().(*net.TCPAddr).IP)
 	if err != nil {
 		return nil, err
 	}
 	_, err = os.Stat("/etc/pam.d/sshd")
-	files := configure(parseSettings(string(effective)), system, s.HostKeyFile, err == nil)
+	files := configure(effective, systemConfig(), s.HostKeyFile, err == nil)
 	files[rootKeysFile], files[authoritiesFile] = strings.Join(s.RootKeys(), "\n"), strings.Join(s.Authorities(), "\n")
+	if s.DefaultUser != "" {
+		files[keysPrefix+s.DefaultUser] = files[rootKeysFile]
+	}
 	if err := s.write(files); err != nil {
 		return nil, err
 	}

@@ -8,16 +8,31 @@ import (
 	"slices"
 
 	"socialweb.computer/infra-apiserver/internal/guest/cloudinit"
+	"socialweb.computer/infra-apiserver/internal/guest/selinux"
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 )
 
 // awaitBoot waits until cloud-init has finished the run that the system starts at boot.
 func (s *Setup) awaitBoot(ctx context.Context) {
-	if command := cloudinit.AwaitBootCommand(); s.CloudInit != nil && command != nil {
+	if command := cloudinit.AwaitBootCommand(); s.CloudInit != nil && !s.Booted && command != nil {
 		if err := s.run(ctx, "waiting for cloud-init", command...); err != nil && ctx.Err() == nil {
 			s.Report(err)
 		}
 	}
+}
+
+// defaultUserStep is the first step that prepares a run of cloud-init.
+const defaultUserStep = "default user"
+
+// withoutCloudInit saves the three starts of cloud-init if the agent can write the plan's files. With SELinux,
+// cloud-init is still required, because it labels the files.
+func withoutCloudInit(plan *userdata.Plan, journal *Journal) *userdata.Plan {
+	if plan.CloudInit == nil || plan.CloudInit.Files == nil || selinux.Enabled() || slices.Contains(journal.Finished, defaultUserStep) {
+		return plan
+	}
+	direct := *plan
+	direct.Files, direct.CloudInit = plan.CloudInit.Files, nil
+	return &direct
 }
 
 // removeDefaultUser lets the user data decide about the image's default user. cloud-init creates the
@@ -102,7 +117,7 @@ func (r *cloudInitRun) runStage(ctx context.Context, stage cloudinit.Stage) erro
 }
 
 // restartOpaque repeats the boot hooks and bootcmd of user data that only cloud-init can read.
-func (s *Setup) restartOpaque(ctx context.Context, journal *Journal) error {
+func (s *Setup) restartOpaque(ctx context.Context, data *userdata.CloudInit, journal *Journal) error {
 	if !slices.Contains(journal.Finished, stageStep(cloudinit.Stages[len(cloudinit.Stages)-1])) {
 		return nil // the resumed first stage runs them
 	}
@@ -110,7 +125,7 @@ func (s *Setup) restartOpaque(ctx context.Context, journal *Journal) error {
 	for _, hook := range s.CloudInit.BootHooks() {
 		errs = append(errs, s.forBoot().run(ctx, "#cloud-boothook", "/bin/sh", "-c", `"$0"`, hook)) // it may lack a #! line
 	}
-	plan, err := s.CloudInit.Rendered()
+	plan, err := s.CloudInit.Rendered(data)
 	if err == nil && len(plan.BootCommands) > 0 {
 		err = s.forBoot().runCommands(ctx, "bootcmd", plan.BootCommands)
 	}

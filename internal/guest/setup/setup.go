@@ -44,6 +44,8 @@ type Setup struct {
 	InstanceID string
 	// CloudInit is nil unless the guest uses its image's cloud-init.
 	CloudInit *cloudinit.Instance
+	// Booted is true if cloud-init's run at boot is known to have finished.
+	Booted bool
 	// Save stores the journal. A step begins after that.
 	Save func(Journal) error
 	// End ends the guest.
@@ -54,10 +56,11 @@ type Setup struct {
 // it cannot save the journal or read the user data that cloud-init has rendered.
 func (s *Setup) Do(ctx context.Context, plan *userdata.Plan, journal *Journal) error {
 	s.awaitBoot(ctx)
+	plan = withoutCloudInit(plan, journal)
 	if err := s.doSteps(ctx, s.steps(plan), journal); err != nil || ctx.Err() != nil || plan.CloudInit == nil || !plan.CloudInit.Opaque {
 		return err
 	}
-	rendered, err := s.CloudInit.Rendered()
+	rendered, err := s.CloudInit.Rendered(plan.CloudInit)
 	if err != nil {
 		return err
 	}
@@ -109,7 +112,7 @@ func (s *Setup) doSteps(ctx context.Context, steps []step, journal *Journal) err
 func (s *Setup) Restart(ctx context.Context, plan *userdata.Plan, journal *Journal) {
 	var err error
 	if plan.CloudInit != nil && plan.CloudInit.Opaque {
-		err = s.restartOpaque(ctx, journal)
+		err = s.restartOpaque(ctx, plan.CloudInit, journal)
 	} else if slices.Contains(journal.Finished, "bootcmd") {
 		err = s.forBoot().runCommands(ctx, "bootcmd", plan.BootCommands)
 	}

@@ -3,6 +3,7 @@ package setup
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 	"strconv"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest/account"
+	"socialweb.computer/infra-apiserver/internal/guest/cloudinit"
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
 )
 
@@ -38,7 +40,11 @@ func (s *Setup) steps(plan *userdata.Plan) []step {
 			add(file.Defer == later, "write_files["+strconv.Itoa(i)+"]", false, func(_ context.Context, again bool) error { return writeFile(file, again) })
 		}
 	}
-	add(plan.CloudInit != nil, "default user", false, s.removeDefaultUser)
+	for _, problem := range plan.Invalid {
+		add(true, problem, false, simple(func() error { return fmt.Errorf("%w: %s", userdata.ErrUnusable, problem) }))
+	}
+	add(plan.CloudInit != nil, defaultUserStep, false, s.removeDefaultUser)
+	add(plan.CloudInit != nil, "per-once scripts", false, simple(cloudinit.RenewPerOnce))
 	add(len(plan.BootCommands) > 0, "bootcmd", true, func(ctx context.Context, _ bool) error {
 		return s.forBoot().runCommands(ctx, "bootcmd", plan.BootCommands)
 	})

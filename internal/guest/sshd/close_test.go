@@ -16,7 +16,7 @@ import (
 // A server that is closed waits for nobody: neither who was about to log in then, nor who
 // comes later.
 func TestCloseWaitsForNobody(t *testing.T) {
-	s := sshd.New(sshd.Config{HostKey: testguest.NewKey(t), Keys: func(*account.Account) []authorized.Line { return nil }, Processes: process.NewTable()})
+	s := sshd.New(sshd.Config{HostKey: testguest.NewKey(t), Keys: func(*account.Account, net.Addr) []authorized.Line { return nil }, Processes: process.NewTable()})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

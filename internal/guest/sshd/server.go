@@ -21,8 +21,8 @@ import (
 // Config says whom to serve, and with what.
 type Config struct {
 	HostKey ssh.Signer
-	// Keys has the lines that let a user in.
-	Keys      func(*account.Account) []authorized.Line
+	// Keys returns the lines that admit a user from a client's address.
+	Keys      func(user *account.Account, client net.Addr) []authorized.Line
 	Processes *process.Table
 	// Path is the PATH of sessions.
 	Path string
@@ -79,7 +79,7 @@ func (s *Server) admit(conn ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissio
 		return nil, err
 	}
 	now := time.Now()
-	rights, err := authorized.Check(s.Keys(user), user.Name, key, now)
+	rights, err := authorized.Check(s.Keys(user, conn.RemoteAddr()), user.Name, key, now)
 	if errors.Is(err, authorized.ErrClock) {
 		return nil, &ssh.BannerError{Err: err, Message: guest.ClockBanner + now.UTC().Format(time.RFC3339) + "\r\n"}
 	}

@@ -3,6 +3,7 @@ package userdata
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -36,8 +37,14 @@ func Check(data []byte, hasCloudInit bool) []string {
 		}
 		warnings = append(warnings, warning)
 	}
+	for _, problem := range first(full.plan.Invalid) {
+		warnings = append(warnings, "the guest will fail to apply a part of it: "+problem)
+	}
+	for _, what := range first(full.ignored) {
+		warnings = append(warnings, "cloud-init ignores "+what)
+	}
 	agent, err := parse(false)
-	warnings = append(warnings, first(agent.advice)...)
+	warnings = append(warnings, first(slices.Concat(full.advice, agent.advice))...)
 	if hasCloudInit || errors.Is(err, errTooLarge) {
 		return warnings
 	}

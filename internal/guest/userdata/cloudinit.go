@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 )
 
@@ -15,6 +16,11 @@ type CloudInit struct {
 	// Opaque is true if the user data contains parts that only cloud-init can read, such as a template.
 	// The rest of the plan is then empty, and comes from [ParseRendered] after cloud-init's first stage.
 	Opaque bool
+	// Files is not nil if cloud-init would do nothing but write these files, which the agent can do much faster.
+	Files []File
+
+	unread map[string]string // see parser.unread
+	parts  int
 }
 
 // agentKeys are applied by the agent even if the image has cloud-init, which reduces exit codes to 1
@@ -24,13 +30,18 @@ var agentKeys = []string{"bootcmd", "runcmd", "final_message", "power_state"}
 // ParseForCloudInit is [Parse] for a guest with cloud-init. The plan contains only the commands,
 // scripts, final message and power state. Plan.CloudInit contains everything else.
 func ParseForCloudInit(data []byte) (*Plan, error) {
-	return (&parser{cloudInit: true}).parse(data)
+	p := &parser{cloudInit: true, unread: map[string]string{}}
+	plan, err := p.parse(data)
+	for _, what := range p.ignored {
+		p.unsupported("%s", what)
+	}
+	return plan, err
 }
 
 // ParseRendered returns the agent's part of opaque user data, from the cloud-config and the scripts
 // that cloud-init has produced. The keys of scripts are file names.
 func ParseRendered(config []byte, scripts map[string][]byte) (*Plan, error) {
-	plan, err := ParseForCloudInit(config)
+	plan, err := (&parser{cloudInit: true}).parse(config)
 	if err != nil {
 		return nil, err
 	}
@@ -56,28 +67,72 @@ type decodedPart struct {
 
 // delegate reads the agent's keys, and leaves the others to cloud-init.
 func (p *parser) delegate() error {
-	needed := p.opaque
+	var own, others []entry
 	if p.config != nil {
-		own := &mapping{}
 		for _, e := range p.config.entries {
 			if slices.Contains(agentKeys, e.key) {
-				own.set(e, false)
+				own = append(own, e)
 			} else {
-				needed = true
+				others = append(others, e)
 				p.reportUnknownKeys(e)
 			}
 		}
-		p.config = own
 	}
+	plan := &p.plan
 	if p.opaque {
-		p.plan.Scripts = nil
-	} else if err := p.cloudConfig(); err != nil {
-		return err
+		plan.Scripts, own = nil, nil
 	}
-	if needed {
-		p.plan.CloudInit = &CloudInit{UserData: p.encodeParts(), Opaque: p.opaque}
+	for _, e := range own { // in cloud-init, an invalid value fails only its own module
+		p.config = &mapping{entries: []entry{e}}
+		if err := p.skip(p.cloudConfig()); err != nil {
+			return err
+		}
+	}
+	configuresCloudInit := slices.ContainsFunc(plan.BootCommands, func(c Command) bool { return cloudInitPath.MatchString(c.Text) })
+	if p.opaque || len(others) > 0 || configuresCloudInit {
+		plan.CloudInit = &CloudInit{UserData: p.encodeParts(), Opaque: p.opaque, unread: p.unread, parts: len(p.decoded)}
+		if !p.opaque && !configuresCloudInit {
+			plan.CloudInit.Files = p.plainFiles(others)
+		}
+	}
+	plan.QueriesCloudInit = slices.ContainsFunc(p.decoded, func(part decodedPart) bool { return statusCommand.Match(part.text) })
+	if plan.CloudInit != nil || len(plan.Scripts)+len(plan.BootCommands) > 0 || plan.Power != nil || plan.FinalMessage != "" {
+		return nil
+	}
+	if len(plan.Invalid) > 0 {
+		return unusable("%s", plan.Invalid[0])
+	}
+	if len(p.decoded) == 0 && len(p.ignored) > 0 {
+		return unusable("none of its parts has a known type: begin each part with #! or #cloud-config")
 	}
 	return nil
+}
+
+var (
+	// cloudInitPath matches the paths of files that cloud-init's modules read.
+	cloudInitPath = regexp.MustCompile(`/var/lib/cloud/scripts|/etc/cloud/|/etc/skel/`)
+	statusCommand = regexp.MustCompile(`cloud-init[\s,"']+status`)
+)
+
+// plainFiles returns the files of write_files if that is the only key for cloud-init, and if the agent certainly
+// writes them as cloud-init would. Otherwise it returns nil.
+func (p *parser) plainFiles(keys []entry) []File {
+	configs := slices.DeleteFunc(slices.Clone(p.decoded), func(part decodedPart) bool { return part.mime == shellScript })
+	if len(keys) != 1 || keys[0].key != "write_files" || len(configs) != 1 {
+		return nil
+	}
+	trial := &parser{budget: p.budget}
+	if trial.files(keys[0].value, keys[0].key) != nil || len(trial.plan.Unsupported)+len(trial.advice) > 0 {
+		return nil
+	}
+	for i := range trial.plan.Files {
+		file := &trial.plan.Files[i]
+		if !slices.Contains([]string{"", "root:root"}, file.Owner) || cloudInitPath.MatchString(file.Path) {
+			return nil
+		}
+		file.Owner = "root:root"
+	}
+	return trial.plan.Files
 }
 
 // reportUnknownKeys reports the keys that cloud-init ignores. It leaves the values to cloud-init.

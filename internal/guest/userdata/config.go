@@ -104,11 +104,11 @@ func (p *parser) commands(node *yaml.Node, path string) ([]Command, error) {
 			all = append(all, Command{item.Line, line})
 			continue
 		}
-		args, err := texts(item, at)
-		if err != nil {
-			return nil, err
-		}
+		args := make([]string, len(item.Content))
 		for i := range args {
+			if args[i], err = p.argument(item.Content[i], at); err != nil {
+				return nil, err
+			}
 			if err := p.budget.spend(3*strings.Count(args[i], "'"), 0); err != nil { // what quoting adds
 				return nil, unusable("%s, line %d: %w", at, item.Line, err)
 			}

@@ -86,7 +86,8 @@ func (p *parser) merge(text []byte) error {
 	if err := p.budget.admitYAML(text); err != nil {
 		return err
 	}
-	decoder := yaml.NewDecoder(bytes.NewReader(text))
+	// cloud-init reads every version as 1.1, and the decoder accepts no other.
+	decoder := yaml.NewDecoder(bytes.NewReader(versionDirective.ReplaceAll(text, []byte("${1}%YAML 1.1"))))
 	var document yaml.Node
 	if err := decoder.Decode(&document); errors.Is(err, io.EOF) {
 		return nil // comments alone
@@ -94,7 +95,7 @@ func (p *parser) merge(text []byte) error {
 		if strings.Contains(err.Error(), "unknown anchor") { // this error quotes the value
 			return unusable("#cloud-config: an alias refers to an unknown anchor: quote values that begin with *")
 		}
-		return unusable("#cloud-config: %w", err) // it names the line, and no text
+		return p.leaveUnread(unusable("#cloud-config: %w", err)) // it names the line, and no text
 	}
 	if err := decoder.Decode(&yaml.Node{}); !errors.Is(err, io.EOF) {
 		return unusable("#cloud-config: found more than one YAML document, or invalid YAML after the first")
@@ -105,6 +106,9 @@ func (p *parser) merge(text []byte) error {
 	}
 	if err := p.budget.spendYAML(top, 0); err != nil {
 		return err
+	}
+	if p.cloudInit {
+		p.dropDuplicates(top)
 	}
 	config, err := toMapping(top, 0)
 	if err != nil {
@@ -131,6 +135,8 @@ func (p *parser) merge(text []byte) error {
 	}
 	return nil
 }
+
+var versionDirective = regexp.MustCompile(`\A((?:[ \t]*(?:#.*)?\n)*)%YAML[ \t]+1\.\d+`)
 
 var (
 	appendRule  = regexp.MustCompile(`list\([^)]*append`)

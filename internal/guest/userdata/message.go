@@ -70,10 +70,16 @@ func (p *parser) body(headers textproto.MIMEHeader, body io.Reader) error {
 	}
 	number := p.parts + 1
 	kind, parameters, err := mime.ParseMediaType(headers.Get("Content-Type"))
-	if err != nil && headers.Get("Content-Type") != "" && !errors.Is(err, mime.ErrInvalidMediaParameter) {
+	if err != nil && !p.cloudInit && headers.Get("Content-Type") != "" && !errors.Is(err, mime.ErrInvalidMediaParameter) {
 		return unusable("the Content-Type of part %d cannot be parsed", number)
 	}
+	if p.cloudInit && !strings.Contains(kind, "/") { // cloud-init reads an invalid type as text/plain
+		kind = ""
+	}
 	if strings.HasPrefix(kind, "multipart/") {
+		if p.cloudInit {
+			body = closed(body, parameters["boundary"])
+		}
 		return p.multipart(multipart.NewReader(body, parameters["boundary"]))
 	}
 	switch encoding := strings.ToLower(headers.Get("Content-Transfer-Encoding")); encoding {
@@ -83,16 +89,18 @@ func (p *parser) body(headers textproto.MIMEHeader, body io.Reader) error {
 	case "quoted-printable":
 		body = quotedprintable.NewReader(body)
 	default:
-		return unusable("the Content-Transfer-Encoding of part %d is unknown", number)
+		if !p.cloudInit {
+			return unusable("the Content-Transfer-Encoding of part %d is unknown", number)
+		}
 	}
 	content, err := p.budget.readAll(body)
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		return errCutOff
-	}
-	if err != nil {
-		return unusable("part %d cannot be read: %w", number, err)
+		return p.skip(errCutOff)
 	}
 	p.parts = number
+	if err != nil {
+		return p.skip(unusable("part %d cannot be read: %w", number, err))
+	}
 	name := fmt.Sprintf("part-%03d", number)
 	if _, disposition, err := mime.ParseMediaType(headers.Get("Content-Disposition")); err == nil && disposition["filename"] != "" {
 		name = safeName(disposition["filename"])

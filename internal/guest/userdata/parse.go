@@ -69,6 +69,9 @@ type parser struct {
 	cloudInit bool // the guest has it
 	opaque    bool // see CloudInit.Opaque
 	decoded   []decodedPart
+	ignored   []string // by cloud-init, without an error
+	// unread maps the names of parts to their syntax errors. It is nil unless cloud-init will read the user data.
+	unread map[string]string
 }
 
 func (p *parser) parse(data []byte) (*Plan, error) {
@@ -102,12 +105,28 @@ func (p *parser) part(data []byte, mime, name string) error {
 	if isMessage(text) {
 		return p.message(text)
 	}
+	before := len(p.decoded)
+	if err = p.content(text, mime, name); err != nil {
+		p.decoded = p.decoded[:before]
+	}
+	return p.skipPart(name, err)
+}
+
+// content reads a decoded part that contains no other parts.
+func (p *parser) content(text []byte, mime, name string) error {
 	if slices.Contains(once, mime) {
 		mime = shellScript
+	}
+	if actual, err := kindOf(text, ""); p.cloudInit && mime == shellScript && err == nil { // cloud-init distrusts this type
+		mime = actual.mime
 	}
 	k, err := kindOf(text, mime)
 	if err != nil && p.opaque && mime != "" { // a part handler can define more types
 		k, err = kind{mime: mime}, nil
+	}
+	if p.cloudInit && p.depth > 0 && (err != nil || k.mime == "" || k.mime == upstartJob) {
+		p.ignore("the part %s with its unknown type", name)
+		return nil //nolint:nilerr // cloud-init only warns about such a part
 	}
 	if err != nil {
 		return err

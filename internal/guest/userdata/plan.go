@@ -35,6 +35,11 @@ type Plan struct {
 
 	// Unsupported names what is left out.
 	Unsupported []string
+	// Invalid describes the parts and keys that cannot be used. They fail the user data, but the rest is applied.
+	// A guest without cloud-init rejects such user data instead.
+	Invalid []string
+	// QueriesCloudInit is true if the user data runs `cloud-init status`, and would wait for itself.
+	QueriesCloudInit bool
 }
 
 // Command is an item of bootcmd or runcmd. All of one kind are lines of one shell script.

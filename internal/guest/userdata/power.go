@@ -13,6 +13,9 @@ const maxDelay = 7 * 24 * 60
 
 // power reads power_state: how the guest ends after all else.
 func (p *parser) power(node *yaml.Node, path string) error {
+	if node.Tag == "!!null" {
+		return nil
+	}
 	m, err := toMapping(node, 0)
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package userdata
 
 import (
+	"cmp"
 	"regexp"
 	"strings"
 
@@ -12,6 +13,9 @@ var accountName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]*$`)
 
 // users reads the users: names, or mappings. The default one is root here.
 func (p *parser) users(node *yaml.Node, path string) error {
+	if m, err := toMapping(node, 0); err == nil && m.get("name") == nil {
+		return p.usersByName(m, path)
+	}
 	list, err := items(node, path, true)
 	if err != nil {
 		return err
@@ -31,14 +35,34 @@ func (p *parser) users(node *yaml.Node, path string) error {
 			}
 			continue
 		}
-		if err := p.userOf(item, at); err != nil {
+		if err := p.userOf(item, at, ""); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (p *parser) userOf(item *yaml.Node, at string) error {
+// usersByName reads the form in which each key is a name, and its value has the settings or is true.
+func (p *parser) usersByName(m *mapping, path string) error {
+	for i, e := range m.entries {
+		at := indexed(path, i)
+		var err error
+		if e.value.Kind == yaml.MappingNode {
+			err = p.userOf(e.value, at, e.key)
+		} else if wanted, invalid := boolean(e.value, at); invalid != nil {
+			err = invalid
+		} else if wanted {
+			err = p.user(User{Name: e.key}, at, e.value)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// userOf reads the settings of a user. name overrides the name in the settings, unless it is empty.
+func (p *parser) userOf(item *yaml.Node, at, name string) error {
 	m, err := toMapping(item, 0)
 	if err != nil {
 		return err
@@ -66,7 +90,7 @@ func (p *parser) userOf(item *yaml.Node, at string) error {
 	}); err != nil {
 		return err
 	}
-	u.Unlocked = !locked
+	u.Name, u.Unlocked = cmp.Or(name, u.Name), !locked
 	return p.user(u, at, item)
 }
 

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
@@ -36,13 +37,19 @@ func TestTheClockIsCorrectedAfterAPause(t *testing.T) {
 	dir := smallDisk(t, "256m")
 	r, p := rent(t, dir, "web", workload(t)), start(t, dir)
 	g := run(t, p, r.Deployment, 1, v1alpha1.GuestRunning)
+	checkClockAfterPause(t, dir, p, r, &g)
+}
+
+// checkClockAfterPause pauses a machine by filling the file system at dir.
+func checkClockAfterPause(t *testing.T, dir string, p *local.Provider, r *rented, g *provider.Guest) {
+	t.Helper()
 	filler := filepath.Join(dir, "filler")
 	if err := exec.CommandContext(t.Context(), "dd", "if=/dev/zero", "of="+filler, "bs=1M").Run(); err == nil {
 		t.Fatal("the disk is not full")
 	}
 	written := make(chan error, 1)
 	go func() {
-		_, err := r.shell(&g, "busybox dd if=/dev/urandom of=/root/file bs=1M count=4 conv=fsync")
+		_, err := r.shell(g, "$(command -v busybox) dd if=/dev/urandom of=/root/file bs=1M count=4 conv=fsync")
 		written <- err
 	}()
 	r.await(p, "a pause", func(g *provider.Guest) bool { return g.Reason == provider.CodeHostDiskFull })
@@ -52,7 +59,7 @@ func TestTheClockIsCorrectedAfterAPause(t *testing.T) {
 
 	testwait.Until(t, "the correction of the clock", func() error {
 		before := time.Now()
-		output, err := r.shell(&g, "busybox date +%s")
+		output, err := r.shell(g, "$(command -v busybox) date +%s")
 		must(t, err)
 		seconds, err := strconv.ParseInt(strings.TrimSpace(output), 10, 64)
 		must(t, err)

@@ -98,7 +98,7 @@ func TestDebianFromAPoolKeepsItsIdentity(t *testing.T) {
 	image := bin(t, "machine/cloud.qcow2")
 	checkHandOver(t, v1alpha1.Workload{Image: "file://" + image + "#sha256=" + digest(t, "sha256", image)},
 		"systemd-run python3 -m http.server --directory /root 8080",
-		"cloud-init status --wait > /dev/null; hostname && ls /var/lib/cloud/instances && cat /etc/ssh/ssh_host_*.pub")
+		"cloud-init status --wait > /dev/null; test -e /var/lib/systemd/linger/root && hostname && ls /var/lib/cloud/instances && cat /etc/ssh/ssh_host_*.pub")
 }
 
 func TestOtherLimitsReplaceAPooledMachine(t *testing.T) {

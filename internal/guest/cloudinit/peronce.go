@@ -1,0 +1,33 @@
+package cloudinit
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+)
+
+const (
+	perOnceDir = cloudDir + "/scripts/per-once"
+	// perOnceDoneDir receives the scripts that have already run.
+	perOnceDoneDir = perOnceDir + ".done"
+)
+
+// RenewPerOnce lets cloud-init run the scripts that the user data adds to its per-once directory. The first boot
+// has already marked that module as done. The scripts that ran then are moved away, so that they do not run twice.
+func RenewPerOnce() error {
+	marks, _ := filepath.Glob(cloudDir + "/sem/config_scripts?per?once.once") // the pattern is valid
+	if len(marks) == 0 {
+		return nil
+	}
+	scripts, _ := filepath.Glob(perOnceDir + "/*")
+	for _, script := range scripts {
+		if err := errors.Join(os.MkdirAll(perOnceDoneDir, 0o700), os.Rename(script, filepath.Join(perOnceDoneDir, filepath.Base(script)))); err != nil {
+			return err
+		}
+	}
+	var errs []error
+	for _, mark := range marks {
+		errs = append(errs, os.Remove(mark))
+	}
+	return errors.Join(errs...)
+}

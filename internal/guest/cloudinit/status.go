@@ -1,0 +1,114 @@
+package cloudinit
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"socialweb.computer/infra-apiserver/internal/guest/atomicfile"
+)
+
+// `cloud-init status` reports "running" as long as status.json exists in runDir and result.json does not. Both
+// are relative links to cloudDir. The boot's run and the agent's run each create the result before the user data
+// has finished, and removing it afterwards would race with a waiting reader. HoldStatus therefore moves runDir
+// below heldRoot, where the same relative links find the status but no result.
+const (
+	heldRoot   = runDir + ".held"
+	heldRunDir = heldRoot + runDir
+	statusFile = cloudDir + "/data/status.json"
+	resultFile = cloudDir + "/data/result.json"
+)
+
+// failureMessage is readable by all users, so it quotes nothing.
+const failureMessage = "the user data failed: run infra-guest status and infra-guest log"
+
+func statusHeld() bool {
+	target, _ := os.Readlink(runDir) // it fails for a directory
+	return target == heldRunDir
+}
+
+// swapRunDir exchanges the directory and the link atomically, because cloud-init may be running.
+func swapRunDir() error {
+	return unix.Renameat2(unix.AT_FDCWD, runDir, unix.AT_FDCWD, heldRunDir, unix.RENAME_EXCHANGE)
+}
+
+// HoldStatus makes `cloud-init status` report "running" until [ReleaseStatus] is called or the guest restarts.
+func HoldStatus() error {
+	if _, err := os.Stat(runDir); err != nil || statusHeld() {
+		return nil //nolint:nilerr // cloud-init has not run in this boot
+	}
+	if err := os.RemoveAll(heldRoot); err != nil {
+		return err
+	}
+	for link, target := range map[string]string{heldRoot + statusFile: statusFile, heldRunDir: heldRunDir} {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(link), 0o755), os.Symlink(target, link)); err != nil { //nolint:gosec // every user can read the status
+			return err
+		}
+	}
+	return swapRunDir()
+}
+
+// ReleaseStatus makes `cloud-init status` report cloud-init's own result again.
+func ReleaseStatus() error {
+	if !statusHeld() {
+		return nil
+	}
+	if err := swapRunDir(); err != nil {
+		return err
+	}
+	return errors.Join(os.RemoveAll(heldRoot), restoreCloudID())
+}
+
+// restoreCloudID recreates the file to which the link cloud-id leads. While the status is held, cloud-init's first
+// stage deletes that file, because it takes the file's resolved path for that of another cloud.
+func restoreCloudID() error {
+	const link = runDir + "/cloud-id"
+	target, _ := os.Readlink(link) // older versions have no link
+	id, found := strings.CutPrefix(target, link+"-")
+	if _, err := os.Stat(link); !found || err == nil {
+		return nil
+	}
+	return os.WriteFile(target, []byte(id+"\n"), 0o644) //nolint:gosec // every user can read it
+}
+
+// RecordResult makes `cloud-init status` report whether the user data failed, including the parts that the
+// agent runs.
+func RecordResult(failed bool) error {
+	data, err := os.ReadFile(statusFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	var status map[string]map[string]any
+	if err := errors.Join(err, json.Unmarshal(data, &status)); err != nil {
+		return err
+	}
+	final, _ := status["v1"][Stages[len(Stages)-1].Name].(map[string]any)
+	messages, _ := final["errors"].([]any)
+	at := slices.IndexFunc(messages, func(m any) bool { return m == failureMessage })
+	switch {
+	case final == nil || failed == (at >= 0):
+		return nil
+	case failed:
+		final["errors"] = append(messages, failureMessage)
+	default: // an earlier configuration failed
+		final["errors"] = slices.Delete(messages, at, at+1)
+	}
+	if data, err = json.Marshal(status); err != nil {
+		return err
+	}
+	if err := atomicfile.Write(statusFile, data, 0o644); err != nil {
+		return err
+	}
+	link := filepath.Join(runDir, filepath.Base(resultFile))
+	if _, err := os.Lstat(link); err == nil || !failed {
+		return nil
+	}
+	// The final stage did not run, so a reader would wait forever.
+	return errors.Join(atomicfile.Write(resultFile, []byte(`{"v1": {"errors": ["`+failureMessage+`"]}}`), 0o644), os.Symlink(resultFile, link))
+}

@@ -1,0 +1,145 @@
+package userdata
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// This file contains the rules by which a guest with cloud-init accepts whatever cloud-init would run.
+
+// skip records an error that makes only one part or one key unusable, because cloud-init would still run the
+// others. It returns the error if the user data must be rejected.
+func (p *parser) skip(err error) error {
+	if err == nil || !p.cloudInit || errors.Is(err, errTooLarge) || errors.Is(err, errTooManyNodes) {
+		return err
+	}
+	if len(p.plan.Invalid) < maxUnsupported {
+		p.plan.Invalid = append(p.plan.Invalid, reason(err))
+	}
+	return nil
+}
+
+// skipPart is skip for the content of a MIME part.
+func (p *parser) skipPart(name string, err error) error {
+	if err == nil || !p.cloudInit || p.depth == 0 {
+		return err
+	}
+	if errors.Is(err, errTooLarge) || errors.Is(err, errTooManyNodes) {
+		return err
+	}
+	return p.skip(unusable("%s: %s", name, reason(err)))
+}
+
+// leaveUnread lets cloud-init judge the syntax of the current part, because its YAML parser accepts more than ours,
+// such as the escape \/ or a block that begins with a tab. It returns the error if cloud-init is not going to run.
+func (p *parser) leaveUnread(err error) error {
+	if p.unread == nil {
+		return err
+	}
+	part := &p.decoded[len(p.decoded)-1]
+	problem := reason(err)
+	if p.depth > 0 {
+		problem = part.name + ": " + problem
+	}
+	part.name = fmt.Sprintf("unread-%04d", len(p.decoded))
+	p.opaque, p.unread[part.name] = true, problem
+	return nil
+}
+
+// Rejected describes the parts that neither the agent nor cloud-init could parse. config is the cloud-config that
+// cloud-init has produced, whose comments list the merged parts. The error is not nil if no other part exists.
+func (c *CloudInit) Rejected(config []byte) (problems []string, err error) {
+	for _, name := range slices.Sorted(maps.Keys(c.unread)) {
+		if !bytes.Contains(config, []byte("\n# "+name+"\n")) {
+			problems = append(problems, c.unread[name])
+		}
+	}
+	if len(problems) > 0 && len(problems) == c.parts {
+		return nil, unusable("%s", problems[0])
+	}
+	return problems, nil
+}
+
+// ignore records something that cloud-init leaves out without failing.
+func (p *parser) ignore(format string, args ...any) {
+	if len(p.ignored) < maxUnsupported {
+		p.ignored = append(p.ignored, fmt.Sprintf(format, args...))
+	}
+}
+
+// dropDuplicates keeps only the last value of each key, as cloud-init does. The node's size must have been checked.
+func (p *parser) dropDuplicates(node *yaml.Node) {
+	for _, child := range node.Content {
+		p.dropDuplicates(child)
+	}
+	if node.Kind != yaml.MappingNode {
+		return
+	}
+	last := map[string]*yaml.Node{}
+	for pair := range slices.Chunk(node.Content, 2) {
+		last[resolve(pair[0]).Value] = pair[0]
+	}
+	var kept []*yaml.Node
+	for pair := range slices.Chunk(node.Content, 2) {
+		if key := resolve(pair[0]); key.Kind == yaml.ScalarNode && key.Tag != "!!merge" && last[key.Value] != pair[0] {
+			p.ignore("the key in line %d that line %d repeats", pair[0].Line, last[key.Value].Line)
+			continue
+		}
+		kept = append(kept, pair...)
+	}
+	node.Content = kept
+}
+
+// closed appends the closing boundary that a multipart body may lack. It has no effect on a complete body.
+func closed(body io.Reader, boundary string) io.Reader {
+	return io.MultiReader(body, strings.NewReader("\n\n--"+boundary+"--\n"))
+}
+
+// argument returns one argument of a command. YAML reads an unquoted {} or [a] as a collection, which cloud-init
+// passes to the program in Python's notation.
+func (p *parser) argument(node *yaml.Node, path string) (string, error) {
+	node = resolve(node)
+	if node.Kind == yaml.ScalarNode || len(node.Content) > 0 && !p.cloudInit {
+		return text(node, path)
+	}
+	if len(node.Content) > 0 {
+		p.advise("%s, line %d: an argument is a mapping or a list: quote it", path, node.Line)
+	}
+	var b bytes.Buffer
+	writePython(&b, node)
+	return b.String(), nil
+}
+
+func writePython(b *bytes.Buffer, node *yaml.Node) {
+	node = resolve(node)
+	switch {
+	case node.Kind != yaml.ScalarNode:
+		brackets := "[]"
+		if node.Kind == yaml.MappingNode {
+			brackets = "{}"
+		}
+		b.WriteByte(brackets[0])
+		for i, child := range node.Content {
+			if node.Kind == yaml.MappingNode && i%2 == 1 {
+				b.WriteString(": ")
+			} else if i > 0 {
+				b.WriteString(", ")
+			}
+			writePython(b, child)
+		}
+		b.WriteByte(brackets[1])
+	case node.Tag == "!!null":
+		b.WriteString("None")
+	case node.Tag == "!!int" || node.Tag == "!!float":
+		b.WriteString(node.Value)
+	default:
+		b.WriteString("'" + node.Value + "'")
+	}
+}
