@@ -23,6 +23,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/cmd/dev"
 	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
@@ -53,52 +54,100 @@ func BenchmarkMachines(b *testing.B) {
 	require.NoError(b, err)
 	for _, c := range []struct {
 		name    string
-		measure func(*testing.B) measure.Row
-	}{{"WarmPool", warmPoolRow}, {"Network", networkRow}} {
+		measure func(*testing.B) []measure.Row
+	}{{"WarmPool", warmPoolRows}, {"Network", func(b *testing.B) []measure.Row { b.Helper(); return []measure.Row{networkRow(b)} }}} {
 		b.Run(c.name, func(b *testing.B) {
-			row := c.measure(b)
-			row.Log(b)
-			machineRows = append(machineRows, row)
+			for _, row := range c.measure(b) {
+				row.Log(b)
+				machineRows = append(machineRows, row)
+			}
 		})
 	}
 }
 
-// warmPoolRow boots Debian once for each side.
-func warmPoolRow(b *testing.B) measure.Row {
-	b.Helper()
-	path, dir := machineImage(b, "cloud.qcow2"), b.TempDir()
-	cold := bootDebian(b, path)
+// poolSamples is the number of pooled machines. Each takes one boot, and serves one sample of every row.
+const poolSamples = 3
 
+// cloudConfigs are applied in this order. The agent writes plain files itself, and a user requires cloud-init.
+var cloudConfigs = []struct{ what, userData string }{
+	{"one `write_files` entry and `runcmd`", "#cloud-config\nwrite_files: [{path: /etc/app.conf, content: hello}]\nruncmd: [grep hello /etc/app.conf]\n"},
+	{"one user, which cloud-init creates", "#cloud-config\nusers: [{name: app}]\nruncmd: [id app]\n"},
+}
+
+// warmPoolRows compares one cold boot of Debian with requests for pooled machines.
+func warmPoolRows(b *testing.B) []measure.Row {
+	b.Helper()
+	path := machineImage(b, "cloud.qcow2")
+	cold := bootDebian(b, path)
+	two := startWarmPool(b, path)
+
+	var reachable, shell measure.Times
+	configured := make([]measure.Times, len(cloudConfigs))
+	for i := range poolSamples {
+		begin := time.Now()
+		login, err := two.requester.requestLogin(b.Context(), fmt.Sprint("warm-", i))
+		require.NoError(b, err)
+		reachable = append(reachable, time.Since(begin))
+		require.NoError(b, runAsRoot(login.Endpoint, login.Signer, "true", testwait.Patience))
+		shell = append(shell, time.Since(begin))
+		require.NoError(b, two.requester.held(b.Context(), fmt.Sprint("warm-", i), 1))
+		for j, c := range cloudConfigs {
+			configured[j] = append(configured[j], shell[i]+applyUserData(b, login, c.what, c.userData))
+		}
+	}
+	_, err := two.hosting.ComputeOffers().Patch(b.Context(), "bench", types.MergePatchType, []byte(`{"spec":{"warmPool":null}}`), metav1.PatchOptions{})
+	require.NoError(b, err)
+
+	row := func(what string, times measure.Times, goal, where string) measure.Row {
+		return measure.Row{
+			What: what, Ours: measure.Round(times.Median()).String(), Theirs: "a cold boot under bare QEMU: " + measure.Round(cold).String(),
+			Ratio: times.Median().Seconds() / cold.Seconds(), Goal: goal, Where: fmt.Sprintf("%s; the samples range from %s to %s", where, measure.Round(times.At(0)), measure.Round(times.At(1))),
+		}
+	}
+	rows := []measure.Row{row("Request to shell for a Debian machine from a warm pool, between two installations", shell, "≤ 0.03",
+		fmt.Sprintf("%s for the market and the hand-over, and the rest for the login to OpenSSH", measure.Round(reachable.Median())))}
+	for j, c := range cloudConfigs {
+		rows = append(rows, row("The same, plus the time to apply a cloud-config with "+c.what, configured[j], "—", "The cloud-config is sent after the login"))
+	}
+	return rows
+}
+
+// startWarmPool returns when an offer's pool is full. The offer has no capacity for a refill, whose boot would
+// slow down the next sample.
+func startWarmPool(b *testing.B, path string) *twoInstallations {
+	b.Helper()
+	dir := b.TempDir()
 	image, err := dev.PinImage(path)
 	require.NoError(b, err)
 	startMachines(b, dir) // Its cleanup stops the machines that the controller leaves behind.
 	two := startTwoInstallations(b, &hosting.ComputeOfferSpec{
-		Provider: qemu.Name, Images: []hosting.OfferedImage{image}, WarmPool: []hosting.WarmGuests{{Guests: 1}},
+		Provider: qemu.Name, Images: []hosting.OfferedImage{image}, WarmPool: []hosting.WarmGuests{{Guests: poolSamples}},
+		Capacity: &hosting.OfferedCapacity{Guests: new(int32(poolSamples))},
 	}, func(string) []string { return []string{"--qemu-guests-dir", dir} })
-	offers := two.hosting.ComputeOffers()
-	testwait.Within(b, bootTimeout, "the warm pool", func() error {
+	testwait.Within(b, poolSamples*bootTimeout, "the warm pool", func() error {
 		time.Sleep(idlePeriod) // Frequent polling would slow down the boot.
-		o, err := offers.Get(b.Context(), "bench", metav1.GetOptions{})
+		o, err := two.hosting.ComputeOffers().Get(b.Context(), "bench", metav1.GetOptions{})
 		if err == nil && !meta.IsStatusConditionTrue(o.Status.Conditions, hosting.ConditionWarmPoolReady) {
 			err = fmt.Errorf("conditions: %+v", o.Status.Conditions)
 		}
 		return err
 	})
+	return two
+}
 
+// applyUserData sends user data as the requester does, and returns how long it takes to finish.
+func applyUserData(b *testing.B, login client.Config, id, userData string) time.Duration {
+	b.Helper()
 	begin := time.Now()
-	login, err := two.requester.requestLogin(b.Context(), "warm")
+	g, err := client.Dial(b.Context(), login)
 	require.NoError(b, err)
-	reachable := time.Since(begin)
-	require.NoError(b, runAsRoot(login.Endpoint, login.Signer, "true", testwait.Patience))
-	warm := time.Since(begin)
-
-	_, err = offers.Patch(b.Context(), "bench", types.MergePatchType, []byte(`{"spec":{"warmPool":null}}`), metav1.PatchOptions{})
-	require.NoError(b, errors.Join(err, two.requester.remove(b.Context(), "warm")))
-	return measure.Row{
-		What: "Request to shell for a Debian machine from a warm pool, between two installations", Ours: measure.Round(warm).String(),
-		Theirs: "a cold boot under bare QEMU: " + measure.Round(cold).String(), Ratio: warm.Seconds() / cold.Seconds(), Goal: "≤ 0.1",
-		Where: fmt.Sprintf("%s for the market and the hand-over, and %s for the login to OpenSSH", measure.Round(reachable), measure.Round(warm-reachable)),
-	}
+	defer g.Close() //nolint:errcheck // the status has the result
+	_, err = g.Configure(b.Context(), guest.Configuration{InstanceID: id, UserData: userData})
+	require.NoError(b, err)
+	status, err := g.Wait(b.Context())
+	require.NoError(b, err)
+	require.Equal(b, guest.Done, status.Phase, status.Message)
+	return time.Since(begin)
 }
 
 // bootDebian returns how long bare QEMU takes from its start to the first login. The machine has the default
@@ -326,7 +375,8 @@ func machinesSection() *measure.Section {
 	}
 	return &measure.Section{
 		Title: measure.Machines, Rows: machineRows,
-		Intro: fmt.Sprintf("Measured on %s:\nthe `qemu` provider against bare QEMU. All machines %s. The row for the warm pool has one sample\n"+
-			"for each side, and ends with a command through the image's OpenSSH. It uses the installations of the previous section.", machine, how),
+		Intro: fmt.Sprintf("Measured on %s:\nthe `qemu` provider against bare QEMU. All machines %s. The rows for the warm pool compare the median\n"+
+			"of three machines with one cold boot without such a cloud-config. A shell is a command through the image's OpenSSH. Each cloud-config is\n"+
+			"sent to the same machine afterwards, and its time is added. The rows use the installations of the previous section.", machine, how),
 	}
 }
