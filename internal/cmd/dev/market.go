@@ -48,6 +48,15 @@ type Running struct {
 	Bidder    *bidder.Controller
 }
 
+// marketControllers runs a Market.
+type marketControllers struct {
+	Market
+	run     []func(context.Context) error
+	readies []<-chan struct{}
+	network *market.Network
+	ended   chan error
+}
+
 // startMarket runs the requester, the bidder and the hosting controller until end is called.
 func (g *marketControllers) startMarket(ctx context.Context, steps *Steps, server *rest.Config, p *pds, o *Options) (end func() error, err error) {
 	end = g.close
@@ -69,15 +78,6 @@ func (g *marketControllers) startMarket(ctx context.Context, steps *Steps, serve
 		return nil, errors.Join(err, end())
 	}
 	return end, nil
-}
-
-// marketControllers runs a Market.
-type marketControllers struct {
-	Market
-	run     []func(context.Context) error
-	readies []<-chan struct{}
-	network *market.Network
-	ended   chan error
 }
 
 func (g *marketControllers) configure(ctx context.Context, server *rest.Config, p *pds, o *Options) error {

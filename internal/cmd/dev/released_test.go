@@ -18,7 +18,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/dynamic"
 
-	"socialweb.computer/infra-apiserver/internal/cmd/dev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 )
 
@@ -93,9 +92,6 @@ func wantObject(t *testing.T, client dynamic.Interface, was *unstructured.Unstru
 	}
 	if was.GetKind() == "AtprotoRepo" { // the PDS of a dev server may have another port each time
 		unstructured.RemoveNestedField(was.Object, "spec", "pds")
-		if was.GetName() == dev.RepoName { // the server migrates only the AtprotoRepos that it manages
-			was.Object["spec"].(map[string]any)["eventSource"] = "Auto"
-		}
 	}
 	for _, path := range [][]string{
 		{"metadata", "uid"}, {"metadata", "labels"}, {"metadata", "finalizers"}, {"spec"},

@@ -64,9 +64,6 @@ func seedRepo(ctx context.Context, repos typed.AtprotoRepoInterface, want *v1alp
 			return fmt.Errorf("AtprotoRepo %s uses account %s, not %s: the data directory or database belongs to another account", want.Name, r.Spec.DID, want.Spec.DID)
 		}
 		was := r.Spec
-		if r.Spec.EventSource == v1alpha1.EventSourceFirehose { // the default of earlier releases
-			r.Spec.EventSource = v1alpha1.EventSourceAuto
-		}
 		if configure(&r.Spec); r.Spec == was {
 			return nil
 		}

@@ -30,6 +30,10 @@ func (o *Options) allowPrivate() bool { return o.Service == nil || o.Service.All
 // configureRepo sets the fields of the AtprotoRepo that follow the options. A service that only offers guests
 // neither serves nor runs the account's deployments, which another installation may do.
 func (o *Options) configureRepo(p *pds, spec *v1alpha1.AtprotoRepoSpec) {
+	// Firehose was the default of earlier releases. It can stay for the embedded PDS, which has no strangers.
+	if spec.EventSource == v1alpha1.EventSourceFirehose && (o.Service != nil || o.PDS != "") {
+		spec.EventSource = v1alpha1.EventSourceAuto
+	}
 	if o.Service == nil {
 		spec.PDS = p.URL
 		return
