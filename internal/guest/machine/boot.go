@@ -88,7 +88,13 @@ func mountDisk() error {
 	if err := os.MkdirAll(root, 0o755); err != nil { //nolint:gosec // as in any system
 		return err
 	}
-	return unix.Mount(device, root, "ext4", 0, "")
+	if err := unix.Mount(device, root, "ext4", 0, ""); err != nil {
+		return err
+	}
+	if err := growFileSystem(device, root); err != nil { // The machine can run with the previous size.
+		fmt.Fprintln(os.Stderr, "infra-guest: failed to grow the file system:", err)
+	}
+	return nil
 }
 
 // install the agent and its seed anew: they may be others than at the last start.

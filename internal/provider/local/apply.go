@@ -68,7 +68,7 @@ func (p *Provider) ensure(ctx context.Context, at deploymentDir, planned *provid
 		return err // A lost disk is not recreated.
 	}
 	if l.Plan.Power.Off() {
-		if err := g.stop(p.stopTimeout()); err != nil || l.KeptDisk == "" {
+		if err := g.powerOff(p.stopTimeout()); err != nil || l.KeptDisk == "" {
 			return err
 		}
 		return p.choosePortsOrEvict(ctx, g, planned) // An undeleted guest is handed over without being started.
@@ -109,8 +109,13 @@ func (p *Provider) run(at deploymentDir, g *guest, told *Guest) error {
 	if err != nil {
 		return err
 	}
-	// The guest reads the seed only when it starts. It stops first, so that no crash leaves it running with an old seed.
 	running := g.running()
+	if running == nil || len(files) > 0 {
+		if err := p.checkStart(); err != nil {
+			return err
+		}
+	}
+	// The guest reads the seed only when it starts. It stops first, so that no crash leaves it running with an old seed.
 	if running != nil && len(files) > 0 {
 		if err := running.end(p.stopTimeout()); err != nil {
 			return err

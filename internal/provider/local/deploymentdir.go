@@ -91,14 +91,14 @@ func (p *Provider) withLedger(ctx context.Context, r provider.Ref, token int64, 
 	}
 	unlock, err := at.lock(ctx)
 	if err != nil {
-		return err
+		return p.diagnose(err)
 	}
 	defer unlock()
 	l, err := at.admit(r, token)
 	if err != nil {
 		return err
 	}
-	return change(at, l)
+	return p.diagnose(change(at, l))
 }
 
 // lock creates the directory if necessary, and locks it against other controllers in this or any other process.

@@ -40,6 +40,8 @@ type record struct {
 	// provider.Steady.
 	StartedAt time.Time `json:"startedAt,omitzero"`
 	Short     int       `json:"short,omitempty"`
+	// Killed is true if a stop had to kill that process.
+	Killed bool `json:"killed,omitempty"`
 	// Boot is the ledger's boot that the process and any power-off belong to.
 	Boot int64 `json:"boot,omitempty"`
 	// End is the power-off of that boot, once consumePowerOff has moved it here.
@@ -181,7 +183,7 @@ func (g *guest) start(command []string, now time.Time) error {
 	} else {
 		g.record.Short = 0
 	}
-	g.record.Starting, g.record.StartedAt = true, now
+	g.record.Starting, g.record.StartedAt, g.record.Killed = true, now, false
 	if err := g.write(); err != nil {
 		return err
 	}

@@ -30,6 +30,8 @@ type Report struct {
 	Paused string
 	// BootProblem becomes provider.Guest.BootProblem.
 	BootProblem string
+	// PowerCut is true if the guest's last run ended because it did not shut down in time.
+	PowerCut bool
 	// Warning is what limits the isolation of this guest while it runs.
 	Warning provider.Warning
 }
@@ -55,10 +57,15 @@ func (p *Provider) inspect(at deploymentDir, o *provider.Observed) {
 	o.Warning = k.Warning()
 	for i := range o.Guests {
 		g := &o.Guests[i]
-		report := k.Inspect(filepath.Join(at.guests(), g.Name))
+		dir := filepath.Join(at.guests(), g.Name)
+		report := k.Inspect(dir)
+		p.noteReport(dir, report, false)
 		g.BootProblem = report.BootProblem
 		if report.Warning.Reason != "" && g.Phase == v1alpha1.GuestRunning && o.Warning == nil {
 			o.Warning = &report.Warning
+		}
+		if report.PowerCut && g.Phase == v1alpha1.GuestStopped && g.Reason == provider.ReasonStopped {
+			g.Reason = provider.ReasonPowerCut
 		}
 		if report.Paused != "" && g.Phase == v1alpha1.GuestRunning {
 			g.Phase = v1alpha1.GuestLost
@@ -69,19 +76,30 @@ func (p *Provider) inspect(at deploymentDir, o *provider.Observed) {
 	}
 }
 
+// noteReport records a guest's report, and reports whether it has changed since the last call that polled. An
+// observation can see a state that does not last until the next poll, so it counts as a change too.
+func (p *Provider) noteReport(dir string, report Report, polled bool) (changed bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	w := p.watches[dir]
+	if w == nil {
+		return false
+	}
+	changed = w.reportChanged || w.report != report
+	w.report, w.reportChanged = report, changed && !polled
+	return changed
+}
+
 // pollReports notifies the controllers when the report of a running guest changes, until the provider is closed.
 func (p *Provider) pollReports(k Inspector) {
-	var previous map[string]Report
 	wait.UntilWithContext(p.ctx, func(context.Context) {
 		p.mu.Lock()
 		dirs := slices.Collect(maps.Keys(p.watches))
 		p.mu.Unlock()
-		current := map[string]Report{}
 		for _, dir := range dirs {
-			if current[dir] = k.Inspect(dir); current[dir] != previous[dir] {
+			if p.noteReport(dir, k.Inspect(dir), true) {
 				p.tell(deploymentDir{dir: filepath.Dir(filepath.Dir(dir))})
 			}
 		}
-		previous = current
 	}, inspectInterval)
 }

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/utils/clock"
 
+	"socialweb.computer/infra-apiserver/internal/util/freespace"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
@@ -45,6 +46,8 @@ type Config struct {
 
 	// shortage replaces the function of the same name in tests.
 	shortage func(dir string) (int64, error)
+	// space replaces freespace.Of in tests.
+	space func(dir string) (freespace.Space, error)
 }
 
 // Provider runs guests as processes.
@@ -54,8 +57,9 @@ type Provider struct {
 	step   func(string)
 
 	// populated is set once the directory has been seen to contain deployments.
-	populated atomic.Bool
-	kept      keptCache
+	populated   atomic.Bool
+	kept        keptCache
+	failedCheck atomic.Pointer[failedCheck]
 
 	ctx  context.Context // controls the lifetime of the watches
 	stop context.CancelFunc
@@ -113,6 +117,9 @@ func NewWithKind(k Kind, c Config) (*Provider, error) {
 	}
 	if c.shortage == nil {
 		c.shortage = shortage
+	}
+	if c.space == nil {
+		c.space = freespace.Of
 	}
 	p := &Provider{config: c, kind: k, step: c.Step, watches: map[string]*watch{}, changed: map[int]func(string){}}
 	p.ctx, p.stop = context.WithCancel(context.Background())

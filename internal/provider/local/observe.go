@@ -82,6 +82,9 @@ func (p *Provider) look(ctx context.Context, at deploymentDir, l *provider.Ledge
 		if out.Phase, out.Reason = v1alpha1.GuestStopped, l.Plan.Power.Reason(); g.running() != nil {
 			out.Phase, out.Reason = v1alpha1.GuestLost, "Stopping"
 		}
+		if out.Reason == provider.ReasonStopped && g.record.Killed {
+			out.Reason = provider.ReasonPowerCut
+		}
 		return out, nil
 	}
 	if g.record.Boot != l.Boot {

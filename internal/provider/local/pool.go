@@ -67,7 +67,7 @@ func (p *Provider) SetPool(ctx context.Context, pool *provider.Pool) (provider.P
 	}
 	unlock, err := p.lockPools(ctx)
 	if err != nil {
-		return provider.PoolStatus{}, err
+		return provider.PoolStatus{}, p.diagnose(err)
 	}
 	defer unlock()
 	state, err := p.trimPool(at, wanted)
@@ -78,7 +78,7 @@ func (p *Provider) SetPool(ctx context.Context, pool *provider.Pool) (provider.P
 	case len(state.missing) > 0 && !state.booting && p.mayRefill():
 		err = p.startPooled(ctx, at, state.missing[0])
 	}
-	return state.PoolStatus, err
+	return state.PoolStatus, p.diagnose(err)
 }
 
 // checkPool returns why the provider cannot run the guests of a pool, or nil.
@@ -180,6 +180,12 @@ func (p *Provider) describePooled(g *guest) *Guest {
 
 // startPooled starts a guest in a pool. After a crash, trimPool deletes the incomplete guest.
 func (p *Provider) startPooled(ctx context.Context, at deploymentDir, wanted provider.PooledGuest) error {
+	if problem := p.volumeProblem(); problem != nil {
+		return problem
+	}
+	if err := p.checkStart(); err != nil {
+		return err
+	}
 	if err := p.kind.Prepare(ctx, wanted.Image); err != nil {
 		return err
 	}

@@ -20,6 +20,21 @@ func (g *guest) stop(grace time.Duration) error {
 	return g.awaitUnlocked()
 }
 
+// powerOff is like stop, and records whether the guest had to be killed.
+func (g *guest) powerOff(grace time.Duration) error {
+	began := time.Now()
+	if err := g.running().end(grace); err != nil {
+		return err
+	}
+	if time.Since(began) >= grace {
+		g.record.Killed = true
+		if err := g.write(); err != nil {
+			return err
+		}
+	}
+	return g.stop(grace)
+}
+
 // beginBoot stops the previous boot and discards its power-off. The record changes last, so that the
 // power-off stays ignored after a crash.
 func (g *guest) beginBoot(boot int64, grace time.Duration) error {

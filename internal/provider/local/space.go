@@ -3,12 +3,12 @@ package local
 import (
 	"context"
 	"slices"
-	"syscall"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/klog/v2"
 
+	"socialweb.computer/infra-apiserver/internal/util/freespace"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
@@ -22,15 +22,20 @@ const (
 	maxFreeInodes = 1000
 )
 
+// reserve returns how many bytes must be free before the provider keeps disks or accepts new guests. It is above
+// the floor at which running guests are paused.
+func reserve(s freespace.Space) int64 {
+	return max(min(s.Total/freeFraction, maxFreeBytes), s.Floor()+s.Floor()/4)
+}
+
 // shortage returns how many bytes kept disks must give up in the file system of a directory.
 func shortage(dir string) (int64, error) {
-	var fs syscall.Statfs_t
-	if err := syscall.Statfs(dir, &fs); err != nil {
+	s, err := freespace.Of(dir)
+	if err != nil {
 		return 0, err
 	}
-	block := int64(fs.Bsize) //nolint:unconvert // the type depends on the platform
-	missing := min(int64(fs.Blocks)*block/freeFraction, maxFreeBytes) - int64(fs.Bavail)*block
-	if fs.Ffree < min(fs.Files/freeFraction, maxFreeInodes) {
+	missing := reserve(s) - s.Free
+	if s.FreeInodes < min(s.Inodes/freeFraction, maxFreeInodes) {
 		missing = max(missing, 1)
 	}
 	return missing, nil

@@ -26,6 +26,9 @@ const (
 type watch struct {
 	process process
 	answers bool
+	// report is the most recent report, and reportChanged is true until the controllers are notified of it.
+	report        Report
+	reportChanged bool
 }
 
 // follow starts to monitor a guest's process unless it is already monitored, and reports whether the guest

@@ -15,6 +15,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
+	"socialweb.computer/infra-apiserver/internal/util/freespace"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
@@ -37,17 +38,20 @@ type cache struct {
 	// guestDirs returns the directories of all guests.
 	guestDirs    func() ([]string, error)
 	stallTimeout time.Duration
+	space        func(dir string) (freespace.Space, error)
 
 	ctx     context.Context // controls the lifetime of the downloads
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
 	mu        sync.Mutex
-	downloads map[string]*download // by URL and checksum
+	downloads map[string]*download     // by URL and checksum
+	sources   map[string]*availability // by URL and checksum
 }
 
 func newCache(dir string, guestDirs func() ([]string, error)) *cache {
 	c := &cache{dir: dir, guestDirs: guestDirs, stallTimeout: stallTimeout, downloads: map[string]*download{}}
+	c.space, c.sources = freespace.Of, map[string]*availability{}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c
 }
@@ -71,24 +75,32 @@ func (c *cache) ensure(i *image) error {
 			delete(c.downloads, key)
 		}
 	}
-	key := i.from.String() + "#" + i.digest
-	d := c.downloads[key]
+	d := c.downloads[i.key()]
 	if d == nil {
-		d = &download{stallTimeout: c.stallTimeout}
-		c.downloads[key] = d
-		c.running.Go(func() {
-			err := c.fetch(c.ctx, i, d)
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			if d.err, d.failedAt = err, time.Now(); err == nil {
-				delete(c.downloads, key)
-			}
-		})
+		d = c.start(i)
 	}
 	if d.err != nil {
 		return d.err
 	}
 	return &provider.PendingError{Code: provider.CodeImageDownloading, Progress: d.progress()}
+}
+
+// start starts a download. The caller must hold c.mu.
+func (c *cache) start(i *image) *download {
+	d := &download{stallTimeout: c.stallTimeout, dir: c.dir, space: c.space}
+	c.downloads[i.key()] = d
+	c.running.Go(func() {
+		err := fetchError(i, c.fetch(c.ctx, i, d))
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		if d.err, d.failedAt = err, time.Now(); err == nil {
+			delete(c.downloads, i.key())
+		}
+		a := c.availabilityOf(i)
+		a.downloadFailed = err != nil
+		a.record(err, d.received.Load())
+	})
+	return d
 }
 
 // run deletes unused images until ctx is canceled, and then stops the downloads.

@@ -62,7 +62,7 @@ func TestAStalledDownloadFails(t *testing.T) {
 	c.stallTimeout = 50 * time.Millisecond
 	testwait.Until(t, "a failure", func() error {
 		err := c.ensure(i)
-		if code, _ := provider.CodeOf(err); code != provider.CodeFailed || !strings.Contains(err.Error(), "received nothing") {
+		if code, _ := provider.CodeOf(err); code != provider.CodeImageUnavailable || !strings.Contains(err.Error(), "received nothing") {
 			return fmt.Errorf("got %w", err)
 		}
 		return nil

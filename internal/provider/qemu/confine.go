@@ -21,10 +21,10 @@ const (
 )
 
 // These timeouts limit how long a machine may take to shut down. infra-vm then kills QEMU, so it exits within
-// exitTimeout.
+// exitTimeout. systemd waits 90 seconds for a service that hangs, and then still has to unmount the disks.
 const (
-	stopTimeout         = 30 * time.Second
-	emulatedStopTimeout = 90 * time.Second
+	stopTimeout         = 2 * time.Minute
+	emulatedStopTimeout = 3 * time.Minute
 	exitTimeout         = emulatedStopTimeout + 10*time.Second
 )
 

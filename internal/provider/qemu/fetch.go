@@ -1,6 +1,7 @@
 package qemu
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"encoding/json"
@@ -11,8 +12,10 @@ import (
 	"os"
 	"os/exec"
 	"sync/atomic"
+	"syscall"
 	"time"
 
+	"socialweb.computer/infra-apiserver/internal/util/freespace"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
@@ -29,15 +32,21 @@ type download struct {
 	// stalled cancels the download unless it is reset.
 	stalled      *time.Timer
 	stallTimeout time.Duration
+	// space measures the file system of dir, which receives the image.
+	dir   string
+	space func(dir string) (freespace.Space, error)
 
 	// err and failedAt are guarded by the cache's lock.
 	err      error
 	failedAt time.Time
 }
 
-// Write implements io.Writer. It counts the bytes.
+// Write implements io.Writer. It counts the bytes, and fails if the rest of the image would fill the disk.
 func (d *download) Write(p []byte) (int, error) {
-	d.received.Add(int64(len(p)))
+	remaining := max(0, d.total.Load()-d.received.Add(int64(len(p))))
+	if space, err := d.space(d.dir); err == nil && space.Total > 0 && space.Usable() < remaining {
+		return 0, syscall.ENOSPC
+	}
 	d.stalled.Reset(d.stallTimeout)
 	return len(p), nil
 }
@@ -68,16 +77,16 @@ func (c *cache) fetch(ctx context.Context, i *image, d *download) error {
 	sum := i.newHash()
 	err = d.read(reading, i, io.MultiWriter(out, sum, d))
 	if err != nil && reading.Err() != nil {
-		err = fmt.Errorf("%s: %w", i.from.Redacted(), context.Cause(reading))
+		err = context.Cause(reading)
 	}
-	if err := errors.Join(err, out.Sync(), out.Close()); err != nil {
+	if err := cmp.Or(err, out.Sync(), out.Close()); err != nil {
 		return err
 	}
 	if got := hex.EncodeToString(sum.Sum(nil)); got != i.digest {
-		return provider.Refuse(provider.CodeImageUnknown, fmt.Errorf("%s has %s %s, not %s", i.from.Redacted(), i.algorithm, got, i.digest))
+		return provider.Refuse(provider.CodeImageUnknown, fmt.Errorf("%s has %s %s, not %s", i, i.algorithm, got, i.digest))
 	}
 	if err := check(ctx, out.Name()); err != nil {
-		return provider.Refuse(provider.CodeImageUnknown, fmt.Errorf("%s: %w", i.from.Redacted(), err))
+		return provider.Refuse(provider.CodeImageUnknown, fmt.Errorf("%s: %w", i, err))
 	}
 	return os.Rename(out.Name(), c.path(i))
 }
@@ -97,24 +106,35 @@ func (d *download) read(ctx context.Context, i *image, out io.Writer) error {
 		_, err = io.Copy(out, in)
 		return err
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, i.from.String(), http.NoBody)
-	if err != nil {
-		return err
-	}
-	response, err := http.DefaultClient.Do(request)
+	response, err := i.get(ctx, http.Header{})
 	if err != nil {
 		return err
 	}
 	defer response.Body.Close() //nolint:errcheck // only read
-	switch {
-	case response.StatusCode == http.StatusNotFound || response.StatusCode == http.StatusGone:
-		return provider.Refuse(provider.CodeImageUnknown, fmt.Errorf("%s: %s", i.from.Redacted(), response.Status))
-	case response.StatusCode != http.StatusOK:
-		return fmt.Errorf("%s: %s", i.from.Redacted(), response.Status)
-	}
 	d.total.Store(response.ContentLength)
 	_, err = io.Copy(out, response.Body)
 	return err
+}
+
+// get requests the image from its server, and returns the response if it is successful.
+func (i *image) get(ctx context.Context, header http.Header) (*http.Response, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, i.from.String(), http.NoBody)
+	if err != nil {
+		return nil, err
+	}
+	request.Header = header
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	if response.StatusCode == http.StatusOK || response.StatusCode == http.StatusPartialContent {
+		return response, nil
+	}
+	_ = response.Body.Close() // only the status matters
+	if response.StatusCode == http.StatusNotFound || response.StatusCode == http.StatusGone {
+		return nil, provider.Refuse(provider.CodeImageUnknown, fmt.Errorf("%s: %s", i, response.Status))
+	}
+	return nil, errors.New(response.Status)
 }
 
 // check verifies that a file is a self-contained qcow2 image. An image that refers to other files would expose

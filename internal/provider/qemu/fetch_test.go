@@ -59,7 +59,7 @@ func TestImagesThatAreRefused(t *testing.T) {
 		served.URL + "/other.qcow2#sha256=" + whole:                    provider.CodeImageUnknown,
 		"file://" + images + "/other.qcow2#sha256=" + whole:            provider.CodeImageUnknown,
 		"file://" + images:                          provider.CodeImageUnknown,
-		broken.URL + "/whole.qcow2#sha256=" + whole: provider.CodeFailed,
+		broken.URL + "/whole.qcow2#sha256=" + whole: provider.CodeImageUnavailable,
 	} {
 		d := &provider.Deployment{
 			Ref: provider.Ref{Workspace: "default", Name: "web", Tenant: "did:web:a.example.com", Identity: "web"}, Generation: 1,

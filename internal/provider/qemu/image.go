@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
 // image is a parsed image reference of a workload. It has one of these forms:
@@ -22,6 +24,24 @@ type image struct {
 	from *url.URL
 	// algorithm is sha256 or sha512, and digest is hexadecimal. Both are empty for a directory.
 	algorithm, digest string
+}
+
+// String returns the image's location without the parts that can contain credentials.
+func (i *image) String() string {
+	return (&url.URL{Scheme: i.from.Scheme, Host: i.from.Host, Path: i.from.Path}).String()
+}
+
+// key identifies the image and its source.
+func (i *image) key() string { return i.from.String() + "#" + i.digest }
+
+// checkDirectory verifies that an image without a checksum contains its files.
+func (i *image) checkDirectory() error {
+	for _, name := range []string{kernel, initrd} {
+		if _, err := os.Stat(filepath.Join(i.from.Path, name)); err != nil {
+			return provider.Refuse(provider.CodeImageUnknown, err)
+		}
+	}
+	return nil
 }
 
 // newHash returns the hash function of the image's checksum.

@@ -19,7 +19,7 @@ var outdated = provider.Warning{Reason: ReasonOutdated, Message: "an earlier rel
 
 // Inspect implements local.Inspector.
 func (*kind) Inspect(dir string) local.Report {
-	var r local.Report
+	r := local.Report{PowerCut: vm.PowerWasCut(dir)}
 	if vm.Paused(dir) {
 		r.Paused = provider.CodeHostDiskFull
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"os"
 	"path/filepath"
 	"runtime"
 	"strconv"
@@ -153,9 +152,15 @@ func (k *kind) Plan(d *provider.Deployment) (*provider.Plan, error) {
 
 // Check implements local.Kind.
 func (k *kind) Check(ctx context.Context) error {
+	if err := vm.CheckPrograms(); err != nil { //nolint:contextcheck // the result is shared with other callers
+		return hypervisorProblem(err)
+	}
 	h, err := probeHost(ctx, k.FirstUID)
-	if err == nil {
+	switch {
+	case err == nil:
 		k.host.Store(h)
+	case ctx.Err() == nil && !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EROFS):
+		return hypervisorProblem(fmt.Errorf("QEMU cannot start a machine: reinstall it (%w)", err))
 	}
 	return err
 }
@@ -169,12 +174,7 @@ func (k *kind) Prepare(_ context.Context, source string) error {
 	if i.digest != "" {
 		return k.images.ensure(i)
 	}
-	for _, name := range []string{kernel, initrd} {
-		if _, err := os.Stat(filepath.Join(i.from.Path, name)); err != nil {
-			return provider.Refuse(provider.CodeImageUnknown, err)
-		}
-	}
-	return nil
+	return i.checkDirectory()
 }
 
 // Run implements local.Runner.

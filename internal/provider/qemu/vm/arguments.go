@@ -60,6 +60,14 @@ func (c *command) block(format, path string, writable bool) object {
 	return object{"driver": format, "read-only": !writable, "file": object{"driver": "file", "filename": c.share(path, writable)}}
 }
 
+// overlay returns the description of the disk of a cloud image. QEMU can write the disk's header, so the image
+// that the header names is ignored.
+func (c *command) overlay(dir string) object {
+	disk := c.block("qcow2", filepath.Join(dir, overlayDisk), true)
+	disk["backing"] = c.block("qcow2", filepath.Join(dir, baseLink), false)
+	return disk
+}
+
 // addDisk attaches a disk, subject to the limits. A machine without a kernel boots from the first disk.
 func (c *command) addDisk(name string, block object) {
 	c.addJSON("-blockdev", object{
@@ -127,10 +135,7 @@ func (m *Machine) command(config *Config) *command {
 		c.addDisk("disk", c.block("raw", path(rawDisk), true))
 		return c
 	}
-	// QEMU can write the disk's header, so the image that the header names is ignored.
-	disk := c.block("qcow2", path(overlayDisk), true)
-	disk["backing"] = c.block("qcow2", path(baseLink), false)
-	c.addDisk("disk", disk)
+	c.addDisk("disk", c.overlay(config.Dir))
 	c.addDisk("seed", c.block("raw", path(seedDisk), false))
 	// GRUB hangs without a display adapter. Its fixed address keeps the names of the other devices.
 	// With graphics=off, the BIOS also writes to the console.

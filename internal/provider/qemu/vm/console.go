@@ -86,8 +86,10 @@ func (c *console) save(report bool) {
 	tail, unsaved := last(c.tail, consoleSize), c.unsaved
 	c.unsaved = false
 	c.mu.Unlock()
-	if unsaved {
-		_ = replace(filepath.Join(c.dir, consoleFile), tail)
+	if unsaved && replace(filepath.Join(c.dir, consoleFile), tail) != nil {
+		c.mu.Lock()
+		c.unsaved = true
+		c.mu.Unlock()
 	}
 	// The host key is checked after the output was taken. No client can log in without the key, so
 	// the output cannot contain anything that a tenant has sent.

@@ -22,9 +22,9 @@ const (
 
 // makeDisk creates the machine's disk atomically. An existing disk is not changed.
 func (m *Machine) makeDisk(ctx context.Context, dir string) error {
-	path, create := filepath.Join(dir, rawDisk), m.makeRaw
+	path, create := m.diskPath(dir), m.makeRaw
 	if m.Image != "" {
-		path, create = filepath.Join(dir, overlayDisk), m.makeOverlay
+		create = m.makeOverlay
 	}
 	_, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {

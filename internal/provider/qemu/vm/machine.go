@@ -15,7 +15,7 @@ const File = "machine.json"
 type Machine struct {
 	Name string `json:"name"`
 	CPUs int    `json:"cpus"`
-	// Memory and Disk are in bytes. The disk is at least as large as its image.
+	// Memory and Disk are in bytes. The disk is at least as large as its image, and never shrinks.
 	Memory int64 `json:"memory"`
 	Disk   int64 `json:"disk"`
 	// Image is the path of the qcow2 image that backs the disk. The image must never change.

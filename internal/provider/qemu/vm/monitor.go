@@ -6,9 +6,12 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"socialweb.computer/infra-apiserver/internal/util/freespace"
 )
 
 // pausedFile is locked while the machine is paused. Unlike a write, a lock works on a full disk and
@@ -18,10 +21,34 @@ const pausedFile = "paused"
 // resumeInterval is how often a paused machine retries its write.
 const resumeInterval = 5 * time.Second
 
+// The free space is checked more often as it approaches the floor, for a disk that writes writeRate bytes a millisecond.
+const (
+	minSpaceInterval, maxSpaceInterval = 100 * time.Millisecond, time.Second
+	writeRate                          = 1 << 20
+)
+
+// usage contains the bytes that a machine's disk occupies, and the usable bytes of its file system.
+type usage struct{ allocated, usable int64 }
+
+// usageOf measures a disk in the file system of the working directory. If that fails, the machine keeps running.
+func usageOf(disk *os.File) (u usage) {
+	var stat syscall.Stat_t
+	if space, err := freespace.Of("."); err == nil && syscall.Fstat(int(disk.Fd()), &stat) == nil {
+		u = usage{allocated: stat.Blocks * sector, usable: space.Usable()}
+	}
+	return u
+}
+
 // monitor is the connection to QEMU's machine protocol (QMP).
 type monitor struct {
 	conn   io.ReadWriter
 	paused *os.File
+	usage  func() usage
+
+	// stopped is true while the machine is paused, and changedAt is when it was last paused or resumed.
+	stopped   bool
+	changedAt time.Time
+	last      usage
 }
 
 // execute sends a command. It does not wait for the result, and fails only if QEMU has exited.
@@ -36,8 +63,8 @@ type event struct {
 
 // run handles events until QEMU exits, and reports whether the machine has powered itself off.
 //
-// QEMU pauses a machine when the host's disk is full, so that no write is lost. run resumes it until
-// the write succeeds.
+// It pauses a machine whose disk grows while the host's free space is below the floor. QEMU itself pauses a
+// machine whose write fails for lack of space. In both cases no write is lost, and run resumes the machine later.
 func (m *monitor) run() (poweredOff bool) {
 	m.execute("qmp_capabilities")
 	events := make(chan event)
@@ -51,9 +78,8 @@ func (m *monitor) run() (poweredOff bool) {
 			events <- e
 		}
 	}()
-	var retry <-chan time.Time
-	stopped := false
-	for {
+	m.last = m.usage()
+	for check := time.After(0); ; {
 		select {
 		case e, ok := <-events:
 			switch {
@@ -62,17 +88,36 @@ func (m *monitor) run() (poweredOff bool) {
 			case e.Event == "SHUTDOWN":
 				poweredOff = e.Data.Reason == "guest-shutdown"
 			case e.Event == "BLOCK_IO_ERROR" && e.Data.Action == "stop":
-				_ = unix.Flock(int(m.paused.Fd()), unix.LOCK_EX) // only the report depends on it
-				stopped, retry = true, time.After(resumeInterval)
+				m.markPaused()
 			}
-		case <-retry:
-			if stopped {
-				m.execute("cont")
-				stopped, retry = false, time.After(resumeInterval)
-			} else {
-				_ = unix.Flock(int(m.paused.Fd()), unix.LOCK_UN)
-			}
+		case <-check:
+			m.checkSpace()
+			check = time.After(min(max(time.Duration(m.last.usable/writeRate)*time.Millisecond, minSpaceInterval), maxSpaceInterval))
 		}
+	}
+}
+
+func (m *monitor) markPaused() {
+	_ = unix.Flock(int(m.paused.Fd()), unix.LOCK_EX) // only the report depends on it
+	m.stopped, m.changedAt = true, time.Now()
+}
+
+// checkSpace pauses or resumes the machine. The pause is reported until the machine has run for resumeInterval,
+// because its write can fail again.
+func (m *monitor) checkSpace() {
+	now := m.usage()
+	full, grown := now.usable < 0, now.allocated > m.last.allocated
+	m.last = now
+	switch {
+	case !m.stopped && full && grown:
+		m.execute("stop")
+		m.markPaused()
+	case time.Since(m.changedAt) < resumeInterval:
+	case !m.stopped:
+		_ = unix.Flock(int(m.paused.Fd()), unix.LOCK_UN)
+	case !full:
+		m.execute("cont")
+		m.stopped, m.changedAt = false, time.Now()
 	}
 }
 

@@ -3,8 +3,12 @@ package vm
 import (
 	"context"
 	"fmt"
+	"os"
 	"os/exec"
+	"regexp"
+	"strconv"
 	"strings"
+	"sync"
 )
 
 // emulator is QEMU's main program.
@@ -20,14 +24,52 @@ var programs = map[string]struct {
 	"mke2fs":   {[]string{"/usr/sbin/mke2fs", "/sbin/mke2fs"}, "e2fsprogs"},
 }
 
-// CheckPrograms returns an error that names the package to install if a required program is missing.
+// minVersion is the oldest major version of QEMU that has all the options that a machine uses.
+const minVersion = 7
+
+var versionLine = regexp.MustCompile(`version ((\d+)\.[\d.]+)`)
+
+// checked is the emulator whose version was last checked, and the result.
+var checked struct {
+	sync.Mutex
+	file os.FileInfo
+	err  error
+}
+
+// CheckPrograms returns an error that names the package to install if a required program is missing or too old.
+// It runs QEMU only if that has changed since the last call.
 func CheckPrograms() error {
 	for _, name := range []string{emulator, "qemu-img", "mke2fs"} {
 		if _, err := findProgram(name); err != nil {
 			return err
 		}
 	}
-	return nil
+	path, err := findProgram(emulator)
+	if err != nil {
+		return err
+	}
+	file, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	checked.Lock()
+	defer checked.Unlock()
+	if checked.file != nil && os.SameFile(checked.file, file) && checked.file.ModTime().Equal(file.ModTime()) {
+		return checked.err
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), probeTime)
+	defer cancel()
+	output, err := exec.CommandContext(ctx, path, "--version").Output() //nolint:gosec // the program of this package
+	if err != nil {
+		return fmt.Errorf("%s --version: %w: reinstall %s", path, err, programs[emulator].packages)
+	}
+	checked.file, checked.err = file, nil
+	if match := versionLine.FindSubmatch(output); match != nil {
+		if major, err := strconv.Atoi(string(match[2])); err == nil && major < minVersion {
+			checked.err = fmt.Errorf("%s has version %s: install QEMU %d or later", path, match[1], minVersion)
+		}
+	}
+	return checked.err
 }
 
 func findProgram(name string) (string, error) {

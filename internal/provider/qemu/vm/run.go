@@ -77,6 +77,14 @@ func Run(ctx context.Context, c Config) error {
 	if err := m.makeDisk(ctx, c.Dir); err != nil {
 		return err
 	}
+	if err := m.growDisk(ctx, &c); err != nil { // The machine can run with the previous size.
+		_, _ = fmt.Fprintf(c.Log, "infra-vm: failed to grow the disk: %v\n", err)
+	}
+	disk, err := os.Open(m.diskPath(c.Dir))
+	if err != nil {
+		return err
+	}
+	defer disk.Close() //nolint:errcheck // only measured
 	seed := m.makeInitrd
 	if m.Image != "" {
 		seed = m.makeCloudSeed
@@ -107,11 +115,14 @@ func Run(ctx context.Context, c Config) error {
 	if err := enterState(c.Dir, c.User); err != nil {
 		return err
 	}
+	if err := os.RemoveAll(powerCutFile); err != nil {
+		return err
+	}
 	cmd := exec.Command(program, command.args...) //nolint:gosec,noctx // the machine shuts down before QEMU is killed
 	cmd.Stdout, cmd.Stderr, cmd.Dir = c.Log, c.Log, "/"
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
 	cmd.ExtraFiles = append([]*os.File{lock}, command.files...)
-	return (&process{cmd: cmd, wires: wires, paused: paused, stopTimeout: c.StopTimeout, flush: c.Flush, cloud: m.Image != "", handOvers: handOvers}).run(ctx)
+	return (&process{cmd: cmd, wires: wires, paused: paused, disk: disk, stopTimeout: c.StopTimeout, flush: c.Flush, cloud: m.Image != "", handOvers: handOvers}).run(ctx)
 }
 
 // hold locks the directory against a second machine. QEMU inherits the lock.
@@ -132,13 +143,13 @@ func hold(dir string) (*os.File, error) {
 
 // process is one run of QEMU. The working directory is the state directory.
 type process struct {
-	cmd         *exec.Cmd
-	wires       *network.Network
-	paused      *os.File
-	stopTimeout time.Duration
-	flush       <-chan os.Signal
-	cloud       bool
-	handOvers   net.Listener // nil unless the machine is pooled
+	cmd          *exec.Cmd
+	wires        *network.Network
+	paused, disk *os.File
+	stopTimeout  time.Duration
+	flush        <-chan os.Signal
+	cloud        bool
+	handOvers    net.Listener // nil unless the machine is pooled
 
 	line    *serialLine
 	monitor *monitor
@@ -171,7 +182,8 @@ func (p *process) run(ctx context.Context) error {
 		return err
 	}
 	at := func(fd int) net.Conn { return ours[fd-networkFD] }
-	p.line, p.monitor = &serialLine{conn: at(lineFD), state: ".", synced: make(chan struct{}, 1)}, &monitor{conn: at(monitorFD), paused: p.paused}
+	p.line = &serialLine{conn: at(lineFD), state: ".", synced: make(chan struct{}, 1)}
+	p.monitor = &monitor{conn: at(monitorFD), paused: p.paused, usage: func() usage { return usageOf(p.disk) }}
 	var poweredOff bool
 	var parts errgroup.Group
 	running, ended := context.WithCancel(context.Background())
@@ -190,10 +202,17 @@ func (p *process) run(ctx context.Context) error {
 	ended()
 	err = errors.Join(err, parts.Wait())
 	if poweredOff && ctx.Err() == nil { // a requested stop also ends with a power-off
-		return p.line.end()
+		return p.line.end(ctx)
 	}
 	return err
 }
+
+// powerCutFile exists in the state directory if the machine's last run ended because it did not shut down in time.
+// It is empty, so it can usually be created on a full disk.
+const powerCutFile = "power-cut"
+
+// PowerWasCut reports whether the machine in a guest's directory was killed because it did not shut down in time.
+func PowerWasCut(dir string) bool { return exists(filepath.Join(dir, stateDir, powerCutFile)) }
 
 // powerButtonDelay is how long the agent has to start the shutdown before the power button is pressed.
 const powerButtonDelay = 10 * time.Second
@@ -216,6 +235,7 @@ func (p *process) stopWith(ctx, running context.Context) error {
 			return nil
 		case <-time.After(p.stopTimeout):
 			_, _ = fmt.Fprintf(p.cmd.Stderr, "infra-vm: the machine did not shut down within %s and is killed\n", p.stopTimeout)
+			_ = os.WriteFile(powerCutFile, nil, 0o600) // only the report depends on it
 		}
 	}
 	if err := p.cmd.Process.Kill(); !errors.Is(err, os.ErrProcessDone) {

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
-	"errors"
 	"io"
 	"net"
 	"path/filepath"
@@ -64,7 +63,7 @@ func (l *serialLine) read(running context.Context) {
 	_, _ = io.Copy(io.Discard, l.conn) // nothing is read after a line that is too long
 }
 
-// save writes a file in the state directory. It retries until QEMU exits, because the host's disk may be full.
+// save writes a file in the state directory. It retries until the context ends, because the host's disk may be full.
 func (l *serialLine) save(running context.Context, name, content string) {
 	for atomicfile.Write(filepath.Join(l.state, name), []byte(content), 0o600) != nil {
 		select {
@@ -91,13 +90,17 @@ func (l *serialLine) send(m guest.HostMessage) {
 	}
 }
 
-// end records that the machine has powered itself off.
-func (l *serialLine) end() error {
+// end records that the machine has powered itself off. While the host's disk is full, it retries until ctx is
+// canceled, because the provider would otherwise start the machine again.
+func (l *serialLine) end(ctx context.Context) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.last == nil {
 		l.last = &guest.End{Reason: guest.ReasonPowerOff}
 	}
 	data, err := json.Marshal(l.last)
-	return errors.Join(err, atomicfile.Write(filepath.Join(l.state, guest.EndFile), data, 0o600))
+	if err == nil {
+		l.save(ctx, guest.EndFile, string(data))
+	}
+	return err
 }
