@@ -65,6 +65,6 @@ type MarketReceipt_Endpoint struct {
 type MarketReceipt_Stop struct {
 	// cause: Who stopped the guest: its 'requester', the 'guest' itself, or its 'host', which has suspended it.
 	Cause string `json:"cause" cborgen:"cause"`
-	// reason: A short, public explanation of a suspension.
+	// reason: A short, public explanation of a suspension, or of why a requested stop was not a clean shutdown.
 	Reason *string `json:"reason,omitempty" cborgen:"reason,omitempty"`
 }

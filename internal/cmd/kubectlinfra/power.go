@@ -70,7 +70,8 @@ func newPower(f *factory, s Streams, v verb) *cobra.Command {
 				fmt.Fprintf(s.Err, "Warning: contract %s has no guest, so only its spec has changed; to get a guest, run kubectl infra request %s %s\n",
 					contract.Name, d.arg(), contract.Name)
 			default:
-				if err := c.awaitPower(ctx, d.status.Requests[request].ComputeContract, contract.Power()); err != nil {
+				warn := func(message string) { fmt.Fprintf(s.Err, "Warning: contract %s: %s\n", contract.Name, message) }
+				if err := c.awaitPower(ctx, d.status.Requests[request].ComputeContract, contract.Power(), warn); err != nil {
 					errs = append(errs, fmt.Errorf("the change is saved for all selected contracts, but contract %s was not %s: %w", contract.Name, v.done, err))
 				}
 			}
@@ -79,14 +80,15 @@ func newPower(f *factory, s Streams, v verb) *cobra.Command {
 	}}
 	cmd := m.command(f)
 	cmd.Long = v.short + ".\n\nThe command changes powerState or restartToken in the named contracts. A stopped guest keeps its " +
-		"addresses and stays rented."
+		"addresses and stays rented. If a guest does not shut down in time, its host cuts the power, and stop prints a warning."
 	cmd.Flags().BoolVar(&block, "wait", block, "Wait until the host has applied the change.")
 	cmd.Flags().DurationVar(&timeout, "timeout", timeout, "The length of time to wait before giving up.")
 	return cmd
 }
 
-// awaitPower waits until a ComputeContract reports that a power request is applied.
-func (c *client) awaitPower(ctx context.Context, name string, want v1alpha1.AwardPower) error {
+// awaitPower waits until a ComputeContract reports that a power request is applied. It calls warn if the
+// host has a remark, such as that it had to cut the power.
+func (c *client) awaitPower(ctx context.Context, name string, want v1alpha1.AwardPower, warn func(string)) error {
 	waiting := "no controller has responded; check that infra-controller is running"
 	err := wait.PollUntilContextCancel(ctx, 100*time.Millisecond, true, func(ctx context.Context) (bool, error) {
 		cc, err := c.contract(ctx, name)
@@ -113,6 +115,9 @@ func (c *client) awaitPower(ctx context.Context, name string, want v1alpha1.Awar
 			return false, errors.New(printable.Line(applied.Message))
 		}
 		waiting = printable.Line(applied.Message)
+		if applied.Status == metav1.ConditionTrue && waiting != "" {
+			warn(waiting)
+		}
 		return applied.Status == metav1.ConditionTrue, nil
 	})
 	if err != nil && ctx.Err() != nil {

@@ -38,9 +38,13 @@ func powerMayDiffer(record *atproto.Record, d *v1alpha1.ManagedDeployment) bool 
 	return err == nil && market.ReadPower(award.Power) != powerOf(d)
 }
 
+// reasonPowerCut is provider.ReasonPowerCut.
+const reasonPowerCut = "PowerCut"
+
 // stopCauses maps the reason of a Stopped guest to stop.cause in its receipt.
 var stopCauses = map[string]string{
 	socialwebv1alpha1.ReasonStopped:    market.StoppedByRequester,
+	reasonPowerCut:                     market.StoppedByRequester,
 	socialwebv1alpha1.ReasonPoweredOff: market.StoppedByGuest,
 	socialwebv1alpha1.ReasonSuspended:  market.StoppedByHost,
 }
@@ -56,6 +60,8 @@ func describePower(r *socialweb.MarketReceipt, d *v1alpha1.ManagedDeployment) {
 		r.Stop = &socialweb.MarketReceipt_Stop{Cause: stopCauses[g.Reason]}
 		if d.Spec.Suspension != nil {
 			r.Stop.Reason = &d.Spec.Suspension.Reason
+		} else if g.Reason == reasonPowerCut {
+			r.Stop.Reason = new("the guest did not shut down in time, so its power was cut")
 		}
 	}
 }

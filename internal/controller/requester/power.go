@@ -101,6 +101,8 @@ func (d *decider) reportPowerApplied(receipt *socialweb.MarketReceipt) {
 	case receipt == nil && unchanged && d.status.Receipt != nil: // an outage of the bidder's PDS changes nothing
 	case stop != nil && stop.Reason == v1alpha1.ReasonSuspended && want.PowerState == "":
 		set(metav1.ConditionFalse, v1alpha1.ReasonSuspended, stop.Message)
+	case applied && receipt.Stop != nil && receipt.Stop.Cause == market.StoppedByRequester && reasonOf(receipt.Stop.Reason) != "":
+		set(metav1.ConditionTrue, v1alpha1.ReasonPowerApplied, "the guest may have lost its most recent writes; the host reports"+reasonOf(receipt.Stop.Reason))
 	case applied:
 		set(metav1.ConditionTrue, v1alpha1.ReasonPowerApplied, "")
 	case d.PowerSupported == nil && last != nil && last.Reason == v1alpha1.ReasonPowerUnsupported, !ptr.Deref(d.PowerSupported, true):
