@@ -27,31 +27,58 @@ const relayedMiB = 256
 
 var relayed []measure.Row
 
-// BenchmarkRelay compares the relay's tunnel with ssh -R, through the same sshd.
-func BenchmarkRelay(b *testing.B) {
+// relayServer is an sshd with the tutorial's timeout and the usual file limit.
+type relayServer struct {
+	user, key string
+	// port is where clients log in.
+	port int
+	// err is the Err method of the tunnel.
+	err func() error
+}
+
+func startRelay(b *testing.B) *relayServer {
+	b.Helper()
 	me, err := user.Current()
 	require.NoError(b, err)
 	if me.Uid == "0" {
 		require.NoError(b, os.MkdirAll("/run/sshd", 0o755))
 	}
-	key, sshPort, ours, theirs, guest := filepath.Join(b.TempDir(), "key"), reservePort(b), reservePort(b), reservePort(b), serveTransfers(b)
-	require.NoError(b, exec.Command("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key).Run())
-	serveAt(b, sshPort, "/usr/sbin/sshd", "-D", "-f", "/dev/null", "-h", key, "-o", fmt.Sprint("ListenAddress=127.0.0.1:", sshPort),
-		"-o", "PidFile=none", "-o", "AuthorizedKeysFile="+key+".pub", "-o", "StrictModes=no", "-o", "UsePAM=yes")
-	serveAt(b, theirs, "ssh", "-F", "none", "-N", "-i", key, "-p", strconv.Itoa(sshPort), "-o", "StrictHostKeyChecking=no",
-		"-o", "UserKnownHostsFile=/dev/null", "-R", fmt.Sprint(theirs, ":", guest), "127.0.0.1")
+	r := &relayServer{user: me.Username, key: filepath.Join(b.TempDir(), "key"), port: reservePort(b)}
+	require.NoError(b, exec.Command("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", r.key).Run())
+	serveAt(b, r.port, "prlimit", "--nofile=1024", "/usr/sbin/sshd", "-D", "-f", "/dev/null", "-h", r.key, "-o", fmt.Sprint("ListenAddress=127.0.0.1:", r.port),
+		"-o", "PidFile=none", "-o", "AuthorizedKeysFile="+r.key+".pub", "-o", "StrictModes=no", "-o", "UsePAM=yes", "-o", "ClientAliveInterval=15")
+	return r
+}
 
-	data, err := os.ReadFile(key)
+// forward publishes a guest's address with ssh -R.
+func (r *relayServer) forward(b *testing.B, port int, guest string) {
+	b.Helper()
+	serveAt(b, port, "ssh", "-F", "none", "-N", "-i", r.key, "-p", strconv.Itoa(r.port), "-o", "StrictHostKeyChecking=no",
+		"-o", "UserKnownHostsFile=/dev/null", "-R", fmt.Sprint(port, ":", guest), "127.0.0.1")
+}
+
+// tunnel publishes a guest's address with the relay package.
+func (r *relayServer) tunnel(b *testing.B, guest string, ports ...int) {
+	b.Helper()
+	data, err := os.ReadFile(r.key)
 	require.NoError(b, err)
-	config := relay.Config{Server: relay.Server{User: me.Username, Host: "127.0.0.1", Port: sshPort}, FirstPort: ours, LastPort: ours}
+	config := relay.Config{Server: relay.Server{User: r.user, Host: "127.0.0.1", Port: r.port}, FirstPort: ports[0], LastPort: ports[0]}
 	config.Target = func(int) string { return guest }
 	config.Key, err = relay.ParseKey(data)
 	require.NoError(b, err)
-	tunnel := relay.New(config, func() ([]int, error) { return []int{ours}, nil })
+	tunnel := relay.New(config, func() ([]int, error) { return ports, nil })
 	var running sync.WaitGroup
 	running.Go(func() { tunnel.Run(b.Context(), func() {}) })
 	b.Cleanup(running.Wait)
+	r.err = tunnel.Err
 	testwait.Until(b, "the tunnel", tunnel.Err)
+}
+
+// BenchmarkRelay compares the relay's tunnel with ssh -R, through the same sshd.
+func BenchmarkRelay(b *testing.B) {
+	server, ours, theirs, guest := startRelay(b), reservePort(b), reservePort(b), serveTransfers(b)
+	server.forward(b, theirs, guest)
+	server.tunnel(b, guest, ours)
 
 	for _, direction := range []string{"to", "from"} {
 		times := measure.Turns(b, 1, 7, transfer(ours, direction), transfer(theirs, direction))

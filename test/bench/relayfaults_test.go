@@ -1,0 +1,149 @@
+package bench
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+	"socialweb.computer/infra-apiserver/test/bench/measure"
+)
+
+// BenchmarkRelayAfterANewAddress silently drops the connections to the relay, as a new public address does. The
+// baseline is the time after which the same sshd releases the port of an ssh -R that never returns.
+func BenchmarkRelayAfterANewAddress(b *testing.B) {
+	const allowance = 15 * time.Second
+	server, guest, ours, theirs := startRelay(b), serveEcho(b), reservePort(b), reservePort(b)
+	router := startRouter(b, server.port)
+	server.port = router.port
+	server.forward(b, theirs, guest)
+	server.tunnel(b, guest, ours)
+	require.NoError(b, echo(ours, time.Minute))
+
+	router.changeAddress()
+	changed := time.Now()
+	// A connection to a held port would restart sshd's timeout, so the benchmark tries to bind the port instead.
+	testwait.Within(b, 5*time.Minute, "the release of the baseline's port", func() error {
+		listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", theirs))
+		if err != nil {
+			return err
+		}
+		return listener.Close()
+	})
+	timeout := time.Since(changed)
+	testwait.Within(b, 20*time.Minute, "the tunnel", server.err)
+	require.NoError(b, echo(ours, time.Minute))
+	recovery := time.Since(changed)
+
+	row := measure.Row{
+		What: "Time until a guest is reachable after a new public address", Ours: recovery.Round(time.Second).String(),
+		Theirs: fmt.Sprintf("The relay's own timeout of %s, plus %s", timeout.Round(time.Second), allowance),
+		Ratio:  recovery.Seconds() / (timeout + allowance).Seconds(), Goal: "≤ 1", Where: "waiting until sshd releases the ports",
+	}
+	row.Log(b)
+	relayed = append(relayed, row)
+}
+
+// BenchmarkRelayWithABusyGuest opens more connections to one guest than the relay's sshd can have files.
+func BenchmarkRelayWithABusyGuest(b *testing.B) {
+	const flood, attempts = 1500, 10
+	server, busy, other := startRelay(b), reservePort(b), reservePort(b)
+	server.tunnel(b, serveEcho(b), busy, other)
+	for range flood {
+		conn, err := net.DialTimeout("tcp", fmt.Sprint("127.0.0.1:", busy), 5*time.Second)
+		if err != nil { // The relay has stopped accepting connections.
+			break
+		}
+		b.Cleanup(func() { _ = conn.Close() })
+	}
+	failed := 0
+	for range attempts {
+		if echo(other, 5*time.Second) != nil {
+			failed++
+		}
+	}
+	row := measure.Row{
+		What: fmt.Sprintf("Failed connections to a guest after %d connections to another guest", flood), Ours: fmt.Sprint(failed),
+		Theirs: fmt.Sprint(attempts, " attempts"), Ratio: float64(failed) / attempts, Goal: "≤ 0", Where: "the file limit of sshd",
+	}
+	row.Log(b)
+	relayed = append(relayed, row)
+}
+
+// router passes connections on to a port.
+type router struct {
+	port int
+
+	mu    sync.Mutex
+	conns []net.Conn
+}
+
+func startRouter(b *testing.B, to int) *router {
+	b.Helper()
+	r := &router{}
+	r.port = serveEach(b, func(inside net.Conn) {
+		outside, err := net.Dial("tcp", fmt.Sprint("127.0.0.1:", to))
+		if err != nil {
+			return
+		}
+		defer outside.Close() //nolint:errcheck // the benchmark has ended
+		r.mu.Lock()
+		r.conns = append(r.conns, inside, outside)
+		r.mu.Unlock()
+		go func() { _, _ = io.Copy(outside, inside) }()
+		_, _ = io.Copy(inside, outside)
+		<-b.Context().Done()
+	}).Port
+	return r
+}
+
+// changeAddress stops passing on the open connections, and tells neither side.
+func (r *router) changeAddress() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, conn := range r.conns {
+		_ = conn.SetDeadline(time.Unix(1, 0)) // it interrupts the copying
+	}
+}
+
+// serveEach calls handle for each connection to a new port, and then closes the connection.
+func serveEach(b *testing.B, handle func(net.Conn)) *net.TCPAddr {
+	b.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(b, err)
+	b.Cleanup(func() { _ = listener.Close() })
+	go func() {
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			go func() {
+				handle(conn)
+				_ = conn.Close()
+			}()
+		}
+	}()
+	return listener.Addr().(*net.TCPAddr)
+}
+
+func serveEcho(b *testing.B) (address string) {
+	b.Helper()
+	return serveEach(b, func(conn net.Conn) { _, _ = io.Copy(conn, struct{ io.Reader }{conn}) }).String()
+}
+
+// echo sends a byte to a port of the relay, and waits until it returns.
+func echo(port int, timeout time.Duration) error {
+	conn, err := net.DialTimeout("tcp", fmt.Sprint("127.0.0.1:", port), timeout)
+	if err != nil {
+		return err
+	}
+	_, err = conn.Write([]byte{0})
+	return errors.Join(err, conn.SetDeadline(time.Now().Add(timeout)), readAll(conn, []byte{0}), conn.Close())
+}
