@@ -142,6 +142,11 @@ func (d *decider) explainNoBid() (message string, hopeless bool) {
 			reasons, hopeless = append(reasons, did+": "+noOffering), false
 		default:
 			no := d.unfit(offering)
+			if no == "" && offering.Unavailable != nil {
+				// The host may recover in time, but somebody is usually waiting for an ephemeral guest.
+				owner := v1alpha1.ControllerOf(d.Contract)
+				no, hopeless = "it cannot start guests now"+reasonOf(offering.Unavailable), hopeless && owner != nil && owner.Kind == "EphemeralInfra"
+			}
 			if no == "" {
 				no, hopeless = "it has not bid: it may be out of capacity, or may not accept requests from "+d.a.DID, false
 			}
@@ -156,9 +161,6 @@ func (d *decider) explainNoBid() (message string, hopeless bool) {
 
 // unfit returns why an offering does not satisfy the contract, or "".
 func (d *decider) unfit(o *socialweb.MarketOffering) string {
-	if o.Unavailable != nil {
-		return "it cannot start guests now" + reasonOf(o.Unavailable)
-	}
 	if image := d.Contract.Spec.Image; image != "" {
 		var names []string
 		for _, i := range o.Images {

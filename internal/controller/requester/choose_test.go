@@ -134,10 +134,14 @@ func TestNobodyBids(t *testing.T) {
 			"its largest guest has cpu 2, but 8 was requested", true},
 		"too dear": {spec, &socialweb.MarketOffering{Images: debian, Price: &socialweb.MarketBid_Price{Amount: "1", Currency: "EUR", Per: "hour"}},
 			"it costs 1 EUR/hour, but the limit is 0.05 EUR/hour", true},
-		"unavailable": {spec, &socialweb.MarketOffering{Images: debian, Unavailable: new("full\u009b")}, `it cannot start guests now: "full\u009b"`, true},
+		"unavailable": {spec, &socialweb.MarketOffering{Images: debian, Unavailable: new("full\u009b")}, `it cannot start guests now: "full\u009b"`, false},
+		"ephemeral":   {spec, &socialweb.MarketOffering{Images: debian, Unavailable: new("full")}, `it cannot start guests now: full`, true},
 		"no room":     {spec, &socialweb.MarketOffering{Images: debian}, "it has not bid: it may be out of capacity, or may not accept requests from " + us, false},
 	} {
 		s := newStory(t, &c.spec, ann)
+		if name == "ephemeral" {
+			s.Contract.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(&v1alpha1.EphemeralInfra{}, v1alpha1.SchemeGroupVersion.WithKind("EphemeralInfra"))}
+		}
 		s.decide()
 		s.Offerings = map[string]*socialweb.MarketOffering{ann: c.offering}
 		s.Now = start.Add(bidWindow)
