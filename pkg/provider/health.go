@@ -14,7 +14,7 @@ type HealthChecker interface {
 
 // Problem is a fault of the host that prevents guests from starting. Apply and SetPool can return it as an error,
 // and are then retried.
-type Problem struct {
+type Problem struct { //nolint:errname // Health returns it as a value, not as an error
 	// Code is the diagnostic code.
 	Code string
 	// Message names the cause and the remedy for the host's administrator. It contains no secrets, but can

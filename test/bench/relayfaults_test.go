@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -16,30 +17,44 @@ import (
 )
 
 // BenchmarkRelayAfterANewAddress silently drops the connections to the relay, as a new public address does. The
-// baseline is the time after which the same sshd releases the port of an ssh -R that never returns.
+// baseline is the time after which the same sshd releases the port of an ssh -R that never returns. It is the
+// median of three, because sshd rounds its timer to seconds and can therefore skip a whole interval.
 func BenchmarkRelayAfterANewAddress(b *testing.B) {
 	const allowance = 15 * time.Second
-	server, guest, ours, theirs := startRelay(b), serveEcho(b), reservePort(b), reservePort(b)
+	server, guest, ours, theirs := startRelay(b), serveEcho(b), reservePort(b), []int{reservePort(b), reservePort(b), reservePort(b)}
 	router := startRouter(b, server.port)
 	server.port = router.port
-	server.forward(b, theirs, guest)
+	for _, port := range theirs {
+		server.forward(b, port, guest)
+	}
 	server.tunnel(b, guest, ours)
 	require.NoError(b, echo(ours, time.Minute))
 
 	router.changeAddress()
 	changed := time.Now()
-	// A connection to a held port would restart sshd's timeout, so the benchmark tries to bind the port instead.
-	testwait.Within(b, 5*time.Minute, "the release of the baseline's port", func() error {
-		listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", theirs))
-		if err != nil {
-			return err
+	var recovery time.Duration
+	var releases []time.Duration
+	lost := false
+	// A connection to a held port would restart sshd's timeout, so the benchmark tries to bind the ports instead.
+	testwait.Within(b, 20*time.Minute, "the tunnel and the release of the baseline's ports", func() error {
+		theirs = slices.DeleteFunc(theirs, func(port int) bool {
+			listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
+			if err == nil {
+				releases = append(releases, time.Since(changed))
+			}
+			return err == nil && listener.Close() == nil
+		})
+		err := server.err()
+		if lost = lost || err != nil; lost && err == nil && recovery == 0 && echo(ours, time.Minute) == nil {
+			recovery = time.Since(changed)
 		}
-		return listener.Close()
+		if recovery == 0 || len(theirs) > 0 {
+			return fmt.Errorf("the ports %v are held, and the tunnel reports: %w", theirs, err)
+		}
+		return nil
 	})
-	timeout := time.Since(changed)
-	testwait.Within(b, 20*time.Minute, "the tunnel", server.err)
-	require.NoError(b, echo(ours, time.Minute))
-	recovery := time.Since(changed)
+	timeout := releases[len(releases)/2]
+	b.Logf("sshd released the baseline's ports after %v", releases)
 
 	row := measure.Row{
 		What: "Time until a guest is reachable after a new public address", Ours: recovery.Round(time.Second).String(),

@@ -92,7 +92,7 @@ func (p *Provider) checkProblem(ctx context.Context) *provider.Problem {
 	}
 	err := p.check(ctx)
 	if err == nil || errors.Is(err, errClosed) || ctx.Err() != nil {
-		return nil
+		return nil //nolint:nilerr // an interrupted check says nothing about the host
 	}
 	problem, ok := errors.AsType[*provider.Problem](err)
 	if !ok {

@@ -130,7 +130,7 @@ func (c *cache) available(i *image) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if _, err := os.Stat(c.path(i)); !errors.Is(err, fs.ErrNotExist) {
-		return nil //nolint:nilerr // the provider reports a broken volume
+		return nil // The provider itself reports a broken volume.
 	}
 	a, d := c.availabilityOf(i), c.downloads[i.key()]
 	switch {
