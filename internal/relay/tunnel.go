@@ -211,8 +211,8 @@ func (h *heldPorts) explain(ctx context.Context, taken []int) error {
 	}
 	address := h.config.Server.address(taken[0])
 	if !h.nudged && (!h.addressChanged || time.Since(h.since) > nudgeDelay) {
-		h.nudged = true
 		if conn, err := (&net.Dialer{Timeout: syncInterval}).DialContext(ctx, "tcp4", address); err == nil {
+			h.nudged = true
 			_ = conn.Close() // it has no data
 		}
 	}
