@@ -129,8 +129,11 @@ func (t *tree) missing() (*carproof.Selection, []cid.Cid, error) {
 // readHead reads the latest commit with the path to the start of the first collection. Bluesky's collections sort
 // before ours, so this path contains every node of the tree that a post or a like replaces.
 func (t *tree) readHead(ctx context.Context) error {
-	c := t.client
-	params := url.Values{"did": {c.cfg.DID}, "collection": {t.collections[0]}, "rkey": {"-"}}
+	c, first := t.client, "com.example.none" // any proof contains the commit
+	if len(t.collections) > 0 {
+		first = t.collections[0]
+	}
+	params := url.Values{"did": {c.cfg.DID}, "collection": {first}, "rkey": {"-"}}
 	err := c.fetchCAR(ctx, &call{method: "com.atproto.sync.getRecord", params: params, did: c.cfg.DID, limit: maxProofBytes},
 		func(b *carproof.Blocks) error { return t.advance(ctx, b) })
 	if !errors.Is(err, ErrRecordNotFound) {
