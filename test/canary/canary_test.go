@@ -14,6 +14,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/watch"
@@ -22,6 +23,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
@@ -37,16 +39,33 @@ test "$(sha256sum < /run/secrets/infra/value | cut -c 1-64)" = %x
 `
 )
 
-// failingOnce is an infra-guest that says something and fails, when it is called first.
-func failingOnce(t *testing.T) string {
+// failingAgent returns an infra-guest that prints a canary and fails until repair is called.
+func failingAgent(t *testing.T) (path string, repair func()) {
 	t.Helper()
 	dir := t.TempDir()
-	script := fmt.Sprintf("#!/bin/sh\nif mkdir %s/failed 2>/dev/null; then echo %s; exit 1; fi\nexec %s \"$@\"\n", dir, ofProvider, testguest.Program(t))
-	path := filepath.Join(dir, "infra-guest")
+	script := fmt.Sprintf("#!/bin/sh\nif [ ! -e %s/repaired ]; then echo %s; exit 1; fi\nexec %s \"$@\"\n", dir, ofProvider, testguest.Program(t))
+	path = filepath.Join(dir, "infra-guest")
 	if err := os.WriteFile(path, []byte(script), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	return path
+	return path, func() { require.NoError(t, os.Mkdir(filepath.Join(dir, "repaired"), 0o700)) }
+}
+
+// failDeployment lets a provider call fail. It bypasses the market, because the offer does not bid in this state.
+func failDeployment(t *testing.T, d *testdev.Dev) {
+	t.Helper()
+	deployments := d.Hosting.ManagedDeployments()
+	_, err := deployments.Create(t.Context(), &hosting.ManagedDeployment{ObjectMeta: metav1.ObjectMeta{Name: "direct"}, Spec: hosting.ManagedDeploymentSpec{
+		Tenant: d.PDS.DID, Provider: "local", Identity: "direct", Workloads: []hosting.Workload{{Name: "main"}},
+	}}, metav1.CreateOptions{})
+	require.NoError(t, err)
+	testwait.Until(t, "the failure of the provider", func() error {
+		got, err := deployments.Get(t.Context(), "direct", metav1.GetOptions{})
+		if err == nil && got.Status.DiagnosticCode != provider.CodeFailed {
+			err = fmt.Errorf("status %+v", got.Status)
+		}
+		return err
+	})
 }
 
 // watched is all that a kind's watch is told from now on, until told is called.
@@ -146,9 +165,12 @@ func TestSecretsDoNotLeak(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "secrets", "token", "value"), []byte(ofSecret), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	d := testdev.Start(t, testdev.Options{DataDir: dir, Controller: true, Guests: failingOnce(t)})
+	agent, repair := failingAgent(t)
+	d := testdev.Start(t, testdev.Options{DataDir: dir, Controller: true, Guests: agent})
 	api := d.Client.SocialwebV1alpha1()
 	told := []func() []byte{watched(t, api.Infras()), watched(t, api.ComputeContracts()), watched(t, d.Hosting.ManagedDeployments())}
+	failDeployment(t, d)
+	repair()
 	_, err := api.Infras().Create(t.Context(), &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web"}, Spec: v1alpha1.InfraSpec{
 		Contracts: []v1alpha1.Contract{{Name: "front", State: v1alpha1.ContractRequested, UserData: fmt.Sprintf(userData, sha256.Sum256([]byte(ofSecret)))}},
 		Secrets:   []v1alpha1.ContractSecret{{Contract: "front", SecretRef: v1alpha1.SecretReference{Name: "token"}}},

@@ -58,6 +58,7 @@ func published(ctx context.Context, server *rest.Config, offer string) (problem 
 	if err != nil {
 		return "", err
 	}
+	faulty := false
 	waiting, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
 	err = wait.PollUntilContextCancel(waiting, readyPoll, true, func(ctx context.Context) (bool, error) {
@@ -69,9 +70,14 @@ func published(ctx context.Context, server *rest.Config, offer string) (problem 
 		if ready != nil {
 			problem = ": " + printable.Line(ready.Message)
 		}
-		return ready != nil && ready.Status == metav1.ConditionTrue && ready.ObservedGeneration == o.Generation, nil
+		if ready == nil || ready.ObservedGeneration != o.Generation {
+			return false, nil
+		}
+		// Waiting does not repair the host.
+		faulty = ready.Status == metav1.ConditionFalse && meta.IsStatusConditionFalse(o.Status.Conditions, hostingv1alpha1.ConditionProviderReady)
+		return ready.Status == metav1.ConditionTrue || faulty, nil
 	})
-	if ctx.Err() == nil && wait.Interrupted(err) {
+	if faulty || ctx.Err() == nil && wait.Interrupted(err) {
 		return "; the offer is not ready yet" + problem, nil
 	}
 	return "", err

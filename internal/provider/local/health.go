@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"time"
 
+	"k8s.io/klog/v2"
+
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
@@ -96,11 +98,13 @@ func (p *Provider) checkProblem(ctx context.Context) *provider.Problem {
 	}
 	problem, ok := errors.AsType[*provider.Problem](err)
 	if !ok {
+		// An unexpected error can contain anything, and the message is stored in the offer.
+		klog.FromContext(ctx).V(2).Info("The check of the host failed", "err", err)
 		code, _ := provider.CodeOf(err)
+		problem = &provider.Problem{Code: code, Message: "the check of the host failed: check that infra-guest can run, or use -v=2 to log the error"}
 		if refused, ok := errors.AsType[*provider.RefusedError](err); ok && refused.Err != nil {
-			err = refused.Err
+			problem.Message = printable.Truncate(printable.Line(refused.Err.Error()), maxCause)
 		}
-		problem = &provider.Problem{Code: code, Message: printable.Truncate(printable.Line(err.Error()), maxCause)}
 	}
 	p.failedCheck.Store(&failedCheck{*problem, now})
 	return problem
