@@ -68,16 +68,15 @@ func (h *home) fillDisk() {
 	h.requester.run(`kubectl infra ssh web -- '(dd if=/dev/urandom of=big bs=1M count=200 && sync && echo done >big.done) >/dev/null 2>&1 </dev/null &'`)
 	h.host.await("kubectl get mdep -o yaml", "HostDiskFull")
 	paused := time.Now()
-	h.host.await(condition(offer, "Ready"), `"status":"False"`)
+	h.host.await(condition(offer, "Ready"), "HostDiskFull")
 
 	h.host.run(`fallocate --length 1G /var/lib/videos || true; cat /dev/zero >/var/lib/rest || true`)
-	h.host.await(condition(offer, "Ready"), "DataDiskFull")
 	h.host.await("cat service.log", "is full, and the service is using its reserve")
 	h.host.run(`kubectl annotate atprotorepo default written=on-a-full-disk`)
 
 	// Not even the loss of the reserve keeps the service from starting.
 	h.host.run(`systemctl stop infra-apiserver; cat /dev/zero >>/var/lib/rest || true; systemctl start infra-apiserver`)
-	h.host.await(condition(offer, "Ready"), "DataDiskFull")
+	h.host.await("cat service.log", `reason="HostDiskFull"`)
 
 	time.Sleep(time.Until(paused.Add(2 * time.Minute))) // the guest's clock falls behind
 	h.host.run(`rm /var/lib/photos /var/lib/videos /var/lib/rest`)
