@@ -74,7 +74,7 @@ func (h *home) fillDisk() {
 	h.host.await("cat service.log", "is full, and the service is using its reserve")
 	h.host.run(`kubectl annotate atprotorepo default written=on-a-full-disk`)
 
-	// Not even the loss of the reserve keeps the service from starting.
+	// The service starts although the other program has taken the space that the service released.
 	h.host.run(`systemctl stop infra-apiserver; cat /dev/zero >>/var/lib/rest || true; systemctl start infra-apiserver`)
 	h.host.await("cat service.log", `reason="HostDiskFull"`)
 

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+	"syscall"
 
 	"github.com/bluesky-social/indigo/atproto/syntax"
 
@@ -115,12 +116,18 @@ func readPassword(file string) (string, error) {
 // checkDataDir makes the data directory and sees that it can be written.
 func checkDataDir(dir string) error {
 	refused := func(err error) error {
+		if errors.Is(err, syscall.EROFS) {
+			return fmt.Errorf("the disk of the data directory %q is read-only: look for its errors in the kernel's log, and mount it read-write", dir)
+		}
 		return fmt.Errorf("--data-dir %q: %w: specify a writable directory", dir, cause(err))
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return refused(err)
 	}
 	f, err := os.CreateTemp(dir, ".writable-")
+	if errors.Is(err, syscall.ENOSPC) {
+		return nil // A service can release its reserve, and the store reports a disk that is still full.
+	}
 	if err != nil {
 		return refused(err)
 	}

@@ -30,16 +30,19 @@ type reloader struct {
 
 // run checks the file twice a second until ctx is canceled.
 func (r *reloader) run(ctx context.Context, running dev.Running) {
+	wasEmpty := false
 	wait.UntilWithContext(ctx, func(ctx context.Context) {
-		data, _ := os.ReadFile(r.path) // an editor may be replacing the file
-		if len(data) == 0 || bytes.Equal(data, r.seen) {
+		data, _ := os.ReadFile(r.path) // a missing file is reported as empty
+		// An editor may be replacing the file, so it must be empty twice in a row.
+		replacing := len(data) == 0 && !wasEmpty
+		if wasEmpty = len(data) == 0; replacing || r.seen != nil && bytes.Equal(data, r.seen) {
 			return
 		}
 		if err := r.reload(ctx, running, data); err != nil {
 			klog.FromContext(ctx).Error(err, "Failed to apply the configuration, and will retry", "path", r.path)
 			return
 		}
-		r.seen = data
+		r.seen = append([]byte{}, data...)
 	}, time.Second/2)
 }
 

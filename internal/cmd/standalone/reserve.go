@@ -3,7 +3,6 @@ package standalone
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -26,7 +25,7 @@ const (
 	reasonDiskFull = "DataDiskFull"
 )
 
-// reserve keeps disk space for the store and the ledgers in a file, and releases it when the disk is full.
+// reserve keeps disk space for the store and the ledgers in two files, and releases it when the disk is full.
 type reserve struct {
 	dir string
 	// space returns the size and the free space of the directory's disk.
@@ -41,35 +40,40 @@ type reserve struct {
 func (r *reserve) run(ctx context.Context, running dev.Running) {
 	wait.UntilWithContext(ctx, func(ctx context.Context) {
 		before := r.problem.Load()
-		if r.adjust(ctx); r.problem.Load() != before && running.Bidder != nil {
+		if r.adjust(ctx, false); r.problem.Load() != before && running.Bidder != nil {
 			running.Bidder.Refresh()
 		}
 	}, time.Second)
 }
 
-// adjust releases or restores the reserve. It ignores a file system that cannot allocate space in advance.
-func (r *reserve) adjust(ctx context.Context) {
+// adjust releases or restores the reserve. Half of it is released only at a start, because the store cannot open
+// without free space, and other programs may take what was released earlier. It ignores a file system that cannot
+// allocate space in advance.
+func (r *reserve) adjust(ctx context.Context, starting bool) {
 	total, free, err := r.space(r.dir)
 	if err != nil || total == 0 {
 		return
 	}
-	size, path, log := min(maxReserve, total/16), filepath.Join(r.dir, reserveFile), klog.FromContext(ctx)
-	switch enough := 3 * size; {
-	case free < size/8:
-		_ = os.Remove(path) // it is missing after the first time
-		problem := &bidder.Warning{Reason: reasonDiskFull, Message: fmt.Sprintf(
-			"the disk of %s is full, and the service is using its reserve: make at least %d MiB available", r.dir, enough>>20+1)}
+	size, log := min(maxReserve, total/16), klog.FromContext(ctx)
+	whileRunning, forStart := filepath.Join(r.dir, reserveFile), filepath.Join(r.dir, reserveFile+"-for-start")
+	if free < size/2 {
+		if _ = os.Remove(whileRunning); starting { // the files may already be gone
+			_ = os.Remove(forStart)
+		}
+		problem := &bidder.Warning{Reason: reasonDiskFull, Message: "the disk of " + r.dir + " is full, and the service is using its reserve: free some space"}
 		if r.problem.CompareAndSwap(nil, problem) {
 			log.Error(errors.New(problem.Message), "The disk is full")
 		}
-	case free >= enough:
-		if _, err := os.Stat(path); err != nil {
-			if err := allocateFile(path, os.O_CREATE, size); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+	}
+	if free >= 2*size && r.problem.Swap(nil) != nil {
+		log.Info("The disk has enough free space again", "dataDir", r.dir)
+	}
+	// Restoring the reserve must leave enough space for the provider to run guests.
+	for _, path := range []string{whileRunning, forStart} {
+		if _, err := os.Stat(path); err != nil && free >= 5*size {
+			if err := allocateFile(path, os.O_CREATE, size/2); err != nil && !errors.Is(err, errors.ErrUnsupported) {
 				_ = os.Remove(path) // the next call tries again
 			}
-		}
-		if r.problem.Swap(nil) != nil {
-			log.Info("The disk has enough free space again", "dataDir", r.dir)
 		}
 	}
 	database := dev.EtcdDatabase(filepath.Join(r.dir, "etcd"))

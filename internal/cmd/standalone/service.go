@@ -44,7 +44,7 @@ func serve(ctx context.Context, c *Config, configPath string, out io.Writer) err
 	o.Service = &dev.Service{DID: c.Account, AllowPrivate: c.AllowPrivateAddresses, Apply: c.apply}
 	o.Service.Prepare = func(ctx context.Context, m *dev.Market) error {
 		space := &reserve{dir: c.DataDir, space: diskSpace}
-		space.adjust(ctx)
+		space.adjust(ctx, true)
 		m.Unavailable = space.problem.Load
 		m.Tasks = append(m.Tasks, space.run, (&reloader{path: configPath, applied: c}).run)
 		return c.prepare(ctx, m)

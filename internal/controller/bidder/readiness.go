@@ -113,7 +113,7 @@ func (r *offerReconciler) hearsNobody(k Key, o *v1alpha1.ComputeOffer) bool {
 // readinessLog logs each problem of an offer once, and its recovery. The zero value is ready to use.
 type readinessLog struct {
 	mu      sync.Mutex
-	reasons map[Key]string // the logged reasons of offers that are not Ready
+	reasons map[Key]string // the logged reason and message of offers that are not Ready
 }
 
 func (l *readinessLog) record(ctx context.Context, k Key, ready metav1.Condition) {
@@ -123,11 +123,11 @@ func (l *readinessLog) record(ctx context.Context, k Key, ready metav1.Condition
 	case ready.Status == metav1.ConditionTrue && was != "":
 		delete(l.reasons, k)
 		klog.FromContext(ctx).Info("The offer is ready")
-	case ready.Status == metav1.ConditionFalse && was != ready.Reason:
+	case ready.Status == metav1.ConditionFalse && was != ready.Reason+ready.Message:
 		if l.reasons == nil {
 			l.reasons = map[Key]string{}
 		}
-		l.reasons[k] = ready.Reason
+		l.reasons[k] = ready.Reason + ready.Message
 		klog.FromContext(ctx).Info("The offer is not ready", "reason", ready.Reason, "message", ready.Message)
 	}
 }

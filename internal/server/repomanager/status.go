@@ -115,7 +115,11 @@ func (c conditions) streaming(r *repo, state repostore.RepoState) {
 		c.set(v1alpha1.ConditionStreaming, yes, "Polling", "the firehose of the PDS is too busy or is blocked, so the repository is polled")
 		return
 	}
-	c.set(v1alpha1.ConditionStreaming, verdictIf(state.Streaming), map[bool]string{true: "Connected", false: "Disconnected"}[state.Streaming], "")
+	if !state.Streaming {
+		c.set(v1alpha1.ConditionStreaming, no, "Disconnected", "the event source is not connected, and is being retried: if this lasts, check the PDS and this machine's network")
+		return
+	}
+	c.set(v1alpha1.ConditionStreaming, yes, "Connected", "")
 }
 
 // roomRemedy is what helps where a workspace has no room.
@@ -216,11 +220,4 @@ func verdictOf(list []metav1.Condition, kind string) checkResult {
 	default:
 		return open
 	}
-}
-
-func verdictIf(b bool) checkResult {
-	if b {
-		return yes
-	}
-	return no
 }
