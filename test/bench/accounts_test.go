@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
@@ -217,10 +216,9 @@ func BenchmarkStartWithPosts(b *testing.B) {
 			Ratio: float64(ours) / float64(theirs), Goal: "≤ 1.2", Where: "proofs and commit events grow with the depth of the repository's tree",
 		})
 	}
-	// A restart of either side randomly takes almost a second longer, which would decide a comparison of medians.
-	ours, theirs := slices.Min(took[0]), slices.Min(took[1])
+	ours, theirs := took[0].Median(), took[1].Median()
 	addAccountRow(b, measure.Row{
-		What: fmt.Sprintf("Time of a restart with %d posts in the account, fastest of %d", manyPosts, restarts),
+		What: fmt.Sprintf("Time of a restart with %d posts in the account, median of %d", manyPosts, restarts),
 		Ours: measure.Round(ours).String(), Theirs: "an empty account: " + measure.Round(theirs).String(), Ratio: ratio(ours, theirs), Goal: "≤ 1.2",
 	})
 }

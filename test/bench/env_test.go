@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"socialweb.computer/infra-apiserver/internal/testutil/testhttp"
@@ -127,15 +126,16 @@ func (e *env) connect(kubeconfig string) error {
 	return err
 }
 
+// ready checks once. It ignores Retry-After, which would add a second to a start if the check comes a moment too early.
 func (e *env) ready(ctx context.Context) error {
-	repo, err := e.client.SocialwebV1alpha1().AtprotoRepos().Get(ctx, "default", metav1.GetOptions{})
-	if err != nil {
+	api, repo := e.client.SocialwebV1alpha1().RESTClient(), &v1alpha1.AtprotoRepo{}
+	if err := api.Get().Resource("atprotorepos").Name("default").MaxRetries(0).Do(ctx).Into(repo); err != nil {
 		return err
 	}
 	if !meta.IsStatusConditionTrue(repo.Status.Conditions, v1alpha1.ConditionReady) {
 		return errors.New("AtprotoRepo default is not ready")
 	}
-	return e.list(ctx)
+	return api.Get().Resource("infras").MaxRetries(0).Do(ctx).Into(&v1alpha1.InfraList{})
 }
 
 func (e *env) stop() {
