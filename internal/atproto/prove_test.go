@@ -76,8 +76,8 @@ func TestIncompleteCARsAreFetchedAgain(t *testing.T) {
 
 func TestExportAsksForAListingIfItCannotFinish(t *testing.T) {
 	for name, blocks := range map[string]http.HandlerFunc{
-		"getBlocks is not implemented": nil,
-		"getBlocks takes too long":     func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() },
+		"the PDS lacks getBlocks":  nil,
+		"getBlocks takes too long": func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() },
 	} {
 		p := newRepoPDS(t, one("A"))
 		p.sayCAR(proveMethod, p.built.CAR(t, func(b cartest.Block) bool { return b.CID != p.built.Data }))
