@@ -10,12 +10,12 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"socialweb.computer/infra-apiserver/internal/kcp/provider"
+	"socialweb.computer/infra-apiserver/internal/kcp/setup"
 )
 
 // newKCPInit sets up the workspace that others bind to.
 func newKCPInit() *cobra.Command {
-	var o provider.Options
+	var o setup.Options
 	var kubeconfig, context, authorities, shardCert, shardKey string
 	cmd := &cobra.Command{
 		Use:   "init",
@@ -46,7 +46,7 @@ func newKCPInit() *cobra.Command {
 				o.ShardCertificate = &pair
 			}
 			o.Out = cmd.OutOrStdout()
-			report, err := provider.Init(cmd.Context(), o)
+			report, err := setup.Init(cmd.Context(), o)
 			tell(o.Out, report)
 			if err == nil && !o.DryRun {
 				fmt.Fprintf(o.Out, "workspaces can bind %s\n", o.Export)
@@ -65,11 +65,11 @@ func newKCPInit() *cobra.Command {
 	fs.StringVar(&shardCert, "shard-client-cert-file", "", "A shard's client certificate (see the shard's flag of the same "+
 		"name), used to test --url. If empty, that test is skipped.")
 	fs.StringVar(&shardKey, "shard-client-key-file", "", "Private key for --shard-client-cert-file.")
-	fs.StringVar(&o.Export, "export", provider.DefaultExport, "Name of the APIExport.")
+	fs.StringVar(&o.Export, "export", setup.DefaultExport, "Name of the APIExport.")
 	fs.BoolVar(&o.DryRun, "dry-run", false, "Print the changes without making them.")
 	fs.BoolVar(&o.Force, "force-conflicts", false, "Take ownership of fields that have another manager, and replace a URL "+
 		"even if tenants have objects there.")
-	fs.DurationVar(&o.Timeout, "timeout", provider.DefaultTimeout, "How long to wait for kcp to process the applied manifests.")
+	fs.DurationVar(&o.Timeout, "timeout", setup.DefaultTimeout, "How long to wait for kcp to process the applied manifests.")
 	return cmd
 }
 
@@ -85,7 +85,7 @@ func workspaceConfig(kubeconfig, context string) (*rest.Config, error) {
 }
 
 // tell what was found, each with its remedy.
-func tell(out io.Writer, r *provider.Report) {
+func tell(out io.Writer, r *setup.Report) {
 	for _, f := range r.Faults {
 		fmt.Fprintf(out, "- %s\n  %s\n", f.Fault, f.Remedy)
 	}

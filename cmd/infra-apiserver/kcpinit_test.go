@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"socialweb.computer/infra-apiserver/internal/kcp/provider"
+	"socialweb.computer/infra-apiserver/internal/kcp/setup"
 )
 
 // workspaces are two contexts of a kubeconfig; nobody answers there.
@@ -46,7 +46,7 @@ func TestKCPInitCommandLine(t *testing.T) {
 
 func TestTell(t *testing.T) {
 	var out bytes.Buffer
-	tell(&out, &provider.Report{Faults: []provider.Finding{{Fault: "a", Remedy: "b"}}, Unknown: []provider.Finding{{Fault: "c", Remedy: "d"}}})
+	tell(&out, &setup.Report{Faults: []setup.Finding{{Fault: "a", Remedy: "b"}}, Unknown: []setup.Finding{{Fault: "c", Remedy: "d"}}})
 	if got := out.String(); got != "- a\n  b\n? c\n  d\n" {
 		t.Errorf("%q", got)
 	}

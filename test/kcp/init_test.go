@@ -9,7 +9,7 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"socialweb.computer/infra-apiserver/internal/kcp/provider"
+	"socialweb.computer/infra-apiserver/internal/kcp/setup"
 )
 
 // TestLookAtDoor: what kcp init says of the server's own door, as a stranger and as who
@@ -37,7 +37,7 @@ func TestLookAtDoor(t *testing.T) {
 		"a shard, of another authority":   {prefix, newAuthority(t, "kcp-client-ca").client(t, "system:kcp:shard:root"), "as a shard certificate", nil},
 		"somebody else of that authority": {prefix, e.ca.client(t, "kcp-admin"), "as a shard certificate", nil},
 	} {
-		r, err := provider.CheckShardEndpoint(t.Context(), provider.Options{
+		r, err := setup.CheckShardEndpoint(t.Context(), setup.Options{
 			Config: &rest.Config{}, URLs: []string{e.dev.Server + c.prefix}, CABundle: authorities, ShardCertificate: c.cert,
 		})
 		if err != nil {

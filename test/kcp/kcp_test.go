@@ -23,7 +23,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	kcpartifacts "socialweb.computer/infra-apiserver/artifacts/kcp"
-	"socialweb.computer/infra-apiserver/internal/kcp/provider"
+	"socialweb.computer/infra-apiserver/internal/kcp/setup"
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 	v1alpha1client "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
@@ -87,8 +87,8 @@ func TestKCP(t *testing.T) {
 	}
 	setUp := func() string {
 		var out bytes.Buffer
-		report, err := provider.Init(t.Context(), provider.Options{
-			Config: ofProvider, URLs: []string{u.String()}, CABundle: authorities, Export: provider.DefaultExport, Timeout: provider.DefaultTimeout, Out: &out,
+		report, err := setup.Init(t.Context(), setup.Options{
+			Config: ofProvider, URLs: []string{u.String()}, CABundle: authorities, Export: setup.DefaultExport, Timeout: setup.DefaultTimeout, Out: &out,
 		})
 		if err != nil || len(report.Faults) > 0 {
 			t.Fatalf("kcp init: %v, %+v\n%s", err, report, out.String())
@@ -101,7 +101,7 @@ func TestKCP(t *testing.T) {
 	}
 
 	_, path, _ := strings.Cut(ofProvider.Host, "/clusters/")
-	ofConsumer, cluster, consumerWorkspace := newWorkspace(t, config, "infra-consumer-"+suffix, map[string]any{"name": provider.DefaultExport, "path": path})
+	ofConsumer, cluster, consumerWorkspace := newWorkspace(t, config, "infra-consumer-"+suffix, map[string]any{"name": setup.DefaultExport, "path": path})
 	bind(t, ofConsumer, ofProvider)
 	w := consumer(t, ofConsumer, cluster, e.account(t))
 	e.mount(t, w)

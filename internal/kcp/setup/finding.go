@@ -1,4 +1,4 @@
-package provider
+package setup
 
 // Finding is something that keeps kcp from serving our kinds.
 type Finding struct {

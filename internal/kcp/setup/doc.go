@@ -1,4 +1,4 @@
-// Package provider sets up the provider workspace in kcp. It applies the manifests in artifacts/kcp
+// Package setup prepares the provider workspace in kcp. It applies the manifests in artifacts/kcp
 // and checks the prerequisites for tenant requests to reach this server.
 //
 // Start reading at Init, which runs the steps in order. Each check has its own file.
@@ -23,4 +23,4 @@
 //   - The APIExport field storage.virtual.identityHash, which v0.32 requires, is removed.
 //   - kcp creates a ClusterCachedResource for the object that an APIExport references. It still
 //     allows only one for each resource.
-package provider
+package setup
