@@ -104,8 +104,8 @@ PACKAGES := 3
 
 # The race detector skips the server command, whose tests start it as a process, and the kubectl
 # plugin, which is sequential. It also skips slow packages that other tests exercise: the PDS
-# implementations, the PDS client's contract tests, and the local provider.
-RACE_PKGS = $$($(GO) list ./cmd/... ./internal/... ./pkg/apis/... ./pkg/apiserver/... ./pkg/provider/... ./pkg/registry/... ./test/simulation | grep -vE '/internal/(testutil/testpds|atproto/devpds|cmd/kubectlinfra|atproto/contracttest|provider/local)|/cmd/infra-apiserver')
+# implementations, the PDS client's contract tests, and the process supervisor.
+RACE_PKGS = $$($(GO) list ./cmd/... ./internal/... ./pkg/apis/... ./pkg/apiserver/... ./pkg/provider/... ./pkg/registry/... ./test/simulation | grep -vE '/internal/(testutil/testpds|atproto/devpds|cmd/kubectlinfra|atproto/contracttest|provider/supervisor)|/cmd/infra-apiserver')
 
 # These tests run on both stores: the upstream storage suite, the crash matrix, and the failures
 # that guests must survive.

@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
@@ -84,7 +85,7 @@ func startNeighborhood(b *testing.B, busy, jetstream bool) *neighborhood {
 	}
 	dir := b.TempDir()
 	b.Cleanup(func() { // After a failure, guests outlive their controller.
-		p, err := local.New(local.Config{Dir: dir, Agent: program("infra-guest"), Tenants: allowed, StopGuestsOnExit: true})
+		p, err := local.New(supervisor.Config{Dir: dir, Agent: program("infra-guest"), StopGuestsOnExit: true}, allowed...)
 		require.NoError(b, err)
 		require.NoError(b, p.Close())
 	})

@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	hostingclient "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned"
@@ -189,9 +190,9 @@ func (e *env) held(ctx context.Context, name string, n int) error {
 }
 
 // startProvider returns a local provider that no controller uses.
-func startProvider(b *testing.B) *local.Provider {
+func startProvider(b *testing.B) *supervisor.Provider {
 	b.Helper()
-	p, err := local.New(local.Config{Dir: b.TempDir(), Agent: program("infra-guest"), Ports: [2]int{30000, 31000}, Tenants: []string{"did:web:a.example"}, StopGuestsOnExit: true})
+	p, err := local.New(supervisor.Config{Dir: b.TempDir(), Agent: program("infra-guest"), Ports: [2]int{30000, 31000}, StopGuestsOnExit: true}, "did:web:a.example")
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -200,7 +201,7 @@ func startProvider(b *testing.B) *local.Provider {
 }
 
 // runGuest has the provider run one, and returns once it answers.
-func runGuest(ctx context.Context, p *local.Provider, i int, keys ...string) (*provider.Guest, error) {
+func runGuest(ctx context.Context, p *supervisor.Provider, i int, keys ...string) (*provider.Guest, error) {
 	id := fmt.Sprintf("alone-%d", i)
 	d := &provider.Deployment{
 		Ref: provider.Ref{Workspace: "default", Name: id, Tenant: "did:web:a.example", Identity: id}, Generation: 1,

@@ -24,9 +24,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/cmd/dev"
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
-	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
@@ -256,10 +256,10 @@ func machineImage(b *testing.B, name string) string {
 }
 
 // startMachines returns a qemu provider that stops all machines in dir when the benchmark ends.
-func startMachines(b *testing.B, dir string) *local.Provider {
+func startMachines(b *testing.B, dir string) *supervisor.Provider {
 	b.Helper()
 	p, err := qemu.New(qemu.Config{
-		Config: local.Config{Dir: dir, Agent: program("infra-guest"), StopGuestsOnExit: true}, Program: program("infra-vm"), Limits: qemu.DefaultLimits(),
+		Config: supervisor.Config{Dir: dir, Agent: program("infra-guest"), StopGuestsOnExit: true}, Program: program("infra-vm"), Limits: qemu.DefaultLimits(),
 	})
 	require.NoError(b, err)
 	b.Cleanup(func() { require.NoError(b, p.Close()) })
@@ -267,7 +267,7 @@ func startMachines(b *testing.B, dir string) *local.Provider {
 }
 
 // startSmallMachine starts a guest that declares sinkPort, and waits until it runs.
-func startSmallMachine(b *testing.B, p *local.Provider, key ssh.Signer) (g provider.Guest) {
+func startSmallMachine(b *testing.B, p *supervisor.Provider, key ssh.Signer) (g provider.Guest) {
 	b.Helper()
 	d := &provider.Deployment{Ref: provider.Ref{Workspace: "default", Name: "sink", Identity: "sink"}, Spec: &hosting.ManagedDeploymentSpec{
 		SSHAuthorizedKeys: []string{authorizedKey(key)},

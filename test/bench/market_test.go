@@ -18,6 +18,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest/client"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/testutil/testhttp"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 	"socialweb.computer/infra-apiserver/lexicons"
@@ -41,7 +42,7 @@ func BenchmarkMarket(b *testing.B) {
 	build(b)
 	dir := b.TempDir()
 	b.Cleanup(func() { // After a failure, guests outlive their controller.
-		p, err := local.New(local.Config{Dir: dir, Agent: program("infra-guest"), Tenants: []string{"did:web:a.example"}, StopGuestsOnExit: true})
+		p, err := local.New(supervisor.Config{Dir: dir, Agent: program("infra-guest"), StopGuestsOnExit: true}, "did:web:a.example")
 		require.NoError(b, err)
 		require.NoError(b, p.Close())
 	})
@@ -142,7 +143,7 @@ type floor struct {
 	servers map[*testpds.Client]*testpds.Server
 	// records has a real record of each collection.
 	records  map[string]map[string]any
-	provider *local.Provider
+	provider *supervisor.Provider
 }
 
 func newFloor(b *testing.B, two *twoInstallations) *floor {

@@ -17,6 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/cmd/controller"
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testkcp"
 	hostingv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
@@ -70,7 +71,7 @@ func (e *env) host(t *testing.T, tenant *tenant, kcp string) {
 		cancel()
 		err := <-ended
 		// Guests outlive the program: a test that failed has left some.
-		left, lerr := local.New(local.Config{Dir: m.GuestsDir, Agent: m.GuestAgent, Tenants: m.GuestsFor, StopGuestsOnExit: true})
+		left, lerr := local.New(supervisor.Config{Dir: m.GuestsDir, Agent: m.GuestAgent, StopGuestsOnExit: true}, m.GuestsFor...)
 		if lerr == nil {
 			lerr = left.Close()
 		}

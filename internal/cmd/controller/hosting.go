@@ -12,6 +12,7 @@ import (
 	kubernetesguests "socialweb.computer/infra-apiserver/internal/provider/kubernetes"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
@@ -24,8 +25,8 @@ func (o *Options) hosting(ctx context.Context, c *infra.Config, host *rest.Confi
 			return nil, fmt.Errorf("--host-name: %w", err)
 		}
 	}
-	here := func(name string, begin func(agent string) (*local.Provider, error)) error {
-		agent, err := local.FindAgent(m.GuestAgent)
+	here := func(name string, begin func(agent string) (*supervisor.Provider, error)) error {
+		agent, err := supervisor.FindAgent(m.GuestAgent)
 		if err != nil {
 			return fmt.Errorf("--guest-agent: %w", err)
 		}
@@ -37,8 +38,8 @@ func (o *Options) hosting(ctx context.Context, c *infra.Config, host *rest.Confi
 		return err
 	}
 	if m.GuestsDir != "" {
-		if err := here(local.Name, func(agent string) (*local.Provider, error) {
-			return local.New(local.Config{Dir: m.GuestsDir, Agent: agent, Tenants: m.GuestsFor, Address: m.GuestsAddress})
+		if err := here(local.Name, func(agent string) (*supervisor.Provider, error) {
+			return local.New(supervisor.Config{Dir: m.GuestsDir, Agent: agent, Address: m.GuestsAddress}, m.GuestsFor...)
 		}); err != nil {
 			return nil, err
 		}

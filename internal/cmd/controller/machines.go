@@ -12,9 +12,9 @@ import (
 	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/controller/bidder"
-	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 )
 
 // MachineLimits contains the flags that confine each guest of the qemu provider.
@@ -92,7 +92,7 @@ func (l *MachineLimits) deny() ([]netip.Prefix, error) {
 }
 
 // machines returns the qemu provider.
-func (m *Market) machines(agent string) (*local.Provider, error) {
+func (m *Market) machines(agent string) (*supervisor.Provider, error) {
 	program, err := qemu.FindProgram(agent)
 	if err != nil {
 		return nil, fmt.Errorf("--qemu-guests-dir: %w", err)
@@ -110,7 +110,7 @@ func (m *Market) machines(agent string) (*local.Provider, error) {
 		return nil, err
 	}
 	return qemu.New(qemu.Config{
-		Config:  local.Config{Dir: m.MachinesDir, Agent: agent, Address: m.MachinesAddress},
+		Config:  supervisor.Config{Dir: m.MachinesDir, Agent: agent, Address: m.MachinesAddress},
 		Program: program, Reach: reach, Limits: limits, FirstUID: m.MachineLimits.FirstUID,
 		Deny: deny, NestedVirtualization: m.MachineLimits.NestedVirtualization,
 	})
@@ -126,7 +126,7 @@ func (m *Market) reach() ([]netip.Prefix, error) {
 }
 
 // checkIsolation logs what limits the isolation of a provider's guests, and keeps it for the bidder.
-func (p *controllerSet) checkIsolation(ctx context.Context, name string, guests *local.Provider) {
+func (p *controllerSet) checkIsolation(ctx context.Context, name string, guests *supervisor.Provider) {
 	log := klog.FromContext(ctx)
 	switch w, err := guests.Warning(ctx); {
 	case err != nil:

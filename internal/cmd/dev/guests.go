@@ -18,6 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	hostingv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -37,11 +38,11 @@ const (
 
 // configureGuests sets up the market of --guests, in which a second account hosts the guests.
 func (o *Options) configureGuests(ctx context.Context, server *rest.Config, p *pds, m *Market) error {
-	agent, err := local.FindAgent(o.GuestAgent)
+	agent, err := supervisor.FindAgent(o.GuestAgent)
 	if err != nil {
 		return fmt.Errorf("--guests %s: %w", o.Guests, err)
 	}
-	m.Host, m.Offer, m.Providers = "dev", offerName, map[string]*local.Provider{}
+	m.Host, m.Offer, m.Providers = "dev", offerName, map[string]*supervisor.Provider{}
 	m.Rules = &requester.Rules{Bidders: []string{p.bidder.did}, MaxPrice: market.Free, AllowPrivate: true}
 	how, image, err := o.addProviders(ctx, m, agent, p.DID)
 	if err != nil {
@@ -131,7 +132,7 @@ func seedOffer(ctx context.Context, server *rest.Config, p *pds, providerName st
 // addProviders creates the providers. It returns how new guests run, and their image. The local provider
 // always runs, so that --guests=qemu keeps the guests of earlier starts.
 func (o *Options) addProviders(ctx context.Context, m *Market, agent, tenant string) (how string, image hostingv1alpha1.OfferedImage, err error) {
-	here, err := local.New(local.Config{Dir: filepath.Join(o.DataDir, "guests"), Agent: agent, Tenants: []string{tenant}, StopGuestsOnExit: true})
+	here, err := local.New(supervisor.Config{Dir: filepath.Join(o.DataDir, "guests"), Agent: agent, StopGuestsOnExit: true}, tenant)
 	if err != nil {
 		return "", image, err
 	}

@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	hostingv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
@@ -91,7 +91,7 @@ func fileSource(path string) (string, error) {
 }
 
 // newMachines returns the qemu provider, whose guests stop with the dev server.
-func newMachines(o *Options, agent string) (*local.Provider, error) {
+func newMachines(o *Options, agent string) (*supervisor.Provider, error) {
 	program, err := qemu.FindProgram(agent)
 	if err != nil {
 		return nil, err
@@ -101,7 +101,7 @@ func newMachines(o *Options, agent string) (*local.Provider, error) {
 		return nil, err
 	}
 	return qemu.New(qemu.Config{
-		Config:  local.Config{Dir: filepath.Join(o.DataDir, qemu.Name), Agent: agent, StopGuestsOnExit: true},
+		Config:  supervisor.Config{Dir: filepath.Join(o.DataDir, qemu.Name), Agent: agent, StopGuestsOnExit: true},
 		Program: program, Reach: reach, Limits: qemu.DefaultLimits(), FirstUID: qemu.DefaultFirstUID,
 	})
 }

@@ -14,7 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/controller/hosting"
 	"socialweb.computer/infra-apiserver/internal/controller/requester"
 	"socialweb.computer/infra-apiserver/internal/market"
-	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/relay"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
@@ -24,7 +24,7 @@ type Market struct {
 	// Rules enables the requester.
 	Rules *requester.Rules
 	// Providers enables the bidder and the hosting controller. The server closes them when it stops.
-	Providers map[string]*local.Provider
+	Providers map[string]*supervisor.Provider
 	// Host is the name of the machine that has the providers' disks, and Warnings the limits of their isolation.
 	Host     string
 	Warnings map[string]bidder.Warning

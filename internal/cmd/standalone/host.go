@@ -21,8 +21,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"socialweb.computer/infra-apiserver/internal/cmd/dev"
-	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/relay"
 	"socialweb.computer/infra-apiserver/internal/util/publicaddr"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
@@ -101,7 +101,7 @@ func (s *setup) checkQEMU(ctx context.Context) error {
 		return err
 	}
 	defer os.RemoveAll(dir) //nolint:errcheck // it is empty
-	guests, err := s.config.Offer.newProvider(qemu.Config{Config: local.Config{Dir: dir}})
+	guests, err := s.config.newProvider(qemu.Config{Config: supervisor.Config{Dir: dir}})
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/cmd/kubectlinfra"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
@@ -95,7 +96,7 @@ func (m *machine) setUpWithLocalGuests(args ...string) {
 	require.NoError(m, err)
 	require.NoError(m, os.WriteFile(m.config, fmt.Appendf(data, "offer: {provider: local, ports: 31000-32767, requesters: [%q], images: [{name: host}]}\n", m.did()), 0o600))
 	m.Cleanup(func() {
-		guests, err := local.New(local.Config{Dir: filepath.Join(m.data, local.Name), Agent: "unused", StopGuestsOnExit: true})
+		guests, err := local.New(supervisor.Config{Dir: filepath.Join(m.data, local.Name), Agent: "unused", StopGuestsOnExit: true})
 		require.NoError(m, err)
 		require.NoError(m, guests.Close())
 	})

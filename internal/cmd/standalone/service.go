@@ -23,6 +23,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/relay"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
@@ -140,7 +141,7 @@ func describe(accounts []string) string { return cmp.Or(strings.Join(accounts, "
 func (c *Config) addHost(ctx context.Context, m *dev.Market) error {
 	o, kind := c.Offer, c.Offer.provider()
 	config := qemu.Config{
-		Config:     local.Config{Dir: c.path(kind), Tenants: []string{c.Account}},
+		Config:     supervisor.Config{Dir: c.path(kind)},
 		Advertised: c.computeOffer().Spec.Address, TolerateMissingQEMU: true,
 	}
 	if o.Address != "" {
@@ -156,15 +157,15 @@ func (c *Config) addHost(ctx context.Context, m *dev.Market) error {
 			return fmt.Errorf("%s: %w", c.path(relayKeyFile), err)
 		}
 		tunnel.Dial = qemu.Dialer(qemu.DefaultFirstUID)
-		tunnel.Owner = func(port int) string { return local.PortOwner(c.path(kind), port) }
-		m.Relay = relay.New(tunnel, func() ([]int, error) { return local.ClaimedPorts(c.path(kind)) })
+		tunnel.Owner = func(port int) string { return supervisor.PortOwner(c.path(kind), port) }
+		m.Relay = relay.New(tunnel, func() ([]int, error) { return supervisor.ClaimedPorts(c.path(kind)) })
 		config.ReservePort, config.PublicAddress = m.Relay.Reserve, m.Relay.PublicAddress
 	}
-	guests, err := o.newProvider(config)
+	guests, err := c.newProvider(config)
 	if err != nil {
 		return err
 	}
-	m.Host, m.Offer, m.Providers = name, name, map[string]*local.Provider{kind: guests}
+	m.Host, m.Offer, m.Providers = name, name, map[string]*supervisor.Provider{kind: guests}
 	// The running guests still need the relay, and the offer's Ready condition reports the problem.
 	if warning, err := guests.Warning(ctx); err != nil {
 		klog.FromContext(ctx).Error(err, "New guests cannot start")
@@ -176,17 +177,18 @@ func (c *Config) addHost(ctx context.Context, m *dev.Market) error {
 }
 
 // newProvider returns the offer's provider.
-func (o *Offer) newProvider(config qemu.Config) (*local.Provider, error) {
+func (c *Config) newProvider(config qemu.Config) (*supervisor.Provider, error) {
+	o := c.Offer
 	first, last, err := parsePorts(o.Ports)
 	if err != nil {
 		return nil, err
 	}
 	config.Ports = [2]int{first, last + 1}
-	if config.Agent, err = local.FindAgent(""); err != nil {
+	if config.Agent, err = supervisor.FindAgent(""); err != nil {
 		return nil, err
 	}
 	if o.provider() == local.Name {
-		return local.New(config.Config)
+		return local.New(config.Config, c.Account)
 	}
 	if config.Program, err = qemu.FindProgram(config.Agent); err != nil {
 		return nil, err

@@ -14,6 +14,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/controller/hosting"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
@@ -75,7 +76,7 @@ func runChild(spec string) {
 	fail(json.Unmarshal([]byte(spec), &c))
 	config, err := clientcmd.BuildConfigFromFlags("", c.Kubeconfig)
 	fail(err)
-	p, err := local.New(local.Config{Dir: c.Dir, Agent: c.Agent, Tenants: []string{tenant}})
+	p, err := local.New(supervisor.Config{Dir: c.Dir, Agent: c.Agent}, tenant)
 	fail(err)
 	made, err := hosting.New(hosting.Config{Server: config, Host: "here", Providers: map[string]provider.Provider{"local": halting{p, c.Point}}})
 	fail(err)

@@ -75,7 +75,7 @@ func TestFaultDeletionFindsAnUnrecordedGuest(t *testing.T) {
 }
 
 // A controller is killed while it deletes. The next ones delete, and never make the
-// guest again. The steps within a deletion are killed in the tests of package local.
+// guest again. The steps within a deletion are killed in the tests of package supervisor.
 func TestFaultCrashDuringDeletionNeverRecreatesTheGuest(t *testing.T) {
 	w, dir := newWorld(t), t.TempDir()
 	w.create(newDeployment("web"))

@@ -16,6 +16,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/controller/hosting"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
@@ -73,9 +74,9 @@ func (w world) control(host string, p provider.Provider) (stop func()) {
 }
 
 // local provider in dir, which is closed before the test ends.
-func (w world) local(dir string) *local.Provider {
+func (w world) local(dir string) *supervisor.Provider {
 	w.Helper()
-	p, err := local.New(local.Config{Dir: dir, Agent: testguest.Program(w), Tenants: []string{tenant}, StopGuestsOnExit: true})
+	p, err := local.New(supervisor.Config{Dir: dir, Agent: testguest.Program(w), StopGuestsOnExit: true}, tenant)
 	if err != nil {
 		w.Fatal(err)
 	}

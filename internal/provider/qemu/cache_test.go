@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
@@ -71,7 +71,7 @@ func TestAStalledDownloadFails(t *testing.T) {
 
 func TestOnlyUnusedImagesExpire(t *testing.T) {
 	dir := t.TempDir()
-	c := newCache(filepath.Join(dir, "images"), func() ([]string, error) { return local.GuestDirs(dir) })
+	c := newCache(filepath.Join(dir, "images"), func() ([]string, error) { return supervisor.GuestDirs(dir) })
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

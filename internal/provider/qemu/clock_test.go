@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
@@ -41,7 +41,7 @@ func TestTheClockIsCorrectedAfterAPause(t *testing.T) {
 }
 
 // checkClockAfterPause pauses a machine by filling the file system at dir.
-func checkClockAfterPause(t *testing.T, dir string, p *local.Provider, r *rented, g *provider.Guest) {
+func checkClockAfterPause(t *testing.T, dir string, p *supervisor.Provider, r *rented, g *provider.Guest) {
 	t.Helper()
 	filler := filepath.Join(dir, "filler")
 	if err := exec.CommandContext(t.Context(), "dd", "if=/dev/zero", "of="+filler, "bs=1M").Run(); err == nil {

@@ -12,8 +12,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
-	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
@@ -37,10 +37,10 @@ func workload(t *testing.T) v1alpha1.Workload {
 }
 
 // start a provider over the guests in dir, which end with it.
-func start(t *testing.T, dir string, change ...func(*qemu.Config)) *local.Provider {
+func start(t *testing.T, dir string, change ...func(*qemu.Config)) *supervisor.Provider {
 	t.Helper()
 	c := qemu.Config{
-		Config:  local.Config{Dir: dir, Agent: bin(t, "infra-guest"), StopGuestsOnExit: true},
+		Config:  supervisor.Config{Dir: dir, Agent: bin(t, "infra-guest"), StopGuestsOnExit: true},
 		Program: bin(t, "infra-vm"), Limits: qemu.DefaultLimits(), FirstUID: qemu.DefaultFirstUID,
 	}
 	for _, f := range change {
@@ -84,7 +84,7 @@ func TestContract(t *testing.T) { providertest.Run(t, harness) }
 
 func TestPoolContract(t *testing.T) { providertest.RunPool(t, harness) }
 
-// The crash tests are skipped, because package local runs them on the same code.
+// The crash tests are skipped, because package supervisor runs them on the same code.
 func TestKeepContract(t *testing.T) {
 	providertest.RunKeep(t, func(t *testing.T) providertest.Harness {
 		h := harness(t)

@@ -8,8 +8,8 @@ import (
 	"os/exec"
 	"path/filepath"
 
-	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 )
 
 // FindProgram returns the path of infra-vm. It is next to the guest agent or this binary, or on the PATH.
@@ -17,7 +17,7 @@ func FindProgram(agent string) (string, error) {
 	if path, err := exec.LookPath(filepath.Join(filepath.Dir(agent), "infra-vm")); err == nil {
 		return path, nil
 	}
-	return local.FindProgram("infra-vm")
+	return supervisor.FindProgram("infra-vm")
 }
 
 // ParseReach parses the networks of Config.Reach. The error starts with the invalid value.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/internal/util/freespace"
 	"socialweb.computer/infra-apiserver/pkg/provider"
@@ -100,7 +100,7 @@ func TestAMissingOrOldQEMUIsReported(t *testing.T) {
 	expect("was not found: install")
 	install("6.2.0")
 	expect("has version 6.2.0: install QEMU 7 or later")
-	_, err := New(Config{Config: local.Config{Dir: t.TempDir()}})
+	_, err := New(Config{Config: supervisor.Config{Dir: t.TempDir()}})
 	require.Error(t, err)
 	install("10.0.2")
 	require.Empty(t, new(kind).Health(t.Context(), nil))

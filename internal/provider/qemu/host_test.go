@@ -17,8 +17,8 @@ import (
 	"golang.org/x/crypto/ssh"
 	"k8s.io/apimachinery/pkg/api/resource"
 
-	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
@@ -73,7 +73,7 @@ func (r *rented) expect(g *provider.Guest, script, want string) {
 }
 
 // await observes the guest until ok returns true.
-func (r *rented) await(p *local.Provider, what string, ok func(*provider.Guest) bool) {
+func (r *rented) await(p *supervisor.Provider, what string, ok func(*provider.Guest) bool) {
 	r.t.Helper()
 	testwait.Until(r.t, what, func() error {
 		o, err := p.Observe(r.t.Context(), r.Ref)

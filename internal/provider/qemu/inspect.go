@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
@@ -17,9 +17,9 @@ const maxExcerpt = 600
 var outdated = provider.Warning{Reason: ReasonOutdated, Message: "an earlier release has started a guest, so it can use nested virtualization, " +
 	"ignores the denied addresses and sees every client as a private address: restart the guest"}
 
-// Inspect implements local.Inspector.
-func (*kind) Inspect(dir string) local.Report {
-	r := local.Report{PowerCut: vm.PowerWasCut(dir)}
+// Inspect implements supervisor.Inspector.
+func (*kind) Inspect(dir string) supervisor.Report {
+	r := supervisor.Report{PowerCut: vm.PowerWasCut(dir)}
 	if vm.Paused(dir) {
 		r.Paused = provider.CodeHostDiskFull
 	}
@@ -35,7 +35,7 @@ func (*kind) Inspect(dir string) local.Report {
 	return r
 }
 
-// Warning implements local.Inspector.
+// Warning implements supervisor.Inspector.
 func (k *kind) Warning() *provider.Warning {
 	if h := k.host.Load(); h != nil {
 		return h.warning()

@@ -20,8 +20,8 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
-	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
@@ -104,7 +104,7 @@ func private(t *testing.T) (url string, at netip.Prefix) {
 }
 
 // run a deployment until its guest is so.
-func run(t *testing.T, p *local.Provider, d *provider.Deployment, token int64, phase v1alpha1.GuestPhase) provider.Guest {
+func run(t *testing.T, p *supervisor.Provider, d *provider.Deployment, token int64, phase v1alpha1.GuestPhase) provider.Guest {
 	t.Helper()
 	plan, err := p.Plan(d)
 	if err != nil {

@@ -4,18 +4,18 @@ import (
 	"context"
 	"encoding/json"
 
-	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-var _ local.Warmer = (*kind)(nil)
+var _ supervisor.Warmer = (*kind)(nil)
 
-// Ready implements local.Warmer.
+// Ready implements supervisor.Warmer.
 func (*kind) Ready(dir string) bool { return vm.Ready(dir) && !vm.Paused(dir) }
 
-// HandOver implements local.Warmer.
-func (k *kind) HandOver(ctx context.Context, g *local.Guest) error {
+// HandOver implements supervisor.Warmer.
+func (k *kind) HandOver(ctx context.Context, g *supervisor.Guest) error {
 	meta, err := metaData(g)
 	if err != nil {
 		return err
@@ -29,7 +29,7 @@ func (k *kind) HandOver(ctx context.Context, g *local.Guest) error {
 
 // metaData returns the meta-data of a guest's seed. A guest from a pool keeps the instance ID of its first
 // boot, because cloud-init replaces the host keys of a new instance.
-func metaData(g *local.Guest) ([]byte, error) {
+func metaData(g *supervisor.Guest) ([]byte, error) {
 	meta, err := provider.MetaData(g.PlannedGuest, g.SSHAuthorizedKeys, g.Boot)
 	if err != nil || g.PoolName == "" {
 		return meta, err

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
-	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
@@ -26,7 +26,7 @@ func poolFor(r *rented) *provider.Pool {
 	}
 }
 
-func fill(t *testing.T, p *local.Provider, pool *provider.Pool) {
+func fill(t *testing.T, p *supervisor.Provider, pool *provider.Pool) {
 	t.Helper()
 	testwait.Within(t, 15*time.Minute, "a ready guest", func() error {
 		status, err := p.SetPool(t.Context(), pool)
@@ -46,7 +46,7 @@ func checkHandOver(t *testing.T, w v1alpha1.Workload, serve, identity string) {
 	p, r := start(t, dir), rent(t, dir, "web", w)
 	fill(t, p, poolFor(r))
 	pooled := machines(t, dir)
-	ports, err := local.ClaimedPorts(dir)
+	ports, err := supervisor.ClaimedPorts(dir)
 	must(t, err)
 	if conn, err := net.Dial("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(ports[0]))); err == nil {
 		t.Error("the SSH port of a pooled guest accepts connections")

@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
-	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
@@ -36,7 +36,7 @@ const (
 // Config configures the provider.
 type Config struct {
 	// Config configures the guests' host. Its Agent is infra-guest, which is copied into each machine.
-	local.Config
+	supervisor.Config
 	// Program is the path of infra-vm.
 	Program string
 	// Image is the default image for guests that do not specify one. Empty means no default.
@@ -76,7 +76,7 @@ func DefaultLimits() vm.Limits {
 }
 
 // New creates the provider. It does not start any guests.
-func New(c Config) (*local.Provider, error) {
+func New(c Config) (*supervisor.Provider, error) {
 	if runtime.GOARCH != "amd64" {
 		return nil, fmt.Errorf("provider qemu: only amd64 is supported, not %s", runtime.GOARCH)
 	}
@@ -92,7 +92,7 @@ func New(c Config) (*local.Provider, error) {
 		return nil, err
 	}
 	k := &kind{Config: c, limits: string(limits)}
-	k.Dir, k.images = dir, newCache(filepath.Join(dir, "images"), func() ([]string, error) { return local.GuestDirs(dir) })
+	k.Dir, k.images = dir, newCache(filepath.Join(dir, "images"), func() ([]string, error) { return supervisor.GuestDirs(dir) })
 	k.denied = newDenyList(filepath.Join(dir, "network"), &c)
 	if c.Image != "" {
 		if _, err := parseImage(c.Image); err != nil {
@@ -100,12 +100,12 @@ func New(c Config) (*local.Provider, error) {
 		}
 	}
 	if c.Ports == [2]int{} {
-		c.Ports = [2]int{20000, 30000} // This range does not overlap the default of package local.
+		c.Ports = [2]int{20000, 30000} // This range does not overlap the default of package supervisor.
 	}
-	return local.NewWithKind(k, c.Config)
+	return supervisor.New(k, c.Config)
 }
 
-// kind implements local.Kind.
+// kind implements supervisor.Kind.
 type kind struct {
 	Config
 	limits string // Limits in JSON
@@ -114,7 +114,7 @@ type kind struct {
 	host   atomic.Pointer[host] // nil until Check has succeeded
 }
 
-// OwnPorts implements local.Kind.
+// OwnPorts implements supervisor.Kind.
 func (*kind) OwnPorts() bool { return true }
 
 // image parses the image that a workload specifies, or the provider's default image if source is empty.
@@ -133,7 +133,7 @@ func (k *kind) image(source string) (*image, error) {
 	return i, nil
 }
 
-// Plan implements local.Kind.
+// Plan implements supervisor.Kind.
 func (k *kind) Plan(d *provider.Deployment) (*provider.Plan, error) {
 	if d.Region != "" {
 		return nil, provider.Refuse(provider.CodeRegionUnknown, fmt.Errorf("region %q: this provider has no regions", d.Region))
@@ -150,7 +150,7 @@ func (k *kind) Plan(d *provider.Deployment) (*provider.Plan, error) {
 	return provider.NewPlan(d), nil
 }
 
-// Check implements local.Kind.
+// Check implements supervisor.Kind.
 func (k *kind) Check(ctx context.Context) error {
 	if err := vm.CheckPrograms(); err != nil { //nolint:contextcheck // the result is shared with other callers
 		return hypervisorProblem(err)
@@ -165,7 +165,7 @@ func (k *kind) Check(ctx context.Context) error {
 	return err
 }
 
-// Prepare implements local.Kind. It returns a provider.PendingError while the image is downloaded.
+// Prepare implements supervisor.Kind. It returns a provider.PendingError while the image is downloaded.
 func (k *kind) Prepare(_ context.Context, source string) error {
 	i, err := k.image(source)
 	if err != nil {
@@ -177,7 +177,7 @@ func (k *kind) Prepare(_ context.Context, source string) error {
 	return i.checkDirectory()
 }
 
-// Run implements local.Runner.
+// Run implements supervisor.Runner.
 func (k *kind) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	running.Go(func() { k.denied.run(ctx) })
@@ -185,19 +185,19 @@ func (k *kind) Run(ctx context.Context) {
 	running.Wait()
 }
 
-// StopTimeout implements local.SlowStopper.
+// StopTimeout implements supervisor.SlowStopper.
 func (*kind) StopTimeout() time.Duration { return exitTimeout }
 
-// FlushSignal implements local.Flusher.
+// FlushSignal implements supervisor.Flusher.
 func (*kind) FlushSignal() (syscall.Signal, time.Duration) { return vm.FlushSignal, vm.FlushTimeout }
 
 // size returns the number of cores and the bytes of memory of a guest.
-func size(g *local.Guest) (cpus int, memory int64) {
+func size(g *supervisor.Guest) (cpus int, memory int64) {
 	return max(1, int((g.CPU+999)/1000)), cmp.Or(g.Memory, defaultMemory)
 }
 
-// Files implements local.Kind.
-func (k *kind) Files(g *local.Guest) (map[string][]byte, error) {
+// Files implements supervisor.Kind.
+func (k *kind) Files(g *supervisor.Guest) (map[string][]byte, error) {
 	meta, err := metaData(g)
 	if err != nil {
 		return nil, err
@@ -215,7 +215,7 @@ func (k *kind) Files(g *local.Guest) (map[string][]byte, error) {
 }
 
 // machine returns the specification of a guest's virtual machine.
-func (k *kind) machine(g *local.Guest) (*vm.Machine, error) {
+func (k *kind) machine(g *supervisor.Guest) (*vm.Machine, error) {
 	address, err := netip.ParseAddr(g.Address)
 	if err != nil {
 		return nil, fmt.Errorf("address of the host: %w", err)
@@ -236,7 +236,7 @@ func (k *kind) machine(g *local.Guest) (*vm.Machine, error) {
 
 // setImage sets what a machine boots from. An undeleted machine keeps what it had, because the provider's
 // default image may have changed since.
-func (k *kind) setImage(m *vm.Machine, g *local.Guest) error {
+func (k *kind) setImage(m *vm.Machine, g *supervisor.Guest) error {
 	if g.Undeleted {
 		last, err := vm.ReadMachine(g.Dir)
 		if err == nil {
@@ -255,8 +255,8 @@ func (k *kind) setImage(m *vm.Machine, g *local.Guest) error {
 	return err
 }
 
-// Command implements local.Kind.
-func (k *kind) Command(g *local.Guest) []string {
+// Command implements supervisor.Kind.
+func (k *kind) Command(g *supervisor.Guest) []string {
 	h, timeout := k.host.Load(), stopTimeout
 	if h.accelerator == vm.Emulation {
 		timeout = emulatedStopTimeout

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	hostingv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
@@ -86,7 +87,7 @@ spec:
 
 // endGuests ends those that failed tests have left: they outlive their controller.
 func endGuests(p *harness.Plane) error {
-	here, err := local.New(local.Config{Dir: filepath.Join(p.Dir(), "guests"), Agent: "infra-guest", StopGuestsOnExit: true})
+	here, err := local.New(supervisor.Config{Dir: filepath.Join(p.Dir(), "guests"), Agent: "infra-guest", StopGuestsOnExit: true})
 	if err != nil {
 		return err
 	}

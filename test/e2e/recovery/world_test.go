@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"socialweb.computer/infra-apiserver/internal/provider/local"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 	"socialweb.computer/infra-apiserver/internal/testutil/testkubectl"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
@@ -137,7 +138,7 @@ func newWorld(t *testing.T) *world {
 	w.startPDS(t.TempDir())
 	guests, tenant := t.TempDir(), w.requesterPDS.Accounts[0].DID
 	t.Cleanup(func() { // Guests outlive their controller.
-		provider, err := local.New(local.Config{Dir: guests, Agent: "infra-guest", StopGuestsOnExit: true})
+		provider, err := local.New(supervisor.Config{Dir: guests, Agent: "infra-guest", StopGuestsOnExit: true})
 		require.NoError(t, err)
 		require.NoError(t, provider.Close())
 	})

@@ -11,8 +11,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/resource"
 
-	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/testutil/testkubectl"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
@@ -27,7 +27,7 @@ func TestMachines(t *testing.T) {
 	}
 	bin := filepath.Join(root, "bin")
 	internet := strings.Fields(os.Getenv("NODE_INTERNET"))
-	c := qemu.Config{Config: local.Config{Dir: t.TempDir(), Agent: filepath.Join(bin, "infra-guest"), StopGuestsOnExit: true}, Program: filepath.Join(bin, "infra-vm")}
+	c := qemu.Config{Config: supervisor.Config{Dir: t.TempDir(), Agent: filepath.Join(bin, "infra-guest"), StopGuestsOnExit: true}, Program: filepath.Join(bin, "infra-vm")}
 	c.Address = os.Getenv("NODE_ADDRESS")
 	for _, address := range internet { // it is for documentation, and so no public one
 		c.Reach = append(c.Reach, netip.PrefixFrom(netip.MustParseAddrPort(address).Addr(), 32))

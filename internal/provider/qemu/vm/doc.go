@@ -2,7 +2,7 @@
 // It requires no privileges, but only access to /dev/kvm isolates the machine. If root starts it, it
 // opens the machine's files and ports, and then switches to an unprivileged user before it starts QEMU.
 //
-// The virtual machine is stored in a guest directory of package local:
+// The virtual machine is stored in a guest directory of package supervisor:
 //
 //	machine.json    a Machine
 //	seed/meta-data  its identity, in NoCloud format

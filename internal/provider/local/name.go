@@ -1,4 +1,0 @@
-package local
-
-// Name is the name that ManagedDeployments and ComputeOffers use to select this provider.
-const Name = "local"

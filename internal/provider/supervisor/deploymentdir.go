@@ -1,0 +1,132 @@
+package supervisor
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"socialweb.computer/infra-apiserver/pkg/provider"
+)
+
+// lockPause is the interval between attempts to acquire a lock that another controller holds.
+const lockPause = 20 * time.Millisecond
+
+// deploymentDir is the directory that contains a deployment's ledger and guests.
+type deploymentDir struct {
+	dir  string
+	step func(string)
+}
+
+// place returns the directory of a deployment. The workspace and the identity become path elements, so place
+// validates them again.
+func (p *Provider) place(r provider.Ref) (deploymentDir, error) {
+	for _, name := range []string{r.Workspace, r.Identity} {
+		if len(validation.IsDNS1123Label(name)) > 0 {
+			return deploymentDir{}, fmt.Errorf("%q is not a DNS label", name)
+		}
+	}
+	return deploymentDir{filepath.Join(p.config.Dir, "deployments", r.Workspace, r.Identity), p.step}, p.checkVolume()
+}
+
+func (at deploymentDir) guests() string { return filepath.Join(at.dir, "guests") }
+
+// ledger returns the deployment's ledger, or nil if it has none.
+func (at deploymentDir) ledger() (*provider.Ledger, error) {
+	l := &provider.Ledger{}
+	if ok, err := readJSON(filepath.Join(at.dir, "ledger.json"), &storedLedger{l}); !ok || err != nil {
+		return nil, err
+	}
+	return l, nil
+}
+
+func (at deploymentDir) write(l *provider.Ledger) error {
+	defer at.step("ledger")
+	return writeJSON(filepath.Join(at.dir, "ledger.json"), &storedLedger{l})
+}
+
+// storedLedger encodes the ledger of an undeleted guest in an array, which releases without kept disks refuse
+// to read. After a downgrade, they would plan a guest with another name, and delete the disk.
+type storedLedger struct{ ledger *provider.Ledger }
+
+// MarshalJSON implements json.Marshaler.
+func (s *storedLedger) MarshalJSON() ([]byte, error) {
+	if s.ledger.KeptDisk != "" && !s.ledger.Deleted {
+		return json.Marshal([]*provider.Ledger{s.ledger})
+	}
+	return json.Marshal(s.ledger)
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (s *storedLedger) UnmarshalJSON(data []byte) error {
+	return json.Unmarshal(bytes.Trim(data, "[]"), s.ledger)
+}
+
+// admit checks the fencing token of a provider call and returns the ledger. A caller whose token is lower than the
+// ledger's has lost its lease and must not change anything. The caller must hold the lock.
+func (at deploymentDir) admit(r provider.Ref, token int64) (*provider.Ledger, error) {
+	l, err := at.ledger()
+	switch {
+	case err != nil:
+		return nil, err
+	case l == nil:
+		return &provider.Ledger{Ref: r, Token: token}, nil
+	}
+	err = l.Admit(r, token)
+	return l, err
+}
+
+// withLedger calls change while it holds the deployment's lock, if the ledger admits the token.
+func (p *Provider) withLedger(ctx context.Context, r provider.Ref, token int64, change func(deploymentDir, *provider.Ledger) error) error {
+	at, err := p.place(r)
+	if err != nil {
+		return err
+	}
+	unlock, err := at.lock(ctx)
+	if err != nil {
+		return p.diagnose(err)
+	}
+	defer unlock()
+	l, err := at.admit(r, token)
+	if err != nil {
+		return err
+	}
+	return p.diagnose(change(at, l))
+}
+
+// lock creates the directory if necessary, and locks it against other controllers in this or any other process.
+func (at deploymentDir) lock(ctx context.Context) (unlock func(), err error) {
+	if err := os.MkdirAll(at.guests(), 0o700); err != nil {
+		return nil, err
+	}
+	return lockFile(ctx, filepath.Join(at.dir, "lock"))
+}
+
+// lockFile waits for an exclusive lock on a file, which it creates if necessary.
+func lockFile(ctx context.Context, path string) (unlock func(), err error) {
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	for {
+		err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
+		if err == nil {
+			return func() { _ = f.Close() }, nil // nothing was written
+		}
+		if !errors.Is(err, unix.EWOULDBLOCK) {
+			return nil, errors.Join(fmt.Errorf("lock: %w", err), f.Close())
+		}
+		select {
+		case <-ctx.Done():
+			return nil, errors.Join(fmt.Errorf("lock: %w", context.Cause(ctx)), f.Close())
+		case <-time.After(lockPause):
+		}
+	}
+}

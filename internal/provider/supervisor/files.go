@@ -1,0 +1,134 @@
+package supervisor
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+)
+
+// writeJSON writes a file atomically, even if the host loses power.
+func writeJSON(path string, value any) error {
+	content, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	return writeFile(path, content)
+}
+
+func writeFile(path string, content []byte) (err error) {
+	dir := filepath.Dir(path)
+	f, err := os.CreateTemp(dir, ".new-") // 0600
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil {
+			_ = os.Remove(f.Name()) // the error that matters is err
+		}
+	}()
+	_, err = f.Write(content)
+	if err == nil {
+		err = f.Sync()
+	}
+	err = errors.Join(err, f.Close())
+	if err != nil {
+		return err
+	}
+	if err := os.Rename(f.Name(), path); err != nil {
+		return err
+	}
+	return syncDir(dir)
+}
+
+// syncDir flushes the entries of a directory to disk.
+func syncDir(dir string) error {
+	d, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(d.Sync(), d.Close())
+}
+
+// readJSON decodes a file into value. It returns false if the file does not exist.
+func readJSON(path string, value any) (bool, error) {
+	content, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(content, value)
+	}
+	if err != nil {
+		return false, fmt.Errorf("%s: %w", path, err)
+	}
+	return true, nil
+}
+
+func exists(path string) (bool, error) {
+	_, err := os.Lstat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// GuestDirs returns the directories of all guests and kept disks in a provider's directory. It fails if that
+// contains neither deployments nor pools, because its volume may not be mounted.
+func GuestDirs(dir string) ([]string, error) {
+	// A disk can be kept or undeleted in the meantime, so the kept disks are listed twice.
+	before, beforeErr := keptDirs(dir)
+	guests, err := activeGuestDirs(dir)
+	after, afterErr := keptDirs(dir)
+	if err := errors.Join(beforeErr, err, afterErr); err != nil {
+		return nil, err
+	}
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(before, guests, after)))), nil
+}
+
+func activeGuestDirs(dir string) ([]string, error) {
+	// A guest moves from a pool to a deployment, so this order lists it at least once.
+	pooled, poolErr := guestDirsIn(filepath.Join(dir, poolsDir))
+	if poolErr != nil && !errors.Is(poolErr, fs.ErrNotExist) {
+		return nil, poolErr
+	}
+	root := filepath.Join(dir, "deployments")
+	if found, err := exists(root); poolErr == nil && err == nil && !found {
+		return pooled, nil
+	}
+	deployed, err := guestDirsIn(root)
+	if err != nil {
+		return nil, err
+	}
+	return append(pooled, deployed...), nil
+}
+
+// guestDirsIn returns the directories of the guests of all deployments, or of all pools.
+func guestDirsIn(root string) ([]string, error) {
+	return dirsBelow(root, "", "", "guests") // workspaces, identities and guests
+}
+
+// dirsBelow returns the directories that are some levels below root. Each level names an optional subdirectory
+// to list, or is empty.
+func dirsBelow(root string, levels ...string) ([]string, error) {
+	dirs := []string{root}
+	for _, below := range levels {
+		var next []string
+		for _, parent := range dirs {
+			entries, err := os.ReadDir(filepath.Join(parent, below))
+			if err != nil && (below == "" || !errors.Is(err, fs.ErrNotExist)) {
+				return nil, err
+			}
+			for _, e := range entries {
+				if e.IsDir() || e.Type()&fs.ModeSymlink != 0 {
+					next = append(next, filepath.Join(parent, below, e.Name()))
+				}
+			}
+		}
+		dirs = next
+	}
+	return dirs, nil
+}

@@ -1,0 +1,226 @@
+package supervisor
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	agent "socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/pkg/provider"
+)
+
+// guest represents the files of one guest in a deployment's directory.
+type guest struct {
+	dir    string // the guest's disk
+	step   func(string)
+	record record
+	// inside is true while the record and the log are in the guest's directory, as they are in a pool.
+	inside bool
+}
+
+// record is the state of a guest that is stored next to its disk.
+type record struct {
+	// Port is the host port for SSH. Ports maps the names of the guest's declared ports to host ports.
+	Port  int            `json:"port"`
+	Ports map[string]int `json:"ports,omitempty"`
+	// Made is true once the disk has been created.
+	Made bool `json:"made,omitempty"`
+	// Starting is true if a process may have been started but is not recorded yet.
+	Starting bool `json:"starting,omitempty"`
+	// Process is the guest's current or most recent process. It is nil if no process was started.
+	Process *process `json:"process,omitempty"`
+	// StartedAt is the time of the last start. Short is the number of consecutive runs that were shorter than
+	// provider.Steady.
+	StartedAt time.Time `json:"startedAt,omitzero"`
+	Short     int       `json:"short,omitempty"`
+	// Killed is true if a stop had to kill that process.
+	Killed bool `json:"killed,omitempty"`
+	// Boot is the ledger's boot that the process and any power-off belong to.
+	Boot int64 `json:"boot,omitempty"`
+	// End is the power-off of that boot, once consumePowerOff has moved it here.
+	End *agent.End `json:"end,omitempty"`
+	// Origin is set if the guest was started in a pool. It is the directory that the guest had there, relative
+	// to the provider's directory. That path remains the owner of the SSH port.
+	Origin string `json:"origin,omitempty"`
+	// Pooled describes a guest from a pool until its hand-over is complete.
+	Pooled *provider.PooledGuest `json:"pooled,omitempty"`
+}
+
+func (at deploymentDir) guest(name string) (*guest, error) {
+	g := &guest{dir: filepath.Join(at.guests(), name), step: at.step}
+	err := g.read()
+	return g, err
+}
+
+// read reads the guest's record. The record of a guest without one remains empty.
+func (g *guest) read() error {
+	found, err := readJSON(g.dir+".json", &g.record)
+	if found || err != nil {
+		return err
+	}
+	g.inside, err = readJSON(filepath.Join(g.dir, pooledFile+".json"), &g.record)
+	if errors.Is(err, syscall.ENOTDIR) { // A stray file has no record.
+		return nil
+	}
+	return err
+}
+
+// file returns the path of the guest's record (.json) or log (.log).
+func (g *guest) file(extension string) string {
+	if g.inside {
+		return filepath.Join(g.dir, pooledFile+extension)
+	}
+	return g.dir + extension
+}
+
+func (g *guest) write() error {
+	defer g.step("record")
+	return writeJSON(g.file(".json"), &g.record)
+}
+
+// state returns the directory in which the guest reports its state. The guest controls the directory, so its
+// content is untrusted.
+func (g *guest) state() string { return filepath.Join(g.dir, "state") }
+
+// ended returns the guest's power-off report, or nil if the report is missing or invalid. An invalid report
+// therefore cannot prevent the guest from being started or deleted.
+func (g *guest) ended() *agent.End {
+	if e := g.reportedEnd(); e != nil {
+		return e
+	}
+	// The report may have moved to the record after the record was read.
+	if now := (&guest{dir: g.dir}); now.read() == nil && now.record.Boot == g.record.Boot {
+		return now.record.End
+	}
+	return g.record.End
+}
+
+// reportedEnd is like ended, but returns only a report that is still in the state directory.
+func (g *guest) reportedEnd() *agent.End {
+	e, err := agent.ReadEnd(g.state())
+	if err != nil {
+		return nil
+	}
+	return e
+}
+
+// hostKeys returns the guest's SSH host keys, which are available before the guest accepts connections.
+func (g *guest) hostKeys() []string {
+	key, err := agent.HostKey(g.state())
+	if err != nil {
+		return nil
+	}
+	return []string{key}
+}
+
+// running returns the guest's process, or nil if it is not running.
+func (g *guest) running() *process {
+	switch {
+	case g.record.Process.alive():
+		return g.record.Process
+	case g.record.Starting:
+		return find(g.dir)
+	}
+	return nil
+}
+
+// awaitUnlocked waits until no process holds the guest's lock. The child of a killed supervisor exits
+// slightly later than the supervisor, and can write to the disk until then.
+func (g *guest) awaitUnlocked() error {
+	lock, err := os.Open(filepath.Join(g.dir, "lock"))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer lock.Close() //nolint:errcheck // nothing was written
+	for deadline := time.Now().Add(killAfter); ; time.Sleep(time.Millisecond) {
+		err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+		if !errors.Is(err, syscall.EWOULDBLOCK) {
+			return err
+		}
+		if time.Now().After(deadline) {
+			return errors.New("a process of the guest is still running")
+		}
+	}
+}
+
+// changedSeed returns the files that the guest's process reads when it starts, except those that are up to date.
+func (g *guest) changedSeed(k Kind, told *Guest) (map[string][]byte, error) {
+	files, err := k.Files(told)
+	maps.DeleteFunc(files, func(name string, content []byte) bool {
+		was, err := os.ReadFile(filepath.Join(g.dir, name))
+		return err == nil && bytes.Equal(was, content)
+	})
+	return files, err
+}
+
+func (g *guest) writeSeed(files map[string][]byte) error {
+	for name, content := range files {
+		path := filepath.Join(g.dir, name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil { //nolint:gosec // the guest may read it as another user
+			return err
+		}
+		if err := writeFile(path, content); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// start starts the guest's process, which outlives the controller's process.
+func (g *guest) start(command []string, now time.Time) error {
+	if now.Sub(g.record.StartedAt) < provider.Steady && !now.Before(g.record.StartedAt) {
+		g.record.Short++
+	} else {
+		g.record.Short = 0
+	}
+	g.record.Starting, g.record.StartedAt, g.record.Killed = true, now, false
+	if err := g.write(); err != nil {
+		return err
+	}
+	log, err := os.OpenFile(g.file(".log"), os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	defer log.Close()                               //nolint:errcheck // the guest writes to it
+	cmd := exec.Command(command[0], command[1:]...) //nolint:gosec,noctx // a configured program that must outlive its caller
+	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH")} // The guest must not see the rest of the controller's environment.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if err := cmd.Start(); err != nil {
+		return fmt.Errorf("start: %w", err)
+	}
+	g.step("process")
+	g.record.Process, _ = processOf(cmd.Process.Pid)
+	g.record.Starting = false
+	return errors.Join(g.write(), cmd.Process.Release())
+}
+
+// check verifies that guests can run on this host. It skips the verification after the first success.
+func (p *Provider) check(ctx context.Context) error {
+	p.mu.Lock()
+	closed, checked := p.closed, p.checked
+	p.mu.Unlock()
+	if closed {
+		return errClosed
+	}
+	if checked {
+		return nil
+	}
+	if err := p.kind.Check(ctx); err != nil {
+		return err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.checked = true
+	return nil
+}

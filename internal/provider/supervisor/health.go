@@ -1,0 +1,125 @@
+package supervisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"k8s.io/klog/v2"
+
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/pkg/provider"
+)
+
+const (
+	// writableFile is opened for writing to find out whether the volume is read-only. It stays empty.
+	writableFile = "writable"
+	// recheckInterval is how long Health reuses the error of Kind.Check, which starts programs.
+	recheckInterval = 10 * time.Second
+	// maxCause limits the part of a message that quotes an error.
+	maxCause = 600
+)
+
+var _ provider.HealthChecker = (*Provider)(nil)
+
+// failedCheck is an error of Kind.Check and its time.
+type failedCheck struct {
+	problem provider.Problem
+	at      time.Time
+}
+
+// Health implements provider.HealthChecker. A Kind can implement that interface too, and adds its problems.
+func (p *Provider) Health(ctx context.Context, images []string) []provider.Problem {
+	var problems []provider.Problem
+	for _, problem := range []*provider.Problem{p.volumeProblem(), p.checkProblem(ctx)} {
+		if problem != nil {
+			problems = append(problems, *problem)
+		}
+	}
+	if k, ok := p.kind.(provider.HealthChecker); ok && len(problems) == 0 {
+		return k.Health(ctx, images)
+	}
+	return problems
+}
+
+// volumeProblem returns why the volume cannot take new guests, or nil.
+func (p *Provider) volumeProblem() *provider.Problem {
+	if p.checkVolume() != nil {
+		return &provider.Problem{Code: provider.CodeLedgerMissing, Message: p.config.Dir + " no longer contains the guests: mount their volume"}
+	}
+	f, err := os.OpenFile(filepath.Join(p.config.Dir, writableFile), os.O_CREATE|os.O_WRONLY, 0o600)
+	if err == nil {
+		_ = f.Close() // nothing was written
+	}
+	if problem := p.diskProblem(err); problem != nil {
+		return problem
+	}
+	if missing, err := p.config.shortage(p.config.Dir); err == nil && missing > 0 {
+		return p.diskProblem(syscall.ENOSPC)
+	}
+	return nil
+}
+
+// diskProblem returns the problem that an error of the file system indicates, or nil.
+func (p *Provider) diskProblem(err error) *provider.Problem {
+	switch {
+	case isFull(err):
+		space, _ := p.config.space(p.config.Dir) // after an error, the amount is only too low
+		return &provider.Problem{Code: provider.CodeHostDiskFull, Message: fmt.Sprintf(
+			"the volume of %s is full: delete files or guests, or enlarge it, until more than %d MiB are available", p.config.Dir, reserve(space)>>20+1)}
+	case errors.Is(err, syscall.EROFS):
+		return &provider.Problem{Code: provider.CodeHostDiskReadOnly, Message: fmt.Sprintf(
+			"the volume of %s is read-only: check the kernel's log for disk errors, and mount it read-write", p.config.Dir)}
+	}
+	return nil
+}
+
+// diagnose adds the diagnostic code to an error that a full or read-only volume has caused.
+func (p *Provider) diagnose(err error) error {
+	if problem := p.diskProblem(err); problem != nil {
+		return fmt.Errorf("%w: %w", problem, err)
+	}
+	return err
+}
+
+// checkProblem returns why Kind.Check fails, or nil.
+func (p *Provider) checkProblem(ctx context.Context) *provider.Problem {
+	now := p.config.Clock.Now()
+	if last := p.failedCheck.Load(); last != nil && now.Sub(last.at) < recheckInterval {
+		return &last.problem
+	}
+	err := p.check(ctx)
+	if err == nil || errors.Is(err, errClosed) || ctx.Err() != nil {
+		return nil //nolint:nilerr // an interrupted check says nothing about the host
+	}
+	problem, ok := errors.AsType[*provider.Problem](err)
+	if !ok {
+		// An unexpected error can contain anything, and the message is stored in the offer.
+		klog.FromContext(ctx).V(2).Info("The check of the host failed", "err", err)
+		code, _ := provider.CodeOf(err)
+		problem = &provider.Problem{Code: code, Message: "the check of the host failed: check that infra-guest can run, or use -v=2 to log the error"}
+		if refused, ok := errors.AsType[*provider.RefusedError](err); ok && refused.Err != nil {
+			problem.Message = printable.Truncate(printable.Line(refused.Err.Error()), maxCause)
+		}
+	}
+	p.failedCheck.Store(&failedCheck{*problem, now})
+	return problem
+}
+
+// checkStart returns why a guest's process would fail at once. A start that is not attempted reports its real
+// cause, and does not count toward the guest's backoff.
+func (p *Provider) checkStart() error {
+	if space, err := p.config.space(p.config.Dir); err == nil && space.Usable() < 0 {
+		return p.diskProblem(syscall.ENOSPC)
+	}
+	if k, ok := p.kind.(provider.HealthChecker); ok {
+		if problems := k.Health(p.ctx, nil); len(problems) > 0 {
+			return &problems[0]
+		}
+	}
+	return nil
+}

@@ -1,0 +1,105 @@
+package supervisor
+
+import (
+	"context"
+	"maps"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
+)
+
+// inspectInterval is how often running guests are inspected for changes.
+const inspectInterval = 2 * time.Second
+
+// Inspector is a Kind that knows more about its guests than whether their processes run.
+type Inspector interface {
+	// Inspect returns the report for the guest in a directory. It is called often, so it must be cheap.
+	Inspect(dir string) Report
+	// Warning returns what Check found to limit the guests' isolation, or nil.
+	Warning() *provider.Warning
+}
+
+// Report describes the problems of a guest. The zero value means that there are none.
+type Report struct {
+	// Paused is the diagnostic code of a guest whose process runs but makes no progress.
+	Paused string
+	// BootProblem becomes provider.Guest.BootProblem.
+	BootProblem string
+	// PowerCut is true if the guest's last run ended because it did not shut down in time.
+	PowerCut bool
+	// Warning is what limits the isolation of this guest while it runs.
+	Warning provider.Warning
+}
+
+// Warning checks the host, and returns what limits the isolation of its guests, or nil.
+func (p *Provider) Warning(ctx context.Context) (*provider.Warning, error) {
+	k, ok := p.kind.(Inspector)
+	if !ok {
+		return nil, nil
+	}
+	if err := p.check(ctx); err != nil {
+		return nil, err
+	}
+	return k.Warning(), nil
+}
+
+// inspect adds the Kind's reports to an observation.
+func (p *Provider) inspect(at deploymentDir, o *provider.Observed) {
+	k, ok := p.kind.(Inspector)
+	if !ok {
+		return
+	}
+	o.Warning = k.Warning()
+	for i := range o.Guests {
+		g := &o.Guests[i]
+		dir := filepath.Join(at.guests(), g.Name)
+		report := k.Inspect(dir)
+		p.noteReport(dir, report, false)
+		g.BootProblem = report.BootProblem
+		if report.Warning.Reason != "" && g.Phase == v1alpha1.GuestRunning && o.Warning == nil {
+			o.Warning = &report.Warning
+		}
+		if report.PowerCut && g.Phase == v1alpha1.GuestStopped && g.Reason == provider.ReasonStopped {
+			g.Reason = provider.ReasonPowerCut
+		}
+		if report.Paused != "" && g.Phase == v1alpha1.GuestRunning {
+			g.Phase = v1alpha1.GuestLost
+		}
+		if report.Paused != "" {
+			g.Reason = report.Paused
+		}
+	}
+}
+
+// noteReport records a guest's report, and reports whether it has changed since the last call that polled. An
+// observation can see a state that does not last until the next poll, so it counts as a change too.
+func (p *Provider) noteReport(dir string, report Report, polled bool) (changed bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	w := p.watches[dir]
+	if w == nil {
+		return false
+	}
+	changed = w.reportChanged || w.report != report
+	w.report, w.reportChanged = report, changed && !polled
+	return changed
+}
+
+// pollReports notifies the controllers when the report of a running guest changes, until the provider is closed.
+func (p *Provider) pollReports(k Inspector) {
+	wait.UntilWithContext(p.ctx, func(context.Context) {
+		p.mu.Lock()
+		dirs := slices.Collect(maps.Keys(p.watches))
+		p.mu.Unlock()
+		for _, dir := range dirs {
+			if p.noteReport(dir, k.Inspect(dir), true) {
+				p.tell(deploymentDir{dir: filepath.Dir(filepath.Dir(dir))})
+			}
+		}
+	}, inspectInterval)
+}

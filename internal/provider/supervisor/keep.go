@@ -1,0 +1,185 @@
+package supervisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"socialweb.computer/infra-apiserver/pkg/provider"
+)
+
+// A kept disk is a guest's directory below keptDir, with its entry inside. One rename moves the directory
+// there, and one rename assigns it to another deployment. The ledger records the intent before either
+// rename, so the next call can complete an interrupted one.
+
+var _ provider.Keeper = (*Provider)(nil)
+
+// Keep implements provider.Keeper.
+func (p *Provider) Keep(ctx context.Context, r provider.Ref, token int64, until time.Time) error {
+	return p.end(ctx, r, token, func(at deploymentDir, l *provider.Ledger) error {
+		if l.Undeleting() {
+			if _, err := at.completeUndelete(l, nil); err != nil {
+				return err
+			}
+		}
+		g, err := at.keepable(l)
+		if err == nil {
+			l.BeginKeep(until, g != nil)
+		}
+		return err
+	})
+}
+
+// keepable returns the only guest of a ledger if it has a disk, or nil.
+func (at deploymentDir) keepable(l *provider.Ledger) (*guest, error) {
+	planned := l.OnlyGuest()
+	if planned == nil {
+		return nil, nil
+	}
+	g, err := at.guest(planned.Name)
+	if err != nil {
+		return nil, err
+	}
+	if found, err := exists(g.dir); err != nil || !found || !g.record.Made {
+		return nil, err
+	}
+	return g, nil
+}
+
+// keepDisk records the decision to keep a disk, stops the guest and moves the disk. If the host's disk is
+// full, it evicts other kept disks. It gives up this disk only when no others are left.
+func (p *Provider) keepDisk(ctx context.Context, at deploymentDir, l *provider.Ledger) error {
+	for {
+		err := p.moveToKept(ctx, at, l)
+		if !isFull(err) {
+			return err
+		}
+		if evicted, err := p.evict(ctx, 1); err != nil {
+			return err
+		} else if !evicted {
+			break
+		}
+	}
+	logEviction(ctx, l.Entry(p.config.Clock.Now()))
+	l.KeptUntil = time.Time{}
+	return at.recordDeletion(l)
+}
+
+func (p *Provider) moveToKept(ctx context.Context, at deploymentDir, l *provider.Ledger) error {
+	if err := at.write(l); err != nil {
+		return err
+	}
+	g, err := at.keepable(l)
+	if g == nil { // An earlier call has moved the disk.
+		return err
+	}
+	if err := p.halt(g); err != nil {
+		return err
+	}
+	if err := g.moveRecordOut(); err != nil {
+		return err
+	}
+	e := &keptEntry{KeptDisk: *l.Entry(p.config.Clock.Now()), Origin: g.record.Origin}
+	if err := writeJSON(filepath.Join(g.dir, keptFile), e); err != nil {
+		return err
+	}
+	p.step("entry")
+	to := p.keptPath(e.Workspace, e.ID)
+	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
+		return err
+	}
+	unlock, err := p.lockKept(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	defer p.keptChanged()
+	return at.moveDisk(g.dir, to)
+}
+
+// halt kills a guest whose disk is kept. A Flusher first gets a moment to write what it has cached.
+func (p *Provider) halt(g *guest) error {
+	if k, ok := p.kind.(Flusher); ok {
+		if err := g.running().endWith(k.FlushSignal()); err != nil {
+			return err
+		}
+	}
+	return g.stop(0)
+}
+
+// moveDisk renames a guest's directory durably. The caller must hold the lock of the kept disks.
+func (at deploymentDir) moveDisk(from, to string) error {
+	if err := os.Rename(from, to); err != nil {
+		return err
+	}
+	defer at.step("disk")
+	return errors.Join(syncDir(filepath.Dir(to)), syncDir(filepath.Dir(from)))
+}
+
+// Undelete implements provider.Keeper.
+func (p *Provider) Undelete(ctx context.Context, d *provider.Deployment, token int64) error {
+	return p.withLedger(ctx, d.Ref, token, func(at deploymentDir, l *provider.Ledger) error {
+		done, err := l.BeginUndelete(d)
+		if err == nil && !done {
+			done, err = at.completeUndelete(l, d)
+		}
+		if err == nil && !done {
+			if err = p.takeKept(ctx, at, l); err == nil {
+				_, err = at.completeUndelete(l, d)
+			}
+		}
+		if err != nil {
+			return err
+		}
+		return at.write(l)
+	})
+}
+
+// takeKept moves the kept disk that the ledger names to the deployment.
+func (p *Provider) takeKept(ctx context.Context, at deploymentDir, l *provider.Ledger) error {
+	if len(validation.IsDNS1123Label(l.KeptDisk)) > 0 { // It becomes a path element.
+		return l.CheckKept(nil)
+	}
+	unlock, err := p.lockKept(ctx)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	from := p.keptPath(l.Workspace, l.KeptDisk)
+	e, err := readEntry(from)
+	if err != nil {
+		return err
+	}
+	if err := l.CheckKept(e.disk()); err != nil {
+		return err
+	}
+	if err := at.write(l); err != nil {
+		return err
+	}
+	return at.moveDisk(from, filepath.Join(at.guests(), e.Plan.Guests[0].Name))
+}
+
+// completeUndelete gives a disk that has moved to the deployment its record, and gives the ledger the disk's
+// plan. It reports whether there is such a disk. The caller must write the ledger.
+func (at deploymentDir) completeUndelete(l *provider.Ledger, d *provider.Deployment) (bool, error) {
+	names, err := at.names()
+	if err != nil || len(names) == 0 {
+		return false, err
+	}
+	g := &guest{dir: filepath.Join(at.guests(), names[0]), step: at.step}
+	e, err := readEntry(g.dir)
+	if err != nil || e == nil {
+		return false, err
+	}
+	if err := l.Inherit(&e.KeptDisk, d); err != nil {
+		return false, fmt.Errorf("%s: %w", g.dir, err)
+	}
+	// The record has the previous boot, so the next Apply call discards the power-off.
+	g.record = record{Made: true, Boot: e.Boot, Origin: e.Origin}
+	return true, g.write()
+}

@@ -1,0 +1,218 @@
+package supervisor
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"syscall"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/klog/v2"
+
+	"socialweb.computer/infra-apiserver/pkg/provider"
+)
+
+const (
+	// keptDir contains a directory for each workspace, which contains the kept disks by their IDs.
+	keptDir = "kept"
+	// keptFile is the entry in a kept disk's directory. Removing it deletes the disk in one step that requires
+	// no space. A directory below keptDir without an entry is therefore garbage.
+	keptFile = "kept.json"
+)
+
+// keptEntry is the content of keptFile.
+type keptEntry struct {
+	provider.KeptDisk
+	// Origin is copied from the guest's record, because the guest's instance ID depends on it.
+	Origin string `json:"origin,omitempty"`
+}
+
+// disk returns nil if e is nil.
+func (e *keptEntry) disk() *provider.KeptDisk {
+	if e == nil {
+		return nil
+	}
+	return &e.KeptDisk
+}
+
+// readEntry returns the entry in a directory, or nil if there is none.
+func readEntry(dir string) (*keptEntry, error) {
+	e := &keptEntry{}
+	if found, err := readJSON(filepath.Join(dir, keptFile), e); !found {
+		return nil, err
+	}
+	return e, nil
+}
+
+func (p *Provider) keptPath(workspace, id string) string {
+	return filepath.Join(p.config.Dir, keptDir, workspace, id)
+}
+
+// lockKept locks all kept disks. A caller that also needs a deployment's lock must acquire that first.
+func (p *Provider) lockKept(ctx context.Context) (unlock func(), err error) {
+	return lockFile(ctx, filepath.Join(p.config.Dir, "kept.lock"))
+}
+
+// keptDirs returns the directories of the kept disks in a provider's directory.
+func keptDirs(dir string) ([]string, error) {
+	root := filepath.Join(dir, keptDir)
+	if found, err := exists(root); !found {
+		return nil, err
+	}
+	return dirsBelow(root, "", "")
+}
+
+// keptCache contains the entries that were read, so that listing an unchanged disk requires only one lstat.
+type keptCache struct {
+	mu      sync.Mutex
+	entries map[string]*cachedEntry // keyed by directory
+
+	// untidy is set if a disk may have to be measured, or garbage to be removed.
+	untidy atomic.Bool
+	watch  sync.Once
+}
+
+type cachedEntry struct {
+	file fs.FileInfo
+	disk provider.KeptDisk
+	// bytes is 0 until the disk has been measured.
+	bytes atomic.Int64
+}
+
+// Kept implements provider.Keeper. A disk's size is measured in the background, and is unknown until then.
+func (p *Provider) Kept(ctx context.Context) ([]provider.KeptDisk, error) {
+	entries, garbage, err := p.listKept(ctx)
+	disks, untidy := disksOf(entries), len(garbage) > 0
+	for i := range disks {
+		untidy = untidy || disks[i].Bytes == 0
+	}
+	if untidy {
+		p.keptChanged()
+	}
+	return disks, err
+}
+
+func disksOf(entries []*cachedEntry) []provider.KeptDisk {
+	disks := make([]provider.KeptDisk, len(entries))
+	for i, e := range entries {
+		disks[i] = e.disk
+		disks[i].Bytes = e.bytes.Load()
+	}
+	return disks
+}
+
+// listKept returns the kept disks, and the directories without an entry. It skips a disk whose entry is
+// unreadable, so that the disk is never deleted and does not hide the others.
+func (p *Provider) listKept(ctx context.Context) (entries []*cachedEntry, garbage []string, err error) {
+	dirs, err := keptDirs(p.config.Dir)
+	if err := errors.Join(err, p.checkVolume()); err != nil {
+		return nil, nil, err
+	}
+	p.kept.mu.Lock()
+	defer p.kept.mu.Unlock()
+	current := make(map[string]*cachedEntry, len(dirs))
+	for _, dir := range dirs {
+		switch e, err := p.kept.read(dir); {
+		case err != nil:
+			klog.FromContext(ctx).V(1).Info("Skipping a kept disk whose entry is unreadable", "err", err)
+		case e == nil:
+			garbage = append(garbage, dir)
+		default:
+			current[dir], entries = e, append(entries, e)
+		}
+	}
+	p.kept.entries = current
+	return entries, garbage, nil
+}
+
+// read returns the entry in a directory, or nil if there is none. The caller must hold c.mu.
+func (c *keptCache) read(dir string) (*cachedEntry, error) {
+	file, err := os.Lstat(filepath.Join(dir, keptFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	if e := c.entries[dir]; e != nil && os.SameFile(e.file, file) && e.file.ModTime().Equal(file.ModTime()) {
+		return e, nil
+	}
+	e, err := readEntry(dir)
+	if e == nil {
+		return nil, err
+	}
+	return &cachedEntry{file: file, disk: e.KeptDisk}, nil
+}
+
+// tidyKept completes interrupted deletions, and returns the kept disks with their sizes.
+func (p *Provider) tidyKept(ctx context.Context) ([]provider.KeptDisk, error) {
+	entries, garbage, err := p.listKept(ctx)
+	for _, dir := range garbage {
+		if _, err := p.removeKept(ctx, dir, nil); err != nil && ctx.Err() == nil { // It must not prevent an eviction.
+			klog.FromContext(ctx).Error(err, "Failed to remove the files of a deleted disk")
+		}
+	}
+	for _, e := range entries {
+		if e.bytes.Load() == 0 {
+			e.bytes.Store(max(1, diskUsage(ctx, p.keptPath(e.disk.Workspace, e.disk.ID))))
+		}
+	}
+	return disksOf(entries), err
+}
+
+// diskUsage returns the bytes that the files below a directory occupy, as far as they can be read.
+func diskUsage(ctx context.Context, dir string) (bytes int64) {
+	_ = filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error { // It fails only if ctx is canceled.
+		var stat syscall.Stat_t
+		if syscall.Lstat(path, &stat) == nil {
+			bytes += stat.Blocks * 512
+		}
+		return ctx.Err()
+	})
+	return bytes
+}
+
+// DeleteKept implements provider.Keeper.
+func (p *Provider) DeleteKept(ctx context.Context, disk *provider.KeptDisk) error {
+	if len(validation.IsDNS1123Label(disk.Workspace))+len(validation.IsDNS1123Label(disk.ID)) > 0 {
+		return nil // No disk has such a name.
+	}
+	if err := p.checkVolume(); err != nil {
+		return err
+	}
+	_, err := p.removeKept(ctx, p.keptPath(disk.Workspace, disk.ID), &disk.Ref)
+	return err
+}
+
+// removeKept removes a directory below keptDir if it has no entry, or has the entry of the given deployment.
+// It reports whether it removed that entry.
+func (p *Provider) removeKept(ctx context.Context, dir string, owner *provider.Ref) (bool, error) {
+	unlock, err := p.lockKept(ctx)
+	if err != nil {
+		return false, err
+	}
+	unlock = sync.OnceFunc(unlock)
+	defer unlock()
+	if found, err := exists(dir); !found { // An undeleted disk can return to this path.
+		return false, err
+	}
+	e, err := readEntry(dir)
+	if err != nil || e != nil && (owner == nil || e.Ref != *owner) {
+		return false, err
+	}
+	if e != nil {
+		if err := os.Remove(filepath.Join(dir, keptFile)); err != nil {
+			return false, err
+		}
+		if err := syncDir(dir); err != nil && !isFull(err) {
+			return true, err
+		}
+		p.step("entry")
+	}
+	unlock() // Removing many files is slow, and must not delay a Keep call.
+	return e != nil, os.RemoveAll(dir)
+}

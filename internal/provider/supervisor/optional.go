@@ -1,0 +1,53 @@
+package supervisor
+
+import (
+	"context"
+	"syscall"
+	"time"
+)
+
+// Runner is a Kind with background work.
+type Runner interface {
+	// Run is called once, and must return when ctx is canceled.
+	Run(ctx context.Context)
+}
+
+// SlowStopper is a Kind whose guests can take more than ten seconds to shut down.
+type SlowStopper interface {
+	// StopTimeout returns how long a guest's process may take to exit after SIGTERM.
+	StopTimeout() time.Duration
+}
+
+// Flusher is a Kind whose guests lose recent writes when they are killed.
+type Flusher interface {
+	// FlushSignal returns the signal that makes a guest's process write them to the disk and exit, and how long
+	// that may take. The provider uses it before it keeps a disk.
+	FlushSignal() (syscall.Signal, time.Duration)
+}
+
+// startKind starts the background work that the Kind requires. Close stops it.
+func (p *Provider) startKind() {
+	if k, ok := p.kind.(Runner); ok {
+		p.wg.Go(func() { k.Run(p.ctx) })
+	}
+	if k, ok := p.kind.(Inspector); ok {
+		p.wg.Go(func() { p.pollReports(k) })
+	}
+}
+
+// stopTimeout returns how long a guest may take to shut down before it is killed.
+func (p *Provider) stopTimeout() time.Duration {
+	if k, ok := p.kind.(SlowStopper); ok {
+		return k.StopTimeout()
+	}
+	return killAfter
+}
+
+// Warmer is a Kind whose guests can boot in a pool and receive their identity while they run.
+type Warmer interface {
+	// Ready reports whether the running guest in a directory of a pool has finished booting.
+	Ready(dir string) bool
+	// HandOver makes a running guest from a pool behave as if it had started with the files of g. Its
+	// directory has already moved to g.Dir. The call can be repeated. If it fails, the guest is restarted.
+	HandOver(ctx context.Context, g *Guest) error
+}

@@ -1,0 +1,108 @@
+package supervisor
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"time"
+
+	agent "socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
+)
+
+// stop shuts the guest down, and kills it after the grace period. The disk is kept.
+func (g *guest) stop(grace time.Duration) error {
+	defer g.step("process")
+	if err := g.running().end(grace); err != nil {
+		return err
+	}
+	return g.awaitUnlocked()
+}
+
+// powerOff is like stop, and records whether the guest had to be killed.
+func (g *guest) powerOff(grace time.Duration) error {
+	began := time.Now()
+	if err := g.running().end(grace); err != nil {
+		return err
+	}
+	if time.Since(began) >= grace {
+		g.record.Killed = true
+		if err := g.write(); err != nil {
+			return err
+		}
+	}
+	return g.stop(grace)
+}
+
+// beginBoot stops the previous boot and discards its power-off. The record changes last, so that the
+// power-off stays ignored after a crash.
+func (g *guest) beginBoot(boot int64, grace time.Duration) error {
+	if err := g.stop(grace); err != nil {
+		return err
+	}
+	if err := g.removeReportedEnd(); err != nil {
+		return err
+	}
+	// An explicit start is not a crash, so it resets the backoff.
+	g.record.Boot, g.record.Process, g.record.StartedAt, g.record.Short = boot, nil, time.Time{}, 0
+	g.record.End = nil
+	return g.write()
+}
+
+func (g *guest) removeReportedEnd() error {
+	if err := os.RemoveAll(filepath.Join(g.state(), agent.EndFile)); err != nil {
+		return err
+	}
+	if err := syncDir(g.state()); err != nil && !os.IsNotExist(err) {
+		return err
+	}
+	return nil
+}
+
+// keepsPoweredOff reports whether a guest that powers itself off is Stopped.
+func keepsPoweredOff(l *provider.Ledger) bool {
+	if l == nil || l.Plan == nil || l.Deleting {
+		return false
+	}
+	phase, _ := l.PoweredOff()
+	return phase == v1alpha1.GuestStopped
+}
+
+// consumePowerOff moves the power-off report of a Stopped guest to its record. A release without power states
+// would read the report as the guest's end, and delete the disk after a downgrade. The guest's state does not
+// change, so no fencing token is required.
+func (at deploymentDir) consumePowerOff(ctx context.Context, name string) error {
+	unlock, err := lockFile(ctx, filepath.Join(at.dir, "lock"))
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if l, err := at.ledger(); !keepsPoweredOff(l) {
+		return err
+	}
+	g, err := at.guest(name)
+	if err != nil {
+		return err
+	}
+	if g.record.End = g.reportedEnd(); g.record.End == nil {
+		return nil
+	}
+	if err := writeJSON(g.file(".json"), &g.record); err != nil {
+		return err
+	}
+	return g.removeReportedEnd()
+}
+
+// dropPrecaution lets a plan drop the policy that an undeleted guest was given, unless the guest has powered
+// itself off.
+func (at deploymentDir) dropPrecaution(l *provider.Ledger, plan *provider.Plan) error {
+	if !l.DropsPrecaution(plan) {
+		return nil
+	}
+	g, err := at.guest(plan.Guests[0].Name)
+	if err == nil && (g.record.Boot != l.Boot || g.ended() == nil) {
+		l.StopOnPowerOff = false
+	}
+	return err
+}

@@ -1,0 +1,97 @@
+package supervisor
+
+import (
+	"errors"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testport"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
+)
+
+func TestRestartRecoversFrozenGuest(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	p := w.provider(stopping)
+	defer w.close(p)
+	require.NoError(t, apply(t, p, deployment(), 1))
+	before, frozen := w.await(p, v1alpha1.GuestRunning), w.processes()
+	require.NoError(t, syscall.Kill(-frozen[0].PID, syscall.SIGSTOP))
+
+	require.NoError(t, apply(t, p, deployment(func(s *v1alpha1.ManagedDeploymentSpec) { s.RestartToken = "1" }), 2))
+	require.Equal(t, before, w.await(p, v1alpha1.GuestRunning))
+	require.NotEqual(t, frozen, w.processes())
+}
+
+// A virtual machine answers the power button with an ordinary power-off.
+func TestPowerOffCausedByStopDoesNotEndGuest(t *testing.T) {
+	w := newWorld(t)
+	p := w.provider(stopping)
+	defer w.close(p)
+	require.NoError(t, apply(t, p, deployment(), 1))
+	w.await(p, v1alpha1.GuestRunning)
+	require.NoError(t, apply(t, p, deployment(func(s *v1alpha1.ManagedDeploymentSpec) { s.PowerState = v1alpha1.PowerStopped }), 2))
+	end := filepath.Join(w.dir, "deployments", "default", "web", "guests", "web-main-0", "state", "end.json")
+	require.NoError(t, os.WriteFile(end, []byte(`{"reason":"poweroff"}`), 0o600))
+	require.Equal(t, v1alpha1.GuestStopped, w.observe(p).Guests[0].Phase)
+
+	require.NoError(t, apply(t, p, deployment(), 3))
+	w.await(p, v1alpha1.GuestRunning)
+}
+
+func TestDeclaredPortBelongsToOneGuest(t *testing.T) {
+	w := newWorld(t)
+	p := w.provider(stopping)
+	defer w.close(p)
+	free, err := testport.Free()
+	require.NoError(t, err)
+	busy, err := testport.Listen()
+	require.NoError(t, err)
+	defer busy.Close() //nolint:errcheck // it has no connections
+	declare := func(name, address string, replicas int32) string {
+		d := deployment(func(s *v1alpha1.ManagedDeploymentSpec) {
+			s.PowerState, s.Workloads[0].Replicas = v1alpha1.PowerStopped, &replicas
+			s.Workloads[0].Ports = []v1alpha1.WorkloadPort{{Name: "http", Port: int32(netip.MustParseAddrPort(address).Port())}}
+		})
+		d.Name, d.Identity = name, name
+		code, _ := provider.CodeOf(apply(t, p, d, 1))
+		return code
+	}
+	require.Equal(t, provider.CodePortTaken, declare("web", busy.Addr().String(), 1))
+	require.Equal(t, provider.CodePortTaken, declare("web", free, 2))
+	require.Empty(t, declare("web", free, 1))
+	require.Empty(t, declare("web", free, 1))
+	require.Equal(t, provider.CodePortTaken, declare("other", free, 1))
+	require.NoError(t, p.Delete(t.Context(), ref, 2))
+	require.Empty(t, declare("other", free, 1))
+}
+
+// Release cfa564e deletes every guest whose state directory has a power-off report.
+func TestAStoppedGuestLeavesNoReportThatEndsItAfterADowngrade(t *testing.T) {
+	w := newWorld(t)
+	p := w.provider(stopping)
+	defer w.close(p)
+	d := deployment(func(s *v1alpha1.ManagedDeploymentSpec) { s.OnPowerOff = v1alpha1.PowerOffStop })
+	require.NoError(t, apply(t, p, d, 1))
+	w.await(p, v1alpha1.GuestRunning)
+	require.NoError(t, w.processes()[0].end(0))
+	state := filepath.Join(w.dir, "deployments", "default", "web", "guests", "web-main-0", "state")
+	require.NoError(t, os.WriteFile(filepath.Join(state, "end.json"), []byte(`{"reason":"poweroff","exitCode":3}`), 0o600))
+	before := w.await(p, v1alpha1.GuestStopped)
+	testwait.Until(t, "the report to be consumed", func() error {
+		if provider.ReadAgentState(state).PoweredOff {
+			return errors.New("the report still exists")
+		}
+		return nil
+	})
+	require.NoError(t, apply(t, p, d, 2))
+	require.Equal(t, before, w.observe(p).Guests[0])
+	require.Empty(t, w.processes())
+}

@@ -1,0 +1,96 @@
+package supervisor
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/klog/v2"
+
+	"socialweb.computer/infra-apiserver/internal/util/freespace"
+	"socialweb.computer/infra-apiserver/pkg/provider"
+)
+
+const (
+	// spaceInterval is how often the free space is checked once a disk has been kept.
+	spaceInterval = 500 * time.Millisecond
+	// Kept disks must leave a twentieth of the file system free, but at most maxFreeBytes and maxFreeInodes.
+	// That is more than several guests can write in spaceInterval.
+	freeFraction  = 20
+	maxFreeBytes  = 1 << 30
+	maxFreeInodes = 1000
+)
+
+// reserve returns how many bytes must be free before the provider keeps disks or accepts new guests. It is above
+// the floor at which running guests are paused.
+func reserve(s freespace.Space) int64 {
+	return max(min(s.Total/freeFraction, maxFreeBytes), s.Floor()+s.Floor()/4)
+}
+
+// shortage returns how many bytes kept disks must give up in the file system of a directory.
+func shortage(dir string) (int64, error) {
+	s, err := freespace.Of(dir)
+	if err != nil {
+		return 0, err
+	}
+	missing := reserve(s) - s.Free
+	if s.FreeInodes < min(s.Inodes/freeFraction, maxFreeInodes) {
+		missing = max(missing, 1)
+	}
+	return missing, nil
+}
+
+// keptChanged makes the provider measure the kept disks and watch the free space, until it is closed.
+func (p *Provider) keptChanged() {
+	p.kept.untidy.Store(true)
+	p.kept.watch.Do(func() {
+		p.background(func() { wait.UntilWithContext(p.ctx, p.checkSpace, spaceInterval) })
+	})
+}
+
+// checkSpace evicts kept disks if space is short.
+func (p *Provider) checkSpace(ctx context.Context) {
+	missing, err := p.config.shortage(p.config.Dir)
+	switch {
+	case err != nil:
+	case missing > 0:
+		_, err = p.evict(ctx, missing)
+	case p.kept.untidy.Swap(false):
+		_, err = p.tidyKept(ctx)
+	}
+	if err != nil && ctx.Err() == nil {
+		klog.FromContext(ctx).V(1).Info("Failed to check the space of kept disks", "err", err)
+	}
+}
+
+// evict deletes kept disks that together occupy the given bytes, and reports whether there was any kept disk.
+// It relies on their sizes, because a file system can report freed space late.
+func (p *Provider) evict(ctx context.Context, bytes int64) (bool, error) {
+	disks, err := p.tidyKept(ctx)
+	if err != nil || len(disks) == 0 {
+		return false, err
+	}
+	for bytes > 0 && len(disks) > 0 {
+		if ctx.Err() != nil { // The sizes may be incomplete.
+			return false, context.Cause(ctx)
+		}
+		i := provider.NextToEvict(disks)
+		disk := &disks[i]
+		removed, err := p.removeKept(ctx, p.keptPath(disk.Workspace, disk.ID), &disk.Ref)
+		if removed {
+			logEviction(ctx, disk)
+		}
+		if err != nil {
+			return false, err
+		}
+		bytes -= disk.Bytes // If another controller has evicted the disk, its space is free too.
+		disks = slices.Delete(disks, i, i+1)
+	}
+	return true, nil
+}
+
+func logEviction(ctx context.Context, disk *provider.KeptDisk) {
+	klog.FromContext(ctx).Info("Deleted a kept disk early because the host's disk is almost full",
+		"workspace", disk.Workspace, "disk", disk.ID, "tenant", disk.Tenant, "bytes", disk.Bytes, "keptUntil", disk.KeptUntil)
+}

@@ -1,0 +1,47 @@
+package supervisor
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
+)
+
+// A volume that is mounted late reports its ledgers, so that orphans are found. Once it is
+// unmounted again, a deletion fails instead of writing a tombstone to the mount point.
+func TestVolumeAppearsAndDisappears(t *testing.T) {
+	w := newWorld(t)
+	first := w.provider(stopping)
+	if err := apply(t, first, deployment(), 1); err != nil {
+		t.Fatal(err)
+	}
+	w.await(first, v1alpha1.GuestRunning)
+	w.close(first)
+	move := func(from, to string) {
+		t.Helper()
+		if err := os.Rename(filepath.Join(w.dir, from), filepath.Join(w.dir, to)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	move("deployments", "hidden")
+	p := w.provider()
+	defer w.close(p)
+	var reported atomic.Bool
+	defer p.Notify(func(r provider.Ref) { reported.Store(r == ref) })()
+	move("hidden", "deployments")
+	testwait.Until(t, "the ledger", func() error {
+		if !reported.Load() {
+			return errors.New("not reported")
+		}
+		return nil
+	})
+	move("deployments", "hidden")
+	if err := p.Delete(t.Context(), ref, 2); !errors.Is(err, provider.ErrStorageUnavailable) {
+		t.Errorf("Delete returned %v", err)
+	}
+}

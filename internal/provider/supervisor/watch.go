@@ -1,0 +1,132 @@
+package supervisor
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net"
+	"strconv"
+	"time"
+
+	"k8s.io/klog/v2"
+
+	agent "socialweb.computer/infra-apiserver/internal/guest"
+)
+
+const (
+	// firstLook and lastLook are the minimum and the maximum interval between attempts to connect to a starting
+	// guest.
+	firstLook = 10 * time.Millisecond
+	lastLook  = 500 * time.Millisecond
+	// greetingTimeout is how long a guest may take to send its SSH identification string.
+	greetingTimeout = time.Second
+)
+
+// watch monitors one process of a guest. It detects when the guest first responds and when the process exits.
+type watch struct {
+	process process
+	answers bool
+	// report is the most recent report, and reportChanged is true until the controllers are notified of it.
+	report        Report
+	reportChanged bool
+}
+
+// follow starts to monitor a guest's process unless it is already monitored, and reports whether the guest
+// responds. It probes a guest that has not responded yet instead of waiting for the monitor. Otherwise, two
+// controllers that detected the response at different times would report conflicting states.
+func (p *Provider) follow(ctx context.Context, at deploymentDir, g *guest, running process) bool {
+	if p.answers(g, running, false) {
+		return true
+	}
+	address := net.JoinHostPort(p.config.Address, strconv.Itoa(g.record.Port))
+	answers := greets(ctx, address)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if w := p.watches[g.dir]; w != nil && w.process == running {
+		w.answers = w.answers || answers
+		return w.answers
+	}
+	handle, err := running.open()
+	if handle == nil || err != nil || p.closed {
+		if handle != nil {
+			_ = handle.Close() // nothing was written
+		}
+		return false // If the process has exited in the meantime, the next Observe call reports it.
+	}
+	p.watches[g.dir] = &watch{process: running, answers: answers}
+	watching, cancel := context.WithCancel(p.ctx)
+	p.wg.Go(func() { // Wait until the guest responds.
+		if !answers && greeted(watching, address) {
+			p.answers(g, running, true)
+			p.tell(at)
+		}
+	})
+	p.wg.Go(func() { // Wait until the process exits.
+		defer cancel()
+		stop := context.AfterFunc(p.ctx, func() { _ = handle.SetReadDeadline(time.Unix(1, 0)) }) // interrupts await
+		defer stop()
+		ended := await(handle)
+		_ = handle.Close() // nothing was written
+		p.forget(g, running)
+		if ended {
+			p.tell(at)
+		}
+	})
+	return answers
+}
+
+// answers reports whether a monitored process is known to respond. If now is true, it first records that the
+// process has responded.
+func (p *Provider) answers(g *guest, running process, now bool) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	w := p.watches[g.dir]
+	if w == nil || w.process != running {
+		return false
+	}
+	w.answers = w.answers || now
+	return w.answers
+}
+
+func (p *Provider) forget(g *guest, ended process) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if w := p.watches[g.dir]; w != nil && w.process == ended {
+		delete(p.watches, g.dir)
+	}
+}
+
+// greeted waits until a guest responds at address. It returns false if ctx is canceled first.
+func greeted(ctx context.Context, address string) bool {
+	for pause := firstLook; ; pause = min(2*pause, lastLook) {
+		if greets(ctx, address) {
+			return true
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(pause):
+		}
+	}
+}
+
+// greets reports whether an SSH server responds at address.
+func greets(ctx context.Context, address string) bool {
+	ctx, cancel := context.WithTimeout(ctx, greetingTimeout)
+	defer cancel()
+	var d net.Dialer
+	conn, err := d.DialContext(ctx, "tcp", address)
+	if err != nil {
+		return false
+	}
+	defer conn.Close() //nolint:errcheck // only the greeting matters
+	defer context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Unix(1, 0)) })()
+	// The agent of a cloud image waits for the client's identification, to choose between itself and sshd.
+	_, _ = io.WriteString(conn, agent.ClientVersionPrefix+"probe\r\n")
+	greeting := make([]byte, len("SSH-"))
+	if _, err := io.ReadFull(conn, greeting); err != nil {
+		klog.FromContext(ctx).V(4).Info("Guest is not responding yet", "address", address, "err", err)
+		return false
+	}
+	return bytes.Equal(greeting, []byte("SSH-"))
+}

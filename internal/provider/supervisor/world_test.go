@@ -1,0 +1,143 @@
+package supervisor
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
+	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/provider"
+)
+
+// world is a directory with guests, for one provider after the other.
+type world struct {
+	testing.TB
+	dir, agent string
+}
+
+func newWorld(t testing.TB) world {
+	t.Helper()
+	w := world{t, t.TempDir(), testguest.Program(t)}
+	t.Cleanup(func() { // whatever the test has left
+		for _, p := range w.processes() {
+			if err := p.end(0); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+	return w
+}
+
+// NewSandbox is local.NewKind. sandbox_test.go sets it.
+var NewSandbox func(agent string, tenants ...string) Kind
+
+// provider returns a provider that the test must close.
+func (w world) provider(change ...func(*Config)) *Provider {
+	w.Helper()
+	c := Config{Dir: w.dir, Agent: w.agent}
+	for _, f := range change {
+		f(&c)
+	}
+	p, err := New(NewSandbox(w.agent, ref.Tenant, "did:web:b.example.com"), c)
+	if err != nil {
+		w.Fatal(err)
+	}
+	return p
+}
+
+func (w world) close(p *Provider) {
+	w.Helper()
+	if err := p.Close(); err != nil {
+		w.Error(err)
+	}
+}
+
+func stopping(c *Config) { c.StopGuestsOnExit = true }
+
+// processes of guests in the world.
+func (w world) processes() []process {
+	w.Helper()
+	dirs, err := filepath.Glob(filepath.Join(w.dir, "deployments", "*", "*", "guests", "*"))
+	if err != nil {
+		w.Fatal(err)
+	}
+	var out []process
+	for _, dir := range dirs {
+		if p := find(dir); p != nil {
+			out = append(out, *p)
+		}
+	}
+	return out
+}
+
+// files that are in the world below a directory of it.
+func (w world) files(below string) []string {
+	w.Helper()
+	entries, err := os.ReadDir(filepath.Join(w.dir, below))
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		w.Fatal(err)
+	}
+	var out []string
+	for _, e := range entries {
+		out = append(out, e.Name())
+	}
+	return out
+}
+
+var ref = provider.Ref{Workspace: "default", Name: "web", Tenant: "did:web:a.example.com", Identity: "web"}
+
+func deployment(change ...func(*v1alpha1.ManagedDeploymentSpec)) *provider.Deployment {
+	spec := &v1alpha1.ManagedDeploymentSpec{Identity: "web", Workloads: []v1alpha1.Workload{{Name: "main"}}}
+	for _, f := range change {
+		f(spec)
+	}
+	return &provider.Deployment{Ref: ref, Generation: 1, Spec: spec}
+}
+
+func apply(t testing.TB, p *Provider, d *provider.Deployment, token int64) error {
+	t.Helper()
+	plan, err := p.Plan(d)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p.Apply(t.Context(), d, plan, token)
+}
+
+func (w world) observe(p *Provider) *provider.Observed {
+	w.Helper()
+	o, err := p.Observe(w.Context(), ref)
+	if err != nil {
+		w.Fatal(err)
+	}
+	return o
+}
+
+// await a phase of the first guest.
+func (w world) await(p *Provider, phase v1alpha1.GuestPhase) provider.Guest {
+	w.Helper()
+	var g provider.Guest
+	testwait.Until(w, string(phase), func() error {
+		o := w.observe(p)
+		if len(o.Guests) == 0 || o.Guests[0].Phase != phase {
+			return fmt.Errorf("guests %+v; the log has %s", o.Guests, w.log())
+		}
+		g = o.Guests[0]
+		return nil
+	})
+	return g
+}
+
+func (w world) log() string {
+	logs, _ := filepath.Glob(filepath.Join(w.dir, "deployments", "*", "*", "guests", "*.log"))
+	var out strings.Builder
+	for _, path := range logs {
+		content, err := os.ReadFile(path)
+		fmt.Fprintln(&out, string(content), err)
+	}
+	return out.String()
+}
