@@ -157,6 +157,19 @@ linters:
             - socialweb.computer/infra-apiserver/pkg/apis
             - socialweb.computer/infra-apiserver/pkg/generated
             - socialweb.computer/infra-apiserver/pkg/registry/socialweb/record
+        lifecycle:
+          list-mode: lax
+          files: ["**/internal/lifecycle/**", "!$test"]
+          deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the server and the controller share these rules, which perform no I/O"}]
+          allow:
+            - socialweb.computer/infra-apiserver/internal/market/recovery
+            - socialweb.computer/infra-apiserver/internal/util
+            - socialweb.computer/infra-apiserver/pkg/apis
+            - socialweb.computer/infra-apiserver/pkg/generated/applyconfiguration
+        server:
+          list-mode: lax
+          files: ["**/internal/server/**", "**/pkg/apiserver/**", "!$test"]
+          deny: [{pkg: socialweb.computer/infra-apiserver/internal/controller, desc: "controllers are clients of the server"}]
         framework:
           list-mode: lax
           files: ["**/internal/controller/framework/**", "!$test"]
@@ -173,6 +186,7 @@ linters:
             - socialweb.computer/infra-apiserver/internal/controller/framework
             - socialweb.computer/infra-apiserver/internal/controller/infra
             - socialweb.computer/infra-apiserver/internal/kcp
+            - socialweb.computer/infra-apiserver/internal/lifecycle
             - socialweb.computer/infra-apiserver/internal/market/recovery
             - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/pkg/apis

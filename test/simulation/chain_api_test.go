@@ -16,8 +16,8 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/controller/infra"
-	"socialweb.computer/infra-apiserver/internal/controller/infra/lifecycle"
 	"socialweb.computer/infra-apiserver/internal/controller/requester"
+	"socialweb.computer/infra-apiserver/internal/lifecycle"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )

@@ -8,7 +8,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
-	"socialweb.computer/infra-apiserver/internal/controller/infra/lifecycle"
+	"socialweb.computer/infra-apiserver/internal/lifecycle"
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/reserve"
-	"socialweb.computer/infra-apiserver/internal/controller/infra/lifecycle"
+	"socialweb.computer/infra-apiserver/internal/lifecycle"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/mapping"
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"

@@ -11,7 +11,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
-	"socialweb.computer/infra-apiserver/internal/controller/infra/lifecycle"
+	"socialweb.computer/infra-apiserver/internal/lifecycle"
 )
 
 // reconcileDeployment observes a deployment, decides, writes the status, and applies the actions. It

@@ -6,7 +6,7 @@ import (
 
 	"k8s.io/utils/clock"
 
-	"socialweb.computer/infra-apiserver/internal/controller/infra/lifecycle"
+	"socialweb.computer/infra-apiserver/internal/lifecycle"
 )
 
 // reconciler is stateless. All durable state is in the status of the deployments.

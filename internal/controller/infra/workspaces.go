@@ -8,9 +8,9 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
-	"socialweb.computer/infra-apiserver/internal/controller/infra/lifecycle"
 	"socialweb.computer/infra-apiserver/internal/kcp/bindings"
 	"socialweb.computer/infra-apiserver/internal/kcp/release"
+	"socialweb.computer/infra-apiserver/internal/lifecycle"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
