@@ -87,6 +87,14 @@ linters:
           deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the embedded PDS shares no code with its client"}]
           allow:
             - socialweb.computer/infra-apiserver/internal/atproto/devpds
+        storage:
+          list-mode: lax
+          files: ["**/internal/storage/**", "!$test"]
+          deny:
+            - {pkg: socialweb.computer/infra-apiserver/internal/controller, desc: "a higher layer"}
+            - {pkg: socialweb.computer/infra-apiserver/internal/server, desc: "a higher layer"}
+            - {pkg: socialweb.computer/infra-apiserver/pkg/apiserver, desc: "a higher layer"}
+            - {pkg: socialweb.computer/infra-apiserver/pkg/registry, desc: "a higher layer"}
         repostore:
           list-mode: lax
           files: ["**/internal/storage/repostore/**", "!$test"]
@@ -126,6 +134,7 @@ linters:
             - socialweb.computer/infra-apiserver/internal/atproto
             - socialweb.computer/infra-apiserver/internal/guest/userdata
             - socialweb.computer/infra-apiserver/internal/kcp/workspaces
+            - socialweb.computer/infra-apiserver/internal/storage/lease
             - socialweb.computer/infra-apiserver/internal/storage/repostore
             - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/pkg/apis

@@ -11,7 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"k8s.io/klog/v2"
 
-	"socialweb.computer/infra-apiserver/pkg/registry/hosting/manageddeployment"
+	"socialweb.computer/infra-apiserver/internal/storage/lease"
 )
 
 // Leases keeps each lease as a key that ends with a lease of etcd's own: by etcd's clock,
@@ -27,8 +27,8 @@ type leaseValue struct {
 
 func (l Leases) key(object string) string { return l.Prefix + "/leases" + object }
 
-// Take implements manageddeployment.Leases.
-func (l Leases) Take(ctx context.Context, object, holder string, seconds int64) (manageddeployment.Lease, error) {
+// Take implements lease.Store.
+func (l Leases) Take(ctx context.Context, object, holder string, seconds int64) (lease.Pending, error) {
 	granted, err := l.Etcd.Grant(ctx, seconds)
 	if err != nil {
 		return nil, fmt.Errorf("lease: %w", err)
@@ -53,10 +53,10 @@ func (l Leases) Take(ctx context.Context, object, holder string, seconds int64) 
 	if kvs := r.Responses[0].GetResponseRange().Kvs; len(kvs) > 0 {
 		_ = json.Unmarshal(kvs[0].Value, &is) // for the message alone
 	}
-	return nil, fmt.Errorf("%w: %q", manageddeployment.ErrHeld, is.Holder)
+	return nil, fmt.Errorf("%w: %q", lease.ErrHeld, is.Holder)
 }
 
-// heldLease implements manageddeployment.Lease.
+// heldLease implements lease.Pending.
 type heldLease struct {
 	Leases
 	key, holder string
@@ -64,7 +64,7 @@ type heldLease struct {
 	created     int64
 }
 
-// Confirm implements manageddeployment.Lease.
+// Confirm implements lease.Pending.
 func (t *heldLease) Confirm(ctx context.Context, token int64) error {
 	value, err := json.Marshal(leaseValue{t.holder, token})
 	if err != nil {
@@ -74,16 +74,16 @@ func (t *heldLease) Confirm(ctx context.Context, token int64) error {
 		Then(clientv3.OpPut(t.key, string(value), clientv3.WithLease(t.id))).Commit()
 	switch {
 	case errors.Is(err, rpctypes.ErrLeaseNotFound):
-		return manageddeployment.ErrFenced
+		return lease.ErrFenced
 	case err != nil:
 		return fmt.Errorf("lease: %w", err)
 	case !r.Succeeded:
-		return manageddeployment.ErrFenced
+		return lease.ErrFenced
 	}
 	return nil
 }
 
-// Drop implements manageddeployment.Lease.
+// Drop implements lease.Pending.
 func (t *heldLease) Drop(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, lockTTL*time.Second)
 	defer cancel()
@@ -92,7 +92,7 @@ func (t *heldLease) Drop(ctx context.Context) {
 	}
 }
 
-// Renew implements manageddeployment.Leases.
+// Renew implements lease.Store.
 func (l Leases) Renew(ctx context.Context, object string, token int64) error {
 	id, err := l.find(ctx, object, token)
 	if err != nil {
@@ -101,7 +101,7 @@ func (l Leases) Renew(ctx context.Context, object string, token int64) error {
 	return leaseError(l.Etcd.KeepAliveOnce(ctx, id))
 }
 
-// Release implements manageddeployment.Leases.
+// Release implements lease.Store.
 func (l Leases) Release(ctx context.Context, object string, token int64) error {
 	id, err := l.find(ctx, object, token)
 	if err != nil {
@@ -118,14 +118,14 @@ func (l Leases) find(ctx context.Context, object string, token int64) (clientv3.
 		return 0, fmt.Errorf("lease: %w", err)
 	}
 	if len(r.Kvs) == 0 {
-		return 0, manageddeployment.ErrFenced
+		return 0, lease.ErrFenced
 	}
 	var is leaseValue
 	if err := json.Unmarshal(r.Kvs[0].Value, &is); err != nil {
 		return 0, fmt.Errorf("lease: %w", err)
 	}
 	if is.Token != token {
-		return 0, manageddeployment.ErrFenced
+		return 0, lease.ErrFenced
 	}
 	return clientv3.LeaseID(r.Kvs[0].Lease), nil
 }
@@ -134,7 +134,7 @@ func (l Leases) find(ctx context.Context, object string, token int64) (clientv3.
 func leaseError[T any](_ T, err error) error {
 	switch {
 	case errors.Is(err, rpctypes.ErrLeaseNotFound):
-		return manageddeployment.ErrFenced
+		return lease.ErrFenced
 	case err != nil:
 		return fmt.Errorf("lease: %w", err)
 	}

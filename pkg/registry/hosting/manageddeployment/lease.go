@@ -13,6 +13,7 @@ import (
 	storeerr "k8s.io/apiserver/pkg/storage/errors"
 	"k8s.io/apiserver/pkg/util/dryrun"
 
+	"socialweb.computer/infra-apiserver/internal/storage/lease"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/validation"
 	"socialweb.computer/infra-apiserver/pkg/registry"
@@ -22,30 +23,17 @@ import (
 const LeaseDuration = 15
 
 var (
-	// ErrHeld: another lease lasts still.
-	ErrHeld = errors.New("the lease is held by another holder")
-	// ErrFenced: the lease has ended, and another may have been given since.
-	ErrFenced = errors.New("the lease has ended")
+	// ErrHeld means that another holder's lease has not expired.
+	ErrHeld = lease.ErrHeld
+	// ErrFenced means that the lease has ended. Another lease may have been granted since.
+	ErrFenced = lease.ErrFenced
 )
 
-// Leases keeps leases by the clock of the store, over all replicas of the server. The key is
-// that of the object.
-type Leases interface {
-	// Take a lease for holder; ErrHeld, which names its holder, where another lasts.
-	Take(ctx context.Context, key, holder string, seconds int64) (Lease, error)
-	// Renew the lease that has the token; ErrFenced where it has ended.
-	Renew(ctx context.Context, key string, token int64) error
-	// Release the lease that has the token; ErrFenced where it has ended.
-	Release(ctx context.Context, key string, token int64) error
-}
+// Leases stores the leases for all replicas of the server.
+type Leases = lease.Store
 
-// Lease that was taken and has no token yet.
-type Lease interface {
-	// Confirm gives the lease its token; ErrFenced where it has ended meanwhile.
-	Confirm(ctx context.Context, token int64) error
-	// Drop ends the lease.
-	Drop(ctx context.Context)
-}
+// Lease is a lease that was acquired but has no token yet.
+type Lease = lease.Pending
 
 // LeaseREST serves the subresource lease: a creation asks for a lease, renews it or gives it
 // back.
@@ -117,16 +105,16 @@ func (r *LeaseREST) acquire(ctx context.Context, key, name string, l *hosting.Ma
 	if err := admitHost(deployment(d), l); err != nil {
 		return 0, err
 	}
-	lease, err := r.leases.Take(ctx, key, l.Spec.Holder, LeaseDuration)
+	pending, err := r.leases.Take(ctx, key, l.Spec.Holder, LeaseDuration)
 	if err != nil {
 		return 0, err
 	}
 	token, err := r.countUp(ctx, key, l)
 	if err == nil {
-		err = lease.Confirm(ctx, token)
+		err = pending.Confirm(ctx, token)
 	}
 	if err != nil {
-		lease.Drop(context.WithoutCancel(ctx))
+		pending.Drop(context.WithoutCancel(ctx))
 		return 0, err
 	}
 	return token, nil
