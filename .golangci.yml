@@ -87,6 +87,7 @@ linters:
           deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the embedded PDS shares no code with its client"}]
           allow:
             - socialweb.computer/infra-apiserver/internal/atproto/devpds
+            - socialweb.computer/infra-apiserver/internal/util/atomicfile
         storage:
           list-mode: lax
           files: ["**/internal/storage/**", "!$test"]

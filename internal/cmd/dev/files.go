@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 // WritePrivate atomically writes a file that only this user can read, and creates its directory. It leaves such a
@@ -15,28 +17,11 @@ func WritePrivate(path string, content []byte) error {
 			return nil
 		}
 	}
-	dir := filepath.Dir(path)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("writing %s: %w", path, err)
-	}
-	// CreateTemp makes it 0600.
-	f, err := os.CreateTemp(dir, "."+filepath.Base(path)+"-")
-	if err != nil {
-		return fmt.Errorf("writing %s: %w", path, err)
-	}
-	tmp := f.Name()
-	_, err = f.Write(content)
+	err := os.MkdirAll(filepath.Dir(path), 0o700)
 	if err == nil {
-		err = f.Sync()
-	}
-	if cerr := f.Close(); err == nil {
-		err = cerr
-	}
-	if err == nil {
-		err = os.Rename(tmp, path)
+		err = atomicfile.Write(path, content, 0o600)
 	}
 	if err != nil {
-		_ = os.Remove(tmp) // best effort: the error that matters is err
 		return fmt.Errorf("writing %s: %w", path, err)
 	}
 	return nil

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync"
 
-	"socialweb.computer/infra-apiserver/internal/guest/atomicfile"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 // New is a user to make. The files are written here, not by useradd, which small images

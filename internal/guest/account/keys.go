@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"socialweb.computer/infra-apiserver/internal/guest/atomicfile"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 // AuthorizedKeys is the user's own file of keys.

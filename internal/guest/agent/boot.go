@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
-	"socialweb.computer/infra-apiserver/internal/guest/atomicfile"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 // bootFile contains the boot of the seed that the guest last started with.

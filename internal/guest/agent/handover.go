@@ -7,8 +7,8 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
-	"socialweb.computer/infra-apiserver/internal/guest/atomicfile"
 	"socialweb.computer/infra-apiserver/internal/guest/cloudinit"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 // awaitHandOver reports when a pooled guest has finished booting, and then accepts one hand-over.

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
-	"socialweb.computer/infra-apiserver/internal/guest/atomicfile"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 // hostKey is the guest's for ever: it is the provider's, or else made once. Its public half

@@ -11,8 +11,8 @@ import (
 	"path/filepath"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
-	"socialweb.computer/infra-apiserver/internal/guest/atomicfile"
 	"socialweb.computer/infra-apiserver/internal/guest/setup"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 // An instance is a configuration and what became of it, in a directory of its own below

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
-	"socialweb.computer/infra-apiserver/internal/guest/atomicfile"
 	"socialweb.computer/infra-apiserver/internal/guest/setup"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 // Times of an end: how long others may take, each at most.

@@ -17,8 +17,8 @@ import (
 	"strconv"
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/guest/atomicfile"
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 const (

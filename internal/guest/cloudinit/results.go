@@ -8,8 +8,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"socialweb.computer/infra-apiserver/internal/guest/atomicfile"
 	"socialweb.computer/infra-apiserver/internal/guest/userdata"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 const (

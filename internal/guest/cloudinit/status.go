@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"socialweb.computer/infra-apiserver/internal/guest/atomicfile"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 // `cloud-init status` reports "running" as long as status.json exists in runDir and result.json does not. Both

@@ -11,8 +11,8 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/account"
-	"socialweb.computer/infra-apiserver/internal/guest/atomicfile"
 	"socialweb.computer/infra-apiserver/internal/guest/disk"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 // install puts this program into a directory, from where a container of another image runs it.

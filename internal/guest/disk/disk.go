@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"socialweb.computer/infra-apiserver/internal/guest/atomicfile"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 // Dirs are the directories at the root of a system that are copied. A provider mounts each

@@ -14,7 +14,7 @@ import (
 	"github.com/lima-vm/go-qcow2reader/image/raw"
 	"golang.org/x/sys/unix"
 
-	"socialweb.computer/infra-apiserver/internal/guest/atomicfile"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 // machineDisk is how KubeVirt finds a disk on a volume with a file system.

@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"socialweb.computer/infra-apiserver/internal/guest/atomicfile"
 	"socialweb.computer/infra-apiserver/internal/guest/disk"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 const (

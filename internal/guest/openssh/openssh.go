@@ -24,8 +24,8 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/account"
-	"socialweb.computer/infra-apiserver/internal/guest/atomicfile"
 	"socialweb.computer/infra-apiserver/internal/guest/process"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 const (

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
@@ -127,7 +128,7 @@ func (p *Provider) run(at deploymentDir, g *guest, told *Guest) error {
 	}
 	p.step("seed")
 	if !g.record.Made {
-		if err := syncDir(at.guests()); err != nil {
+		if err := atomicfile.Sync(at.guests()); err != nil {
 			return err
 		}
 		g.record.Made = true

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	agent "socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
@@ -169,7 +170,7 @@ func (g *guest) writeSeed(files map[string][]byte) error {
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil { //nolint:gosec // the guest may read it as another user
 			return err
 		}
-		if err := writeFile(path, content); err != nil {
+		if err := atomicfile.Write(path, content, 0o600); err != nil {
 			return err
 		}
 	}

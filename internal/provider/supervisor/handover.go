@@ -11,6 +11,7 @@ import (
 
 	"k8s.io/klog/v2"
 
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
@@ -74,7 +75,7 @@ func (p *Provider) takePooled(ctx context.Context, workspace string, wanted prov
 		p.delayRefill()
 		klog.FromContext(ctx).Info("Took a guest from the warm pool", "offer", r.Name)
 		p.step("disk")
-		return syncDir(filepath.Dir(ready[i].dir)) // moveRecordOut flushes the other directory.
+		return atomicfile.Sync(filepath.Dir(ready[i].dir)) // moveRecordOut flushes the other directory.
 	}
 	return nil
 }
@@ -92,7 +93,7 @@ func (g *guest) moveRecordOut() error {
 	}
 	g.inside = false
 	defer g.step("record")
-	return syncDir(filepath.Dir(g.dir))
+	return atomicfile.Sync(filepath.Dir(g.dir))
 }
 
 // completeHandOver gives a guest from a pool its identity. If the running guest does not accept the identity,

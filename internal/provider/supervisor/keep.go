@@ -10,6 +10,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
@@ -118,7 +119,7 @@ func (at deploymentDir) moveDisk(from, to string) error {
 		return err
 	}
 	defer at.step("disk")
-	return errors.Join(syncDir(filepath.Dir(to)), syncDir(filepath.Dir(from)))
+	return errors.Join(atomicfile.Sync(filepath.Dir(to)), atomicfile.Sync(filepath.Dir(from)))
 }
 
 // Undelete implements provider.Keeper.

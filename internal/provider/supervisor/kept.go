@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/klog/v2"
 
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
@@ -208,7 +209,7 @@ func (p *Provider) removeKept(ctx context.Context, dir string, owner *provider.R
 		if err := os.Remove(filepath.Join(dir, keptFile)); err != nil {
 			return false, err
 		}
-		if err := syncDir(dir); err != nil && !isFull(err) {
+		if err := atomicfile.Sync(dir); err != nil && !isFull(err) {
 			return true, err
 		}
 		p.step("entry")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	agent "socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
@@ -54,7 +55,7 @@ func (g *guest) removeReportedEnd() error {
 	if err := os.RemoveAll(filepath.Join(g.state(), agent.EndFile)); err != nil {
 		return err
 	}
-	if err := syncDir(g.state()); err != nil && !os.IsNotExist(err) {
+	if err := atomicfile.Sync(g.state()); err != nil && !os.IsNotExist(err) {
 		return err
 	}
 	return nil

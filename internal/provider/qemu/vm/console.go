@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 // Files in the state directory.
@@ -86,7 +87,7 @@ func (c *console) save(report bool) {
 	tail, unsaved := last(c.tail, consoleSize), c.unsaved
 	c.unsaved = false
 	c.mu.Unlock()
-	if unsaved && replace(filepath.Join(c.dir, consoleFile), tail) != nil {
+	if unsaved && atomicfile.WriteUnsynced(filepath.Join(c.dir, consoleFile), tail, 0o600) != nil {
 		c.mu.Lock()
 		c.unsaved = true
 		c.mu.Unlock()
@@ -94,7 +95,7 @@ func (c *console) save(report bool) {
 	// The host key is checked after the output was taken. No client can log in without the key, so
 	// the output cannot contain anything that a tenant has sent.
 	if report && !hasHostKey(c.dir) {
-		_ = replace(filepath.Join(c.dir, bootFile), last(tail, bootSize))
+		_ = atomicfile.WriteUnsynced(filepath.Join(c.dir, bootFile), last(tail, bootSize), 0o600)
 	}
 }
 
@@ -112,14 +113,6 @@ func BootOutput(dir string) (output []byte, ok bool) {
 func hasHostKey(state string) bool { return exists(filepath.Join(state, guest.HostKeyFile+".pub")) }
 
 func last(b []byte, n int) []byte { return b[max(0, len(b)-n):] }
-
-// replace replaces a file atomically, without waiting for the disk.
-func replace(path string, content []byte) error {
-	if err := os.WriteFile(path+".new", content, 0o600); err != nil {
-		return err
-	}
-	return os.Rename(path+".new", path)
-}
 
 // readTail returns the last n bytes of a regular file, or nil. The machine's user can put a link or a
 // pipe in its place.

@@ -10,7 +10,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"socialweb.computer/infra-apiserver/internal/guest/atomicfile"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"socialweb.computer/infra-apiserver/internal/guest"
-	"socialweb.computer/infra-apiserver/internal/guest/atomicfile"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 // serialLine is the serial connection to the agent. It saves the agent's reports in the same files that the agent

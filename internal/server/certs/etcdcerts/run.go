@@ -4,13 +4,14 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/klog/v2"
+
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 // Run fills in the Secrets and writes etcd's files. It tries until it succeeds or ctx
@@ -32,14 +33,10 @@ func Run(ctx context.Context, o Options) error {
 	return write(o.Dir, files)
 }
 
-// write writes files that only their owner reads, each at once.
+// write replaces each file atomically. Only the owner can read the files.
 func write(dir string, files map[string][]byte) error {
 	for _, name := range slices.Sorted(maps.Keys(files)) {
-		at := filepath.Join(dir, name)
-		if err := os.WriteFile(at+".new", files[name], 0o600); err != nil {
-			return fmt.Errorf("etcd certificates: %w", err)
-		}
-		if err := os.Rename(at+".new", at); err != nil {
+		if err := atomicfile.Write(filepath.Join(dir, name), files[name], 0o600); err != nil {
 			return fmt.Errorf("etcd certificates: %w", err)
 		}
 	}

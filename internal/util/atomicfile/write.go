@@ -1,0 +1,55 @@
+// Package atomicfile replaces files atomically, so that readers never see a partial file. A crash can leave a
+// temporary file that matches .*.new in the same directory.
+package atomicfile
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"runtime"
+)
+
+// Write replaces path, and returns when the new file can survive a power loss. The umask does not apply to mode.
+func Write(path string, content []byte, mode os.FileMode) error {
+	if err := replace(path, content, mode, true); err != nil {
+		return err
+	}
+	return Sync(filepath.Dir(path))
+}
+
+// WriteUnsynced is like Write, but does not wait for the disk. After a power loss, the file can be empty.
+func WriteUnsynced(path string, content []byte, mode os.FileMode) error {
+	return replace(path, content, mode, false)
+}
+
+func replace(path string, content []byte, mode os.FileMode, sync bool) error {
+	f, err := os.CreateTemp(filepath.Dir(path), ".*.new")
+	if err != nil {
+		return err
+	}
+	if _, err = f.Write(content); err == nil {
+		err = f.Chmod(mode)
+	}
+	if err == nil && sync {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err == nil {
+		err = os.Rename(f.Name(), path)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
+	}
+	return nil
+}
+
+// Sync flushes the entries of a directory to disk. It does nothing on Windows, which has no such call.
+func Sync(dir string) error {
+	if runtime.GOOS == "windows" {
+		return nil
+	}
+	d, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(d.Sync(), d.Close())
+}
