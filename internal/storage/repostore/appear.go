@@ -15,13 +15,14 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/health"
 )
 
-// appeared: a record that no object shows. It gets one if an object was it before,
-// if the repository is the workspace's default, or by a collection that has room.
-func (s *Store) appeared(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rec *atproto.Record, rev string, g objectdb.Guard) error {
+// createFromRecord handles a record that has no view. It creates an object if the record had one
+// before the views were lost, if the repository is the workspace's default, or if a collection has
+// capacity for the record.
+func (s *Store) createFromRecord(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, rec *atproto.Record, rev string, g objectdb.Guard) error {
 	collection := m.collection(uri.Collection)
 	if sn.Identity == nil && collection == nil && !m.Default {
 		m.undefer(uri.Key, uri.String())
-		return nil // another repository's records appear by a binding alone
+		return nil // Records of other repositories get an object only through an explicit binding.
 	}
 	detached, err := s.db.IsDetached(ctx, ref.Workspace, uri)
 	if err != nil {
@@ -38,21 +39,21 @@ func (s *Store) appeared(ctx context.Context, m *mount, ref objectdb.Ref, uri ob
 	if sn.Identity == nil && !m.Default {
 		done, err := s.admit(ctx, m, by)
 		if errors.Is(err, errFull) {
-			return s.full(ctx, m, uri, g, 0)
+			return s.waitForCapacity(ctx, m, uri, g, 0)
 		}
 		if err != nil {
 			return err
 		}
 		defer done()
 	}
-	obj, st, err := s.fresh(m, ref, uri, sn.Identity, by, rec, rev, sn.Deleted)
+	obj, st, err := s.objectFromRecord(m, ref, uri, sn.Identity, by, rec, rev, sn.Deleted)
 	if err != nil {
 		return err
 	}
 	if sn.Identity == nil {
-		done, size, err := s.takeRoom(ctx, ref, obj)
+		done, size, err := s.reserveQuota(ctx, ref, obj)
 		if errors.Is(err, errFull) {
-			return s.full(ctx, m, uri, g, size)
+			return s.waitForCapacity(ctx, m, uri, g, size)
 		}
 		if err != nil {
 			return err
@@ -67,7 +68,7 @@ func (s *Store) appeared(ctx context.Context, m *mount, ref objectdb.Ref, uri ob
 	if sn.Identity == nil {
 		err = s.bindView(ctx, m, ref, objectdb.View{}, uri, obj, st, g, nil)
 	} else {
-		g.Also = append(g.Also, s.db.Identified(ref.Workspace, uri)) // else its view was deleted, alone: see viewAlone
+		g.Also = append(g.Also, s.db.Identified(ref.Workspace, uri)) // A missing identity means that only the object was deleted; see deletesOnlyView.
 		err = s.db.PutView(ctx, ref, objectdb.View{}, obj, st, g, nil)
 	}
 	if err != nil {
@@ -82,20 +83,21 @@ func (s *Store) appeared(ctx context.Context, m *mount, ref objectdb.Ref, uri ob
 	return nil
 }
 
-// full: the record has no object, of size bytes, for want of room. What was read may
-// have been deleted since: it would want room for ever.
-func (s *Store) full(ctx context.Context, m *mount, uri objectdb.URI, g objectdb.Guard, size int) error {
+// waitForCapacity records that a limit keeps the record from getting an object of size bytes. It
+// checks the guard first, because a record that was deleted since it was read would otherwise wait
+// forever.
+func (s *Store) waitForCapacity(ctx context.Context, m *mount, uri objectdb.URI, g objectdb.Guard, size int) error {
 	if err := s.db.Holds(ctx, g.Also); err != nil {
 		return err
 	}
 	m.undefer(uri.Key, uri.String())
-	m.wanting(uri.Key, size)
+	m.markOverLimit(uri.Key, size)
 	return nil
 }
 
-// fresh makes the object of a record that is seen for the first time, or again
-// since the views were lost. c, where not nil, is the collection whose child it is.
-func (s *Store) fresh(m *mount, ref objectdb.Ref, uri objectdb.URI, id *objectdb.Identity, c *child, rec *atproto.Record, rev, lastDeletion string) (runtime.Object, objectdb.Stamp, error) {
+// objectFromRecord builds the object for a record that is seen for the first time, or for the first
+// time since the views were lost. If c is not nil, the object becomes a child of that collection.
+func (s *Store) objectFromRecord(m *mount, ref objectdb.Ref, uri objectdb.URI, id *objectdb.Identity, c *child, rec *atproto.Record, rev, lastDeletion string) (runtime.Object, objectdb.Stamp, error) {
 	now := s.hub.clock.Now()
 	obj := s.mapper.New()
 	accessor, err := meta.Accessor(obj)
@@ -122,7 +124,7 @@ func (s *Store) fresh(m *mount, ref objectdb.Ref, uri objectdb.URI, id *objectdb
 	b := mapping.Binding{RepoName: s.hub.repoName(ref.Workspace, uri.DID)}
 	if c != nil {
 		c.of.adopt(accessor)
-		b.RepoName = m.Name // its own, where there are two of the account
+		b.RepoName = m.Name // The account can have several AtprotoRepos, so use the collection's.
 	}
 	if ref.Name != uri.RKey {
 		b.URI = uri.String()
@@ -145,14 +147,14 @@ func (s *Store) fresh(m *mount, ref objectdb.Ref, uri objectdb.URI, id *objectdb
 	return obj, st, err
 }
 
-// sight is what a mapper is told of an object that is seen for the first time; id,
-// where not nil, is what its record was before the views were lost.
+// sight returns the information that a mapper needs to initialize a new object. If id is not nil,
+// it is the record's identity from before the views were lost.
 func (s *Store) sight(record map[string]any, id *objectdb.Identity) mapping.Sight {
 	now := s.hub.clock.Now()
 	return mapping.Sight{Record: record, Ours: id != nil, Now: now, First: id.FirstSeen(now)}
 }
 
-// published tells whether the statuses in the repository's records are what we had
-// published: where we don't write, they are whatever its account says. One that isn't
-// probed yet counts as it is asked for.
+// published reports whether this installation published the statuses in the repository's records.
+// Without write access, the statuses come from the account's owner. A repository whose write access
+// was requested but not verified yet counts as writable.
 func (m *mount) published() bool { return m.Access == AccessReadWrite || m.Withheld }

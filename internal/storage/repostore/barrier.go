@@ -19,9 +19,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// barrier makes the views of the request's workspace at least as new as its
-// repositories are now (I7). It is skipped without a workspace (internal callers)
-// and for the wildcard.
+// barrier waits until the views of the request's workspace are at least as new as its repositories
+// are now (I7). It does nothing for the wildcard workspace, or for internal callers, which have no
+// workspace.
 func (h *Hub) barrier(ctx context.Context) (err error) {
 	ws, ok := workspaces.From(ctx)
 	if !ok || ws == workspaces.All {
@@ -45,8 +45,7 @@ func (h *Hub) barrier(ctx context.Context) (err error) {
 	return g.Wait()
 }
 
-// staleOr turns the failure of a repository into a warning where its owner
-// prefers a stale answer to none.
+// staleOr converts a repository's error into a warning if its AtprotoRepo allows stale reads.
 func (h *Hub) staleOr(ctx context.Context, m *mount, err error) error {
 	if err == nil {
 		return nil
@@ -60,16 +59,16 @@ func (h *Hub) staleOr(ctx context.Context, m *mount, err error) error {
 		return nil
 	}
 	if none, cerr := m.unused(ctx); cerr == nil && none {
-		return nil // no object is its: there is nothing that could be stale
+		return nil // The repository has no objects, so no result can be stale.
 	}
 	if errors.Is(err, errStopping) {
-		return errStopping // not the PDS's fault, and another replica or the next start answers
+		return errStopping // The PDS did not fail. Another replica or the next process can serve the request.
 	}
 	return fmt.Errorf("AtprotoRepo %q (%s at %s): %w; to read without it, set its spec.staleReads to Allow or spec.access to None", m.Name, m.Repo.DID(), m.Repo.Host(), err)
 }
 
-// unused tells that no object of the workspace has a record of this repository,
-// and that none appears by itself.
+// unused reports whether no object in the workspace is bound to this repository, and no record of
+// it would get an object automatically.
 func (m *mount) unused(ctx context.Context) (bool, error) {
 	if m.Default || m.collects() {
 		return false, nil
@@ -78,7 +77,7 @@ func (m *mount) unused(ctx context.Context) (bool, error) {
 	return !found, err
 }
 
-// barrier brings this repository's views up to its head.
+// barrier waits until this repository's views have reached its head.
 func (m *mount) barrier(ctx context.Context) error {
 	if m.Access == AccessNone {
 		return nil
@@ -92,7 +91,8 @@ func (m *mount) barrier(ctx context.Context) error {
 	})
 }
 
-// latest asks for the head, which is never behind what is ingested already.
+// latest reads the repository's head. It returns ErrRolledBack if the head is older than a rev that
+// was already ingested.
 func (m *mount) latest(ctx context.Context) (atproto.Commit, error) {
 	known := max(m.progress.KnownRev(), ptr.Deref(m.rolledBackFrom.Load(), ""))
 	head, err := m.latestHead(ctx)
@@ -100,28 +100,27 @@ func (m *mount) latest(ctx context.Context) (atproto.Commit, error) {
 		m.noteRollback(ctx, known)
 		err = fmt.Errorf("rev %s, previously seen at rev %s: %w", head.Rev, known, ErrRolledBack)
 	}
-	m.answered(head.Rev, err)
+	m.noteResponse(head.Rev, err)
 	return head, err
 }
 
-// catchUpSource is an event source that can fetch at once what the PDS has not
+// catchUpSource is an event source that can fetch, on demand, the commits that the PDS has not
 // announced yet.
 type catchUpSource interface {
 	CatchUp(ctx context.Context, did, rev string) error
 }
 
-// polling reports whether the event source currently polls. Such a source announces nothing by itself
-// soon, but finds the changed records with a few requests.
+// polling reports whether the event source currently polls. Waiting for such a source is slow, but
+// it can find the changed records on demand with a few requests.
 func (m *mount) polling() bool {
 	p, ok := m.Source.(interface{ Polling() bool })
 	return ok && p.Polling()
 }
 
-// reach returns when every change up to rev is in the views. It gives the event
-// source a moment, for an idle PDS announces late; then it fetches what is
-// missing from the source, where the source can; and if that fails, or takes
-// longer than comparing the repository would, it compares.
-func (m *mount) reach(ctx context.Context, rev string, moment time.Duration) (err error) {
+// reach returns when every change up to rev is in the views. It first waits up to eventWait for
+// events, because an idle PDS announces commits late. It then fetches the missing commits if the
+// source supports that. If this fails, or takes longer than a resync would, it runs a resync.
+func (m *mount) reach(ctx context.Context, rev string, eventWait time.Duration) (err error) {
 	by := metrics.CatchUpCurrent
 	defer func() {
 		if err != nil {
@@ -134,7 +133,7 @@ func (m *mount) reach(ctx context.Context, rev string, moment time.Duration) (er
 	}
 	by = metrics.CatchUpEvents
 	streaming := m.Source != nil && m.Source.Connected()
-	if streaming && !m.polling() && m.progress.Wait(ctx, m.hub.clock, rev, moment) {
+	if streaming && !m.polling() && m.progress.Wait(ctx, m.hub.clock, rev, eventWait) {
 		return nil
 	}
 	by = metrics.CatchUpAsked
@@ -145,9 +144,10 @@ func (m *mount) reach(ctx context.Context, rev string, moment time.Duration) (er
 	return m.resync(ctx, rev)
 }
 
-// How long catching up may take before the repository is compared after all: a
-// listing of a small one takes some tens of milliseconds, an export of a big one
-// about a second. A stalled source costs as much on each consistent read.
+// These timeouts limit how long a read waits for the event source before it falls back to a resync.
+// They match the cost of a resync: listing a small repository takes tens of milliseconds, and
+// exporting a large one takes about a second. A stalled source adds this delay to every consistent
+// read.
 const (
 	catchUpSmall = 100 * time.Millisecond
 	catchUpBig   = time.Second
@@ -156,27 +156,27 @@ const (
 )
 
 func (m *mount) catchUpFrom(ctx context.Context, c catchUpSource, rev string) bool {
-	patience := catchUpSmall
+	timeout := catchUpSmall
 	switch {
 	case m.polling():
-		patience = catchUpPolled
+		timeout = catchUpPolled
 	case m.big.Load():
-		patience = catchUpBig
+		timeout = catchUpBig
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return c.CatchUp(ctx, m.Repo.DID(), rev) == nil && m.progress.Wait(ctx, m.hub.clock, rev, patience)
+	return c.CatchUp(ctx, m.Repo.DID(), rev) == nil && m.progress.Wait(ctx, m.hub.clock, rev, timeout)
 }
 
-// cacheStorage is what the Cacher reads from: the stock store, whose "current
-// resource version" is the barrier's. Its reflector's lists and watches touch no
-// PDS, so the cache becomes ready, and stays so, whatever the repositories do.
+// cacheStorage is the storage that the Cacher reads from. It is the upstream store, except that
+// GetCurrentResourceVersion runs the barrier. The reflector's lists and watches do not contact a
+// PDS, so the cache's readiness does not depend on any repository.
 type cacheStorage struct {
 	storage.Interface
 	hub *Hub
 }
 
-// GetCurrentResourceVersion runs the barrier, then answers etcd's revision.
+// GetCurrentResourceVersion runs the barrier, then returns etcd's revision.
 func (c cacheStorage) GetCurrentResourceVersion(ctx context.Context) (uint64, error) {
 	if err := c.hub.barrier(ctx); err != nil {
 		return 0, readError(err)
@@ -184,8 +184,8 @@ func (c cacheStorage) GetCurrentResourceVersion(ctx context.Context) (uint64, er
 	return c.Interface.GetCurrentResourceVersion(ctx)
 }
 
-// readError maps a failed read: whatever the PDS answered, it is never the
-// object's absence.
+// readError converts the error of a failed read to an API error. A PDS error never becomes
+// NotFound.
 func readError(err error) error {
 	if errors.Is(err, context.Canceled) {
 		return err
@@ -196,9 +196,8 @@ func readError(err error) error {
 	return nil
 }
 
-// latestHead asks for the head of the repository. Nothing proves the answer: a rev
-// that can't be one yet is no answer, and is not remembered, for no commit would
-// ever reach it.
+// latestHead reads the repository's head. The response is not signed, so a malformed or future rev
+// is rejected. If such a rev were stored, no commit would ever reach it.
 func (m *mount) latestHead(ctx context.Context) (atproto.Commit, error) {
 	head, err := m.Repo.LatestCommit(ctx)
 	if err == nil && !backlog.PlausibleRev(head.Rev, m.hub.clock.Now()) {
@@ -208,13 +207,13 @@ func (m *mount) latestHead(ctx context.Context) (atproto.Commit, error) {
 	return head, err
 }
 
-// flight joins callers of one piece of work. Unlike a plain single flight it
-// never lets a caller share a run that had begun before the call: that run may
-// have looked before something that the caller knows of (I7). A caller joins the
-// next run instead, so nobody waits for more than two.
+// flight lets concurrent callers share one run of a function. Unlike singleflight, it never adds a
+// caller to a run that started before the call, because that run may have missed a change that the
+// caller already knows about (I7). The caller joins the next run instead, so it waits for at most
+// two runs.
 type flight struct {
-	owner     *Hub   // of its runs
-	workspace string // that they work for
+	owner     *Hub   // owns the goroutines of the runs
+	workspace string // the workspace in the context of each run
 	timeout   time.Duration
 
 	mu            sync.Mutex
@@ -227,9 +226,9 @@ type run struct {
 	err  error
 }
 
-// do runs fn, or joins a run that starts later than now. fn gets a context of the
-// owner's: it serves all callers, so one that leaves doesn't end it, and what
-// belongs to the request of one (its user, whom to warn) is none of the others'.
+// do runs fn, or joins a run that has not started yet. Because fn serves all callers, its context
+// comes from the hub. A caller that cancels therefore does not stop the run, and one request's
+// values, such as its user and warning recorder, do not leak to the other callers.
 func (f *flight) do(ctx context.Context, fn func(context.Context) error) error {
 	f.mu.Lock()
 	var r *run
@@ -260,7 +259,8 @@ func (f *flight) do(ctx context.Context, fn func(context.Context) error) error {
 	}
 }
 
-// loop runs until nobody waits for another run; timeout bounds each.
+// loop executes runs until no caller is waiting for another run. Each run is limited by the
+// flight's timeout.
 func (f *flight) loop(fn func(context.Context) error) {
 	f.mu.Lock()
 	r := f.running
@@ -270,8 +270,8 @@ func (f *flight) loop(fn func(context.Context) error) {
 		r.err = fn(bounded)
 		cancel()
 		close(r.done)
-		// Taking the next run and giving up are one step: a caller finds either a
-		// loop that will take its run or none.
+		// Starting the next run and exiting are decided under one lock, so a caller never queues a
+		// run for a loop that is about to exit.
 		f.mu.Lock()
 		f.running, f.next = f.next, nil
 		r = f.running

@@ -36,7 +36,7 @@ func (h *Hub) binding(ctx context.Context, m *mount, txn func(notClosing clientv
 	return false, err
 }
 
-// accepts refuses a binding to an AtprotoRepo that this replica knows to be closing.
+// accepts returns an error if this replica knows that the AtprotoRepo is being deleted.
 func (h *Hub) accepts(m *mount) error {
 	if now := h.mountNamed(m.Workspace, m.Name); m.Closing || now != nil && now.Closing {
 		return beingDeleted(m.Name)

@@ -11,17 +11,17 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// Collection makes the records of one kind of a repository appear as objects, as
-// all records of a workspace's default repository do. Its objects are its children:
-// they have a label and a controller that name it.
+// Collection serves a repository's records of one kind as objects, in the same way as the records
+// of a workspace's default repository. These objects are the collection's children. Each child has
+// a label and a controller reference that identify the collection.
 type Collection struct {
-	// Owner is the collection as the controller of its children.
+	// Owner is the controller reference that is set on each child.
 	Owner metav1.OwnerReference
-	// Label and Value are the label of its children.
+	// Label and Value are the key and value of the label that is set on each child.
 	Label, Value string
-	// MaxItems bounds how many records of the kind have an object here, whoever
-	// bound them: at that number no further one appears. The default repository's
-	// appear by themselves, and are not bounded.
+	// MaxItems limits the number of the repository's records of this kind that have an object,
+	// including objects that users bound. At the limit, no more children are created. The limit
+	// does not apply to the default repository.
 	MaxItems int
 }
 
@@ -37,26 +37,26 @@ func (c *Collection) adopt(obj metav1.Object) {
 	}
 }
 
-// adopts tells whether the object of a record that appears is the collection's: one
-// that was never seen, or that was its child before the views were lost.
+// adopts reports whether a record's new object becomes a child of the collection. It does if the
+// record was never seen before, or if its object was a child before the views were lost.
 func (c *Collection) adopts(id *objectdb.Identity) bool {
 	return c != nil && (id == nil || id.Owner == c.Owner.UID)
 }
 
-// collectionKey is what a collection is of.
+// collectionKey identifies a collection by its workspace, AtprotoRepo and record type.
 type collectionKey struct{ workspace, repo, nsid string }
 
-// mountedCollection is a collection at work on a mount.
+// mountedCollection is a collection that is active on a mount.
 type mountedCollection struct {
 	Collection
-	// compared: the repository was compared since the collection is here, so that
-	// all records which have room have appeared.
+	// compared is true if a resync has completed since the collection was set, so every record
+	// within the limits has an object.
 	compared bool
 }
 
-// SetCollection makes the records of one kind (nsid) of an AtprotoRepo, mounted or
-// not yet, appear by a collection; nil: by none any more, and the objects that are
-// there stay. Another collection than before begins with a comparison.
+// SetCollection sets the collection that serves an AtprotoRepo's records of the type nsid. The
+// repository need not be mounted yet. If c is nil, the collection is removed and its objects
+// remain. Setting a different collection triggers a resync.
 func (h *Hub) SetCollection(workspace, repo, nsid string, c *Collection) {
 	h.collecting.Lock()
 	defer h.collecting.Unlock()
@@ -80,7 +80,7 @@ func (h *Hub) setCollectionLocked(at collectionKey, c *Collection) {
 	}
 }
 
-// collectedLocked are the collections that a mount begins with.
+// collectedLocked returns the initial collections of a new mount.
 func (h *Hub) collectedLocked(workspace, repo string) map[string]*mountedCollection {
 	out := map[string]*mountedCollection{}
 	for at, c := range h.collections {
@@ -91,7 +91,7 @@ func (h *Hub) collectedLocked(workspace, repo string) map[string]*mountedCollect
 	return out
 }
 
-// collect sets or ends a collection of a mount that may be at work.
+// collect sets a collection of the mount, or removes it if c is nil. The mount may be running.
 func (m *mount) collect(nsid string, c *Collection) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -101,20 +101,20 @@ func (m *mount) collect(nsid string, c *Collection) {
 		delete(m.collected, nsid)
 		if old != nil && !m.Default {
 			m.forgetWaitingLocked(nsid)
-			delete(m.beyond, nsid)
+			delete(m.overLimit, nsid)
 		}
 		return
 	case old == nil || old.Owner.UID != c.Owner.UID:
 		m.collected[nsid] = &mountedCollection{Collection: *c}
-		delete(m.beyond, nsid)
+		delete(m.overLimit, nsid)
 		m.progress.RequestResync("a collection was mounted")
 	case !old.same(*c):
 		old.Collection = *c
-		m.progress.Wake() // there may be room now
+		m.progress.Wake() // The limit may have been raised.
 	}
 }
 
-// forgetWaitingLocked forgets the records that nothing makes appear any more.
+// forgetWaitingLocked discards the deferred records of a kind whose collection was removed.
 func (m *mount) forgetWaitingLocked(nsid string) {
 	for key := range m.deferred {
 		if key.Collection == nsid {
@@ -124,7 +124,7 @@ func (m *mount) forgetWaitingLocked(nsid string) {
 	}
 }
 
-// collection is the one that makes the records of a kind appear; nil: none does.
+// collection returns the collection that serves the records of a kind, or nil if there is none.
 func (m *mount) collection(nsid string) *Collection {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -136,28 +136,28 @@ func (m *mount) collection(nsid string) *Collection {
 	return &out
 }
 
-// appear tells whether records of a kind appear by themselves.
-func (m *mount) appear(nsid string) bool { return m.Default || m.collection(nsid) != nil }
+// servesAll reports whether records of a kind get objects automatically.
+func (m *mount) servesAll(nsid string) bool { return m.Default || m.collection(nsid) != nil }
 
-// collects tells whether any do by a collection.
+// collects reports whether the mount has an active collection.
 func (m *mount) collects() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return len(m.collected) > 0 && !m.Closing
 }
 
-// A collection that is being deleted gets no new children: one that is made after
-// its deletion has looked for them would name an owner that is gone. It goes as with
-// an AtprotoRepo.
+// A collection that is being deleted gets no new children. A child that was created after the
+// deletion listed the children would reference an owner that no longer exists. The mechanism is the
+// same as for an AtprotoRepo; see closing.go.
 
-// CloseCollection makes sure that from now on no replica makes a child of the
-// collection. It is called again and again until the collection is gone.
+// CloseCollection stops all replicas from creating children of the collection. The caller repeats
+// the call until the collection is deleted.
 func (h *Hub) CloseCollection(ctx context.Context, workspace, name string, uid types.UID) error {
 	return h.db.MarkClosing(ctx, workspace, name, uid)
 }
 
-// closedCollection ends, on this replica too, a collection that another knows to be
-// closing.
+// closedCollection removes a collection from this replica if any replica has marked it as closing.
+// It reports whether the collection is closing.
 func (h *Hub) closedCollection(ctx context.Context, m *mount, nsid string, c *Collection) (bool, error) {
 	closing, err := h.db.Closing(ctx, m.Workspace, c.Owner.Name, c.Owner.UID)
 	if err != nil || !closing {
@@ -167,34 +167,34 @@ func (h *Hub) closedCollection(ctx context.Context, m *mount, nsid string, c *Co
 	defer h.collecting.Unlock()
 	at := collectionKey{m.Workspace, m.Name, nsid}
 	h.mu.RLock()
-	now, there := h.collections[at]
+	now, found := h.collections[at]
 	h.mu.RUnlock()
-	if there && now.Owner.UID == c.Owner.UID { // else another has taken its seat
+	if found && now.Owner.UID == c.Owner.UID { // Otherwise a new collection has replaced it.
 		h.setCollectionLocked(at, nil)
 	}
 	if now := m.collection(nsid); now != nil && now.Owner.UID == c.Owner.UID {
-		m.collect(nsid, nil) // m was replaced in the hub
+		m.collect(nsid, nil) // The hub has replaced m with another mount.
 	}
 	return true, nil
 }
 
-// child is what the transaction that makes a child is about.
+// child holds the inputs of the transaction that creates a collection's child.
 type child struct {
 	of *Collection
 	in *mount
-	// room, where not 0, is etcd's revision at which the collection had room: no
-	// other record of the kind may have got an object since.
-	room int64
+	// countedAt is the etcd revision at which the collection was below its limit. If it is not
+	// zero, the transaction requires that no other record of the kind has got an object since.
+	countedAt int64
 }
 
-// compares of the transaction.
+// compares returns the conditions of the transaction that creates the child.
 func (c *child) compares(s *Store) []clientv3.Cmp {
 	cmps := []clientv3.Cmp{s.db.NotClosing(c.in.Workspace, c.of.Owner.Name, c.of.Owner.UID)}
-	if c.room != 0 {
-		cmps = append(cmps, s.db.NoneSince(c.in.Workspace, c.in.Repo.DID(), c.room))
+	if c.countedAt != 0 {
+		cmps = append(cmps, s.db.NoneSince(c.in.Workspace, c.in.Repo.DID(), c.countedAt))
 	}
 	return cmps
 }
 
-// errFull: there is no room for the object of another record.
+// errFull means that a limit does not allow another object.
 var errFull = errors.New("the capacity limit is reached")

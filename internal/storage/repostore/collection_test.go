@@ -308,7 +308,7 @@ func TestCollectionOfABigRepository(t *testing.T) {
 	if m := c.members(); m.Beyond != 200 {
 		t.Errorf("%d beyond", m.Beyond)
 	}
-	if n := side.count("prove"); n != roomMargin {
+	if n := side.count("prove"); n != limitMargin {
 		t.Errorf("%d records were read by themselves", n)
 	}
 }

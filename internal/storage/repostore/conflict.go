@@ -13,9 +13,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// This file handles public writes (public.go) that race with another writer.
+// This file handles public writes (publicwrite.go) that race with another writer.
 
-// giveUp drops an intent whose put wrote nothing. held is false if another caller settled the intent first.
+// cancel drops an intent whose put wrote nothing. held is false if another caller settled the intent first.
 // If another writer put identical bytes, the write's private part may then be persisted; done and err
 // report the result.
 func (s *Store) giveUp(ctx context.Context, w publicWrite, it *objectdb.Intent, out runtime.Object) (done outcome, held bool, err error) {
@@ -65,7 +65,7 @@ func (s *Store) afterLostSwap(ctx context.Context, w publicWrite, it *objectdb.I
 	// A create that was rolled forward despite the failed swap adopted another writer's record, so it is not
 	// acknowledged.
 	if held || w.op != objectdb.OpCreate {
-		if ok, err := s.mine(ctx, w.ref, it, out); ok || err != nil {
+		if ok, err := s.ownsView(ctx, w.ref, it, out); ok || err != nil {
 			return finished, err
 		}
 	}
@@ -77,9 +77,9 @@ func (s *Store) afterLostSwap(ctx context.Context, w publicWrite, it *objectdb.I
 	return again, nil
 }
 
-// mine reports whether this write produced the view or a predecessor, based on the nonce (I3). If so, it
-// decodes the view into out.
-func (s *Store) mine(ctx context.Context, ref objectdb.Ref, it *objectdb.Intent, out runtime.Object) (bool, error) {
+// ownsView reports whether this write produced the view or a predecessor, based on the nonce (I3).
+// If so, it decodes the view into out.
+func (s *Store) ownsView(ctx context.Context, ref objectdb.Ref, it *objectdb.Intent, out runtime.Object) (bool, error) {
 	sn, err := s.db.Read(ctx, ref)
 	if err != nil || !sn.Exists() || !sn.Stamp.HasNonce(it.Nonce) {
 		return false, err
@@ -114,9 +114,9 @@ func (s *Store) overtaken(ctx context.Context, w publicWrite, it *objectdb.Inten
 
 // putState is the state of a record after a put that is known to be committed.
 type putState struct {
-	cid     string // the record's CID at rev; empty if there is no record
-	rev     string
-	horizon int64
+	cid               string // the record's CID at rev; empty if there is no record
+	rev               string
+	watermarkRevision int64
 }
 
 // putStateOf returns the current state of the record that the intent's put committed at rev. It returns nil if
@@ -130,15 +130,15 @@ func (s *Store) putStateOf(ctx context.Context, m *mount, ref objectdb.Ref, uri 
 		return nil, nil //nolint:nilnil // documented
 	}
 	if rev >= sn.Watermark {
-		return &putState{cid: it.Target, rev: rev, horizon: sn.WatermarkRevision}, nil
+		return &putState{cid: it.Target, rev: rev, watermarkRevision: sn.WatermarkRevision}, nil
 	}
 	s.hub.step("outrun.before-record")
 	rec, commit, err := m.Repo.ProveRecord(ctx, uri.Key)
-	m.answered(commit.Rev, err)
+	m.noteResponse(commit.Rev, err)
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", uri, err)
 	}
-	return &putState{cid: cidIn(rec), rev: commit.Rev, horizon: sn.WatermarkRevision}, nil
+	return &putState{cid: cidIn(rec), rev: commit.Rev, watermarkRevision: sn.WatermarkRevision}, nil
 }
 
 // lostWrite is a write that lost to an external edit. The ingest of that edit reports it in the

@@ -11,11 +11,11 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// deleteCorrupt removes a view that can't be decoded, and its record with it:
-// else the next ingest would bring it back. It goes the way of every deletion, by
-// an intent and under the record's swap, for an ingest that has read the record
-// before would make the view again. Preconditions and validation get no object,
-// as in the stock store; a view that can be decoded is refused.
+// deleteCorrupt deletes a view that cannot be decoded. It also deletes the record, because the next
+// ingest would otherwise recreate the view. Like any deletion, it uses an intent and a
+// compare-and-swap, so that an ingest that read the record earlier cannot recreate the view either.
+// As in the upstream store, preconditions and validation get a nil object, and a view that can be
+// decoded is refused.
 func (s *Store) deleteCorrupt(ctx context.Context, ref objectdb.Ref, pre *storage.Preconditions, validate storage.ValidateObjectFunc) error {
 	for i := range attempts {
 		done, err := s.deleteCorruptOnce(ctx, ref, pre, validate)
@@ -42,14 +42,14 @@ func (s *Store) deleteCorruptOnce(ctx context.Context, ref objectdb.Ref, pre *st
 	}
 	switch {
 	case sn.Intent != nil && !s.db.Expired(ref, sn.Intent):
-		return again, nil // its owner made it over a view that could be decoded
-	case sn.Intent != nil: // nobody can settle it
+		return again, nil // The intent was taken while the view could still be decoded, so wait for its owner.
+	case sn.Intent != nil: // An expired intent cannot be settled without a readable view.
 		_, err := s.db.DropIntent(ctx, ref, sn.Intent)
 		return retryOr(err)
 	case !stamped:
 		done, err := s.deletePrivate(ctx, ref, sn, nil)
 		if done == finished && err == nil {
-			s.compareAll(ctx, ref.Workspace)
+			s.resyncAll(ctx, ref.Workspace)
 		}
 		return done, err
 	case !sn.Stamp.Bound(), sn.Stamp.Orphaned():
@@ -66,37 +66,37 @@ func (s *Store) deleteCorruptOnce(ctx context.Context, ref objectdb.Ref, pre *st
 	if errors.Is(err, atproto.ErrRecordNotFound) {
 		return s.deletePrivate(ctx, ref, sn, nil)
 	}
-	m.answered("", err)
+	m.noteResponse("", err)
 	if err != nil {
 		return finished, err
 	}
-	sn.Stamp.CID = rec.CID // whatever it holds now
+	sn.Stamp.CID = rec.CID // Delete the record regardless of its current content.
 	return s.deleteRecord(ctx, ref, sn, pre, nil)
 }
 
-// finishCorrupt deletes the view after its record. The horizon is not compared: a view
-// that can't be read is up to date for nobody.
+// finishCorrupt deletes the view after its record was deleted. It does not compare the watermark,
+// because no replica can have declared an unreadable view up to date.
 func (s *Store) finishCorrupt(ctx context.Context, ref objectdb.Ref, sn objectdb.Snapshot, it *objectdb.Intent, rev string) (outcome, error) {
 	err := s.db.DeleteView(ctx, ref, sn.View, rev, objectdb.Guard{Intent: it}, nil)
 	if !errors.Is(err, objectdb.ErrMoved) {
 		return finished, err
 	}
-	if _, _, err = s.db.ReadCorrupt(ctx, ref); storage.IsNotFound(err) { // somebody else finished it
+	if _, _, err = s.db.ReadCorrupt(ctx, ref); storage.IsNotFound(err) { // Another caller finished the deletion.
 		return finished, nil
 	}
 	return retryOr(err)
 }
 
-// compareAll brings back what a view without a stamp may have hidden: nothing says
-// which record it was. What fails is tried again by the ingest loop.
-func (s *Store) compareAll(ctx context.Context, ws string) {
+// resyncAll resyncs every repository of a workspace after a view without a stamp was deleted. That
+// view's record is unknown, and it needs a new view. The ingest loop retries a failed resync.
+func (s *Store) resyncAll(ctx context.Context, ws string) {
 	for _, m := range s.hub.mountsIn(ws) {
 		if m.Access == AccessNone {
 			continue
 		}
 		m.progress.RequestResync("a damaged view was deleted")
 		_, g := m.progress.Tasks()
-		if err := m.compare(ctx, g); err != nil {
+		if err := m.closeGap(ctx, g); err != nil {
 			klog.FromContext(ctx).Error(err, "Failed to resync records after deleting a corrupt view", "atprotorepo", klog.KRef(ws, m.Name))
 		}
 	}

@@ -64,14 +64,14 @@ func (s *Store) create(ctx context.Context, ref objectdb.Ref, obj, out runtime.O
 	// An object that retains its record can be recreated whether or not the record exists. An existing record
 	// is adopted, and a missing one is created.
 	retains, takes, sent := s.mapper.Binding(obj).Retain, false, obj
-	obj = s.begun(sent, follow)
+	obj = s.initialized(sent, follow)
 	for i := range attempts {
 		sn, err := s.db.Read(ctx, ref)
 		if err != nil {
 			return err
 		}
 		if sn.Exists() {
-			if sn, err = s.current(ctx, ref); err != nil { // its record may be gone
+			if sn, err = s.current(ctx, ref); err != nil { // The view's record may have been deleted.
 				return err
 			}
 		}
@@ -94,7 +94,7 @@ func (s *Store) create(ctx context.Context, ref objectdb.Ref, obj, out runtime.O
 		if retains && (errors.Is(err, ErrDetachedExists) || errors.Is(err, ErrNoSuchRecord) && writable(m) == nil) {
 			retains, follow = false, !follow
 			takes = follow
-			obj = s.begun(sent, follow)
+			obj = s.initialized(sent, follow)
 			continue
 		}
 		if done == finished || err != nil {
@@ -107,9 +107,9 @@ func (s *Store) create(ctx context.Context, ref objectdb.Ref, obj, out runtime.O
 	return s.contended(ref)
 }
 
-// begun returns an initialized copy of a new object. An object that follows a record is initialized later,
-// from that record.
-func (s *Store) begun(obj runtime.Object, follow bool) runtime.Object {
+// initialized returns an initialized copy of a new object. An object that follows a record is
+// initialized later, from that record.
+func (s *Store) initialized(obj runtime.Object, follow bool) runtime.Object {
 	obj = obj.DeepCopyObject()
 	if !follow {
 		s.mapper.FirstSight(obj, s.sight(nil, nil))
@@ -304,7 +304,7 @@ func (s *Store) followable(ctx context.Context, ref objectdb.Ref, m *mount, uri 
 		return sn, nil, "", servedAlready(uri, sn.Identity)
 	}
 	rec, commit, err := m.Repo.ProveRecord(ctx, uri.Key)
-	m.answered(commit.Rev, err)
+	m.noteResponse(commit.Rev, err)
 	if err == nil && rec == nil {
 		err = fmt.Errorf("%w: %s; create it first, or omit spec.record.uri to publish one", ErrNoSuchRecord, uri)
 	}

@@ -26,16 +26,16 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/watchresume"
 )
 
-// noResource stands in errors of reads that no single object caused.
+// noResource is the resource in errors that do not concern a single object.
 var noResource = schema.GroupResource{}
 
 // Decorator wires the storage of a record-backed kind:
 //
-//	genericregistry.Store → resuming → CacheDelegator ─┬→ Cacher → stock store with the barrier as its "current revision"
-//	                                                   └→ Store → stock store
+//	genericregistry.Store → resuming → CacheDelegator ─┬→ Cacher → upstream store with the barrier as its "current revision"
+//	                                                   └→ Store → upstream store
 //
-// The Cacher over the bare stock store would answer consistent lists silently
-// stale; over Store it would never become ready while a PDS is down.
+// The Cacher needs its own wrapper. Directly over the upstream store, it would return stale results
+// for consistent lists. Over Store, it would not become ready during a PDS outage.
 func (h *Hub) Decorator(m mapping.Mapper) generic.StorageDecorator {
 	return h.decorate(func(c storeConfig) (storage.Interface, DryRunner) {
 		c.mapper, c.annotated = m, true
@@ -45,7 +45,7 @@ func (h *Hub) Decorator(m mapping.Mapper) generic.StorageDecorator {
 	}, objectdb.WithoutStamp, "/views")
 }
 
-// PlainDecorator wires a kind that etcd alone stores, beside the views.
+// PlainDecorator builds the storage for a kind that has no records and is stored only in etcd.
 func (h *Hub) PlainDecorator() generic.StorageDecorator {
 	return h.decorate(func(c storeConfig) (storage.Interface, DryRunner) { return c.raw, noopDryRunner{} }, func(t value.Transformer) value.Transformer { return t }, "")
 }
@@ -68,7 +68,7 @@ func (h *Hub) decorate(wrap func(storeConfig) (storage.Interface, DryRunner), se
 			return nil, nil, err
 		}
 		raw = timeoutStorage{raw}
-		store, rehearse := wrap(storeConfig{raw: raw, resource: c.GroupResource, resourcePrefix: resourcePrefix, codec: c.Codec, transformer: inner})
+		store, dryRunner := wrap(storeConfig{raw: raw, resource: c.GroupResource, resourcePrefix: resourcePrefix, codec: c.Codec, transformer: inner})
 		var cached storage.Interface = pagedStorage{raw}
 		if store != raw {
 			cached = pagedStorage{cacheStorage{raw, h}}
@@ -84,7 +84,7 @@ func (h *Hub) decorate(wrap func(storeConfig) (storage.Interface, DryRunner), se
 		}
 		var once sync.Once
 		resuming := watchresume.New(delegator, h.db.Etcd, c.Prefix+strings.TrimSuffix(resourcePrefix, "/")+"/")
-		return dryRunStorage{resuming, rehearse}, func() {
+		return dryRunStorage{resuming, dryRunner}, func() {
 			once.Do(func() {
 				stop()
 				destroyRaw()
@@ -93,21 +93,21 @@ func (h *Hub) decorate(wrap func(storeConfig) (storage.Interface, DryRunner), se
 	}
 }
 
-// dryRunStorage is a storage that dry runs can ask.
+// dryRunStorage is a storage that also evaluates dry runs.
 type dryRunStorage struct {
 	storage.Interface
 	DryRunner
 }
 
-// pagedStorage is a storage that a Cacher reads in pages at its start. A stream it would
-// collect by namespace and name: of all objects of one name, in whatever workspaces,
-// one would be left.
+// pagedStorage makes a Cacher load its initial state with a paginated list instead of a watch list.
+// A watch list collects objects by namespace and name, so objects with the same name in different
+// workspaces would overwrite each other.
 type pagedStorage struct{ storage.Interface }
 
-// IsWatchListSemanticsUnSupported is asked by package watchlist of client-go.
+// IsWatchListSemanticsUnSupported is the method that client-go's watchlist package checks for.
 func (pagedStorage) IsWatchListSemanticsUnSupported() bool { return true }
 
-// behindCache puts a Cacher, made from c, and its delegator in front of store.
+// behindCache wraps store in a CacheDelegator, whose Cacher is configured by c.
 func behindCache(store storage.Interface, c cacher.Config) (d *cacher.CacheDelegator, stop func(), err error) {
 	watched, err := cacher.NewCacherFromConfig(c)
 	if err != nil {
@@ -120,8 +120,8 @@ func behindCache(store storage.Interface, c cacher.Config) (d *cacher.CacheDeleg
 	}, nil
 }
 
-// workspaceKeyFunc makes the storage key of an object. The cache sees objects
-// without a request, so it takes the workspace from the annotation.
+// workspaceKeyFunc returns a function that computes an object's storage key. The cache has no
+// request context, so the workspace comes from the object's annotation.
 func workspaceKeyFunc(resourcePrefix string) func(runtime.Object) (string, error) {
 	return func(obj runtime.Object) (string, error) {
 		accessor, err := meta.Accessor(obj)
@@ -136,31 +136,32 @@ func workspaceKeyFunc(resourcePrefix string) func(runtime.Object) (string, error
 	}
 }
 
-// etcdAnswers is how long a read of one key may take. A request would else wait for an etcd that
-// is away until its own time is over, and its client not hear what is wrong.
-const etcdAnswers = 10 * time.Second
+// etcdReadTimeout limits a read of one key. Without it, a request would wait for an unavailable
+// etcd until the request timed out, and the client would not learn the cause.
+const etcdReadTimeout = 10 * time.Second
 
 var errNoEtcd = errors.New("etcd is not responding")
 
-// timeoutStorage is a storage whose small reads end, though etcd may be away.
+// timeoutStorage is a storage whose small reads time out if etcd is unavailable.
 type timeoutStorage struct{ storage.Interface }
 
 // Get implements storage.Interface.
 func (a timeoutStorage) Get(ctx context.Context, key string, opts storage.GetOptions, out runtime.Object) error {
-	return answered(ctx, func(ctx context.Context) error { return a.Interface.Get(ctx, key, opts, out) })
+	return withReadTimeout(ctx, func(ctx context.Context) error { return a.Interface.Get(ctx, key, opts, out) })
 }
 
-// GetCurrentResourceVersion implements storage.Interface: each consistent list begins with it.
+// GetCurrentResourceVersion implements storage.Interface. It is the first call of every consistent
+// list.
 func (a timeoutStorage) GetCurrentResourceVersion(ctx context.Context) (rv uint64, err error) {
-	err = answered(ctx, func(ctx context.Context) (err error) {
+	err = withReadTimeout(ctx, func(ctx context.Context) (err error) {
 		rv, err = a.Interface.GetCurrentResourceVersion(ctx)
 		return err
 	})
 	return rv, err
 }
 
-func answered(ctx context.Context, read func(context.Context) error) error {
-	within, cancel := context.WithTimeout(ctx, etcdAnswers)
+func withReadTimeout(ctx context.Context, read func(context.Context) error) error {
+	within, cancel := context.WithTimeout(ctx, etcdReadTimeout)
 	defer cancel()
 	err := read(within)
 	if err != nil && within.Err() != nil && ctx.Err() == nil {

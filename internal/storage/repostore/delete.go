@@ -71,11 +71,11 @@ func (s *Store) deleteOnce(ctx context.Context, ref objectdb.Ref, out runtime.Ob
 		uri, _ := objectdb.ParseURI(sn.Stamp.URI)
 		return s.deletePrivate(ctx, ref, sn, out, s.db.DetachOp(ref.Workspace, uri))
 	}
-	alone, err := s.viewAlone(ctx, ref, sn.Stamp.URI)
+	viewOnly, err := s.deletesOnlyView(ctx, ref, sn.Stamp.URI)
 	switch {
 	case err != nil:
 		return finished, err
-	case alone:
+	case viewOnly:
 		return s.deletePrivate(ctx, ref, sn, out)
 	default:
 		return s.deleteRecord(ctx, ref, sn, pre, out)
@@ -137,7 +137,7 @@ func (s *Store) deleteRecord(ctx context.Context, ref objectdb.Ref, sn objectdb.
 	defer cancel()
 	s.hub.step("delete.before-delete")
 	commit, err := s.remove(ctx, m, uri, it.Base)
-	m.answered("", writeReached(err))
+	m.noteResponse("", writeReached(err))
 	switch {
 	case errors.Is(err, atproto.ErrInvalidSwap):
 		s.hub.step("delete.lost-swap")
@@ -201,7 +201,7 @@ func (s *Store) finishDeletion(ctx context.Context, ref objectdb.Ref, m *mount, 
 			_, err := s.db.DropIntent(ctx, ref, it)
 			return retryOr(err)
 		}
-		rev, g.Watermark = now.rev, now.horizon
+		rev, g.Watermark = now.rev, now.watermarkRevision
 	}
 }
 
@@ -228,11 +228,11 @@ func (s *Store) deletedByOthers(ctx context.Context, ref objectdb.Ref, m *mount,
 // record is not marked as detached, because it can only reappear when a user asks for that.
 //
 // An ingest that read the record before the view was deleted recreates the view only if the record's
-// identity still exists, or if a collection that is not closing serves the record (appear.go, rebuild.go).
+// identity still exists, or if a collection that is not closing serves the record (newobject.go, rebuild.go).
 
-// viewAlone reports whether the object is deleted without its record. It returns an error if the object
-// cannot be deleted at all.
-func (s *Store) viewAlone(ctx context.Context, ref objectdb.Ref, recordAt string) (bool, error) {
+// deletesOnlyView reports whether the object is deleted without its record. It returns an error if
+// the object cannot be deleted at all.
+func (s *Store) deletesOnlyView(ctx context.Context, ref objectdb.Ref, recordAt string) (bool, error) {
 	m, uri, err := s.mountFor(ref.Workspace, recordAt)
 	switch {
 	case err != nil:
@@ -283,7 +283,7 @@ func (u *update) mayTerminate(ctx context.Context, sn objectdb.Snapshot, obj run
 		return nil
 	}
 	u.object.Release()
-	if _, err = u.viewAlone(ctx, u.ref, sn.Stamp.URI); errors.Is(err, ErrNotMounted) {
+	if _, err = u.deletesOnlyView(ctx, u.ref, sn.Stamp.URI); errors.Is(err, ErrNotMounted) {
 		return nil // the repository may be mounted by the time the finalizers are removed
 	}
 	return err

@@ -4,7 +4,7 @@
 // reflects. A rev is a repository revision, and increases with each commit. Reads and watches are served
 // from the views. Ingest updates the views to match the records.
 //
-// A PATCH takes these steps (update.go, public.go):
+// A PATCH takes these steps (update.go, publicwrite.go):
 //
 //  1. GuaranteedUpdate reads the view and calls the caller's update function on it.
 //  2. A private write, such as a change to labels or status, ends here with one etcd transaction. A public
@@ -23,16 +23,16 @@
 //   - objectdb: the data in etcd, and the transactions that write it
 //   - mapping: conversion between objects and records
 //   - hub.go, store.go, decorator.go: per-process state, per-kind storage, and its wrappers
-//   - update.go, create.go, delete.go, public.go, conflict.go: the write path
-//   - turn.go, writequeue: the order of concurrent writes
+//   - update.go, create.go, delete.go, publicwrite.go, conflict.go: the write path
+//   - writeorder.go, writequeue, writebudget.go: the order and priority of concurrent writes
 //   - backlog: pending work for a repository
-//   - mounts.go, mount.go, mountloop.go: mounted repositories
-//   - ingest.go, settle.go, appear.go, rebuild.go: updating a view from its record
+//   - mounts.go, mount.go, mountloop.go, unmounted.go: mounted repositories, and those that cannot be mounted yet
+//   - ingest.go, settle.go, newobject.go, rebuild.go: updating a view from its record
 //   - read.go, barrier.go, resync.go: the read path, and ingest progress
 //   - collection.go, quota.go, members.go: which records appear as objects
-//   - publisher.go: writing the observed status to the record
+//   - publisher.go, finalstatus.go: writing the observed status to the record
 //   - executor.go, hold.go: second installations, and changes to records that must not end guests
-//   - errors.go: sentinel errors and their mapping to API errors
+//   - errors.go, etcdoutage.go: sentinel errors and their mapping to API errors
 //
 // The code refers to these invariants where it enforces them:
 //

@@ -32,8 +32,8 @@ func (noopDryRunner) Rehearse(context.Context, string, runtime.Object, runtime.O
 // Foresee sets no fields.
 func (noopDryRunner) Foresee(context.Context, string, runtime.Object) error { return nil }
 
-// Foresee binds a new object to the workspace's default repository, as a create would. It gives an
-// existing object the state of a record that its update would follow or accept.
+// Foresee binds a new object to the workspace's default repository, as a create would. If an update
+// would follow a record or accept a held record, Foresee copies that record's state to the object.
 func (s *Store) Foresee(ctx context.Context, key string, obj runtime.Object) error {
 	ref, err := s.ref(key)
 	if err != nil {
@@ -90,15 +90,15 @@ func (s *Store) Rehearse(ctx context.Context, key string, obj, old runtime.Objec
 	}
 	obj = obj.DeepCopyObject()
 	if old == nil {
-		err = s.rehearseBinding(ctx, ref, obj)
+		err = s.dryRunBinding(ctx, ref, obj)
 	} else {
-		err = s.rehearseUpdate(ctx, ref, obj)
+		err = s.dryRunUpdate(ctx, ref, obj)
 	}
 	return s.fail(err, ref)
 }
 
-// rehearseBinding returns the error that creating or binding the object would return.
-func (s *Store) rehearseBinding(ctx context.Context, ref objectdb.Ref, obj runtime.Object) error {
+// dryRunBinding returns the error that creating or binding the object would return.
+func (s *Store) dryRunBinding(ctx context.Context, ref objectdb.Ref, obj runtime.Object) error {
 	m, uri, follow, err := s.bind(ctx, ref, obj)
 	if err != nil || m == nil {
 		return err
@@ -131,7 +131,7 @@ func (s *Store) rehearseBinding(ctx context.Context, ref objectdb.Ref, obj runti
 	return s.occupied(ctx, m, ref, uri)
 }
 
-func (s *Store) rehearseUpdate(ctx context.Context, ref objectdb.Ref, obj runtime.Object) error {
+func (s *Store) dryRunUpdate(ctx context.Context, ref objectdb.Ref, obj runtime.Object) error {
 	sn, err := s.db.Read(ctx, ref)
 	if err != nil || !sn.Exists() {
 		return err // the registry reports a missing object
@@ -141,7 +141,7 @@ func (s *Store) rehearseUpdate(ctx context.Context, ref objectdb.Ref, obj runtim
 		if is.RepoName == "" || was == is {
 			return nil
 		}
-		return s.rehearseBinding(ctx, ref, obj)
+		return s.dryRunBinding(ctx, ref, obj)
 	}
 	if m, _, err := s.mountFor(ref.Workspace, sn.Stamp.URI); err == nil && hides(sn.Stamp, was, is) && writable(m) == nil {
 		return s.mayHide(ctx, m, sn.Obj)

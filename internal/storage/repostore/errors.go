@@ -158,7 +158,7 @@ func WithNonIdempotent(ctx context.Context) context.Context {
 // automatically resend any request that gets Retry-After, which could apply the write twice.
 func stripRetryAfter(ctx context.Context, obj runtime.Object, err error) error {
 	var status *apierrors.StatusError
-	if !errors.As(err, &status) || status.ErrStatus.Details == nil || !apierrors.IsTimeout(err) || !once(ctx, obj) {
+	if !errors.As(err, &status) || status.ErrStatus.Details == nil || !apierrors.IsTimeout(err) || !isNonIdempotent(ctx, obj) {
 		return err
 	}
 	out := &apierrors.StatusError{ErrStatus: *status.ErrStatus.DeepCopy()}
@@ -166,9 +166,9 @@ func stripRetryAfter(ctx context.Context, obj runtime.Object, err error) error {
 	return out
 }
 
-// once reports whether a write is not idempotent, such as a create with generateName. obj is nil unless the
-// write is a create.
-func once(ctx context.Context, obj runtime.Object) bool {
+// isNonIdempotent reports whether a write is not idempotent, such as a create with generateName.
+// obj is nil unless the write is a create.
+func isNonIdempotent(ctx context.Context, obj runtime.Object) bool {
 	if ctx.Value(nonIdempotentKey{}) != nil {
 		return true
 	}

@@ -78,9 +78,9 @@ func (m *mount) prepareSafeguards(ctx context.Context, gap backlog.Gap) error {
 	return m.refreshClaim(ctx)
 }
 
-// absentAt returns a revision that separates a new object from earlier objects with the same
-// record key: that of the last deletion. Deletions that the first resync finds do not count,
-// because a restored store has missed everything around them.
+// absentAt returns the rev of the last deletion, which separates a new object from earlier objects
+// with the same record key. Deletions that the first resync finds are ignored, because a store that
+// was restored from a backup does not know what happened before and after them.
 func (m *mount) absentAt(lastDeletion string) string {
 	if m.progress.KnownRev() == "" {
 		return ptr.Deref(m.fenceAtStart.Load(), "")
@@ -102,7 +102,7 @@ func (m *mount) refreshClaim(ctx context.Context) error {
 	claim, err := m.hub.safeguards.ReadClaim(ctx, m.Repo)
 	if err != nil {
 		m.claim.stale.Store(true)
-		m.answered("", err)
+		m.noteResponse("", err)
 		return fmt.Errorf("read the executor claim: %w", err)
 	}
 	observer := m.observes(claim)
@@ -159,8 +159,8 @@ func (h *Hub) Holders(workspace, name string) (holder string, all []string) {
 	return string(m.UID), all
 }
 
-// followStatus lets an object show a status that another writer left in its record, and keeps the
-// original in the stamp. previous is the stamp before the record was pulled.
+// followStatus copies a status that another writer published in the record to the object, and keeps
+// the original JSON in the stamp. previous is the stamp from before the record was pulled.
 func (s *Store) followStatus(m *mount, obj runtime.Object, previous objectdb.Stamp, st *objectdb.Stamp, rec *atproto.Record) (err error) {
 	follower, ok := s.mapper.(mapping.StatusFollower)
 	if !ok || m == nil || !m.tracksClaim() || st.Invalid != "" || st.Status == previous.Status {

@@ -9,24 +9,23 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// ExpectedRepo is a repository that an AtprotoRepo names and that can't be mounted
-// yet. Its objects are in the views, and nobody brings them up: a consistent read
-// must not answer them as if they were new (I7).
+// ExpectedRepo is a repository that has an AtprotoRepo but cannot be mounted yet. Its objects have
+// views that nothing updates, so a consistent read must not return them as current (I7).
 type ExpectedRepo struct {
-	// Workspace and Name of the AtprotoRepo.
+	// Workspace and Name identify the AtprotoRepo.
 	Workspace, Name string
-	// DID of its account. Views are known by it.
+	// DID identifies the account. The stamps of the repository's views contain it.
 	DID string
-	// Served: records of it were served before, and appear by themselves.
+	// Served is true if the repository was served before and its records get objects automatically.
 	Served bool
-	// StaleReads as in MountedRepo.
+	// StaleReads has the same meaning as in MountedRepo.
 	StaleReads bool
-	// Reason why it isn't mounted.
+	// Reason explains why the repository is not mounted.
 	Reason string
 }
 
-// ExpectRepo holds the place of a repository until SetRepo or RemoveRepo is called
-// for it. It changes nothing where the repository is mounted.
+// ExpectRepo registers a placeholder for a repository until SetRepo or RemoveRepo is called for it.
+// It does nothing if the repository is mounted.
 func (h *Hub) ExpectRepo(r ExpectedRepo) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -49,8 +48,8 @@ func (h *Hub) dropExpectedLocked(ws, name string) {
 	}
 }
 
-// expectedIn lists the places held in a workspace, but for accounts that another
-// AtprotoRepo serves.
+// expectedIn lists the expected repositories of a workspace, except those whose account is mounted
+// through another AtprotoRepo.
 func (h *Hub) expectedIn(ws string) []ExpectedRepo {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -70,8 +69,8 @@ func (h *Hub) expectedIn(ws string) []ExpectedRepo {
 	return out
 }
 
-// barrierExpected is the barrier of a repository that isn't mounted. One that no
-// object is of holds nobody up: it may never become ready.
+// barrierExpected is the barrier for a repository that is not mounted. A repository without objects
+// does not block reads, because it may never become ready.
 func (h *Hub) barrierExpected(ctx context.Context, r ExpectedRepo) error {
 	if !r.Served {
 		if found, err := h.hasObjects(ctx, r.Workspace, r.DID); err != nil || !found {
@@ -81,7 +80,7 @@ func (h *Hub) barrierExpected(ctx context.Context, r ExpectedRepo) error {
 	return r.staleOr(ctx)
 }
 
-// staleOr is a warning where the owner prefers a stale answer to none.
+// staleOr adds a warning if the AtprotoRepo allows stale reads, and returns an error otherwise.
 func (r ExpectedRepo) staleOr(ctx context.Context) error {
 	if r.StaleReads && ctx.Err() == nil {
 		warning.AddWarning(ctx, "", fmt.Sprintf("AtprotoRepo %q is unavailable; this response shows it as it was last seen", r.Name))
@@ -91,7 +90,8 @@ func (r ExpectedRepo) staleOr(ctx context.Context) error {
 		r.Name, r.DID, ErrNotMounted, r.Reason)
 }
 
-// unmounted says what a read of an object finds whose repository isn't mounted.
+// unmounted returns the error for a read of an object whose repository is not mounted, or nil if
+// stale reads are allowed.
 func (h *Hub) unmounted(ctx context.Context, ws string, uri objectdb.URI) error {
 	for _, r := range h.expectedIn(ws) {
 		if r.DID == uri.DID {
@@ -101,7 +101,7 @@ func (h *Hub) unmounted(ctx context.Context, ws string, uri objectdb.URI) error 
 	return notMounted(uri)
 }
 
-// hasObjects tells whether an object of the workspace has a record of the account.
+// hasObjects reports whether any object in the workspace is bound to one of the account's records.
 func (h *Hub) hasObjects(ctx context.Context, ws, did string) (bool, error) {
 	for _, s := range h.allStores() {
 		if n, _, err := s.db.CountObjects(ctx, ws, did); err != nil || n > 0 {
@@ -111,8 +111,8 @@ func (h *Hub) hasObjects(ctx context.Context, ws, did string) (bool, error) {
 	return false, nil
 }
 
-// noRepo says why an AtprotoRepo isn't mounted: there is none of that name, or it is on its way,
-// as where it was created a moment ago.
+// noRepo returns the reason why an AtprotoRepo is not mounted: either it does not exist, or it is
+// not ready, for example because it was just created.
 func (h *Hub) noRepo(ctx context.Context, workspace, name string) error {
 	found, err := h.db.Exists(ctx, h.db.Keys.Prefix+"/atprotorepos/"+workspace+"/"+name)
 	switch {
@@ -124,10 +124,10 @@ func (h *Hub) noRepo(ctx context.Context, workspace, name string) error {
 	return fmt.Errorf("%w: AtprotoRepo %q is not ready yet: see its conditions", ErrNotMounted, name)
 }
 
-// ExpectDefault tells whether an AtprotoRepo, mounted or not, is to be the default
-// of its workspace. While one is expected and none is mounted (its account is not
-// resolved or its PDS not probed yet), an object that names no repository is
-// refused: it would be created without a record, for good.
+// ExpectDefault records whether an AtprotoRepo, mounted or not, is configured as the default of its
+// workspace. The default is not mounted until its account is resolved and its PDS is probed. Until
+// then, creating an object that names no repository fails, because the object would otherwise never
+// get a record.
 func (h *Hub) ExpectDefault(workspace, name string, expected bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -144,8 +144,8 @@ func (h *Hub) ExpectDefault(workspace, name string, expected bool) {
 	}
 }
 
-// noDefault is nil where a workspace without a mounted default has none to wait
-// for.
+// noDefault is called for a workspace without a mounted default. It returns an error if a default
+// is still expected.
 func (h *Hub) noDefault(ws string) error {
 	if err := h.mountsLoaded(); err != nil {
 		return err
@@ -161,11 +161,11 @@ func (h *Hub) noDefault(ws string) error {
 	return nil
 }
 
-// skippedRepo is a repository of which an answer may be given without it.
-type skippedRepo struct{ did, why string }
+// skippedRepo is a repository that reads currently do not consult, with the reason.
+type skippedRepo struct{ did, reason string }
 
-// unreadIn lists them.
-func (h *Hub) unreadIn(ws string) []skippedRepo {
+// skippedIn lists the skipped repositories of a workspace.
+func (h *Hub) skippedIn(ws string) []skippedRepo {
 	var out []skippedRepo
 	for _, m := range h.mountsIn(ws) {
 		switch did := m.Repo.DID(); {
@@ -184,18 +184,18 @@ func (h *Hub) unreadIn(ws string) []skippedRepo {
 	return out
 }
 
-// notLost is an error where an object that has no view had one, which was lost, of a
-// repository that isn't read now: it comes back once that is read. Until then nobody may
-// be told that it is gone, for what depends on it would be ended.
+// notLost returns an error if an object has no view because the view was lost and its repository is
+// currently skipped. The view is rebuilt when the repository is read again. Until then, reads must
+// not return NotFound, because controllers would delete the object's dependents.
 func (s *Store) notLost(ctx context.Context, ref objectdb.Ref) error {
-	for _, r := range s.hub.unreadIn(ref.Workspace) {
+	for _, r := range s.hub.skippedIn(ref.Workspace) {
 		ids, err := s.db.Identities(ctx, ref.Workspace, r.did)
 		if err != nil {
 			return err
 		}
 		for _, id := range ids {
 			if id.Name == ref.Name {
-				return fmt.Errorf("%w: %s, and the view of %q was lost: it will be restored when its record is read", ErrNotMounted, r.why, ref.Name)
+				return fmt.Errorf("%w: %s, and the view of %q was lost: it will be restored when its record is read", ErrNotMounted, r.reason, ref.Name)
 			}
 		}
 	}

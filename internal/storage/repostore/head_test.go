@@ -40,7 +40,7 @@ func TestUnbelievableHead(t *testing.T) {
 		if _, err := r.list(r.ctx()); !apierrors.IsServiceUnavailable(err) || !strings.Contains(err.Error(), rev) {
 			t.Errorf("head %q: %v", rev, err)
 		}
-		r.hub.lookAt(r.ctx(), r.m())
+		r.hub.pollHead(r.ctx(), r.m())
 		b.rev = ""
 		if _, err := r.list(r.ctx()); err != nil {
 			t.Errorf("after head %q: %v", rev, err)

@@ -97,7 +97,7 @@ func (m *mount) holdAll(ctx context.Context, head string) error {
 	}
 	for key := range sets.KeySet(shown).Union(sets.KeySet(records)) {
 		cid, served := shown[key]
-		if cid == records[key].CID || !served && !m.appear(key.Collection) {
+		if cid == records[key].CID || !served && !m.servesAll(key.Collection) {
 			continue
 		}
 		if err := m.hub.storeFor(key.Collection).ingest(ctx, m, key, ingestOptions{wait: true, caughtUp: true}); err != nil && !errors.Is(err, ErrRolledBack) {
@@ -119,19 +119,20 @@ func (h *Hub) Sync(ctx context.Context, workspace, name string) error {
 		return err
 	}
 	_, gap := m.progress.Tasks()
-	if err := m.compare(ctx, gap); !errors.Is(err, ErrRolledBack) {
+	if err := m.closeGap(ctx, gap); !errors.Is(err, ErrRolledBack) {
 		return err
 	}
 	return nil
 }
 
-// wentBack handles a record that is older than its view. An object with guests is put on hold and
-// stays readable, so that logins keep working. Any other is unavailable until the next commit.
-func (s *Store) wentBack(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, p *proof) error {
-	wentBack := fmt.Errorf("%s at rev %s, previously seen at rev %s: %w", uri, p.rev, sn.Stamp.Rev, ErrRolledBack)
-	m.answered("", wentBack)
+// handleOlderRecord handles a record that is older than its view. An object with guests is put on
+// hold and stays readable, so that logins keep working. Any other object is unavailable until the
+// next commit.
+func (s *Store) handleOlderRecord(ctx context.Context, m *mount, ref objectdb.Ref, uri objectdb.URI, sn objectdb.Snapshot, p *proof) error {
+	rolledBack := fmt.Errorf("%s at rev %s, previously seen at rev %s: %w", uri, p.rev, sn.Stamp.Rev, ErrRolledBack)
+	m.noteResponse("", rolledBack)
 	if sn.Intent != nil || s.hub.safeguards == nil || sn.Stamp.Orphaned() {
-		return wentBack
+		return rolledBack
 	}
 	switch reason, err := s.holdReason(ctx, m, sn, p.rec, p.rev, ingestOptions{caughtUp: true}); {
 	case err != nil || sn.Stamp.CID == cidIn(p.rec):
@@ -141,7 +142,7 @@ func (s *Store) wentBack(ctx context.Context, m *mount, ref objectdb.Ref, uri ob
 	case s.hub.safeguards.HasGuests(sn.Obj): // Only the record's status is older.
 		return s.editedElsewhere(ctx, ref, sn, p.rec, sn.Stamp.Rev, sn.GuardFor(uri), ingestOptions{})
 	}
-	return wentBack
+	return rolledBack
 }
 
 // holdReason returns why a record that differs from its view must not be ingested, or "" if it can

@@ -21,34 +21,36 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// HubConfig is what a Hub needs.
+// HubConfig configures a Hub.
 type HubConfig struct {
-	// Etcd is used for transactions, beside the stock stores' own clients.
+	// Etcd is the client for transactions. The upstream stores have their own clients.
 	Etcd *clientv3.Client
-	// Prefix of everything that is kept in etcd.
+	// Prefix is the prefix of all etcd keys.
 	Prefix string
-	// Clock; nil is the real one.
+	// Clock defaults to the real clock.
 	Clock clock.WithTicker
 	// Replica names this process in nonces and elections; it must be unique.
 	Replica string
-	// IntentTerm is how long a write's owner is waited for; 0 is 15 s. It must
-	// outlast PutTimeout.
+	// IntentTerm is how long other writers wait for the owner of an intent. The default is 15 s. It
+	// must be longer than PutTimeout.
 	IntentTerm time.Duration
-	// PutTimeout bounds one write to the PDS; 0 is 10 s.
+	// PutTimeout limits one write to the PDS. The default is 10 s.
 	PutTimeout time.Duration
-	// EventWait is how long a barrier that is behind waits for the event source
-	// before it compares the repository itself; 0 is 30 ms.
+	// EventWait is how long the barrier waits for missing events before it fetches the changes
+	// itself. The default is 30 ms.
 	EventWait time.Duration
-	// LookRate is how many times a second, for each PDS host, one replica asks for
-	// the head of a repository whose event source is quiet; 0 never does. It is for
-	// a PDS of one's own: a hosted one counts every request.
+	// LookRate is the number of requests per second and PDS host with which one replica polls the
+	// heads of idle repositories. Zero disables polling. Use it only with your own PDS, because a
+	// hosted PDS counts every request against its rate limit.
 	LookRate float64
-	// PublishDelay is how long status changes of an object are collected before
-	// they are put into its record; 0 is 500 ms.
+	// PublishDelay is how long an object's status changes are batched before they are written to
+	// its record. The default is 500 ms.
 	PublishDelay time.Duration
-	// Tracer records what happens without a request; nil: nothing is.
+	// Tracer traces background work that belongs to no request. If it is nil, that work is not
+	// traced.
 	Tracer trace.TracerProvider
-	// Quota bounds what records become objects in each workspace; nil: nothing does.
+	// Quota limits how many records become objects in each workspace. If it is nil, there is no
+	// limit.
 	Quota Quota
 	// Safeguards protect guests from rollbacks and second installations. Nil disables them.
 	Safeguards Safeguards
@@ -63,8 +65,8 @@ type Hub struct {
 	putTimeout   time.Duration
 	eventWait    time.Duration
 	publishDelay time.Duration
-	lookRate     float64
-	room         Quota // nil: there is any
+	idlePollRate float64
+	quota        Quota // nil if workspaces have no limit
 	safeguards   Safeguards
 	epochs       atomic.Int64 // source of ExecutorState.Epoch
 
@@ -74,38 +76,39 @@ type Hub struct {
 
 	rounds sync.Map // workspaces whose expired intents are being settled
 
-	// intents counts the open ones, as of the last sweep.
+	// intents counts the open intents as of the last sweep.
 	intents     struct{ live, expired atomic.Int64 }
 	unpublished backlog.Unpublished[item]
 
 	nonces  atomic.Int64
 	ticked  atomic.Int64 // unix nanoseconds of the last tick of Run
 	running atomic.Bool
-	// wasReady says that Ready has succeeded.
+	// wasReady is true once Ready has succeeded.
 	wasReady atomic.Bool
 
-	// failpoint, where set, is told each step by name and decides there: tests
-	// stop, order or kill. It answers true where it did the waiting.
+	// failpoint, if set, is called with the name of each step, so that tests can pause, reorder or
+	// kill a write. It returns true if it has replaced the wait that follows the step.
 	failpoint func(point string) bool
-	// keepContext, where set, is runContext: tests know their actors by the context.
+	// keepContext, if set, replaces runContext, because tests identify their actors by context
+	// values.
 	keepContext func(context.Context) context.Context
 
-	// collecting makes one change of a collection come after the other, in the hub and
-	// in its mount.
+	// collecting serializes changes to collections, each of which updates both the hub and a mount.
 	collecting sync.Mutex
 
-	mu     sync.RWMutex // guards what follows
+	mu     sync.RWMutex // guards the fields below
 	loaded bool         // SetMountsLoaded was called
 	stores []*Store
 	mounts map[string]map[string]*mount // workspace → name
-	// defaults are the AtprotoRepos, mounted or not, that are to be their
-	// workspace's default: see ExpectDefault.
+	// defaults holds the AtprotoRepos, mounted or not, that are configured as their workspace's
+	// default. See ExpectDefault.
 	defaults map[string]map[string]bool
-	// expected are the AtprotoRepos that can't be mounted yet: see ExpectRepo.
+	// expected holds the AtprotoRepos that cannot be mounted yet. See ExpectRepo.
 	expected map[string]map[string]ExpectedRepo
-	// collections are what SetCollection has set, for repositories mounted or not.
+	// collections holds the collections from SetCollection, whether or not their repositories are
+	// mounted.
 	collections map[collectionKey]Collection
-	base        context.Context // of the mounts' goroutines; set by Run
+	base        context.Context // the context of the mounts' goroutines, set by Run
 	wg          sync.WaitGroup
 }
 
@@ -113,8 +116,8 @@ type Hub struct {
 func NewHub(c HubConfig) *Hub {
 	h := &Hub{
 		clock: c.Clock, replica: c.Replica,
-		intentTerm: c.IntentTerm, putTimeout: c.PutTimeout, eventWait: c.EventWait, publishDelay: c.PublishDelay, lookRate: c.LookRate,
-		room: c.Quota, safeguards: c.Safeguards,
+		intentTerm: c.IntentTerm, putTimeout: c.PutTimeout, eventWait: c.EventWait, publishDelay: c.PublishDelay, idlePollRate: c.LookRate,
+		quota: c.Quota, safeguards: c.Safeguards,
 		mounts: map[string]map[string]*mount{}, defaults: map[string]map[string]bool{}, remounted: backlog.NewRemounted(),
 	}
 	if h.clock == nil {
@@ -136,11 +139,11 @@ func defaultTo(d *time.Duration, value time.Duration) {
 	}
 }
 
-// step is a failpoint of tests, and does nothing else. It answers true where the test did the
-// waiting that would come next.
+// step calls the tests' failpoint, if there is one. If it returns true, the caller must skip the
+// wait that follows.
 func (h *Hub) step(point string) bool { return h.failpoint != nil && h.failpoint(point) }
 
-// nonce names one write (I3).
+// nonce returns a unique identifier for one write (I3).
 func (h *Hub) nonce() string {
 	return fmt.Sprintf("%s-%d-%d", h.replica, h.clock.Now().UnixNano(), h.nonces.Add(1))
 }
@@ -166,15 +169,16 @@ func (h *Hub) storeFor(collection string) *Store {
 	return nil
 }
 
-// SetMountsLoaded tells that every repository that exists has been given to
-// SetRepo. Before, no consistent read can be answered (I7).
+// SetMountsLoaded signals that every existing repository has been passed to SetRepo. Consistent
+// reads fail until it is called (I7).
 func (h *Hub) SetMountsLoaded() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.loaded = true
 }
 
-// Run drives the repositories until ctx ends, and returns when all has stopped.
+// Run ingests, publishes and settles intents until ctx is canceled. It returns after all its
+// goroutines have stopped.
 func (h *Hub) Run(ctx context.Context) error {
 	if h.running.Swap(true) {
 		return errors.New("the hub is already running")
@@ -193,8 +197,8 @@ func (h *Hub) Run(ctx context.Context) error {
 	h.wg.Go(func() { h.wakingMounts(ctx) })
 	h.wg.Go(func() { h.followIdentities(ctx) })
 	h.wg.Go(func() { h.WhileElected(ctx, "publisher", h.publishing) })
-	if h.lookRate > 0 {
-		h.wg.Go(func() { h.WhileElected(ctx, "looker", h.looking) })
+	if h.idlePollRate > 0 {
+		h.wg.Go(func() { h.WhileElected(ctx, "looker", h.pollIdle) })
 	}
 	ticker := h.clock.NewTicker(time.Second)
 	defer ticker.Stop()
@@ -210,8 +214,8 @@ func (h *Hub) Run(ctx context.Context) error {
 	}
 }
 
-// WhileElected runs f on one replica at a time, and again after it failed, until
-// ctx ends.
+// WhileElected runs f on one replica at a time until ctx is canceled. It restarts f after a
+// failure.
 func (h *Hub) WhileElected(ctx context.Context, name string, f func(context.Context) error) {
 	election.Elector{Etcd: h.db.Etcd, Prefix: h.db.Keys.Prefix + "/elections", Name: h.replica, Clock: h.clock}.RunAsLeader(ctx, name, f)
 }
@@ -226,15 +230,15 @@ func (h *Hub) stopAll() {
 	}
 }
 
-// errStopping: the hub has ended, and so has what it runs.
+// errStopping means that the hub and its goroutines are shutting down.
 var errStopping = errors.New("the server is stopping")
 
-// spawn runs f, which a request has begun and others share, on a goroutine of the
-// hub's: Run doesn't return before it has ended.
+// spawn runs f, which is work that several requests share, on a goroutine that Run waits for.
 func (h *Hub) spawn(f func()) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	// Under the lock, as Run's last act before it waits takes it too.
+	// Run takes the same lock just before it waits, so no goroutine is added after the wait has
+	// begun.
 	if h.base != nil && h.base.Err() != nil {
 		return errStopping
 	}
@@ -242,8 +246,8 @@ func (h *Hub) spawn(f func()) error {
 	return nil
 }
 
-// runContext is the context of such work: it ends with the hub and has the hub's
-// values, the workspace, and of the request that caused it the trace alone.
+// runContext returns the context for work that spawn runs. It is derived from the hub's context and
+// carries the workspace. It takes only the trace from the caller's context.
 func (h *Hub) runContext(caller context.Context, ws string) context.Context {
 	if h.keepContext != nil {
 		return h.keepContext(caller)

@@ -11,23 +11,22 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/budget"
 )
 
-// An idle PDS announces a commit late: the reference PDS's sequencer sleeps up to
-// a second between its looks. So one replica looks itself, at the heads of the
-// repositories that have been quiet, and brings the views up at once: watchers
-// see an edit made elsewhere before the event source tells of it. While events
-// flow, and on hosts without a budget, nobody looks.
+// An idle PDS announces a commit late, because the reference PDS's sequencer sleeps for up to a
+// second between its checks. One replica therefore polls the heads of idle repositories and updates
+// their views immediately, so watchers see an external edit before its event arrives. A repository
+// is not polled while it produces events, or if LookRate is zero.
 
-// quiet is how long a repository must have announced nothing to be looked at; a
-// busy sequencer announces within milliseconds.
-const quiet = 200 * time.Millisecond
+// idleAfter is how long a repository must produce no events before it is polled. A busy sequencer
+// announces commits within milliseconds.
+const idleAfter = 200 * time.Millisecond
 
-// looking looks at one quiet repository after another, LookRate times a second
-// for each PDS host, while this replica is elected.
-func (h *Hub) looking(ctx context.Context) error {
-	ticker := h.clock.NewTicker(time.Duration(float64(time.Second) / h.lookRate))
+// pollIdle polls the idle repositories in turn, LookRate times per second for each PDS host. It
+// runs on the elected replica.
+func (h *Hub) pollIdle(ctx context.Context) error {
+	ticker := h.clock.NewTicker(time.Duration(float64(time.Second) / h.idlePollRate))
 	defer ticker.Stop()
 	turn := map[string]int{}
-	var looks sync.Map // hosts that are being looked at: one that hangs delays no other
+	var polls sync.Map // hosts with a poll in flight, so that a hanging host does not delay the others
 	var hosts map[string][]*mount
 	var found time.Time
 	for {
@@ -44,27 +43,27 @@ func (h *Hub) looking(ctx context.Context) error {
 			m := mounts[turn[host]%len(mounts)]
 			turn[host]++
 			if h.mountNamed(m.Workspace, m.Name) != m {
-				continue // another has its place since
+				continue // The mount was replaced or removed.
 			}
-			if m.progress.QuietFor(h.clock.Now()) < quiet {
+			if m.progress.QuietFor(h.clock.Now()) < idleAfter {
 				continue
 			}
-			if _, running := looks.LoadOrStore(host, true); running {
+			if _, running := polls.LoadOrStore(host, true); running {
 				continue
 			}
 			h.wg.Go(func() {
-				defer looks.Delete(host)
-				h.lookAt(ctx, m)
+				defer polls.Delete(host)
+				h.pollHead(ctx, m)
 			})
 		}
 	}
 }
 
-// hostsEvery is how often those that can be looked at are found anew: there may be
-// thousands, and a look is at one of them.
+// hostsEvery is how often the list of mounts to poll is rebuilt. There may be thousands of mounts,
+// so rebuilding the list for each poll would be too expensive.
 const hostsEvery = time.Second
 
-// connectedByHost are the mounts whose event source is connected.
+// connectedByHost returns the mounts whose event source is connected, grouped by PDS host.
 func (h *Hub) connectedByHost() map[string][]*mount {
 	hosts := map[string][]*mount{}
 	for _, m := range h.allMounts() {
@@ -75,11 +74,11 @@ func (h *Hub) connectedByHost() map[string][]*mount {
 	return hosts
 }
 
-// lookAt asks for one head. A failure is the barrier's and the ingest loop's to
-// report: they ask with a need.
-func (h *Hub) lookAt(ctx context.Context, m *mount) {
+// pollHead reads a repository's head and updates its views. It does not return errors, because the
+// barrier and the ingest loop report them when they need the PDS.
+func (h *Hub) pollHead(ctx context.Context, m *mount) {
 	head, err := m.latestHead(budget.Housekeeping(ctx))
-	m.answered(head.Rev, err)
+	m.noteResponse(head.Rev, err)
 	if err != nil || m.progress.Reached(head.Rev) {
 		return
 	}

@@ -71,7 +71,7 @@ func (s *Store) ingest(ctx context.Context, m *mount, key atproto.Key, o ingestO
 
 func (s *Store) ingestOnce(ctx context.Context, m *mount, uri objectdb.URI, o ingestOptions, proved **proof) error {
 	if m.Access == AccessNone {
-		return s.settleUnasked(ctx, m, uri, o)
+		return s.settleWithoutAccess(ctx, m, uri, o)
 	}
 	s.hub.step("ingest.before-look")
 	ref, sn, err := s.db.ReadByRecord(ctx, m.Workspace, uri, o.object)
@@ -92,7 +92,7 @@ func (s *Store) ingestOnce(ctx context.Context, m *mount, uri objectdb.URI, o in
 		return s.syncView(ctx, m, ref, uri, sn, p.rec, p.rev, o)
 	}
 	rec, commit, err := m.Repo.ProveRecord(ctx, uri.Key)
-	m.answered(commit.Rev, err)
+	m.noteResponse(commit.Rev, err)
 	if err != nil {
 		return fmt.Errorf("read %s: %w", uri, err)
 	}
@@ -101,13 +101,13 @@ func (s *Store) ingestOnce(ctx context.Context, m *mount, uri objectdb.URI, o in
 		m.noteRollback(ctx, seen)
 	}
 	if sn.Exists() && commit.Rev < sn.Stamp.Rev {
-		return s.wentBack(ctx, m, ref, uri, sn, *proved)
+		return s.handleOlderRecord(ctx, m, ref, uri, sn, *proved)
 	}
 	if settling {
 		s.hub.step("ingest.before-settle")
 		return s.settle(ctx, ref, uri, sn, rec, commit.Rev, o)
 	}
-	if sn.Exists() && sn.Stamp.Rev >= commit.Rev && (sn.Stamp.CID == cidIn(rec) || sn.Stamp.Orphaned()) { // A rollback can change the CID alone.
+	if sn.Exists() && sn.Stamp.Rev >= commit.Rev && (sn.Stamp.CID == cidIn(rec) || sn.Stamp.Orphaned()) { // After a rollback, the CID can differ although the rev has not advanced.
 		return nil
 	}
 	s.hub.step("ingest.before-write")
@@ -121,7 +121,7 @@ func (s *Store) ingestElsewhere(ctx context.Context, m *mount, uri objectdb.URI,
 		return objectdb.ErrMoved // bound under another name since the first read
 	}
 	rec, commit, err := m.Repo.ProveRecord(ctx, uri.Key)
-	m.answered(commit.Rev, err)
+	m.noteResponse(commit.Rev, err)
 	if err != nil {
 		return fmt.Errorf("read %s: %w", uri, err)
 	}
@@ -133,7 +133,7 @@ func (s *Store) ingestElsewhere(ctx context.Context, m *mount, uri objectdb.URI,
 	if err != nil {
 		return err
 	}
-	if !detached && m.appear(uri.Collection) && !s.translate.IsIndex(uri.RKey, rec) {
+	if !detached && m.servesAll(uri.Collection) && !s.translate.IsIndex(uri.RKey, rec) {
 		m.conflict(uri.Key, uri.String(), ref.Name)
 	}
 	return nil
@@ -162,7 +162,7 @@ func (s *Store) syncView(ctx context.Context, m *mount, ref objectdb.Ref, uri ob
 		return s.hideIndex(ctx, m, ref, uri, sn, rev)
 	case !sn.Exists():
 		g.Also = s.db.Creation(ref.Workspace, uri, sn, rev)
-		return s.appeared(ctx, m, ref, uri, sn, rec, rev, g)
+		return s.createFromRecord(ctx, m, ref, uri, sn, rec, rev, g)
 	case sn.Stamp.Orphaned():
 		m.deferKey(uri.Key) // recreated externally; served after the old object is deleted
 		return nil

@@ -15,42 +15,42 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// Members are the records of a collection, as far as they are known here.
+// Members describes the records of a collection, as far as this replica knows them.
 type Members struct {
-	// Items are those that have an object, whoever bound them, and those whose name
-	// is another object's, in the order of their URIs.
+	// Items lists the records that have an object, including objects that users bound, and the
+	// records whose name is used by another object. It is sorted by URI.
 	Items []Member
-	// Beyond is how many have no object for want of room.
+	// Beyond is the number of records that have no object because a limit was reached.
 	Beyond int
-	// WorkspaceFull tells that the room which they want is the workspace's.
+	// WorkspaceFull is true if that limit is the workspace's quota.
 	WorkspaceFull bool
-	// Compared tells whether all records that have room have appeared: the
-	// repository was compared since the collection was set.
+	// Compared is true if a resync has completed since the collection was set, so every record
+	// within the limits has an object.
 	Compared bool
 }
 
 // Member is one record of a collection.
 type Member struct {
-	// URI of the record.
+	// URI is the record's AT URI.
 	URI string
-	// Name and UID of its object.
+	// Name and UID identify the record's object.
 	Name string
 	UID  types.UID
-	// CID of the record that the object reflects; "": it is gone, and finalizers keep
-	// the object.
+	// CID is the record version that the object reflects. It is empty if the record was deleted and
+	// finalizers keep the object.
 	CID string
-	// Child tells that the object is the collection's, and not bound by itself.
+	// Child is true if the collection owns the object, and false if a user bound it.
 	Child bool
-	// Conflict tells that it has no object: Name is another's.
+	// Conflict is true if the record has no object because another object uses Name.
 	Conflict bool
 }
 
-// MembersMark changes when Members may: Who when they are others, What when they
-// are others or their content is.
+// MembersMark is a fingerprint of Members. Who changes when the set of members may have changed.
+// What also changes when their content may have changed.
 type MembersMark struct{ Who, What string }
 
-// MembersMark asks neither etcd nor the PDS. ok is false where the repository is not
-// mounted or has no such collection.
+// MembersMark returns a collection's fingerprint without calling etcd or the PDS. ok is false if
+// the repository is not mounted or has no such collection.
 func (h *Hub) MembersMark(workspace, repo, nsid string) (mark MembersMark, ok bool) {
 	m := h.mountNamed(workspace, repo)
 	if m == nil {
@@ -63,12 +63,12 @@ func (h *Hub) MembersMark(workspace, repo, nsid string) (mark MembersMark, ok bo
 	if c == nil {
 		return MembersMark{}, false
 	}
-	mark.Who = fmt.Sprint(m.touched.Load(), " ", len(m.conflicts), " ", m.beyond[nsid].Len(), " ", c.compared, " ", known == "")
+	mark.Who = fmt.Sprint(m.identityChanges.Load(), " ", len(m.conflicts), " ", m.overLimit[nsid].Len(), " ", c.compared, " ", known == "")
 	mark.What = mark.Who + " " + known
 	return mark, true
 }
 
-// Members reads the records of a collection. ok is as with MembersMark.
+// Members reads the records of a collection. ok has the same meaning as in MembersMark.
 func (h *Hub) Members(ctx context.Context, workspace, repo, nsid string) (out Members, ok bool, err error) {
 	m, s := h.mountNamed(workspace, repo), h.storeFor(nsid)
 	if m == nil || s == nil {
@@ -82,8 +82,8 @@ func (h *Hub) Members(ctx context.Context, workspace, repo, nsid string) (out Me
 	}
 	owner := c.Owner.UID
 	out.Compared = c.compared
-	wanting := m.beyond[nsid].First(backlog.WaitingBound)
-	out.Beyond = m.beyond[nsid].Len() - len(wanting)
+	waiting := m.overLimit[nsid].First(backlog.WaitingBound)
+	out.Beyond = m.overLimit[nsid].Len() - len(waiting)
 	for uri, name := range m.conflicts {
 		if u, ok := objectdb.ParseURI(uri); ok && u.Collection == nsid {
 			out.Items = append(out.Items, Member{URI: uri, Name: name, Conflict: true})
@@ -94,8 +94,8 @@ func (h *Hub) Members(ctx context.Context, workspace, repo, nsid string) (out Me
 	if err != nil {
 		return Members{}, false, err
 	}
-	for _, key := range wanting {
-		if ids[key.RKey] == nil { // else it was bound by name since
+	for _, key := range waiting {
+		if ids[key.RKey] == nil { // Otherwise a user has bound the record in the meantime.
 			out.Beyond++
 		}
 	}
@@ -104,7 +104,7 @@ func (h *Hub) Members(ctx context.Context, workspace, repo, nsid string) (out Me
 		if err != nil {
 			return Members{}, false, err
 		}
-		out.WorkspaceFull = free.Limited && m.tooFew(nsid, free)
+		out.WorkspaceFull = free.Limited && m.quotaExhausted(nsid, free)
 	}
 	out.Items = slices.DeleteFunc(out.Items, func(i Member) bool {
 		u, _ := objectdb.ParseURI(i.URI)
@@ -119,7 +119,7 @@ func (h *Hub) Members(ctx context.Context, workspace, repo, nsid string) (out Me
 	return out, true, nil
 }
 
-// served are the members that have an object, by its identity.
+// served returns the members that have an object, based on their identities.
 func (s *Store) served(ctx context.Context, m *mount, ids map[string]*objectdb.Identity, owner types.UID) ([]Member, error) {
 	members, names := make([]Member, 0, len(ids)), make([]string, 0, len(ids))
 	for rkey, id := range ids {
@@ -133,7 +133,7 @@ func (s *Store) served(ctx context.Context, m *mount, ids map[string]*objectdb.I
 	}
 	var out []Member
 	for n, i := range members {
-		if stamps[n].URI == i.URI { // else its view was lost, and will be there again
+		if stamps[n].URI == i.URI { // Otherwise the view was lost and will be rebuilt.
 			i.CID = stamps[n].CID
 			out = append(out, i)
 		}
@@ -141,8 +141,8 @@ func (s *Store) served(ctx context.Context, m *mount, ids map[string]*objectdb.I
 	return out, nil
 }
 
-// followIdentities notes, for each mount, that records got an object or lost it,
-// whichever replica did it.
+// followIdentities watches the identity keys, so that each mount notices when any replica creates
+// or deletes the object of one of its records.
 func (h *Hub) followIdentities(ctx context.Context) {
 	prefix := h.db.Keys.Prefix + "/uids/"
 	for ctx.Err() == nil {
@@ -160,7 +160,7 @@ func (h *Hub) followIdentities(ctx context.Context) {
 		}
 		cancel()
 		for _, m := range h.allMounts() {
-			m.touched.Add(1) // something may have been missed
+			m.identityChanges.Add(1) // The watch ended, so changes may have been missed.
 		}
 		select {
 		case <-ctx.Done():
@@ -172,7 +172,7 @@ func (h *Hub) followIdentities(ctx context.Context) {
 func (h *Hub) touch(workspace, did string) {
 	for _, m := range h.mountsIn(workspace) {
 		if m.Repo.DID() == did {
-			m.touched.Add(1)
+			m.identityChanges.Add(1)
 		}
 	}
 }

@@ -19,7 +19,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// mount is a mounted repository at work: its event line, its barrier, its state.
+// mount is the runtime state of a mounted repository, including its event queue and its barrier.
 type mount struct {
 	MountedRepo
 	hub      *Hub
@@ -27,11 +27,11 @@ type mount struct {
 	loop     loop
 	heads    flight
 	reserve  *reserve.Guard // nil if the repository has no budget
-	// syncing is held by a comparison, admitting by a record that appears near the bound of
-	// a collection: one at a time.
+	// syncing serializes resyncs. admitting serializes the creation of children while a collection
+	// is near its limit.
 	syncing, admitting *semaphore.Weighted
-	big                atomic.Bool  // comparing takes an export
-	touched            atomic.Int64 // counts what other objects' records got or lost: see members.go
+	big                atomic.Bool  // true if a resync needs an export
+	identityChanges    atomic.Int64 // counts created and deleted identities; see members.go
 
 	claim claimCache
 	// rolledBackFrom is set while a rollback is being handled, and holdsPersisted once holdAll has
@@ -42,25 +42,25 @@ type mount struct {
 	// fenceAtStart is the revision of the last deletion before the first resync.
 	fenceAtStart atomic.Pointer[string]
 
-	mu        sync.Mutex // guards what follows
-	err       error      // of the last call to the PDS
-	inactive  bool       // the account is deactivated or taken down
-	told      time.Time  // the last event about the account itself
-	head      string
-	lagging   time.Time
-	conflicts map[string]string // URI → the name that is taken
-	deferred  map[atproto.Key]bool
-	collected map[string]*mountedCollection // by NSID
-	beyond    map[string]*backlog.Waiting   // by NSID: see quota.go
+	mu             sync.Mutex // guards the fields below
+	err            error      // the error of the last call to the PDS
+	inactive       bool       // the account is deactivated or taken down
+	accountChanged time.Time  // the time of the last account or identity event
+	head           string
+	lagging        time.Time
+	conflicts      map[string]string // record URI → the name that another object uses
+	deferred       map[atproto.Key]bool
+	collected      map[string]*mountedCollection // by NSID
+	overLimit      map[string]*backlog.Waiting   // records that wait for capacity, by NSID; see quota.go
 }
 
 func newMount(h *Hub, r MountedRepo) *mount {
 	m := &mount{
 		MountedRepo: r, hub: h, loop: newLoop(), syncing: semaphore.NewWeighted(1), admitting: semaphore.NewWeighted(1),
-		// Long enough for a comparison of a big repository; callers leave earlier by
-		// their own deadlines.
+		// The timeout is long enough to resync a large repository. Callers stop waiting at their
+		// own deadlines.
 		heads:     flight{owner: h, workspace: r.Workspace, timeout: time.Minute},
-		conflicts: map[string]string{}, deferred: map[atproto.Key]bool{}, beyond: map[string]*backlog.Waiting{},
+		conflicts: map[string]string{}, deferred: map[atproto.Key]bool{}, overLimit: map[string]*backlog.Waiting{},
 	}
 	if b, ok := r.Repo.(budgetReporter); ok {
 		m.reserve = reserve.NewGuard(r.Repo, b.Budget(), h.clock)
@@ -69,12 +69,12 @@ func newMount(h *Hub, r MountedRepo) *mount {
 	return m
 }
 
-// receive takes an event from the source.
+// receive handles an event from the source.
 func (m *mount) receive(e events.Event) {
 	metrics.IngestEvent(string(e.Kind))
 	if e.Kind == events.Account || e.Kind == events.Identity {
 		m.mu.Lock()
-		if m.told = m.hub.clock.Now(); e.Kind == events.Account {
+		if m.accountChanged = m.hub.clock.Now(); e.Kind == events.Account {
 			m.inactive = !e.Active
 		}
 		m.mu.Unlock()
@@ -88,12 +88,12 @@ func (m *mount) receive(e events.Event) {
 // parallel is how many records of one repository are ingested at once.
 const parallel = 8
 
-// catchUp works the line off: a comparison if there is a gap, then every record
-// that was announced. It returns the first error; the rest is tried all the same.
+// catchUp processes the pending work. It runs a resync if there is a gap, and then ingests every
+// announced record. If a record fails, it still ingests the others and returns the first error.
 func (m *mount) catchUp(ctx context.Context) error {
 	todo, g := m.progress.Tasks()
 	if g.Open() {
-		if err := m.compare(ctx, g); err != nil {
+		if err := m.closeGap(ctx, g); err != nil {
 			return err
 		}
 		todo, _ = m.progress.Tasks()
@@ -103,15 +103,15 @@ func (m *mount) catchUp(ctx context.Context) error {
 	}
 	for key := range m.deferredKeys() {
 		if blocked, err := m.blocked(ctx, key); err != nil || blocked {
-			continue // looked at again with the next round
+			continue // The next round checks the record again.
 		}
 		todo = append(todo, backlog.Task{Key: key})
 	}
-	room, err := m.roomFor(ctx)
+	admissible, err := m.takeAdmissible(ctx)
 	if err != nil {
 		return err
 	}
-	for _, key := range room {
+	for _, key := range admissible {
 		todo = append(todo, backlog.Task{Key: key, Wanted: true})
 	}
 	var group errgroup.Group
@@ -123,7 +123,7 @@ func (m *mount) catchUp(ctx context.Context) error {
 			case err == nil:
 				m.progress.Done(t)
 			case t.Wanted:
-				m.wanting(t.Key, 0)
+				m.markOverLimit(t.Key, 0)
 			}
 			return err
 		})
@@ -131,7 +131,7 @@ func (m *mount) catchUp(ctx context.Context) error {
 	return group.Wait()
 }
 
-// ingest brings one record's view up to t.rev.
+// ingest updates one record's view to at least t.Rev.
 func (m *mount) ingest(ctx context.Context, t backlog.Task) error {
 	s := m.hub.storeFor(t.Key.Collection)
 	if s == nil {
@@ -140,8 +140,8 @@ func (m *mount) ingest(ctx context.Context, t backlog.Task) error {
 	return s.ingest(ctx, m, t.Key, ingestOptions{reach: t.Rev, caughtUp: true})
 }
 
-// answered keeps what the last call to the PDS said.
-func (m *mount) answered(head string, err error) {
+// noteResponse records the result of the last call to the PDS.
+func (m *mount) noteResponse(head string, err error) {
 	if errors.Is(err, context.Canceled) {
 		return
 	}
@@ -168,8 +168,8 @@ func (m *mount) state() RepoState {
 	defer m.mu.Unlock()
 	st := RepoState{
 		Rev: max(m.head, known), IngestedRev: known, Reachable: m.err == nil, Err: m.err,
-		Told: m.told, Streaming: m.Source != nil && m.Source.Connected(), Polling: m.polling(),
-		CaughtUp: known != "" && known >= m.head, Conflicts: maps.Clone(m.conflicts), Beyond: m.beyondWorkspaceLocked(),
+		Told: m.accountChanged, Streaming: m.Source != nil && m.Source.Connected(), Polling: m.polling(),
+		CaughtUp: known != "" && known >= m.head, Conflicts: maps.Clone(m.conflicts), Beyond: m.overQuotaLocked(),
 		Executor: m.executor(), RolledBack: m.holdsPersisted.Load(),
 	}
 	if !st.CaughtUp {
@@ -181,8 +181,7 @@ func (m *mount) state() RepoState {
 	return st
 }
 
-// deferKey remembers a record that can't be served until the object that bound
-// its name is gone.
+// deferKey remembers a record that cannot be served until the object that uses its name is deleted.
 func (m *mount) deferKey(key atproto.Key) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -194,7 +193,7 @@ func (m *mount) undefer(key atproto.Key, uri string) {
 	defer m.mu.Unlock()
 	delete(m.deferred, key)
 	delete(m.conflicts, uri)
-	m.beyond[key.Collection].Remove(key)
+	m.overLimit[key.Collection].Remove(key)
 }
 
 func (m *mount) deferredKeys() map[atproto.Key]bool {
@@ -203,9 +202,9 @@ func (m *mount) deferredKeys() map[atproto.Key]bool {
 	return maps.Clone(m.deferred)
 }
 
-// blocked tells whether the object that keeps a deferred record from being served
-// is still there. It asks etcd alone: records that wait cost the PDS nothing, and
-// one that is deleted meanwhile is announced like any other.
+// blocked reports whether the object that blocks a deferred record still exists. It reads only
+// etcd, so deferred records cause no PDS requests. If such a record is deleted, an event reports
+// the deletion as usual.
 func (m *mount) blocked(ctx context.Context, key atproto.Key) (bool, error) {
 	s := m.hub.storeFor(key.Collection)
 	if s == nil {
@@ -216,11 +215,11 @@ func (m *mount) blocked(ctx context.Context, key atproto.Key) (bool, error) {
 	return sn.Exists() && (sn.Stamp.URI != uri.String() || sn.Stamp.Orphaned()), err
 }
 
-// conflict remembers a record whose name another object has.
+// conflict remembers a record whose name is used by another object.
 func (m *mount) conflict(key atproto.Key, uri, name string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.conflicts[uri] = name
 	m.deferred[key] = true
-	m.beyond[key.Collection].Remove(key) // it wants a name, not room
+	m.overLimit[key.Collection].Remove(key) // The record now waits for its name, not for capacity.
 }

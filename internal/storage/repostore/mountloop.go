@@ -11,26 +11,25 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// loop is when the ingest of a mount runs: from its start to its stop, on a goroutine
-// that is there as long as there is something to do. A mount in whose repository
-// nothing happens has neither goroutine nor timer, for there may be thousands.
+// loop controls a mount's ingest goroutine, which exists only while there is work. An idle mount
+// has neither a goroutine nor a timer, because there may be thousands of mounts.
 type loop struct {
-	mu      sync.Mutex // guards what follows, but for unsubscribe
+	mu      sync.Mutex // guards the fields below, except unsubscribe
 	ctx     context.Context
 	cancel  context.CancelFunc
 	stopped bool
-	running bool          // its goroutine is there
-	work    chan struct{} // holds a token for the goroutine that is there
+	running bool          // true while the goroutine exists
+	work    chan struct{} // holds a wakeup signal for the running goroutine
 
-	// unsubscribe from the source; nil before the goroutine has run first. The
-	// goroutine's.
+	// unsubscribe ends the subscription to the event source. It is nil until the goroutine first
+	// runs, and only the goroutine uses it.
 	unsubscribe func()
 }
 
 func newLoop() loop { return loop{work: make(chan struct{}, 1)} }
 
-// start lets the mount ingest until stop or the end of ctx, which the hub follows by a
-// stop.
+// start begins ingesting, until stop is called or ctx is canceled. The hub also calls stop after it
+// cancels ctx.
 func (m *mount) start(ctx context.Context) {
 	l := &m.loop
 	l.mu.Lock()
@@ -42,7 +41,8 @@ func (m *mount) start(ctx context.Context) {
 	m.beginLocked(m.run)
 }
 
-// stop ends the ingest. It doesn't wait: the source may be calling us.
+// stop ends ingesting. It does not wait for the goroutine, because the event source may be calling
+// the mount.
 func (m *mount) stop() {
 	l := &m.loop
 	l.mu.Lock()
@@ -54,38 +54,38 @@ func (m *mount) stop() {
 	l.stopped = true
 	l.cancel()
 	if !l.running {
-		m.beginLocked(m.leave)
+		m.beginLocked(m.cleanUp)
 	}
 }
 
-// beginLocked runs f on the mount's goroutine. The hub waits for it: what is begun
-// before the stop of a mount is, for it is under the same lock, begun before the hub
-// waits.
+// beginLocked runs f as the mount's goroutine. The hub stops each mount under the same lock before
+// it waits for its goroutines, so it always waits for f.
 func (m *mount) beginLocked(f func()) {
 	m.loop.running = true
 	m.hub.wg.Go(f)
 }
 
-// wake lets the goroutine look what there is to do, or a new one if there is none. It
-// returns at once.
+// wake signals the goroutine to check for work, or starts a goroutine if none is running. It does
+// not block.
 func (m *mount) wake() {
 	l := &m.loop
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
-	case l.ctx == nil || l.ctx.Err() != nil: // not begun: start looks; or ended
+	case l.ctx == nil || l.ctx.Err() != nil: // The mount has stopped, or it has not started and start will check for work.
 	case !l.running:
 		m.beginLocked(m.run)
 	default:
 		select {
 		case l.work <- struct{}{}:
-		default: // there is a token already
+		default: // A signal is already pending.
 		}
 	}
 }
 
-// rests ends the goroutine unless it was woken meanwhile, or is to end for good.
-func (l *loop) rests() bool {
+// goIdle marks the goroutine as exited and returns true, unless a wakeup is pending or the mount is
+// stopping.
+func (l *loop) goIdle() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.ctx.Err() != nil || len(l.work) > 0 {
@@ -95,19 +95,18 @@ func (l *loop) rests() bool {
 	return true
 }
 
-// run ingests what the source announces. Whatever fails stays in line and is tried
-// again: soon while a write is in flight, later while the PDS is away. It returns when
-// nothing is left to do.
+// run ingests the records that the source announces, and returns when no work is left. Failed work
+// is retried quickly if a write was in flight, and with a growing delay during a PDS outage.
 func (m *mount) run() {
 	l := &m.loop
-	ctx := l.ctx // set before the first goroutine begins, and never again
+	ctx := l.ctx // It is set before the first goroutine starts, and never changes.
 	logger := klog.FromContext(ctx).WithValues("atprotorepo", klog.KRef(m.Workspace, m.Name), "did", m.Repo.DID())
 	if m.Source != nil && l.unsubscribe == nil && ctx.Err() == nil {
 		l.unsubscribe = m.Source.Subscribe(m.Repo.DID(), m.receive)
 	}
 	const soon, later, latest = 20 * time.Millisecond, 2 * time.Second, 15 * time.Second
-	away := later // how long to leave the PDS alone after a failure, doubling
-	told := false // a PDS that stays away is told of once
+	backoff := later // the delay after a PDS failure, which doubles each time
+	logged := false  // An outage is logged only once.
 	for ctx.Err() == nil {
 		select {
 		case <-l.work:
@@ -118,46 +117,46 @@ func (m *mount) run() {
 			break
 		}
 		if err == nil {
-			if told {
+			if logged {
 				logger.Info("Ingest resumed")
 			}
-			away, told = later, false
-			if l.rests() {
+			backoff, logged = later, false
+			if l.goIdle() {
 				return
 			}
 			continue
 		}
 		wait := soon
 		if !errors.Is(err, ErrBusy) {
-			wait = away
-			away = min(2*away, latest)
-			if !told {
+			wait = backoff
+			backoff = min(2*backoff, latest)
+			if !logged {
 				logger.Error(err, "Ingest failed, will try again")
-				told = true
+				logged = true
 			}
 		}
 		select {
 		case <-ctx.Done():
-		case <-l.work: // an event: the PDS may be back
+		case <-l.work: // An event suggests that the PDS is available again.
 		case <-m.hub.clock.After(max(wait, atproto.RetryAfter(err))):
 		}
 	}
-	m.leave()
+	m.cleanUp()
 }
 
-// leave is the last that the mount's goroutine does.
-func (m *mount) leave() {
+// cleanUp is the last action of a stopped mount's goroutine.
+func (m *mount) cleanUp() {
 	if m.loop.unsubscribe != nil {
 		m.loop.unsubscribe()
 	}
 }
 
-// wakeEvery is how often mounts are looked at whose records wait for something that
-// nobody announces: that a name becomes free, or that there is room.
+// wakeEvery is how often mounts are checked for records that wait for a free name or for capacity.
+// No event reports either change.
 const wakeEvery = 2 * time.Second
 
-// wakingMounts wakes the mounts that have something to do and rest, until ctx ends.
-// It asks nobody, and one timer serves all.
+// wakingMounts periodically wakes idle mounts that have work, until ctx is canceled. It makes no
+// requests, and uses one timer for all mounts.
 func (h *Hub) wakingMounts(ctx context.Context) {
 	ticker := h.clock.NewTicker(wakeEvery)
 	defer ticker.Stop()
@@ -168,28 +167,28 @@ func (h *Hub) wakingMounts(ctx context.Context) {
 		case <-ticker.C():
 		}
 		for _, m := range h.allMounts() {
-			if m.resting() && m.hasWork() {
+			if m.idle() && m.hasWork() {
 				m.wake()
 			}
 		}
 	}
 }
 
-func (m *mount) resting() bool {
+func (m *mount) idle() bool {
 	m.loop.mu.Lock()
 	defer m.loop.mu.Unlock()
 	return m.loop.ctx != nil && !m.loop.running
 }
 
-// hasWork tells whether catchUp would find anything.
+// hasWork reports whether catchUp has anything to do.
 func (m *mount) hasWork() bool {
 	return m.progress.HasPending() || m.waits()
 }
 
-// waits tells whether records wait for a name or for room.
+// waits reports whether any record waits for a free name or for capacity.
 func (m *mount) waits() bool {
 	m.mu.Lock()
 	deferred := len(m.deferred)
 	m.mu.Unlock()
-	return deferred > 0 || len(m.wantingByKind()) > 0
+	return deferred > 0 || len(m.overLimitKinds()) > 0
 }

@@ -13,49 +13,48 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/events"
 )
 
-// Access is what may be done with a repository.
+// Access is the level of access to a repository.
 type Access string
 
 const (
-	// AccessNone: the repository is not asked at all; its objects stay as they are.
+	// AccessNone means that the PDS is never contacted. Existing objects remain unchanged.
 	AccessNone Access = "None"
-	// AccessRead: its records are served, writes are refused.
+	// AccessRead means that records are served, and public writes are refused.
 	AccessRead Access = "Read"
-	// AccessReadWrite: its records are served and written.
+	// AccessReadWrite means that records are served and written.
 	AccessReadWrite Access = "ReadWrite"
 )
 
-// MountedRepo is a repository as an AtprotoRepo of a workspace gives it.
+// MountedRepo is the configuration of a repository, as specified by an AtprotoRepo.
 type MountedRepo struct {
-	// Workspace and Name of the AtprotoRepo.
+	// Workspace and Name identify the AtprotoRepo.
 	Workspace, Name string
-	// UID of the AtprotoRepo: it tells one that is being deleted from its successor.
+	// UID distinguishes an AtprotoRepo that is being deleted from a new one with the same name.
 	UID types.UID
-	// Repo reaches the repository.
+	// Repo is the client for the repository.
 	Repo atproto.Repo
-	// Source delivers its events; nil: the barrier alone brings the views up.
+	// Source delivers the repository's events. If it is nil, only the barrier updates the views.
 	Source events.Source
-	// Default: its records appear by themselves, and objects that name no
-	// repository are created in it.
+	// Default is true for the workspace's default repository. Its records get objects
+	// automatically, and it stores the objects that name no repository.
 	Default bool
-	// Access to it.
+	// Access is the granted level of access.
 	Access Access
-	// StaleReads answers consistent reads from the views, with a warning, while
-	// the PDS can't be reached.
+	// StaleReads allows consistent reads to be served from the views, with a warning, while the PDS
+	// is unreachable.
 	StaleReads bool
-	// Withheld: write access was asked for, with credentials, and isn't granted, or
-	// not yet. The deletion of an object then waits for it: else its record would stay
-	// behind.
+	// Withheld is true if write access was requested with credentials but is not granted. Deleting
+	// an object then requires waiting for that access, because the record would otherwise remain.
 	Withheld bool
-	// Asked: it is being found out whether the access can be granted that is withheld.
+	// Asked is true while the server is still checking whether it can grant the withheld access.
 	Asked bool
-	// Closing: the AtprotoRepo is being deleted. What is bound to it is served as
-	// before, and nothing else can be bound.
+	// Closing is true while the AtprotoRepo is being deleted. Existing objects are still served,
+	// but no new object can be bound.
 	Closing bool
 }
 
-// SetRepo mounts a repository, or replaces the one of the same workspace and
-// name. Its ingest starts at once if the hub runs.
+// SetRepo mounts a repository, replacing any mount with the same workspace and name. If the hub is
+// running, ingest starts immediately.
 func (h *Hub) SetRepo(r MountedRepo) {
 	m := newMount(h, r)
 	h.mu.Lock()
@@ -103,9 +102,9 @@ func (h *Hub) mountNamed(ws, name string) *mount {
 	return h.mounts[ws][name]
 }
 
-// mountOf is the mount of an account in a workspace; nil: none. Of two it is the
-// one that may do more, then the default: an AtprotoRepo beside another of the
-// same account takes nothing away from the objects of that one.
+// mountOf returns an account's mount in a workspace, or nil if there is none. If there are several,
+// it prefers the mount with more access, and then the default. A second AtprotoRepo for the same
+// account therefore never restricts the objects of the first.
 func (h *Hub) mountOf(ws, did string) *mount {
 	var best *mount
 	for _, m := range h.mountsIn(ws) {
@@ -133,7 +132,7 @@ func (h *Hub) defaultMount(ws string) *mount {
 	return nil
 }
 
-// mountsIn lists the mounts of a workspace, by name.
+// mountsIn returns the mounts of a workspace, sorted by name.
 func (h *Hub) mountsIn(ws string) []*mount {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -167,31 +166,30 @@ func (h *Hub) mountsLoaded() error {
 	return nil
 }
 
-// RepoState is what the hub knows of a mounted repository.
+// RepoState is the observed state of a mounted repository.
 type RepoState struct {
-	// Rev is the newest rev that the PDS named, IngestedRev the one that all views
-	// have reached.
+	// Rev is the newest rev that the PDS has reported. IngestedRev is the rev that all views have
+	// reached.
 	Rev, IngestedRev string
-	// Reachable tells whether the last call to the PDS was answered; Err is the
-	// last failure.
+	// Reachable is true if the last call to the PDS succeeded. Otherwise Err is the error.
 	Reachable bool
 	Err       error
-	// Told is when the PDS has last told that the account or its identity has changed: it may
-	// live elsewhere.
+	// Told is the time of the last account or identity event. After such an event, the account may
+	// be on another PDS.
 	Told time.Time
-	// Streaming tells whether the event source is connected.
+	// Streaming is true if the event source is connected.
 	Streaming bool
 	// Polling is true while the event source Auto polls instead of reading the firehose.
 	Polling bool
-	// CaughtUp tells whether the views have reached the newest rev that is known.
+	// CaughtUp is true if the views have reached the newest known rev.
 	CaughtUp bool
-	// Since is when the views began to lag; zero when caught up.
+	// Since is when the views began to lag. It is zero if they are caught up.
 	Since time.Time
-	// Conflicts are the URIs of records that can't be served because another
-	// object has their name, with that name.
+	// Conflicts maps the URI of each record whose name is used by another object to that name.
+	// These records are not served.
 	Conflicts map[string]string
-	// Beyond is how many records have no object for want of room in the workspace;
-	// those of a collection count there.
+	// Beyond is the number of records that have no object because the workspace's quota is
+	// exhausted. Records that are subject to a collection's limit are counted in Members instead.
 	Beyond int
 	// Executor is the state of the account's executor claim.
 	Executor ExecutorState
@@ -199,7 +197,7 @@ type RepoState struct {
 	RolledBack bool
 }
 
-// RepoState tells the state of a mounted repository.
+// RepoState returns the state of a repository, or false if it is not mounted.
 func (h *Hub) RepoState(workspace, name string) (RepoState, bool) {
 	m := h.mountNamed(workspace, name)
 	if m == nil {
@@ -208,8 +206,8 @@ func (h *Hub) RepoState(workspace, name string) (RepoState, bool) {
 	return m.state(), true
 }
 
-// Healthz fails when the ingest loop has not ticked lately: then this process
-// serves a view that nobody brings up, and should be restarted.
+// Healthz returns an error if Run has not ticked recently. The views are then no longer updated, so
+// the process should be restarted.
 func (h *Hub) Healthz() error {
 	if !h.running.Load() {
 		return errors.New("the ingest loop has not started")
@@ -220,9 +218,10 @@ func (h *Hub) Healthz() error {
 	return nil
 }
 
-// Ready fails, after a start, until every repository is caught up or known to be
-// unreachable: one tenant's dead PDS unreadies nobody. Nor does a repository that comes
-// later: its own workspace waits for its first read, and all replicas begin that at once.
+// Ready returns an error after startup until every repository has been read once or is known to be
+// unreachable. One tenant's failed PDS therefore does not make the server unready. Repositories
+// that are mounted later do not affect readiness, because all replicas would become unready
+// together. Only their own workspace waits for the first read.
 func (h *Hub) Ready() error {
 	if err := h.mountsLoaded(); err != nil || h.wasReady.Load() {
 		return err
@@ -239,7 +238,7 @@ func (h *Hub) Ready() error {
 	return nil
 }
 
-// repoName is the name of the AtprotoRepo that serves an account in a workspace.
+// repoName returns the name of the AtprotoRepo that serves an account in a workspace.
 func (h *Hub) repoName(ws, did string) string {
 	if m := h.mountOf(ws, did); m != nil {
 		return m.Name
@@ -247,8 +246,9 @@ func (h *Hub) repoName(ws, did string) string {
 	return ""
 }
 
-// Repository is the account's repository behind an AtprotoRepo, for records that are no
-// objects. Who writes needs ReadWrite access. ErrNotMounted, ErrAccess: it can't be had.
+// Repository returns a client for an AtprotoRepo's repository, for records that are not served as
+// objects. If write is true, it requires ReadWrite access. It fails with ErrNotMounted or
+// ErrAccess.
 func (h *Hub) Repository(workspace, name string, write bool) (atproto.Repo, error) {
 	m := h.mountNamed(workspace, name)
 	switch {

@@ -14,13 +14,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/tracing"
 )
 
-// recordSpan is span for a step that is about one record.
+// recordSpan starts a span for a step that concerns one record.
 func (m *mount) recordSpan(ctx context.Context, step string, key atproto.Key) (context.Context, tracing.Span) {
 	return m.hub.db.Span(ctx, step, objectdb.WorkspaceAttribute.String(m.Workspace), attribute.String("infra.atprotorepo", m.Name),
 		attribute.String("atproto.did", m.Repo.DID()), attribute.String("atproto.record", key.Path()))
 }
 
-// kinds are the sentinels of this package by the names that traces give them.
+// kinds maps this package's sentinel errors to their names in traces.
 var kinds = []struct {
 	err  error
 	name string
@@ -43,7 +43,7 @@ var kinds = []struct {
 	{ErrBinding, "Binding"},
 }
 
-// kindOf names the kind of an error for traces, without its text.
+// kindOf returns the name of an error's kind for traces. The name never contains the error message.
 func kindOf(err error) string {
 	for _, k := range kinds {
 		if errors.Is(err, k.err) {
@@ -53,7 +53,7 @@ func kindOf(err error) string {
 	return atproto.Kind(err)
 }
 
-// observe is the state that metrics tell.
+// observe returns the hub's state for the metrics.
 func (h *Hub) observe() metrics.State {
 	var st metrics.State
 	for _, m := range h.allMounts() {
@@ -72,7 +72,7 @@ func (h *Hub) observe() metrics.State {
 	return st
 }
 
-// budgetReporter is a repository whose PDS's limits are known.
+// budgetReporter is a repository client that tracks the rate limits of its PDS.
 type budgetReporter interface{ Budget() *budget.Budget }
 
 func (m *mount) observe() metrics.Repository {

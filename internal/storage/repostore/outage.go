@@ -9,8 +9,8 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 )
 
-// The stock storage returns the errors of etcd's client unchanged, and the API would answer 500.
-// These methods answer 503 for a read and 504 for a write whose outcome is unknown.
+// The upstream store returns the etcd client's errors unchanged, which the API would report as 500.
+// These methods return 503 for a read, and 504 for a write whose outcome is unknown.
 
 // GetList implements storage.Interface.
 func (a timeoutStorage) GetList(ctx context.Context, key string, opts storage.ListOptions, out runtime.Object) error {

@@ -76,7 +76,7 @@ func (s *Store) try(ctx context.Context, w publicWrite, out runtime.Object) (out
 	defer cancel()
 	s.hub.step(string(w.op) + ".before-put")
 	res, err := s.put(ctx, w, record, it.Base)
-	w.mount.answered("", writeReached(err))
+	w.mount.noteResponse("", writeReached(err))
 	switch {
 	case errors.Is(err, atproto.ErrInvalidSwap):
 		return s.lostSwap(ctx, w, it, out)
@@ -237,7 +237,7 @@ func (s *Store) finish(ctx context.Context, w publicWrite, it *objectdb.Intent, 
 			}
 			return finished, errors.Join(fmt.Errorf("put %s: %w", w.uri, ErrOvertaken), s.ingest(ctx, w.mount, w.uri.Key, ingestOptions{wait: true}))
 		}
-		rev, g.Watermark = now.rev, now.horizon
+		rev, g.Watermark = now.rev, now.watermarkRevision
 	}
 }
 

@@ -68,7 +68,7 @@ func (h *Hub) publishing(ctx context.Context) error {
 
 func (h *Hub) publishItem(ctx context.Context, queue workqueue.TypedRateLimitingInterface[item], it item) {
 	if ctx.Err() != nil {
-		return // the next publisher finds it
+		return // The next elected publisher lists the object again.
 	}
 	since := cmp.Or(h.unpublished.Take(it), h.clock.Now())
 	// Let a started write finish. Canceling it could leave an intent that blocks writers until it expires.

@@ -11,46 +11,45 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// Quota bounds what workspaces have. What a client creates is refused before it comes
-// here; of the records that appear by themselves those without room get no object. They
-// are remembered as those beyond a collection's bound are, cost no request, and get
-// their objects as soon as there is room. Records that had an object before the views
-// were lost get it again in any case.
+// Quota limits the objects that are created automatically from records. Clients' creates are
+// checked before they reach the storage. A record that exceeds the quota gets no object. It is
+// remembered in the same way as a record over a collection's limit, causes no PDS requests, and
+// gets its object as soon as there is capacity. A record that had an object before the views were
+// lost always gets it back.
 type Quota interface {
-	// Free is for how many more objects, and for how many bytes of them, there is room
-	// in the workspace: math.MaxInt and math.MaxInt64 where that has no bound. limited
-	// is false where neither has.
+	// Free returns how many more objects, and how many more bytes, the workspace can hold. An
+	// unlimited dimension is math.MaxInt or math.MaxInt64. limited is false if both are unlimited.
 	Free(ctx context.Context, workspace string) (objects int, bytes int64, limited bool, err error)
-	// Take takes room for an object of size bytes, as encoded. key is its storage key,
-	// /<resource>/<workspace>/<name>. ok is false where there is none. Else done must be
-	// called, with etcd's revision at which the object was made; 0: it wasn't.
+	// Take reserves capacity for an object whose encoding has size bytes. key is the storage key,
+	// /<resource>/<workspace>/<name>. ok is false if the quota is exhausted. Otherwise the caller
+	// must call done with the etcd revision at which the object was created, or with 0 if it was
+	// not created.
 	Take(ctx context.Context, key string, size int) (done func(revision int64), ok bool, err error)
 }
 
-// Two things bound how many records become objects by themselves: a collection, and
-// the workspace. Those without room are remembered here.
+// Two limits apply to records that become objects automatically: the collection's MaxItems and the
+// workspace's quota. This file tracks the records that exceed them.
 //
-// A collection bounds how many records of somebody else's account come into a
-// workspace. What counts is how many records of the kind have an identity, whoever
-// bound them.
+// A collection limits how many records of another account enter a workspace. Every record of the
+// kind that has an identity counts, including records that users bound.
 //
-// The bound is exact, over all replicas: the transaction that makes a child near
-// the bound compares that no record has got an object since the count. Further
-// away than roomMargin the count alone decides; it could be overshot only if more
-// than roomMargin children were on their way to etcd at once.
+// The limit is exact across replicas. Near the limit, the transaction that creates a child checks
+// that no record has got an object since the objects were counted. More than limitMargin below the
+// limit, only the count is checked. The limit could then be exceeded only if more than limitMargin
+// children were being created concurrently.
 
-// roomMargin is how near to the bound each child's transaction compares the count.
-// Far from it this would let many children appear only one at a time.
-const roomMargin = 128
+// limitMargin is the distance from a collection's limit within which each child's transaction
+// verifies the count. Verifying it always would serialize the creation of children.
+const limitMargin = 128
 
-// admit lets a record appear by c, if there is room, else fails with errFull. Near
-// the bound one at a time is admitted here: done ends its turn.
+// admit returns errFull if the child's collection has reached its limit. Near the limit, it admits
+// one child at a time, and the caller must call done to admit the next child.
 func (s *Store) admit(ctx context.Context, m *mount, c *child) (done func(), err error) {
 	n, _, err := s.db.CountObjects(ctx, m.Workspace, m.Repo.DID())
 	if err != nil {
 		return nil, err
 	}
-	if n+roomMargin < c.of.MaxItems {
+	if n+limitMargin < c.of.MaxItems {
 		return func() {}, nil
 	}
 	if err := m.admitting.Acquire(ctx, 1); err != nil {
@@ -64,59 +63,60 @@ func (s *Store) admit(ctx context.Context, m *mount, c *child) (done func(), err
 		m.admitting.Release(1)
 		return nil, err
 	}
-	c.room = at
+	c.countedAt = at
 	return func() { m.admitting.Release(1) }, nil
 }
 
-// beyondLocked is where the records of a kind without room are remembered.
-func (m *mount) beyondLocked(nsid string) *backlog.Waiting {
-	b := m.beyond[nsid]
+// overLimitLocked returns the set of a kind's records that wait for capacity, and creates the set
+// if necessary.
+func (m *mount) overLimitLocked(nsid string) *backlog.Waiting {
+	b := m.overLimit[nsid]
 	if b == nil {
 		b = &backlog.Waiting{}
-		m.beyond[nsid] = b
+		m.overLimit[nsid] = b
 	}
 	return b
 }
 
-// wanting remembers a record that has no object, of size bytes, for want of room; 0: it
-// isn't known.
-func (m *mount) wanting(key atproto.Key, size int) {
+// markOverLimit remembers a record that has no object because a limit was reached. size is the
+// object's size in bytes, or 0 if it is unknown.
+func (m *mount) markOverLimit(key atproto.Key, size int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.Default || m.collected[key.Collection] != nil { // else nothing makes it appear any more
-		m.beyondLocked(key.Collection).Add(key, size)
+	if m.Default || m.collected[key.Collection] != nil { // Otherwise the record is no longer served automatically.
+		m.overLimitLocked(key.Collection).Add(key, size)
 	}
 }
 
-// unbounded is the bound of a kind that no collection bounds.
+// unbounded is the limit of a kind to which no collection's limit applies.
 const unbounded = -1
 
-// boundLocked is how many records of a kind a collection lets have an object.
-func (m *mount) boundLocked(nsid string) int {
+// limitLocked returns the collection's limit on the number of objects of a kind, or unbounded.
+func (m *mount) limitLocked(nsid string) int {
 	if c := m.collected[nsid]; c != nil && !m.Default {
 		return c.MaxItems
 	}
 	return unbounded
 }
 
-// wantingByKind are the kinds of which records want room, with how many a collection
-// lets there be.
-func (m *mount) wantingByKind() map[string]int {
+// overLimitKinds returns the kinds that have records waiting for capacity, each with its
+// collection's limit.
+func (m *mount) overLimitKinds() map[string]int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	out := map[string]int{}
-	for nsid, b := range m.beyond {
+	for nsid, b := range m.overLimit {
 		if b.Len() > 0 {
-			out[nsid] = m.boundLocked(nsid)
+			out[nsid] = m.limitLocked(nsid)
 		}
 	}
 	return out
 }
 
-// roomFor takes as many of the records that want room as there is room for. It
-// asks etcd alone, and only where some want.
-func (m *mount) roomFor(ctx context.Context) ([]atproto.Key, error) {
-	kinds := m.wantingByKind()
+// takeAdmissible removes and returns as many waiting records as there is capacity for. It reads
+// only etcd, and only if records are waiting.
+func (m *mount) takeAdmissible(ctx context.Context) ([]atproto.Key, error) {
+	kinds := m.overLimitKinds()
 	if len(kinds) == 0 {
 		return nil, nil
 	}
@@ -124,44 +124,44 @@ func (m *mount) roomFor(ctx context.Context) ([]atproto.Key, error) {
 	if err != nil {
 		return nil, err
 	}
-	for nsid, most := range kinds { // before any is taken: what fails must not lose it
-		if kinds[nsid], err = m.roomOf(ctx, nsid, most); err != nil {
+	for nsid, limit := range kinds { // Count every kind before removing any record, so that an error loses no record.
+		if kinds[nsid], err = m.remainingItems(ctx, nsid, limit); err != nil {
 			return nil, err
 		}
 	}
 	var out []atproto.Key
-	for nsid, room := range kinds {
-		out = append(out, m.take(nsid, room, &free)...)
+	for nsid, remaining := range kinds {
+		out = append(out, m.take(nsid, remaining, &free)...)
 	}
 	return out, nil
 }
 
-// roomOf is for how many more records of a kind a collection that bounds it has room.
-func (m *mount) roomOf(ctx context.Context, nsid string, most int) (int, error) {
+// remainingItems returns how many more objects of a kind fit within the collection's limit.
+func (m *mount) remainingItems(ctx context.Context, nsid string, limit int) (int, error) {
 	s := m.hub.storeFor(nsid)
 	switch {
 	case s == nil:
 		return 0, nil
-	case most == unbounded:
+	case limit == unbounded:
 		return math.MaxInt, nil
 	}
 	n, _, err := s.db.CountObjects(ctx, m.Workspace, m.Repo.DID())
-	return max(0, most-n), err
+	return max(0, limit-n), err
 }
 
-// tooFew tells whether a workspace has too little free for what wants room.
-func (m *mount) tooFew(nsid string, free backlog.Capacity) bool {
+// quotaExhausted reports whether the workspace's free capacity is too small for a waiting record.
+func (m *mount) quotaExhausted(nsid string, free backlog.Capacity) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.beyond[nsid].TooLarge(free) || free.Records() == 0
+	return m.overLimit[nsid].TooLarge(free) || free.Records() == 0
 }
 
-// take takes the first n records that want room and for which there is some in free.
-// Where it knows none by name though there are some, the repository is compared.
+// take removes and returns the first n waiting records that fit into free. If records are waiting
+// but none of their keys is known, it requests a resync to find them.
 func (m *mount) take(nsid string, n int, free *backlog.Capacity) []atproto.Key {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	b := m.beyond[nsid]
+	b := m.overLimit[nsid]
 	if b.Len() == 0 || n <= 0 || free.Records() <= 0 {
 		return nil
 	}
@@ -175,14 +175,14 @@ func (m *mount) take(nsid string, n int, free *backlog.Capacity) []atproto.Key {
 	return keys
 }
 
-// resyncState is what wants room, and may learn so, while a repository is compared.
+// resyncState holds the collections and the waiting records that a running resync updates.
 type resyncState struct {
 	collected map[string]*mountedCollection
-	beyond    map[string]*backlog.Waiting
+	overLimit map[string]*backlog.Waiting
 }
 
-// beginComparison tells the collections that a comparison begins.
-func (m *mount) beginComparison(stores []*Store) resyncState {
+// beginResync notifies the collections and the sets of waiting records that a resync is starting.
+func (m *mount) beginResync(stores []*Store) resyncState {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	out := resyncState{map[string]*mountedCollection{}, map[string]*backlog.Waiting{}}
@@ -192,9 +192,9 @@ func (m *mount) beginComparison(stores []*Store) resyncState {
 		if c == nil && !m.Default {
 			continue
 		}
-		b := m.beyondLocked(nsid)
+		b := m.overLimitLocked(nsid)
 		b.Begin()
-		out.beyond[nsid] = b
+		out.overLimit[nsid] = b
 		if c != nil {
 			out.collected[nsid] = c
 		}
@@ -202,11 +202,11 @@ func (m *mount) beginComparison(stores []*Store) resyncState {
 	return out
 }
 
-// endComparison tells them that it has ended, and whether it is complete.
-func (m *mount) endComparison(begun resyncState, complete bool) {
+// endResync notifies them that the resync has ended. complete is true if it succeeded.
+func (m *mount) endResync(begun resyncState, complete bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, b := range begun.beyond {
+	for _, b := range begun.overLimit {
 		b.End()
 	}
 	for _, c := range begun.collected {
@@ -214,33 +214,34 @@ func (m *mount) endComparison(begun resyncState, complete bool) {
 	}
 }
 
-// fill takes, of the records that nobody has bound, sorted, those for which c, which
-// may be nil, and the workspace have room; the others want some.
+// fill returns the leading records of unbound that fit into the workspace and into the collection
+// c, which may be nil. It marks the remaining records as waiting for capacity. unbound must be
+// sorted.
 func (m *mount) fill(ctx context.Context, nsid string, c *mountedCollection, b *backlog.Waiting, unbound []atproto.Key, free int) ([]atproto.Key, error) {
-	room := 0
+	remaining := 0
 	if len(unbound) > 0 {
-		most := unbounded
+		limit := unbounded
 		if c != nil && !m.Default {
 			m.mu.Lock()
-			most = c.MaxItems
+			limit = c.MaxItems
 			m.mu.Unlock()
 		}
 		var err error
-		if room, err = m.roomOf(ctx, nsid, most); err != nil {
+		if remaining, err = m.remainingItems(ctx, nsid, limit); err != nil {
 			return nil, err
 		}
 	}
-	n := min(room, free, len(unbound))
+	n := min(remaining, free, len(unbound))
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	b.Replace(unbound[n:])
 	return unbound[:n], nil
 }
 
-// free is Room's.
+// free returns the workspace's free capacity according to the quota.
 func (h *Hub) free(ctx context.Context, workspace string) (s backlog.Capacity, err error) {
-	if h.room != nil {
-		s.Objects, s.Bytes, s.Limited, err = h.room.Free(ctx, workspace)
+	if h.quota != nil {
+		s.Objects, s.Bytes, s.Limited, err = h.quota.Free(ctx, workspace)
 	}
 	if !s.Limited {
 		s.Objects, s.Bytes = math.MaxInt, math.MaxInt64
@@ -249,16 +250,16 @@ func (h *Hub) free(ctx context.Context, workspace string) (s backlog.Capacity, e
 }
 
 func (h *Hub) take(ctx context.Context, ref objectdb.Ref, size int) (done func(int64), ok bool, err error) {
-	if h.room == nil {
+	if h.quota == nil {
 		return func(int64) {}, true, nil
 	}
-	return h.room.Take(ctx, ref.Key, size)
+	return h.quota.Take(ctx, ref.Key, size)
 }
 
-// takeRoom takes room for an object, of size bytes, that is about to be made of a
-// record, or fails with errFull.
-func (s *Store) takeRoom(ctx context.Context, ref objectdb.Ref, obj runtime.Object) (done func(revision int64), size int, err error) {
-	if s.hub.room == nil {
+// reserveQuota reserves quota for an object that is about to be created from a record, and returns
+// the object's size in bytes. It returns errFull if the quota is exhausted.
+func (s *Store) reserveQuota(ctx context.Context, ref objectdb.Ref, obj runtime.Object) (done func(revision int64), size int, err error) {
+	if s.hub.quota == nil {
 		return func(int64) {}, 0, nil
 	}
 	data, err := s.db.Encode(obj)
@@ -272,10 +273,10 @@ func (s *Store) takeRoom(ctx context.Context, ref objectdb.Ref, obj runtime.Obje
 	return done, len(data), err
 }
 
-// beyondWorkspaceLocked is how many records want room that no collection counts.
-func (m *mount) beyondWorkspaceLocked() (n int) {
-	for nsid, b := range m.beyond {
-		if m.boundLocked(nsid) == unbounded {
+// overQuotaLocked returns the number of waiting records to which no collection's limit applies.
+func (m *mount) overQuotaLocked() (n int) {
+	for nsid, b := range m.overLimit {
+		if m.limitLocked(nsid) == unbounded {
 			n += b.Len()
 		}
 	}

@@ -23,7 +23,7 @@ func TestRoomForRecordsThatWereForgotten(t *testing.T) {
 	for i := range backlog.WaitingBound {
 		forgotten.Remove(recordKey(fmt.Sprint("r", i)))
 	}
-	c.s().beyond[widgetCollection] = forgotten
+	c.s().overLimit[widgetCollection] = forgotten
 	c.side.foreign(recordKey("a"), nil)
 	c.deliverSide()
 	c.deliverSide()

@@ -12,9 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// Get answers from the view once the PDS has confirmed that the record is what
-// the view shows (I7). With a resourceVersion, and for internal callers, it never
-// asks the PDS.
+// Get returns the view after the PDS has confirmed that the view matches the record (I7). It does
+// not contact the PDS if the request has a resourceVersion, or for internal callers.
 func (s *Store) Get(ctx context.Context, key string, opts storage.GetOptions, out runtime.Object) error {
 	ws, request := workspaces.From(ctx)
 	if opts.ResourceVersion != "" || !request || ws == workspaces.All {
@@ -37,10 +36,10 @@ func (s *Store) Get(ctx context.Context, key string, opts storage.GetOptions, ou
 	return s.db.MoveInto(sn.View, out)
 }
 
-// current is the snapshot of an object that is as new as its record is now. For a
-// name that has no view the whole workspace is brought up first.
+// current returns a snapshot of an object that is at least as new as its record is now. If the name
+// has no view, current first runs the barrier for the whole workspace.
 func (s *Store) current(ctx context.Context, ref objectdb.Ref) (objectdb.Snapshot, error) {
-	sn, ask, err := s.lookAndAsk(ctx, ref)
+	sn, fetch, err := s.readViewAndRecord(ctx, ref)
 	if err != nil {
 		return objectdb.Snapshot{}, err
 	}
@@ -67,7 +66,7 @@ func (s *Store) current(ctx context.Context, ref objectdb.Ref) (objectdb.Snapsho
 	if m.Access == AccessNone {
 		return sn, nil
 	}
-	cid, err := ask.answer(ctx, m, uri)
+	cid, err := fetch.currentCID(ctx, m, uri)
 	if err != nil {
 		return sn, s.hub.staleOr(ctx, m, err)
 	}
@@ -81,7 +80,7 @@ func (s *Store) current(ctx context.Context, ref objectdb.Ref) (objectdb.Snapsho
 	return s.db.Read(ctx, ref)
 }
 
-// mountFor is the mount of a record's repository.
+// mountFor returns the mount of a record's repository, and the parsed URI.
 func (s *Store) mountFor(ws, uri string) (*mount, objectdb.URI, error) {
 	u, ok := objectdb.ParseURI(uri)
 	if !ok {
@@ -93,13 +92,13 @@ func (s *Store) mountFor(ws, uri string) (*mount, objectdb.URI, error) {
 	return nil, u, notMounted(u)
 }
 
-// GetCurrentResourceVersion runs the barrier first, as the Cacher's does.
+// GetCurrentResourceVersion runs the barrier, then returns etcd's revision.
 func (s *Store) GetCurrentResourceVersion(ctx context.Context) (uint64, error) {
 	return cacheStorage{s.Interface, s.hub}.GetCurrentResourceVersion(ctx)
 }
 
-// GetList runs the barrier for a list that asks for the newest state; any other
-// is the stock store's.
+// GetList runs the barrier if the list asks for the newest state. The upstream store then serves
+// the list.
 func (s *Store) GetList(ctx context.Context, key string, opts storage.ListOptions, list runtime.Object) error {
 	if opts.ResourceVersion == "" && startsNow(opts, key) {
 		if err := s.hub.barrier(ctx); err != nil {
@@ -109,7 +108,8 @@ func (s *Store) GetList(ctx context.Context, key string, opts storage.ListOption
 	return s.Interface.GetList(ctx, key, opts, list)
 }
 
-// startsNow tells a list of the newest state from the later pages of one.
+// startsNow reports whether a list reads the newest state, as opposed to continuing at the revision
+// of an earlier page.
 func startsNow(opts storage.ListOptions, key string) bool {
 	if opts.Predicate.Continue == "" {
 		return true
@@ -118,43 +118,42 @@ func startsNow(opts storage.ListOptions, key string) bool {
 	return err == nil && rv <= 0
 }
 
-// recordFetch is a getRecord of a GET. It may be asked while the view is read, for
-// the record that the object had when it was last looked at: both reads lie
-// within the request, so where the CIDs agree the view is as new as the request
-// (I7), whichever came first. The two take about as long as one then.
+// recordFetch is the result of a GET's getRecord call. The call can run in parallel with the read
+// of the view, which saves the time of one read. Both reads happen during the request, so if the
+// CIDs match, the view is current (I7) regardless of their order.
 type recordFetch struct {
-	asked bool
-	uri   objectdb.URI
-	cid   string
-	err   error
+	fetched bool
+	uri     objectdb.URI
+	cid     string
+	err     error
 }
 
-// lookAndAsk reads the view, and asks for the record that the object had when it
-// was last looked at. The question goes out first: the PDS takes longer to answer
-// than etcd. It is given up where the view turns out to be of no such record.
-func (s *Store) lookAndAsk(ctx context.Context, ref objectdb.Ref) (sn objectdb.Snapshot, q recordFetch, err error) {
+// readViewAndRecord reads the view and the record in parallel, using the record URI from the
+// object's last read. The PDS request is sent first, because the PDS is slower than etcd. It is
+// canceled if the view is no longer bound to that record.
+func (s *Store) readViewAndRecord(ctx context.Context, ref objectdb.Ref) (sn objectdb.Snapshot, q recordFetch, err error) {
 	m, uri := s.recordOf(ref)
 	if m == nil {
 		sn, err = s.db.Read(ctx, ref)
 		return sn, q, err
 	}
-	asking, giveUp := context.WithCancel(ctx)
-	defer giveUp()
-	looked := make(chan struct{})
+	fetchCtx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	viewRead := make(chan struct{})
 	go func() {
-		defer close(looked)
+		defer close(viewRead)
 		if sn, err = s.db.Read(ctx, ref); err != nil || sn.Stamp.Orphaned() || sn.Stamp.URI != uri.String() {
-			giveUp()
+			cancel()
 		}
 	}()
-	q = recordFetch{asked: true, uri: uri}
-	q.cid, q.err = cidOf(asking, m, uri)
-	<-looked
+	q = recordFetch{fetched: true, uri: uri}
+	q.cid, q.err = cidOf(fetchCtx, m, uri)
+	<-viewRead
 	return sn, q, err
 }
 
-// recordOf is the record that the object had when it was last looked at, and the
-// mount that can be asked for it; nil: none.
+// recordOf returns the record URI from the object's last read, and its mount. The mount is nil if
+// the URI is unknown or its repository cannot be read.
 func (s *Store) recordOf(ref objectdb.Ref) (*mount, objectdb.URI) {
 	known, ok := s.records.Get(ref.Key)
 	if !ok {
@@ -168,9 +167,10 @@ func (s *Store) recordOf(ref objectdb.Ref) (*mount, objectdb.URI) {
 	return m, uri
 }
 
-// answer is the record's CID now, "" where there is none.
-func (q recordFetch) answer(ctx context.Context, m *mount, uri objectdb.URI) (string, error) {
-	if !q.asked || q.uri != uri {
+// currentCID returns the record's current CID, or "" if the record does not exist. It calls the PDS
+// unless q already fetched this record.
+func (q recordFetch) currentCID(ctx context.Context, m *mount, uri objectdb.URI) (string, error) {
+	if !q.fetched || q.uri != uri {
 		return cidOf(ctx, m, uri)
 	}
 	return q.cid, q.err
@@ -179,17 +179,17 @@ func (q recordFetch) answer(ctx context.Context, m *mount, uri objectdb.URI) (st
 func cidOf(ctx context.Context, m *mount, uri objectdb.URI) (string, error) {
 	rec, err := m.Repo.GetRecord(ctx, uri.Key)
 	if errors.Is(err, atproto.ErrRecordNotFound) {
-		m.answered("", nil)
+		m.noteResponse("", nil)
 		return "", nil
 	}
-	m.answered("", err)
+	m.noteResponse("", err)
 	if err != nil {
 		return "", err
 	}
 	return rec.CID, nil
 }
 
-// cidIn a record; "": there is none.
+// cidIn returns the CID of rec, or "" if rec is nil.
 func cidIn(rec *atproto.Record) string {
 	if rec == nil {
 		return ""
@@ -197,11 +197,11 @@ func cidIn(rec *atproto.Record) string {
 	return rec.CID
 }
 
-// recordsKnown is how many objects' records are remembered: names come and go, and
-// a question that is not asked ahead costs a moment.
+// recordsKnown is the capacity of the cache of record URIs. The cache is bounded because names come
+// and go, and a miss only means that the two reads of a GET run sequentially.
 const recordsKnown = 16384
 
-// remember keeps which record an object has, for the next question.
+// remember caches an object's record URI for the next GET.
 func (s *Store) remember(ref objectdb.Ref, sn objectdb.Snapshot) {
 	if uri, ok := objectdb.ParseURI(sn.Stamp.URI); ok && sn.Exists() && !sn.Stamp.Orphaned() {
 		s.records.Add(ref.Key, uri)

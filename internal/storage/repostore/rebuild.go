@@ -15,14 +15,14 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// rebuildMin is from how many records on it is worth making their views without
-// looking at each before.
+// rebuildMin is the number of records from which it is faster to build views from an export than to
+// ingest each record.
 const rebuildMin = 25
 
-// rebuild makes the views of many records from an export: a start with an empty
-// cache. It takes only records that have no view, no intent, no memory of being
-// detached or dropped; whatever its transactions don't get in is left to ingest,
-// which looks at each. What is left is returned.
+// rebuild builds the views of many records from an export, typically at a start without views. It
+// handles only records that have no view, intent or detached marker, and that cannot have been
+// deleted since the export. It returns the remaining records, which the caller must ingest
+// individually.
 func (m *mount) rebuild(ctx context.Context, todo []atproto.Key, held map[atproto.Key]atproto.Record, rev string) ([]atproto.Key, error) {
 	if len(todo) < rebuildMin || !m.Default && !m.collects() {
 		return todo, nil
@@ -46,11 +46,11 @@ func (m *mount) rebuild(ctx context.Context, todo []atproto.Key, held map[atprot
 	return left, nil
 }
 
-// rebuilder makes the views of one kind.
+// rebuilder builds the views of one kind.
 type rebuilder struct {
 	*Store
 	m            *mount
-	by           *Collection // by which new ones appear; nil: by none
+	by           *Collection // the collection that adopts new objects, or nil
 	held         map[atproto.Key]atproto.Record
 	export       objectdb.Export
 	lastDeletion string
@@ -66,7 +66,7 @@ func (r *rebuilder) leave(keys ...atproto.Key) {
 	r.left = append(r.left, keys...)
 }
 
-// all makes the views of keys, many at once.
+// all builds the views for keys concurrently.
 func (r *rebuilder) all(ctx context.Context, keys []atproto.Key) (err error) {
 	if r.ids, err = r.db.Identities(ctx, r.m.Workspace, r.m.Repo.DID()); err != nil {
 		return err
@@ -77,7 +77,7 @@ func (r *rebuilder) all(ctx context.Context, keys []atproto.Key) (err error) {
 	if r.lastDeletion, err = r.db.LastDeletion(ctx, r.m.Workspace, r.m.Repo.DID()); err != nil {
 		return err
 	}
-	keys = r.named(r.admitted(keys))
+	keys = r.withUniqueNames(r.admitted(keys))
 	// Workers are reused, because a new goroutine for each record would have to grow its stack again.
 	group, ctx := errgroup.WithContext(ctx)
 	workers := min(rebuildParallel, len(keys))
@@ -94,21 +94,21 @@ func (r *rebuilder) all(ctx context.Context, keys []atproto.Key) (err error) {
 	return group.Wait()
 }
 
-// admitted leaves out what was never seen and has no room for certain: near the
-// bound of a collection one at a time appears, by ingest.
+// admitted filters out new records that might exceed the collection's limit. Near the limit, ingest
+// must create objects one at a time.
 func (r *rebuilder) admitted(keys []atproto.Key) []atproto.Key {
 	if r.m.Default {
 		return keys
 	}
-	room := 0
+	remaining := 0
 	if r.by != nil {
-		room = r.by.MaxItems - len(r.ids) - roomMargin
+		remaining = r.by.MaxItems - len(r.ids) - limitMargin
 	}
 	return slices.DeleteFunc(keys, func(key atproto.Key) bool {
 		if r.ids[key.RKey] != nil {
 			return false
 		}
-		if room--; room >= 0 {
+		if remaining--; remaining >= 0 {
 			return false
 		}
 		r.leave(key)
@@ -116,9 +116,9 @@ func (r *rebuilder) admitted(keys []atproto.Key) []atproto.Key {
 	})
 }
 
-// named leaves out the records whose name is another record's too, but for one that
-// has it from before.
-func (r *rebuilder) named(keys []atproto.Key) []atproto.Key {
+// withUniqueNames filters out records whose object name collides with another record's. A record
+// that already had the name before is kept.
+func (r *rebuilder) withUniqueNames(keys []atproto.Key) []atproto.Key {
 	claims := map[string]int{}
 	for _, key := range keys {
 		claims[r.nameOf(key)]++
@@ -132,7 +132,7 @@ func (r *rebuilder) named(keys []atproto.Key) []atproto.Key {
 	})
 }
 
-// nameOf is the name of a record's object.
+// nameOf returns the name of a record's object.
 func (r *rebuilder) nameOf(key atproto.Key) string {
 	if id := r.ids[key.RKey]; id != nil {
 		return id.Name
@@ -140,9 +140,9 @@ func (r *rebuilder) nameOf(key atproto.Key) string {
 	return objectdb.NameOf(key.RKey)
 }
 
-// settled says at once what the publisher would say of each object in a
-// transaction of its own: nothing is left to be written to its record.
-func (s *Store) settled(obj runtime.Object, st objectdb.Stamp) error {
+// presetInSync sets the direction to InSync if the record already has the object's status.
+// Otherwise the publisher would need another transaction for each object to do so.
+func (s *Store) presetInSync(obj runtime.Object, st objectdb.Stamp) error {
 	if st.Invalid != "" {
 		return nil
 	}
@@ -161,12 +161,12 @@ func (s *Store) settled(obj runtime.Object, st objectdb.Stamp) error {
 // concurrent transactions in one batch, with one flush to the disk.
 const rebuildParallel = 128
 
-// one makes the view of one record, in a transaction of its own. It has a revision
-// of its own then: views that share one would not do, for a cache that has seen the
-// first of them takes itself for as new as all, and a watch from that revision
-// never tells the others (I7).
+// one builds one record's view in its own transaction, so that the view has its own revision. Views
+// must not share a revision. A cache that had seen only the first of them would consider itself
+// current, and a watch from that revision would never report the others (I7).
 //
-// Where the transaction fails somebody is at work: the record is left to ingest.
+// If the transaction's conditions fail, a concurrent write is in progress, and the record is left
+// to ingest.
 func (r *rebuilder) one(ctx context.Context, key atproto.Key) error {
 	rec, id := r.held[key], r.ids[key.RKey]
 	ref, uri := objectdb.RefOf(r.db.ResourcePrefix, r.m.Workspace, r.nameOf(key)), objectdb.URIOf(r.m.Repo.DID(), key)
@@ -174,11 +174,11 @@ func (r *rebuilder) one(ctx context.Context, key atproto.Key) error {
 	if r.by.adopts(id) {
 		by = &child{of: r.by, in: r.m}
 	}
-	obj, st, err := r.fresh(r.m, ref, uri, id, by, &rec, r.export.Rev, r.lastDeletion)
+	obj, st, err := r.objectFromRecord(r.m, ref, uri, id, by, &rec, r.export.Rev, r.lastDeletion)
 	if err != nil {
 		return err
 	}
-	if err := r.settled(obj, st); err != nil {
+	if err := r.presetInSync(obj, st); err != nil {
 		return err
 	}
 	also := []clientv3.Cmp{r.db.NotClosing(r.m.Workspace, r.m.Name, r.m.UID)}
@@ -196,16 +196,17 @@ func (r *rebuilder) one(ctx context.Context, key atproto.Key) error {
 			return err
 		}
 		if !ok {
-			return r.beyond(ctx, uri, v)
+			return r.overQuota(ctx, uri, v)
 		}
 		defer func() { done(made) }()
 	}
 	made, err = r.db.PutExported(ctx, v)
-	return r.leftTo(uri.Key, err)
+	return r.leaveIfMoved(uri.Key, err)
 }
 
-// leftTo ingest is a record where somebody is at work.
-func (r *rebuilder) leftTo(key atproto.Key, err error) error {
+// leaveIfMoved leaves a record to ingest if err reports a concurrent change. It returns any other
+// error.
+func (r *rebuilder) leaveIfMoved(key atproto.Key, err error) error {
 	if !errors.Is(err, objectdb.ErrMoved) {
 		return err
 	}
@@ -213,13 +214,13 @@ func (r *rebuilder) leftTo(key atproto.Key, err error) error {
 	return nil
 }
 
-// beyond: the record gets no object, for want of room. Asked for one by one, all that a
-// repository has beyond it would cost a request each.
-func (r *rebuilder) beyond(ctx context.Context, uri objectdb.URI, v *objectdb.ExportedView) error {
+// overQuota marks a record as waiting for capacity. Leaving such records to ingest would cost one
+// PDS request each.
+func (r *rebuilder) overQuota(ctx context.Context, uri objectdb.URI, v *objectdb.ExportedView) error {
 	if err := r.db.Holds(ctx, v.Cmps); err != nil {
-		return r.leftTo(uri.Key, err)
+		return r.leaveIfMoved(uri.Key, err)
 	}
 	r.m.undefer(uri.Key, uri.String())
-	r.m.wanting(uri.Key, v.Size)
+	r.m.markOverLimit(uri.Key, v.Size)
 	return nil
 }

@@ -19,7 +19,7 @@ func (m *mount) reclassify(ctx context.Context, shown map[atproto.Key]string, in
 		case index && !hasView:
 			delete(held, key)
 		case cid == rec.CID && (index || invalid[key] && s.translate.Valid(key.RKey, &rec)):
-			// After a concurrent write, the next comparison tries again.
+			// If a concurrent write intervened, the next resync tries again.
 			if err := s.decodeAgain(ctx, m, key, &rec); err != nil && !errors.Is(err, objectdb.ErrMoved) {
 				return err
 			}

@@ -9,7 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/writequeue"
 )
 
-// guardedRepo is a repository whose writes leave enough points to release every guest.
+// guardedRepo is a repository client that always keeps enough of the PDS's rate limit to release
+// every guest.
 type guardedRepo struct {
 	atproto.Repo
 	// do calls send if the write of value, or the deletion if value is nil, is admitted.
@@ -20,7 +21,7 @@ type guardedRepo struct {
 func (m *mount) marketWriter() atproto.Repo {
 	return guardedRepo{m.Repo, func(ctx context.Context, key atproto.Key, value map[string]any, send func() error) error {
 		w, class := reserve.MarketWrite(key, value), writequeue.Market
-		if w.Priority == reserve.Essential { // a late heartbeat or release has a cost
+		if w.Priority == reserve.Essential { // A late heartbeat can end guests, and a late release costs money.
 			class = writequeue.User
 		}
 		ctx, release := m.hub.withTicket(ctx, class)
@@ -58,7 +59,7 @@ func (r guardedRepo) DeleteRecord(ctx context.Context, key atproto.Key, swap atp
 }
 
 func (s *Store) priority(w publicWrite) reserve.Priority {
-	if w.final { // a deletion waits for it
+	if w.final { // A deletion is waiting for this write.
 		return reserve.Progress
 	}
 	if w.publishes() {

@@ -18,8 +18,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// resync compares the whole repository unless the views have reached rev while it
-// waited for its turn.
+// resync compares the whole repository with its views, unless the views reached rev while it waited
+// for another resync.
 func (m *mount) resync(ctx context.Context, rev string) error {
 	if err := m.syncing.Acquire(ctx, 1); err != nil {
 		return err
@@ -29,7 +29,7 @@ func (m *mount) resync(ctx context.Context, rev string) error {
 		return nil
 	}
 	_, g := m.progress.Tasks()
-	if err := m.compareLocked(ctx, g, rev, true); err != nil {
+	if err := m.resyncLocked(ctx, g, rev, true); err != nil {
 		return err
 	}
 	if !m.progress.Reached(rev) {
@@ -38,9 +38,9 @@ func (m *mount) resync(ctx context.Context, rev string) error {
 	return nil
 }
 
-// compare closes a gap. A record that another write holds is left in line: the
-// rest of the repository doesn't wait for it.
-func (m *mount) compare(ctx context.Context, g backlog.Gap) error {
+// closeGap runs a resync after events were missed. A record with a write in flight is requeued, so
+// that it does not delay the rest of the repository.
+func (m *mount) closeGap(ctx context.Context, g backlog.Gap) error {
 	if err := m.syncing.Acquire(ctx, 1); err != nil {
 		return err
 	}
@@ -48,26 +48,29 @@ func (m *mount) compare(ctx context.Context, g backlog.Gap) error {
 	head, err := m.latest(ctx)
 	if errors.Is(err, ErrRolledBack) {
 		err = cmp.Or(m.holdAll(ctx, head.Rev), err)
-		m.answered("", err)
+		m.noteResponse("", err)
 	}
 	if err != nil {
 		return err
 	}
 	if known := m.progress.KnownRev(); known == head.Rev && !g.Lost {
-		m.progress.Resynced(known, g, nil) // whatever was missed before the gap, nothing is later than the views
+		m.progress.Resynced(known, g, nil) // The views are at the head, so no commit was missed.
 		return nil
 	}
-	return m.compareLocked(ctx, g, head.Rev, false)
+	return m.resyncLocked(ctx, g, head.Rev, false)
 }
 
-// compareLocked finds every record whose view shows something else, and ingests
-// it. The views are read before the records (I4, I5); head was read before both, for
-// it is what the views have reached afterwards: a listing is no snapshot, but a
-// record that did not change since is in it exactly as it is. The horizon rises to
-// head first, so that no view becomes older than that once it was read here. With
-// wait it returns when all are ingested; else those that a write in flight holds
-// stay in line.
-func (m *mount) compareLocked(ctx context.Context, g backlog.Gap, head string, wait bool) (err error) {
+// resyncLocked ingests every record that differs from its view. It reads the views before the
+// records (I4, I5).
+//
+// The caller must read head first, because head is the rev that the views have reached afterwards.
+// A listing is not a snapshot, but it is accurate for every record that has not changed since head.
+// The watermark is raised to head first, so that no view can go back to an older state after it was
+// read here.
+//
+// If wait is true, resyncLocked returns when all records are ingested. Otherwise it requeues the
+// records that have a write in flight.
+func (m *mount) resyncLocked(ctx context.Context, g backlog.Gap, head string, wait bool) (err error) {
 	if !g.Open() {
 		metrics.Resync(metrics.ConsistentRead)
 	} else {
@@ -83,8 +86,8 @@ func (m *mount) compareLocked(ctx context.Context, g backlog.Gap, head string, w
 		return err
 	}
 	stores := m.hub.allStores()
-	comparison := m.beginComparison(stores)
-	defer func() { m.endComparison(comparison, err == nil) }()
+	state := m.beginResync(stores)
+	defer func() { m.endResync(state, err == nil) }()
 	m.hub.step("compare.before-views")
 	begin := m.hub.clock.Now()
 	before, err := m.hub.db.Revision(ctx)
@@ -106,7 +109,7 @@ func (m *mount) compareLocked(ctx context.Context, g backlog.Gap, head string, w
 	if err := m.reclassify(ctx, shown, invalid, held); err != nil {
 		return err
 	}
-	todo, err := m.different(ctx, stores, shown, held, comparison)
+	todo, err := m.different(ctx, stores, shown, held, state)
 	if err != nil {
 		return err
 	}
@@ -128,7 +131,7 @@ func (m *mount) compareLocked(ctx context.Context, g backlog.Gap, head string, w
 	}
 	reached := head
 	if exported.Rev != "" {
-		reached = min(head, exported.Rev) // an export may be of an older state
+		reached = min(head, exported.Rev) // An export can be older than the head.
 	}
 	klog.FromContext(ctx).V(2).Info("Finished a full resync of the repository", "atprotorepo", klog.KRef(m.Workspace, m.Name),
 		"records", len(held), "rev", reached, "took", m.hub.clock.Since(begin).Round(time.Millisecond))
@@ -136,21 +139,20 @@ func (m *mount) compareLocked(ctx context.Context, g backlog.Gap, head string, w
 		m.endRollback(rollback, reached)
 	}
 	m.progress.Resynced(reached, g, busy)
-	m.answered(head, nil)
+	m.noteResponse(head, nil)
 	return nil
 }
 
-// different lists the records to be ingested: those whose view shows something
-// else. Of a repository that is not the default, only records that an object has
-// bound count, and those for which a collection has room; its others may be many,
-// and each would cost a request. So it is with the default's where the workspace is
-// bounded.
-func (m *mount) different(ctx context.Context, stores []*Store, shown map[atproto.Key]string, held map[atproto.Key]atproto.Record, comparison resyncState) ([]atproto.Key, error) {
-	room, err := m.hub.free(ctx, m.Workspace)
+// different returns the records that must be ingested because they differ from their views. For a
+// repository that is not the default, it includes only records that are bound to an object or fit
+// into a collection. There may be many other records, and each would cost a request. The same
+// restriction applies to the default repository if the workspace has a quota.
+func (m *mount) different(ctx context.Context, stores []*Store, shown map[atproto.Key]string, held map[atproto.Key]atproto.Record, state resyncState) ([]atproto.Key, error) {
+	capacity, err := m.hub.free(ctx, m.Workspace)
 	if err != nil {
 		return nil, err
 	}
-	free, all := room.Records(), m.Default && !room.Limited
+	free, all := capacity.Records(), m.Default && !capacity.Limited
 	claimed, detached, err := m.bindings(ctx, stores, all)
 	if err != nil {
 		return nil, err
@@ -161,20 +163,20 @@ func (m *mount) different(ctx context.Context, stores []*Store, shown map[atprot
 	for key, rec := range held {
 		cid, ok := shown[key]
 		if !ok && claimed[key] && !detached[key] {
-			free-- // it had an object, and gets it again
+			free-- // The record had an object before, so it always gets it back.
 		}
 		switch {
 		case ok && cid == rec.CID, !ok && detached[key]:
 		case ok, all, claimed[key]:
 			todo = append(todo, key)
-		case waiting[key]: // for a name, not for room
+		case waiting[key]: // The record waits for its name, not for capacity.
 		default:
 			unbound[key.Collection] = append(unbound[key.Collection], key)
 		}
 	}
-	for nsid, b := range comparison.beyond {
+	for nsid, b := range state.overLimit {
 		slices.SortFunc(unbound[nsid], backlog.ByRKey)
-		keys, err := m.fill(ctx, nsid, comparison.collected[nsid], b, unbound[nsid], max(0, free))
+		keys, err := m.fill(ctx, nsid, state.collected[nsid], b, unbound[nsid], max(0, free))
 		if err != nil {
 			return nil, err
 		}
@@ -183,7 +185,7 @@ func (m *mount) different(ctx context.Context, stores []*Store, shown map[atprot
 	}
 	for key := range detached {
 		if _, ok := held[key]; !ok {
-			todo = append(todo, key) // it is gone, and so the memory of it
+			todo = append(todo, key) // The record was deleted, so its detached marker must be removed.
 		}
 	}
 	for key, cid := range shown {
@@ -193,14 +195,14 @@ func (m *mount) different(ctx context.Context, stores []*Store, shown map[atprot
 	}
 	for key := range waiting {
 		if _, ok := held[key]; !ok && shown[key] == "" {
-			todo = append(todo, key) // it waits no more: it is gone
+			todo = append(todo, key) // The deferred record was deleted.
 		}
 	}
 	return todo, nil
 }
 
-// bindings are the records that objects claim, where not all appear in any case, and
-// those that are detached.
+// bindings returns the records that are bound to an object, and the detached records. If all is
+// true, every record gets an object anyway, so the bound records are not read.
 func (m *mount) bindings(ctx context.Context, stores []*Store, all bool) (claimed, detached map[atproto.Key]bool, err error) {
 	claimed, detached = map[atproto.Key]bool{}, map[atproto.Key]bool{}
 	for _, s := range stores {
@@ -216,7 +218,7 @@ func (m *mount) bindings(ctx context.Context, stores []*Store, all bool) (claime
 	return claimed, detached, nil
 }
 
-// claims adds the records that an object has.
+// claims adds the records that are bound to an object to into.
 func (s *Store) claims(ctx context.Context, m *mount, into map[atproto.Key]bool) error {
 	ids, err := s.db.Identities(ctx, m.Workspace, m.Repo.DID())
 	if err != nil {
@@ -228,8 +230,8 @@ func (s *Store) claims(ctx context.Context, m *mount, into map[atproto.Key]bool)
 	return nil
 }
 
-// ingestAll ingests many records, and returns those that are busy where it does
-// not wait for them.
+// ingestAll ingests records concurrently. If wait is false, it skips and returns the records that
+// have a write in flight.
 func (m *mount) ingestAll(ctx context.Context, keys []atproto.Key, wait bool) (busy []atproto.Key, err error) {
 	var mu sync.Mutex
 	g, ctx := errgroup.WithContext(ctx)
@@ -250,11 +252,11 @@ func (m *mount) ingestAll(ctx context.Context, keys []atproto.Key, wait bool) (b
 	return busy, err
 }
 
-// smallRepo is up to how many views a listing is cheaper than an export.
+// smallRepo is the number of views up to which a listing is cheaper than an export.
 const smallRepo = 300
 
-// errMany ends a listing that finds so many records more than there are views that
-// an export is better: their views are made of it without asking for each again.
+// errMany aborts a listing that finds many more records than there are views. An export is then
+// cheaper, because views can be built from it without a request for each record.
 var errMany = errors.New("many records have no view")
 
 // records reads our collections without the account's posts. It lists them if
@@ -262,14 +264,14 @@ var errMany = errors.New("many records have no view")
 // commit it returns. expected is the number of the repository's views.
 func (m *mount) records(ctx context.Context, stores []*Store, expected int) (map[atproto.Key]atproto.Record, atproto.Commit, error) {
 	if expected <= smallRepo {
-		most := math.MaxInt // few records of another repository get a view
+		limit := math.MaxInt // Only few records of a non-default repository get a view.
 		switch {
 		case m.progress.KnownRev() == "":
-			most = expected + rebuildMin - 1
+			limit = expected + rebuildMin - 1
 		case m.Default:
-			most = expected + smallRepo
+			limit = expected + smallRepo
 		}
-		held, err := m.listed(ctx, stores, most)
+		held, err := m.listed(ctx, stores, limit)
 		if !errors.Is(err, errMany) {
 			return held, atproto.Commit{}, err
 		}
@@ -286,14 +288,14 @@ func (m *mount) records(ctx context.Context, stores []*Store, expected int) (map
 		held, err = m.listed(ctx, stores, math.MaxInt)
 		return held, atproto.Commit{}, err
 	default:
-		m.answered("", err)
+		m.noteResponse("", err)
 		return nil, atproto.Commit{}, err
 	}
 }
 
-// listed lists the collections of the stores. Where they hold more than most records
-// it is errMany.
-func (m *mount) listed(ctx context.Context, stores []*Store, most int) (map[atproto.Key]atproto.Record, error) {
+// listed lists the record collections of the stores. It returns errMany if they contain more than
+// limit records.
+func (m *mount) listed(ctx context.Context, stores []*Store, limit int) (map[atproto.Key]atproto.Record, error) {
 	held := map[atproto.Key]atproto.Record{}
 	var mu sync.Mutex
 	g, ctx := errgroup.WithContext(ctx)
@@ -303,7 +305,7 @@ func (m *mount) listed(ctx context.Context, stores []*Store, most int) (map[atpr
 				mu.Lock()
 				defer mu.Unlock()
 				held[key] = rec
-				if len(held) > most {
+				if len(held) > limit {
 					return errMany
 				}
 				return nil
@@ -312,13 +314,13 @@ func (m *mount) listed(ctx context.Context, stores []*Store, most int) (map[atpr
 	}
 	err := g.Wait()
 	if err != nil && !errors.Is(err, errMany) {
-		m.answered("", err)
+		m.noteResponse("", err)
 	}
 	return held, err
 }
 
-// listing walks a collection until add fails. The last page may still have a cursor;
-// only an empty page ends the walk for certain, or one without a cursor.
+// listing calls add for each record of a collection, until add fails. The last page may still have
+// a cursor, so the listing ends at an empty page or at a page without a cursor.
 func (m *mount) listing(ctx context.Context, collection string, add func(atproto.Key, atproto.Record) error) error {
 	const limit = 100
 	for cursor := ""; ; {

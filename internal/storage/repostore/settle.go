@@ -59,9 +59,9 @@ func (s *Store) settle(ctx context.Context, ref objectdb.Ref, uri objectdb.URI, 
 	return objectdb.ErrMoved
 }
 
-// settleUnasked is the whole ingest for a repository whose access is None. The PDS must not be called, so
-// an intent is dropped when it expires.
-func (s *Store) settleUnasked(ctx context.Context, m *mount, uri objectdb.URI, o ingestOptions) error {
+// settleWithoutAccess is the whole ingest for a repository whose access is None. The PDS must not
+// be called, so an intent is dropped when it expires.
+func (s *Store) settleWithoutAccess(ctx context.Context, m *mount, uri objectdb.URI, o ingestOptions) error {
 	ref, sn, err := s.db.ReadByRecord(ctx, m.Workspace, uri, o.object)
 	if err != nil || sn.Intent == nil || sn.Intent.URI != uri.String() {
 		return err
@@ -118,7 +118,7 @@ func (h *Hub) sweeping(ctx context.Context) {
 	}
 }
 
-// expiredIntent is an expired intent.
+// expiredIntent identifies an intent that the sweep must settle.
 type expiredIntent struct {
 	store *Store
 	ref   objectdb.Ref

@@ -96,9 +96,10 @@ func (s *Store) backOff(ctx context.Context, i int) error {
 	return s.pause(ctx, i)
 }
 
-// awaitIntent waits until the caller should read the object again, because a write is in flight. The writers
-// of this process wait in the order of their arrival, and only the first one polls etcd. If enough is set,
-// the caller needs no settlement, and the wait ends as soon as enough returns true.
+// awaitIntent waits for a write in flight, and returns when the caller should read the object
+// again. The writers of this process wait in the order of their arrival, and only the first one
+// polls etcd. If enough is set, the caller does not need the intent to be settled, and the wait
+// ends as soon as enough returns true.
 func (s *Store) awaitIntent(ctx context.Context, ref objectdb.Ref, it *objectdb.Intent, enough func(objectdb.Snapshot) bool) error {
 	m, uri, err := s.mountFor(ref.Workspace, it.URI)
 	switch {

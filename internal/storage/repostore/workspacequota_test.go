@@ -225,17 +225,17 @@ func TestRoomOfOneKindFails(t *testing.T) {
 	m := c.s()
 	m.collected[widgetCollection] = &mountedCollection{Collection: *aCollection("col", 5)}
 	widget, pod := recordKey("a"), atproto.Key{Collection: podCollection, RKey: "p"}
-	m.beyondLocked(widgetCollection).Add(widget, 0)
-	m.beyondLocked(podCollection).Add(pod, 0)
+	m.overLimitLocked(widgetCollection).Add(widget, 0)
+	m.overLimitLocked(podCollection).Add(pod, 0)
 	gone := clientv3.NewCtxClient(t.Context())
 	gone.KV, gone.Lease, gone.Watcher = unreachable{c.etcd.KV}, c.etcd.Lease, c.etcd.Watcher
 	c.hub.db.Etcd = gone
 	for range 20 { // in either order of the kinds
-		if _, err := m.roomFor(c.ctx()); !errors.Is(err, errUnreachable) {
+		if _, err := m.takeAdmissible(c.ctx()); !errors.Is(err, errUnreachable) {
 			t.Fatalf("counted without etcd: %v", err)
 		}
 	}
-	if m.beyond[widgetCollection].Len() != 1 || m.beyond[podCollection].Len() != 1 {
+	if m.overLimit[widgetCollection].Len() != 1 || m.overLimit[podCollection].Len() != 1 {
 		t.Error("one is forgotten")
 	}
 }

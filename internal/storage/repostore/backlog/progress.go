@@ -16,35 +16,36 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/events"
 )
 
-// Progress is how far the views of one repository have come: the commits that
-// were announced and are not wholly ingested, in order, and the rev before them.
+// Progress tracks how far one repository's views are up to date. It holds the rev that all views
+// have reached, and a queue of later commits that were announced but are not fully ingested.
 type Progress struct {
-	mu      sync.Mutex
-	known   string        // every change up to it is in the views
-	last    string        // rev of the newest event in line, "" after a gap
-	gap     Gap           // why the whole repository must be compared
-	pending []*commit     // in the order of the events
-	heard   time.Time     // when the last event came
-	moved   chan struct{} // closed and replaced when known moves
-	woken   func()        // see NewProgress
+	mu        sync.Mutex
+	known     string        // the views contain every change up to this rev
+	last      string        // the rev of the newest queued event; empty after a gap
+	gap       Gap           // the reason why a resync is needed, if any
+	pending   []*commit     // in the order of the events
+	lastEvent time.Time     // when the last event arrived
+	moved     chan struct{} // closed and replaced when known advances
+	woken     func()        // see NewProgress
 }
 
-// Gap is a time in which events may have been missed. The number tells one from
-// the next: a comparison closes only the gap that was open when it began.
+// Gap is a period in which events may have been missed. Gaps are numbered, so that a resync closes
+// only the gap that was open when it started.
 type Gap struct {
-	Reason string // "": there is none
+	Reason string // empty if there is no gap
 	number int
-	Lost   bool // views were lost: a head that says nothing was missed proves nothing
+	Lost   bool // true if views were lost, so a resync is needed even if the head has not moved
 }
 
-// Open tells whether there is one.
+// Open reports whether a resync is needed.
 func (g Gap) Open() bool { return g.Reason != "" }
 
 func (p *Progress) openGapLocked(reason string) {
 	p.gap = Gap{Reason: reason, number: p.gap.number + 1, Lost: p.gap.Lost && p.gap.Open()}
 }
 
-// RequestResync opens a gap for views that were lost here.
+// RequestResync opens a gap that only a full resync closes, even if the head has not moved. Use it
+// when views may be missing.
 func (p *Progress) RequestResync(reason string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -55,38 +56,37 @@ func (p *Progress) RequestResync(reason string) {
 
 // commit is one announced commit with the records that still have to be ingested.
 type commit struct {
-	rev  string
-	open sets.Set[atproto.Key]
-	came time.Time // when it was put in line
+	rev    string
+	open   sets.Set[atproto.Key]
+	queued time.Time // when the commit was queued
 }
 
-// NewProgress begins with a gap. woken is called, with a lock held, when there may be
-// something to do; nil: nobody is.
+// NewProgress returns a Progress with an open gap. If woken is not nil, it is called, with a lock
+// held, whenever there may be new work.
 func NewProgress(woken func()) *Progress {
 	return &Progress{woken: woken, gap: Gap{Reason: "first connect", number: 1}, moved: make(chan struct{})}
 }
 
-// Wake says that there may be something to do.
+// Wake signals that there may be new work.
 func (p *Progress) Wake() {
 	if p.woken != nil {
 		p.woken()
 	}
 }
 
-// HasPending tells whether there is a gap, or a commit that isn't wholly ingested.
+// HasPending reports whether there is a gap, or a commit that is not fully ingested.
 func (p *Progress) HasPending() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.gap.Open() || len(p.pending) > 0
 }
 
-// Add lines an event up. It is called on the source's goroutine and returns at
-// once.
+// Add queues an event. It runs on the source's goroutine, and does not block.
 func (p *Progress) Add(e events.Event, now time.Time, wanted func(collection string) bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	defer p.Wake()
-	p.heard = now
+	p.lastEvent = now
 	if e.Kind != events.Gap && !PlausibleRev(e.Rev, now) {
 		e.Kind, e.Reason = events.Gap, "an event had an invalid rev"
 	}
@@ -95,19 +95,19 @@ func (p *Progress) Add(e events.Event, now time.Time, wanted func(collection str
 		p.last = ""
 		return
 	}
-	// All before is in line, or in the views already: also what the comparison
-	// after a gap found, so that the loss of the first event after it is noticed.
+	// Every change up to this rev is queued or in the views. Using known as well as last detects a
+	// missed event directly after a resync.
 	before := max(p.last, p.known)
 	if before != "" && e.Since != "" && e.Since != before && e.Rev > before {
 		p.openGapLocked("an event was missed before rev " + e.Rev)
 	}
-	c := &commit{rev: e.Rev, open: sets.New[atproto.Key](), came: now}
+	c := &commit{rev: e.Rev, open: sets.New[atproto.Key](), queued: now}
 	for _, op := range e.Ops {
 		if wanted(op.Collection) {
 			c.open.Insert(atproto.Key{Collection: op.Collection, RKey: op.RKey})
 		}
 	}
-	// A late or repeated event is still a hint, but moves nothing.
+	// A late or repeated event is still queued as a hint, but it does not lower last.
 	p.last = max(p.last, e.Rev)
 	p.pending = append(p.pending, c)
 	p.advanceLocked()
@@ -117,31 +117,32 @@ func (p *Progress) Add(e events.Event, now time.Time, wanted func(collection str
 	}
 }
 
-// LineBound is how many commits stand in line at most: what a PDS announces and
-// doesn't let us read must not fill our memory.
+// LineBound is the maximum number of queued commits. It bounds memory use if a PDS keeps announcing
+// commits that cannot be read.
 const LineBound = 8192
 
-// PlausibleRev tells whether a rev can be one: a TID of no more than a little while
-// from now. Not every source verifies what it delivers, and a rev beyond all
-// others would make the views look newer than any commit.
+// PlausibleRev reports whether rev is a TID that is at most slightly in the future. Not every
+// source verifies its events, and a rev far in the future would make the views appear newer than
+// any real commit.
 func PlausibleRev(rev string, now time.Time) bool {
 	tid, err := syntax.ParseTID(rev)
 	return err == nil && tid.Time().Before(now.Add(revAhead))
 }
 
-// revAhead is how far a PDS's clock may be ahead of ours.
+// revAhead is how far a PDS's clock may be ahead of the local clock.
 const revAhead = 5 * time.Minute
 
 // Task is a record to ingest, with the rev that its view has to reach.
 type Task struct {
 	Key atproto.Key
 	Rev string
-	// Wanted: it has wanted room in a collection, and is not announced.
+	// Wanted is true if the task comes from a record that waited for capacity, and not from an
+	// event.
 	Wanted bool
 }
 
-// Tasks are the records that are to be ingested, and whether (why) the whole
-// repository is to be compared first.
+// Tasks returns the records to ingest, and the current gap. If the gap is open, a resync must run
+// first.
 func (p *Progress) Tasks() (todo []Task, g Gap) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -159,7 +160,7 @@ func (p *Progress) Tasks() (todo []Task, g Gap) {
 	return todo, p.gap
 }
 
-// Done marks a record ingested up to rev.
+// Done marks a record as ingested up to t.Rev.
 func (p *Progress) Done(t Task) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -171,9 +172,8 @@ func (p *Progress) Done(t Task) {
 	p.advanceLocked()
 }
 
-// Resynced says that the whole repository was compared at rev: all before is
-// ingested, but for the busy records, which are put in line. g is the gap that was
-// open before; one that opened meanwhile stays.
+// Resynced records that a resync has ingested every change up to rev, except for the busy records,
+// which are queued. It closes the gap g. A gap that opened during the resync stays open.
 func (p *Progress) Resynced(rev string, g Gap, busy []atproto.Key) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -188,8 +188,8 @@ func (p *Progress) Resynced(rev string, g Gap, busy []atproto.Key) {
 	p.advanceLocked()
 }
 
-// advanceLocked moves known over the commits in line that are done. Events alone
-// prove nothing across a gap, so there known stays.
+// advanceLocked advances known past the queued commits that are fully ingested. It does not advance
+// during a gap, because events do not prove that nothing was missed.
 func (p *Progress) advanceLocked() {
 	n := 0
 	for _, c := range p.pending {
@@ -210,24 +210,24 @@ func (p *Progress) setKnownLocked(rev string) {
 	p.moved = make(chan struct{})
 }
 
-// QuietFor is how long no event came.
+// QuietFor returns the time since the last event.
 func (p *Progress) QuietFor(now time.Time) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return now.Sub(p.heard)
+	return now.Sub(p.lastEvent)
 }
 
-// KnownRev is the rev up to which every change is in the views.
+// KnownRev returns the rev up to which every change is in the views.
 func (p *Progress) KnownRev() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.known
 }
 
-// Reached tells whether that is rev or later.
+// Reached reports whether every change up to rev is in the views.
 func (p *Progress) Reached(rev string) bool { return p.KnownRev() >= rev }
 
-// Wait waits until known reaches rev, for d at most.
+// Wait waits for at most d until the views have reached rev, and reports whether they have.
 func (p *Progress) Wait(ctx context.Context, c clock.Clock, rev string, d time.Duration) bool {
 	timer := c.NewTimer(d)
 	defer timer.Stop()
@@ -248,7 +248,8 @@ func (p *Progress) Wait(ctx context.Context, c clock.Clock, rev string, d time.D
 	}
 }
 
-// Behind is how many commits are in line, and when the first of them came.
+// Behind returns the number of commits that are not fully ingested, and the time at which the
+// oldest was queued.
 func (p *Progress) Behind() (revs int, since time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -256,8 +257,8 @@ func (p *Progress) Behind() (revs int, since time.Time) {
 		if len(c.open) == 0 {
 			continue
 		}
-		if revs++; since.IsZero() || c.came.Before(since) {
-			since = c.came
+		if revs++; since.IsZero() || c.queued.Before(since) {
+			since = c.queued
 		}
 	}
 	return revs, since

@@ -7,16 +7,16 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// Unpublished are the objects in the publisher's queue, with when each got there.
-// An object leaves once its record's status is the object's, or can't become it
-// for now: one that is tried again stays.
+// Unpublished tracks, for the metrics and the publisher, how long each object has been in the
+// publisher's queue. An object is removed when its status is published, or cannot be published for
+// now. An object that is retried stays in the set.
 type Unpublished[K comparable] struct {
-	mu         sync.Mutex // guards what follows
+	mu         sync.Mutex // guards the fields below
 	publishing bool
 	since      map[K]time.Time
 }
 
-// Begin says that this replica publishes; end that it doesn't any more.
+// Begin records that this replica is the publisher, until end is called.
 func (u *Unpublished[K]) Begin() (end func()) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -28,8 +28,8 @@ func (u *Unpublished[K]) Begin() (end func()) {
 	}
 }
 
-// Add notes a change. One that comes while another of the same object waits shares
-// its write.
+// Add records that an object has changed. If an earlier change is still waiting, one write
+// publishes both.
 func (u *Unpublished[K]) Add(i K, now time.Time) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -40,8 +40,8 @@ func (u *Unpublished[K]) Add(i K, now time.Time) {
 	}
 }
 
-// Take forgets an object that is looked at now, and returns since when it waited:
-// a change that comes from here on is not in what is read.
+// Take removes an object that the publisher is about to read, and returns the time at which it was
+// added. A later change adds the object again, because the read may miss that change.
 func (u *Unpublished[K]) Take(i K) (since time.Time) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -50,7 +50,7 @@ func (u *Unpublished[K]) Take(i K) (since time.Time) {
 	return since
 }
 
-// Requeue notes that an object that was taken has to be tried again.
+// Requeue restores an object that Take removed and that must be retried.
 func (u *Unpublished[K]) Requeue(i K, since time.Time) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -59,8 +59,8 @@ func (u *Unpublished[K]) Requeue(i K, since time.Time) {
 	}
 }
 
-// Observe tells whether this replica publishes, how many objects wait, and for how
-// long the first has.
+// Observe returns whether this replica is the publisher, the number of waiting objects, and the
+// longest wait.
 func (u *Unpublished[K]) Observe(now time.Time) (publishing bool, waiting int, oldest time.Duration) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -70,24 +70,24 @@ func (u *Unpublished[K]) Observe(now time.Time) (publishing bool, waiting int, o
 	return u.publishing, len(u.since), oldest
 }
 
-// Remounted are the workspaces in which the access to a repository changed: there may
-// be statuses now that can be published.
+// Remounted is the set of workspaces in which the access to a repository has changed. Statuses in
+// those workspaces may have become publishable.
 type Remounted struct {
-	// Token is there while there are any.
+	// Token receives a value when a workspace is added.
 	Token chan struct{}
 
-	mu         sync.Mutex // guards what follows
-	wanted     bool       // somebody takes them: else they would be kept for ever
+	mu         sync.Mutex // guards the fields below
+	wanted     bool       // true while there is a consumer; without one, the set would only grow
 	workspaces map[string]bool
 }
 
-// NewRemounted has none, and nobody who takes them.
+// NewRemounted returns an empty set without a consumer.
 func NewRemounted() Remounted {
 	return Remounted{Token: make(chan struct{}, 1), workspaces: map[string]bool{}}
 }
 
-// Begin is called by who takes them from now on, and looks at all workspaces first; end
-// when nobody does any more.
+// Begin registers a consumer, until end is called. The set starts empty, so the consumer must first
+// process all workspaces.
 func (r *Remounted) Begin() (end func()) {
 	set := func(wanted bool) {
 		r.mu.Lock()
@@ -99,7 +99,7 @@ func (r *Remounted) Begin() (end func()) {
 	return func() { set(false) }
 }
 
-// Add one.
+// Add adds a workspace if there is a consumer.
 func (r *Remounted) Add(workspace string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -113,7 +113,7 @@ func (r *Remounted) Add(workspace string) {
 	}
 }
 
-// Take empties it.
+// Take empties the set and returns its workspaces.
 func (r *Remounted) Take() (workspaces []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -7,28 +7,28 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// WaitingBound is how many of the records without room are remembered by name, for
-// each kind of a repository; of more the number is.
+// WaitingBound is the maximum number of record keys that a Waiting stores. Further records are only
+// counted.
 const WaitingBound = 10000
 
-// Waiting are the records of a kind that have no object for want of room. A nil one is
-// empty.
+// Waiting is the set of one kind's records that have no object because a limit was reached. A nil
+// Waiting is empty.
 type Waiting struct {
-	keys map[atproto.Key]int // how many bytes the object of each takes; 0: unknown
-	more int                 // beside them
-	// touched, where not nil, are the records that were added (true) or removed
-	// while a comparison is under way: it has read them before.
+	keys map[atproto.Key]int // the size of each record's object in bytes, or 0 if unknown
+	more int                 // the number of records whose keys are not stored
+	// touched holds the records that were added (true) or removed (false) during a resync. These
+	// changes are newer than the resync's listing. It is nil if no resync is running.
 	touched map[atproto.Key]bool
 }
 
-// Add a record, whose object takes size bytes; 0: unknown.
+// Add adds a record whose object has size bytes. The size is 0 if it is unknown.
 func (b *Waiting) Add(key atproto.Key, size int) {
 	if b.touched != nil {
 		b.touched[key] = true
 	}
-	_, there := b.keys[key]
+	_, present := b.keys[key]
 	switch {
-	case there:
+	case present:
 		b.keys[key] = size
 	case len(b.keys) >= WaitingBound:
 		b.more++
@@ -39,7 +39,7 @@ func (b *Waiting) Add(key atproto.Key, size int) {
 	}
 }
 
-// Remove one that waits no more.
+// Remove removes a record that is no longer waiting.
 func (b *Waiting) Remove(key atproto.Key) {
 	if b == nil {
 		return
@@ -50,33 +50,33 @@ func (b *Waiting) Remove(key atproto.Key) {
 	delete(b.keys, key)
 }
 
-// Replace takes what a comparison has found, sorted, but for what is known better
-// since it began.
+// Replace replaces the set with the sorted records that a resync found. Calls to Add and Remove
+// since Begin take precedence.
 func (b *Waiting) Replace(found []atproto.Key) {
 	touched, known := b.touched, b.keys
 	*b = Waiting{}
 	for _, key := range found {
-		if there, told := touched[key]; !told || there {
+		if present, changed := touched[key]; !changed || present {
 			b.Add(key, 0)
 		}
 	}
-	for key, there := range touched {
-		if there {
+	for key, present := range touched {
+		if present {
 			b.Add(key, known[key])
 		}
 	}
 }
 
-// Begin says that a comparison begins.
+// Begin records that a resync is starting.
 func (b *Waiting) Begin() { b.touched = map[atproto.Key]bool{} }
 
-// End says that it has ended.
+// End records that the resync has ended.
 func (b *Waiting) End() { b.touched = nil }
 
-// OnlyUnnamed tells whether there are some of which none is known by name.
+// OnlyUnnamed reports whether records are waiting but none of their keys is stored.
 func (b *Waiting) OnlyUnnamed() bool { return b.Len() > 0 && len(b.keys) == 0 }
 
-// TooLarge tells whether the object of one is larger than all that is free.
+// TooLarge reports whether any waiting record's object is larger than the free bytes.
 func (b *Waiting) TooLarge(free Capacity) bool {
 	if b == nil {
 		return false
@@ -89,7 +89,7 @@ func (b *Waiting) TooLarge(free Capacity) bool {
 	return false
 }
 
-// First are the first n of them.
+// First returns the first n waiting records, sorted by record key.
 func (b *Waiting) First(n int) []atproto.Key {
 	if b == nil {
 		return nil
@@ -102,8 +102,8 @@ func (b *Waiting) First(n int) []atproto.Key {
 	return keys[:min(n, len(keys))]
 }
 
-// TakeFitting are the first n of them for whose objects, as far as their sizes are known,
-// there is room in free, which is taken. One that is too large keeps none waiting.
+// TakeFitting returns the first n records whose objects fit into free, and subtracts them from
+// free. It skips records that are too large, so they do not block smaller ones.
 func (b *Waiting) TakeFitting(n int, free *Capacity) (out []atproto.Key) {
 	for _, key := range b.First(len(b.keys)) {
 		if len(out) == n {
@@ -116,7 +116,7 @@ func (b *Waiting) TakeFitting(n int, free *Capacity) (out []atproto.Key) {
 	return out
 }
 
-// Len is how many there are.
+// Len returns the number of waiting records.
 func (b *Waiting) Len() int {
 	if b == nil {
 		return 0
@@ -124,25 +124,27 @@ func (b *Waiting) Len() int {
 	return len(b.keys) + b.more
 }
 
-// ByRKey is the order in which records get room.
+// ByRKey compares records by their keys. Waiting records get capacity in this order.
 func ByRKey(a, b atproto.Key) int { return strings.Compare(a.RKey, b.RKey) }
 
-// Capacity is what a workspace has room for.
+// Capacity is the free capacity of a workspace.
 type Capacity struct {
-	// Limited is false where there is no bound.
+	// Limited is false if the workspace has no quota.
 	Limited bool
-	// Objects, and Bytes of them.
+	// Objects is the number of objects that can be added, and Bytes is their maximum total size.
 	Objects int
 	Bytes   int64
 }
 
-// leastBytes is less than any object takes: what one of unknown size counts.
+// leastBytes is a lower bound on an object's size. It is the assumed size of an object whose size
+// is unknown.
 const leastBytes = 256
 
-// Records is for how many records of unknown size there may be room.
+// Records returns the maximum number of records of unknown size that could fit.
 func (s Capacity) Records() int { return int(min(int64(s.Objects), s.Bytes/leastBytes)) }
 
-// take takes room for an object of size bytes; 0: unknown.
+// take subtracts an object of size bytes, and reports whether it fits. The size is 0 if it is
+// unknown.
 func (s *Capacity) take(size int) bool {
 	need := max(int64(size), leastBytes)
 	if s.Objects <= 0 || need > s.Bytes {

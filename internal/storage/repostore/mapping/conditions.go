@@ -10,20 +10,20 @@ import (
 
 // The conditions that the storage sets.
 const (
-	// ConditionRecordValid is False while the record can't be served as its kind;
-	// the object keeps its last valid declaration.
+	// ConditionRecordValid is False while the record cannot be decoded as its kind. The object then
+	// keeps its last valid declaration.
 	ConditionRecordValid = "RecordValid"
-	// ConditionSyncConflict is True after a write was refused because an edit of
-	// the record made elsewhere won; the next declaration write clears it.
+	// ConditionSyncConflict is True after a write lost to an external edit of the record. The next
+	// write of the declaration clears it.
 	ConditionSyncConflict = "SyncConflict"
-	// ConditionStatusContested is True while somebody else keeps replacing the
-	// observed status in the record and we have stopped writing it back.
+	// ConditionStatusContested is True while the publisher has stopped restoring the status because
+	// another writer keeps replacing it in the record.
 	ConditionStatusContested = "StatusContested"
 )
 
-// SetCondition sets one of ours. They are about the record, whatever the object's
-// generation: an observedGeneration would make them look outdated after the next
-// change of spec, and `kubectl wait` would not believe them.
+// SetCondition sets a condition that the storage owns. These conditions describe the record, so
+// they have no observedGeneration. With one, they would appear outdated after the next spec change,
+// and `kubectl wait` would ignore them.
 func (t *Translator) SetCondition(obj runtime.Object, c metav1.Condition) {
 	conditions := t.mapper.Conditions(obj)
 	if conditions == nil {
@@ -33,7 +33,7 @@ func (t *Translator) SetCondition(obj runtime.Object, c metav1.Condition) {
 	meta.SetStatusCondition(conditions, c)
 }
 
-// ClearCondition sets a condition that is there to False.
+// ClearCondition sets a condition to False if it is True.
 func (t *Translator) ClearCondition(obj runtime.Object, kind, reason, message string) {
 	conditions := t.mapper.Conditions(obj)
 	if conditions == nil || !meta.IsStatusConditionTrue(*conditions, kind) {
@@ -42,8 +42,8 @@ func (t *Translator) ClearCondition(obj runtime.Object, kind, reason, message st
 	t.SetCondition(obj, metav1.Condition{Type: kind, Status: metav1.ConditionFalse, Reason: reason, Message: message})
 }
 
-// ConflictCondition tells of a write based on a resourceVersion that an edit won against, by
-// which the record is cid.
+// ConflictCondition returns the condition for a write that was based on the resourceVersion base,
+// and lost to the external edit that produced cid.
 func ConflictCondition(base, cid string) metav1.Condition {
 	return metav1.Condition{
 		Type: ConditionSyncConflict, Status: metav1.ConditionTrue, Reason: "RecordWon",

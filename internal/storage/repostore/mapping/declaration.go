@@ -18,16 +18,16 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore/objectdb"
 )
 
-// Translator does it for one kind.
+// Translator converts between the objects and records of one kind.
 type Translator struct {
 	mapper Mapper
 	clock  clock.Clock
 }
 
-// New has the clock of conditions and of syncedAt.
+// New returns a Translator. The clock provides the timestamps of conditions and of syncedAt.
 func New(m Mapper, c clock.Clock) *Translator { return &Translator{m, c} }
 
-// canonical is the RFC 8785 JSON of a value in the atproto data model.
+// canonical returns the RFC 8785 JSON encoding of a value in the atproto data model.
 func canonical(value map[string]any) ([]byte, error) {
 	b, err := json.Marshal(value)
 	if err != nil {
@@ -45,7 +45,7 @@ func digest(b []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// Declaration is the canonical declaration of obj.
+// Declaration returns obj's declaration as canonical JSON.
 func (t *Translator) Declaration(obj runtime.Object) ([]byte, error) {
 	d, err := t.mapper.Declaration(obj)
 	if err != nil {
@@ -54,7 +54,7 @@ func (t *Translator) Declaration(obj runtime.Object) ([]byte, error) {
 	return canonical(d)
 }
 
-// SameDeclaration tells whether b's record needs no other declaration than a's.
+// SameDeclaration reports whether a and b have the same declaration.
 func (t *Translator) SameDeclaration(a, b runtime.Object) (bool, error) {
 	x, err := t.Declaration(a)
 	if err != nil {
@@ -67,8 +67,8 @@ func (t *Translator) SameDeclaration(a, b runtime.Object) (bool, error) {
 	return bytes.Equal(x, y), nil
 }
 
-// StatusDigest tells observed statuses apart; "" is a record without one. The
-// observed status lies under "status" in every lexicon of ours.
+// StatusDigest returns a hash of the record's observed status, or "" if it has none. All of this
+// project's lexicons store the observed status in the field "status".
 func StatusDigest(record map[string]any) (string, error) {
 	status, ok := record["status"].(map[string]any)
 	if !ok || len(status) == 0 {
@@ -81,7 +81,7 @@ func StatusDigest(record map[string]any) (string, error) {
 	return digest(b), nil
 }
 
-// RenderedStatus is the digest of the status that obj's record should hold.
+// RenderedStatus returns the digest of the status that obj's record should contain.
 func (t *Translator) RenderedStatus(v objectdb.View, obj runtime.Object) (string, error) {
 	remainder, err := v.Remainder()
 	if err != nil {
@@ -94,7 +94,7 @@ func (t *Translator) RenderedStatus(v objectdb.View, obj runtime.Object) (string
 	return StatusDigest(record)
 }
 
-// SetRecordStatus makes status.record say what the stamp says.
+// SetRecordStatus updates the object's status.record and conditions to match the stamp.
 func (t *Translator) SetRecordStatus(obj runtime.Object, st objectdb.Stamp, direction Direction) error {
 	t.ShowHold(obj, st)
 	if !st.Bound() {
@@ -108,7 +108,7 @@ func (t *Translator) SetRecordStatus(obj runtime.Object, st objectdb.Stamp, dire
 	if err != nil {
 		return err
 	}
-	if st.Invalid == "" { // also where nothing was ever wrong: people wait for it
+	if st.Invalid == "" { // Set the condition even if the record was never invalid, because clients wait for it.
 		t.SetCondition(obj, validCondition())
 	}
 	t.mapper.SetRecordStatus(obj, &RecordStatus{

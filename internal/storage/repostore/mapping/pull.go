@@ -15,9 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// Pull sets obj's declaration and st to the record's. A record that is not valid
-// changes nothing but the stamp and condition RecordValid: the object keeps its
-// last valid declaration.
+// Pull updates obj's declaration and st from the record. An invalid record changes only the stamp
+// and the RecordValid condition, so the object keeps its last valid declaration.
 func (t *Translator) Pull(obj runtime.Object, st *objectdb.Stamp, rec *atproto.Record, rev string) error {
 	st.CID, st.Rev, st.Held, st.HoldReason = rec.CID, rev, false, ""
 	uri, _ := objectdb.ParseURI(st.URI)
@@ -43,8 +42,8 @@ func (t *Translator) Pull(obj runtime.Object, st *objectdb.Stamp, rec *atproto.R
 	return t.SetRecordStatus(obj, *st, Pulled)
 }
 
-// decodeRecord sets obj's declaration. A record without a value exists, but its
-// bytes are not the atproto data model's.
+// decodeRecord sets obj's declaration from the record. A record with a nil Value exists, but its
+// bytes are not valid in the atproto data model.
 func (t *Translator) decodeRecord(rkey string, rec *atproto.Record, obj runtime.Object) (map[string]any, error) {
 	if t.IsIndex(rkey, rec) {
 		return nil, &InvalidRecordError{Field: "index", Reason: "the record is the account's index, not a deployment"}
@@ -62,9 +61,9 @@ func (t *Translator) decodeRecord(rkey string, rec *atproto.Record, obj runtime.
 	return t.mapper.Decode(rec.Value, obj)
 }
 
-// maxRecordBytes is how large a record may be, as JSON, to be served. An atproto
-// record has 1 MiB at most, as CBOR; etcd takes 1.5 MiB, and one record that it
-// refuses must not keep all others of its repository from being read.
+// maxRecordBytes is the maximum JSON size of a record that is served. An atproto record is at most
+// 1 MiB of CBOR, but its JSON can exceed etcd's limit of 1.5 MiB. Such a record is treated as
+// invalid, so that it does not block the ingest of the rest of its repository.
 const maxRecordBytes = 1 << 20
 
 func encodeRemainder(remainder map[string]any) (json.RawMessage, error) {
@@ -78,7 +77,8 @@ func encodeRemainder(remainder map[string]any) (json.RawMessage, error) {
 	return b, nil
 }
 
-// CreatedAt reads a record's self-declared time, never later than now.
+// CreatedAt returns the time in a record's createdAt field, or now if that time is invalid or in
+// the future.
 func CreatedAt(record map[string]any, now time.Time) metav1.Time {
 	s, _ := record["createdAt"].(string)
 	t, err := time.Parse(time.RFC3339Nano, s)
@@ -86,12 +86,12 @@ func CreatedAt(record map[string]any, now time.Time) metav1.Time {
 		t = now
 	}
 	if first := time.Unix(0, 0).UTC(); t.Before(first) {
-		t = first // the year 1 would be no time at all
+		t = first // The year 1 is the zero time, which would be serialized as null.
 	}
 	return metav1.NewTime(t.Truncate(time.Second))
 }
 
-// Annotate names the workspace on an object.
+// Annotate sets an object's workspace annotation.
 func Annotate(accessor metav1.Object, ws string) {
 	if ws == "" {
 		return
@@ -104,7 +104,8 @@ func Annotate(accessor metav1.Object, ws string) {
 	accessor.SetAnnotations(a)
 }
 
-// BumpGeneration counts a change of the declaration, where the kind does.
+// BumpGeneration increments an object's generation, if the storage manages the generation for its
+// kind.
 func (t *Translator) BumpGeneration(accessor metav1.Object) {
 	if t.mapper.ManagesGeneration() {
 		accessor.SetGeneration(accessor.GetGeneration() + 1)

@@ -27,11 +27,11 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/tracing"
 )
 
-// DB is one etcd, with what all tables share.
+// DB holds the etcd client and the state that all tables share.
 type DB struct {
-	// Etcd that everything lies in.
+	// Etcd is the client for all reads and writes.
 	Etcd *clientv3.Client
-	// Keys say where.
+	// Keys defines the layout of the etcd keys.
 	Keys Keyspace
 
 	clock      clock.WithTicker
@@ -42,24 +42,25 @@ type DB struct {
 	expiry     *expiry
 }
 
-// Config is what a DB needs.
+// Config configures a DB.
 type Config struct {
-	// Etcd that everything lies in, below Prefix.
+	// Etcd is the client for all reads and writes, and Prefix is the prefix of all keys.
 	Etcd   *clientv3.Client
 	Prefix string
-	// Clock of the intents' deadlines.
+	// Clock is used for the deadlines of intents.
 	Clock clock.WithTicker
-	// Tracer of the transactions; nil: they aren't traced.
+	// Tracer traces transactions. If it is nil, only transactions within a traced request are
+	// traced.
 	Tracer trace.TracerProvider
-	// Term is how long a write's owner is waited for.
+	// Term is how long other writers wait for the owner of an intent.
 	Term time.Duration
-	// PutTimeout bounds what has to be written though the client has gone.
+	// PutTimeout limits writes that continue after the client has disconnected.
 	PutTimeout time.Duration
-	// Step is told what comes next, by name: tests stop there.
+	// Step is called with the name of the next step, so that tests can pause there.
 	Step func(point string) bool
 }
 
-// New connects nothing: the client has been.
+// New returns a DB that uses the given client. It makes no requests.
 func New(c Config) *DB {
 	return &DB{
 		Etcd: c.Etcd, Keys: newKeyspace(c.Prefix), clock: c.Clock, tracer: c.Tracer,
@@ -67,16 +68,16 @@ func New(c Config) *DB {
 	}
 }
 
-// WorkspaceAttribute names the workspace in a span.
+// WorkspaceAttribute is the span attribute for the workspace.
 const WorkspaceAttribute = attribute.Key("infra.workspace")
 
-// Span begins the span of a step: below the request's, or as a trace of its own
-// where no request caused it.
+// Span starts the span of a step. It is a child of the request's span, or the root of a new trace
+// if there is no request.
 func (d *DB) Span(ctx context.Context, step string, attributes ...attribute.KeyValue) (context.Context, tracing.Span) {
 	return tracing.Start(ctx, d.tracer, "repostore."+step, attributes...)
 }
 
-// Revision is etcd's now.
+// Revision returns etcd's current revision.
 func (d *DB) Revision(ctx context.Context) (int64, error) {
 	resp, err := d.Etcd.Get(ctx, d.Keys.Prefix, clientv3.WithCountOnly())
 	if err != nil {
@@ -85,7 +86,7 @@ func (d *DB) Revision(ctx context.Context) (int64, error) {
 	return resp.Header.Revision, nil
 }
 
-// Exists tells whether etcd has the key.
+// Exists reports whether the key exists.
 func (d *DB) Exists(ctx context.Context, key string) (bool, error) {
 	resp, err := d.Etcd.Get(ctx, key, clientv3.WithCountOnly())
 	if err != nil {
@@ -94,7 +95,7 @@ func (d *DB) Exists(ctx context.Context, key string) (bool, error) {
 	return resp.Count > 0, nil
 }
 
-// Each walks a prefix in pages, at one revision.
+// Each calls f for every key with the prefix. It reads in pages, all at the same revision.
 func (d *DB) Each(ctx context.Context, prefix string, f func(key string, value []byte, modRevision int64) error) error {
 	const page = 500
 	key, end, revision := prefix, clientv3.GetPrefixRangeEnd(prefix), int64(0)
@@ -116,19 +117,19 @@ func (d *DB) Each(ctx context.Context, prefix string, f func(key string, value [
 	}
 }
 
-// An AtprotoRepo or a collection that is being deleted gets no new objects: one that
-// is made after the last look for users would lose its repository, or name an owner that
-// is gone. Each replica learns of the deletion from its own watch, which may lag. So
-// whoever lets the thing go writes a key in etcd before it looks, and every transaction
-// that makes or binds an object compares that key's absence. The key names the thing by
-// its UID: a successor of the same name is another.
+// An AtprotoRepo or a collection that is being deleted gets no new objects. An object that was
+// created after the final check for dependents would lose its repository, or reference an owner
+// that no longer exists. Each replica learns of the deletion from its own watch, which may lag. The
+// controller that finalizes the deletion therefore writes a closing key to etcd before it checks
+// for dependents, and every transaction that creates or binds an object requires that key to be
+// absent. The key contains the UID, so it does not affect a new object with the same name.
 
-// ClosingTerm is how long the key outlasts the last call of MarkClosing: much longer
-// than a replica can lag.
+// ClosingTerm is the lease duration of a closing key. It is much longer than any replica can lag.
 const ClosingTerm = time.Hour
 
-// MarkClosing makes sure that from now on no transaction that compares NotClosing succeeds.
-// It is called again and again until the thing is gone.
+// MarkClosing writes or renews the closing key of an AtprotoRepo or a collection, so that every
+// later transaction with the NotClosing condition fails. The caller repeats the call until the
+// deletion is complete.
 func (d *DB) MarkClosing(ctx context.Context, workspace, name string, uid types.UID) error {
 	key := d.Keys.Closing(workspace, name, uid)
 	resp, err := d.Etcd.Get(ctx, key)
@@ -151,12 +152,12 @@ func (d *DB) MarkClosing(ctx context.Context, workspace, name string, uid types.
 	return nil
 }
 
-// NotClosing is the compare of what may only be made while the thing isn't being deleted.
+// NotClosing returns the condition that an AtprotoRepo or a collection is not being deleted.
 func (d *DB) NotClosing(workspace, name string, uid types.UID) clientv3.Cmp {
 	return absent(d.Keys.Closing(workspace, name, uid))
 }
 
-// Closing tells whether it is.
+// Closing reports whether an AtprotoRepo or a collection is marked as being deleted.
 func (d *DB) Closing(ctx context.Context, workspace, name string, uid types.UID) (bool, error) {
 	return d.Exists(ctx, d.Keys.Closing(workspace, name, uid))
 }

@@ -7,13 +7,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// The sentinels of this package.
+// Sentinel errors.
 var (
-	// ErrMoved: a transaction's compares did not hold. The view, the intent, the fence or
-	// the horizon moved, and the caller must look again.
+	// ErrMoved means that a transaction's conditions failed because the view, intent, fence or
+	// watermark changed. The caller must read them again.
 	ErrMoved = errors.New("the view was modified concurrently")
-	// ErrOverLimit: what is to be written, an object or an intent with it, is over etcd's
-	// limit of a request (1.5 MiB by default).
+	// ErrOverLimit means that an object, or an intent that contains it, exceeds etcd's request size
+	// limit, which is 1.5 MiB by default.
 	ErrOverLimit = fmt.Errorf("the object exceeds etcd's size limit: %w", atproto.ErrTooLarge)
 
 	errNoStamp = errors.New("the stored value has no stamp")

@@ -7,33 +7,34 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// ExportedView is the view of a record that an export of its repository holds, and that nobody
-// has looked for. The fence was not read before the export, so its transaction demands
-// instead that nothing of this name exists, that the export reaches the horizon, and that
-// no record of the repository was deleted since. Where that fails somebody is at work.
+// ExportedView is a transaction that creates a view from a record in a repository export. Unlike an
+// ingest, it has not read the fence before the record. It therefore requires that the name is
+// unused, that the export is at least as new as the watermark, and that no view of the repository
+// was deleted at a later rev. If a condition fails, a concurrent write has intervened.
 type ExportedView struct {
-	// Size is how many bytes it takes.
+	// Size is the size of the stored value in bytes.
 	Size int
 
 	Cmps []clientv3.Cmp
 	ops  []clientv3.Op
 }
 
-// Export is what a repository's exports are compared with.
+// Export describes a repository export for the conditions of an ExportedView.
 type Export struct {
-	// Rev of the export.
+	// Rev is the rev of the export.
 	Rev string
-	// Fenced tells that a record of the repository was deleted some time: see DB.Fenced.
+	// Fenced is true if the repository has a fence. See DB.Fenced.
 	Fenced bool
 }
 
-// Fenced tells whether a record of a repository was deleted some time.
+// Fenced reports whether a repository has a fence, which means that one of its views was deleted at
+// some time.
 func (d *DB) Fenced(ctx context.Context, ws, did string) (bool, error) {
 	return d.Exists(ctx, d.Keys.Fence(ws, did))
 }
 
-// ExportedView makes obj the view of a record. was, where not nil, is what the record is
-// already: its views were lost. also are further compares.
+// ExportedView prepares the transaction that stores obj as a record's view. If was is not nil, it
+// is the record's identity from before the views were lost. also lists additional conditions.
 func (t *Table) ExportedView(ctx context.Context, ref Ref, uri URI, obj runtime.Object, st Stamp, was *Identity, export Export, also ...clientv3.Cmp) (*ExportedView, error) {
 	data, err := t.Encode(obj)
 	if err != nil {
@@ -63,13 +64,13 @@ func (t *Table) ExportedView(ctx context.Context, ref Ref, uri URI, obj runtime.
 		out.Cmps = append(out.Cmps, absent(identity))
 		out.ops = append(out.ops, t.identifyOp(ref, uri, obj, nil))
 	} else {
-		out.Cmps = append(out.Cmps, present(identity)) // else its view was deleted, alone
+		out.Cmps = append(out.Cmps, present(identity)) // A missing identity means that the object was deleted without its record.
 	}
 	return out, nil
 }
 
-// PutExported writes the view, and returns etcd's revision of it. It fails with ErrMoved
-// where somebody is at work.
+// PutExported writes the view and returns its etcd revision. It returns ErrMoved if a concurrent
+// write has intervened.
 func (t *Table) PutExported(ctx context.Context, v *ExportedView) (revision int64, err error) {
 	resp, err := t.Txn(ctx, "rebuild", v.Cmps, v.ops)
 	if err == nil && !resp.Succeeded {
@@ -81,8 +82,8 @@ func (t *Table) PutExported(ctx context.Context, v *ExportedView) (revision int6
 	return resp.Header.Revision, nil
 }
 
-// Holds fails with ErrMoved where compares, on which something was decided that writes
-// nothing, don't hold.
+// Holds returns ErrMoved if any of the conditions is false. It validates a decision that writes
+// nothing.
 func (t *Table) Holds(ctx context.Context, cmps []clientv3.Cmp) error {
 	resp, err := t.Txn(ctx, "full", cmps, nil)
 	if err == nil && !resp.Succeeded {

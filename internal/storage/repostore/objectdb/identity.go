@@ -13,21 +13,21 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// Identity says which object a record is. It lies beside the views and outlives
-// their loss: rebuilt views get their old names and uids from here.
+// Identity maps a record to its object. It is stored separately from the views, so rebuilt views
+// get their old names and UIDs.
 type Identity struct {
 	Name string    `json:"name"`
 	UID  types.UID `json:"uid"`
-	// Owner is the uid of the object's controller: a collection's child is its child
-	// again after a loss of the views.
+	// Owner is the UID of the object's controller. It lets a collection adopt its children again
+	// after the views are lost.
 	Owner types.UID `json:"owner,omitempty"`
-	// Seen is when the record was first served: what follows from that time once does
-	// not follow anew from the time of a rebuild.
+	// Seen is when the record was first served. Times that are derived from it therefore do not
+	// change when the view is rebuilt.
 	Seen time.Time `json:"seen,omitzero"`
 }
 
-// FirstSeen is when a record was first seen that is seen now. Zero: it was before
-// identities told.
+// FirstSeen returns when the record was first seen, or now if id is nil. It returns zero for an
+// identity that was written before identities had this field.
 func (id *Identity) FirstSeen(now time.Time) time.Time {
 	if id == nil {
 		return now
@@ -35,7 +35,7 @@ func (id *Identity) FirstSeen(now time.Time) time.Time {
 	return id.Seen
 }
 
-// DecodeIdentity reads one as etcd has it.
+// DecodeIdentity decodes an identity from its etcd value.
 func DecodeIdentity(value []byte) (*Identity, error) {
 	id := &Identity{}
 	if err := json.Unmarshal(value, id); err != nil {
@@ -44,9 +44,8 @@ func DecodeIdentity(value []byte) (*Identity, error) {
 	return id, nil
 }
 
-// identityOps keeps the identity in step with the view's stamp, in the very
-// transaction that writes the view.
-// was, where not nil, is what it is already: the views were lost.
+// identityOps returns the operations that update the identity in the same transaction as the view's
+// stamp. If was is not nil, it is the record's identity from before the views were lost.
 func (t *Table) identityOps(ref Ref, before, after Stamp, obj runtime.Object, was *Identity) []clientv3.Op {
 	if before.URI == after.URI {
 		return nil
@@ -57,12 +56,12 @@ func (t *Table) identityOps(ref Ref, before, after Stamp, obj runtime.Object, wa
 	}
 	if uri, ok := ParseURI(after.URI); ok {
 		ops = append(ops, t.identifyOp(ref, uri, obj, was),
-			t.attachOp(ref.Workspace, uri)) // a record that is bound is not detached, whoever finishes the binding
+			t.attachOp(ref.Workspace, uri)) // Binding a record removes its detached marker, whichever replica finishes the write.
 	}
 	return ops
 }
 
-// identifyOp writes which object a record is.
+// identifyOp returns the operation that writes a record's identity.
 func (t *Table) identifyOp(ref Ref, uri URI, obj runtime.Object, was *Identity) clientv3.Op {
 	id := Identity{Name: ref.Name, Owner: controllerUID(obj), Seen: t.clock.Now().UTC().Truncate(time.Second)}
 	if was != nil {
@@ -76,13 +75,13 @@ func (t *Table) identifyOp(ref Ref, uri URI, obj runtime.Object, was *Identity) 
 	}
 	value, err := json.Marshal(id)
 	if err != nil {
-		panic(err) // two strings always encode
+		panic(err) // An Identity can always be encoded.
 	}
 	return clientv3.OpPut(t.Keys.UID(t.Resource.Resource, ref.Workspace, uri.DID, uri.RKey), string(value))
 }
 
-// IsDetached tells whether the record was unbound or retained: it neither
-// reappears nor runs until it is deleted or bound again.
+// IsDetached reports whether the record was unbound or retained. Such a record gets no object, and
+// so no guests, until it is deleted or bound again.
 func (t *Table) IsDetached(ctx context.Context, ws string, uri URI) (bool, error) {
 	resp, err := t.Etcd.Get(ctx, t.Keys.Detached(t.Resource.Resource, ws, uri.DID, uri.RKey), clientv3.WithCountOnly())
 	if err != nil {
@@ -91,28 +90,28 @@ func (t *Table) IsDetached(ctx context.Context, ws string, uri URI) (bool, error
 	return resp.Count > 0, nil
 }
 
-// DetachOp is the operation that remembers a record as detached.
+// DetachOp returns the operation that marks a record as detached.
 func (t *Table) DetachOp(ws string, uri URI) clientv3.Op {
 	return clientv3.OpPut(t.Keys.Detached(t.Resource.Resource, ws, uri.DID, uri.RKey), t.clock.Now().UTC().Format("2006-01-02T15:04:05Z"))
 }
 
-// attachOp ends that.
+// attachOp returns the operation that removes a record's detached marker.
 func (t *Table) attachOp(ws string, uri URI) clientv3.Op {
 	return clientv3.OpDelete(t.Keys.Detached(t.Resource.Resource, ws, uri.DID, uri.RKey))
 }
 
-// Attach ends the memory of a detached record.
+// Attach removes a record's detached marker.
 func (t *Table) Attach(ctx context.Context, ws string, uri URI) error {
 	_, err := t.Txn(ctx, "attach", nil, []clientv3.Op{t.attachOp(ws, uri)})
 	return err
 }
 
-// Identified is the compare that the record has an identity still.
+// Identified returns the condition that the record still has an identity.
 func (t *Table) Identified(ws string, uri URI) clientv3.Cmp {
 	return present(t.Keys.UID(t.Resource.Resource, ws, uri.DID, uri.RKey))
 }
 
-// controllerUID is the uid of obj's controller.
+// controllerUID returns the UID of obj's controller, or "" if it has none.
 func controllerUID(obj runtime.Object) types.UID {
 	m, err := meta.Accessor(obj)
 	if err != nil {

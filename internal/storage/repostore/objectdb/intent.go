@@ -31,7 +31,7 @@ type Intent struct {
 	Op Operation `json:"op"`
 	// Nonce uniquely identifies this write (I3).
 	Nonce string `json:"nonce"`
-	// URI of the record.
+	// URI is the record's AT URI.
 	URI string `json:"uri"`
 	// Base and Target are the record's CIDs before and after the write. Empty means no record.
 	Base   string `json:"base,omitempty"`
@@ -44,7 +44,7 @@ type Intent struct {
 	// is known only after the commit.
 	Object []byte `json:"object,omitempty"`
 	Stamp  Stamp  `json:"stamp"`
-	// Direction that status.record will show.
+	// Direction is the value for the object's status.record.direction.
 	Direction string `json:"direction,omitempty"`
 	// Deadline is when other writers stop waiting for the owner. It is later than the put's timeout. It is
 	// stored in the value because an etcd lease could expire early under load, while the put is still in

@@ -12,15 +12,15 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// Keyspace is where things lie in etcd, below one prefix:
+// Keyspace defines the layout of the etcd keys below one prefix:
 //
-//	views/<resource>/<workspace>/<name>              the objects (a cache of the repository, but for the private part)
-//	uids/<resource>/<workspace>/<did>/<rkey>         identity: which object a record is
+//	views/<resource>/<workspace>/<name>              the objects (a cache of the repository, except for the private part)
+//	uids/<resource>/<workspace>/<did>/<rkey>         the identity that maps a record to its object
 //	intents/<resource>/<workspace>/<name>            the open intent of an object's record
-//	tombstones/                                      of versions before, for a day: nobody reads them
+//	tombstones/                                      unused; earlier releases wrote keys here that expire after a day
 //	detached/<resource>/<workspace>/<did>/<rkey>     records that were unbound or retained
 //	fences/<workspace>/<did>                         the fence of a repository
-//	horizons/<workspace>/<did>                       its horizon
+//	horizons/<workspace>/<did>                       the watermark of a repository
 //	closing/<workspace>/<name>/<uid>                 AtprotoRepos and collections that are being deleted
 type Keyspace struct{ Prefix string }
 
@@ -29,7 +29,7 @@ func newKeyspace(prefix string) Keyspace { return Keyspace{path.Join("/", prefix
 // Views is the prefix of all objects, to which their storage keys are appended.
 func (k Keyspace) Views() string { return k.Prefix + "/views" }
 
-// View is the key of an object: ref.Key begins with "/<resource>/".
+// View returns the key of an object's view. ref.Key begins with "/<resource>/".
 func (k Keyspace) View(ref Ref) string { return k.Views() + ref.Key }
 
 // Intents is the prefix of all intents.
@@ -43,7 +43,8 @@ func (k Keyspace) UIDs(resource, ws, did string) string {
 	return k.Prefix + "/uids/" + resource + "/" + ws + "/" + did + "/"
 }
 
-// UID is the key of a record's identity: a DID holds no slash, and neither does an rkey.
+// UID returns the key of a record's identity. The key is unambiguous, because neither a DID nor a
+// record key contains a slash.
 func (k Keyspace) UID(resource, ws, did, rkey string) string {
 	return k.UIDs(resource, ws, did) + rkey
 }
@@ -56,23 +57,22 @@ func (k Keyspace) Detached(resource, ws, did, rkey string) string {
 // Fence is the key of a repository's fence.
 func (k Keyspace) Fence(ws, did string) string { return k.Prefix + "/fences/" + ws + "/" + did }
 
-// Watermark is the key of a repository's horizon.
+// Watermark returns the key of a repository's watermark.
 func (k Keyspace) Watermark(ws, did string) string { return k.Prefix + "/horizons/" + ws + "/" + did }
 
-// Closing is the key that an AtprotoRepo or a collection has while it is being deleted.
+// Closing returns the key that marks an AtprotoRepo or a collection as being deleted.
 func (k Keyspace) Closing(ws, name string, uid types.UID) string {
 	return k.Prefix + "/closing/" + ws + "/" + name + "/" + string(uid)
 }
 
-// Ref names an object of one resource: its workspace, its name and the
-// storage key that both make.
+// Ref identifies an object of one resource by its workspace, its name and its storage key.
 type Ref struct {
 	Workspace, Name string
 	Key             string // "/<resource>/<workspace>/<name>"
 }
 
-// ParseRef reads a storage key below resourcePrefix. A key with one segment has
-// no workspace, and so no repository.
+// ParseRef parses a storage key below resourcePrefix. A key with one segment has no workspace, and
+// therefore no repository.
 func ParseRef(resourcePrefix, key string) Ref {
 	rest := strings.TrimPrefix(strings.TrimPrefix(key, resourcePrefix), "/")
 	ws, name, found := strings.Cut(rest, "/")
@@ -82,7 +82,7 @@ func ParseRef(resourcePrefix, key string) Ref {
 	return Ref{Workspace: ws, Name: name, Key: key}
 }
 
-// RefOf an object by its name.
+// RefOf returns the Ref of the named object.
 func RefOf(resourcePrefix, ws, name string) Ref {
 	return Ref{Workspace: ws, Name: name, Key: strings.TrimSuffix(resourcePrefix, "/") + "/" + ws + "/" + name}
 }
@@ -93,10 +93,10 @@ type URI struct {
 	atproto.Key
 }
 
-// URIOf a record by its account and its key.
+// URIOf returns the URI of an account's record.
 func URIOf(did string, key atproto.Key) URI { return URI{did, key} }
 
-// String is the AT URI; "" of the zero one.
+// String returns the AT URI, or "" for the zero value.
 func (u URI) String() string {
 	if u.DID == "" {
 		return ""
@@ -104,7 +104,7 @@ func (u URI) String() string {
 	return "at://" + u.DID + "/" + u.Path()
 }
 
-// ParseURI reads an AT URI of a record; ok is false for anything else.
+// ParseURI parses the AT URI of a record. ok is false for any other string.
 func ParseURI(s string) (u URI, ok bool) {
 	rest, found := strings.CutPrefix(s, "at://")
 	parts := strings.Split(rest, "/")
@@ -114,9 +114,10 @@ func ParseURI(s string) (u URI, ok bool) {
 	return URI{parts[0], atproto.Key{Collection: parts[1], RKey: parts[2]}}, true
 }
 
-// NameOf is the object name under which a record is served that no object has
-// bound: its rkey where that is a DNS-1123 subdomain, else "r-" and the first 12
-// hex digits of its sha256. A created object's rkey is its name, so both agree.
+// NameOf returns the object name for a record that no user has bound. It is the record key if that
+// is a DNS-1123 subdomain, and otherwise "r-" followed by the first 12 hex digits of the key's
+// SHA-256 hash. An object that is created through the API uses its name as the record key, so the
+// two directions agree.
 func NameOf(rkey string) string {
 	if len(validation.IsDNS1123Subdomain(rkey)) == 0 {
 		return rkey

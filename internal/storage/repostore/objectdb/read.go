@@ -9,19 +9,19 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 )
 
-// Snapshot is what one etcd transaction says of an object: its view and its open
-// intent; for an ingest also the fence and the horizon of the repository, the
-// identity of the record. It is always read before the record (I4, I5).
+// Snapshot is the state of an object as read in one etcd transaction: its view and its open intent.
+// For an ingest, it also contains the record's identity, and the repository's fence and watermark.
+// It is always read before the record (I4, I5).
 type Snapshot struct {
 	View
 	Intent   *Intent
 	Identity *Identity
 	Fence    int64
 	Deleted  string // the fence's value: the highest rev at which a view of the repository was deleted
-	// Watermark is the rev below which nothing may come into a view: see watermark.go.
+	// Watermark is the rev below which no record may be ingested. See watermark.go.
 	Watermark         string
-	WatermarkRevision int64 // its mod revision
-	Head              int64 // etcd's revision
+	WatermarkRevision int64 // the watermark's mod revision
+	Head              int64 // etcd's revision at the time of the read
 }
 
 // Read reads the view and the intent of an object.
@@ -33,23 +33,23 @@ func (t *Table) Read(ctx context.Context, ref Ref) (Snapshot, error) {
 	return t.readSnapshot(ctx, ref, resp)
 }
 
-// ReadByRecord reads all that the ingest of a record needs. The object's name is
-// guessed from the rkey; a record that another name has bound takes a second
-// look. named, where not nil, is the object itself: an intent is found there.
+// ReadByRecord reads everything that the ingest of a record needs. It derives the object's name
+// from the record key, and reads again if the record is bound under another name. If named is not
+// nil, it reads that object instead, for example because the caller found an intent there.
 func (t *Table) ReadByRecord(ctx context.Context, ws string, uri URI, named *Ref) (Ref, Snapshot, error) {
 	ref := RefOf(t.ResourcePrefix, ws, NameOf(uri.RKey))
 	if named != nil {
 		ref = *named
 	}
-	sn, err := t.lookForIngest(ctx, ref, uri)
+	sn, err := t.readForIngest(ctx, ref, uri)
 	if err == nil && named == nil && sn.Identity != nil && sn.Identity.Name != ref.Name {
 		ref = RefOf(t.ResourcePrefix, ws, sn.Identity.Name)
-		sn, err = t.lookForIngest(ctx, ref, uri)
+		sn, err = t.readForIngest(ctx, ref, uri)
 	}
 	return ref, sn, err
 }
 
-func (t *Table) lookForIngest(ctx context.Context, ref Ref, uri URI) (Snapshot, error) {
+func (t *Table) readForIngest(ctx context.Context, ref Ref, uri URI) (Snapshot, error) {
 	resp, err := t.Txn(ctx, "look", nil, []clientv3.Op{
 		clientv3.OpGet(t.Keys.View(ref)), clientv3.OpGet(t.Keys.Intent(ref)),
 		clientv3.OpGet(t.Keys.Fence(ref.Workspace, uri.DID)),
@@ -81,7 +81,7 @@ func found(resp *clientv3.TxnResponse, op int) []*mvccpb.KeyValue {
 	return resp.Responses[op].GetResponseRange().Kvs
 }
 
-// readSnapshot decodes what the first two operations of a look found.
+// readSnapshot decodes the view and the intent from the first two responses of a transaction.
 func (t *Table) readSnapshot(ctx context.Context, ref Ref, resp *clientv3.TxnResponse) (sn Snapshot, err error) {
 	sn.Head = resp.Header.Revision
 	if kvs := found(resp, 0); len(kvs) == 1 {
@@ -97,7 +97,7 @@ func (t *Table) readSnapshot(ctx context.Context, ref Ref, resp *clientv3.TxnRes
 	return sn, nil
 }
 
-// ReadCorrupt reads the stamp, if there is one, of a view that can't be decoded.
+// ReadCorrupt reads a view that cannot be decoded. stamped is true if the view's stamp is readable.
 func (t *Table) ReadCorrupt(ctx context.Context, ref Ref) (out Snapshot, stamped bool, err error) {
 	key := t.Keys.View(ref)
 	resp, err := t.Txn(ctx, "look", nil, []clientv3.Op{clientv3.OpGet(key), clientv3.OpGet(t.Keys.Intent(ref))})
@@ -124,7 +124,7 @@ func (t *Table) ReadCorrupt(ctx context.Context, ref Ref) (out Snapshot, stamped
 	return out, stamped, nil
 }
 
-// GuardFor is the guard of an ingest that was decided on sn (I2, I7).
+// GuardFor returns the guard for an ingest that is based on sn (I2, I7).
 func (sn Snapshot) GuardFor(uri URI) Guard {
 	return Guard{DID: uri.DID, Watermark: sn.WatermarkRevision, identity: sn.Identity}
 }

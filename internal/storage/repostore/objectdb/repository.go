@@ -11,9 +11,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// What there is here of a whole repository: ws is the workspace, did its account.
+// This file contains queries about a whole repository. In each, ws is the workspace and did is the
+// repository's account.
 
-// Identities of its records, by rkey.
+// Identities returns the identities of a repository's records, by record key.
 func (t *Table) Identities(ctx context.Context, ws, did string) (map[string]*Identity, error) {
 	ids := map[string]*Identity{}
 	prefix := t.Keys.UIDs(t.Resource.Resource, ws, did)
@@ -24,7 +25,8 @@ func (t *Table) Identities(ctx context.Context, ws, did string) (map[string]*Ide
 	return ids, err
 }
 
-// CountObjects is how many of its records have an object, and etcd's revision then.
+// CountObjects returns the number of a repository's records that have an object, and the etcd
+// revision of the count.
 func (t *Table) CountObjects(ctx context.Context, ws, did string) (n int, at int64, err error) {
 	resp, err := t.Etcd.Get(ctx, t.Keys.UIDs(t.Resource.Resource, ws, did), clientv3.WithPrefix(), clientv3.WithCountOnly())
 	if err != nil {
@@ -33,14 +35,14 @@ func (t *Table) CountObjects(ctx context.Context, ws, did string) (n int, at int
 	return int(resp.Count), resp.Header.Revision, nil
 }
 
-// NoneSince is the compare that no further record of it has got an object since etcd's
-// revision.
+// NoneSince returns the condition that none of a repository's records has got an object after the
+// given etcd revision.
 func (t *Table) NoneSince(ws, did string, revision int64) clientv3.Cmp {
 	ids := t.Keys.UIDs(t.Resource.Resource, ws, did)
 	return clientv3.Compare(clientv3.CreateRevision(ids), "<", revision+1).WithRange(clientv3.GetPrefixRangeEnd(ids))
 }
 
-// DetachedOf adds its detached records.
+// DetachedOf adds a repository's detached records to into.
 func (t *Table) DetachedOf(ctx context.Context, ws, did string, into map[atproto.Key]bool) error {
 	prefix := t.Keys.Detached(t.Resource.Resource, ws, did, "")
 	return t.Each(ctx, prefix, func(key string, _ []byte, _ int64) error {
@@ -49,10 +51,10 @@ func (t *Table) DetachedOf(ctx context.Context, ws, did string, into map[atproto
 	})
 }
 
-// ForgetIdentities drops, at the first comparison, the identities that neither a
-// record nor a view has any more: the record was deleted while the views were
-// lost. One that comes again is a new object. before is etcd's revision before
-// the records were read: an identity of later belongs to a record of later.
+// ForgetIdentities deletes the identities that have neither a record in held nor a view. The first
+// resync calls it, because records may have been deleted while the views were lost. If such a
+// record is recreated, it becomes a new object. before is etcd's revision from before the records
+// were read. Newer identities are kept, because their records may be newer than held.
 func (t *Table) ForgetIdentities(ctx context.Context, ws, did string, held map[atproto.Key]atproto.Record, before int64) error {
 	prefix := t.Keys.UIDs(t.Resource.Resource, ws, did)
 	return t.Each(ctx, prefix, func(key string, value []byte, modRevision int64) error {
@@ -71,14 +73,14 @@ func (t *Table) ForgetIdentities(ctx context.Context, ws, did string, held map[a
 	})
 }
 
-// ShownViews adds the CIDs of its records that views show; "": one that is gone.
-// Records that could not be decoded are also added to invalid.
+// ShownViews adds the CID that each of a repository's views reflects to into. The CID is empty if
+// the record was deleted. Records that could not be decoded are also added to invalid.
 func (t *Table) ShownViews(ctx context.Context, ws, did string, into map[atproto.Key]string, invalid map[atproto.Key]bool) error {
 	prefix := t.Keys.Views() + RefOf(t.ResourcePrefix, ws, "").Key
 	return t.Each(ctx, prefix, func(_ string, value []byte, _ int64) error {
 		st, _, err := OpenStamp(value)
 		if err != nil {
-			return nil //nolint:nilerr // a damaged view hides no other; reading it says what is wrong
+			return nil //nolint:nilerr // skip a corrupt view; a read of that object reports the error
 		}
 		if uri, ok := ParseURI(st.URI); ok && uri.DID == did {
 			into[uri.Key] = st.CID
@@ -90,11 +92,12 @@ func (t *Table) ShownViews(ctx context.Context, ws, did string, into map[atproto
 	})
 }
 
-// stampsAtOnce is how many views a transaction reads; etcd takes 128.
+// stampsAtOnce is the number of views that one transaction reads. etcd allows 128 operations per
+// transaction.
 const stampsAtOnce = 100
 
-// Stamps of a workspace's objects, in the order of their names: the zero one where there
-// is no view, or a damaged one.
+// Stamps returns the stamps of the named objects, in the same order. The stamp of a missing or
+// corrupt view is the zero value.
 func (t *Table) Stamps(ctx context.Context, ws string, names []string) ([]Stamp, error) {
 	out := make([]Stamp, 0, len(names))
 	for some := range slices.Chunk(names, stampsAtOnce) {

@@ -25,13 +25,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/tracing"
 )
 
-// Table is the objects of one kind.
+// Table stores the objects of one kind.
 type Table struct {
 	*DB
-	// Resource of the kind, and the prefix of its objects' storage keys.
+	// Resource is the kind's resource, and ResourcePrefix is the prefix of its storage keys.
 	Resource       schema.GroupResource
 	ResourcePrefix string
-	// collection is the NSID of its records.
+	// collection is the NSID of the kind's records.
 	collection string
 	// newObject returns an empty object.
 	newObject func() runtime.Object
@@ -42,21 +42,21 @@ type Table struct {
 	decoder     etcd3.Decoder
 }
 
-// TableConfig is what a table needs beside its database.
+// TableConfig configures a Table.
 type TableConfig struct {
-	// Resource of the kind, and the prefix of its objects' storage keys.
+	// Resource is the kind's resource, and ResourcePrefix is the prefix of its storage keys.
 	Resource       schema.GroupResource
 	ResourcePrefix string
-	// Collection is the NSID of its records.
+	// Collection is the NSID of the kind's records.
 	Collection string
 	// New returns an empty object.
 	New func() runtime.Object
-	// Codec and Transformer as the stock store has them.
+	// Codec and Transformer must be the same as in the upstream store.
 	Codec       runtime.Codec
 	Transformer value.Transformer
 }
 
-// Table of a kind.
+// Table returns the table for one kind.
 func (d *DB) Table(c TableConfig) *Table {
 	t := &Table{
 		DB: d, Resource: c.Resource, ResourcePrefix: c.ResourcePrefix, collection: c.Collection, newObject: c.New,
@@ -75,13 +75,13 @@ func UnsafeDeletion() bool {
 	return utilfeature.DefaultFeatureGate.Enabled(features.AllowUnsafeMalformedObjectDeletion)
 }
 
-// ObjectSpan is span for a step that is about one object.
+// ObjectSpan starts a span for a step that concerns one object.
 func (t *Table) ObjectSpan(ctx context.Context, step string, ref Ref) (context.Context, tracing.Span) {
 	return t.Span(ctx, step, WorkspaceAttribute.String(ref.Workspace),
 		attribute.String("infra.resource", t.Resource.Resource), attribute.String("infra.name", ref.Name))
 }
 
-// Txn is the one road by which objects are written to etcd.
+// Txn runs an etcd transaction, with metrics and tracing. Every write of an object uses it.
 func (t *Table) Txn(ctx context.Context, verb string, cmps []clientv3.Cmp, then []clientv3.Op) (*clientv3.TxnResponse, error) {
 	start := time.Now()
 	ctx, span := t.Span(ctx, "txn", attribute.String("etcd.operation", verb))
@@ -99,7 +99,7 @@ func (t *Table) Txn(ctx context.Context, verb string, cmps []clientv3.Cmp, then 
 	}
 }
 
-// Encode makes of an object what is stored, less encryption and stamp.
+// Encode returns an object's stored form, before encryption and without the stamp.
 func (t *Table) Encode(obj runtime.Object) ([]byte, error) {
 	c := obj.DeepCopyObject()
 	if err := t.Versioner.PrepareObjectForStorage(c); err != nil {
@@ -112,7 +112,7 @@ func (t *Table) Encode(obj runtime.Object) ([]byte, error) {
 	return data, nil
 }
 
-// seal makes the stored value of an encoded object.
+// seal encrypts an encoded object and prepends its stamp, which yields the etcd value.
 func (t *Table) seal(ctx context.Context, ref Ref, data []byte, st Stamp) (string, error) {
 	object, err := t.Transformer.TransformToStorage(ctx, data, authenticatedKey(t.Keys.View(ref)))
 	if err != nil {
@@ -122,7 +122,7 @@ func (t *Table) seal(ctx context.Context, ref Ref, data []byte, st Stamp) (strin
 	return string(value), err
 }
 
-// DecodeInto decodes that, as of etcd's revision.
+// DecodeInto decodes the result of Encode into out, and sets the resourceVersion to revision.
 func (t *Table) DecodeInto(data []byte, revision int64, out runtime.Object) error {
 	return t.decoder.Decode(data, out, revision)
 }
@@ -138,7 +138,7 @@ func (t *Table) MoveInto(v View, out runtime.Object) error {
 	return nil
 }
 
-// decodeView reads a stored value.
+// decodeView decodes a view from its etcd value.
 func (t *Table) decodeView(ctx context.Context, ref Ref, value []byte, revision int64) (View, error) {
 	st, object, err := OpenStamp(value)
 	if err != nil {
@@ -155,7 +155,7 @@ func (t *Table) decodeView(ctx context.Context, ref Ref, value []byte, revision 
 	return View{Obj: obj, Data: data, Stamp: st, Revision: revision, Stale: stale}, nil
 }
 
-// corrupt marks an error of a stored value as the transformer marks its own.
+// corrupt marks err as a corrupt-object error, in the same way as the upstream transformer does.
 func corrupt(ctx context.Context, err error) error {
 	if UnsafeDeletion() {
 		_, _, err = etcd3.WithCorruptObjErrorHandlingTransformer(unreadable{err: err}).TransformFromStorage(ctx, nil, nil)
@@ -163,7 +163,7 @@ func corrupt(ctx context.Context, err error) error {
 	return err
 }
 
-// unreadable is a transformer that can't read.
+// unreadable is a transformer whose reads always fail with err.
 type unreadable struct {
 	value.Transformer
 	err error

@@ -45,7 +45,7 @@ func (k authenticatedKey) AuthenticatedData() []byte { return []byte(k) }
 // Stamp is a view's metadata about its record. It precedes the object in the etcd value, so it works for
 // any type and is written atomically with the object.
 type Stamp struct {
-	// URI of the record; "" for an object that has none.
+	// URI is the record's AT URI. It is empty if the object has no record.
 	URI string `json:"uri,omitempty"`
 	// CID is the record version that the view reflects. If it is empty and URI is set, the record was deleted
 	// and the view remains for its finalizers. Rev still satisfies I6.

@@ -70,7 +70,7 @@ func (d *DB) LastDeletion(ctx context.Context, ws, did string) (string, error) {
 // Creation returns the conditions under which an ingest may create an object from a record read at rev: no
 // view of the record was deleted since. A deletion at or before rev concerned another record, or preceded
 // this record's recreation. The fence value does not cover deletions that keep the record. A retained
-// record is marked as detached; for view-only deletions, see viewAlone in package repostore.
+// record is marked as detached; for view-only deletions, see deletesOnlyView in package repostore.
 func (t *Table) Creation(ws string, uri URI, sn Snapshot, rev string) []clientv3.Cmp {
 	key := t.Keys.Fence(ws, uri.DID)
 	fence := at(key, sn.Fence)
