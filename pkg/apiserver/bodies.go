@@ -17,8 +17,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/deployment"
 )
 
-// readBodies looks at the bodies of writes before they are decoded: at what decoders drop and
-// the registry of deployments has to know, and at their quantities.
+// readBodies inspects the body of a write before it is decoded. It checks the quantities in the
+// body, and passes the raw body to the deployment registry, which needs details that decoding
+// drops.
 func readBodies(next http.Handler, maxBytes int64, codecs runtime.NegotiatedSerializer) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		info, ok := request.RequestInfoFrom(r.Context())
@@ -29,7 +30,7 @@ func readBodies(next http.Handler, maxBytes int64, codecs runtime.NegotiatedSeri
 		}
 		apply := patch && strings.HasPrefix(r.Header.Get("Content-Type"), string(types.ApplyYAMLPatchType))
 		body, err := io.ReadAll(io.LimitReader(r.Body, maxBytes+1))
-		rest := io.Reader(r.Body) // of one that is too large, which others refuse
+		rest := io.Reader(r.Body) // The unread part of an oversized body, which a later handler rejects.
 		if err != nil {
 			rest = failedBody{err}
 		}
@@ -52,7 +53,7 @@ func readBodies(next http.Handler, maxBytes int64, codecs runtime.NegotiatedSeri
 	})
 }
 
-// failedBody is a body that could not be read to its end.
+// failedBody is a reader that returns the error from reading the original body.
 type failedBody struct{ err error }
 
 func (f failedBody) Read([]byte) (int, error) { return 0, f.err }

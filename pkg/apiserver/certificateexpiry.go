@@ -7,9 +7,9 @@ import (
 	"k8s.io/client-go/util/cert"
 )
 
-// certificateEnd tells when the serving certificate that is in use now ends; zero
-// where there is none that can be read.
-func certificateEnd(p dynamiccertificates.CertKeyContentProvider) func() time.Time {
+// certificateExpiry returns a function that reports when the current serving certificate expires.
+// That function returns the zero time if no certificate can be read.
+func certificateExpiry(p dynamiccertificates.CertKeyContentProvider) func() time.Time {
 	return func() time.Time {
 		if p == nil {
 			return time.Time{}

@@ -14,14 +14,13 @@ import (
 	"syscall"
 )
 
-// The checks of flags against the machine: what would fail, or not work, later is
-// told before anything starts, by the flag, its value and what to do.
+// This file checks flags against the local machine, so that problems are reported before anything
+// starts. Each error names the flag, its value and a remedy.
 
-// flagValue is a flag and what it was set to.
+// flagValue is the name and value of a flag.
 type flagValue struct{ flag, value string }
 
-// check tells what is wrong with the generic options that their own validation
-// doesn't look at.
+// check finds errors in the generic options that the upstream validation does not detect.
 func (o *Options) check() []error {
 	r := o.Recommended
 	var errs []error
@@ -39,13 +38,13 @@ func (o *Options) check() []error {
 	if s := r.SecureServing; s != nil {
 		cert, key := s.ServerCert.CertKey.CertFile, s.ServerCert.CertKey.KeyFile
 		files = append(files, flagValue{"--tls-cert-file", cert}, flagValue{"--tls-private-key-file", key})
-		errs = append(errs, together(flagValue{"--tls-cert-file", cert}, flagValue{"--tls-private-key-file", key})...)
+		errs = append(errs, checkBothOrNeither(flagValue{"--tls-cert-file", cert}, flagValue{"--tls-private-key-file", key})...)
 	}
 	if e := r.Etcd; e != nil {
 		c := e.StorageConfig.Transport
 		files = append(files, flagValue{"--etcd-cafile", c.TrustedCAFile}, flagValue{"--etcd-certfile", c.CertFile},
 			flagValue{"--etcd-keyfile", c.KeyFile}, flagValue{"--encryption-provider-config", e.EncryptionProviderConfigFilepath})
-		errs = append(errs, together(flagValue{"--etcd-certfile", c.CertFile}, flagValue{"--etcd-keyfile", c.KeyFile})...)
+		errs = append(errs, checkBothOrNeither(flagValue{"--etcd-certfile", c.CertFile}, flagValue{"--etcd-keyfile", c.KeyFile})...)
 		errs = append(errs, checkEtcdServers(c.ServerList)...)
 		errs = append(errs, checkPrefix("--etcd-prefix", e.StorageConfig.Prefix)...)
 	}
@@ -56,20 +55,19 @@ func (o *Options) check() []error {
 	return append(errs, o.checkHostCluster()...)
 }
 
-// checkHostCluster wants a host cluster where authentication or authorization ask
-// one.
+// checkHostCluster requires a host cluster if authentication or authorization is delegated to one.
 func (o *Options) checkHostCluster() []error {
 	r := o.Recommended
-	asks := r.Authentication != nil && r.Authentication.RemoteKubeConfigFile == "" && !r.Authentication.RemoteKubeConfigFileOptional ||
+	delegates := r.Authentication != nil && r.Authentication.RemoteKubeConfigFile == "" && !r.Authentication.RemoteKubeConfigFileOptional ||
 		r.Authorization != nil && r.Authorization.RemoteKubeConfigFile == "" && !r.Authorization.RemoteKubeConfigFileOptional
-	if !asks || os.Getenv("KUBERNETES_SERVICE_HOST") != "" {
+	if !delegates || os.Getenv("KUBERNETES_SERVICE_HOST") != "" {
 		return nil
 	}
 	return []error{errors.New("--kubeconfig is empty, and the server is not running in a pod: specify the kubeconfig of the " +
 		"host cluster, which authenticates and authorizes requests (or run everything locally with the dev command)")}
 }
 
-// checkPort tells that the port that serve is to listen on can't be had.
+// checkPort returns an error if the server cannot listen on its secure port.
 func (o *Options) checkPort() error {
 	s := o.Recommended.SecureServing
 	if s == nil || s.Listener != nil || s.BindPort <= 0 || s.PermitPortSharing || s.PermitAddressSharing {
@@ -92,25 +90,25 @@ func (o *Options) checkPort() error {
 	}
 }
 
-// checkFiles wants every file that is named to be one that can be read. A file that
-// several flags name is told once.
+// checkFiles checks that every named file is readable. If several flags name the same file, it is
+// reported once.
 func checkFiles(files []flagValue) []error {
 	var errs []error
-	told := map[string]bool{}
+	reported := map[string]bool{}
 	for _, f := range files {
-		if f.value == "" || told[f.value] {
+		if f.value == "" || reported[f.value] {
 			continue
 		}
-		if err := readable(f.value); err != nil {
-			told[f.value] = true
+		if err := checkReadable(f.value); err != nil {
+			reported[f.value] = true
 			errs = append(errs, fmt.Errorf("%s %q: %w: specify a readable file", f.flag, f.value, err))
 		}
 	}
 	return errs
 }
 
-// readable tells why a file can't be read, without its name.
-func readable(path string) error {
+// checkReadable returns the reason why a file cannot be read. The error omits the file name.
+func checkReadable(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return cause(err)
@@ -124,7 +122,7 @@ func readable(path string) error {
 	return nil
 }
 
-// cause is an error without the name of the file.
+// cause removes the file name from a path error.
 func cause(err error) error {
 	var failed *fs.PathError
 	if errors.As(err, &failed) {
@@ -133,8 +131,8 @@ func cause(err error) error {
 	return err
 }
 
-// together wants both flags or none.
-func together(a, b flagValue) []error {
+// checkBothOrNeither returns an error if only one of two flags is set.
+func checkBothOrNeither(a, b flagValue) []error {
 	if (a.value == "") == (b.value == "") {
 		return nil
 	}
@@ -154,7 +152,7 @@ func checkEtcdServers(servers []string) []error {
 	return errs
 }
 
-// checkPrefix wants a prefix of etcd keys that no other's is a part of.
+// checkPrefix checks that an etcd key prefix is a path with a leading slash and no trailing slash.
 func checkPrefix(flag, prefix string) []error {
 	if strings.HasPrefix(prefix, "/") && len(prefix) > 1 && !strings.HasSuffix(prefix, "/") {
 		return nil
@@ -162,7 +160,7 @@ func checkPrefix(flag, prefix string) []error {
 	return []error{fmt.Errorf("%s %q: must be a path that begins with '/' and does not end with '/': use a value such as %s", flag, prefix, EtcdPrefix)}
 }
 
-// checkURL wants a base URL, where there is one, with one of the schemes.
+// checkURL checks that a flag is either empty or a base URL with one of the given schemes.
 func checkURL(f flagValue, schemes ...string) []error {
 	if f.value == "" {
 		return nil
@@ -178,7 +176,7 @@ func checkURL(f flagValue, schemes ...string) []error {
 	return nil
 }
 
-// withoutPassword is a value that is no URL in a form that can be told.
+// withoutPassword removes everything before the last "@", so that a malformed URL is safe to print.
 func withoutPassword(value string) string {
 	if at := strings.LastIndex(value, "@"); at >= 0 {
 		return "…" + value[at:]

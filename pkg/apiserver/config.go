@@ -23,26 +23,26 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Config of the server: the generic part and ours.
+// Config combines the generic API server configuration with the settings of this server.
 type Config struct {
 	GenericConfig *genericapiserver.RecommendedConfig
 	ExtraConfig   ExtraConfig
 }
 
-// ExtraConfig is what this server has beyond a generic one.
+// ExtraConfig contains the settings that are specific to this server.
 type ExtraConfig struct {
-	// Storage of the objects.
+	// Storage persists the objects.
 	Storage Storage
-	// Workspaces opens the door /clusters/<workspace>/… to users who have the verb
-	// access on it.
+	// Workspaces serves /clusters/<workspace>/… to users who have the verb "access" on that path.
 	Workspaces bool
-	// HasJetstream tells whether AtprotoRepos of the event source Jetstream may
-	// leave its address out.
+	// HasJetstream is true if the server has a default Jetstream URL. AtprotoRepos with the event
+	// source Jetstream may then omit the address.
 	HasJetstream bool
-	// ComputeContracts serves the kind ComputeContract. Off: it is served elsewhere.
+	// ComputeContracts enables the ComputeContract kind. If it is false, the kind is served
+	// elsewhere.
 	ComputeContracts bool
 
-	kcp     *filters.Shards // nil: shut
+	kcp     *filters.Shards // nil if kcp shards have no access
 	execute filters.ExecutePolicy
 	limits  *filters.Limits
 }
@@ -52,33 +52,33 @@ type completedConfig struct {
 	extra   *ExtraConfig
 }
 
-// CompletedConfig can be made by Config.Complete alone.
+// CompletedConfig is a Config with its defaults filled in. Only Config.Complete can create one.
 type CompletedConfig struct{ *completedConfig }
 
-// Server is the API server, installed and not yet run.
+// Server is an API server with its API groups installed. Call Run to start it.
 type Server struct {
 	GenericAPIServer *genericapiserver.GenericAPIServer
 	storage          Storage
-	database         *database // nil: etcd has its place
+	database         *database // nil if the store is etcd
 }
 
-// Run serves until ctx ends, or until the database can't be used any more, then drains, ends
-// the storage and returns.
+// Run serves until ctx is canceled or the database becomes unusable. It then drains requests,
+// closes the storage and returns.
 func (s *Server) Run(ctx context.Context) error {
-	ctx, end := s.database.ending(ctx)
+	ctx, end := s.database.cancelOnFailure(ctx)
 	defer end()
 	if serving := s.GenericAPIServer.SecureServingInfo; serving != nil {
-		defer metrics.AddCertificate(certificateEnd(serving.Cert))()
+		defer metrics.AddCertificate(certificateExpiry(serving.Cert))()
 	}
 	err := s.GenericAPIServer.PrepareRun().RunWithContext(ctx)
-	err = errors.Join(err, s.storage.Close(), s.database.refusal())
+	err = errors.Join(err, s.storage.Close(), s.database.failure())
 	s.database.close()
 	return err
 }
 
-// awaitEnd waits for the end of the storage's own work, if that began: it never does
-// where the server could not listen.
-func awaitEnd(begun, done <-chan struct{}) {
+// waitIfStarted waits for the storage's background work to finish, if that work has started. It
+// never starts if the server fails to listen.
+func waitIfStarted(begun, done <-chan struct{}) {
 	select {
 	case <-begun:
 		<-done
@@ -86,13 +86,13 @@ func awaitEnd(begun, done <-chan struct{}) {
 	}
 }
 
-// Complete fills in what wasn't set. It changes the receiver.
+// Complete fills in unset fields. It modifies the receiver.
 func (c *Config) Complete() CompletedConfig {
 	storage := c.ExtraConfig.Storage
 	c.GenericConfig.RESTOptionsGetter = optionsGetter{c.GenericConfig.RESTOptionsGetter, storage}
 	c.GenericConfig.AddHealthChecks(checker{"ingest", storage.Healthz})
 	c.GenericConfig.AddReadyzChecks(checker{"repositories", storage.Ready})
-	// A restart doesn't bring etcd back.
+	// Remove the etcd liveness check, because restarting the server does not fix an etcd outage.
 	c.GenericConfig.LivezChecks = slices.DeleteFunc(c.GenericConfig.LivezChecks, func(h healthz.HealthChecker) bool { return h.Name() == "etcd" })
 
 	c.GenericConfig.Authorization.Authorizer = filters.Authorizer{Authorizer: c.GenericConfig.Authorization.Authorizer, Open: c.ExtraConfig.Workspaces}
@@ -102,8 +102,8 @@ func (c *Config) Complete() CompletedConfig {
 		return filters.New(c.ExtraConfig.limits.Handler(build(bufferWarnings(readBodies(h, cfg.MaxRequestBodyBytes, cfg.Serializer)), cfg), cfg.RequestInfoResolver, cfg.Serializer), cfg.Serializer, c.ExtraConfig.kcp)
 	}
 	generic := c.GenericConfig.Complete()
-	// Around all of them, the server's own too, which completing has added: nobody behind
-	// the door logs a refusal once more.
+	// Wrap all authenticators, including the loopback authenticator that Complete has just added,
+	// so that the inner handlers do not log a rejected request a second time.
 	if inner := generic.Authentication.Authenticator; inner != nil {
 		generic.Authentication.Authenticator = filters.Authenticator{Request: inner}
 	}
@@ -122,9 +122,9 @@ func (c completedConfig) New() (*Server, error) {
 		return nil, fmt.Errorf("API server: %w", err)
 	}
 	begun, done := make(chan struct{}), make(chan struct{})
-	// Before the resources' own, which comes with them: what the storage still does
-	// at the end, as a put, needs the resources.
-	s.RegisterDestroyFunc(func() { awaitEnd(begun, done) })
+	// Register this function before InstallAPIGroups registers the resources' destroy functions.
+	// The storage's final work, such as a put, still needs the resources.
+	s.RegisterDestroyFunc(func() { waitIfStarted(begun, done) })
 	hosted, count, err := c.hostingResources()
 	if err != nil {
 		return nil, fmt.Errorf("API server: %w", err)
@@ -164,7 +164,7 @@ func (c completedConfig) finalizerRemover(loopback *restclient.Config, resources
 	return r
 }
 
-// apiGroup of the one version that each of ours has.
+// apiGroup describes an API group that has a single version.
 func apiGroup(gv schema.GroupVersion, resources map[string]rest.Storage) *genericapiserver.APIGroupInfo {
 	group := genericapiserver.NewDefaultAPIGroupInfo(gv.Group, Scheme, parameterCodec, Codecs)
 	group.NegotiatedSerializer = textCodecs{Codecs}
@@ -172,12 +172,12 @@ func apiGroup(gv schema.GroupVersion, resources map[string]rest.Storage) *generi
 	return &group
 }
 
-// runStorage is the storage's own work, from the server's start to its end.
+// runStorage runs the storage's background work until ctx is canceled.
 func (c completedConfig) runStorage(ctx context.Context, loopback *restclient.Config) {
 	err := c.extra.Storage.Run(ctx, loopback)
 	if err != nil && ctx.Err() == nil {
-		// Without it nothing is brought up any more: livez says so and the process
-		// is replaced.
+		// Objects are no longer synchronized with their records. The liveness check reports the
+		// failure, so the process is restarted.
 		klog.FromContext(ctx).Error(err, "The storage stopped")
 	}
 }

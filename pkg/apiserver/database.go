@@ -19,22 +19,24 @@ import (
 )
 
 const (
-	// pipe is how many bytes wait between the stock storage and the store.
-	pipe = 1 << 20
-	// usageTimeout is for a scrape, which has ten seconds as a rule.
+	// pipeBufferBytes is the buffer size of the in-memory connection between the upstream etcd
+	// client and pgetcd.
+	pipeBufferBytes = 1 << 20
+	// usageTimeout limits the usage query of a metrics scrape. A scrape typically times out after
+	// ten seconds.
 	usageTimeout = time.Second
 )
 
-// database is the store in PostgreSQL, and etcd's API on it for this process alone: nobody else
-// has a way to it.
+// database is the PostgreSQL store. It serves the etcd API on an in-memory listener, which only
+// this process can reach.
 type database struct {
 	*pgetcd.Server
-	listener *bufconn.Listener
-	stop     func()
-	uncount  func()
+	listener      *bufconn.Listener
+	stop          func()
+	removeMetrics func()
 }
 
-// openDatabase where --database names one and it isn't open.
+// openDatabase opens the database if --database is set and the database is not open yet.
 func (o *Options) openDatabase(ctx context.Context) error {
 	if o.Database == "" || o.database != nil {
 		return nil
@@ -43,12 +45,13 @@ func (o *Options) openDatabase(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d := &database{Server: s, listener: bufconn.Listen(pipe)}
+	d := &database{Server: s, listener: bufconn.Listen(pipeBufferBytes)}
 	d.stop = s.Serve(d.listener)
-	d.uncount = metrics.AddDatabase(d.usage)
+	d.removeMetrics = metrics.AddDatabase(d.usage)
 	o.database = d
 	t := &o.Recommended.Etcd.StorageConfig.Transport
-	// A name for each: what the stock storage shares, it shares by the names of servers.
+	// Each database gets a unique server name, because the upstream storage shares resources
+	// between configs with the same server list.
 	t.ServerList = []string{fmt.Sprintf("http://%s.database", s.Name())}
 	t.EgressLookup = func(egressselector.NetworkContext) (utilnet.DialFunc, error) {
 		return func(ctx context.Context, _, _ string) (net.Conn, error) { return d.listener.DialContext(ctx) }, nil
@@ -57,18 +60,18 @@ func (o *Options) openDatabase(ctx context.Context) error {
 	return nil
 }
 
-// usage is what a scrape is told.
+// usage returns the database's usage for a metrics scrape.
 func (d *database) usage() metrics.Database {
 	ctx, cancel := context.WithTimeout(context.Background(), usageTimeout)
 	defer cancel()
 	u, err := d.Usage(ctx)
 	if err != nil {
-		return metrics.Database{} // it is away, which other metrics tell
+		return metrics.Database{} // Other metrics report that the database is unavailable.
 	}
 	return metrics.Database(u)
 }
 
-// closeDatabase, after all clients are closed.
+// closeDatabase closes the database. Call it after all clients are closed.
 func (o *Options) closeDatabase() {
 	if o.database != nil {
 		o.database.close()
@@ -76,8 +79,8 @@ func (o *Options) closeDatabase() {
 	}
 }
 
-// ending returns a context that ends with the database's use.
-func (d *database) ending(ctx context.Context) (context.Context, context.CancelFunc) {
+// cancelOnFailure returns a context that is canceled when the database becomes unusable.
+func (d *database) cancelOnFailure(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, end := context.WithCancel(ctx)
 	if d != nil {
 		go func() {
@@ -91,8 +94,9 @@ func (d *database) ending(ctx context.Context) (context.Context, context.CancelF
 	return ctx, end
 }
 
-// refusal is why the database can't be used; nil: it can, or there is none.
-func (d *database) refusal() error {
+// failure returns the reason why the database is unusable. It returns nil if the database is usable
+// or not configured.
+func (d *database) failure() error {
 	if d == nil {
 		return nil
 	}
@@ -101,14 +105,14 @@ func (d *database) refusal() error {
 
 func (d *database) close() {
 	if d != nil {
-		d.uncount()
+		d.removeMetrics()
 		d.stop()
 		d.Close()
 	}
 }
 
-// needsOfDatabase returns nil once the database can be used.
-func (o *Options) needsOfDatabase(ctx context.Context) error {
+// probeDatabase returns nil if the database is usable.
+func (o *Options) probeDatabase(ctx context.Context) error {
 	err := o.openDatabase(ctx)
 	if err == nil && o.database.UnusableReason() != nil {
 		err = o.database.UnusableReason()
@@ -128,7 +132,8 @@ func (o *Options) needsOfDatabase(ctx context.Context) error {
 	return startup.PublicError("the database can't be reached").WithCause(err)
 }
 
-// checkDatabase wants an address, and nothing that contradicts it.
+// checkDatabase checks that a store is configured, and that --database is valid and is not combined
+// with etcd flags.
 func (o *Options) checkDatabase() []error {
 	e := o.Recommended.Etcd
 	if o.Database == "" {
@@ -156,8 +161,8 @@ func (o *Options) checkDatabase() []error {
 	return errs
 }
 
-// findings of a look at the database.
-func (o *Options) findings(ctx context.Context) []preflight.Finding {
+// databaseFindings runs the preflight check of the database.
+func (o *Options) databaseFindings(ctx context.Context) []preflight.Finding {
 	if o.Database == "" {
 		return nil
 	}

@@ -19,8 +19,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/server/startup"
 )
 
-// hostCluster is how to reach the cluster that the server belongs to; nil where it
-// belongs to none.
+// hostCluster returns the client config for the cluster that the server extends, or nil if there is
+// no host cluster.
 func (o *Options) hostCluster() (*restclient.Config, error) {
 	r := o.Recommended
 	if r.CoreAPI == nil {
@@ -45,9 +45,9 @@ func (o *Options) hostCluster() (*restclient.Config, error) {
 	return c, nil
 }
 
-// preflight is what has to be looked at in the host cluster, as these options need
-// it. What is done by another kubeconfig is left out: it has rights of its own, maybe
-// in another cluster.
+// preflight returns the checks that these options require in the host cluster. It omits features
+// that use a separate kubeconfig, because that kubeconfig has its own permissions and may point to
+// another cluster.
 func (o *Options) preflight(host *restclient.Config) preflight.Config {
 	r := o.Recommended
 	core := func(file string) bool { return r.CoreAPI != nil && file == r.CoreAPI.CoreAPIKubeconfigPath }
@@ -67,8 +67,8 @@ func (o *Options) preflight(host *restclient.Config) preflight.Config {
 	}
 }
 
-// Preflight looks whether the host cluster has what the server needs. user, where
-// not "", is whose rights are looked at, with the groups.
+// Preflight checks that the host cluster meets the server's prerequisites. If user is not empty,
+// Preflight checks the permissions of that user and groups.
 func (o *Options) Preflight(ctx context.Context, user string, groups []string) (*preflight.Report, error) {
 	o.Complete()
 	host, err := o.hostCluster()
@@ -82,14 +82,14 @@ func (o *Options) Preflight(ctx context.Context, user string, groups []string) (
 	c.As = restclient.ImpersonationConfig{UserName: user, Groups: groups}
 	report, err := preflight.Run(ctx, c)
 	if err == nil {
-		report.Findings = append(report.Findings, o.findings(ctx)...)
+		report.Findings = append(report.Findings, o.databaseFindings(ctx)...)
 	}
 	return report, err
 }
 
-// needsOfHost returns nil once the host cluster is there and has all that the
-// server needs. It then leaves out what the host can't do.
-func (o *Options) needsOfHost(ctx context.Context, host *restclient.Config) error {
+// probeHostCluster returns nil if the host cluster is reachable and meets all prerequisites. In
+// that case it also disables the features that the host cluster does not support.
+func (o *Options) probeHostCluster(ctx context.Context, host *restclient.Config) error {
 	report, err := preflight.Run(ctx, o.preflight(host))
 	switch {
 	case preflight.Unauthorized(err):
@@ -105,15 +105,15 @@ func (o *Options) needsOfHost(ctx context.Context, host *restclient.Config) erro
 	if len(errs) > 0 {
 		return errors.Join(errs...)
 	}
-	o.fit(ctx, report.Host)
+	o.disableUnsupported(ctx, report.Host)
 	if a := o.Recommended.Authentication; a != nil && a.ClientCert.ClientCA == "" && a.RequestHeader.ClientCAFile == "" {
 		o.authorities = report.Authorities
 	}
 	return nil
 }
 
-// warn logs what the last look didn't warn of: while the server waits, it looks
-// again and again.
+// warn logs the warnings that the previous check did not report. The check repeats while the server
+// waits to start.
 func (o *Options) warn(ctx context.Context, warnings []preflight.Finding) {
 	for _, f := range warnings {
 		if !slices.Contains(o.warned, f) {
@@ -123,22 +123,22 @@ func (o *Options) warn(ctx context.Context, warnings []preflight.Finding) {
 	o.warned = warnings
 }
 
-// authoritiesTerm is how long the authorities that were seen before the start are
-// waited for: they may have been replaced since.
-const authoritiesTerm = 30 * time.Second
+// clientCATimeout limits the wait for the client CAs that were seen before startup, because they
+// may have been replaced since then.
+const clientCATimeout = 30 * time.Second
 
-// knowsAuthorities returns a check that fails until the server has read from the
-// cluster whom to believe: before, it would take everybody for a stranger.
-func knowsAuthorities(ca dynamiccertificates.CAContentProvider, pem []string) func() error {
+// clientCAsLoaded returns a readiness check that fails until the server has loaded the cluster's
+// client CAs. Without them, the server cannot authenticate any client certificate.
+func clientCAsLoaded(ca dynamiccertificates.CAContentProvider, pem []string) func() error {
 	var known atomic.Bool
 	began := time.Now()
 	return func() error {
-		if known.Load() || ca == nil || time.Since(began) > authoritiesTerm {
+		if known.Load() || ca == nil || time.Since(began) > clientCATimeout {
 			return nil
 		}
 		bundle := ca.CurrentCABundleContent()
 		for _, authority := range pem {
-			// The bundle is each part without the space around it.
+			// The bundle contains each CA without its surrounding whitespace.
 			if !bytes.Contains(bundle, []byte(strings.TrimSpace(authority))) {
 				return errors.New("the client CA bundles have not been loaded yet")
 			}
@@ -148,8 +148,9 @@ func knowsAuthorities(ca dynamiccertificates.CAContentProvider, pem []string) fu
 	}
 }
 
-// fit turns off what would wait for ever for an API that the host cluster lacks.
-func (o *Options) fit(ctx context.Context, host preflight.Host) {
+// disableUnsupported turns off the features that would wait forever for an API that the host
+// cluster lacks.
+func (o *Options) disableUnsupported(ctx context.Context, host preflight.Host) {
 	r := o.Recommended
 	if r.Admission != nil {
 		for _, plugin := range host.UnsupportedPlugins() {

@@ -19,7 +19,7 @@ func TestFitToAnOldHost(t *testing.T) {
 	o := NewOptions()
 	o.Recommended.Admission.EnablePlugins = []string{"ValidatingAdmissionPolicy"}
 	for range 2 { // it may be looked at again
-		o.fit(t.Context(), preflight.Host{})
+		o.disableUnsupported(t.Context(), preflight.Host{})
 	}
 	want := []string{"MutatingAdmissionPolicy", "MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"}
 	if diff := cmp.Diff(want, o.Recommended.Admission.DisablePlugins); diff != "" || o.Recommended.Features.EnablePriorityAndFairness {
@@ -96,13 +96,13 @@ func TestKnowsAuthorities(t *testing.T) {
 		}
 		return p
 	}
-	if err := knowsAuthorities(ca(one), []string{one, two})(); err == nil {
+	if err := clientCAsLoaded(ca(one), []string{one, two})(); err == nil {
 		t.Error("ready with one of two")
 	}
-	if err := knowsAuthorities(ca(two, strings.TrimSpace(one)), []string{one, two})(); err != nil {
+	if err := clientCAsLoaded(ca(two, strings.TrimSpace(one)), []string{one, two})(); err != nil {
 		t.Error(err)
 	}
-	if err := knowsAuthorities(nil, []string{one})(); err != nil {
+	if err := clientCAsLoaded(nil, []string{one})(); err != nil {
 		t.Error(err)
 	}
 }

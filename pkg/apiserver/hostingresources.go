@@ -12,8 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/hosting/tenantquota"
 )
 
-// hostingResources are what the group hosting.socialweb.computer serves, by name. They are
-// in etcd alone. Run counts what tenants use.
+// hostingResources returns the resources of the group hosting.socialweb.computer by name. They are
+// stored only in etcd. The returned run function keeps the tenants' usage up to date.
 func (c completedConfig) hostingResources() (resources map[string]rest.Storage, run func(context.Context), err error) {
 	deployments, deploymentStatus, err := registry.NewREST(c.withHandles(manageddeployment.Kind()), Scheme, c.generic.RESTOptionsGetter)
 	if err != nil {
@@ -27,9 +27,9 @@ func (c completedConfig) hostingResources() (resources map[string]rest.Storage, 
 	if err != nil {
 		return nil, nil, fmt.Errorf("tenantquotas: %w", err)
 	}
-	// A write of the status takes nothing, and goes on as before.
+	// Status writes use no quota, so the status subresource keeps the unwrapped storage.
 	bounded := tenantquota.NewBounded(deployments.Storage.Storage, quotas.Storage.Storage)
-	store := *deployments.Store // whose own storage is being read: its objects are counted
+	store := *deployments.Store // Copy the store, because the object counter is already reading the original's storage.
 	store.Storage.Storage = bounded
 	deployments.Store = &store
 	out := map[string]rest.Storage{

@@ -14,22 +14,22 @@ import (
 	"socialweb.computer/infra-apiserver/internal/server/credentials"
 )
 
-// KCPCredentials say how the server reads what workspaces of a kcp show it: their Secrets,
-// and that they are there. The zero value: not.
+// KCPCredentials configures how the server reads the Secrets of kcp workspaces and detects whether
+// the workspaces still exist. The zero value disables both.
 type KCPCredentials struct {
-	// Namespace of each workspace with the credentials of its accounts, as Secrets of the
-	// names that its AtprotoRepos give. "": workspaces have no credentials of their own.
+	// Namespace is the namespace in each workspace that contains the credential Secrets that
+	// AtprotoRepos refer to. If it is empty, workspaces have no credentials of their own.
 	Namespace string
-	// Kubeconfig leads to the workspace of kcp that has the APIExport.
+	// Kubeconfig is the path of a kubeconfig for the kcp workspace that contains the APIExport.
 	Kubeconfig string
-	// Export is the name of the APIExport whose permission claim shows the Secrets.
+	// Export is the name of the APIExport whose permission claim grants access to the Secrets.
 	Export string
-	// Clock of the looks which workspaces are gone; nil: the real one. It has no flag:
-	// tests set it.
+	// Clock schedules the polls for deleted workspaces. If it is nil, the real clock is used. It
+	// has no flag, because only tests set it.
 	Clock clock.WithTicker
 }
 
-// The names of the flags, which messages tell too.
+// These flag names also appear in error messages.
 const (
 	flagKCPNamespace  = "--credentials-kcp-namespace"
 	flagKCPKubeconfig = "--kcp-kubeconfig"
@@ -52,7 +52,7 @@ func (o *KCPCredentials) AddFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&o.Export, flagKCPExport[2:], o.Export, "Name of the APIExport, and of its APIExportEndpointSlice.")
 }
 
-// Validate tells everything that is wrong with the options, on this machine.
+// Validate returns all errors that can be detected on the local machine.
 func (o *KCPCredentials) Validate() []error {
 	var errs []error
 	switch {
@@ -77,7 +77,7 @@ func (o *KCPCredentials) Validate() []error {
 	return errs
 }
 
-// client reads what the APIExport shows; nil: there is no kcp.
+// client returns a client for the APIExport, or nil if kcp is not configured.
 func (o *KCPCredentials) client() (*export.Client, error) {
 	if o.Kubeconfig == "" {
 		return nil, nil
@@ -89,8 +89,9 @@ func (o *KCPCredentials) client() (*export.Client, error) {
 	return client, nil
 }
 
-// beside makes the provider of all workspaces: own is that of the server's own.
-func (o *KCPCredentials) beside(own credentials.Provider, kcp *export.Client) credentials.Provider {
+// provider returns the credentials provider for all workspaces. It uses own for the default
+// workspace.
+func (o *KCPCredentials) provider(own credentials.Provider, kcp *export.Client) credentials.Provider {
 	if kcp == nil || o.Namespace == "" {
 		return own
 	}
@@ -98,7 +99,7 @@ func (o *KCPCredentials) beside(own credentials.Provider, kcp *export.Client) cr
 	return credentials.Split{Default: workspaces.Default, Own: own, Others: others}
 }
 
-// watcher looks which of the workspaces are gone; nil: none goes.
+// watcher returns a watcher that detects deleted workspaces, or nil if kcp is not configured.
 func (o *KCPCredentials) watcher(kcp *export.Client, workspaces func() []string) *bindings.Watcher {
 	if kcp == nil {
 		return nil
@@ -107,6 +108,7 @@ func (o *KCPCredentials) watcher(kcp *export.Client, workspaces func() []string)
 	if o.Clock != nil {
 		c = o.Clock
 	}
-	// Nobody need be told of a change: statuses are compared with it all the time.
+	// No change notification is needed, because statuses are continually compared with the
+	// watcher's state.
 	return bindings.New(bindings.Config{Export: kcp, Clock: c, Workspaces: workspaces, Changed: func(string) {}})
 }

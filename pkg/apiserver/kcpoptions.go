@@ -15,28 +15,28 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/execution"
 )
 
-// KCPOptions say how the server stands behind kcp, whose shards send the requests of
-// their workspaces.
+// KCPOptions configures the server to run behind kcp, whose shards forward the requests of their
+// workspaces.
 type KCPOptions struct {
-	// ShardClientCAFile holds the authorities of the shards' client certificates, and
-	// opens the door for shards. It is read again when it changes. "": shut.
+	// ShardClientCAFile is the CA bundle that verifies the client certificates of shards. It is
+	// reloaded when it changes. If it is empty, shards have no access.
 	ShardClientCAFile string
-	// ShardAllowedNames are patterns (as of path.Match) of the common names of shards.
+	// ShardAllowedNames are path.Match patterns for the common names of shard certificates.
 	ShardAllowedNames []string
-	// PathPrefix comes before /clusters/<workspace>/… in the URL that kcp is given; "":
-	// nothing.
+	// PathPrefix precedes /clusters/<workspace>/… in the URL that kcp uses for this server. It may
+	// be empty.
 	PathPrefix string
-	// ExecuteDIDs are the accounts whose records may be executed on the word of a
-	// workspace: of any as "did:…", of one as "<workspace>/did:…".
+	// ExecuteDIDs lists the accounts whose records a workspace may execute. An entry "did:…"
+	// applies to all workspaces, and "<workspace>/did:…" applies to one.
 	ExecuteDIDs []string
 }
 
-// NewKCPOptions returns the defaults: the door is shut.
+// NewKCPOptions returns the defaults, which give shards no access.
 func NewKCPOptions() *KCPOptions {
 	return &KCPOptions{ShardAllowedNames: []string{"system:kcp:shard:*"}, PathPrefix: "/services/infra"}
 }
 
-// The names of the flags, which messages tell too.
+// These flag names also appear in error messages.
 const (
 	flagShardCA      = "--kcp-shard-client-ca-file"
 	flagShardNames   = filters.ShardNamesFlag
@@ -58,7 +58,7 @@ func (o *KCPOptions) AddFlags(fs *pflag.FlagSet) {
 			"identify workspace users, so you cannot grant them the verb execute.")
 }
 
-// Validate tells everything that is wrong with the options, on this machine.
+// Validate returns all errors that can be detected on the local machine.
 func (o *KCPOptions) Validate() []error {
 	if o == nil {
 		return nil
@@ -88,8 +88,8 @@ func (o *KCPOptions) Validate() []error {
 
 var pathPrefix = regexp.MustCompile(`^(/[A-Za-z0-9][A-Za-z0-9._~-]*)+$`)
 
-// ownPaths are first segments that mean something else.
-var ownPaths = []string{"api", "apis", "clusters", "debug", "flagz", "healthz", "livez", "logs", "metrics", "openapi", "readyz", "statusz", "version"}
+// reservedPaths are the first path segments that the server already uses.
+var reservedPaths = []string{"api", "apis", "clusters", "debug", "flagz", "healthz", "livez", "logs", "metrics", "openapi", "readyz", "statusz", "version"}
 
 func checkPathPrefix(p string) error {
 	if p == "" {
@@ -98,14 +98,14 @@ func checkPathPrefix(p string) error {
 	if !pathPrefix.MatchString(p) {
 		return fmt.Errorf("%s %q: invalid path: use a value such as /services/infra, without a trailing slash, or leave it empty", flagKCPPrefix, p)
 	}
-	if first := strings.Split(p, "/")[1]; slices.Contains(ownPaths, first) {
+	if first := strings.Split(p, "/")[1]; slices.Contains(reservedPaths, first) {
 		return fmt.Errorf("%s %q: /%s is reserved by the server: use a value such as /services/infra", flagKCPPrefix, p, first)
 	}
 	return nil
 }
 
-// door makes the door for shards; nil: it is shut.
-func (o *KCPOptions) door(c *genericapiserver.RecommendedConfig) (*filters.Shards, error) {
+// shardFilter returns the request filter for kcp shards, or nil if shards have no access.
+func (o *KCPOptions) shardFilter(c *genericapiserver.RecommendedConfig) (*filters.Shards, error) {
 	if o.ShardClientCAFile == "" {
 		return nil, nil
 	}
@@ -116,8 +116,8 @@ func (o *KCPOptions) door(c *genericapiserver.RecommendedConfig) (*filters.Shard
 	return d, nil
 }
 
-// doorAndPolicy are what the options make.
-func (o *KCPOptions) doorAndPolicy(c *genericapiserver.RecommendedConfig) (*filters.Shards, filters.ExecutePolicy, error) {
+// shardFilterAndPolicy builds the shard filter and the execute policy from the options.
+func (o *KCPOptions) shardFilterAndPolicy(c *genericapiserver.RecommendedConfig) (*filters.Shards, filters.ExecutePolicy, error) {
 	if o == nil {
 		return nil, nil, nil
 	}
@@ -125,6 +125,6 @@ func (o *KCPOptions) doorAndPolicy(c *genericapiserver.RecommendedConfig) (*filt
 	if err != nil {
 		return nil, nil, err
 	}
-	door, err := o.door(c)
-	return door, policy, err
+	shardFilter, err := o.shardFilter(c)
+	return shardFilter, policy, err
 }

@@ -80,7 +80,7 @@ func TestKCPOptions(t *testing.T) {
 	if errs := none.Validate(); len(errs) > 0 {
 		t.Error(errs)
 	}
-	if door, policy, err := none.doorAndPolicy(nil); door != nil || policy != nil || err != nil {
+	if door, policy, err := none.shardFilterAndPolicy(nil); door != nil || policy != nil || err != nil {
 		t.Errorf("%v, %v, %v", door, policy, err)
 	}
 }

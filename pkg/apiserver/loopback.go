@@ -15,14 +15,15 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/awake"
 )
 
-// loopbackAge is how long the server's own client knows it. After that it is unhealthy, and starts again.
-const loopbackAge = 3 * 365 * 24 * time.Hour
+// loopbackCertLifetime is how long the loopback certificate is valid. When it expires, the health
+// checks fail so that the server is restarted.
+const loopbackCertLifetime = 3 * 365 * 24 * time.Hour
 
-// serveLoopback lets the server's own client in, as SecureServing.ApplyToConfig does. That makes an RSA key,
-// which is most of the time that a server takes to start. Before it the rest of the options is applied: tracing
-// leaves this client alone.
+// serveLoopback sets up the loopback client and its serving certificate. It replaces
+// SecureServing.ApplyToConfig, which generates an RSA key and would account for most of the startup
+// time. Call it after the other options are applied, so that the loopback client is not traced.
 func serveLoopback(c *genericapiserver.Config) error {
-	end := time.Now().Add(loopbackAge)
+	end := time.Now().Add(loopbackCertLifetime)
 	pair, err := certpair.Sign(nil, time.Now().Add(-time.Hour), end, x509.Certificate{
 		DNSNames: []string{genericapiserver.LoopbackClientServerNameOverride},
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, BasicConstraintsValid: true,
@@ -38,7 +39,7 @@ func serveLoopback(c *genericapiserver.Config) error {
 	if err != nil {
 		return err
 	}
-	c.SecureServing.SNICerts = append([]dynamiccertificates.SNICertKeyContentProvider{served}, c.SecureServing.SNICerts...) // the first of a name counts
+	c.SecureServing.SNICerts = append([]dynamiccertificates.SNICertKeyContentProvider{served}, c.SecureServing.SNICerts...) // The first certificate for a name takes precedence.
 	check := healthz.NamedCheck("loopback-serving-certificate", func(*http.Request) error {
 		if awake.Reached(end, time.Now()) {
 			return genericoptions.LoopbackCertificateExpiredError{}

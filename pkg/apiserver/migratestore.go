@@ -14,16 +14,19 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
 )
 
-// migrationProbe is what an etcd that is there needs far less than.
-const migrationProbe = 10 * time.Second
+// migrationProbeTimeout limits the check that etcd is reachable. A healthy etcd responds much
+// sooner.
+const migrationProbeTimeout = 10 * time.Second
 
-// StoreMigration makes the tables of a database, and takes what an etcd has there.
+// StoreMigration creates the tables of a PostgreSQL database, and optionally copies the contents of
+// an etcd into them.
 type StoreMigration struct {
-	// Database is its address, as Options has it.
+	// Database is the PostgreSQL address, in the same format as Options.Database.
 	Database string
-	// Etcd is where that is. No servers: the tables are made, or brought up to date, and no more.
+	// Etcd is the etcd to copy from. If it lists no servers, the migration only creates or upgrades
+	// the tables.
 	Etcd storagebackend.TransportConfig
-	// Prefix of the keys that are taken.
+	// Prefix selects the etcd keys to copy.
 	Prefix string
 }
 
@@ -39,7 +42,7 @@ func (m *StoreMigration) AddFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&m.Prefix, "etcd-prefix", EtcdPrefix, "Prefix of the etcd keys to copy.")
 }
 
-// Validate tells everything that is wrong with the options.
+// Validate returns all errors in the options.
 func (m *StoreMigration) Validate() error {
 	var errs []error
 	if m.Database == "" {
@@ -50,12 +53,12 @@ func (m *StoreMigration) Validate() error {
 	e := m.Etcd
 	errs = append(errs, checkEtcdServers(e.ServerList)...)
 	errs = append(errs, checkPrefix("--etcd-prefix", m.Prefix)...)
-	errs = append(errs, together(flagValue{"--etcd-certfile", e.CertFile}, flagValue{"--etcd-keyfile", e.KeyFile})...)
+	errs = append(errs, checkBothOrNeither(flagValue{"--etcd-certfile", e.CertFile}, flagValue{"--etcd-keyfile", e.KeyFile})...)
 	errs = append(errs, checkFiles([]flagValue{{"--etcd-certfile", e.CertFile}, {"--etcd-keyfile", e.KeyFile}, {"--etcd-cafile", e.TrustedCAFile}})...)
 	return utilerrors.NewAggregate(errs)
 }
 
-// Run returns how many keys were copied.
+// Run performs the migration and returns the number of keys that it copied.
 func (m *StoreMigration) Run(ctx context.Context) (keys int, err error) {
 	if err := m.Validate(); err != nil {
 		return 0, err
@@ -68,8 +71,8 @@ func (m *StoreMigration) Run(ctx context.Context) (keys int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	defer etcd.Close() //nolint:errcheck // it was read from
-	probe, cancel := context.WithTimeout(ctx, migrationProbe)
+	defer etcd.Close() //nolint:errcheck // the client was only used for reading
+	probe, cancel := context.WithTimeout(ctx, migrationProbeTimeout)
 	defer cancel()
 	if _, err := etcd.Get(probe, m.Prefix+"/health"); err != nil {
 		return 0, fmt.Errorf("--etcd-servers %q: etcd is not responding: %w", withoutPassword(m.Etcd.ServerList[0]), err)

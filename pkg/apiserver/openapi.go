@@ -17,9 +17,9 @@ const (
 	kindsExtension = "x-kubernetes-group-version-kind"
 )
 
-// describe sets both OpenAPI documents. Version 2 is what kube-apiserver
-// aggregates, version 3 what kubectl explain and server-side apply read.
-func describe(c *genericapiserver.RecommendedConfig) {
+// configureOpenAPI sets up both OpenAPI documents. kube-apiserver aggregates version 2. kubectl
+// explain and server-side apply read version 3.
+func configureOpenAPI(c *genericapiserver.RecommendedConfig) {
 	namer := openapi.NewDefinitionNamer(Scheme)
 	c.OpenAPIConfig = genericapiserver.DefaultOpenAPIConfig(generatedopenapi.GetOpenAPIDefinitions, namer)
 	c.OpenAPIConfig.GetDefinitionName = withOwnKindsOnly(namer)

@@ -23,50 +23,49 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// EtcdPrefix is where everything of ours lies in etcd unless --etcd-prefix says
-// otherwise.
+// EtcdPrefix is the default value of --etcd-prefix, below which the server stores all its keys.
 const EtcdPrefix = "/registry/" + socialweb.GroupName
 
-// storedVersions are those in which objects are kept.
+// storedVersions are the API versions in which objects are stored.
 var storedVersions = []schema.GroupVersion{v1alpha1.SchemeGroupVersion, hosting.SchemeGroupVersion}
 
-// Options of the server, as they come from flags.
+// Options contains the server's command-line options.
 type Options struct {
-	// Recommended are those of every aggregated API server. Any part may be nil,
-	// which leaves that feature out.
+	// Recommended contains the standard options of an aggregated API server. Set a field to nil to
+	// disable that feature.
 	Recommended *genericoptions.RecommendedOptions
-	// Database is the address of a PostgreSQL that has what etcd has else, as a URL, as libpq's
-	// key=value, or in a file whose whole path is given. "": etcd.
+	// Database is the address of a PostgreSQL database to use instead of etcd. It is a URL, a libpq
+	// key=value string, or the absolute path of a file that contains the address. If it is empty,
+	// the server uses etcd.
 	Database string
-	// Repos say how the server reaches repositories.
+	// Repos configures access to atproto repositories.
 	Repos *RepoOptions
-	// Workspaces opens the door /clusters/<workspace>/… to users who have the verb
-	// access on it.
+	// Workspaces serves /clusters/<workspace>/… to users who have the verb "access" on that path.
 	Workspaces bool
-	// KCP says how the server stands behind kcp. Nil: it doesn't.
+	// KCP configures the server to run behind kcp. If it is nil, kcp support is disabled.
 	KCP *KCPOptions
-	// Quota bounds what each workspace may have. Nil: there are no limits.
+	// Quota limits the resources of each workspace. If it is nil, there are no limits.
 	Quota *QuotaOptions
-	// ComputeContracts serves the kind ComputeContract. Off: it is served elsewhere,
-	// as a custom resource or by another server.
+	// ComputeContracts enables the ComputeContract kind. If it is false, a CustomResourceDefinition
+	// or another server provides the kind.
 	ComputeContracts bool
-	// Serving says where the serving certificate is kept.
+	// Serving configures where the serving certificate is stored.
 	Serving *ServingOptions
-	// Shutdown says how the server ends. The zero value: at once.
+	// Shutdown configures graceful shutdown. With the zero value, the server stops immediately.
 	Shutdown ShutdownOptions
-	// AlternateDNS names, beside localhost, that a self-signed certificate is
-	// for, where no certificate is given.
+	// AlternateDNS lists DNS names, in addition to localhost, for the self-signed certificate that
+	// is generated if no certificate is configured.
 	AlternateDNS []string
-	// Modify changes the generic config after the options were applied to it. It
-	// is how dev puts its own authentication in. Nil: nothing to change.
+	// Modify, if it is not nil, changes the generic config after the options are applied. The dev
+	// command uses it to install its own authentication.
 	Modify func(*genericapiserver.RecommendedConfig) error
 
 	components basecompatibility.ComponentGlobalsRegistry
-	database   *database            // nil: it is not open, or there is none
-	rotator    *servingcert.Rotator // keeps the serving certificate; nil: nobody does
-	// authorities of the host cluster, in PEM, that were seen before the start.
+	database   *database            // nil until a database is opened
+	rotator    *servingcert.Rotator // renews the serving certificate; may be nil
+	// authorities are the host cluster's client CAs, in PEM format, as seen before startup.
 	authorities []string
-	// warned are the warnings of the last look at the host cluster.
+	// warned contains the warnings from the last check of the host cluster.
 	warned []preflight.Finding
 }
 
@@ -106,12 +105,12 @@ func (o *Options) AddFlags(fs *pflag.FlagSet) {
 	o.components.AddFlags(fs)
 }
 
-// SetGlobals makes the flags of versions and feature gates take effect in the
-// process. It comes once, after the flags were parsed and before Config.
+// SetGlobals applies the version and feature gate flags to the process. Call it once, after parsing
+// the flags and before Config.
 func (o *Options) SetGlobals() error { return o.components.Set() }
 
-// Complete fills in what follows from other options: a --kubeconfig alone is the
-// one for authentication and authorization too.
+// Complete derives unset options from other options. For example, --kubeconfig is the default
+// kubeconfig for authentication and authorization.
 func (o *Options) Complete() {
 	r := o.Recommended
 	if r.CoreAPI == nil {
@@ -126,8 +125,7 @@ func (o *Options) Complete() {
 	}
 }
 
-// Validate tells everything that is wrong with the options, on this machine. It
-// starts nothing.
+// Validate returns all errors that can be detected on the local machine. It starts nothing.
 func (o *Options) Validate() error {
 	errs := append(o.validateGeneric(), o.check()...)
 	errs = append(errs, o.checkDatabase()...)
@@ -143,7 +141,8 @@ func (o *Options) Validate() error {
 	return utilerrors.NewAggregate(errs)
 }
 
-// validateGeneric doesn't miss etcd where a database takes its place.
+// validateGeneric runs the upstream validation, but does not require etcd servers if a database is
+// configured.
 func (o *Options) validateGeneric() []error {
 	r := *o.Recommended
 	if o.Database != "" && r.Etcd != nil {
@@ -154,7 +153,7 @@ func (o *Options) validateGeneric() []error {
 	return r.Validate()
 }
 
-// Config applies the options.
+// Config builds the server's configuration from the options.
 func (o *Options) Config() (*Config, error) {
 	if err := o.openDatabase(context.Background()); err != nil {
 		return nil, err
@@ -163,8 +162,8 @@ func (o *Options) Config() (*Config, error) {
 		return nil, err
 	}
 	c := genericapiserver.NewRecommendedConfig(Codecs)
-	describe(c)
-	// Before ApplyTo, which reads both.
+	configureOpenAPI(c)
+	// Set these two fields before ApplyTo, which reads them.
 	c.FeatureGate = o.components.FeatureGateFor(basecompatibility.DefaultKubeComponent)
 	c.EffectiveVersion = effectiveVersion{
 		o.components.EffectiveVersionFor(component), o.components.EffectiveVersionFor(basecompatibility.DefaultKubeComponent),
@@ -190,7 +189,7 @@ func (o *Options) Config() (*Config, error) {
 	}
 	o.Shutdown.applyTo(&c.Config)
 	if len(o.authorities) > 0 {
-		c.AddReadyzChecks(checker{"authorities", knowsAuthorities(c.SecureServing.ClientCA, o.authorities)})
+		c.AddReadyzChecks(checker{"authorities", clientCAsLoaded(c.SecureServing.ClientCA, o.authorities)})
 	}
 	if o.rotator != nil {
 		c.AddReadyzChecks(checker{"serving-certificate", o.rotator.Ready})
@@ -200,7 +199,7 @@ func (o *Options) Config() (*Config, error) {
 			return nil, err
 		}
 	}
-	kcp, execute, err := o.KCP.doorAndPolicy(c)
+	kcp, execute, err := o.KCP.shardFilterAndPolicy(c)
 	if err != nil {
 		return nil, err
 	}
@@ -213,11 +212,11 @@ func (o *Options) Config() (*Config, error) {
 	return &Config{GenericConfig: c, ExtraConfig: ExtraConfig{
 		Storage: storage, Workspaces: o.Workspaces, HasJetstream: o.Repos.Jetstream != "",
 		ComputeContracts: o.ComputeContracts, kcp: kcp, execute: execute,
-		limits: filters.NewLimits(o.Quota.atDoor(), clock.RealClock{}),
+		limits: filters.NewLimits(o.Quota.requestLimits(), clock.RealClock{}),
 	}}, nil
 }
 
-// NewServer makes the server that the options describe.
+// NewServer creates a server from the options.
 func (o *Options) NewServer() (_ *Server, err error) {
 	o.Complete()
 	if err := o.Validate(); err != nil {
@@ -245,8 +244,7 @@ func (o *Options) NewServer() (_ *Server, err error) {
 	if informers == nil {
 		return s, nil
 	}
-	// The informers are those of the host cluster: of admission and of priority
-	// and fairness.
+	// Admission, and API Priority and Fairness, use these informers to watch the host cluster.
 	if err := s.GenericAPIServer.AddPostStartHook("host-informers", func(hook genericapiserver.PostStartHookContext) error {
 		informers.Start(hook.Done())
 		return nil
@@ -256,13 +254,13 @@ func (o *Options) NewServer() (_ *Server, err error) {
 	return s, nil
 }
 
-// certificateFiles tells whether the serving certificate comes as files.
+// certificateFiles reports whether the serving certificate is configured as files.
 func (o *Options) certificateFiles() bool {
 	s := o.Recommended.SecureServing
 	return s != nil && s.ServerCert.CertKey.CertFile != ""
 }
 
-// selfSign makes a certificate where nobody gives one.
+// selfSign generates a self-signed serving certificate if none is configured.
 func (o *Options) selfSign() error {
 	s := o.Recommended.SecureServing
 	if s == nil || s.ServerCert.GeneratedCert != nil {

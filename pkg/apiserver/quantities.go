@@ -13,20 +13,22 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/quantity"
 )
 
-// hasQuantities finds the bodies that are worth to be parsed.
+// hasQuantities matches the bodies that may contain a quantity and therefore need parsing.
 var hasQuantities = regexp.MustCompile(`\b(cpu|memory|storage)["']?\s*:`)
 
-// mayHaveQuantities spares most bodies hasQuantities, which takes as long as to decode one.
+// mayHaveQuantities is a fast check that lets most bodies skip the hasQuantities regexp, which is
+// as slow as decoding.
 func mayHaveQuantities(body []byte) bool {
 	return bytes.Contains(body, []byte("cpu")) || bytes.Contains(body, []byte("memory")) || bytes.Contains(body, []byte("storage"))
 }
 
-// hasThem finds the fields whose cpu, memory and storage are quantities.
-var hasThem = regexp.MustCompile(`\.(resources|capacity|largestGuest|workloads\[\d+\])$`)
+// quantityParents matches the paths of the fields whose cpu, memory and storage children are
+// quantities.
+var quantityParents = regexp.MustCompile(`\.(resources|capacity|largestGuest|workloads\[\d+\])$`)
 
-// canonicalQuantities writes the quantities of a body as the server stores them. Who applies
-// `cpu: 1000m` would else be at odds with whoever owns the same, which is stored as 1. The
-// error names what is none: a decoder doesn't say where it was.
+// canonicalQuantities rewrites the quantities in a body in the form that the server stores.
+// Otherwise, applying `cpu: 1000m` would conflict with a field manager that owns the equal stored
+// value 1. If a quantity is invalid, the error names its field, which the decoder's error does not.
 func canonicalQuantities(body []byte) ([]byte, error) {
 	// Applies and strategic merge patches reach the typed object without a serializer.
 	if err := checkQuantities(body); err != nil {
@@ -37,7 +39,7 @@ func canonicalQuantities(body []byte) ([]byte, error) {
 	}
 	var o map[string]any
 	if err := yaml.Unmarshal(body, &o); err != nil {
-		return body, nil //nolint:nilerr // as it is: the decoder says what is wrong with it
+		return body, nil //nolint:nilerr // the decoder reports malformed input
 	}
 	changed, err := canonicalize(o["spec"], field.NewPath("spec"))
 	if err != nil || !changed {
@@ -45,12 +47,12 @@ func canonicalQuantities(body []byte) ([]byte, error) {
 	}
 	out, err := json.Marshal(o)
 	if err != nil {
-		return body, nil //nolint:nilerr // it was just read
+		return body, nil //nolint:nilerr // the value was just decoded, so it can be encoded
 	}
 	return out, nil
 }
 
-// canonicalize the quantities in place, and tell whether any was written otherwise.
+// canonicalize rewrites the quantities in v in place, and reports whether any of them changed.
 func canonicalize(v any, at *field.Path) (changed bool, err error) {
 	switch v := v.(type) {
 	case []any:
@@ -75,11 +77,11 @@ func canonicalize(v any, at *field.Path) (changed bool, err error) {
 			if err != nil {
 				return false, err
 			}
-			if quantity.Excessive(string(text)) { // YAML and JSON can read one body differently
+			if quantity.Excessive(string(text)) { // The YAML and JSON parsers can read the same body differently.
 				return false, fmt.Errorf("%s: %w", at.Child(key), quantity.ErrExcessive)
 			}
 			var q resource.Quantity
-			if err := q.UnmarshalJSON(text); err != nil && !hasThem.MatchString(at.String()) {
+			if err := q.UnmarshalJSON(text); err != nil && !quantityParents.MatchString(at.String()) {
 				continue
 			} else if err != nil {
 				return false, fmt.Errorf("%s: %s isn't a quantity: use a value such as 2, 500m, 4Gi or 4G", at.Child(key), text)

@@ -14,10 +14,10 @@ var (
 	_ repostore.DryRunner = (*quotaStorage)(nil)
 )
 
-// Rehearse implements registry.Rehearser: it refuses what a write would be refused for.
-// Nothing is reserved, and nothing counts, not as a refusal either.
+// Rehearse implements registry.Rehearser. It returns the error that the real write would get. It
+// reserves no quota, and records neither a write nor a rejection in the metrics.
 func (s *quotaStorage) Rehearse(ctx context.Context, key string, obj, old runtime.Object) error {
-	if err := s.rehearseSize(ctx, key, obj, old); err != nil {
+	if err := s.checkDryRunSize(ctx, key, obj, old); err != nil {
 		return err
 	}
 	if inner, ok := s.Interface.(repostore.DryRunner); ok {
@@ -34,7 +34,7 @@ func (s *quotaStorage) Foresee(ctx context.Context, key string, obj runtime.Obje
 	return nil
 }
 
-func (s *quotaStorage) rehearseSize(ctx context.Context, key string, obj, old runtime.Object) error {
+func (s *quotaStorage) checkDryRunSize(ctx context.Context, key string, obj, old runtime.Object) error {
 	if !s.limited(ctx) {
 		return nil
 	}
@@ -43,7 +43,7 @@ func (s *quotaStorage) rehearseSize(ctx context.Context, key string, obj, old ru
 		if err != nil {
 			return err
 		}
-		return s.told(nameIn(obj), s.usage.MayCreate(ctx, key, size))
+		return s.toAPIError(nameIn(obj), s.usage.MayCreate(ctx, key, size))
 	}
 	grows, err := s.growth(ctx, old)
 	if err != nil {
@@ -53,5 +53,5 @@ func (s *quotaStorage) rehearseSize(ctx context.Context, key string, obj, old ru
 	if err != nil || more <= 0 {
 		return err
 	}
-	return s.told(nameIn(obj), s.usage.MayGrow(ctx, key, more))
+	return s.toAPIError(nameIn(obj), s.usage.MayGrow(ctx, key, more))
 }

@@ -14,14 +14,13 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// growth begins the comparison of an update that may be refused for making the object
-// larger: one of a spec or of metadata. The old object is measured before anybody gets
-// it.
+// growth returns a function that computes how many bytes an update adds to old. Only updates of the
+// spec or metadata count. It measures old immediately, before the update function can modify it.
 func (s *quotaStorage) growth(ctx context.Context, old runtime.Object) (func(obj runtime.Object) (int, error), error) {
 	nothing := func(runtime.Object) (int, error) { return 0, nil }
 	info, ok := genericapirequest.RequestInfoFrom(ctx)
 	if !ok || info.Subresource != "" || info.Verb != "update" && info.Verb != "patch" {
-		return nothing, nil // a status, or a deletion that finalizers hold
+		return nothing, nil // A status update, or a deletion that finalizers delay.
 	}
 	if ws, _ := workspaces.From(ctx); !s.usage.LimitsBytes(ws) {
 		return nothing, nil
@@ -31,7 +30,7 @@ func (s *quotaStorage) growth(ctx context.Context, old runtime.Object) (func(obj
 		return nil, err
 	}
 	held := len(m.GetFinalizers())
-	was, err := s.counted(old)
+	was, err := s.chargedSize(old)
 	if err != nil {
 		return nil, err
 	}
@@ -40,31 +39,32 @@ func (s *quotaStorage) growth(ctx context.Context, old runtime.Object) (func(obj
 		if err != nil {
 			return 0, err
 		}
-		is, err := s.counted(obj)
+		is, err := s.chargedSize(obj)
 		if m.GetDeletionTimestamp() != nil && len(m.GetFinalizers()) < held {
-			is -= lettingGo
+			is -= finalizerAllowance
 		}
 		return is - was, err
 	}, nil
 }
 
-// lettingGo is how many bytes more an object that goes may have by an update that takes a
-// finalizer off: whoever lets it go is named in it, and must not be held up.
-const lettingGo = 1 << 10
+// finalizerAllowance is how many bytes a terminating object may grow by in an update that removes a
+// finalizer. The update adds a field manager entry, and the quota must not block it.
+const finalizerAllowance = 1 << 10
 
-// freeManagers is how many bytes of field managers of an object don't count: a write that
-// removes something names a new one.
-const freeManagers = 16 << 10
+// freeManagerBytes is how many bytes of an object's managed fields are exempt from the quota,
+// because even a write that removes data can add a field manager.
+const freeManagerBytes = 16 << 10
 
-// counted is the size that an update must not enlarge: of the object as if it had come to
-// its end, so that nothing which brings it there makes it larger. Managers beyond what is
-// free count: each that applies what is there already makes the object larger.
-func (s *quotaStorage) counted(obj runtime.Object) (int, error) {
-	obj, err := ended(obj)
+// chargedSize returns the size that is compared before and after an update. It measures the object
+// as if it were shut down, so that shutting it down never counts as growth. Managed fields beyond
+// freeManagerBytes count, because each new manager enlarges the object even if it applies existing
+// values.
+func (s *quotaStorage) chargedSize(obj runtime.Object) (int, error) {
+	obj, err := asShutDown(obj)
 	if err != nil {
 		return 0, err
 	}
-	all, err := s.encoded(obj)
+	all, err := s.encodedSize(obj)
 	if err != nil {
 		return 0, err
 	}
@@ -73,17 +73,16 @@ func (s *quotaStorage) counted(obj runtime.Object) (int, error) {
 		return 0, err
 	}
 	m.SetManagedFields(nil)
-	without, err := s.encoded(obj)
-	return without + max(0, all-without-freeManagers), err
+	without, err := s.encodedSize(obj)
+	return without + max(0, all-without-freeManagerBytes), err
 }
 
-// ended is a copy of obj with everything done to it that brings something to its end, or
-// keeps it from running: its contracts are released, its record stays behind, its
-// repository is asked nothing. The companion controller's finalizer, once, is no part of
-// it, nor what infra-apiserver kcp release notes, nor what counts versions. So each of these
-// can be written in a workspace that is full, and none makes an object larger by more than
-// a word.
-func ended(obj runtime.Object) (runtime.Object, error) {
+// asShutDown returns a copy of obj with every change applied that stops something or keeps it from
+// running: contracts are released, the record is retained, and repository access is turned off. The
+// copy also omits one occurrence of the release finalizer, the annotations of "infra-apiserver kcp
+// release", the resourceVersion and the generation. A workspace that is at its quota can therefore
+// still make these changes, each of which adds only a few bytes.
+func asShutDown(obj runtime.Object) (runtime.Object, error) {
 	obj = obj.DeepCopyObject()
 	m, err := meta.Accessor(obj)
 	if err != nil {
@@ -92,7 +91,7 @@ func ended(obj runtime.Object) (runtime.Object, error) {
 	m.SetResourceVersion("")
 	m.SetGeneration(0)
 	finalizers := m.GetFinalizers()
-	if i := slices.Index(finalizers, socialweb.FinalizerRelease); i >= 0 { // a list may have it many times
+	if i := slices.Index(finalizers, socialweb.FinalizerRelease); i >= 0 { // Remove only one, because duplicates must count.
 		m.SetFinalizers(slices.Delete(finalizers, i, i+1))
 	}
 	for _, key := range []string{socialweb.AnnotationReleasing, recovery.AnnotationLeaveOrphans} {
@@ -103,9 +102,9 @@ func ended(obj runtime.Object) (runtime.Object, error) {
 	}
 	switch o := obj.(type) {
 	case *socialweb.Infra:
-		endSpec(&o.Spec)
+		shutDownSpec(&o.Spec)
 	case *socialweb.EphemeralInfra:
-		endSpec(&o.Spec.InfraSpec)
+		shutDownSpec(&o.Spec.InfraSpec)
 	case *socialweb.InfraCollection:
 		o.Spec.Execution = socialweb.ExecutionObserveOnly
 	case *socialweb.EphemeralInfraCollection:
@@ -119,7 +118,7 @@ func ended(obj runtime.Object) (runtime.Object, error) {
 	return obj, nil
 }
 
-func endSpec(s *socialweb.InfraSpec) {
+func shutDownSpec(s *socialweb.InfraSpec) {
 	for i := range s.Contracts {
 		s.Contracts[i].State = socialweb.ContractReleased
 	}
@@ -128,8 +127,8 @@ func endSpec(s *socialweb.InfraSpec) {
 	}
 }
 
-// encoded is how many bytes an object has, encoded for etcd.
-func (s *quotaStorage) encoded(obj runtime.Object) (int, error) {
+// encodedSize returns the size of obj in bytes, as encoded for etcd.
+func (s *quotaStorage) encodedSize(obj runtime.Object) (int, error) {
 	data, err := runtime.Encode(s.codec, obj)
 	if err != nil {
 		return 0, fmt.Errorf("measure the object: %w", err)

@@ -11,12 +11,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/quota"
 )
 
-// defaultMaxInflight is how many requests of one workspace may be at work unless
-// --workspace-max-inflight says otherwise.
+// defaultMaxInflight is the default value of --workspace-max-inflight.
 const defaultMaxInflight = 100
 
-// defaultMaxWatches is how many watches a workspace may have unless
-// --workspace-max-watches says otherwise. One costs some 50 KiB.
+// defaultMaxWatches is the default value of --workspace-max-watches. Each watch uses about 50 KiB.
 const defaultMaxWatches = 1000
 
 // NewQuotaOptions returns the defaults.
@@ -24,22 +22,22 @@ func NewQuotaOptions() *QuotaOptions {
 	return &QuotaOptions{MaxInflight: defaultMaxInflight, MaxWatches: defaultMaxWatches}
 }
 
-// QuotaOptions bound what each workspace may have, but for the default one, which has
-// no limits. The zero value, and nil: no limits at all.
+// QuotaOptions limits the resources of every workspace except the default one. A nil or zero value
+// sets no limits.
 type QuotaOptions struct {
-	// MaxObjects is how many objects of all kinds a workspace may have; 0: any number.
+	// MaxObjects is the maximum number of objects of all kinds in a workspace. Zero means no limit.
 	MaxObjects int
-	// MaxBytes is how many bytes they may take in etcd, as a quantity; "" and 0: any
-	// number.
+	// MaxBytes is the maximum size of a workspace's objects in etcd, as a quantity. An empty string
+	// or zero means no limit.
 	MaxBytes string
-	// WriteRate is how many writes a second a workspace may send through the door of
-	// kcp; 0: any number.
+	// WriteRate is the maximum number of writes per second that a workspace may send through kcp.
+	// Zero means no limit.
 	WriteRate float64
-	// MaxInflight is how many of its requests, watches left out, may be at work at once
-	// that came through that door; 0: any number.
+	// MaxInflight is the maximum number of concurrent requests, excluding watches, that a workspace
+	// may send through kcp. Zero means no limit.
 	MaxInflight int
-	// MaxWatches is how many watches it may have at once that came through that door; 0:
-	// any number.
+	// MaxWatches is the maximum number of concurrent watches that a workspace may open through kcp.
+	// Zero means no limit.
 	MaxWatches int
 }
 
@@ -58,7 +56,7 @@ func (o *QuotaOptions) AddFlags(fs *pflag.FlagSet) {
 		"Maximum concurrent watches per workspace through kcp. 0 means no limit.")
 }
 
-// Validate tells everything that is wrong with the options.
+// Validate returns all errors in the options.
 func (o *QuotaOptions) Validate() []error {
 	if o == nil {
 		return nil
@@ -91,20 +89,20 @@ func (o *QuotaOptions) maxBytes() (int64, error) {
 	return q.Value(), nil
 }
 
-// limits are those of what a workspace may have.
+// limits returns the storage limits of a workspace.
 func (o *QuotaOptions) limits() quota.Limits {
 	if o == nil {
 		return quota.Limits{}
 	}
 	bytes, err := o.maxBytes()
 	if err != nil {
-		bytes = 0 // Validate has told
+		bytes = 0 // Validate has already reported the error.
 	}
 	return quota.Limits{Objects: o.MaxObjects, Bytes: bytes}
 }
 
-// atDoor are the bounds of what comes through kcp.
-func (o *QuotaOptions) atDoor() filters.LimitConfig {
+// requestLimits returns the limits on requests that arrive through kcp.
+func (o *QuotaOptions) requestLimits() filters.LimitConfig {
 	if o == nil {
 		return filters.LimitConfig{}
 	}

@@ -23,10 +23,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// withinQuota makes a storage refuse what would pass a limit of its workspace. It is
-// the outermost storage: every write of a request passes it, however the request came to
-// be a creation. No dry run does: that asks Rehearse. What the storage writes by itself
-// doesn't.
+// withinQuota wraps a storage so that it rejects writes that exceed the workspace's quota. It is
+// the outermost layer, so it sees the write of every request, including an update that creates an
+// object. Dry runs call Rehearse instead, and the storage's own writes bypass this layer.
 func withinQuota(inner generic.StorageDecorator, u *quota.Tracker) generic.StorageDecorator {
 	return func(
 		config *storagebackend.ConfigForResource, resourcePrefix string,
@@ -48,7 +47,8 @@ type quotaStorage struct {
 	resource schema.GroupResource
 }
 
-// errUnfinished: a write that has not come to its end. One that panics stays so.
+// errUnfinished is the result of a write until the write returns. It remains the result if the
+// write panics.
 var errUnfinished = errors.New("the write has not finished")
 
 // Create implements storage.Interface.
@@ -64,9 +64,9 @@ func (s *quotaStorage) Create(ctx context.Context, key string, obj, out runtime.
 		}
 	}
 	err = errUnfinished
-	defer func() { s.end(r, out, err) }()
+	defer func() { s.finishReservation(r, out, err) }()
 	err = s.Interface.Create(ctx, key, obj, out, ttl)
-	count(ctx, err)
+	countWrite(ctx, err)
 	return err
 }
 
@@ -76,9 +76,9 @@ func (s *quotaStorage) GuaranteedUpdate(ctx context.Context, key string, out run
 	var r *quota.Reservation
 	limited := s.limited(ctx)
 	err = errUnfinished
-	defer func() { s.end(r, out, err) }()
+	defer func() { s.finishReservation(r, out, err) }()
 	err = s.Interface.GuaranteedUpdate(ctx, key, out, ignoreNotFound, pre, func(old runtime.Object, res storage.ResponseMeta) (runtime.Object, *uint64, error) {
-		r.Done(0) // of a try before
+		r.Done(0) // Release the reservation of the previous attempt.
 		r = nil
 		grows := func(runtime.Object) (int, error) { return 0, nil }
 		version, err := s.Versioner().ObjectResourceVersion(old)
@@ -109,7 +109,7 @@ func (s *quotaStorage) GuaranteedUpdate(ctx context.Context, key string, out run
 		}
 		return obj, ttl, err
 	}, cached)
-	count(ctx, err)
+	countWrite(ctx, err)
 	return err
 }
 
@@ -119,12 +119,12 @@ func (s *quotaStorage) Delete(ctx context.Context, key string, out runtime.Objec
 	if err == nil {
 		s.usage.Freed(key, s.revision(out))
 	}
-	count(ctx, err)
+	countWrite(ctx, err)
 	return err
 }
 
-// limited tells whether the request may be refused: whoever makes it, but for the
-// server itself.
+// limited reports whether the quota applies to the request. Only the server's own requests are
+// exempt.
 func (s *quotaStorage) limited(ctx context.Context) bool {
 	ws, ok := workspaces.From(ctx)
 	if !ok || !s.usage.Limits(ws) {
@@ -134,16 +134,16 @@ func (s *quotaStorage) limited(ctx context.Context) bool {
 	return !ok || !filters.IsServer(u)
 }
 
-// size of a new object, where it matters.
+// size returns the size of a new object, or 0 if the workspace has no byte limit.
 func (s *quotaStorage) size(ctx context.Context, obj runtime.Object) (int, error) {
 	if ws, _ := workspaces.From(ctx); !s.usage.LimitsBytes(ws) {
 		return 0, nil
 	}
-	return s.encoded(obj)
+	return s.encodedSize(obj)
 }
 
-// end ends the reservation of a write, by what became of it.
-func (s *quotaStorage) end(r *quota.Reservation, out runtime.Object, err error) {
+// finishReservation completes a quota reservation according to the outcome of the write.
+func (s *quotaStorage) finishReservation(r *quota.Reservation, out runtime.Object, err error) {
 	switch {
 	case err == nil:
 		r.Done(s.revision(out))
@@ -165,17 +165,18 @@ func (s *quotaStorage) revision(obj runtime.Object) int64 {
 	return int64(version)
 }
 
-// refused is what a client is told whose write is refused, which counts.
+// refused records a quota rejection in the metrics and converts err to an API error.
 func (s *quotaStorage) refused(name string, err error) error {
 	var exceeded *quota.ExceededError
 	if errors.As(err, &exceeded) {
 		metrics.WorkspaceRefused(exceeded.Workspace, exceeded.Limit)
 	}
-	return s.told(name, err)
+	return s.toAPIError(name, err)
 }
 
-// told is what a client is told. It names nothing that isn't its own workspace's.
-func (s *quotaStorage) told(name string, err error) error {
+// toAPIError converts a quota error to an API error. The message reveals nothing about other
+// workspaces.
+func (s *quotaStorage) toAPIError(name string, err error) error {
 	var exceeded *quota.ExceededError
 	switch {
 	case errors.As(err, &exceeded):
@@ -197,8 +198,8 @@ func nameIn(obj runtime.Object) string {
 	return m.GetName()
 }
 
-// count counts a write that a request made.
-func count(ctx context.Context, err error) {
+// countWrite records a request's successful write in the metrics.
+func countWrite(ctx context.Context, err error) {
 	if ws, ok := workspaces.From(ctx); ok && err == nil {
 		metrics.WorkspaceWrite(ws)
 	}

@@ -115,14 +115,14 @@ func TestWhatGrows(t *testing.T) {
 		"a deletion of many":    {"deletecollection", "", func(i *socialweb.Infra) { i.DeletionTimestamp = &metav1.Time{} }, false},
 		"one that goes":         {"update", "", func(i *socialweb.Infra) { i.DeletionTimestamp, i.Spec.Description = &metav1.Time{}, "afterwards" }, true},
 		"the end of one that goes": {"patch", "", func(i *socialweb.Infra) {
-			i.DeletionTimestamp, i.Finalizers, i.ManagedFields = &metav1.Time{}, nil, managers("x", strings.Repeat("y", freeManagers))
+			i.DeletionTimestamp, i.Finalizers, i.ManagedFields = &metav1.Time{}, nil, managers("x", strings.Repeat("y", freeManagerBytes))
 		}, false},
 		"a longer one that is let go": {"patch", "", func(i *socialweb.Infra) {
 			i.DeletionTimestamp, i.Finalizers, i.Spec.Description = &metav1.Time{}, nil, strings.Repeat("y", 4000)
 		}, true},
 		"the end of a finalizer":        {"patch", "", func(i *socialweb.Infra) { i.Finalizers = nil; i.ManagedFields = managers("x") }, false},
 		"another field manager":         {"patch", "", func(i *socialweb.Infra) { i.ManagedFields = managers("x", "y") }, false},
-		"managers of a thousand fields": {"patch", "", func(i *socialweb.Infra) { i.ManagedFields = managers("x", strings.Repeat("y", freeManagers)) }, true},
+		"managers of a thousand fields": {"patch", "", func(i *socialweb.Infra) { i.ManagedFields = managers("x", strings.Repeat("y", freeManagerBytes)) }, true},
 		"a longer version":              {"update", "", func(i *socialweb.Infra) { i.ResourceVersion, i.Generation = "1000", 1000 }, false},
 		"the controller's finalizer": {"patch", "", func(i *socialweb.Infra) {
 			i.Finalizers, i.ManagedFields = append(i.Finalizers, socialweb.FinalizerRelease), managers("x")

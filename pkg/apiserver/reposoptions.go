@@ -17,7 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/etcdstore"
 )
 
-// RepoOptions say how the server reaches repositories.
+// RepoOptions configures access to atproto repositories.
 type RepoOptions struct {
 	// CredentialsDir holds credentials as <workspace>/<name>/identifier and
 	// …/password.
@@ -25,36 +25,36 @@ type RepoOptions struct {
 	// CredentialsNamespace holds credentials as Secrets <workspace>.<name> of the
 	// host cluster.
 	CredentialsNamespace string
-	// KCPCredentials are those of the workspaces of a kcp, beside these of the server's
-	// own workspace.
+	// KCPCredentials configures credentials for kcp workspaces. The two fields above then apply to
+	// the server's own workspace.
 	KCPCredentials KCPCredentials
-	// AllowPrivate lets PDSes and directories be at private and loopback
-	// addresses. Workspaces are tenants, so it is off by default.
+	// AllowPrivate allows connections to PDSes and DID directories at private and loopback
+	// addresses. It is off by default, because workspaces belong to untrusted tenants.
 	AllowPrivate bool
-	// PLCURL is the did:plc directory; "": the public one.
+	// PLCURL is the URL of the did:plc directory. If it is empty, the public directory is used.
 	PLCURL string
-	// Jetstream is the server for the event source Auto, and for AtprotoRepos whose
-	// event source is Jetstream and that name none.
+	// Jetstream is the URL of the Jetstream server for the event source Auto. It is also the
+	// default for the event source Jetstream.
 	Jetstream string
 	// DisablePublicJetstream keeps the event source Auto from using Bluesky's Jetstream if Jetstream is empty.
 	DisablePublicJetstream bool
-	// PollInterval of the event source Poll; 0: its default.
+	// PollInterval is the interval of the event source Poll. Zero selects the default.
 	PollInterval time.Duration
-	// RequestRate is how many requests a second one PDS host gets from this
-	// process; 0: as many as the PDS allows.
+	// RequestRate is the maximum number of requests per second from this process to each PDS host.
+	// If it is zero, only the PDS's own limit applies.
 	RequestRate float64
-	// LookRate is how many times a second, for each PDS host, one replica asks for
-	// the head of a repository that announced nothing lately; 0: never.
+	// LookRate is how many times per second, for each PDS host, one replica polls the head of a
+	// repository that has no recent events. Zero disables this polling.
 	LookRate float64
 
-	// Identities and Keys replace the did:plc directory. They have no flag: dev
-	// sets them for a PDS whose accounts no directory knows.
+	// Identities and Keys replace the did:plc directory. They have no flags. The dev command sets
+	// them, because its accounts are not registered in any directory.
 	Identities repomanager.Identities
 	Keys       atproto.KeyResolver
 
-	// Etcd, where set, makes the client of the repositories' own transactions,
-	// beside --etcd-servers of the stock storage. It has no flag: dev's etcd is in
-	// this process, and needs no connection.
+	// Etcd, if it is set, creates the etcd client for the repository storage's own transactions.
+	// The upstream storage still uses --etcd-servers. The field has no flag. The dev command sets
+	// it, because its etcd runs in the same process and needs no connection.
 	Etcd func() *clientv3.Client
 }
 
@@ -83,7 +83,7 @@ func (o *RepoOptions) AddFlags(fs *pflag.FlagSet) {
 			"polling.")
 }
 
-// Validate tells everything that is wrong with the options.
+// Validate returns all errors in the options.
 func (o *RepoOptions) Validate() []error {
 	var errs []error
 	if o.CredentialsDir != "" && o.CredentialsNamespace != "" {
@@ -110,7 +110,8 @@ func (o *RepoOptions) Validate() []error {
 	return errs
 }
 
-// checkRate wants a number of times a second.
+// checkRate checks that a rate per second is finite and not negative. zero describes the meaning of
+// 0.
 func checkRate(flag string, rate float64, zero string) []error {
 	if rate >= 0 && !math.IsInf(rate, 0) {
 		return nil
@@ -118,7 +119,8 @@ func checkRate(flag string, rate float64, zero string) []error {
 	return []error{fmt.Errorf("%s %v: must be a non-negative rate per second: use a positive number, or %s", flag, rate, zero)}
 }
 
-// client is the one that Etcd makes, or one that reaches the etcd of the --etcd-… flags.
+// client returns the client from o.Etcd if that is set, and otherwise a client for the --etcd-…
+// flags.
 func (o *RepoOptions) client(c storagebackend.TransportConfig) (*clientv3.Client, error) {
 	if o.Etcd != nil {
 		return o.Etcd(), nil

@@ -40,28 +40,29 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/record"
 )
 
-// repoStorage keeps the record-backed kinds in repositories, by a hub, and mounts
-// the repositories that AtprotoRepos name.
+// repoStorage implements Storage. It stores deployments in atproto repositories through a
+// repostore.Hub, and mounts the repositories that AtprotoRepos refer to.
 type repoStorage struct {
 	*repostore.Hub
 	*etcdstore.Secrets
 	etcdstore.Logs
 	etcdstore.Locker
 	etcdstore.Leases
-	leading  atomic.Bool // this replica says how AtprotoRepos are; two at once would say the same
+	leading  atomic.Bool // true if this replica writes AtprotoRepo statuses; two leaders would write the same
 	etcd     *clientv3.Client
 	options  *RepoOptions
-	host     *restclient.Config // of the host cluster; nil: there is none
+	host     *restclient.Config // nil if there is no host cluster
 	mappers  map[schema.GroupResource]mapping.Mapper
 	usage    *quota.Tracker
-	endKCP   func() // closes the connections to a kcp; nil: there are none
+	closeKCP func() // closes the connections to kcp; nil without kcp
 	recovery *recoveryapi.Server
 	handles  *atproto.Handles
 }
 
 var _ Storage = (*repoStorage)(nil)
 
-// newRepoStorage uses etcd below prefix, and closes it at Close.
+// newRepoStorage returns a storage that keeps its keys below prefix. Its Close method closes the
+// etcd client.
 func newRepoStorage(etcd *clientv3.Client, prefix string, o *RepoOptions, host *restclient.Config, tracer trace.TracerProvider, limits quota.Limits, seal etcdstore.Sealer) *repoStorage {
 	replica, keys := string(uuid.NewUUID()), etcdstore.Keys{Etcd: etcd, Prefix: prefix}
 	mappers := map[schema.GroupResource]mapping.Mapper{
@@ -134,7 +135,7 @@ func (s *repoStorage) Run(ctx context.Context, loopback *restclient.Config) erro
 	return g.Wait()
 }
 
-// lead until ctx ends.
+// lead marks this replica as the leader until ctx is canceled.
 func (s *repoStorage) lead(ctx context.Context) error {
 	s.leading.Store(true)
 	defer s.leading.Store(false)
@@ -145,8 +146,8 @@ func (s *repoStorage) lead(ctx context.Context) error {
 // Close implements Storage.
 func (s *repoStorage) Close() error {
 	s.handles.Close()
-	if s.endKCP != nil {
-		s.endKCP()
+	if s.closeKCP != nil {
+		s.closeKCP()
 	}
 	if err := s.etcd.Close(); err != nil && !errors.Is(err, context.Canceled) {
 		return fmt.Errorf("etcd client: %w", err)
@@ -154,8 +155,8 @@ func (s *repoStorage) Close() error {
 	return nil
 }
 
-// manager mounts what AtprotoRepos name. The watcher tells it of workspaces that are gone;
-// nil: none goes.
+// manager creates the manager that mounts the repositories of AtprotoRepos. It also returns the
+// watcher that reports deleted workspaces to the manager, which is nil without kcp.
 func (s *repoStorage) manager(loopback *restclient.Config) (m *repomanager.Manager, watcher *bindings.Watcher, err error) {
 	forWorkspace := func(ws string) (versioned.Interface, error) {
 		return versioned.NewForConfig(inWorkspace(loopback, ws))
@@ -173,9 +174,9 @@ func (s *repoStorage) manager(loopback *restclient.Config) (m *repomanager.Manag
 	if err != nil {
 		return nil, nil, fmt.Errorf("credentials: %w", err)
 	}
-	config := repomanager.Config{Credentials: o.KCPCredentials.beside(own, kcp)}
+	config := repomanager.Config{Credentials: o.KCPCredentials.provider(own, kcp)}
 	if kcp != nil {
-		s.endKCP = kcp.CloseIdle
+		s.closeKCP = kcp.CloseIdle
 		watcher = o.KCPCredentials.watcher(kcp, func() []string { return m.Workspaces() })
 		config.Workspace = watcher.State
 	}
@@ -214,7 +215,8 @@ func (o *RepoOptions) identities() repomanager.Identities {
 	return &atproto.DIDResolver{PLCURL: o.PLCURL, HTTP: pdsnet.NewHTTPClient(o.AllowPrivate)}
 }
 
-// ownCredentials are those of the server's own cluster.
+// ownCredentials returns the credentials provider that --credentials-dir or --credentials-namespace
+// configures.
 func (s *repoStorage) ownCredentials() (credentials.Provider, error) {
 	switch {
 	case s.options.CredentialsDir != "":
@@ -231,7 +233,7 @@ func (s *repoStorage) ownCredentials() (credentials.Provider, error) {
 	return credentials.NewSecrets(client.CoreV1().Secrets(s.options.CredentialsNamespace)), nil
 }
 
-// inWorkspace is a config for the door of one workspace.
+// inWorkspace returns a copy of c that sends requests to the workspace ws.
 func inWorkspace(c *restclient.Config, ws string) *restclient.Config {
 	c = restclient.CopyConfig(c)
 	c.Host += filters.ClustersPrefix + ws

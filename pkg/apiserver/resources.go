@@ -22,7 +22,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/infracollection"
 )
 
-// resources are what the group serves, by name.
+// resources returns the resources of the group socialweb.computer by name.
 func (c completedConfig) resources() (map[string]rest.Storage, error) {
 	out := map[string]rest.Storage{}
 	repo := atprotorepo.Kind(c.extra.HasJetstream)
@@ -50,7 +50,7 @@ func (c completedConfig) resources() (map[string]rest.Storage, error) {
 		}
 		out[kind.Resource.Resource], out[kind.Resource.Resource+"/status"] = main, status
 	}
-	c.contracts(out)
+	c.installContracts(out)
 	c.installRecovery(out)
 	for resource, g := range map[string]execution.Gate{
 		"infracollections":          execution.ForInfraCollections(repos),
@@ -61,9 +61,9 @@ func (c completedConfig) resources() (map[string]rest.Storage, error) {
 	return out, nil
 }
 
-// contracts adds what ComputeContracts have beside other kinds: an end of their own, and, where
-// the storage can keep it, what is for their guests.
-func (c completedConfig) contracts(out map[string]rest.Storage) {
+// installContracts adds the custom deletion logic of ComputeContracts. It also adds the ssh and log
+// subresources if the storage supports them.
+func (c completedConfig) installContracts(out map[string]rest.Storage) {
 	contracts, served := out["computecontracts"].(*registry.REST)
 	if !served {
 		return
@@ -80,8 +80,8 @@ func (c completedConfig) contracts(out map[string]rest.Storage) {
 	}
 }
 
-// kinds are all but AtprotoRepo; repos reads those, and made has the storage of each once it
-// is made.
+// kinds returns every kind except AtprotoRepo. repos reads AtprotoRepos. The caller later adds each
+// kind's storage to made.
 func (c completedConfig) kinds(repos rest.Getter, made map[string]rest.Storage) []registry.Kind {
 	reader := secrets.Reader{Authorizer: c.generic.Authorization.Authorizer, Elsewhere: func(ctx context.Context) bool {
 		ws, _ := workspaces.From(ctx)
@@ -111,7 +111,7 @@ func (c completedConfig) kinds(repos rest.Getter, made map[string]rest.Storage) 
 	return kinds
 }
 
-// admit is the gate's, with what the server knows.
+// admit returns the gate's admission function, configured with the server's authorizer and policy.
 func (c completedConfig) admit(g execution.Gate) func(ctx context.Context, obj, old runtime.Object) error {
 	return c.complete(g).Admit
 }

@@ -20,14 +20,16 @@ import (
 )
 
 const (
-	// etcdProbeTimeout is what an etcd that is there needs far less than.
+	// etcdProbeTimeout limits the check that etcd is reachable. A healthy etcd responds much
+	// sooner.
 	etcdProbeTimeout = 3 * time.Second
-	// handOver bounds how long the last probes of the wait are answered.
-	handOver = 2 * time.Second
+	// handOverTimeout is how long the temporary startup server may take to finish its last
+	// requests.
+	handOverTimeout = 2 * time.Second
 )
 
-// Run waits until everything that the server needs is there, and serves until ctx
-// ends. It ends by itself only where the options can't work.
+// Run waits for the server's dependencies, and then serves until ctx is canceled. It returns
+// earlier only if the server cannot work with these options.
 func (o *Options) Run(ctx context.Context) error {
 	o.Complete()
 	if err := o.Validate(); err != nil {
@@ -40,7 +42,7 @@ func (o *Options) Run(ctx context.Context) error {
 	if o.rotator, err = o.newRotator(host); err != nil {
 		return err
 	}
-	// The certificate is kept until the last connection has ended.
+	// Keep renewing the certificate until the last connection is closed.
 	var keeping sync.WaitGroup
 	keepCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer func() {
@@ -56,8 +58,8 @@ func (o *Options) Run(ctx context.Context) error {
 	return s.Run(ctx)
 }
 
-// newRotator makes what keeps the serving certificate; nil where it comes as files.
-// There is something to serve at once.
+// newRotator creates the rotator that renews the serving certificate, or returns nil if the
+// certificate is not stored in a Secret. The rotator provides a certificate immediately.
 func (o *Options) newRotator(host *restclient.Config) (*servingcert.Rotator, error) {
 	if o.Serving.Secret == "" || host == nil {
 		return nil, nil
@@ -83,8 +85,8 @@ func (o *Options) newRotator(host *restclient.Config) (*servingcert.Rotator, err
 	return r, nil
 }
 
-// start returns a server that can run, or nil where ctx ended before. It answers
-// probes until then.
+// start returns a server that is ready to run, or nil if ctx is canceled first. While it waits, it
+// responds to health probes.
 func (o *Options) start(ctx context.Context, host *restclient.Config, keepCertificate func()) (*Server, error) {
 	serving := o.Recommended.SecureServing
 	if err := o.selfSign(); err != nil {
@@ -104,7 +106,7 @@ func (o *Options) start(ctx context.Context, host *restclient.Config, keepCertif
 		return nil, fmt.Errorf("port: %w", err)
 	}
 	end := make(chan struct{})
-	served, listened, err := info.Serve(gate.Handler(Codecs), handOver, end)
+	served, listened, err := info.Serve(gate.Handler(Codecs), handOverTimeout, end)
 	if err != nil {
 		return nil, fmt.Errorf("serve: %w", err)
 	}
@@ -125,33 +127,34 @@ func (o *Options) start(ctx context.Context, host *restclient.Config, keepCertif
 	return s, nil
 }
 
-// wait waits for what the server needs and makes it. What was there and went away
-// again is waited for once more.
+// wait waits for the dependencies and then creates the server. If that fails because a dependency
+// became unavailable, it waits again.
 func (o *Options) wait(ctx context.Context, gate *startup.Gate, host *restclient.Config, keepCertificate func()) (*Server, error) {
-	needs := []startup.Dependency{{Name: "etcd", Check: o.needsOfEtcd}}
+	dependencies := []startup.Dependency{{Name: "etcd", Check: o.probeEtcd}}
 	if o.Database != "" {
-		needs[0] = startup.Dependency{Name: "database", Check: o.needsOfDatabase}
+		dependencies[0] = startup.Dependency{Name: "database", Check: o.probeDatabase}
 	}
 	if host != nil {
-		needs = append(needs, startup.Dependency{Name: "kube-apiserver", Check: func(ctx context.Context) error { return o.needsOfHost(ctx, host) }})
+		dependencies = append(dependencies, startup.Dependency{Name: "kube-apiserver", Check: func(ctx context.Context) error { return o.probeHostCluster(ctx, host) }})
 	}
 	kept := o.rotator == nil
 	for {
-		if err := gate.Wait(ctx, needs...); err != nil {
+		if err := gate.Wait(ctx, dependencies...); err != nil {
 			return nil, err
 		}
 		if !kept {
-			// Not before: nothing may be written while something stands in the way.
+			// Start the rotator only now, because it must not write anything until all
+			// prerequisites are met.
 			keepCertificate()
 			kept = true
-			needs = append(needs, startup.Dependency{Name: "serving-certificate", Check: func(context.Context) error { return o.rotator.Ready() }})
+			dependencies = append(dependencies, startup.Dependency{Name: "serving-certificate", Check: func(context.Context) error { return o.rotator.Ready() }})
 			continue
 		}
 		s, err := o.NewServer()
 		if err == nil {
 			return s, nil
 		}
-		for _, n := range needs {
+		for _, n := range dependencies {
 			if gone := n.Check(ctx); gone != nil {
 				klog.FromContext(ctx).Info("Failed to start, waiting for dependencies again", "for", n.Name, "err", err)
 				err = nil
@@ -164,14 +167,14 @@ func (o *Options) wait(ctx context.Context, gate *startup.Gate, host *restclient
 	}
 }
 
-// needsOfEtcd returns nil once etcd answers.
-func (o *Options) needsOfEtcd(ctx context.Context) error {
+// probeEtcd returns nil if etcd responds.
+func (o *Options) probeEtcd(ctx context.Context) error {
 	c := o.Recommended.Etcd.StorageConfig
 	etcd, err := etcdstore.NewClient(c.Transport)
 	if err != nil {
 		return startup.PublicError("etcd can't be reached").WithCause(err)
 	}
-	defer etcd.Close() //nolint:errcheck // it was for one look
+	defer etcd.Close() //nolint:errcheck // the client was used for a single read
 	ctx, cancel := context.WithTimeout(ctx, etcdProbeTimeout)
 	defer cancel()
 	if _, err := etcd.Get(ctx, c.Prefix+"/health"); err != nil {

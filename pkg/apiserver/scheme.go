@@ -12,12 +12,12 @@ import (
 )
 
 var (
-	// Scheme knows the types of our groups and those that every API server
-	// answers with.
+	// Scheme contains the types of both API groups, and the generic types that every API server
+	// returns.
 	Scheme = runtime.NewScheme()
-	// Codecs read and write what Scheme knows.
+	// Codecs encodes and decodes the types in Scheme.
 	Codecs = serializer.NewCodecFactory(Scheme)
-	// parameterCodec reads the options of requests, ours too.
+	// parameterCodec decodes request options, including the option types of this project.
 	parameterCodec = runtime.NewParameterCodec(Scheme)
 )
 
@@ -38,8 +38,8 @@ func init() {
 	)
 }
 
-// textCodecs offers the text formats alone: our types have no protobuf form, so
-// a client that accepts nothing else gets 406, and one that sends it 415.
+// textCodecs offers only JSON and YAML, because the API types have no protobuf encoding. A client
+// that accepts only protobuf gets 406, and a client that sends protobuf gets 415.
 type textCodecs struct{ serializer.CodecFactory }
 
 // SupportedMediaTypes implements runtime.NegotiatedSerializer.

@@ -11,19 +11,19 @@ import (
 	"socialweb.computer/infra-apiserver/internal/server/preflight"
 )
 
-// ServingOptions say where the server keeps its serving certificate, where none is
-// given as files.
+// ServingOptions configures where the server stores its serving certificate if the certificate is
+// not provided as files.
 type ServingOptions struct {
-	// Secret is <namespace>/<name> of the Secret of all replicas; "": in a pod, that
-	// of its namespace, elsewhere none.
+	// Secret is the <namespace>/<name> of the Secret that all replicas share. In a pod, it defaults
+	// to a Secret in the pod's namespace. Elsewhere, an empty value means that no Secret is used.
 	Secret string
 	// Service is the name of the Service, in the Secret's namespace, that the
 	// certificate is for.
 	Service string
-	// APIService names those that trust the certificate, one for each group, with commas
-	// between them; "": they are none of the server's business.
+	// APIService is a comma-separated list of the APIServices, one per API group, whose caBundle
+	// the server maintains. If it is empty, the server updates no APIService.
 	APIService string
-	// ClusterDomain of the Service's long name.
+	// ClusterDomain is the suffix of the Service's fully qualified DNS name.
 	ClusterDomain string
 }
 
@@ -32,7 +32,7 @@ const (
 	defaultServingService = "infra-apiserver"
 )
 
-// podNamespace is where a pod reads its namespace.
+// podNamespace is the file from which a pod reads its namespace.
 const podNamespace = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
 
 // AddFlags binds the options to flags.
@@ -48,18 +48,18 @@ func (o *ServingOptions) AddFlags(fs *pflag.FlagSet) {
 	fs.StringVar(&o.ClusterDomain, "cluster-domain", o.ClusterDomain, "The DNS domain of the cluster's Services.")
 }
 
-// complete fills in what a pod knows. files says that the certificate comes as
-// files.
+// complete sets the default Secret if the server runs in a pod. files is true if the certificate is
+// provided as files.
 func (o *ServingOptions) complete(files bool) {
 	if o.Secret != "" || files {
 		return
 	}
-	if ns, err := os.ReadFile(podNamespace); err == nil { // no file, no pod
+	if ns, err := os.ReadFile(podNamespace); err == nil { // The file exists only in a pod.
 		o.Secret = strings.TrimSpace(string(ns)) + "/" + defaultServingSecret
 	}
 }
 
-// check tells everything that is wrong with the options.
+// check returns all errors in the options.
 func (o *ServingOptions) check(files bool) []error {
 	if o.Secret == "" {
 		return nil
@@ -81,18 +81,18 @@ func (o *ServingOptions) check(files bool) []error {
 	return errs
 }
 
-// apiServices are the names of those that trust the certificate.
+// apiServices returns the names of the APIServices that trust the certificate.
 func (o *ServingOptions) apiServices() []string {
 	return strings.FieldsFunc(o.APIService, func(r rune) bool { return r == ',' })
 }
 
-// secret is where the certificate is kept; its zero value: nowhere.
+// secret returns the name of the certificate's Secret, or the zero value if no Secret is used.
 func (o *ServingOptions) secret() preflight.Name {
 	namespace, name, _ := strings.Cut(o.Secret, "/")
 	return preflight.Name{Namespace: namespace, Name: name}
 }
 
-// names of the certificate.
+// names returns the DNS names of the certificate.
 func (o *ServingOptions) names() []string {
 	service := o.Service + "." + o.secret().Namespace + ".svc"
 	return []string{service, service + "." + o.ClusterDomain}

@@ -11,26 +11,25 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// ShutdownOptions say how the server ends. The zero value ends at once.
+// ShutdownOptions configures graceful shutdown. With the zero value, the server stops immediately.
 type ShutdownOptions struct {
-	// Delay is how long the server goes on as before, but for /readyz, after it was
-	// told to end: until nobody sends it new connections.
+	// Delay is how long the server keeps serving after shutdown begins. During that time /readyz
+	// fails, so that new connections go to other replicas.
 	Delay time.Duration
-	// WatchGrace is how long it takes to end the watches, a few at a time, so that
-	// their clients don't come to another replica all at once.
+	// WatchGrace is the period over which watches are closed gradually, so that their clients do
+	// not all reconnect to another replica at once.
 	WatchGrace time.Duration
-	// Drain has requests that are being answered end first, with everything that
-	// they need; what comes meanwhile is sent to another replica. Off: the server
-	// stops listening first.
+	// Drain lets in-flight requests finish before the server stops listening, and tells new
+	// requests to retry on another replica. If it is false, the server stops listening first.
 	Drain bool
 }
 
-// GracefulShutdown is how a replica of several ends.
+// GracefulShutdown returns the options for a server that runs as one of several replicas.
 func GracefulShutdown() ShutdownOptions {
 	return ShutdownOptions{Delay: 10 * time.Second, WatchGrace: 10 * time.Second, Drain: true}
 }
 
-// AddFlags binds the options to flags, which are kube-apiserver's.
+// AddFlags binds the options to flags with the same names as in kube-apiserver.
 func (o *ShutdownOptions) AddFlags(fs *pflag.FlagSet) {
 	fs.DurationVar(&o.Delay, "shutdown-delay-duration", o.Delay,
 		"How long to keep serving after SIGTERM while /readyz fails. A second signal stops the process immediately.")
@@ -52,7 +51,7 @@ func (o *ShutdownOptions) check() []error {
 	return errs
 }
 
-// applyTo makes c end so.
+// applyTo copies the shutdown options to c.
 func (o *ShutdownOptions) applyTo(c *genericapiserver.Config) {
 	c.ShutdownDelayDuration = o.Delay
 	c.ShutdownWatchTerminationGracePeriod = o.WatchGrace
@@ -60,17 +59,16 @@ func (o *ShutdownOptions) applyTo(c *genericapiserver.Config) {
 	if o.Delay > 0 {
 		build, ending := c.BuildHandlerChainFunc, c.ShutdownInitiatedNotify()
 		c.BuildHandlerChainFunc = func(h http.Handler, c *genericapiserver.Config) http.Handler {
-			return sendAway(build(h, c), ending, o.Delay/2, clock.RealClock{})
+			return closeConnectionsOnShutdown(build(h, c), ending, o.Delay/2, clock.RealClock{})
 		}
 	}
 }
 
-// sendAway asks clients to connect anew once ending is closed and a while has
-// passed: by then new connections go to other replicas. An aggregator keeps one
-// connection for everything, and would otherwise keep to this replica until its
-// end. Requests and watches on the old connection are not touched (over HTTP/2 the
-// header becomes a GOAWAY).
-func sendAway(next http.Handler, ending <-chan struct{}, after time.Duration, clk clock.PassiveClock) http.Handler {
+// closeConnectionsOnShutdown asks clients to reconnect once shutdown has been in progress for the
+// given duration. By then, new connections go to other replicas. An aggregator sends all requests
+// over one connection, and would otherwise use this replica until it exits. Requests and watches on
+// the old connection continue, because HTTP/2 turns the header into a GOAWAY frame.
+func closeConnectionsOnShutdown(next http.Handler, ending <-chan struct{}, after time.Duration, clk clock.PassiveClock) http.Handler {
 	noted := sync.OnceValue(clk.Now)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		select {

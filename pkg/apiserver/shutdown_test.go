@@ -13,7 +13,7 @@ import (
 func TestSendAway(t *testing.T) {
 	clk := testingclock.NewFakePassiveClock(time.Now())
 	ending := make(chan struct{})
-	handler := sendAway(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }), ending, 5*time.Second, clk)
+	handler := closeConnectionsOnShutdown(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }), ending, 5*time.Second, clk)
 	ask := func(when, want string) {
 		t.Helper()
 		w := httptest.NewRecorder()

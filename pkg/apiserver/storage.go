@@ -18,23 +18,24 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/atprotorepo"
 )
 
-// Storage is what keeps the objects.
+// Storage is the backend that persists the objects.
 type Storage interface {
 	atprotorepo.Locker
-	// Decorator makes the storage of a resource of ours.
+	// Decorator returns the function that creates the storage of a resource.
 	Decorator(resource schema.GroupResource) generic.StorageDecorator
-	// Run works until ctx ends. loopback reaches the server itself.
+	// Run does the storage's background work until ctx is canceled. loopback is a client config for
+	// this server.
 	Run(ctx context.Context, loopback *restclient.Config) error
-	// Healthz fails while the storage's own work has come to a halt.
+	// Healthz returns an error while the storage's background work is stalled.
 	Healthz() error
-	// Ready fails until the storage can answer for what it holds.
+	// Ready returns an error until the storage can serve its objects.
 	Ready() error
 	// Close releases what the storage holds, after Run has returned and the
 	// resources were destroyed.
 	Close() error
 }
 
-// optionsGetter makes the storage of every resource a Storage's.
+// optionsGetter configures every resource to use the given Storage.
 type optionsGetter struct {
 	generic.RESTOptionsGetter
 	storage Storage
@@ -52,9 +53,9 @@ func (g optionsGetter) GetRESTOptions(resource schema.GroupResource, example run
 	return o, nil
 }
 
-// byWorkspace gives a storage's cache keys with the workspace. The cache sees
-// objects without a request, so it takes the workspace from the object. Package repostore
-// makes its own keys; a Storage of somebody else's may have upstream's decorator.
+// byWorkspace makes the watch cache include the workspace in its keys. The cache has no request
+// context, so it reads the workspace from the object. Package repostore builds its own keys, but
+// another Storage implementation may use the upstream decorator.
 func byWorkspace(inner generic.StorageDecorator) generic.StorageDecorator {
 	return func(
 		config *storagebackend.ConfigForResource,

@@ -18,8 +18,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/hosting/tenantquota"
 )
 
-// withQuotas makes a storage write ManagedDeployments together with the quotas that they
-// depend on, by a second stock store whose transactions compare and write a key more.
+// withQuotas makes a storage write each ManagedDeployment atomically with the TenantQuota that it
+// depends on. It sends writes to a second upstream etcd3 store, whose transactions also compare and
+// write the quota's key.
 func withQuotas(inner generic.StorageDecorator, etcd *clientv3.Client) generic.StorageDecorator {
 	return func(
 		config *storagebackend.ConfigForResource, resourcePrefix string,
@@ -47,7 +48,7 @@ func withQuotas(inner generic.StorageDecorator, etcd *clientv3.Client) generic.S
 	}
 }
 
-// quotaWrites has the writes that may depend on a quota made by a storage of their own.
+// quotaWrites routes creates and updates, which may depend on a quota, to a separate storage.
 type quotaWrites struct {
 	storage.Interface
 	writes storage.Interface
@@ -63,14 +64,14 @@ func (w quotaWrites) GuaranteedUpdate(ctx context.Context, key string, out runti
 	return w.writes.GuaranteedUpdate(ctx, key, out, ignoreNotFound, pre, tryUpdate, cached)
 }
 
-// quotaTxnKV are the transactions of such a store.
+// quotaTxnKV is an etcd client that adds the quota's key to each write transaction.
 type quotaTxnKV struct {
 	kubernetes.Client
 	prefix string
 }
 
-// OptimisticPut implements kubernetes.Interface. The quota gets the value that it has: that
-// it was written is what the next transaction finds.
+// OptimisticPut implements kubernetes.Interface. It rewrites the quota with its current value. That
+// changes the quota's revision, so a concurrent transaction fails its comparison.
 func (t quotaTxnKV) OptimisticPut(ctx context.Context, key string, value []byte, expected int64, o kubernetes.PutOptions) (kubernetes.PutResponse, error) {
 	seen := tenantquota.SeenFrom(ctx)
 	if seen == nil {
@@ -92,15 +93,15 @@ func (t quotaTxnKV) OptimisticPut(ctx context.Context, key string, value []byte,
 	if r.Succeeded {
 		return out, nil
 	}
-	out.KV = only(r.Responses[0].GetResponseRange().Kvs)
-	if now := only(r.Responses[1].GetResponseRange().Kvs); now.GetModRevision() != seen.Revision && out.KV.GetModRevision() == expected {
+	out.KV = firstKV(r.Responses[0].GetResponseRange().Kvs)
+	if now := firstKV(r.Responses[1].GetResponseRange().Kvs); now.GetModRevision() != seen.Revision && out.KV.GetModRevision() == expected {
 		return out, tenantquota.ErrMoved
 	}
 	return out, nil
 }
 
-// only is the one key of an answer; nil: it has none.
-func only(kvs []*mvccpb.KeyValue) *mvccpb.KeyValue {
+// firstKV returns the first key of a range response, or nil if the response is empty.
+func firstKV(kvs []*mvccpb.KeyValue) *mvccpb.KeyValue {
 	if len(kvs) == 0 {
 		return nil
 	}

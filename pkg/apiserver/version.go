@@ -14,16 +14,16 @@ import (
 )
 
 const (
-	// component is our name among the components whose version and feature gates
-	// can be emulated (KEP-4330).
+	// component is this server's name in the registry of emulated versions and feature gates
+	// (KEP-4330).
 	component = "infra"
-	// componentVersion is the version of our API surface.
+	// componentVersion is the version of this server's API surface.
 	componentVersion = "0.1"
 )
 
-// registerComponents makes us and the libraries of Kubernetes known to the
-// registry of versions and feature gates. Kubernetes' gates are always at their
-// binary's own version: we have none that follow an older one.
+// registerComponents adds this server and the Kubernetes libraries to the registry of versions and
+// feature gates. The Kubernetes gates always use the libraries' own version, because this server
+// defines no mapping to an older one.
 func registerComponents() basecompatibility.ComponentGlobalsRegistry {
 	r := compatibility.DefaultComponentGlobalsRegistry
 	_, _ = r.ComponentGlobalsOrRegister(component,
@@ -35,8 +35,8 @@ func registerComponents() basecompatibility.ComponentGlobalsRegistry {
 	return r
 }
 
-// effectiveVersion is ours, but for what /version says: there clients look for the version of
-// Kubernetes whose API they talk to.
+// effectiveVersion is this server's version, except that /version reports the Kubernetes version,
+// as clients expect.
 type effectiveVersion struct {
 	basecompatibility.EffectiveVersion
 	kube basecompatibility.EffectiveVersion
@@ -45,7 +45,7 @@ type effectiveVersion struct {
 // Info implements basecompatibility.EffectiveVersion.
 func (v effectiveVersion) Info() *apimachineryversion.Info {
 	info := v.kube.Info()
-	if _, err := version.ParseSemantic(info.GitVersion); err != nil { // `go install` sets none
+	if _, err := version.ParseSemantic(info.GitVersion); err != nil { // `go install` does not set a version.
 		info.GitVersion = "v" + v.kube.BinaryVersion().String() + ".0"
 		if built, ok := debug.ReadBuildInfo(); ok {
 			for _, m := range built.Deps {

@@ -1,4 +1,3 @@
-// Package generated holds what hack/update-codegen.sh writes: the clientset,
-// listers, informers, apply configurations and OpenAPI definitions of the API
-// group socialweb.computer. Nothing below it is edited by hand.
+// Package generated contains the output of hack/update-codegen.sh: clientsets, listers, informers,
+// apply configurations and OpenAPI definitions. Do not edit its subpackages by hand.
 package generated

@@ -13,9 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// GeneratedNameAnnotation of an audit event is the name of an object that was
-// created by a generateName. The event's objectRef is made from the request, which
-// doesn't know the name.
+// GeneratedNameAnnotation is the audit annotation that records the name of an object created with
+// generateName. The audit event's objectRef lacks that name, because it is built from the request.
 const GeneratedNameAnnotation = socialweb.GroupName + "/generated-name"
 
 // Create implements rest.StandardStorage.
@@ -25,11 +24,11 @@ func (r *REST) Create(ctx context.Context, obj runtime.Object, validate rest.Val
 		return nil, err
 	}
 	named := sent.GetName() != ""
-	ctx, v := r.kind.judged(ctx)
-	validate = r.rehearsed(v.beforeCreate(validate), options.DryRun)
+	ctx, v := r.kind.withAdmission(ctx)
+	validate = r.withDryRunCheck(v.beforeCreate(validate), options.DryRun)
 	out, err := r.Store.Create(ctx, obj, validate, options)
 	if err == nil {
-		err = r.foresee(ctx, obj, out, options.DryRun)
+		err = r.completeDryRun(ctx, obj, out, options.DryRun)
 	}
 	if err != nil {
 		return out, err

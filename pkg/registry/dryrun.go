@@ -10,17 +10,17 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/repostore"
 )
 
-// Rehearser is a storage that can tell beforehand that it would refuse a write. A dry run
-// reaches no storage but to read, and has to say what the write would.
+// Rehearser is a storage that can predict whether it would reject a write. A dry run only reads
+// from the storage, but must return the same errors as a real write.
 type Rehearser interface {
-	// Rehearse returns what a write of obj at key would be refused with, and keeps nothing
-	// of it. old is nil at a creation. Neither may be changed.
+	// Rehearse returns the error that a write of obj at key would get, and persists nothing. old is
+	// nil for a create. Rehearse must not modify either object.
 	Rehearse(ctx context.Context, key string, obj, old runtime.Object) error
 }
 
-// rehearsal is what a dry run asks the storage after everybody else has validated the
-// object; nil: it isn't one, or nobody is to be asked.
-func (r *REST) rehearsal(dryRun []string) func(ctx context.Context, obj, old runtime.Object) error {
+// dryRunCheck returns the storage check that runs after all other validation of a dry run. It
+// returns nil if the request is not a dry run or the storage is not a Rehearser.
+func (r *REST) dryRunCheck(dryRun []string) func(ctx context.Context, obj, old runtime.Object) error {
 	s, ok := r.Store.Storage.Storage.(Rehearser)
 	if !ok || !dryrun.IsDryRun(dryRun) {
 		return nil
@@ -34,7 +34,7 @@ func (r *REST) rehearsal(dryRun []string) func(ctx context.Context, obj, old run
 	}
 }
 
-// keyOf is where the storage has an object.
+// keyOf returns the storage key of an object.
 func (r *REST) keyOf(ctx context.Context, obj runtime.Object) (string, error) {
 	name, err := r.Store.ObjectNameFunc(obj)
 	if err != nil {
@@ -43,9 +43,9 @@ func (r *REST) keyOf(ctx context.Context, obj runtime.Object) (string, error) {
 	return r.Store.KeyFunc(ctx, name)
 }
 
-// foresee gives out, the answer to a dry run that creates obj, what the storage would have
-// filled in.
-func (r *REST) foresee(ctx context.Context, obj, out runtime.Object, dryRun []string) error {
+// completeDryRun adds the fields that the storage would fill in to out, which is the response to a
+// dry-run create of obj.
+func (r *REST) completeDryRun(ctx context.Context, obj, out runtime.Object, dryRun []string) error {
 	s, ok := r.Store.Storage.Storage.(repostore.DryRunner)
 	if !ok || !dryrun.IsDryRun(dryRun) {
 		return nil
@@ -62,10 +62,11 @@ func (r *REST) foresee(ctx context.Context, obj, out runtime.Object, dryRun []st
 	return nil
 }
 
-// rehearsed asks the storage after next.
-func (r *REST) rehearsed(next rest.ValidateObjectFunc, dryRun []string) rest.ValidateObjectFunc {
-	ask := r.rehearsal(dryRun)
-	if ask == nil {
+// withDryRunCheck returns a validation function that calls next and then, for a dry run, checks the
+// write with the storage.
+func (r *REST) withDryRunCheck(next rest.ValidateObjectFunc, dryRun []string) rest.ValidateObjectFunc {
+	check := r.dryRunCheck(dryRun)
+	if check == nil {
 		return next
 	}
 	return func(ctx context.Context, obj runtime.Object) error {
@@ -74,13 +75,13 @@ func (r *REST) rehearsed(next rest.ValidateObjectFunc, dryRun []string) rest.Val
 				return err
 			}
 		}
-		return ask(ctx, obj, nil)
+		return check(ctx, obj, nil)
 	}
 }
 
-func (r *REST) rehearsedUpdate(next rest.ValidateObjectUpdateFunc, dryRun []string) rest.ValidateObjectUpdateFunc {
-	ask := r.rehearsal(dryRun)
-	if ask == nil {
+func (r *REST) withDryRunUpdateCheck(next rest.ValidateObjectUpdateFunc, dryRun []string) rest.ValidateObjectUpdateFunc {
+	check := r.dryRunCheck(dryRun)
+	if check == nil {
 		return next
 	}
 	return func(ctx context.Context, obj, old runtime.Object) error {
@@ -89,6 +90,6 @@ func (r *REST) rehearsedUpdate(next rest.ValidateObjectUpdateFunc, dryRun []stri
 				return err
 			}
 		}
-		return ask(ctx, obj, old)
+		return check(ctx, obj, old)
 	}
 }

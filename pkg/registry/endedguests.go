@@ -52,7 +52,7 @@ func (r *REST) updateAndWarn(ctx context.Context, name string, info rest.Updated
 	if r.kind.EndedGuests == nil {
 		return r.Store.Update(ctx, name, info, create, update, forceCreate, o)
 	}
-	var change Change // of the last attempt
+	var change Change // The change that the last attempt made.
 	remember := func(ctx context.Context, obj, old runtime.Object) error {
 		change = Change{Old: old, New: obj}
 		if update == nil {
@@ -67,7 +67,7 @@ func (r *REST) updateAndWarn(ctx context.Context, name string, info rest.Updated
 	switch {
 	case err != nil:
 	case dryrun.IsDryRun(o.DryRun):
-		if err := r.foreseeUpdate(ctx, name, change.New); err != nil {
+		if err := r.completeDryRunUpdate(ctx, name, change.New); err != nil {
 			return nil, false, err
 		}
 	default:
@@ -77,8 +77,8 @@ func (r *REST) updateAndWarn(ctx context.Context, name string, info rest.Updated
 	return out, created, err
 }
 
-// foreseeUpdate makes the changes to obj that the storage would make if the update were not a dry run.
-func (r *REST) foreseeUpdate(ctx context.Context, name string, obj runtime.Object) error {
+// completeDryRunUpdate makes the changes to obj that the storage would make if the update were not a dry run.
+func (r *REST) completeDryRunUpdate(ctx context.Context, name string, obj runtime.Object) error {
 	s, ok := r.Store.Storage.Storage.(repostore.DryRunner)
 	if !ok {
 		return nil

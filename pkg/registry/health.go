@@ -10,7 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/health"
 )
 
-// markUnobserved shows that no controller has seen the object's spec.
+// markUnobserved sets the conditions that indicate that no controller has observed the object's
+// spec.
 func (k Kind) markUnobserved(obj runtime.Object) {
 	if k.Conditions != nil {
 		health.Set(k.Conditions(obj), health.Unobserved(), obj.(metav1.Object).GetGeneration(), time.Now())

@@ -11,10 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 )
 
-// useWorkspaceKeys makes the store keep its objects at
-// /<resource>/<workspace>/<name>, with the workspace of the request's context.
-// Two workspaces can't meet: a list's key ends with the workspace's own slash
-// (the storage adds it), and a workspace's name holds none.
+// useWorkspaceKeys makes the store keep its objects at /<resource>/<workspace>/<name>, using the
+// workspace from the request's context. A list never includes another workspace's objects, because
+// the storage appends a slash to the list's key and workspace names contain no slash.
 func useWorkspaceKeys(s *genericregistry.Store) {
 	prefix := "/" + s.DefaultQualifiedResource.Resource
 	s.KeyRootFunc = func(ctx context.Context) string { return rootKey(ctx, prefix) }
@@ -23,8 +22,8 @@ func useWorkspaceKeys(s *genericregistry.Store) {
 	}
 }
 
-// rootKey is where the objects of the context's workspace lie. Without a
-// workspace, and for all of them, it is where every object lies.
+// rootKey returns the key prefix of the context's workspace. If the context has no workspace or
+// selects all workspaces, it returns the prefix of the whole resource.
 func rootKey(ctx context.Context, prefix string) string {
 	ws, ok := workspaces.From(ctx)
 	if !ok || ws == workspaces.All {
@@ -33,8 +32,8 @@ func rootKey(ctx context.Context, prefix string) string {
 	return prefix + "/" + ws
 }
 
-// objectKey is where one object lies. All workspaces together have no single
-// object of a name, so a request for one is refused.
+// objectKey returns the key of one object. Names are unique only within a workspace, so it rejects
+// a request that does not select exactly one workspace.
 func objectKey(ctx context.Context, gr schema.GroupResource, prefix, name string) (string, error) {
 	ws, ok := workspaces.From(ctx)
 	if !ok || !workspaces.Valid(ws) {

@@ -9,35 +9,32 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// Kind is what the one strategy of all kinds has to know of a kind. Every
-// function gets internal objects of that kind alone.
+// Kind describes one API kind to the strategy that all kinds share. Its functions receive only
+// internal objects of that kind.
 type Kind struct {
-	// Resource and Singular name the kind, with its group.
+	// Resource and Singular are the group-qualified plural and singular resource names.
 	Resource, Singular schema.GroupResource
-	// ShortNames for command lines.
+	// ShortNames are the abbreviations that kubectl accepts.
 	ShortNames []string
 	// Categories that the kind belongs to.
 	Categories []string
-	// Version is the served one, whose fields field managers own.
+	// Version is the served API version, in which managed fields are tracked.
 	Version schema.GroupVersion
 
-	// New and NewList make empty ones.
+	// New and NewList return an empty object and an empty list.
 	New, NewList func() runtime.Object
-	// Spec is a pointer to the object's spec, for comparison.
+	// Spec returns a pointer to the object's spec, for comparison.
 	Spec func(obj runtime.Object) any
-	// SetSpec copies from's spec to to.
+	// SetSpec copies the spec from one object to another.
 	SetSpec func(to, from runtime.Object)
-	// SetStatus copies from's status to to; a nil from is the zero status.
+	// SetStatus copies the status from one object to another. If from is nil, it clears the status.
 	SetStatus func(to, from runtime.Object)
-	// KeepStatus copies from from's status to to's what no client writes. Nil:
-	// there is nothing like that.
+	// KeepStatus copies the status fields that clients cannot write. It may be nil.
 	KeepStatus func(to, from runtime.Object)
 
-	// BeginStatus sets what the status of a new object, otherwise empty, says from the
-	// beginning. Nil: nothing.
+	// BeginStatus sets the initial status of a new object. It may be nil.
 	BeginStatus func(obj runtime.Object)
-	// CompleteStatus fills in what follows from a write of the status and the writer
-	// left out. Nil: nothing does.
+	// CompleteStatus fills in derived fields that a status update omits. It may be nil.
 	CompleteStatus func(obj, old runtime.Object)
 
 	// Conditions returns the object's conditions, in place. It is nil for a kind that no controller
@@ -46,33 +43,33 @@ type Kind struct {
 	// ObserveSpec marks a changed spec as observed if no controller will, and reports whether it did.
 	// It may be nil.
 	ObserveSpec func(obj runtime.Object) bool
-	// Complete fills in what the writer of a new or changed object left out; old is nil at
-	// the creation. Nil: nothing.
+	// Complete fills in fields that a create or update omits. old is nil for a create. Complete may
+	// be nil.
 	Complete func(ctx context.Context, obj, old runtime.Object)
 
-	// Validate checks a new object; the other two a change of it.
+	// Validate checks a new object. ValidateUpdate and ValidateStatusUpdate check an update.
 	Validate                             func(obj runtime.Object) field.ErrorList
 	ValidateUpdate, ValidateStatusUpdate func(obj, old runtime.Object) field.ErrorList
-	// Admit decides what the requesting user may have of an object that is created or
-	// changed, and may write the answer to its status. Its error, an API status, refuses
-	// the request. It isn't asked for writes of the status; old is nil at the creation.
-	// Nil: everybody may have everything.
+	// Admit authorizes the contents of a create or update for the requesting user, and may record
+	// the decision in the object's status. To reject the request, it returns an API status error.
+	// It is not called for status updates, and old is nil for a create. If Admit is nil, all
+	// requests are admitted.
 	Admit func(ctx context.Context, obj, old runtime.Object) error
-	// Warnings tells what a user of this object may not expect; old is nil at its
-	// creation. Nil: nothing.
+	// Warnings returns the API warnings for a create or update. old is nil for a create. Warnings
+	// may be nil.
 	Warnings func(obj, old runtime.Object) []string
 
-	// Created tells what a user may not have meant of a new object, as it was sent and as it
-	// is. Nil: nothing.
+	// Created returns the API warnings for a completed create, given the object as sent and as
+	// stored. It may be nil.
 	Created func(sent, is runtime.Object) []string
 
 	// EndedGuests returns a warning for each guest that an update or a deletion ends. It is also called
 	// for dry runs, and may be nil.
 	EndedGuests func(ctx context.Context, change Change) []string
 
-	// Finalizers that an object has from its creation.
+	// Finalizers are added to every new object.
 	Finalizers []string
 
-	// Columns of the kind's table.
+	// Columns defines the kind's table output.
 	Columns Columns
 }

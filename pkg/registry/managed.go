@@ -9,13 +9,12 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// keepManagedFields gives obj the managed fields of old where these differ in
-// their times alone and nothing else of the object changed: a manager that applies
-// what is there already has written nothing. The generic handlers see to that as
-// far as the times don't change the order of the managers.
+// keepManagedFields restores the managed fields of old if an update changes nothing except their
+// timestamps, so that reapplying the same values is a no-op. The generic handlers do this too, but
+// only if the new timestamps do not reorder the managers.
 func keepManagedFields(obj, old runtime.Object) {
 	m, o := mustMeta(obj), mustMeta(old)
-	if !apiequality.Semantic.DeepEqual(timeless(m.GetManagedFields()), timeless(o.GetManagedFields())) {
+	if !apiequality.Semantic.DeepEqual(withoutTimes(m.GetManagedFields()), withoutTimes(o.GetManagedFields())) {
 		return
 	}
 	obj, old = obj.DeepCopyObject(), old.DeepCopyObject()
@@ -28,9 +27,9 @@ func keepManagedFields(obj, old runtime.Object) {
 	}
 }
 
-// timeless are managed fields without their times, in an order that doesn't depend
-// on them.
-func timeless(fields []metav1.ManagedFieldsEntry) []metav1.ManagedFieldsEntry {
+// withoutTimes returns a copy of the managed fields without timestamps, sorted independently of
+// them.
+func withoutTimes(fields []metav1.ManagedFieldsEntry) []metav1.ManagedFieldsEntry {
 	out := slices.Clone(fields)
 	for i := range out {
 		out[i].Time = nil

@@ -14,9 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 )
 
-// prepareMetaForCreate begins the generation, adds the finalizers and names the
-// workspace on the object. What a client says about the workspace doesn't count:
-// an object saved in one workspace can be created in another.
+// prepareMetaForCreate sets the generation to 1, adds the finalizers and sets the workspace
+// annotation. It overwrites the client's value of that annotation, so that an object exported from
+// one workspace can be created in another.
 func prepareMetaForCreate(ctx context.Context, obj runtime.Object, finalizers []string) {
 	m := mustMeta(obj)
 	m.SetGeneration(1)
@@ -30,36 +30,36 @@ func prepareMetaForCreate(ctx context.Context, obj runtime.Object, finalizers []
 	}
 }
 
-// IsManifest tells whether an update is a file as its author wrote it, as `kubectl replace`
-// sends it: without the uid that whatever was read from the server has. What the server
-// and its controllers have filled in since, its author doesn't know, and can't have meant to
-// remove.
+// IsManifest reports whether an update contains a handwritten manifest, as `kubectl replace` sends
+// it. A manifest has no UID, unlike an object that was read from the server. Its author does not
+// know the fields that the server and controllers have added, and so does not intend to remove
+// them.
 func IsManifest(obj runtime.Object) bool { return mustMeta(obj).GetUID() == "" }
 
-// ours is in each finalizer, owner, label and annotation that the server and its controllers
-// set.
-const ours = "socialweb.computer/"
+// systemDomain appears in every finalizer, owner reference, label and annotation that the server
+// and its controllers set.
+const systemDomain = "socialweb.computer/"
 
-// keepOurs gives an object the metadata of old that is ours and that it doesn't mention.
-func keepOurs(m, old metav1.Object) {
+// keepSystemMeta copies the metadata in systemDomain from old to m, unless m already contains it.
+func keepSystemMeta(m, old metav1.Object) {
 	for _, f := range old.GetFinalizers() {
-		if strings.Contains(f, ours) && !slices.Contains(m.GetFinalizers(), f) {
+		if strings.Contains(f, systemDomain) && !slices.Contains(m.GetFinalizers(), f) {
 			m.SetFinalizers(append(slices.Clone(m.GetFinalizers()), f))
 		}
 	}
 	for _, o := range old.GetOwnerReferences() {
-		if strings.Contains(o.APIVersion, ours) && !slices.ContainsFunc(m.GetOwnerReferences(), func(is metav1.OwnerReference) bool { return is.UID == o.UID }) {
+		if strings.Contains(o.APIVersion, systemDomain) && !slices.ContainsFunc(m.GetOwnerReferences(), func(is metav1.OwnerReference) bool { return is.UID == o.UID }) {
 			m.SetOwnerReferences(append(slices.Clone(m.GetOwnerReferences()), o))
 		}
 	}
-	m.SetLabels(withOurs(m.GetLabels(), old.GetLabels()))
-	m.SetAnnotations(withOurs(m.GetAnnotations(), old.GetAnnotations()))
+	m.SetLabels(withSystemKeys(m.GetLabels(), old.GetLabels()))
+	m.SetAnnotations(withSystemKeys(m.GetAnnotations(), old.GetAnnotations()))
 }
 
-func withOurs(is, old map[string]string) map[string]string {
+func withSystemKeys(is, old map[string]string) map[string]string {
 	out := maps.Clone(is)
 	for k, v := range old {
-		if _, has := is[k]; !has && strings.Contains(k, ours) {
+		if _, has := is[k]; !has && strings.Contains(k, systemDomain) {
 			if out == nil {
 				out = map[string]string{}
 			}
@@ -69,12 +69,12 @@ func withOurs(is, old map[string]string) map[string]string {
 	return out
 }
 
-// prepareMetaForUpdate puts back what a manifest doesn't have, and the workspace where a
-// client dropped it, and counts the generation up where the spec changed.
+// prepareMetaForUpdate restores the system metadata that a manifest omits, and the workspace
+// annotation if the client removed it. It increments the generation if the spec changed.
 func prepareMetaForUpdate(obj, old runtime.Object, specChanged bool) {
 	m, o := mustMeta(obj), mustMeta(old)
 	if IsManifest(obj) {
-		keepOurs(m, o)
+		keepSystemMeta(m, o)
 	}
 	ws, had := o.GetAnnotations()[workspaces.Annotation]
 	if _, has := m.GetAnnotations()[workspaces.Annotation]; had && !has {
@@ -97,7 +97,7 @@ func validateMetaUpdate(obj, old runtime.Object) field.ErrorList {
 }
 
 func setCluster(m metav1.Object, ws string) {
-	// A copy: the map may be shared with the object that the caller compares to.
+	// Copy the map, because it may be shared with the old object.
 	annotations := make(map[string]string, len(m.GetAnnotations())+1)
 	for k, v := range m.GetAnnotations() {
 		annotations[k] = v
@@ -106,7 +106,8 @@ func setCluster(m metav1.Object, ws string) {
 	m.SetAnnotations(annotations)
 }
 
-// mustMeta is for objects of our own kinds, all of which have metadata.
+// mustMeta returns an object's metadata. It panics if there is none, which is impossible for this
+// project's kinds.
 func mustMeta(obj runtime.Object) metav1.Object {
 	m, err := meta.Accessor(obj)
 	if err != nil {
@@ -115,9 +116,9 @@ func mustMeta(obj runtime.Object) metav1.Object {
 	return m
 }
 
-// keepMeta gives obj the metadata of old, but for what a status write may carry:
-// the resourceVersion that it depends on, and the managed fields, which tell who
-// wrote the status.
+// keepMeta copies the metadata of old to obj for a status update. It skips the resourceVersion,
+// which is the update's precondition, and the managed fields, which record the writer of the
+// status.
 func keepMeta(obj, old runtime.Object) {
 	m, o := mustMeta(obj), mustMeta(old.DeepCopyObject())
 	m.SetGenerateName(o.GetGenerateName())

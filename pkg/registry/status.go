@@ -11,17 +11,16 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
-// statusStrategy is what happens to an object that was sent to /status.
+// statusStrategy is the update strategy of the status subresource.
 type statusStrategy struct{ strategy }
 
-// GetResetFields takes everything but the status out of what an apply to /status
-// owns.
+// GetResetFields prevents an apply to /status from owning the spec or metadata.
 func (s statusStrategy) GetResetFields() map[fieldpath.APIVersion]*fieldpath.Set {
 	return resetFields(s.kind.Version, "spec", "metadata")
 }
 
-// PrepareForUpdate takes the status from obj, but for the storage's own part of
-// it, and everything else from old.
+// PrepareForUpdate keeps only the status of obj. It copies everything else from old, including the
+// status fields that the storage owns.
 func (s statusStrategy) PrepareForUpdate(_ context.Context, obj, old runtime.Object) {
 	keepMeta(obj, old)
 	s.kind.SetSpec(obj, old)
@@ -39,13 +38,13 @@ func (s statusStrategy) ValidateUpdate(_ context.Context, obj, old runtime.Objec
 	return s.kind.ValidateStatusUpdate(obj, old)
 }
 
-// WarningsOnUpdate has none: a status is written by controllers.
+// WarningsOnUpdate returns no warnings, because only controllers write the status.
 func (statusStrategy) WarningsOnUpdate(context.Context, runtime.Object, runtime.Object) []string {
 	return nil
 }
 
-// StatusREST serves the status subresource of a kind: get, update and patch,
-// by the main resource's store under the status strategy.
+// StatusREST serves get, update and patch for the status subresource of a kind. It uses the main
+// resource's store with the status strategy.
 type StatusREST struct{ store *genericregistry.Store }
 
 var (
@@ -64,7 +63,8 @@ func newStatusREST(main *genericregistry.Store, s strategy) *StatusREST {
 // New implements rest.Storage.
 func (r *StatusREST) New() runtime.Object { return r.store.New() }
 
-// Destroy implements rest.Storage. The storage is the main resource's to end.
+// Destroy implements rest.Storage. It does nothing, because the main resource destroys the shared
+// storage.
 func (r *StatusREST) Destroy() {}
 
 // Get implements rest.Getter.
@@ -88,5 +88,5 @@ func (r *StatusREST) ConvertToTable(ctx context.Context, obj, opts runtime.Objec
 	return r.store.ConvertToTable(ctx, obj, opts)
 }
 
-// UpdateStrategy is what an update of the status goes through.
+// UpdateStrategy returns the strategy for status updates.
 func (r *StatusREST) UpdateStrategy() rest.RESTUpdateStrategy { return r.store.UpdateStrategy }

@@ -8,7 +8,7 @@ import (
 	"k8s.io/apiserver/pkg/storage/names"
 )
 
-// REST serves the main resource of a kind: the stock store under our strategy.
+// REST serves the main resource of a kind, using the generic store and the shared strategy.
 type REST struct {
 	*genericregistry.Store
 	kind Kind
@@ -20,8 +20,7 @@ var (
 	_ rest.CategoriesProvider = (*REST)(nil)
 )
 
-// NewREST makes the main resource and the status subresource of a kind, which
-// share one storage.
+// NewREST creates the main resource and the status subresource of a kind, which share one storage.
 func NewREST(kind Kind, typer runtime.ObjectTyper, options generic.RESTOptionsGetter) (*REST, *StatusREST, error) {
 	s := strategy{ObjectTyper: typer, NameGenerator: names.SimpleNameGenerator, kind: kind}
 	store := &genericregistry.Store{

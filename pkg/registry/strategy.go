@@ -13,7 +13,7 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
-// strategy is what happens to an object on its way to the storage.
+// strategy implements the create, update and delete strategies for a Kind.
 type strategy struct {
 	runtime.ObjectTyper
 	names.NameGenerator
@@ -30,25 +30,24 @@ var (
 // NamespaceScoped is false: all kinds are cluster-scoped.
 func (strategy) NamespaceScoped() bool { return false }
 
-// AllowCreateOnUpdate is false: a PUT to a name that isn't there is 404, as for
-// a custom resource.
+// AllowCreateOnUpdate returns false, so a PUT for a missing object gets 404, as it does for a
+// custom resource.
 func (strategy) AllowCreateOnUpdate(context.Context) bool { return false }
 
-// AllowUnconditionalUpdate is false: a PUT without a resourceVersion is 422, as
-// for a custom resource. It would overwrite an edit made elsewhere unseen.
+// AllowUnconditionalUpdate returns false, so a PUT without a resourceVersion gets 422, as it does
+// for a custom resource. Such a PUT could silently overwrite a concurrent edit.
 func (strategy) AllowUnconditionalUpdate(context.Context) bool { return false }
 
 // Canonicalize leaves the object as it is.
 func (strategy) Canonicalize(runtime.Object) {}
 
-// GetResetFields takes the status out of what an apply to the main resource owns.
+// GetResetFields prevents an apply to the main resource from owning the status.
 func (s strategy) GetResetFields() map[fieldpath.APIVersion]*fieldpath.Set {
 	return resetFields(s.kind.Version, "status")
 }
 
-// PrepareForCreate drops the status, which a client can't declare, and sets the
-// kind's finalizers: one that a controller sets later comes too late for an
-// object that is deleted at once.
+// PrepareForCreate clears the status, which clients cannot set, and adds the kind's finalizers. A
+// controller would add them too late for an object that is deleted immediately.
 func (s strategy) PrepareForCreate(ctx context.Context, obj runtime.Object) {
 	prepareMetaForCreate(ctx, obj, s.kind.Finalizers)
 	s.kind.SetStatus(obj, nil)
@@ -62,7 +61,8 @@ func (s strategy) PrepareForCreate(ctx context.Context, obj runtime.Object) {
 	s.kind.admit(ctx, obj, nil)
 }
 
-// PrepareForUpdate keeps the status as it is, but for what the kind admits.
+// PrepareForUpdate keeps the stored status. Only Kind.Admit and the health conditions can change it
+// here.
 func (s strategy) PrepareForUpdate(ctx context.Context, obj, old runtime.Object) {
 	s.kind.SetStatus(obj, old)
 	if s.kind.Complete != nil {
@@ -87,12 +87,13 @@ func (s strategy) ValidateUpdate(_ context.Context, obj, old runtime.Object) fie
 	return append(validateMetaUpdate(obj, old), s.kind.ValidateUpdate(obj, old)...)
 }
 
-// WarningsOnCreate is the kind's warnings.
+// WarningsOnCreate returns the kind's warnings.
 func (s strategy) WarningsOnCreate(_ context.Context, obj runtime.Object) []string {
 	return s.warnings(obj, nil)
 }
 
-// WarningsOnUpdate is the kind's warnings, but for those that held before.
+// WarningsOnUpdate returns the kind's warnings, except for those that already applied to the old
+// object.
 func (s strategy) WarningsOnUpdate(_ context.Context, obj, old runtime.Object) []string {
 	before := s.warnings(old, nil)
 	return slices.DeleteFunc(s.warnings(obj, old), func(w string) bool { return slices.Contains(before, w) })

@@ -14,22 +14,22 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
-// Columns is a table convertor: the name, the kind's own columns, the age, and
-// the kind's columns of the wide form.
+// Columns is a table convertor. A table shows the name, the narrow columns, the age, and then the
+// wide columns.
 type Columns struct {
-	// Narrow columns stand between NAME and AGE, Wide ones after AGE with -o wide
-	// alone.
+	// Narrow columns appear between NAME and AGE. Wide columns appear after AGE, and only with -o
+	// wide.
 	Narrow, Wide []Column
 	// Handles returns the handles of accounts by DID. It omits accounts whose handle is unknown. If it is
 	// nil, the table shows DIDs.
 	Handles func(ctx context.Context, dids []string) map[string]string
 }
 
-// Column of a kind's table.
+// Column defines one column of a kind's table.
 type Column struct {
-	// Name as the column's head, Description for clients that ask.
+	// Name is the column's header, and Description explains the column to API clients.
 	Name, Description string
-	// Cell is the column's text for one object.
+	// Cell returns the column's text for one object.
 	Cell func(runtime.Object) string
 	// Account is true if the cell can be a DID that is to be shown as a handle.
 	Account bool
@@ -99,7 +99,7 @@ func (c Columns) definitions() []metav1.TableColumnDefinition {
 	return defs
 }
 
-// OrNone is s, or <none> where it is empty, as kubectl's tables have it.
+// OrNone returns s, or "<none>" if s is empty, as in kubectl's tables.
 func OrNone(s string) string {
 	if s == "" {
 		return "<none>"

@@ -15,44 +15,45 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Verb is the RBAC verb that spec.execution Follow needs on an object whose repository
-// can't be written.
+// Verb is the RBAC verb that a user needs to set spec.execution to Follow for a repository that the
+// server cannot write.
 const Verb = "execute"
 
-// Subject is what a gate looks at in an object.
+// Subject contains the fields of an object that a Gate uses.
 type Subject struct {
-	// Name of the object; "" before one is generated.
+	// Name is the object's name. It is empty if the name has not been generated yet.
 	Name string
 	// Execution is spec.execution.
 	Execution socialweb.ExecutionPolicy
-	// Source is whose records run, as the object names it. The answer is about that
-	// one: a write that changes it is asked about anew.
+	// Source identifies the account or AtprotoRepo whose records would run. A grant applies to one
+	// source, so a write that changes the source is authorized again.
 	Source string
-	// Granted is status.executeGranted, which the gate writes.
+	// Granted points to status.executeGranted, which the gate sets.
 	Granted *bool
 }
 
-// Gate decides for one resource.
+// Gate authorizes spec.execution for one resource.
 type Gate struct {
-	// Resource that the verb is asked for.
+	// Resource is the resource on which the user needs the verb.
 	Resource schema.GroupResource
-	// Authorizer says whether a user has the verb.
+	// Authorizer checks whether a user has the verb.
 	Authorizer authorizer.Authorizer
-	// Subject of an object.
+	// Subject extracts the relevant fields from an object.
 	Subject func(obj runtime.Object) Subject
-	// Policy is asked where the user hasn't the verb. Nil: the verb alone counts.
+	// Policy can allow a user who lacks the verb. If it is nil, the verb is required.
 	Policy Policy
-	// Account is the DID of the account whose records run; "" where it isn't known yet.
+	// Account returns the DID of the account whose records would run, or "" if the DID is not known
+	// yet.
 	Account func(ctx context.Context, obj runtime.Object) (did string, err error)
-	// Writable tells whether the object's spec asks for a repository that can be
-	// written. Its records are then this server's own, and run without the verb.
+	// Writable reports whether the object's spec refers to a writable repository. The records of
+	// such a repository belong to this installation, and run without the verb.
 	Writable func(ctx context.Context, obj runtime.Object) (bool, error)
 }
 
-// Admit implements registry.Kind's Admit. A user who has the verb, or for whom the
-// policy says so, and who asks for Follow grants it, for as long as spec.execution and the source stay as they are. Who has it
-// not gets 403, or no grant where none is needed now: should the repository cease to be
-// writable, nothing runs.
+// Admit implements registry.Kind's Admit. If a user sets spec.execution to Follow and has the verb,
+// or the policy allows it, Admit sets status.executeGranted. The grant lasts until spec.execution
+// or the source changes. Any other user gets 403, unless the repository is writable. In that case
+// the write succeeds without a grant, so nothing runs if the repository later becomes read-only.
 func (g Gate) Admit(ctx context.Context, obj, old runtime.Object) error {
 	now := g.Subject(obj)
 	if now.Execution != socialweb.ExecutionFollow {
@@ -93,7 +94,7 @@ func (g Gate) Admit(ctx context.Context, obj, old runtime.Object) error {
 		Verb, g.Resource, now.Name, why))
 }
 
-// may asks for the verb, and for the reason where it is refused.
+// may checks whether the user has the verb. If not, why contains the authorizer's reason.
 func (g Gate) may(ctx context.Context, name string) (may bool, why string, err error) {
 	user, ok := request.UserFrom(ctx)
 	if !ok {

@@ -6,22 +6,22 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// PolicyFlag names the flag that Policy comes from.
+// PolicyFlag is the flag that configures the Policy.
 const PolicyFlag = "--kcp-execute-dids"
 
-// Policy is the server's own: whether the records of the account may run on the word of
-// whoever the context's request is of. asked is false where such users are known: there
-// the verb alone counts.
+// Policy is the server operator's allowlist. may reports whether the request's sender may run the
+// records of the account. asked is false if the policy does not apply to the request, because the
+// server can identify the user. The user then needs the verb.
 type Policy func(ctx context.Context, did string) (may, asked bool)
 
-// policyDecision of the policy.
+// policyDecision is the result of a Policy for one account.
 type policyDecision struct {
 	may, asked bool
-	did        string // "": not known yet
+	did        string // empty if the account is not known yet
 }
 
-// policy asks for the account of obj. An account that isn't known has no grant, whatever
-// it turns out to be. Its error is an API status.
+// policy evaluates the policy for the account of obj. An account that is not known yet never gets a
+// grant. The returned error is an API status error.
 func (g Gate) policy(ctx context.Context, obj runtime.Object) (policyDecision, error) {
 	if g.Policy == nil {
 		return policyDecision{}, nil
@@ -33,11 +33,11 @@ func (g Gate) policy(ctx context.Context, obj runtime.Object) (policyDecision, e
 	if err != nil {
 		return policyDecision{}, err
 	}
-	return g.Policy.of(ctx, did), nil
+	return g.Policy.decide(ctx, did), nil
 }
 
-// of asks for one account.
-func (p Policy) of(ctx context.Context, did string) policyDecision {
+// decide evaluates the policy for one account.
+func (p Policy) decide(ctx context.Context, did string) policyDecision {
 	if p == nil {
 		return policyDecision{}
 	}
@@ -45,7 +45,7 @@ func (p Policy) of(ctx context.Context, did string) policyDecision {
 	return policyDecision{may && asked && did != "", asked, did}
 }
 
-// remedy says what is missing and begins the list of ways out.
+// remedy returns the part of an error message that states the requirement and the first remedy.
 func (a policyDecision) remedy() string {
 	if a.did == "" {
 		return "in a workspace this requires the server to list the account in " + PolicyFlag + "; the account is not known yet: first create an AtprotoRepo with spec.did"

@@ -12,7 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// ForRepos is the gate of AtprotoRepos, without its authorizer.
+// ForRepos returns the gate for AtprotoRepos. The caller must set its Authorizer.
 func ForRepos() Gate {
 	return Gate{
 		Resource: socialweb.Resource("atprotorepos"),
@@ -29,8 +29,8 @@ func ForRepos() Gate {
 	}
 }
 
-// ForInfraCollections is the gate of InfraCollections, without its authorizer. repos
-// reads AtprotoRepos of the context's workspace.
+// ForInfraCollections returns the gate for InfraCollections. The caller must set its Authorizer.
+// repos reads the AtprotoRepos of the context's workspace.
 func ForInfraCollections(repos rest.Getter) Gate {
 	return forCollections("infracollections", repos, func(obj runtime.Object) (string, *socialweb.InfraCollectionSpec, *socialweb.InfraCollectionStatus) {
 		c := obj.(*socialweb.InfraCollection)
@@ -38,8 +38,8 @@ func ForInfraCollections(repos rest.Getter) Gate {
 	})
 }
 
-// ForEphemeralInfraCollections is the gate of EphemeralInfraCollections, without its
-// authorizer. repos reads AtprotoRepos of the context's workspace.
+// ForEphemeralInfraCollections returns the gate for EphemeralInfraCollections. The caller must set
+// its Authorizer. repos reads the AtprotoRepos of the context's workspace.
 func ForEphemeralInfraCollections(repos rest.Getter) Gate {
 	return forCollections("ephemeralinfracollections", repos, func(obj runtime.Object) (string, *socialweb.InfraCollectionSpec, *socialweb.InfraCollectionStatus) {
 		c := obj.(*socialweb.EphemeralInfraCollection)
@@ -48,7 +48,8 @@ func ForEphemeralInfraCollections(repos rest.Getter) Gate {
 }
 
 func forCollections(resource string, repos rest.Getter, parts func(runtime.Object) (string, *socialweb.InfraCollectionSpec, *socialweb.InfraCollectionStatus)) Gate {
-	// Nil: there is none yet, and who creates it later decides what it is.
+	// repoOf returns nil if the AtprotoRepo does not exist yet. It could later be created for any
+	// account.
 	repoOf := func(ctx context.Context, obj runtime.Object) (*socialweb.AtprotoRepo, error) {
 		_, spec, _ := parts(obj)
 		repo, err := repos.Get(ctx, spec.RepoRef.Name, &metav1.GetOptions{})
@@ -56,7 +57,7 @@ func forCollections(resource string, repos rest.Getter, parts func(runtime.Objec
 		case apierrors.IsNotFound(err):
 			return nil, nil
 		case err != nil:
-			return nil, err // as it is: it is an API status
+			return nil, err // The error is already an API status error.
 		}
 		return repo.(*socialweb.AtprotoRepo), nil
 	}
@@ -80,16 +81,16 @@ func forCollections(resource string, repos rest.Getter, parts func(runtime.Objec
 	}
 }
 
-// account is the one that the repository is of: a handle stands for it until it was
-// resolved.
+// account returns the DID of the repository's account, or its handle until the handle is resolved.
 func account(r *socialweb.AtprotoRepo) string {
 	return cmp.Or(did(r), r.Spec.Handle)
 }
 
-// did is the account's; "" where its handle wasn't resolved yet. It is so once.
+// did returns the account's DID, or "" if its handle is not resolved yet. A handle is resolved only
+// once.
 func did(r *socialweb.AtprotoRepo) string { return cmp.Or(r.Spec.DID, r.Status.DID) }
 
-// writable tells whether the spec asks for a repository that the server can write.
+// writable reports whether the spec grants write access and names credentials.
 func writable(r *socialweb.AtprotoRepo) bool {
 	return r.Spec.Access == socialweb.AccessReadWrite && r.Spec.CredentialsRef != nil
 }

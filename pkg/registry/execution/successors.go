@@ -13,10 +13,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// Successors decides who may create an AtprotoRepo under a name that collections have a
-// grant for. The grant was given for the account of that name, or for one to come: an
-// AtprotoRepo can be deleted and made again for another account, whose records would
-// then run. So it takes who could give the grant.
+// Successors authorizes the creation of an AtprotoRepo whose name is used by a collection with an
+// execute grant. The grant refers to the AtprotoRepo only by name. A user could delete the
+// AtprotoRepo and recreate it for another account, whose records would then run. The creator must
+// therefore be allowed to give the grant.
 type Successors struct{ of []granters }
 
 type granters struct {
@@ -24,8 +24,8 @@ type granters struct {
 	list rest.Lister
 }
 
-// Add makes it look at the collections of a gate, which has its authorizer. list lists
-// those of the context's workspace.
+// Add registers the collections of a gate, whose Authorizer must be set. list lists the collections
+// of the context's workspace.
 func (s *Successors) Add(g Gate, list rest.Lister) { s.of = append(s.of, granters{g, list}) }
 
 // Admit implements registry.Kind's Admit for AtprotoRepos.
@@ -39,7 +39,7 @@ func (s *Successors) Admit(ctx context.Context, obj, old runtime.Object) error {
 		if err != nil {
 			return err
 		}
-		err = meta.EachListItem(all, func(c runtime.Object) error { return of.succeeded(ctx, repo, c) })
+		err = meta.EachListItem(all, func(c runtime.Object) error { return of.admitSuccessor(ctx, repo, c) })
 		if err != nil {
 			return err
 		}
@@ -47,7 +47,7 @@ func (s *Successors) Admit(ctx context.Context, obj, old runtime.Object) error {
 	return nil
 }
 
-func (g granters) succeeded(ctx context.Context, repo *socialweb.AtprotoRepo, collection runtime.Object) error {
+func (g granters) admitSuccessor(ctx context.Context, repo *socialweb.AtprotoRepo, collection runtime.Object) error {
 	c := g.gate.Subject(collection)
 	if c.Source != repo.Name || !*c.Granted {
 		return nil
@@ -59,7 +59,7 @@ func (g granters) succeeded(ctx context.Context, repo *socialweb.AtprotoRepo, co
 	case may:
 		return nil
 	}
-	byPolicy := g.gate.Policy.of(ctx, did(repo))
+	byPolicy := g.gate.Policy.decide(ctx, did(repo))
 	switch {
 	case byPolicy.may:
 		return nil

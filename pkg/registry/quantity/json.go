@@ -39,7 +39,7 @@ func ClampJSON(data []byte) []byte {
 	return append(out, data[copied:]...)
 }
 
-// suspect is a quick test that rules out most documents. It does not see through escapes.
+// suspect is a quick test that rules out most documents. It does not decode JSON escapes.
 func suspect(data []byte) bool {
 	named := bytes.Contains(data, []byte(`"cpu"`)) || bytes.Contains(data, []byte(`"memory"`)) || bytes.Contains(data, []byte(`"storage"`))
 	return named && Excessive(data)

@@ -13,33 +13,33 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Owner is a kind of deployments that own ComputeContracts.
+// Owner is a deployment kind that can own ComputeContracts.
 type Owner struct {
 	Spec
-	// Getter reads them.
+	// Getter reads the deployments of this kind.
 	rest.Getter
 }
 
-// AdmitContract implements registry.Kind's Admit for ComputeContracts. One that its
-// deployment has agreed to was asked about there: the controller that makes it need not
-// read any Secret.
+// AdmitContract implements registry.Kind's Admit for ComputeContracts. It skips authorization if
+// the owning deployment has already approved the Secret, so the controller that creates
+// ComputeContracts needs no access to Secrets.
 func AdmitContract(r Reader, owners map[string]Owner) func(ctx context.Context, obj, old runtime.Object) error {
 	return func(ctx context.Context, obj, old runtime.Object) error {
 		c := obj.(*socialweb.ComputeContract)
-		if old != nil || c.Spec.SecretsRef == nil || agreed(ctx, c, owners) {
-			return nil // what is asked for can't change later
+		if old != nil || c.Spec.SecretsRef == nil || approvedByOwner(ctx, c, owners) {
+			return nil // spec.secretsRef is immutable, so updates need no check.
 		}
 		if may, why := r.may(ctx, *c.Spec.SecretsRef); !may {
 			return apierrors.NewForbidden(socialweb.Resource("computecontracts"), c.Name, fmt.Errorf(
-				"spec.secretsRef: the guest receives Secret %s, so you must be able to read it%s", shown(*c.Spec.SecretsRef), why))
+				"spec.secretsRef: the guest receives Secret %s, so you must be able to read it%s", describeSecret(*c.Spec.SecretsRef), why))
 		}
 		return nil
 	}
 }
 
-// agreed tells whether the deployment that owns a ComputeContract gives this Secret to this
-// recipient.
-func agreed(ctx context.Context, c *socialweb.ComputeContract, owners map[string]Owner) bool {
+// approvedByOwner reports whether the deployment that owns a ComputeContract has approved its
+// Secret for its recipient.
+func approvedByOwner(ctx context.Context, c *socialweb.ComputeContract, owners map[string]Owner) bool {
 	ref := v1alpha1.ControllerOf(c)
 	if ref == nil || ref.APIVersion != v1alpha1.SchemeGroupVersion.String() {
 		return false

@@ -12,11 +12,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Spec is what of a deployment counts here.
+// Spec returns the name and spec of a deployment.
 type Spec func(obj runtime.Object) (name string, spec *socialweb.InfraSpec)
 
-// Admit implements registry.Kind's Admit for deployments: it writes what was agreed to, or
-// refuses.
+// Admit implements registry.Kind's Admit for deployments. It records the approved recipient of each
+// Secret, or rejects the write.
 func (s Spec) Admit(r Reader) func(ctx context.Context, obj, old runtime.Object) error {
 	return func(ctx context.Context, obj, old runtime.Object) error {
 		name, now := s(obj)
@@ -27,36 +27,37 @@ func (s Spec) Admit(r Reader) func(ctx context.Context, obj, old runtime.Object)
 		for i := range now.Secrets {
 			entry, before := &now.Secrets[i], entryOf(was, now.Secrets[i].Contract)
 			path := field.NewPath("spec", "secrets").Index(i)
-			ask, err := agree(entry, before, recipientOf(now, entry.Contract), recipientOf(was, entry.Contract), path)
+			needsAccess, err := updateRecipient(entry, before, recipientOf(now, entry.Contract), recipientOf(was, entry.Contract), path)
 			if err != nil {
 				return apierrors.NewInvalid(socialweb.Kind("Infra"), name, field.ErrorList{err})
 			}
-			if !ask {
+			if !needsAccess {
 				continue
 			}
 			if may, why := r.may(ctx, entry.SecretRef); !may {
 				return apierrors.NewForbidden(socialweb.Resource("infras"), name, fmt.Errorf(
-					"%s: the guest of contract %q receives Secret %s, so you must be able to read it%s", path, entry.Contract, shown(entry.SecretRef), why))
+					"%s: the guest of contract %q receives Secret %s, so you must be able to read it%s", path, entry.Contract, describeSecret(entry.SecretRef), why))
 			}
 		}
 		return nil
 	}
 }
 
-// agree sets who gets a Secret, and tells whether the author of the write has to be able to
-// read it. is and was are the recipients by the contract after the write and before.
-func agree(entry, before *socialweb.ContractSecret, is, was string, path *field.Path) (ask bool, err *field.Error) {
-	said := entry.Recipient
+// updateRecipient sets the recipient of a Secret, and reports whether the user must have read
+// access to the Secret. is and was are the recipients that the contract implies after and before
+// the write.
+func updateRecipient(entry, before *socialweb.ContractSecret, is, was string, path *field.Path) (needsAccess bool, err *field.Error) {
+	requested := entry.Recipient
 	switch {
-	case said != "" && (before == nil || said != before.Recipient):
-		if said != is {
-			return false, field.Invalid(path.Child("recipient"), said, "the contract has changed: review it again, or omit this field")
+	case requested != "" && (before == nil || requested != before.Recipient):
+		if requested != is {
+			return false, field.Invalid(path.Child("recipient"), requested, "the contract has changed: review it again, or omit this field")
 		}
 		return true, nil
 	case before == nil || before.SecretRef != entry.SecretRef:
 		entry.Recipient = is
 		return true, nil
-	case before.Recipient == "": // of a version that kept none: what is there counts
+	case before.Recipient == "": // An older release stored no recipient, so approve the existing one.
 		entry.Recipient = was
 		return false, nil
 	case is != was && before.Recipient == was:
@@ -76,7 +77,7 @@ func entryOf(spec *socialweb.InfraSpec, contract string) *socialweb.ContractSecr
 	return nil
 }
 
-// recipientOf the contract of that name; "": there is none.
+// recipientOf returns the recipient of the named contract, or "" if there is no such contract.
 func recipientOf(spec *socialweb.InfraSpec, contract string) string {
 	for i := range spec.Contracts {
 		if c := &spec.Contracts[i]; c.Name == contract {

@@ -9,16 +9,17 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// Reader tells who may read a Secret.
+// Reader checks whether a user may read a Secret.
 type Reader struct {
-	// Authorizer of the cluster that has the Secrets.
+	// Authorizer is the authorizer of the cluster that stores the Secrets.
 	Authorizer authorizer.Authorizer
-	// Elsewhere tells that a request is of a workspace that has Secrets of its own, whose
-	// users this server doesn't know. A reference never leaves that workspace.
+	// Elsewhere reports whether a request belongs to a workspace that has its own Secrets. The
+	// server cannot identify the users of such a workspace, and skips the check. A reference cannot
+	// point outside that workspace.
 	Elsewhere func(ctx context.Context) bool
 }
 
-// may tells whether the author of a request can read a Secret, and why not.
+// may reports whether the requesting user can read a Secret. If not, why contains the reason.
 func (r Reader) may(ctx context.Context, ref socialweb.SecretReference) (may bool, why string) {
 	if r.Elsewhere != nil && r.Elsewhere(ctx) {
 		return true, ""
@@ -27,7 +28,8 @@ func (r Reader) may(ctx context.Context, ref socialweb.SecretReference) (may boo
 	if !ok {
 		return false, ""
 	}
-	// Without a namespace it is the fulfiller's, which may be any.
+	// An empty namespace means the fulfiller's namespace, which is unknown here, so the user needs
+	// access to all namespaces.
 	decision, reason, err := r.Authorizer.Authorize(ctx, authorizer.AttributesRecord{
 		User: user, Verb: "get", APIVersion: "v1", Resource: "secrets", Namespace: ref.Namespace, Name: ref.Name, ResourceRequest: true,
 	})
@@ -42,7 +44,7 @@ func (r Reader) may(ctx context.Context, ref socialweb.SecretReference) (may boo
 	return false, ""
 }
 
-func shown(ref socialweb.SecretReference) string {
+func describeSecret(ref socialweb.SecretReference) string {
 	if ref.Namespace == "" {
 		return ref.Name + " in the fulfiller's namespace (which requires the verb get on secrets in all namespaces)"
 	}

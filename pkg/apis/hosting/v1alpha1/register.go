@@ -15,7 +15,7 @@ var SchemeGroupVersion = schema.GroupVersion{Group: GroupName, Version: "v1alpha
 var (
 	// SchemeBuilder collects the functions that add this version to a scheme.
 	SchemeBuilder runtime.SchemeBuilder
-	// localSchemeBuilder is what the generated files register with.
+	// localSchemeBuilder is the builder that the generated files register with.
 	localSchemeBuilder = &SchemeBuilder
 	// AddToScheme adds the types, defaults, conversions and field labels of this
 	// version to a scheme.

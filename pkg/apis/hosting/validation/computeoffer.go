@@ -15,21 +15,21 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
 )
 
-// AnyRequester in requesters stands for every account.
+// AnyRequester is the entry in spec.requesters that allows every account.
 const AnyRequester = "*"
 
-// VouchedRequesters in requesters stands for the accounts for which the offer's account has vouched.
+// VouchedRequesters is the entry in spec.requesters that allows the accounts that the offer's
+// account has vouched for.
 const VouchedRequesters = "vouched"
 
-// ValidateComputeOfferCreate checks a ComputeOffer that is to be created, with its defaults
-// set.
+// ValidateComputeOfferCreate checks a new ComputeOffer after defaulting.
 func ValidateComputeOfferCreate(o *hosting.ComputeOffer) field.ErrorList {
 	errs := apivalidation.ValidateObjectMeta(&o.ObjectMeta, false, apivalidation.NameIsDNSSubdomain, field.NewPath("metadata"))
 	return append(errs, validateComputeOfferSpec(&o.Spec, field.NewPath("spec"))...)
 }
 
-// ValidateComputeOfferUpdate checks an update of a ComputeOffer's metadata and spec. Whose
-// it is can't change: that account has promised the guests.
+// ValidateComputeOfferUpdate checks an update of a ComputeOffer's metadata and spec. spec.repoRef
+// is immutable, because its account has committed to run the guests.
 func ValidateComputeOfferUpdate(o, old *hosting.ComputeOffer) field.ErrorList {
 	errs := apivalidation.ValidateObjectMetaUpdate(&o.ObjectMeta, &old.ObjectMeta, field.NewPath("metadata"))
 	path := field.NewPath("spec")
@@ -42,13 +42,13 @@ func ValidateComputeOfferUpdate(o, old *hosting.ComputeOffer) field.ErrorList {
 	return append(errs, validateDrainUpdate(o.Spec.Drain, old.Spec.Drain, path.Child("drain", "at"))...)
 }
 
-// drainsAtOnce is how long ago a time may be that was meant to be now.
-const drainsAtOnce = 5 * time.Minute
+// drainGracePeriod is how far in the past a drain time may be and still count as "now".
+const drainGracePeriod = 5 * time.Minute
 
-// validateDrainUpdate refuses a date that is long over: the guests would end at once, which is more
-// often a slip than a wish.
+// validateDrainUpdate rejects a drain time that is well in the past. It would end the guests
+// immediately, and is usually a mistake.
 func validateDrainUpdate(d, old *hosting.Drain, path *field.Path) field.ErrorList {
-	if d == nil || d.At.IsZero() || old != nil && d.At.Equal(&old.At) || time.Since(d.At.Time) < drainsAtOnce {
+	if d == nil || d.At.IsZero() || old != nil && d.At.Equal(&old.At) || time.Since(d.At.Time) < drainGracePeriod {
 		return nil
 	}
 	return field.ErrorList{field.Invalid(path, d.At.UTC().Format(time.RFC3339), "is in the past, which would delete the guests immediately: to do that, specify the current time")}

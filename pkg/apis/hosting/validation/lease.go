@@ -12,7 +12,7 @@ import (
 // numbers as doubles.
 const maxLedgerToken int64 = 1 << 52
 
-// ValidateManagedDeploymentLease checks what is asked of the subresource lease.
+// ValidateManagedDeploymentLease checks a request to the lease subresource.
 func ValidateManagedDeploymentLease(l *hosting.ManagedDeploymentLease) field.ErrorList {
 	path, s := field.NewPath("spec"), &l.Spec
 	errs := validateText(s.Holder, MaxName, path.Child("holder"))

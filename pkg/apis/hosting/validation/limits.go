@@ -1,54 +1,56 @@
 package validation
 
-// Bounds of a ManagedDeployment. Its status has to fit into etcd, which takes 1.5 MB.
+// These limits keep a ManagedDeployment and its status below etcd's request limit of 1.5 MB.
 const (
-	// MaxIdentity bounds identity, so that a guest's name is a DNS label: it adds a
-	// workload and a number.
+	// MaxIdentity is the maximum length of spec.identity. A guest's name appends a workload name
+	// and a number, and must be a DNS label.
 	MaxIdentity = 40
-	// MaxWorkloadName bounds the name of a workload.
+	// MaxWorkloadName is the maximum length of a workload's name.
 	MaxWorkloadName = 16
-	// MaxWorkloads bounds workloads.
+	// MaxWorkloads is the maximum number of workloads.
 	MaxWorkloads = 32
-	// MaxReplicas bounds the guests of one workload.
+	// MaxReplicas is the maximum number of guests in one workload.
 	MaxReplicas = 256
-	// MaxGuests bounds the guests of all workloads.
+	// MaxGuests is the maximum number of guests in all workloads.
 	MaxGuests = 1024
-	// MaxEndpoints bounds the endpoints of all guests: each has one for ssh and one for
-	// each port.
+	// MaxEndpoints is the maximum number of endpoints of all guests. Each guest has one for SSH and
+	// one for each port.
 	MaxEndpoints = 4096
-	// MaxPorts bounds the ports of a workload.
+	// MaxPorts is the maximum number of ports of a workload.
 	MaxPorts = 32
-	// MaxSecretReferences bounds the secrets of a workload.
+	// MaxSecretReferences is the maximum number of secrets of a workload.
 	MaxSecretReferences = 32
-	// MaxName bounds names that aren't ours: of secrets, hosts, holders and images.
+	// MaxName is the maximum length of an externally defined name, such as the name of a secret,
+	// host, lease holder or image.
 	MaxName = 253
-	// MaxSource bounds the image of a workload and the source of an offered one.
+	// MaxSource is the maximum length of a workload's image and of an offered image's source.
 	MaxSource = 2048
-	// MaxCode bounds what is said in one word.
+	// MaxCode is the maximum length of a machine-readable code, such as status.diagnosticCode.
 	MaxCode = 64
-	// MaxHostKeys bounds the host keys of a guest.
+	// MaxHostKeys is the maximum number of SSH host keys of a guest.
 	MaxHostKeys = 8
 )
 
-// Bounds of a ComputeOffer.
+// These limits apply to a ComputeOffer.
 const (
-	// MaxImages bounds images.
+	// MaxImages is the maximum number of entries in spec.images.
 	MaxImages = 64
-	// MaxImageDescription bounds the description of an image.
+	// MaxImageDescription is the maximum length of an image's description, in bytes.
 	MaxImageDescription = 1024
-	// MaxRequesters bounds requesters.
+	// MaxRequesters is the maximum number of entries in spec.requesters.
 	MaxRequesters = 1024
-	// MaxGuestsPerRequester bounds guestsPerRequester.
+	// MaxGuestsPerRequester is the maximum value of spec.guestsPerRequester.
 	MaxGuestsPerRequester = 10_000
-	// MaxDrainReason is in bytes: it stands in receipts.
+	// MaxDrainReason is the maximum length of spec.drain.reason, in bytes. The reason is published
+	// in receipts.
 	MaxDrainReason = 256
-	// MinKeepUnreachableSeconds and MaxKeepUnreachableSeconds bound
-	// keepUnreachableSeconds: 7 days and 10 years.
+	// MinKeepUnreachableSeconds (7 days) and MaxKeepUnreachableSeconds (10 years) are the limits of
+	// spec.keepUnreachableSeconds.
 	MinKeepUnreachableSeconds = 604_800
 	MaxKeepUnreachableSeconds = 315_360_000
 	// MaxKeptDisks is the maximum number of entries in status.keptDisks.items.
 	MaxKeptDisks = 1000
-	// MaxOfferedGuests bounds the guests of a capacity.
+	// MaxOfferedGuests is the maximum value of spec.capacity.guests.
 	MaxOfferedGuests = 100_000
 	// MaxWarmPoolEntries is the maximum number of entries in warmPool.
 	MaxWarmPoolEntries = 16

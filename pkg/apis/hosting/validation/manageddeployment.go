@@ -13,16 +13,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
 )
 
-// ValidateManagedDeploymentCreate checks a ManagedDeployment that is to be created, with
-// its defaults set.
+// ValidateManagedDeploymentCreate checks a new ManagedDeployment after defaulting.
 func ValidateManagedDeploymentCreate(d *hosting.ManagedDeployment) field.ErrorList {
 	errs := apivalidation.ValidateObjectMeta(&d.ObjectMeta, false, apivalidation.NameIsDNSSubdomain, field.NewPath("metadata"))
 	errs = append(errs, validateKeepAnnotation(d)...)
 	return append(errs, validateManagedDeploymentSpec(&d.Spec, field.NewPath("spec"))...)
 }
 
-// ValidateManagedDeploymentUpdate checks an update of a ManagedDeployment's metadata and
-// spec. Whose the guests are and where they run can't change: that would be others.
+// ValidateManagedDeploymentUpdate checks an update of a ManagedDeployment's metadata and spec. The
+// tenant, provider, region and identity are immutable, because they identify the guests.
 func ValidateManagedDeploymentUpdate(d, old *hosting.ManagedDeployment) field.ErrorList {
 	errs := apivalidation.ValidateObjectMetaUpdate(&d.ObjectMeta, &old.ObjectMeta, field.NewPath("metadata"))
 	errs = append(errs, validateKeepAnnotation(d)...)

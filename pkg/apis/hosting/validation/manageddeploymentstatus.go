@@ -18,10 +18,10 @@ var (
 	guestPhases = []hosting.GuestPhase{hosting.GuestStarting, hosting.GuestRunning, hosting.GuestStopped, hosting.GuestEnded, hosting.GuestLost}
 )
 
-// ValidateManagedDeploymentStatusUpdate checks a write of a ManagedDeployment's status. It
-// must name the fencing token as it is: who was overtaken by another lease names an older
-// one. The storage asks again on each try, so no write of the old one comes after the new
-// one is there.
+// ValidateManagedDeploymentStatusUpdate checks a write of a ManagedDeployment's status. The write
+// must contain the current fencing token, which rejects a controller that has lost its lease. The
+// storage validates every attempt again, so a former holder cannot write after a new lease is
+// granted.
 func ValidateManagedDeploymentStatusUpdate(d, old *hosting.ManagedDeployment) field.ErrorList {
 	errs := apivalidation.ValidateObjectMetaUpdate(&d.ObjectMeta, &old.ObjectMeta, field.NewPath("metadata"))
 	path, now, was := field.NewPath("status"), &d.Status, &old.Status
@@ -40,8 +40,8 @@ func ValidateManagedDeploymentStatusUpdate(d, old *hosting.ManagedDeployment) fi
 	return append(errs, validation.ValidateConditions(now.Conditions, path.Child("conditions"))...)
 }
 
-// validateCode keeps sentences out of what is said in one word: a provider's own may hold
-// what nobody else should read.
+// validateCode requires a single word. That keeps out a provider's error messages, which may
+// contain confidential details.
 func validateCode(value string, path *field.Path) field.ErrorList {
 	if value == "" {
 		return nil

@@ -36,7 +36,8 @@ func validateRegion(value string, path *field.Path) field.ErrorList {
 	return validateLabel(value, utilvalidation.DNS1123LabelMaxLength, path)
 }
 
-// validateText checks a string that may be empty: its length, and that it is one line.
+// validateText checks that an optional string is within the length limit and contains no control
+// characters.
 func validateText(value string, limit int, path *field.Path) field.ErrorList {
 	if len(value) > limit {
 		return field.ErrorList{field.TooLong(path, value, limit)}
@@ -47,7 +48,7 @@ func validateText(value string, limit int, path *field.Path) field.ErrorList {
 	return nil
 }
 
-// validateWord checks a string without spaces that is required.
+// validateWord checks that a required string contains no whitespace and is within the length limit.
 func validateWord(value string, limit int, remedy string, path *field.Path) field.ErrorList {
 	if value == "" {
 		return field.ErrorList{field.Required(path, remedy)}
@@ -69,7 +70,8 @@ func validateAddress(value string, path *field.Path) field.ErrorList {
 	return field.ErrorList{field.Invalid(path, shorten(value), "not a host name or an IP address: use a value such as guests.example.com or 192.0.2.7, without a port")}
 }
 
-// looksLikeIPv4: 999.1.1.1 is a DNS name by its letters alone.
+// looksLikeIPv4 reports whether value contains only digits and dots. Without this check, an invalid
+// address such as 999.1.1.1 would pass as a DNS name.
 func looksLikeIPv4(value string) bool {
 	return !strings.ContainsFunc(value, func(r rune) bool { return r != '.' && !unicode.IsDigit(r) })
 }
@@ -111,5 +113,5 @@ func validateEnum[T ~string](value T, known []T, path *field.Path) field.ErrorLi
 	return field.ErrorList{field.NotSupported(path, value, known)}
 }
 
-// shorten keeps an error readable when a value is long.
+// shorten truncates a value for use in an error message.
 func shorten(value string) string { return printable.Truncate(value, 80) }

@@ -10,7 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
 )
 
-// ValidateTenantQuotaCreate checks a TenantQuota that is to be created.
+// ValidateTenantQuotaCreate checks a new TenantQuota.
 func ValidateTenantQuotaCreate(q *hosting.TenantQuota) field.ErrorList {
 	errs := apivalidation.ValidateObjectMeta(&q.ObjectMeta, false, segment, field.NewPath("metadata"))
 	if q.Name != "" && len(errs) == 0 {
@@ -25,7 +25,7 @@ func ValidateTenantQuotaUpdate(q, old *hosting.TenantQuota) field.ErrorList {
 	return append(errs, validateHard(&q.Spec.Hard, field.NewPath("spec", "hard"))...)
 }
 
-// segment checks that a name can stand in a URL.
+// segment checks that a name is a valid URL path segment.
 func segment(name string, _ bool) []string { return content.IsPathSegmentName(name) }
 
 func validateHard(hard *hosting.TenantResources, path *field.Path) field.ErrorList {

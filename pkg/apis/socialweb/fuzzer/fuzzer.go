@@ -9,9 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// Funcs are the fill functions of the group. Where the versioned type has a
-// default, the internal one never holds the zero value: a round trip would fill
-// it in.
+// Funcs returns the fill functions of the group. They never leave a defaulted field at its zero
+// value, because a round trip would apply the default and change the object.
 var Funcs = func(runtimeserializer.CodecFactory) []any {
 	return []any{
 		func(s *socialweb.Contract, c randfill.Continue) {

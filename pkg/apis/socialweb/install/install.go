@@ -10,9 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Install adds the internal types, every served version and their order of
-// preference to the scheme. It panics where the generated code contradicts
-// itself, which only a build error can cause.
+// Install adds the internal types, every served version and their order of preference to the
+// scheme. It panics if registration fails, which indicates a bug in the generated code.
 func Install(scheme *runtime.Scheme) {
 	utilruntime.Must(socialweb.AddToScheme(scheme))
 	utilruntime.Must(v1alpha1.AddToScheme(scheme))

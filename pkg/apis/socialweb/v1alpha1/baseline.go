@@ -8,12 +8,14 @@ import (
 	"strings"
 )
 
-// NeedsNewGuest reports whether an edit from old to c outdates a guest that runs on host, which is a
-// bidder's DID. With the replace policy OnChange, such a guest is replaced.
+// NeedsNewGuest reports whether the edit from old to c requires a different guest from the one that
+// runs on host, which is a bidder's DID. With the replace policy OnChange, the guest is then
+// replaced.
 //
-// A field that describes the guest outdates it whenever it changes. bidderDids and denyBidderDids do so
-// only if they now exclude host. No other field does. Binding another Secret in the deployment's
-// spec.secrets also outdates a guest, unless it was adopted, but is not part of a Contract.
+// Any change to a field that describes the guest requires a new guest. A change to bidderDids or
+// denyBidderDids requires one only if it excludes host. Binding another Secret in the deployment's
+// spec.secrets also requires a new guest, unless the guest was adopted, but a Contract does not
+// contain that field.
 func (c *Contract) NeedsNewGuest(old *Contract, host string) bool {
 	return c.GuestSpec().NeedsNewGuest(old.GuestSpec().Baseline(), host)
 }

@@ -1,6 +1,7 @@
 package v1alpha1
 
-// Condition types of a ComputeContract. While one is False, the deployment has it too.
+// These condition types belong to a ComputeContract. While one is False, the contract's deployment
+// shows it too.
 const (
 	// ConditionGuestReachable is False while the guest's SSH server does not answer the
 	// requester's probes. It is absent until the guest first becomes unreachable.

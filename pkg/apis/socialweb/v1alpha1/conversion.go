@@ -15,7 +15,7 @@ func Convert_socialweb_Infra_To_v1alpha1_Infra(in *socialweb.Infra, out *Infra, 
 	if err := autoConvert_socialweb_Infra_To_v1alpha1_Infra(in, out, s); err != nil {
 		return err
 	}
-	sayPrivate(&out.ObjectMeta, &out.Spec)
+	defaultPrivate(&out.ObjectMeta, &out.Spec)
 	return nil
 }
 
@@ -27,13 +27,13 @@ func Convert_socialweb_EphemeralInfra_To_v1alpha1_EphemeralInfra(in *socialweb.E
 	if err := autoConvert_socialweb_EphemeralInfra_To_v1alpha1_EphemeralInfra(in, out, s); err != nil {
 		return err
 	}
-	sayPrivate(&out.ObjectMeta, &out.Spec.InfraSpec)
+	defaultPrivate(&out.ObjectMeta, &out.Spec.InfraSpec)
 	return nil
 }
 
-// sayPrivate defaults spec.private to true if there is no record. It skips objects without a UID,
+// defaultPrivate sets spec.private to true if there is no record. It skips objects without a UID,
 // which may still get a record on creation.
-func sayPrivate(meta *metav1.ObjectMeta, spec *InfraSpec) {
+func defaultPrivate(meta *metav1.ObjectMeta, spec *InfraSpec) {
 	if meta.UID != "" && spec.Record == nil && spec.Private == nil {
 		spec.Private = new(true)
 	}

@@ -13,7 +13,7 @@ func (c *Contract) Recipient() string {
 		list(c.BidderDIDs), list(c.DenyBidderDIDs), list(c.SSHAuthorizedKeys), c.UserData, c.Policy, list(c.PolicyArgs), c.Image,
 	})
 	if err != nil {
-		return "" // strings have a JSON form
+		return "" // unreachable: strings can be encoded
 	}
 	sum := sha256.Sum256(raw)
 	return "sha256:" + hex.EncodeToString(sum[:])

@@ -15,7 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// The values of AtprotoRepo's enumerations.
+// These are the allowed values of an AtprotoRepo's enum fields.
 var (
 	repoAccesses      = []socialweb.RepoAccess{socialweb.AccessNone, socialweb.AccessRead, socialweb.AccessReadWrite}
 	eventSources      = []socialweb.EventSourceType{socialweb.EventSourceAuto, socialweb.EventSourceFirehose, socialweb.EventSourceJetstream, socialweb.EventSourcePoll}
@@ -23,16 +23,15 @@ var (
 	executionPolicies = []socialweb.ExecutionPolicy{socialweb.ExecutionFollow, socialweb.ExecutionObserveOnly}
 )
 
-// ValidateAtprotoRepoCreate checks an AtprotoRepo that is to be created, with its
-// defaults set. That at most one of a workspace is the default is the registry's
-// to check.
+// ValidateAtprotoRepoCreate checks a new AtprotoRepo after defaulting. The registry checks
+// separately that a workspace has at most one default.
 func ValidateAtprotoRepoCreate(repo *socialweb.AtprotoRepo) field.ErrorList {
 	errs := apivalidation.ValidateObjectMeta(&repo.ObjectMeta, false, apivalidation.NameIsDNSSubdomain, field.NewPath("metadata"))
 	return append(errs, validateAtprotoRepoSpec(&repo.Spec, field.NewPath("spec"))...)
 }
 
-// ValidateAtprotoRepoUpdate checks an update of an AtprotoRepo's metadata and
-// spec. Which account it is can't change: objects are bound to it.
+// ValidateAtprotoRepoUpdate checks an update of an AtprotoRepo's metadata and spec. The account is
+// immutable, because objects are bound to it.
 func ValidateAtprotoRepoUpdate(repo, old *socialweb.AtprotoRepo) field.ErrorList {
 	errs := apivalidation.ValidateObjectMetaUpdate(&repo.ObjectMeta, &old.ObjectMeta, field.NewPath("metadata"))
 	path := field.NewPath("spec")
@@ -50,7 +49,7 @@ func ValidateAtprotoRepoStatusUpdate(repo, old *socialweb.AtprotoRepo) field.Err
 	if s.DID != "" {
 		errs = append(errs, validateDID(s.DID, path.Child("did"))...)
 	}
-	// A handle is taken as it was observed: handle.invalid is one, too.
+	// Check only the length of the observed handle, because it can be handle.invalid.
 	errs = append(errs, validateLength(s.Handle, MaxVMName, path.Child("handle"))...)
 	errs = append(errs, validateLength(s.PDS, MaxURL, path.Child("pds"))...)
 	errs = append(errs, validateRev(s.Rev, path.Child("rev"))...)
@@ -88,9 +87,8 @@ func validateAtprotoRepoSpec(spec *socialweb.AtprotoRepoSpec, path *field.Path) 
 	return errs
 }
 
-// ValidateEventSource checks what only the server knows: without a Jetstream of its
-// own, the event source Jetstream needs an address. old is nil at the creation;
-// what was accepted once stands until it is changed.
+// ValidateEventSource requires spec.jetstreamURL for the event source Jetstream if the server has
+// no default Jetstream. old is nil for a create. An update that changes neither field is accepted.
 func ValidateEventSource(repo, old *socialweb.AtprotoRepo, serverHasJetstream bool) field.ErrorList {
 	spec := &repo.Spec
 	if serverHasJetstream || spec.EventSource != socialweb.EventSourceJetstream || spec.JetstreamURL != "" {
@@ -121,8 +119,8 @@ func validateAccount(spec *socialweb.AtprotoRepoSpec, path *field.Path) field.Er
 	return errs
 }
 
-// validateAccountDID checks the DID of an account: of atproto's two methods, the
-// only ones whose documents can be found.
+// validateAccountDID checks that a DID uses did:plc or did:web, which are the only methods that
+// atproto can resolve.
 func validateAccountDID(value string, path *field.Path) field.ErrorList {
 	if errs := validateDID(value, path); len(errs) > 0 {
 		return errs
@@ -133,7 +131,7 @@ func validateAccountDID(value string, path *field.Path) field.ErrorList {
 	return nil
 }
 
-// validateAccountUpdate keeps an AtprotoRepo at its account.
+// validateAccountUpdate rejects a change of an AtprotoRepo's account.
 func validateAccountUpdate(repo, old *socialweb.AtprotoRepo, path *field.Path) field.ErrorList {
 	const remedy = "create another AtprotoRepo for another account"
 	var errs field.ErrorList
@@ -151,9 +149,8 @@ func validateAccountUpdate(repo, old *socialweb.AtprotoRepo, path *field.Path) f
 	return errs
 }
 
-// validateURL checks a base URL: one of the schemes, a host, and nothing that
-// would be ignored or disclosed. The value isn't repeated in an error where it
-// may hold a password.
+// validateURL checks that a base URL has one of the schemes and a host, and no credentials, path,
+// query or fragment. Errors omit any part of the value that may contain a password.
 func validateURL(value string, path *field.Path, schemes ...string) field.ErrorList {
 	if len(value) > MaxURL {
 		return field.ErrorList{field.TooLong(path, value, MaxURL)}
@@ -177,7 +174,7 @@ func validateURL(value string, path *field.Path, schemes ...string) field.ErrorL
 	return nil
 }
 
-// validPort checks the port of a URL; "": the scheme's own.
+// validPort reports whether a URL's port is empty or a valid port number.
 func validPort(port string) bool {
 	if port == "" {
 		return true

@@ -8,12 +8,12 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// validateAttempt checks the requester's memory of a contract. What it has decided
-// stays: records say it already.
+// validateAttempt checks status.attempt, which is the requester's state. Its decisions are
+// immutable, because they are already published in records.
 func validateAttempt(a, old *socialweb.ContractAttempt, path *field.Path) field.ErrorList {
 	if a == nil {
 		if old != nil {
-			return field.ErrorList{field.Required(path, "the records of attempt "+inWords(old.Number)+" exist: keep this field")}
+			return field.ErrorList{field.Required(path, "the records of attempt "+displayValue(old.Number)+" exist: keep this field")}
 		}
 		return nil
 	}
@@ -46,7 +46,8 @@ func validateAttempt(a, old *socialweb.ContractAttempt, path *field.Path) field.
 	return append(errs, validateDecided(a, old, path)...)
 }
 
-// validateDecided keeps what an attempt has decided, and the attempts in their order.
+// validateDecided rejects a change to an attempt's published decisions, and requires attempts to be
+// numbered consecutively.
 func validateDecided(a, old *socialweb.ContractAttempt, path *field.Path) field.ErrorList {
 	const remedy = "cannot change after it is published in a record: close the attempt and start a new one"
 	switch {
@@ -62,9 +63,9 @@ func validateDecided(a, old *socialweb.ContractAttempt, path *field.Path) field.
 	case a.RFP != old.RFP:
 		return field.ErrorList{field.Invalid(path.Child("rfp"), shorten(a.RFP.URI), remedy)}
 	case old.Bid != nil && (a.Bid == nil || *a.Bid != *old.Bid):
-		return field.ErrorList{field.Invalid(path.Child("bid"), shorten(inWords(a.Bid)), remedy)}
+		return field.ErrorList{field.Invalid(path.Child("bid"), shorten(displayValue(a.Bid)), remedy)}
 	case old.ClosedAt != nil && !a.ClosedAt.Equal(old.ClosedAt):
-		return field.ErrorList{field.Invalid(path.Child("closedAt"), inWords(a.ClosedAt), remedy)}
+		return field.ErrorList{field.Invalid(path.Child("closedAt"), displayValue(a.ClosedAt), remedy)}
 	}
 	return nil
 }
@@ -73,7 +74,7 @@ func validateRecordReference(r socialweb.RecordReference, collection string, pat
 	return append(validateRecordURI(r.URI, collection, path.Child("uri")), validateCID(r.CID, path.Child("cid"))...)
 }
 
-// validateEndpoints checks where a guest is reached.
+// validateEndpoints checks the endpoints of a guest.
 func validateEndpoints(endpoints []socialweb.ContractEndpoint, path *field.Path) field.ErrorList {
 	if len(endpoints) > MaxEndpoints {
 		return field.ErrorList{field.TooMany(path, len(endpoints), MaxEndpoints)}

@@ -12,7 +12,7 @@ import (
 // deletionPolicies are the values of deletionPolicy.
 var deletionPolicies = []socialweb.DeletionPolicy{socialweb.DeletionDelete, socialweb.DeletionRetain}
 
-// validateBinding checks spec.record; collection is the kind's.
+// validateBinding checks spec.record. collection is the atproto collection of the object's kind.
 func validateBinding(b *socialweb.RecordBinding, collection string, path *field.Path) field.ErrorList {
 	if b == nil {
 		return nil
@@ -29,7 +29,7 @@ func validateBinding(b *socialweb.RecordBinding, collection string, path *field.
 	return append(errs, validateEnum(b.DeletionPolicy, deletionPolicies, path.Child("deletionPolicy"))...)
 }
 
-// validatePrivate refuses what contradicts the binding.
+// validatePrivate rejects a spec.private that contradicts spec.record.
 func validatePrivate(spec, old *socialweb.InfraSpec, path *field.Path) field.ErrorList {
 	switch {
 	case spec.Private == nil:
@@ -41,10 +41,9 @@ func validatePrivate(spec, old *socialweb.InfraSpec, path *field.Path) field.Err
 	return nil
 }
 
-// validateBindingUpdate keeps a bound object at its record. Removing the binding
-// is an unbind and binding it again is free; moving it in one step is neither.
-// status is the old object's: a uri may be written down once the record that the
-// object has is known, if it is that one.
+// validateBindingUpdate prevents a bound object from switching to another record. A user must
+// unbind the object first, and then bind it again. An empty uri may be set only to the object's
+// current record, which status, the old object's status.record, identifies.
 func validateBindingUpdate(now, old *socialweb.RecordBinding, status *socialweb.RecordStatus, path *field.Path) field.ErrorList {
 	if now == nil || old == nil {
 		return nil
@@ -66,9 +65,9 @@ func validateBindingUpdate(now, old *socialweb.RecordBinding, status *socialweb.
 	return errs
 }
 
-// validateSecrets checks spec.secrets against the contracts. old is the spec
-// before an update, nil on create: a secret that was left behind when an edit of
-// the record dropped its contract stands until somebody removes it.
+// validateSecrets checks spec.secrets against the contracts. old is the spec before an update, and
+// nil for a create. If an edit of the record removed a contract, its existing entry in spec.secrets
+// remains valid.
 func validateSecrets(spec, old *socialweb.InfraSpec, path *field.Path) field.ErrorList {
 	if len(spec.Secrets) > MaxContractStatuses {
 		return field.ErrorList{field.TooMany(path, len(spec.Secrets), MaxContractStatuses)}

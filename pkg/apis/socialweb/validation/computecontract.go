@@ -8,15 +8,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// ValidateComputeContractCreate checks a ComputeContract that is to be created.
+// ValidateComputeContractCreate checks a new ComputeContract.
 func ValidateComputeContractCreate(c *socialweb.ComputeContract) field.ErrorList {
 	errs := apivalidation.ValidateObjectMeta(&c.ObjectMeta, false, apivalidation.NameIsDNSSubdomain, field.NewPath("metadata"))
 	return append(errs, validateComputeContractSpec(&c.Spec, field.NewPath("spec"))...)
 }
 
-// ValidateComputeContractUpdate checks an update of a ComputeContract's metadata and
-// spec. What was asked for stays, since a fulfiller may act on it already; it can be
-// given back, once.
+// ValidateComputeContractUpdate checks an update of a ComputeContract's metadata and spec. The
+// description of the guest is immutable, because a fulfiller may already be acting on it.
+// spec.release can change only from false to true.
 func ValidateComputeContractUpdate(c, old *socialweb.ComputeContract) field.ErrorList {
 	errs := apivalidation.ValidateObjectMetaUpdate(&c.ObjectMeta, &old.ObjectMeta, field.NewPath("metadata"))
 	path := field.NewPath("spec")
@@ -35,7 +35,7 @@ func ValidateComputeContractUpdate(c, old *socialweb.ComputeContract) field.Erro
 type specField struct {
 	name     string
 	now, was any
-	// hidden: the value isn't repeated, somebody may have pasted a secret.
+	// hidden omits the value from errors, because it may contain a secret.
 	hidden bool
 }
 
@@ -43,7 +43,7 @@ func (f specField) shown() any {
 	if f.hidden {
 		return "(not shown)"
 	}
-	return shorten(inWords(f.now))
+	return shorten(displayValue(f.now))
 }
 
 // computeContractFields returns the immutable fields, which are all except release and the power request.
@@ -80,7 +80,7 @@ func validateComputeContractSpec(spec *socialweb.ComputeContractSpec, path *fiel
 	return errs
 }
 
-// requestOf is the part of the spec that a deployment's contract has too.
+// requestOf returns the fields that a ComputeContract's spec shares with a deployment's contract.
 func requestOf(spec *socialweb.ComputeContractSpec) *socialweb.Contract {
 	return &socialweb.Contract{
 		VMName: spec.VMName, BidderDIDs: spec.BidderDIDs, DenyBidderDIDs: spec.DenyBidderDIDs,

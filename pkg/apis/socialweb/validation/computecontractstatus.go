@@ -17,8 +17,8 @@ var computePhases = []socialweb.ComputeContractPhase{
 	socialweb.ComputeReleasing, socialweb.ComputeReleased, socialweb.ComputeFailed,
 }
 
-// ValidateComputeContractStatusUpdate checks a write of a ComputeContract's status.
-// The phase never goes back, and how it ended is a fact.
+// ValidateComputeContractStatusUpdate checks a write of a ComputeContract's status. The phase can
+// only advance, and the outcome of a finished contract is immutable.
 func ValidateComputeContractStatusUpdate(c, old *socialweb.ComputeContract) field.ErrorList {
 	errs := apivalidation.ValidateObjectMetaUpdate(&c.ObjectMeta, &old.ObjectMeta, field.NewPath("metadata"))
 	path, s := field.NewPath("status"), &c.Status
@@ -37,7 +37,7 @@ func ValidateComputeContractStatusUpdate(c, old *socialweb.ComputeContract) fiel
 		return append(errs, bad...)
 	}
 	if bad := validatePhaseOrder(s, &old.Status, path); bad != nil {
-		return append(errs, bad...) // the times would be reported for the same reason
+		return append(errs, bad...) // Skip the timestamps, whose errors would have the same cause.
 	}
 	return append(errs, validatePhaseTimes(s, &old.Status, path)...)
 }
@@ -61,7 +61,8 @@ func validateReceiptURI(uri string, path *field.Path) field.ErrorList {
 	return validateRecordURI(uri, "", path)
 }
 
-// validatePhaseOrder keeps the phase from going back, and the outcome as it is.
+// validatePhaseOrder rejects a return to an earlier phase, and any change to the outcome of a
+// finished contract.
 func validatePhaseOrder(now, was *socialweb.ComputeContractStatus, path *field.Path) field.ErrorList {
 	if !was.Phase.Finished() {
 		if now.Phase.Rank() >= was.Phase.Rank() {
@@ -78,13 +79,13 @@ func validatePhaseOrder(now, was *socialweb.ComputeContractStatus, path *field.P
 		errs = append(errs, field.Invalid(path.Child("winner"), shorten(now.Winner), fmt.Sprintf("cannot change from %q: %s", was.Winner, remedy)))
 	}
 	if !equality.Semantic.DeepEqual(now.Receipt, was.Receipt) {
-		errs = append(errs, field.Invalid(path.Child("receipt"), shorten(inWords(now.Receipt)), fmt.Sprintf("cannot change from %s: %s", inWords(was.Receipt), remedy)))
+		errs = append(errs, field.Invalid(path.Child("receipt"), shorten(displayValue(now.Receipt)), fmt.Sprintf("cannot change from %s: %s", displayValue(was.Receipt), remedy)))
 	}
 	return errs
 }
 
-// validatePhaseTimes keeps the times as they are once set, and none before its
-// phase.
+// validatePhaseTimes rejects a change to a timestamp that is already set, and a timestamp for a
+// phase that has not been reached.
 func validatePhaseTimes(now, was *socialweb.ComputeContractStatus, path *field.Path) field.ErrorList {
 	rank := now.Phase.Rank()
 	var errs field.ErrorList
@@ -100,9 +101,9 @@ func validatePhaseTimes(now, was *socialweb.ComputeContractStatus, path *field.P
 		at := path.Child(t.name)
 		switch {
 		case t.was != nil && !t.now.Equal(t.was):
-			errs = append(errs, field.Invalid(at, inWords(t.now), fmt.Sprintf("cannot change from %s once it is set: omit it", inWords(t.was))))
+			errs = append(errs, field.Invalid(at, displayValue(t.now), fmt.Sprintf("cannot change from %s once it is set: omit it", displayValue(t.was))))
 		case t.now != nil && rank < t.from.Rank():
-			errs = append(errs, field.Invalid(at, inWords(t.now), fmt.Sprintf("cannot be set yet in phase %s: omit it and the server will set it", now.Phase)))
+			errs = append(errs, field.Invalid(at, displayValue(t.now), fmt.Sprintf("cannot be set yet in phase %s: omit it and the server will set it", now.Phase)))
 		}
 	}
 	return errs

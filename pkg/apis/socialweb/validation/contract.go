@@ -11,11 +11,10 @@ var contractStates = []socialweb.ContractState{
 	socialweb.ContractStaged, socialweb.ContractRequested, socialweb.ContractReleased,
 }
 
-// replacePolicies say after what another guest follows.
+// replacePolicies are the allowed values of a contract's replace field.
 var replacePolicies = []socialweb.ReplacePolicy{socialweb.ReplaceNever, socialweb.ReplaceOnFailure, socialweb.ReplaceOnChange}
 
-// validateContract checks one contract; that its name is unique is checked for
-// the list.
+// validateContract checks one contract. The caller checks that its name is unique.
 func validateContract(c *socialweb.Contract, path *field.Path) field.ErrorList {
 	errs := validateLabel(c.Name, path.Child("name"))
 	errs = append(errs, validateEnum(c.State, contractStates, path.Child("state"))...)
@@ -26,7 +25,7 @@ func validateContract(c *socialweb.Contract, path *field.Path) field.ErrorList {
 	return append(errs, validateRequest(c, path)...)
 }
 
-// validateRequest checks what a contract asks for, which a ComputeContract does too.
+// validateRequest checks the fields that a contract shares with a ComputeContract.
 func validateRequest(c *socialweb.Contract, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	if c.VMName != "" {
@@ -50,8 +49,7 @@ func validateRequest(c *socialweb.Contract, path *field.Path) field.ErrorList {
 	return append(errs, validatePorts(c.Ports, path.Child("ports"))...)
 }
 
-// validateDIDs checks a list of DIDs: each one's syntax, none twice, none that is
-// in the other list.
+// validateDIDs checks that the DIDs are valid and unique, and that none of them is also in other.
 func validateDIDs(dids, other []string, path *field.Path) field.ErrorList {
 	if len(dids) > MaxDIDs {
 		return field.ErrorList{field.TooMany(path, len(dids), MaxDIDs)}
@@ -90,8 +88,8 @@ func validateSSHKeys(keys []string, path *field.Path) field.ErrorList {
 	return errs
 }
 
-// validatePolicyArgs checks the arguments. Without a policy they are those of the
-// fulfiller's own.
+// validatePolicyArgs checks the number and length of the arguments. They are allowed without a
+// policy, and then apply to the fulfiller's default policy.
 func validatePolicyArgs(args []string, path *field.Path) field.ErrorList {
 	if len(args) > MaxPolicyArgs {
 		return field.ErrorList{field.TooMany(path, len(args), MaxPolicyArgs)}

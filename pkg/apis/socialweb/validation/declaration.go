@@ -7,14 +7,14 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// ValidateDeclaration checks the declaration of an Infra: description and
-// contracts, the part that its record holds. Secrets and the record binding are
-// not looked at. path is where the spec is, for the errors.
+// ValidateDeclaration checks the declaration of an Infra, which consists of its description and
+// contracts. It ignores Secrets and the record binding. path is the field path of the spec, and is
+// used in errors.
 func ValidateDeclaration(spec *socialweb.InfraSpec, path *field.Path) field.ErrorList {
 	errs := validateLength(spec.Description, MaxDescription, path.Child("description"))
 	contracts := path.Child("contracts")
 	if n := len(spec.Contracts); n > MaxContracts {
-		// No look at the items: they may be very many.
+		// Skip the items, because the list may be huge.
 		return append(errs, field.TooMany(contracts, n, MaxContracts))
 	}
 	seen := make(map[string]bool, len(spec.Contracts))
@@ -35,8 +35,8 @@ func ValidateDeclaration(spec *socialweb.InfraSpec, path *field.Path) field.Erro
 // endWhens are the values of endWhen.
 var endWhens = []socialweb.EndWhen{socialweb.EndComplete, socialweb.EndDeadline}
 
-// ValidateEphemeralDeclaration checks the declaration of an EphemeralInfra: that
-// of an Infra, ttlSeconds and endWhen.
+// ValidateEphemeralDeclaration checks the declaration of an EphemeralInfra, which adds time limits
+// and endWhen to the declaration of an Infra.
 func ValidateEphemeralDeclaration(spec *socialweb.EphemeralInfraSpec, path *field.Path) field.ErrorList {
 	errs := ValidateDeclaration(&spec.InfraSpec, path)
 	ttl := path.Child("ttlSeconds")
@@ -52,12 +52,12 @@ func ValidateEphemeralDeclaration(spec *socialweb.EphemeralInfraSpec, path *fiel
 	return append(errs, validateEnum(spec.EndWhen, endWhens, path.Child("endWhen"))...)
 }
 
-// sameDeclaration says whether an update leaves the declaration as it was.
+// sameDeclaration reports whether two specs have the same declaration.
 func sameDeclaration(a, b *socialweb.InfraSpec) bool {
 	return a.Description == b.Description && equality.Semantic.DeepEqual(a.Contracts, b.Contracts)
 }
 
-// sameEphemeralDeclaration is sameDeclaration of an EphemeralInfra.
+// sameEphemeralDeclaration is like sameDeclaration, for an EphemeralInfra.
 func sameEphemeralDeclaration(a, b *socialweb.EphemeralInfraSpec) bool {
 	return sameDeclaration(&a.InfraSpec, &b.InfraSpec) && a.EndWhen == b.EndWhen &&
 		equality.Semantic.DeepEqual(a.TTLSeconds, b.TTLSeconds) &&

@@ -11,8 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// ValidateEphemeralInfraCreate checks an EphemeralInfra that is to be created,
-// with its defaults set.
+// ValidateEphemeralInfraCreate checks a new EphemeralInfra after defaulting.
 func ValidateEphemeralInfraCreate(infra *socialweb.EphemeralInfra) field.ErrorList {
 	errs := apivalidation.ValidateObjectMeta(&infra.ObjectMeta, false, apivalidation.NameIsDNSSubdomain, field.NewPath("metadata"))
 	spec := field.NewPath("spec")
@@ -34,8 +33,8 @@ func ValidateEphemeralInfraUpdate(infra, old *socialweb.EphemeralInfra) field.Er
 // endReasons are the values of endReason.
 var endReasons = []socialweb.EndReason{socialweb.EndedComplete, socialweb.EndedDeadline}
 
-// ValidateEphemeralInfraStatusUpdate checks a write of an EphemeralInfra's
-// status. The deadline and the end are facts: once written, they don't change.
+// ValidateEphemeralInfraStatusUpdate checks a write of an EphemeralInfra's status. expiresAt,
+// endedAt and endReason are immutable once they are set.
 func ValidateEphemeralInfraStatusUpdate(infra, old *socialweb.EphemeralInfra) field.ErrorList {
 	errs := apivalidation.ValidateObjectMetaUpdate(&infra.ObjectMeta, &old.ObjectMeta, field.NewPath("metadata"))
 	path := field.NewPath("status")
@@ -54,7 +53,7 @@ func ValidateEphemeralInfraStatusUpdate(infra, old *socialweb.EphemeralInfra) fi
 		if now.EndedAt == nil {
 			errs = append(errs, field.Required(path.Child("endedAt"), "specify when the deployment ended, or remove endReason"))
 		}
-	case now.EndedAt != nil && was.EndedAt == nil: // an end that was read from the record may lack a reason
+	case now.EndedAt != nil && was.EndedAt == nil: // An existing endedAt may come from a record that gives no reason.
 		errs = append(errs, field.Required(reason, "specify why the deployment ended: Complete or Deadline"))
 	}
 	if was.EndReason != "" && now.EndReason != was.EndReason {

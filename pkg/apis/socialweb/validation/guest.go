@@ -9,7 +9,7 @@ import (
 // PortSSH is the name of the port that every guest has.
 const PortSSH = "ssh"
 
-// validatePorts checks what a guest serves beside ssh.
+// validatePorts checks the ports that a guest exposes in addition to SSH.
 func validatePorts(ports []socialweb.ContractPort, path *field.Path) field.ErrorList {
 	if len(ports) > MaxPorts {
 		return field.ErrorList{field.TooMany(path, len(ports), MaxPorts)}

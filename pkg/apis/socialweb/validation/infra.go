@@ -8,8 +8,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// ValidateInfraCreate checks an Infra that is to be created, with its defaults
-// set.
+// ValidateInfraCreate checks a new Infra after defaulting.
 func ValidateInfraCreate(infra *socialweb.Infra) field.ErrorList {
 	errs := apivalidation.ValidateObjectMeta(&infra.ObjectMeta, false, apivalidation.NameIsDNSSubdomain, field.NewPath("metadata"))
 	spec := field.NewPath("spec")
@@ -33,8 +32,8 @@ func ValidateInfraStatusUpdate(infra, old *socialweb.Infra) field.ErrorList {
 	return append(errs, validateInfraStatus(&infra.Status, infraPhases, field.NewPath("status"))...)
 }
 
-// validatePrivateSpec checks what a spec has beside its declaration: secrets and
-// the record binding. old and status are nil on create.
+// validatePrivateSpec checks the spec fields that are not part of the declaration, such as Secrets
+// and the record binding. old and status are nil for a create.
 func validatePrivateSpec(spec, old *socialweb.InfraSpec, status *socialweb.RecordStatus, collection string, path *field.Path) field.ErrorList {
 	errs := validateSecrets(spec, old, path.Child("secrets"))
 	errs = append(errs, validateReplaceUnreachable(spec.ReplaceUnreachableAfterSeconds, path.Child("replaceUnreachableAfterSeconds"))...)

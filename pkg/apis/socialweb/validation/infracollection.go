@@ -12,8 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// ValidateInfraCollectionCreate checks an InfraCollection that is to be created, with
-// its defaults set.
+// ValidateInfraCollectionCreate checks a new InfraCollection after defaulting.
 func ValidateInfraCollectionCreate(c *socialweb.InfraCollection) field.ErrorList {
 	return validateCollectionCreate(&c.ObjectMeta, &c.Spec)
 }
@@ -29,8 +28,7 @@ func ValidateInfraCollectionStatusUpdate(c, old *socialweb.InfraCollection) fiel
 	return validateCollectionStatusUpdate(&c.ObjectMeta, &old.ObjectMeta, &c.Status, lexicons.Infra)
 }
 
-// ValidateEphemeralInfraCollectionCreate checks an EphemeralInfraCollection that is to
-// be created, with its defaults set.
+// ValidateEphemeralInfraCollectionCreate checks a new EphemeralInfraCollection after defaulting.
 func ValidateEphemeralInfraCollectionCreate(c *socialweb.EphemeralInfraCollection) field.ErrorList {
 	return validateCollectionCreate(&c.ObjectMeta, &c.Spec)
 }
@@ -54,8 +52,8 @@ func validateCollectionCreate(m *metav1.ObjectMeta, spec *socialweb.InfraCollect
 	return append(errs, validateCollectionSpec(spec, path)...)
 }
 
-// validateCollectionUpdate keeps a collection at its repository: its children are that
-// one's records.
+// validateCollectionUpdate checks an update of a collection. spec.repoRef is immutable, because the
+// collection's children are records of that repository.
 func validateCollectionUpdate(m, old *metav1.ObjectMeta, spec, was *socialweb.InfraCollectionSpec) field.ErrorList {
 	errs := apivalidation.ValidateObjectMetaUpdate(m, old, field.NewPath("metadata"))
 	path := field.NewPath("spec")
@@ -69,7 +67,7 @@ func validateCollectionUpdate(m, old *metav1.ObjectMeta, spec, was *socialweb.In
 	return errs
 }
 
-// validateCollectionSpec checks what may change of a collection.
+// validateCollectionSpec checks the mutable fields of a collection's spec.
 func validateCollectionSpec(spec *socialweb.InfraCollectionSpec, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	if spec.Execution != "" {
@@ -84,7 +82,8 @@ func validateCollectionSpec(spec *socialweb.InfraCollectionSpec, path *field.Pat
 	return errs
 }
 
-// validateCollectionStatusUpdate checks a status; collection is that of the records.
+// validateCollectionStatusUpdate checks a collection's status. collection is the atproto collection
+// of the children's records.
 func validateCollectionStatusUpdate(m, old *metav1.ObjectMeta, s *socialweb.InfraCollectionStatus, collection string) field.ErrorList {
 	errs := apivalidation.ValidateObjectMetaUpdate(m, old, field.NewPath("metadata"))
 	path := field.NewPath("status")
@@ -120,7 +119,7 @@ func validateChildren(children []socialweb.CollectionChild, collection string, p
 	return errs
 }
 
-// validateChild checks what a child says of its object.
+// validateChild checks the optional fields of one entry in status.children.
 func validateChild(c *socialweb.CollectionChild, path *field.Path) field.ErrorList {
 	var errs field.ErrorList
 	if c.Name != "" {

@@ -8,7 +8,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// Limits that are lower in the lexicons published by the owner of socialweb.computer.
+// These limits are lower in the lexicons that the owner of the socialweb.computer domain publishes.
 const (
 	// OwnerMaxDescription limits description, in bytes.
 	OwnerMaxDescription = 1024
@@ -16,7 +16,7 @@ const (
 	OwnerMaxContracts = 64
 )
 
-// ValidateOwnerLimits checks that a valid declaration also fits the owner's lexicons.
+// ValidateOwnerLimits checks that a valid declaration also fits the domain owner's lexicons.
 func ValidateOwnerLimits(spec *socialweb.InfraSpec) field.ErrorList {
 	const format = "has %d %s, but other socialweb.computer clients accept at most %d: %s"
 	var errs field.ErrorList

@@ -1,21 +1,21 @@
 package validation
 
-// Bounds of the declaration, in bytes of UTF-8 for strings and in items for
-// lists. They are those of the lexicons.
+// These limits apply to the declaration and match the lexicons. String lengths are in bytes of
+// UTF-8.
 const (
-	// MaxDescription bounds spec.description.
+	// MaxDescription is the maximum length of spec.description.
 	MaxDescription = 4096
-	// MaxContracts bounds spec.contracts.
+	// MaxContracts is the maximum number of entries in spec.contracts.
 	MaxContracts = 128
-	// MaxVMName bounds vmName.
+	// MaxVMName is the maximum length of vmName.
 	MaxVMName = 253
-	// MaxDIDs bounds bidderDids and denyBidderDids.
+	// MaxDIDs is the maximum number of entries in bidderDids and in denyBidderDids.
 	MaxDIDs = 64
-	// MaxDID bounds one DID (the atproto specification's own bound).
+	// MaxDID is the maximum length of a DID, as defined by the atproto specification.
 	MaxDID = 2048
-	// MaxSSHKeys bounds sshAuthorizedKeys.
+	// MaxSSHKeys is the maximum number of entries in sshAuthorizedKeys.
 	MaxSSHKeys = 64
-	// MaxSSHKey bounds one key: RSA with 16384 bits takes 2800 bytes.
+	// MaxSSHKey is the maximum length of one key. A 16384-bit RSA key needs 2800 bytes.
 	MaxSSHKey = 8192
 	// MaxUserData is the limit of userData in earlier releases.
 	//
@@ -25,77 +25,82 @@ const (
 	MaxUserDataBytes = 65536
 	// MaxComputeKind limits computeKind.
 	MaxComputeKind = 64
-	// MaxPolicy bounds policy.
+	// MaxPolicy is the maximum length of policy.
 	MaxPolicy = 253
-	// MaxPolicyArgs bounds policyArgs.
+	// MaxPolicyArgs is the maximum number of entries in policyArgs.
 	MaxPolicyArgs = 64
-	// MaxPolicyArg bounds one argument.
+	// MaxPolicyArg is the maximum length of one entry in policyArgs.
 	MaxPolicyArg = 1024
-	// MaxVMReadyTimeoutSec bounds vmReadyTimeoutSec, in seconds: a day.
+	// MaxVMReadyTimeoutSec is the maximum value of vmReadyTimeoutSec, which is one day.
 	MaxVMReadyTimeoutSec = 86400
 	// MaxKeepSeconds is the longest period for which a disk can be kept, in seconds: 30 days.
 	MaxKeepSeconds = 2_592_000
-	// MaxImage bounds image.
+	// MaxImage is the maximum length of image.
 	MaxImage = 2048
-	// MaxPorts bounds ports.
+	// MaxPorts is the maximum number of entries in ports.
 	MaxPorts = 32
-	// MinTTLSeconds is the least ttlSeconds.
+	// MinTTLSeconds is the minimum value of ttlSeconds.
 	MinTTLSeconds = 60
-	// MaxTTLSeconds bounds ttlSeconds: ten years.
+	// MaxTTLSeconds is the maximum value of ttlSeconds, which is ten years.
 	MaxTTLSeconds = 315360000
 )
 
-// Bounds of the status.
+// These limits apply to the status.
 const (
-	// MaxContractStatuses bounds status.contracts and status.requests. It is more than MaxContracts:
-	// a contract that was dropped is listed until it is released.
+	// MaxContractStatuses is the maximum number of entries in status.contracts and in
+	// status.requests. It exceeds MaxContracts, because a removed contract stays listed until it is
+	// released.
 	MaxContractStatuses = 256
-	// MaxRecipient bounds the fingerprint of who gets a Secret.
+	// MaxRecipient is the maximum length of the fingerprint of a Secret's recipient.
 	MaxRecipient = 128
-	// MaxUID bounds the uid of a ComputeContract, which another server may have made.
+	// MaxUID is the maximum length of a ComputeContract's UID, which another server may have
+	// assigned.
 	MaxUID = 128
-	// MaxMessage bounds the message of a contract's status.
+	// MaxMessage is the maximum length of the message in a contract's status.
 	MaxMessage = 1024
-	// MaxATURI bounds an at-uri (the specification's own bound).
+	// MaxATURI is the maximum length of an at-uri, as defined by the atproto specification.
 	MaxATURI = 8192
-	// MaxConditions bounds the conditions of an object.
+	// MaxConditions is the maximum number of conditions of an object.
 	MaxConditions = 32
 )
 
-// Bounds of the whole. A PDS refuses a request body over 1,000,000 bytes and etcd
-// a request over 1.5 MB that holds the object twice (the view and the intent).
-// The two sums leave 300,000 bytes of a record to fields of other clients.
+// These limits apply to the total size. A PDS rejects a request body over 1,000,000 bytes. etcd
+// rejects a request over 1.5 MB, and one request can contain the object twice, as the view and the
+// intent. Together, the two limits leave 300,000 bytes of a record for other clients' fields.
 const (
-	// MaxDeclarationBytes bounds description and contracts together, in bytes of
-	// JSON as they are sent.
+	// MaxDeclarationBytes is the maximum combined size of description and contracts, encoded as
+	// JSON.
 	MaxDeclarationBytes = 400_000
-	// MaxStatusBytes bounds status.contracts, in bytes of JSON as they are sent.
+	// MaxStatusBytes is the maximum size of status.contracts, encoded as JSON.
 	MaxStatusBytes = 300_000
 )
 
-// Bounds of a ComputeContract.
+// These limits apply to a ComputeContract.
 const (
-	// MaxEndpoint bounds status.endpoint.
+	// MaxEndpoint is the maximum length of status.endpoint.
 	MaxEndpoint = 2048
-	// MaxEndpoints bounds status.endpoints: ssh and the ports.
+	// MaxEndpoints is the maximum number of entries in status.endpoints: one for SSH and one for
+	// each port.
 	MaxEndpoints = MaxPorts + 1
-	// MaxAddress bounds the address of an endpoint: a host name.
+	// MaxAddress is the maximum length of an endpoint's address, which can be a host name.
 	MaxAddress = 253
-	// MaxHostKeys bounds status.sshHostKeys.
+	// MaxHostKeys is the maximum number of entries in status.sshHostKeys.
 	MaxHostKeys = 8
-	// MaxHostKey bounds one of them, and the key of an attempt.
+	// MaxHostKey is the maximum length of a host key, and of an attempt's authorizedKey.
 	MaxHostKey = 2048
-	// MaxHolder bounds the holder of an attempt: it is a record key.
+	// MaxHolder is the maximum length of an attempt's holder, which is a record key.
 	MaxHolder = 512
 )
 
-// Bounds of a collection.
+// These limits apply to a collection.
 const (
-	// MaxCollectionItems bounds maxItems and status.children.
+	// MaxCollectionItems is the upper limit of spec.maxItems and of the number of entries in
+	// status.children.
 	MaxCollectionItems = 10000
-	// MaxChildrenBytes bounds status.children, in bytes of JSON: etcd takes 1.5 MB.
+	// MaxChildrenBytes is the maximum size of status.children, encoded as JSON. It keeps the object
+	// below etcd's request limit of 1.5 MB.
 	MaxChildrenBytes = 1_000_000
 )
 
-// MaxURL bounds a URL of an AtprotoRepo.
+// MaxURL is the maximum length of a URL in an AtprotoRepo.
 const MaxURL = 2048

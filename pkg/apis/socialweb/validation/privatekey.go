@@ -8,15 +8,16 @@ import (
 )
 
 var (
-	// privateKeys are what the private keys of SSH, TLS, PuTTY, PGP and age begin with, and the
-	// content of OpenSSH's without its frame.
+	// privateKeys matches the headers of SSH, TLS, PuTTY, PGP and age private keys, and the start
+	// of an OpenSSH private key without its header.
 	privateKeys = regexp.MustCompile(`PRIVATEKEY(BLOCK)?--|PuTTY-User-Key-File-|AGE-SECRET-KEY-|b3BlbnNzaC1rZXktdjE`)
-	// encodedPEM is a frame that is in base64 itself, as in a write_files of cloud-init.
+	// encodedPEM matches a PEM header that is itself base64-encoded, as in cloud-init's
+	// write_files.
 	encodedPEM = regexp.MustCompile(`LS0tLS1CRUdJT[0-9A-Za-z+/]{1,64}`)
 )
 
-// holdsPrivateKey tells whether a text has a private key in it. Where its lines were broken or
-// joined says nothing.
+// holdsPrivateKey reports whether text contains a private key. It ignores whitespace, so rewrapped
+// lines still match.
 func holdsPrivateKey(text string) bool {
 	text = strings.Map(func(r rune) rune {
 		if unicode.IsSpace(r) {

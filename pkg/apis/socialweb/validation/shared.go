@@ -10,17 +10,18 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// What follows is for the other groups, whose fields hold the same.
+// This file exports checks for the other API groups, which have fields of the same types.
 
 // ValidateDID checks the syntax of a DID.
 func ValidateDID(value string, path *field.Path) field.ErrorList { return validateDID(value, path) }
 
-// ValidateSSHKeys checks lines of an authorized_keys file. None is repeated in an error.
+// ValidateSSHKeys checks lines of an authorized_keys file. Errors never include a line.
 func ValidateSSHKeys(keys []string, path *field.Path) field.ErrorList {
 	return validateSSHKeys(keys, path)
 }
 
-// ValidateResources checks what a guest needs, fields of the object at path.
+// ValidateResources checks a guest's cpu, memory and storage, which are fields of the object at
+// path.
 func ValidateResources(cpu, memory, storage *resource.Quantity, path *field.Path) field.ErrorList {
 	return validateResources(&socialweb.ComputeResources{CPU: cpu, Memory: memory, Storage: storage}, path)
 }
@@ -44,7 +45,7 @@ func validateResources(r *socialweb.ComputeResources, at *field.Path) field.Erro
 	return append(errs, validateQuantity(r.Storage, storageBounds, at.Child("storage"))...)
 }
 
-// quantityRange of a quantity, both included.
+// quantityRange is an inclusive range of quantities.
 type quantityRange struct{ least, most resource.Quantity }
 
 var (

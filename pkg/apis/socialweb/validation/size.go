@@ -9,8 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// wireContract has the field names of the record, so that the size is that of
-// what is sent.
+// wireContract is a contract with the record's field names, so that its JSON has the size that is
+// sent to the PDS.
 type wireContract struct {
 	Name              string   `json:"name"`
 	State             string   `json:"state"`
@@ -31,7 +31,7 @@ type wireContract struct {
 	KeepSeconds       *int32   `json:"keepSeconds,omitempty"`
 }
 
-// wireContractStatus is the same for a contract's status.
+// wireContractStatus is a contract's status with the record's field names.
 type wireContractStatus struct {
 	Name    string `json:"name"`
 	Phase   string `json:"phase"`
@@ -40,7 +40,7 @@ type wireContractStatus struct {
 	Message string `json:"message,omitempty"`
 }
 
-// wireChild is the same for a child of a collection.
+// wireChild is a collection's child with its JSON field names.
 type wireChild struct {
 	URI      string `json:"uri"`
 	Name     string `json:"name,omitempty"`
@@ -49,8 +49,8 @@ type wireChild struct {
 	Conflict string `json:"conflict,omitempty"`
 }
 
-// validateDeclarationSize bounds the declaration as a whole: every field may be
-// within its bound and the record still too large for its PDS.
+// validateDeclarationSize limits the total size of the declaration. A record can be too large for
+// its PDS even if every field is within its own limit.
 func validateDeclarationSize(spec *socialweb.InfraSpec, path *field.Path) field.ErrorList {
 	contracts := make([]wireContract, len(spec.Contracts))
 	for i := range spec.Contracts {
@@ -60,8 +60,7 @@ func validateDeclarationSize(spec *socialweb.InfraSpec, path *field.Path) field.
 		"split the deployment, or shorten userData, keys and lists", spec.Description, contracts)
 }
 
-// validateRequestSize bounds what a ComputeContract asks for as a deployment's
-// declaration is bounded.
+// validateRequestSize applies the declaration's size limit to the spec of a ComputeContract.
 func validateRequestSize(c *socialweb.Contract, path *field.Path) field.ErrorList {
 	return validateSize(path, MaxDeclarationBytes, "the request", "shorten userData, keys and lists", wireOf(c))
 }
@@ -80,7 +79,7 @@ func wireOf(c *socialweb.Contract) wireContract {
 	}
 }
 
-// validateStatusSize bounds status.contracts as a whole.
+// validateStatusSize limits the total size of status.contracts.
 func validateStatusSize(contracts []socialweb.ContractStatus, path *field.Path) field.ErrorList {
 	wire := make([]wireContractStatus, len(contracts))
 	for i, c := range contracts {
@@ -91,8 +90,8 @@ func validateStatusSize(contracts []socialweb.ContractStatus, path *field.Path) 
 	return validateSize(path, MaxStatusBytes, "the status", "shorten the messages", wire)
 }
 
-// validateChildrenSize bounds status.children as a whole: maxItems of them may be more
-// than etcd takes.
+// validateChildrenSize limits the total size of status.children, because maxItems entries could
+// exceed etcd's request limit.
 func validateChildrenSize(children []socialweb.CollectionChild, path *field.Path) field.ErrorList {
 	wire := make([]wireChild, len(children))
 	for i, c := range children {

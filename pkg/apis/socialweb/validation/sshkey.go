@@ -12,10 +12,9 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// validateSSHKey checks one public key in the form of a line of an
-// authorized_keys file: options, if any, then the algorithm, the key in base64
-// and, if any, a comment. The value is never repeated in an error, because it may
-// be a private key that somebody pasted.
+// validateSSHKey checks one line of an authorized_keys file, which consists of optional options,
+// the algorithm, the key in base64 and an optional comment. Errors never include the value, because
+// a user may have pasted a private key.
 func validateSSHKey(value string, path *field.Path) field.ErrorList {
 	const hidden = "(not shown)"
 	switch {
@@ -31,17 +30,17 @@ func validateSSHKey(value string, path *field.Path) field.ErrorList {
 	return nil
 }
 
-// keyAlgorithms are what the names of public key algorithms begin with.
+// keyAlgorithms are the prefixes of the names of public key algorithms.
 var keyAlgorithms = []string{"ssh-", "ecdsa-", "sk-"}
 
-// hasKey says whether an algorithm and a key stand next to each other in the
-// line. Whether the key is one is for the guest's sshd to say: it knows algorithms
-// that we don't.
+// hasKey reports whether the line contains an algorithm name followed by a key. It does not parse
+// the key, because the guest's sshd may support algorithms that this server does not.
 func hasKey(line string) bool {
 	return anyKey(line, func(string, string) bool { return true })
 }
 
-// anyKey tells whether an algorithm and a key stand next to each other of which that is so.
+// anyKey reports whether the line contains an algorithm name followed by a key for which is returns
+// true.
 func anyKey(line string, is func(algorithm, key string) bool) bool {
 	words := strings.Fields(line)
 	for i := 0; i+1 < len(words); i++ {
@@ -54,44 +53,46 @@ func anyKey(line string, is func(algorithm, key string) bool) bool {
 	return false
 }
 
-// SSHKeyWarnings tell which lines of an authorized_keys file let nobody in: their key was
-// cut off or changed on its way, or they have an option that the guest can't honour. None is
-// repeated.
+// SSHKeyWarnings returns a warning for each authorized_keys line that cannot be used to log in,
+// because its key is truncated or corrupted or it has an option that guests do not support. The
+// warnings never include the key.
 func SSHKeyWarnings(keys []string, path *field.Path) []string {
 	var warnings []string
 	for i, line := range keys {
-		if !anyKey(line, isWhole) {
+		if !anyKey(line, isWellFormed) {
 			warnings = append(warnings, path.Index(i).String()+": the key is incomplete and cannot be used to log in: copy the line of the .pub file again")
-		} else if option := notHonoured(line); option != "" {
+		} else if option := unsupportedOption(line); option != "" {
 			warnings = append(warnings, fmt.Sprintf("%s: guests do not support the option %s, so the key cannot be used to log in: remove the option", path.Index(i), option))
 		}
 	}
 	return warnings
 }
 
-// honoured are the options of a line that the agent of guests knows.
-var honoured = []string{
+// supportedOptions are the authorized_keys options that the guest agent supports.
+var supportedOptions = []string{
 	"cert-authority", "principals", "command", "expiry-time", "restrict", "pty", "no-pty", "port-forwarding", "no-port-forwarding",
 	"agent-forwarding", "no-agent-forwarding", "x11-forwarding", "no-x11-forwarding", "user-rc", "no-user-rc",
 }
 
-// notHonoured is the name of the first other option of a line; "": there is none.
-func notHonoured(line string) string {
+// unsupportedOption returns the name of the line's first unsupported option, or "" if there is
+// none.
+func unsupportedOption(line string) string {
 	_, _, options, _, err := ssh.ParseAuthorizedKey([]byte(line))
 	if err != nil {
 		return ""
 	}
 	for _, option := range options {
-		if name, _, _ := strings.Cut(option, "="); !slices.Contains(honoured, strings.ToLower(name)) {
+		if name, _, _ := strings.Cut(option, "="); !slices.Contains(supportedOptions, strings.ToLower(name)) {
 			return shorten(name)
 		}
 	}
 	return ""
 }
 
-// isWhole tells whether a key has the form that the keys of all algorithms have (RFC 4253, 6.6):
-// fields with their lengths in front, of which the first is the algorithm's name.
-func isWhole(algorithm, key string) bool {
+// isWellFormed reports whether a key has the wire format that all algorithms share (RFC 4253,
+// section 6.6). That format is a sequence of length-prefixed fields, and the first field is the
+// algorithm's name.
+func isWellFormed(algorithm, key string) bool {
 	rest, err := base64.StdEncoding.DecodeString(key)
 	for first := true; err == nil && len(rest) > 0; first = false {
 		if len(rest) < 4 {
@@ -102,7 +103,7 @@ func isWhole(algorithm, key string) bool {
 			return false
 		}
 		if strings.Contains(algorithm, "-cert-") {
-			return true // of a certificate some fields have no length
+			return true // Some fields of a certificate have no length prefix.
 		}
 		rest = rest[length:]
 	}

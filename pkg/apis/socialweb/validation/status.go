@@ -11,13 +11,14 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// infraPhases are the phases of an Infra; "" is one that nothing was observed of.
+// infraPhases are the phases of an Infra. The phase is empty until a controller observes the
+// object.
 var infraPhases = []socialweb.DeploymentPhase{
 	"", socialweb.PhaseStaged, socialweb.PhaseDeploying, socialweb.PhaseDeployed, socialweb.PhaseReleasing,
 	socialweb.PhaseReleased, socialweb.PhaseDegraded, socialweb.PhaseDeleting,
 }
 
-// ephemeralPhases are those of an EphemeralInfra, which can end.
+// ephemeralPhases are the phases of an EphemeralInfra, which include Ending.
 var ephemeralPhases = append([]socialweb.DeploymentPhase{socialweb.PhaseEnding}, infraPhases...)
 
 // contractPhases are the phases of a contract.
@@ -100,7 +101,7 @@ func validateConditions(conditions []metav1.Condition, path *field.Path) field.E
 	return metav1validation.ValidateConditions(conditions, path)
 }
 
-// declarationHash is a sha256 in hex.
+// declarationHash matches a SHA-256 hash in hexadecimal.
 var declarationHash = regexp.MustCompile(`^[0-9a-f]{64}$`)
 
 // validateRecordStatus checks status.record.

@@ -21,7 +21,7 @@ func validateLength(value string, limit int, path *field.Path) field.ErrorList {
 	return nil
 }
 
-// validateEnum checks that value is one of the values that are known.
+// validateEnum checks that value is one of the known values.
 func validateEnum[T ~string](value T, known []T, path *field.Path) field.ErrorList {
 	if slices.Contains(known, value) {
 		return nil
@@ -64,9 +64,9 @@ func validateDID(value string, path *field.Path) field.ErrorList {
 	return nil
 }
 
-// validateRecordURI checks an at-uri of a record: with a DID as its authority
-// (a handle may move to another account), a collection and a record key. With
-// collection, it must be of that one.
+// validateRecordURI checks that an at-uri has a DID, a collection and a record key. A handle is
+// rejected, because it can move to another account. If collection is not empty, the URI must refer
+// to that collection.
 func validateRecordURI(value, collection string, path *field.Path) field.ErrorList {
 	if len(value) > MaxATURI {
 		return field.ErrorList{field.TooLong(path, value, MaxATURI)}
@@ -98,7 +98,7 @@ func validateCID(value string, path *field.Path) field.ErrorList {
 	return nil
 }
 
-// orElse is value, or fallback when it is empty.
+// orElse returns value, or fallback if value is empty.
 func orElse(value, fallback string) string {
 	if value == "" {
 		return fallback
@@ -106,8 +106,8 @@ func orElse(value, fallback string) string {
 	return value
 }
 
-// inWords is a value as an error shows it: its JSON, without the quotes of a string.
-func inWords(value any) string {
+// displayValue formats a value for an error message, as JSON without surrounding quotes.
+func displayValue(value any) string {
 	raw, err := json.Marshal(value)
 	if err != nil || string(raw) == "null" {
 		return "nothing"
@@ -115,5 +115,5 @@ func inWords(value any) string {
 	return strings.Trim(string(raw), `"`)
 }
 
-// shorten keeps an error readable when a value is long.
+// shorten truncates a value for use in an error message.
 func shorten(value string) string { return printable.Truncate(value, 80) }

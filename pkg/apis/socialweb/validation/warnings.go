@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// InfraWarnings are what a client should hear about a spec that is valid: a
-// strategy returns them from WarningsOnCreate and WarningsOnUpdate.
+// InfraWarnings returns the API warnings for a valid spec. Strategies return them from
+// WarningsOnCreate and WarningsOnUpdate.
 func InfraWarnings(spec *socialweb.InfraSpec) []string {
 	var warnings []string
 	if !ptr.Deref(spec.Private, false) {
@@ -41,10 +41,11 @@ func InfraWarnings(spec *socialweb.InfraSpec) []string {
 	return warnings
 }
 
-// policies are those of the requester that comes with the server; empty: its first.
+// policies lists the bid policies of the built-in requester. The empty string selects "first".
 var policies = []string{"", "first", "cheapest", "prefer"}
 
-// EphemeralInfraUpdateWarnings adds to [InfraWarnings] what an update doesn't do.
+// EphemeralInfraUpdateWarnings returns [InfraWarnings], and adds a warning if the update changes
+// ttlSeconds after the deadline was fixed.
 func EphemeralInfraUpdateWarnings(infra, old *socialweb.EphemeralInfra) []string {
 	warnings := InfraWarnings(&infra.Spec.InfraSpec)
 	now, was := infra.Spec.TTLSeconds, old.Spec.TTLSeconds
@@ -54,8 +55,8 @@ func EphemeralInfraUpdateWarnings(infra, old *socialweb.EphemeralInfra) []string
 	return warnings
 }
 
-// AtprotoRepoWarnings are what a client should hear about an AtprotoRepo that is
-// valid, and serves less than it may seem to.
+// AtprotoRepoWarnings returns the API warnings for a valid AtprotoRepo whose settings are
+// ineffective or insecure.
 func AtprotoRepoWarnings(spec *socialweb.AtprotoRepoSpec) []string {
 	var warnings []string
 	switch {
@@ -67,14 +68,14 @@ func AtprotoRepoWarnings(spec *socialweb.AtprotoRepoSpec) []string {
 	if spec.Execution == socialweb.ExecutionFollow && spec.Access == socialweb.AccessNone {
 		warnings = append(warnings, "spec.execution: is Follow, which has no effect while spec.access is None")
 	}
-	if spec.CredentialsRef != nil && spec.Access == socialweb.AccessReadWrite && inTheClear(spec.PDS) {
+	if spec.CredentialsRef != nil && spec.Access == socialweb.AccessReadWrite && isUnencrypted(spec.PDS) {
 		warnings = append(warnings, "spec.pds: is an http URL, so the password is sent unencrypted: use https")
 	}
 	return warnings
 }
 
-// inTheClear tells whether what is sent to a PDS crosses a network unencrypted.
-func inTheClear(pds string) bool {
+// isUnencrypted reports whether requests to the PDS cross a network without TLS.
+func isUnencrypted(pds string) bool {
 	u, err := url.Parse(pds)
 	if err != nil || u.Scheme != "http" {
 		return false

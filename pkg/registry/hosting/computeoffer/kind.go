@@ -12,10 +12,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// Kind is ComputeOffer.
+// Kind returns the registry definition of ComputeOffer.
 //
-// The finalizer is there from the creation: an offer that has guests can't go, and the
-// first may come at once.
+// The finalizer is added at creation, because an offer with guests must not be removed and its
+// first guest may arrive immediately.
 func Kind() registry.Kind {
 	return registry.Kind{
 		Resource:   hosting.Resource("computeoffers"),

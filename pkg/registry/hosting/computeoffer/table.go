@@ -32,7 +32,7 @@ var columns = registry.Columns{
 	},
 }
 
-// images are the names of the first few.
+// images returns the names of the first few images, and the number of the others.
 func images(o runtime.Object) string {
 	const shown = 3
 	var names []string

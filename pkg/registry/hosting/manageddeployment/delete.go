@@ -15,7 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// REST refuses to delete what is protected from it, before anything is marked.
+// REST serves ManagedDeployments. It rejects the deletion of a protected deployment before the
+// deletion timestamp is set.
 type REST struct{ *registry.REST }
 
 // Delete implements rest.GracefulDeleter.
@@ -37,8 +38,8 @@ func unprotected(next rest.ValidateObjectFunc) rest.ValidateObjectFunc {
 	}
 }
 
-// admitDelete refuses what is protected, unless whoever deletes it has named the generation
-// that it has: then he knows what he ends.
+// admitDelete rejects the deletion of a protected deployment, unless an annotation names its
+// current generation. The annotation shows that the user has reviewed the spec.
 func admitDelete(d *hosting.ManagedDeployment) error {
 	if !d.Spec.DeleteProtection || d.DeletionTimestamp != nil {
 		return nil

@@ -17,10 +17,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// Kind is ManagedDeployment.
+// Kind returns the registry definition of ManagedDeployment.
 //
-// The finalizer is there from the creation: guests may be there before anybody could
-// write it.
+// The finalizer is added at creation, because guests could start before a controller adds it.
 func Kind() registry.Kind {
 	return registry.Kind{
 		Resource:   hosting.Resource("manageddeployments"),

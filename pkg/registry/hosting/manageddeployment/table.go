@@ -40,7 +40,7 @@ var columns = registry.Columns{
 	},
 }
 
-// phase, and what the spec says against it.
+// phase returns the deployment's phase, and indicates if it is paused or being deleted.
 func phase(o runtime.Object) string {
 	d := deployment(o)
 	switch {

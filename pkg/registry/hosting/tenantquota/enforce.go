@@ -13,12 +13,13 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// Bounded is the storage of ManagedDeployments, which refuses what would pass a quota.
+// Bounded wraps the storage of ManagedDeployments and rejects writes that would exceed a
+// TenantQuota.
 //
-// A write that takes more reads the tenant's quota, counts what its deployments take, and
-// then is a transaction with a write of that quota as it was read. So of two that would
-// take the same rest one comes first, and the other counts again. Nothing but the
-// deployments themselves says what is taken, and so nothing has to be given back.
+// A write that increases usage reads the tenant's quota and sums the usage of the tenant's
+// deployments. It then commits in a transaction that also rewrites the quota, provided that the
+// quota is unchanged. If two writes compete for quota, one commits and the other retries. Usage is
+// always computed from the deployments, so there is no reservation to release.
 type Bounded struct {
 	storage.Interface
 	quotas storage.Interface
@@ -26,14 +27,14 @@ type Bounded struct {
 
 var _ registry.Rehearser = (*Bounded)(nil)
 
-// NewBounded makes one of both storages. That of the deployments must keep to Seen.
+// NewBounded combines the two storages. The storage of the deployments must honor [Seen].
 func NewBounded(deployments, quotas storage.Interface) *Bounded {
 	return &Bounded{deployments, quotas}
 }
 
 // Create implements storage.Interface.
 func (b *Bounded) Create(ctx context.Context, key string, obj, out runtime.Object, ttl uint64) error {
-	return again(ctx, func(ctx context.Context, seen *Seen) error {
+	return retryOnQuotaChange(ctx, func(ctx context.Context, seen *Seen) error {
 		if err := b.admit(ctx, seen, key, deployment(obj), resourceUsages{}); err != nil {
 			return err
 		}
@@ -43,9 +44,9 @@ func (b *Bounded) Create(ctx context.Context, key string, obj, out runtime.Objec
 
 // GuaranteedUpdate implements storage.Interface.
 func (b *Bounded) GuaranteedUpdate(ctx context.Context, key string, out runtime.Object, ignoreNotFound bool, pre *storage.Preconditions, tryUpdate storage.UpdateFunc, cached runtime.Object) error {
-	return again(ctx, func(ctx context.Context, seen *Seen) error {
+	return retryOnQuotaChange(ctx, func(ctx context.Context, seen *Seen) error {
 		return b.Interface.GuaranteedUpdate(ctx, key, out, ignoreNotFound, pre, func(old runtime.Object, res storage.ResponseMeta) (runtime.Object, *uint64, error) {
-			was := sharesOf(deployment(old))
+			was := usageOf(deployment(old))
 			obj, ttl, err := tryUpdate(old, res)
 			if err == nil {
 				err = b.admit(ctx, seen, key, deployment(obj), was)
@@ -59,7 +60,7 @@ func (b *Bounded) GuaranteedUpdate(ctx context.Context, key string, out runtime.
 func (b *Bounded) Rehearse(ctx context.Context, key string, obj, old runtime.Object) error {
 	was := resourceUsages{}
 	if old != nil {
-		was = sharesOf(deployment(old))
+		was = usageOf(deployment(old))
 	}
 	if err := b.admit(ctx, &Seen{}, key, deployment(obj), was); err != nil {
 		return err
@@ -70,8 +71,9 @@ func (b *Bounded) Rehearse(ctx context.Context, key string, obj, old runtime.Obj
 	return nil
 }
 
-// again does a write until the quota that it has seen is still as it was.
-func again(ctx context.Context, write func(context.Context, *Seen) error) error {
+// retryOnQuotaChange repeats a write for as long as it fails because the quota changed
+// concurrently.
+func retryOnQuotaChange(ctx context.Context, write func(context.Context, *Seen) error) error {
 	for {
 		ctx, seen := withSeen(ctx)
 		if err := write(ctx, seen); !errors.Is(err, ErrMoved) {
@@ -80,11 +82,11 @@ func again(ctx context.Context, write func(context.Context, *Seen) error) error 
 	}
 }
 
-// admit refuses a deployment that took was, and now more than its quota leaves. It notes the
-// quota.
+// admit rejects a deployment if its growth from the previous usage, was, exceeds the remaining
+// quota. It records the quota's key and revision in seen.
 func (b *Bounded) admit(ctx context.Context, seen *Seen, key string, d *hosting.ManagedDeployment, was resourceUsages) error {
 	*seen = Seen{}
-	now := sharesOf(d)
+	now := usageOf(d)
 	if !slices.ContainsFunc(resources, func(name string) bool { return now.grows(was, name) }) {
 		return nil
 	}
@@ -104,24 +106,25 @@ func (b *Bounded) admit(ctx context.Context, seen *Seen, key string, d *hosting.
 	if err != nil {
 		return err
 	}
-	return refuse(d, q, now, was, others)
+	return checkQuota(d, q, now, was, others)
 }
 
-// quotaKey is where the quota of a deployment is, which has the key.
+// quotaKey returns the storage key of the quota for the deployment that is stored at key.
 func quotaKey(key string, d *hosting.ManagedDeployment) string {
 	return "/tenantquotas/" + path.Base(path.Dir(key)) + "/" + d.Spec.Tenant
 }
 
-// count what the deployments of a tenant below root take, but for one. Without a version it is
-// as of now, and so after the quota was read; "0" is as the cache has it.
-func (b *Bounded) count(ctx context.Context, root, tenant, but, version string) (resourceUsages, error) {
+// count sums the usage of a tenant's deployments below root, except for the deployment named
+// except. An empty version requests a consistent read, which is at least as new as the quota. The
+// version "0" reads from the cache.
+func (b *Bounded) count(ctx context.Context, root, tenant, except, version string) (resourceUsages, error) {
 	var list hosting.ManagedDeploymentList
 	if err := b.GetList(ctx, root, storage.ListOptions{ResourceVersion: version, Recursive: true, Predicate: storage.Everything}, &list); err != nil {
 		return nil, err
 	}
 	sum := resourceUsages{}
 	for i := range list.Items {
-		if d := &list.Items[i]; d.Spec.Tenant == tenant && d.Name != but {
+		if d := &list.Items[i]; d.Spec.Tenant == tenant && d.Name != except {
 			sum.addDeployment(d)
 		}
 	}

@@ -12,9 +12,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting"
 )
 
-// refuse tells why a deployment may not take what it takes now, where it took was, of what a
-// quota bounds, where the tenant's other deployments take others; nil: it may.
-func refuse(d *hosting.ManagedDeployment, q *hosting.TenantQuota, now, was, others resourceUsages) error {
+// checkQuota returns a Forbidden error if the deployment does not fit the quota. now and was are
+// the deployment's usage after and before the write, and others is the usage of the tenant's other
+// deployments.
+func checkQuota(d *hosting.ManagedDeployment, q *hosting.TenantQuota, now, was, others resourceUsages) error {
 	var causes []metav1.StatusCause
 	for _, name := range resources {
 		hard := amounts(&q.Spec.Hard)[name]
@@ -48,16 +49,16 @@ func refuse(d *hosting.ManagedDeployment, q *hosting.TenantQuota, now, was, othe
 	if len(causes) == 0 {
 		return nil
 	}
-	words := make([]string, len(causes))
+	messages := make([]string, len(causes))
 	for i, c := range causes {
-		words[i] = string(c.Type) + ": " + c.Message
+		messages[i] = string(c.Type) + ": " + c.Message
 	}
-	err := apierrors.NewForbidden(hosting.Resource("manageddeployments"), d.Name, errors.New(strings.Join(words, "; ")))
+	err := apierrors.NewForbidden(hosting.Resource("manageddeployments"), d.Name, errors.New(strings.Join(messages, "; ")))
 	err.ErrStatus.Details.Causes = causes
 	return err
 }
 
-// unstated is the first workload that doesn't say how much it takes of a resource.
+// unstated returns the name of the first workload that does not specify an amount of the resource.
 func unstated(d *hosting.ManagedDeployment, name string) string {
 	for i := range d.Spec.Workloads {
 		w := &d.Spec.Workloads[i]

@@ -12,7 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// Kind is TenantQuota. It has no subresource status: nobody but the server writes that.
+// Kind returns the registry definition of TenantQuota. The kind has no status subresource, because
+// only the server writes its status.
 func Kind() registry.Kind {
 	return registry.Kind{
 		Resource:   hosting.Resource("tenantquotas"),

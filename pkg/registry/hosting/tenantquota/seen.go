@@ -5,15 +5,15 @@ import (
 	"errors"
 )
 
-// ErrMoved is a write's that came after the quota was written which it had seen.
+// ErrMoved means that the quota was modified after the write read it.
 var ErrMoved = errors.New("the tenant's quota was modified concurrently")
 
-// Seen is the quota that a write of a ManagedDeployment depends on. The storage makes that
-// write one transaction with a write of the quota as it is, or fails with ErrMoved.
+// Seen identifies the quota that a write of a ManagedDeployment depends on. The storage must
+// rewrite that quota in the same transaction, and fail with ErrMoved if its revision has changed.
 type Seen struct {
-	// Key of the quota in the storage; "": the write depends on none.
+	// Key is the quota's storage key. It is empty if the write depends on no quota.
 	Key string
-	// Revision of the quota; 0: there was none.
+	// Revision is the quota's revision, or 0 if the quota did not exist.
 	Revision int64
 }
 
@@ -24,7 +24,7 @@ func withSeen(ctx context.Context) (context.Context, *Seen) {
 	return context.WithValue(ctx, seenKey{}, seen), seen
 }
 
-// SeenFrom is what a write with this context depends on; nil: nothing.
+// SeenFrom returns the quota that the context's write depends on, or nil if there is none.
 func SeenFrom(ctx context.Context) *Seen {
 	if seen, ok := ctx.Value(seenKey{}).(*Seen); ok && seen.Key != "" {
 		return seen

@@ -13,12 +13,13 @@ var columns = registry.Columns{Narrow: []registry.Column{
 	{Name: "Storage", Description: "Storage used and the limit.", Cell: usedOfHard("storage")},
 }}
 
-// usedOfHard is how much of a resource is taken, and, where there is a bound, that.
+// usedOfHard returns a cell function that shows the usage of a resource, and its limit if there is
+// one.
 func usedOfHard(resource string) func(runtime.Object) string {
 	return func(o runtime.Object) string {
 		used, hard := amounts(&quota(o).Status.Used)[resource], amounts(&quota(o).Spec.Hard)[resource]
 		if used == nil {
-			return "" // nobody has counted yet
+			return "" // The usage has not been calculated yet.
 		}
 		if hard == nil {
 			return used.String()

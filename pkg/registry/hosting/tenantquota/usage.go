@@ -7,10 +7,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting"
 )
 
-// resources that a quota can bound, as its fields are called.
+// resources lists the JSON names of the resources that a quota can limit.
 var resources = []string{"guests", "cpu", "memory", "storage"}
 
-// amounts by resource; nil: none is given.
+// amounts returns the quantities by resource name. A quantity that is not set is nil.
 func amounts(r *hosting.TenantResources) map[string]*resource.Quantity {
 	out := map[string]*resource.Quantity{"cpu": r.CPU, "memory": r.Memory, "storage": r.Storage}
 	if r.Guests != nil {
@@ -19,14 +19,14 @@ func amounts(r *hosting.TenantResources) map[string]*resource.Quantity {
 	return out
 }
 
-// resourceUsage is what guests take of a resource.
+// resourceUsage is the amount of one resource that guests use.
 type resourceUsage struct {
 	amount resource.Quantity
-	// unstated is how many of them have no stated size, and count as if they took nothing.
+	// unstated is the number of guests that specify no amount. They add nothing to amount.
 	unstated int64
 }
 
-// resourceUsages of a number of guests, by resource.
+// resourceUsages is the total usage of a set of guests, by resource name.
 type resourceUsages map[string]resourceUsage
 
 func (s resourceUsages) add(name string, size *resource.Quantity, guests int64) {
@@ -41,14 +41,14 @@ func (s resourceUsages) add(name string, size *resource.Quantity, guests int64) 
 	s[name] = sum
 }
 
-// addDeployment adds what a deployment takes.
+// addDeployment adds the usage of a deployment's guests.
 func (s resourceUsages) addDeployment(d *hosting.ManagedDeployment) {
 	for i := range d.Spec.Workloads {
 		w := &d.Spec.Workloads[i]
 		guests := int64(ptr.Deref(w.Replicas, 1))
 		s.add("guests", resource.NewQuantity(1, resource.DecimalSI), guests)
 		cpu := w.CPU
-		if cpu != nil && d.Spec.Provider == "qemu" { // a machine gets whole cores
+		if cpu != nil && d.Spec.Provider == "qemu" { // A virtual machine gets whole cores.
 			cpu = resource.NewQuantity(cpu.Value(), resource.DecimalSI)
 		}
 		s.add("cpu", cpu, guests)
@@ -57,19 +57,19 @@ func (s resourceUsages) addDeployment(d *hosting.ManagedDeployment) {
 	}
 }
 
-func sharesOf(d *hosting.ManagedDeployment) resourceUsages {
+func usageOf(d *hosting.ManagedDeployment) resourceUsages {
 	s := resourceUsages{}
 	s.addDeployment(d)
 	return s
 }
 
-// grows tells whether more is taken of the resource than was.
+// grows reports whether s uses more of the named resource than was does.
 func (s resourceUsages) grows(was resourceUsages, name string) bool {
 	now, before := s[name], was[name]
 	return now.amount.Cmp(before.amount) > 0 || now.unstated > before.unstated
 }
 
-// used is the sum as a status has it.
+// used converts the totals to the form of status.used.
 func (s resourceUsages) used() hosting.TenantResources {
 	amount := func(name string) *resource.Quantity {
 		q := s[name].amount.DeepCopy()

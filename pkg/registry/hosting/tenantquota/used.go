@@ -20,25 +20,25 @@ import (
 )
 
 const (
-	// firstRetry and lastRetry bound the time until a quota that couldn't be counted is
-	// counted again.
-	firstRetry = 10 * time.Millisecond
-	lastRetry  = 30 * time.Second
-	// watchAgain is how long after the end of a watch the next begins.
-	watchAgain = time.Second
+	// minRetryDelay and maxRetryDelay limit the backoff after a failed usage calculation.
+	minRetryDelay = 10 * time.Millisecond
+	maxRetryDelay = 30 * time.Second
+	// watchRestartDelay is the delay before a closed watch is restarted.
+	watchRestartDelay = time.Second
 )
 
-// Run keeps status.used of every quota until ctx ends. It begins with all that is there, so
-// that nothing which happened without it stays uncounted. Every replica does it: who comes
-// second finds nothing to write. What is admitted doesn't depend on it.
+// Run keeps status.used of every quota up to date until ctx is canceled. It starts by processing
+// all existing objects, so it misses no change that happened while it was not running. Every
+// replica runs it, and writes only if the status differs. Quota enforcement does not depend on this
+// status.
 func (b *Bounded) Run(ctx context.Context) {
-	queue := workqueue.NewTypedRateLimitingQueue(workqueue.NewTypedItemExponentialFailureRateLimiter[string](firstRetry, lastRetry))
+	queue := workqueue.NewTypedRateLimitingQueue(workqueue.NewTypedItemExponentialFailureRateLimiter[string](minRetryDelay, maxRetryDelay))
 	var working sync.WaitGroup
 	defer working.Wait()
 	defer queue.ShutDown()
 	for root, s := range map[string]storage.Interface{"/manageddeployments": b.Interface, "/tenantquotas": b.quotas} {
 		working.Go(func() {
-			wait.UntilWithContext(ctx, func(ctx context.Context) { each(ctx, s, root, queue.Add) }, watchAgain)
+			wait.UntilWithContext(ctx, func(ctx context.Context) { watchQuotaKeys(ctx, s, root, queue.Add) }, watchRestartDelay)
 		})
 	}
 	working.Go(func() {
@@ -55,9 +55,9 @@ func (b *Bounded) Run(ctx context.Context) {
 	<-ctx.Done()
 }
 
-// each calls add with the quota's key for all objects of a storage, and for each that changes,
-// until the watch ends.
-func each(ctx context.Context, s storage.Interface, root string, add func(key string)) {
+// watchQuotaKeys calls add with the quota key of every existing object in s, and of every object
+// that changes, until the watch ends.
+func watchQuotaKeys(ctx context.Context, s storage.Interface, root string, add func(key string)) {
 	w, err := s.Watch(ctx, root, storage.ListOptions{ResourceVersion: "0", Recursive: true, Predicate: storage.Everything})
 	if err != nil {
 		klog.FromContext(ctx).V(2).Info("Failed to watch tenant quotas, will retry", "err", err)
@@ -71,9 +71,9 @@ func each(ctx context.Context, s storage.Interface, root string, add func(key st
 	}
 }
 
-// keyFor is the key of the quota that an object has to do with.
+// keyFor returns the key of the quota that a ManagedDeployment or TenantQuota affects.
 func keyFor(o runtime.Object) string {
-	if shared, ok := o.(runtime.CacheableObject); ok { // with other watches
+	if shared, ok := o.(runtime.CacheableObject); ok { // The cache shares this object between watches.
 		o = shared.GetObject()
 	}
 	if d, ok := o.(*hosting.ManagedDeployment); ok {
@@ -83,7 +83,7 @@ func keyFor(o runtime.Object) string {
 	return "/tenantquotas/" + q.Annotations[workspaces.Annotation] + "/" + q.Name
 }
 
-// recount writes what is used to the quota with the key, if there is one and that has changed.
+// recount updates status.used of the quota at key, if the quota exists and its usage has changed.
 func (b *Bounded) recount(ctx context.Context, key string) error {
 	var seen hosting.TenantQuota
 	if err := b.quotas.Get(ctx, key, storage.GetOptions{IgnoreNotFound: true, ResourceVersion: "0"}, &seen); err != nil || seen.UID == "" {
@@ -92,7 +92,7 @@ func (b *Bounded) recount(ctx context.Context, key string) error {
 	root := "/manageddeployments/" + path.Base(path.Dir(key))
 	err := b.quotas.GuaranteedUpdate(ctx, key, &hosting.TenantQuota{}, false, nil, storage.SimpleUpdate(func(o runtime.Object) (runtime.Object, error) {
 		q := quota(o)
-		sum, err := b.count(ctx, root, q.Name, "", "0") // what it lacks comes as an event
+		sum, err := b.count(ctx, root, q.Name, "", "0") // If the cache is stale, a later event triggers a recount.
 		if err != nil {
 			return nil, err
 		}

@@ -12,8 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// Kind is AtprotoRepo. serverHasJetstream tells whether the server has a Jetstream
-// for those that name none.
+// Kind returns the registry definition of AtprotoRepo. serverHasJetstream is true if the server has
+// a default Jetstream URL.
 func Kind(serverHasJetstream bool) registry.Kind {
 	return registry.Kind{
 		Resource:   socialweb.Resource("atprotorepos"),
@@ -53,8 +53,8 @@ func Kind(serverHasJetstream bool) registry.Kind {
 
 func repo(o runtime.Object) *socialweb.AtprotoRepo { return o.(*socialweb.AtprotoRepo) }
 
-// keepStatus keeps what grants are about: a handle is resolved once, so that one that
-// was given for an account isn't another's.
+// keepStatus protects the execute grant and the resolved DID from status updates. A handle is
+// resolved only once, so that a grant for one account cannot pass to another.
 func keepStatus(to, from runtime.Object) {
 	now, was := &repo(to).Status, &repo(from).Status
 	now.ExecuteGranted = was.ExecuteGranted

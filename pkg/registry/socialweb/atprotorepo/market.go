@@ -18,15 +18,16 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// Repositories reach the accounts of AtprotoRepos.
+// Repositories provides clients for the repositories of AtprotoRepos.
 type Repositories interface {
-	// Repository of an AtprotoRepo, to be read, or written too.
+	// Repository returns the client for an AtprotoRepo. If write is true, the repository must be
+	// writable.
 	Repository(workspace, name string, write bool) (atproto.Repo, error)
 }
 
-// MarketREST passes calls to an account's repository on, for records of the market and no
-// others: who takes part in it writes by this subresource, and holds no token. Reading
-// takes the verb get on atprotorepos/market, writing the verb create.
+// MarketREST forwards calls to an account's repository, for market records only. Controllers write
+// through this subresource, so they need no account token. Reading requires the verb get on
+// atprotorepos/market, and writing requires the verb create.
 type MarketREST struct {
 	main  rest.Getter
 	repos Repositories
@@ -37,7 +38,7 @@ var (
 	_ rest.StorageMetadata = (*MarketREST)(nil)
 )
 
-// NewMarketREST makes the subresource; main reads AtprotoRepos.
+// NewMarketREST creates the subresource. main reads AtprotoRepos.
 func NewMarketREST(main rest.Getter, repos Repositories) *MarketREST {
 	return &MarketREST{main, repos}
 }
@@ -51,8 +52,8 @@ func (*MarketREST) Destroy() {}
 // ConnectMethods implements rest.Connecter.
 func (*MarketREST) ConnectMethods() []string { return []string{http.MethodGet, http.MethodPost} }
 
-// NewConnectOptions implements rest.Connecter: the method that is called follows the
-// path of the subresource.
+// NewConnectOptions implements rest.Connecter. The path after the subresource names the XRPC
+// method.
 func (*MarketREST) NewConnectOptions() (options runtime.Object, hasPath bool, param string) {
 	return &socialweb.AtprotoRepoMarketOptions{}, true, "path"
 }
@@ -75,8 +76,8 @@ func (r *MarketREST) Connect(ctx context.Context, name string, options runtime.O
 		slices.Sort(names)
 		return nil, apierrors.NewBadRequest(fmt.Sprintf("path %q: specify the method after the subresource: %s", method, strings.Join(names, ", ")))
 	}
-	// What isn't there is told as by a get, and who gets an answer knows its workspace. What
-	// the cache has needs no look at etcd.
+	// Get the AtprotoRepo, so that a missing object or an invalid workspace fails as it does for a
+	// GET. Try the cache first to avoid a read from etcd.
 	_, err := r.main.Get(ctx, name, &metav1.GetOptions{ResourceVersion: "0"})
 	if apierrors.IsNotFound(err) {
 		_, err = r.main.Get(ctx, name, &metav1.GetOptions{})

@@ -23,15 +23,14 @@ import (
 )
 
 const (
-	// maxMarketBody bounds a record that is sent: no PDS takes a larger one.
+	// maxMarketBody is the maximum size of a request body in bytes. No PDS accepts a larger record.
 	maxMarketBody = 1_000_000
-	// marketPage is how many records a page has where the caller doesn't say, and
-	// maxMarketPage at most.
+	// marketPage is the default number of records per page, and maxMarketPage is the maximum.
 	marketPage, maxMarketPage = 50, 100
 )
 
-// marketInput is what the methods take, as com.atproto.repo defines it, but for the
-// account: that is the AtprotoRepo's.
+// marketInput is the input of the com.atproto.repo methods. It omits the account, which the
+// AtprotoRepo determines.
 type marketInput struct {
 	Collection string          `json:"collection"`
 	RKey       string          `json:"rkey"`
@@ -43,12 +42,12 @@ type marketInput struct {
 	record map[string]any
 }
 
-// key of the record.
 func (in *marketInput) key() atproto.Key {
 	return atproto.Key{Collection: in.Collection, RKey: in.RKey}
 }
 
-// swap is the condition of a write: absent any, null none, else the CID.
+// swap returns the precondition of a write. An absent swapRecord allows any record, null requires
+// that no record exists, and a string is the required CID.
 func (in *marketInput) swap() (atproto.Swap, error) {
 	switch word := string(in.SwapRecord); word {
 	case "":
@@ -64,7 +63,7 @@ func (in *marketInput) swap() (atproto.Swap, error) {
 	}
 }
 
-// marketRecord is a record as the methods answer it.
+// marketRecord is a record in a response.
 type marketRecord struct {
 	URI   string         `json:"uri"`
 	CID   string         `json:"cid"`
@@ -72,11 +71,11 @@ type marketRecord struct {
 }
 
 type marketCall struct {
-	write, one bool // it is a procedure; it names a record
+	write, one bool // whether the method writes, and whether it requires a record key
 	do         func(ctx context.Context, repo atproto.Repo, in *marketInput) (any, error)
 }
 
-// marketCalls are the methods that are passed on.
+// marketCalls lists the methods that the subresource forwards.
 var marketCalls = map[string]marketCall{
 	"com.atproto.repo.getRecord":    {one: true, do: getMarketRecord},
 	"com.atproto.repo.listRecords":  {do: listMarketRecords},
@@ -141,7 +140,7 @@ func deleteMarketRecord(ctx context.Context, repo atproto.Repo, in *marketInput)
 	}{commitOf(done)}, nil
 }
 
-// marketCommit is that of a write; nil: nothing was written.
+// marketCommit is the commit in a write's response. It is omitted if the PDS made no commit.
 type marketCommit struct {
 	CID string `json:"cid"`
 	Rev string `json:"rev"`
@@ -154,7 +153,7 @@ func commitOf(c *atproto.Commit) *marketCommit {
 	return &marketCommit{c.CID, c.Rev}
 }
 
-// readMarketInput reads and checks what a call is about.
+// readMarketInput reads and validates the parameters of a call.
 func readMarketInput(req *http.Request, call marketCall) (*marketInput, error) {
 	in := &marketInput{limit: marketPage}
 	if call.write {
@@ -200,8 +199,8 @@ func readMarketInput(req *http.Request, call marketCall) (*marketInput, error) {
 	return in, nil
 }
 
-// toAPIError tells what went wrong. That a record isn't there is NotFound of a record, so
-// that it is no other's.
+// toAPIError converts an error to an API error. A missing record is reported as NotFound for the
+// resource "records", so that clients can distinguish it from a missing AtprotoRepo.
 func toAPIError(err error, name string) error {
 	switch {
 	case errors.Is(err, atproto.ErrRecordNotFound):

@@ -17,14 +17,13 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// Locker makes the writes of a workspace's AtprotoRepos one at a time, over all
-// replicas of the server.
+// Locker serializes the writes of a workspace's AtprotoRepos across all replicas of the server.
 type Locker interface {
-	// Lock waits for the lock of that name, until unlock is called.
+	// Lock waits for the named lock and holds it until unlock is called.
 	Lock(ctx context.Context, name string) (unlock func(), err error)
 }
 
-// REST serves AtprotoRepos, of which one a workspace at most is the default.
+// REST serves AtprotoRepos, and ensures that each workspace has at most one default.
 type REST struct {
 	*registry.REST
 	locker Locker
@@ -32,8 +31,7 @@ type REST struct {
 
 var _ rest.StandardStorage = (*REST)(nil)
 
-// NewREST makes the main resource and the status subresource of kind, which is that of
-// [Kind].
+// NewREST creates the main resource and the status subresource. kind must come from [Kind].
 func NewREST(kind registry.Kind, typer runtime.ObjectTyper, options generic.RESTOptionsGetter, locker Locker) (*REST, *registry.StatusREST, error) {
 	main, status, err := registry.NewREST(kind, typer, options)
 	if err != nil {
@@ -42,8 +40,8 @@ func NewREST(kind registry.Kind, typer runtime.ObjectTyper, options generic.REST
 	return &REST{main, locker}, status, nil
 }
 
-// Create implements part of rest.StandardStorage. An AtprotoRepo that is the default is created
-// under the workspace's lock, so that two at once can't both be it.
+// Create implements part of rest.StandardStorage. It creates a default AtprotoRepo under the
+// workspace's lock, so that concurrent requests cannot create two defaults.
 func (r *REST) Create(ctx context.Context, obj runtime.Object, validate rest.ValidateObjectFunc, o *metav1.CreateOptions) (runtime.Object, error) {
 	if !repo(obj).Spec.Default {
 		return r.REST.Create(ctx, obj, validate, o)
@@ -56,9 +54,8 @@ func (r *REST) Create(ctx context.Context, obj runtime.Object, validate rest.Val
 	return r.REST.Create(ctx, obj, r.onlyDefault(validate), o)
 }
 
-// Update implements part of rest.StandardStorage. What the update makes of the object is known
-// inside of it only, so every update of the main resource takes the lock: they
-// are rare.
+// Update implements part of rest.StandardStorage. Every update acquires the lock, because the new
+// value of spec.default is not known in advance. Such updates are rare.
 func (r *REST) Update(ctx context.Context, name string, info rest.UpdatedObjectInfo, create rest.ValidateObjectFunc, update rest.ValidateObjectUpdateFunc, forceCreate bool, o *metav1.UpdateOptions) (runtime.Object, bool, error) {
 	unlock, err := r.lock(ctx)
 	if err != nil {
@@ -79,7 +76,7 @@ func (r *REST) Update(ctx context.Context, name string, info rest.UpdatedObjectI
 	return r.REST.Update(ctx, name, info, r.onlyDefault(create), checked, forceCreate, o)
 }
 
-// onlyDefault adds the check to a validation of new objects.
+// onlyDefault adds checkOnlyDefault to a validation function for new objects.
 func (r *REST) onlyDefault(next rest.ValidateObjectFunc) rest.ValidateObjectFunc {
 	return func(ctx context.Context, obj runtime.Object) error {
 		if repo(obj).Spec.Default {

@@ -37,7 +37,7 @@ func account(o runtime.Object) string {
 
 func did(r *socialweb.AtprotoRepo) string { return firstOf(r.Status.DID, r.Spec.DID) }
 
-// access is what is granted, or what is asked for while nothing was observed.
+// access returns the observed access level, or the level in the spec if none has been observed yet.
 func access(o runtime.Object) string {
 	r := repo(o)
 	return registry.OrNone(firstOf(string(r.Status.Access), string(r.Spec.Access)))

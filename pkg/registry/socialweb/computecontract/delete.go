@@ -16,15 +16,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// REST ends a ComputeContract that is deleted and that no deployment owns by itself: nobody
-// notes how it ended, so it takes no controller. The controller does the same, for servers
-// of before.
+// REST serves ComputeContracts. If a contract that no deployment owns is deleted, REST starts its
+// release, so the deletion needs no controller. The controller does the same for compatibility with
+// older servers.
 type REST struct {
 	*registry.REST
 	status *registry.StatusREST
 }
 
-// NewREST makes the main resource of a kind's stock ones.
+// NewREST wraps the generic main resource and status subresource.
 func NewREST(main *registry.REST, status *registry.StatusREST) *REST { return &REST{main, status} }
 
 // Delete implements rest.GracefulDeleter.
@@ -33,7 +33,7 @@ func (r *REST) Delete(ctx context.Context, name string, validate rest.ValidateOb
 	if err != nil || gone || o != nil && len(o.DryRun) > 0 {
 		return left, gone, err
 	}
-	return left, false, r.end(ctx, left)
+	return left, false, r.startRelease(ctx, left)
 }
 
 // DeleteCollection implements rest.CollectionDeleter.
@@ -42,17 +42,18 @@ func (r *REST) DeleteCollection(ctx context.Context, validate rest.ValidateObjec
 	if err != nil || o != nil && len(o.DryRun) > 0 {
 		return deleted, err
 	}
-	return deleted, meta.EachListItem(deleted, func(one runtime.Object) error { return r.end(ctx, one) })
+	return deleted, meta.EachListItem(deleted, func(one runtime.Object) error { return r.startRelease(ctx, one) })
 }
 
-// end a contract that is being deleted: one that nobody has taken on is Released, any other is
-// to be given back. One that has ended goes with the next write of its status (free).
-func (r *REST) end(ctx context.Context, deleted runtime.Object) error {
+// startRelease handles a contract that is being deleted. A pending contract becomes Released, and
+// an active contract gets spec.release. For a finished contract, a status update removes the
+// finalizer (see removeFinalizerIfFinished).
+func (r *REST) startRelease(ctx context.Context, deleted runtime.Object) error {
 	c := contract(deleted)
 	if owned(c) {
 		return nil
 	}
-	is, err := change(ctx, r.status, c, func(c *socialweb.ComputeContract) {
+	is, err := updateLatest(ctx, r.status, c, func(c *socialweb.ComputeContract) {
 		if pending(c) {
 			c.Status.Phase = socialweb.ComputeReleased
 		}
@@ -60,15 +61,16 @@ func (r *REST) end(ctx context.Context, deleted runtime.Object) error {
 	switch {
 	case err != nil || is == nil:
 	case is.Status.Phase.Finished():
-		_, err = change(ctx, r.status, c, func(*socialweb.ComputeContract) {})
+		_, err = updateLatest(ctx, r.status, c, func(*socialweb.ComputeContract) {})
 	default:
-		_, err = change(ctx, r.REST, c, func(c *socialweb.ComputeContract) { c.Spec.Release = true })
+		_, err = updateLatest(ctx, r.REST, c, func(c *socialweb.ComputeContract) { c.Spec.Release = true })
 	}
 	return err
 }
 
-// change a contract as it is now; nil: it is gone.
-func change(ctx context.Context, store rest.Updater, c *socialweb.ComputeContract, do func(*socialweb.ComputeContract)) (*socialweb.ComputeContract, error) {
+// updateLatest applies do to the current version of a contract. It returns nil if the contract no
+// longer exists.
+func updateLatest(ctx context.Context, store rest.Updater, c *socialweb.ComputeContract, do func(*socialweb.ComputeContract)) (*socialweb.ComputeContract, error) {
 	changed := rest.DefaultUpdatedObjectInfo(nil, func(_ context.Context, _, is runtime.Object) (runtime.Object, error) {
 		if contract(is).UID != c.UID {
 			return nil, apierrors.NewNotFound(socialweb.Resource("computecontracts"), c.Name)
@@ -87,16 +89,19 @@ func change(ctx context.Context, store rest.Updater, c *socialweb.ComputeContrac
 	return contract(is), nil
 }
 
-// owned by a deployment, whose controller notes how its contracts end.
+// owned reports whether a deployment owns the contract. The deployment's controller then records
+// how the contract ends.
 func owned(c *socialweb.ComputeContract) bool { return v1alpha1.ControllerOf(c) != nil }
 
-// pending contracts may be taken on by somebody at any time.
+// pending reports whether the contract is still waiting for a fulfiller, which may claim it at any
+// time.
 func pending(c *socialweb.ComputeContract) bool {
 	return c.Status.Phase == socialweb.ComputePending || c.Status.Phase == ""
 }
 
-// free a contract that goes and has ended. What was pending is written as Released before.
-func free(now, was *socialweb.ComputeContract) {
+// removeFinalizerIfFinished removes the release finalizer from an unowned contract that is
+// terminating and has finished. A pending contract must first be stored as Released.
+func removeFinalizerIfFinished(now, was *socialweb.ComputeContract) {
 	if now.DeletionTimestamp != nil && now.Status.Phase.Finished() && !pending(was) && !owned(now) {
 		now.Finalizers = slices.DeleteFunc(now.Finalizers, func(f string) bool { return f == socialweb.FinalizerRelease })
 	}

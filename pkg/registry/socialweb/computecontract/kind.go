@@ -13,11 +13,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// Kind is ComputeContract. The clock tells when a phase was reached, where the
-// fulfiller doesn't say so.
+// Kind returns the registry definition of ComputeContract. clk supplies the time of a phase change
+// if the fulfiller omits it.
 //
-// The finalizer is there from the creation: a contract that is deleted at once may
-// have been taken on already.
+// The finalizer is added at creation, because a fulfiller may already have claimed a contract that
+// is deleted immediately.
 func Kind(clk clock.PassiveClock) registry.Kind {
 	return registry.Kind{
 		Resource:   socialweb.Resource("computecontracts"),
@@ -45,7 +45,7 @@ func Kind(clk clock.PassiveClock) registry.Kind {
 		CompleteStatus: func(o, old runtime.Object) {
 			completeTimes(&contract(o).Status, &contract(old).Status, clk)
 			completeReady(contract(o), clk)
-			free(contract(o), contract(old))
+			removeFinalizerIfFinished(contract(o), contract(old))
 			recordOrigin(contract(o))
 		},
 		Validate: func(o runtime.Object) field.ErrorList { return validation.ValidateComputeContractCreate(contract(o)) },

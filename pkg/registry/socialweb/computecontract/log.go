@@ -16,19 +16,20 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// maxLog bounds the log of a guest, in bytes: etcd takes 1.5 MB.
+// maxLog is the maximum size of a guest's log in bytes. etcd accepts requests of up to 1.5 MB.
 const maxLog = 1 << 20
 
-// Logs keep what guests have left behind, by the workspace and uid of the ComputeContract.
+// Logs stores guest logs by the workspace and UID of their ComputeContract.
 type Logs interface {
-	// Log is what was kept; nil: nothing.
+	// Log returns the stored log, or nil if there is none.
 	Log(ctx context.Context, workspace, uid string) ([]byte, error)
-	// KeepLog in place of what was kept before; nil: nothing is kept any more.
+	// KeepLog replaces the stored log. A nil log deletes it.
 	KeepLog(ctx context.Context, workspace, uid string, log []byte) error
 }
 
-// LogREST serves the log of a guest's user data, which the fulfiller leaves before the
-// guest goes. Reading takes the verb get on computecontracts/log, writing update.
+// LogREST serves the output of a guest's user data, which the fulfiller stores before the guest
+// ends. Reading requires the verb get on computecontracts/log, and writing requires the verb
+// update.
 type LogREST struct {
 	main rest.Getter
 	logs Logs
@@ -39,7 +40,7 @@ var (
 	_ rest.StorageMetadata = (*LogREST)(nil)
 )
 
-// NewLogREST makes the subresource; main reads ComputeContracts.
+// NewLogREST creates the subresource. main reads ComputeContracts.
 func NewLogREST(main rest.Getter, logs Logs) *LogREST { return &LogREST{main, logs} }
 
 // New implements rest.Storage.
@@ -51,7 +52,7 @@ func (*LogREST) Destroy() {}
 // ConnectMethods implements rest.Connecter.
 func (*LogREST) ConnectMethods() []string { return []string{http.MethodGet, http.MethodPut} }
 
-// NewConnectOptions implements rest.Connecter: there are none.
+// NewConnectOptions implements rest.Connecter. The subresource has no options.
 func (*LogREST) NewConnectOptions() (options runtime.Object, hasPath bool, param string) {
 	return nil, false, ""
 }
@@ -97,9 +98,9 @@ func (r *LogREST) serve(w http.ResponseWriter, req *http.Request, ws, uid string
 	if err != nil {
 		return apierrors.NewServiceUnavailable(err.Error())
 	}
-	// What a guest has written is text, whatever it looks like.
+	// The log is untrusted, so clients must treat it as plain text.
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	_, _ = w.Write(log) // a client that is gone hears nothing
+	_, _ = w.Write(log) // An error means that the client has disconnected.
 	return nil
 }

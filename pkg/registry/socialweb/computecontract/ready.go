@@ -10,12 +10,12 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// completeReady says in the condition that every tool of Kubernetes waits for what the phase
-// says, whoever has written that. A contract that was given back is as it should be. A Held
-// contract is not Ready while its guest is unreachable, has not booted, or is stopped although it should run.
+// completeReady derives the Ready condition, which Kubernetes tools wait for, from the phase that
+// any fulfiller wrote. Held and Released contracts are Ready. However, a Held contract is not Ready
+// while its guest is unreachable, has not booted, or is stopped although it should run.
 func completeReady(c *socialweb.ComputeContract, clk clock.PassiveClock) {
 	if c.Status.Phase == "" {
-		return // refused: it has no such phase
+		return // Validation rejects an empty phase.
 	}
 	status := metav1.ConditionFalse
 	if c.Status.Phase == socialweb.ComputeHeld || c.Status.Phase == socialweb.ComputeReleased {

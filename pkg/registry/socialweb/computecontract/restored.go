@@ -26,7 +26,8 @@ func failCopy(c *socialweb.ComputeContract, clk clock.PassiveClock) {
 	completeReady(c, clk)
 }
 
-// recordOrigin marks a contract without a deployment in the write that starts its request.
+// recordOrigin adds the origin annotation to a contract without a deployment, in the same write
+// that starts its request.
 func recordOrigin(c *socialweb.ComputeContract) {
 	if c.Status.Attempt != nil && !origin.HasDeploymentLabels(c) {
 		origin.Record(c)

@@ -28,23 +28,23 @@ import (
 )
 
 const (
-	// sshTerm is how long a certificate is valid after it is signed. A certificate has no start time: nobody
-	// can use it before it exists, and a guest whose clock is behind the server's would refuse it.
-	sshTerm = 10 * time.Minute
-	// sshUser of every guest.
+	// sshCertLifetime is how long a certificate is valid after it is signed. A certificate has no
+	// start time, because a guest whose clock is behind the server's would reject it.
+	sshCertLifetime = 10 * time.Minute
+	// sshUser is the login user on every guest.
 	sshUser = "root"
 )
 
-// Secrets keep what the server alone knows.
+// Secrets stores random secrets that only the server knows.
 type Secrets interface {
-	// Secret is a random secret of that name, at least 32 bytes, the same for ever and on
-	// every replica.
+	// Secret returns the named secret, which has at least 32 bytes. It never changes, and is the
+	// same on every replica.
 	Secret(ctx context.Context, name string) ([]byte, error)
 }
 
-// SSHREST signs keys that log in to the guest of a ComputeContract. Each contract has an
-// authority of its own, which follows from one secret of the server: no guest of another
-// contract lets its certificates in.
+// SSHREST signs SSH keys for logging in to the guest of a ComputeContract. Each contract has its
+// own certificate authority, derived from one server secret, so no other contract's guest accepts
+// its certificates.
 type SSHREST struct {
 	main    rest.Getter
 	secrets Secrets
@@ -56,7 +56,7 @@ var (
 	_ rest.GroupVersionKindProvider = (*SSHREST)(nil)
 )
 
-// NewSSHREST makes the subresource; main reads ComputeContracts.
+// NewSSHREST creates the subresource. main reads ComputeContracts.
 func NewSSHREST(main rest.Getter, secrets Secrets, clk clock.PassiveClock) *SSHREST {
 	return &SSHREST{main, secrets, clk}
 }
@@ -103,7 +103,7 @@ func (r *SSHREST) Create(ctx context.Context, name string, obj runtime.Object, v
 	return out, r.sign(ctx, out, c, authority)
 }
 
-// sign has the key of out certified for the contract's attempt.
+// sign issues a certificate for the public key in out, valid for the contract's current attempt.
 func (r *SSHREST) sign(ctx context.Context, out *socialweb.SSHCertificateRequest, c *socialweb.ComputeContract, authority ssh.Signer) error {
 	at := field.NewPath("spec", "publicKey")
 	key, _, _, _, err := ssh.ParseAuthorizedKey([]byte(out.Spec.PublicKey))
@@ -126,13 +126,13 @@ func (r *SSHREST) sign(ctx context.Context, out *socialweb.SSHCertificateRequest
 	now := r.clock.Now()
 	cert := &ssh.Certificate{
 		Key: key, CertType: ssh.UserCert, KeyId: who, ValidPrincipals: []string{principal(c.Status.Attempt)}, Serial: serial(),
-		ValidBefore: uint64(now.Add(sshTerm).Unix()),
+		ValidBefore: uint64(now.Add(sshCertLifetime).Unix()),
 		Permissions: ssh.Permissions{Extensions: map[string]string{"permit-pty": "", "permit-port-forwarding": "", "permit-agent-forwarding": ""}},
 	}
 	if err := cert.SignCert(rand.Reader, authority); err != nil {
 		return apierrors.NewInternalError(fmt.Errorf("signing a key for %s: %w", c.Name, err))
 	}
-	ends := metav1.NewTime(now.Add(sshTerm)).Rfc3339Copy()
+	ends := metav1.NewTime(now.Add(sshCertLifetime)).Rfc3339Copy()
 	out.Status.Certificate, out.Status.ExpirationTimestamp = line(cert), &ends
 	return nil
 }
@@ -149,5 +149,5 @@ func serial() uint64 {
 	return binary.BigEndian.Uint64(b[:])
 }
 
-// line is a key as authorized_keys files have it, without a comment.
+// line formats a key as a line of an authorized_keys file, without a comment.
 func line(k ssh.PublicKey) string { return strings.TrimSpace(string(ssh.MarshalAuthorizedKey(k))) }

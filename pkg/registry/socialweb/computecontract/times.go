@@ -7,10 +7,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// completeTimes keeps the times that a writer leaves out, and sets those of the
-// phases that are reached with this write. A contract that is Released or has Failed
-// without having been taken on was never requested; one that is Releasing need not
-// have been held.
+// completeTimes preserves the timestamps that an update omits, and sets the timestamp of a phase
+// that the update reaches. A contract that finishes without being claimed gets no requestedAt, and
+// a Releasing contract may have no heldAt.
 func completeTimes(now, was *socialweb.ComputeContractStatus, clk clock.PassiveClock) {
 	rank := now.Phase.Rank()
 	taken := rank >= socialweb.ComputeRequesting.Rank() && !now.Phase.Finished()

@@ -10,19 +10,19 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// requestFields is what the body of a write says, and a decoded object doesn't show: null is as good as
-// no word to a decoder, and a default as good as a value.
+// requestFields records details of a request body that decoding loses. A decoded object does not
+// distinguish null from an absent field, or a default from an explicit value.
 type requestFields struct {
-	// noRecord: it says `record: null`.
+	// noRecord is true if the body contains `record: null`.
 	noRecord bool
-	// unsaidPolicy is true if the binding has no deletionPolicy.
-	unsaidPolicy bool
+	// policyOmitted is true if the binding has no deletionPolicy.
+	policyOmitted bool
 }
 
 type requestFieldsKey struct{}
 
-// WithBody returns the context of a write of a whole deployment, with what is to be known of
-// its body.
+// WithBody returns a context that carries the details of a request body that decoding loses. The
+// body must contain a whole deployment.
 func WithBody(ctx context.Context, body []byte) context.Context {
 	read := yaml.Unmarshal
 	if bytes.HasPrefix(bytes.TrimSpace(body), []byte("{")) {
@@ -32,22 +32,22 @@ func WithBody(ctx context.Context, body []byte) context.Context {
 		Spec struct{ Record json.RawMessage }
 	}
 	if err := read(body, &o); err != nil {
-		return ctx // the decoder says what is wrong with it
+		return ctx // The decoder reports malformed input.
 	}
 	s := requestFields{noRecord: string(o.Spec.Record) == "null"}
 	var binding struct{ DeletionPolicy string }
-	s.unsaidPolicy = json.Unmarshal(o.Spec.Record, &binding) == nil && binding.DeletionPolicy == ""
+	s.policyOmitted = json.Unmarshal(o.Spec.Record, &binding) == nil && binding.DeletionPolicy == ""
 	return context.WithValue(ctx, requestFieldsKey{}, s)
 }
 
-func sentIn(ctx context.Context) requestFields {
+func requestFieldsFrom(ctx context.Context) requestFields {
 	s, _ := ctx.Value(requestFieldsKey{}).(requestFields)
 	return s
 }
 
-// keepUnsaid keeps the stored deletionPolicy if a manifest omits it.
-func keepUnsaid(ctx context.Context, spec, old *socialweb.InfraSpec) {
-	if spec.Record != nil && old.Record != nil && sentIn(ctx).unsaidPolicy {
+// keepDeletionPolicy keeps the stored deletionPolicy if a manifest omits it.
+func keepDeletionPolicy(ctx context.Context, spec, old *socialweb.InfraSpec) {
+	if spec.Record != nil && old.Record != nil && requestFieldsFrom(ctx).policyOmitted {
 		spec.Record.DeletionPolicy = old.Record.DeletionPolicy
 	}
 }

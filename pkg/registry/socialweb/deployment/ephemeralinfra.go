@@ -9,7 +9,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// EphemeralInfra is the kind of a deployment that ends by itself.
+// EphemeralInfra returns the registry definition of EphemeralInfra.
 func EphemeralInfra() registry.Kind {
 	k := common("ephemeralinfras", "ephemeralinfra", socialweb.ShortNameEphemeralInfra, func(o runtime.Object) (*socialweb.InfraSpec, *socialweb.InfraStatus) {
 		return &ephemeral(o).Spec.InfraSpec, &ephemeral(o).Status.InfraStatus

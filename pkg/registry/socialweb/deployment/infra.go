@@ -9,7 +9,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// Infra is the kind of a deployment that stays.
+// Infra returns the registry definition of Infra.
 func Infra() registry.Kind {
 	k := common("infras", "infra", socialweb.ShortNameInfra, func(o runtime.Object) (*socialweb.InfraSpec, *socialweb.InfraStatus) {
 		return &infra(o).Spec, &infra(o).Status

@@ -16,10 +16,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// parts are what the two kinds have in common, within an object.
+// parts returns pointers to the spec and status fields that both kinds share.
 type parts func(obj runtime.Object) (*socialweb.InfraSpec, *socialweb.InfraStatus)
 
-// common fills in what is the same for both kinds.
+// common returns the part of the registry definition that both kinds share.
 func common(resource, singular, short string, p parts) registry.Kind {
 	return registry.Kind{
 		Resource:   socialweb.Resource(resource),
@@ -58,13 +58,13 @@ func common(resource, singular, short string, p parts) registry.Kind {
 		Created: func(sent, is runtime.Object) []string {
 			was, _ := p(sent)
 			now, _ := p(is)
-			return append(published(was, now), unpublished(was, now)...)
+			return append(publishedWarnings(was, now), unpublishedWarnings(was, now)...)
 		},
 		Columns: columns(p),
 	}
 }
 
-// SpecOf a deployment of either kind, in place, and its name.
+// SpecOf returns the name of an Infra or EphemeralInfra, and a pointer to its spec.
 func SpecOf(obj runtime.Object) (name string, spec *socialweb.InfraSpec) {
 	if o, ok := obj.(*socialweb.EphemeralInfra); ok {
 		return o.Name, &o.Spec.InfraSpec

@@ -11,45 +11,47 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// completeNew makes a new object private that says so by `record: null`.
+// completeNew marks a new object as private if its request contains `record: null`.
 func completeNew(ctx context.Context, spec *socialweb.InfraSpec) {
-	if spec.Record == nil && spec.Private == nil && sentIn(ctx).noRecord {
+	if spec.Record == nil && spec.Private == nil && requestFieldsFrom(ctx).noRecord {
 		spec.Private = new(true)
 	}
 	if !ptr.Deref(spec.Private, false) {
-		spec.Private = nil // false says no more than nothing
+		spec.Private = nil // Store false as unset.
 	}
 }
 
-// complete makes record and private of one mind: what was changed counts. A manifest without
-// a word of either keeps both.
+// complete makes spec.record and spec.private consistent after an update. The field that changed
+// takes precedence. A manifest that omits both fields keeps their stored values.
 func complete(ctx context.Context, spec, old *socialweb.InfraSpec, manifest bool) {
 	if manifest {
-		keepUnsaid(ctx, spec, old)
+		keepDeletionPolicy(ctx, spec, old)
 	}
 	switch {
 	case spec.Record != nil && old.Record == nil, spec.Record != nil && !ptr.Deref(spec.Private, false):
-		spec.Private = nil // a patch that binds has it still
+		spec.Private = nil // A patch that adds a binding still contains the old value of private.
 	case spec.Record != nil && apiequality.Semantic.DeepEqual(spec.Record, old.Record):
-		spec.Record = nil // unbound
-	case spec.Private != nil && !*spec.Private: // refused: nothing says where to publish it
+		spec.Record = nil // The update sets private, which unbinds the record.
+	case spec.Private != nil && !*spec.Private: // Validation rejects this case, because no repository is named.
 	case old.Record == nil:
 		spec.Private = old.Private
-	case manifest && spec.Private == nil && !sentIn(ctx).noRecord:
+	case manifest && spec.Private == nil && !requestFieldsFrom(ctx).noRecord:
 		spec.Record = old.Record.DeepCopy()
 	}
 }
 
-// published warns of user data that is public because nobody said otherwise.
-func published(sent, is *socialweb.InfraSpec) []string {
+// publishedWarnings warns if user data became public because the request set neither record nor
+// private.
+func publishedWarnings(sent, is *socialweb.InfraSpec) []string {
 	if sent.Record != nil || is.Record == nil || !slices.ContainsFunc(is.Contracts, func(c socialweb.Contract) bool { return c.UserData != "" }) {
 		return nil
 	}
 	return []string{fmt.Sprintf("spec.record was omitted: the contracts, including userData, are public in the repository of the default AtprotoRepo %q; set spec.private: true to keep the object private", is.Record.RepoRef.Name)}
 }
 
-// unpublished warns of a new object that is private only because the workspace has no default AtprotoRepo.
-func unpublished(sent, is *socialweb.InfraSpec) []string {
+// unpublishedWarnings warns if a new object is private only because the workspace has no default
+// AtprotoRepo.
+func unpublishedWarnings(sent, is *socialweb.InfraSpec) []string {
 	if is.Record != nil || sent.Private != nil {
 		return nil
 	}

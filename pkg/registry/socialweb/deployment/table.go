@@ -13,10 +13,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// private is the RECORD of an object that has none.
+// private is shown in the RECORD column of an object that has no record.
 const private = "Private"
 
-// columns of both kinds.
+// columns returns the table columns of both kinds.
 func columns(p parts) registry.Columns {
 	record := func(get func(socialweb.RecordStatus) string) func(runtime.Object) string {
 		return func(o runtime.Object) string {
@@ -74,7 +74,7 @@ func hiddenProblem(status *socialweb.InfraStatus) string {
 	return ""
 }
 
-// contracts counts the declared contracts, and those of them that are deployed.
+// contracts returns the numbers of deployed and declared contracts, such as "1/2".
 func contracts(spec *socialweb.InfraSpec, status *socialweb.InfraStatus) string {
 	phases := make(map[string]socialweb.ContractPhase, len(status.Contracts))
 	for _, c := range status.Contracts {
@@ -89,7 +89,7 @@ func contracts(spec *socialweb.InfraSpec, status *socialweb.InfraStatus) string 
 	return fmt.Sprintf("%d/%d", deployed, len(spec.Contracts))
 }
 
-// recordKey is the last segment of the record's at-uri.
+// recordKey returns the last segment of the record's at-uri.
 func recordKey(r *socialweb.RecordStatus) string {
 	if r == nil || r.URI == "" {
 		return private

@@ -9,7 +9,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// EphemeralInfraCollection is the kind that serves the records of EphemeralInfras.
+// EphemeralInfraCollection returns the registry definition of EphemeralInfraCollection.
 func EphemeralInfraCollection() registry.Kind {
 	k := common("ephemeralinfracollections", "ephemeralinfracollection", socialweb.ShortNameEphemeralInfraCollection, func(o runtime.Object) (*socialweb.InfraCollectionSpec, *socialweb.InfraCollectionStatus) {
 		return &ephemeral(o).Spec, &ephemeral(o).Status

@@ -9,7 +9,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// InfraCollection is the kind that serves the records of Infras.
+// InfraCollection returns the registry definition of InfraCollection.
 func InfraCollection() registry.Kind {
 	k := common("infracollections", "infracollection", socialweb.ShortNameInfraCollection, func(o runtime.Object) (*socialweb.InfraCollectionSpec, *socialweb.InfraCollectionStatus) {
 		return &collection(o).Spec, &collection(o).Status

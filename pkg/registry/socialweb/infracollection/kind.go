@@ -14,11 +14,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// parts are what the two kinds have in common, within an object.
+// parts returns pointers to the spec and status of either kind.
 type parts func(obj runtime.Object) (*socialweb.InfraCollectionSpec, *socialweb.InfraCollectionStatus)
 
-// common fills in what is the same for both kinds. The finalizer is there from the
-// creation: a collection that is deleted at once may have children already.
+// common returns the part of the registry definition that both kinds share. The finalizer is added
+// at creation, because a collection that is deleted immediately may already have children.
 func common(resource, singular, short string, p parts) registry.Kind {
 	return registry.Kind{
 		Resource:   socialweb.Resource(resource),

@@ -10,7 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// columns of both kinds.
+// columns returns the table columns of both kinds.
 func columns(p parts) registry.Columns {
 	return registry.Columns{
 		Narrow: []registry.Column{

@@ -10,11 +10,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
 )
 
-// Enumerations of the lexicons are open (knownValues), those of the API are not:
-// a value that we don't know makes the record invalid for us.
+// These maps convert a record's enum values to the API's. Lexicon enums are open (knownValues), but
+// API enums are closed, so an unknown value makes the record invalid for this server.
 var (
 	states = lower(socialweb.ContractStaged, socialweb.ContractRequested, socialweb.ContractReleased)
-	// replaces has the absent value, too.
+	// replaces includes the empty string, because the field is optional.
 	replaces = lower("", socialweb.ReplaceNever, socialweb.ReplaceOnFailure, socialweb.ReplaceOnChange)
 	endings  = lower(socialweb.EndComplete, socialweb.EndDeadline)
 	phases   = lower(socialweb.PhaseStaged, socialweb.PhaseDeploying, socialweb.PhaseDeployed, socialweb.PhaseReleasing,
@@ -31,12 +31,11 @@ func lower[T ~string](values ...T) map[string]T {
 	return out
 }
 
-// defaultTTL is the default of ttlSeconds in lexicon and API.
+// defaultTTL is the default of ttlSeconds in both the lexicon and the API.
 const defaultTTL = 3600
 
-// decodeDeclaration reads the declaration of a record, with the API's defaults,
-// and holds it to the API's rules. What has the wrong type reads as empty: the
-// lexicon tells of it, see shapeFaults.
+// decodeDeclaration reads the declaration of a record, and applies the API's defaults and
+// validation. A value of the wrong type is read as empty, and shapeFaults reports it.
 func decodeDeclaration(record map[string]any, ephemeral bool) (*socialweb.EphemeralInfraSpec, field.ErrorList) {
 	d := &socialweb.EphemeralInfraSpec{}
 	d.Description = text(record, "description")
@@ -69,8 +68,8 @@ func decodeDeclaration(record map[string]any, ephemeral bool) (*socialweb.Epheme
 	return d, append(faults, validation.ValidateEphemeralDeclaration(d, nil)...)
 }
 
-// decodeContract reads one contract; only its state is judged here, for the
-// record spells it another way than the API does.
+// decodeContract reads one contract. It validates only the fields that a record spells differently
+// from the API, such as the state.
 func decodeContract(m map[string]any, path *field.Path) (socialweb.Contract, field.ErrorList) {
 	var faults field.ErrorList
 	state, ok := states[text(m, "state")]
@@ -108,7 +107,8 @@ func text(m map[string]any, key string) string {
 	return s
 }
 
-// texts keeps the places of the items: one that is no string reads as empty.
+// texts reads a list of strings. An item of another type becomes "", so that the indexes are
+// preserved.
 func texts(m map[string]any, key string) []string {
 	list, _ := m[key].([]any)
 	var out []string
@@ -119,8 +119,8 @@ func texts(m map[string]any, key string) []string {
 	return out
 }
 
-// number is nil where there is none. One that is out of any bounds reads as the
-// farthest that the API can hold, which is out of its bounds too.
+// number reads an integer, or returns nil if there is none. A value outside the int32 range is
+// clamped, and still fails validation.
 func number(m map[string]any, key string) *int32 {
 	v, ok := m[key].(int64)
 	if !ok {

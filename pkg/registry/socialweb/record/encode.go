@@ -10,9 +10,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// declaration is the part of the record that either side may change. extra are
-// the unknown fields of contracts, by name; without them it is the canonical
-// form that is hashed. Empty optional fields are left out.
+// declaration encodes the part of the record that both API users and atproto clients may edit. It
+// omits empty optional fields. extra contains the unknown fields of each contract, by contract
+// name. If extra is nil, the result is the canonical form that is hashed.
 func declaration(p parts, extra map[string]map[string]any) map[string]any {
 	out := map[string]any{}
 	put(out, "description", p.spec.Description)
@@ -20,7 +20,7 @@ func declaration(p parts, extra map[string]map[string]any) map[string]any {
 	for i := range p.spec.Contracts {
 		c := &p.spec.Contracts[i]
 		m := encodeContract(c)
-		addBeyond(m, extra[c.Name])
+		restoreUnknownFields(m, extra[c.Name])
 		contracts = append(contracts, m)
 	}
 	out["contracts"] = contracts
@@ -62,8 +62,8 @@ func encodeContract(c *socialweb.Contract) map[string]any {
 	return out
 }
 
-// encodeStatus is the published part of the observed status; an object that
-// nobody has observed yet publishes none.
+// encodeStatus returns the part of the status that is published in the record. It is empty until a
+// controller has observed the object.
 func encodeStatus(p parts) map[string]any {
 	out := map[string]any{}
 	put(out, "phase", strings.ToLower(string(p.status.Phase)))
@@ -85,7 +85,7 @@ func encodeStatus(p parts) map[string]any {
 	case meta.IsStatusConditionTrue(p.status.Conditions, socialweb.ConditionRecordEnded):
 		out["phase"] = phaseEnded
 	case len(out) > 0 && p.status.Phase == "":
-		out["phase"] = phasePending // the owner's lexicon requires a phase
+		out["phase"] = phasePending // The domain owner's lexicon requires a phase.
 	}
 	return out
 }
@@ -107,6 +107,6 @@ func putStrings(m map[string]any, key string, values []string) {
 	m[key] = out
 }
 
-// formatTime is the datetime format of lexicons, in UTC and whole seconds, as
-// metadata.creationTimestamp has it: rendering twice gives the same bytes.
+// formatTime returns a lexicon datetime in UTC and whole seconds, like metadata.creationTimestamp,
+// so that repeated encoding gives the same bytes.
 func formatTime(t metav1.Time) string { return t.UTC().Format(time.RFC3339) }

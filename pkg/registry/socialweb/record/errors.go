@@ -13,17 +13,17 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
-// How much of what is wrong with a record is told. It goes into a condition.
+// These constants limit the error message for an invalid record, which is stored in a condition.
 const (
-	// maxFaults are told, the others counted.
+	// maxFaults is the number of errors that are listed. Further errors are only counted.
 	maxFaults = 5
-	// maxFault bounds one of them, and maxValue a value, in bytes.
+	// maxFault is the maximum length of one error, and maxValue of one quoted value, in bytes.
 	maxFault, maxValue = 400, 80
 )
 
-// mergeFaults is everything that is wrong, in the order of the record. shape tells
-// what has the wrong type: the API's rules judged something empty there, or below
-// it, and have no say.
+// mergeFaults combines type errors (shape) with API validation errors (rules), sorted by field
+// path. It drops a validation error at or below a field with a type error, because validation saw
+// an empty value there.
 func mergeFaults(shape, rules field.ErrorList) field.ErrorList {
 	out := slices.Clone(shape)
 	for _, e := range rules {
@@ -35,13 +35,14 @@ func mergeFaults(shape, rules field.ErrorList) field.ErrorList {
 	return out
 }
 
-// covers tells whether path is at or below field.
+// covers reports whether path is field or one of its descendants.
 func covers(field, path string) bool {
 	rest, ok := strings.CutPrefix(path, field)
 	return ok && (rest == "" || rest[0] == '.' || rest[0] == '[')
 }
 
-// comparePaths orders fields as in contracts[2].name: by name, items by number.
+// comparePaths orders paths such as contracts[2].name. It compares names as strings and indexes as
+// numbers.
 func comparePaths(a, b string) int {
 	split := func(r rune) bool { return r == '.' || r == '[' || r == ']' }
 	as, bs := strings.FieldsFunc(a, split), strings.FieldsFunc(b, split)
@@ -55,19 +56,18 @@ func comparePaths(a, b string) int {
 	})
 }
 
-// invalid tells the first of the faults, each with its field, and how many more
-// there are.
+// invalid returns an error that lists the first few faults with their fields, and counts the rest.
 func invalid(faults field.ErrorList) error {
 	body := func(e *field.Error) string { return printable.Truncate(e.ErrorBody(), maxFault) }
-	told := []string{body(faults[0])}
+	messages := []string{body(faults[0])}
 	for _, e := range faults[1:min(len(faults), maxFaults)] {
-		told = append(told, e.Field+": "+body(e))
+		messages = append(messages, e.Field+": "+body(e))
 	}
 	if more := len(faults) - maxFaults; more > 0 {
-		told = append(told, fmt.Sprintf("and %d more", more))
+		messages = append(messages, fmt.Sprintf("and %d more", more))
 	}
-	return &recordmap.InvalidRecordError{Field: faults[0].Field, Reason: printable.Line(strings.Join(told, "; "))}
+	return &recordmap.InvalidRecordError{Field: faults[0].Field, Reason: printable.Line(strings.Join(messages, "; "))}
 }
 
-// shorten keeps a value that is shown in bounds.
+// shorten truncates a value for use in an error message.
 func shorten(value string) string { return printable.Truncate(value, maxValue) }

@@ -10,12 +10,12 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/quantity"
 )
 
-// quantities are the fields of resources, in place.
+// quantities returns pointers to the fields of r, by their names in a record.
 func quantities(r *socialweb.ComputeResources) map[string]**resource.Quantity {
 	return map[string]**resource.Quantity{"cpu": &r.CPU, "memory": &r.Memory, "storage": &r.Storage}
 }
 
-// encodeGuest writes what a contract says of the machine itself.
+// encodeGuest writes a contract's resources, image and ports to out.
 func encodeGuest(c *socialweb.Contract, out map[string]any) {
 	if c.Resources != nil {
 		m := map[string]any{}
@@ -39,7 +39,7 @@ func encodeGuest(c *socialweb.Contract, out map[string]any) {
 	out["ports"] = ports
 }
 
-// decodeResources reads quantities, which a record has as strings.
+// decodeResources reads a contract's quantities, which a record stores as strings.
 func decodeResources(contract map[string]any, path *field.Path) (*socialweb.ComputeResources, field.ErrorList) {
 	m, _ := contract["resources"].(map[string]any)
 	r := &socialweb.ComputeResources{}
@@ -76,13 +76,13 @@ func decodePorts(contract map[string]any) []socialweb.ContractPort {
 	return out
 }
 
-// guest checks the types of what a contract says of the machine.
+// guest checks the types of a contract's image, resources and ports.
 func (s *shape) guest(m map[string]any, path *field.Path) {
 	s.text(m, "image", path)
 	if v, ok := m["resources"]; ok {
 		r, isObject := v.(map[string]any)
 		if !isObject {
-			s.add(wrong(path.Child("resources"), v, "must be an object with cpu, memory and storage, not "+kindOf(v)))
+			s.add(invalidValue(path.Child("resources"), v, "must be an object with cpu, memory and storage, not "+kindOf(v)))
 		}
 		for _, key := range []string{"cpu", "memory", "storage"} {
 			s.text(r, key, path.Child("resources"))
@@ -94,19 +94,19 @@ func (s *shape) guest(m map[string]any, path *field.Path) {
 	}
 	list, ok := v.([]any)
 	if !ok {
-		s.add(wrong(path.Child("ports"), v, "must be a list, not "+kindOf(v)))
+		s.add(invalidValue(path.Child("ports"), v, "must be a list, not "+kindOf(v)))
 		return
 	}
 	for i, e := range list {
 		at := path.Child("ports").Index(i)
 		p, ok := e.(map[string]any)
 		if !ok {
-			s.add(wrong(at, e, "must be an object with a name and a port, not "+kindOf(e)))
+			s.add(invalidValue(at, e, "must be an object with a name and a port, not "+kindOf(e)))
 			continue
 		}
 		s.text(p, "name", at)
 		if n, ok := p["port"].(int64); !ok {
-			s.add(wrong(at.Child("port"), p["port"], "must be a number from 1 to 65535"))
+			s.add(invalidValue(at.Child("port"), p["port"], "must be a number from 1 to 65535"))
 		} else if n != int64(int32(n)) {
 			s.add(field.Invalid(at.Child("port"), n, "must be 1 to 65535"))
 		}
@@ -115,11 +115,11 @@ func (s *shape) guest(m map[string]any, path *field.Path) {
 
 var knownResources, knownPort = set("cpu", "memory", "storage"), set("name", "port")
 
-// guestBeyond is what the objects within a contract hold that the kind doesn't know, as
-// addBeyond puts it back: of resources by field, of ports by the name of each.
-func guestBeyond(contract, extra map[string]any) {
+// collectUnknownGuestFields adds the unknown fields of a contract's resources and ports to extra.
+// Those of ports are keyed by port name. restoreUnknownFields reverses this.
+func collectUnknownGuestFields(contract, extra map[string]any) {
 	if m, _ := contract["resources"].(map[string]any); m != nil {
-		if more := beyond(m, knownResources); len(more) > 0 {
+		if more := unknownFields(m, knownResources); len(more) > 0 {
 			extra["resources"] = more
 		}
 	}
@@ -127,7 +127,7 @@ func guestBeyond(contract, extra map[string]any) {
 	list, _ := contract["ports"].([]any)
 	for _, e := range list {
 		m, _ := e.(map[string]any)
-		if more := beyond(m, knownPort); len(more) > 0 {
+		if more := unknownFields(m, knownPort); len(more) > 0 {
 			ports[text(m, "name")] = more
 		}
 	}
@@ -136,8 +136,8 @@ func guestBeyond(contract, extra map[string]any) {
 	}
 }
 
-// addBeyond puts back what a contract's record held beyond the kind.
-func addBeyond(contract, extra map[string]any) {
+// restoreUnknownFields adds the unknown fields in extra back to an encoded contract.
+func restoreUnknownFields(contract, extra map[string]any) {
 	for k, v := range extra {
 		more, _ := v.(map[string]any)
 		switch k {

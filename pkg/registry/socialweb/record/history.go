@@ -13,12 +13,13 @@ import (
 
 var _ recordmap.StatusFollower = mapper{}
 
-// FollowStatus implements recordmap.StatusFollower. An observer shows the whole status. An executor
-// takes only evidence that a requested contract has run, or is running, without its knowledge.
+// FollowStatus implements recordmap.StatusFollower. An observer copies the whole status from the
+// record. An executor copies only the entries that show that a requested contract has run, or is
+// running, without the executor's knowledge.
 func (m mapper) FollowStatus(record map[string]any, obj runtime.Object, observer, unseen bool) bool {
 	p := m.parts(obj)
 	if endedStatus(record) != nil {
-		return false // markEnded shows it
+		return false // markEnded copies the status of an ended record.
 	}
 	if unseen {
 		extendIfRecreated(record, p)
@@ -66,7 +67,7 @@ func extendIfRecreated(record map[string]any, p parts) {
 	}
 }
 
-// trackRequests updates status.requestedSince. A contract that was not requested before gets rev.
+// trackRequests updates status.requestedSince. It records rev for each newly requested contract.
 func trackRequests(p parts, rev string) {
 	since := map[string]string{}
 	for i := range p.spec.Contracts {

@@ -48,7 +48,7 @@ func EphemeralInfra() recordmap.Mapper {
 	}
 }
 
-// parts of an object, in place; the last two are nil for an Infra.
+// parts contains pointers into an object. The last two fields are nil for an Infra.
 type parts struct {
 	meta            *metav1.ObjectMeta
 	spec            *socialweb.InfraSpec
@@ -79,8 +79,8 @@ func (m mapper) Declaration(obj runtime.Object) (map[string]any, error) {
 	return declaration(m.parts(obj), nil), nil
 }
 
-// Encode implements recordmap.Mapper. The record follows our lexicon or the owner's, or
-// the error is an atproto.ErrInvalidRecord.
+// Encode implements recordmap.Mapper. It returns atproto.ErrInvalidRecord unless the record is
+// valid for this project's lexicon or the domain owner's lexicon.
 func (m mapper) Encode(obj runtime.Object, rest map[string]any) (map[string]any, error) {
 	p, r := m.parts(obj), readRemainder(rest)
 	out := declaration(p, r.contracts)
@@ -111,7 +111,7 @@ func (m mapper) Decode(record map[string]any, obj runtime.Object) (map[string]an
 	}
 	clean := withoutNulls(record)
 	dialect := dialectOf(clean)
-	delete(clean, "status") // ours: whatever another client put there is replaced, not obeyed
+	delete(clean, "status") // The server owns the status, and overwrites another client's value.
 	p := m.parts(obj)
 	original := normalize(clean)
 	d, faults := decodeDeclaration(clean, p.ephemeral != nil)
@@ -121,7 +121,7 @@ func (m mapper) Decode(record map[string]any, obj runtime.Object) (map[string]an
 			return nil, err
 		}
 		faults = mergeFaults(shapeFaults(m.collection, clean), faults)
-		if len(faults) == 0 { // a fault that the lexicon's validator alone knows
+		if len(faults) == 0 { // Only the lexicon validator detected this error.
 			return nil, &recordmap.InvalidRecordError{Field: printable.Line(broken.Field), Reason: printable.Line(broken.Reason)}
 		}
 	}
@@ -139,9 +139,9 @@ func (m mapper) Decode(record map[string]any, obj runtime.Object) (map[string]an
 	return r.value(), nil
 }
 
-// FirstSight implements recordmap.Mapper. The expiry is fixed here, once:
-// by what we had published ourselves, else by the creation time. A record that had
-// expired when it was first seen is somebody else's: the API makes none.
+// FirstSight implements recordmap.Mapper. It sets the deadline once, from the status that this
+// server published earlier or else from the creation time. A record that has already expired when
+// it is first seen must come from another client, because the API never creates such a record.
 func (m mapper) FirstSight(obj runtime.Object, s recordmap.Sight) {
 	p := m.parts(obj)
 	if p.spec.Record == nil && p.spec.Private == nil && s.Record == nil {
@@ -169,7 +169,7 @@ func (m mapper) FirstSight(obj runtime.Object, s recordmap.Sight) {
 	}
 }
 
-// fixExpiry sets the expiry where there is none.
+// fixExpiry sets status.expiresAt if it is not set yet.
 func fixExpiry(p parts, now time.Time) {
 	if p.ephemeralStatus.ExpiresAt != nil || p.ephemeral.TTLSeconds == nil {
 		return

@@ -9,15 +9,19 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
 )
 
-// The owner of socialweb.computer publishes different lexicons for the same two collections.
-// Decode first rewrites such a record to our form (normalize). Encode undoes that for every
-// value that the API did not change (restore), so the record stays valid for its author.
+// The owner of the socialweb.computer domain ("the owner") publishes different lexicons for the
+// same two collections. Decode first calls normalize to rewrite such a record to this project's
+// form. Encode calls restore to undo that for every value that the API did not change, so the
+// record stays valid for its author.
 
-// The dialects of a record. The empty dialect is a record that only our lexicons allow.
+// A dialect identifies the lexicons that a record follows. The empty dialect means that only this
+// project's lexicons allow the record.
 const (
-	// dialectShared is valid for the owner, but any client may have written it.
+	// dialectShared means that the record is also valid for the owner's lexicons. Any client may
+	// have written it.
 	dialectShared = "shared"
-	// dialectOwner also uses a field that only the owner defines. The owner's limits apply to it.
+	// dialectOwner means that the record uses a field that only the owner's lexicons define. The
+	// owner's limits apply to it.
 	dialectOwner = "owner"
 )
 
@@ -53,11 +57,11 @@ func contractsOf(m map[string]any) []map[string]any {
 	return out
 }
 
-// normalize rewrites a record to our form in place, and returns the values that it replaced.
-// A nil value stands for a field that was absent.
+// normalize rewrites a record to this project's form in place, and returns the values that it
+// replaced. A nil value means that the field was absent.
 func normalize(record map[string]any) map[string]any {
-	// The owner requires createdAt. Without it, a value outside our rules is valid for neither
-	// lexicon and is reported.
+	// The owner's lexicons require createdAt. Without it, a value that breaks this project's rules
+	// is valid for neither lexicon, and is reported.
 	lenient := record["createdAt"] != nil
 	original, contracts := map[string]any{}, map[string]any{}
 	if ttl, _ := record["ttlSeconds"].(int64); lenient && record["$type"] == schemas.EphemeralInfra && ttl > validation.MaxTTLSeconds {
@@ -99,7 +103,7 @@ func (r remainder) restore(record map[string]any) {
 	for _, c := range contractsOf(record) {
 		original, _ := originals[text(c, "name")].(map[string]any)
 		for _, key := range slices.Sorted(maps.Keys(original)) {
-			// The original is still right if it reads as the current value.
+			// Restore the original value only if it still normalizes to the current value.
 			trial := maps.Clone(c)
 			setOrDelete(trial, key, original[key])
 			normalizeContract(trial, true)

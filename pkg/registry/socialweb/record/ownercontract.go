@@ -15,9 +15,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/quantity"
 )
 
-// normalizeContract rewrites the owner's form of a contract to ours. If lenient is set, it also
-// maps values that only the owner allows to their nearest equivalent. A value without a safe
-// equivalent is left for validation to report. Nested values are replaced, never modified.
+// normalizeContract rewrites a contract from the form of the domain owner's lexicon to this
+// project's form. If lenient is set, it also maps values that only the owner's lexicon allows to
+// their nearest equivalent. A value without a safe equivalent is left for validation to report.
+// Nested values are replaced, never modified.
 func normalizeContract(c map[string]any, lenient bool) {
 	if args, ok := c["policyArgs"].(string); ok {
 		replaceStrings(c, "policyArgs", splitPolicyArgs(args))
@@ -41,7 +42,7 @@ func normalizeContract(c map[string]any, lenient bool) {
 	}
 	for key, limit := range map[string]int{"policy": validation.MaxPolicy, "computeKind": validation.MaxComputeKind} {
 		if name := text(c, key); len(name) > limit {
-			c[key] = prefix(name, limit) // unsupported at either length
+			c[key] = prefix(name, limit) // The value is unsupported whether or not it is truncated.
 		}
 	}
 	normalizeBidders(c)

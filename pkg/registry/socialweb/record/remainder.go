@@ -4,11 +4,11 @@ import (
 	"maps"
 )
 
-// remainder is what a record holds beyond its kind: another client's fields, a
-// newer lexicon's, and the author's own createdAt.
+// remainder contains the parts of a record that the API object cannot represent, such as fields
+// from another client or a newer lexicon, and the author's createdAt.
 type remainder struct {
-	fields    map[string]any            // of the record
-	contracts map[string]map[string]any // of its contracts, by name
+	fields    map[string]any            // unknown top-level fields
+	contracts map[string]map[string]any // unknown fields of each contract, by contract name
 	// original contains the values that normalize replaced, with contracts keyed by name.
 	original map[string]any
 	// endedStatus is the status of an ended record, which is written back unchanged.
@@ -38,12 +38,12 @@ func remainderOf(record map[string]any, ephemeral bool) remainder {
 	if ephemeral {
 		known = knownEphemeral
 	}
-	r := remainder{fields: beyond(record, known), contracts: map[string]map[string]any{}}
+	r := remainder{fields: unknownFields(record, known), contracts: map[string]map[string]any{}}
 	list, _ := record["contracts"].([]any)
 	for _, e := range list {
 		m, _ := e.(map[string]any)
-		extra := beyond(m, knownContract)
-		guestBeyond(m, extra)
+		extra := unknownFields(m, knownContract)
+		collectUnknownGuestFields(m, extra)
 		if len(extra) > 0 {
 			r.contracts[text(m, "name")] = extra
 		}
@@ -51,7 +51,7 @@ func remainderOf(record map[string]any, ephemeral bool) remainder {
 	return r
 }
 
-func beyond(m map[string]any, known map[string]bool) map[string]any {
+func unknownFields(m map[string]any, known map[string]bool) map[string]any {
 	out := map[string]any{}
 	for k, v := range m {
 		if !known[k] {
@@ -61,7 +61,7 @@ func beyond(m map[string]any, known map[string]bool) map[string]any {
 	return out
 }
 
-// value is the remainder in the data model, nil where it is empty.
+// value converts the remainder to the atproto data model. It returns nil if the remainder is empty.
 func (r remainder) value() map[string]any {
 	out := map[string]any{}
 	if len(r.fields) > 0 {
@@ -102,9 +102,9 @@ func readRemainder(value map[string]any) remainder {
 	return r
 }
 
-// withoutNulls drops the fields of ours that are null: to many clients that is
-// how a field is left out. Unknown fields keep their nulls, and so does contracts:
-// a malformed record must not release every guest.
+// withoutNulls removes known fields whose value is null, because many clients write null for an
+// unset field. Unknown fields keep their nulls. So does contracts, because a malformed record must
+// not release every guest.
 func withoutNulls(record map[string]any) map[string]any {
 	out := maps.Clone(record)
 	drop := func(m map[string]any, known map[string]bool) {

@@ -12,12 +12,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
 )
 
-// shapeFaults tells what the API's rules can't say of a record that breaks its
-// lexicon: what is of the wrong type, or missing. The lexicon's own validator
-// stops at the first fault.
+// shapeFaults lists the fields of a record that have the wrong type or are missing. API validation
+// cannot detect these errors, and the lexicon validator reports only the first one.
 func shapeFaults(collection string, record map[string]any) field.ErrorList {
 	if record["$type"] != collection {
-		return field.ErrorList{wrong(field.NewPath("$type"), record["$type"], fmt.Sprintf("must be %q", collection))}
+		return field.ErrorList{invalidValue(field.NewPath("$type"), record["$type"], fmt.Sprintf("must be %q", collection))}
 	}
 	var s shape
 	s.text(record, "description", nil)
@@ -29,7 +28,7 @@ func shapeFaults(collection string, record map[string]any) field.ErrorList {
 	if v, ok := record["createdAt"]; ok {
 		word, isText := v.(string)
 		if _, err := syntax.ParseDatetime(word); !isText || err != nil {
-			s.add(wrong(field.NewPath("createdAt"), v, "not a time: use a value such as \"2026-11-30T03:00:00Z\", or omit it"))
+			s.add(invalidValue(field.NewPath("createdAt"), v, "not a time: use a value such as \"2026-11-30T03:00:00Z\", or omit it"))
 		}
 	}
 	path := field.NewPath("contracts")
@@ -40,8 +39,8 @@ func shapeFaults(collection string, record map[string]any) field.ErrorList {
 	list, ok := v.([]any)
 	switch {
 	case !ok:
-		s.add(wrong(path, v, "must be a list, not "+kindOf(v)))
-	case len(list) <= validation.MaxContracts: // else the API's rules tell, without a look at the items
+		s.add(invalidValue(path, v, "must be a list, not "+kindOf(v)))
+	case len(list) <= validation.MaxContracts: // API validation rejects a longer list without checking its items.
 		for i, e := range list {
 			s.contract(e, path.Index(i))
 		}
@@ -49,7 +48,7 @@ func shapeFaults(collection string, record map[string]any) field.ErrorList {
 	return s.faults
 }
 
-// shape collects faults.
+// shape collects the type errors of a record.
 type shape struct{ faults field.ErrorList }
 
 func (s *shape) add(e *field.Error) { s.faults = append(s.faults, e) }
@@ -57,7 +56,7 @@ func (s *shape) add(e *field.Error) { s.faults = append(s.faults, e) }
 func (s *shape) contract(v any, path *field.Path) {
 	m, ok := v.(map[string]any)
 	if !ok {
-		s.add(wrong(path, v, "must be an object with a name and a state, not "+kindOf(v)))
+		s.add(invalidValue(path, v, "must be an object with a name and a state, not "+kindOf(v)))
 		return
 	}
 	for _, key := range []string{"name", "state", "vmName", "userData", "policy", "replace", "computeKind", "powerState", "restartToken", "onPowerOff"} {
@@ -79,7 +78,7 @@ func (s *shape) text(m map[string]any, key string, path *field.Path) {
 
 func (s *shape) isText(v any, path *field.Path, key string) {
 	if _, ok := v.(string); !ok {
-		s.add(wrong(path, shown(v, key), "must be a string, not "+kindOf(v)))
+		s.add(invalidValue(path, redact(v, key), "must be a string, not "+kindOf(v)))
 	}
 }
 
@@ -90,11 +89,11 @@ func (s *shape) texts(m map[string]any, key string, path *field.Path) {
 	}
 	list, ok := v.([]any)
 	if !ok {
-		s.add(wrong(path.Child(key), shown(v, key), "must be a list of strings, not "+kindOf(v)))
+		s.add(invalidValue(path.Child(key), redact(v, key), "must be a list of strings, not "+kindOf(v)))
 		return
 	}
 	const most = max(validation.MaxDIDs, validation.MaxSSHKeys, validation.MaxPolicyArgs)
-	for i, e := range list[:min(len(list), most)] { // of a longer list the API's rules tell
+	for i, e := range list[:min(len(list), most)] { // API validation rejects a longer list.
 		s.isText(e, path.Child(key).Index(i), key)
 	}
 }
@@ -107,23 +106,23 @@ func (s *shape) number(m map[string]any, key string, path *field.Path) {
 	n, ok := v.(int64)
 	switch {
 	case !ok:
-		s.add(wrong(path.Child(key), v, "must be a whole number of seconds, not "+kindOf(v)))
+		s.add(invalidValue(path.Child(key), v, "must be a whole number of seconds, not "+kindOf(v)))
 	case n < math.MinInt32 || n > math.MaxInt32:
 		s.add(field.Invalid(path.Child(key), n, "is out of range: specify the time in seconds"))
 	}
 }
 
-// shown is a value, but for those of the fields in which somebody may have put a
-// secret.
-func shown(v any, key string) any {
+// redact returns v, or nil if the field may contain a secret.
+func redact(v any, key string) any {
 	if slices.Contains([]string{"sshAuthorizedKeys", "userData"}, key) {
 		return nil
 	}
 	return v
 }
 
-// wrong is the fault of a value, which is repeated where it is a short one.
-func wrong(path *field.Path, v any, remedy string) *field.Error {
+// invalidValue returns a field error. It includes the value only if it is a string, number or
+// boolean.
+func invalidValue(path *field.Path, v any, remedy string) *field.Error {
 	switch t := v.(type) {
 	case string:
 		return field.Invalid(path, shorten(t), remedy)

@@ -12,7 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
 )
 
-// Phases of a record that have no counterpart in the API.
+// These record phases have no counterpart in the API.
 const (
 	phasePending = "pending"
 	phaseEnded   = "ended"
@@ -53,7 +53,7 @@ func decodeContractStatuses(status map[string]any) []socialweb.ContractStatus {
 		}
 		out = append(out, c)
 	}
-	if !valid(out...) { // too large as a whole
+	if !valid(out...) { // The list is too large, so keep only names and phases.
 		for i, c := range out {
 			out[i] = socialweb.ContractStatus{Name: c.Name, Phase: c.Phase}
 		}
@@ -79,8 +79,8 @@ func endedStatus(record map[string]any) map[string]any {
 	return status
 }
 
-// markEnded shows an ended record's status on its object. An end is final, so nothing removes
-// the condition.
+// markEnded copies an ended record's status to its object and sets the RecordEnded condition.
+// Ending is final, so the condition is never removed.
 func markEnded(record map[string]any, p parts) {
 	status := endedStatus(record)
 	if status == nil {
@@ -101,7 +101,7 @@ func markEnded(record map[string]any, p parts) {
 	ended.Message += "; create a new deployment to run its contracts again"
 	meta.SetStatusCondition(&p.status.Conditions, ended)
 	if len(p.status.Requests)+len(p.status.Replacements) > 0 {
-		return // a status is not an instruction to release this installation's guests
+		return // A record's status must not cause this installation to release its guests.
 	}
 	decodeStatus(record, p)
 	p.status.Phase = socialweb.PhaseReleased
