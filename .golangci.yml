@@ -154,6 +154,16 @@ linters:
           deny:
             - {pkg: socialweb.computer/infra-apiserver/internal/cmd, desc: "a higher layer"}
             - {pkg: socialweb.computer/infra-apiserver/internal/atproto/devpds, desc: "only for the dev server and tests"}
+        installation:
+          list-mode: lax
+          files: ["**/internal/installation/**", "!$test"]
+          deny:
+            - {pkg: socialweb.computer/infra-apiserver/internal/cmd, desc: "a higher layer"}
+            - {pkg: socialweb.computer/infra-apiserver/internal/atproto/devpds, desc: "only for the dev server and tests"}
+        standalone:
+          list-mode: lax
+          files: ["**/internal/cmd/standalone/**", "!$test"]
+          deny: [{pkg: socialweb.computer/infra-apiserver/internal/cmd/dev, desc: "dev and standalone are peers on internal/installation"}]
         plugin:
           list-mode: lax
           files: ["**/internal/cmd/kubectlinfra/**", "!$test"]

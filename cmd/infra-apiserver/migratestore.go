@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
@@ -54,12 +54,12 @@ func migrateStore(ctx context.Context, m *apiserver.StoreMigration, dataDir stri
 	if _, err := os.Stat(filepath.Join(dataDir, "etcd")); err != nil {
 		return 0, fmt.Errorf("--data-dir %q: contains no etcd data: specify the directory that dev was started with: %w", dataDir, err)
 	}
-	lock, err := dev.AcquireLock(dataDir)
+	lock, err := installation.AcquireLock(dataDir)
 	if err != nil {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, lock.Release()) }()
-	etcd, err := dev.StartEtcd(ctx, filepath.Join(dataDir, "etcd"))
+	etcd, err := installation.StartEtcd(ctx, filepath.Join(dataDir, "etcd"))
 	if err != nil {
 		return 0, err
 	}

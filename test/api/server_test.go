@@ -19,7 +19,7 @@ import (
 	genericapiserver "k8s.io/apiserver/pkg/server"
 	"k8s.io/client-go/rest"
 
-	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/testutil/testetcd"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
@@ -140,8 +140,8 @@ func (s *server) start(t *testing.T) {
 }
 
 // certificates of all servers, made once.
-var certificates = sync.OnceValues(func() (dev.PKI, error) {
-	return dev.EnsurePKI(filepath.Join(shared.dir, "pki"))
+var certificates = sync.OnceValues(func() (installation.PKI, error) {
+	return installation.EnsurePKI(filepath.Join(shared.dir, "pki"))
 })
 
 func (s *server) connect(t *testing.T, c *rest.Config) {

@@ -21,9 +21,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"socialweb.computer/infra-apiserver/internal/cmd/dev"
 	"socialweb.computer/infra-apiserver/internal/guest"
 	"socialweb.computer/infra-apiserver/internal/guest/client"
+	oneprocess "socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
@@ -117,7 +117,7 @@ func warmPoolRows(b *testing.B) []measure.Row {
 func startWarmPool(b *testing.B, path string) *twoInstallations {
 	b.Helper()
 	dir := b.TempDir()
-	image, err := dev.PinImage(path)
+	image, err := oneprocess.PinImage(path)
 	require.NoError(b, err)
 	startMachines(b, dir) // Its cleanup stops the machines that the controller leaves behind.
 	two := startTwoInstallations(b, &hosting.ComputeOfferSpec{

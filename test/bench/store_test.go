@@ -14,7 +14,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
-	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	oneprocess "socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpostgres"
 	"socialweb.computer/infra-apiserver/test/bench/measure"
@@ -166,7 +166,7 @@ func (c storeCall) each(ctx context.Context, on storeSide) (time.Duration, error
 // waiting for the disk at each commit.
 func BenchmarkStore(b *testing.B) {
 	dir := b.TempDir()
-	etcd, err := dev.StartEtcd(b.Context(), filepath.Join(dir, "etcd"))
+	etcd, err := oneprocess.StartEtcd(b.Context(), filepath.Join(dir, "etcd"))
 	if err != nil {
 		b.Fatal(err)
 	}

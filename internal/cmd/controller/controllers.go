@@ -9,16 +9,12 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
-	"golang.org/x/sync/errgroup"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/rest"
 	"k8s.io/utils/clock"
 
-	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/events"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
-	"socialweb.computer/infra-apiserver/internal/controller/bidder"
-	"socialweb.computer/infra-apiserver/internal/controller/infra"
+	"socialweb.computer/infra-apiserver/internal/controller/manager"
 	"socialweb.computer/infra-apiserver/internal/controller/requester"
 	"socialweb.computer/infra-apiserver/internal/market"
 	kubernetesguests "socialweb.computer/infra-apiserver/internal/provider/kubernetes"
@@ -164,64 +160,8 @@ func (o *Options) validateControllers() []error {
 
 func (o *Options) runs(controller string) bool { return slices.Contains(o.Controllers, controller) }
 
-// runnable is one controller at work.
-type runnable interface {
-	Run(ctx context.Context) error
-	Ready() <-chan struct{}
-}
-
-// controllerSet are the controllers that run, as one.
-type controllerSet struct {
-	all   []runnable
-	ready chan struct{}
-	close []func() error
-	// warnings are those of the providers, by name.
-	warnings map[string]bidder.Warning
-}
-
-// parts makes the controllers of the options.
-func (o *Options) parts(ctx context.Context, c *infra.Config, host *rest.Config, cluster kubernetes.Interface) (*controllerSet, error) {
-	p := &controllerSet{ready: make(chan struct{}), warnings: map[string]bidder.Warning{}}
-	var errs []error
-	add := func(made runnable, err error) {
-		if err != nil {
-			errs = append(errs, err)
-			return
-		}
-		p.all = append(p.all, made)
-	}
-	if o.runs(Deployments) {
-		made, err := infra.New(*c)
-		add(made, err)
-	}
-	price, err := market.ParsePrice(o.Market.MaxPrice)
-	if err != nil {
-		return nil, err
-	}
-	var network *market.Network
-	if o.runs(Requester) || o.runs(Bidder) {
-		network = o.Market.network()
-		p.close = append(p.close, func() error { network.Wait(); return nil })
-	}
-	if o.runs(Requester) {
-		made, err := requester.New(requester.Config{
-			Server: c.Server, Contracts: c.Contracts, Workspaces: c.Workspaces, Workers: c.Workers, Network: network, Secrets: o.secrets(c, cluster), Recorder: c.Recorder,
-			Rules: requester.Rules{Bidders: o.Market.Bidders, MaxPrice: price, AllowPrivate: o.Market.AllowPrivateGuests},
-		})
-		add(made, err)
-	}
-	if o.runs(Hosting) {
-		add(o.hosting(ctx, c, host, p))
-	}
-	if o.runs(Bidder) {
-		made, err := bidder.New(bidder.Config{Server: c.Server, Workspaces: c.Workspaces, Workers: c.Workers, Network: network, Warnings: p.warnings})
-		add(made, err)
-	}
-	return p, errors.Join(errs...)
-}
-
 // secrets that guests get: of the host cluster, and behind a kcp of each workspace itself.
-func (o *Options) secrets(c *infra.Config, cluster kubernetes.Interface) requester.Secrets {
+func (o *Options) secrets(c *manager.Config, cluster kubernetes.Interface) requester.Secrets {
 	s := requester.ClusterSecrets{Cluster: cluster.CoreV1(), Namespace: o.Market.SecretsNamespace}
 	if c.KCP != nil {
 		s.Workspaces = workspaceSecrets{credentials.NewWorkspaces(c.KCP, o.Market.SecretsNamespace, clock.RealClock{})}
@@ -239,39 +179,4 @@ func (s workspaceSecrets) Secret(ctx context.Context, workspace, namespace, name
 		err = fmt.Errorf("%w: %w", requester.ErrNoSecret, err)
 	}
 	return data, err
-}
-
-func (m *Market) network() *market.Network {
-	ids := m.identities()
-	return market.NewNetwork(market.NetworkConfig{
-		Identities: ids, Keys: atproto.NewKeys(ids, nil), HTTP: ids.HTTP, Dialer: pdsnet.NewDialer(m.AllowPrivatePDS), Jetstream: m.Events,
-		DisablePublicJetstream: m.DisablePublicJetstream,
-	})
-}
-
-// Ready is closed once all of them are at work.
-func (p *controllerSet) Ready() <-chan struct{} { return p.ready }
-
-// Run them until ctx ends, or one of them does by itself.
-func (p *controllerSet) Run(ctx context.Context) error {
-	g, ctx := errgroup.WithContext(ctx)
-	for _, part := range p.all {
-		g.Go(func() error { return part.Run(ctx) })
-	}
-	g.Go(func() error {
-		for _, part := range p.all {
-			select {
-			case <-part.Ready():
-			case <-ctx.Done():
-				return nil
-			}
-		}
-		close(p.ready)
-		return nil
-	})
-	errs := []error{g.Wait()}
-	for _, end := range p.close {
-		errs = append(errs, end())
-	}
-	return errors.Join(errs...)
 }

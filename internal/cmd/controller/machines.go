@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -9,9 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 	"k8s.io/apimachinery/pkg/api/resource"
-	"k8s.io/klog/v2"
 
-	"socialweb.computer/infra-apiserver/internal/controller/bidder"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu/vm"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
@@ -123,16 +120,4 @@ func (m *Market) reach() ([]netip.Prefix, error) {
 		return nil, fmt.Errorf("--qemu-guests-reach %w", err)
 	}
 	return reach, nil
-}
-
-// checkIsolation logs what limits the isolation of a provider's guests, and keeps it for the bidder.
-func (p *controllerSet) checkIsolation(ctx context.Context, name string, guests *supervisor.Provider) {
-	log := klog.FromContext(ctx)
-	switch w, err := guests.Warning(ctx); {
-	case err != nil:
-		log.Error(err, "The provider cannot run guests", "provider", name)
-	case w != nil:
-		log.Info("Warning: guests are not isolated from this host", "provider", name, "reason", w.Reason, "message", w.Message)
-		p.warnings[name] = bidder.Warning(*w)
-	}
 }

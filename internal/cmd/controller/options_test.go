@@ -34,7 +34,7 @@ func TestOptionsOfKCP(t *testing.T) {
 		o.KCPKubeconfig, o.KCPExport, o.Workspaces = c.kubeconfig, c.export, c.workspaces
 		err := o.Validate()
 		if err == nil {
-			_, err = o.controller(&rest.Config{})
+			_, err = o.managerConfig(&rest.Config{}, nil)
 		}
 		if (err == nil) != (c.want == "") || err != nil && (!strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), "--kcp-kubeconfig")) {
 			t.Errorf("%+v: %v", c, err)

@@ -13,15 +13,16 @@ import (
 	_ "k8s.io/component-base/metrics/prometheus/version"  // which version it is
 
 	"socialweb.computer/infra-apiserver/internal/controller/hosting"
-	"socialweb.computer/infra-apiserver/internal/controller/infra"
+	"socialweb.computer/infra-apiserver/internal/controller/manager"
 	"socialweb.computer/infra-apiserver/internal/controller/requester"
 	"socialweb.computer/infra-apiserver/internal/kcp/export"
+	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/scheme"
 )
 
 // Run elects itself and keeps the deployments until ctx ends; nil then. Who loses the
 // election ends with an error: it must not go on by what it remembers.
-func Run(ctx context.Context, o *Options) error {
+func Run(ctx context.Context, o *Options) (err error) {
 	if err := o.Validate(); err != nil {
 		return err
 	}
@@ -36,7 +37,7 @@ func Run(ctx context.Context, o *Options) error {
 	if err != nil {
 		return fmt.Errorf("host cluster: %w", err)
 	}
-	c, err := o.controller(host)
+	c, err := o.managerConfig(host, cluster)
 	if err != nil {
 		return err
 	}
@@ -48,11 +49,17 @@ func Run(ctx context.Context, o *Options) error {
 	c.Recorder = recorder
 	requester.RegisterMetrics()
 	hosting.RegisterMetrics()
-	made, err := o.parts(ctx, c, host, cluster)
+	defer func() { err = errors.Join(err, c.Providers.Close()) }()
+	if o.runs(Hosting) {
+		if err := o.Market.addProviders(c, host); err != nil {
+			return err
+		}
+	}
+	controllers, err := manager.New(ctx, *c)
 	if err != nil {
 		return err
 	}
-	health := newHealth(made.Ready(), o.Election.LeaseDuration.Duration)
+	health := newHealth(controllers.Ready(), o.Election.LeaseDuration.Duration)
 	endServing, err := health.serve(ctx, o.HealthAddress)
 	if err != nil {
 		return err
@@ -60,9 +67,9 @@ func Run(ctx context.Context, o *Options) error {
 	defer endServing()
 	if !o.Election.LeaderElect {
 		health.leading.Store(true)
-		return made.Run(ctx)
+		return controllers.Run(ctx)
 	}
-	return lead(ctx, cluster, &o.Election, health, made.Run)
+	return lead(ctx, cluster, &o.Election, health, controllers.Run)
 }
 
 // config of a kubeconfig file; "": that of the pod.
@@ -83,9 +90,15 @@ func (o *Options) config(file string) (*rest.Config, error) {
 	return rest.AddUserAgent(c, programName), nil
 }
 
-// controller is the configuration, with host as the server where none is named.
-func (o *Options) controller(host *rest.Config) (*infra.Config, error) {
-	c := &infra.Config{Server: host, Workspaces: o.Workspaces, Workers: o.Workers}
+// managerConfig returns the configuration of the controllers, without the providers. The host cluster is the default
+// server.
+func (o *Options) managerConfig(host *rest.Config, cluster kubernetes.Interface) (*manager.Config, error) {
+	m := &o.Market
+	c := &manager.Config{
+		Server: host, Workspaces: o.Workspaces, Workers: o.Workers, Deployments: o.runs(Deployments), Bidder: o.runs(Bidder),
+		Network:   manager.Network{AllowPrivate: m.AllowPrivatePDS, PLCURL: m.PLCURL, Jetstream: m.Events, DisablePublicJetstream: m.DisablePublicJetstream},
+		Providers: manager.Providers{},
+	}
 	var errs []error
 	for _, f := range []struct {
 		file string
@@ -103,6 +116,11 @@ func (o *Options) controller(host *rest.Config) (*infra.Config, error) {
 		if c.KCP, err = export.Load(o.KCPKubeconfig, o.KCPExport); err != nil {
 			errs = append(errs, fmt.Errorf("--kcp-kubeconfig: %w", err))
 		}
+	}
+	if o.runs(Requester) {
+		price, err := market.ParsePrice(m.MaxPrice)
+		errs = append(errs, err)
+		c.Requester, c.Secrets = &requester.Rules{Bidders: m.Bidders, MaxPrice: price, AllowPrivate: m.AllowPrivateGuests}, o.secrets(c, cluster)
 	}
 	return c, errors.Join(errs...)
 }

@@ -7,7 +7,7 @@ import (
 
 	"k8s.io/client-go/kubernetes/fake"
 
-	"socialweb.computer/infra-apiserver/internal/controller/infra"
+	"socialweb.computer/infra-apiserver/internal/controller/manager"
 	"socialweb.computer/infra-apiserver/internal/controller/requester"
 	"socialweb.computer/infra-apiserver/internal/kcp/export"
 	"socialweb.computer/infra-apiserver/internal/testutil/testkcp"
@@ -28,7 +28,7 @@ func TestSecretsOfWorkspaces(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(client.CloseIdle)
-	secrets := NewOptions().secrets(&infra.Config{KCP: client}, fake.NewClientset())
+	secrets := NewOptions().secrets(&manager.Config{KCP: client}, fake.NewClientset())
 	for name, says := range map[string]string{"tls": "", "hidden": "labels", "none": "no Secret default/none", "account": "account password"} {
 		data, err := secrets.Secret(t.Context(), "shop", v1alpha1.SecretReference{Name: name})
 		switch {

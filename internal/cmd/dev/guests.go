@@ -7,22 +7,18 @@ import (
 	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/rest"
 
-	"socialweb.computer/infra-apiserver/internal/controller/bidder"
-	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/controller/manager"
 	"socialweb.computer/infra-apiserver/internal/controller/requester"
+	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
-	"socialweb.computer/infra-apiserver/internal/util/printable"
 	hostingv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
-	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 	hostingclient "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned"
 )
 
@@ -36,68 +32,30 @@ const (
 	annotationSeeded = "socialweb.computer/dev-image"
 )
 
-// configureGuests sets up the market of --guests, in which a second account hosts the guests.
-func (o *Options) configureGuests(ctx context.Context, server *rest.Config, p *pds, m *Market) error {
+// addGuests adds the market of --guests, in which a second account hosts the guests.
+func (o *Options) addGuests(ctx context.Context, p *pds, c *installation.Components) error {
 	agent, err := supervisor.FindAgent(o.GuestAgent)
 	if err != nil {
 		return fmt.Errorf("--guests %s: %w", o.Guests, err)
 	}
-	m.Host, m.Offer, m.Providers = "dev", offerName, map[string]*supervisor.Provider{}
-	m.Rules = &requester.Rules{Bidders: []string{p.bidder.did}, MaxPrice: market.Free, AllowPrivate: true}
-	how, image, err := o.addProviders(ctx, m, agent, p.DID)
+	how, image, err := o.addProviders(ctx, c.Controllers.Providers, agent, p.DID)
 	if err != nil {
 		return err
 	}
-	m.Summary = "run as " + how + ", hosted by " + p.bidder.did
-	return seedOffer(ctx, server, p, o.Guests, image)
-}
-
-// published waits until an offer is Ready. An unavailable PDS or relay must not keep the server from starting,
-// so after a timeout it returns a remark with the cause.
-func published(ctx context.Context, server *rest.Config, offer string) (problem string, err error) {
-	hosts, err := hostingclient.NewForConfig(server)
-	if err != nil {
-		return "", err
+	c.Controllers.Host, c.Controllers.Bidder = "dev", true
+	c.Controllers.Requester = &requester.Rules{Bidders: []string{p.bidder.did}, MaxPrice: market.Free, AllowPrivate: true}
+	c.Offer, c.Summary = offerName, "run as "+how+", hosted by "+p.bidder.did
+	c.Apply = func(ctx context.Context, server *rest.Config) error {
+		return seedOffer(ctx, server, p, o.Guests, image)
 	}
-	faulty := false
-	waiting, cancel := context.WithTimeout(ctx, settleTimeout)
-	defer cancel()
-	err = wait.PollUntilContextCancel(waiting, readyPoll, true, func(ctx context.Context) (bool, error) {
-		o, err := hosts.HostingV1alpha1().ComputeOffers().Get(ctx, offer, metav1.GetOptions{})
-		if err != nil {
-			return apierrors.IsNotFound(err), framework.IgnoreGone(err) // a user has deleted it
-		}
-		ready := meta.FindStatusCondition(o.Status.Conditions, hostingv1alpha1.ConditionReady)
-		if ready != nil {
-			problem = ": " + printable.Line(ready.Message)
-		}
-		if ready == nil || ready.ObservedGeneration != o.Generation {
-			return false, nil
-		}
-		// Waiting does not repair the host.
-		faulty = ready.Status == metav1.ConditionFalse && meta.IsStatusConditionFalse(o.Status.Conditions, hostingv1alpha1.ConditionProviderReady)
-		return ready.Status == metav1.ConditionTrue || faulty, nil
-	})
-	if faulty || ctx.Err() == nil && wait.Interrupted(err) {
-		return "; the offer is not ready yet" + problem, nil
-	}
-	return "", err
+	return nil
 }
 
 // seedOffer makes the AtprotoRepo and the ComputeOffer of the account that hosts guests.
 // What a user changed in them stays, unless --guests or --qemu-guests-image has changed.
 func seedOffer(ctx context.Context, server *rest.Config, p *pds, providerName string, image hostingv1alpha1.OfferedImage) error {
-	client, err := versioned.NewForConfig(server)
-	if err != nil {
-		return err
-	}
-	if err := seedRepo(ctx, client.SocialwebV1alpha1().AtprotoRepos(), &v1alpha1.AtprotoRepo{
-		ObjectMeta: metav1.ObjectMeta{Name: bidderName},
-		Spec: v1alpha1.AtprotoRepoSpec{
-			DID: p.bidder.did, Execution: v1alpha1.ExecutionObserveOnly,
-			CredentialsRef: &v1alpha1.CredentialsReference{Name: bidderName},
-		},
-	}, func(spec *v1alpha1.AtprotoRepoSpec) { spec.PDS = p.bidder.url }); err != nil {
+	repo := v1alpha1.AtprotoRepoSpec{DID: p.bidder.did, Execution: v1alpha1.ExecutionObserveOnly}
+	if err := installation.EnsureRepo(ctx, server, bidderName, repo, func(spec *v1alpha1.AtprotoRepoSpec) { spec.PDS = p.bidder.url }); err != nil {
 		return err
 	}
 	hosts, err := hostingclient.NewForConfig(server)
@@ -131,12 +89,12 @@ func seedOffer(ctx context.Context, server *rest.Config, p *pds, providerName st
 
 // addProviders creates the providers. It returns how new guests run, and their image. The local provider
 // always runs, so that --guests=qemu keeps the guests of earlier starts.
-func (o *Options) addProviders(ctx context.Context, m *Market, agent, tenant string) (how string, image hostingv1alpha1.OfferedImage, err error) {
+func (o *Options) addProviders(ctx context.Context, providers manager.Providers, agent, tenant string) (how string, image hostingv1alpha1.OfferedImage, err error) {
 	here, err := local.New(supervisor.Config{Dir: filepath.Join(o.DataDir, "guests"), Agent: agent, StopGuestsOnExit: true}, tenant)
 	if err != nil {
 		return "", image, err
 	}
-	m.Providers[local.Name] = here
+	providers[local.Name] = here
 	if o.Guests == GuestsLocal {
 		return "local processes", hostingv1alpha1.OfferedImage{Name: localImage, Description: "The programs of the machine that runs the dev server"}, nil
 	}
@@ -144,17 +102,14 @@ func (o *Options) addProviders(ctx context.Context, m *Market, agent, tenant str
 	if err != nil {
 		return "", image, fmt.Errorf("--guests qemu: %w", err)
 	}
-	m.Providers[qemu.Name] = machines
+	providers[qemu.Name] = machines
 	w, err := machines.Warning(ctx)
 	if err != nil {
 		return "", image, fmt.Errorf("--guests qemu: %w", err)
 	}
 	how = "virtual machines"
-	if w != nil {
-		m.Warnings = map[string]bidder.Warning{qemu.Name: bidder.Warning(*w)}
-		if w.Reason == qemu.ReasonEmulated {
-			how = "emulated virtual machines (without KVM they are slow and not isolated)"
-		}
+	if w != nil && w.Reason == qemu.ReasonEmulated {
+		how = "emulated virtual machines (without KVM they are slow and not isolated)"
 	}
 	image, err = o.machineImage()
 	return how, image, err

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 )
 
@@ -16,7 +17,7 @@ func TestFlagsOfMachines(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ guests, image, reach, err, source string }{
-		{guests: GuestsQEMU, source: defaultImage},
+		{guests: GuestsQEMU, source: installation.DefaultImage().Source},
 		{guests: GuestsQEMU, image: dir, reach: "10.1.0.0/16", source: "file://" + dir},
 		{guests: GuestsQEMU, image: file, source: "file://" + dir + "/my%20image%20%231.qcow2#sha256=e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"},
 		{guests: GuestsQEMU, image: "debian-13", err: `--qemu-guests-image "debian-13": no such file`},

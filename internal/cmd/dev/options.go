@@ -8,12 +8,11 @@ import (
 	"k8s.io/utils/clock"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/events"
+	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
 const (
-	// DefaultPort of the API server.
-	DefaultPort = 7443
 	// DefaultPDSPort of the embedded PDS.
 	DefaultPDSPort = 2583
 	// DefaultDataDir is relative to where the process was started.
@@ -64,13 +63,8 @@ type Options struct {
 	// PLC is the did:plc directory of the account at PDS; "": the public one, or
 	// the PDS's own word where it is on loopback.
 	PLC string
-	// Jetstream is the URL of a Jetstream for the server and the market, or empty.
-	Jetstream string
 	// DisablePublicJetstream prevents the use of Bluesky's Jetstream for a busy PDS.
 	DisablePublicJetstream bool
-
-	// Service, if set, runs the server for a real account. Guests, PDS and the options that belong to them are then unused.
-	Service *Service
 
 	// Out gets the start steps.
 	Out io.Writer
@@ -84,23 +78,18 @@ type Options struct {
 	Ready func(Info)
 }
 
-// Info tells where the parts of a running dev are.
+// Info describes a running dev server.
 type Info struct {
-	// Server is the base URL of the API server.
-	Server string
-	// Kubeconfig is the path of the admin's kubeconfig.
-	Kubeconfig string
-	// PDS tells where the PDS is.
+	installation.Info
+	// PDS describes the account and its PDS.
 	PDS PDSInfo
-	// Etcd is its endpoint, as --etcd-servers takes it; "": a database has its place.
-	Etcd string
 }
 
 // NewOptions returns the defaults.
 func NewOptions() *Options {
 	return &Options{
 		DataDir:          DefaultDataDir,
-		Port:             DefaultPort,
+		Port:             installation.DefaultPort,
 		PDSPort:          DefaultPDSPort,
 		KCP:              apiserver.NewKCPOptions(),
 		ComputeContracts: true,

@@ -17,6 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/devpds"
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/installation"
+	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 	"socialweb.computer/infra-apiserver/internal/server/credentials"
 	"socialweb.computer/infra-apiserver/internal/server/repomanager"
 )
@@ -63,11 +65,11 @@ type account struct {
 // the PDS, so that logging in asks no directory: it need not know the account, or may be
 // away.
 func (a account) write(dataDir, repo string) error {
-	dir := filepath.Join(credentialsDir(dataDir), workspace, repo)
+	dir := filepath.Join(installation.CredentialsDir(dataDir), workspaces.Default, repo)
 	return errors.Join(
-		WritePrivate(filepath.Join(dir, credentials.IdentifierKey), []byte(a.did+"\n")),
-		WritePrivate(filepath.Join(dir, credentials.PasswordKey), []byte(a.password+"\n")),
-		WritePrivate(filepath.Join(dir, credentials.PDSKey), []byte(a.url+"\n")),
+		installation.WritePrivate(filepath.Join(dir, credentials.IdentifierKey), []byte(a.did+"\n")),
+		installation.WritePrivate(filepath.Join(dir, credentials.PasswordKey), []byte(a.password+"\n")),
+		installation.WritePrivate(filepath.Join(dir, credentials.PDSKey), []byte(a.url+"\n")),
 	)
 }
 
@@ -87,7 +89,7 @@ func openPDS(ctx context.Context, o *Options) (*pds, error) {
 		Accounts:   accounts,
 	})
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return nil, portTaken(o.PDSPort, "--pds-port")
+		return nil, installation.PortInUse(o.PDSPort, "--pds-port")
 	}
 	if err != nil {
 		return nil, err
@@ -146,7 +148,7 @@ func loginPDS(ctx context.Context, o *Options) (*pds, error) {
 // PDS allows few logins a day.
 func (p *pds) findAccount(ctx context.Context, o *Options, trust bool) error {
 	previous := previousPDS(o.DataDir, p.URL)
-	saved, err := credentials.NewDirectory(credentialsDir(o.DataDir)).Get(ctx, workspace, repoName)
+	saved, err := credentials.NewDirectory(installation.CredentialsDir(o.DataDir)).Get(ctx, workspaces.Default, installation.RepoName)
 	if err == nil && saved.Password == p.creds.Password && o.Identifier == cmp.Or(previous.Handle, previous.DID) {
 		p.DID = previous.DID
 		return nil
@@ -181,16 +183,14 @@ func (p *pds) write(dataDir string) error {
 		return fmt.Errorf("pds.json: %w", err)
 	}
 	errs := []error{
-		WritePrivate(filepath.Join(dataDir, "pds.json"), append(b, '\n')),
-		account{p.URL, p.DID, p.creds.Password}.write(dataDir, repoName),
+		installation.WritePrivate(filepath.Join(dataDir, "pds.json"), append(b, '\n')),
+		account{p.URL, p.DID, p.creds.Password}.write(dataDir, installation.RepoName),
 	}
 	if p.bidder != nil {
 		errs = append(errs, p.bidder.write(dataDir, bidderName))
 	}
 	return errors.Join(errs...)
 }
-
-func credentialsDir(dataDir string) string { return filepath.Join(dataDir, "credentials") }
 
 // handleIn is the identifier where it is a handle.
 func handleIn(identifier string) string {

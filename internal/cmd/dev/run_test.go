@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testetcd"
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
@@ -154,7 +155,7 @@ func TestRefusals(t *testing.T) {
 		testdev.Start(t, testdev.Options{DataDir: dir})
 		o := dev.NewOptions()
 		o.DataDir, o.Port, o.PDSPort, o.Out = dir, 0, 0, io.Discard
-		if err := dev.Run(t.Context(), o); !errors.Is(err, dev.ErrLocked) {
+		if err := dev.Run(t.Context(), o); !errors.Is(err, installation.ErrLocked) {
 			t.Errorf("the second: %v", err)
 		}
 	})

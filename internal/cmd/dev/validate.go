@@ -3,14 +3,13 @@ package dev
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"strings"
-	"syscall"
 
 	"github.com/bluesky-social/indigo/atproto/syntax"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
 )
 
@@ -19,7 +18,7 @@ import (
 func (o *Options) Validate() error {
 	errs := o.checkPorts()
 	if o.PDS+o.Identifier+o.PasswordFile == "" {
-		if o.PLC != "" && o.Service == nil {
+		if o.PLC != "" {
 			errs = append(errs, fmt.Errorf("--plc-url %q: requires --pds: set --pds or remove --plc-url", o.PLC))
 		}
 	} else {
@@ -45,7 +44,7 @@ func (o *Options) Validate() error {
 	if len(errs) > 0 {
 		return errors.Join(errs...)
 	}
-	return checkDataDir(o.DataDir)
+	return installation.CheckDataDir(o.DataDir)
 }
 
 func (o *Options) checkPorts() []error {
@@ -104,46 +103,13 @@ func (o *Options) checkPDS() []error {
 func readPassword(file string) (string, error) {
 	b, err := os.ReadFile(file)
 	if err != nil {
-		return "", fmt.Errorf("--password-file %q: %w: specify a readable file", file, cause(err))
+		return "", fmt.Errorf("--password-file %q: %w: specify a readable file", file, installation.WithoutPath(err))
 	}
 	password := strings.TrimSpace(string(b))
 	if password == "" {
 		return "", fmt.Errorf("--password-file %q: the file is empty: write the password or an app password to it", file)
 	}
 	return password, nil
-}
-
-// checkDataDir makes the data directory and sees that it can be written.
-func checkDataDir(dir string) error {
-	refused := func(err error) error {
-		if errors.Is(err, syscall.EROFS) {
-			return fmt.Errorf("the disk of the data directory %q is read-only: look for its errors in the kernel's log, and mount it read-write", dir)
-		}
-		return fmt.Errorf("--data-dir %q: %w: specify a writable directory", dir, cause(err))
-	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return refused(err)
-	}
-	f, err := os.CreateTemp(dir, ".writable-")
-	if errors.Is(err, syscall.ENOSPC) {
-		return nil // A service can release its reserve, and the store reports a disk that is still full.
-	}
-	if err != nil {
-		return refused(err)
-	}
-	if err := errors.Join(f.Close(), os.Remove(f.Name())); err != nil {
-		return refused(err)
-	}
-	return nil
-}
-
-// cause is an error without the name of the file.
-func cause(err error) error {
-	var failed *fs.PathError
-	if errors.As(err, &failed) {
-		return failed.Err
-	}
-	return err
 }
 
 // withoutPassword is a URL, or what was meant to be one, in a form that can be told.

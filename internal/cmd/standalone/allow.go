@@ -11,7 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
-	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	"socialweb.computer/infra-apiserver/internal/installation"
 )
 
 // accounts resolves handles, and remembers them for the comments in the configuration.
@@ -106,7 +106,7 @@ func (c *cli) newAllow(use, section, key, short string) *cobra.Command {
 			if data, err = names.format(document); err != nil {
 				return err
 			}
-			if err := dev.WritePrivate(c.configPath(), data); err != nil {
+			if err := installation.WritePrivate(c.configPath(), data); err != nil {
 				return err
 			}
 			if section == "request" && config.Request == nil {

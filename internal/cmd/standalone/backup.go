@@ -18,7 +18,7 @@ import (
 	"github.com/spf13/cobra"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/server/credentials"
 )
 
@@ -70,7 +70,7 @@ func (c *cli) newBackup() *cobra.Command {
 			if err := errors.Join(json.NewEncoder(compressor).Encode(b), compressor.Close()); err != nil {
 				return err
 			}
-			if err := dev.WritePrivate(args[0], data.Bytes()); err != nil {
+			if err := installation.WritePrivate(args[0], data.Bytes()); err != nil {
 				return err
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "Saved the backup in %s. Keep it secret, and away from this machine.\n", args[0])
@@ -157,8 +157,8 @@ func (c *cli) restore(ctx context.Context, b *backup, out io.Writer) error {
 	if config.Account != saved.Account {
 		return fmt.Errorf("the backup belongs to %s, but %s uses %s: choose another backup or another --config", saved.Account, c.configPath(), config.Account)
 	}
-	lock, err := dev.AcquireLock(config.DataDir)
-	if errors.Is(err, dev.ErrLocked) {
+	lock, err := installation.AcquireLock(config.DataDir)
+	if errors.Is(err, installation.ErrLocked) {
 		return errors.New("the service is running: stop it first; its guests keep running")
 	}
 	if err != nil {
@@ -179,7 +179,7 @@ func (c *cli) restore(ctx context.Context, b *backup, out io.Writer) error {
 	}
 	for path, content := range files {
 		if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
-			if err := dev.WritePrivate(path, content); err != nil {
+			if err := installation.WritePrivate(path, content); err != nil {
 				return err
 			}
 		}

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
@@ -122,5 +122,5 @@ const (
 	relayKeyFile   = "relay.key"
 	endpointFile   = "etcd.endpoint"
 	reserveFile    = "reserve"
-	credentialsDir = "credentials/default/" + dev.RepoName
+	credentialsDir = "credentials/default/" + installation.RepoName
 )

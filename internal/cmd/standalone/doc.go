@@ -1,7 +1,7 @@
 // Package standalone implements infra-apiserver standalone: a service for one machine that requests guests, offers
-// them, or both. It runs the components of package dev with a real account, as one configuration file describes.
+// them, or both. It runs an installation with a real account, as one configuration file describes.
 //
-// The data directory has the layout of package dev, without the embedded PDS. It also contains:
+// The data directory has the layout of package installation. It also contains:
 //
 //	relay.key      the private key for the relay
 //	etcd.endpoint  the embedded etcd's address, for backups of the running service

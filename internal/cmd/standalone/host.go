@@ -20,7 +20,7 @@ import (
 	"golang.org/x/crypto/ssh"
 	"k8s.io/apimachinery/pkg/api/resource"
 
-	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/relay"
@@ -48,7 +48,7 @@ func (s *setup) checkHost(ctx context.Context) error {
 	if _, _, err := parsePorts(o.Ports); err != nil {
 		return fmt.Errorf("--ports %w", err)
 	}
-	image, err := dev.PinImage(s.image)
+	image, err := installation.PinImage(s.image)
 	if err == nil && s.image != "" && !strings.Contains(s.image, "://") {
 		err = checkImage(s.image)
 	}

@@ -10,16 +10,16 @@ import (
 	"path/filepath"
 	"strconv"
 
-	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	"socialweb.computer/infra-apiserver/internal/installation"
 )
 
 // installKubeconfig gives the user who runs the command access to the API, and returns any advice to print. It
 // never changes a kubeconfig that it did not write.
 func (c *Config) installKubeconfig() (advice string) {
 	admin := c.path("admin.kubeconfig")
-	pki, err := dev.EnsurePKI(c.path("pki"))
+	pki, err := installation.EnsurePKI(c.path("pki"))
 	if err == nil {
-		err = dev.WriteKubeconfig(admin, "https://127.0.0.1:"+strconv.Itoa(c.port()), pki)
+		err = installation.WriteKubeconfig(admin, "https://127.0.0.1:"+strconv.Itoa(c.port()), pki)
 	}
 	var path string
 	if err == nil {

@@ -17,7 +17,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/oauth"
-	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/server/credentials"
 )
 
@@ -109,7 +109,7 @@ func (o *loginOptions) password(ctx context.Context, in io.Reader, prompt io.Wri
 // saveCredentials replaces the account's credentials.
 func (c *Config) saveCredentials(files map[string][]byte) error {
 	for name, content := range files {
-		if err := dev.WritePrivate(c.path(credentialsDir, name), content); err != nil {
+		if err := installation.WritePrivate(c.path(credentialsDir, name), content); err != nil {
 			return err
 		}
 	}

@@ -14,8 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/klog/v2"
 
-	"socialweb.computer/infra-apiserver/internal/cmd/dev"
 	"socialweb.computer/infra-apiserver/internal/controller/framework"
+	"socialweb.computer/infra-apiserver/internal/installation"
 	hostingclient "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
 )
 
@@ -29,7 +29,7 @@ type reloader struct {
 }
 
 // run checks the file twice a second until ctx is canceled.
-func (r *reloader) run(ctx context.Context, running dev.Running) {
+func (r *reloader) run(ctx context.Context, running installation.Running) {
 	wasEmpty := false
 	wait.UntilWithContext(ctx, func(ctx context.Context) {
 		data, _ := os.ReadFile(r.path) // a missing file is reported as empty
@@ -47,7 +47,7 @@ func (r *reloader) run(ctx context.Context, running dev.Running) {
 }
 
 // reload handles a new version of the file. It returns only errors that are worth a retry.
-func (r *reloader) reload(ctx context.Context, running dev.Running, data []byte) error {
+func (r *reloader) reload(ctx context.Context, running installation.Running, data []byte) error {
 	log := klog.FromContext(ctx).WithValues("path", r.path)
 	file, err := parseConfig(data)
 	var next *Config
@@ -60,7 +60,7 @@ func (r *reloader) reload(ctx context.Context, running dev.Running, data []byte)
 		return nil
 	}
 	if next.Request != nil && !slices.Equal(next.Request.Bidders, r.applied.Request.Bidders) {
-		running.Requester.SetBidders(next.Request.Bidders)
+		running.Controllers.Requester.SetBidders(next.Request.Bidders)
 		log.Info("Applied request.bidders", "accounts", describe(next.Request.Bidders))
 	}
 	if next.Offer != nil && !slices.Equal(next.Offer.Requesters, r.applied.Offer.Requesters) {
@@ -89,7 +89,7 @@ func (c *Config) withAccountsOf(other *Config) *Config {
 	return &next
 }
 
-func setRequesters(ctx context.Context, running dev.Running, requesters []string) error {
+func setRequesters(ctx context.Context, running installation.Running, requesters []string) error {
 	client, err := hostingclient.NewForConfig(running.Server)
 	if err != nil {
 		return err

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	"socialweb.computer/infra-apiserver/internal/installation"
 )
 
 func TestAccountsChangeWithoutARestart(t *testing.T) {
@@ -24,9 +24,9 @@ func TestAccountsChangeWithoutARestart(t *testing.T) {
 	// A typo in the file stops nothing, and a later correction still takes effect.
 	valid, err := os.ReadFile(m.config)
 	require.NoError(t, err)
-	require.NoError(t, dev.WritePrivate(m.config, []byte("request: [")))
+	require.NoError(t, installation.WritePrivate(m.config, []byte("request: [")))
 	require.Equal(t, "new\n", m.plugin("run", "-q", "--", "echo new"))
-	require.NoError(t, dev.WritePrivate(m.config, valid))
+	require.NoError(t, installation.WritePrivate(m.config, valid))
 	m.run("offer-to", "--remove", m.did())
 	m.awaitRequesters(0)
 	require.Equal(t, "running\n", m.plugin("ssh", "web", "--", "echo running"))

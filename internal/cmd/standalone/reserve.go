@@ -11,8 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/klog/v2"
 
-	"socialweb.computer/infra-apiserver/internal/cmd/dev"
 	"socialweb.computer/infra-apiserver/internal/controller/bidder"
+	"socialweb.computer/infra-apiserver/internal/installation"
 )
 
 const (
@@ -37,11 +37,11 @@ type reserve struct {
 }
 
 // run adjusts the reserve until ctx is canceled.
-func (r *reserve) run(ctx context.Context, running dev.Running) {
+func (r *reserve) run(ctx context.Context, running installation.Running) {
 	wait.UntilWithContext(ctx, func(ctx context.Context) {
 		before := r.problem.Load()
-		if r.adjust(ctx, false); r.problem.Load() != before && running.Bidder != nil {
-			running.Bidder.Refresh()
+		if r.adjust(ctx, false); r.problem.Load() != before && running.Controllers.Bidder != nil {
+			running.Controllers.Bidder.Refresh()
 		}
 	}, time.Second)
 }
@@ -76,7 +76,7 @@ func (r *reserve) adjust(ctx context.Context, starting bool) {
 			}
 		}
 	}
-	database := dev.EtcdDatabase(filepath.Join(r.dir, "etcd"))
+	database := installation.EtcdDatabase(filepath.Join(r.dir, "etcd"))
 	if info, err := os.Stat(database); err == nil && info.Size() != r.database && allocateFile(database, 0, info.Size()+databaseMargin) == nil {
 		r.database = info.Size()
 	}

@@ -16,16 +16,18 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/retry"
 	"k8s.io/klog/v2"
+	"k8s.io/utils/clock"
 
-	"socialweb.computer/infra-apiserver/internal/cmd/dev"
-	"socialweb.computer/infra-apiserver/internal/controller/bidder"
+	"socialweb.computer/infra-apiserver/internal/controller/manager"
 	"socialweb.computer/infra-apiserver/internal/controller/requester"
+	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/provider/local"
 	"socialweb.computer/infra-apiserver/internal/provider/qemu"
 	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
 	"socialweb.computer/infra-apiserver/internal/relay"
 	hosting "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 	hostingclient "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
 )
@@ -35,20 +37,9 @@ import (
 const name = "standalone"
 
 // serve runs the service until ctx is canceled. Guests keep running.
-func serve(ctx context.Context, c *Config, configPath string, out io.Writer) error {
+func serve(ctx context.Context, c *Config, configPath string, out io.Writer) (err error) {
 	if _, err := os.Stat(c.path(credentialsDir)); err != nil {
 		return fmt.Errorf("dataDir %q contains no credentials: mount its volume, or run infra-apiserver standalone restore or login (%w)", c.DataDir, err)
-	}
-	o := dev.NewOptions()
-	o.DataDir, o.Port, o.Database, o.PLC, o.Out = c.DataDir, c.port(), c.Database, c.PLCURL, out
-	o.Controller, o.Jetstream, o.DisablePublicJetstream = c.Request != nil, c.MarketEvents, c.DisablePublicJetstream
-	o.Service = &dev.Service{DID: c.Account, AllowPrivate: c.AllowPrivateAddresses, Apply: c.apply}
-	o.Service.Prepare = func(ctx context.Context, m *dev.Market) error {
-		space := &reserve{dir: c.DataDir, space: diskSpace}
-		space.adjust(ctx, true)
-		m.Unavailable = space.problem.Load
-		m.Tasks = append(m.Tasks, space.run, (&reloader{path: configPath, applied: c}).run)
-		return c.prepare(ctx, m)
 	}
 	// The API server would notify systemd before the controllers have started.
 	const notifyVariable = "NOTIFY_SOCKET"
@@ -56,18 +47,38 @@ func serve(ctx context.Context, c *Config, configPath string, out io.Writer) err
 	if err := os.Unsetenv(notifyVariable); err != nil {
 		return err
 	}
-	o.Ready = func(info dev.Info) {
-		if err := dev.WritePrivate(c.path(endpointFile), []byte(info.Etcd)); err != nil {
+	in, err := installation.Open(ctx, installation.Config{
+		DataDir: c.DataDir, Database: c.Database, Port: c.port(), PortSetting: "port", Steps: installation.NewSteps(out, clock.RealClock{}),
+	})
+	if errors.Is(err, installation.ErrLocked) {
+		return fmt.Errorf("dataDir %q is in use: stop the service or the backup that is running", c.DataDir)
+	} else if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, in.Close()) }()
+
+	// On a full disk, the store can start only after the reserve has been released.
+	space := &reserve{dir: c.DataDir, space: diskSpace}
+	space.adjust(ctx, true)
+	components, err := c.components()
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, components.Controllers.Providers.Close()) }()
+	components.Controllers.Unavailable = space.problem.Load
+	components.Tasks = append(components.Tasks, space.run, (&reloader{path: configPath, applied: c}).run)
+	components.Ready = func(info installation.Info) {
+		if err := installation.WritePrivate(c.path(endpointFile), []byte(info.Etcd)); err != nil {
 			klog.FromContext(ctx).Error(err, "Backups will fail while the service runs")
 		}
 		if err := notifyReady(ctx, socket); err != nil {
 			klog.FromContext(ctx).Error(err, "Failed to notify systemd")
 		}
 	}
-	if err := dev.Run(ctx, o); !errors.Is(err, dev.ErrLocked) {
+	if err := in.StartStore(ctx); err != nil {
 		return err
 	}
-	return fmt.Errorf("dataDir %q is in use: stop the service or the backup that is running", c.DataDir)
+	return in.Serve(ctx, components)
 }
 
 // notifyReady tells systemd that the service has started, if socket is not empty. See sd_notify(3).
@@ -102,30 +113,51 @@ func checkNoRentedGuests(ctx context.Context, server *rest.Config) error {
 	return nil
 }
 
-func (c *Config) port() int { return cmp.Or(c.Port, dev.DefaultPort) }
+func (c *Config) port() int { return cmp.Or(c.Port, installation.DefaultPort) }
 
-// prepare describes the controllers and creates the provider.
-func (c *Config) prepare(ctx context.Context, m *dev.Market) error {
+// components describes what the service runs, and creates the provider.
+func (c *Config) components() (installation.Components, error) {
+	components := installation.Components{DID: c.Account, ConfigureRepo: c.configureRepo, Apply: c.apply}
+	controllers := &components.Controllers
+	controllers.Network = manager.Network{
+		AllowPrivate: c.AllowPrivateAddresses, PLCURL: c.PLCURL, Jetstream: c.MarketEvents, DisablePublicJetstream: c.DisablePublicJetstream,
+	}
 	var roles []string
 	if r := c.Request; r != nil {
 		price, err := market.ParsePrice(cmp.Or(r.MaxPrice, "0"))
 		if err != nil {
-			return err
+			return components, err
 		}
-		m.Rules = &requester.Rules{Bidders: r.Bidders, MaxPrice: price, AllowPrivate: c.AllowPrivateAddresses || c.Offer != nil && c.Offer.provider() == local.Name}
+		private := c.AllowPrivateAddresses || c.Offer != nil && c.Offer.provider() == local.Name
+		controllers.Deployments, controllers.Requester = true, &requester.Rules{Bidders: r.Bidders, MaxPrice: price, AllowPrivate: private}
 		roles = append(roles, "requested from "+describe(r.Bidders))
 	}
 	if c.Offer != nil {
-		if err := c.addHost(ctx, m); err != nil {
-			return err
+		if err := c.addHost(controllers); err != nil {
+			return components, err
 		}
+		components.Offer = name
 		roles = append(roles, "offered to "+describe(c.Offer.Requesters))
 	}
-	m.Summary = strings.Join(roles, "; ")
-	return nil
+	components.Summary = strings.Join(roles, "; ")
+	return components, nil
 }
 
-// apply implements dev.Service.Apply.
+// configureRepo sets the fields of the AtprotoRepo that follow the configuration. A service that only offers guests
+// neither serves nor runs the account's deployments, which another installation may do.
+func (c *Config) configureRepo(spec *v1alpha1.AtprotoRepoSpec) {
+	installation.ReplaceFirehose(spec)
+	requests := c.Request != nil
+	if spec.Execution != "" && spec.Default == requests {
+		return // The owner may have set ObserveOnly because the password has leaked.
+	}
+	spec.Default, spec.Execution = requests, v1alpha1.ExecutionObserveOnly
+	if requests {
+		spec.Execution = v1alpha1.ExecutionFollow
+	}
+}
+
+// apply implements installation.Components.Apply.
 func (c *Config) apply(ctx context.Context, server *rest.Config) error {
 	if c.Request == nil {
 		if err := checkNoRentedGuests(ctx, server); err != nil {
@@ -138,7 +170,7 @@ func (c *Config) apply(ctx context.Context, server *rest.Config) error {
 func describe(accounts []string) string { return cmp.Or(strings.Join(accounts, ", "), "nobody") }
 
 // addHost adds the provider and the relay.
-func (c *Config) addHost(ctx context.Context, m *dev.Market) error {
+func (c *Config) addHost(m *manager.Config) error {
 	o, kind := c.Offer, c.Offer.provider()
 	config := qemu.Config{
 		Config:     supervisor.Config{Dir: c.path(kind)},
@@ -165,14 +197,7 @@ func (c *Config) addHost(ctx context.Context, m *dev.Market) error {
 	if err != nil {
 		return err
 	}
-	m.Host, m.Offer, m.Providers = name, name, map[string]*supervisor.Provider{kind: guests}
-	// The running guests still need the relay, and the offer's Ready condition reports the problem.
-	if warning, err := guests.Warning(ctx); err != nil {
-		klog.FromContext(ctx).Error(err, "New guests cannot start")
-	} else if warning != nil {
-		klog.FromContext(ctx).Info("Warning: guests are not isolated from this host", "reason", warning.Reason, "message", warning.Message)
-		m.Warnings = map[string]bidder.Warning{kind: bidder.Warning(*warning)}
-	}
+	m.Host, m.Bidder, m.Providers = name, true, manager.Providers{kind: guests}
 	return nil
 }
 
@@ -216,8 +241,8 @@ func (c *Config) computeOffer() *hosting.ComputeOffer {
 		address = server.Host
 	}
 	return &hosting.ComputeOffer{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: hosting.ComputeOfferSpec{
-		RepoRef: hosting.RepoReference{Name: dev.RepoName}, Provider: o.provider(), Address: address, Requesters: o.Requesters,
-		Images: o.images(dev.DefaultImage()), Capacity: o.Capacity, LargestGuest: o.LargestGuest, WarmPool: o.WarmPool, Price: o.Price,
+		RepoRef: hosting.RepoReference{Name: installation.RepoName}, Provider: o.provider(), Address: address, Requesters: o.Requesters,
+		Images: o.images(installation.DefaultImage()), Capacity: o.Capacity, LargestGuest: o.LargestGuest, WarmPool: o.WarmPool, Price: o.Price,
 		GuestsPerRequester: o.GuestsPerRequester, KeepUnreachableSeconds: o.KeepUnreachableSeconds, KeepEndedSeconds: o.KeepEndedSeconds,
 	}}
 }

@@ -13,8 +13,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"socialweb.computer/infra-apiserver/internal/cmd/dev"
 	"socialweb.computer/infra-apiserver/internal/cmd/kubectlinfra"
+	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/market"
 	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
@@ -43,7 +43,7 @@ func TestFailedSetupLeavesNothing(t *testing.T) {
 	require.Empty(t, left)
 
 	kubeconfig := filepath.Join(m.home, ".kube", "config")
-	require.NoError(t, dev.WritePrivate(kubeconfig, []byte("mine")))
+	require.NoError(t, installation.WritePrivate(kubeconfig, []byte("mine")))
 	require.NoError(t, m.setup(password, "--request"))
 	require.ErrorContains(t, m.setup(password, "--request"), "already exists")
 	kept, err := os.ReadFile(kubeconfig)
@@ -51,7 +51,7 @@ func TestFailedSetupLeavesNothing(t *testing.T) {
 	require.Equal(t, "mine", string(kept))
 
 	require.NoError(t, os.Remove(m.config))
-	require.NoError(t, dev.WritePrivate(filepath.Join(m.data, credentialsDir, "identifier"), []byte("did:web:bob.example.com")))
+	require.NoError(t, installation.WritePrivate(filepath.Join(m.data, credentialsDir, "identifier"), []byte("did:web:bob.example.com")))
 	require.ErrorContains(t, m.setup(password, "--request"), "belongs to the account did:web:bob.example.com")
 }
 
@@ -86,11 +86,11 @@ func TestRestoreKeepsGuestsAndTheirLogins(t *testing.T) {
 	require.Equal(t, "new\n", m.plugin("run", "-q", "--", "echo new"))
 
 	// A restart keeps an emergency stop, and refuses to abandon a rented guest.
-	_, err = m.api.AtprotoRepos().Patch(t.Context(), dev.RepoName, types.MergePatchType, []byte(`{"spec":{"execution":"ObserveOnly"}}`), metav1.PatchOptions{})
+	_, err = m.api.AtprotoRepos().Patch(t.Context(), installation.RepoName, types.MergePatchType, []byte(`{"spec":{"execution":"ObserveOnly"}}`), metav1.PatchOptions{})
 	require.NoError(t, err)
 	m.stop()
 	m.start()
-	repo, err := m.api.AtprotoRepos().Get(t.Context(), dev.RepoName, metav1.GetOptions{})
+	repo, err := m.api.AtprotoRepos().Get(t.Context(), installation.RepoName, metav1.GetOptions{})
 	require.NoError(t, err)
 	require.Equal(t, v1alpha1.ExecutionObserveOnly, repo.Spec.Execution)
 	m.stop()
@@ -103,7 +103,7 @@ func TestRestoreKeepsGuestsAndTheirLogins(t *testing.T) {
 func TestVouches(t *testing.T) {
 	m := newMachine(t)
 	m.setUpWithLocalGuests("--request-from=vouched")
-	require.NoError(t, dev.WritePrivate(filepath.Join(m.data, "secrets", "token", "key"), []byte("secret")))
+	require.NoError(t, installation.WritePrivate(filepath.Join(m.data, "secrets", "token", "key"), []byte("secret")))
 	account := m.pds.Clients()["alice"]
 	vouch := func(kind string) {
 		account.Put(t, market.VouchCollection, m.did(), map[string]any{"$type": market.VouchCollection, "kind": kind, "createdAt": "2026-01-01T00:00:00Z"})

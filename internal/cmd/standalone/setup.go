@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
-	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/server/credentials"
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
 )
@@ -59,7 +59,7 @@ func (c *cli) newSetup() *cobra.Command {
 	flags.BoolVar(&s.offer, "offer", false, "Prepare an offer, but allow nobody to use it yet.")
 	flags.StringVar(&s.config.DataDir, "data-dir", "", "Directory for the store and the guests' disks. Defaults to /var/lib/infra-apiserver for "+
 		"root, and to ~/.local/state/infra-apiserver for other users.")
-	flags.IntVar(&s.config.Port, "port", dev.DefaultPort, "Port of the API server on 127.0.0.1.")
+	flags.IntVar(&s.config.Port, "port", installation.DefaultPort, "Port of the API server on 127.0.0.1.")
 	flags.StringVar(&s.config.Database, "database", "", "PostgreSQL database to use instead of the embedded etcd: postgres://USER@HOST/DATABASE, "+
 		"or the absolute path of a file that contains that URL.")
 	flags.StringVar(&s.config.PLCURL, "plc-url", "", "URL of the did:plc directory. Defaults to https://plc.directory.")
@@ -87,7 +87,7 @@ func (s *setup) run(cmd *cobra.Command, account string) error {
 		return err
 	}
 	// The data directory may remain from an earlier setup.
-	if old, err := credentials.NewDirectory(c.path("credentials")).Get(ctx, "default", dev.RepoName); err == nil && old.Identifier != c.Account {
+	if old, err := credentials.NewDirectory(c.path("credentials")).Get(ctx, "default", installation.RepoName); err == nil && old.Identifier != c.Account {
 		return fmt.Errorf("--data-dir %q belongs to the account %s: choose another directory", c.DataDir, old.Identifier)
 	}
 	if c.Offer != nil {
@@ -149,7 +149,7 @@ func (s *setup) checkMachine(ctx context.Context) error {
 		}
 	}
 	if _, err := os.Stat(c.path("lock")); err == nil {
-		lock, err := dev.AcquireLock(c.DataDir)
+		lock, err := installation.AcquireLock(c.DataDir)
 		if err == nil {
 			err = lock.Release()
 		}
@@ -224,13 +224,13 @@ func (s *setup) write(config []byte, secrets map[string][]byte) (err error) {
 	if c.Offer != nil && c.Offer.Relay != nil {
 		key, err := os.ReadFile(s.relayKey)
 		if err == nil {
-			err = dev.WritePrivate(c.path(relayKeyFile), key)
+			err = installation.WritePrivate(c.path(relayKeyFile), key)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return dev.WritePrivate(s.configPath(), config)
+	return installation.WritePrivate(s.configPath(), config)
 }
 
 func (s *setup) printNextSteps(account, kubeconfigAdvice string) {

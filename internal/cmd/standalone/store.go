@@ -14,7 +14,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
-	"socialweb.computer/infra-apiserver/internal/cmd/dev"
+	"socialweb.computer/infra-apiserver/internal/installation"
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
@@ -40,11 +40,11 @@ func (c *Config) withStore(ctx context.Context, do func(*clientv3.Client) error)
 	if _, err := os.Stat(c.path("etcd")); err != nil {
 		return fmt.Errorf("dataDir %q contains no store: start the service first (%w)", c.DataDir, err)
 	}
-	lock, err := dev.AcquireLock(c.DataDir)
+	lock, err := installation.AcquireLock(c.DataDir)
 	if err == nil {
 		return errors.Join(withEtcd(ctx, c.path("etcd"), do), lock.Release())
 	}
-	if !errors.Is(err, dev.ErrLocked) {
+	if !errors.Is(err, installation.ErrLocked) {
 		return err
 	}
 	endpoint, err := os.ReadFile(c.path(endpointFile))
@@ -61,7 +61,7 @@ func (c *Config) withStore(ctx context.Context, do func(*clientv3.Client) error)
 
 // withEtcd runs an embedded etcd for the duration of do.
 func withEtcd(ctx context.Context, dir string, do func(*clientv3.Client) error) error {
-	etcd, err := dev.StartEtcd(ctx, dir)
+	etcd, err := installation.StartEtcd(ctx, dir)
 	if err != nil {
 		return err
 	}

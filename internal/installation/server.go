@@ -1,4 +1,4 @@
-package dev
+package installation
 
 import (
 	"context"
@@ -36,14 +36,13 @@ const (
 // ok or not.
 var healthPaths = []string{"/livez", "/readyz", "/healthz"}
 
-// newServer makes the API server of dev: its own etcd (nil: a database), its own certificates, no
-// host cluster to ask.
-func newServer(etcd *Etcd, l net.Listener, pki PKI, p *pds, o *Options) (*infraserver.Server, error) {
-	so := infraserver.NewOptions()
+// newServer creates an API server that uses the installation's store and certificates, and no host cluster.
+func (in *Installation) newServer(pki PKI, components *Components) (*infraserver.Server, error) {
+	so, l, network := infraserver.NewOptions(), in.listener, components.Controllers.Network
 	r := so.Recommended
-	if so.Database = o.Database; etcd != nil {
-		r.Etcd.StorageConfig.Transport.ServerList = []string{etcd.Endpoint()}
-		so.Repos.Etcd = etcd.Client
+	if so.Database = in.config.Database; in.etcd != nil {
+		r.Etcd.StorageConfig.Transport.ServerList = []string{in.etcd.Endpoint()}
+		so.Repos.Etcd = in.etcd.Client
 	}
 	r.SecureServing.Listener = l
 	r.SecureServing.BindAddress = net.IPv4(127, 0, 0, 1)
@@ -53,11 +52,13 @@ func newServer(etcd *Etcd, l net.Listener, pki PKI, p *pds, o *Options) (*infras
 	// These ask the host cluster, and dev has none.
 	r.Authentication, r.Authorization, r.CoreAPI, r.Admission = nil, nil, nil, nil
 	r.Features.EnablePriorityAndFairness = false
-	so.Workspaces, so.KCP, so.ComputeContracts = o.Workspaces, o.KCP, o.ComputeContracts
-	so.Repos.CredentialsDir = credentialsDir(o.DataDir)
-	so.Repos.AllowPrivate = o.allowPrivate()
-	so.Repos.Jetstream, so.Repos.DisablePublicJetstream = o.Jetstream, o.DisablePublicJetstream
-	so.Repos.PLCURL, so.Repos.Identities, so.Repos.Keys = p.plc, p.ids, p.keys
+	so.Repos.CredentialsDir = CredentialsDir(in.config.DataDir)
+	so.Repos.AllowPrivate = network.AllowPrivate
+	so.Repos.Jetstream, so.Repos.DisablePublicJetstream = network.Jetstream, network.DisablePublicJetstream
+	so.Repos.PLCURL, so.Repos.Identities, so.Repos.Keys = network.PLCURL, network.Identities, network.Keys
+	if components.ConfigureServer != nil {
+		components.ConfigureServer(so)
+	}
 	so.Modify = func(c *genericapiserver.RecommendedConfig) error {
 		c.ShutdownWatchTerminationGracePeriod = drainTimeout
 		// The library's own loopback certificate becomes invalid when a wrong clock is corrected.
@@ -70,7 +71,7 @@ func newServer(etcd *Etcd, l net.Listener, pki PKI, p *pds, o *Options) (*infras
 		return nil, err
 	}
 	s.GenericAPIServer.ShutdownTimeout = drainTimeout
-	describeCore(s.GenericAPIServer)
+	serveCoreGroup(s.GenericAPIServer)
 	return s, nil
 }
 
@@ -106,9 +107,8 @@ func authenticateBy(pki PKI, c *genericapiserver.Config) error {
 	return nil
 }
 
-// waitReady returns when the server says that it is ready, or when ctx or the
-// server ended.
-func waitReady(ctx context.Context, c *rest.Config, ended <-chan error) error {
+// waitReady waits until the server reports that it is ready.
+func waitReady(ctx context.Context, c *rest.Config) error {
 	t, err := rest.TransportFor(c)
 	if err != nil {
 		return fmt.Errorf("checking readiness: %w", err)
@@ -116,11 +116,6 @@ func waitReady(ctx context.Context, c *rest.Config, ended <-chan error) error {
 	client := &http.Client{Transport: t, Timeout: time.Second}
 	var last error
 	err = wait.PollUntilContextCancel(ctx, readyPoll, true, func(ctx context.Context) (bool, error) {
-		select {
-		case err := <-ended:
-			return false, fmt.Errorf("the server stopped: %w", err)
-		default:
-		}
 		last = getReady(ctx, client, c.Host)
 		return last == nil, nil
 	})

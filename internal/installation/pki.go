@@ -1,4 +1,4 @@
-package dev
+package installation
 
 import (
 	"crypto/x509"

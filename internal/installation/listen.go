@@ -1,4 +1,4 @@
-package dev
+package installation
 
 import (
 	"context"
@@ -9,14 +9,14 @@ import (
 	"syscall"
 )
 
-// listen takes a port on 127.0.0.1. flag names what to change where the port is
+// Listen takes a port on 127.0.0.1. flag names what to change where the port is
 // taken.
-func listen(ctx context.Context, port int, flag string) (net.Listener, error) {
+func Listen(ctx context.Context, port int, flag string) (net.Listener, error) {
 	var lc net.ListenConfig
 	l, err := lc.Listen(ctx, "tcp4", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return nil, portTaken(port, flag)
+		return nil, PortInUse(port, flag)
 	case errors.Is(err, syscall.EACCES):
 		return nil, fmt.Errorf("%s %d: permission denied: choose port 1024 or higher, or 0 for any free port", flag, port)
 	case err != nil:
@@ -25,7 +25,8 @@ func listen(ctx context.Context, port int, flag string) (net.Listener, error) {
 	return l, nil
 }
 
-func portTaken(port int, flag string) error {
+// PortInUse returns the error for a port that another process uses.
+func PortInUse(port int, flag string) error {
 	return fmt.Errorf("%s %d: the port is in use on 127.0.0.1: stop the process that uses it, or choose another port (0 for "+
 		"any free port)", flag, port)
 }

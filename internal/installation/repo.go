@@ -1,4 +1,4 @@
-package dev
+package installation
 
 import (
 	"context"
@@ -12,16 +12,14 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/util/retry"
 
-	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
 
 const (
-	// workspace and repoName of the AtprotoRepo that dev makes.
-	workspace = workspaces.Default
-	repoName  = "default"
+	// RepoName is the name of the account's AtprotoRepo, and of its credentials.
+	RepoName = "default"
 	// settleTimeout is how long a start waits for the AtprotoRepo: a PDS that
 	// doesn't answer must not keep the server from starting.
 	settleTimeout = 10 * time.Second
@@ -31,27 +29,24 @@ const (
 // meanwhile.
 var conflicts = wait.Backoff{Steps: 9, Duration: 10 * time.Millisecond, Factor: 2, Jitter: 0.2}
 
-// seed makes the AtprotoRepo that binds everything to the account of the PDS, or
-// tells an existing one where the PDS is now. Whatever else a user changed in it
-// stays.
-func seed(ctx context.Context, c *rest.Config, p *pds, o *Options) error {
-	client, err := versioned.NewForConfig(c)
+// ReplaceFirehose changes the event source Firehose, which was the default of earlier releases, to Auto.
+func ReplaceFirehose(spec *v1alpha1.AtprotoRepoSpec) {
+	if spec.EventSource == v1alpha1.EventSourceFirehose {
+		spec.EventSource = v1alpha1.EventSourceAuto
+	}
+}
+
+// EnsureRepo creates an AtprotoRepo that uses the credentials of the same name. It applies configure to the new or
+// the existing object, and preserves the user's other changes.
+func EnsureRepo(ctx context.Context, server *rest.Config, name string, spec v1alpha1.AtprotoRepoSpec, configure func(*v1alpha1.AtprotoRepoSpec)) error {
+	client, err := typed.NewForConfig(server)
 	if err != nil {
 		return err
 	}
-	return seedRepo(ctx, client.SocialwebV1alpha1().AtprotoRepos(), &v1alpha1.AtprotoRepo{
-		ObjectMeta: metav1.ObjectMeta{Name: repoName},
-		Spec: v1alpha1.AtprotoRepoSpec{
-			DID: p.DID, Default: true,
-			CredentialsRef: &v1alpha1.CredentialsReference{Name: repoName},
-		},
-	}, func(spec *v1alpha1.AtprotoRepoSpec) { o.configureRepo(p, spec) })
-}
-
-// seedRepo creates an AtprotoRepo. It applies configure to the new or the existing object.
-func seedRepo(ctx context.Context, repos typed.AtprotoRepoInterface, want *v1alpha1.AtprotoRepo, configure func(*v1alpha1.AtprotoRepoSpec)) error {
+	repos, want := client.AtprotoRepos(), &v1alpha1.AtprotoRepo{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: spec}
+	want.Spec.CredentialsRef = &v1alpha1.CredentialsReference{Name: name}
 	configure(&want.Spec)
-	_, err := repos.Create(ctx, want, metav1.CreateOptions{FieldManager: "dev"})
+	_, err = repos.Create(ctx, want, metav1.CreateOptions{FieldManager: "dev"})
 	if err == nil || !apierrors.IsAlreadyExists(err) {
 		return err
 	}
@@ -72,9 +67,9 @@ func seedRepo(ctx context.Context, repos typed.AtprotoRepoInterface, want *v1alp
 	})
 }
 
-// settled waits until the AtprotoRepo is ready and its objects can be read, and says how it stands when it
+// waitForRepo waits until the AtprotoRepo is ready and its objects can be read, and says how it stands when it
 // isn't in time.
-func settled(ctx context.Context, c *rest.Config) (string, error) {
+func waitForRepo(ctx context.Context, c *rest.Config) (string, error) {
 	client, err := versioned.NewForConfig(c)
 	if err != nil {
 		return "", err
@@ -84,7 +79,7 @@ func settled(ctx context.Context, c *rest.Config) (string, error) {
 	waitCtx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
 	err = wait.PollUntilContextCancel(waitCtx, readyPoll, true, func(ctx context.Context) (bool, error) {
-		r, err := client.SocialwebV1alpha1().AtprotoRepos().Get(ctx, repoName, metav1.GetOptions{})
+		r, err := client.SocialwebV1alpha1().AtprotoRepos().Get(ctx, RepoName, metav1.GetOptions{})
 		if err != nil {
 			return false, err
 		}
@@ -108,7 +103,7 @@ func settled(ctx context.Context, c *rest.Config) (string, error) {
 	case err == nil:
 		return "is ready", nil
 	case ctx.Err() == nil && wait.Interrupted(err):
-		return fmt.Sprintf("is not ready yet (%s): kubectl describe atprotorepo %s", last, repoName), nil
+		return fmt.Sprintf("is not ready yet (%s): kubectl describe atprotorepo %s", last, RepoName), nil
 	default:
 		return "", err
 	}

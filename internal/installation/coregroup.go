@@ -1,4 +1,4 @@
-package dev
+package installation
 
 import (
 	"net/http"
@@ -8,10 +8,10 @@ import (
 	genericapiserver "k8s.io/apiserver/pkg/server"
 )
 
-// describeCore tells that there is a core group, v1, which has nothing but the kind List. A file of several
+// serveCoreGroup tells that there is a core group, v1, which has nothing but the kind List. A file of several
 // objects, as `kubectl get -o yaml` writes it, is a List of that group, and kubectl applies none
 // whose group it doesn't find. In a cluster kube-apiserver has it.
-func describeCore(s *genericapiserver.GenericAPIServer) {
+func serveCoreGroup(s *genericapiserver.GenericAPIServer) {
 	for path, answer := range map[string]any{
 		"/api": &metav1.APIVersions{TypeMeta: metav1.TypeMeta{Kind: "APIVersions"}, Versions: []string{"v1"}},
 		"/api/v1": &metav1.APIResourceList{

@@ -13,10 +13,9 @@ func TestStartReplacesTheFormerDefaultEventSource(t *testing.T) {
 		options      Options
 		stored, want v1alpha1.EventSourceType
 	}{
-		"standalone":   {Options{Service: &Service{}}, v1alpha1.EventSourceFirehose, v1alpha1.EventSourceAuto},
 		"real PDS":     {Options{PDS: "https://pds.example.com"}, v1alpha1.EventSourceFirehose, v1alpha1.EventSourceAuto},
 		"embedded PDS": {Options{}, v1alpha1.EventSourceFirehose, v1alpha1.EventSourceFirehose},
-		"own choice":   {Options{Service: &Service{}}, v1alpha1.EventSourcePoll, v1alpha1.EventSourcePoll},
+		"own choice":   {Options{PDS: "https://pds.example.com"}, v1alpha1.EventSourcePoll, v1alpha1.EventSourcePoll},
 	} {
 		spec := v1alpha1.AtprotoRepoSpec{EventSource: c.stored}
 		c.options.configureRepo(&pds{}, &spec)

@@ -1,0 +1,168 @@
+// Package manager assembles the controllers and runs them as a group. infra-controller and package installation
+// both use it, so a controller is wired in only one place.
+package manager
+
+import (
+	"context"
+	"errors"
+
+	"golang.org/x/sync/errgroup"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/events"
+	"k8s.io/utils/clock"
+
+	"socialweb.computer/infra-apiserver/internal/controller/bidder"
+	"socialweb.computer/infra-apiserver/internal/controller/hosting"
+	"socialweb.computer/infra-apiserver/internal/controller/infra"
+	"socialweb.computer/infra-apiserver/internal/controller/requester"
+	"socialweb.computer/infra-apiserver/internal/kcp/export"
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/relay"
+)
+
+// Config selects and configures the controllers. The zero value runs none and allows no private addresses.
+type Config struct {
+	// Server is the API server. Contracts is the server of the ComputeContracts, if that is another one.
+	Server, Contracts *rest.Config
+	// Workspaces makes the controllers reconcile all workspaces.
+	Workspaces bool
+	// Workers is the number of objects that each controller reconciles concurrently. Zero selects its default.
+	Workers int
+	// Recorder receives Events. If it is nil, changes are only logged.
+	Recorder events.EventRecorder
+	// Network configures how the requester and the bidder reach other accounts.
+	Network Network
+
+	// Deployments enables the controller that requests and releases contracts.
+	Deployments bool
+	// KCP, if set, reports which workspaces have been removed.
+	KCP *export.Client
+	// Clock measures the deadlines of deployments. It defaults to the real clock.
+	Clock clock.WithTicker
+
+	// Requester, if set, enables the requester.
+	Requester *requester.Rules
+	// Secrets supplies the Secrets that guests receive.
+	Secrets requester.Secrets
+
+	// Bidder enables the bidder.
+	Bidder bool
+	// Relay, if set, publishes the guests' ports. The bidder does not bid while the relay is unavailable.
+	Relay *relay.Tunnel
+	// Unavailable, if set, returns another reason why the bidder must not bid now, or nil.
+	Unavailable func() *bidder.Warning
+
+	// Providers enables the hosting controller. The caller closes them after Run has returned.
+	Providers Providers
+	// Host is the name of the machine that has the providers' disks.
+	Host string
+}
+
+// Manager is a group of controllers.
+type Manager struct {
+	// Requester and Bidder are nil if they are not enabled.
+	Requester *requester.Controller
+	Bidder    *bidder.Controller
+
+	controllers []controller
+	network     *market.Network
+	relay       *relay.Tunnel
+	ready       chan struct{}
+}
+
+type controller interface {
+	Run(ctx context.Context) error
+	Ready() <-chan struct{}
+}
+
+// New creates the controllers, but does not start them.
+func New(ctx context.Context, c Config) (*Manager, error) {
+	m := &Manager{ready: make(chan struct{})}
+	var errs []error
+	add := func(created controller, err error) {
+		m.controllers, errs = append(m.controllers, created), append(errs, err)
+	}
+	if c.Deployments {
+		add(infra.New(infra.Config{
+			Server: c.Server, Contracts: c.Contracts, Workspaces: c.Workspaces, Workers: c.Workers, Recorder: c.Recorder, KCP: c.KCP, Clock: c.Clock,
+		}))
+	}
+	if c.Requester != nil || c.Bidder {
+		m.network = c.Network.connect()
+	}
+	var err error
+	if c.Requester != nil {
+		m.Requester, err = requester.New(requester.Config{
+			Server: c.Server, Contracts: c.Contracts, Workspaces: c.Workspaces, Workers: c.Workers, Recorder: c.Recorder,
+			Network: m.network, Rules: *c.Requester, Secrets: c.Secrets,
+		})
+		add(m.Requester, err)
+	}
+	warnings := c.Providers.warnings(ctx)
+	if c.Bidder {
+		m.Bidder, err = bidder.New(bidder.Config{
+			Server: c.Server, Workspaces: c.Workspaces, Workers: c.Workers, Network: m.network, Warnings: warnings, Unreachable: c.unreachable,
+		})
+		m.relay = c.Relay
+		add(m.Bidder, err)
+	}
+	if len(c.Providers) > 0 {
+		add(hosting.New(hosting.Config{Server: c.Server, Workspaces: c.Workspaces, Workers: c.Workers, Host: c.Host, Providers: c.Providers}))
+	}
+	if err := errors.Join(errs...); err != nil {
+		return nil, err
+	}
+	return m, nil
+}
+
+// unreachable implements bidder.Config.Unreachable.
+func (c *Config) unreachable() *bidder.Warning {
+	if c.Unavailable != nil {
+		if warning := c.Unavailable(); warning != nil {
+			return warning
+		}
+	}
+	if c.Relay == nil {
+		return nil
+	}
+	switch err := c.Relay.Err(); {
+	case errors.Is(err, relay.ErrPortTaken):
+		return &bidder.Warning{Reason: "RelayPortTaken", Message: err.Error()}
+	case err != nil:
+		return &bidder.Warning{Reason: "RelayUnavailable", Message: err.Error()}
+	}
+	return nil
+}
+
+// Ready returns a channel that is closed when the caches of all controllers have synced.
+func (m *Manager) Ready() <-chan struct{} { return m.ready }
+
+// Run runs the controllers until ctx is canceled or one of them fails, and waits for all of them to stop.
+func (m *Manager) Run(ctx context.Context) error {
+	if m.network != nil {
+		defer m.network.Wait()
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	for _, c := range m.controllers {
+		g.Go(func() error { return c.Run(ctx) })
+	}
+	if m.relay != nil {
+		g.Go(func() error {
+			m.relay.Run(ctx, m.Bidder.Refresh)
+			return nil
+		})
+	}
+	g.Go(func() error {
+		for _, c := range m.controllers {
+			select {
+			case <-c.Ready():
+			case <-ctx.Done():
+				return nil
+			}
+		}
+		close(m.ready)
+		<-ctx.Done()
+		return nil
+	})
+	return g.Wait()
+}

@@ -1,0 +1,47 @@
+package manager
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"k8s.io/klog/v2"
+
+	"socialweb.computer/infra-apiserver/internal/controller/bidder"
+	"socialweb.computer/infra-apiserver/internal/provider/supervisor"
+	"socialweb.computer/infra-apiserver/pkg/provider"
+)
+
+// Providers contains the providers of the hosting controller, by name.
+type Providers map[string]provider.Provider
+
+// Close closes the providers that implement io.Closer.
+func (providers Providers) Close() error {
+	var errs []error
+	for _, p := range providers {
+		if closer, ok := p.(io.Closer); ok {
+			errs = append(errs, closer.Close())
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// warnings logs and returns what limits the isolation of each provider's guests. A provider that cannot start
+// guests is not an error, because its running guests still need their controllers and the relay.
+func (providers Providers) warnings(ctx context.Context) map[string]bidder.Warning {
+	log, warnings := klog.FromContext(ctx), map[string]bidder.Warning{}
+	for name, p := range providers {
+		guests, ok := p.(*supervisor.Provider)
+		if !ok {
+			continue
+		}
+		switch w, err := guests.Warning(ctx); {
+		case err != nil:
+			log.Error(err, "New guests cannot start", "provider", name)
+		case w != nil:
+			log.Info("Warning: guests are not isolated from this host", "provider", name, "reason", w.Reason, "message", w.Message)
+			warnings[name] = bidder.Warning(*w)
+		}
+	}
+	return warnings
+}

@@ -1,0 +1,67 @@
+package installation
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
+)
+
+// WritePrivate atomically writes a file that only this user can read, and creates its directory. It leaves such a
+// file alone if the content is the same, so that a start requires no free space.
+func WritePrivate(path string, content []byte) error {
+	if info, err := os.Lstat(path); err == nil && info.Mode() == 0o600 {
+		if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, content) {
+			return nil
+		}
+	}
+	err := os.MkdirAll(filepath.Dir(path), 0o700)
+	if err == nil {
+		err = atomicfile.Write(path, content, 0o600)
+	}
+	if err != nil {
+		return fmt.Errorf("writing %s: %w", path, err)
+	}
+	return nil
+}
+
+// CredentialsDir returns the directory of the credentials, which has the layout of --credentials-dir.
+func CredentialsDir(dataDir string) string { return filepath.Join(dataDir, "credentials") }
+
+// CheckDataDir creates the data directory and checks that it is writable.
+func CheckDataDir(dir string) error {
+	refused := func(err error) error {
+		if errors.Is(err, syscall.EROFS) {
+			return fmt.Errorf("the disk of the data directory %q is read-only: look for its errors in the kernel's log, and mount it read-write", dir)
+		}
+		return fmt.Errorf("--data-dir %q: %w: specify a writable directory", dir, WithoutPath(err))
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return refused(err)
+	}
+	f, err := os.CreateTemp(dir, ".writable-")
+	if errors.Is(err, syscall.ENOSPC) {
+		return nil // A service can release its reserve, and the store reports a disk that is still full.
+	}
+	if err != nil {
+		return refused(err)
+	}
+	if err := errors.Join(f.Close(), os.Remove(f.Name())); err != nil {
+		return refused(err)
+	}
+	return nil
+}
+
+// WithoutPath returns the cause of a file error, for a message that already names the file.
+func WithoutPath(err error) error {
+	var failed *fs.PathError
+	if errors.As(err, &failed) {
+		return failed.Err
+	}
+	return err
+}

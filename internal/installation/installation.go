@@ -1,0 +1,86 @@
+// Package installation runs the store, the API server and the controllers in one process. The commands dev and
+// standalone are built on it. The server listens only on loopback, and connects only to public addresses unless the
+// caller allows others.
+//
+// Call [Open], [Installation.StartStore] and [Installation.Serve] in this order, and then [Installation.Close].
+// The data directory contains:
+//
+//	lock              held while a process uses the directory
+//	etcd/             the API server's database
+//	pki/              the certificate authority and its certificates
+//	credentials/      the credentials of each AtprotoRepo
+//	secrets/          the Secrets that guests receive
+//	admin.kubeconfig  a client certificate for system:masters
+//	server.log        the command's log, except for errors
+package installation
+
+import (
+	"context"
+	"errors"
+	"net"
+	"path/filepath"
+
+	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
+)
+
+// DefaultPort is the API server's default port.
+const DefaultPort = 7443
+
+// Config describes where an installation keeps its data and listens.
+type Config struct {
+	// DataDir contains all persistent data. It is created if it does not exist.
+	DataDir string
+	// Database is the address of a PostgreSQL database that replaces the embedded etcd, or empty.
+	Database string
+	// Port is the API server's port on 127.0.0.1. Zero selects a free port.
+	Port int
+	// PortSetting names the flag or key that sets Port, for error messages.
+	PortSetting string
+	// Steps prints the progress of the start.
+	Steps *Steps
+}
+
+// Installation holds the data directory, the port and the store.
+type Installation struct {
+	config   Config
+	lock     *Lock
+	listener net.Listener
+	etcd     *Etcd // nil with a database
+}
+
+// Open locks the data directory and opens the port. A port in use is the most likely problem, so it is reported
+// before anything slow starts. Open returns ErrLocked if another process uses the directory.
+func Open(ctx context.Context, c Config) (*Installation, error) {
+	if err := CheckDataDir(c.DataDir); err != nil {
+		return nil, err
+	}
+	lock, err := AcquireLock(c.DataDir)
+	if err != nil {
+		return nil, err
+	}
+	listener, err := Listen(ctx, c.Port, c.PortSetting)
+	if err != nil {
+		return nil, errors.Join(err, lock.Release())
+	}
+	return &Installation{config: c, lock: lock, listener: listener}, nil
+}
+
+// StartStore starts etcd, or checks the database that replaces it.
+func (in *Installation) StartStore(ctx context.Context) error {
+	c := in.config
+	if c.Database != "" {
+		return c.Steps.Do(ctx, "database", func(ctx context.Context) (string, error) {
+			return pgetcd.Location(c.Database), pgetcd.Check(ctx, pgetcd.Config{Database: c.Database})
+		})
+	}
+	return c.Steps.Do(ctx, "etcd", func(ctx context.Context) (endpoint string, err error) {
+		in.etcd, err = StartEtcd(ctx, filepath.Join(c.DataDir, "etcd"))
+		return in.etcd.Endpoint(), err
+	})
+}
+
+// Close stops the store and releases the data directory.
+func (in *Installation) Close() error {
+	_ = in.listener.Close() // the server has usually closed it
+	return errors.Join(in.etcd.Close(), in.lock.Release())
+}

@@ -1,0 +1,151 @@
+package installation
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+
+	"k8s.io/client-go/rest"
+
+	"socialweb.computer/infra-apiserver/internal/controller/manager"
+	"socialweb.computer/infra-apiserver/internal/controller/requester"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	infraserver "socialweb.computer/infra-apiserver/pkg/apiserver"
+)
+
+// Components describes what Serve runs.
+type Components struct {
+	// DID is the account. Its credentials must already be in the data directory.
+	DID string
+	// ConfigureRepo sets the fields of the account's new or existing AtprotoRepo that the caller owns.
+	ConfigureRepo func(*v1alpha1.AtprotoRepoSpec)
+	// ConfigureServer, if set, changes the options of the API server.
+	ConfigureServer func(*infraserver.Options)
+	// Apply, if set, creates or updates other API objects before the controllers start.
+	Apply func(ctx context.Context, server *rest.Config) error
+	// Controllers selects the controllers. The API server also uses its Network. Serve sets Server, Workspaces
+	// and Secrets.
+	Controllers manager.Config
+	// Tasks run as long as the controllers do.
+	Tasks []func(context.Context, Running)
+	// Offer names the ComputeOffer for which the start waits, or is empty.
+	Offer string
+	// Summary describes the guests. It is printed when the controllers have started.
+	Summary string
+	// Ready, if set, is called once everything has started.
+	Ready func(Info)
+}
+
+// Running gives a task access to the running components.
+type Running struct {
+	// Server is the API server's loopback client configuration.
+	Server *rest.Config
+	// Controllers are the running controllers.
+	Controllers *manager.Manager
+}
+
+// Info describes a running installation.
+type Info struct {
+	// Server is the base URL of the API server.
+	Server string
+	// Kubeconfig is the path of the administrator's kubeconfig.
+	Kubeconfig string
+	// Etcd is the store's endpoint in the form of --etcd-servers. It is empty with a database.
+	Etcd string
+}
+
+// Serve runs the API server and the controllers until ctx is canceled, and then stops them in the reverse order
+// and returns nil. An error means that a component did not start, or stopped by itself.
+func (in *Installation) Serve(ctx context.Context, c Components) (err error) {
+	dir, steps := in.config.DataDir, in.config.Steps
+	info := Info{Server: "https://" + in.listener.Addr().String(), Kubeconfig: filepath.Join(dir, "admin.kubeconfig"), Etcd: in.etcd.Endpoint()}
+	var pki PKI
+	if err := steps.Do(ctx, "certificates", func(context.Context) (_ string, err error) {
+		if pki, err = EnsurePKI(filepath.Join(dir, "pki")); err != nil {
+			return "", err
+		}
+		return info.Kubeconfig, WriteKubeconfig(info.Kubeconfig, info.Server, pki)
+	}); err != nil {
+		return err
+	}
+
+	ctx, running := newRunGroup(ctx)
+	defer func() { err = running.stop(err) }()
+	var server *rest.Config
+	if err := steps.Do(ctx, "API server", func(ctx context.Context) (string, error) {
+		s, err := in.newServer(pki, &c)
+		if err != nil {
+			return "", err
+		}
+		server = s.GenericAPIServer.LoopbackClientConfig
+		running.start(ctx, "API server", s.Run)
+		return info.Server, waitReady(ctx, server)
+	}); err != nil {
+		return err
+	}
+	if err := steps.Do(ctx, "AtprotoRepo "+RepoName, func(ctx context.Context) (string, error) {
+		if err := EnsureRepo(ctx, server, RepoName, v1alpha1.AtprotoRepoSpec{DID: c.DID, Default: true}, c.ConfigureRepo); err != nil {
+			return "", err
+		}
+		return waitForRepo(ctx, server)
+	}); err != nil {
+		return err
+	}
+	if err := in.startControllers(ctx, running, server, &c); err != nil {
+		return err
+	}
+	steps.Done("kubectl --kubeconfig " + info.Kubeconfig + " get infras")
+	if c.Ready != nil {
+		c.Ready(info)
+	}
+	<-ctx.Done()
+	return nil
+}
+
+// startControllers returns when the controllers are ready. There is only one process, so no leader is elected.
+func (in *Installation) startControllers(ctx context.Context, running *runGroup, server *rest.Config, c *Components) error {
+	if c.Apply != nil {
+		if err := c.Apply(ctx, server); err != nil {
+			return fmt.Errorf("guests: %w", err)
+		}
+	}
+	config := c.Controllers
+	config.Server, config.Workspaces = server, true
+	config.Secrets = requester.DirectorySecrets(filepath.Join(in.config.DataDir, "secrets"))
+	controllers, err := manager.New(ctx, config)
+	if err != nil {
+		return err
+	}
+	running.start(ctx, "controller", controllers.Run)
+	for _, task := range c.Tasks {
+		running.start(ctx, "task", func(ctx context.Context) error {
+			task(ctx, Running{Server: server, Controllers: controllers})
+			return nil
+		})
+	}
+	synced := func(ctx context.Context) error {
+		select {
+		case <-controllers.Ready():
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	if config.Deployments {
+		if err := in.config.Steps.Do(ctx, "controller", func(ctx context.Context) (string, error) {
+			return "requests and releases contracts", synced(ctx)
+		}); err != nil {
+			return err
+		}
+	}
+	if c.Summary == "" {
+		return nil
+	}
+	return in.config.Steps.Do(ctx, "guests", func(ctx context.Context) (string, error) {
+		if err := synced(ctx); err != nil || c.Offer == "" {
+			return c.Summary, err
+		}
+		problem, err := waitForOffer(ctx, server, c.Offer)
+		return c.Summary + problem, err
+	})
+}
