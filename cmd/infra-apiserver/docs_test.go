@@ -13,13 +13,13 @@ import (
 	controllercommand "socialweb.computer/infra-apiserver/internal/cmd/controller"
 )
 
-// ofOthers are flags in the docs' text that are other programs': those of kcp, of
-// kube-apiserver, of etcd and its tools, and of kubectl.
-var ofOthers = regexp.MustCompile(`^(shard-|cache-kubeconfig$|proxy-client-cert-file$|quota-backend-bytes$|cascade$|watch$|prefix$|ephemeral$|set$|exit-code$|url$|help$)`)
+// otherProgramsFlags matches the flags in the docs that belong to other programs: kcp, kube-apiserver, etcd
+// and its tools, and kubectl.
+var otherProgramsFlags = regexp.MustCompile(`^(shard-|cache-kubeconfig$|proxy-client-cert-file$|quota-backend-bytes$|cascade$|watch$|prefix$|ephemeral$|set$|exit-code$|url$|help$)`)
 
-// Every flag that the text of the docs for operators names is one of ours, or of a
-// program that it is known to be of. (Code blocks are other programs' as a rule.)
-func TestFlagsOfTheDocs(t *testing.T) {
+// TestDocumentedFlagsExist checks that every flag in the operators' docs exists, unless it belongs to
+// another program. It skips code blocks, which mostly run other programs.
+func TestDocumentedFlagsExist(t *testing.T) {
 	known := map[string]bool{}
 	add := func(flags *pflag.FlagSet) { flags.VisitAll(func(f *pflag.Flag) { known[f.Name] = true }) }
 	var walk func(*cobra.Command)
@@ -37,7 +37,7 @@ func TestFlagsOfTheDocs(t *testing.T) {
 
 	block := regexp.MustCompile("(?s)```.*?```")
 	code := regexp.MustCompile("`[^`]*`")
-	// "--audit-…" is all flags of that beginning.
+	// A name such as "--audit-…" refers to all flags with that prefix.
 	flag := regexp.MustCompile(`(?:^|[\s(])--([a-z][a-z0-9-]*)(…?)`)
 	seen := 0
 	for _, name := range []string{"operations.md", "troubleshooting.md", "deploy.md", "kcp.md"} {
@@ -56,13 +56,13 @@ func TestFlagsOfTheDocs(t *testing.T) {
 				for f := range known {
 					found = found || m[2] != "" && strings.HasPrefix(f, m[1])
 				}
-				if !found && !ofOthers.MatchString(m[1]) {
-					t.Errorf("%s: nothing of ours has the flag --%s", name, m[1])
+				if !found && !otherProgramsFlags.MatchString(m[1]) {
+					t.Errorf("%s: no command has the flag --%s", name, m[1])
 				}
 			}
 		}
 	}
 	if seen < 40 {
-		t.Errorf("only %d flags were found", seen)
+		t.Errorf("found %d flags, want at least 40", seen)
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/server/certs/etcdcerts"
 )
 
-// newEtcdCertificates is what the pod of an etcd in the cluster runs first.
+// newEtcdCertificates returns the command that the init container of an in-cluster etcd runs.
 func newEtcdCertificates() *cobra.Command {
 	var o etcdcerts.Options
 	var kubeconfig string

@@ -2,7 +2,7 @@ package main
 
 import "github.com/spf13/cobra"
 
-// newKCP is what an operator of a kcp calls. Each command has a file of its own.
+// newKCP returns the commands for kcp administrators.
 func newKCP() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "kcp",

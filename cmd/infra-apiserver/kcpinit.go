@@ -13,7 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/setup"
 )
 
-// newKCPInit sets up the workspace that others bind to.
+// newKCPInit returns `kcp init`, which sets up the workspace that contains the APIExport.
 func newKCPInit() *cobra.Command {
 	var o setup.Options
 	var kubeconfig, context, authorities, shardCert, shardKey string
@@ -47,7 +47,7 @@ func newKCPInit() *cobra.Command {
 			}
 			o.Out = cmd.OutOrStdout()
 			report, err := setup.Init(cmd.Context(), o)
-			tell(o.Out, report)
+			printReport(o.Out, report)
 			if err == nil && !o.DryRun {
 				fmt.Fprintf(o.Out, "workspaces can bind %s\n", o.Export)
 			}
@@ -73,7 +73,8 @@ func newKCPInit() *cobra.Command {
 	return cmd
 }
 
-// workspaceConfig is the client configuration of a workspace, as kubectl finds it.
+// workspaceConfig loads a client configuration with kubectl's rules for finding the kubeconfig
+// file.
 func workspaceConfig(kubeconfig, context string) (*rest.Config, error) {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
 	rules.ExplicitPath = kubeconfig
@@ -84,8 +85,8 @@ func workspaceConfig(kubeconfig, context string) (*rest.Config, error) {
 	return config, nil
 }
 
-// tell what was found, each with its remedy.
-func tell(out io.Writer, r *setup.Report) {
+// printReport prints each finding of a report with its remedy.
+func printReport(out io.Writer, r *setup.Report) {
 	for _, f := range r.Faults {
 		fmt.Fprintf(out, "- %s\n  %s\n", f.Fault, f.Remedy)
 	}

@@ -10,7 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/setup"
 )
 
-// workspaces are two contexts of a kubeconfig; nobody answers there.
+// workspaces is a kubeconfig with two contexts. No server listens at their address.
 const workspaces = `{apiVersion: v1, kind: Config, current-context: a,
   clusters: [{name: a, cluster: {server: "https://127.0.0.1:1/clusters/root:a"}}, {name: b, cluster: {server: "https://127.0.0.1:1/clusters/root:b"}}],
   contexts: [{name: a, context: {cluster: a}}, {name: b, context: {cluster: b}}]}`
@@ -39,15 +39,15 @@ func TestKCPInitCommandLine(t *testing.T) {
 		root.SetOut(&bytes.Buffer{})
 		root.SetErr(&bytes.Buffer{})
 		if err := root.Execute(); err == nil || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: error = %v, want %q", name, err, c.want)
 		}
 	}
 }
 
-func TestTell(t *testing.T) {
+func TestPrintReport(t *testing.T) {
 	var out bytes.Buffer
-	tell(&out, &setup.Report{Faults: []setup.Finding{{Fault: "a", Remedy: "b"}}, Unknown: []setup.Finding{{Fault: "c", Remedy: "d"}}})
+	printReport(&out, &setup.Report{Faults: []setup.Finding{{Fault: "a", Remedy: "b"}}, Unknown: []setup.Finding{{Fault: "c", Remedy: "d"}}})
 	if got := out.String(); got != "- a\n  b\n? c\n  d\n" {
-		t.Errorf("%q", got)
+		t.Errorf("output = %q, want the fault and the unknown, each followed by its remedy", got)
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/release"
 )
 
-// newKCPRelease gives back what a workspace holds that has gone away.
+// newKCPRelease returns `kcp release`, which releases the guests of a deleted or unbound workspace.
 func newKCPRelease() *cobra.Command {
 	var o release.Options
 	var kubeconfig, context string

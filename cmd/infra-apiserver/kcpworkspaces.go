@@ -15,7 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/release"
 )
 
-// newKCPWorkspaces lists the workspaces that have objects.
+// newKCPWorkspaces returns `kcp workspaces`, which lists the workspaces that contain objects.
 func newKCPWorkspaces() *cobra.Command {
 	var kubeconfig, context, kcp, name string
 	cmd := &cobra.Command{
@@ -38,21 +38,21 @@ func newKCPWorkspaces() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var now map[string]bool
-			var missing error
+			var bound map[string]bool
+			var listErr error
 			if kcp != "" {
 				e, err := export.Load(kcp, name)
 				if err != nil {
 					return fmt.Errorf("--kcp-kubeconfig: %w", err)
 				}
 				defer e.CloseIdle()
-				now, missing = bindings.ListBound(cmd.Context(), e)
+				bound, listErr = bindings.ListBound(cmd.Context(), e)
 			}
-			if err := printWorkspaces(cmd.OutOrStdout(), all, kcp != "", now, missing); err != nil {
+			if err := printWorkspaces(cmd.OutOrStdout(), all, kcp != "", bound, listErr); err != nil {
 				return err
 			}
-			if missing != nil {
-				return fmt.Errorf("failed to list all workspaces that bind the APIExport: %w", missing)
+			if listErr != nil {
+				return fmt.Errorf("failed to list all workspaces that bind the APIExport: %w", listErr)
 			}
 			return nil
 		},
@@ -65,18 +65,19 @@ func newKCPWorkspaces() *cobra.Command {
 	return cmd
 }
 
-// serverFlags lead to the server itself, by a path.
+// serverFlags adds the flags for a direct connection to the API server. path is the non-resource
+// URL that the user must have access to.
 func serverFlags(fs *pflag.FlagSet, kubeconfig, context *string, path string) {
 	fs.StringVar(kubeconfig, "kubeconfig", "", "Path to a kubeconfig file that connects directly to infra-apiserver, which "+
 		"must run with --workspaces. The user needs the verb access on "+path+". If empty, kubectl's default is used.")
 	fs.StringVar(context, "context", "", "The kubeconfig context to use. If empty, the current context is used.")
 }
 
-// printWorkspaces is a table of them.
-func printWorkspaces(out io.Writer, all []release.Workspace, asked bool, now map[string]bool, missing error) error {
+// printWorkspaces prints a table of workspaces. If showBindings is true, it adds the column BINDS.
+func printWorkspaces(out io.Writer, all []release.Workspace, showBindings bool, bound map[string]bool, listErr error) error {
 	w := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 	columns := []string{"WORKSPACE"}
-	if asked {
+	if showBindings {
 		columns = append(columns, "BINDS")
 	}
 	columns = append(columns, "GONE")
@@ -86,8 +87,8 @@ func printWorkspaces(out io.Writer, all []release.Workspace, asked bool, now map
 	fmt.Fprintln(w, strings.Join(columns, "\t"))
 	for _, workspace := range all {
 		cells := []string{workspace.Name}
-		if asked {
-			cells = append(cells, binds(workspace.Name, now, missing))
+		if showBindings {
+			cells = append(cells, binds(workspace.Name, bound, listErr))
 		}
 		cells = append(cells, fmt.Sprintf("%d/%d", workspace.Flagged, workspace.Telling))
 		for _, r := range release.Resources {
@@ -103,14 +104,15 @@ func printWorkspaces(out io.Writer, all []release.Workspace, asked bool, now map
 	return w.Flush()
 }
 
-// binds says whether a workspace binds the export. That one doesn't takes a whole answer.
-func binds(ws string, now map[string]bool, missing error) string {
+// binds returns the value of the BINDS column. It returns "no" only if the list of bound workspaces
+// is complete.
+func binds(ws string, bound map[string]bool, listErr error) string {
 	switch {
 	case ws == "default":
 		return "own"
-	case now[ws]:
+	case bound[ws]:
 		return "yes"
-	case missing != nil:
+	case listErr != nil:
 		return "unknown"
 	}
 	return "no"

@@ -9,7 +9,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/release"
 )
 
-// One that kcp doesn't show is said not to bind only where the answer is whole.
+// A workspace that kcp does not list is shown as unbound only if kcp's list is complete.
 func TestPrintWorkspaces(t *testing.T) {
 	all := []release.Workspace{
 		{Name: "default", Telling: 1, Objects: map[string]int{"infras": 1}},
@@ -17,9 +17,9 @@ func TestPrintWorkspaces(t *testing.T) {
 		{Name: "there", Telling: 2, Flagged: 2, Objects: map[string]int{"ephemeralinfras": 2}},
 	}
 	for _, c := range []struct {
-		asked   bool
-		missing error
-		want    string
+		showBindings bool
+		listErr      error
+		want         string
 	}{
 		{false, nil, `
 WORKSPACE   GONE   INFRAS   EPHEMERALINFRAS   INFRACOLLECTIONS   EPHEMERALINFRACOLLECTIONS   COMPUTECONTRACTS   ATPROTOREPOS
@@ -33,7 +33,7 @@ default     own     0/1    1        0                 0                  0      
 here        yes     0/2    2        0                 0                  0                           0                  1
 there       no      2/2    0        2                 0                  0                           0                  0
 `},
-		{true, errors.New("a shard is away"), `
+		{true, errors.New("a shard is unavailable"), `
 WORKSPACE   BINDS     GONE   INFRAS   EPHEMERALINFRAS   INFRACOLLECTIONS   EPHEMERALINFRACOLLECTIONS   COMPUTECONTRACTS   ATPROTOREPOS
 default     own       0/1    1        0                 0                  0                           0                  0
 here        yes       0/2    2        0                 0                  0                           0                  1
@@ -41,11 +41,11 @@ there       unknown   2/2    0        2                 0                  0    
 `},
 	} {
 		var out bytes.Buffer
-		if err := printWorkspaces(&out, all, c.asked, map[string]bool{"here": true}, c.missing); err != nil {
+		if err := printWorkspaces(&out, all, c.showBindings, map[string]bool{"here": true}, c.listErr); err != nil {
 			t.Fatal(err)
 		}
 		if "\n"+out.String() != c.want {
-			t.Errorf("asked %t, missing %v:\n%s", c.asked, c.missing, out.String())
+			t.Errorf("showBindings %t, list error %v: got\n%s\nwant%s", c.showBindings, c.listErr, out.String(), c.want)
 		}
 	}
 }
@@ -58,7 +58,7 @@ func TestPrintWorkspacesReportsOrphans(t *testing.T) {
 	}
 }
 
-// What can't work is told before anything is asked.
+// Invalid arguments are rejected before any request is sent.
 func TestRefusalsOfKCPRelease(t *testing.T) {
 	for _, r := range []refusal{
 		{[]string{"kcp", "release"}, []string{"arg"}},

@@ -9,19 +9,18 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// maxLog is the size, in bytes, at which a start puts the log away and begins a
-// new one.
+// maxLog is the size in bytes above which the log is rotated at startup.
 const maxLog = 16 << 20
 
-// quietConsole sends the log of dev to a file of the data directory, so that the
-// console shows the start steps and errors alone. The caller must call flush at
-// the end.
+// quietConsole redirects the log of dev to a file in the data directory, so that the console shows
+// only the startup steps and errors. The caller must call flush before it exits.
 func quietConsole(dataDir string) (flush func(), err error) {
 	if err := os.MkdirAll(dataDir, 0o700); err != nil {
 		return nil, fmt.Errorf("log: %w", err)
 	}
 	path := filepath.Join(dataDir, "server.log")
-	// Appending does no harm where another process turns out to use the directory.
+	// The data directory is not locked yet, so another process may be using the log. It is
+	// therefore opened for appending, not truncated.
 	if st, err := os.Stat(path); err == nil && st.Size() > maxLog {
 		if err := os.Rename(path, path+".old"); err != nil {
 			return nil, fmt.Errorf("log: %w", err)

@@ -15,7 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 )
 
-// asMain makes the test's own binary behave as the command.
+// asMain is an environment variable that makes the test binary run main instead of the tests.
 const asMain = "INFRA_APISERVER_TEST_AS_MAIN"
 
 func TestMain(m *testing.M) {
@@ -32,13 +32,13 @@ func command(ctx context.Context, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// process is a running dev.
+// process is a running dev server.
 type process struct {
 	cmd    *exec.Cmd
 	stderr testbinary.Buffer
 }
 
-// startDev starts dev as a process of its own and waits until it is ready.
+// startDev starts dev in a separate process and waits until it is ready.
 func startDev(t *testing.T, dir string) *process {
 	t.Helper()
 	p := &process{cmd: command(t.Context(), "dev", "--data-dir", dir, "--secure-port", "0", "--pds-port", "0")}
@@ -55,12 +55,12 @@ func startDev(t *testing.T, dir string) *process {
 		controller = controller || strings.HasPrefix(lines.Text(), "controller ")
 		if strings.HasPrefix(lines.Text(), "ready ") {
 			if !controller {
-				t.Error("it runs without the controller")
+				t.Error("dev became ready without starting the controller")
 			}
 			return p
 		}
 	}
-	t.Fatalf("it ended: %v\n%s", p.cmd.Wait(), &p.stderr)
+	t.Fatalf("dev exited before it was ready: %v\n%s", p.cmd.Wait(), &p.stderr)
 	return nil
 }
 
@@ -69,7 +69,7 @@ func (p *process) end(t *testing.T, s os.Signal) *os.ProcessState {
 	if err := p.cmd.Process.Signal(s); err != nil {
 		t.Fatal(err)
 	}
-	_ = p.cmd.Wait() // the state tells
+	_ = p.cmd.Wait() // The caller checks ProcessState.
 	return p.cmd.ProcessState
 }
 
@@ -86,39 +86,39 @@ func did(t *testing.T, dir string) string {
 	return info.DID
 }
 
-// hurried is what the libraries say of an end, and of nothing else: that connections took
-// longer than it waits for them, and that the look at etcd's compaction, a second after
-// each start, was under way.
-var hurried = regexp.MustCompile(`Failed to shutdown server: context deadline exceeded$|` +
+// shutdownErrors matches the harmless errors that libraries log only during a shutdown: connections did
+// not close in time, or the check of etcd's compaction, which runs one second after startup, was
+// canceled.
+var shutdownErrors = regexp.MustCompile(`Failed to shutdown server: context deadline exceeded$|` +
 	`get "compact_rev_key" failed: context canceled$|"retrying of unary invoker failed",.*desc = context canceled"}$`)
 
-// One interrupt ends dev with exit code 0; what was there is there at the next
-// start, also after a kill.
+// TestDevAsAProcess checks that dev exits with code 0 after SIGINT or SIGTERM, and that it keeps
+// its account across restarts, even after SIGKILL.
 func TestDevAsAProcess(t *testing.T) {
 	dir := t.TempDir()
 	p := startDev(t, dir)
 	first := did(t, dir)
-	if said := p.stderr.String(); said != "" {
-		t.Errorf("the console has more than the start steps: %s", said)
+	if stderr := p.stderr.String(); stderr != "" {
+		t.Errorf("unexpected output on standard error: %s", stderr)
 	}
 	if s := p.end(t, syscall.SIGINT); s.ExitCode() != 0 {
-		t.Errorf("after an interrupt: %s\n%s", s, &p.stderr)
+		t.Errorf("after an interrupt: %s, want exit code 0\n%s", s, &p.stderr)
 	}
 	for line := range strings.Lines(p.stderr.String()) {
-		if line = strings.TrimSpace(line); !hurried.MatchString(line) && line != "" {
-			t.Errorf("the console has more than the start steps: %s", line)
+		if line = strings.TrimSpace(line); !shutdownErrors.MatchString(line) && line != "" {
+			t.Errorf("unexpected output on standard error: %s", line)
 		}
 	}
 	p = startDev(t, dir)
 	if s := p.end(t, syscall.SIGKILL); s.Exited() {
-		t.Errorf("after a kill: %s", s)
+		t.Errorf("after SIGKILL: %s, want termination by the signal", s)
 	}
 	p = startDev(t, dir)
 	if got := did(t, dir); got != first {
-		t.Errorf("account %s, before %s", got, first)
+		t.Errorf("account after the restarts = %s, want %s", got, first)
 	}
 	if s := p.end(t, syscall.SIGTERM); s.ExitCode() != 0 {
-		t.Errorf("after SIGTERM: %s\n%s", s, &p.stderr)
+		t.Errorf("after SIGTERM: %s, want exit code 0\n%s", s, &p.stderr)
 	}
 }
 
@@ -139,7 +139,7 @@ func TestCommandLine(t *testing.T) {
 	} {
 		cmd := command(t.Context(), c.args...)
 		cmd.Dir = t.TempDir()
-		out, _ := cmd.CombinedOutput() // the state tells
+		out, _ := cmd.CombinedOutput() // The exit code is checked below.
 		if code := cmd.ProcessState.ExitCode(); code != c.code {
 			t.Errorf("%v: exit %d, want %d\n%s", c.args, code, c.code, out)
 		}

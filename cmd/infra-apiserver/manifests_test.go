@@ -13,17 +13,18 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// manifests are those of a deployment.
+// manifests is the directory of the deployment manifests.
 const manifests = "../../artifacts/deploy"
 
-// Every command line of the manifests is one that the program takes.
-func TestCommandLinesOfTheManifests(t *testing.T) {
+// TestManifestCommandLines checks that the program accepts every command line in the
+// manifests.
+func TestManifestCommandLines(t *testing.T) {
 	server := containers(t, "base/deployment.yaml")["apiserver"]
 	lines := map[string][]string{
 		"server": server.Args,
 		"etcd":   containers(t, "components/etcd/etcd.yaml")["certificates"].Args,
 	}
-	// What the component exchanges in the server's.
+	// The cert-manager component replaces some of the server's arguments.
 	patch, err := os.ReadFile(filepath.Join(manifests, "components", "cert-manager", "kustomization.yaml"))
 	if err != nil {
 		t.Fatal(err)
@@ -35,24 +36,24 @@ func TestCommandLinesOfTheManifests(t *testing.T) {
 	for name, args := range lines {
 		t.Run(name, func(t *testing.T) {
 			if len(args) < 5 {
-				t.Fatalf("only %v", args)
+				t.Fatalf("arguments = %v, want at least 5", args)
 			}
 			root := newRoot(t.Context())
 			cmd, rest, err := root.Find(args)
 			if err != nil || cmd == root {
-				t.Fatalf("%v is no command: %v", args, err)
+				t.Fatalf("%v does not start with a subcommand: %v", args, err)
 			}
 			if err := cmd.ParseFlags(rest); err != nil {
 				t.Error(err)
 			}
 			if extra := cmd.Flags().Args(); len(extra) > 0 {
-				t.Errorf("not a flag: %v", extra)
+				t.Errorf("unexpected positional arguments: %v", extra)
 			}
 		})
 	}
 }
 
-// containers of the first pod in a file, by name.
+// containers returns the containers of the first pod template in a file, by name.
 func containers(t *testing.T, file string) map[string]corev1.Container {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(manifests, filepath.FromSlash(file)))
@@ -60,7 +61,7 @@ func containers(t *testing.T, file string) map[string]corev1.Container {
 		t.Fatal(err)
 	}
 	for part := range bytes.SplitSeq(b, []byte("\n---\n")) {
-		// A StatefulSet has the pod at the same place.
+		// A StatefulSet has its pod template in the same field, so it also decodes as a Deployment.
 		var d appsv1.Deployment
 		if err := yaml.Unmarshal(part, &d); err != nil {
 			t.Fatal(err)

@@ -13,7 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
-// newMigrateStore prepares a database for serve, or moves there.
+// newMigrateStore returns `migrate-store`, which creates the PostgreSQL tables and can copy the
+// data from etcd.
 func newMigrateStore() *cobra.Command {
 	var m apiserver.StoreMigration
 	var dataDir string

@@ -10,7 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
-// newPreflight looks at a cluster before anything is installed or registered there.
+// newPreflight returns `preflight`, which checks a cluster before the server is installed in it.
 func newPreflight() *cobra.Command {
 	o := apiserver.NewOptions()
 	o.Serving.APIService = "v1alpha1.socialweb.computer,v1alpha1.hosting.socialweb.computer"
@@ -47,7 +47,8 @@ func newPreflight() *cobra.Command {
 	return cmd
 }
 
-// groupsOf a user, as kube-apiserver gives them.
+// groupsOf returns the groups that kube-apiserver assigns to a user. It returns nil if user is
+// empty.
 func groupsOf(user string) []string {
 	groups := []string{"system:authenticated"}
 	if account, ok := strings.CutPrefix(user, "system:serviceaccount:"); ok {

@@ -13,10 +13,10 @@ import (
 // refusal is a command line that is refused before anything starts.
 type refusal struct {
 	args []string
-	want []string // the flag, the value, and what to do
+	want []string // The error must contain each string: usually the flag, its value and a remedy.
 }
 
-// refused runs a command line and returns what it is refused with.
+// refused runs a command line that must fail, and returns the error message.
 func refused(t *testing.T, args []string) string {
 	t.Helper()
 	root := newRoot(t.Context())
@@ -25,7 +25,7 @@ func refused(t *testing.T, args []string) string {
 	root.SetErr(io.Discard)
 	err := root.ExecuteContext(t.Context())
 	if err == nil {
-		t.Fatalf("%v: it ran", args)
+		t.Fatalf("%v: the command succeeded, want an error", args)
 	}
 	return err.Error()
 }
@@ -39,11 +39,11 @@ func (r refusal) check(t *testing.T) {
 		}
 	}
 	if strings.Contains(message, "hunter2") {
-		t.Errorf("%v: %q repeats a password", r.args, message)
+		t.Errorf("%v: %q contains the password", r.args, message)
 	}
 }
 
-// file makes one in dir.
+// file creates a file in dir and returns its path.
 func file(t *testing.T, dir, name, content string) string {
 	t.Helper()
 	path := filepath.Join(dir, name)
@@ -53,8 +53,8 @@ func file(t *testing.T, dir, name, content string) string {
 	return path
 }
 
-// taken is a port that somebody listens on.
-func taken(t *testing.T) string {
+// usedPort returns a port that is in use until the test ends.
+func usedPort(t *testing.T) string {
 	t.Helper()
 	var config net.ListenConfig
 	l, err := config.Listen(t.Context(), "tcp4", "127.0.0.1:0")
@@ -65,13 +65,14 @@ func taken(t *testing.T) string {
 	return strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
 }
 
-// Every wrong flag of serve is told by its name, its value and what to do.
+// TestRefusalsOfServe checks that the error for each invalid flag names the flag, its value and a
+// remedy.
 func TestRefusalsOfServe(t *testing.T) {
 	t.Setenv("KUBERNETES_SERVICE_HOST", "")
 	dir := t.TempDir()
-	some, none, port := file(t, dir, "some", "x"), filepath.Join(dir, "none"), taken(t)
-	right := []string{"serve", "--etcd-servers=http://127.0.0.1:1", "--kubeconfig=" + some}
-	with := func(flags ...string) []string { return append(right[:len(right):len(right)], flags...) }
+	some, none, port := file(t, dir, "some", "x"), filepath.Join(dir, "none"), usedPort(t)
+	valid := []string{"serve", "--etcd-servers=http://127.0.0.1:1", "--kubeconfig=" + some}
+	with := func(flags ...string) []string { return append(valid[:len(valid):len(valid)], flags...) }
 	for _, r := range []refusal{
 		{[]string{"serve", "--kubeconfig=" + some}, []string{"--etcd-servers must be specified"}},
 		{[]string{"serve", "--kubeconfig=" + some, "--etcd-servers=127.0.0.1:2379"}, []string{"--etcd-servers", `"127.0.0.1:2379"`, "use a value such as https://"}},
@@ -122,16 +123,17 @@ func TestRefusalsOfServe(t *testing.T) {
 		{[]string{"migrate-store", "--database=postgres://db.example.com/infra", "--data-dir=" + none}, []string{"--data-dir", none, "contains no etcd data"}},
 		{[]string{"migrate-store", "--database=postgres://db.example.com/infra", "--etcd-servers=etcd.example.com"}, []string{"--etcd-servers", "use a value such as https://"}},
 		{with("--no-such-flag"), []string{"--no-such-flag"}},
-		{with("--credentials-dir="+none, "--poll-interval=-5s"), []string{"--credentials-dir", "--poll-interval"}}, // all at once
+		{with("--credentials-dir="+none, "--poll-interval=-5s"), []string{"--credentials-dir", "--poll-interval"}}, // All errors are reported together.
 	} {
 		r.check(t)
 	}
 }
 
-// The same of dev, which leaves nothing behind but its directory.
+// TestRefusalsOfDev checks the errors for the invalid flags of dev, and that a failed start creates
+// no etcd data.
 func TestRefusalsOfDev(t *testing.T) {
 	files := t.TempDir()
-	some, empty, none, port := file(t, files, "some", "hunter2"), file(t, files, "empty", " \n"), filepath.Join(files, "none"), taken(t)
+	some, empty, none, port := file(t, files, "some", "hunter2"), file(t, files, "empty", " \n"), filepath.Join(files, "none"), usedPort(t)
 	data := filepath.Join(t.TempDir(), "data")
 	with := func(flags ...string) []string {
 		return append([]string{"dev", "--data-dir=" + data, "--secure-port=0", "--pds-port=0"}, flags...)
@@ -159,13 +161,13 @@ func TestRefusalsOfDev(t *testing.T) {
 		{pds(url, did, none), []string{"--password-file", none, "no such file", "readable file"}},
 		{pds(url, did, files), []string{"--password-file", files, "is a directory"}},
 		{pds(url, did, empty), []string{"--password-file", empty, "is empty"}},
-		{pds(url, did, some, "--pds-port=2583"), []string{"--pds-port 2583", "--pds replaces"}}, // the default's value, but said
+		{pds(url, did, some, "--pds-port=2583"), []string{"--pds-port 2583", "--pds replaces"}}, // Setting the flag is an error even with its default value.
 		{pds(url, did, some, "--pds-port=2600"), []string{"--pds-port 2600", "--pds replaces", "remove one of the flags"}},
 		{pds(url, did, some, "--plc-url=plc"), []string{"--plc-url", `"plc"`, "base URL"}},
 	} {
 		r.check(t)
 	}
 	if left, err := filepath.Glob(filepath.Join(data, "*")); err != nil || strings.Contains(strings.Join(left, " "), "etcd") {
-		t.Errorf("left behind: %v, %v", left, err)
+		t.Errorf("the data directory contains %v (error: %v), want no etcd data", left, err)
 	}
 }

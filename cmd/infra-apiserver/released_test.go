@@ -16,8 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/cmd/kubectlinfra"
 )
 
-// Every flag and subcommand that a release had is there. flags.txt has a part for each command,
-// with the lines of its help.
+// TestReleasedFlags checks that every flag and subcommand of each release still exists. flags.txt
+// has a section for each command, which lists the flags and subcommands in its help.
 func TestReleasedFlags(t *testing.T) {
 	files, err := filepath.Glob("../../test/released/*/flags.txt")
 	if err != nil || len(files) == 0 {
@@ -32,26 +32,26 @@ func TestReleasedFlags(t *testing.T) {
 		seen := 0
 		for part := range strings.SplitSeq(strings.TrimPrefix(string(text), "## "), "\n## ") {
 			command, lines, _ := strings.Cut(part, "\n")
-			known := offered(t, strings.Fields(command))
+			known := flagsAndSubcommands(t, strings.Fields(command))
 			for line := range strings.Lines(lines) {
 				word := flag.FindString(line)
 				if word == "" {
 					word = strings.TrimSpace(line)
 				}
-				// A command's own name stands in its usage.
+				// flags.txt also lists the program's own name, which comes from the usage line.
 				if seen++; word != "" && word != strings.Fields(command)[0] && word != "kubectl" && !slices.Contains(known, word) {
 					t.Errorf("%s: %s has no %s", file, command, word)
 				}
 			}
 		}
 		if seen < 300 {
-			t.Errorf("%s: only %d lines", file, seen)
+			t.Errorf("%s: checked %d lines, want at least 300", file, seen)
 		}
 	}
 }
 
-// offered are the flags and subcommands of a command.
-func offered(t *testing.T, command []string) []string {
+// flagsAndSubcommands returns the flags and subcommands of a command.
+func flagsAndSubcommands(t *testing.T, command []string) []string {
 	t.Helper()
 	out := []string{"--help"}
 	add := func(f *pflag.Flag) { out = append(out, "--"+f.Name) }

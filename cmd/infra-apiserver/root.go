@@ -11,12 +11,12 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
-// newRoot is the whole command line. Its commands end with ctx.
+// newRoot returns the root command. Its subcommands stop when ctx is canceled.
 func newRoot(ctx context.Context) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "infra-apiserver",
 		Short: "A Kubernetes API server that stores objects as records in atproto repositories",
-		// An error while serving says nothing about how to call us.
+		// The usage text does not help with a runtime error.
 		SilenceUsage: true,
 		Version:      buildinfo.Version(),
 	}
@@ -25,7 +25,7 @@ func newRoot(ctx context.Context) *cobra.Command {
 	return root
 }
 
-// newServe is the aggregated API server.
+// newServe returns `serve`, which runs the aggregated API server.
 func newServe() *cobra.Command {
 	o := apiserver.NewOptions()
 	o.Shutdown = apiserver.GracefulShutdown()
@@ -40,7 +40,7 @@ func newServe() *cobra.Command {
 	return cmd
 }
 
-// newDev is everything in one process.
+// newDev returns `dev`, which runs all components in one process.
 func newDev() *cobra.Command {
 	o := dev.NewOptions()
 	cmd := &cobra.Command{
@@ -51,7 +51,7 @@ func newDev() *cobra.Command {
 			return apiserver.NewOptions().SetGlobals()
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			// Who asks for a verbosity wants to see it.
+			// With -v, the log stays on the console.
 			if err := o.Validate(); err == nil && !cmd.Flags().Changed("v") {
 				flush, err := quietConsole(o.DataDir)
 				if err != nil {

@@ -9,13 +9,13 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// virtualWorkspaces is the name by which kcp's operator starts a VirtualWorkspace, with
-// flags and no command. The image has it as a link.
+// virtualWorkspaces is the program name that kcp's operator uses to start a VirtualWorkspace. The
+// operator passes flags but no subcommand. The image contains a link with this name.
 const virtualWorkspaces = "virtual-workspaces"
 
-// newCommand is the command line of the program that was started by this path.
-func newCommand(ctx context.Context, started string) *cobra.Command {
-	if filepath.Base(started) != virtualWorkspaces {
+// newCommand returns the root command for the path that the program was started with.
+func newCommand(ctx context.Context, programPath string) *cobra.Command {
+	if filepath.Base(programPath) != virtualWorkspaces {
 		return newRoot(ctx)
 	}
 	cmd := newServe()
@@ -27,19 +27,19 @@ func newCommand(ctx context.Context, started string) *cobra.Command {
 	return cmd
 }
 
-// forKCPsOwn are flags that the operator gives to kcp's own servers of virtual workspaces
-// too, and that are of no use here.
-var forKCPsOwn = []string{"shard-external-url", "cache-kubeconfig"}
+// ignoredOperatorFlags lists the flags that kcp's operator passes to every virtual workspace server, but that
+// only kcp's own servers use.
+var ignoredOperatorFlags = []string{"shard-external-url", "cache-kubeconfig"}
 
 func ignoreOperatorFlags(cmd *cobra.Command) {
 	flags := cmd.Flags()
-	for _, name := range forKCPsOwn {
+	for _, name := range ignoredOperatorFlags {
 		flags.String(name, "", "Ignored.")
 		flags.Lookup(name).Hidden = true
 	}
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if given := slices.DeleteFunc(slices.Clone(forKCPsOwn), func(name string) bool { return !flags.Changed(name) }); len(given) > 0 {
+		if given := slices.DeleteFunc(slices.Clone(ignoredOperatorFlags), func(name string) bool { return !flags.Changed(name) }); len(given) > 0 {
 			klog.FromContext(cmd.Context()).Info("Ignored flags that apply only to kcp's own servers", "flags", given)
 		}
 		return run(cmd, args)

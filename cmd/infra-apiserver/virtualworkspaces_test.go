@@ -35,9 +35,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// kcpStand is what a kcp has of the API that a server asks its host cluster for: reviews
-// and namespaces, and nothing of kube-system, flowcontrol or admissionregistration.
-func kcpStand(w http.ResponseWriter, r *http.Request) {
+// fakeKCP is a fake kcp. Of the APIs that a server uses in its host cluster, it serves only
+// reviews and namespaces. Like kcp, it has no kube-system objects, flowcontrol or
+// admissionregistration.
+func fakeKCP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	answer := func(code int, o apiruntime.Object) {
 		w.WriteHeader(code)
@@ -54,7 +55,7 @@ func kcpStand(w http.ResponseWriter, r *http.Request) {
 		answer(http.StatusNotFound, &metav1.Status{Status: metav1.StatusFailure, Reason: metav1.StatusReasonNotFound, Code: http.StatusNotFound})
 		return
 	}
-	o, _, err := scheme.Codecs.UniversalDeserializer().Decode(body, nil, nil) // protobuf, mostly
+	o, _, err := scheme.Codecs.UniversalDeserializer().Decode(body, nil, nil) // Most requests are encoded as protobuf.
 	if err != nil {
 		answer(http.StatusBadRequest, &metav1.Status{Status: metav1.StatusFailure, Message: err.Error(), Code: http.StatusBadRequest})
 		return
@@ -70,13 +71,14 @@ func kcpStand(w http.ResponseWriter, r *http.Request) {
 	answer(http.StatusCreated, o)
 }
 
-// pki is a directory with what kcp's operator mounts.
+// pki is a directory with the certificates that kcp's operator mounts.
 type pki struct {
 	dir string
 	cas map[string]*certpair.Pair
 }
 
-// sign writes name.crt and name.key; ca "" makes an authority.
+// sign writes name.crt and name.key. If ca is empty, it creates a self-signed certificate
+// authority.
 func (p pki) sign(t *testing.T, name, ca string, template x509.Certificate) *certpair.Pair {
 	t.Helper()
 	if ca == "" {
@@ -107,12 +109,13 @@ func newPKI(t *testing.T) pki {
 	}
 	p.sign(t, "server", "server-ca", x509.Certificate{ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, DNSNames: []string{"localhost"}, IPAddresses: []net.IP{loopback()}})
 	p.sign(t, "vw", "client-ca", x509.Certificate{Subject: pkix.Name{CommonName: "infra-virtual-workspace", Organization: []string{"system:masters"}}, ExtKeyUsage: client})
-	// The operator's shards are named so, by the authority of all clients.
+	// kcp's operator gives shards a name and group like these, signed by the CA for all clients.
 	p.sign(t, "shard", "client-ca", x509.Certificate{Subject: pkix.Name{CommonName: "shard-theseus", Organization: []string{"system:masters"}}, ExtKeyUsage: client})
 	return p
 }
 
-// kubeconfig leads to kcp, with the VirtualWorkspace's own certificate.
+// kubeconfig writes a kubeconfig for kcp that uses the VirtualWorkspace's own client certificate,
+// and returns its path.
 func (p pki) kubeconfig(t *testing.T, kcp *httptest.Server) string {
 	t.Helper()
 	c := clientcmdapi.NewConfig()
@@ -137,8 +140,8 @@ func (p pki) client(name string) *http.Client {
 	return &http.Client{Transport: &http.Transport{ForceAttemptHTTP2: true, TLSClientConfig: c}}
 }
 
-// loopback is an address of this process alone, where that is to be had: nobody else takes
-// a port of it between two who use it.
+// loopback returns a loopback address for this process. On Linux it is derived from the PID, so
+// that no other process takes a free port before the server listens on it.
 func loopback() net.IP {
 	if runtime.GOOS != "linux" {
 		return net.IPv4(127, 0, 0, 1)
@@ -146,7 +149,7 @@ func loopback() net.IP {
 	return net.IPv4(127, 91, byte(os.Getpid()>>8), byte(os.Getpid()))
 }
 
-// ownAddress has a free port.
+// ownAddress returns the loopback address with a free port.
 func ownAddress(ctx context.Context, t *testing.T) *net.TCPAddr {
 	t.Helper()
 	var config net.ListenConfig
@@ -160,8 +163,8 @@ func ownAddress(ctx context.Context, t *testing.T) *net.TCPAddr {
 	return l.Addr().(*net.TCPAddr)
 }
 
-// TestVirtualWorkspace: the program serves as kcp's operator starts it, before a kcp
-// that has little of what a cluster has; its shards are let in, and nobody is a master.
+// TestVirtualWorkspace starts the program as kcp's operator does, against a fake kcp. It checks
+// that shards can reach workspaces, and that the group system:masters grants no other access.
 func TestVirtualWorkspace(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
@@ -170,8 +173,8 @@ func TestVirtualWorkspace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer etcd.Close() //nolint:errcheck // it was for one test
-	kcp := httptest.NewTLSServer(http.HandlerFunc(kcpStand))
+	defer etcd.Close() //nolint:errcheck // the data is temporary
+	kcp := httptest.NewTLSServer(http.HandlerFunc(fakeKCP))
 	defer kcp.Close()
 	p := newPKI(t)
 	in := func(name string) string { return filepath.Join(p.dir, name) }
@@ -182,7 +185,7 @@ func TestVirtualWorkspace(t *testing.T) {
 		"--requestheader-client-ca-file="+in("requestheader-client-ca.crt"), "--requestheader-allowed-names=kcp-front-proxy,kcp-root-shard-proxy",
 		"--requestheader-username-headers=X-Remote-User", "--requestheader-group-headers=X-Remote-Group", "--requestheader-extra-headers-prefix=X-Remote-Extra-",
 		"--kubeconfig="+p.kubeconfig(t, kcp), "--shard-external-url=https://127.0.0.1:6443", "--cache-kubeconfig=/etc/cache-server/kubeconfig/kubeconfig", "-v=1",
-		// spec.extraArgs
+		// A user sets these flags in the VirtualWorkspace's spec.extraArgs.
 		"--etcd-servers="+etcd.Endpoint(), "--kcp-shard-client-ca-file="+in("client-ca.crt"), "--kcp-shard-allowed-names=shard-*", "--shutdown-delay-duration=0")
 	cmd.Args[0] = "/" + virtualWorkspaces
 	var out testbinary.Buffer
@@ -193,7 +196,7 @@ func TestVirtualWorkspace(t *testing.T) {
 	defer func() {
 		_ = cmd.Process.Signal(syscall.SIGTERM)
 		if err := cmd.Wait(); err != nil {
-			t.Errorf("it ended with %v", err)
+			t.Errorf("the server exited with an error: %v", err)
 		}
 		if t.Failed() {
 			t.Log(out.String())
@@ -205,49 +208,50 @@ func TestVirtualWorkspace(t *testing.T) {
 	defer shard.CloseIdleConnections()
 	created := eventually(ctx, t, shard, http.MethodPost, url+infras, `{"apiVersion":"socialweb.computer/v1alpha1","kind":"Infra","metadata":{"name":"a"},"spec":{"contracts":[{"name":"web"}]}}`, http.StatusCreated)
 	if !strings.Contains(created, `"kcp.io/cluster":"1ysd3pfbxcq9zg2m"`) {
-		t.Errorf("created %s", created)
+		t.Errorf("the created object lacks the annotation kcp.io/cluster: %s", created)
 	}
 	for path, want := range map[string]int{infras + "/a": 200, "/apis/socialweb.computer/v1alpha1/infras": 403} {
-		if code, text := ask(ctx, t, shard, http.MethodGet, url+path, ""); code != want {
-			t.Errorf("a shard, %s: %d %s", path, code, text)
+		if code, text := send(ctx, t, shard, http.MethodGet, url+path, ""); code != want {
+			t.Errorf("GET %s as a shard = %d, want %d: %s", path, code, want, text)
 		}
 	}
 	for who, want := range map[string]int{"vw": 403, "": 401} {
 		c := p.client(who)
-		if code, text := ask(ctx, t, c, http.MethodGet, url+infras, ""); code != want {
-			t.Errorf("%q: %d %s", who, code, text)
+		if code, text := send(ctx, t, c, http.MethodGet, url+infras, ""); code != want {
+			t.Errorf("GET as %q = %d, want %d: %s", who, code, want, text)
 		}
 		c.CloseIdleConnections()
 	}
-	anybody := p.client("")
-	defer anybody.CloseIdleConnections()
-	eventually(ctx, t, anybody, http.MethodGet, url+"/readyz", "", http.StatusOK)
-	testwait.Until(t, "the flags that are ignored", func() error {
-		if said := out.String(); !strings.Contains(said, "Ignored flags") || !strings.Contains(said, "cache-kubeconfig") {
-			return errors.New("it says nothing of them")
+	anonymous := p.client("")
+	defer anonymous.CloseIdleConnections()
+	eventually(ctx, t, anonymous, http.MethodGet, url+"/readyz", "", http.StatusOK)
+	testwait.Until(t, "the log line about ignored flags", func() error {
+		if log := out.String(); !strings.Contains(log, "Ignored flags") || !strings.Contains(log, "cache-kubeconfig") {
+			return errors.New("the log does not mention them")
 		}
 		return nil
 	})
 	if n := strings.Count(out.String(), "Ignored flags"); n != 1 {
-		t.Errorf("%d lines about ignored flags", n)
+		t.Errorf("got %d log lines about ignored flags, want 1", n)
 	}
 }
 
-// eventually asks until the answer has this code.
+// eventually repeats a request until the response has the wanted status code, and returns the body.
 func eventually(ctx context.Context, t *testing.T, c *http.Client, method, url, body string, want int) (text string) {
 	t.Helper()
 	testwait.Until(t, method+" "+url, func() error {
 		var code int
-		if code, text = ask(ctx, t, c, method, url, body); code != want {
-			return fmt.Errorf("%d %s", code, text)
+		if code, text = send(ctx, t, c, method, url, body); code != want {
+			return fmt.Errorf("status = %d, want %d: %s", code, want, text)
 		}
 		return nil
 	})
 	return text
 }
 
-// ask returns the answer; code 0: there was none.
-func ask(ctx context.Context, t *testing.T, c *http.Client, method, url, body string) (code int, text string) {
+// send sends a request and returns the status code and the body. If there is no response, it returns
+// 0 and the error message.
+func send(ctx context.Context, t *testing.T, c *http.Client, method, url, body string) (code int, text string) {
 	t.Helper()
 	a, err := testhttp.Client{HTTP: c, Server: url}.Do(ctx, testhttp.Request{Method: method, Body: body})
 	if err != nil {
@@ -256,16 +260,17 @@ func ask(ctx context.Context, t *testing.T, c *http.Client, method, url, body st
 	return a.Status, string(a.Body)
 }
 
-// By its other name the program has flags that it hides, and by its own it hasn't.
-func TestFlagsOfKCPsOperator(t *testing.T) {
+// TestOperatorFlags checks that the operator's flags exist, hidden, only if the program is
+// started as virtual-workspaces.
+func TestOperatorFlags(t *testing.T) {
 	for started, want := range map[string]bool{"/virtual-workspaces": true, "virtual-workspaces": true, "/infra-apiserver": false, "/virtual-workspaces/infra-apiserver": false} {
 		cmd := newCommand(t.Context(), started)
 		f := cmd.Flags().Lookup("shard-external-url")
 		if (f != nil && f.Hidden && cmd.Flags().Lookup("etcd-servers") != nil) != want || cmd.HasSubCommands() == want {
-			t.Errorf("%s: %v, %v", started, f, cmd.Commands())
+			t.Errorf("%s: flag = %v, subcommands = %v, want the operator's command line: %t", started, f, cmd.Commands(), want)
 		}
 	}
 	if f := newServe().Flags().Lookup("shard-external-url"); f != nil {
-		t.Error("serve has it")
+		t.Error("serve has the flag --shard-external-url")
 	}
 }

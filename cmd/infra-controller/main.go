@@ -19,17 +19,18 @@ func main() {
 	os.Exit(cli.Run(newRoot(genericapiserver.SetupSignalContext())))
 }
 
-// newRoot is the whole command line. It ends with ctx.
+// newRoot returns the root command, which stops when ctx is canceled.
 func newRoot(ctx context.Context) *cobra.Command {
 	o := controller.NewOptions()
 	cmd := &cobra.Command{
 		Use:   "infra-controller",
 		Short: "Request and release the contracts of Infras and EphemeralInfras",
 		Args:  cobra.NoArgs,
-		// An error while running says nothing about how to call us.
+		// The usage text does not help with a runtime error.
 		SilenceUsage: true,
 		Version:      buildinfo.Version(),
-		// cli turns this off: lines would not say which object they are about.
+		// cli.Run disables contextual logging. Without it, log lines would not name the object that
+		// is being reconciled.
 		PersistentPreRun: func(*cobra.Command, []string) { klog.EnableContextualLogging(true) },
 		RunE:             func(cmd *cobra.Command, _ []string) error { return controller.Run(cmd.Context(), o) },
 	}

@@ -7,8 +7,8 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// What a line of the log is about stands in it.
-func TestLogsHaveTheirContext(t *testing.T) {
+// The command must enable contextual logging, so that each log line names its object.
+func TestContextualLoggingIsEnabled(t *testing.T) {
 	logs.InitLogs()
 	newRoot(t.Context()).PersistentPreRun(nil, nil)
 	log := klog.Background().WithValues("object", "a")

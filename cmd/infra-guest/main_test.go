@@ -8,10 +8,10 @@ import (
 	"testing"
 )
 
-// maxSize is what a guest's image or a pod's init container has to carry, in bytes.
+// maxSize is the maximum size of the program in bytes. It is copied into every guest.
 const maxSize = 15 << 20
 
-// The program runs in any userland: it needs no library, and is small.
+// TestProgram checks that the program is small and statically linked, so that it runs in any image.
 func TestProgram(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "infra-guest")
@@ -22,7 +22,7 @@ func TestProgram(t *testing.T) {
 	}
 	info, err := os.Stat(path)
 	if err != nil || info.Size() > maxSize {
-		t.Errorf("size %d, %v", info.Size(), err)
+		t.Errorf("size = %d, %v, want at most %d", info.Size(), err, maxSize)
 	}
 	program, err := elf.Open(path)
 	if err != nil {
@@ -30,7 +30,7 @@ func TestProgram(t *testing.T) {
 	}
 	for _, part := range program.Progs {
 		if part.Type == elf.PT_INTERP {
-			t.Error("it is linked dynamically")
+			t.Error("the program is linked dynamically")
 		}
 	}
 	if err := program.Close(); err != nil {

@@ -31,7 +31,8 @@ func main() {
 		flag.Usage()
 		os.Exit(2)
 	}
-	// The network passes each frame through several goroutines. On one thread, that requires no wake-ups.
+	// The virtual network passes each frame through several goroutines. With a single thread, these
+	// handoffs do not have to wake another thread.
 	runtime.GOMAXPROCS(1)
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
 	defer stop()
@@ -40,6 +41,6 @@ func main() {
 	c.Flush = flush
 	if err := vm.Run(ctx, c); err != nil {
 		fmt.Fprintf(os.Stderr, "infra-vm: %v\n", err)
-		os.Exit(1) //nolint:gocritic // nothing is left to be done
+		os.Exit(1) //nolint:gocritic // the deferred call is unnecessary at exit
 	}
 }

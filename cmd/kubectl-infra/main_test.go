@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// The linter checks only direct imports. The storage layer is recognized by its dependencies.
+// The linter checks only direct imports, so this test checks the indirect ones. It detects the
+// storage layer by its etcd and k8s.io/apiserver dependencies.
 func TestPluginDoesNotImportStorage(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), "go", "list", "-deps", ".").CombinedOutput()
 	if err != nil {

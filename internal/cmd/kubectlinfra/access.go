@@ -83,8 +83,8 @@ func newAccess(s *v1alpha1.SSHCertificateRequestStatus) (*access, error) {
 	return a, nil
 }
 
-// knownHosts returns a known_hosts file that lists the guest's keys under alias. The keys are
-// encoded again, which drops any comments, options and further lines.
+// knownHosts returns a known_hosts file that lists the guest's keys under alias. It encodes the
+// keys again, which drops any comments, options and extra lines.
 func (a *access) knownHosts(alias string) []byte {
 	var out []byte
 	for _, key := range a.hostKeys {

@@ -21,10 +21,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/oauth"
 )
 
-// newAccountLogin is `kubectl infra login`.
-func newAccountLogin(f *factory, s Streams) *cobra.Command {
+// newLogin returns `kubectl infra login`.
+func newLogin(f *factory, s Streams) *cobra.Command {
 	var secret, file string
-	var client oauth.Client
+	var oauthClient oauth.Client
 	cmd := &cobra.Command{
 		Use:   "login (HANDLE | DID) (--secret=NAMESPACE/NAME | --file=PATH)",
 		Short: "Authorize the API server to write this project's records to your account",
@@ -55,7 +55,7 @@ func newAccountLogin(f *factory, s Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			session, err := oauth.Login(ctx, oauth.LoginOptions{DID: did, Resolver: f.identities(), Client: client, In: s.In, Out: s.Out})
+			session, err := oauth.Login(ctx, oauth.LoginOptions{DID: did, Resolver: f.identities(), Client: oauthClient, In: s.In, Out: s.Out})
 			if err != nil {
 				return err
 			}
@@ -74,7 +74,7 @@ func newAccountLogin(f *factory, s Streams) *cobra.Command {
 	cmd.Flags().StringVar(&file, "file", "", "The file to write instead of a Secret. For --credentials-dir, use <workspace>/<name>/oauth.")
 	cmd.MarkFlagsOneRequired("secret", "file")
 	cmd.MarkFlagsMutuallyExclusive("secret", "file")
-	client.AddFlags(cmd.Flags())
+	oauthClient.AddFlags(cmd.Flags())
 	return cmd
 }
 
@@ -105,7 +105,7 @@ func (c *client) saveSession(ctx context.Context, namespace, name string, sessio
 		if session == nil {
 			r.Param("dryRun", "All")
 		}
-		// A reader keeps the client from logging the body at high verbosity.
+		// Passing the body as a reader prevents client-go from logging it at high verbosity.
 		return r.Param("fieldManager", "kubectl-infra").Body(bytes.NewReader(body)).Do(ctx).Error()
 	}
 	api, secrets := c.api.RESTClient(), "/api/v1/namespaces/"+namespace+"/secrets"
@@ -116,9 +116,9 @@ func (c *client) saveSession(ctx context.Context, namespace, name string, sessio
 	return err
 }
 
-// newOAuthClient is `kubectl infra oauth-client`.
+// newOAuthClient returns `kubectl infra oauth-client`.
 func newOAuthClient(s Streams) *cobra.Command {
-	var client oauth.Client
+	var oauthClient oauth.Client
 	cmd := &cobra.Command{
 		Use:   "oauth-client --client-id=URL --client-key=FILE",
 		Short: "Print the metadata of an OAuth client whose sessions last two years",
@@ -127,13 +127,13 @@ func newOAuthClient(s Streams) *cobra.Command {
 		Example: "  kubectl infra oauth-client --client-id=https://example.com/infra-client.json --client-key=client.key > infra-client.json",
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			metadata, err := client.Metadata()
+			metadata, err := oauthClient.Metadata()
 			if err == nil {
 				_, err = fmt.Fprintf(s.Out, "%s\n", metadata)
 			}
 			return err
 		},
 	}
-	client.AddFlags(cmd.Flags())
+	oauthClient.AddFlags(cmd.Flags())
 	return cmd
 }

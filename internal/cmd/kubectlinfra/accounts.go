@@ -8,7 +8,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 )
 
-// handleTimeout is how long a command waits for handles before it shows DIDs.
+// handleTimeout is how long a command waits for handles before it falls back to showing DIDs.
 const handleTimeout = 3 * time.Second
 
 // identities returns the resolver for accounts. It connects to private addresses only if the user has chosen a

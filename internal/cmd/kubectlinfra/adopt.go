@@ -86,7 +86,7 @@ func (f *factory) adopt(ctx context.Context, c *client, t target, contract strin
 	if err := c.recovery().Adopt(ctx, orphan.repo, recovery.AdoptRequest{Award: award, Kind: t.kind.name, Name: t.name, Contract: contract}); err != nil {
 		return err
 	}
-	if d.spec.Contracts[i].State != v1alpha1.ContractRequested { // Requesting it earlier would rent a guest.
+	if d.spec.Contracts[i].State != v1alpha1.ContractRequested { // The contract is requested only after the adoption. An earlier request would rent a new guest.
 		patch := fmt.Appendf(nil, `{"spec":{"contracts":[{"name":%q,"state":"Requested"}]}}`, contract)
 		if _, err := c.patch(ctx, t, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"}); err != nil {
 			return fmt.Errorf("the guest was adopted, but you must still run `kubectl infra request`: %w", err)
@@ -98,7 +98,8 @@ func (f *factory) adopt(ctx context.Context, c *client, t target, contract strin
 	return awaitAdopted(ctx, c, t, contract, award, o.timeout)
 }
 
-// awardOf finds the one orphan that was requested for a contract.
+// awardOf returns the award of the orphan that was requested for a contract. It fails unless
+// exactly one orphan matches.
 func awardOf(d *deployment, contract string, guests []unmanaged) (string, error) {
 	var matches []string
 	for _, g := range guests {
@@ -112,8 +113,8 @@ func awardOf(d *deployment, contract string, guests []unmanaged) (string, error)
 	return matches[0], nil
 }
 
-// requestedFor reports whether a guest was requested for a contract. An award of an older version
-// names no contract, so the receipt in the status identifies it.
+// requestedFor reports whether a guest was requested for a contract. Awards from older releases do
+// not name their contract, so such a guest is matched by the receipt in the deployment's status.
 func requestedFor(d *deployment, contract string, g unmanaged) bool {
 	if d.requestedPrivately(g.Award, contract) {
 		return true
@@ -129,7 +130,7 @@ func requestedFor(d *deployment, contract string, g unmanaged) bool {
 	})
 }
 
-// awaitAdopted returns when the deployment shows the adopted guest as deployed.
+// awaitAdopted waits until the deployment shows the adopted guest as deployed.
 func awaitAdopted(ctx context.Context, c *client, t target, contract, award string, timeout time.Duration) error {
 	err := k8swait.PollUntilContextTimeout(ctx, 250*time.Millisecond, timeout, true, func(ctx context.Context) (bool, error) {
 		d, err := c.deployment(ctx, t)
@@ -157,8 +158,9 @@ func awaitAdopted(ctx context.Context, c *client, t target, contract, award stri
 	return nil
 }
 
-// requestedPrivately reports whether an award was requested for a contract while the deployment, or the one
-// from which it was restored, was private.
+// requestedPrivately reports whether an award was requested for a contract of this deployment while
+// the deployment was private. If the deployment was restored from a backup, its earlier UID also
+// matches.
 func (d *deployment) requestedPrivately(award recovery.Award, contract string) bool {
 	return award.For("", recovery.PrivateContract(d.meta.UID, contract)) ||
 		award.For("", recovery.PrivateContract(restored.In(d.meta.Annotations, d.meta.Name), contract))

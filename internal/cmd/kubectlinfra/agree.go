@@ -12,7 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// newAgree is `kubectl infra agree`.
+// newAgree returns `kubectl infra agree`.
 func newAgree(f *factory, s Streams) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
@@ -40,13 +40,13 @@ func agree(ctx context.Context, c *client, t target, contract string, yes bool, 
 	if err != nil {
 		return err
 	}
-	var is *v1alpha1.Contract
+	var declared *v1alpha1.Contract
 	for i := range d.spec.Contracts {
 		if d.spec.Contracts[i].Name == contract {
-			is = &d.spec.Contracts[i]
+			declared = &d.spec.Contracts[i]
 		}
 	}
-	if is == nil {
+	if declared == nil {
 		return noSuchContract(d, fmt.Sprintf("%q", contract))
 	}
 	for i := range d.spec.Secrets {
@@ -54,12 +54,12 @@ func agree(ctx context.Context, c *client, t target, contract string, yes bool, 
 		if e.Contract != contract {
 			continue
 		}
-		if err := showRecipient(s, e, is); err != nil || !yes {
+		if err := showRecipient(s, e, declared); err != nil || !yes {
 			return err
 		}
 		patch, err := json.Marshal(map[string]any{
-			"metadata": map[string]any{"resourceVersion": d.meta.ResourceVersion}, // what was shown is agreed to, nothing later
-			"spec":     map[string]any{"secrets": []any{map[string]any{"contract": contract, "recipient": is.Recipient()}}},
+			"metadata": map[string]any{"resourceVersion": d.meta.ResourceVersion}, // The patch fails if the deployment has changed since it was shown.
+			"spec":     map[string]any{"secrets": []any{map[string]any{"contract": contract, "recipient": declared.Recipient()}}},
 		})
 		if err != nil {
 			return err
@@ -73,7 +73,7 @@ func agree(ctx context.Context, c *client, t target, contract string, yes bool, 
 	return fmt.Errorf("contract %s of %s has no Secret", contract, d.plain())
 }
 
-// showRecipient tells who gets a Secret, and what is done with it there.
+// showRecipient prints the fields of a contract that determine who can read its Secret.
 func showRecipient(s Streams, e *v1alpha1.ContractSecret, c *v1alpha1.Contract) error {
 	or := func(values []string, otherwise string) string {
 		if len(values) == 0 {
@@ -81,20 +81,20 @@ func showRecipient(s Streams, e *v1alpha1.ContractSecret, c *v1alpha1.Contract) 
 		}
 		return strings.Join(values, ", ")
 	}
-	said := func(values ...string) []string { // without what is empty
-		var plainly []string
+	quoted := func(values ...string) []string { // Empty values are omitted.
+		var out []string
 		for _, v := range values {
 			if v != "" {
-				plainly = append(plainly, plain(v))
+				out = append(out, plain(v))
 			}
 		}
-		return plainly
+		return out
 	}
 	return table(s.Out, [][]string{
 		{"Secret:", e.SecretRef.Name},
 		{"Hosted by:", or(c.BidderDIDs, "any bidder that the installation allows")},
-		{"SSH keys:", or(said(c.SSHAuthorizedKeys...), "none in the contract")},
-		{"Image:", or(said(c.Image), none)},
-		{"User data:", or(said(c.UserData), none)},
+		{"SSH keys:", or(quoted(c.SSHAuthorizedKeys...), "none in the contract")},
+		{"Image:", or(quoted(c.Image), none)},
+		{"User data:", or(quoted(c.UserData), none)},
 	})
 }

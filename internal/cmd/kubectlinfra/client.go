@@ -14,7 +14,7 @@ import (
 	hosting "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
 )
 
-// client reads and patches objects of any of the kinds.
+// client calls the API of one workspace.
 type client struct {
 	api     typed.SocialwebV1alpha1Interface
 	hosting hosting.HostingV1alpha1Interface
@@ -42,10 +42,10 @@ func (c *client) contract(ctx context.Context, name string) (*v1alpha1.ComputeCo
 	return c.api.ComputeContracts().Get(ctx, name, metav1.GetOptions{})
 }
 
-// pageSize is kubectl's own.
+// pageSize is the number of objects in each page of a list. It matches kubectl's default.
 const pageSize = 500
 
-// each calls back for all objects that the options choose.
+// each calls do for every object of a kind that matches the list options.
 func (c *client) each(ctx context.Context, k *kind, o metav1.ListOptions, do func(runtime.Object)) error {
 	o.Limit = pageSize
 	for {
@@ -74,7 +74,7 @@ func (c *client) patch(ctx context.Context, t target, data []byte, o metav1.Patc
 	return obj, err
 }
 
-// deployment is an Infra or an EphemeralInfra.
+// deployment provides access to the fields that an Infra and an EphemeralInfra share.
 type deployment struct {
 	target
 	object runtime.Object
@@ -93,7 +93,8 @@ func asDeployment(obj runtime.Object) *deployment {
 	return nil
 }
 
-// phaseOf a contract; "": nothing was observed of it.
+// phaseOf returns the phase of a contract, or an empty string if the status does not list the
+// contract.
 func (d *deployment) phaseOf(contract string) v1alpha1.ContractPhase {
 	for i := range d.status.Contracts {
 		if d.status.Contracts[i].Name == contract {
@@ -103,7 +104,7 @@ func (d *deployment) phaseOf(contract string) v1alpha1.ContractPhase {
 	return ""
 }
 
-// declared are the names of the contracts, in order.
+// declared returns the names of the contracts in the spec, in order.
 func (d *deployment) declared() []string {
 	out := make([]string, len(d.spec.Contracts))
 	for i := range d.spec.Contracts {

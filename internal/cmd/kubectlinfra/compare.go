@@ -11,24 +11,26 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/record"
 )
 
-// Marks of rows.
+// These marks start each row of a comparison.
 const (
-	same    = " "
-	differs = "!"
-	beyond  = "+"
+	same      = " "
+	differs   = "!"
+	undefined = "+"
 )
 
-// row compares one field of the record; "" where a side has none.
+// row compares one field of a record with the object. A value is empty if that side lacks the
+// field.
 type row struct{ mark, path, record, object string }
 
-// scheme converts to the types that the mapping to records speaks.
+// scheme converts objects to the internal types that the record mapper requires.
 var scheme = func() *runtime.Scheme {
 	s := runtime.NewScheme()
 	install.Install(s)
 	return s
 }()
 
-// compare holds the record against the one that the server would write of the object.
+// compare compares the record at the PDS with the record that the server would write for the
+// object.
 func (p *pair) compare() ([]row, error) {
 	mapper := record.Infra()
 	if p.kind == ephemeralInfras {
@@ -38,12 +40,13 @@ func (p *pair) compare() ([]row, error) {
 	if err := scheme.Convert(p.object, obj, nil); err != nil {
 		return nil, fmt.Errorf("%s: %w", p.plain(), err)
 	}
-	ours, err := mapper.Encode(obj, nil)
+	defined, err := mapper.Encode(obj, nil)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", p.plain(), err)
 	}
-	full := ours
-	// A record that can't be read as the kind leaves no remainder: all is compared.
+	full := defined
+	// Decode returns the fields that the kind does not define, which the server preserves. If the
+	// record is invalid, no field is treated as preserved, so every extra field is a difference.
 	if rest, err := mapper.Decode(p.record.Value, mapper.New()); err == nil {
 		if full, err = mapper.Encode(obj, rest); err != nil {
 			return nil, fmt.Errorf("%s: %w", p.plain(), err)
@@ -57,15 +60,15 @@ func (p *pair) compare() ([]row, error) {
 	if err != nil {
 		return nil, err
 	}
-	alone, err := flatten(ours)
+	inKind, err := flatten(defined)
 	if err != nil {
 		return nil, err
 	}
-	return rowsOf(inRecord, inObject, sets.KeySet(alone)), nil
+	return rowsOf(inRecord, inObject, sets.KeySet(inKind)), nil
 }
 
-// rowsOf are the fields of both sides in order; known are those that the object alone
-// would give a record.
+// rowsOf returns a sorted row for each field in the record or the object. known contains the paths
+// that the object itself defines, as opposed to the extra fields that the server preserves.
 func rowsOf(inRecord, inObject map[string]string, known sets.Set[string]) []row {
 	paths := sets.KeySet(inRecord).Union(sets.KeySet(inObject)).UnsortedList()
 	slices.SortFunc(paths, comparePaths)
@@ -76,7 +79,7 @@ func rowsOf(inRecord, inObject map[string]string, known sets.Set[string]) []row 
 		case r.record != r.object:
 			r.mark = differs
 		case !known.Has(path):
-			r.mark, r.object = beyond, ""
+			r.mark, r.object = undefined, ""
 		}
 		rows[i] = r
 	}

@@ -11,18 +11,19 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// completionTime bounds a look-up for the shell: who presses Tab doesn't wait longer.
-const completionTime = 5 * time.Second
+// completionTimeout limits the API requests for one shell completion.
+const completionTimeout = 5 * time.Second
 
 type completer func(cmd *cobra.Command, args []string, toComplete string) ([]string, cobra.ShellCompDirective)
 
-// completeNames offers objects of the kinds, for the first most arguments; 0: all.
-func (f *factory) completeNames(most int, kinds ...*kind) completer {
+// completeNames completes the names of objects of the given kinds. It completes only the first
+// limit arguments, or all arguments if limit is zero.
+func (f *factory) completeNames(limit int, kinds ...*kind) completer {
 	return func(cmd *cobra.Command, args []string, toComplete string) ([]string, cobra.ShellCompDirective) {
-		if most > 0 && len(args) >= most {
+		if limit > 0 && len(args) >= limit {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		ctx, cancel := context.WithTimeout(cmd.Context(), completionTime)
+		ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
 		defer cancel()
 		c, err := f.client()
 		if err != nil {
@@ -47,7 +48,7 @@ func (f *factory) completeNames(most int, kinds ...*kind) completer {
 					continue
 				}
 			}
-			// What can't be listed isn't offered.
+			// Completion cannot report errors, so a kind that cannot be listed is skipped.
 			_ = from.each(ctx, k, metav1.ListOptions{}, func(o runtime.Object) {
 				name := prefix + object(o).GetName()
 				if slices.Contains(args, name) {
@@ -63,7 +64,8 @@ func (f *factory) completeNames(most int, kinds ...*kind) completer {
 	}
 }
 
-// completeContracts offers a deployment first, then its contracts.
+// completeContracts completes the first argument to a deployment, and later arguments to its
+// contracts.
 func (f *factory) completeContracts(kinds ...*kind) completer {
 	names := f.completeNames(1, kinds...)
 	return func(cmd *cobra.Command, args []string, toComplete string) ([]string, cobra.ShellCompDirective) {
@@ -71,7 +73,7 @@ func (f *factory) completeContracts(kinds ...*kind) completer {
 			return names(cmd, args, toComplete)
 		}
 		var out []string
-		if d := f.lookUp(cmd.Context(), args[0]); d != nil {
+		if d := f.deploymentForCompletion(cmd.Context(), args[0]); d != nil {
 			for i := range d.spec.Contracts {
 				if c := &d.spec.Contracts[i]; !slices.Contains(args[1:], c.Name) {
 					out = append(out, c.Name+"\t"+string(c.State))
@@ -82,14 +84,14 @@ func (f *factory) completeContracts(kinds ...*kind) completer {
 	}
 }
 
-// completeGoals offers what `wait` can wait for.
+// completeGoals completes the values of `wait --for`.
 func (f *factory) completeGoals(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 	out := []string{"delete"}
 	for _, p := range deploymentPhases {
 		out = append(out, "phase="+p)
 	}
 	if len(args) > 0 {
-		if d := f.lookUp(cmd.Context(), args[0]); d != nil {
+		if d := f.deploymentForCompletion(cmd.Context(), args[0]); d != nil {
 			for _, name := range d.declared() {
 				for _, p := range contractPhases {
 					out = append(out, "contract/"+name+"="+p)
@@ -100,9 +102,9 @@ func (f *factory) completeGoals(cmd *cobra.Command, args []string, _ string) ([]
 	return out, cobra.ShellCompDirectiveNoFileComp
 }
 
-// lookUp reads a deployment for the shell; nil: it can't be had.
-func (f *factory) lookUp(ctx context.Context, arg string) *deployment {
-	ctx, cancel := context.WithTimeout(ctx, completionTime)
+// deploymentForCompletion reads a deployment for completion. It returns nil after any error.
+func (f *factory) deploymentForCompletion(ctx context.Context, arg string) *deployment {
+	ctx, cancel := context.WithTimeout(ctx, completionTimeout)
 	defer cancel()
 	c, t, err := f.open(arg)
 	if err != nil {

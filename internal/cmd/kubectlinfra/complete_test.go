@@ -12,14 +12,14 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// offered are the words that the shell offers in time: where the server took longer there
-// may be none, and it is asked again.
-func (p plugin) offered(t *testing.T, args ...string) (out []string) {
+// completions returns the completions for a command line. It retries if completion reaches its timeout,
+// because the result can then be incomplete.
+func (p plugin) completions(t *testing.T, args ...string) (out []string) {
 	t.Helper()
-	testwait.Until(t, "completion in time", func() error {
+	testwait.Until(t, "a completion within the timeout", func() error {
 		begin := time.Now()
 		out = p.complete(t, args...)
-		if took := time.Since(begin); took >= completionTime {
+		if took := time.Since(begin); took >= completionTimeout {
 			return fmt.Errorf("it took %s", took)
 		}
 		return nil
@@ -27,7 +27,7 @@ func (p plugin) offered(t *testing.T, args ...string) (out []string) {
 	return out
 }
 
-// complete tells the words that the shell offers, without their descriptions.
+// complete returns the completions for a command line, without their descriptions.
 func (p plugin) complete(t *testing.T, args ...string) []string {
 	t.Helper()
 	var text strings.Builder
@@ -37,7 +37,7 @@ func (p plugin) complete(t *testing.T, args ...string) []string {
 	}
 	lines := strings.Split(strings.TrimSpace(text.String()), "\n")
 	if last := lines[len(lines)-1]; last != ":4" { // cobra.ShellCompDirectiveNoFileComp
-		t.Errorf("complete %v ends with %s", args, last)
+		t.Errorf("complete %v ends with the directive %s, want :4", args, last)
 	}
 	var out []string
 	for _, l := range lines[:len(lines)-1] {
@@ -65,15 +65,15 @@ func testCompletion(t *testing.T, p plugin) {
 		{[]string{"request", "completed", "front", "-o", ""}, "yaml", "front"},
 		{[]string{"tree", "--context", ""}, "infra-dev", "completed"},
 	} {
-		got := p.offered(t, c.args...)
+		got := p.completions(t, c.args...)
 		if c.want != "" && !slices.Contains(got, c.want) || c.not != "" && slices.Contains(got, c.not) {
 			t.Errorf("complete %q offers %q, want %q and not %q", c.args, got, c.want, c.not)
 		}
 	}
 }
 
-// TestTypesOfTheCommandLine: every name of a kind, as kubectl takes it.
-func TestTypesOfTheCommandLine(t *testing.T) {
+// TestTargetAcceptsEveryNameOfAKind checks that every name that kubectl accepts for a kind is accepted.
+func TestTargetAcceptsEveryNameOfAKind(t *testing.T) {
 	f := &factory{}
 	for arg, want := range map[string]target{
 		"web": {infras, "web"}, "inf/web": {infras, "web"}, "Infra/web": {infras, "web"},
@@ -85,11 +85,11 @@ func TestTypesOfTheCommandLine(t *testing.T) {
 	} {
 		got, err := f.target(arg, infras, ephemeralInfras, infraCollections, ephemeralInfraCollections)
 		if err != nil || got != want {
-			t.Errorf("%s is %v, %v", arg, got, err)
+			t.Errorf("target(%q) = %v, %v, want %v", arg, got, err, want)
 		}
 	}
 	if got, err := (&factory{ephemeral: true}).target("web", infras); err != nil || got.kind.name != "EphemeralInfra" {
-		t.Errorf("--ephemeral web is %v, %v", got, err)
+		t.Errorf("--ephemeral web = %v, %v, want an EphemeralInfra", got, err)
 	}
 	if want := v1alpha1.SchemeGroupVersion.Group; !strings.HasSuffix((target{infras, "web"}).String(), want+"/web") {
 		t.Errorf("%s lacks its group %s", target{infras, "web"}, want)

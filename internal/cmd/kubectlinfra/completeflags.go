@@ -9,7 +9,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
-// completeConfig offers what the kubeconfig has, for the flags that choose of it.
+// completeConfig completes --context, --cluster and --user with the names in the kubeconfig.
 func (f *factory) completeConfig(root *cobra.Command) {
 	for flag, names := range map[string]func(*clientcmdapi.Config) []string{
 		clientcmd.FlagContext:      func(c *clientcmdapi.Config) []string { return slices.Sorted(maps.Keys(c.Contexts)) },
@@ -26,15 +26,15 @@ func (f *factory) completeConfig(root *cobra.Command) {
 	}
 }
 
-// completeFlag sets how a flag is completed. It fails only for a flag that isn't
-// there, or the second time, which is a fault of this program.
+// completeFlag registers the completion of a flag. It panics if the flag does not exist or already
+// has a completion, because both are programming errors.
 func completeFlag(cmd *cobra.Command, flag string, c completer) {
 	if err := cmd.RegisterFlagCompletionFunc(flag, c); err != nil {
 		panic(err)
 	}
 }
 
-// oneOf completes to fixed words.
+// oneOf completes a fixed list of values.
 func oneOf(words ...string) completer {
 	return func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 		return words, cobra.ShellCompDirectiveNoFileComp

@@ -6,8 +6,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// completionScript is what kubectl looks for on the PATH to complete a plugin's
-// arguments.
+// completionScript is the program that kubectl runs to complete the plugin's arguments. kubectl
+// finds it on the PATH.
 const completionScript = `#!/bin/sh
 exec kubectl infra __complete "$@"
 `

@@ -11,12 +11,12 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-// exit ends the plugin with a code of its own.
+// exit is an error that sets the plugin's exit code.
 type exit struct {
 	code int
-	// err is nil where nothing is left to be said.
+	// err is the error to print. If it is nil, the plugin exits without a message.
 	err error
-	// killed is true if a signal ended the program whose exit code this is.
+	// killed is true if the code comes from a child process that was killed by a signal.
 	killed bool
 }
 
@@ -28,26 +28,27 @@ func (e *exit) Error() string {
 	return e.err.Error()
 }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e *exit) Unwrap() error { return e.err }
 
-// describe says an error in kubectl's words, and gives the exit code.
-func describe(err error) (string, int) {
+// messageAndExitCode returns the message and the exit code for an error. The message is formatted as kubectl
+// would format it.
+func messageAndExitCode(err error) (string, int) {
 	if e, ok := errors.AsType[*exit](err); ok {
 		if e.err == nil {
 			return "", e.code
 		}
-		return words(e.err), e.code
+		return errorMessage(e.err), e.code
 	}
-	return words(err), 1
+	return errorMessage(err), 1
 }
 
-func words(err error) string {
+func errorMessage(err error) string {
 	var status apierrors.APIStatus
 	var dial *url.Error
 	switch {
 	case errors.As(err, &status):
-		return statusWords(err, status.Status())
+		return statusMessage(err, status.Status())
 	case clientcmd.IsConfigurationInvalid(err):
 		return "Error in configuration: " + err.Error()
 	case errors.As(err, &dial):
@@ -65,7 +66,7 @@ func words(err error) string {
 	return "error: " + err.Error()
 }
 
-func statusWords(err error, s metav1.Status) string {
+func statusMessage(err error, s metav1.Status) string {
 	switch {
 	case s.Reason == metav1.StatusReasonInvalid && s.Details != nil && len(s.Details.Causes) > 0:
 		head := fmt.Sprintf("The %s %q is invalid: ", s.Details.Kind, s.Details.Name)

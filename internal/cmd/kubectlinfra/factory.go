@@ -14,16 +14,16 @@ import (
 	hosting "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
 )
 
-// factory makes clients as the command line says.
+// factory creates API clients from the global flags.
 type factory struct {
 	kubeconfig          string
 	contractsKubeconfig string
 	ephemeral           bool
 	plc                 string
 	overrides           clientcmd.ConfigOverrides
-	// warnings is where the server's warnings go.
+	// warnings receives the API server's warnings.
 	warnings io.Writer
-	// dialDNS is Streams.dialDNS.
+	// dialDNS replaces the system's nameserver in tests.
 	dialDNS func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
@@ -39,12 +39,12 @@ func newFactory(fs *pflag.FlagSet, warnings io.Writer) *factory {
 	return f
 }
 
-// client of the cluster that the command line names.
+// client returns a client for the cluster that the global flags select.
 func (f *factory) client() (*client, error) {
 	return f.connect(clientcmd.NewNonInteractiveDeferredLoadingClientConfig(f.rules(), &f.overrides))
 }
 
-// open is the client, and the deployment that an argument of the command line names.
+// open returns a client, and the deployment that a NAME or TYPE/NAME argument refers to.
 func (f *factory) open(arg string) (c *client, t target, err error) {
 	if t, err = f.target(arg, infras, ephemeralInfras); err == nil {
 		c, err = f.client()
@@ -52,14 +52,15 @@ func (f *factory) open(arg string) (c *client, t target, err error) {
 	return c, t, err
 }
 
-// rules say where the kubeconfig is, as of kubectl.
+// rules returns kubectl's rules for finding the kubeconfig file.
 func (f *factory) rules() *clientcmd.ClientConfigLoadingRules {
 	rules := clientcmd.NewDefaultClientConfigLoadingRules()
 	rules.ExplicitPath = f.kubeconfig
 	return rules
 }
 
-// contracts is the client of the cluster that serves the ComputeContracts.
+// contracts returns a client for the cluster that serves ComputeContracts. Without
+// --contracts-kubeconfig, it returns main.
 func (f *factory) contracts(main *client) (*client, error) {
 	if f.contractsKubeconfig == "" {
 		return main, nil
@@ -81,7 +82,7 @@ func (f *factory) connect(loading clientcmd.ClientConfig) (*client, error) {
 }
 
 func (f *factory) clientFor(config *rest.Config) (*client, error) {
-	// kubectl's own limits.
+	// These are the same rate limits as kubectl's.
 	config.QPS, config.Burst = 50, 300
 	config.WarningHandler = rest.NewWarningWriter(f.warnings, rest.WarningWriterOptions{Deduplicate: true})
 	api, err := v1alpha1.NewForConfig(config)

@@ -25,8 +25,9 @@ func ownedByUser(info fs.FileInfo) bool {
 	return ok && int(stat.Uid) == os.Geteuid()
 }
 
-// checkConfigurable keeps root from configuring another user's directory, as happens when sudo
-// preserves HOME. That user could not read the included file, which breaks every use of ssh.
+// checkConfigurable prevents root from configuring another user's directory, which happens when
+// sudo preserves HOME. That user would be unable to read the included file, and every ssh command
+// would fail.
 func checkConfigurable(file string) error {
 	if os.Geteuid() != 0 {
 		return nil

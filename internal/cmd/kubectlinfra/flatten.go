@@ -10,7 +10,8 @@ import (
 	"strings"
 )
 
-// flatten gives each leaf of a record, as JSON, by its path: contracts[0].name.
+// flatten returns the JSON value of each leaf of a record, keyed by a path such as
+// contracts[0].name.
 func flatten(record map[string]any) (map[string]string, error) {
 	text, err := json.Marshal(record)
 	if err != nil {
@@ -61,7 +62,7 @@ func flattenInto(out map[string]string, path string, value any) error {
 	return nil
 }
 
-// comparePaths orders by name, items by number.
+// comparePaths orders paths by field name, and list items by index.
 func comparePaths(a, b string) int {
 	split := func(r rune) bool { return r == '.' || r == '[' || r == ']' }
 	return slices.CompareFunc(strings.FieldsFunc(a, split), strings.FieldsFunc(b, split), func(x, y string) int {

@@ -21,16 +21,16 @@ type node struct {
 	children                               []*node
 }
 
-// forest is what `tree` prints.
+// forest contains the trees that `kubectl infra tree` prints.
 type forest struct {
 	client, contracts *client
 	now               time.Time
 	trees             []*node
-	// byOwner are the ComputeContracts that were read, by their deployment.
+	// byOwner maps the UID of a deployment to its ComputeContracts.
 	byOwner map[types.UID][]*v1alpha1.ComputeContract
-	// unserved says why there are none; "" if they could be read.
+	// unserved explains why ComputeContracts cannot be listed. It is empty if they can.
 	unserved string
-	// notes follow the trees.
+	// notes are printed below the trees.
 	notes []string
 }
 
@@ -40,7 +40,7 @@ func (f *forest) age(m metav1.Object) string {
 	return duration.HumanDuration(f.now.Sub(m.GetCreationTimestamp().Time))
 }
 
-// deployment makes the tree of one.
+// deployment returns the tree of a deployment.
 func (f *forest) deployment(d *deployment) *node {
 	title := d.kind.name + "/" + d.name
 	root := &node{name: title, phase: string(d.status.Phase), ready: readiness(d.status.Conditions), age: f.age(d.meta)}
@@ -52,7 +52,8 @@ func (f *forest) deployment(d *deployment) *node {
 	return root
 }
 
-// contractNames are those that are declared, then those of which something is left.
+// contractNames returns the contracts in the spec, followed by removed contracts that still have a
+// status or a ComputeContract.
 func contractNames(d *deployment, owned []*v1alpha1.ComputeContract) []string {
 	names := d.declared()
 	add := func(name string) {
@@ -110,12 +111,13 @@ func (f *forest) contract(d *deployment, name string, owned []*v1alpha1.ComputeC
 	return n
 }
 
-// next tells whether a ComputeContract is to replace that of its contract.
+// next reports whether a ComputeContract is the pending replacement for a contract's current guest.
 func (d *deployment) next(uid types.UID) bool {
 	return slices.ContainsFunc(d.status.Replacements, func(r v1alpha1.ContractRequest) bool { return r.UID == uid && !r.Superseded })
 }
 
-// absent says why a ComputeContract that the controller remembers isn't shown.
+// absent explains why a ComputeContract that the deployment's status lists is missing from the
+// tree.
 func (f *forest) absent(r *v1alpha1.ContractRequest) string {
 	switch {
 	case f.unserved != "":
@@ -135,7 +137,7 @@ func (f *forest) computeContract(c *v1alpha1.ComputeContract) *node {
 		n.detail = "won by " + c.Status.Winner
 	}
 	over := c.Status.Phase.Finished()
-	if over { // the deployment tells how it ended
+	if over { // The contract's own line already shows how it ended.
 		n.ready = ""
 	} else {
 		f.note(n.name, c.Status.Conditions)
@@ -151,7 +153,7 @@ func (f *forest) computeContract(c *v1alpha1.ComputeContract) *node {
 	}
 	for _, e := range c.Status.Endpoints {
 		if over {
-			break // it has no guest any more
+			break // A finished ComputeContract has no guest.
 		}
 		n.children = append(n.children, &node{name: "Guest/" + e.Name, detail: net.JoinHostPort(e.Address, strconv.Itoa(int(e.Port)))})
 	}
@@ -164,7 +166,7 @@ func (f *forest) computeContract(c *v1alpha1.ComputeContract) *node {
 	return n
 }
 
-// receiptNode is the record in which the bidder confirms a contract.
+// receiptNode returns the line for a bidder's receipt.
 func receiptNode(uri, cid string) *node {
 	n := &node{name: "Receipt/" + recordKey(uri), detail: uri}
 	if cid != "" {
@@ -173,10 +175,10 @@ func receiptNode(uri, cid string) *node {
 	return n
 }
 
-// recordKey is the last segment of an at-uri.
+// recordKey returns the last segment of an AT URI.
 func recordKey(uri string) string { return uri[strings.LastIndexByte(uri, '/')+1:] }
 
-// collection makes the tree of one, with the deployments that it serves.
+// collection returns the tree of a collection, including the deployments that it serves.
 func (f *forest) collection(t target, obj runtime.Object, served map[string]*deployment) *node {
 	var status *v1alpha1.InfraCollectionStatus
 	switch o := obj.(type) {
@@ -206,7 +208,7 @@ func (f *forest) collection(t target, obj runtime.Object, served map[string]*dep
 		}
 		root.children = append(root.children, n)
 	}
-	// The status says what was there a moment ago.
+	// The collection's status can lag, so also show the deployments that it does not list yet.
 	var rest []string
 	for name := range served {
 		rest = append(rest, name)

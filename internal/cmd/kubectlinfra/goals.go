@@ -9,13 +9,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// goal is what `wait` waits for.
+// goal is a state of a deployment that a caller can wait for.
 type goal struct {
 	deleted bool
-	// contract whose phase it is; "": the deployment's.
+	// contract names the contract that must reach phase. If it is empty, phase applies to the
+	// deployment.
 	contract string
 	phase    string
-	// guest replaces phase: the contract must have a guest, or no longer expect one.
+	// guest, if true, replaces phase. The goal is then reached when the contract has a guest or no
+	// longer expects one.
 	guest bool
 	// custom, if set, replaces phase. It is called for every version of the deployment.
 	custom func(*deployment) (reached bool, err error)
@@ -70,7 +72,7 @@ func parseGoal(wanted string) (goal, error) {
 	return g, nil
 }
 
-// check refuses a goal that could be reached by a change of the declaration alone.
+// check returns an error if the goal names a contract that the deployment does not have.
 func (g goal) check(d *deployment) error {
 	if g.contract == "" || slices.Contains(d.declared(), g.contract) || d.phaseOf(g.contract) != "" {
 		return nil
@@ -78,9 +80,9 @@ func (g goal) check(d *deployment) error {
 	return noSuchContract(d, fmt.Sprintf("%q", g.contract))
 }
 
-// hopeless says why a goal won't be reached before somebody changes the deployment: a contract
-// that shall be deployed is over. nil: it may be.
-func (g goal) hopeless(d *deployment) error {
+// unreachable returns an error if the goal cannot be reached until the deployment is edited. That is
+// the case if the goal is Deployed and a requested contract has already failed or been released.
+func (g goal) unreachable(d *deployment) error {
 	if g.phase != string(v1alpha1.ContractPhaseDeployed) || d.status.ObservedGeneration < d.meta.Generation {
 		return nil
 	}
@@ -95,8 +97,8 @@ func (g goal) hopeless(d *deployment) error {
 	return nil
 }
 
-// reached tells whether the object shows it. What was observed of an older generation
-// says nothing of this one.
+// reached reports whether the deployment has reached the goal. It ignores a phase that was observed
+// for an earlier generation.
 func (g goal) reached(d *deployment) bool {
 	if g.guest {
 		return !d.awaitsGuest(g.contract)

@@ -22,7 +22,8 @@ type guestRef interface {
 	computeContract() (string, error)
 	// over returns an error if the contract has ended.
 	over() error
-	// waitAdvice and replaceAdvice tell the user how to wait for the guest and how to get another one.
+	// waitAdvice and replaceAdvice return instructions for error messages: how to wait for the
+	// guest, and how to get another guest.
 	waitAdvice() string
 	replaceAdvice() string
 }
@@ -42,7 +43,8 @@ func (g declaredGuest) waitAdvice() string {
 	return fmt.Sprintf("kubectl infra wait %s --for=contract/%s=Deployed", g.d.arg(), g.contract)
 }
 
-// rerunAdvice replaces the advice to stage a contract, which has no effect after its deployment has ended.
+// rerunAdvice explains how to run an EphemeralInfra again after it has ended. Staging its contracts
+// has no effect at that point.
 const rerunAdvice = "delete the EphemeralInfra, and create it again"
 
 func (g declaredGuest) replaceAdvice() string {
@@ -82,8 +84,9 @@ func (g directGuest) replaceAdvice() string {
 	return "delete the ComputeContract, and create it again"
 }
 
-// guest returns the guest that args name, and the client for ComputeContracts. args are a
-// ComputeContract, or a deployment and a contract. A deployment's only contract can be omitted.
+// guest returns the guest that args refer to, and the client for ComputeContracts. args contains
+// either a ComputeContract, or a deployment and a contract. The contract is optional if the
+// deployment has only one.
 func (f *factory) guest(ctx context.Context, args []string) (*client, guestRef, error) {
 	t, err := f.target(args[0], infras, ephemeralInfras, computeContracts)
 	if err != nil {
@@ -115,8 +118,9 @@ func (f *factory) guest(ctx context.Context, args []string) (*client, guestRef, 
 	return contracts, declaredGuest{d, contract}, err
 }
 
-// scpGuest converts the guest of an scp argument to the arguments of ssh. In cc/NAME, cc can also
-// be the name of a deployment, which takes precedence if it has the contract NAME.
+// scpGuest converts the guest part of an scp argument to the arguments of `kubectl infra ssh`. The
+// form cc/NAME usually means a ComputeContract. If a deployment named cc has a contract NAME, that
+// contract takes precedence.
 func (f *factory) scpGuest(ctx context.Context, guest string) ([]string, error) {
 	at := strings.LastIndexByte(guest, '/')
 	declared := []string{guest[:at], guest[at+1:]}

@@ -45,10 +45,10 @@ func testComputeContractGuests(t *testing.T, p plugin) {
 	require.Regexp(t, "is Failed: .*no image.*kubectl infra stage infra/web large", p.do(t.Context(), "ssh", "cc/infra-web-large").err)
 	require.Regexp(t, "failed before it had a guest: .*no image", p.do(t.Context(), "logs", "cc/infra-web-large").err)
 
-	require.Contains(t, p.offered(t, "ssh", ""), "cc/alone")
-	require.Contains(t, p.offered(t, "logs", "computecontract/"), "computecontract/alone")
-	require.Empty(t, p.offered(t, "sftp", "cc/alone", ""))
-	require.NotContains(t, p.offered(t, "request", ""), "cc/alone")
+	require.Contains(t, p.completions(t, "ssh", ""), "cc/alone")
+	require.Contains(t, p.completions(t, "logs", "computecontract/"), "computecontract/alone")
+	require.Empty(t, p.completions(t, "sftp", "cc/alone", ""))
+	require.NotContains(t, p.completions(t, "request", ""), "cc/alone")
 
 	t.Run("k9s", func(t *testing.T) { testK9s(t, p) })
 

@@ -15,8 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A requested contract gets a guest over the market, with OpenSSH's own programs on the way
-// in; a job leaves its log and exit code; and what is deleted ends its guest first.
+// TestGuests checks that a requested contract gets a guest that OpenSSH's programs can reach, that
+// a job's log and exit code are stored, and that deleting the deployment ends its guests.
 func TestGuests(t *testing.T) {
 	t.Parallel()
 	p := plugin{testdev.Start(t, testdev.Options{Controller: true, Guests: testguest.Program(t)})}
@@ -32,10 +32,10 @@ func TestGuests(t *testing.T) {
 	}
 	p.run(t, "wait", "web", "--for=contract/front=Deployed")
 	if out := p.run(t, "ssh", "web", "front", "--", "hostname"); out != "front-1\n" {
-		t.Errorf("hostname: %q", out)
+		t.Errorf("hostname = %q, want front-1", out)
 	}
 	if r := p.do(t.Context(), "ssh", "web", "front", "--", "exit 3"); r.code != 3 {
-		t.Errorf("exit code %d, want the command's\n%s", r.code, r.err)
+		t.Errorf("exit code %d, want 3\n%s", r.code, r.err)
 	}
 
 	file := filepath.Join(t.TempDir(), "a:b")
@@ -46,27 +46,27 @@ func TestGuests(t *testing.T) {
 	p.run(t, "scp", file, "web/front:/root/x y")
 	p.run(t, "scp", "web/front:/root/x y", back)
 	if got, err := os.ReadFile(back); err != nil || string(got) != "hi" {
-		t.Errorf("copied there and back: %q %v", got, err)
+		t.Errorf("the file after a round trip = %q, %v, want hi", got, err)
 	}
 
 	testwait.Until(t, "the end of the user data", func() error {
 		c, err := p.Client.SocialwebV1alpha1().ComputeContracts().Get(t.Context(), "infra-web-job", metav1.GetOptions{})
 		if err == nil && (c.Status.ExitCode == nil || *c.Status.ExitCode != 7) {
-			err = fmt.Errorf("exit code %v", c.Status.ExitCode)
+			err = fmt.Errorf("exit code = %v, want 7", c.Status.ExitCode)
 		}
 		return err
 	})
 	if log := p.run(t, "logs", "web", "job"); !strings.Contains(log, "working\n") {
-		t.Errorf("log: %q", log)
+		t.Errorf("log = %q, want the line working", log)
 	}
 
-	// An image that nobody has is told as such.
+	// A request for an image that no bidder offers fails with that reason.
 	p.run(t, "wait", "web", "--for=contract/large=Failed")
 	if tree := p.run(t, "tree", "web"); !strings.Contains(tree, `it has no image "debian-13"; it offers this-machine`) || !strings.Contains(tree, ", accepted") {
-		t.Errorf("tree:\n%s", tree)
+		t.Errorf("the tree lacks the missing image or the accepted bid:\n%s", tree)
 	}
 	if offers := p.run(t, "offers", "--directory=", "--plc-url", p.PDS.URL); !strings.Contains(offers, "this-machine") {
-		t.Errorf("offers:\n%s", offers)
+		t.Errorf("the offers lack the image this-machine:\n%s", offers)
 	}
 
 	t.Run("ComputeContracts", func(t *testing.T) { testComputeContractGuests(t, p) })
@@ -77,6 +77,6 @@ func TestGuests(t *testing.T) {
 	p.run(t, "wait", "web", "--for=delete")
 	left, err := p.Hosting.ManagedDeployments().List(t.Context(), metav1.ListOptions{})
 	if err != nil || len(left.Items) > 0 {
-		t.Errorf("%d guests are left: %v", len(left.Items), err)
+		t.Errorf("%d guests are left, want none (error: %v)", len(left.Items), err)
 	}
 }

@@ -18,7 +18,8 @@ import (
 	hostingv1alpha1 "socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// An awarded rfp that the API refuses fails for good, without repeating the requester's text.
+// If the API rejects the guest of an awarded rfp, the receipt reports a permanent failure, and does
+// not quote the requester's text.
 func TestHostFailsAnInvalidRFP(t *testing.T) {
 	w, ctx := newHostWorld(t), t.Context()
 	now := time.Now().UTC().Format(time.RFC3339)
@@ -34,7 +35,7 @@ func TestHostFailsAnInvalidRFP(t *testing.T) {
 	w.must(nil, w.account("default").Put(ctx, atproto.Key{Collection: lexicons.MarketAward, RKey: "bad"}, value, ""))
 	reason := fmt.Sprint(w.awaitRecord(lexicons.MarketReceipt, key.RKey, "state", "failed").Value["reason"])
 	if !strings.Contains(reason, "sshAuthorizedKeys") || strings.Contains(reason, "FOREIGN") {
-		t.Errorf("reason %q", reason)
+		t.Errorf("reason = %q, want the field sshAuthorizedKeys but not its value", reason)
 	}
 }
 
@@ -47,20 +48,20 @@ func TestHostCountsDefaultsAgainstQuota(t *testing.T) {
 	w.rent()
 	machine := market.Placeholder("machine", "machine", q.Name, "qemu", "") // requests 1m
 	if _, err := w.Hosting.ManagedDeployments().Create(t.Context(), machine, metav1.CreateOptions{}); !apierrors.HasStatusCause(err, "quota-cpu-exceeded") {
-		t.Errorf("a second core: %v", err)
+		t.Errorf("requesting a second core: error = %v, want quota-cpu-exceeded", err)
 	}
 }
 
-// The AtprotoRepo of an offer stays until the last guest's release is confirmed.
+// The deletion of an offer's AtprotoRepo waits until the release of its last guest is confirmed.
 func TestHostKeepsItsAccountForItsGuests(t *testing.T) {
 	w, ctx := newHostWorld(t), t.Context()
 	w.rent()
 	api := w.Client.SocialwebV1alpha1()
 	w.must(nil, api.AtprotoRepos().Delete(ctx, "bidder", metav1.DeleteOptions{}))
-	testwait.Until(t, "InUse", func() error {
+	testwait.Until(t, "a condition that names the offer", func() error {
 		r, err := api.AtprotoRepos().Get(ctx, "bidder", metav1.GetOptions{})
 		if err == nil && !strings.Contains(fmt.Sprint(r.Status.Conditions), "computeoffer/local") {
-			err = fmt.Errorf("%+v", r.Status.Conditions)
+			err = fmt.Errorf("conditions = %+v", r.Status.Conditions)
 		}
 		return err
 	})

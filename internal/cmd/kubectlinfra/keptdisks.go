@@ -109,7 +109,8 @@ func (f *factory) printHostedDisks(ctx context.Context, c *client, s Streams) er
 	return table(s.Out, rows)
 }
 
-// deleteKeptDisk asks the hosting controller to delete a disk, and waits until the disk is no longer listed.
+// deleteKeptDisk annotates an offer so that the hosting controller deletes a disk, and waits until
+// the disk is no longer listed.
 func (c *client) deleteKeptDisk(ctx context.Context, name string, timeout time.Duration) error {
 	err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
 		disks, err := c.hostedDisks(ctx)

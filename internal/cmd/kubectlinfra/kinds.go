@@ -10,11 +10,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// kind is one of the kinds that a command can be given.
+// kind describes an API kind that a user can name in an argument.
 type kind struct {
 	name, resource, singular, short string
 	new, newList                    func() runtime.Object
-	// children is the kind that a collection serves; nil: it is no collection.
+	// children is the kind that a collection serves. It is nil for other kinds.
 	children *kind
 }
 
@@ -49,16 +49,16 @@ var (
 	}
 )
 
-// target is an object that the command line names.
+// target identifies an object by kind and name.
 type target struct {
 	kind *kind
 	name string
 }
 
-// String is how kubectl prints an object.
+// String returns the name in the form that kubectl prints, such as infra.socialweb.computer/web.
 func (t target) String() string { return t.kind.singular + "." + socialweb.GroupName + "/" + t.name }
 
-// plain is how an error calls an object.
+// plain returns the name for error messages, such as "infra web".
 func (t target) plain() string { return t.kind.singular + " " + t.name }
 
 // arg returns the object as an argument of the plugin's commands.
@@ -69,10 +69,10 @@ func (t target) arg() string {
 	return t.kind.short + "/" + t.name
 }
 
-// plural is how kubectl wait calls an object.
+// plural returns the name in the form that `kubectl wait` prints, such as infras/web.
 func (t target) plural() string { return t.kind.resource + "/" + t.name }
 
-// target reads NAME or TYPE/NAME.
+// target parses a NAME or TYPE/NAME argument.
 func (f *factory) target(arg string, allowed ...*kind) (target, error) {
 	typ, name, found := strings.Cut(arg, "/")
 	switch {
@@ -93,8 +93,8 @@ func (f *factory) target(arg string, allowed ...*kind) (target, error) {
 	return target{}, fmt.Errorf("unsupported resource type %q: must be one of %s", typ, strings.Join(known, ", "))
 }
 
-// called tells whether a type on the command line means this kind: its names, in any
-// case, with or without the group.
+// called reports whether the TYPE of an argument refers to this kind. It accepts the plural,
+// singular and short names in any case, with or without the API group.
 func (k *kind) called(typ string) bool {
 	typ = strings.ToLower(typ)
 	typ = strings.TrimSuffix(typ, "."+socialweb.GroupName)

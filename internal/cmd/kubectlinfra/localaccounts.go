@@ -15,11 +15,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/publicaddr"
 )
 
-// testDomain ends the handles of the embedded PDS. It is reserved, so DNS cannot resolve them.
+// testDomain is the suffix of the embedded PDS's handles. The domain is reserved, so DNS cannot
+// resolve these handles.
 const testDomain = ".test"
 
-// clusterIdentities asks the cluster's own PDSes at private addresses before it asks the public directory and DNS,
-// which do not know the accounts of the embedded PDS.
+// clusterIdentities resolves accounts at the cluster's own private PDSes first, and then through
+// the public directory and DNS. The public services do not contain the accounts of the embedded
+// PDS.
 type clusterIdentities struct {
 	*atproto.DIDResolver
 	factory *factory
@@ -28,7 +30,7 @@ type clusterIdentities struct {
 	local []*atproto.PDSIdentity
 }
 
-// clusterIdentities returns the resolver for the accounts that the cluster deals with.
+// clusterIdentities returns a resolver that also finds the accounts on the cluster's private PDSes.
 func (f *factory) clusterIdentities() *clusterIdentities {
 	return &clusterIdentities{DIDResolver: f.identities(), factory: f}
 }
@@ -41,7 +43,7 @@ func (c *clusterIdentities) localPDSes(ctx context.Context) []*atproto.PDSIdenti
 		if err != nil || c.factory.plc != "" {
 			return
 		}
-		places, _ := cluster.places(ctx) // the public directory remains
+		places, _ := cluster.places(ctx) // After an error, only the public directory is used.
 		var seen []string
 		for did, pds := range places {
 			if !isPrivateURL(pds) || slices.Contains(seen, pds) {
@@ -57,7 +59,8 @@ func (c *clusterIdentities) localPDSes(ctx context.Context) []*atproto.PDSIdenti
 	return c.local
 }
 
-// resolveLocal returns an account of a local PDS, and the URL of that PDS. It returns nil if none has the account.
+// resolveLocal looks up an account on the local PDSes, and returns it with the URL of its PDS. It
+// returns nil if no local PDS has the account.
 func (c *clusterIdentities) resolveLocal(ctx context.Context, did string) (id *identity.Identity, pds string) {
 	for _, source := range c.localPDSes(ctx) {
 		if id, err := source.Resolve(ctx, did); err == nil {

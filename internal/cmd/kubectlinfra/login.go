@@ -21,8 +21,8 @@ import (
 // loginAlias is the name of the guest in a login's known_hosts file.
 const loginAlias = "guest"
 
-// login is a temporary directory with a new key, its certificate and the guest's host keys.
-type login struct {
+// sshLogin is a temporary directory with a new key, its certificate and the guest's host keys.
+type sshLogin struct {
 	*access
 	dir   string
 	files loginFiles
@@ -32,8 +32,8 @@ type login struct {
 	useAgent bool
 }
 
-// login prepares a login to the guest of a contract. The caller must close it.
-func (c *client) login(ctx context.Context, g guestRef) (*login, error) {
+// sshLogin prepares a login to the guest of a contract. The caller must close it.
+func (c *client) sshLogin(ctx context.Context, g guestRef) (*sshLogin, error) {
 	private, public, err := generateKey()
 	if err != nil {
 		return nil, err
@@ -46,7 +46,7 @@ func (c *client) login(ctx context.Context, g guestRef) (*login, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &login{access: a, dir: dir, created: time.Now(), files: loginFiles{
+	l := &sshLogin{access: a, dir: dir, created: time.Now(), files: loginFiles{
 		key: filepath.Join(dir, "key"), certificate: filepath.Join(dir, "key-cert.pub"), knownHosts: filepath.Join(dir, "known_hosts"),
 	}}
 	err = errors.Join(
@@ -74,11 +74,11 @@ func generateKey() ([]byte, ssh.PublicKey, error) {
 	return pem.EncodeToMemory(block), key, err
 }
 
-func (l *login) close() error { return os.RemoveAll(l.dir) }
+func (l *sshLogin) close() error { return os.RemoveAll(l.dir) }
 
 // options returns the options for ssh, scp and sftp. The user's own configuration still applies to
 // the route, such as ProxyJump. Connections are not shared, because guests can have the same address.
-func (l *login) options() []string {
+func (l *sshLogin) options() []string {
 	settings := append(l.settings(loginAlias, l.files), "IdentitiesOnly=yes", "ControlPath=none", "LogLevel=ERROR")
 	if !l.useAgent {
 		settings = append(settings, "IdentityAgent=none")
@@ -90,7 +90,8 @@ func (l *login) options() []string {
 	return options
 }
 
-// over says why a contract has no guest and gets none, whatever one waits; nil: it may.
+// over returns an error with a remedy if a contract has failed or been released, so that waiting
+// for its guest is pointless. Otherwise it returns nil.
 func (d *deployment) over(contract string) error {
 	phase := d.phaseOf(contract)
 	if phase != v1alpha1.ContractPhaseFailed && phase != v1alpha1.ContractPhaseReleased {
@@ -113,7 +114,8 @@ func (d *deployment) over(contract string) error {
 		"to get a new disk, %[6]s", contract, d.plain(), phase, why, d.arg(), renew)
 }
 
-// computeContract is the one that stands for a contract.
+// computeContract returns the name of a contract's ComputeContract, or an error that explains why
+// the contract has none.
 func (d *deployment) computeContract(contract string) (string, error) {
 	for i := range d.status.Requests {
 		if r := &d.status.Requests[i]; r.Contract == contract {

@@ -14,14 +14,16 @@ import (
 	guestclient "socialweb.computer/infra-apiserver/internal/guest/client"
 )
 
-// explainTimeout limits the second login, which delays the report of a failure.
+// explainTimeout limits the diagnostic login, which delays the error message.
 const explainTimeout = 3 * time.Second
 
-// explain adds the cause to a failure of OpenSSH if the cause is a clock. OpenSSH prints only "Permission
-// denied", so explain repeats the login with the guest's agent, which reports its time.
-func (l *login) explain(ctx context.Context, failure error) error {
+// explain adds a cause to an OpenSSH login failure if a wrong clock is to blame. OpenSSH prints
+// only "Permission denied", so explain logs in again with the guest agent's own client, which
+// learns the guest's time.
+func (l *sshLogin) explain(ctx context.Context, failure error) error {
 	result, ok := errors.AsType[*exit](failure)
-	// The certificate expires during a long session, which proves nothing about the clocks.
+	// A certificate normally expires during a long session, so a late failure does not indicate a
+	// wrong clock.
 	if !ok || result.code != sshFailed || time.Since(l.created) > time.Minute {
 		return failure
 	}
@@ -37,7 +39,7 @@ func (l *login) explain(ctx context.Context, failure error) error {
 	defer cancel()
 	g, err := guestclient.Dial(ctx, config)
 	if err == nil {
-		_ = g.Close() // nothing was sent
+		_ = g.Close() // The login succeeded, so the failure has another cause.
 		return failure
 	}
 	expiry := time.Unix(int64(certificate.ValidBefore), 0).UTC().Format(time.RFC3339)
@@ -54,7 +56,7 @@ func (l *login) explain(ctx context.Context, failure error) error {
 }
 
 // signer returns the login's certificate and a signer that presents it.
-func (l *login) signer() (*ssh.Certificate, ssh.Signer, error) {
+func (l *sshLogin) signer() (*ssh.Certificate, ssh.Signer, error) {
 	private, err := os.ReadFile(l.files.key)
 	if err != nil {
 		return nil, nil, err

@@ -35,11 +35,11 @@ func TestAFailedLoginNamesTheClock(t *testing.T) {
 		"the server's clock is behind":      {func(c *ssh.Certificate) { c.ValidAfter, c.ValidBefore = 0, c.ValidBefore-3600 }, "a wrong clock prevents the login"},
 		"the guest gives no reason":         {func(c *ssh.Certificate) { c.ValidPrincipals = []string{"other"} }, "the guest refused a new certificate"},
 	} {
-		l := &login{created: time.Now(), files: loginFiles{key: path}, access: &access{
+		l := &sshLogin{created: time.Now(), files: loginFiles{key: path}, access: &access{
 			user: "root", address: endpoint.Addr().String(), port: int32(endpoint.Port()), hostKeys: []ssh.PublicKey{hostKey},
 			certificate: string(testguest.Line(g.Certify(t, key, c.change))),
 		}}
-		message, code := describe(l.explain(t.Context(), &exit{code: sshFailed}))
+		message, code := messageAndExitCode(l.explain(t.Context(), &exit{code: sshFailed}))
 		if code != sshFailed || !strings.Contains(message, c.want) || c.want == "" && message != "" {
 			t.Errorf("%s: got %q and the exit code %d, want %q and %d", name, message, code, c.want, sshFailed)
 		}

@@ -23,13 +23,14 @@ const (
 	sshFailed = 255
 	// maxStoredLog is the API server's limit for a stored log, in bytes.
 	maxStoredLog = 1 << 20
-	// storedLogTimeout is how long the status may take to show that a disconnected guest has finished.
+	// storedLogTimeout is how long to wait, after a guest disconnects, for its status to show that
+	// the user data has finished.
 	storedLogTimeout = 5 * time.Second
 	// contractPollInterval is how often a command reads a ComputeContract that it waits for.
 	contractPollInterval = 250 * time.Millisecond
 )
 
-// newLogs is `kubectl infra logs`.
+// newLogs returns `kubectl infra logs`.
 func newLogs(f *factory, s Streams) *cobra.Command {
 	var follow, raw bool
 	cmd := &cobra.Command{
@@ -62,12 +63,12 @@ func newLogs(f *factory, s Streams) *cobra.Command {
 				return fmt.Errorf("the user data has not finished, so its log is only in the guest: %w", stopped)
 			}
 			if logInGuest(cc) {
-				return c.liveLog(cmd.Context(), s, g, name, follow)
+				return c.printLiveLog(cmd.Context(), s, g, name, follow)
 			}
 			if follow && cc.Status.HeldAt == nil {
 				return neverHeld(g)
 			}
-			return c.keptLog(cmd.Context(), cc, s)
+			return c.printStoredLog(cmd.Context(), cc, s)
 		},
 		ValidArgsFunction: f.completeContracts(infras, ephemeralInfras, computeContracts),
 	}
@@ -85,7 +86,8 @@ func neverHeld(g guestRef) error {
 	return cmp.Or(elsewhere, g.over(), fmt.Errorf("the request for %s was canceled before it had a guest", g))
 }
 
-// awaitRequested waits while a guest is still to come, and returns an up-to-date reference to it.
+// awaitRequested waits until a pending request for a guest succeeds or fails, and returns an
+// up-to-date reference to the guest.
 func (f *factory) awaitRequested(ctx context.Context, s Streams, contracts *client, ref guestRef) (guestRef, error) {
 	switch g := ref.(type) {
 	case declaredGuest:
@@ -122,7 +124,7 @@ func (c *client) awaitContract(ctx context.Context, name string, done func(*v1al
 	return cc, err
 }
 
-// awaitsGuest reports whether a contract is requested and its guest is still to come.
+// awaitsGuest reports whether a contract is requested and is still waiting for its guest.
 func (d *deployment) awaitsGuest(contract string) bool {
 	requested := slices.ContainsFunc(d.spec.Contracts, func(c v1alpha1.Contract) bool {
 		return c.Name == contract && c.State == v1alpha1.ContractRequested
@@ -158,12 +160,12 @@ func logInGuest(cc *v1alpha1.ComputeContract) bool {
 	return cc.Status.Phase == v1alpha1.ComputeHeld && (c == nil || c.Reason == v1alpha1.ReasonUserDataRuns)
 }
 
-// liveLog prints the log from the guest. A job can power off before or during the connection, in
-// which case the rest of the output comes from the stored log of the ComputeContract name.
-func (c *client) liveLog(ctx context.Context, s Streams, g guestRef, name string, follow bool) error {
+// printLiveLog prints the log from the guest. A job can power off before or during the connection. In
+// that case, the rest of the output comes from the stored log of the named ComputeContract.
+func (c *client) printLiveLog(ctx context.Context, s Streams, g guestRef, name string, follow bool) error {
 	printed, live := &prefix{}, s
 	live.Out = io.MultiWriter(s.Out, printed)
-	failure := c.guestLog(ctx, live, g, follow)
+	failure := c.printGuestLog(ctx, live, g, follow)
 	if e, ok := errors.AsType[*exit](failure); !ok || e.code != sshFailed {
 		return failure
 	}
@@ -193,8 +195,8 @@ func (p *prefix) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func (c *client) guestLog(ctx context.Context, s Streams, g guestRef, follow bool) error {
-	return c.loggedIn(ctx, g, func(l *login) error {
+func (c *client) printGuestLog(ctx context.Context, s Streams, g guestRef, follow bool) error {
+	return c.loggedIn(ctx, g, func(l *sshLogin) error {
 		args := append(l.options(), "--", l.address, "infra-guest log")
 		if follow {
 			args[len(args)-1] += " --follow"
@@ -204,13 +206,13 @@ func (c *client) guestLog(ctx context.Context, s Streams, g guestRef, follow boo
 	})
 }
 
-// keptLog is what the requester has left.
-func (c *client) keptLog(ctx context.Context, cc *v1alpha1.ComputeContract, s Streams) error {
+// printStoredLog prints the log that the requester has stored in the API server.
+func (c *client) printStoredLog(ctx context.Context, cc *v1alpha1.ComputeContract, s Streams) error {
 	log, err := c.api.RESTClient().Get().Resource("computecontracts").Name(cc.Name).SubResource("log").Stream(ctx)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = log.Close() }() // it was read
+	defer func() { _ = log.Close() }() // A failure to close does not affect the output.
 	n, err := io.Copy(s.Out, log)
 	switch {
 	case n > 0 || err != nil:

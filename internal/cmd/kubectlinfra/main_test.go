@@ -22,7 +22,7 @@ func TestMain(m *testing.M) {
 	testdev.Main(m)
 }
 
-// result of a command line.
+// result is the output and the exit code of a command.
 type result struct {
 	out, err string
 	code     int
@@ -31,14 +31,14 @@ type result struct {
 // plugin runs command lines against one server.
 type plugin struct{ *testdev.Dev }
 
-// do runs the plugin as its main function does.
+// do runs the plugin in this process.
 func (p plugin) do(ctx context.Context, args ...string) result {
 	var out, errOut bytes.Buffer
 	code := Run(ctx, append([]string{"--kubeconfig", p.Kubeconfig}, args...), Streams{Out: &out, Err: &errOut, Clock: testingclock.NewFakePassiveClock(time.Now())})
 	return result{out.String(), errOut.String(), code}
 }
 
-// run is do of what must succeed.
+// run runs a command that must succeed, and returns its output.
 func (p plugin) run(t *testing.T, args ...string) string {
 	t.Helper()
 	r := p.do(t.Context(), args...)
@@ -48,7 +48,7 @@ func (p plugin) run(t *testing.T, args ...string) string {
 	return r.out
 }
 
-// fails is do of what must fail, with what it must say.
+// fails runs a command that must fail with the given exit code and message.
 func (p plugin) fails(t *testing.T, code int, want string, args ...string) {
 	t.Helper()
 	if r := p.do(t.Context(), args...); r.code != code || r.err != want+"\n" || r.out != "" {
@@ -56,7 +56,7 @@ func (p plugin) fails(t *testing.T, code int, want string, args ...string) {
 	}
 }
 
-// contracts of a spec, staged.
+// contracts returns staged contracts with the given names.
 func contracts(names ...string) []v1alpha1.Contract {
 	out := make([]v1alpha1.Contract, len(names))
 	for i, name := range names {
@@ -84,8 +84,8 @@ func (p plugin) get(t *testing.T, name string) *v1alpha1.Infra {
 	return o
 }
 
-// change edits an Infra as it is now, again where it has changed meanwhile: the server
-// marks an object that was written as being in sync a moment later.
+// change updates an Infra. It retries after a conflict, because the server updates an object's sync
+// status shortly after each write.
 func (p plugin) change(t *testing.T, name string, edit func(*v1alpha1.Infra)) {
 	t.Helper()
 	p.write(t, name, edit, func(o *v1alpha1.Infra) error {
@@ -116,23 +116,23 @@ func (p plugin) write(t *testing.T, name string, edit func(*v1alpha1.Infra), put
 	})
 }
 
-// TestPlugin runs its cases on one server.
+// TestPlugin runs the tests that require no controller. They share one server.
 func TestPlugin(t *testing.T) {
 	p := plugin{testdev.Start(t, testdev.Options{})}
 	for name, run := range map[string]func(*testing.T, plugin){
-		"request, stage, release":   testMove,
-		"a conflict is tried again": testMoveConflict,
-		"confirmation":              testMoveConfirmation,
-		"dry run and output":        testMoveOutput,
-		"refusals":                  testRefusals,
-		"record":                    testRecord,
-		"record beyond the kind":    testRecordBeyond,
-		"an invalid record":         testRecordInvalid,
-		"wait for a phase":          testWaitPhase,
-		"wait for the end":          testWaitDelete,
-		"completion":                testCompletion,
-		"tree of a collection":      testTreeCollection,
-		"tree":                      testTree,
+		"request, stage, release":    testStateCommands,
+		"a conflict is retried":      testConflictRetry,
+		"confirmation":               testConfirmation,
+		"dry run and output":         testDryRunAndOutput,
+		"refusals":                   testRefusals,
+		"record":                     testRecord,
+		"record with unknown fields": testRecordUnknownFields,
+		"an invalid record":          testRecordInvalid,
+		"wait for a phase":           testWaitPhase,
+		"wait for a deletion":        testWaitDelete,
+		"completion":                 testCompletion,
+		"tree of a collection":       testTreeCollection,
+		"tree":                       testTree,
 	} {
 		t.Run(name, func(t *testing.T) { run(t, p) })
 	}

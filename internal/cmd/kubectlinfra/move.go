@@ -40,8 +40,8 @@ var verbs = []verb{
 	{"release", "released", "Release contracts and their guests", setState(v1alpha1.ContractReleased)},
 }
 
-// move is one call of a verb.
-type move struct {
+// contractCommand is one run of a verb.
+type contractCommand struct {
 	verb
 	Streams
 	all, yes                     bool
@@ -50,11 +50,11 @@ type move struct {
 	await func(ctx context.Context, c *client, d *deployment, contracts []string) error
 }
 
-func newMove(f *factory, s Streams, v verb) *cobra.Command {
-	return (&move{verb: v, Streams: s}).command(f)
+func newContractCommand(f *factory, s Streams, v verb) *cobra.Command {
+	return (&contractCommand{verb: v, Streams: s}).command(f)
 }
 
-func (m *move) command(f *factory) *cobra.Command {
+func (m *contractCommand) command(f *factory) *cobra.Command {
 	v := m.verb
 	cmd := &cobra.Command{
 		Use:   v.name + " (NAME | TYPE/NAME) (CONTRACT... | --all)",
@@ -97,10 +97,11 @@ func (m *move) command(f *factory) *cobra.Command {
 	return cmd
 }
 
-// conflicts are retried for some seconds: a controller may write its status just now.
+// conflicts retries a conflicting patch for a few seconds, because a controller may be updating the
+// status at the same time.
 var conflicts = wait.Backoff{Steps: 9, Duration: 10 * time.Millisecond, Factor: 2, Jitter: 0.2}
 
-func (m *move) run(ctx context.Context, c *client, t target, contracts []string) error {
+func (m *contractCommand) run(ctx context.Context, c *client, t target, contracts []string) error {
 	var d *deployment
 	var changed []string
 	confirmed := sets.New[string]()
@@ -134,11 +135,11 @@ func (m *move) run(ctx context.Context, c *client, t target, contracts []string)
 	if err != nil {
 		return err
 	}
-	return m.tell(d, contracts, changed)
+	return m.printResult(d, contracts, changed)
 }
 
-// toChange are those of the contracts that aren't in the state yet.
-func (m *move) toChange(d *deployment, contracts []string) ([]string, error) {
+// toChange returns the named contracts that require a change. It fails if a name is unknown.
+func (m *contractCommand) toChange(d *deployment, contracts []string) ([]string, error) {
 	declared := d.declared()
 	if len(declared) == 0 {
 		return nil, fmt.Errorf("%s declares no contract", d.plain())
@@ -163,10 +164,10 @@ func noSuchContract(d *deployment, quoted ...string) error {
 	return fmt.Errorf("%s has no contract %s: its contracts are %s", d.plain(), strings.Join(quoted, ", "), strings.Join(d.declared(), ", "))
 }
 
-// send patches the states, on condition that the deployment is still what was read.
-// The patch merges by name: fields of a contract that this program is too old to know
-// stay as they are, and so does the order, which is public.
-func (m *move) send(ctx context.Context, c *client, d *deployment, changed []string) error {
+// send patches the changed contracts, and fails with a conflict if the deployment has changed since
+// it was read. The patch merges contracts by name, so it preserves fields that this version does
+// not know. It also preserves the order of the contracts, which is published in the record.
+func (m *contractCommand) send(ctx context.Context, c *client, d *deployment, changed []string) error {
 	var order, states []map[string]string
 	for i := range d.spec.Contracts {
 		contract := &d.spec.Contracts[i]

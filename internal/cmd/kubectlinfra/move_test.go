@@ -17,7 +17,7 @@ import (
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
 
-// states of an Infra's contracts, in order.
+// states returns the states of an Infra's contracts, in order.
 func states(o *v1alpha1.Infra) string {
 	var out []string
 	for _, c := range o.Spec.Contracts {
@@ -26,7 +26,7 @@ func states(o *v1alpha1.Infra) string {
 	return strings.Join(out, " ")
 }
 
-func testMove(t *testing.T, p plugin) {
+func testStateCommands(t *testing.T, p plugin) {
 	list := contracts("a", "b", "c")
 	list[1].Policy = "cheapest"
 	p.create(t, "move", list...)
@@ -42,7 +42,7 @@ func testMove(t *testing.T, p plugin) {
 		}
 		o := p.get(t, "move")
 		if got := states(o); got != c.states || o.Spec.Contracts[1].Policy != "cheapest" {
-			t.Errorf("%s: %s, policy %q, want %s", c.args, got, o.Spec.Contracts[1].Policy, c.states)
+			t.Errorf("%s: got %s with the policy %q, want %s with the policy cheapest", c.args, got, o.Spec.Contracts[1].Policy, c.states)
 		}
 	}
 	e := &v1alpha1.EphemeralInfra{ObjectMeta: metav1.ObjectMeta{Name: "move"}, Spec: v1alpha1.EphemeralInfraSpec{InfraSpec: v1alpha1.InfraSpec{Contracts: contracts("x")}}}
@@ -52,18 +52,18 @@ func testMove(t *testing.T, p plugin) {
 	}
 	for _, args := range [][]string{{"request", "einf/move", "x"}, {"request", "EphemeralInfras.socialweb.computer/move", "x"}, {"request", "--ephemeral", "move", "--all"}} {
 		if out := p.run(t, args...); !strings.HasPrefix(out, "ephemeralinfra.socialweb.computer/move contract/x requested") {
-			t.Errorf("%v: %s", args, out)
+			t.Errorf("%v: output = %q, want contract x of the EphemeralInfra", args, out)
 		}
 	}
 	p.observe(t, "move", func(s *v1alpha1.InfraStatus) {
 		s.Contracts = []v1alpha1.ContractStatus{{Name: "a", Phase: v1alpha1.ContractPhaseFailed}}
 	})
 	if r := p.do(t.Context(), "request", "move", "a"); r.code != 0 || r.err != "Warning: contract a is Failed, which is final: stage it first to request it again\n" {
-		t.Errorf("a request of a failed one: %+v", r)
+		t.Errorf("requesting a failed contract: got %+v, want a warning", r)
 	}
 }
 
-// afterRead does something once between a read of an object and the patch of it.
+// afterRead records the methods of all requests, and calls do before the first PATCH.
 type afterRead struct {
 	http.RoundTripper
 	once sync.Once
@@ -79,8 +79,9 @@ func (a *afterRead) RoundTrip(r *http.Request) (*http.Response, error) {
 	return a.RoundTripper.RoundTrip(r)
 }
 
-// testMoveConflict: what somebody else changed in between is seen, and stays.
-func testMoveConflict(t *testing.T, p plugin) {
+// testConflictRetry checks that a command retries after a concurrent change, and preserves that
+// change.
+func testConflictRetry(t *testing.T, p plugin) {
 	p.create(t, "contested", contracts("a", "b")...)
 	between := &afterRead{do: func() {
 		p.change(t, "contested", func(o *v1alpha1.Infra) { o.Spec.Contracts = append(o.Spec.Contracts[1:], contracts("c")...) })
@@ -92,46 +93,46 @@ func testMoveConflict(t *testing.T, p plugin) {
 		t.Fatal(err)
 	}
 	var out strings.Builder
-	m := &move{verb: verbs[0], all: true, dryRun: "none", Streams: Streams{Out: &out, Err: &out}}
+	m := &contractCommand{verb: verbs[0], all: true, dryRun: "none", Streams: Streams{Out: &out, Err: &out}}
 	if err := m.run(t.Context(), &client{api: api}, target{infras, "contested"}, nil); err != nil {
 		t.Fatal(err)
 	}
-	// Twice, or more often where the server marks it as being in sync meanwhile.
+	// There are at least two attempts. The server's own status update can cause more.
 	tries := len(between.sent) / 2
 	if got, sent := states(p.get(t, "contested")), strings.Join(between.sent, " "); got != "b=Requested c=Requested" || tries < 2 || sent != strings.TrimSpace(strings.Repeat("GET PATCH ", tries)) {
-		t.Errorf("%s after %s\n%s", got, sent, &out)
+		t.Errorf("got %s after the requests %s, want b and c Requested after a retry\n%s", got, sent, &out)
 	}
 }
 
-func testMoveOutput(t *testing.T, p plugin) {
+func testDryRunAndOutput(t *testing.T, p plugin) {
 	p.create(t, "printed", contracts("a")...)
 	for _, mode := range []string{"client", "server"} {
 		out := p.run(t, "request", "printed", "a", "-o", "yaml", "--dry-run", mode)
 		var o v1alpha1.Infra
 		if err := yaml.Unmarshal([]byte(out), &o); err != nil || o.Kind != "Infra" || states(&o) != "a=Requested" {
-			t.Errorf("--dry-run=%s: %v\n%s", mode, err, out)
+			t.Errorf("--dry-run=%s: want an Infra with a=Requested (error: %v)\n%s", mode, err, out)
 		}
 	}
 	if out := p.run(t, "request", "printed", "a", "--dry-run", "server"); out != "infra.socialweb.computer/printed contract/a requested (server dry run)\n" {
 		t.Error(out)
 	}
 	if got := states(p.get(t, "printed")); got != "a=Staged" {
-		t.Errorf("after dry runs: %s", got)
+		t.Errorf("after dry runs: states = %s, want a=Staged", got)
 	}
 	if out := p.run(t, "request", "printed", "a", "-o", "name"); out != "infra.socialweb.computer/printed\n" {
 		t.Error(out)
 	}
 	var o v1alpha1.Infra
 	if err := json.Unmarshal([]byte(p.run(t, "release", "printed", "a", "-o", "json")), &o); err != nil || states(&o) != "a=Released" || o.APIVersion != "socialweb.computer/v1alpha1" {
-		t.Errorf("%v, %+v", err, o)
+		t.Errorf("-o json: error = %v, object = %+v, want a=Released and an apiVersion", err, o)
 	}
 	managed := func(m metav1.ManagedFieldsEntry) bool { return m.Manager == "kubectl-infra" }
 	if m := p.get(t, "printed").ManagedFields; !slices.ContainsFunc(m, managed) {
-		t.Errorf("field managers: %v", m)
+		t.Errorf("field managers = %v, want kubectl-infra", m)
 	}
 }
 
-// testRefusals: in kubectl's words, with its exit code.
+// testRefusals checks that errors have kubectl's format and exit code.
 func testRefusals(t *testing.T, p plugin) {
 	p.create(t, "refusals", contracts("front", "back")...)
 	p.create(t, "empty")
@@ -161,12 +162,12 @@ func testRefusals(t *testing.T, p plugin) {
 	}
 	refused := p.do(t.Context(), "tree", "refusals", "--server", "https://127.0.0.1:1")
 	if want := "The connection to the server 127.0.0.1:1 was refused - did you specify the right host or port?\n"; refused.code != 1 || refused.err != want {
-		t.Errorf("nothing listens: %+v", refused)
+		t.Errorf("without a server: got %+v, want exit code 1 and %q", refused, want)
 	}
 	if r := p.do(t.Context(), "request", "refusals", "front", "--as", "nobody"); r.code != 1 || !strings.HasPrefix(r.err, "Error from server (Forbidden): ") {
-		t.Errorf("without rights: %+v", r)
+		t.Errorf("without permission: got %+v, want Forbidden", r)
 	}
 	if got := states(p.get(t, "refusals")); got != "front=Staged back=Staged" {
-		t.Errorf("after refusals: %s", got)
+		t.Errorf("after the failed commands: states = %s, want both Staged", got)
 	}
 }

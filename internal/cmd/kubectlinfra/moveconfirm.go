@@ -30,7 +30,7 @@ func (v verb) endsGuests() bool { return v.name == "stage" || v.name == "release
 
 // confirm asks a user at a terminal before the change ends guests. confirmed contains the guests that the
 // user has already agreed to end, so that a retry asks only about new ones.
-func (m *move) confirm(ctx context.Context, d *deployment, changed []string, confirmed sets.Set[string]) error {
+func (m *contractCommand) confirm(ctx context.Context, d *deployment, changed []string, confirmed sets.Set[string]) error {
 	if !m.endsGuests() || m.yes || m.dryRun != "none" || !isTerminal(m.In) {
 		return nil
 	}
@@ -45,7 +45,7 @@ func (m *move) confirm(ctx context.Context, d *deployment, changed []string, con
 			continue
 		}
 		if unknownGuest(d, status.Name) {
-			continue // An orphan outlives the staging of its contract.
+			continue // Staging a contract does not end an orphan.
 		}
 		ask = true
 		confirmed.Insert(id)
@@ -92,7 +92,7 @@ func isTerminal(in io.Reader) bool {
 func readLine(ctx context.Context, in io.Reader) (string, error) {
 	lines := make(chan string, 1)
 	go func() {
-		line, _ := bufio.NewReader(in).ReadString('\n') // An incomplete answer is judged like any other.
+		line, _ := bufio.NewReader(in).ReadString('\n') // After a read error, the partial line is the answer.
 		lines <- line
 	}()
 	select {

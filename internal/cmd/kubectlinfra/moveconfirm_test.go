@@ -11,7 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-func testMoveConfirmation(t *testing.T, p plugin) {
+func testConfirmation(t *testing.T, p plugin) {
 	p.create(t, "confirm", contracts("vm", "idle")...)
 	p.observe(t, "confirm", func(s *v1alpha1.InfraStatus) {
 		s.Contracts = []v1alpha1.ContractStatus{{Name: "vm", Phase: v1alpha1.ContractPhaseDeployed}}

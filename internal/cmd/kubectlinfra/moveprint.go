@@ -12,8 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// tell prints what was done, as kubectl patch does.
-func (m *move) tell(d *deployment, contracts, changed []string) error {
+// printResult prints the result in the format of `kubectl patch`.
+func (m *contractCommand) printResult(d *deployment, contracts, changed []string) error {
 	m.warn(d, contracts)
 	switch m.output {
 	case "name":
@@ -43,8 +43,8 @@ func (m *move) tell(d *deployment, contracts, changed []string) error {
 	return nil
 }
 
-// warn tells of requests that nothing will come of.
-func (m *move) warn(d *deployment, contracts []string) {
+// warn prints a warning if the change will have no effect.
+func (m *contractCommand) warn(d *deployment, contracts []string) {
 	if hasEnded(d) && m.name != "release" {
 		fmt.Fprintf(m.Err, "Warning: %s has ended, so this change has no effect; to run it again, %s\n", d.plain(), rerunAdvice)
 		return
@@ -60,7 +60,7 @@ func (m *move) warn(d *deployment, contracts []string) {
 	}
 }
 
-// manifest is an object as kubectl get prints it.
+// manifest formats an object as `kubectl get -o json` or `-o yaml` does.
 func manifest(obj runtime.Object, k *kind, format string) ([]byte, error) {
 	obj = obj.DeepCopyObject()
 	obj.GetObjectKind().SetGroupVersionKind(v1alpha1.SchemeGroupVersion.WithKind(k.name))

@@ -9,8 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// usual is the status of each condition that nobody has to know of.
-var usual = map[string]metav1.ConditionStatus{
+// healthyStatus maps each condition type to its healthy status.
+var healthyStatus = map[string]metav1.ConditionStatus{
 	v1alpha1.ConditionReady:               metav1.ConditionTrue,
 	v1alpha1.ConditionRecordValid:         metav1.ConditionTrue,
 	v1alpha1.ConditionContractsCurrent:    metav1.ConditionTrue,
@@ -34,11 +34,11 @@ var usual = map[string]metav1.ConditionStatus{
 	v1alpha1.ConditionTruncated:           metav1.ConditionFalse,
 }
 
-// note takes down the conditions that somebody should know of.
+// note adds a note for each condition that requires attention.
 func (f *forest) note(title string, conditions []metav1.Condition) {
 	for i := range conditions {
 		c := &conditions[i]
-		if normal, known := usual[c.Type]; !known || c.Status == normal {
+		if normal, known := healthyStatus[c.Type]; !known || c.Status == normal {
 			continue
 		}
 		if c.Type == v1alpha1.ConditionBidderFound && meta.IsStatusConditionFalse(conditions, v1alpha1.ConditionRecordsWritable) {
@@ -52,7 +52,7 @@ func (f *forest) note(title string, conditions []metav1.Condition) {
 	}
 }
 
-// readiness is the READY of a line; "": nobody has said.
+// readiness returns the value of the READY column. It is empty if there is no Ready condition.
 func readiness(conditions []metav1.Condition) string {
 	if c := meta.FindStatusCondition(conditions, v1alpha1.ConditionReady); c != nil {
 		return string(c.Status)

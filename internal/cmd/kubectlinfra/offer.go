@@ -22,8 +22,8 @@ const none = "<none>"
 // maxReceiptPages limits the receipts that are counted for one account.
 const maxReceiptPages = 10
 
-// readOffer returns the cells that describe an account's offering, or nil if it has none. The offering is read
-// with a proof.
+// readOffer reads an account's offering and verifies the record's proof. It returns nil if the
+// account has no offering.
 func readOffer(ctx context.Context, repo *atproto.Client, s Streams) ([]string, error) {
 	rec, _, err := repo.ProveRecord(ctx, atproto.Key{Collection: lexicons.MarketOffering, RKey: "self"})
 	if rec == nil || err != nil {

@@ -22,7 +22,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Limits of `kubectl infra offers`. Anyone can publish an offering.
+// These values are the defaults and limits of a search for offerings. Limits are required because
+// anyone can publish an offering.
 const (
 	defaultDirectory = "https://relay1.us-east.bsky.network"
 	concurrentOffers = 8
@@ -38,12 +39,13 @@ type offerSearch struct {
 
 	// places maps the accounts that have an AtprotoRepo to their PDSes.
 	places map[string]string
-	// dids starts with the named or known accounts, and known is their number. The others were discovered.
+	// dids lists the accounts to show. The first known entries come from the arguments or the
+	// cluster, and the rest come from the directory.
 	dids  []string
 	known int
 }
 
-// newOffers is `kubectl infra offers`.
+// newOffers returns `kubectl infra offers`.
 func newOffers(f *factory, s Streams) *cobra.Command {
 	o := &offerSearch{factory: f, Streams: s}
 	cmd := &cobra.Command{
@@ -62,7 +64,7 @@ func newOffers(f *factory, s Streams) *cobra.Command {
 				return err
 			}
 			// The command also works before an installation exists.
-			if err := o.askCluster(cmd.Context()); err != nil && !clientcmd.IsEmptyConfig(err) {
+			if err := o.readCluster(cmd.Context()); err != nil && !clientcmd.IsEmptyConfig(err) {
 				return err
 			}
 			if !cmd.Flags().Changed("directory") && onlyPrivate(o.places) {
@@ -90,8 +92,9 @@ func newOffers(f *factory, s Streams) *cobra.Command {
 	return cmd
 }
 
-// askCluster reads where the cluster's accounts are and, unless the user has named accounts, its bidders.
-func (o *offerSearch) askCluster(ctx context.Context) error {
+// readCluster reads the PDSes of the cluster's accounts. Unless the user has named accounts, it also
+// reads the bidders that the cluster has dealt with.
+func (o *offerSearch) readCluster(ctx context.Context) error {
 	c, err := o.client()
 	if err != nil {
 		return err
@@ -122,7 +125,8 @@ func (o *offerSearch) discover(ctx context.Context) error {
 	return nil
 }
 
-// show prints the offerings. An unreadable account is an error, unless it was only discovered.
+// show prints the offerings. An account that cannot be read is an error, unless the account came
+// from the directory.
 func (o *offerSearch) show(ctx context.Context) error {
 	offers, errs := make([][]string, len(o.dids)), make([]error, len(o.dids))
 	var readers errgroup.Group
@@ -171,11 +175,11 @@ func (o *offerSearch) show(ctx context.Context) error {
 	return nil
 }
 
-// places are the PDSes of the accounts that the cluster has an AtprotoRepo of.
+// places maps the DID of each AtprotoRepo in the cluster to the URL of its PDS.
 func (c *client) places(ctx context.Context) (map[string]string, error) {
 	repos, err := c.api.AtprotoRepos().List(ctx, metav1.ListOptions{})
 	if apierrors.IsForbidden(err) {
-		return nil, nil // they are found by the directory
+		return nil, nil // The caller finds the PDSes through the DID directory instead.
 	}
 	if err != nil {
 		return nil, err
@@ -187,7 +191,8 @@ func (c *client) places(ctx context.Context) (map[string]string, error) {
 	return out, nil
 }
 
-// bidders that contracts name, or have dealt with.
+// bidders returns the sorted DIDs of the bidders that the cluster's contracts name or have received
+// bids from, and of the cluster's own offers.
 func (c *client) bidders(ctx context.Context, contracts *client) ([]string, error) {
 	var out []string
 	add := func(dids ...string) {
@@ -224,7 +229,7 @@ func (c *client) bidders(ctx context.Context, contracts *client) ([]string, erro
 	return out, err
 }
 
-// offers are the accounts of the cluster's own ComputeOffers, where it has some.
+// offers returns the DIDs of the cluster's own ComputeOffers.
 func (c *client) offers(ctx context.Context) ([]string, error) {
 	list, err := c.hosting.ComputeOffers().List(ctx, metav1.ListOptions{})
 	if apierrors.IsForbidden(err) || apierrors.IsNotFound(err) {
@@ -240,7 +245,7 @@ func (c *client) offers(ctx context.Context) ([]string, error) {
 	return out, nil
 }
 
-// account returns a client for an account. If pds is empty, resolver finds it.
+// account returns a client for an account's repository. If pds is empty, resolver looks up the PDS.
 func account(ctx context.Context, did, pds string, resolver *atproto.DIDResolver) (*atproto.Client, error) {
 	config := atproto.Config{PDS: pds, DID: did, HTTP: pdsnet.NewHTTPClient(true), UserAgent: "kubectl-infra"}
 	if pds != "" {
@@ -251,7 +256,7 @@ func account(ctx context.Context, did, pds string, resolver *atproto.DIDResolver
 		config.Keys = atproto.NewKeys(identity, nil)
 		return atproto.NewClient(config)
 	}
-	config.HTTP = resolver.HTTP // another account's document names the address
+	config.HTTP = resolver.HTTP // Another account controls this address, so the resolver's restrictions apply.
 	id, err := resolver.Resolve(ctx, did)
 	if err != nil {
 		return nil, err

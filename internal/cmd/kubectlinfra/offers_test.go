@@ -43,7 +43,7 @@ func TestOffersFindsBiddersWithoutACluster(t *testing.T) {
 			"keepUnreachableSeconds": 604800, "refreshedAt": "2026-01-01T00:00:00Z",
 		})
 	}
-	// The domain of carol's handle names another account.
+	// The DNS record for carol's handle points to another account.
 	dns := testdns.Start(t, "127.0.0.1:0", testdns.Zone{Handles: map[string]string{"bob.test": bob, "carol.test": bob}})
 	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
 	require.NoError(t, os.WriteFile(kubeconfig, nil, 0o600))

@@ -54,7 +54,7 @@ func restartFields(_ *deployment, c *v1alpha1.Contract) map[string]string {
 
 func newPower(f *factory, s Streams, v verb) *cobra.Command {
 	block, timeout := true, 10*time.Minute
-	m := &move{verb: v, Streams: s, await: func(ctx context.Context, c *client, d *deployment, contracts []string) error {
+	m := &contractCommand{verb: v, Streams: s, await: func(ctx context.Context, c *client, d *deployment, contracts []string) error {
 		if !block {
 			return nil
 		}
@@ -86,8 +86,8 @@ func newPower(f *factory, s Streams, v verb) *cobra.Command {
 	return cmd
 }
 
-// awaitPower waits until a ComputeContract reports that a power request is applied. It calls warn if the
-// host has a remark, such as that it had to cut the power.
+// awaitPower waits until a ComputeContract reports that a power request is applied. If the host
+// adds a message, for example that it had to cut the power, awaitPower passes the message to warn.
 func (c *client) awaitPower(ctx context.Context, name string, want v1alpha1.AwardPower, warn func(string)) error {
 	waiting := "no controller has responded; check that infra-controller is running"
 	err := wait.PollUntilContextCancel(ctx, 100*time.Millisecond, true, func(ctx context.Context) (bool, error) {

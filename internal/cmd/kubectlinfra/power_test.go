@@ -65,7 +65,7 @@ func TestPowerCommandsKeepTheDisk(t *testing.T) {
 		_, err := deployments.Patch(t.Context(), before.Items[0].Name, types.MergePatchType, []byte(`{"spec":{"suspension":`+suspension+`}}`), metav1.PatchOptions{})
 		require.NoError(t, err)
 	}
-	// The start time of the first process identifies a boot.
+	// The start time of PID 1 identifies a boot, so mkdir fails unless the guest has booted again.
 	expectNewBoot := func() {
 		t.Helper()
 		require.Equal(t, "once\n", p.run(t, "ssh", "web", "front", "--", `mkdir boot-$(cut -d" " -f22 /proc/1/stat) && cat kept`))

@@ -28,7 +28,7 @@ type rebuildOptions struct {
 	timeout                                   time.Duration
 }
 
-// newRebuild is `kubectl infra rebuild`.
+// newRebuild returns `kubectl infra rebuild`.
 func newRebuild(f *factory, s Streams) *cobra.Command {
 	var o rebuildOptions
 	cmd := &cobra.Command{
@@ -160,7 +160,7 @@ func (c *client) awaitRebuild(ctx context.Context, name string, deadline time.Ti
 	return wait.PollUntilContextCancel(ctx, rebuildPollInterval, true, func(ctx context.Context) (bool, error) {
 		d, err := c.hosting.ManagedDeployments().Get(ctx, name, metav1.GetOptions{})
 		switch {
-		case apierrors.IsNotFound(err): // the bidder has found a release
+		case apierrors.IsNotFound(err): // The bidder deleted it because the tenant has released the guest.
 			_, err = fmt.Fprintf(s.Out, "manageddeployment/%s was deleted in the meantime\n", name)
 			return true, err
 		case err != nil:

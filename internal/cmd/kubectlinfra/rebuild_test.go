@@ -19,7 +19,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// hostWorld is a dev server with real guests whose hosting objects can be lost.
+// hostWorld is a dev server with real guests. A test can delete its hosting objects from the store
+// to simulate data loss.
 type hostWorld struct {
 	plugin
 	t       *testing.T
@@ -61,7 +62,7 @@ func (w *hostWorld) awaitDeployment(name, code string, guests int) {
 	testwait.Until(w.t, name, func() error {
 		d, err := w.Hosting.ManagedDeployments().Get(w.t.Context(), name, metav1.GetOptions{})
 		if err == nil && (d.Status.Phase != hostingv1alpha1.DeploymentReady || d.Status.DiagnosticCode != code || len(d.Status.Guests) != guests) {
-			err = fmt.Errorf("%+v", d.Status)
+			err = fmt.Errorf("status = %+v", d.Status)
 		}
 		return err
 	})
@@ -95,8 +96,9 @@ func (w *hostWorld) rent() *hostingv1alpha1.ManagedDeployment {
 	return &list.Items[0]
 }
 
-// A rented guest keeps its disk when the host loses the ManagedDeployment, then the offer too,
-// then its records too. A release still deletes the guest while the ManagedDeployment is missing.
+// TestHostLosesItsStore checks that a rented guest keeps its disk in three cases: the host loses
+// the ManagedDeployment, it also loses the offer, or it also loses its records. A release must
+// still delete the guest while the ManagedDeployment is missing.
 func TestHostLosesItsStore(t *testing.T) {
 	w, ctx := newHostWorld(t), t.Context()
 	d := w.rent()
@@ -109,7 +111,7 @@ func TestHostLosesItsStore(t *testing.T) {
 		w.awaitRecord(lexicons.MarketReceipt, d.Name, "claimant", string(offer.UID))
 		w.awaitRecord(lexicons.MarketReceipt, d.Name, "state", "held")
 		if got := w.run(t, "ssh", "web", "front", "--", "cat /root/file"); got != "kept\n" {
-			t.Fatalf("the file contains %q", got)
+			t.Fatalf("the file contains %q, want kept", got)
 		}
 	}
 
@@ -117,10 +119,10 @@ func TestHostLosesItsStore(t *testing.T) {
 	recovered()
 
 	w.offline(func() { w.lose("manageddeployments"); w.lose("computeoffers") })
-	testwait.Until(t, "the remedy", func() error {
+	testwait.Until(t, "a condition that suggests a rebuild", func() error {
 		offer, err := w.Hosting.ComputeOffers().Get(ctx, "local", metav1.GetOptions{})
 		if err == nil && !strings.Contains(fmt.Sprint(offer.Status.Conditions), "kubectl infra rebuild --offer local") {
-			err = fmt.Errorf("%+v", offer.Status)
+			err = fmt.Errorf("status = %+v", offer.Status)
 		}
 		return err
 	})
@@ -141,7 +143,7 @@ func TestHostLosesItsStore(t *testing.T) {
 	})
 	w.awaitRecord(lexicons.MarketReceipt, d.Name, "state", "released")
 	if disks, err := filepath.Glob(filepath.Join(w.options.DataDir, "guests", "deployments", "*", "*", "guests", "*")); err != nil || len(disks) > 0 {
-		t.Errorf("left after the release: %v, %v", disks, err)
+		t.Errorf("disks after the release = %v, %v, want none", disks, err)
 	}
 }
 

@@ -82,7 +82,7 @@ func showRecord(ctx context.Context, c *client, t target, out io.Writer, output 
 	return differ, p.print(out, rows)
 }
 
-// rawJSON is the record in atproto's JSON form.
+// rawJSON returns the record in atproto's JSON form.
 func rawJSON(r *atproto.Record) ([]byte, error) {
 	var out bytes.Buffer
 	e := json.NewEncoder(&out)
@@ -94,5 +94,5 @@ func rawJSON(r *atproto.Record) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// errPrivate is of a deployment that has no record.
+// errPrivate means that a deployment has no record.
 var errPrivate = errors.New("the deployment is private and has no record")

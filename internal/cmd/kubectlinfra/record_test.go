@@ -9,7 +9,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// edit changes a record past the server.
+// edit changes a record directly at the PDS.
 func (p plugin) edit(t *testing.T, name string, change func(map[string]any)) {
 	t.Helper()
 	key := atproto.Key{Collection: "computer.socialweb.infra", RKey: name}
@@ -27,7 +27,7 @@ func testRecord(t *testing.T, p plugin) {
 	p.create(t, "shown", contracts("a")...)
 	same := p.do(t.Context(), "record", "shown", "--exit-code")
 	if same.code != 0 || strings.Contains(same.out, "!") {
-		t.Errorf("the same: exit %d\n%s", same.code, same.out)
+		t.Errorf("exit %d, want 0 and no differences\n%s", same.code, same.out)
 	}
 	for _, want := range []string{
 		"URI:         at://" + p.PDS.DID + "/computer.socialweb.infra/shown\n", "PDS:         " + p.PDS.URL + "\n",
@@ -42,11 +42,11 @@ func testRecord(t *testing.T, p plugin) {
 		t.Fatal(err)
 	}
 	if !strings.Contains(same.out, "CID:         "+r.CID+"\n") {
-		t.Errorf("not the record's CID %s:\n%s", r.CID, same.out)
+		t.Errorf("the output lacks the record's CID %s:\n%s", r.CID, same.out)
 	}
 	var raw map[string]any
 	if err := json.Unmarshal([]byte(p.run(t, "record", "shown", "-o", "json")), &raw); err != nil || raw["$type"] != "computer.socialweb.infra" {
-		t.Errorf("%v, %v", err, raw)
+		t.Errorf("-o json: error = %v, record = %v, want an infra record", err, raw)
 	}
 
 	p.change(t, "shown", func(o *v1alpha1.Infra) { o.Spec.Record = nil })
@@ -54,8 +54,9 @@ func testRecord(t *testing.T, p plugin) {
 	p.fails(t, 2, "error: infra shown: the deployment is private and has no record", "record", "shown", "--exit-code")
 }
 
-// testRecordBeyond: what is beyond the kind is marked, and is no difference.
-func testRecordBeyond(t *testing.T, p plugin) {
+// testRecordUnknownFields checks that a field that the kind does not define is marked, but does not count
+// as a difference.
+func testRecordUnknownFields(t *testing.T, p plugin) {
 	p.create(t, "beyond", contracts("a")...)
 	p.edit(t, "beyond", func(r map[string]any) {
 		r["note"] = "<ours>"
@@ -68,20 +69,21 @@ func testRecordBeyond(t *testing.T, p plugin) {
 		}
 	}
 	if r.code != 0 || strings.Contains(r.out, "\n! ") {
-		t.Errorf("exit %d\n%s", r.code, r.out)
+		t.Errorf("exit %d, want 0 and no differences\n%s", r.code, r.out)
 	}
 	if raw := p.run(t, "record", "beyond", "-o", "json"); !strings.Contains(raw, `"note": "<ours>"`) {
 		t.Error(raw)
 	}
 }
 
-// testRecordInvalid: the object keeps its last valid declaration, so they differ.
+// testRecordInvalid checks that an invalid record differs from its object, which keeps the last
+// valid declaration.
 func testRecordInvalid(t *testing.T, p plugin) {
 	p.create(t, "broken", contracts("a")...)
 	p.edit(t, "broken", func(r map[string]any) { r["contracts"].([]any)[0].(map[string]any)["state"] = "up" })
 	r := p.do(t.Context(), "record", "broken", "--exit-code")
 	if r.code != 1 || !strings.Contains(r.out, `! contracts[0].state   "up"`) || !strings.Contains(r.out, "\nRecordValid is False: record ") {
-		t.Errorf("exit %d\n%s%s", r.code, r.out, r.err)
+		t.Errorf("exit %d, want 1, a difference in the state and the RecordValid condition\n%s%s", r.code, r.out, r.err)
 	}
 	tree := p.run(t, "tree", "broken")
 	if !strings.Contains(tree, "\n\nInfra/broken: "+v1alpha1.ConditionRecordValid+"=False, InvalidRecord: ") {

@@ -17,20 +17,21 @@ type pair struct {
 	record *atproto.Record
 }
 
-// pdsError is what went wrong at a PDS. It unwraps to nothing: words takes no network
-// error of it for one of the API server's.
+// pdsError wraps an error from a PDS. It deliberately has no Unwrap method, so that a network error
+// at the PDS is not reported as a failure to reach the API server.
 type pdsError struct{ err error }
 
 // Error implements error.
 func (e *pdsError) Error() string { return e.err.Error() }
 
-// looks bounds how often object and record are read until they are of one time.
-const looks = 3
+// maxPairReads limits how often readPair reads the object and the record to get a matching pair.
+const maxPairReads = 3
 
-// readPair reads the object and the record, anew if the record changed in between.
+// readPair reads a deployment and its record. It retries if the record's CID differs from the CID
+// in the deployment's status, because the record may have changed between the two reads.
 func readPair(ctx context.Context, c *client, t target) (*pair, error) {
 	var p pair
-	for range looks {
+	for range maxPairReads {
 		var err error
 		if p.deployment, err = c.deployment(ctx, t); err != nil {
 			return nil, err
@@ -52,7 +53,7 @@ func readPair(ctx context.Context, c *client, t target) (*pair, error) {
 	return &p, nil
 }
 
-// pdsOf is the base URL of the PDS in use for an AtprotoRepo.
+// pdsOf returns the base URL of the PDS that an AtprotoRepo uses.
 func (c *client) pdsOf(ctx context.Context, repo string) (string, error) {
 	r, err := c.repo(ctx, repo)
 	if err != nil {
@@ -64,8 +65,8 @@ func (c *client) pdsOf(ctx context.Context, repo string) (string, error) {
 	return r.Status.PDS, nil
 }
 
-// fetch reads a record. The PDS may be at a private address: whoever calls has asked
-// for that one.
+// fetch reads a record from a PDS. The PDS may have a private address, because its URL comes from
+// the user's own cluster.
 func fetch(ctx context.Context, pds, uri string) (*atproto.Record, error) {
 	at, err := syntax.ParseATURI(uri)
 	if err != nil {
@@ -73,7 +74,8 @@ func fetch(ctx context.Context, pds, uri string) (*atproto.Record, error) {
 	}
 	config := atproto.Config{PDS: pds, DID: at.Authority().String(), HTTP: pdsnet.NewHTTPClient(true), UserAgent: "kubectl-infra"}
 	defer config.HTTP.CloseIdleConnections()
-	// What the PDS says is what is asked for: it may name its accounts' keys too.
+	// The goal is to show what this PDS stores, so the PDS is also trusted for the account's
+	// signing key.
 	identity, err := atproto.NewPDSIdentity(config)
 	if err != nil {
 		return nil, err

@@ -11,10 +11,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// widest is how much of a value is shown, in characters. -o json shows all.
-const widest = 64
+// maxValueWidth is the maximum number of characters shown for a value. The output of -o json is not
+// truncated.
+const maxValueWidth = 64
 
-// print writes what the record is, the comparison, and what its marks mean.
+// print writes the record's location, the comparison and any notes.
 func (p *pair) print(out io.Writer, rows []row) error {
 	status := p.status.Record
 	head := [][]string{{"URI:", status.URI}, {"PDS:", p.pds}, {"CID:", p.record.CID}, {"Direction:", string(status.Direction)}}
@@ -30,8 +31,8 @@ func (p *pair) print(out io.Writer, rows []row) error {
 	lines := [][]string{{same + " FIELD", "RECORD", "OBJECT"}}
 	var more bool
 	for _, r := range rows {
-		more = more || r.mark == beyond
-		lines = append(lines, []string{r.mark + " " + r.path, clip(r.record), clip(r.object)})
+		more = more || r.mark == undefined
+		lines = append(lines, []string{r.mark + " " + r.path, truncate(r.record), truncate(r.object)})
 	}
 	if err := table(out, lines); err != nil {
 		return err
@@ -58,9 +59,9 @@ func (p *pair) printNotes(out io.Writer, more bool) error {
 	return nil
 }
 
-func clip(s string) string {
-	if r := []rune(s); len(r) > widest {
-		return string(r[:widest-1]) + "…"
+func truncate(s string) string {
+	if r := []rune(s); len(r) > maxValueWidth {
+		return string(r[:maxValueWidth-1]) + "…"
 	}
 	return s
 }

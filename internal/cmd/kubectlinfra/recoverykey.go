@@ -94,7 +94,7 @@ func readKeys(name string, stdin io.Reader) ([][]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		defer func() { _ = file.Close() }() // It was only read.
+		defer func() { _ = file.Close() }() // The file is only read.
 		in = file
 	}
 	// PowerShell redirects output as UTF-16, and some editors add a byte order mark.

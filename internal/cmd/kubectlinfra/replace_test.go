@@ -16,8 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A contract that is replaced on change keeps its guest while the next one can't be had, or
-// fails; ssh leads to the next once it is ready, and one guest is left.
+// TestReplaceOnChange checks that a contract keeps its guest if the replacement fails. After a
+// successful replacement, ssh connects to the new guest and the old guest is deleted.
 func TestReplaceOnChange(t *testing.T) {
 	t.Parallel()
 	p := plugin{testdev.Start(t, testdev.Options{Controller: true, Guests: testguest.Program(t)})}
@@ -44,7 +44,7 @@ func TestReplaceOnChange(t *testing.T) {
 			}
 			c := meta.FindStatusCondition(o.Status.Conditions, v1alpha1.ConditionContractsCurrent)
 			if c == nil || c.Reason != reason || c.ObservedGeneration != o.Generation {
-				return fmt.Errorf("it is %+v", c)
+				return fmt.Errorf("condition = %+v", c)
 			}
 			return nil
 		})
@@ -59,7 +59,7 @@ func TestReplaceOnChange(t *testing.T) {
 	current("ReplacementFailed")
 	hostname("one")
 	if tree := p.run(t, "tree", "web"); !strings.Contains(tree, "Next") || !strings.Contains(tree, `front (`) {
-		t.Errorf("tree:\n%s", tree)
+		t.Errorf("the tree lacks the failed replacement:\n%s", tree)
 	}
 	change(`image","value":""`)
 	current("AsRequested")
@@ -71,7 +71,7 @@ func TestReplaceOnChange(t *testing.T) {
 	testwait.Until(t, "one guest", func() error {
 		list, err := contracts.List(t.Context(), metav1.ListOptions{})
 		if err == nil && len(list.Items) != 1 {
-			err = errors.New("others are left")
+			err = errors.New("there is more than one ComputeContract")
 		}
 		return err
 	})

@@ -21,7 +21,7 @@ func TestAnEndedJobIsNotAdvisedToStage(t *testing.T) {
 	require.Equal(t, rerunAdvice, declaredGuest{d, "job"}.replaceAdvice())
 	for _, name := range []string{"stage", "request"} {
 		var warnings strings.Builder
-		(&move{verb: verb{name: name}, Streams: Streams{Err: &warnings}}).warn(d, []string{"job"})
+		(&contractCommand{verb: verb{name: name}, Streams: Streams{Err: &warnings}}).warn(d, []string{"job"})
 		require.Contains(t, warnings.String(), "has ended, so this change has no effect", name)
 	}
 }

@@ -16,13 +16,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
-// Streams are what the plugin works with.
+// Streams contains the plugin's standard streams and its clock.
 type Streams struct {
-	// In is read by what runs in a guest; nil: there is nothing.
+	// In is the standard input, which is also passed to commands in a guest. It may be nil.
 	In io.Reader
-	// Out and Err are written to.
+	// Out and Err are the standard output and the standard error.
 	Out, Err io.Writer
-	// Clock for ages; nil: the real one.
+	// Clock is used to compute ages. If it is nil, the real clock is used.
 	Clock clock.PassiveClock
 
 	// rawOut and rawErr are Out and Err without the escaping that Run adds.
@@ -37,8 +37,8 @@ func (s Streams) raw() Streams {
 	return s
 }
 
-// Run runs one command line and returns the exit code: kubectl's, where kubectl has
-// such a command.
+// Run runs one command line and returns its exit code. A command that kubectl also has uses the
+// same exit codes as kubectl.
 func Run(ctx context.Context, args []string, s Streams) int {
 	if s.Clock == nil {
 		s.Clock = clock.RealClock{}
@@ -53,7 +53,7 @@ func Run(ctx context.Context, args []string, s Streams) int {
 	if err == nil {
 		return 0
 	}
-	text, code := describe(err)
+	text, code := messageAndExitCode(err)
 	if text != "" {
 		fmt.Fprintln(s.Err, text)
 	}
@@ -76,7 +76,7 @@ func newRoot(s Streams) *cobra.Command {
 	root.SetOut(s.Out)
 	root.SetErr(s.Err)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return fmt.Errorf("%w\nSee '%s --help' for usage.", err, cmd.CommandPath()) //nolint:revive,staticcheck // kubectl's words
+		return fmt.Errorf("%w\nSee '%s --help' for usage.", err, cmd.CommandPath()) //nolint:revive,staticcheck // this is kubectl's format
 	})
 	f := newFactory(root.PersistentFlags(), s.Err)
 	f.dialDNS = s.dialDNS
@@ -86,9 +86,9 @@ func newRoot(s Streams) *cobra.Command {
 	root.AddCommand(newTree(f, s), newRecord(f, s), newWait(f, s), newCompletion(s), newSSH(f, s), newSCP(f, s), newSFTP(f, s), newLogs(f, s), newOffers(f, s), newAgree(f, s))
 	root.AddCommand(newOrphans(f, s), newAdopt(f, s), newTakeover(f, s), newResume(f, s), newRecoveryKey(f, s), newRebuild(f, s))
 	root.AddCommand(newUndelete(f, s), newKeptDisks(f, s))
-	root.AddCommand(newSSHConfig(f, s), newSSHPrepare(f), newRun(f, s), newAccountLogin(f, s), newOAuthClient(s))
+	root.AddCommand(newSSHConfig(f, s), newSSHPrepare(f), newRun(f, s), newLogin(f, s), newOAuthClient(s))
 	for _, v := range verbs {
-		root.AddCommand(newMove(f, s, v))
+		root.AddCommand(newContractCommand(f, s, v))
 	}
 	for _, v := range powerVerbs {
 		root.AddCommand(newPower(f, s, v))
@@ -97,12 +97,12 @@ func newRoot(s Streams) *cobra.Command {
 	return root
 }
 
-// noCommand refuses what is none of the commands, and names those that are like it.
+// noCommand rejects an unknown subcommand, and suggests commands with similar names.
 func noCommand(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	cmd.SuggestionsMinimumDistance = 2 // cobra's own
+	cmd.SuggestionsMinimumDistance = 2 // This is cobra's default.
 	text := fmt.Sprintf("unknown command %q for %q", args[0], cmd.CommandPath())
 	if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
 		text += "; similar commands: " + strings.Join(near, ", ")
@@ -110,7 +110,7 @@ func noCommand(cmd *cobra.Command, args []string) error {
 	return usage(cmd, "%s", text)
 }
 
-// usage is an error of how a command was called, in kubectl's words.
+// usage returns an error for invalid arguments, in kubectl's format.
 func usage(cmd *cobra.Command, format string, args ...any) error {
 	return fmt.Errorf("%s\nSee '%s -h' for help and examples", fmt.Sprintf(format, args...), cmd.CommandPath())
 }

@@ -36,7 +36,7 @@ type runOptions struct {
 	quiet                bool
 }
 
-// newRun is `kubectl infra run`.
+// newRun returns `kubectl infra run`.
 func newRun(f *factory, s Streams) *cobra.Command {
 	var o runOptions
 	cmd := &cobra.Command{

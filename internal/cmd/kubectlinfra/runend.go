@@ -18,8 +18,8 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// expiry returns when the guest reaches its lifetime. The result has no monotonic reading, because that clock
-// stops while this machine sleeps.
+// expiry returns the time at which the guest's lifetime ends. The result has no monotonic clock
+// reading, because the monotonic clock stops while this machine sleeps.
 func (r *runSession) expiry() time.Time { return r.progress.started.Round(0).Add(r.options.ttl) }
 
 func (r *runSession) lifetime() string { return duration.HumanDuration(r.options.ttl) }

@@ -16,7 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// obstacleDelay is how long an obstacle must last before it is shown. Every request meets a few brief ones.
+// obstacleDelay is how long an obstacle, such as a missing bid, must last before it is shown. Brief
+// obstacles are normal.
 const obstacleDelay = 2 * time.Second
 
 // progress prints the steps of `kubectl infra run`.

@@ -33,8 +33,8 @@ type runSession struct {
 	progress          *progress
 	command           []string
 
-	// keep is true if the guest must not be released: a session may have started, and neither its own exit
-	// nor the user has ended it.
+	// keep is true if the guest must not be released. That is the case if a session may have
+	// started, and it has neither exited nor been interrupted by the user.
 	keep bool
 }
 
@@ -48,13 +48,14 @@ const (
 	lost
 	// canceled means that the user has interrupted the session.
 	canceled
-	// unavailable and refused mean that nothing has started. Only unavailable is worth a retry.
+	// unavailable and refused mean that no shell or command has started. Only unavailable is
+	// retried.
 	unavailable
 	refused
 )
 
-// run runs the shell or command in the ready guest of d. It retries logins that started nothing. After a lost
-// connection, it starts another session only if that is a shell at a terminal.
+// run runs the shell or command in the ready guest of d. It retries a login that failed before
+// anything started. After a lost connection, it reconnects only for an interactive shell.
 func (r *runSession) run(ctx context.Context, d *deployment) error {
 	interactive := len(r.command) == 0 && r.atTerminal()
 	deadline, delay := time.Now().Add(r.options.timeout), firstRetryDelay
@@ -71,7 +72,7 @@ func (r *runSession) run(ctx context.Context, d *deployment) error {
 		case how == exited:
 			r.keep = false
 			return err
-		case how == canceled: // a guest that is already kept stays kept, as the message below promises
+		case how == canceled: // keep is unchanged, so Ctrl-C during a reconnection keeps the guest.
 			return &exit{code: interrupted}
 		default:
 			r.keep, deadline = true, time.Now().Add(r.options.timeout)
@@ -91,7 +92,7 @@ func (r *runSession) run(ctx context.Context, d *deployment) error {
 		case how == lost:
 			fmt.Fprintln(r.Err, "The connection to the guest was lost. Reconnecting with a new shell; press Ctrl-C to stop and keep the guest.")
 		default:
-			r.progress.showIfLasting(strings.TrimPrefix(words(err), "error: "))
+			r.progress.showIfLasting(strings.TrimPrefix(errorMessage(err), "error: "))
 		}
 		select {
 		case <-ctx.Done():
@@ -112,7 +113,7 @@ func (r *runSession) atTerminal() bool {
 func (r *runSession) connect(ctx context.Context, d *deployment) (outcome, error) {
 	requests, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	l, err := r.contracts.login(requests, declaredGuest{d, runContract})
+	l, err := r.contracts.sshLogin(requests, declaredGuest{d, runContract})
 	switch {
 	case isOutage(err):
 		return unavailable, err
@@ -150,8 +151,8 @@ func (r *runSession) connect(ctx context.Context, d *deployment) (outcome, error
 	return lost, failure("the result of the session is unknown, because the connection was lost, the guest stopped or a signal killed the command")
 }
 
-// refresh reads the deployment. It returns an error only if the guest has certainly ended, and neither result
-// if the deployment cannot be read.
+// refresh reads the deployment again. It returns an error only if the guest has certainly ended. If
+// the deployment cannot be read, both results are nil.
 func (r *runSession) refresh(ctx context.Context) (d *deployment, ended error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

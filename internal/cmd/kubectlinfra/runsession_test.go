@@ -34,7 +34,8 @@ type runProcess struct {
 	terminal *os.File // nil if there is a command
 }
 
-// startRun starts a command, or without one a shell at a terminal. setup is shell code that runs first.
+// startRun starts `kubectl infra run` with a command. Without a command, it starts a shell in a
+// terminal. setup is shell code that runs before the plugin.
 func (p plugin) startRun(t *testing.T, setup string, command ...string) *runProcess {
 	t.Helper()
 	self, err := os.Executable()
@@ -100,7 +101,7 @@ func firstLoginWith(t *testing.T, options string) string {
 	require.NoError(t, err)
 	dir := t.TempDir()
 	script := fmt.Sprintf("#!/bin/sh\nmkdir \"$0.used\" 2>/dev/null && exec %s %s \"$@\"\nexec %[1]s \"$@\"\n", shellQuote(program), options)
-	syscall.ForkLock.RLock() // a child that inherits the open script would make it busy
+	syscall.ForkLock.RLock() // If another test forked while the script is open, running the script would fail with ETXTBSY.
 	defer syscall.ForkLock.RUnlock()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "ssh"), []byte(script), 0o755))
 	t.Cleanup(func() { require.DirExists(t, filepath.Join(dir, "ssh.used")) })
@@ -112,7 +113,8 @@ func TestRunOutlivesItsConnection(t *testing.T) {
 	options := testdev.Options{Controller: true, Guests: testguest.Program(t), DataDir: t.TempDir()}
 	p := plugin{testdev.Start(t, options)}
 	name := func(t *testing.T, r *runProcess) string { t.Helper(); return r.shows(t, `einf/run-\w{8}`) }
-	// kept checks the printed commands, and that the guest's file history has one line.
+	// kept checks that the plugin printed how to return to the guest, and that the command ran only
+	// once. It then deletes the guest.
 	kept := func(t *testing.T, r *runProcess) {
 		t.Helper()
 		suffix := regexp.QuoteMeta(name(t, r) + " --kubeconfig='" + p.Kubeconfig + "'")

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// newSSH is `kubectl infra ssh`.
+// newSSH returns `kubectl infra ssh`.
 func newSSH(f *factory, s Streams) *cobra.Command {
 	var forward, remote, dynamic []string
 	var noCommand, forwardAgent bool
@@ -49,7 +49,7 @@ func newSSH(f *factory, s Streams) *cobra.Command {
 				options = append(options, "-l", user)
 			}
 			options = append(options, slices.Repeat([]string{"-t"}, min(max(terminal, 0), 2))...)
-			return f.withLogin(cmd.Context(), target, func(l *login) error {
+			return f.withLogin(cmd.Context(), target, func(l *sshLogin) error {
 				l.useAgent = forwardAgent
 				// ssh uses the first value of a setting, so the user's options come first.
 				args := slices.Concat(options, l.options(), []string{"--", l.address}, command)
@@ -69,7 +69,7 @@ func newSSH(f *factory, s Streams) *cobra.Command {
 	return cmd
 }
 
-// newSFTP is `kubectl infra sftp`.
+// newSFTP returns `kubectl infra sftp`.
 func newSFTP(f *factory, s Streams) *cobra.Command {
 	return &cobra.Command{
 		Use:     "sftp (NAME | TYPE/NAME) [CONTRACT]",
@@ -77,7 +77,7 @@ func newSFTP(f *factory, s Streams) *cobra.Command {
 		Example: "  kubectl infra sftp web front",
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return f.withLogin(cmd.Context(), args, func(l *login) error {
+			return f.withLogin(cmd.Context(), args, func(l *sshLogin) error {
 				return s.raw().run(cmd.Context(), "sftp", append(l.options(), "--", bracketed(l.address)))
 			})
 		},
@@ -85,7 +85,7 @@ func newSFTP(f *factory, s Streams) *cobra.Command {
 	}
 }
 
-// newSCP is `kubectl infra scp`.
+// newSCP returns `kubectl infra scp`.
 func newSCP(f *factory, s Streams) *cobra.Command {
 	var recursive, preserve bool
 	cmd := &cobra.Command{
@@ -114,7 +114,7 @@ func newSCP(f *factory, s Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return f.withLogin(cmd.Context(), target, func(l *login) error {
+			return f.withLogin(cmd.Context(), target, func(l *sshLogin) error {
 				options := l.options()
 				for flag, set := range map[string]bool{"-r": recursive, "-p": preserve} {
 					if set {
@@ -125,7 +125,7 @@ func newSCP(f *factory, s Streams) *cobra.Command {
 					if path, ok := strings.CutPrefix(arg, guestMark); ok {
 						args[i] = bracketed(l.address) + ":" + path
 					} else if strings.Contains(arg, ":") && !strings.HasPrefix(arg, "/") {
-						args[i] = "./" + arg // else scp takes it for a host's
+						args[i] = "./" + arg // Otherwise scp treats the text before the colon as a host.
 					}
 				}
 				return s.raw().run(cmd.Context(), "scp", slices.Concat(options, []string{"--"}, args))
@@ -137,10 +137,11 @@ func newSCP(f *factory, s Streams) *cobra.Command {
 	return cmd
 }
 
-// guestMark stands before the path of a guest's file: no name of a file begins with it.
+// guestMark is a prefix that marks an argument as a path in the guest. No file name can contain it.
 const guestMark = "\x00"
 
-// cutGuest takes NAME/CONTRACT:PATH apart.
+// cutGuest splits NAME/CONTRACT:PATH into the guest and the path. It prefixes the path with
+// guestMark.
 func cutGuest(arg string) (guest, path string, ok bool) {
 	guest, path, ok = strings.Cut(arg, ":")
 	if !ok || strings.HasPrefix(guest, ".") || strings.HasPrefix(guest, "/") || !strings.Contains(guest, "/") {
@@ -149,7 +150,7 @@ func cutGuest(arg string) (guest, path string, ok bool) {
 	return guest, guestMark + path, true
 }
 
-// bracketed is an address as scp and sftp want it.
+// bracketed encloses an IPv6 address in brackets, as scp and sftp require.
 func bracketed(address string) string {
 	if strings.Contains(address, ":") {
 		return "[" + address + "]"
@@ -169,8 +170,8 @@ func (d *deployment) onlyContract() (string, error) {
 	}
 }
 
-// withLogin opens the guest of the contract that args name.
-func (f *factory) withLogin(ctx context.Context, args []string, do func(*login) error) error {
+// withLogin calls do with a login to the guest that args refer to.
+func (f *factory) withLogin(ctx context.Context, args []string, do func(*sshLogin) error) error {
 	c, g, err := f.guest(ctx, args)
 	if err != nil {
 		return err
@@ -178,17 +179,18 @@ func (f *factory) withLogin(ctx context.Context, args []string, do func(*login) 
 	return c.loggedIn(ctx, g, do)
 }
 
-func (c *client) loggedIn(ctx context.Context, g guestRef, do func(*login) error) error {
-	l, err := c.login(ctx, g)
+func (c *client) loggedIn(ctx context.Context, g guestRef, do func(*sshLogin) error) error {
+	l, err := c.sshLogin(ctx, g)
 	if err != nil {
 		return err
 	}
 	return errors.Join(l.explain(ctx, do(l)), l.close())
 }
 
-// run a program of OpenSSH on our own terminal. Its exit code becomes ours.
+// run runs an OpenSSH program with these streams. If the program fails, the error contains its exit
+// code.
 func (s Streams) run(ctx context.Context, program string, args []string) error {
-	cmd := exec.CommandContext(ctx, program, args...) //nolint:gosec // the program is one of three, and what follows -- is no option
+	cmd := exec.CommandContext(ctx, program, args...) //nolint:gosec // the program is ssh, scp or sftp, and untrusted arguments follow --
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = s.In, s.Out, s.Err
 	err := cmd.Run()
 	if ended := (*exec.ExitError)(nil); errors.As(err, &ended) {

@@ -18,7 +18,7 @@ import (
 // prepareTimeout limits the API requests before a connection. ssh waits for them without a timeout.
 const prepareTimeout = 30 * time.Second
 
-// newSSHConfig is `kubectl infra ssh-config`.
+// newSSHConfig returns `kubectl infra ssh-config`.
 func newSSHConfig(f *factory, s Streams) *cobra.Command {
 	var file, name string
 	var overwrite, remove bool
@@ -73,8 +73,8 @@ func newSSHConfig(f *factory, s Streams) *cobra.Command {
 	return cmd
 }
 
-// newSSHPrepare is the command that ssh runs before it connects to a guest. Generated
-// configurations contain its name and arguments, so they must stay compatible.
+// newSSHPrepare returns the hidden command that ssh runs before it connects to a guest. Generated
+// configurations contain its name and arguments, so both must stay compatible.
 func newSSHPrepare(f *factory) *cobra.Command {
 	return &cobra.Command{
 		Use:    "ssh-prepare DIRECTORY HOST",

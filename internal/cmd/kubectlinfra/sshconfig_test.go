@@ -25,7 +25,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// runPlugin makes the test binary the plugin if it was started under the plugin's name.
+// runPlugin runs the plugin instead of the tests if the test binary was started as kubectl-infra.
 func runPlugin() {
 	if filepath.Base(os.Args[0]) == "kubectl-infra" {
 		ctx, _ := SignalContext(context.Background())
@@ -113,7 +113,7 @@ func (p plugin) awaitCondition(t *testing.T, name, condition string) {
 	testwait.Until(t, condition+" of "+name, func() error {
 		o := p.get(t, name)
 		if c := meta.FindStatusCondition(o.Status.Conditions, condition); c == nil || c.Status != metav1.ConditionTrue || c.ObservedGeneration != o.Generation {
-			return fmt.Errorf("it is %+v", c)
+			return fmt.Errorf("condition = %+v", c)
 		}
 		return nil
 	})

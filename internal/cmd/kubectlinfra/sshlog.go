@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// sshLog contains the lines that ssh has logged at the level DEBUG1. Only the log shows whether the exit
-// code 255 came from the remote command. A log that is empty or unrecognized proves nothing, so the command
-// counts as started and its result as unknown.
+// sshLog contains the lines that ssh has logged at the level DEBUG1. Only the log shows whether the
+// exit code 255 came from ssh or from the remote command. If the log is empty or unrecognized, the
+// command is assumed to have started, with an unknown result.
 type sshLog []string
 
 func parseSSHLog(text []byte) sshLog {

@@ -86,7 +86,8 @@ func (d sshDomain) writeGuest(host string, a *access) error {
 	return replaceFile(d.guestPath([]byte(host))+".conf", []byte(strings.Join(settings, "\n  ")+"\n"), 0o600)
 }
 
-// guestPath returns a path without an extension for id. Host names can be too long for file names.
+// guestPath returns the path, without an extension, of the files for id. It hashes id, because a
+// host name can be too long for a file name.
 func (d sshDomain) guestPath(id []byte) string {
 	sum := sha256.Sum256(id)
 	return filepath.Join(d.guestsDir(), hex.EncodeToString(sum[:16]))

@@ -31,7 +31,7 @@ func (p pinnedContext) String() string {
 	return fmt.Sprintf("context %q (%s)", p.Overrides.CurrentContext, p.Server)
 }
 
-// pin returns the clusters that the command line selects.
+// pin resolves the global flags to contexts that ssh-prepare can use later.
 func (f *factory) pin() (*guestSource, error) {
 	if f.overrides.AuthInfo.Token != "" || f.overrides.AuthInfo.Password != "" {
 		return nil, errors.New("ssh-config does not store --token or --password: add the credentials to a kubeconfig file instead")

@@ -34,7 +34,7 @@ func (p plugin) treeShows(t *testing.T, texts ...string) {
 	})
 }
 
-// The test acts as the fulfiller.
+// No requester runs here, so the test writes the ComputeContract's status itself.
 func TestDeploymentShowsTheStateOfItsGuests(t *testing.T) {
 	t.Parallel()
 	p := plugin{testdev.Start(t, testdev.Options{Controller: true})}
@@ -66,7 +66,7 @@ func TestDeploymentShowsTheStateOfItsGuests(t *testing.T) {
 		return nil
 	})
 	if guests := p.get(t, "web").Status.Guests; len(guests) != 1 || guests[0].Endpoints[0] != endpoint {
-		t.Errorf("status.guests: %+v", guests)
+		t.Errorf("status.guests = %+v, want one guest with the endpoint %v", guests, endpoint)
 	}
 	report(v1alpha1.ComputeContractStatus{Phase: v1alpha1.ComputeHeld, Conditions: []metav1.Condition{
 		{Type: v1alpha1.ConditionGuestBooted, Status: metav1.ConditionFalse, Reason: v1alpha1.ReasonRescueMode, Message: "log in", LastTransitionTime: metav1.Now()},
@@ -82,7 +82,7 @@ func TestDeploymentShowsTheStateOfItsGuests(t *testing.T) {
 	for _, line := range []string{"tree web", "wait web --for=phase=Deployed", "ssh web", "record web", "record web -o json", "request web front -o yaml"} {
 		r := p.do(t.Context(), strings.Fields(line)...)
 		if all := r.out + r.err; !strings.Contains(all, "forged") || strings.ContainsAny(all, "\x1b\u009b") || strings.Contains(all, "\nforged") {
-			t.Errorf("%s: %q", line, all)
+			t.Errorf("%s: output = %q, want the message with its control characters escaped", line, all)
 		}
 	}
 }
@@ -123,7 +123,7 @@ func TestRequesterExplainsWhyItWaits(t *testing.T) {
 		_, err := versioned.NewForConfigOrDie(config).SocialwebV1alpha1().AtprotoRepos().
 			Patch(t.Context(), c.Status.Attempt.Repo, types.MergePatchType, []byte(`{"spec":{`+spec+`}}`), metav1.PatchOptions{DryRun: dryRun})
 		if err != nil || strings.Contains(warnings.String(), "cannot be released") != wantWarning {
-			t.Fatalf("%s: got warnings %q, %v", spec, &warnings, err)
+			t.Fatalf("%s: got warnings %q and error %v, want a warning: %t", spec, &warnings, err, wantWarning)
 		}
 	}
 	patchRepo(`"access":"None"`, true, metav1.DryRunAll)

@@ -9,10 +9,11 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
-// gap between columns, as kubectl has it.
+// gap is the number of spaces between columns, as in kubectl.
 const gap = 3
 
-// table writes rows in columns. Rows may end early, and no line ends in spaces.
+// table writes rows in aligned columns. A row may have fewer cells than the others, and no line
+// ends in spaces.
 func table(w io.Writer, rows [][]string) error {
 	var widths []int
 	for _, row := range rows {

@@ -46,7 +46,7 @@ func newTree(f *factory, s Streams) *cobra.Command {
 			}
 			forest := &forest{client: c, contracts: contracts, now: s.Clock.Now()}
 			for _, t := range targets {
-				if err := forest.plant(cmd.Context(), t); err != nil {
+				if err := forest.add(cmd.Context(), t); err != nil {
 					return err
 				}
 			}
@@ -55,8 +55,8 @@ func newTree(f *factory, s Streams) *cobra.Command {
 	}
 }
 
-// plant adds the tree of an object.
-func (f *forest) plant(ctx context.Context, t target) error {
+// add reads an object and adds its tree to the forest.
+func (f *forest) add(ctx context.Context, t target) error {
 	obj, err := f.client.get(ctx, t)
 	if err != nil {
 		return err
@@ -85,7 +85,8 @@ func (f *forest) plant(ctx context.Context, t target) error {
 	return nil
 }
 
-// findContracts reads the ComputeContracts of a deployment, or of all (nil).
+// findContracts reads the ComputeContracts of a deployment. If d is nil, it reads all
+// ComputeContracts.
 func (f *forest) findContracts(ctx context.Context, d *deployment) error {
 	if f.byOwner == nil {
 		f.byOwner = map[types.UID][]*v1alpha1.ComputeContract{}
@@ -94,7 +95,7 @@ func (f *forest) findContracts(ctx context.Context, d *deployment) error {
 		return nil
 	}
 	o := metav1.ListOptions{}
-	// A longer name is in the label as a hash.
+	// The label contains a hash if the name is too long, so only shorter names can be selected.
 	if d != nil && len(d.name) <= validation.LabelValueMaxLength {
 		o.LabelSelector = labels.Set{v1alpha1.LabelName: d.name}.String()
 	}
@@ -110,7 +111,7 @@ func (f *forest) findContracts(ctx context.Context, d *deployment) error {
 			f.byOwner[owner.UID] = append(f.byOwner[owner.UID], c)
 		}
 	})
-	// The tree is worth showing without them.
+	// The tree is still useful without ComputeContracts.
 	switch {
 	case apierrors.IsNotFound(err):
 		f.unserved = "this cluster does not serve ComputeContracts: use --contracts-kubeconfig to specify the cluster that does"

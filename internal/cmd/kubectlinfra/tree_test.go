@@ -20,7 +20,7 @@ const (
 	receipt = "at://" + bidder + "/computer.socialweb.receipt/3k"
 )
 
-// computeContract creates one of an Infra's contract, and moves its status.
+// computeContract creates the ComputeContract for a contract of an Infra, with the given status.
 func (p plugin) computeContract(t *testing.T, o *v1alpha1.Infra, contract string, status v1alpha1.ComputeContractStatus) *v1alpha1.ComputeContract {
 	t.Helper()
 	api := p.Client.SocialwebV1alpha1().ComputeContracts()
@@ -42,14 +42,14 @@ func (p plugin) computeContract(t *testing.T, o *v1alpha1.Infra, contract string
 	return c
 }
 
-// testTree: a deployment with what the API has of it.
+// testTree checks that the tree of a deployment shows its contracts, ComputeContracts and receipts.
 func testTree(t *testing.T, p plugin) {
 	list := contracts("front", "back")
 	o := p.create(t, "tree", list...)
 	c := p.computeContract(t, o, "front", v1alpha1.ComputeContractStatus{
 		Phase: v1alpha1.ComputeHeld, Winner: bidder, Receipt: &v1alpha1.ContractReceipt{URI: receipt},
 	})
-	// Of another deployment with the same name in its labels.
+	// This ComputeContract has the same name label, but belongs to another deployment.
 	other := o.DeepCopy()
 	other.UID = "another"
 	p.computeContract(t, other, "other", v1alpha1.ComputeContractStatus{Phase: v1alpha1.ComputeHeld})
@@ -69,7 +69,7 @@ func testTree(t *testing.T, p plugin) {
 		"└─Contract/back", "  └─ComputeContract/infra-tree-back", "",
 	} {
 		if i >= len(lines) || !strings.HasPrefix(lines[i], want) {
-			t.Fatalf("line %d isn't of %q:\n%s", i, want, out)
+			t.Fatalf("line %d does not start with %q:\n%s", i, want, out)
 		}
 	}
 	for i, want := range map[int]string{1: "Deploying", 2: "Staged   Deployed", 3: "won by " + bidder, 4: receipt, 6: "not created yet"} {
@@ -78,19 +78,19 @@ func testTree(t *testing.T, p plugin) {
 		}
 	}
 	if strings.Contains(out, "other") {
-		t.Errorf("a ComputeContract of another:\n%s", out)
+		t.Errorf("the tree shows another deployment's ComputeContract:\n%s", out)
 	}
 	if elsewhere := p.run(t, "tree", "tree", "--contracts-kubeconfig", p.Kubeconfig); !strings.Contains(elsewhere, "won by "+bidder) {
-		t.Errorf("with ComputeContracts elsewhere:\n%s", elsewhere)
+		t.Errorf("with --contracts-kubeconfig, the tree lacks the winner:\n%s", elsewhere)
 	}
-	// Who may not see them sees the rest.
+	// A user who may not list ComputeContracts still sees the rest of the tree.
 	f := &forest{unserved: "ComputeContracts aren't shown"}
 	if n := f.deployment(asDeployment(p.get(t, "tree"))); n.children[1].children[0].detail != "not shown" {
-		t.Errorf("without ComputeContracts: %+v", n.children[1].children[0])
+		t.Errorf("without ComputeContracts: node = %+v, want the detail \"not shown\"", n.children[1].children[0])
 	}
 }
 
-// testTreeCollection: the records of somebody else, as the collection serves them.
+// testTreeCollection checks the tree of a collection that follows another account's records.
 func testTreeCollection(t *testing.T, p plugin) {
 	account, err := http.Post(p.PDS.URL+"/xrpc/com.atproto.server.createAccount", "application/json",
 		strings.NewReader(`{"handle":"bob.test","email":"bob@bob.test","password":"of bob"}`))
@@ -114,9 +114,9 @@ func testTreeCollection(t *testing.T, p plugin) {
 	if _, err := api.AtprotoRepos().Create(t.Context(), repo, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	most := int32(1)
+	maxItems := int32(1)
 	collection := &v1alpha1.InfraCollection{ObjectMeta: metav1.ObjectMeta{Name: "bobs"}}
-	collection.Spec = v1alpha1.InfraCollectionSpec{RepoRef: v1alpha1.RepoReference{Name: "bob"}, MaxItems: &most}
+	collection.Spec = v1alpha1.InfraCollectionSpec{RepoRef: v1alpha1.RepoReference{Name: "bob"}, MaxItems: &maxItems}
 	if _, err := api.InfraCollections().Create(t.Context(), collection, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
@@ -136,16 +136,16 @@ func testTreeCollection(t *testing.T, p plugin) {
 	lines := strings.Split(out, "\n")
 	for i, want := range []string{"NAME", "InfraCollection/bobs", "└─Infra/", "  └─Contract/vm", "", "InfraCollection/bobs: Truncated=True, "} {
 		if i >= len(lines) || !strings.HasPrefix(lines[i], want) {
-			t.Fatalf("line %d isn't of %q:\n%s", i, want, out)
+			t.Fatalf("line %d does not start with %q:\n%s", i, want, out)
 		}
 	}
 }
 
-// TestForest: every shape of a line, drawn.
+// TestForest checks the output for every type of line in a tree.
 func TestForest(t *testing.T) {
 	now := time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
-	made := metav1.NewTime(now.Add(-90 * time.Second))
-	infra := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "w", CreationTimestamp: made}}
+	created := metav1.NewTime(now.Add(-90 * time.Second))
+	infra := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "w", CreationTimestamp: created}}
 	infra.Spec.Contracts = contracts("front", "old")
 	infra.Spec.Contracts[0].State = v1alpha1.ContractRequested
 	infra.Status = v1alpha1.InfraStatus{
@@ -164,13 +164,13 @@ func TestForest(t *testing.T) {
 		},
 	}
 	held := &v1alpha1.ComputeContract{ObjectMeta: metav1.ObjectMeta{
-		Name: "infra-web-front", CreationTimestamp: made, Labels: map[string]string{v1alpha1.LabelContract: "front"},
+		Name: "infra-web-front", CreationTimestamp: created, Labels: map[string]string{v1alpha1.LabelContract: "front"},
 	}}
 	held.Spec.Release = true
 	held.Status = v1alpha1.ComputeContractStatus{
 		Phase: v1alpha1.ComputeHeld, Winner: bidder, Endpoint: "203.0.113.7:22", Receipt: &v1alpha1.ContractReceipt{URI: receipt, CID: "bafyexample"},
 	}
-	collection := &v1alpha1.InfraCollection{ObjectMeta: metav1.ObjectMeta{Name: "theirs", CreationTimestamp: made}}
+	collection := &v1alpha1.InfraCollection{ObjectMeta: metav1.ObjectMeta{Name: "theirs", CreationTimestamp: created}}
 	collection.Status.Children = []v1alpha1.CollectionChild{
 		{URI: "at://did:web:them/c/a", Name: "web"}, {URI: "at://did:web:them/c/b", BoundBy: "mine"},
 		{URI: "at://did:web:them/c/c", Conflict: v1alpha1.NameConflict}, {URI: "at://did:web:them/c/d", Name: "d"},
@@ -178,7 +178,7 @@ func TestForest(t *testing.T) {
 	collection.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionTruncated, Status: metav1.ConditionTrue, Reason: "MaxItems", Message: "4 of 9"}}
 
 	f := &forest{now: now, byOwner: map[types.UID][]*v1alpha1.ComputeContract{"w": {held}}}
-	late := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "late", CreationTimestamp: made}}
+	late := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "late", CreationTimestamp: created}}
 	f.trees = []*node{f.collection(target{infraCollections, "theirs"}, collection, map[string]*deployment{"web": asDeployment(infra), "late": asDeployment(late)})}
 	var out strings.Builder
 	if err := f.print(&out); err != nil {

@@ -18,10 +18,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// unnamedContract is the name of a recreated contract whose own name is lost.
+// unnamedContract is the name for a recreated contract whose original name is unknown.
 const unnamedContract = "main"
 
-// undeletion is one run of `kubectl infra undelete NAME`.
+// undeletion restores one guest from a kept disk.
 type undeletion struct {
 	Streams
 	client   *client
@@ -91,7 +91,7 @@ func (u *undeletion) run(ctx context.Context) error {
 		}
 	}
 	request := recovery.AdoptRequest{Award: disk.Key, Kind: u.target.kind.name, Name: u.target.name, Contract: u.contract, DryRun: true}
-	if _, err := u.client.recovery().Undelete(ctx, disk.repo, request); err != nil { // Nothing changes if it is refused.
+	if _, err := u.client.recovery().Undelete(ctx, disk.repo, request); err != nil { // A dry run comes first, so that a refusal leaves the deployment unchanged.
 		return err
 	}
 	if err := u.prepareContract(ctx, d, disk); err != nil {
@@ -105,14 +105,15 @@ func (u *undeletion) run(ctx context.Context) error {
 	return u.finish(ctx, name)
 }
 
-// holder returns the name of the ComputeContract with which the contract has already got the disk back, or "".
+// holder returns the name of the contract's ComputeContract if an earlier undelete has already
+// assigned the disk to it. Otherwise it returns an empty string.
 func (u *undeletion) holder(ctx context.Context, d *deployment, disk *keptDisk) string {
 	if d == nil || disk.State != recovery.DiskInUse {
 		return ""
 	}
 	list, err := u.client.api.ComputeContracts().List(ctx, metav1.ListOptions{LabelSelector: v1alpha1.LabelContract + "=" + u.contract})
 	if err != nil {
-		return "" // The server's refusal names the ComputeContract.
+		return "" // The undelete then fails with an error that names the ComputeContract.
 	}
 	if cc := recovery.Manager(list.Items, disk.Key); cc != nil && metav1.IsControlledBy(cc, d.meta) && cc.Status.Attempt.Undelete != nil {
 		return cc.Name

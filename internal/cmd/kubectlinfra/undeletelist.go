@@ -50,7 +50,8 @@ func (c *client) keptDisks(ctx context.Context, award string) ([]keptDisk, error
 	return all, nil
 }
 
-// recordTarget returns the deployment that is named after the record in the disk's award, if there is a record.
+// recordTarget returns the deployment whose record the disk's award refers to. ok is false for a
+// private deployment, which has no record.
 func (k *keptDisk) recordTarget() (t target, ok bool) {
 	if k.Subject == nil || k.Subject.Record == "" {
 		return target{}, false
@@ -62,9 +63,9 @@ func (k *keptDisk) recordTarget() (t target, ok bool) {
 	return target{infras, key.RKey}, true
 }
 
-// contractIn returns the contract of a deployment that last had the disk, or "". d is nil if the deployment no
-// longer exists. The award of a private deployment has only a digest, which is compared with the declared
-// contracts and with candidate.
+// contractIn returns the contract of the deployment t that last used the disk, or an empty string.
+// d is nil if the deployment no longer exists. The award of a private deployment contains only a
+// digest of the contract's name, which is compared with the declared contracts and with candidate.
 func (k *keptDisk) contractIn(t target, d *deployment, candidate string) string {
 	named, public := k.recordTarget()
 	switch {

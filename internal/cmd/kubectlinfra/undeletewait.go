@@ -21,8 +21,10 @@ const (
 	finalizerGrace = 30 * time.Second
 )
 
-// settled returns the deployment once it is not ending a guest of the contract, or nil if it does not exist. The
-// command often follows the mistake at once, and must not choose an older disk in the meantime.
+// settled waits until the deployment has finished ending the contract's guest, and returns the
+// deployment, or nil if it does not exist. Users often undelete immediately after an accidental
+// deletion. Without this wait, the newest disk would not be listed yet, and an older disk could be
+// chosen.
 func (u *undeletion) settled(ctx context.Context) (d *deployment, err error) {
 	err = u.poll(ctx, "the guests of "+u.target.plain()+" to end", func(ctx context.Context) (bool, error) {
 		if d, err = u.client.deployment(ctx, u.target); apierrors.IsNotFound(err) {
@@ -39,13 +41,14 @@ func (u *undeletion) settled(ctx context.Context) (d *deployment, err error) {
 	return d, err
 }
 
-// settleOwner is like settled for the deployment whose guest has --award, which can be another deployment.
+// settleOwner is like settled, but waits for the deployment that owns the selected award. That can
+// differ from the target deployment.
 func (u *undeletion) settleOwner(ctx context.Context) error {
 	if u.award == "" {
 		return nil
 	}
 	list, err := u.client.api.ComputeContracts().List(ctx, metav1.ListOptions{})
-	if apierrors.IsNotFound(err) { // Another server has the ComputeContracts, and this one will refuse the undelete.
+	if apierrors.IsNotFound(err) { // Another server serves the ComputeContracts, so this server will refuse the undelete.
 		return nil
 	}
 	if err != nil {
@@ -78,10 +81,11 @@ func isFinal(phase v1alpha1.ContractPhase) bool {
 	return phase == v1alpha1.ContractPhaseReleased || phase == v1alpha1.ContractPhaseFailed
 }
 
-// poll waits for a condition, and tells the user what it waits for if that takes a while.
+// poll waits for a condition. If that takes more than a few seconds, it prints what it is waiting
+// for.
 func (u *undeletion) poll(ctx context.Context, what string, done k8swait.ConditionWithContextFunc) error {
 	const quiet, maxInterval = 3 * time.Second, 2 * time.Second
-	started, told := time.Now(), false
+	started, reported := time.Now(), false
 	for {
 		ok, err := done(ctx)
 		waited := time.Since(started)
@@ -92,8 +96,8 @@ func (u *undeletion) poll(ctx context.Context, what string, done k8swait.Conditi
 			return fmt.Errorf("stopped waiting for %s; see `kubectl infra tree %s`: %w", what, u.target.arg(), ctx.Err())
 		case err != nil:
 			return err
-		case !told && waited > quiet:
-			told = true
+		case !reported && waited > quiet:
+			reported = true
 			fmt.Fprintf(u.Err, "Waiting for %s\n", what)
 		}
 		select {
@@ -103,7 +107,7 @@ func (u *undeletion) poll(ctx context.Context, what string, done k8swait.Conditi
 	}
 }
 
-// awaitGuest returns when the deployment shows the guest of a ComputeContract as deployed.
+// awaitGuest waits until the deployment shows the guest of a ComputeContract as deployed.
 func (u *undeletion) awaitGuest(ctx context.Context, name string) error {
 	return u.poll(ctx, "the host to start the guest", func(ctx context.Context) (bool, error) {
 		cc, err := u.client.contract(ctx, name)

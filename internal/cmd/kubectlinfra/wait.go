@@ -23,7 +23,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// week is what kubectl makes of a negative timeout.
+// week replaces a negative timeout, as in kubectl.
 const week = 168 * time.Hour
 
 func newWait(f *factory, s Streams) *cobra.Command {
@@ -67,7 +67,7 @@ func newWait(f *factory, s Streams) *cobra.Command {
 	return cmd
 }
 
-// await waits for the goals, one after the other.
+// await waits for each goal in order. If timeout is zero, it checks the goals only once.
 func (c *client) await(ctx context.Context, t target, goals []goal, timeout time.Duration) error {
 	d, err := c.deployment(ctx, t)
 	switch {
@@ -103,7 +103,8 @@ func (c *client) await(ctx context.Context, t target, goals []goal, timeout time
 	return nil
 }
 
-// unready is why a deployment isn't as it is asked to be; "": that isn't known.
+// unready returns the message of a deployment's Ready=False condition as a suffix for an error, or
+// an empty string if there is no such message.
 func (c *client) unready(ctx context.Context, t target) string {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
@@ -117,8 +118,8 @@ func (c *client) unready(ctx context.Context, t target) string {
 	return ""
 }
 
-// awaitOne watches the object. An informer does it, which begins anew wherever a
-// watch ends.
+// awaitOne watches a deployment until it reaches a goal. It uses an informer, which restarts the
+// watch if the connection ends.
 func (c *client) awaitOne(ctx context.Context, t target, uid types.UID, g goal) error {
 	lw := cache.NewFilteredListWatchFromClient(c.api.RESTClient(), t.kind.resource, "", func(o *metav1.ListOptions) {
 		o.FieldSelector = fields.OneTermEqualSelector("metadata.name", t.name).String()
@@ -152,7 +153,7 @@ func (c *client) awaitOne(ctx context.Context, t target, uid types.UID, g goal) 
 		if g.reached(d) {
 			return true, nil
 		}
-		return false, g.hopeless(d)
+		return false, g.unreachable(d)
 	})
 	return err
 }

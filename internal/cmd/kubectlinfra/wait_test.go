@@ -17,15 +17,15 @@ import (
 
 const long = "--timeout=5m"
 
-// later runs the plugin beside the test, and tells its result.
-func (p plugin) later(t *testing.T, args ...string) <-chan result {
+// runInBackground runs the plugin in the background, and returns a channel for its result.
+func (p plugin) runInBackground(t *testing.T, args ...string) <-chan result {
 	done := make(chan result, 1)
 	go func() { done <- p.do(t.Context(), args...) }()
 	return done
 }
 
-// front passes requests on to the server, and tells when one was answered.
-func (p plugin) front(t *testing.T) (address string, answered <-chan struct{}) {
+// proxyServer starts a proxy for the API server. The returned channel is closed after the first response.
+func (p plugin) proxyServer(t *testing.T) (address string, answered <-chan struct{}) {
 	t.Helper()
 	server, err := url.Parse(p.Config.Host)
 	if err != nil {
@@ -37,17 +37,17 @@ func (p plugin) front(t *testing.T) (address string, answered <-chan struct{}) {
 	}
 	proxy := &httputil.ReverseProxy{Transport: transport, Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(server) }}
 	done := make(chan struct{})
-	tell := sync.OnceFunc(func() { close(done) })
+	notify := sync.OnceFunc(func() { close(done) })
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		proxy.ServeHTTP(w, r)
-		tell()
+		notify()
 	}))
 	t.Cleanup(s.Close)
 	return s.URL, done
 }
 
-// met is what a wait must tell.
-func met(t *testing.T, r result, name string) {
+// assertConditionMet checks that `wait` succeeded for the named object.
+func assertConditionMet(t *testing.T, r result, name string) {
 	t.Helper()
 	if want := name + " condition met\n"; r.code != 0 || r.out != want {
 		t.Errorf("exit %d\n%s%swant %s", r.code, r.out, r.err, want)
@@ -61,23 +61,23 @@ func testWaitPhase(t *testing.T, p plugin) {
 	p.fails(t, 1, "error: timed out waiting for the condition on infras/waited", "wait", "waited", "--for=phase=Deployed", "--timeout=1ms")
 	p.fails(t, 1, `Error from server (NotFound): infras.socialweb.computer "none" not found`, "wait", "none", "--for=phase=Deployed")
 
-	phase := p.later(t, "wait", "waited", "--for=phase=deployed", "--for=contract/a=Deployed", long)
-	contract := p.later(t, "wait", "waited", "--for=contract/a=Deployed", long)
+	phase := p.runInBackground(t, "wait", "waited", "--for=phase=deployed", "--for=contract/a=Deployed", long)
+	contract := p.runInBackground(t, "wait", "waited", "--for=contract/a=Deployed", long)
 	p.observe(t, "waited", func(s *v1alpha1.InfraStatus) {
 		s.Phase, s.ObservedGeneration = v1alpha1.PhaseDeployed, 1
 		s.Contracts = []v1alpha1.ContractStatus{{Name: "a", Phase: v1alpha1.ContractPhaseDeployed}}
 	})
-	met(t, <-phase, name)
-	met(t, <-contract, name)
-	met(t, p.do(t.Context(), "wait", "waited", "--for=phase=Deployed", "--timeout=0"), name)
+	assertConditionMet(t, <-phase, name)
+	assertConditionMet(t, <-contract, name)
+	assertConditionMet(t, p.do(t.Context(), "wait", "waited", "--for=phase=Deployed", "--timeout=0"), name)
 
-	// What was observed of the declaration of before says nothing of this one.
+	// After a change of the spec, the phase of the earlier generation is ignored.
 	p.run(t, "release", "waited", "a")
 	p.fails(t, 1, "error: condition not met for infras/waited", "wait", "waited", "--for=phase=Deployed", "--timeout=0")
 }
 
-// testWaitDelete: until the object is gone, not until its deletion is asked for; one
-// of the same name that comes after it is another.
+// testWaitDelete checks that `wait --for=delete` waits until the object is gone, not only marked
+// for deletion. A new object with the same name must not prolong the wait.
 func testWaitDelete(t *testing.T, p plugin) {
 	const name = "infra.socialweb.computer/ending"
 	api := p.Client.SocialwebV1alpha1().Infras()
@@ -87,9 +87,9 @@ func testWaitDelete(t *testing.T, p plugin) {
 		t.Fatal(err)
 	}
 	p.fails(t, 1, "error: condition not met for infras/ending", "wait", "ending", "--for=delete", "--timeout=0")
-	front, answered := p.front(t)
-	gone := p.later(t, "wait", "ending", "--for=delete", long, "--server="+front)
-	<-answered // it knows which object it waits for
+	proxyServer, answered := p.proxyServer(t)
+	gone := p.runInBackground(t, "wait", "ending", "--for=delete", long, "--server="+proxyServer)
+	<-answered // The command has now read the object's UID.
 	w, err := api.Watch(t.Context(), metav1.ListOptions{FieldSelector: "metadata.name=ending"})
 	if err != nil {
 		t.Fatal(err)
@@ -102,9 +102,9 @@ func testWaitDelete(t *testing.T, p plugin) {
 		}
 	}
 	p.create(t, "ending")
-	met(t, <-gone, name)
+	assertConditionMet(t, <-gone, name)
 	if err := api.Delete(t.Context(), "ending", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	met(t, p.do(t.Context(), "wait", "ending", "--for=delete", long), name)
+	assertConditionMet(t, p.do(t.Context(), "wait", "ending", "--for=delete", long), name)
 }
