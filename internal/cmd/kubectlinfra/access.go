@@ -96,9 +96,9 @@ func (a *access) knownHosts(alias string) []byte {
 // loginFiles are the paths of the files that OpenSSH reads for one login.
 type loginFiles struct{ key, certificate, knownHosts string }
 
-// settings returns the ssh_config settings for a login, each as KEYWORD=VALUE. Host keys are
+// sshSettings returns the ssh_config settings for a login, each as KEYWORD=VALUE. Host keys are
 // listed under an alias because the address and port may later belong to another guest.
-func (a *access) settings(alias string, files loginFiles) []string {
+func sshSettings(a *access, alias string, files loginFiles) []string {
 	return []string{
 		"Port=" + strconv.Itoa(int(a.port)), "User=" + a.user,
 		"IdentityFile=" + configPath(files.key), "CertificateFile=" + configPath(files.certificate),

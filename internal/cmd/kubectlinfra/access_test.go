@@ -51,9 +51,10 @@ func TestGuestSettings(t *testing.T) {
 	w.write(t, ".ssh/config", "Include "+includePattern(d.guestsDir(), "*.conf")+"\n")
 	long := "front." + strings.Repeat("a", 253) + ".infra"
 	for host, address := range map[string]string{"a.infra": "192.0.2.1", "b.infra": "2001:db8::1", long: "guest.invalid."} {
-		answer := validAnswer(t)
-		answer.Endpoint.Address = address
-		a, err := newAccess(answer)
+		a, err := newAccess(&v1alpha1.SSHCertificateRequestStatus{
+			User: "root", Endpoint: &v1alpha1.ContractEndpoint{Address: address, Port: 22},
+			SSHHostKeys: []string{string(ssh.MarshalAuthorizedKey(testguest.NewKey(t).PublicKey()))},
+		})
 		require.NoError(t, err)
 		require.NoError(t, d.writeGuest(host, a))
 		assert.Contains(t, w.run(t, `ssh -TG "$1"`, host), "\nhostname "+address+"\n")

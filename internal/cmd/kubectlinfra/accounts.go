@@ -18,10 +18,9 @@ func (f *factory) identities() *atproto.DIDResolver {
 }
 
 // resolveAccounts returns the DIDs for a list of handles and DIDs.
-func (f *factory) resolveAccounts(ctx context.Context, names []string) (dids []string, err error) {
-	ids := f.clusterIdentities()
+func (c *clusterIdentities) resolveAccounts(ctx context.Context, names []string) (dids []string, err error) {
 	for _, name := range names {
-		did, err := atproto.ResolveAccount(ctx, ids, name)
+		did, err := atproto.ResolveAccount(ctx, c, name)
 		if err != nil {
 			return nil, err
 		}
@@ -31,10 +30,10 @@ func (f *factory) resolveAccounts(ctx context.Context, names []string) (dids []s
 }
 
 // handles returns the verified handles of accounts by DID.
-func (f *factory) handles(ctx context.Context, dids []string) map[string]string {
+func (c *clusterIdentities) handles(ctx context.Context, dids []string) map[string]string {
 	ctx, cancel := context.WithTimeout(ctx, handleTimeout)
 	defer cancel()
-	handles := atproto.NewHandles(f.clusterIdentities())
+	handles := atproto.NewHandles(c)
 	defer handles.Close()
 	return handles.Lookup(ctx, dids)
 }

@@ -22,9 +22,13 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
+// adoptOptions selects the orphan to adopt.
 type adoptOptions struct {
-	award   string
-	force   bool
+	// award is the orphan's award. If it is empty, the orphan that was requested for the contract is used.
+	award string
+	// force allows an orphan that was requested for a different contract.
+	force bool
+	// timeout is how long to wait until the guest is deployed. Zero means not to wait.
 	timeout time.Duration
 }
 
@@ -43,7 +47,11 @@ func newAdopt(f *factory, s Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := f.adopt(cmd.Context(), c, t, args[1], o); err != nil {
+			contracts, err := f.contracts(c)
+			if err != nil {
+				return err
+			}
+			if err := c.adopt(cmd.Context(), contracts, t, args[1], o); err != nil {
 				return err
 			}
 			_, err = fmt.Fprintf(s.Out, "%s contract/%s adopted and requested\n", t, args[1])
@@ -57,7 +65,9 @@ func newAdopt(f *factory, s Streams) *cobra.Command {
 	return cmd
 }
 
-func (f *factory) adopt(ctx context.Context, c *client, t target, contract string, o adoptOptions) error {
+// adopt binds an orphan to a contract, and requests the contract. contracts is the client for
+// ComputeContracts.
+func (c *client) adopt(ctx context.Context, contracts *client, t target, contract string, o adoptOptions) error {
 	d, err := c.deployment(ctx, t)
 	if err != nil {
 		return err
@@ -66,7 +76,7 @@ func (f *factory) adopt(ctx context.Context, c *client, t target, contract strin
 	if i < 0 {
 		return noSuchContract(d, strconv.Quote(contract))
 	}
-	guests, err := f.unmanagedGuests(ctx, c)
+	guests, err := c.unmanagedGuests(ctx, contracts)
 	if err != nil {
 		return err
 	}

@@ -85,6 +85,11 @@ func (f *factory) clientFor(config *rest.Config) (*client, error) {
 	// These are the same rate limits as kubectl's.
 	config.QPS, config.Burst = 50, 300
 	config.WarningHandler = rest.NewWarningWriter(f.warnings, rest.WarningWriterOptions{Deduplicate: true})
+	return newClient(config)
+}
+
+// newClient returns a client for the workspace that config selects.
+func newClient(config *rest.Config) (*client, error) {
 	api, err := v1alpha1.NewForConfig(config)
 	if err != nil {
 		return nil, err

@@ -100,22 +100,29 @@ func (f *factory) guest(ctx context.Context, args []string) (*client, guestRef, 
 	if err != nil {
 		return nil, nil, err
 	}
+	g, err := c.guest(ctx, contracts, t, args[1:]...)
+	return contracts, g, err
+}
+
+// guest resolves a ComputeContract, or a deployment and at most one contract, to a guest. The
+// contract is optional if the deployment has only one. contracts is the client for ComputeContracts.
+func (c *client) guest(ctx context.Context, contracts *client, t target, contract ...string) (guestRef, error) {
 	if t.kind == computeContracts {
-		if len(args) > 1 {
-			return nil, nil, fmt.Errorf("%s has only one guest: remove the argument %q, or put a command after --", t.plain(), args[1])
+		if len(contract) > 0 {
+			return nil, fmt.Errorf("%s has only one guest: remove the argument %q, or put a command after --", t.plain(), contract[0])
 		}
 		cc, err := contracts.contract(ctx, t.name)
-		return contracts, directGuest{cc}, err
+		return directGuest{cc}, err
 	}
 	d, err := c.deployment(ctx, t)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	if len(args) > 1 {
-		return contracts, declaredGuest{d, args[1]}, nil
+	if len(contract) > 0 {
+		return declaredGuest{d, contract[0]}, nil
 	}
-	contract, err := d.onlyContract()
-	return contracts, declaredGuest{d, contract}, err
+	only, err := d.onlyContract()
+	return declaredGuest{d, only}, err
 }
 
 // scpGuest converts the guest part of an scp argument to the arguments of `kubectl infra ssh`. The

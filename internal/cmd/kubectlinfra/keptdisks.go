@@ -93,7 +93,7 @@ func (f *factory) printHostedDisks(ctx context.Context, c *client, s Streams) er
 	for i, d := range disks {
 		tenants[i] = d.Tenant
 	}
-	handles, now := f.handles(ctx, tenants), s.Clock.Now()
+	handles, now := f.clusterIdentities().handles(ctx, tenants), s.Clock.Now()
 	rows := [][]string{{"NAME", "TENANT", "SIZE", "USED", "ENDED", "KEPT UNTIL", "ID"}}
 	for _, d := range disks {
 		used := unknownCell

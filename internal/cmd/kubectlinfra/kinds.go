@@ -72,14 +72,21 @@ func (t target) arg() string {
 // plural returns the name in the form that `kubectl wait` prints, such as infras/web.
 func (t target) plural() string { return t.kind.resource + "/" + t.name }
 
-// target parses a NAME or TYPE/NAME argument.
+// target parses a NAME or TYPE/NAME argument. With --ephemeral, NAME is an EphemeralInfra.
 func (f *factory) target(arg string, allowed ...*kind) (target, error) {
+	if f.ephemeral {
+		return parseTarget(arg, ephemeralInfras, allowed...)
+	}
+	return parseTarget(arg, infras, allowed...)
+}
+
+// parseTarget parses NAME or TYPE/NAME. A name without a type has the default kind, and TYPE must
+// be one of the allowed kinds.
+func parseTarget(arg string, defaultKind *kind, allowed ...*kind) (target, error) {
 	typ, name, found := strings.Cut(arg, "/")
 	switch {
-	case !found && f.ephemeral:
-		return target{ephemeralInfras, arg}, nil
 	case !found:
-		return target{infras, arg}, nil
+		return target{defaultKind, arg}, nil
 	case name == "" || strings.Contains(name, "/"):
 		return target{}, fmt.Errorf("arguments in resource/name form must have a single resource and name: %q", arg)
 	}

@@ -24,7 +24,7 @@ const testDomain = ".test"
 // PDS.
 type clusterIdentities struct {
 	*atproto.DIDResolver
-	factory *factory
+	connect func() (*client, error)
 
 	once  sync.Once
 	local []*atproto.PDSIdentity
@@ -32,15 +32,27 @@ type clusterIdentities struct {
 
 // clusterIdentities returns a resolver that also finds the accounts on the cluster's private PDSes.
 func (f *factory) clusterIdentities() *clusterIdentities {
-	return &clusterIdentities{DIDResolver: f.identities(), factory: f}
+	if f.plc != "" { // The directory that the user has chosen takes precedence.
+		return newIdentities(f.identities(), nil)
+	}
+	return newIdentities(f.identities(), f.client)
 }
 
-// localPDSes returns the cluster's PDSes at private addresses. It returns none if the user has chosen a directory,
-// or if the cluster cannot be read.
+// newIdentities returns a resolver for accounts. It calls connect at most once, to find the
+// cluster's private PDSes. If connect is nil, only resolver is used.
+func newIdentities(resolver *atproto.DIDResolver, connect func() (*client, error)) *clusterIdentities {
+	return &clusterIdentities{DIDResolver: resolver, connect: connect}
+}
+
+// localPDSes returns the cluster's PDSes at private addresses. It returns none if the cluster cannot
+// be read.
 func (c *clusterIdentities) localPDSes(ctx context.Context) []*atproto.PDSIdentity {
 	c.once.Do(func() {
-		cluster, err := c.factory.client()
-		if err != nil || c.factory.plc != "" {
+		if c.connect == nil {
+			return
+		}
+		cluster, err := c.connect()
+		if err != nil {
 			return
 		}
 		places, _ := cluster.places(ctx) // After an error, only the public directory is used.

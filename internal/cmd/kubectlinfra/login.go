@@ -32,8 +32,8 @@ type sshLogin struct {
 	useAgent bool
 }
 
-// sshLogin prepares a login to the guest of a contract. The caller must close it.
-func (c *client) sshLogin(ctx context.Context, g guestRef) (*sshLogin, error) {
+// newSSHLogin prepares a login to the guest of a contract. The caller must close it.
+func newSSHLogin(ctx context.Context, c *client, g guestRef) (*sshLogin, error) {
 	private, public, err := generateKey()
 	if err != nil {
 		return nil, err
@@ -79,7 +79,7 @@ func (l *sshLogin) close() error { return os.RemoveAll(l.dir) }
 // options returns the options for ssh, scp and sftp. The user's own configuration still applies to
 // the route, such as ProxyJump. Connections are not shared, because guests can have the same address.
 func (l *sshLogin) options() []string {
-	settings := append(l.settings(loginAlias, l.files), "IdentitiesOnly=yes", "ControlPath=none", "LogLevel=ERROR")
+	settings := append(sshSettings(l.access, loginAlias, l.files), "IdentitiesOnly=yes", "ControlPath=none", "LogLevel=ERROR")
 	if !l.useAgent {
 		settings = append(settings, "IdentityAgent=none")
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"k8s.io/client-go/rest"
 	"slices"
 	"time"
 
@@ -18,17 +19,18 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-const (
-	// sshFailed is the exit code of ssh when the connection fails.
-	sshFailed = 255
-	// maxStoredLog is the API server's limit for a stored log, in bytes.
-	maxStoredLog = 1 << 20
-	// storedLogTimeout is how long to wait, after a guest disconnects, for its status to show that
-	// the user data has finished.
-	storedLogTimeout = 5 * time.Second
-	// contractPollInterval is how often a command reads a ComputeContract that it waits for.
-	contractPollInterval = 250 * time.Millisecond
-)
+// sshFailed is the exit code of ssh when the connection fails.
+const sshFailed = 255
+
+// maxStoredLog is the API server's limit for a stored log, in bytes.
+const maxStoredLog = 1 << 20
+
+// storedLogTimeout is how long to wait, after a guest disconnects, for its status to show that the
+// user data has finished.
+const storedLogTimeout = 5 * time.Second
+
+// contractPollInterval is the interval between reads of a ComputeContract while waiting for it.
+const contractPollInterval = 250 * time.Millisecond
 
 // newLogs returns `kubectl infra logs`.
 func newLogs(f *factory, s Streams) *cobra.Command {
@@ -63,12 +65,12 @@ func newLogs(f *factory, s Streams) *cobra.Command {
 				return fmt.Errorf("the user data has not finished, so its log is only in the guest: %w", stopped)
 			}
 			if logInGuest(cc) {
-				return c.printLiveLog(cmd.Context(), s, g, name, follow)
+				return printLiveLog(cmd.Context(), c, s, g, name, follow)
 			}
 			if follow && cc.Status.HeldAt == nil {
 				return neverHeld(g)
 			}
-			return c.printStoredLog(cmd.Context(), cc, s)
+			return printStoredLog(cmd.Context(), c, cc, s)
 		},
 		ValidArgsFunction: f.completeContracts(infras, ephemeralInfras, computeContracts),
 	}
@@ -162,26 +164,19 @@ func logInGuest(cc *v1alpha1.ComputeContract) bool {
 
 // printLiveLog prints the log from the guest. A job can power off before or during the connection. In
 // that case, the rest of the output comes from the stored log of the named ComputeContract.
-func (c *client) printLiveLog(ctx context.Context, s Streams, g guestRef, name string, follow bool) error {
+func printLiveLog(ctx context.Context, c *client, s Streams, g guestRef, name string, follow bool) error {
 	printed, live := &prefix{}, s
 	live.Out = io.MultiWriter(s.Out, printed)
-	failure := c.printGuestLog(ctx, live, g, follow)
+	failure := printGuestLog(ctx, c, live, g, follow)
 	if e, ok := errors.AsType[*exit](failure); !ok || e.code != sshFailed {
 		return failure
 	}
-	err := apiwait.PollUntilContextTimeout(ctx, contractPollInterval, storedLogTimeout, true, func(ctx context.Context) (bool, error) {
-		cc, err := c.contract(ctx, name)
-		return err == nil && !logInGuest(cc), err
-	})
-	if err != nil {
-		return failure
-	}
-	stored, err := c.api.RESTClient().Get().Resource("computecontracts").Name(name).SubResource("log").DoRaw(ctx)
-	rest, ok := bytes.CutPrefix(stored, printed.bytes)
+	stored, err := c.awaitStoredLog(ctx, name)
+	remainder, ok := bytes.CutPrefix(stored, printed.bytes)
 	if err != nil || !ok || len(stored) == 0 {
 		return failure
 	}
-	_, err = s.Out.Write(rest)
+	_, err = s.Out.Write(remainder)
 	return err
 }
 
@@ -195,8 +190,8 @@ func (p *prefix) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func (c *client) printGuestLog(ctx context.Context, s Streams, g guestRef, follow bool) error {
-	return c.loggedIn(ctx, g, func(l *sshLogin) error {
+func printGuestLog(ctx context.Context, c *client, s Streams, g guestRef, follow bool) error {
+	return loggedIn(ctx, c, g, func(l *sshLogin) error {
 		args := append(l.options(), "--", l.address, "infra-guest log")
 		if follow {
 			args[len(args)-1] += " --follow"
@@ -207,8 +202,8 @@ func (c *client) printGuestLog(ctx context.Context, s Streams, g guestRef, follo
 }
 
 // printStoredLog prints the log that the requester has stored in the API server.
-func (c *client) printStoredLog(ctx context.Context, cc *v1alpha1.ComputeContract, s Streams) error {
-	log, err := c.api.RESTClient().Get().Resource("computecontracts").Name(cc.Name).SubResource("log").Stream(ctx)
+func printStoredLog(ctx context.Context, c *client, cc *v1alpha1.ComputeContract, s Streams) error {
+	log, err := c.storedLog(ctx, cc.Name)
 	if err != nil {
 		return err
 	}
@@ -222,4 +217,26 @@ func (c *client) printStoredLog(ctx context.Context, cc *v1alpha1.ComputeContrac
 		_, err = fmt.Fprintf(s.Err, "No log: the guest has no user data, or it has produced no output yet. ComputeContract %s is %s\n", cc.Name, cc.Status.Phase)
 	}
 	return err
+}
+
+// storedLog opens the log that the requester has stored for a ComputeContract. The caller must
+// close it.
+func (c *client) storedLog(ctx context.Context, name string) (io.ReadCloser, error) {
+	return c.logRequest(name).Stream(ctx)
+}
+
+// awaitStoredLog waits briefly until the log of a ComputeContract is stored, and returns the log.
+func (c *client) awaitStoredLog(ctx context.Context, name string) ([]byte, error) {
+	err := apiwait.PollUntilContextTimeout(ctx, contractPollInterval, storedLogTimeout, true, func(ctx context.Context) (bool, error) {
+		cc, err := c.contract(ctx, name)
+		return err == nil && !logInGuest(cc), err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return c.logRequest(name).DoRaw(ctx)
+}
+
+func (c *client) logRequest(name string) *rest.Request {
+	return c.api.RESTClient().Get().Resource("computecontracts").Name(name).SubResource("log")
 }

@@ -75,7 +75,7 @@ func TestLogsFollowWaitsForTheGuest(t *testing.T) {
 		p.run(t, "wait", "slow", "--for=contract/job=Released")
 		var out testbinary.Buffer
 		c := &client{api: p.Client.SocialwebV1alpha1()}
-		require.NoError(t, c.printLiveLog(t.Context(), Streams{Out: &out, Err: &f.err}, declaredGuest{running, "job"}, "infra-slow-job", true))
+		require.NoError(t, printLiveLog(t.Context(), c, Streams{Out: &out, Err: &f.err}, declaredGuest{running, "job"}, "infra-slow-job", true))
 		assert.Equal(t, "first\nlast\n", out.String())
 	})
 	t.Run("job that powers off at once", func(t *testing.T) {

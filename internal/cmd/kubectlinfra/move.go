@@ -21,11 +21,14 @@ import (
 // verb is a command that changes a few fields of the named contracts.
 type verb struct {
 	name, done, short string
-	// fields returns the fields to patch in a contract, or nil if it needs no change.
-	fields func(d *deployment, c *v1alpha1.Contract) map[string]string
+	fields            contractEdit
 }
 
-func setState(state v1alpha1.ContractState) func(*deployment, *v1alpha1.Contract) map[string]string {
+// contractEdit returns the fields to patch in a contract, or nil if the contract requires no change.
+type contractEdit func(d *deployment, c *v1alpha1.Contract) map[string]string
+
+// setState returns the edit that sets the state of a contract.
+func setState(state v1alpha1.ContractState) contractEdit {
 	return func(_ *deployment, c *v1alpha1.Contract) map[string]string {
 		if c.State == state {
 			return nil
@@ -34,10 +37,19 @@ func setState(state v1alpha1.ContractState) func(*deployment, *v1alpha1.Contract
 	}
 }
 
-var verbs = []verb{
-	{"request", "requested", "Request contracts, which starts the search for a bidder", setState(v1alpha1.ContractRequested)},
-	{"stage", "staged", "Stage contracts, which releases their guests and lets you request them again", setState(v1alpha1.ContractStaged)},
-	{"release", "released", "Release contracts and their guests", setState(v1alpha1.ContractReleased)},
+// newRequest returns `kubectl infra request`.
+func newRequest(f *factory, s Streams) *cobra.Command {
+	return newContractCommand(f, s, verb{"request", "requested", "Request contracts, which starts the search for a bidder", setState(v1alpha1.ContractRequested)})
+}
+
+// newStage returns `kubectl infra stage`.
+func newStage(f *factory, s Streams) *cobra.Command {
+	return newContractCommand(f, s, verb{"stage", "staged", "Stage contracts, which releases their guests and lets you request them again", setState(v1alpha1.ContractStaged)})
+}
+
+// newRelease returns `kubectl infra release`.
+func newRelease(f *factory, s Streams) *cobra.Command {
+	return newContractCommand(f, s, verb{"release", "released", "Release contracts and their guests", setState(v1alpha1.ContractReleased)})
 }
 
 // contractCommand is one run of a verb.
@@ -102,44 +114,82 @@ func (m *contractCommand) command(f *factory) *cobra.Command {
 var conflicts = wait.Backoff{Steps: 9, Duration: 10 * time.Millisecond, Factor: 2, Jitter: 0.2}
 
 func (m *contractCommand) run(ctx context.Context, c *client, t target, contracts []string) error {
+	confirmed := sets.New[string]()
+	result, err := c.changeContracts(ctx, t, &contractChange{
+		edit: m.fields, contracts: contracts, all: m.all, dryRun: m.dryRun, fieldManager: m.fieldManager,
+		confirm: func(ctx context.Context, d *deployment, changed []string) error {
+			return m.confirm(ctx, d, changed, confirmed)
+		},
+	})
+	if err == nil && m.await != nil && m.dryRun == "none" {
+		err = m.await(ctx, c, result.deployment, result.selected)
+	}
+	if err != nil {
+		return err
+	}
+	return m.printResult(result.deployment, result.selected, result.changed)
+}
+
+// contractChange describes an edit of some contracts of a deployment.
+type contractChange struct {
+	edit contractEdit
+	// contracts names the contracts to edit.
+	contracts []string
+	// all selects every contract of the deployment instead.
+	all bool
+	// dryRun is "client" or "server" for a dry run, as in kubectl. Any other value saves the change.
+	dryRun       string
+	fieldManager string
+	// confirm is called before each attempt to patch the deployment. An error cancels the change.
+	confirm func(ctx context.Context, d *deployment, changed []string) error
+}
+
+// changeResult is the outcome of a contractChange.
+type changeResult struct {
+	// deployment includes the change, even after a dry run.
+	deployment *deployment
+	// selected names the selected contracts, and changed names those that required a change.
+	selected, changed []string
+}
+
+// changeContracts edits contracts of a deployment. If another client changes the deployment at the
+// same time, it reads the deployment again and retries.
+func (c *client) changeContracts(ctx context.Context, t target, change *contractChange) (*changeResult, error) {
 	var d *deployment
 	var changed []string
-	confirmed := sets.New[string]()
+	contracts := change.contracts
 	err := retry.RetryOnConflict(conflicts, func() (err error) {
 		if d, err = c.deployment(ctx, t); err != nil {
 			return err
 		}
-		if m.all {
+		if change.all {
 			contracts = d.declared()
 		}
-		if changed, err = m.toChange(d, contracts); err != nil || len(changed) == 0 {
+		if changed, err = change.toChange(d, contracts); err != nil || len(changed) == 0 {
 			return err
 		}
-		if m.dryRun == "client" {
+		if change.dryRun == "client" {
 			for i := range d.spec.Contracts {
 				if c := &d.spec.Contracts[i]; slices.Contains(changed, c.Name) {
-					patch, _ := json.Marshal(m.fields(d, c)) // strings always encode
+					patch, _ := json.Marshal(change.edit(d, c)) // A map of strings always encodes.
 					err = errors.Join(err, json.Unmarshal(patch, c))
 				}
 			}
 			return err
 		}
-		if err := m.confirm(ctx, d, changed, confirmed); err != nil {
+		if err := change.confirm(ctx, d, changed); err != nil {
 			return err
 		}
-		return m.send(ctx, c, d, changed)
+		return change.send(ctx, c, d, changed)
 	})
-	if err == nil && m.await != nil && m.dryRun == "none" {
-		err = m.await(ctx, c, d, contracts)
-	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return m.printResult(d, contracts, changed)
+	return &changeResult{deployment: d, selected: contracts, changed: changed}, nil
 }
 
 // toChange returns the named contracts that require a change. It fails if a name is unknown.
-func (m *contractCommand) toChange(d *deployment, contracts []string) ([]string, error) {
+func (change *contractChange) toChange(d *deployment, contracts []string) ([]string, error) {
 	declared := d.declared()
 	if len(declared) == 0 {
 		return nil, fmt.Errorf("%s declares no contract", d.plain())
@@ -150,7 +200,7 @@ func (m *contractCommand) toChange(d *deployment, contracts []string) ([]string,
 		switch {
 		case at < 0:
 			unknown = append(unknown, fmt.Sprintf("%q", name))
-		case m.fields(d, &d.spec.Contracts[at]) != nil && !slices.Contains(changed, name):
+		case change.edit(d, &d.spec.Contracts[at]) != nil && !slices.Contains(changed, name):
 			changed = append(changed, name)
 		}
 	}
@@ -167,13 +217,13 @@ func noSuchContract(d *deployment, quoted ...string) error {
 // send patches the changed contracts, and fails with a conflict if the deployment has changed since
 // it was read. The patch merges contracts by name, so it preserves fields that this version does
 // not know. It also preserves the order of the contracts, which is published in the record.
-func (m *contractCommand) send(ctx context.Context, c *client, d *deployment, changed []string) error {
+func (change *contractChange) send(ctx context.Context, c *client, d *deployment, changed []string) error {
 	var order, states []map[string]string
 	for i := range d.spec.Contracts {
 		contract := &d.spec.Contracts[i]
 		order = append(order, map[string]string{"name": contract.Name})
 		if slices.Contains(changed, contract.Name) {
-			fields := m.fields(d, contract)
+			fields := change.edit(d, contract)
 			fields["name"] = contract.Name
 			states = append(states, fields)
 		}
@@ -185,8 +235,8 @@ func (m *contractCommand) send(ctx context.Context, c *client, d *deployment, ch
 	if err != nil {
 		return fmt.Errorf("patch of %s: %w", d.plain(), err)
 	}
-	o := metav1.PatchOptions{FieldManager: m.fieldManager}
-	if m.dryRun == "server" {
+	o := metav1.PatchOptions{FieldManager: change.fieldManager}
+	if change.dryRun == "server" {
 		o.DryRun = []string{metav1.DryRunAll}
 	}
 	obj, err := c.patch(ctx, d.target, patch, o)

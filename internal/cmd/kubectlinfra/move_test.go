@@ -93,7 +93,7 @@ func testConflictRetry(t *testing.T, p plugin) {
 		t.Fatal(err)
 	}
 	var out strings.Builder
-	m := &contractCommand{verb: verbs[0], all: true, dryRun: "none", Streams: Streams{Out: &out, Err: &out}}
+	m := &contractCommand{verb: verb{name: "request", fields: setState(v1alpha1.ContractRequested)}, all: true, dryRun: "none", Streams: Streams{Out: &out, Err: &out}}
 	if err := m.run(t.Context(), &client{api: api}, target{infras, "contested"}, nil); err != nil {
 		t.Fatal(err)
 	}

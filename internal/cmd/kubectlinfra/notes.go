@@ -34,16 +34,24 @@ var healthyStatus = map[string]metav1.ConditionStatus{
 	v1alpha1.ConditionTruncated:           metav1.ConditionFalse,
 }
 
-// note adds a note for each condition that requires attention.
-func (f *forest) note(title string, conditions []metav1.Condition) {
-	for i := range conditions {
-		c := &conditions[i]
-		if normal, known := healthyStatus[c.Type]; !known || c.Status == normal {
+// problems returns the conditions that require attention. It ignores unknown condition types.
+func problems(conditions []metav1.Condition) []metav1.Condition {
+	var found []metav1.Condition
+	for _, c := range conditions {
+		if healthy, known := healthyStatus[c.Type]; !known || c.Status == healthy {
 			continue
 		}
 		if c.Type == v1alpha1.ConditionBidderFound && meta.IsStatusConditionFalse(conditions, v1alpha1.ConditionRecordsWritable) {
-			continue // the contract waits for the requester's own repository, not for a bidder
+			continue // The contract is waiting for the requester's own repository, not for a bidder.
 		}
+		found = append(found, c)
+	}
+	return found
+}
+
+// note adds a note for each condition that requires attention.
+func (f *forest) note(title string, conditions []metav1.Condition) {
+	for _, c := range problems(conditions) {
 		text := fmt.Sprintf("%s: %s=%s, %s", title, c.Type, c.Status, c.Reason)
 		if c.Message != "" {
 			text += ": " + c.Message

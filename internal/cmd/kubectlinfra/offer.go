@@ -1,6 +1,7 @@
 package kubectlinfra
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -8,7 +9,6 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/resource"
-	"k8s.io/apimachinery/pkg/util/duration"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
@@ -22,9 +22,30 @@ const none = "<none>"
 // maxReceiptPages limits the receipts that are counted for one account.
 const maxReceiptPages = 10
 
+// offer summarizes an account's offering. Text from the record is quoted if it contains special
+// characters.
+type offer struct {
+	images, largestGuest, price string
+	// region is empty if the offering has no region.
+	region string
+	// refreshedAt is zero if the offering's timestamp is invalid.
+	refreshedAt time.Time
+	// kept and failed count the account's contracts. They end in "+" if they are lower bounds.
+	kept, failed string
+}
+
+// offerCells returns the table cells for an offer.
+func offerCells(o *offer, now time.Time) []string {
+	seen := none
+	if !o.refreshedAt.IsZero() {
+		seen = agoCell(now, o.refreshedAt)
+	}
+	return []string{o.images, o.largestGuest, o.price, cmp.Or(o.region, none), seen, o.kept, o.failed}
+}
+
 // readOffer reads an account's offering and verifies the record's proof. It returns nil if the
 // account has no offering.
-func readOffer(ctx context.Context, repo *atproto.Client, s Streams) ([]string, error) {
+func readOffer(ctx context.Context, repo *atproto.Client) (*offer, error) {
 	rec, _, err := repo.ProveRecord(ctx, atproto.Key{Collection: lexicons.MarketOffering, RKey: "self"})
 	if rec == nil || err != nil {
 		return nil, err
@@ -37,25 +58,25 @@ func readOffer(ctx context.Context, repo *atproto.Client, s Streams) ([]string, 
 	if err != nil {
 		return nil, err
 	}
-	row := []string{printable.Truncate(imagesOf(o), 100), sizeOf(o.LargestGuest), "free", none, none, kept, failed}
+	summary := &offer{images: printable.Truncate(imagesOf(o), 100), largestGuest: sizeOf(o.LargestGuest), price: "free", kept: kept, failed: failed}
 	if price, err := market.ReadPrice(o.Price); err != nil {
-		row[2] = "unreadable"
+		summary.price = "unreadable"
 	} else if price.Currency != "" {
-		row[2] = price.String()
+		summary.price = price.String()
 	}
 	if o.Region != nil {
-		row[3] = plain(*o.Region)
+		summary.region = printable.Quote(*o.Region)
 	}
 	if at, err := time.Parse(time.RFC3339, o.RefreshedAt); err == nil {
-		row[4] = duration.HumanDuration(max(s.Clock.Now().Sub(at), 0)) + " ago"
+		summary.refreshedAt = at
 	}
-	return row, nil
+	return summary, nil
 }
 
 func imagesOf(o *socialweb.MarketOffering) string {
 	names := make([]string, len(o.Images))
 	for i, image := range o.Images {
-		names[i] = plain(image.Name)
+		names[i] = printable.Quote(image.Name)
 	}
 	return strings.Join(names, ",")
 }

@@ -22,10 +22,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// These values are the defaults and limits of a search for offerings. Limits are required because
-// anyone can publish an offering.
+// defaultDirectory is the atproto relay that lists the accounts with an offering.
+const defaultDirectory = "https://relay1.us-east.bsky.network"
+
+// These limits apply to a search for offerings, because anyone can publish an offering.
 const (
-	defaultDirectory = "https://relay1.us-east.bsky.network"
 	concurrentOffers = 8
 	offerTimeout     = 20 * time.Second
 )
@@ -60,7 +61,7 @@ func newOffers(f *factory, s Streams) *cobra.Command {
 			if o.limit < 1 || o.limit > 1000 {
 				return usage(cmd, "invalid --limit %d: use 1 to 1000", o.limit)
 			}
-			if o.dids, err = f.resolveAccounts(cmd.Context(), args); err != nil {
+			if o.dids, err = f.clusterIdentities().resolveAccounts(cmd.Context(), args); err != nil {
 				return err
 			}
 			// The command also works before an installation exists.
@@ -111,10 +112,7 @@ func (o *offerSearch) readCluster(ctx context.Context) error {
 
 // discover adds the accounts that the directory lists.
 func (o *offerSearch) discover(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, offerTimeout)
-	defer cancel()
-	config := atproto.Config{PDS: o.directory, HTTP: pdsnet.NewHTTPClient(true), UserAgent: "kubectl-infra", ReadAttempts: 1}
-	found, more, err := atproto.ListReposByCollection(ctx, config, lexicons.MarketOffering, o.limit)
+	found, more, err := discoverBidders(ctx, o.directory, o.limit)
 	if err != nil {
 		return fmt.Errorf("--directory %q: failed to search for other bidders: use another relay, or specify accounts as arguments (%s)", o.directory, err.Error())
 	}
@@ -128,35 +126,13 @@ func (o *offerSearch) discover(ctx context.Context) error {
 // show prints the offerings. An account that cannot be read is an error, unless the account came
 // from the directory.
 func (o *offerSearch) show(ctx context.Context) error {
-	offers, errs := make([][]string, len(o.dids)), make([]error, len(o.dids))
-	var readers errgroup.Group
-	readers.SetLimit(concurrentOffers)
-	ids := o.clusterIdentities()
-	for i, did := range o.dids {
-		readers.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, offerTimeout)
-			defer cancel()
-			pds := o.places[did]
-			if pds == "" {
-				_, pds = ids.resolveLocal(ctx, did)
-			}
-			repo, err := account(ctx, did, pds, ids.DIDResolver)
-			if err == nil {
-				offers[i], err = readOffer(ctx, repo, o.Streams)
-			}
-			if err != nil {
-				errs[i] = fmt.Errorf("%s: %w", did, err)
-			}
-			return nil
-		})
-	}
-	_ = readers.Wait() // the readers return no errors
-	handles, skipped := o.handles(ctx, o.dids), 0
+	offers, errs := readOffers(ctx, o.clusterIdentities(), o.dids, o.places)
+	handles, skipped := o.clusterIdentities().handles(ctx, o.dids), 0
 	rows := [][]string{{"BIDDER", "IMAGES", "LARGEST", "PRICE", "REGION", "SEEN", "KEPT", "FAILED", "DID"}}
 	for i, did := range o.dids {
 		switch name := cmp.Or(handles[did], did); {
 		case offers[i] != nil:
-			rows = append(rows, slices.Concat([]string{name}, offers[i], []string{did}))
+			rows = append(rows, slices.Concat([]string{name}, offerCells(offers[i], o.Clock.Now()), []string{did}))
 		case i >= o.known:
 			skipped++
 		case errs[i] == nil:
@@ -263,4 +239,42 @@ func account(ctx context.Context, did, pds string, resolver *atproto.DIDResolver
 	}
 	config.PDS, config.Keys = strings.TrimSuffix(id.PDSEndpoint(), "/"), atproto.NewKeys(resolver, nil)
 	return atproto.NewClient(config)
+}
+
+// discoverBidders returns up to limit accounts that an atproto relay lists as having an offering.
+// more is true if the relay lists more accounts.
+func discoverBidders(ctx context.Context, directory string, limit int) (dids []string, more bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, offerTimeout)
+	defer cancel()
+	config := atproto.Config{PDS: directory, HTTP: pdsnet.NewHTTPClient(true), UserAgent: "kubectl-infra", ReadAttempts: 1}
+	return atproto.ListReposByCollection(ctx, config, lexicons.MarketOffering, limit)
+}
+
+// readOffers reads the offerings of several accounts in parallel. It returns an offer and an error
+// for each DID, which are both nil if the account has no offering. known maps DIDs to the URLs of
+// their PDSes, and ids resolves the other accounts.
+func readOffers(ctx context.Context, ids *clusterIdentities, dids []string, known map[string]string) ([]*offer, []error) {
+	offers, errs := make([]*offer, len(dids)), make([]error, len(dids))
+	var readers errgroup.Group
+	readers.SetLimit(concurrentOffers)
+	for i, did := range dids {
+		readers.Go(func() error {
+			ctx, cancel := context.WithTimeout(ctx, offerTimeout)
+			defer cancel()
+			pds := known[did]
+			if pds == "" {
+				_, pds = ids.resolveLocal(ctx, did)
+			}
+			repo, err := account(ctx, did, pds, ids.DIDResolver)
+			if err == nil {
+				offers[i], err = readOffer(ctx, repo)
+			}
+			if err != nil {
+				errs[i] = fmt.Errorf("%s: %w", did, err)
+			}
+			return nil
+		})
+	}
+	_ = readers.Wait() // The readers report their errors in errs.
+	return offers, errs
 }

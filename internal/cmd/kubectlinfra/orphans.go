@@ -39,8 +39,9 @@ func (c *client) ownRepos(ctx context.Context) ([]string, error) {
 	return names, nil
 }
 
-// unmanagedGuests reads the awards of every account for which the workspace has credentials.
-func (f *factory) unmanagedGuests(ctx context.Context, c *client) ([]unmanaged, error) {
+// unmanagedGuests returns the guests that have an award but no ComputeContract. It reads the awards
+// of every account for which the workspace has credentials. server is the client for ComputeContracts.
+func (c *client) unmanagedGuests(ctx context.Context, server *client) ([]unmanaged, error) {
 	repos, err := c.ownRepos(ctx)
 	if err != nil {
 		return nil, err
@@ -56,10 +57,6 @@ func (f *factory) unmanagedGuests(ctx context.Context, c *client) ([]unmanaged, 
 				all = append(all, unmanaged{guest, repo})
 			}
 		}
-	}
-	server, err := f.contracts(c)
-	if err != nil {
-		return nil, err
 	}
 	contracts, err := server.api.ComputeContracts().List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -91,7 +88,11 @@ func newOrphans(f *factory, s Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			guests, err := f.unmanagedGuests(cmd.Context(), c)
+			contracts, err := f.contracts(c)
+			if err != nil {
+				return err
+			}
+			guests, err := c.unmanagedGuests(cmd.Context(), contracts)
 			if err != nil {
 				return err
 			}
@@ -100,7 +101,7 @@ func newOrphans(f *factory, s Streams) *cobra.Command {
 				for i := range guests {
 					bidders[i] = guests[i].Bidder
 				}
-				return printOrphans(s, guests, f.handles(cmd.Context(), bidders))
+				return printOrphans(s, guests, f.clusterIdentities().handles(cmd.Context(), bidders))
 			}
 			orphan, err := findAward(guests, release)
 			if err != nil {

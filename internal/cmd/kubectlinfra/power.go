@@ -18,10 +18,19 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-var powerVerbs = []verb{
-	{"stop", "stopped", "Shut down guests and keep their disks", stopFields},
-	{"start", "started", "Start guests that were stopped or have powered themselves off", startFields},
-	{"restart", "restarted", "Restart guests with their disks, even if they do not respond", restartFields},
+// newStop returns `kubectl infra stop`.
+func newStop(f *factory, s Streams) *cobra.Command {
+	return newPower(f, s, verb{"stop", "stopped", "Shut down guests and keep their disks", stopFields})
+}
+
+// newStart returns `kubectl infra start`.
+func newStart(f *factory, s Streams) *cobra.Command {
+	return newPower(f, s, verb{"start", "started", "Start guests that were stopped or have powered themselves off", startFields})
+}
+
+// newRestart returns `kubectl infra restart`.
+func newRestart(f *factory, s Streams) *cobra.Command {
+	return newPower(f, s, verb{"restart", "restarted", "Restart guests with their disks, even if they do not respond", restartFields})
 }
 
 func stopFields(_ *deployment, c *v1alpha1.Contract) map[string]string {

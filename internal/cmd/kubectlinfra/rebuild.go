@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,15 +18,23 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/lexicons"
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
 const rebuildPollInterval = 200 * time.Millisecond
 
+// ledgerRef identifies the provider's ledger from which a missing ManagedDeployment is rebuilt.
+type ledgerRef struct {
+	provider, tenant, identity, region string
+}
+
+// rebuildOptions contains the flags of `kubectl infra rebuild`.
 type rebuildOptions struct {
-	offer, provider, tenant, identity, region string
-	timeout                                   time.Duration
+	ledgerRef
+	offer   string
+	timeout time.Duration
 }
 
 // newRebuild returns `kubectl infra rebuild`.
@@ -59,7 +68,7 @@ func newRebuild(f *factory, s Streams) *cobra.Command {
 				}
 			}
 			if o.offer == "" {
-				if err := c.requestRebuild(ctx, args[0], &o); err != nil {
+				if err := c.requestRebuild(ctx, args[0], &o.ledgerRef); err != nil {
 					return err
 				}
 			} else if names, err = c.requestOfferRebuild(ctx, o.offer); err == nil && len(names) == 0 {
@@ -67,7 +76,7 @@ func newRebuild(f *factory, s Streams) *cobra.Command {
 			}
 			deadline := time.Now().Add(o.timeout)
 			for _, name := range names {
-				err = errors.Join(err, c.awaitRebuild(ctx, name, deadline, s))
+				err = errors.Join(err, reportRebuild(ctx, c, name, deadline, s.Out))
 			}
 			return err
 		},
@@ -86,7 +95,7 @@ func newRebuild(f *factory, s Streams) *cobra.Command {
 }
 
 // requestRebuild annotates a ManagedDeployment, or creates a placeholder for a missing one.
-func (c *client) requestRebuild(ctx context.Context, name string, o *rebuildOptions) error {
+func (c *client) requestRebuild(ctx context.Context, name string, o *ledgerRef) error {
 	api := c.hosting.ManagedDeployments()
 	d, err := api.Get(ctx, name, metav1.GetOptions{})
 	differs := func(flag, value string) bool { return flag != "" && flag != value }
@@ -154,25 +163,39 @@ func (c *client) requestOfferRebuild(ctx context.Context, name string) (names []
 	}
 }
 
-// awaitRebuild waits until the hosting controller has removed the annotation. It never deletes a
-// placeholder: if the ledger appeared at that moment, the deletion would destroy the guests.
-func (c *client) awaitRebuild(ctx context.Context, name string, deadline time.Time, s Streams) error {
-	return wait.PollUntilContextCancel(ctx, rebuildPollInterval, true, func(ctx context.Context) (bool, error) {
+// reportRebuild waits for the rebuild of one ManagedDeployment, and prints the result.
+func reportRebuild(ctx context.Context, c *client, name string, deadline time.Time, out io.Writer) error {
+	deleted, err := c.awaitRebuild(ctx, name, deadline)
+	switch {
+	case err != nil:
+	case deleted:
+		_, err = fmt.Fprintf(out, "manageddeployment/%s was deleted in the meantime\n", name)
+	default:
+		_, err = fmt.Fprintf(out, "manageddeployment/%s rebuilt\n", name)
+	}
+	return err
+}
+
+// awaitRebuild waits until the hosting controller has removed the rebuild annotation, or the object
+// has been deleted. It never deletes a placeholder itself: if the ledger appeared at that moment,
+// the deletion would destroy the guests.
+func (c *client) awaitRebuild(ctx context.Context, name string, deadline time.Time) (deleted bool, err error) {
+	err = wait.PollUntilContextCancel(ctx, rebuildPollInterval, true, func(ctx context.Context) (bool, error) {
 		d, err := c.hosting.ManagedDeployments().Get(ctx, name, metav1.GetOptions{})
 		switch {
 		case apierrors.IsNotFound(err): // The bidder deleted it because the tenant has released the guest.
-			_, err = fmt.Fprintf(s.Out, "manageddeployment/%s was deleted in the meantime\n", name)
-			return true, err
+			deleted = true
+			return true, nil
 		case err != nil:
 			return false, err
 		case d.Annotations[v1alpha1.AnnotationRebuild] == "":
-			_, err = fmt.Fprintf(s.Out, "manageddeployment/%s rebuilt\n", name)
-			return true, err
+			return true, nil
 		case d.Status.Phase == v1alpha1.DeploymentFailed || time.Now().After(deadline):
 			return false, fmt.Errorf("manageddeployment/%s was not rebuilt: %s", name, rebuildObstacle(d))
 		}
 		return false, nil
 	})
+	return deleted, err
 }
 
 func rebuildObstacle(d *v1alpha1.ManagedDeployment) string {
@@ -183,5 +206,5 @@ func rebuildObstacle(d *v1alpha1.ManagedDeployment) string {
 	case ready.Reason == "LedgerMissing" && len(d.Status.Guests) == 0:
 		return "the provider has no ledger with this name, tenant, identity and region: check these values, and that the guests' volume is mounted"
 	}
-	return plain(ready.Message)
+	return printable.Quote(ready.Message)
 }

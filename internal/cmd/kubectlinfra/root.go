@@ -87,12 +87,7 @@ func newRoot(s Streams) *cobra.Command {
 	root.AddCommand(newOrphans(f, s), newAdopt(f, s), newTakeover(f, s), newResume(f, s), newRecoveryKey(f, s), newRebuild(f, s))
 	root.AddCommand(newUndelete(f, s), newKeptDisks(f, s))
 	root.AddCommand(newSSHConfig(f, s), newSSHPrepare(f), newRun(f, s), newLogin(f, s), newOAuthClient(s))
-	for _, v := range verbs {
-		root.AddCommand(newContractCommand(f, s, v))
-	}
-	for _, v := range powerVerbs {
-		root.AddCommand(newPower(f, s, v))
-	}
+	root.AddCommand(newRequest(f, s), newStage(f, s), newRelease(f, s), newStop(f, s), newStart(f, s), newRestart(f, s))
 	f.completeConfig(root)
 	return root
 }

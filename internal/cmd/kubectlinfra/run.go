@@ -17,9 +17,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
+// runContract is the name of the only contract of a temporary deployment.
+const runContract = "guest"
+
 const (
-	// runContract is the name of the only contract of a run.
-	runContract = "guest"
 	// interrupted is the exit code after Ctrl-C, as in a shell.
 	interrupted = 130
 	// releaseTimeout limits the deletion at the end of a run.
@@ -125,12 +126,11 @@ func (o *runOptions) run(cmd *cobra.Command, f *factory, s Streams, command []st
 	return session.run(ctx, d)
 }
 
-// deployment returns the object to create. The plugin chooses its name, so that it can also delete an object
-// whose creation was not acknowledged.
+// deployment returns the object to create.
 func (o *runOptions) deployment(cmd *cobra.Command, f *factory) (*v1alpha1.EphemeralInfra, error) {
-	c := v1alpha1.Contract{Name: runContract, State: v1alpha1.ContractRequested, Image: o.image, VMReadyTimeoutSec: new(int32(o.timeout.Seconds()))}
+	guest := guestOptions{image: o.image, readyTimeout: o.timeout}
 	var err error
-	if c.BidderDIDs, err = f.resolveAccounts(cmd.Context(), o.bidders); err != nil {
+	if guest.bidders, err = f.clusterIdentities().resolveAccounts(cmd.Context(), o.bidders); err != nil {
 		return nil, fmt.Errorf("--bidder %w", err)
 	}
 	if o.userData != "" {
@@ -138,7 +138,7 @@ func (o *runOptions) deployment(cmd *cobra.Command, f *factory) (*v1alpha1.Ephem
 		if err != nil {
 			return nil, fmt.Errorf("--user-data: %w: specify a readable file", err)
 		}
-		c.UserData = string(data)
+		guest.userData = string(data)
 	}
 	given := func(flag string, value *resource.QuantityValue) *resource.Quantity {
 		if !cmd.Flags().Changed(flag) {
@@ -146,30 +146,72 @@ func (o *runOptions) deployment(cmd *cobra.Command, f *factory) (*v1alpha1.Ephem
 		}
 		return &value.Quantity
 	}
-	if r := (v1alpha1.ComputeResources{CPU: given("cpu", &o.cpu), Memory: given("memory", &o.memory), Storage: given("storage", &o.storage)}); r != (v1alpha1.ComputeResources{}) {
-		c.Resources = &r
+	guest.resources = v1alpha1.ComputeResources{CPU: given("cpu", &o.cpu), Memory: given("memory", &o.memory), Storage: given("storage", &o.storage)}
+	return temporaryDeployment(&guest, o.ttl), nil
+}
+
+// guestOptions describes a guest to request.
+type guestOptions struct {
+	// image is the name of an image in the bidder's offering. If it is empty, the bidder chooses.
+	image string
+	// userData is a cloud-config or a script.
+	userData string
+	// bidders lists the DIDs that may host the guest. If it is empty, the installation's list applies.
+	bidders []string
+	// resources is the size of the guest. The bidder chooses the values that are nil.
+	resources v1alpha1.ComputeResources
+	// readyTimeout is how long the guest may take to become ready.
+	readyTimeout time.Duration
+}
+
+// contract returns a requested contract for the guest.
+func (o *guestOptions) contract() v1alpha1.Contract {
+	c := v1alpha1.Contract{
+		Name: runContract, State: v1alpha1.ContractRequested, Image: o.image, UserData: o.userData, BidderDIDs: o.bidders,
+		VMReadyTimeoutSec: new(int32(o.readyTimeout.Seconds())),
 	}
+	if o.resources != (v1alpha1.ComputeResources{}) {
+		c.Resources = new(o.resources)
+	}
+	return c
+}
+
+// temporaryDeployment returns a private EphemeralInfra for one guest, which ends after ttl. The name
+// is chosen here instead of by the server, so that the caller can delete the object even if the
+// response to its creation is lost.
+func temporaryDeployment(guest *guestOptions, ttl time.Duration) *v1alpha1.EphemeralInfra {
 	return &v1alpha1.EphemeralInfra{
 		ObjectMeta: metav1.ObjectMeta{Name: "run-" + rand.String(8)},
 		Spec: v1alpha1.EphemeralInfraSpec{
-			InfraSpec: v1alpha1.InfraSpec{Private: new(true), Contracts: []v1alpha1.Contract{c}},
-			// A failed deployment stays long enough for the plugin to read the reason.
-			TTLSeconds: new(int32(o.ttl.Seconds())), TTLSecondsAfterFinished: new(int32(60)),
+			InfraSpec: v1alpha1.InfraSpec{Private: new(true), Contracts: []v1alpha1.Contract{guest.contract()}},
+			// A failed deployment stays long enough for the caller to read the reason.
+			TTLSeconds: new(int32(ttl.Seconds())), TTLSecondsAfterFinished: new(int32(60)),
 		},
-	}, nil
+	}
 }
 
 // await reports the progress until the guest is ready, and returns the deployment.
 func (o *runOptions) await(ctx context.Context, c *client, t target, p *progress) (*deployment, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
-	var current *deployment
-	err := c.awaitOne(ctx, t, "", goal{custom: func(d *deployment) (bool, error) {
-		current = d
-		return p.update(d)
-	}})
+	current, err := c.awaitReady(ctx, t, p.update)
 	if err != nil && ctx.Err() != nil {
 		return nil, fmt.Errorf("the guest was not ready after %s: raise --timeout, or fix the cause%s", o.timeout, c.unready(ctx, t))
 	}
+	return current, err
+}
+
+// awaitReady waits until the guest of a temporary deployment is ready, and returns the deployment.
+// It calls report for each version of the deployment, and fails if the guest cannot become usable.
+func (c *client) awaitReady(ctx context.Context, t target, report func(guestProgress)) (*deployment, error) {
+	var current *deployment
+	err := c.awaitOne(ctx, t, "", goal{custom: func(d *deployment) (bool, error) {
+		current = d
+		p, err := progressOf(d)
+		if err == nil {
+			report(p)
+		}
+		return p.ready, err
+	}})
 	return current, err
 }

@@ -40,13 +40,7 @@ func (r *runSession) deleteCommand(flags *pflag.FlagSet) string {
 func (r *runSession) release(ctx context.Context, flags *pflag.FlagSet, created bool) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
-	var err error
-	_ = wait.PollUntilContextCancel(ctx, time.Second, true, func(ctx context.Context) (bool, error) {
-		// Ending the guest is the purpose of this request, so the server's warning about it is not shown.
-		err = r.client.api.RESTClient().Delete().Resource("ephemeralinfras").Name(r.target.name).WarningHandler(rest.NoWarnings{}).Do(ctx).Error()
-		return !created || !isOutage(err), nil
-	})
-	switch {
+	switch err := r.client.deleteTemporary(ctx, r.target.name, created); {
 	case err == nil:
 		r.progress.show("Releasing the guest")
 	case created && !apierrors.IsNotFound(err):
@@ -85,4 +79,15 @@ func repeatFlags(flags *pflag.FlagSet, names ...string) string {
 		}
 	})
 	return text.String()
+}
+
+// deleteTemporary deletes a temporary deployment, which releases its guest. If retryOutage is true,
+// it retries during an outage until ctx is canceled.
+func (c *client) deleteTemporary(ctx context.Context, name string, retryOutage bool) (err error) {
+	_ = wait.PollUntilContextCancel(ctx, time.Second, true, func(ctx context.Context) (bool, error) {
+		// Ending the guest is the purpose of this request, so the server's warning about it is not shown.
+		err = c.api.RESTClient().Delete().Resource("ephemeralinfras").Name(name).WarningHandler(rest.NoWarnings{}).Do(ctx).Error()
+		return !retryOutage || !isOutage(err), nil
+	})
+	return err
 }

@@ -62,8 +62,27 @@ func (p *progress) printLocked(message string) {
 	fmt.Fprintf(p.out, "[%5.1fs] %s\n", p.clock.Since(p.started).Seconds(), printable.Line(message))
 }
 
-// update shows the state of a run's deployment. It returns an error if the guest will not become usable.
-func (p *progress) update(d *deployment) (ready bool, err error) {
+// update shows the current step or obstacle.
+func (p *progress) update(current guestProgress) {
+	if current.obstacle != "" {
+		p.showIfLasting(current.obstacle)
+	} else {
+		p.show(current.step)
+	}
+}
+
+// guestProgress describes how far the request for a guest has come. Either step or obstacle is set.
+type guestProgress struct {
+	// step is a message such as "Waiting for bids".
+	step string
+	// obstacle explains what blocks the request. Brief obstacles are normal.
+	obstacle string
+	ready    bool
+}
+
+// progressOf returns the progress of a temporary deployment, or an error if its guest cannot become
+// usable.
+func progressOf(d *deployment) (guestProgress, error) {
 	var status v1alpha1.ContractStatus
 	if len(d.status.Contracts) > 0 {
 		status = d.status.Contracts[0]
@@ -71,27 +90,25 @@ func (p *progress) update(d *deployment) (ready bool, err error) {
 	_, obstacle, _ := strings.Cut(conditionMessage(d, v1alpha1.ConditionReady), runContract+" (")
 	switch configured := meta.FindStatusCondition(d.status.Conditions, v1alpha1.ConditionContractsConfigured); {
 	case status.Phase == v1alpha1.ContractPhaseFailed:
-		return false, fmt.Errorf("no guest was provided: %s", printable.Line(status.Message))
+		return guestProgress{}, fmt.Errorf("no guest was provided: %s", printable.Line(status.Message))
 	case status.Phase == v1alpha1.ContractPhaseReleased || d.meta.DeletionTimestamp != nil:
-		return false, errors.New("the guest ended before the command started: check that the user data does not power it off, and that --ttl is long enough")
+		return guestProgress{}, errors.New("the guest ended before the command started: check that the user data does not power it off, and that --ttl is long enough")
 	case configured != nil && configured.Status == metav1.ConditionFalse:
-		return false, errors.New(printable.Line(configured.Message))
+		return guestProgress{}, errors.New(printable.Line(configured.Message))
 	case status.Phase == v1alpha1.ContractPhaseDeployed && configured == nil && d.spec.Contracts[0].UserData != "":
-		p.show("Applying the user data")
+		return guestProgress{step: "Applying the user data"}, nil
 	case status.Phase == v1alpha1.ContractPhaseDeployed:
-		p.show("The guest is ready")
-		return true, nil
+		return guestProgress{step: "The guest is ready", ready: true}, nil
 	case strings.HasPrefix(obstacle, "no bidders are allowed"):
-		return false, errors.New("no bidders are allowed: specify --bidder HANDLE, or allow a host with infra-apiserver standalone request-from " +
+		return guestProgress{}, errors.New("no bidders are allowed: specify --bidder HANDLE, or allow a host with infra-apiserver standalone request-from " +
 			"or with the --bidders flag of infra-controller")
 	case obstacle != "":
-		p.showIfLasting(strings.TrimSuffix(obstacle, ")"))
+		return guestProgress{obstacle: strings.TrimSuffix(obstacle, ")")}, nil
 	case status.Winner != "":
-		p.show("A bidder is starting the guest")
+		return guestProgress{step: "A bidder is starting the guest"}, nil
 	default:
-		p.show("Waiting for bids")
+		return guestProgress{step: "Waiting for bids"}, nil
 	}
-	return false, nil
 }
 
 func conditionMessage(d *deployment, kind string) string {

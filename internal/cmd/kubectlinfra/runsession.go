@@ -113,7 +113,7 @@ func (r *runSession) atTerminal() bool {
 func (r *runSession) connect(ctx context.Context, d *deployment) (outcome, error) {
 	requests, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	l, err := r.contracts.sshLogin(requests, declaredGuest{d, runContract})
+	l, err := newSSHLogin(requests, r.contracts, declaredGuest{d, runContract})
 	switch {
 	case isOutage(err):
 		return unavailable, err

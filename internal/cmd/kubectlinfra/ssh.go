@@ -176,11 +176,11 @@ func (f *factory) withLogin(ctx context.Context, args []string, do func(*sshLogi
 	if err != nil {
 		return err
 	}
-	return c.loggedIn(ctx, g, do)
+	return loggedIn(ctx, c, g, do)
 }
 
-func (c *client) loggedIn(ctx context.Context, g guestRef, do func(*sshLogin) error) error {
-	l, err := c.sshLogin(ctx, g)
+func loggedIn(ctx context.Context, c *client, g guestRef, do func(*sshLogin) error) error {
+	l, err := newSSHLogin(ctx, c, g)
 	if err != nil {
 		return err
 	}

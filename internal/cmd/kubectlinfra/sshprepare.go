@@ -79,7 +79,7 @@ func (d sshDomain) writeGuest(host string, a *access) error {
 	knownHosts := a.knownHosts(host)
 	prefix := d.guestPath(knownHosts)
 	files := loginFiles{key: d.keyFile(), certificate: prefix + "-cert.pub", knownHosts: prefix + ".known_hosts"}
-	settings := append([]string{"Match originalhost " + host, "Hostname=" + a.address}, a.settings(host, files)...)
+	settings := append([]string{"Match originalhost " + host, "Hostname=" + a.address}, sshSettings(a, host, files)...)
 	if err := errors.Join(replaceFile(files.certificate, []byte(a.certificate), 0o600), replaceFile(files.knownHosts, knownHosts, 0o600)); err != nil {
 		return err
 	}

@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
+	"k8s.io/utils/clock"
 	"slices"
 	"strings"
 	"time"
@@ -21,19 +24,62 @@ import (
 // unnamedContract is the name for a recreated contract whose original name is unknown.
 const unnamedContract = "main"
 
+// undeleteOptions selects a kept disk and the contract that receives its guest.
+type undeleteOptions struct {
+	target target
+	// contract may be empty. The contract that last used the disk is then chosen.
+	contract string
+	// award selects the disk. It may be empty if only one disk matches.
+	award string
+	// replace allows ending the contract's current guest.
+	replace bool
+	// messages receives warnings and progress messages.
+	messages io.Writer
+	clock    clock.PassiveClock
+}
+
 // undeletion restores one guest from a kept disk.
 type undeletion struct {
-	Streams
-	client   *client
-	target   target
-	contract string
-	award    string
-	replace  bool
+	undeleteOptions
+	client *client
+}
+
+// undelete restores a guest from a kept disk, and waits until it is deployed. It returns the
+// deployment and the contract that received the guest, which can differ from the options.
+func (c *client) undelete(ctx context.Context, o undeleteOptions) (t target, contract string, err error) {
+	u := &undeletion{undeleteOptions: o, client: c}
+	err = u.run(ctx)
+	return u.target, u.contract, err
+}
+
+// ambiguousDiskError means that several kept disks match an undelete.
+type ambiguousDiskError struct {
+	disks []keptDisk
+	// deployment is nil if the deployment does not exist.
+	deployment *deployment
+	selection  string
+}
+
+// Error implements error.
+func (e *ambiguousDiskError) Error() string {
+	return fmt.Sprintf("%d kept disks match %s: choose one with --award", len(e.disks), e.selection)
+}
+
+// runUndelete restores a guest and prints the result. If several disks match, it lists them.
+func runUndelete(ctx context.Context, c *client, o undeleteOptions, s Streams) error {
+	t, contract, err := c.undelete(ctx, o)
+	if ambiguous, ok := errors.AsType[*ambiguousDiskError](err); ok {
+		return cmp.Or(printKeptDisks(s.Err, s.Clock.Now(), ambiguous.disks, []*deployment{ambiguous.deployment}, nil), err)
+	}
+	if err == nil {
+		_, err = fmt.Fprintf(s.Out, "%s contract/%s undeleted\n", t, contract)
+	}
+	return err
 }
 
 // newUndelete returns `kubectl infra undelete`.
 func newUndelete(f *factory, s Streams) *cobra.Command {
-	u := undeletion{Streams: s}
+	u := undeleteOptions{messages: s.Err, clock: s.Clock}
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:   "undelete [(NAME | TYPE/NAME) [CONTRACT]]",
@@ -57,12 +103,13 @@ func newUndelete(f *factory, s Streams) *cobra.Command {
 			case len(args) == 2:
 				u.contract = args[1]
 			}
-			if u.client, u.target, err = f.open(args[0]); err != nil {
+			var c *client
+			if c, u.target, err = f.open(args[0]); err != nil {
 				return err
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
-			return u.run(ctx)
+			return runUndelete(ctx, c, u, s)
 		},
 		ValidArgsFunction: f.completeContracts(infras, ephemeralInfras),
 	}
@@ -85,7 +132,7 @@ func (u *undeletion) run(ctx context.Context) error {
 	}
 	if u.target.kind == ephemeralInfras && (d == nil || hasEnded(d)) {
 		u.target.kind = infras
-		fmt.Fprintf(u.Err, "Warning: ephemeralinfra %s has ended, so the guest returns in %s, which has no deadline\n", u.target.name, u.target.plain())
+		fmt.Fprintf(u.messages, "Warning: ephemeralinfra %s has ended, so the guest returns in %s, which has no deadline\n", u.target.name, u.target.plain())
 		if d, err = u.settled(ctx); err != nil {
 			return err
 		}
@@ -127,11 +174,7 @@ func (u *undeletion) finish(ctx context.Context, name string) error {
 	if err := u.setContract(ctx, v1alpha1.Contract{Name: u.contract, State: v1alpha1.ContractRequested}); err != nil {
 		return fmt.Errorf("the guest is being undeleted, but you must still run `kubectl infra request %s %s`: %w", u.target.arg(), u.contract, err)
 	}
-	if err := u.awaitGuest(ctx, name); err != nil {
-		return err
-	}
-	_, err := fmt.Fprintf(u.Out, "%s contract/%s undeleted\n", u.target, u.contract)
-	return err
+	return u.awaitGuest(ctx, name)
 }
 
 func hasEnded(d *deployment) bool {
@@ -165,10 +208,7 @@ func (u *undeletion) findDisk(ctx context.Context) (d *deployment, disk *keptDis
 	case len(matches) == 1:
 		return d, &matches[0], nil
 	case len(matches) > 1:
-		if err := printKeptDisks(u.Err, u.Clock.Now(), matches, []*deployment{d}, nil); err != nil {
-			return nil, nil, err
-		}
-		return nil, nil, fmt.Errorf("%d kept disks match %s: choose one with --award", len(matches), what)
+		return nil, nil, &ambiguousDiskError{disks: matches, deployment: d, selection: what}
 	case u.award != "":
 		return nil, nil, fmt.Errorf("--award %q is not the award of a guest: run `kubectl infra undelete` to list the kept disks", u.award)
 	}
@@ -227,7 +267,7 @@ func (u *undeletion) prepareContract(ctx context.Context, d *deployment, disk *k
 }
 
 func (u *undeletion) warnCreated(what string) {
-	fmt.Fprintf(u.Err, "Warning: created %s, with onPowerOff: Stop. Add the contract to your manifest, because a manifest without it can end the guest again\n", what)
+	fmt.Fprintf(u.messages, "Warning: created %s, with onPowerOff: Stop. Add the contract to your manifest, because a manifest without it can end the guest again\n", what)
 }
 
 // setContract merges fields into a contract, which is added if it is missing.

@@ -82,17 +82,18 @@ func (k *keptDisk) contractIn(t target, d *deployment, candidate string) string 
 	return ""
 }
 
-// names returns the deployment and the contract that last had the disk, as arguments of the command.
-func (k *keptDisk) names(deployments []*deployment) (name, contract string) {
+// names returns the deployment and the contract that last used the disk, in the form of command-line
+// arguments. known is false if the disk belonged to a private deployment that is not in deployments.
+func (k *keptDisk) names(deployments []*deployment) (name, contract string, known bool) {
 	for _, d := range deployments {
 		if d != nil && k.contractIn(d.target, d, "") != "" {
-			return d.arg(), k.contractIn(d.target, d, "")
+			return d.arg(), k.contractIn(d.target, d, ""), true
 		}
 	}
 	if t, ok := k.recordTarget(); ok {
-		return t.arg(), k.Subject.Contract
+		return t.arg(), k.Subject.Contract, true
 	}
-	return unknownCell, unknownCell
+	return "", "", false
 }
 
 // listKeptDisks runs `kubectl infra undelete` without arguments.
@@ -119,14 +120,17 @@ func (f *factory) listKeptDisks(ctx context.Context, s Streams) error {
 	for i := range disks {
 		hosts[i] = disks[i].Bidder
 	}
-	return printKeptDisks(s.Out, s.Clock.Now(), disks, deployments, f.handles(ctx, hosts))
+	return printKeptDisks(s.Out, s.Clock.Now(), disks, deployments, f.clusterIdentities().handles(ctx, hosts))
 }
 
 func printKeptDisks(w io.Writer, now time.Time, disks []keptDisk, deployments []*deployment, handles map[string]string) error {
 	rows := [][]string{{"AWARD", "NAME", "CONTRACT", "HOST", "SIZE", "CREATED", "ENDED", "KEPT UNTIL"}}
 	for i := range disks {
 		disk := &disks[i]
-		name, contract := disk.names(deployments)
+		name, contract, known := disk.names(deployments)
+		if !known {
+			name, contract = unknownCell, unknownCell
+		}
 		until := "<the host's PDS is unavailable>"
 		switch disk.State {
 		case recovery.DiskKept:

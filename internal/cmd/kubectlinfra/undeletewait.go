@@ -33,7 +33,7 @@ func (u *undeletion) settled(ctx context.Context) (d *deployment, err error) {
 		if err != nil || d.meta.DeletionTimestamp == nil {
 			return err == nil && !u.ending(d), err
 		}
-		if !slices.Contains(d.meta.Finalizers, v1alpha1.FinalizerRelease) && u.Clock.Since(d.meta.DeletionTimestamp.Time) > finalizerGrace {
+		if !slices.Contains(d.meta.Finalizers, v1alpha1.FinalizerRelease) && u.clock.Since(d.meta.DeletionTimestamp.Time) > finalizerGrace {
 			return false, fmt.Errorf("%s is being deleted, and waits for the finalizers %q: remove them, or undelete the guest into another deployment with --award", u.target.plain(), d.meta.Finalizers)
 		}
 		return false, nil
@@ -98,7 +98,7 @@ func (u *undeletion) poll(ctx context.Context, what string, done k8swait.Conditi
 			return err
 		case !reported && waited > quiet:
 			reported = true
-			fmt.Fprintf(u.Err, "Waiting for %s\n", what)
+			fmt.Fprintf(u.messages, "Waiting for %s\n", what)
 		}
 		select {
 		case <-ctx.Done():
