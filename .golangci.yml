@@ -170,12 +170,12 @@ linters:
           deny: [{pkg: socialweb.computer/infra-apiserver, desc: "the plugin is a client and must not link the server"}]
           allow:
             - socialweb.computer/infra-apiserver/internal/atproto
+            - socialweb.computer/infra-apiserver/internal/client
             - socialweb.computer/infra-apiserver/internal/guest/client
             - socialweb.computer/infra-apiserver/internal/market
             - socialweb.computer/infra-apiserver/internal/util
             - socialweb.computer/infra-apiserver/lexicons
             - socialweb.computer/infra-apiserver/pkg/apis
-            - socialweb.computer/infra-apiserver/pkg/generated
             - socialweb.computer/infra-apiserver/pkg/registry/socialweb/record
         lifecycle:
           list-mode: lax
@@ -190,6 +190,21 @@ linters:
           list-mode: lax
           files: ["**/internal/server/**", "**/pkg/apiserver/**", "!$test"]
           deny: [{pkg: socialweb.computer/infra-apiserver/internal/controller, desc: "controllers are clients of the server"}]
+        client:
+          list-mode: lax
+          files: ["**/internal/client/**", "!$test"]
+          deny:
+            - {pkg: socialweb.computer/infra-apiserver, desc: "a client must not link the server or a command"}
+            - {pkg: k8s.io/apiserver, desc: "a client must not link the server"}
+            - {pkg: github.com/spf13, desc: "commands and flags belong in internal/cmd"}
+            - {pkg: golang.org/x/term, desc: "terminals belong in internal/cmd"}
+          allow:
+            - socialweb.computer/infra-apiserver/internal/atproto
+            - socialweb.computer/infra-apiserver/internal/market
+            - socialweb.computer/infra-apiserver/internal/util
+            - socialweb.computer/infra-apiserver/lexicons
+            - socialweb.computer/infra-apiserver/pkg/apis
+            - socialweb.computer/infra-apiserver/pkg/generated
         framework:
           list-mode: lax
           files: ["**/internal/controller/framework/**", "!$test"]

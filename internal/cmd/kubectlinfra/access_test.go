@@ -11,36 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/ssh"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
-
-func validAnswer(t *testing.T) *v1alpha1.SSHCertificateRequestStatus {
-	t.Helper()
-	key := strings.TrimSpace(string(ssh.MarshalAuthorizedKey(testguest.NewKey(t).PublicKey())))
-	return &v1alpha1.SSHCertificateRequestStatus{User: "root", Endpoint: &v1alpha1.ContractEndpoint{Address: "guest.invalid", Port: 22}, SSHHostKeys: []string{key}}
-}
-
-func TestAccessRejectsTextThatOpenSSHInterprets(t *testing.T) {
-	for _, text := range []string{"", "a\nProxyCommand x", "a b", "%h", "${HOME}", "-oProxyCommand=x", `a"`, "a#b", "$(x)", "a@b", "fe80::1%a\nUser b", "a\x1b[2J"} {
-		address, user, keys := validAnswer(t), validAnswer(t), validAnswer(t)
-		address.Endpoint.Address, user.User, keys.SSHHostKeys = text, text, []string{text}
-		for want, answer := range map[string]*v1alpha1.SSHCertificateRequestStatus{"its address": address, "its user": user, "host keys": keys} {
-			_, err := newAccess(answer)
-			require.ErrorContains(t, err, want, "%q", text)
-			assert.NotContains(t, err.Error(), "\n")
-		}
-	}
-}
-
-func TestKnownHostsContainsOnlyKeys(t *testing.T) {
-	answer := validAnswer(t)
-	key := answer.SSHHostKeys[0]
-	answer.SSHHostKeys = []string{"cert-authority " + key + " comment\n@cert-authority * " + key, "ssh-unknown AAAA"}
-	a, err := newAccess(answer)
-	require.NoError(t, err)
-	assert.Equal(t, "guest "+key+"\n", string(a.knownHosts("guest")))
-}
 
 // OpenSSH reads each kind of address unchanged, and only for the guest's own name.
 func TestGuestSettings(t *testing.T) {
@@ -51,7 +25,7 @@ func TestGuestSettings(t *testing.T) {
 	w.write(t, ".ssh/config", "Include "+includePattern(d.guestsDir(), "*.conf")+"\n")
 	long := "front." + strings.Repeat("a", 253) + ".infra"
 	for host, address := range map[string]string{"a.infra": "192.0.2.1", "b.infra": "2001:db8::1", long: "guest.invalid."} {
-		a, err := newAccess(&v1alpha1.SSHCertificateRequestStatus{
+		a, err := client.NewSSHAccess(&v1alpha1.SSHCertificateRequestStatus{
 			User: "root", Endpoint: &v1alpha1.ContractEndpoint{Address: address, Port: 22},
 			SSHHostKeys: []string{string(ssh.MarshalAuthorizedKey(testguest.NewKey(t).PublicKey()))},
 		})

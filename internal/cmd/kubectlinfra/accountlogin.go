@@ -1,8 +1,6 @@
 package kubectlinfra
 
 import (
-	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -12,10 +10,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation"
-	"k8s.io/client-go/rest"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/oauth"
@@ -46,7 +41,7 @@ func newLogin(f *factory, s Streams) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				where, save = "Secret "+secret, func(session []byte) error { return c.saveSession(ctx, namespace, name, session) }
+				where, save = "Secret "+secret, func(session []byte) error { return c.SaveSession(ctx, namespace, name, session) }
 			}
 			if err := save(nil); err != nil {
 				return fmt.Errorf("cannot write %s: %w", where, err)
@@ -93,27 +88,6 @@ func saveSessionFile(path string, session []byte) error {
 		return err
 	}
 	return os.Rename(f.Name(), path)
-}
-
-// saveSession writes a session to a Secret. If session is nil, it makes a dry run.
-func (c *client) saveSession(ctx context.Context, namespace, name string, session []byte) error {
-	send := func(r *rest.Request, data map[string]any) error {
-		body, err := json.Marshal(map[string]any{"apiVersion": "v1", "kind": "Secret", "metadata": map[string]string{"name": name}, "data": data})
-		if err != nil {
-			return err
-		}
-		if session == nil {
-			r.Param("dryRun", "All")
-		}
-		// Passing the body as a reader prevents client-go from logging it at high verbosity.
-		return r.Param("fieldManager", "kubectl-infra").Body(bytes.NewReader(body)).Do(ctx).Error()
-	}
-	api, secrets := c.api.RESTClient(), "/api/v1/namespaces/"+namespace+"/secrets"
-	err := send(api.Patch(types.MergePatchType).AbsPath(secrets, name), map[string]any{"oauth": session, "password": nil})
-	if apierrors.IsNotFound(err) {
-		err = send(api.Post().AbsPath(secrets).SetHeader("Content-Type", "application/json"), map[string]any{"oauth": session})
-	}
-	return err
 }
 
 // newOAuthClient returns `kubectl infra oauth-client`.

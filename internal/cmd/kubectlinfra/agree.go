@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -29,28 +30,28 @@ func newAgree(f *factory, s Streams) *cobra.Command {
 			}
 			return agree(cmd.Context(), c, t, args[1], yes, s)
 		},
-		ValidArgsFunction: f.completeContracts(infras, ephemeralInfras),
+		ValidArgsFunction: f.completeContracts(client.Infras, client.EphemeralInfras),
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "Approve the recipients that are shown.")
 	return cmd
 }
 
-func agree(ctx context.Context, c *client, t target, contract string, yes bool, s Streams) error {
-	d, err := c.deployment(ctx, t)
+func agree(ctx context.Context, c *client.Client, t client.Target, contract string, yes bool, s Streams) error {
+	d, err := c.Deployment(ctx, t)
 	if err != nil {
 		return err
 	}
 	var declared *v1alpha1.Contract
-	for i := range d.spec.Contracts {
-		if d.spec.Contracts[i].Name == contract {
-			declared = &d.spec.Contracts[i]
+	for i := range d.Spec.Contracts {
+		if d.Spec.Contracts[i].Name == contract {
+			declared = &d.Spec.Contracts[i]
 		}
 	}
 	if declared == nil {
-		return noSuchContract(d, fmt.Sprintf("%q", contract))
+		return client.NoSuchContract(d, fmt.Sprintf("%q", contract))
 	}
-	for i := range d.spec.Secrets {
-		e := &d.spec.Secrets[i]
+	for i := range d.Spec.Secrets {
+		e := &d.Spec.Secrets[i]
 		if e.Contract != contract {
 			continue
 		}
@@ -58,19 +59,19 @@ func agree(ctx context.Context, c *client, t target, contract string, yes bool, 
 			return err
 		}
 		patch, err := json.Marshal(map[string]any{
-			"metadata": map[string]any{"resourceVersion": d.meta.ResourceVersion}, // The patch fails if the deployment has changed since it was shown.
+			"metadata": map[string]any{"resourceVersion": d.Meta.ResourceVersion}, // The patch fails if the deployment has changed since it was shown.
 			"spec":     map[string]any{"secrets": []any{map[string]any{"contract": contract, "recipient": declared.Recipient()}}},
 		})
 		if err != nil {
 			return err
 		}
-		if _, err := c.patch(ctx, d.target, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"}); err != nil {
+		if _, err := c.Patch(ctx, d.Target, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"}); err != nil {
 			return err
 		}
-		_, err = fmt.Fprintf(s.Out, "\n%s contract/%s agreed\n", d.target, contract)
+		_, err = fmt.Fprintf(s.Out, "\n%s contract/%s agreed\n", d.Target, contract)
 		return err
 	}
-	return fmt.Errorf("contract %s of %s has no Secret", contract, d.plain())
+	return fmt.Errorf("contract %s of %s has no Secret", contract, d.Describe())
 }
 
 // showRecipient prints the fields of a contract that determine who can read its Secret.

@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/install"
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/record"
 )
@@ -33,23 +34,23 @@ var scheme = func() *runtime.Scheme {
 // object.
 func (p *pair) compare() ([]row, error) {
 	mapper := record.Infra()
-	if p.kind == ephemeralInfras {
+	if p.Kind == client.EphemeralInfras {
 		mapper = record.EphemeralInfra()
 	}
 	obj := mapper.New()
-	if err := scheme.Convert(p.object, obj, nil); err != nil {
-		return nil, fmt.Errorf("%s: %w", p.plain(), err)
+	if err := scheme.Convert(p.Object, obj, nil); err != nil {
+		return nil, fmt.Errorf("%s: %w", p.Describe(), err)
 	}
 	defined, err := mapper.Encode(obj, nil)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", p.plain(), err)
+		return nil, fmt.Errorf("%s: %w", p.Describe(), err)
 	}
 	full := defined
 	// Decode returns the fields that the kind does not define, which the server preserves. If the
 	// record is invalid, no field is treated as preserved, so every extra field is a difference.
 	if rest, err := mapper.Decode(p.record.Value, mapper.New()); err == nil {
 		if full, err = mapper.Encode(obj, rest); err != nil {
-			return nil, fmt.Errorf("%s: %w", p.plain(), err)
+			return nil, fmt.Errorf("%s: %w", p.Describe(), err)
 		}
 	}
 	inRecord, err := flatten(p.record.Value)

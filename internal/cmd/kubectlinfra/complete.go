@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+
+	"socialweb.computer/infra-apiserver/internal/client"
 )
 
 // completionTimeout limits the API requests for one shell completion.
@@ -18,7 +20,7 @@ type completer func(cmd *cobra.Command, args []string, toComplete string) ([]str
 
 // completeNames completes the names of objects of the given kinds. It completes only the first
 // limit arguments, or all arguments if limit is zero.
-func (f *factory) completeNames(limit int, kinds ...*kind) completer {
+func (f *factory) completeNames(limit int, kinds ...*client.Kind) completer {
 	return func(cmd *cobra.Command, args []string, toComplete string) ([]string, cobra.ShellCompDirective) {
 		if limit > 0 && len(args) >= limit {
 			return nil, cobra.ShellCompDirectiveNoFileComp
@@ -29,33 +31,33 @@ func (f *factory) completeNames(limit int, kinds ...*kind) completer {
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		plain := infras
+		plain := client.Infras
 		if f.ephemeral {
-			plain = ephemeralInfras
+			plain = client.EphemeralInfras
 		}
 		var out []string
 		for _, k := range kinds {
-			prefix := k.short + "/"
+			prefix := k.Short + "/"
 			if k == plain {
 				prefix = ""
 			}
-			if typed, _, ok := strings.Cut(toComplete, "/"); ok && k.called(typed) {
+			if typed, _, ok := strings.Cut(toComplete, "/"); ok && k.Matches(typed) {
 				prefix = typed + "/"
 			}
 			from := c
-			if k == computeContracts {
+			if k == client.ComputeContracts {
 				if from, err = f.contracts(c); err != nil {
 					continue
 				}
 			}
 			// Completion cannot report errors, so a kind that cannot be listed is skipped.
-			_ = from.each(ctx, k, metav1.ListOptions{}, func(o runtime.Object) {
+			_ = from.Each(ctx, k, metav1.ListOptions{}, func(o runtime.Object) {
 				name := prefix + object(o).GetName()
 				if slices.Contains(args, name) {
 					return
 				}
-				if d := asDeployment(o); d != nil && d.status.Phase != "" {
-					name += "\t" + string(d.status.Phase)
+				if d := client.AsDeployment(o); d != nil && d.Status.Phase != "" {
+					name += "\t" + string(d.Status.Phase)
 				}
 				out = append(out, name)
 			})
@@ -66,7 +68,7 @@ func (f *factory) completeNames(limit int, kinds ...*kind) completer {
 
 // completeContracts completes the first argument to a deployment, and later arguments to its
 // contracts.
-func (f *factory) completeContracts(kinds ...*kind) completer {
+func (f *factory) completeContracts(kinds ...*client.Kind) completer {
 	names := f.completeNames(1, kinds...)
 	return func(cmd *cobra.Command, args []string, toComplete string) ([]string, cobra.ShellCompDirective) {
 		if len(args) == 0 {
@@ -74,8 +76,8 @@ func (f *factory) completeContracts(kinds ...*kind) completer {
 		}
 		var out []string
 		if d := f.deploymentForCompletion(cmd.Context(), args[0]); d != nil {
-			for i := range d.spec.Contracts {
-				if c := &d.spec.Contracts[i]; !slices.Contains(args[1:], c.Name) {
+			for i := range d.Spec.Contracts {
+				if c := &d.Spec.Contracts[i]; !slices.Contains(args[1:], c.Name) {
 					out = append(out, c.Name+"\t"+string(c.State))
 				}
 			}
@@ -87,13 +89,13 @@ func (f *factory) completeContracts(kinds ...*kind) completer {
 // completeGoals completes the values of `wait --for`.
 func (f *factory) completeGoals(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 	out := []string{"delete"}
-	for _, p := range deploymentPhases {
+	for _, p := range client.DeploymentPhases {
 		out = append(out, "phase="+p)
 	}
 	if len(args) > 0 {
 		if d := f.deploymentForCompletion(cmd.Context(), args[0]); d != nil {
-			for _, name := range d.declared() {
-				for _, p := range contractPhases {
+			for _, name := range d.ContractNames() {
+				for _, p := range client.ContractPhases {
 					out = append(out, "contract/"+name+"="+p)
 				}
 			}
@@ -103,14 +105,14 @@ func (f *factory) completeGoals(cmd *cobra.Command, args []string, _ string) ([]
 }
 
 // deploymentForCompletion reads a deployment for completion. It returns nil after any error.
-func (f *factory) deploymentForCompletion(ctx context.Context, arg string) *deployment {
+func (f *factory) deploymentForCompletion(ctx context.Context, arg string) *client.Deployment {
 	ctx, cancel := context.WithTimeout(ctx, completionTimeout)
 	defer cancel()
 	c, t, err := f.open(arg)
 	if err != nil {
 		return nil
 	}
-	d, err := c.deployment(ctx, t)
+	d, err := c.Deployment(ctx, t)
 	if err != nil {
 		return nil
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -75,23 +76,23 @@ func testCompletion(t *testing.T, p plugin) {
 // TestTargetAcceptsEveryNameOfAKind checks that every name that kubectl accepts for a kind is accepted.
 func TestTargetAcceptsEveryNameOfAKind(t *testing.T) {
 	f := &factory{}
-	for arg, want := range map[string]target{
-		"web": {infras, "web"}, "inf/web": {infras, "web"}, "Infra/web": {infras, "web"},
-		"infras.socialweb.computer/web":          {infras, "web"},
-		"infras.v1alpha1.socialweb.computer/web": {infras, "web"},
-		"einf/web":                               {ephemeralInfras, "web"},
-		"infcol/theirs":                          {infraCollections, "theirs"},
-		"ephemeralinfracollection/theirs":        {ephemeralInfraCollections, "theirs"},
+	for arg, want := range map[string]client.Target{
+		"web": {Kind: client.Infras, Name: "web"}, "inf/web": {Kind: client.Infras, Name: "web"}, "Infra/web": {Kind: client.Infras, Name: "web"},
+		"infras.socialweb.computer/web":          {Kind: client.Infras, Name: "web"},
+		"infras.v1alpha1.socialweb.computer/web": {Kind: client.Infras, Name: "web"},
+		"einf/web":                               {Kind: client.EphemeralInfras, Name: "web"},
+		"infcol/theirs":                          {Kind: client.InfraCollections, Name: "theirs"},
+		"ephemeralinfracollection/theirs":        {Kind: client.EphemeralInfraCollections, Name: "theirs"},
 	} {
-		got, err := f.target(arg, infras, ephemeralInfras, infraCollections, ephemeralInfraCollections)
+		got, err := f.target(arg, client.Infras, client.EphemeralInfras, client.InfraCollections, client.EphemeralInfraCollections)
 		if err != nil || got != want {
 			t.Errorf("target(%q) = %v, %v, want %v", arg, got, err, want)
 		}
 	}
-	if got, err := (&factory{ephemeral: true}).target("web", infras); err != nil || got.kind.name != "EphemeralInfra" {
+	if got, err := (&factory{ephemeral: true}).target("web", client.Infras); err != nil || got.Kind.Name != "EphemeralInfra" {
 		t.Errorf("--ephemeral web = %v, %v, want an EphemeralInfra", got, err)
 	}
-	if want := v1alpha1.SchemeGroupVersion.Group; !strings.HasSuffix((target{infras, "web"}).String(), want+"/web") {
-		t.Errorf("%s lacks its group %s", target{infras, "web"}, want)
+	if want := v1alpha1.SchemeGroupVersion.Group; !strings.HasSuffix((client.Target{Kind: client.Infras, Name: "web"}).String(), want+"/web") {
+		t.Errorf("%s lacks its group %s", client.Target{Kind: client.Infras, Name: "web"}, want)
 	}
 }

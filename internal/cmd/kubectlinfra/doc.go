@@ -2,7 +2,9 @@
 // objects, changes contract states, compares objects with their records, waits for phases and connects
 // to guests.
 //
-// Most commands use only the API server; some, such as `record` and `offers`, also read from a PDS.
+// This package contains the flags, the output and the calls of OpenSSH, with each command in the file of
+// its name. The API calls are in internal/client.
+//
 // The connection flags come from client-go. cli-runtime is not used because it brings in kustomize and
 // a discovery cache, and the plugin already knows its kinds.
 package kubectlinfra

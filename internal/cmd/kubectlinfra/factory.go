@@ -10,8 +10,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
-	hosting "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
+	"socialweb.computer/infra-apiserver/internal/client"
 )
 
 // factory creates API clients from the global flags.
@@ -40,13 +39,13 @@ func newFactory(fs *pflag.FlagSet, warnings io.Writer) *factory {
 }
 
 // client returns a client for the cluster that the global flags select.
-func (f *factory) client() (*client, error) {
+func (f *factory) client() (*client.Client, error) {
 	return f.connect(clientcmd.NewNonInteractiveDeferredLoadingClientConfig(f.rules(), &f.overrides))
 }
 
 // open returns a client, and the deployment that a NAME or TYPE/NAME argument refers to.
-func (f *factory) open(arg string) (c *client, t target, err error) {
-	if t, err = f.target(arg, infras, ephemeralInfras); err == nil {
+func (f *factory) open(arg string) (c *client.Client, t client.Target, err error) {
+	if t, err = f.target(arg, client.Infras, client.EphemeralInfras); err == nil {
 		c, err = f.client()
 	}
 	return c, t, err
@@ -61,7 +60,7 @@ func (f *factory) rules() *clientcmd.ClientConfigLoadingRules {
 
 // contracts returns a client for the cluster that serves ComputeContracts. Without
 // --contracts-kubeconfig, it returns main.
-func (f *factory) contracts(main *client) (*client, error) {
+func (f *factory) contracts(main *client.Client) (*client.Client, error) {
 	if f.contractsKubeconfig == "" {
 		return main, nil
 	}
@@ -73,7 +72,7 @@ func (f *factory) contracts(main *client) (*client, error) {
 	return c, nil
 }
 
-func (f *factory) connect(loading clientcmd.ClientConfig) (*client, error) {
+func (f *factory) connect(loading clientcmd.ClientConfig) (*client.Client, error) {
 	config, err := loading.ClientConfig()
 	if err != nil {
 		return nil, err
@@ -81,22 +80,9 @@ func (f *factory) connect(loading clientcmd.ClientConfig) (*client, error) {
 	return f.clientFor(config)
 }
 
-func (f *factory) clientFor(config *rest.Config) (*client, error) {
+func (f *factory) clientFor(config *rest.Config) (*client.Client, error) {
 	// These are the same rate limits as kubectl's.
 	config.QPS, config.Burst = 50, 300
 	config.WarningHandler = rest.NewWarningWriter(f.warnings, rest.WarningWriterOptions{Deduplicate: true})
-	return newClient(config)
-}
-
-// newClient returns a client for the workspace that config selects.
-func newClient(config *rest.Config) (*client, error) {
-	api, err := v1alpha1.NewForConfig(config)
-	if err != nil {
-		return nil, err
-	}
-	hosts, err := hosting.NewForConfig(config)
-	if err != nil {
-		return nil, err
-	}
-	return &client{api: api, hosting: hosts}, nil
+	return client.New(config)
 }

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/duration"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -23,7 +24,7 @@ type node struct {
 
 // forest contains the trees that `kubectl infra tree` prints.
 type forest struct {
-	client, contracts *client
+	client, contracts *client.Client
 	now               time.Time
 	trees             []*node
 	// byOwner maps the UID of a deployment to its ComputeContracts.
@@ -41,11 +42,11 @@ func (f *forest) age(m metav1.Object) string {
 }
 
 // deployment returns the tree of a deployment.
-func (f *forest) deployment(d *deployment) *node {
-	title := d.kind.name + "/" + d.name
-	root := &node{name: title, phase: string(d.status.Phase), ready: readiness(d.status.Conditions), age: f.age(d.meta)}
-	f.note(title, d.status.Conditions)
-	owned := f.byOwner[d.meta.UID]
+func (f *forest) deployment(d *client.Deployment) *node {
+	title := d.Kind.Name + "/" + d.Name
+	root := &node{name: title, phase: string(d.Status.Phase), ready: readiness(d.Status.Conditions), age: f.age(d.Meta)}
+	f.note(title, d.Status.Conditions)
+	owned := f.byOwner[d.Meta.UID]
 	for _, name := range contractNames(d, owned) {
 		root.children = append(root.children, f.contract(d, name, owned))
 	}
@@ -54,18 +55,18 @@ func (f *forest) deployment(d *deployment) *node {
 
 // contractNames returns the contracts in the spec, followed by removed contracts that still have a
 // status or a ComputeContract.
-func contractNames(d *deployment, owned []*v1alpha1.ComputeContract) []string {
-	names := d.declared()
+func contractNames(d *client.Deployment, owned []*v1alpha1.ComputeContract) []string {
+	names := d.ContractNames()
 	add := func(name string) {
 		if !slices.Contains(names, name) {
 			names = append(names, name)
 		}
 	}
-	for i := range d.status.Contracts {
-		add(d.status.Contracts[i].Name)
+	for i := range d.Status.Contracts {
+		add(d.Status.Contracts[i].Name)
 	}
-	for i := range d.status.Requests {
-		add(d.status.Requests[i].Contract)
+	for i := range d.Status.Requests {
+		add(d.Status.Requests[i].Contract)
 	}
 	for _, c := range owned {
 		if name := c.Labels[v1alpha1.LabelContract]; name != "" {
@@ -75,23 +76,23 @@ func contractNames(d *deployment, owned []*v1alpha1.ComputeContract) []string {
 	return names
 }
 
-func (f *forest) contract(d *deployment, name string, owned []*v1alpha1.ComputeContract) *node {
+func (f *forest) contract(d *client.Deployment, name string, owned []*v1alpha1.ComputeContract) *node {
 	n := &node{name: "Contract/" + name, state: "(dropped)"}
-	for i := range d.spec.Contracts {
-		if d.spec.Contracts[i].Name == name {
-			n.state = string(d.spec.Contracts[i].State)
+	for i := range d.Spec.Contracts {
+		if d.Spec.Contracts[i].Name == name {
+			n.state = string(d.Spec.Contracts[i].State)
 		}
 	}
 	var receipt string
-	for i := range d.status.Contracts {
-		if s := &d.status.Contracts[i]; s.Name == name {
+	for i := range d.Status.Contracts {
+		if s := &d.Status.Contracts[i]; s.Name == name {
 			n.phase, n.detail, receipt = string(s.Phase), s.Message, s.Receipt
 		}
 	}
 	for _, c := range owned {
 		if c.Labels[v1alpha1.LabelContract] == name {
 			child := f.computeContract(c)
-			if child.state == "" && d.next(c.UID) {
+			if child.state == "" && d.IsReplacement(c.UID) {
 				child.state = "Next"
 			}
 			n.children = append(n.children, child)
@@ -100,8 +101,8 @@ func (f *forest) contract(d *deployment, name string, owned []*v1alpha1.ComputeC
 	if len(n.children) > 0 {
 		return n
 	}
-	for i := range d.status.Requests {
-		if r := &d.status.Requests[i]; r.Contract == name {
+	for i := range d.Status.Requests {
+		if r := &d.Status.Requests[i]; r.Contract == name {
 			n.children = append(n.children, &node{name: "ComputeContract/" + r.ComputeContract, detail: f.absent(r)})
 		}
 	}
@@ -109,11 +110,6 @@ func (f *forest) contract(d *deployment, name string, owned []*v1alpha1.ComputeC
 		n.children = append(n.children, receiptNode(receipt, ""))
 	}
 	return n
-}
-
-// next reports whether a ComputeContract is the pending replacement for a contract's current guest.
-func (d *deployment) next(uid types.UID) bool {
-	return slices.ContainsFunc(d.status.Replacements, func(r v1alpha1.ContractRequest) bool { return r.UID == uid && !r.Superseded })
 }
 
 // absent explains why a ComputeContract that the deployment's status lists is missing from the
@@ -179,7 +175,7 @@ func receiptNode(uri, cid string) *node {
 func recordKey(uri string) string { return uri[strings.LastIndexByte(uri, '/')+1:] }
 
 // collection returns the tree of a collection, including the deployments that it serves.
-func (f *forest) collection(t target, obj runtime.Object, served map[string]*deployment) *node {
+func (f *forest) collection(t client.Target, obj runtime.Object, served map[string]*client.Deployment) *node {
 	var status *v1alpha1.InfraCollectionStatus
 	switch o := obj.(type) {
 	case *v1alpha1.InfraCollection:
@@ -187,7 +183,7 @@ func (f *forest) collection(t target, obj runtime.Object, served map[string]*dep
 	case *v1alpha1.EphemeralInfraCollection:
 		status = &o.Status
 	}
-	title := t.kind.name + "/" + t.name
+	title := t.Kind.Name + "/" + t.Name
 	root := &node{name: title, ready: readiness(status.Conditions), age: f.age(object(obj))}
 	f.note(title, status.Conditions)
 	for i := range status.Children {

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -54,8 +55,8 @@ func testComputeContractGuests(t *testing.T, p plugin) {
 
 	_, err = api.ComputeContracts().Patch(t.Context(), "alone", types.MergePatchType, []byte(`{"spec":{"release":true}}`), metav1.PatchOptions{})
 	require.NoError(t, err)
-	c := &client{api: api}
-	_, err = c.awaitContract(t.Context(), "alone", func(cc *v1alpha1.ComputeContract) bool { return cc.Status.Phase.Finished() })
+	c := &client.Client{API: api}
+	_, err = c.AwaitContract(t.Context(), "alone", func(cc *v1alpha1.ComputeContract) bool { return cc.Status.Phase.Finished() })
 	require.NoError(t, err)
 	require.Equal(t, "standalone\n", p.run(t, "logs", "cc/alone"))
 	require.Regexp(t, "computecontract alone is Released.*create it again", p.do(t.Context(), "ssh", "cc/alone").err)

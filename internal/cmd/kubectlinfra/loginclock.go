@@ -31,8 +31,8 @@ func (l *sshLogin) explain(ctx context.Context, failure error) error {
 	if err != nil {
 		return failure
 	}
-	config := guestclient.Config{Endpoint: net.JoinHostPort(l.address, strconv.Itoa(int(l.port))), User: l.user, Signer: signer}
-	for _, key := range l.hostKeys {
+	config := guestclient.Config{Endpoint: net.JoinHostPort(l.Address, strconv.Itoa(int(l.Port))), User: l.User, Signer: signer}
+	for _, key := range l.HostKeys {
 		config.HostKeys = append(config.HostKeys, string(ssh.MarshalAuthorizedKey(key)))
 	}
 	ctx, cancel := context.WithTimeout(ctx, explainTimeout)
@@ -65,7 +65,7 @@ func (l *sshLogin) signer() (*ssh.Certificate, ssh.Signer, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	public, _, _, _, err := ssh.ParseAuthorizedKey([]byte(l.certificate))
+	public, _, _, _, err := ssh.ParseAuthorizedKey([]byte(l.Certificate))
 	certificate, ok := public.(*ssh.Certificate)
 	if !ok {
 		return nil, nil, errors.Join(errors.New("the API server did not return a certificate"), err)

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/crypto/ssh"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 )
 
@@ -35,9 +36,9 @@ func TestAFailedLoginNamesTheClock(t *testing.T) {
 		"the server's clock is behind":      {func(c *ssh.Certificate) { c.ValidAfter, c.ValidBefore = 0, c.ValidBefore-3600 }, "a wrong clock prevents the login"},
 		"the guest gives no reason":         {func(c *ssh.Certificate) { c.ValidPrincipals = []string{"other"} }, "the guest refused a new certificate"},
 	} {
-		l := &sshLogin{created: time.Now(), files: loginFiles{key: path}, access: &access{
-			user: "root", address: endpoint.Addr().String(), port: int32(endpoint.Port()), hostKeys: []ssh.PublicKey{hostKey},
-			certificate: string(testguest.Line(g.Certify(t, key, c.change))),
+		l := &sshLogin{created: time.Now(), files: loginFiles{key: path}, SSHAccess: &client.SSHAccess{
+			User: "root", Address: endpoint.Addr().String(), Port: int32(endpoint.Port()), HostKeys: []ssh.PublicKey{hostKey},
+			Certificate: string(testguest.Line(g.Certify(t, key, c.change))),
 		}}
 		message, code := messageAndExitCode(l.explain(t.Context(), &exit{code: sshFailed}))
 		if code != sshFailed || !strings.Contains(message, c.want) || c.want == "" && message != "" {

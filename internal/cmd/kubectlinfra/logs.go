@@ -2,19 +2,14 @@ package kubectlinfra
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"k8s.io/client-go/rest"
-	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
-	"k8s.io/apimachinery/pkg/api/meta"
-	apiwait "k8s.io/apimachinery/pkg/util/wait"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
@@ -24,13 +19,6 @@ const sshFailed = 255
 
 // maxStoredLog is the API server's limit for a stored log, in bytes.
 const maxStoredLog = 1 << 20
-
-// storedLogTimeout is how long to wait, after a guest disconnects, for its status to show that the
-// user data has finished.
-const storedLogTimeout = 5 * time.Second
-
-// contractPollInterval is the interval between reads of a ComputeContract while waiting for it.
-const contractPollInterval = 250 * time.Millisecond
 
 // newLogs returns `kubectl infra logs`.
 func newLogs(f *factory, s Streams) *cobra.Command {
@@ -53,125 +41,80 @@ func newLogs(f *factory, s Streams) *cobra.Command {
 					return err
 				}
 			}
-			name, err := g.computeContract()
+			name, err := g.ComputeContractName()
 			if err != nil {
 				return err
 			}
-			cc, err := c.contract(cmd.Context(), name)
+			cc, err := c.ComputeContract(cmd.Context(), name)
 			if err != nil {
 				return err
 			}
-			if stopped := stoppedError(cc); stopped != nil && logInGuest(cc) {
+			if stopped := client.StoppedError(cc); stopped != nil && client.LogInGuest(cc) {
 				return fmt.Errorf("the user data has not finished, so its log is only in the guest: %w", stopped)
 			}
-			if logInGuest(cc) {
+			if client.LogInGuest(cc) {
 				return printLiveLog(cmd.Context(), c, s, g, name, follow)
 			}
 			if follow && cc.Status.HeldAt == nil {
-				return neverHeld(g)
+				return client.NeverHeldError(g)
 			}
 			return printStoredLog(cmd.Context(), c, cc, s)
 		},
-		ValidArgsFunction: f.completeContracts(infras, ephemeralInfras, computeContracts),
+		ValidArgsFunction: f.completeContracts(client.Infras, client.EphemeralInfras, client.ComputeContracts),
 	}
 	cmd.Flags().BoolVarP(&follow, "follow", "f", false, "Wait for a requested guest, and stream its log until the user data finishes.")
 	cmd.Flags().BoolVar(&raw, "raw", false, "Print the log unchanged. By default, control characters are escaped.")
 	return cmd
 }
 
-// neverHeld explains why a contract has no log to follow.
-func neverHeld(g guestRef) error {
-	var elsewhere error
-	if declared, ok := g.(declaredGuest); ok {
-		elsewhere = declared.d.managedElsewhere()
-	}
-	return cmp.Or(elsewhere, g.over(), fmt.Errorf("the request for %s was canceled before it had a guest", g))
-}
-
 // awaitRequested waits until a pending request for a guest succeeds or fails, and returns an
 // up-to-date reference to the guest.
-func (f *factory) awaitRequested(ctx context.Context, s Streams, contracts *client, ref guestRef) (guestRef, error) {
+func (f *factory) awaitRequested(ctx context.Context, s Streams, contracts *client.Client, ref client.GuestRef) (client.GuestRef, error) {
 	switch g := ref.(type) {
-	case declaredGuest:
-		if g.d.awaitsGuest(g.contract) {
-			d, err := f.awaitGuest(ctx, s, g.d, g.contract)
-			return declaredGuest{d, g.contract}, err
+	case client.DeclaredGuest:
+		if g.Deployment.AwaitsGuest(g.Contract) {
+			d, err := f.awaitGuest(ctx, s, g.Deployment, g.Contract)
+			return client.DeclaredGuest{Deployment: d, Contract: g.Contract}, err
 		}
-	case directGuest:
-		if !requestEnded(g.cc) {
-			fmt.Fprintf(s.Err, "Waiting for the guest of %s. To see the progress, run: kubectl describe computecontract/%s\n", g, g.cc.Name)
-			cc, err := contracts.awaitContract(ctx, g.cc.Name, requestEnded)
+	case client.DirectGuest:
+		if !client.RequestEnded(g.ComputeContract) {
+			fmt.Fprintf(s.Err, "Waiting for the guest of %s. To see the progress, run: kubectl describe computecontract/%s\n", g, g.ComputeContract.Name)
+			cc, err := contracts.AwaitContract(ctx, g.ComputeContract.Name, client.RequestEnded)
 			if ctx.Err() != nil {
 				return nil, &exit{code: 1} // interrupted by the user
 			}
-			return directGuest{cc}, err
+			return client.DirectGuest{ComputeContract: cc}, err
 		}
 	}
 	return ref, nil
 }
 
-// requestEnded reports whether a ComputeContract has had a guest or can no longer get one.
-func requestEnded(cc *v1alpha1.ComputeContract) bool {
-	return cc.Status.HeldAt != nil || cc.Status.Phase.Finished() || cc.Spec.Release
-}
-
-// awaitContract polls a ComputeContract until done returns true.
-func (c *client) awaitContract(ctx context.Context, name string, done func(*v1alpha1.ComputeContract) bool) (cc *v1alpha1.ComputeContract, err error) {
-	err = apiwait.PollUntilContextCancel(ctx, contractPollInterval, true, func(ctx context.Context) (bool, error) {
-		if cc, err = c.contract(ctx, name); isOutage(err) {
-			return false, nil
-		}
-		return err == nil && done(cc), err
-	})
-	return cc, err
-}
-
-// awaitsGuest reports whether a contract is requested and is still waiting for its guest.
-func (d *deployment) awaitsGuest(contract string) bool {
-	requested := slices.ContainsFunc(d.spec.Contracts, func(c v1alpha1.Contract) bool {
-		return c.Name == contract && c.State == v1alpha1.ContractRequested
-	})
-	if !requested || d.meta.DeletionTimestamp != nil || d.managedElsewhere() != nil {
-		return false
-	}
-	superseded := slices.ContainsFunc(d.status.Requests, func(r v1alpha1.ContractRequest) bool { return r.Contract == contract && r.Superseded })
-	phase := d.phaseOf(contract)
-	return superseded || phase == "" || phase == v1alpha1.ContractPhaseStaged || phase == v1alpha1.ContractPhaseRequesting
-}
-
 // awaitGuest waits until a contract has a guest or can no longer get one, and returns the current deployment.
-func (f *factory) awaitGuest(ctx context.Context, s Streams, d *deployment, contract string) (*deployment, error) {
+func (f *factory) awaitGuest(ctx context.Context, s Streams, d *client.Deployment, contract string) (*client.Deployment, error) {
 	c, err := f.client()
 	if err != nil {
 		return nil, err
 	}
-	fmt.Fprintf(s.Err, "Waiting for the guest of contract %s. To see the progress, run: kubectl infra tree %s\n", contract, d.arg())
-	if err := c.awaitOne(ctx, d.target, d.meta.UID, goal{contract: contract, guest: true}); err != nil {
+	fmt.Fprintf(s.Err, "Waiting for the guest of contract %s. To see the progress, run: kubectl infra tree %s\n", contract, d.Arg())
+	if err := c.AwaitGuest(ctx, d, contract); err != nil {
 		if ctx.Err() != nil {
 			return nil, &exit{code: 1} // interrupted by the user
 		}
 		return nil, err
 	}
-	return c.deployment(ctx, d.target)
-}
-
-// logInGuest reports whether only the guest has the log. The requester stores the log when the
-// user data has finished.
-func logInGuest(cc *v1alpha1.ComputeContract) bool {
-	c := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionConfigured)
-	return cc.Status.Phase == v1alpha1.ComputeHeld && (c == nil || c.Reason == v1alpha1.ReasonUserDataRuns)
+	return c.Deployment(ctx, d.Target)
 }
 
 // printLiveLog prints the log from the guest. A job can power off before or during the connection. In
 // that case, the rest of the output comes from the stored log of the named ComputeContract.
-func printLiveLog(ctx context.Context, c *client, s Streams, g guestRef, name string, follow bool) error {
+func printLiveLog(ctx context.Context, c *client.Client, s Streams, g client.GuestRef, name string, follow bool) error {
 	printed, live := &prefix{}, s
 	live.Out = io.MultiWriter(s.Out, printed)
 	failure := printGuestLog(ctx, c, live, g, follow)
 	if e, ok := errors.AsType[*exit](failure); !ok || e.code != sshFailed {
 		return failure
 	}
-	stored, err := c.awaitStoredLog(ctx, name)
+	stored, err := c.AwaitStoredLog(ctx, name)
 	remainder, ok := bytes.CutPrefix(stored, printed.bytes)
 	if err != nil || !ok || len(stored) == 0 {
 		return failure
@@ -190,9 +133,9 @@ func (p *prefix) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func printGuestLog(ctx context.Context, c *client, s Streams, g guestRef, follow bool) error {
+func printGuestLog(ctx context.Context, c *client.Client, s Streams, g client.GuestRef, follow bool) error {
 	return loggedIn(ctx, c, g, func(l *sshLogin) error {
-		args := append(l.options(), "--", l.address, "infra-guest log")
+		args := append(l.options(), "--", l.Address, "infra-guest log")
 		if follow {
 			args[len(args)-1] += " --follow"
 		}
@@ -202,8 +145,8 @@ func printGuestLog(ctx context.Context, c *client, s Streams, g guestRef, follow
 }
 
 // printStoredLog prints the log that the requester has stored in the API server.
-func printStoredLog(ctx context.Context, c *client, cc *v1alpha1.ComputeContract, s Streams) error {
-	log, err := c.storedLog(ctx, cc.Name)
+func printStoredLog(ctx context.Context, c *client.Client, cc *v1alpha1.ComputeContract, s Streams) error {
+	log, err := c.StoredLog(ctx, cc.Name)
 	if err != nil {
 		return err
 	}
@@ -217,26 +160,4 @@ func printStoredLog(ctx context.Context, c *client, cc *v1alpha1.ComputeContract
 		_, err = fmt.Fprintf(s.Err, "No log: the guest has no user data, or it has produced no output yet. ComputeContract %s is %s\n", cc.Name, cc.Status.Phase)
 	}
 	return err
-}
-
-// storedLog opens the log that the requester has stored for a ComputeContract. The caller must
-// close it.
-func (c *client) storedLog(ctx context.Context, name string) (io.ReadCloser, error) {
-	return c.logRequest(name).Stream(ctx)
-}
-
-// awaitStoredLog waits briefly until the log of a ComputeContract is stored, and returns the log.
-func (c *client) awaitStoredLog(ctx context.Context, name string) ([]byte, error) {
-	err := apiwait.PollUntilContextTimeout(ctx, contractPollInterval, storedLogTimeout, true, func(ctx context.Context) (bool, error) {
-		cc, err := c.contract(ctx, name)
-		return err == nil && !logInGuest(cc), err
-	})
-	if err != nil {
-		return nil, err
-	}
-	return c.logRequest(name).DoRaw(ctx)
-}
-
-func (c *client) logRequest(name string) *rest.Request {
-	return c.api.RESTClient().Get().Resource("computecontracts").Name(name).SubResource("log")
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
@@ -66,7 +67,7 @@ func TestLogsFollowWaitsForTheGuest(t *testing.T) {
 		f := p.follow(t, "slow")
 		proceed()
 		awaitText(t, &f.out, "first\n")
-		running := asDeployment(p.get(t, "slow"))
+		running := client.AsDeployment(p.get(t, "slow"))
 		p.do(t.Context(), "ssh", "slow", "--", "touch /root/go") // the power-off may close this connection
 		assert.Equal(t, 0, <-f.code, f.err.String())
 		assert.Equal(t, "first\nlast\n", f.out.String())
@@ -74,8 +75,8 @@ func TestLogsFollowWaitsForTheGuest(t *testing.T) {
 		// The guest powers off after the command has read the status, but before it connects.
 		p.run(t, "wait", "slow", "--for=contract/job=Released")
 		var out testbinary.Buffer
-		c := &client{api: p.Client.SocialwebV1alpha1()}
-		require.NoError(t, printLiveLog(t.Context(), c, Streams{Out: &out, Err: &f.err}, declaredGuest{running, "job"}, "infra-slow-job", true))
+		c := &client.Client{API: p.Client.SocialwebV1alpha1()}
+		require.NoError(t, printLiveLog(t.Context(), c, Streams{Out: &out, Err: &f.err}, client.DeclaredGuest{Deployment: running, Contract: "job"}, "infra-slow-job", true))
 		assert.Equal(t, "first\nlast\n", out.String())
 	})
 	t.Run("job that powers off at once", func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/yaml"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
@@ -93,8 +94,8 @@ func testConflictRetry(t *testing.T, p plugin) {
 		t.Fatal(err)
 	}
 	var out strings.Builder
-	m := &contractCommand{verb: verb{name: "request", fields: setState(v1alpha1.ContractRequested)}, all: true, dryRun: "none", Streams: Streams{Out: &out, Err: &out}}
-	if err := m.run(t.Context(), &client{api: api}, target{infras, "contested"}, nil); err != nil {
+	m := &contractCommand{verb: verb{name: "request", fields: client.SetState(v1alpha1.ContractRequested)}, all: true, dryRun: "none", Streams: Streams{Out: &out, Err: &out}}
+	if err := m.run(t.Context(), &client.Client{API: api}, client.Target{Kind: client.Infras, Name: "contested"}, nil); err != nil {
 		t.Fatal(err)
 	}
 	// There are at least two attempts. The server's own status update can cause more.

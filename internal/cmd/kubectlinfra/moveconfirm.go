@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 	"k8s.io/apimachinery/pkg/util/sets"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -30,15 +31,15 @@ func (v verb) endsGuests() bool { return v.name == "stage" || v.name == "release
 
 // confirm asks a user at a terminal before the change ends guests. confirmed contains the guests that the
 // user has already agreed to end, so that a retry asks only about new ones.
-func (m *contractCommand) confirm(ctx context.Context, d *deployment, changed []string, confirmed sets.Set[string]) error {
+func (m *contractCommand) confirm(ctx context.Context, d *client.Deployment, changed []string, confirmed sets.Set[string]) error {
 	if !m.endsGuests() || m.yes || m.dryRun != "none" || !isTerminal(m.In) {
 		return nil
 	}
 	ask := false
-	for _, status := range d.status.Contracts {
+	for _, status := range d.Status.Contracts {
 		var guest v1alpha1.ContractGuest
-		if i := slices.IndexFunc(d.status.Guests, func(g v1alpha1.ContractGuest) bool { return g.Contract == status.Name }); i >= 0 {
-			guest = d.status.Guests[i]
+		if i := slices.IndexFunc(d.Status.Guests, func(g v1alpha1.ContractGuest) bool { return g.Contract == status.Name }); i >= 0 {
+			guest = d.Status.Guests[i]
 		}
 		id := status.Name + " " + status.Receipt
 		if status.Phase != v1alpha1.ContractPhaseDeployed || !slices.Contains(changed, status.Name) || confirmed.Has(id) {
@@ -49,7 +50,7 @@ func (m *contractCommand) confirm(ctx context.Context, d *deployment, changed []
 		}
 		ask = true
 		confirmed.Insert(id)
-		fmt.Fprintf(m.Err, "This ends the guest of contract %q of %s. %s\n", status.Name, d.plain(), diskFate(guest.KeepSeconds))
+		fmt.Fprintf(m.Err, "This ends the guest of contract %q of %s. %s\n", status.Name, d.Describe(), diskFate(guest.KeepSeconds))
 	}
 	if !ask {
 		return nil
@@ -66,10 +67,10 @@ func (m *contractCommand) confirm(ctx context.Context, d *deployment, changed []
 }
 
 // unknownGuest reports whether the deployment is on hold because it does not manage a contract's guest.
-func unknownGuest(d *deployment, contract string) bool {
-	hold := meta.FindStatusCondition(d.status.Conditions, v1alpha1.ConditionOnHold)
+func unknownGuest(d *client.Deployment, contract string) bool {
+	hold := meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionOnHold)
 	return hold != nil && hold.Reason == v1alpha1.ReasonUnknownGuest &&
-		!slices.ContainsFunc(d.status.Requests, func(r v1alpha1.ContractRequest) bool { return r.Contract == contract })
+		!slices.ContainsFunc(d.Status.Requests, func(r v1alpha1.ContractRequest) bool { return r.Contract == contract })
 }
 
 func diskFate(keepSeconds *int32) string {

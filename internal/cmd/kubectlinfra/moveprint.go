@@ -8,19 +8,20 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/yaml"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // printResult prints the result in the format of `kubectl patch`.
-func (m *contractCommand) printResult(d *deployment, contracts, changed []string) error {
+func (m *contractCommand) printResult(d *client.Deployment, contracts, changed []string) error {
 	m.warn(d, contracts)
 	switch m.output {
 	case "name":
 		_, err := fmt.Fprintln(m.Out, d)
 		return err
 	case "json", "yaml":
-		text, err := manifest(d.object, d.kind, m.output)
+		text, err := manifest(d.Object, d.Kind, m.output)
 		out := m.Out
 		if m.output == "yaml" {
 			out = m.raw().Out // YAML escapes control characters in its own way
@@ -44,16 +45,16 @@ func (m *contractCommand) printResult(d *deployment, contracts, changed []string
 }
 
 // warn prints a warning if the change will have no effect.
-func (m *contractCommand) warn(d *deployment, contracts []string) {
-	if hasEnded(d) && m.name != "release" {
-		fmt.Fprintf(m.Err, "Warning: %s has ended, so this change has no effect; to run it again, %s\n", d.plain(), rerunAdvice)
+func (m *contractCommand) warn(d *client.Deployment, contracts []string) {
+	if client.HasEnded(d) && m.name != "release" {
+		fmt.Fprintf(m.Err, "Warning: %s has ended, so this change has no effect; to run it again, %s\n", d.Describe(), client.RerunAdvice)
 		return
 	}
 	if m.name != "request" {
 		return
 	}
 	for _, name := range contracts {
-		switch phase := d.phaseOf(name); phase {
+		switch phase := d.PhaseOf(name); phase {
 		case v1alpha1.ContractPhaseReleased, v1alpha1.ContractPhaseFailed:
 			fmt.Fprintf(m.Err, "Warning: contract %s is %s, which is final: stage it first to request it again\n", name, phase)
 		}
@@ -61,9 +62,9 @@ func (m *contractCommand) warn(d *deployment, contracts []string) {
 }
 
 // manifest formats an object as `kubectl get -o json` or `-o yaml` does.
-func manifest(obj runtime.Object, k *kind, format string) ([]byte, error) {
+func manifest(obj runtime.Object, k *client.Kind, format string) ([]byte, error) {
 	obj = obj.DeepCopyObject()
-	obj.GetObjectKind().SetGroupVersionKind(v1alpha1.SchemeGroupVersion.WithKind(k.name))
+	obj.GetObjectKind().SetGroupVersionKind(v1alpha1.SchemeGroupVersion.WithKind(k.Name))
 	object(obj).SetManagedFields(nil)
 	if format == "yaml" {
 		text, err := json.Marshal(obj)

@@ -6,30 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"socialweb.computer/infra-apiserver/internal/atproto"
-	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
-	"socialweb.computer/infra-apiserver/lexicons"
-	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	"socialweb.computer/infra-apiserver/internal/client"
 )
 
 // defaultDirectory is the atproto relay that lists the accounts with an offering.
 const defaultDirectory = "https://relay1.us-east.bsky.network"
-
-// These limits apply to a search for offerings, because anyone can publish an offering.
-const (
-	concurrentOffers = 8
-	offerTimeout     = 20 * time.Second
-)
 
 // offerSearch lists the offerings of several accounts.
 type offerSearch struct {
@@ -61,14 +46,14 @@ func newOffers(f *factory, s Streams) *cobra.Command {
 			if o.limit < 1 || o.limit > 1000 {
 				return usage(cmd, "invalid --limit %d: use 1 to 1000", o.limit)
 			}
-			if o.dids, err = f.clusterIdentities().resolveAccounts(cmd.Context(), args); err != nil {
+			if o.dids, err = f.clusterIdentities().ResolveAccounts(cmd.Context(), args); err != nil {
 				return err
 			}
 			// The command also works before an installation exists.
 			if err := o.readCluster(cmd.Context()); err != nil && !clientcmd.IsEmptyConfig(err) {
 				return err
 			}
-			if !cmd.Flags().Changed("directory") && onlyPrivate(o.places) {
+			if !cmd.Flags().Changed("directory") && client.OnlyPrivate(o.places) {
 				o.directory = "" // no public bidder can read this cluster's requests
 			}
 			var failure error
@@ -104,15 +89,15 @@ func (o *offerSearch) readCluster(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if o.places, err = c.places(ctx); err == nil && len(o.dids) == 0 {
-		o.dids, err = c.bidders(ctx, contracts)
+	if o.places, err = c.PDSes(ctx); err == nil && len(o.dids) == 0 {
+		o.dids, err = c.Bidders(ctx, contracts)
 	}
 	return err
 }
 
 // discover adds the accounts that the directory lists.
 func (o *offerSearch) discover(ctx context.Context) error {
-	found, more, err := discoverBidders(ctx, o.directory, o.limit)
+	found, more, err := client.DiscoverBidders(ctx, o.directory, o.limit)
 	if err != nil {
 		return fmt.Errorf("--directory %q: failed to search for other bidders: use another relay, or specify accounts as arguments (%s)", o.directory, err.Error())
 	}
@@ -126,8 +111,8 @@ func (o *offerSearch) discover(ctx context.Context) error {
 // show prints the offerings. An account that cannot be read is an error, unless the account came
 // from the directory.
 func (o *offerSearch) show(ctx context.Context) error {
-	offers, errs := readOffers(ctx, o.clusterIdentities(), o.dids, o.places)
-	handles, skipped := o.clusterIdentities().handles(ctx, o.dids), 0
+	offers, errs := client.ReadOffers(ctx, o.clusterIdentities(), o.dids, o.places)
+	handles, skipped := o.clusterIdentities().Handles(ctx, o.dids), 0
 	rows := [][]string{{"BIDDER", "IMAGES", "LARGEST", "PRICE", "REGION", "SEEN", "KEPT", "FAILED", "DID"}}
 	for i, did := range o.dids {
 		switch name := cmp.Or(handles[did], did); {
@@ -146,135 +131,7 @@ func (o *offerSearch) show(ctx context.Context) error {
 		fmt.Fprintf(o.Err, "Warning: skipped %d accounts from the directory whose offering is missing, invalid or unavailable\n", skipped)
 	}
 	if err := errors.Join(errs[:o.known]...); err != nil {
-		return &pdsError{err}
+		return &client.PDSError{Err: err}
 	}
 	return nil
-}
-
-// places maps the DID of each AtprotoRepo in the cluster to the URL of its PDS.
-func (c *client) places(ctx context.Context) (map[string]string, error) {
-	repos, err := c.api.AtprotoRepos().List(ctx, metav1.ListOptions{})
-	if apierrors.IsForbidden(err) {
-		return nil, nil // The caller finds the PDSes through the DID directory instead.
-	}
-	if err != nil {
-		return nil, err
-	}
-	out := map[string]string{}
-	for i := range repos.Items {
-		out[repos.Items[i].Status.DID] = repos.Items[i].Status.PDS
-	}
-	return out, nil
-}
-
-// bidders returns the sorted DIDs of the bidders that the cluster's contracts name or have received
-// bids from, and of the cluster's own offers.
-func (c *client) bidders(ctx context.Context, contracts *client) ([]string, error) {
-	var out []string
-	add := func(dids ...string) {
-		for _, did := range dids {
-			if did != "" && !slices.Contains(out, did) {
-				out = append(out, did)
-			}
-		}
-	}
-	for _, k := range []*kind{infras, ephemeralInfras} {
-		if err := c.each(ctx, k, metav1.ListOptions{}, func(o runtime.Object) {
-			for _, contract := range asDeployment(o).spec.Contracts {
-				add(contract.BidderDIDs...)
-			}
-		}); err != nil {
-			return nil, err
-		}
-	}
-	err := contracts.each(ctx, computeContracts, metav1.ListOptions{}, func(o runtime.Object) {
-		cc := o.(*v1alpha1.ComputeContract)
-		add(append(slices.Clone(cc.Spec.BidderDIDs), cc.Status.Winner)...)
-		if a := cc.Status.Attempt; a != nil {
-			for _, b := range a.Bids {
-				add(b.Bidder)
-			}
-		}
-	})
-	if err != nil && !apierrors.IsForbidden(err) && !apierrors.IsNotFound(err) {
-		return nil, err
-	}
-	offers, err := c.offers(ctx)
-	add(offers...)
-	slices.Sort(out)
-	return out, err
-}
-
-// offers returns the DIDs of the cluster's own ComputeOffers.
-func (c *client) offers(ctx context.Context) ([]string, error) {
-	list, err := c.hosting.ComputeOffers().List(ctx, metav1.ListOptions{})
-	if apierrors.IsForbidden(err) || apierrors.IsNotFound(err) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	var out []string
-	for i := range list.Items {
-		out = append(out, list.Items[i].Status.DID)
-	}
-	return out, nil
-}
-
-// account returns a client for an account's repository. If pds is empty, resolver looks up the PDS.
-func account(ctx context.Context, did, pds string, resolver *atproto.DIDResolver) (*atproto.Client, error) {
-	config := atproto.Config{PDS: pds, DID: did, HTTP: pdsnet.NewHTTPClient(true), UserAgent: "kubectl-infra"}
-	if pds != "" {
-		identity, err := atproto.NewPDSIdentity(config)
-		if err != nil {
-			return nil, err
-		}
-		config.Keys = atproto.NewKeys(identity, nil)
-		return atproto.NewClient(config)
-	}
-	config.HTTP = resolver.HTTP // Another account controls this address, so the resolver's restrictions apply.
-	id, err := resolver.Resolve(ctx, did)
-	if err != nil {
-		return nil, err
-	}
-	config.PDS, config.Keys = strings.TrimSuffix(id.PDSEndpoint(), "/"), atproto.NewKeys(resolver, nil)
-	return atproto.NewClient(config)
-}
-
-// discoverBidders returns up to limit accounts that an atproto relay lists as having an offering.
-// more is true if the relay lists more accounts.
-func discoverBidders(ctx context.Context, directory string, limit int) (dids []string, more bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, offerTimeout)
-	defer cancel()
-	config := atproto.Config{PDS: directory, HTTP: pdsnet.NewHTTPClient(true), UserAgent: "kubectl-infra", ReadAttempts: 1}
-	return atproto.ListReposByCollection(ctx, config, lexicons.MarketOffering, limit)
-}
-
-// readOffers reads the offerings of several accounts in parallel. It returns an offer and an error
-// for each DID, which are both nil if the account has no offering. known maps DIDs to the URLs of
-// their PDSes, and ids resolves the other accounts.
-func readOffers(ctx context.Context, ids *clusterIdentities, dids []string, known map[string]string) ([]*offer, []error) {
-	offers, errs := make([]*offer, len(dids)), make([]error, len(dids))
-	var readers errgroup.Group
-	readers.SetLimit(concurrentOffers)
-	for i, did := range dids {
-		readers.Go(func() error {
-			ctx, cancel := context.WithTimeout(ctx, offerTimeout)
-			defer cancel()
-			pds := known[did]
-			if pds == "" {
-				_, pds = ids.resolveLocal(ctx, did)
-			}
-			repo, err := account(ctx, did, pds, ids.DIDResolver)
-			if err == nil {
-				offers[i], err = readOffer(ctx, repo)
-			}
-			if err != nil {
-				errs[i] = fmt.Errorf("%s: %w", did, err)
-			}
-			return nil
-		})
-	}
-	_ = readers.Wait() // The readers report their errors in errs.
-	return offers, errs
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/client"
 )
 
 func newRecord(f *factory, s Streams) *cobra.Command {
@@ -28,7 +29,7 @@ func newRecord(f *factory, s Streams) *cobra.Command {
 		Example: "  kubectl infra record web\n\n" +
 			"  # Print only the raw record\n  kubectl infra record web -o json\n\n" +
 			"  # Report differences through the exit code\n  kubectl infra record web --exit-code",
-		ValidArgsFunction: f.completeNames(1, infras, ephemeralInfras),
+		ValidArgsFunction: f.completeNames(1, client.Infras, client.EphemeralInfras),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			differ, err := func() (bool, error) {
 				switch {
@@ -60,7 +61,7 @@ func newRecord(f *factory, s Streams) *cobra.Command {
 	return cmd
 }
 
-func showRecord(ctx context.Context, c *client, t target, out io.Writer, output string) (differ bool, err error) {
+func showRecord(ctx context.Context, c *client.Client, t client.Target, out io.Writer, output string) (differ bool, err error) {
 	p, err := readPair(ctx, c, t)
 	if err != nil {
 		return false, err

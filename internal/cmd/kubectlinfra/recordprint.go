@@ -17,7 +17,7 @@ const maxValueWidth = 64
 
 // print writes the record's location, the comparison and any notes.
 func (p *pair) print(out io.Writer, rows []row) error {
-	status := p.status.Record
+	status := p.Status.Record
 	head := [][]string{{"URI:", status.URI}, {"PDS:", p.pds}, {"CID:", p.record.CID}, {"Direction:", string(status.Direction)}}
 	if p.record.CID != status.CID {
 		head[2][1] += ", the object reflects " + status.CID
@@ -45,7 +45,7 @@ func (p *pair) printNotes(out io.Writer, more bool) error {
 	if more {
 		notes = append(notes, "+ marks a field that the kind does not define. It is preserved in the record.")
 	}
-	if c := meta.FindStatusCondition(p.status.Conditions, v1alpha1.ConditionRecordValid); c != nil && c.Status == metav1.ConditionFalse {
+	if c := meta.FindStatusCondition(p.Status.Conditions, v1alpha1.ConditionRecordValid); c != nil && c.Status == metav1.ConditionFalse {
 		notes = append(notes, v1alpha1.ConditionRecordValid+" is False: "+printable.Line(c.Message))
 	}
 	for i, n := range notes {

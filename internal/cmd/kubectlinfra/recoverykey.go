@@ -36,7 +36,7 @@ func newRecoveryKey(f *factory, s Streams) *cobra.Command {
 		if err != nil {
 			return recovery.KeyResponse{}, err
 		}
-		return c.recovery().Keys(ctx, request)
+		return c.Recovery().Keys(ctx, request)
 	}
 	cmd := &cobra.Command{
 		Use:   "recovery-key (export | import FILE)",

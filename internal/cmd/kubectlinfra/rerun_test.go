@@ -7,18 +7,15 @@ import (
 	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-func TestAnEndedJobIsNotAdvisedToStage(t *testing.T) {
+func TestChangingAnEndedJobWarns(t *testing.T) {
 	job := &v1alpha1.EphemeralInfra{ObjectMeta: metav1.ObjectMeta{Name: "batch"}}
 	job.Status.Contracts = []v1alpha1.ContractStatus{{Name: "job", Phase: v1alpha1.ContractPhaseReleased}}
-	d := asDeployment(job)
-	require.ErrorContains(t, d.over("job"), "kubectl infra stage", "a job with other contracts to run can request this one again")
-
 	job.Status.EndedAt = new(metav1.Now())
-	require.ErrorContains(t, d.over("job"), "to get a new disk, "+rerunAdvice)
-	require.Equal(t, rerunAdvice, declaredGuest{d, "job"}.replaceAdvice())
+	d := client.AsDeployment(job)
 	for _, name := range []string{"stage", "request"} {
 		var warnings strings.Builder
 		(&contractCommand{verb: verb{name: name}, Streams: Streams{Err: &warnings}}).warn(d, []string{"job"})

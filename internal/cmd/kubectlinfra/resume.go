@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
@@ -26,28 +27,28 @@ func newResume(f *factory, s Streams) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			d, err := c.deployment(cmd.Context(), t)
+			d, err := c.Deployment(cmd.Context(), t)
 			if err != nil {
 				return err
 			}
-			switch hold := meta.FindStatusCondition(d.status.Conditions, v1alpha1.ConditionOnHold); {
+			switch hold := meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionOnHold); {
 			case hold == nil:
-				return fmt.Errorf("%s is not on hold", d.plain())
+				return fmt.Errorf("%s is not on hold", d.Describe())
 			case hold.Reason != v1alpha1.ReasonRepositoryRolledBack && hold.Reason != v1alpha1.ReasonChangedWhileObserveOnly:
-				return fmt.Errorf("%s is on hold for another reason: %s", d.plain(), hold.Message)
+				return fmt.Errorf("%s is on hold for another reason: %s", d.Describe(), hold.Message)
 			}
 			choice := "republish"
 			if accept {
 				choice = "accept"
 			}
-			patch := fmt.Appendf(nil, `{"metadata":{"uid":%q,"annotations":{%q:%q}}}`, d.meta.UID, v1alpha1.AnnotationResume, choice)
-			if _, err := c.patch(cmd.Context(), t, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"}); err != nil {
+			patch := fmt.Appendf(nil, `{"metadata":{"uid":%q,"annotations":{%q:%q}}}`, d.Meta.UID, v1alpha1.AnnotationResume, choice)
+			if _, err := c.Patch(cmd.Context(), t, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"}); err != nil {
 				return err
 			}
 			_, err = fmt.Fprintf(s.Out, "%s resumed\n", t)
 			return err
 		},
-		ValidArgsFunction: f.completeNames(1, infras, ephemeralInfras),
+		ValidArgsFunction: f.completeNames(1, client.Infras, client.EphemeralInfras),
 	}
 	cmd.Flags().BoolVar(&republish, "republish", false, "Write the object's declaration to the repository. Its guests keep running.")
 	cmd.Flags().BoolVar(&accept, "accept", false, "Use the repository's version. Guests that it does not request are released.")

@@ -12,13 +12,10 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/duration"
-	"k8s.io/apimachinery/pkg/util/rand"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
-
-// runContract is the name of the only contract of a temporary deployment.
-const runContract = "guest"
 
 const (
 	// interrupted is the exit code after Ctrl-C, as in a shell.
@@ -96,13 +93,13 @@ func (o *runOptions) run(cmd *cobra.Command, f *factory, s Streams, command []st
 	if err != nil {
 		return err
 	}
-	t, p := target{ephemeralInfras, infra.Name}, &progress{out: s.Err, clock: s.Clock, started: s.Clock.Now()}
+	t, p := client.Target{Kind: client.EphemeralInfras, Name: infra.Name}, &progress{out: s.Err, clock: s.Clock, started: s.Clock.Now()}
 	if o.quiet {
 		p.out = io.Discard
 	}
 	defer p.show("")
-	p.show(fmt.Sprintf("Requesting a guest as %s, which ends after %s at the latest", t.arg(), duration.HumanDuration(o.ttl)))
-	_, err = c.api.EphemeralInfras().Create(ctx, infra, metav1.CreateOptions{FieldManager: "kubectl-infra"})
+	p.show(fmt.Sprintf("Requesting a guest as %s, which ends after %s at the latest", t.Arg(), duration.HumanDuration(o.ttl)))
+	_, err = c.API.EphemeralInfras().Create(ctx, infra, metav1.CreateOptions{FieldManager: "kubectl-infra"})
 	if apierrors.IsAlreadyExists(err) || apierrors.IsInvalid(err) || apierrors.IsForbidden(err) {
 		return err
 	}
@@ -128,9 +125,9 @@ func (o *runOptions) run(cmd *cobra.Command, f *factory, s Streams, command []st
 
 // deployment returns the object to create.
 func (o *runOptions) deployment(cmd *cobra.Command, f *factory) (*v1alpha1.EphemeralInfra, error) {
-	guest := guestOptions{image: o.image, readyTimeout: o.timeout}
+	guest := client.GuestOptions{Image: o.image, ReadyTimeout: o.timeout}
 	var err error
-	if guest.bidders, err = f.clusterIdentities().resolveAccounts(cmd.Context(), o.bidders); err != nil {
+	if guest.Bidders, err = f.clusterIdentities().ResolveAccounts(cmd.Context(), o.bidders); err != nil {
 		return nil, fmt.Errorf("--bidder %w", err)
 	}
 	if o.userData != "" {
@@ -138,7 +135,7 @@ func (o *runOptions) deployment(cmd *cobra.Command, f *factory) (*v1alpha1.Ephem
 		if err != nil {
 			return nil, fmt.Errorf("--user-data: %w: specify a readable file", err)
 		}
-		guest.userData = string(data)
+		guest.UserData = string(data)
 	}
 	given := func(flag string, value *resource.QuantityValue) *resource.Quantity {
 		if !cmd.Flags().Changed(flag) {
@@ -146,72 +143,17 @@ func (o *runOptions) deployment(cmd *cobra.Command, f *factory) (*v1alpha1.Ephem
 		}
 		return &value.Quantity
 	}
-	guest.resources = v1alpha1.ComputeResources{CPU: given("cpu", &o.cpu), Memory: given("memory", &o.memory), Storage: given("storage", &o.storage)}
-	return temporaryDeployment(&guest, o.ttl), nil
-}
-
-// guestOptions describes a guest to request.
-type guestOptions struct {
-	// image is the name of an image in the bidder's offering. If it is empty, the bidder chooses.
-	image string
-	// userData is a cloud-config or a script.
-	userData string
-	// bidders lists the DIDs that may host the guest. If it is empty, the installation's list applies.
-	bidders []string
-	// resources is the size of the guest. The bidder chooses the values that are nil.
-	resources v1alpha1.ComputeResources
-	// readyTimeout is how long the guest may take to become ready.
-	readyTimeout time.Duration
-}
-
-// contract returns a requested contract for the guest.
-func (o *guestOptions) contract() v1alpha1.Contract {
-	c := v1alpha1.Contract{
-		Name: runContract, State: v1alpha1.ContractRequested, Image: o.image, UserData: o.userData, BidderDIDs: o.bidders,
-		VMReadyTimeoutSec: new(int32(o.readyTimeout.Seconds())),
-	}
-	if o.resources != (v1alpha1.ComputeResources{}) {
-		c.Resources = new(o.resources)
-	}
-	return c
-}
-
-// temporaryDeployment returns a private EphemeralInfra for one guest, which ends after ttl. The name
-// is chosen here instead of by the server, so that the caller can delete the object even if the
-// response to its creation is lost.
-func temporaryDeployment(guest *guestOptions, ttl time.Duration) *v1alpha1.EphemeralInfra {
-	return &v1alpha1.EphemeralInfra{
-		ObjectMeta: metav1.ObjectMeta{Name: "run-" + rand.String(8)},
-		Spec: v1alpha1.EphemeralInfraSpec{
-			InfraSpec: v1alpha1.InfraSpec{Private: new(true), Contracts: []v1alpha1.Contract{guest.contract()}},
-			// A failed deployment stays long enough for the caller to read the reason.
-			TTLSeconds: new(int32(ttl.Seconds())), TTLSecondsAfterFinished: new(int32(60)),
-		},
-	}
+	guest.Resources = v1alpha1.ComputeResources{CPU: given("cpu", &o.cpu), Memory: given("memory", &o.memory), Storage: given("storage", &o.storage)}
+	return client.TemporaryDeployment(&guest, o.ttl), nil
 }
 
 // await reports the progress until the guest is ready, and returns the deployment.
-func (o *runOptions) await(ctx context.Context, c *client, t target, p *progress) (*deployment, error) {
+func (o *runOptions) await(ctx context.Context, c *client.Client, t client.Target, p *progress) (*client.Deployment, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
-	current, err := c.awaitReady(ctx, t, p.update)
+	current, err := c.AwaitReady(ctx, t, p.update)
 	if err != nil && ctx.Err() != nil {
-		return nil, fmt.Errorf("the guest was not ready after %s: raise --timeout, or fix the cause%s", o.timeout, c.unready(ctx, t))
+		return nil, fmt.Errorf("the guest was not ready after %s: raise --timeout, or fix the cause%s", o.timeout, c.NotReadyReason(ctx, t))
 	}
-	return current, err
-}
-
-// awaitReady waits until the guest of a temporary deployment is ready, and returns the deployment.
-// It calls report for each version of the deployment, and fails if the guest cannot become usable.
-func (c *client) awaitReady(ctx context.Context, t target, report func(guestProgress)) (*deployment, error) {
-	var current *deployment
-	err := c.awaitOne(ctx, t, "", goal{custom: func(d *deployment) (bool, error) {
-		current = d
-		p, err := progressOf(d)
-		if err == nil {
-			report(p)
-		}
-		return p.ready, err
-	}})
 	return current, err
 }

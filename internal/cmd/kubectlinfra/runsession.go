@@ -14,6 +14,7 @@ import (
 	"golang.org/x/term"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
@@ -28,8 +29,8 @@ const (
 type runSession struct {
 	Streams
 	options           *runOptions
-	client, contracts *client
-	target            target
+	client, contracts *client.Client
+	target            client.Target
 	progress          *progress
 	command           []string
 
@@ -56,7 +57,7 @@ const (
 
 // run runs the shell or command in the ready guest of d. It retries a login that failed before
 // anything started. After a lost connection, it reconnects only for an interactive shell.
-func (r *runSession) run(ctx context.Context, d *deployment) error {
+func (r *runSession) run(ctx context.Context, d *client.Deployment) error {
 	interactive := len(r.command) == 0 && r.atTerminal()
 	deadline, delay := time.Now().Add(r.options.timeout), firstRetryDelay
 	for {
@@ -110,12 +111,12 @@ func (r *runSession) atTerminal() bool {
 }
 
 // connect runs ssh once. It requests a new certificate each time, because a certificate expires after minutes.
-func (r *runSession) connect(ctx context.Context, d *deployment) (outcome, error) {
+func (r *runSession) connect(ctx context.Context, d *client.Deployment) (outcome, error) {
 	requests, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	l, err := newSSHLogin(requests, r.contracts, declaredGuest{d, runContract})
+	l, err := newSSHLogin(requests, r.contracts, client.DeclaredGuest{Deployment: d, Contract: client.GuestContract})
 	switch {
-	case isOutage(err):
+	case client.IsOutage(err):
 		return unavailable, err
 	case err != nil:
 		return refused, err
@@ -126,7 +127,7 @@ func (r *runSession) connect(ctx context.Context, d *deployment) (outcome, error
 	path := filepath.Join(l.dir, "log")
 	terminal := slices.Repeat([]string{"-t"}, min(max(r.options.terminal, 0), 2))
 	// ssh uses the first value of a setting.
-	err = r.raw().run(ctx, "ssh", slices.Concat(terminal, []string{"-E", path, "-o", "LogLevel=DEBUG1"}, l.options(), []string{"--", l.address}, r.command))
+	err = r.raw().run(ctx, "ssh", slices.Concat(terminal, []string{"-E", path, "-o", "LogLevel=DEBUG1"}, l.options(), []string{"--", l.Address}, r.command))
 	text, _ := os.ReadFile(path) // see sshLog for the meaning of an empty log
 	log := parseSSHLog(text)
 	result, ran := errors.AsType[*exit](err)
@@ -153,12 +154,12 @@ func (r *runSession) connect(ctx context.Context, d *deployment) (outcome, error
 
 // refresh reads the deployment again. It returns an error only if the guest has certainly ended. If
 // the deployment cannot be read, both results are nil.
-func (r *runSession) refresh(ctx context.Context) (d *deployment, ended error) {
+func (r *runSession) refresh(ctx context.Context) (d *client.Deployment, ended error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	d, err := r.client.deployment(ctx, r.target)
+	d, err := r.client.Deployment(ctx, r.target)
 	gone := apierrors.IsNotFound(err) && !apierrors.IsUnexpectedServerError(err) ||
-		err == nil && (d.meta.DeletionTimestamp != nil || d.over(runContract) != nil)
+		err == nil && (d.Meta.DeletionTimestamp != nil || d.EndedError(client.GuestContract) != nil)
 	switch {
 	case !r.Clock.Now().Before(r.expiry().Add(-time.Second)) && (gone || err == nil):
 		return nil, fmt.Errorf("the guest reached its lifetime of %s: to keep a guest longer, raise --ttl", r.lifetime())

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"socialweb.computer/infra-apiserver/internal/client"
 )
 
 // newSSH returns `kubectl infra ssh`.
@@ -52,11 +54,11 @@ func newSSH(f *factory, s Streams) *cobra.Command {
 			return f.withLogin(cmd.Context(), target, func(l *sshLogin) error {
 				l.useAgent = forwardAgent
 				// ssh uses the first value of a setting, so the user's options come first.
-				args := slices.Concat(options, l.options(), []string{"--", l.address}, command)
+				args := slices.Concat(options, l.options(), []string{"--", l.Address}, command)
 				return s.raw().run(cmd.Context(), "ssh", args)
 			})
 		},
-		ValidArgsFunction: f.completeContracts(infras, ephemeralInfras, computeContracts),
+		ValidArgsFunction: f.completeContracts(client.Infras, client.EphemeralInfras, client.ComputeContracts),
 	}
 	cmd.Flags().StringArrayVarP(&forward, "local", "L", nil, "Forward a local port to the guest, like ssh -L: [ADDRESS:]PORT:HOST:PORT.")
 	cmd.Flags().StringArrayVarP(&remote, "remote", "R", nil, "Forward a port of the guest to this machine, like ssh -R.")
@@ -78,10 +80,10 @@ func newSFTP(f *factory, s Streams) *cobra.Command {
 		Args:    cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return f.withLogin(cmd.Context(), args, func(l *sshLogin) error {
-				return s.raw().run(cmd.Context(), "sftp", append(l.options(), "--", bracketed(l.address)))
+				return s.raw().run(cmd.Context(), "sftp", append(l.options(), "--", bracketed(l.Address)))
 			})
 		},
-		ValidArgsFunction: f.completeContracts(infras, ephemeralInfras, computeContracts),
+		ValidArgsFunction: f.completeContracts(client.Infras, client.EphemeralInfras, client.ComputeContracts),
 	}
 }
 
@@ -123,7 +125,7 @@ func newSCP(f *factory, s Streams) *cobra.Command {
 				}
 				for i, arg := range args {
 					if path, ok := strings.CutPrefix(arg, guestMark); ok {
-						args[i] = bracketed(l.address) + ":" + path
+						args[i] = bracketed(l.Address) + ":" + path
 					} else if strings.Contains(arg, ":") && !strings.HasPrefix(arg, "/") {
 						args[i] = "./" + arg // Otherwise scp treats the text before the colon as a host.
 					}
@@ -158,18 +160,6 @@ func bracketed(address string) string {
 	return address
 }
 
-// onlyContract returns the name of a deployment's contract, or an error unless there is exactly one.
-func (d *deployment) onlyContract() (string, error) {
-	switch declared := d.declared(); len(declared) {
-	case 0:
-		return "", fmt.Errorf("%s has no contracts: add one to spec.contracts", d.plain())
-	case 1:
-		return declared[0], nil
-	default:
-		return "", fmt.Errorf("%s has several contracts; specify one of: %s", d.plain(), strings.Join(declared, ", "))
-	}
-}
-
 // withLogin calls do with a login to the guest that args refer to.
 func (f *factory) withLogin(ctx context.Context, args []string, do func(*sshLogin) error) error {
 	c, g, err := f.guest(ctx, args)
@@ -179,7 +169,7 @@ func (f *factory) withLogin(ctx context.Context, args []string, do func(*sshLogi
 	return loggedIn(ctx, c, g, do)
 }
 
-func loggedIn(ctx context.Context, c *client, g guestRef, do func(*sshLogin) error) error {
+func loggedIn(ctx context.Context, c *client.Client, g client.GuestRef, do func(*sshLogin) error) error {
 	l, err := newSSHLogin(ctx, c, g)
 	if err != nil {
 		return err

@@ -12,6 +12,8 @@ import (
 	"unicode"
 
 	"golang.org/x/crypto/ssh"
+
+	"socialweb.computer/infra-apiserver/internal/client"
 )
 
 // ephemeralPrefix precedes the domain in the names of the guests of EphemeralInfras. It is not a
@@ -132,7 +134,7 @@ func (d sshDomain) ensureKey() error {
 	public, err := d.publicKey()
 	if err != nil {
 		var private []byte
-		if private, public, err = generateKey(); err != nil {
+		if private, public, err = client.GenerateSSHKey(); err != nil {
 			return err
 		}
 		if err := replaceFile(d.keyFile(), private, 0o600); err != nil {

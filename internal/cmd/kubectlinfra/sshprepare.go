@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/validation"
+
+	"socialweb.computer/infra-apiserver/internal/client"
 )
 
 // guestFileRetention is how long the files of an unused guest are kept. It is much longer than a
@@ -34,16 +36,16 @@ func (d sshDomain) prepare(ctx context.Context, f *factory, host string) error {
 	if err != nil {
 		return fmt.Errorf("%w: run kubectl infra ssh-config --domain=%s --overwrite with the right context, and with --file if you used it before", err, d.name())
 	}
-	found, err := deployments.deployment(ctx, t)
+	found, err := deployments.Deployment(ctx, t)
 	if err != nil {
 		return err
 	}
 	if contract == "" {
-		if contract, err = found.onlyContract(); err != nil {
+		if contract, err = found.OnlyContract(); err != nil {
 			return err
 		}
 	}
-	a, err := contracts.access(ctx, declaredGuest{found, contract}, key)
+	a, err := contracts.SSHAccess(ctx, client.DeclaredGuest{Deployment: found, Contract: contract}, key)
 	if err != nil {
 		return err
 	}
@@ -54,20 +56,20 @@ func (d sshDomain) prepare(ctx context.Context, f *factory, host string) error {
 }
 
 // parseHost parses [CONTRACT.]NAME.DOMAIN. The contract is empty if host omits it.
-func (d sshDomain) parseHost(host string) (t target, contract string, err error) {
-	t.kind = infras
+func (d sshDomain) parseHost(host string) (t client.Target, contract string, err error) {
+	t.Kind = client.Infras
 	name, ok := strings.CutSuffix(host, "."+d.name())
 	if !ok {
-		t.kind = ephemeralInfras
+		t.Kind = client.EphemeralInfras
 		name, ok = strings.CutSuffix(host, "."+ephemeralPrefix+d.name())
 	}
-	t.name = name
+	t.Name = name
 	if first, rest, found := strings.Cut(name, "."); found {
-		contract, t.name = first, rest
+		contract, t.Name = first, rest
 		ok = ok && len(validation.IsDNS1123Label(contract)) == 0
 	}
-	if !ok || len(validation.IsDNS1123Subdomain(t.name)) > 0 {
-		return target{}, "", fmt.Errorf("%q is not the name of a guest: use CONTRACT.NAME.%s", host, d.name())
+	if !ok || len(validation.IsDNS1123Subdomain(t.Name)) > 0 {
+		return client.Target{}, "", fmt.Errorf("%q is not the name of a guest: use CONTRACT.NAME.%s", host, d.name())
 	}
 	return t, contract, nil
 }
@@ -75,12 +77,12 @@ func (d sshDomain) parseHost(host string) (t target, contract string, err error)
 // writeGuest publishes a guest's files while other ssh processes may be reading them. Each file is
 // replaced atomically, and the names of the certificate and host key files depend on the guest. A
 // process that has read the settings of a replaced guest therefore never gets the new guest's keys.
-func (d sshDomain) writeGuest(host string, a *access) error {
-	knownHosts := a.knownHosts(host)
+func (d sshDomain) writeGuest(host string, a *client.SSHAccess) error {
+	knownHosts := a.KnownHosts(host)
 	prefix := d.guestPath(knownHosts)
 	files := loginFiles{key: d.keyFile(), certificate: prefix + "-cert.pub", knownHosts: prefix + ".known_hosts"}
-	settings := append([]string{"Match originalhost " + host, "Hostname=" + a.address}, sshSettings(a, host, files)...)
-	if err := errors.Join(replaceFile(files.certificate, []byte(a.certificate), 0o600), replaceFile(files.knownHosts, knownHosts, 0o600)); err != nil {
+	settings := append([]string{"Match originalhost " + host, "Hostname=" + a.Address}, sshSettings(a, host, files)...)
+	if err := errors.Join(replaceFile(files.certificate, []byte(a.Certificate), 0o600), replaceFile(files.knownHosts, knownHosts, 0o600)); err != nil {
 		return err
 	}
 	return replaceFile(d.guestPath([]byte(host))+".conf", []byte(strings.Join(settings, "\n  ")+"\n"), 0o600)

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 
 	"k8s.io/client-go/tools/clientcmd"
+
+	"socialweb.computer/infra-apiserver/internal/client"
 )
 
 // guestSource records where the guests of a domain are looked up. It contains no credentials.
@@ -78,7 +80,7 @@ func pinContext(rules *clientcmd.ClientConfigLoadingRules, overrides clientcmd.C
 }
 
 // connect returns the clients for deployments and for ComputeContracts.
-func (s *guestSource) connect(f *factory) (deployments, contracts *client, err error) {
+func (s *guestSource) connect(f *factory) (deployments, contracts *client.Client, err error) {
 	if deployments, err = s.Deployments.connect(f); err != nil || s.Contracts == nil {
 		return deployments, deployments, err
 	}
@@ -89,7 +91,7 @@ func (s *guestSource) connect(f *factory) (deployments, contracts *client, err e
 // connect reads the context's current credentials. kcp's plugin switches workspaces by changing the
 // path of a context's URL, so the pinned path is kept. If the host has changed, the credentials
 // belong to another server and must not be sent to the pinned one.
-func (p pinnedContext) connect(f *factory) (*client, error) {
+func (p pinnedContext) connect(f *factory) (*client.Client, error) {
 	rules := &clientcmd.ClientConfigLoadingRules{Precedence: p.Kubeconfigs}
 	config, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, &p.Overrides).ClientConfig()
 	if err != nil {

@@ -25,7 +25,7 @@ func newTakeover(f *factory, s Streams) *cobra.Command {
 				return err
 			}
 			if len(args) == 0 {
-				repos, err := c.api.AtprotoRepos().List(cmd.Context(), metav1.ListOptions{})
+				repos, err := c.API.AtprotoRepos().List(cmd.Context(), metav1.ListOptions{})
 				if err != nil {
 					return err
 				}
@@ -35,7 +35,7 @@ func newTakeover(f *factory, s Streams) *cobra.Command {
 				}
 				args = []string{repos.Items[i].Name}
 			}
-			if err := c.recovery().TakeOver(cmd.Context(), args[0]); err != nil {
+			if err := c.Recovery().TakeOver(cmd.Context(), args[0]); err != nil {
 				return err
 			}
 			_, err = fmt.Fprintf(s.Out, "atprotorepo.%s/%s is the executor\n", v1alpha1.GroupName, args[0])

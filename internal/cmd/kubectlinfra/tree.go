@@ -11,11 +11,12 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"socialweb.computer/infra-apiserver/internal/client"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 func newTree(f *factory, s Streams) *cobra.Command {
-	allowed := []*kind{infras, ephemeralInfras, infraCollections, ephemeralInfraCollections}
+	allowed := []*client.Kind{client.Infras, client.EphemeralInfras, client.InfraCollections, client.EphemeralInfraCollections}
 	return &cobra.Command{
 		Use:   "tree (NAME | TYPE/NAME)...",
 		Short: "Show a deployment with its contracts, ComputeContracts and receipts",
@@ -29,7 +30,7 @@ func newTree(f *factory, s Streams) *cobra.Command {
 			if len(args) == 0 {
 				return usage(cmd, "required deployment not specified")
 			}
-			targets := make([]target, len(args))
+			targets := make([]client.Target, len(args))
 			for i, arg := range args {
 				var err error
 				if targets[i], err = f.target(arg, allowed...); err != nil {
@@ -56,23 +57,23 @@ func newTree(f *factory, s Streams) *cobra.Command {
 }
 
 // add reads an object and adds its tree to the forest.
-func (f *forest) add(ctx context.Context, t target) error {
-	obj, err := f.client.get(ctx, t)
+func (f *forest) add(ctx context.Context, t client.Target) error {
+	obj, err := f.client.Get(ctx, t)
 	if err != nil {
 		return err
 	}
-	if d := asDeployment(obj); d != nil {
+	if d := client.AsDeployment(obj); d != nil {
 		if err := f.findContracts(ctx, d); err != nil {
 			return err
 		}
 		f.trees = append(f.trees, f.deployment(d))
 		return nil
 	}
-	served := map[string]*deployment{}
+	served := map[string]*client.Deployment{}
 	selector := metav1.ListOptions{LabelSelector: v1alpha1.LabelCollection}
-	err = f.client.each(ctx, t.kind.children, selector, func(o runtime.Object) {
-		if d := asDeployment(o); metav1.IsControlledBy(d.meta, object(obj)) {
-			served[d.name] = d
+	err = f.client.Each(ctx, t.Kind.Children, selector, func(o runtime.Object) {
+		if d := client.AsDeployment(o); metav1.IsControlledBy(d.Meta, object(obj)) {
+			served[d.Name] = d
 		}
 	})
 	if err != nil {
@@ -87,17 +88,17 @@ func (f *forest) add(ctx context.Context, t target) error {
 
 // findContracts reads the ComputeContracts of a deployment. If d is nil, it reads all
 // ComputeContracts.
-func (f *forest) findContracts(ctx context.Context, d *deployment) error {
+func (f *forest) findContracts(ctx context.Context, d *client.Deployment) error {
 	if f.byOwner == nil {
 		f.byOwner = map[types.UID][]*v1alpha1.ComputeContract{}
 	}
-	if d != nil && f.byOwner[d.meta.UID] != nil || f.unserved != "" {
+	if d != nil && f.byOwner[d.Meta.UID] != nil || f.unserved != "" {
 		return nil
 	}
 	o := metav1.ListOptions{}
 	// The label contains a hash if the name is too long, so only shorter names can be selected.
-	if d != nil && len(d.name) <= validation.LabelValueMaxLength {
-		o.LabelSelector = labels.Set{v1alpha1.LabelName: d.name}.String()
+	if d != nil && len(d.Name) <= validation.LabelValueMaxLength {
+		o.LabelSelector = labels.Set{v1alpha1.LabelName: d.Name}.String()
 	}
 	seen := map[types.UID]bool{}
 	for _, list := range f.byOwner {
@@ -105,7 +106,7 @@ func (f *forest) findContracts(ctx context.Context, d *deployment) error {
 			seen[c.UID] = true
 		}
 	}
-	err := f.contracts.each(ctx, computeContracts, o, func(obj runtime.Object) {
+	err := f.contracts.Each(ctx, client.ComputeContracts, o, func(obj runtime.Object) {
 		c := obj.(*v1alpha1.ComputeContract)
 		if owner := v1alpha1.ControllerOf(c); owner != nil && !seen[c.UID] {
 			f.byOwner[owner.UID] = append(f.byOwner[owner.UID], c)

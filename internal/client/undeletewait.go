@@ -1,4 +1,4 @@
-package kubectlinfra
+package client
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	k8swait "k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/apimachinery/pkg/util/wait"
 
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
@@ -25,16 +25,16 @@ const (
 // deployment, or nil if it does not exist. Users often undelete immediately after an accidental
 // deletion. Without this wait, the newest disk would not be listed yet, and an older disk could be
 // chosen.
-func (u *undeletion) settled(ctx context.Context) (d *deployment, err error) {
-	err = u.poll(ctx, "the guests of "+u.target.plain()+" to end", func(ctx context.Context) (bool, error) {
-		if d, err = u.client.deployment(ctx, u.target); apierrors.IsNotFound(err) {
+func (u *undeletion) settled(ctx context.Context) (d *Deployment, err error) {
+	err = u.poll(ctx, "the guests of "+u.Target.Describe()+" to end", func(ctx context.Context) (bool, error) {
+		if d, err = u.client.Deployment(ctx, u.Target); apierrors.IsNotFound(err) {
 			return true, nil
 		}
-		if err != nil || d.meta.DeletionTimestamp == nil {
+		if err != nil || d.Meta.DeletionTimestamp == nil {
 			return err == nil && !u.ending(d), err
 		}
-		if !slices.Contains(d.meta.Finalizers, v1alpha1.FinalizerRelease) && u.clock.Since(d.meta.DeletionTimestamp.Time) > finalizerGrace {
-			return false, fmt.Errorf("%s is being deleted, and waits for the finalizers %q: remove them, or undelete the guest into another deployment with --award", u.target.plain(), d.meta.Finalizers)
+		if !slices.Contains(d.Meta.Finalizers, v1alpha1.FinalizerRelease) && u.Clock.Since(d.Meta.DeletionTimestamp.Time) > finalizerGrace {
+			return false, fmt.Errorf("%s is being deleted, and waits for the finalizers %q: remove them, or undelete the guest into another deployment with --award", u.Target.Describe(), d.Meta.Finalizers)
 		}
 		return false, nil
 	})
@@ -44,46 +44,42 @@ func (u *undeletion) settled(ctx context.Context) (d *deployment, err error) {
 // settleOwner is like settled, but waits for the deployment that owns the selected award. That can
 // differ from the target deployment.
 func (u *undeletion) settleOwner(ctx context.Context) error {
-	if u.award == "" {
+	if u.Award == "" {
 		return nil
 	}
-	list, err := u.client.api.ComputeContracts().List(ctx, metav1.ListOptions{})
+	list, err := u.client.API.ComputeContracts().List(ctx, metav1.ListOptions{})
 	if apierrors.IsNotFound(err) { // Another server serves the ComputeContracts, so this server will refuse the undelete.
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	cc := recovery.Manager(list.Items, u.award)
+	cc := recovery.Manager(list.Items, u.Award)
 	if cc == nil || metav1.GetControllerOf(cc) == nil {
 		return nil
 	}
 	owner, other := metav1.GetControllerOf(cc), *u
-	if other.target, other.contract = (target{infras, owner.Name}), cc.Labels[v1alpha1.LabelContract]; owner.Kind == ephemeralInfras.name {
-		other.target.kind = ephemeralInfras
+	if other.Target, other.Contract = (Target{Infras, owner.Name}), cc.Labels[v1alpha1.LabelContract]; owner.Kind == EphemeralInfras.Name {
+		other.Target.Kind = EphemeralInfras
 	}
 	_, err = other.settled(ctx)
 	return err
 }
 
 // ending reports whether a deployment may be about to end a guest of the contract.
-func (u *undeletion) ending(d *deployment) bool {
+func (u *undeletion) ending(d *Deployment) bool {
 	ends := func(r v1alpha1.ContractRequest) bool {
-		i, phase := slices.Index(d.declared(), r.Contract), d.phaseOf(r.Contract)
-		unwanted := i < 0 || d.spec.Contracts[i].State != v1alpha1.ContractRequested
-		return (u.contract == "" || u.contract == r.Contract) && (r.Superseded || phase == v1alpha1.ContractPhaseReleasing || unwanted && !isFinal(phase))
+		i, phase := slices.Index(d.ContractNames(), r.Contract), d.PhaseOf(r.Contract)
+		unwanted := i < 0 || d.Spec.Contracts[i].State != v1alpha1.ContractRequested
+		return (u.Contract == "" || u.Contract == r.Contract) && (r.Superseded || phase == v1alpha1.ContractPhaseReleasing || unwanted && !isFinal(phase))
 	}
-	return d.status.ObservedGeneration < d.meta.Generation && len(d.status.Requests) > 0 ||
-		slices.ContainsFunc(d.status.Requests, ends) || slices.ContainsFunc(d.status.Replacements, ends)
-}
-
-func isFinal(phase v1alpha1.ContractPhase) bool {
-	return phase == v1alpha1.ContractPhaseReleased || phase == v1alpha1.ContractPhaseFailed
+	return d.Status.ObservedGeneration < d.Meta.Generation && len(d.Status.Requests) > 0 ||
+		slices.ContainsFunc(d.Status.Requests, ends) || slices.ContainsFunc(d.Status.Replacements, ends)
 }
 
 // poll waits for a condition. If that takes more than a few seconds, it prints what it is waiting
 // for.
-func (u *undeletion) poll(ctx context.Context, what string, done k8swait.ConditionWithContextFunc) error {
+func (u *undeletion) poll(ctx context.Context, what string, done wait.ConditionWithContextFunc) error {
 	const quiet, maxInterval = 3 * time.Second, 2 * time.Second
 	started, reported := time.Now(), false
 	for {
@@ -93,12 +89,12 @@ func (u *undeletion) poll(ctx context.Context, what string, done k8swait.Conditi
 		case ok && err == nil:
 			return nil
 		case ctx.Err() != nil:
-			return fmt.Errorf("stopped waiting for %s; see `kubectl infra tree %s`: %w", what, u.target.arg(), ctx.Err())
+			return fmt.Errorf("stopped waiting for %s; see `kubectl infra tree %s`: %w", what, u.Target.Arg(), ctx.Err())
 		case err != nil:
 			return err
 		case !reported && waited > quiet:
 			reported = true
-			fmt.Fprintf(u.messages, "Waiting for %s\n", what)
+			fmt.Fprintf(u.Messages, "Waiting for %s\n", what)
 		}
 		select {
 		case <-ctx.Done():
@@ -110,7 +106,7 @@ func (u *undeletion) poll(ctx context.Context, what string, done k8swait.Conditi
 // awaitGuest waits until the deployment shows the guest of a ComputeContract as deployed.
 func (u *undeletion) awaitGuest(ctx context.Context, name string) error {
 	return u.poll(ctx, "the host to start the guest", func(ctx context.Context) (bool, error) {
-		cc, err := u.client.contract(ctx, name)
+		cc, err := u.client.ComputeContract(ctx, name)
 		switch {
 		case apierrors.IsNotFound(err):
 			return false, errors.New("the request was withdrawn, because the contract was changed: run the command again")
@@ -121,8 +117,8 @@ func (u *undeletion) awaitGuest(ctx context.Context, name string) error {
 		case cc.Status.Phase != v1alpha1.ComputeHeld:
 			return false, nil
 		}
-		d, err := u.client.deployment(ctx, u.target)
-		return err == nil && d.phaseOf(u.contract) == v1alpha1.ContractPhaseDeployed &&
-			slices.ContainsFunc(d.status.Requests, func(r v1alpha1.ContractRequest) bool { return r.UID == cc.UID }), err
+		d, err := u.client.Deployment(ctx, u.Target)
+		return err == nil && d.PhaseOf(u.Contract) == v1alpha1.ContractPhaseDeployed &&
+			slices.ContainsFunc(d.Status.Requests, func(r v1alpha1.ContractRequest) bool { return r.UID == cc.UID }), err
 	})
 }

@@ -1,4 +1,4 @@
-package kubectlinfra
+package client
 
 import (
 	"testing"
@@ -14,21 +14,21 @@ func TestAdoptFindsTheOrphanOfAPrivateDeployment(t *testing.T) {
 	web := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "1"}}
 	recreated := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web", UID: "2"}}
 	db := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "db", UID: "3"}}
-	var orphans []unmanaged
+	var orphans []UnmanagedGuest
 	for _, owner := range []*v1alpha1.Infra{db, web} {
 		for _, contract := range []string{"back", "front"} {
 			subject := recovery.SubjectOf(&v1alpha1.ComputeContract{ObjectMeta: metav1.ObjectMeta{
 				Labels:          map[string]string{v1alpha1.LabelContract: contract},
 				OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(owner, v1alpha1.SchemeGroupVersion.WithKind("Infra"))},
 			}})
-			orphans = append(orphans, unmanaged{Guest: recovery.Guest{Award: recovery.Award{Key: owner.Name + "-" + contract, Subject: subject}}})
+			orphans = append(orphans, UnmanagedGuest{Guest: recovery.Guest{Award: recovery.Award{Key: owner.Name + "-" + contract, Subject: subject}}})
 		}
 	}
 
-	award, err := awardOf(asDeployment(web), "front", orphans)
+	award, err := awardOf(AsDeployment(web), "front", orphans)
 	require.NoError(t, err)
 	require.Equal(t, "web-front", award)
 
-	_, err = awardOf(asDeployment(recreated), "front", orphans)
+	_, err = awardOf(AsDeployment(recreated), "front", orphans)
 	require.ErrorContains(t, err, "--award")
 }

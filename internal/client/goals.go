@@ -1,4 +1,4 @@
-package kubectlinfra
+package client
 
 import (
 	"errors"
@@ -9,8 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// goal is a state of a deployment that a caller can wait for.
-type goal struct {
+// Goal is a state of a deployment that a caller can wait for.
+type Goal struct {
 	deleted bool
 	// contract names the contract that must reach phase. If it is empty, phase applies to the
 	// deployment.
@@ -20,25 +20,27 @@ type goal struct {
 	// longer expects one.
 	guest bool
 	// custom, if set, replaces phase. It is called for every version of the deployment.
-	custom func(*deployment) (reached bool, err error)
+	custom func(*Deployment) (reached bool, err error)
 }
 
+// These lists contain the phases that a goal can name.
 var (
-	deploymentPhases = []string{
+	DeploymentPhases = []string{
 		string(v1alpha1.PhaseStaged), string(v1alpha1.PhaseDeploying), string(v1alpha1.PhaseDeployed), string(v1alpha1.PhaseReleasing),
 		string(v1alpha1.PhaseReleased), string(v1alpha1.PhaseDegraded), string(v1alpha1.PhaseEnding), string(v1alpha1.PhaseDeleting),
 	}
-	contractPhases = []string{
+	ContractPhases = []string{
 		string(v1alpha1.ContractPhaseStaged), string(v1alpha1.ContractPhaseRequesting), string(v1alpha1.ContractPhaseDeployed),
 		string(v1alpha1.ContractPhaseReleasing), string(v1alpha1.ContractPhaseReleased), string(v1alpha1.ContractPhaseFailed),
 	}
 )
 
-func parseGoals(wanted []string) ([]goal, error) {
+// ParseGoals parses conditions of the form phase=PHASE, contract/CONTRACT=PHASE or delete.
+func ParseGoals(wanted []string) ([]Goal, error) {
 	if len(wanted) == 0 {
 		return nil, errors.New("--for is required: phase=PHASE, contract/CONTRACT=PHASE or delete")
 	}
-	goals := make([]goal, len(wanted))
+	goals := make([]Goal, len(wanted))
 	for i, w := range wanted {
 		var err error
 		if goals[i], err = parseGoal(w); err != nil {
@@ -48,24 +50,24 @@ func parseGoals(wanted []string) ([]goal, error) {
 	return goals, nil
 }
 
-func parseGoal(wanted string) (goal, error) {
+func parseGoal(wanted string) (Goal, error) {
 	if strings.EqualFold(wanted, "delete") {
-		return goal{deleted: true}, nil
+		return Goal{deleted: true}, nil
 	}
 	what, phase, found := strings.Cut(wanted, "=")
 	contract, ofContract := strings.CutPrefix(what, "contract/")
-	phases := deploymentPhases
+	phases := DeploymentPhases
 	if ofContract {
-		phases = contractPhases
+		phases = ContractPhases
 	}
 	if !found || (what != "phase" && contract == "") || (what != "phase" && !ofContract) {
-		return goal{}, fmt.Errorf("unrecognized condition: %q: must be phase=PHASE, contract/CONTRACT=PHASE or delete", wanted)
+		return Goal{}, fmt.Errorf("unrecognized condition: %q: must be phase=PHASE, contract/CONTRACT=PHASE or delete", wanted)
 	}
 	at := slices.IndexFunc(phases, func(p string) bool { return strings.EqualFold(p, phase) })
 	if at < 0 {
-		return goal{}, fmt.Errorf("unrecognized condition: %q: the phases are %s", wanted, strings.Join(phases, ", "))
+		return Goal{}, fmt.Errorf("unrecognized condition: %q: the phases are %s", wanted, strings.Join(phases, ", "))
 	}
-	g := goal{phase: phases[at]}
+	g := Goal{phase: phases[at]}
 	if ofContract {
 		g.contract = contract
 	}
@@ -73,23 +75,23 @@ func parseGoal(wanted string) (goal, error) {
 }
 
 // check returns an error if the goal names a contract that the deployment does not have.
-func (g goal) check(d *deployment) error {
-	if g.contract == "" || slices.Contains(d.declared(), g.contract) || d.phaseOf(g.contract) != "" {
+func (g Goal) check(d *Deployment) error {
+	if g.contract == "" || slices.Contains(d.ContractNames(), g.contract) || d.PhaseOf(g.contract) != "" {
 		return nil
 	}
-	return noSuchContract(d, fmt.Sprintf("%q", g.contract))
+	return NoSuchContract(d, fmt.Sprintf("%q", g.contract))
 }
 
 // unreachable returns an error if the goal cannot be reached until the deployment is edited. That is
 // the case if the goal is Deployed and a requested contract has already failed or been released.
-func (g goal) unreachable(d *deployment) error {
-	if g.phase != string(v1alpha1.ContractPhaseDeployed) || d.status.ObservedGeneration < d.meta.Generation {
+func (g Goal) unreachable(d *Deployment) error {
+	if g.phase != string(v1alpha1.ContractPhaseDeployed) || d.Status.ObservedGeneration < d.Meta.Generation {
 		return nil
 	}
-	for i := range d.spec.Contracts {
-		c := &d.spec.Contracts[i]
+	for i := range d.Spec.Contracts {
+		c := &d.Spec.Contracts[i]
 		if (g.contract == "" || g.contract == c.Name) && c.State == v1alpha1.ContractRequested {
-			if err := d.over(c.Name); err != nil {
+			if err := d.EndedError(c.Name); err != nil {
 				return err
 			}
 		}
@@ -99,15 +101,15 @@ func (g goal) unreachable(d *deployment) error {
 
 // reached reports whether the deployment has reached the goal. It ignores a phase that was observed
 // for an earlier generation.
-func (g goal) reached(d *deployment) bool {
+func (g Goal) reached(d *Deployment) bool {
 	if g.guest {
-		return !d.awaitsGuest(g.contract)
+		return !d.AwaitsGuest(g.contract)
 	}
-	if g.deleted || d.status.ObservedGeneration != 0 && d.status.ObservedGeneration < d.meta.Generation {
+	if g.deleted || d.Status.ObservedGeneration != 0 && d.Status.ObservedGeneration < d.Meta.Generation {
 		return false
 	}
 	if g.contract != "" {
-		return string(d.phaseOf(g.contract)) == g.phase
+		return string(d.PhaseOf(g.contract)) == g.phase
 	}
-	return string(d.status.Phase) == g.phase
+	return string(d.Status.Phase) == g.phase
 }

@@ -1,0 +1,78 @@
+package client
+
+import (
+	"context"
+	"slices"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/lexicons"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// Bidders returns the sorted DIDs of the bidders that the cluster's contracts name or have received
+// bids from, and of the cluster's own offers.
+func (c *Client) Bidders(ctx context.Context, contracts *Client) ([]string, error) {
+	var out []string
+	add := func(dids ...string) {
+		for _, did := range dids {
+			if did != "" && !slices.Contains(out, did) {
+				out = append(out, did)
+			}
+		}
+	}
+	for _, k := range []*Kind{Infras, EphemeralInfras} {
+		if err := c.Each(ctx, k, metav1.ListOptions{}, func(o runtime.Object) {
+			for _, contract := range AsDeployment(o).Spec.Contracts {
+				add(contract.BidderDIDs...)
+			}
+		}); err != nil {
+			return nil, err
+		}
+	}
+	err := contracts.Each(ctx, ComputeContracts, metav1.ListOptions{}, func(o runtime.Object) {
+		cc := o.(*v1alpha1.ComputeContract)
+		add(append(slices.Clone(cc.Spec.BidderDIDs), cc.Status.Winner)...)
+		if a := cc.Status.Attempt; a != nil {
+			for _, b := range a.Bids {
+				add(b.Bidder)
+			}
+		}
+	})
+	if err != nil && !apierrors.IsForbidden(err) && !apierrors.IsNotFound(err) {
+		return nil, err
+	}
+	offers, err := c.offerAccounts(ctx)
+	add(offers...)
+	slices.Sort(out)
+	return out, err
+}
+
+// offerAccounts returns the DIDs of the cluster's own ComputeOffers.
+func (c *Client) offerAccounts(ctx context.Context) ([]string, error) {
+	list, err := c.hosting.ComputeOffers().List(ctx, metav1.ListOptions{})
+	if apierrors.IsForbidden(err) || apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	var out []string
+	for i := range list.Items {
+		out = append(out, list.Items[i].Status.DID)
+	}
+	return out, nil
+}
+
+// DiscoverBidders returns up to limit accounts that an atproto relay lists as having an offering.
+// more is true if the relay lists more accounts.
+func DiscoverBidders(ctx context.Context, directory string, limit int) (dids []string, more bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, offerTimeout)
+	defer cancel()
+	config := atproto.Config{PDS: directory, HTTP: pdsnet.NewHTTPClient(true), UserAgent: "kubectl-infra", ReadAttempts: 1}
+	return atproto.ListReposByCollection(ctx, config, lexicons.MarketOffering, limit)
+}

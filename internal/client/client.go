@@ -1,0 +1,127 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/rest"
+
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+	clientscheme "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/scheme"
+	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
+	hosting "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
+)
+
+// Client calls the API of one workspace.
+type Client struct {
+	// API is the typed client for socialweb.computer.
+	API     typed.SocialwebV1alpha1Interface
+	hosting hosting.HostingV1alpha1Interface
+}
+
+// New returns a client for the workspace that config selects.
+func New(config *rest.Config) (*Client, error) {
+	api, err := typed.NewForConfig(config)
+	if err != nil {
+		return nil, err
+	}
+	hosts, err := hosting.NewForConfig(config)
+	if err != nil {
+		return nil, err
+	}
+	return &Client{API: api, hosting: hosts}, nil
+}
+
+// Get reads an object of any kind.
+func (c *Client) Get(ctx context.Context, t Target) (runtime.Object, error) {
+	obj := t.Kind.new()
+	err := c.API.RESTClient().Get().Resource(t.Kind.resource).Name(t.Name).Do(ctx).Into(obj)
+	return obj, err
+}
+
+// Deployment reads an Infra or an EphemeralInfra.
+func (c *Client) Deployment(ctx context.Context, t Target) (*Deployment, error) {
+	obj, err := c.Get(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	return AsDeployment(obj), nil
+}
+
+func (c *Client) repo(ctx context.Context, name string) (*v1alpha1.AtprotoRepo, error) {
+	return c.API.AtprotoRepos().Get(ctx, name, metav1.GetOptions{})
+}
+
+// ComputeContract reads a ComputeContract.
+func (c *Client) ComputeContract(ctx context.Context, name string) (*v1alpha1.ComputeContract, error) {
+	return c.API.ComputeContracts().Get(ctx, name, metav1.GetOptions{})
+}
+
+// pageSize is the number of objects in each page of a list. It matches kubectl's default.
+const pageSize = 500
+
+// Each calls do for every object of a kind that matches the list options.
+func (c *Client) Each(ctx context.Context, k *Kind, o metav1.ListOptions, do func(runtime.Object)) error {
+	o.Limit = pageSize
+	for {
+		list := k.newList()
+		err := c.API.RESTClient().Get().Resource(k.resource).VersionedParams(&o, clientscheme.ParameterCodec).Do(ctx).Into(list)
+		if err != nil {
+			return err
+		}
+		if err := meta.EachListItem(list, func(obj runtime.Object) error { do(obj); return nil }); err != nil {
+			return err
+		}
+		m, err := meta.ListAccessor(list)
+		if err != nil {
+			return err
+		}
+		if o.Continue = m.GetContinue(); o.Continue == "" {
+			return nil
+		}
+	}
+}
+
+// Patch applies a strategic merge patch to an object, and returns the result.
+func (c *Client) Patch(ctx context.Context, t Target, data []byte, o metav1.PatchOptions) (runtime.Object, error) {
+	obj := t.Kind.new()
+	err := c.API.RESTClient().Patch(types.StrategicMergePatchType).Resource(t.Kind.resource).Name(t.Name).
+		VersionedParams(&o, clientscheme.ParameterCodec).Body(data).Do(ctx).Into(obj)
+	return obj, err
+}
+
+// Recovery returns a client for the subresources that recover guests.
+func (c *Client) Recovery() recovery.Client { return recovery.Client{API: c.API.RESTClient()} }
+
+// ownRepos returns the names of the AtprotoRepos for which the workspace has credentials.
+func (c *Client) ownRepos(ctx context.Context) ([]string, error) {
+	repos, err := c.API.AtprotoRepos().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for i := range repos.Items {
+		if repo := &repos.Items[i]; repo.Spec.CredentialsRef != nil && repo.Spec.Access != v1alpha1.AccessNone {
+			names = append(names, repo.Name)
+		}
+	}
+	return names, nil
+}
+
+// IsOutage reports whether a request has failed because the API server is unreachable, starting or overloaded.
+func IsOutage(err error) bool {
+	if status := apierrors.APIStatus(nil); errors.As(err, &status) {
+		return status.Status().Code >= http.StatusInternalServerError || apierrors.IsTooManyRequests(err)
+	}
+	_, failed := errors.AsType[*url.Error](err)
+	return failed || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, io.ErrUnexpectedEOF)
+}

@@ -1,0 +1,55 @@
+package client
+
+import (
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// healthyStatus maps each condition type to its healthy status.
+var healthyStatus = map[string]metav1.ConditionStatus{
+	v1alpha1.ConditionReady:               metav1.ConditionTrue,
+	v1alpha1.ConditionRecordValid:         metav1.ConditionTrue,
+	v1alpha1.ConditionContractsCurrent:    metav1.ConditionTrue,
+	v1alpha1.ConditionExecuting:           metav1.ConditionTrue,
+	v1alpha1.ConditionContractsAdmitted:   metav1.ConditionTrue,
+	v1alpha1.ConditionWorkspaceBound:      metav1.ConditionTrue,
+	v1alpha1.ConditionSecretsAgreed:       metav1.ConditionTrue,
+	v1alpha1.ConditionBidderFound:         metav1.ConditionTrue,
+	v1alpha1.ConditionConfigured:          metav1.ConditionTrue,
+	v1alpha1.ConditionReceiptCurrent:      metav1.ConditionTrue,
+	v1alpha1.ConditionGuestReachable:      metav1.ConditionTrue,
+	v1alpha1.ConditionGuestBooted:         metav1.ConditionTrue,
+	v1alpha1.ConditionRecordsWritable:     metav1.ConditionTrue,
+	v1alpha1.ConditionContractsSupported:  metav1.ConditionTrue,
+	v1alpha1.ConditionRecordEnded:         metav1.ConditionFalse,
+	v1alpha1.ConditionOnHold:              metav1.ConditionFalse,
+	v1alpha1.ConditionEnding:              metav1.ConditionFalse,
+	v1alpha1.ConditionSyncConflict:        metav1.ConditionFalse,
+	v1alpha1.ConditionStatusContested:     metav1.ConditionFalse,
+	v1alpha1.ConditionExpiredAtFirstSight: metav1.ConditionFalse,
+	v1alpha1.ConditionTruncated:           metav1.ConditionFalse,
+}
+
+// Problems returns the conditions that require attention. It ignores unknown condition types.
+func Problems(conditions []metav1.Condition) []metav1.Condition {
+	var found []metav1.Condition
+	for _, c := range conditions {
+		if healthy, known := healthyStatus[c.Type]; !known || c.Status == healthy {
+			continue
+		}
+		if c.Type == v1alpha1.ConditionBidderFound && meta.IsStatusConditionFalse(conditions, v1alpha1.ConditionRecordsWritable) {
+			continue // The contract is waiting for the requester's own repository, not for a bidder.
+		}
+		found = append(found, c)
+	}
+	return found
+}
+
+func conditionMessage(d *Deployment, kind string) string {
+	if c := meta.FindStatusCondition(d.Status.Conditions, kind); c != nil {
+		return c.Message
+	}
+	return ""
+}

@@ -1,0 +1,146 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/util/retry"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// ContractEdit returns the fields to patch in a contract, or nil if the contract requires no change.
+type ContractEdit func(d *Deployment, c *v1alpha1.Contract) map[string]string
+
+// SetState returns the edit that sets the state of a contract.
+func SetState(state v1alpha1.ContractState) ContractEdit {
+	return func(_ *Deployment, c *v1alpha1.Contract) map[string]string {
+		if c.State == state {
+			return nil
+		}
+		return map[string]string{"state": string(state)}
+	}
+}
+
+// ContractChange describes an edit of some contracts of a deployment.
+type ContractChange struct {
+	Edit ContractEdit
+	// Contracts names the contracts to edit.
+	Contracts []string
+	// All selects every contract of the deployment instead.
+	All bool
+	// DryRun is "client" or "server" for a dry run, as in kubectl. Any other value saves the change.
+	DryRun       string
+	FieldManager string
+	// Confirm is called before each attempt to patch the deployment. An error cancels the change.
+	Confirm func(ctx context.Context, d *Deployment, changed []string) error
+}
+
+// ChangeResult is the outcome of a ContractChange.
+type changeResult struct {
+	// Deployment includes the change, even after a dry run.
+	Deployment *Deployment
+	// Selected names the selected contracts, and Changed names those that required a change.
+	Selected, Changed []string
+}
+
+// conflicts retries a conflicting patch for a few seconds, because a controller may be updating the
+// status at the same time.
+var conflicts = wait.Backoff{Steps: 9, Duration: 10 * time.Millisecond, Factor: 2, Jitter: 0.2}
+
+// ChangeContracts edits contracts of a deployment. If another client changes the deployment at the
+// same time, it reads the deployment again and retries.
+func (c *Client) ChangeContracts(ctx context.Context, t Target, change *ContractChange) (*changeResult, error) {
+	var d *Deployment
+	var changed []string
+	contracts := change.Contracts
+	err := retry.RetryOnConflict(conflicts, func() (err error) {
+		if d, err = c.Deployment(ctx, t); err != nil {
+			return err
+		}
+		if change.All {
+			contracts = d.ContractNames()
+		}
+		if changed, err = change.toChange(d, contracts); err != nil || len(changed) == 0 {
+			return err
+		}
+		if change.DryRun == "client" {
+			for i := range d.Spec.Contracts {
+				if c := &d.Spec.Contracts[i]; slices.Contains(changed, c.Name) {
+					patch, _ := json.Marshal(change.Edit(d, c)) // A map of strings always encodes.
+					err = errors.Join(err, json.Unmarshal(patch, c))
+				}
+			}
+			return err
+		}
+		if err := change.Confirm(ctx, d, changed); err != nil {
+			return err
+		}
+		return change.send(ctx, c, d, changed)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &changeResult{Deployment: d, Selected: contracts, Changed: changed}, nil
+}
+
+// toChange returns the named contracts that require a change. It fails if a name is unknown.
+func (change *ContractChange) toChange(d *Deployment, contracts []string) ([]string, error) {
+	declared := d.ContractNames()
+	if len(declared) == 0 {
+		return nil, fmt.Errorf("%s declares no contract", d.Describe())
+	}
+	var unknown, changed []string
+	for _, name := range contracts {
+		at := slices.Index(declared, name)
+		switch {
+		case at < 0:
+			unknown = append(unknown, fmt.Sprintf("%q", name))
+		case change.Edit(d, &d.Spec.Contracts[at]) != nil && !slices.Contains(changed, name):
+			changed = append(changed, name)
+		}
+	}
+	if len(unknown) > 0 {
+		return nil, NoSuchContract(d, unknown...)
+	}
+	return changed, nil
+}
+
+// send patches the changed contracts, and fails with a conflict if the deployment has changed since
+// it was read. The patch merges contracts by name, so it preserves fields that this version does
+// not know. It also preserves the order of the contracts, which is published in the record.
+func (change *ContractChange) send(ctx context.Context, c *Client, d *Deployment, changed []string) error {
+	var order, states []map[string]string
+	for i := range d.Spec.Contracts {
+		contract := &d.Spec.Contracts[i]
+		order = append(order, map[string]string{"name": contract.Name})
+		if slices.Contains(changed, contract.Name) {
+			fields := change.Edit(d, contract)
+			fields["name"] = contract.Name
+			states = append(states, fields)
+		}
+	}
+	patch, err := json.Marshal(map[string]any{
+		"metadata": map[string]any{"resourceVersion": d.Meta.ResourceVersion},
+		"spec":     map[string]any{"$setElementOrder/contracts": order, "contracts": states},
+	})
+	if err != nil {
+		return fmt.Errorf("patch of %s: %w", d.Describe(), err)
+	}
+	o := metav1.PatchOptions{FieldManager: change.FieldManager}
+	if change.DryRun == "server" {
+		o.DryRun = []string{metav1.DryRunAll}
+	}
+	obj, err := c.Patch(ctx, d.Target, patch, o)
+	if err != nil {
+		return err
+	}
+	*d = *AsDeployment(obj)
+	return nil
+}

@@ -1,0 +1,67 @@
+package client
+
+import (
+	"context"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/rand"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/rest"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// GuestContract is the name of the only contract of a temporary deployment.
+const GuestContract = "guest"
+
+// GuestOptions describes a guest to request.
+type GuestOptions struct {
+	// Image is the name of an image in the bidder's offering. If it is empty, the bidder chooses.
+	Image string
+	// UserData is a cloud-config or a script.
+	UserData string
+	// Bidders lists the DIDs that may host the guest. If it is empty, the installation's list applies.
+	Bidders []string
+	// Resources is the size of the guest. The bidder chooses the values that are nil.
+	Resources v1alpha1.ComputeResources
+	// ReadyTimeout is how long the guest may take to become ready.
+	ReadyTimeout time.Duration
+}
+
+// contract returns a requested contract for the guest.
+func (o *GuestOptions) contract() v1alpha1.Contract {
+	c := v1alpha1.Contract{
+		Name: GuestContract, State: v1alpha1.ContractRequested, Image: o.Image, UserData: o.UserData, BidderDIDs: o.Bidders,
+		VMReadyTimeoutSec: new(int32(o.ReadyTimeout.Seconds())),
+	}
+	if o.Resources != (v1alpha1.ComputeResources{}) {
+		c.Resources = new(o.Resources)
+	}
+	return c
+}
+
+// TemporaryDeployment returns a private EphemeralInfra for one guest, which ends after ttl. The name
+// is chosen here instead of by the server, so that the caller can delete the object even if the
+// response to its creation is lost.
+func TemporaryDeployment(guest *GuestOptions, ttl time.Duration) *v1alpha1.EphemeralInfra {
+	return &v1alpha1.EphemeralInfra{
+		ObjectMeta: metav1.ObjectMeta{Name: "run-" + rand.String(8)},
+		Spec: v1alpha1.EphemeralInfraSpec{
+			InfraSpec: v1alpha1.InfraSpec{Private: new(true), Contracts: []v1alpha1.Contract{guest.contract()}},
+			// A failed deployment stays long enough for the caller to read the reason.
+			TTLSeconds: new(int32(ttl.Seconds())), TTLSecondsAfterFinished: new(int32(60)),
+		},
+	}
+}
+
+// DeleteTemporary deletes a temporary deployment, which releases its guest. If retryOutage is true,
+// it retries during an outage until ctx is canceled.
+func (c *Client) DeleteTemporary(ctx context.Context, name string, retryOutage bool) (err error) {
+	_ = wait.PollUntilContextCancel(ctx, time.Second, true, func(ctx context.Context) (bool, error) {
+		// Ending the guest is the purpose of this request, so the server's warning about it is not shown.
+		err = c.API.RESTClient().Delete().Resource("ephemeralinfras").Name(name).WarningHandler(rest.NoWarnings{}).Do(ctx).Error()
+		return !retryOutage || !IsOutage(err), nil
+	})
+	return err
+}

@@ -1,0 +1,115 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	"socialweb.computer/infra-apiserver/internal/util/origin"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// GuestRef refers to the guest of a deployment's contract or of a ComputeContract.
+type GuestRef interface {
+	// String describes the contract in messages.
+	String() string
+	// ComputeContractName returns the name of the ComputeContract that has or requests the guest.
+	ComputeContractName() (string, error)
+	// endedError returns an error if the contract has ended.
+	endedError() error
+	// waitAdvice and replaceAdvice return instructions for error messages: how to wait for the
+	// guest, and how to get another guest.
+	waitAdvice() string
+	replaceAdvice() string
+}
+
+// Guest resolves a ComputeContract, or a deployment and at most one contract, to a guest. The
+// contract is optional if the deployment has only one. contracts is the client for ComputeContracts.
+func (c *Client) Guest(ctx context.Context, contracts *Client, t Target, contract ...string) (GuestRef, error) {
+	if t.Kind == ComputeContracts {
+		if len(contract) > 0 {
+			return nil, fmt.Errorf("%s has only one guest: remove the argument %q, or put a command after --", t.Describe(), contract[0])
+		}
+		cc, err := contracts.ComputeContract(ctx, t.Name)
+		return DirectGuest{cc}, err
+	}
+	d, err := c.Deployment(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	if len(contract) > 0 {
+		return DeclaredGuest{d, contract[0]}, nil
+	}
+	only, err := d.OnlyContract()
+	return DeclaredGuest{d, only}, err
+}
+
+// DeclaredGuest is the guest of a deployment's contract.
+type DeclaredGuest struct {
+	Deployment *Deployment
+	Contract   string
+}
+
+// String implements GuestRef.
+func (g DeclaredGuest) String() string {
+	return "contract " + g.Contract + " of " + g.Deployment.Describe()
+}
+
+// ComputeContractName implements GuestRef.
+func (g DeclaredGuest) ComputeContractName() (string, error) {
+	return g.Deployment.computeContract(g.Contract)
+}
+
+func (g DeclaredGuest) endedError() error { return g.Deployment.EndedError(g.Contract) }
+
+func (g DeclaredGuest) waitAdvice() string {
+	return fmt.Sprintf("kubectl infra wait %s --for=contract/%s=Deployed", g.Deployment.Arg(), g.Contract)
+}
+
+// RerunAdvice explains how to run an EphemeralInfra again after it has ended. Staging its contracts
+// has no effect at that point.
+const RerunAdvice = "delete the EphemeralInfra, and create it again"
+
+func (g DeclaredGuest) replaceAdvice() string {
+	if HasEnded(g.Deployment) {
+		return RerunAdvice
+	}
+	return fmt.Sprintf("kubectl infra stage %s %s, then request it", g.Deployment.Arg(), g.Contract)
+}
+
+// DirectGuest is the guest of a ComputeContract, which may have no deployment.
+type DirectGuest struct{ ComputeContract *v1alpha1.ComputeContract }
+
+// String implements GuestRef.
+func (g DirectGuest) String() string {
+	return Target{ComputeContracts, g.ComputeContract.Name}.Describe()
+}
+
+// ComputeContractName implements GuestRef.
+func (g DirectGuest) ComputeContractName() (string, error) { return g.ComputeContract.Name, nil }
+
+func (g DirectGuest) endedError() error {
+	s := &g.ComputeContract.Status
+	if !s.Phase.Finished() {
+		return nil
+	}
+	state := strings.TrimSuffix(string(s.Phase)+": "+printable.Line(s.Message), ": ")
+	if c := meta.FindStatusCondition(s.Conditions, v1alpha1.ConditionDiverged); c != nil && c.Reason == origin.ReasonRestored {
+		return fmt.Errorf("%s is %s", g, state) // The message includes the remedy.
+	}
+	return fmt.Errorf("%s is %s; to get another guest: %s", g, state, g.replaceAdvice())
+}
+
+func (g DirectGuest) waitAdvice() string {
+	return fmt.Sprintf("kubectl wait computecontract/%s --for=jsonpath={.status.phase}=Held", g.ComputeContract.Name)
+}
+
+func (g DirectGuest) replaceAdvice() string {
+	if owner := v1alpha1.ControllerOf(g.ComputeContract); owner != nil {
+		return fmt.Sprintf("kubectl infra stage %s/%s %s, then request it", strings.ToLower(owner.Kind), owner.Name, g.ComputeContract.Labels[v1alpha1.LabelContract])
+	}
+	return "delete the ComputeContract, and create it again"
+}

@@ -1,0 +1,142 @@
+package client
+
+import (
+	"context"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/bluesky-social/indigo/atproto/identity"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
+	"socialweb.computer/infra-apiserver/internal/util/publicaddr"
+)
+
+// testDomain is the suffix of the embedded PDS's handles. The domain is reserved, so DNS cannot
+// resolve these handles.
+const testDomain = ".test"
+
+// handleTimeout is how long a command waits for handles before it falls back to showing DIDs.
+const handleTimeout = 3 * time.Second
+
+// Identities resolves accounts at the cluster's own private PDSes first, and then through
+// the public directory and DNS. The public services do not contain the accounts of the embedded
+// PDS.
+type Identities struct {
+	*atproto.DIDResolver
+	connect func() (*Client, error)
+
+	once  sync.Once
+	local []*atproto.PDSIdentity
+}
+
+// NewIdentities returns a resolver for accounts. It calls connect at most once, to find the
+// cluster's private PDSes. If connect is nil, only resolver is used.
+func NewIdentities(resolver *atproto.DIDResolver, connect func() (*Client, error)) *Identities {
+	return &Identities{DIDResolver: resolver, connect: connect}
+}
+
+// ResolveAccounts returns the DIDs for a list of handles and DIDs.
+func (c *Identities) ResolveAccounts(ctx context.Context, names []string) (dids []string, err error) {
+	for _, name := range names {
+		did, err := atproto.ResolveAccount(ctx, c, name)
+		if err != nil {
+			return nil, err
+		}
+		dids = append(dids, did)
+	}
+	return dids, nil
+}
+
+// Handles returns the verified handles of accounts by DID.
+func (c *Identities) Handles(ctx context.Context, dids []string) map[string]string {
+	ctx, cancel := context.WithTimeout(ctx, handleTimeout)
+	defer cancel()
+	handles := atproto.NewHandles(c)
+	defer handles.Close()
+	return handles.Lookup(ctx, dids)
+}
+
+// localPDSes returns the cluster's PDSes at private addresses. It returns none if the cluster cannot
+// be read.
+func (c *Identities) localPDSes(ctx context.Context) []*atproto.PDSIdentity {
+	c.once.Do(func() {
+		if c.connect == nil {
+			return
+		}
+		cluster, err := c.connect()
+		if err != nil {
+			return
+		}
+		places, _ := cluster.PDSes(ctx) // After an error, only the public directory is used.
+		var seen []string
+		for did, pds := range places {
+			if !isPrivateURL(pds) || slices.Contains(seen, pds) {
+				continue
+			}
+			seen = append(seen, pds)
+			config := atproto.Config{PDS: pds, DID: did, HTTP: pdsnet.NewHTTPClient(true), UserAgent: "kubectl-infra", ReadAttempts: 1}
+			if source, err := atproto.NewPDSIdentity(config); err == nil {
+				c.local = append(c.local, source)
+			}
+		}
+	})
+	return c.local
+}
+
+// resolveLocal looks up an account on the local PDSes, and returns it with the URL of its PDS. It
+// returns nil if no local PDS has the account.
+func (c *Identities) resolveLocal(ctx context.Context, did string) (id *identity.Identity, pds string) {
+	for _, source := range c.localPDSes(ctx) {
+		if id, err := source.Resolve(ctx, did); err == nil {
+			return id, source.Host()
+		}
+	}
+	return nil, ""
+}
+
+// Resolve implements atproto.Identities.
+func (c *Identities) Resolve(ctx context.Context, did string) (*identity.Identity, error) {
+	if id, _ := c.resolveLocal(ctx, did); id != nil {
+		return id, nil
+	}
+	return c.DIDResolver.Resolve(ctx, did)
+}
+
+// ResolveHandle implements atproto.Identities.
+func (c *Identities) ResolveHandle(ctx context.Context, handle string) (*identity.Identity, error) {
+	if strings.HasSuffix(handle, testDomain) {
+		for _, source := range c.localPDSes(ctx) {
+			if id, err := source.ResolveHandle(ctx, handle); err == nil {
+				return id, nil
+			}
+		}
+	}
+	return c.DIDResolver.ResolveHandle(ctx, handle)
+}
+
+// OnlyPrivate reports whether a cluster has accounts, and all of their PDSes are at private addresses.
+func OnlyPrivate(places map[string]string) bool {
+	private := false
+	for _, pds := range places {
+		if pds != "" && !isPrivateURL(pds) {
+			return false
+		}
+		private = private || pds != ""
+	}
+	return private
+}
+
+// isPrivateURL reports whether the host of a URL is localhost or an address that is not public.
+func isPrivateURL(raw string) bool {
+	u, err := url.Parse(raw)
+	if err != nil {
+		return false
+	}
+	address, err := netip.ParseAddr(u.Hostname())
+	return u.Hostname() == "localhost" || err == nil && !publicaddr.Is(address)
+}

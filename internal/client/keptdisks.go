@@ -1,0 +1,83 @@
+package client
+
+import (
+	"context"
+	"slices"
+
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/lexicons"
+)
+
+// KeptDisk is a disk that a host keeps for the account of an AtprotoRepo.
+type KeptDisk struct {
+	recovery.KeptDisk
+	repo string
+}
+
+// KeptDisks lists the kept disks of the workspace's accounts. If award is not empty, it returns that award's disk.
+func (c *Client) KeptDisks(ctx context.Context, award string) ([]KeptDisk, error) {
+	repos, err := c.ownRepos(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var all []KeptDisk
+	for _, repo := range repos {
+		disks, err := c.Recovery().KeptDisks(ctx, repo, award)
+		if err != nil {
+			return nil, err
+		}
+		for i := range disks {
+			if !slices.ContainsFunc(all, func(d KeptDisk) bool { return d.Key == disks[i].Key }) {
+				all = append(all, KeptDisk{disks[i], repo})
+			}
+		}
+	}
+	return all, nil
+}
+
+// recordTarget returns the deployment whose record the disk's award refers to. ok is false for a
+// private deployment, which has no record.
+func (k *KeptDisk) recordTarget() (t Target, ok bool) {
+	if k.Subject == nil || k.Subject.Record == "" {
+		return Target{}, false
+	}
+	_, key := market.SplitURI(k.Subject.Record)
+	if key.Collection == lexicons.EphemeralInfra {
+		return Target{EphemeralInfras, key.RKey}, true
+	}
+	return Target{Infras, key.RKey}, true
+}
+
+// contractIn returns the contract of the deployment t that last used the disk, or an empty string.
+// d is nil if the deployment no longer exists. The award of a private deployment contains only a
+// digest of the contract's name, which is compared with the declared contracts and with candidate.
+func (k *KeptDisk) contractIn(t Target, d *Deployment, candidate string) string {
+	named, public := k.recordTarget()
+	switch {
+	case public && (named == t || d != nil && d.Status.Record != nil && d.Status.Record.URI == k.Subject.Record):
+		return k.Subject.Contract
+	case public || d == nil:
+		return ""
+	}
+	for _, name := range append(d.ContractNames(), candidate) {
+		if d.requestedPrivately(k.Award, name) {
+			return name
+		}
+	}
+	return ""
+}
+
+// LastUse returns the deployment and the contract that last used the disk, in the form of command-line
+// arguments. known is false if the disk belonged to a private deployment that is not in deployments.
+func (k *KeptDisk) LastUse(deployments []*Deployment) (name, contract string, known bool) {
+	for _, d := range deployments {
+		if d != nil && k.contractIn(d.Target, d, "") != "" {
+			return d.Arg(), k.contractIn(d.Target, d, ""), true
+		}
+	}
+	if t, ok := k.recordTarget(); ok {
+		return t.Arg(), k.Subject.Contract, true
+	}
+	return "", "", false
+}

@@ -1,0 +1,57 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/rest"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// storedLogTimeout is how long to wait, after a guest disconnects, for its status to show that the
+// user data has finished.
+const storedLogTimeout = 5 * time.Second
+
+// LogInGuest reports whether only the guest has the log. The requester stores the log when the
+// user data has finished.
+func LogInGuest(cc *v1alpha1.ComputeContract) bool {
+	c := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionConfigured)
+	return cc.Status.Phase == v1alpha1.ComputeHeld && (c == nil || c.Reason == v1alpha1.ReasonUserDataRuns)
+}
+
+// NeverHeldError explains why a contract has no log to follow.
+func NeverHeldError(g GuestRef) error {
+	var elsewhere error
+	if declared, ok := g.(DeclaredGuest); ok {
+		elsewhere = declared.Deployment.managedElsewhere()
+	}
+	return cmp.Or(elsewhere, g.endedError(), fmt.Errorf("the request for %s was canceled before it had a guest", g))
+}
+
+// StoredLog opens the log that the requester has stored for a ComputeContract. The caller must
+// close it.
+func (c *Client) StoredLog(ctx context.Context, name string) (io.ReadCloser, error) {
+	return c.logRequest(name).Stream(ctx)
+}
+
+// AwaitStoredLog waits briefly until the log of a ComputeContract is stored, and returns the log.
+func (c *Client) AwaitStoredLog(ctx context.Context, name string) ([]byte, error) {
+	err := wait.PollUntilContextTimeout(ctx, contractPollInterval, storedLogTimeout, true, func(ctx context.Context) (bool, error) {
+		cc, err := c.ComputeContract(ctx, name)
+		return err == nil && !LogInGuest(cc), err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return c.logRequest(name).DoRaw(ctx)
+}
+
+func (c *Client) logRequest(name string) *rest.Request {
+	return c.API.RESTClient().Get().Resource("computecontracts").Name(name).SubResource("log")
+}

@@ -1,0 +1,147 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/lexicons"
+)
+
+// These limits apply to a search for offerings, because anyone can publish an offering.
+const (
+	concurrentOffers = 8
+	offerTimeout     = 20 * time.Second
+)
+
+// maxReceiptPages limits the receipts that are counted for one account.
+const maxReceiptPages = 10
+
+// Offer summarizes an account's offering. Text from the record is quoted if it contains special
+// characters.
+type Offer struct {
+	Images, LargestGuest, Price string
+	// Region is empty if the offering has no region.
+	Region string
+	// RefreshedAt is zero if the offering's timestamp is invalid.
+	RefreshedAt time.Time
+	// Kept and Failed count the account's contracts. They end in "+" if they are lower bounds.
+	Kept, Failed string
+}
+
+// ReadOffers reads the offerings of several accounts in parallel. It returns an offer and an error
+// for each DID, which are both nil if the account has no offering. known maps DIDs to the URLs of
+// their PDSes, and ids resolves the other accounts.
+func ReadOffers(ctx context.Context, ids *Identities, dids []string, known map[string]string) ([]*Offer, []error) {
+	offers, errs := make([]*Offer, len(dids)), make([]error, len(dids))
+	var readers errgroup.Group
+	readers.SetLimit(concurrentOffers)
+	for i, did := range dids {
+		readers.Go(func() error {
+			ctx, cancel := context.WithTimeout(ctx, offerTimeout)
+			defer cancel()
+			pds := known[did]
+			if pds == "" {
+				_, pds = ids.resolveLocal(ctx, did)
+			}
+			repo, err := openRepository(ctx, did, pds, ids.DIDResolver)
+			if err == nil {
+				offers[i], err = readOffer(ctx, repo)
+			}
+			if err != nil {
+				errs[i] = fmt.Errorf("%s: %w", did, err)
+			}
+			return nil
+		})
+	}
+	_ = readers.Wait() // The readers report their errors in errs.
+	return offers, errs
+}
+
+// readOffer reads an account's offering and verifies the record's proof. It returns nil if the
+// account has no offering.
+func readOffer(ctx context.Context, repo *atproto.Client) (*Offer, error) {
+	rec, _, err := repo.ProveRecord(ctx, atproto.Key{Collection: lexicons.MarketOffering, RKey: "self"})
+	if rec == nil || err != nil {
+		return nil, err
+	}
+	o, err := market.Decode[socialweb.MarketOffering](lexicons.MarketOffering, rec)
+	if err != nil {
+		return nil, err
+	}
+	kept, failed, err := trackRecord(ctx, repo)
+	if err != nil {
+		return nil, err
+	}
+	summary := &Offer{Images: printable.Truncate(imagesOf(o), 100), LargestGuest: sizeOf(o.LargestGuest), Price: "free", Kept: kept, Failed: failed}
+	if price, err := market.ReadPrice(o.Price); err != nil {
+		summary.Price = "unreadable"
+	} else if price.Currency != "" {
+		summary.Price = price.String()
+	}
+	if o.Region != nil {
+		summary.Region = printable.Quote(*o.Region)
+	}
+	if at, err := time.Parse(time.RFC3339, o.RefreshedAt); err == nil {
+		summary.RefreshedAt = at
+	}
+	return summary, nil
+}
+
+func imagesOf(o *socialweb.MarketOffering) string {
+	names := make([]string, len(o.Images))
+	for i, image := range o.Images {
+		names[i] = printable.Quote(image.Name)
+	}
+	return strings.Join(names, ",")
+}
+
+func sizeOf(s *socialweb.MarketRfp_Size) string {
+	if s == nil {
+		return "any"
+	}
+	var parts []string
+	if s.CpuMillis != nil {
+		parts = append(parts, resource.NewMilliQuantity(*s.CpuMillis, resource.DecimalSI).String()+" cpu")
+	}
+	for _, b := range []struct {
+		bytes *int64
+		what  string
+	}{{s.MemoryBytes, "memory"}, {s.StorageBytes, "storage"}} {
+		if b.bytes != nil {
+			parts = append(parts, resource.NewQuantity(*b.bytes, resource.BinarySI).String()+" "+b.what)
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+// trackRecord counts the contracts that an account has kept, and those that it has failed. The
+// counts end in "+" if the account has too many receipts to list.
+func trackRecord(ctx context.Context, repo *atproto.Client) (kept, failed string, err error) {
+	count, cursor, more := map[string]int{}, "", "+"
+	for range maxReceiptPages {
+		page, next, err := repo.ListRecords(ctx, lexicons.MarketReceipt, cursor, 100)
+		if err != nil {
+			return "", "", fmt.Errorf("receipts: %w", err)
+		}
+		for _, r := range page {
+			if state, _ := r.Value["state"].(string); market.IsFinal(state) || state == market.ReceiptHeld {
+				count[state]++
+			}
+		}
+		if cursor = next; cursor == "" || len(page) == 0 {
+			more = ""
+			break
+		}
+	}
+	return strconv.Itoa(count["held"]+count["released"]+count["ended"]) + more, strconv.Itoa(count["failed"]) + more, nil
+}

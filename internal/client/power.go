@@ -1,0 +1,98 @@
+package client
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
+
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// Stop is the ContractEdit that shuts a guest down.
+func Stop(_ *Deployment, c *v1alpha1.Contract) map[string]string {
+	if c.PowerState == v1alpha1.PowerStopped {
+		return nil
+	}
+	return map[string]string{"powerState": string(v1alpha1.PowerStopped)}
+}
+
+// Start is the ContractEdit that starts a stopped guest. A guest that has powered itself off still
+// has the power state Running, so it is restarted instead.
+func Start(d *Deployment, c *v1alpha1.Contract) map[string]string {
+	poweredOff := slices.ContainsFunc(d.Status.Guests, func(g v1alpha1.ContractGuest) bool {
+		return g.Contract == c.Name && g.StopReason == v1alpha1.ReasonPoweredOff
+	})
+	switch {
+	case poweredOff:
+		return Restart(d, c)
+	case c.PowerState == v1alpha1.PowerStopped:
+		return map[string]string{"powerState": string(v1alpha1.PowerRunning)}
+	}
+	return nil
+}
+
+// Restart is the ContractEdit that restarts a guest, or starts it if it is stopped.
+func Restart(_ *Deployment, c *v1alpha1.Contract) map[string]string {
+	fields := map[string]string{"restartToken": rand.Text()}
+	if c.PowerState == v1alpha1.PowerStopped {
+		fields["powerState"] = string(v1alpha1.PowerRunning)
+	}
+	return fields
+}
+
+// AwaitPower waits until a ComputeContract reports that a power request is applied. If the host
+// adds a message, for example that it had to cut the power, AwaitPower passes the message to warn.
+func (c *Client) AwaitPower(ctx context.Context, name string, want v1alpha1.AwardPower, warn func(string)) error {
+	waiting := "no controller has responded; check that infra-controller is running"
+	err := wait.PollUntilContextCancel(ctx, 100*time.Millisecond, true, func(ctx context.Context) (bool, error) {
+		cc, err := c.ComputeContract(ctx, name)
+		switch {
+		case apierrors.IsNotFound(err): // it may not have been created yet
+			return false, nil
+		case err != nil:
+			return false, err
+		case cc.Status.Phase.Finished() || cc.Spec.Release:
+			return false, fmt.Errorf("its guest has ended: %s", printable.Line(cc.Status.Message))
+		case cc.Spec.Power() != want:
+			return false, nil
+		}
+		applied := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionPowerApplied)
+		switch {
+		case applied == nil:
+			if want == (v1alpha1.AwardPower{}) {
+				return true, StoppedError(cc)
+			}
+			return false, nil
+		case applied.ObservedGeneration != cc.Generation:
+			return false, nil
+		case applied.Reason == v1alpha1.ReasonPowerUnsupported, applied.Reason == v1alpha1.ReasonSuspended:
+			return false, errors.New(printable.Line(applied.Message))
+		}
+		waiting = printable.Line(applied.Message)
+		if applied.Status == metav1.ConditionTrue && waiting != "" {
+			warn(waiting)
+		}
+		return applied.Status == metav1.ConditionTrue, nil
+	})
+	if err != nil && ctx.Err() != nil {
+		return fmt.Errorf("timed out: %s", waiting)
+	}
+	return err
+}
+
+// StoppedError explains why a guest is not running, or returns nil if it is not stopped.
+func StoppedError(cc *v1alpha1.ComputeContract) error {
+	if c := meta.FindStatusCondition(cc.Status.Conditions, v1alpha1.ConditionGuestStopped); c != nil && c.Status == metav1.ConditionTrue {
+		return errors.New(printable.Line(c.Message))
+	}
+	return nil
+}

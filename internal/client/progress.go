@@ -1,0 +1,69 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// Progress describes how far the request for a guest has come. Either step or obstacle is set.
+type Progress struct {
+	// Step is a message such as "Waiting for bids".
+	Step string
+	// Obstacle explains what blocks the request. Brief obstacles are normal.
+	Obstacle string
+	ready    bool
+}
+
+// progressOf returns the progress of a temporary deployment, or an error if its guest cannot become
+// usable.
+func progressOf(d *Deployment) (Progress, error) {
+	var status v1alpha1.ContractStatus
+	if len(d.Status.Contracts) > 0 {
+		status = d.Status.Contracts[0]
+	}
+	_, obstacle, _ := strings.Cut(conditionMessage(d, v1alpha1.ConditionReady), GuestContract+" (")
+	switch configured := meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionContractsConfigured); {
+	case status.Phase == v1alpha1.ContractPhaseFailed:
+		return Progress{}, fmt.Errorf("no guest was provided: %s", printable.Line(status.Message))
+	case status.Phase == v1alpha1.ContractPhaseReleased || d.Meta.DeletionTimestamp != nil:
+		return Progress{}, errors.New("the guest ended before the command started: check that the user data does not power it off, and that --ttl is long enough")
+	case configured != nil && configured.Status == metav1.ConditionFalse:
+		return Progress{}, errors.New(printable.Line(configured.Message))
+	case status.Phase == v1alpha1.ContractPhaseDeployed && configured == nil && d.Spec.Contracts[0].UserData != "":
+		return Progress{Step: "Applying the user data"}, nil
+	case status.Phase == v1alpha1.ContractPhaseDeployed:
+		return Progress{Step: "The guest is ready", ready: true}, nil
+	case strings.HasPrefix(obstacle, "no bidders are allowed"):
+		return Progress{}, errors.New("no bidders are allowed: specify --bidder HANDLE, or allow a host with infra-apiserver standalone request-from " +
+			"or with the --bidders flag of infra-controller")
+	case obstacle != "":
+		return Progress{Obstacle: strings.TrimSuffix(obstacle, ")")}, nil
+	case status.Winner != "":
+		return Progress{Step: "A bidder is starting the guest"}, nil
+	default:
+		return Progress{Step: "Waiting for bids"}, nil
+	}
+}
+
+// AwaitReady waits until the guest of a temporary deployment is ready, and returns the deployment.
+// It calls report for each version of the deployment, and fails if the guest cannot become usable.
+func (c *Client) AwaitReady(ctx context.Context, t Target, report func(Progress)) (*Deployment, error) {
+	var current *Deployment
+	err := c.awaitOne(ctx, t, "", Goal{custom: func(d *Deployment) (bool, error) {
+		current = d
+		p, err := progressOf(d)
+		if err == nil {
+			report(p)
+		}
+		return p.ready, err
+	}})
+	return current, err
+}

@@ -1,0 +1,131 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/wait"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
+	"socialweb.computer/infra-apiserver/internal/market"
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/lexicons"
+	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
+)
+
+const rebuildPollInterval = 200 * time.Millisecond
+
+// LedgerRef identifies the provider's ledger from which a missing ManagedDeployment is rebuilt.
+type LedgerRef struct {
+	Provider, Tenant, Identity, Region string
+}
+
+// RequestRebuild annotates a ManagedDeployment, or creates a placeholder for a missing one.
+func (c *Client) RequestRebuild(ctx context.Context, name string, o *LedgerRef) error {
+	api := c.hosting.ManagedDeployments()
+	d, err := api.Get(ctx, name, metav1.GetOptions{})
+	differs := func(flag, value string) bool { return flag != "" && flag != value }
+	switch {
+	case apierrors.IsNotFound(err) && (o.Provider == "" || o.Tenant == ""):
+		return fmt.Errorf("manageddeployment/%s does not exist: to recreate it, pass --provider and --tenant from the line \"Found orphaned guests\" in the hosting controller's log", name)
+	case apierrors.IsNotFound(err):
+		_, err = api.Create(ctx, market.Placeholder(name, cmp.Or(o.Identity, name), o.Tenant, o.Provider, o.Region), metav1.CreateOptions{FieldManager: "kubectl-infra"})
+		return err
+	case err != nil:
+		return err
+	case differs(o.Provider, d.Spec.Provider), differs(o.Tenant, d.Spec.Tenant), differs(o.Identity, d.Spec.Identity), differs(o.Region, d.Spec.Region):
+		return fmt.Errorf("manageddeployment/%s exists with provider %q, tenant %q, identity %q and region %q: omit the flags to rebuild that object",
+			name, d.Spec.Provider, d.Spec.Tenant, d.Spec.Identity, d.Spec.Region)
+	case d.DeletionTimestamp != nil:
+		return fmt.Errorf("manageddeployment/%s is being deleted", name)
+	case d.Annotations[v1alpha1.AnnotationRebuild] != "":
+		return nil
+	case len(d.Status.Guests) == 0:
+		return fmt.Errorf("manageddeployment/%s has no guests to rebuild from: %s", name, rebuildObstacle(d))
+	}
+	patch := fmt.Appendf(nil, `{"metadata":{"uid":%q,"annotations":{%q:"true"}}}`, d.UID, v1alpha1.AnnotationRebuild)
+	_, err = api.Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"})
+	return err
+}
+
+// RequestOfferRebuild creates a placeholder for each held receipt without a ManagedDeployment. It
+// continues after a refusal, and returns the names to wait for together with any errors.
+func (c *Client) RequestOfferRebuild(ctx context.Context, name string) (names []string, refused error) {
+	offer, err := c.hosting.ComputeOffers().Get(ctx, name, metav1.GetOptions{})
+	if err != nil {
+		return nil, err
+	}
+	repo, err := c.repo(ctx, offer.Spec.RepoRef.Name)
+	if err != nil {
+		return nil, err
+	}
+	if repo.Status.DID == "" || repo.Status.PDS == "" {
+		return nil, fmt.Errorf("atprotorepo/%s is not connected yet: check its conditions", repo.Name)
+	}
+	pds, err := openRepository(ctx, repo.Status.DID, repo.Status.PDS, nil)
+	if err != nil {
+		return nil, err
+	}
+	for cursor := ""; ; {
+		page, next, err := pds.ListRecords(ctx, lexicons.MarketReceipt, cursor, 100)
+		if err != nil {
+			return names, errors.Join(refused, &PDSError{err})
+		}
+		for _, r := range page {
+			receipt, err := market.Decode[socialweb.MarketReceipt](lexicons.MarketReceipt, &atproto.Record{CID: r.CID, Value: r.Value})
+			if err != nil || receipt.State != "held" {
+				continue
+			}
+			d := market.PlaceholderFor(offer, receipt)
+			if _, err := c.hosting.ManagedDeployments().Create(ctx, d, metav1.CreateOptions{FieldManager: "kubectl-infra"}); err != nil && !apierrors.IsAlreadyExists(err) {
+				refused = errors.Join(refused, err)
+				continue
+			}
+			names = append(names, d.Name)
+		}
+		if cursor = next; cursor == "" || len(page) == 0 {
+			return names, refused
+		}
+	}
+}
+
+// AwaitRebuild waits until the hosting controller has removed the rebuild annotation, or the object
+// has been deleted. It never deletes a placeholder itself: if the ledger appeared at that moment,
+// the deletion would destroy the guests.
+func (c *Client) AwaitRebuild(ctx context.Context, name string, deadline time.Time) (deleted bool, err error) {
+	err = wait.PollUntilContextCancel(ctx, rebuildPollInterval, true, func(ctx context.Context) (bool, error) {
+		d, err := c.hosting.ManagedDeployments().Get(ctx, name, metav1.GetOptions{})
+		switch {
+		case apierrors.IsNotFound(err): // The bidder deleted it because the tenant has released the guest.
+			deleted = true
+			return true, nil
+		case err != nil:
+			return false, err
+		case d.Annotations[v1alpha1.AnnotationRebuild] == "":
+			return true, nil
+		case d.Status.Phase == v1alpha1.DeploymentFailed || time.Now().After(deadline):
+			return false, fmt.Errorf("manageddeployment/%s was not rebuilt: %s", name, rebuildObstacle(d))
+		}
+		return false, nil
+	})
+	return deleted, err
+}
+
+func rebuildObstacle(d *v1alpha1.ManagedDeployment) string {
+	ready := meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionReady)
+	switch {
+	case ready == nil || ready.Message == "" || ready.Reason == "LedgerAhead":
+		return "check that the hosting controller is running, and that the tenant's TenantQuota allows all guests in the ledger"
+	case ready.Reason == "LedgerMissing" && len(d.Status.Guests) == 0:
+		return "the provider has no ledger with this name, tenant, identity and region: check these values, and that the guests' volume is mounted"
+	}
+	return printable.Quote(ready.Message)
+}

@@ -1,0 +1,108 @@
+package client
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"encoding/pem"
+	"fmt"
+	"net/netip"
+	"regexp"
+	"strings"
+
+	"golang.org/x/crypto/ssh"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// userName matches the default user of a guest.
+var userName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]*$`)
+
+// SSHAccess contains the address, the pinned host keys and the certificate for a login to a guest.
+// Its values come from the bidder's receipt, so NewSSHAccess checks that none of them has a special
+// meaning in OpenSSH's files.
+type SSHAccess struct {
+	User, Address string
+	Port          int32
+	HostKeys      []ssh.PublicKey
+	Certificate   string
+}
+
+// SSHAccess requests a certificate for key that is valid for the current guest of a contract.
+func (c *Client) SSHAccess(ctx context.Context, g GuestRef, key ssh.PublicKey) (*SSHAccess, error) {
+	name, err := g.ComputeContractName()
+	if err == nil {
+		err = g.endedError()
+	}
+	if err != nil {
+		return nil, err
+	}
+	if cc, err := c.ComputeContract(ctx, name); err == nil && StoppedError(cc) != nil { // a login does not require this read
+		return nil, fmt.Errorf("%s: %w", g, StoppedError(cc))
+	}
+	answer := &v1alpha1.SSHCertificateRequest{}
+	err = c.API.RESTClient().Post().Resource("computecontracts").Name(name).SubResource("ssh").
+		Body(&v1alpha1.SSHCertificateRequest{Spec: v1alpha1.SSHCertificateRequestSpec{PublicKey: string(ssh.MarshalAuthorizedKey(key))}}).
+		Do(ctx).Into(answer)
+	if err != nil {
+		return nil, err
+	}
+	if answer.Status.Endpoint == nil {
+		return nil, fmt.Errorf("%s has no guest yet: %s", g, g.waitAdvice())
+	}
+	a, err := NewSSHAccess(&answer.Status)
+	if err != nil {
+		return nil, fmt.Errorf("the guest of %s is unusable: %w; to get another guest: %s", g, err, g.replaceAdvice())
+	}
+	return a, nil
+}
+
+// NewSSHAccess validates a response that has an endpoint. The built-in requester also validates
+// receipts, but another fulfiller may have written the contract's status.
+func NewSSHAccess(s *v1alpha1.SSHCertificateRequestStatus) (*SSHAccess, error) {
+	a := &SSHAccess{User: s.User, Address: s.Endpoint.Address, Port: s.Endpoint.Port, Certificate: s.Certificate + "\n"}
+	ip, err := netip.ParseAddr(a.Address)
+	if ip.Zone() != "" || err != nil && len(validation.IsDNS1123Subdomain(strings.ToLower(strings.TrimSuffix(a.Address, ".")))) > 0 {
+		return nil, fmt.Errorf("its address %q is neither an IP address nor a host name", a.Address)
+	}
+	if a.Port < 1 || a.Port > 65535 {
+		return nil, fmt.Errorf("its port %d is not between 1 and 65535", a.Port)
+	}
+	if !userName.MatchString(a.User) {
+		return nil, fmt.Errorf("its user %q is not a valid user name", a.User)
+	}
+	for _, line := range s.SSHHostKeys {
+		if key, _, _, _, err := ssh.ParseAuthorizedKey([]byte(line)); err == nil {
+			a.HostKeys = append(a.HostKeys, key)
+		}
+	}
+	if len(a.HostKeys) == 0 {
+		return nil, fmt.Errorf("none of its %d host keys is valid", len(s.SSHHostKeys))
+	}
+	return a, nil
+}
+
+// KnownHosts returns a known_hosts file that lists the guest's keys under alias. It encodes the
+// keys again, which drops any comments, options and extra lines.
+func (a *SSHAccess) KnownHosts(alias string) []byte {
+	var out []byte
+	for _, key := range a.HostKeys {
+		out = fmt.Appendf(out, "%s %s", alias, ssh.MarshalAuthorizedKey(key))
+	}
+	return out
+}
+
+// GenerateSSHKey returns a new private key in OpenSSH's file format, and its public key.
+func GenerateSSHKey() ([]byte, ssh.PublicKey, error) {
+	public, private, err := ed25519.GenerateKey(rand.Reader)
+	if err != nil {
+		return nil, nil, err
+	}
+	block, err := ssh.MarshalPrivateKey(private, "")
+	if err != nil {
+		return nil, nil, err
+	}
+	key, err := ssh.NewPublicKey(public)
+	return pem.EncodeToMemory(block), key, err
+}

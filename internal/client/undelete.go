@@ -1,0 +1,217 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/clock"
+	"k8s.io/utils/ptr"
+
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// unnamedContract is the name for a recreated contract whose original name is unknown.
+const unnamedContract = "main"
+
+// UndeleteOptions selects a kept disk and the contract that receives its guest.
+type UndeleteOptions struct {
+	Target Target
+	// Contract may be empty. The contract that last used the disk is then chosen.
+	Contract string
+	// Award selects the disk. It may be empty if only one disk matches.
+	Award string
+	// Replace allows ending the contract's current guest.
+	Replace bool
+	// Messages receives warnings and progress messages.
+	Messages io.Writer
+	Clock    clock.PassiveClock
+}
+
+// undeletion restores one guest from a kept disk.
+type undeletion struct {
+	UndeleteOptions
+	client *Client
+}
+
+// Undelete restores a guest from a kept disk, and waits until it is deployed. It returns the
+// deployment and the contract that received the guest, which can differ from the options.
+func (c *Client) Undelete(ctx context.Context, o UndeleteOptions) (t Target, contract string, err error) {
+	u := &undeletion{UndeleteOptions: o, client: c}
+	err = u.run(ctx)
+	return u.Target, u.Contract, err
+}
+
+// AmbiguousDiskError means that several kept disks match an undelete.
+type AmbiguousDiskError struct {
+	Disks []KeptDisk
+	// Deployment is nil if the deployment does not exist.
+	Deployment *Deployment
+	selection  string
+}
+
+// Error implements error.
+func (e *AmbiguousDiskError) Error() string {
+	return fmt.Sprintf("%d kept disks match %s: choose one with --award", len(e.Disks), e.selection)
+}
+
+func (u *undeletion) run(ctx context.Context) error {
+	d, disk, err := u.findDisk(ctx)
+	if err != nil {
+		return err
+	}
+	if u.Contract, err = u.contractFor(d, disk); err != nil {
+		return err
+	}
+	if name := u.holder(ctx, d, disk); name != "" {
+		return u.finish(ctx, name) // An earlier run has undeleted the disk, or has begun to.
+	}
+	if u.Target.Kind == EphemeralInfras && (d == nil || HasEnded(d)) {
+		u.Target.Kind = Infras
+		fmt.Fprintf(u.Messages, "Warning: ephemeralinfra %s has ended, so the guest returns in %s, which has no deadline\n", u.Target.Name, u.Target.Describe())
+		if d, err = u.settled(ctx); err != nil {
+			return err
+		}
+	}
+	request := recovery.AdoptRequest{Award: disk.Key, Kind: u.Target.Kind.Name, Name: u.Target.Name, Contract: u.Contract, DryRun: true}
+	if _, err := u.client.Recovery().Undelete(ctx, disk.repo, request); err != nil { // A dry run comes first, so that a refusal leaves the deployment unchanged.
+		return err
+	}
+	if err := u.prepareContract(ctx, d, disk); err != nil {
+		return err
+	}
+	request.DryRun = false
+	name, err := u.client.Recovery().Undelete(ctx, disk.repo, request)
+	if err != nil {
+		return err
+	}
+	return u.finish(ctx, name)
+}
+
+// holder returns the name of the contract's ComputeContract if an earlier undelete has already
+// assigned the disk to it. Otherwise it returns an empty string.
+func (u *undeletion) holder(ctx context.Context, d *Deployment, disk *KeptDisk) string {
+	if d == nil || disk.State != recovery.DiskInUse {
+		return ""
+	}
+	list, err := u.client.API.ComputeContracts().List(ctx, metav1.ListOptions{LabelSelector: v1alpha1.LabelContract + "=" + u.Contract})
+	if err != nil {
+		return "" // The undelete then fails with an error that names the ComputeContract.
+	}
+	if cc := recovery.Manager(list.Items, disk.Key); cc != nil && metav1.IsControlledBy(cc, d.Meta) && cc.Status.Attempt.Undelete != nil {
+		return cc.Name
+	}
+	return ""
+}
+
+// finish requests the contract and waits for the guest of its ComputeContract. Requesting the contract any earlier
+// would rent a new guest.
+func (u *undeletion) finish(ctx context.Context, name string) error {
+	if err := u.setContract(ctx, v1alpha1.Contract{Name: u.Contract, State: v1alpha1.ContractRequested}); err != nil {
+		return fmt.Errorf("the guest is being undeleted, but you must still run `kubectl infra request %s %s`: %w", u.Target.Arg(), u.Contract, err)
+	}
+	return u.awaitGuest(ctx, name)
+}
+
+// findDisk returns the deployment, which is nil if it does not exist, and the one disk that the arguments select.
+func (u *undeletion) findDisk(ctx context.Context) (d *Deployment, disk *KeptDisk, err error) {
+	if d, err = u.settled(ctx); err != nil {
+		return nil, nil, err
+	}
+	if err := u.settleOwner(ctx); err != nil {
+		return nil, nil, err
+	}
+	var matches []KeptDisk
+	err = u.poll(ctx, "the host to confirm that the guest has ended", func(ctx context.Context) (bool, error) {
+		if matches, err = u.client.KeptDisks(ctx, u.Award); err != nil {
+			return false, err
+		}
+		matches = slices.DeleteFunc(matches, func(disk KeptDisk) bool {
+			contract := disk.contractIn(u.Target, d, u.Contract)
+			return u.Award == "" && (contract == "" || u.Contract != "" && contract != u.Contract)
+		})
+		return len(matches) != 1 || matches[0].State != recovery.DiskEnding, nil
+	})
+	what := strings.TrimSuffix(u.Target.Arg()+" "+u.Contract, " ")
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case len(matches) == 1:
+		return d, &matches[0], nil
+	case len(matches) > 1:
+		return nil, nil, &AmbiguousDiskError{Disks: matches, Deployment: d, selection: what}
+	case u.Award != "":
+		return nil, nil, fmt.Errorf("--award %q is not the award of a guest: run `kubectl infra undelete` to list the kept disks", u.Award)
+	}
+	return nil, nil, fmt.Errorf("no kept disk matches %s: run `kubectl infra undelete` to list the kept disks, and choose one with --award", what)
+}
+
+// contractFor returns the name of the contract that gets the disk.
+func (u *undeletion) contractFor(d *Deployment, disk *KeptDisk) (string, error) {
+	name := cmp.Or(u.Contract, disk.contractIn(u.Target, d, ""))
+	if s := disk.Subject; name == "" && s != nil && s.Record != "" {
+		name = s.Contract
+	}
+	if name == "" && d != nil {
+		return "", fmt.Errorf("the name of the disk's contract is not known: specify one, as in `kubectl infra undelete %s CONTRACT --award %s`", u.Target.Arg(), disk.Key)
+	}
+	return cmp.Or(name, unnamedContract), nil
+}
+
+// prepareContract makes sure that the contract exists, and that it has no guest and does not request one.
+func (u *undeletion) prepareContract(ctx context.Context, d *Deployment, disk *KeptDisk) error {
+	contract := disk.Contract
+	contract.Name, contract.State = u.Contract, v1alpha1.ContractStaged
+	if d == nil {
+		infra := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: u.Target.Name}, Spec: v1alpha1.InfraSpec{Private: new(true), Contracts: []v1alpha1.Contract{contract}}}
+		if _, err := u.client.API.Infras().Create(ctx, infra, metav1.CreateOptions{FieldManager: "kubectl-infra"}); err != nil {
+			return err
+		}
+		u.warnCreated("a private " + u.Target.Describe() + " with the contract " + u.Contract)
+		return nil
+	}
+	i := slices.Index(d.ContractNames(), u.Contract)
+	if i < 0 {
+		if err := u.setContract(ctx, contract); err != nil {
+			return err
+		}
+		u.warnCreated("the contract " + u.Contract + " in " + u.Target.Describe())
+		return nil
+	}
+	switch state := d.Spec.Contracts[i].State; {
+	case state == v1alpha1.ContractStaged, state == v1alpha1.ContractRequested && isFinal(d.PhaseOf(u.Contract)):
+		return nil
+	case state == v1alpha1.ContractRequested && slices.ContainsFunc(d.Status.Guests, func(g v1alpha1.ContractGuest) bool {
+		return g.Contract == u.Contract && ptr.Deref(g.KeepSeconds, 0) == 0
+	}):
+		return fmt.Errorf("contract %s of %s has a guest whose disk its host has not promised to keep: stage the contract if you want to delete that disk, or specify another contract with `kubectl infra undelete %s CONTRACT --award %s`",
+			u.Contract, u.Target.Describe(), u.Target.Arg(), disk.Key)
+	case state == v1alpha1.ContractRequested && !u.Replace:
+		return fmt.Errorf("contract %s of %s has a guest or is requesting one: use --replace to end that guest, or specify another contract with `kubectl infra undelete %s CONTRACT --award %s`",
+			u.Contract, u.Target.Describe(), u.Target.Arg(), disk.Key)
+	}
+	if err := u.setContract(ctx, v1alpha1.Contract{Name: u.Contract, State: v1alpha1.ContractStaged}); err != nil {
+		return err
+	}
+	_, err := u.settled(ctx)
+	return err
+}
+
+func (u *undeletion) warnCreated(what string) {
+	fmt.Fprintf(u.Messages, "Warning: created %s, with onPowerOff: Stop. Add the contract to your manifest, because a manifest without it can end the guest again\n", what)
+}
+
+// setContract merges fields into a contract, which is added if it is missing.
+func (u *undeletion) setContract(ctx context.Context, fields v1alpha1.Contract) error {
+	patch, err := json.Marshal(map[string]any{"spec": map[string]any{"contracts": []v1alpha1.Contract{fields}}})
+	if err == nil {
+		_, err = u.client.Patch(ctx, u.Target, patch, metav1.PatchOptions{FieldManager: "kubectl-infra"})
+	}
+	return err
+}

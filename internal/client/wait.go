@@ -1,0 +1,138 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/apimachinery/pkg/watch"
+	"k8s.io/client-go/tools/cache"
+	watchtools "k8s.io/client-go/tools/watch"
+
+	"socialweb.computer/infra-apiserver/internal/util/printable"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
+)
+
+// Await waits for each goal in order. If timeout is zero, it checks the goals only once.
+func (c *Client) Await(ctx context.Context, t Target, goals []Goal, timeout time.Duration) error {
+	d, err := c.Deployment(ctx, t)
+	switch {
+	case apierrors.IsNotFound(err) && goals[0].deleted:
+		return nil
+	case err != nil:
+		return err
+	}
+	for _, g := range goals {
+		if err := g.check(d); err != nil {
+			return err
+		}
+	}
+	if timeout == 0 {
+		for _, g := range goals {
+			if !g.reached(d) {
+				return fmt.Errorf("condition not met for %s", t.plural())
+			}
+		}
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	for _, g := range goals {
+		err := c.awaitOne(ctx, t, d.Meta.UID, g)
+		if wait.Interrupted(err) || errors.Is(err, context.DeadlineExceeded) {
+			return fmt.Errorf("timed out waiting for the condition on %s%s", t.plural(), c.NotReadyReason(ctx, t))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// NotReadyReason returns the message of a deployment's Ready=False condition as a suffix for an error, or
+// an empty string if there is no such message.
+func (c *Client) NotReadyReason(ctx context.Context, t Target) string {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+	defer cancel()
+	d, err := c.Deployment(ctx, t)
+	if err != nil {
+		return ""
+	}
+	if ready := meta.FindStatusCondition(d.Status.Conditions, v1alpha1.ConditionReady); ready != nil && ready.Status == metav1.ConditionFalse {
+		return ": " + printable.Line(ready.Message)
+	}
+	return ""
+}
+
+// awaitOne watches a deployment until it reaches a goal. It uses an informer, which restarts the
+// watch if the connection ends.
+func (c *Client) awaitOne(ctx context.Context, t Target, uid types.UID, g Goal) error {
+	lw := cache.NewFilteredListWatchFromClient(c.API.RESTClient(), t.Kind.resource, "", func(o *metav1.ListOptions) {
+		o.FieldSelector = fields.OneTermEqualSelector("metadata.name", t.Name).String()
+	})
+	gone := func(store cache.Store) (bool, error) {
+		obj, exists, err := store.GetByKey(t.Name)
+		switch {
+		case err != nil:
+			return false, err
+		case g.deleted:
+			return !exists || obj.(metav1.Object).GetUID() != uid, nil
+		case !exists:
+			return false, apierrors.NewNotFound(schema.GroupResource{Group: socialweb.GroupName, Resource: t.Kind.resource}, t.Name)
+		}
+		return false, nil
+	}
+	_, err := watchtools.UntilWithSync(ctx, lw, t.Kind.new(), gone, func(e watch.Event) (bool, error) {
+		if e.Type == watch.Error {
+			return false, nil // the informer lists again
+		}
+		d := AsDeployment(e.Object)
+		if g.deleted {
+			return e.Type == watch.Deleted || d.Meta.UID != uid, nil
+		}
+		if g.custom != nil {
+			return g.custom(d)
+		}
+		if e.Type == watch.Deleted {
+			return g.guest, nil // a deleted deployment gets no guest
+		}
+		if g.reached(d) {
+			return true, nil
+		}
+		return false, g.unreachable(d)
+	})
+	return err
+}
+
+// AwaitGuest waits until a contract has a guest or can no longer get one.
+func (c *Client) AwaitGuest(ctx context.Context, d *Deployment, contract string) error {
+	return c.awaitOne(ctx, d.Target, d.Meta.UID, Goal{contract: contract, guest: true})
+}
+
+// contractPollInterval is the interval between reads of a ComputeContract while waiting for it.
+const contractPollInterval = 250 * time.Millisecond
+
+// AwaitContract polls a ComputeContract until done returns true.
+func (c *Client) AwaitContract(ctx context.Context, name string, done func(*v1alpha1.ComputeContract) bool) (cc *v1alpha1.ComputeContract, err error) {
+	err = wait.PollUntilContextCancel(ctx, contractPollInterval, true, func(ctx context.Context) (bool, error) {
+		if cc, err = c.ComputeContract(ctx, name); IsOutage(err) {
+			return false, nil
+		}
+		return err == nil && done(cc), err
+	})
+	return cc, err
+}
+
+// RequestEnded reports whether a ComputeContract has had a guest or can no longer get one.
+func RequestEnded(cc *v1alpha1.ComputeContract) bool {
+	return cc.Status.HeldAt != nil || cc.Status.Phase.Finished() || cc.Spec.Release
+}
