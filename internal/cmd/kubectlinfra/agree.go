@@ -86,7 +86,7 @@ func showRecipient(s Streams, e *v1alpha1.ContractSecret, c *v1alpha1.Contract) 
 		var out []string
 		for _, v := range values {
 			if v != "" {
-				out = append(out, plain(v))
+				out = append(out, quote(v))
 			}
 		}
 		return out

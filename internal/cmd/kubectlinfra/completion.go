@@ -12,6 +12,7 @@ const completionScript = `#!/bin/sh
 exec kubectl infra __complete "$@"
 `
 
+// newCompletion returns `kubectl infra completion`.
 func newCompletion(s Streams) *cobra.Command {
 	return &cobra.Command{
 		Use:   "completion",

@@ -10,6 +10,8 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 	"socialweb.computer/infra-apiserver/internal/client"
 )
 
@@ -41,14 +43,6 @@ func newFactory(fs *pflag.FlagSet, warnings io.Writer) *factory {
 // client returns a client for the cluster that the global flags select.
 func (f *factory) client() (*client.Client, error) {
 	return f.connect(clientcmd.NewNonInteractiveDeferredLoadingClientConfig(f.rules(), &f.overrides))
-}
-
-// open returns a client, and the deployment that a NAME or TYPE/NAME argument refers to.
-func (f *factory) open(arg string) (c *client.Client, t client.Target, err error) {
-	if t, err = f.target(arg, client.Infras, client.EphemeralInfras); err == nil {
-		c, err = f.client()
-	}
-	return c, t, err
 }
 
 // rules returns kubectl's rules for finding the kubeconfig file.
@@ -85,4 +79,18 @@ func (f *factory) clientFor(config *rest.Config) (*client.Client, error) {
 	config.QPS, config.Burst = 50, 300
 	config.WarningHandler = rest.NewWarningWriter(f.warnings, rest.WarningWriterOptions{Deduplicate: true})
 	return client.New(config)
+}
+
+// identities returns the resolver for accounts. It connects to private addresses only if the user has chosen a
+// directory, because other accounts control the host names in handles and DIDs.
+func (f *factory) identities() *atproto.DIDResolver {
+	return &atproto.DIDResolver{PLCURL: f.plc, HTTP: pdsnet.NewHTTPClient(f.plc != ""), DialDNS: f.dialDNS}
+}
+
+// clusterIdentities returns a resolver that also finds the accounts on the cluster's private PDSes.
+func (f *factory) clusterIdentities() *client.Identities {
+	if f.plc != "" { // The directory that the user has chosen takes precedence.
+		return client.NewIdentities(f.identities(), nil)
+	}
+	return client.NewIdentities(f.identities(), f.client)
 }

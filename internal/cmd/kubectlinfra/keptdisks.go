@@ -66,7 +66,7 @@ func (f *factory) printHostedDisks(ctx context.Context, c *client.Client, s Stre
 			used = resource.NewQuantity((d.UsedBytes+mebibyte-1)/mebibyte*mebibyte, resource.BinarySI).String()
 		}
 		rows = append(rows, []string{
-			d.Name, plain(cmp.Or(handles[d.Tenant], d.Tenant)), sizeCell(d.Size.CPU, d.Size.Memory, d.Size.Storage), used,
+			d.Name, quote(cmp.Or(handles[d.Tenant], d.Tenant)), sizeCell(d.Size.CPU, d.Size.Memory, d.Size.Storage), used,
 			agoCell(now, d.KeptAt.Time), keptUntilCell(now, d.KeptUntil.Time), d.ID,
 		})
 	}

@@ -1,69 +1,91 @@
 package kubectlinfra
 
 import (
-	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
-	"socialweb.computer/infra-apiserver/internal/client"
+	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"socialweb.computer/infra-apiserver/internal/atproto"
+	"socialweb.computer/infra-apiserver/internal/atproto/oauth"
 )
 
-// loginAlias is the name of the guest in a login's known_hosts file.
-const loginAlias = "guest"
-
-// sshLogin is a temporary directory with a new key, its certificate and the guest's host keys.
-type sshLogin struct {
-	*client.SSHAccess
-	dir   string
-	files loginFiles
-	// created is when the certificate was received.
-	created time.Time
-	// useAgent makes the user's SSH agent available, which agent forwarding requires.
-	useAgent bool
+// newLogin returns `kubectl infra login`.
+func newLogin(f *factory, s Streams) *cobra.Command {
+	var secret, file string
+	var oauthClient oauth.Client
+	cmd := &cobra.Command{
+		Use:   "login (HANDLE | DID) (--secret=NAMESPACE/NAME | --file=PATH)",
+		Short: "Authorize the API server to write this project's records to your account",
+		Long: "Log in with OAuth in a browser, and store the session as the credentials of an AtprotoRepo. Unlike an app password, " +
+			"the session can write only the computer.socialweb collections.\n\n" +
+			"A session lasts two weeks, or two years with --client-id. Run the command again before it ends, and run it separately " +
+			"for each installation. A standalone service has its own command, infra-apiserver standalone login.",
+		Example: "  kubectl infra login alice.example.com --secret=infra-credentials/default.alice",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx, where := cmd.Context(), file
+			save := func(session []byte) error { return saveSessionFile(file, session) }
+			if secret != "" {
+				namespace, name, _ := strings.Cut(secret, "/")
+				if len(validation.IsDNS1123Label(namespace))+len(validation.IsDNS1123Subdomain(name)) > 0 {
+					return usage(cmd, "invalid --secret %q: use NAMESPACE/NAME, such as infra-credentials/default.alice", secret)
+				}
+				c, err := f.client()
+				if err != nil {
+					return err
+				}
+				where, save = "Secret "+secret, func(session []byte) error { return c.SaveSession(ctx, namespace, name, session) }
+			}
+			if err := save(nil); err != nil {
+				return fmt.Errorf("cannot write %s: %w", where, err)
+			}
+			did, err := atproto.ResolveAccount(ctx, f.identities(), args[0])
+			if err != nil {
+				return err
+			}
+			session, err := oauth.Login(ctx, oauth.LoginOptions{DID: did, Resolver: f.identities(), Client: oauthClient, In: s.In, Out: s.Out})
+			if err != nil {
+				return err
+			}
+			data, err := json.Marshal(session) //nolint:gosec // it is saved in a Secret or a private file
+			if err == nil {
+				err = save(data)
+			}
+			if err == nil {
+				fmt.Fprintf(s.Out, "Saved the session of %s in %s. Log in again before %s.\n", did, where, session.ExpiresAt.Format(time.DateOnly))
+			}
+			return err
+		},
+		ValidArgsFunction: cobra.NoFileCompletions,
+	}
+	cmd.Flags().StringVar(&secret, "secret", "", "The Secret to create or update. Its key password is removed.")
+	cmd.Flags().StringVar(&file, "file", "", "The file to write instead of a Secret. For --credentials-dir, use <workspace>/<name>/oauth.")
+	cmd.MarkFlagsOneRequired("secret", "file")
+	cmd.MarkFlagsMutuallyExclusive("secret", "file")
+	oauthClient.AddFlags(cmd.Flags())
+	return cmd
 }
 
-// newSSHLogin prepares a login to the guest of a contract. The caller must close it.
-func newSSHLogin(ctx context.Context, c *client.Client, g client.GuestRef) (*sshLogin, error) {
-	private, public, err := client.GenerateSSHKey()
+// saveSessionFile replaces a file atomically. If session is nil, it only checks that this is possible.
+func saveSessionFile(path string, session []byte) error {
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return fmt.Errorf("%s is not a regular file", path)
+	}
+	f, err := os.CreateTemp(filepath.Dir(path), ".oauth-")
 	if err != nil {
-		return nil, err
+		return err
 	}
-	a, err := c.SSHAccess(ctx, g, public)
-	if err != nil {
-		return nil, err
+	defer os.Remove(f.Name()) //nolint:errcheck // it may have been renamed
+	_, err = f.Write(session)
+	if err := errors.Join(err, f.Close()); err != nil || session == nil {
+		return err
 	}
-	dir, err := os.MkdirTemp("", "kubectl-infra-")
-	if err != nil {
-		return nil, err
-	}
-	l := &sshLogin{SSHAccess: a, dir: dir, created: time.Now(), files: loginFiles{
-		key: filepath.Join(dir, "key"), certificate: filepath.Join(dir, "key-cert.pub"), knownHosts: filepath.Join(dir, "known_hosts"),
-	}}
-	err = errors.Join(
-		os.WriteFile(l.files.key, private, 0o600),
-		os.WriteFile(l.files.certificate, []byte(a.Certificate), 0o600),
-		os.WriteFile(l.files.knownHosts, a.KnownHosts(loginAlias), 0o600),
-	)
-	if err != nil {
-		return nil, errors.Join(err, l.close())
-	}
-	return l, nil
-}
-
-func (l *sshLogin) close() error { return os.RemoveAll(l.dir) }
-
-// options returns the options for ssh, scp and sftp. The user's own configuration still applies to
-// the route, such as ProxyJump. Connections are not shared, because guests can have the same address.
-func (l *sshLogin) options() []string {
-	settings := append(sshSettings(l.SSHAccess, loginAlias, l.files), "IdentitiesOnly=yes", "ControlPath=none", "LogLevel=ERROR")
-	if !l.useAgent {
-		settings = append(settings, "IdentityAgent=none")
-	}
-	var options []string
-	for _, s := range settings {
-		options = append(options, "-o", s)
-	}
-	return options
+	return os.Rename(f.Name(), path)
 }

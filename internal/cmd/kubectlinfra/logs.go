@@ -14,9 +14,6 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// sshFailed is the exit code of ssh when the connection fails.
-const sshFailed = 255
-
 // maxStoredLog is the API server's limit for a stored log, in bytes.
 const maxStoredLog = 1 << 20
 

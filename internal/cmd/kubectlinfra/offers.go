@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/tools/clientcmd"
@@ -134,4 +135,13 @@ func (o *offerSearch) show(ctx context.Context) error {
 		return &client.PDSError{Err: err}
 	}
 	return nil
+}
+
+// offerCells returns the table cells for an offer.
+func offerCells(o *client.Offer, now time.Time) []string {
+	seen := none
+	if !o.RefreshedAt.IsZero() {
+		seen = agoCell(now, o.RefreshedAt)
+	}
+	return []string{o.Images, o.LargestGuest, o.Price, cmp.Or(o.Region, none), seen, o.Kept, o.Failed}
 }

@@ -69,7 +69,7 @@ func printOrphans(s Streams, guests []client.UnmanagedGuest, handles map[string]
 			_, key := market.SplitURI(g.Subject.Record)
 			record, contract = strings.TrimPrefix(key.Path(), "computer.socialweb."), g.Subject.Contract
 		}
-		row := []string{plain(g.Key), g.Repo, plain(record), plain(contract), plain(cmp.Or(handles[g.Bidder], g.Bidder)), plain(cmp.Or(g.Price, "<unknown>")), duration.HumanDuration(now.Sub(g.CreatedAt))}
+		row := []string{quote(g.Key), g.Repo, quote(record), quote(contract), quote(cmp.Or(handles[g.Bidder], g.Bidder)), quote(cmp.Or(g.Price, "<unknown>")), duration.HumanDuration(now.Sub(g.CreatedAt))}
 		if g.Ours {
 			ours = append(ours, row)
 			continue

@@ -15,6 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/client"
 )
 
+// newRecord returns `kubectl infra record`.
 func newRecord(f *factory, s Streams) *cobra.Command {
 	var exitCode bool
 	var output string

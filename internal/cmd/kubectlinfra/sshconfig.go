@@ -1,7 +1,6 @@
 package kubectlinfra
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,14 +8,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/util/validation"
 )
-
-// prepareTimeout limits the API requests before a connection. ssh waits for them without a timeout.
-const prepareTimeout = 30 * time.Second
 
 // newSSHConfig returns `kubectl infra ssh-config`.
 func newSSHConfig(f *factory, s Streams) *cobra.Command {
@@ -71,22 +66,6 @@ func newSSHConfig(f *factory, s Streams) *cobra.Command {
 	cmd.Flags().BoolVar(&overwrite, "overwrite", false, "Reuse a domain that refers to a different cluster or workspace.")
 	cmd.Flags().BoolVar(&remove, "remove", false, "Remove the domain's Include line and files.")
 	return cmd
-}
-
-// newSSHPrepare returns the hidden command that ssh runs before it connects to a guest. Generated
-// configurations contain its name and arguments, so both must stay compatible.
-func newSSHPrepare(f *factory) *cobra.Command {
-	return &cobra.Command{
-		Use:    "ssh-prepare DIRECTORY HOST",
-		Short:  "Write the OpenSSH settings and a new certificate for one guest",
-		Hidden: true,
-		Args:   cobra.ExactArgs(2),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			ctx, cancel := context.WithTimeout(cmd.Context(), prepareTimeout)
-			defer cancel()
-			return sshDomain{dir: args[0]}.prepare(ctx, f, strings.ToLower(args[1]))
-		},
-	}
 }
 
 // sshConfigPath returns the absolute path of the user's configuration, given the value of --file.

@@ -12,14 +12,34 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"socialweb.computer/infra-apiserver/internal/client"
 )
 
+// prepareTimeout limits the API requests before a connection. ssh waits for them without a timeout.
+const prepareTimeout = 30 * time.Second
+
 // guestFileRetention is how long the files of an unused guest are kept. It is much longer than a
 // certificate is valid, so no connection can still require them.
 const guestFileRetention = time.Hour
+
+// newSSHPrepare returns the hidden command that ssh runs before it connects to a guest. Generated
+// configurations contain its name and arguments, so both must stay compatible.
+func newSSHPrepare(f *factory) *cobra.Command {
+	return &cobra.Command{
+		Use:    "ssh-prepare DIRECTORY HOST",
+		Short:  "Write the OpenSSH settings and a new certificate for one guest",
+		Hidden: true,
+		Args:   cobra.ExactArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			ctx, cancel := context.WithTimeout(cmd.Context(), prepareTimeout)
+			defer cancel()
+			return sshDomain{dir: args[0]}.prepare(ctx, f, strings.ToLower(args[1]))
+		},
+	}
+}
 
 // prepare writes the settings, certificate and host keys for the guest that host names.
 func (d sshDomain) prepare(ctx context.Context, f *factory, host string) error {

@@ -1,16 +1,25 @@
 package kubectlinfra
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
+	"time"
 	"unicode/utf8"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/apimachinery/pkg/util/duration"
 
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
 // gap is the number of spaces between columns, as in kubectl.
 const gap = 3
+
+const none = "<none>"
+
+const unknownCell = "<unknown>"
 
 // table writes rows in aligned columns. A row may have fewer cells than the others, and no line
 // ends in spaces.
@@ -36,4 +45,28 @@ func table(w io.Writer, rows [][]string) error {
 		}
 	}
 	return nil
+}
+
+// quote quotes text from another account's record if it contains special characters.
+func quote(s string) string { return printable.Quote(s) }
+
+func agoCell(now, at time.Time) string {
+	if at.IsZero() {
+		return unknownCell
+	}
+	return duration.HumanDuration(max(now.Sub(at), 0)) + " ago"
+}
+
+func sizeCell(cpu, memory, storage *resource.Quantity) string {
+	var parts []string
+	for i, q := range []*resource.Quantity{cpu, memory, storage} {
+		if q != nil {
+			parts = append(parts, []string{"cpu=", "memory=", "storage="}[i]+q.String())
+		}
+	}
+	return cmp.Or(strings.Join(parts, ","), "default")
+}
+
+func keptUntilCell(now, until time.Time) string {
+	return fmt.Sprintf("%s (%s left)", until.UTC().Format(time.RFC3339), duration.HumanDuration(max(until.Sub(now), 0)))
 }

@@ -15,6 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
+// newTree returns `kubectl infra tree`.
 func newTree(f *factory, s Streams) *cobra.Command {
 	allowed := []*client.Kind{client.Infras, client.EphemeralInfras, client.InfraCollections, client.EphemeralInfraCollections}
 	return &cobra.Command{

@@ -5,12 +5,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/spf13/cobra"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/utils/ptr"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/market/recovery"
+	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
 // newUndelete returns `kubectl infra undelete`.
@@ -65,4 +71,55 @@ func runUndelete(ctx context.Context, c *client.Client, o client.UndeleteOptions
 		_, err = fmt.Fprintf(s.Out, "%s contract/%s undeleted\n", t, contract)
 	}
 	return err
+}
+
+// listKeptDisks runs `kubectl infra undelete` without arguments.
+func (f *factory) listKeptDisks(ctx context.Context, s Streams) error {
+	c, err := f.client()
+	if err != nil {
+		return err
+	}
+	disks, err := c.KeptDisks(ctx, "")
+	if err != nil {
+		return err
+	}
+	if len(disks) == 0 {
+		fmt.Fprintln(s.Err, "No kept disks found.")
+		return nil
+	}
+	var deployments []*client.Deployment
+	for _, k := range []*client.Kind{client.Infras, client.EphemeralInfras} {
+		if err := c.Each(ctx, k, metav1.ListOptions{}, func(o runtime.Object) { deployments = append(deployments, client.AsDeployment(o)) }); err != nil {
+			return err
+		}
+	}
+	hosts := make([]string, len(disks))
+	for i := range disks {
+		hosts[i] = disks[i].Bidder
+	}
+	return printKeptDisks(s.Out, s.Clock.Now(), disks, deployments, f.clusterIdentities().Handles(ctx, hosts))
+}
+
+func printKeptDisks(w io.Writer, now time.Time, disks []client.KeptDisk, deployments []*client.Deployment, handles map[string]string) error {
+	rows := [][]string{{"AWARD", "NAME", "CONTRACT", "HOST", "SIZE", "CREATED", "ENDED", "KEPT UNTIL"}}
+	for i := range disks {
+		disk := &disks[i]
+		name, contract, known := disk.LastUse(deployments)
+		if !known {
+			name, contract = unknownCell, unknownCell
+		}
+		until := "<the host's PDS is unavailable>"
+		switch disk.State {
+		case recovery.DiskKept:
+			until = keptUntilCell(now, disk.KeptUntil)
+		case recovery.DiskEnding:
+			until = "<the host has not answered>"
+		}
+		size := ptr.Deref(disk.Contract.Resources, v1alpha1.ComputeResources{})
+		rows = append(rows, []string{
+			quote(disk.Key), quote(name), quote(contract), quote(cmp.Or(handles[disk.Bidder], disk.Bidder)),
+			sizeCell(size.CPU, size.Memory, size.Storage), agoCell(now, disk.DiskCreatedAt), agoCell(now, disk.EndedAt), until,
+		})
+	}
+	return table(w, rows)
 }

@@ -12,6 +12,7 @@ import (
 // week replaces a negative timeout, as in kubectl.
 const week = 168 * time.Hour
 
+// newWait returns `kubectl infra wait`.
 func newWait(f *factory, s Streams) *cobra.Command {
 	var wanted []string
 	timeout := 30 * time.Second

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/stretchr/testify/require"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 	"sigs.k8s.io/yaml"
@@ -170,5 +171,17 @@ func testRefusals(t *testing.T, p plugin) {
 	}
 	if got := states(p.get(t, "refusals")); got != "front=Staged back=Staged" {
 		t.Errorf("after the failed commands: states = %s, want both Staged", got)
+	}
+}
+
+func TestChangingAnEndedJobWarns(t *testing.T) {
+	job := &v1alpha1.EphemeralInfra{ObjectMeta: metav1.ObjectMeta{Name: "batch"}}
+	job.Status.Contracts = []v1alpha1.ContractStatus{{Name: "job", Phase: v1alpha1.ContractPhaseReleased}}
+	job.Status.EndedAt = new(metav1.Now())
+	d := client.AsDeployment(job)
+	for _, name := range []string{"stage", "request"} {
+		var warnings strings.Builder
+		(&contractCommand{verb: verb{name: name}, Streams: Streams{Err: &warnings}}).warn(d, []string{"job"})
+		require.Contains(t, warnings.String(), "has ended, so this change has no effect", name)
 	}
 }

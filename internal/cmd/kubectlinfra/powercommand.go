@@ -13,21 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// newStop returns `kubectl infra stop`.
-func newStop(f *factory, s Streams) *cobra.Command {
-	return newPower(f, s, verb{"stop", "stopped", "Shut down guests and keep their disks", client.Stop})
-}
-
-// newStart returns `kubectl infra start`.
-func newStart(f *factory, s Streams) *cobra.Command {
-	return newPower(f, s, verb{"start", "started", "Start guests that were stopped or have powered themselves off", client.Start})
-}
-
-// newRestart returns `kubectl infra restart`.
-func newRestart(f *factory, s Streams) *cobra.Command {
-	return newPower(f, s, verb{"restart", "restarted", "Restart guests with their disks, even if they do not respond", client.Restart})
-}
-
+// newPower returns the command for a verb that changes the power state of guests.
 func newPower(f *factory, s Streams, v verb) *cobra.Command {
 	block, timeout := true, 10*time.Minute
 	m := &contractCommand{verb: v, Streams: s, await: func(ctx context.Context, c *client.Client, d *client.Deployment, contracts []string) error {

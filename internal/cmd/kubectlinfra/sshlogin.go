@@ -1,0 +1,135 @@
+package kubectlinfra
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"socialweb.computer/infra-apiserver/internal/client"
+)
+
+// connectTimeoutSeconds limits how long OpenSSH waits for a guest to answer.
+const connectTimeoutSeconds = 15
+
+// sshFailed is the exit code of ssh when the connection fails.
+const sshFailed = 255
+
+// loginAlias is the name of the guest in a login's known_hosts file.
+const loginAlias = "guest"
+
+// loginFiles are the paths of the files that OpenSSH reads for one login.
+type loginFiles struct{ key, certificate, knownHosts string }
+
+// sshLogin is a temporary directory with a new key, its certificate and the guest's host keys.
+type sshLogin struct {
+	*client.SSHAccess
+	dir   string
+	files loginFiles
+	// created is when the certificate was received.
+	created time.Time
+	// useAgent makes the user's SSH agent available, which agent forwarding requires.
+	useAgent bool
+}
+
+// newSSHLogin prepares a login to the guest of a contract. The caller must close it.
+func newSSHLogin(ctx context.Context, c *client.Client, g client.GuestRef) (*sshLogin, error) {
+	private, public, err := client.GenerateSSHKey()
+	if err != nil {
+		return nil, err
+	}
+	a, err := c.SSHAccess(ctx, g, public)
+	if err != nil {
+		return nil, err
+	}
+	dir, err := os.MkdirTemp("", "kubectl-infra-")
+	if err != nil {
+		return nil, err
+	}
+	l := &sshLogin{SSHAccess: a, dir: dir, created: time.Now(), files: loginFiles{
+		key: filepath.Join(dir, "key"), certificate: filepath.Join(dir, "key-cert.pub"), knownHosts: filepath.Join(dir, "known_hosts"),
+	}}
+	err = errors.Join(
+		os.WriteFile(l.files.key, private, 0o600),
+		os.WriteFile(l.files.certificate, []byte(a.Certificate), 0o600),
+		os.WriteFile(l.files.knownHosts, a.KnownHosts(loginAlias), 0o600),
+	)
+	if err != nil {
+		return nil, errors.Join(err, l.close())
+	}
+	return l, nil
+}
+
+func (l *sshLogin) close() error { return os.RemoveAll(l.dir) }
+
+// options returns the options for ssh, scp and sftp. The user's own configuration still applies to
+// the route, such as ProxyJump. Connections are not shared, because guests can have the same address.
+func (l *sshLogin) options() []string {
+	settings := append(sshSettings(l.SSHAccess, loginAlias, l.files), "IdentitiesOnly=yes", "ControlPath=none", "LogLevel=ERROR")
+	if !l.useAgent {
+		settings = append(settings, "IdentityAgent=none")
+	}
+	var options []string
+	for _, s := range settings {
+		options = append(options, "-o", s)
+	}
+	return options
+}
+
+// sshSettings returns the ssh_config settings for a login, each as KEYWORD=VALUE. Host keys are
+// listed under an alias because the address and port may later belong to another guest.
+func sshSettings(a *client.SSHAccess, alias string, files loginFiles) []string {
+	return []string{
+		"Port=" + strconv.Itoa(int(a.Port)), "User=" + a.User,
+		"IdentityFile=" + configPath(files.key), "CertificateFile=" + configPath(files.certificate),
+		"PubkeyAuthentication=yes", "PreferredAuthentications=publickey", "AddKeysToAgent=no",
+		"HostKeyAlias=" + alias, "UserKnownHostsFile=" + configPath(files.knownHosts), "GlobalKnownHostsFile=/dev/null",
+		"StrictHostKeyChecking=yes", "CheckHostIP=no", "UpdateHostKeys=no", "VerifyHostKeyDNS=no",
+		// The guest may run on a stranger's machine, so a default for all hosts must not enable these.
+		"ForwardAgent=no", "ForwardX11=no",
+		// ConnectTimeout also covers the banner, which a frozen guest never sends.
+		"ConnectTimeout=" + strconv.Itoa(connectTimeoutSeconds), "ServerAliveInterval=15", "ServerAliveCountMax=4",
+	}
+}
+
+// configPath quotes a path for a setting in which OpenSSH expands % tokens.
+func configPath(path string) string {
+	return `"` + strings.NewReplacer("%", "%%", `"`, `\"`).Replace(path) + `"`
+}
+
+// withLogin calls do with a login to the guest that args refer to.
+func (f *factory) withLogin(ctx context.Context, args []string, do func(*sshLogin) error) error {
+	c, g, err := f.guest(ctx, args)
+	if err != nil {
+		return err
+	}
+	return loggedIn(ctx, c, g, do)
+}
+
+func loggedIn(ctx context.Context, c *client.Client, g client.GuestRef, do func(*sshLogin) error) error {
+	l, err := newSSHLogin(ctx, c, g)
+	if err != nil {
+		return err
+	}
+	return errors.Join(l.explain(ctx, do(l)), l.close())
+}
+
+// run runs an OpenSSH program with these streams. If the program fails, the error contains its exit
+// code.
+func (s Streams) run(ctx context.Context, program string, args []string) error {
+	cmd := exec.CommandContext(ctx, program, args...) //nolint:gosec // the program is ssh, scp or sftp, and untrusted arguments follow --
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = s.In, s.Out, s.Err
+	err := cmd.Run()
+	if ended := (*exec.ExitError)(nil); errors.As(err, &ended) {
+		return &exit{code: max(ended.ExitCode(), 1), killed: !ended.Exited()}
+	}
+	if errors.Is(err, exec.ErrNotFound) {
+		return fmt.Errorf("%s was not found on the PATH: install the OpenSSH client (openssh-client)", program)
+	}
+	return err
+}
