@@ -39,7 +39,7 @@ func CheckDataDir(dir string) error {
 		if errors.Is(err, syscall.EROFS) {
 			return fmt.Errorf("the disk of the data directory %q is read-only: look for its errors in the kernel's log, and mount it read-write", dir)
 		}
-		return fmt.Errorf("--data-dir %q: %w: specify a writable directory", dir, WithoutPath(err))
+		return fmt.Errorf("--data-dir %q: %w: specify a writable directory (standalone: dataDir)", dir, WithoutPath(err))
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return refused(err)

@@ -21,7 +21,7 @@ const (
 	// maxGuestsBytes limits status.guests; endpointOverhead is the JSON around each endpoint.
 	maxGuestsBytes, endpointOverhead = 200_000, 40
 
-	requesterRemedy = "; if this persists, check that infra-controller runs with requester in --controllers"
+	requesterRemedy = "; if this persists, check that infra-controller runs with requester in --controllers (standalone: the section request)"
 )
 
 // guestsOf returns status.guests, without anything that the API would reject.

@@ -25,6 +25,6 @@ func (n *Network) noteRefusal(ctx context.Context, did string, err error) {
 		n.refused.Remove(did)
 	} else if !n.AddressRefused(did) {
 		n.refused.Add(did, nil)
-		klog.FromContext(ctx).Error(err, "Cannot read an account at a private address; set --allow-private-pds to allow it", "did", did)
+		klog.FromContext(ctx).Error(err, "Cannot read an account at a private address; set --allow-private-pds (standalone: allowPrivateAddresses) to allow it", "did", did)
 	}
 }

@@ -168,7 +168,7 @@ func (o *Options) databaseFindings(ctx context.Context) []preflight.Finding {
 	}
 	if err := pgetcd.Check(ctx, pgetcd.Config{Database: o.Database}); err != nil {
 		return []preflight.Finding{{Fault: fmt.Sprintf("the database can't be used: %v", err), Remedy: "correct the problem with psql " +
-			"as a privileged role, or use a different --database"}}
+			"as a privileged role, or use a different --database (standalone: database)"}}
 	}
 	return nil
 }

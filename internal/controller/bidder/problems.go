@@ -91,7 +91,8 @@ func (r *offerReconciler) setProblems(k Key, o *v1alpha1.ComputeOffer, s *v1alph
 		setReady(s, o, false, reasonRateLimited, messageRateLimited)
 	case private != nil && slices.Contains(r.followed(k, o), private.Requester) && meta.IsStatusConditionTrue(s.Conditions, v1alpha1.ConditionReady):
 		setReady(s, o, false, reasonPrivatePDS, fmt.Sprintf(
-			"cannot read requester %.256q because its PDS or DID document has a private address: start the controller with --allow-private-pds, or remove the requester from spec.requesters", private.Requester))
+			"cannot read requester %.256q because its PDS or DID document has a private address: "+
+				"start the controller with --allow-private-pds, or remove the requester from spec.requesters (standalone: allowPrivateAddresses, offer.requesters)", private.Requester))
 	case found[reasonRequestersUnreachable] != nil && r.hearsNobody(k, o) && meta.IsStatusConditionTrue(s.Conditions, v1alpha1.ConditionReady):
 		setReady(s, o, false, reasonRequestersUnreachable, messageRequestersUnreachable)
 	}

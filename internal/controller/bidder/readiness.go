@@ -71,7 +71,8 @@ func (r *offerReconciler) setPublished(s *v1alpha1.ComputeOfferStatus, o *v1alph
 	case images != nil:
 		setReady(s, o, false, images.Reason, "requests for some images fail: "+images.Message)
 	case r.NamedOnly && slices.Contains(o.Spec.Requesters, Anyone):
-		setReady(s, o, false, reasonUnheard, "the offer is published and spec.requesters contains *, but only requests from listed accounts are received: start the controller with --market-events")
+		setReady(s, o, false, reasonUnheard, "the offer is published and spec.requesters contains *, but only requests from listed accounts are received: "+
+			"start the controller with --market-events (standalone: marketEvents)")
 	default:
 		setReady(s, o, true, reasonPublished, "")
 	}

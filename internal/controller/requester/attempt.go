@@ -64,7 +64,7 @@ func (d *decider) explainNoBidders() string {
 	case slices.Contains(d.Bidders, market.Vouched) && len(d.Contract.Spec.BidderDIDs) == 0:
 		return "no bidders are allowed, because the account has not vouched for any: vouch for a host, or list it in bidderDids"
 	}
-	return "no bidders are allowed: list them in bidderDids, or start the controller with --bidders"
+	return "no bidders are allowed: list them in bidderDids, or start the controller with --bidders (standalone: request.bidders)"
 }
 
 // refuse leaves the contract Pending for other fulfillers, and sets a condition with the reason.

@@ -89,7 +89,15 @@ func (d *decider) evaluate(b Bid) (price market.Price, lost string) {
 	case !market.Same(b.Value.Rfp, refOf(&d.a.RFP)):
 		return price, "it is for another request"
 	}
-	return price, cmp.Or(d.offersOtherDisk(b), price.Exceeds(d.MaxPrice), d.lacksFeature(b.DID))
+	return price, cmp.Or(d.offersOtherDisk(b), d.tooExpensive(price), d.lacksFeature(b.DID))
+}
+
+// tooExpensive returns why a price is above the limit, or "".
+func (d *decider) tooExpensive(price market.Price) string {
+	if reason := price.Exceeds(d.MaxPrice); reason != "" {
+		return reason + " (--max-price; standalone: request.maxPrice)"
+	}
+	return ""
 }
 
 // pick selects a bid by the contract's policy. It returns nil to keep waiting.
@@ -135,7 +143,7 @@ func (d *decider) explainNoBid() (message string, hopeless bool) {
 		offering, read := d.Offerings[did]
 		switch {
 		case slices.Contains(d.PrivateBidders, did):
-			reasons, hopeless = append(reasons, did+": its account is at a private address, which requires --allow-private-pds on the requester"), false
+			reasons, hopeless = append(reasons, did+": its account is at a private address, which requires --allow-private-pds on the requester (standalone: allowPrivateAddresses)"), false
 		case !read:
 			reasons, hopeless = append(reasons, did+": "+offeringUnavailable), false
 		case offering == nil:
@@ -177,5 +185,5 @@ func (d *decider) unfit(o *socialweb.MarketOffering) string {
 	if err != nil {
 		return "its price is invalid: " + err.Error()
 	}
-	return cmp.Or(price.Exceeds(d.MaxPrice), missingFeature(&d.Contract.Spec, o.Features))
+	return cmp.Or(d.tooExpensive(price), missingFeature(&d.Contract.Spec, o.Features))
 }

@@ -12,7 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/publicaddr"
 )
 
-const privateRemedy = "start the controller with --allow-private-guests to allow it"
+const privateRemedy = "start the controller with --allow-private-guests (standalone: allowPrivateAddresses) to allow it"
 
 // checkAddress returns why an endpoint's address is unusable, or "". The address ends up on
 // the command line of ssh. The dialer checks what a host name resolves to.

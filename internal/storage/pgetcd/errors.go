@@ -48,7 +48,7 @@ var causes = map[string]error{
 	"25006":          errReadOnly,
 	"28000":          errLogin,
 	"28P01":          errLogin,
-	"3D000":          errors.New("the database does not exist: create it, or correct its name in --database"),
+	"3D000":          errors.New("the database does not exist: create it, or correct its name in --database (standalone: database)"),
 	"53100":          errors.New("the database's disk is full: free some space or enlarge the disk"),
 	"53200":          errors.New("the database is out of memory: see PostgreSQL's log"),
 	"53300":          errors.New("the database has too many connections: raise max_connections or the role's connection limit"),

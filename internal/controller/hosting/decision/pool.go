@@ -119,7 +119,7 @@ func PoolCondition(o *v1alpha1.ComputeOffer, desired int, seen provider.PoolStat
 	switch pending, isPending := errors.AsType[*provider.PendingError](err); {
 	case errors.Is(err, provider.ErrPoolUnsupported):
 		c.Reason, c.Message = ReasonPoolUnsupported, fmt.Sprintf(
-			"provider %q does not support spec.warmPool, so each guest boots when it is requested: remove spec.warmPool, or use the provider qemu", o.Spec.Provider)
+			"provider %q does not support spec.warmPool, so each guest boots when it is requested: remove spec.warmPool (standalone: offer.warmPool), or use the provider qemu", o.Spec.Provider)
 	case isPending:
 		c.Reason, c.Message = pending.Code, pending.Progress
 	case err != nil:
@@ -128,13 +128,13 @@ func PoolCondition(o *v1alpha1.ComputeOffer, desired int, seen provider.PoolStat
 	case inactiveBecause(o) != "":
 		c.Reason, c.Message = ReasonPoolInactive, "the pool is empty because "+inactiveBecause(o)
 	case seen.BootProblem != "":
-		c.Reason, c.Message = ReasonPoolBootFailed, "check the images and sizes in spec.warmPool, and pooled.log in the guest's directory: "+
+		c.Reason, c.Message = ReasonPoolBootFailed, "check the images and sizes in spec.warmPool (standalone: offer.warmPool), and pooled.log in the guest's directory: "+
 			"a guest has not booted, and "+seen.BootProblem
 	case seen.Ready < desired:
 		c.Reason, c.Message = ReasonPoolFilling, fmt.Sprintf("%d of %d guests are ready", seen.Ready, desired)
 	case desired < configured:
 		c.Reason, c.Message = ReasonPoolNoCapacity, fmt.Sprintf(
-			"the free capacity is enough for %d of %d guests in spec.warmPool: raise spec.capacity, or wait until guests are released", desired, configured)
+			"the free capacity is enough for %d of %d guests in spec.warmPool: raise spec.capacity (standalone: offer.capacity), or wait until guests are released", desired, configured)
 	default:
 		c.Status, c.Reason = metav1.ConditionTrue, ReasonPoolFilled
 	}

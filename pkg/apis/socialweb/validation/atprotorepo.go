@@ -98,7 +98,7 @@ func ValidateEventSource(repo, old *socialweb.AtprotoRepo, serverHasJetstream bo
 		return nil
 	}
 	return field.ErrorList{field.Required(field.NewPath("spec", "jetstreamURL"),
-		`eventSource is "Jetstream", but this server has no default Jetstream (--jetstream-url): specify an address such as wss://jetstream.example.com, or choose Auto, Firehose or Poll`)}
+		`eventSource is "Jetstream", but this server has no default Jetstream (--jetstream-url; standalone: marketEvents): specify an address such as wss://jetstream.example.com, or choose Auto, Firehose or Poll`)}
 }
 
 // validateAccount checks did and handle.
