@@ -19,15 +19,16 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// goTypes are those of every kind, by resource.
+// goTypes maps each resource to its Go type.
 var goTypes = map[string]reflect.Type{
 	"infras": reflect.TypeFor[v1alpha1.Infra](), "ephemeralinfras": reflect.TypeFor[v1alpha1.EphemeralInfra](),
 	"infracollections": reflect.TypeFor[v1alpha1.InfraCollection](), "ephemeralinfracollections": reflect.TypeFor[v1alpha1.EphemeralInfraCollection](),
 	"atprotorepos": reflect.TypeFor[v1alpha1.AtprotoRepo](), "computecontracts": reflect.TypeFor[v1alpha1.ComputeContract](),
 }
 
-// documented are the fields of our own types below t, by their names in JSON.
-func documented(t reflect.Type, into map[string]bool) {
+// collectFields adds the JSON names of all fields below t to into. It skips types from other
+// packages.
+func collectFields(t reflect.Type, into map[string]bool) {
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
 		t = t.Elem()
 	}
@@ -40,13 +41,13 @@ func documented(t reflect.Type, into map[string]bool) {
 		if name != "" && name != "metadata" {
 			into[name] = true
 		}
-		documented(f.Type, into)
+		collectFields(f.Type, into)
 	}
 }
 
-// unexplained are the constants of the API whose names begin with one of prefixes, by their
-// values: what kubectl explain doesn't know.
-func unexplained(t *testing.T, file string, prefixes ...string) map[string]string {
+// constantsWithPrefix returns the API constants in file whose names start with one of the prefixes.
+// The result maps each value to the constant's name.
+func constantsWithPrefix(t *testing.T, file string, prefixes ...string) map[string]string {
 	t.Helper()
 	parsed, err := parser.ParseFile(token.NewFileSet(), filepath.Join("..", "..", "pkg", "apis", "socialweb", "v1alpha1", file), nil, 0)
 	if err != nil {
@@ -68,35 +69,34 @@ func unexplained(t *testing.T, file string, prefixes ...string) map[string]strin
 	return out
 }
 
-// TestAPIDocumentNamesWhatExplainDoesNot: docs/api.md names every kind, every type of
-// condition, and every label, annotation and finalizer of ours. Fields are explained by the
-// API itself, see TestExplainDescribesEveryField.
-func TestAPIDocumentNamesWhatExplainDoesNot(t *testing.T) {
+// docs/api.md must mention every kind, condition type, label, annotation and finalizer, because
+// kubectl explain does not list them. TestExplainDescribesEveryField covers the fields.
+func TestAPIDocumentListsKindsConditionsAndLabels(t *testing.T) {
 	t.Parallel()
 	b, err := os.ReadFile(filepath.Join("..", "..", "docs", "api.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	names := unexplained(t, "conditions.go", "Condition")
-	for value, constant := range unexplained(t, "names.go", "Label", "Annotation", "Finalizer") {
+	names := constantsWithPrefix(t, "conditions.go", "Condition")
+	for value, constant := range constantsWithPrefix(t, "names.go", "Label", "Annotation", "Finalizer") {
 		names["`"+strings.TrimPrefix(value, "infra.socialweb.computer/")+"`"] = constant
 	}
 	if len(names) < 25 {
-		t.Fatalf("only %d names", len(names))
+		t.Fatalf("found only %d names, want at least 25", len(names))
 	}
 	for _, kind := range goTypes {
 		names[kind.Name()] = "kind"
 	}
 	for name, what := range names {
 		if !regexp.MustCompile(`(^|\W)` + regexp.QuoteMeta(name) + `(\W|$)`).Match(b) {
-			t.Errorf("docs/api.md doesn't name %s (%s)", name, what)
+			t.Errorf("docs/api.md does not mention %s (%s)", name, what)
 		}
 	}
 }
 
-// explained are the paths below path to all fields of structs, for kubectl explain.
-// What has been seen already is not descended into again.
-func explained(t reflect.Type, path string, seen map[reflect.Type]bool) []string {
+// explainPaths returns the kubectl explain path of every struct at or below path. It descends into
+// each type only once.
+func explainPaths(t reflect.Type, path string, seen map[reflect.Type]bool) []string {
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
 		t = t.Elem()
 	}
@@ -114,16 +114,16 @@ func explained(t reflect.Type, path string, seen map[reflect.Type]bool) []string
 		switch {
 		case name == "metadata":
 		case name == "" && f.Anonymous:
-			out = append(out, explained(f.Type, path, seen)[1:]...)
+			out = append(out, explainPaths(f.Type, path, seen)[1:]...)
 		case name != "":
-			out = append(out, explained(f.Type, path+"."+name, seen)...)
+			out = append(out, explainPaths(f.Type, path+"."+name, seen)...)
 		}
 	}
 	return out
 }
 
-// TestExplainDescribesEveryField: kubectl explains every kind with all its fields,
-// and each field, at every depth, in words.
+// kubectl explain lists all fields of every kind, and has a description for each field at every
+// depth.
 func TestExplainDescribesEveryField(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
@@ -131,20 +131,20 @@ func TestExplainDescribesEveryField(t *testing.T) {
 	for kind, typ := range goTypes {
 		whole := e.kubectl(t, "explain", kind, "--recursive")
 		fields := map[string]bool{}
-		documented(typ, fields)
+		collectFields(typ, fields)
 		for name := range fields {
 			if !strings.Contains(whole, " "+name+"\t") {
-				t.Errorf("explain %s --recursive doesn't name %s", kind, name)
+				t.Errorf("explain %s --recursive does not list %s", kind, name)
 			}
 		}
-		paths := explained(typ, kind, seen)
+		paths := explainPaths(typ, kind, seen)
 		if len(paths) < 3 {
-			t.Fatalf("only %v", paths)
+			t.Fatalf("paths = %v, want at least 3", paths)
 		}
 		for _, path := range paths {
 			out := e.kubectl(t, "explain", path)
 			if strings.Contains(out, "<no description>") || strings.Contains(out, "<empty>") {
-				t.Errorf("explain %s: %s", path, out)
+				t.Errorf("explain %s lacks a description: %s", path, out)
 			}
 		}
 	}

@@ -20,7 +20,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry"
 )
 
-// audited makes a server that logs to a file what a policy says.
+// audited returns a function that makes a server write an audit log with the given policy, and a
+// function that reads the log.
 func audited(t *testing.T, policy string) (configure func(*apiserver.Options), events func() []auditv1.Event) {
 	t.Helper()
 	dir := t.TempDir()
@@ -41,7 +42,7 @@ func audited(t *testing.T, policy string) (configure func(*apiserver.Options), e
 		}
 		for line := range bytes.Lines(b) {
 			if !bytes.HasSuffix(line, []byte("\n")) {
-				break // it is being written, for a request that has no answer yet
+				break // The server is still writing this line, for a request in progress.
 			}
 			var e auditv1.Event
 			if err := json.Unmarshal(line, &e); err != nil {
@@ -53,8 +54,8 @@ func audited(t *testing.T, policy string) (configure func(*apiserver.Options), e
 	}
 }
 
-// TestAudit: each request makes one event a stage, which says who did what to which
-// object, under the ID that the aggregator gave it.
+// Each request produces one audit event per stage. The event contains the user, the verb, the
+// object and the audit ID from the aggregator.
 func TestAudit(t *testing.T) {
 	t.Parallel()
 	a := onEmbedded(t)
@@ -87,7 +88,7 @@ func TestAudit(t *testing.T) {
 		return ev.AuditID == "generated" && ev.Stage == auditv1.StageResponseComplete
 	}); i < 0 ||
 		all[i].Annotations[registry.GeneratedNameAnnotation] != made.Name {
-		t.Errorf("the event of a generated name is number %d of %d", i, len(all))
+		t.Errorf("event %d of %d is missing or lacks the generated name", i, len(all))
 	}
 	for i, s := range steps {
 		var stages []auditv1.Stage
@@ -97,7 +98,7 @@ func TestAudit(t *testing.T) {
 				ref := ev.ObjectRef
 				if ev.Verb != s.verb || ev.User.Username != "system:apiserver" || ref == nil || ref.APIGroup != "socialweb.computer" ||
 					ref.Resource != "infras" || ref.Subresource != s.sub || ev.Stage == auditv1.StageResponseComplete && ref.Name != s.name {
-					t.Errorf("%s %s: %s of %s by %s at %+v", s.method, s.path, ev.Stage, ev.Verb, ev.User.Username, ref)
+					t.Errorf("%s %s: unexpected event: stage %s, verb %s, user %s, object %+v", s.method, s.path, ev.Stage, ev.Verb, ev.User.Username, ref)
 				}
 				if ev.RequestObject != nil || ev.ResponseObject != nil {
 					t.Errorf("%s %s: the event has a body", s.method, s.path)
@@ -114,8 +115,7 @@ func TestAudit(t *testing.T) {
 	}
 }
 
-// TestAuditPolicyKeepsBodiesOut: under the policy that we give, no event of any
-// request holds what is private, though the requests are all there.
+// The shipped audit policy logs every API request, but no private data.
 func TestAuditPolicyKeepsBodiesOut(t *testing.T) {
 	t.Parallel()
 	policy, err := os.ReadFile("../../artifacts/audit/policy.yaml")
@@ -138,7 +138,7 @@ func TestAuditPolicyKeepsBodiesOut(t *testing.T) {
 	verbs := map[string]bool{}
 	for _, ev := range events() {
 		if ev.ObjectRef == nil || strings.HasPrefix(ev.RequestURI, "/readyz") {
-			t.Errorf("event of %s", ev.RequestURI)
+			t.Errorf("unexpected event for %s", ev.RequestURI)
 			continue
 		}
 		verbs[ev.Verb+" "+ev.ObjectRef.Resource] = true
@@ -148,13 +148,13 @@ func TestAuditPolicyKeepsBodiesOut(t *testing.T) {
 		}
 		for _, w := range append(slices.Clone(words), "user-data-word", "other-secret") {
 			if !slices.Contains([]string{"manager-word", "conditions", "generation", "resourceVersion", "managedFields", "kcp.io"}, w) && strings.Contains(string(b), w) {
-				t.Errorf("the event of %s %s holds %q: %s", ev.Verb, ev.RequestURI, w, b)
+				t.Errorf("the event for %s %s contains %q: %s", ev.Verb, ev.RequestURI, w, b)
 			}
 		}
 	}
 	for _, want := range []string{"create infras", "update infras", "get infras", "deletecollection infras", "create atprotorepos"} {
 		if !verbs[want] {
-			t.Errorf("no event of %s: %v", want, keys(verbs))
+			t.Errorf("no event for %s, got only %v", want, keys(verbs))
 		}
 	}
 }

@@ -16,17 +16,18 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// race is many writers of the same records. Every try has a token of its own,
-// which it appends to the description, so that lost edits and edits of refused
-// writes both show. Each is sent once: a client that sends again by itself, as
-// client-go does what is answered 504, is refused the second time for its own edit.
+// race runs concurrent writers against the same records. Each attempt appends a unique token to the
+// description, so the test can detect both lost edits and edits from rejected writes.
+//
+// Each request is sent only once. client-go would retry after a 504, and the retry would then
+// conflict with its own first attempt.
 type race struct {
 	*env
 	t testing.TB
 
 	mu      sync.Mutex
-	acked   map[string][]string        // tokens by record
-	unknown map[string]map[string]bool // those that nobody knows of, by record
+	acked   map[string][]string        // tokens of acknowledged writes, by record
+	unknown map[string]map[string]bool // tokens of writes with an unknown outcome, by record
 	next    int
 }
 
@@ -43,7 +44,7 @@ func (r *race) acknowledged(name, token string) {
 	r.acked[name] = append(r.acked[name], token)
 }
 
-func (r *race) mayStand(name, token string) {
+func (r *race) markUnknown(name, token string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.unknown[name] == nil {
@@ -52,7 +53,7 @@ func (r *race) mayStand(name, token string) {
 	r.unknown[name][token] = true
 }
 
-// put appends by GET and PUT with the resourceVersion.
+// put appends a token with a GET and a PUT that has a resourceVersion.
 func (r *race) put(ctx context.Context, name string) (bool, error) {
 	obj, err := r.client.Infras().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
@@ -63,7 +64,7 @@ func (r *race) put(ctx context.Context, name string) (bool, error) {
 	return r.outcome(name, token, r.doCtx(ctx, request{method: http.MethodPut, path: infras + "/" + name, body: obj}))
 }
 
-// patch appends by GET and a merge patch that carries the resourceVersion.
+// patch appends a token with a GET and a merge patch that has a resourceVersion.
 func (r *race) patch(ctx context.Context, name string) (bool, error) {
 	obj, err := r.client.Infras().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
@@ -74,7 +75,7 @@ func (r *race) patch(ctx context.Context, name string) (bool, error) {
 	return r.outcome(name, token, r.doCtx(ctx, request{method: http.MethodPatch, path: infras + "/" + name, kind: mergePatch, body: body}))
 }
 
-// swap appends straight at the PDS, by getRecord and putRecord with swapRecord.
+// swap appends a token directly at the PDS, with getRecord and a putRecord that has swapRecord.
 func (r *race) swap(ctx context.Context, name string) (bool, error) {
 	got, err := r.account.read(ctx, infraCollection, name)
 	if err != nil {
@@ -90,10 +91,10 @@ func (r *race) swap(ctx context.Context, name string) (bool, error) {
 	return ok, err
 }
 
-// outcome of an API write: 409 is the one refusal that may happen. A writer that comes
-// so late after its put that many others have written since is told 504: its edit stands,
-// or doesn't.
-func (r *race) outcome(name, token string, a answer) (bool, error) {
+// outcome records the result of an API write and reports whether it was acknowledged. The only
+// permitted rejection is 409. A writer gets 504 if many other writes follow its putRecord before it
+// finishes, and its edit may or may not have been applied.
+func (r *race) outcome(name, token string, a response) (bool, error) {
 	switch {
 	case a.err != nil:
 		return false, a.err
@@ -103,16 +104,15 @@ func (r *race) outcome(name, token string, a answer) (bool, error) {
 	case a.status == http.StatusConflict:
 		return false, nil
 	case a.status == http.StatusGatewayTimeout:
-		r.mayStand(name, token)
+		r.markUnknown(name, token)
 		return false, nil
 	}
 	return false, fmt.Errorf("write of %s: %d %s", name, a.status, a.body)
 }
 
-// TestNoEditIsLost: writers through the API (PUT, merge patch) and straight at the
-// PDS append to the same records, while others set labels. Every acknowledged edit
-// is there in the end, once, and no refused one; one of which nobody knows is there
-// once at most.
+// Writers append to the same records through the API (PUT and merge patch) and directly at the PDS,
+// while other writers set labels. In the end, each acknowledged edit is present exactly once, no
+// rejected edit is present, and an edit with an unknown outcome is present at most once.
 func TestNoEditIsLost(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
@@ -122,7 +122,7 @@ func TestNoEditIsLost(t *testing.T) {
 		for _, n := range names {
 			r.create(t, newInfra(n, "start"))
 		}
-		const edits = 4 // acknowledged ones, of every writer on every record
+		const edits = 4 // acknowledged edits per writer and record
 		writers := []func(context.Context, string) (bool, error){r.put, r.put, r.put, r.patch, r.patch, r.swap, r.swap, r.swap}
 		g, ctx := errgroup.WithContext(t.Context())
 		for _, write := range writers {
@@ -154,8 +154,8 @@ func TestNoEditIsLost(t *testing.T) {
 // labels is how many labels each of the two label writers sets on a record.
 const labels = 8
 
-// label sets labels by merge patches that depend on nothing: none of them may be
-// refused or lost. One of which nobody knows is sent again.
+// label sets labels with unconditional merge patches, which must never be rejected or lost. It
+// retries a patch whose outcome is unknown.
 func (r *race) label(ctx context.Context, names []string, writer int) error {
 	for i := range labels {
 		for _, n := range names {
@@ -178,7 +178,7 @@ func (r *race) check(name string, edits int) {
 	obj := r.infra(r.t, name)
 	value, cid := r.account.get(r.t, name)
 	if value["description"] != obj.Spec.Description || obj.Status.Record.CID != cid {
-		r.t.Errorf("%s: object %q of %s, record %q of %s", name, obj.Spec.Description, obj.Status.Record.CID, value["description"], cid)
+		r.t.Errorf("%s: object has %q with CID %s, want the record's %q with CID %s", name, obj.Spec.Description, obj.Status.Record.CID, value["description"], cid)
 	}
 	got := strings.Fields(strings.TrimPrefix(obj.Spec.Description, "start"))
 	known := slices.DeleteFunc(slices.Clone(got), func(token string) bool { return r.unknown[name][token] })
@@ -187,24 +187,24 @@ func (r *race) check(name string, edits int) {
 	slices.Sort(known)
 	slices.Sort(want)
 	if !slices.Equal(known, want) || len(want) != edits || len(slices.Compact(slices.Clone(got))) != len(got) {
-		r.t.Errorf("%s: %d tokens %v, acknowledged %d %v, unknown %v", name, len(got), got, len(want), want, r.unknown[name])
+		r.t.Errorf("%s: got %d tokens %v, want the %d acknowledged tokens %v and at most one each of %v", name, len(got), got, len(want), want, r.unknown[name])
 	}
 	if len(obj.Labels) != 2*labels {
-		r.t.Errorf("%s: %d labels of %d", name, len(obj.Labels), 2*labels)
+		r.t.Errorf("%s: got %d labels, want %d", name, len(obj.Labels), 2*labels)
 	}
 }
 
-// TestStaleWriteIsRefused: a write that is based on what an edit made elsewhere
-// has replaced gets 409, whether or not the server had seen that edit, and the
-// object then says so until the next write of the declaration.
+// A write gets 409 if an external edit has replaced the version that it is based on, whether or not
+// the server has seen that edit. If the server had not seen it, the SyncConflict condition is set
+// until the next write of the declaration.
 func TestStaleWriteIsRefused(t *testing.T) {
 	t.Parallel()
 	for _, seen := range []bool{true, false} {
 		t.Run(fmt.Sprintf("edit seen before: %t", seen), func(t *testing.T) {
 			t.Parallel()
 			onBoth(t, func(t *testing.T, a *account) {
-				e := newEnv(t, a, deaf)
-				stale := e.createSettled(t, newInfra("a", "one"))
+				e := newEnv(t, a, withoutEvents)
+				stale := e.createAndSync(t, newInfra("a", "one"))
 				a.put(t, "a", infraRecord("two"))
 				if seen {
 					e.infra(t, "a")
@@ -212,41 +212,41 @@ func TestStaleWriteIsRefused(t *testing.T) {
 				stale.Spec.Description = "three"
 				_, err := e.client.Infras().Update(t.Context(), stale, metav1.UpdateOptions{})
 				if !apierrors.IsConflict(err) {
-					t.Fatalf("stale PUT: %v", err)
+					t.Fatalf("stale PUT: got %v, want a conflict", err)
 				}
 				if value, _ := a.get(t, "a"); value["description"] != "two" {
-					t.Errorf("record %v", value)
+					t.Errorf("record = %v, want description two", value)
 				}
 				got := e.infra(t, "a")
 				c := condition(got, v1alpha1.ConditionSyncConflict)
 				if got.Spec.Description != "two" || !seen && (c.Status != metav1.ConditionTrue || c.Reason != v1alpha1.ReasonRecordWon) {
-					t.Errorf("object %q, condition %+v", got.Spec.Description, c)
+					t.Errorf("description = %q, condition = %+v, want two and RecordWon", got.Spec.Description, c)
 				}
 				if err := contains(c.Message, stale.ResourceVersion, got.Status.Record.CID); !seen && err != nil {
 					t.Error(err)
 				}
 				after := e.change(t, "a", func(i *v1alpha1.Infra) { i.Spec.Description = "four" })
 				if c := condition(after, v1alpha1.ConditionSyncConflict); c.Status == metav1.ConditionTrue {
-					t.Errorf("after a write that succeeded: %+v", c)
+					t.Errorf("SyncConflict = %+v after a successful write, want it cleared", c)
 				}
 			})
 		})
 	}
 }
 
-// TestDryRunLosesNothing: a dry run that would lose its race changes nothing, not
-// even a condition.
-func TestDryRunLosesNothing(t *testing.T) {
+// A dry run changes nothing. It does not set a condition even if it conflicts with an external
+// edit.
+func TestDryRunChangesNothing(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
 	e.create(t, newInfra("a", "one"))
-	e.settled(t)
+	e.awaitSync(t)
 	made := e.infra(t, "a")
 	before, rev := e.account.raw(t, "a"), e.account.rev(t)
 	made.Spec.Description = "two"
 	got, err := e.client.Infras().Update(t.Context(), made, metav1.UpdateOptions{DryRun: []string{metav1.DryRunAll}})
 	if err != nil || got.Spec.Description != "two" {
-		t.Fatalf("%v, %v", got, err)
+		t.Fatalf("dry run = %v, %v, want description two", got, err)
 	}
 	if err := e.client.Infras().Delete(t.Context(), "a", metav1.DeleteOptions{DryRun: []string{metav1.DryRunAll}}); err != nil {
 		t.Fatal(err)
@@ -256,25 +256,25 @@ func TestDryRunLosesNothing(t *testing.T) {
 	}
 	after := e.infra(t, "a")
 	if e.account.raw(t, "a") != before || e.account.rev(t) != rev || after.ResourceVersion != made.ResourceVersion {
-		t.Errorf("record %s at %s, resourceVersion %s; before: %s at %s, %s",
+		t.Errorf("dry runs changed the object: record %s at rev %s, resourceVersion %s; want %s at %s, %s",
 			e.account.raw(t, "a"), e.account.rev(t), after.ResourceVersion, before, rev, made.ResourceVersion)
 	}
 	e.account.put(t, "a", infraRecord("elsewhere"))
 	got.Spec.Description = "three"
 	_, _ = e.client.Infras().Update(t.Context(), got, metav1.UpdateOptions{DryRun: []string{metav1.DryRunAll}})
 	if c := condition(e.infra(t, "a"), v1alpha1.ConditionSyncConflict); c.Status == metav1.ConditionTrue {
-		t.Errorf("a dry run left %+v", c)
+		t.Errorf("a dry run set the condition %+v", c)
 	}
 }
 
-// TestManyPatchAtOnce: patches that don't contradict each other are all made, however many
-// come at once. Neither kubectl nor client-go sends one again that was told 409.
-func TestManyPatchAtOnce(t *testing.T) {
+// Any number of concurrent patches without preconditions must all succeed, because neither kubectl
+// nor client-go retries after a 409.
+func TestConcurrentPatchesAllSucceed(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
 	e.create(t, newInfra("a", "x"))
 	const clients = 50
-	answers := make(chan answer, clients)
+	answers := make(chan response, clients)
 	for i := range clients {
 		go func() {
 			answers <- e.do(t, request{method: http.MethodPatch, path: infras + "/a", kind: mergePatch, body: fmt.Sprintf(`{"metadata":{"labels":{"l%d":"x"}},"spec":{"description":"of %d"}}`, i, i)})
@@ -282,7 +282,7 @@ func TestManyPatchAtOnce(t *testing.T) {
 	}
 	for range clients {
 		if a := <-answers; a.err != nil || a.status != http.StatusOK {
-			t.Errorf("%d %s %v", a.status, a.body, a.err)
+			t.Errorf("PATCH = %d %s %v, want 200", a.status, a.body, a.err)
 		}
 	}
 	if n := len(e.infra(t, "a").Labels); n != clients {

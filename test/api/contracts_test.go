@@ -9,32 +9,34 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// TestOwnersOfLists: contracts, secrets and the statuses of contracts are owned one by one,
-// and so is the state of a contract.
-func TestOwnersOfLists(t *testing.T) {
+// Server-side apply tracks ownership separately for each contract, each secret and each contract
+// status, and for a contract's state.
+func TestListItemsAreOwnedSeparately(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
-	apply := func(sub, manager string, force bool, want int, fields string) answer {
+	apply := func(sub, manager string, force bool, want int, fields string) response {
 		t.Helper()
 		r := e.apply(t, "a", sub, manager, force, `},`+fields+`}`)
 		if r.status != want {
-			t.Errorf("%s applies %s: %d %s", manager, fields, r.status, r.body)
+			t.Errorf("%s applies %s: got %d %s, want %d", manager, fields, r.status, r.body, want)
 		}
 		return r
 	}
 	apply("", "m1", false, http.StatusCreated, `"spec":{"contracts":[{"name":"web"},{"name":"db","state":"Requested"}]}`)
-	// What a manifest leaves out is no conflict: not with a default, nor with another's word.
+	// A field that a manifest omits conflicts neither with a default nor with another manager's
+	// value.
 	apply("", "m2", false, http.StatusOK, `"spec":{"contracts":[{"name":"web"},{"name":"db"}]}`)
 	r := apply("", "m2", false, http.StatusConflict, `"spec":{"contracts":[{"name":"db","state":"Staged"}]}`)
 	if err := contains(r.failure.Message, "m1", `.spec.contracts[name="db"].state`); err != nil {
 		t.Error(err)
 	}
-	// Who requests a contract isn't overruled by a sync of what Git has, force or not.
+	// If a user requests a contract, a GitOps sync that omits the state does not revert it, even
+	// with force.
 	e.must(t, request{method: http.MethodPatch, path: infras + "/a?fieldManager=somebody", kind: "application/strategic-merge-patch+json", body: `{"spec":{"contracts":[{"name":"web","state":"Requested"}]}}`})
 	for _, force := range []bool{false, true} {
 		r = apply("", "m1", force, http.StatusOK, `"spec":{"contracts":[{"name":"web"},{"name":"db","state":"Requested"}]}`)
 		if c := decode[v1alpha1.Infra](t, r.body).Spec.Contracts; len(c) != 2 || c[0].State != v1alpha1.ContractRequested {
-			t.Errorf("force %t: %+v", force, c)
+			t.Errorf("force %t: contracts = %+v, want 2, the first Requested", force, c)
 		}
 	}
 
@@ -48,56 +50,56 @@ func TestOwnersOfLists(t *testing.T) {
 	apply("/status", "c2", false, http.StatusOK, `"status":{"contracts":[{"name":"db","phase":"Deployed"}]}`)
 	got := e.infra(t, "a")
 	if len(got.Spec.Contracts) != 2 || len(got.Spec.Secrets) != 2 || len(got.Status.Contracts) != 2 {
-		t.Errorf("after all of them: %+v, %+v", got.Spec, got.Status.Contracts)
+		t.Errorf("spec = %+v, contract statuses = %+v, want 2 contracts, 2 secrets and 2 statuses", got.Spec, got.Status.Contracts)
 	}
 	apply("", "s2", false, http.StatusOK, `"spec":{"description":"mine"}`)
 	if got = e.infra(t, "a"); len(got.Spec.Secrets) != 1 || got.Spec.Secrets[0].Contract != "web" {
-		t.Errorf("once s2 gave its secret up: %+v", got.Spec.Secrets)
+		t.Errorf("secrets after s2 dropped its secret = %+v, want only web", got.Spec.Secrets)
 	}
 	apply("", "m3", false, http.StatusOK, `"spec":{"contracts":[{"name":"job"}]}`)
 	if got = e.infra(t, "a"); len(got.Spec.Contracts) != 3 {
-		t.Errorf("with m3's: %+v", got.Spec.Contracts)
+		t.Errorf("contracts after m3 added one = %+v, want 3", got.Spec.Contracts)
 	}
 	apply("", "m3", false, http.StatusOK, `"spec":{"description":"mine"}`)
 	if got = e.infra(t, "a"); len(got.Spec.Contracts) != 2 {
-		t.Errorf("once m3 gave its contract up: %+v", got.Spec.Contracts)
+		t.Errorf("contracts after m3 dropped its contract = %+v, want 2", got.Spec.Contracts)
 	}
 }
 
-// TestQuantitiesOfAnApply: the same quantity in other words is no conflict.
-func TestQuantitiesOfAnApply(t *testing.T) {
+// Different spellings of the same quantity do not conflict.
+func TestEqualQuantitiesDoNotConflict(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
 	for i, cpu := range []string{`"1"`, `"1000m"`, `1`, `1.0`} {
 		r := e.apply(t, "a", "", fmt.Sprint("m", i), false, `},"spec":{"contracts":[{"name":"web","resources":{"cpu":`+cpu+`,"memory":"1024Mi"}}]}`+`}`)
 		if r.status >= http.StatusMultipleChoices {
-			t.Errorf("cpu %s: %d %s", cpu, r.status, r.body)
+			t.Errorf("cpu %s: got %d %s, want success", cpu, r.status, r.body)
 		}
 	}
 	if r := e.apply(t, "a", "", "other", false, `},"spec":{"contracts":[{"name":"web","resources":{"cpu":"2"}}]}`+`}`); r.status != http.StatusConflict {
-		t.Errorf("another quantity: %d %s", r.status, r.body)
+		t.Errorf("another quantity: got %d %s, want 409", r.status, r.body)
 	}
 }
 
-// TestBadQuantities: a quantity that is none is named, by its field.
+// The error for an invalid quantity names its field.
 func TestBadQuantities(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
 	spec := `"spec":{"contracts":[{"name":"db"},{"name":"web","resources":{"cpu":2,"memory":"4GB"}}]}`
-	for what, r := range map[string]answer{
+	for what, r := range map[string]response{
 		"a creation": e.do(t, request{method: http.MethodPost, path: infras, body: `{"apiVersion":"` + v1alpha1.SchemeGroupVersion.String() + `","kind":"Infra","metadata":{"name":"a"},` + spec + `}`}),
 		"an apply":   e.apply(t, "a", "", "me", false, `},`+spec+`}`),
 		"a patch":    e.do(t, request{method: http.MethodPatch, path: infras + "/a", kind: mergePatch, body: `{` + spec + `}`}),
 	} {
 		if r.status != http.StatusBadRequest || !strings.Contains(r.body, `spec.contracts[1].resources.memory: \"4GB\" isn't a quantity`) {
-			t.Errorf("%s: %d %s", what, r.status, r.body)
+			t.Errorf("%s: got %d %s, want 400 naming the field", what, r.status, r.body)
 		}
 	}
 }
 
-// TestPatchesOfLists: a strategic merge patch merges by name and keeps the order
-// that it names; a merge patch replaces.
-func TestPatchesOfLists(t *testing.T) {
+// A strategic merge patch merges contracts by name and honors $setElementOrder. A merge patch
+// replaces the list.
+func TestPatchesMergeOrReplaceLists(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
 	e.create(t, newInfra("a", "x"))

@@ -14,9 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// unauthorized starts a server whose AtprotoRepo has credentials that won't do, and
-// checks that it serves reads and says what is wrong.
-func unauthorized(t *testing.T, a *account, reason string, spoil func(*env, *v1alpha1.AtprotoRepo)) *env {
+// startUnauthorized starts a server whose AtprotoRepo has unusable credentials. It checks that the
+// server serves reads, refuses writes and reports the given reason.
+func startUnauthorized(t *testing.T, a *account, reason string, breakCredentials func(*env, *v1alpha1.AtprotoRepo)) *env {
 	t.Helper()
 	e := &env{server: newServer(t, a.pds.PLCURL), account: a, proxy: newProxy(t, a)}
 	a.put(t, "a", infraRecord("theirs"))
@@ -27,33 +27,33 @@ func unauthorized(t *testing.T, a *account, reason string, spoil func(*env, *v1a
 			DID: a.DID, PDS: e.proxy.URL(), Default: true, CredentialsRef: &v1alpha1.CredentialsReference{Name: repoName},
 		},
 	}
-	spoil(e, repo)
+	breakCredentials(e, repo)
 	if _, err := e.client.AtprotoRepos().Create(t.Context(), repo, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	r := e.awaitRepo(t, v1alpha1.ConditionAuthorized, metav1.ConditionFalse)
 	if c := repoCondition(r, v1alpha1.ConditionAuthorized); c.Reason != reason || contains(c.Message, "wrong-word") == nil {
-		t.Errorf("condition %+v", c)
+		t.Errorf("Authorized = %+v, want reason %s and no password in the message", c, reason)
 	}
 	if repoCondition(r, v1alpha1.ConditionReady).Status == metav1.ConditionTrue || r.Status.Access != v1alpha1.AccessRead {
-		t.Errorf("status %+v", r.Status)
+		t.Errorf("status = %+v, want access Read and not Ready", r.Status)
 	}
 	waitFor(t, "reads", func() error {
 		a := e.do(t, request{path: infras})
 		return contains(a.body, "theirs")
 	})
 	if a := e.do(t, request{method: http.MethodPost, path: infras, body: manifest("b", "x")}); a.status != http.StatusForbidden {
-		t.Errorf("CREATE: %d %s", a.status, a.body)
+		t.Errorf("CREATE: got %d %s, want 403", a.status, a.body)
 	}
 	return e
 }
 
-// TestMissingCredentials: reads go on, the condition says what is missing, and the
-// credentials that come later are used without a restart.
+// Without credentials, reads work and a condition reports the problem. Credentials that are added
+// later take effect without a restart.
 func TestMissingCredentials(t *testing.T) {
 	t.Parallel()
 	a := onEmbedded(t)
-	e := unauthorized(t, a, "Refused", func(e *env, _ *v1alpha1.AtprotoRepo) {
+	e := startUnauthorized(t, a, "Refused", func(e *env, _ *v1alpha1.AtprotoRepo) {
 		if err := os.RemoveAll(filepath.Join(e.creds, "default")); err != nil {
 			t.Fatal(err)
 		}
@@ -63,48 +63,47 @@ func TestMissingCredentials(t *testing.T) {
 	e.create(t, newInfra("b", "x"))
 }
 
-// TestWrongCredentials: the same for a wrong password, for another account's, and
-// for none at all.
+// With a wrong password, another account's password or no credentialsRef, reads work and a
+// condition reports the problem.
 func TestWrongCredentials(t *testing.T) {
 	t.Parallel()
 	t.Run("password", func(t *testing.T) {
 		t.Parallel()
-		unauthorized(t, onEmbedded(t), "Refused", func(e *env, _ *v1alpha1.AtprotoRepo) {
+		startUnauthorized(t, onEmbedded(t), "Refused", func(e *env, _ *v1alpha1.AtprotoRepo) {
 			e.credential(t, "default", repoName, e.account.DID, "wrong-word")
 		})
 	})
 	t.Run("another account", func(t *testing.T) {
 		t.Parallel()
 		a, other := onReference(t), onReference(t)
-		unauthorized(t, a, "Refused", func(e *env, _ *v1alpha1.AtprotoRepo) {
+		startUnauthorized(t, a, "Refused", func(e *env, _ *v1alpha1.AtprotoRepo) {
 			e.credential(t, "default", repoName, other.DID, other.Password)
 		})
 	})
 	t.Run("none", func(t *testing.T) {
 		t.Parallel()
-		unauthorized(t, onEmbedded(t), "NoCredentials", func(_ *env, r *v1alpha1.AtprotoRepo) { r.Spec.CredentialsRef = nil })
+		startUnauthorized(t, onEmbedded(t), "NoCredentials", func(_ *env, r *v1alpha1.AtprotoRepo) { r.Spec.CredentialsRef = nil })
 	})
 }
 
-// TestPasswordIsChanged: a server whose password is changed at the PDS goes on with
-// the new one once it is given, without a restart.
+// After a password is revoked at the PDS, the server uses the new password without a restart.
 func TestPasswordIsChanged(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
 	e.create(t, newInfra("a", "x"))
 	e.account.login(t)
 	next := e.account.must(t, "com.atproto.server.createAppPassword", nil, record{"name": "next"}).text("password")
-	keepSecret(next)
+	registerSecret(next)
 	e.proxy.Set(testproxy.Fault{Kind: testproxy.Revoked})
 	e.credential(t, "default", repoName, e.account.DID, next)
 	e.must(t, request{method: http.MethodPatch, path: infras + "/a", kind: mergePatch, body: `{"spec":{"description":"y"}}`})
 	if value, _ := e.account.get(t, "a"); value["description"] != "y" {
-		t.Errorf("record %v", value)
+		t.Errorf("record = %v, want description y", value)
 	}
 }
 
-// TestSwapIsProbed: a PDS that ignores swapRecord would lose edits: its repository
-// can be read only, and the condition says why.
+// A PDS that ignores swapRecord would lose edits, so the server makes its repository read-only and
+// reports the reason in a condition.
 func TestSwapIsProbed(t *testing.T) {
 	t.Parallel()
 	a := onEmbedded(t)
@@ -121,10 +120,10 @@ func TestSwapIsProbed(t *testing.T) {
 	}
 	r := e.awaitRepo(t, v1alpha1.ConditionSwapSupported, metav1.ConditionFalse)
 	if r.Status.Access != v1alpha1.AccessRead || repoCondition(r, v1alpha1.ConditionReady).Status == metav1.ConditionTrue {
-		t.Errorf("status %+v", r.Status)
+		t.Errorf("status = %+v, want access Read and not Ready", r.Status)
 	}
 	if a := e.do(t, request{method: http.MethodPost, path: infras, body: manifest("b", "x")}); a.status != http.StatusForbidden {
-		t.Errorf("CREATE: %d %s", a.status, a.body)
+		t.Errorf("CREATE: got %d %s, want 403", a.status, a.body)
 	}
 	repo := a.must(t, "com.atproto.repo.describeRepo", url.Values{"repo": {a.DID}}, nil)
 	if got := fmt.Sprint(repo.body["collections"]); got != "[]" {

@@ -13,14 +13,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// written is a manifest of an Infra whose spec has further fields, as its author writes them.
-func written(name, more string) string {
+// infraJSON returns a handwritten manifest of an Infra. more contains additional fields of the
+// spec.
+func infraJSON(name, more string) string {
 	return `{"apiVersion":"socialweb.computer/v1alpha1","kind":"Infra","metadata":{"name":"` + name + `"},
 		"spec":{` + more + `"contracts":[{"name":"web","userData":"#!/bin/sh\necho mine\n"}]}}`
 }
 
-// TestDeclaredPrivate: whoever declares an object without a record has none, in whatever words
-// and by whatever verb, and its own YAML makes it so again.
+// An object that is declared private gets no record, regardless of the spelling and the verb. It is
+// still private if it is exported and recreated.
 func TestDeclaredPrivate(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
@@ -29,30 +30,30 @@ func TestDeclaredPrivate(t *testing.T) {
 			t.Helper()
 			got := e.infra(t, name)
 			if got.Spec.Private == nil || !*got.Spec.Private || got.Spec.Record != nil || got.Status.Record != nil {
-				t.Errorf("%s: private %v, record %+v, %+v", name, got.Spec.Private, got.Spec.Record, got.Status.Record)
+				t.Errorf("%s: private = %v, spec.record = %+v, status.record = %+v, want private without a record", name, got.Spec.Private, got.Spec.Record, got.Status.Record)
 			}
 			if r, _ := a.get(t, name); r != nil {
 				t.Errorf("%s is public: %v", name, r)
 			}
 		}
 		for name, spec := range map[string]string{"a-null": `"record":null,`, "a-private": `"private":true,`, "a-both": `"private":true,"record":null,`} {
-			e.must(t, request{method: http.MethodPost, path: infras, body: written(name, spec)})
+			e.must(t, request{method: http.MethodPost, path: infras, body: infraJSON(name, spec)})
 			private(name)
 		}
-		asYAML, err := yaml.JSONToYAML([]byte(written("b", `"record":null,`)))
+		asYAML, err := yaml.JSONToYAML([]byte(infraJSON("b", `"record":null,`)))
 		if err != nil {
 			t.Fatal(err)
 		}
 		e.must(t, request{method: http.MethodPost, path: infras, kind: "application/yaml", body: strings.Replace(string(asYAML), "record: null", "record:", 1)})
 		private("b")
-		apply := request{method: http.MethodPatch, path: infras + "/c?fieldManager=me", kind: applyPatch, body: written("c", `"record":null,`)}
+		apply := request{method: http.MethodPatch, path: infras + "/c?fieldManager=me", kind: applyPatch, body: infraJSON("c", `"record":null,`)}
 		for range 2 {
 			e.must(t, apply)
 			private("c")
 		}
 
-		// What comes out is private where it is created anew; a read without the PDS says so, too.
-		e.inCache(t, "a-null")
+		// An object that is exported from the cache is still private when it is recreated.
+		e.awaitCached(t, "a-null")
 		saved, err := e.cached(t.Context(), "a-null")
 		if err != nil {
 			t.Fatal(err)
@@ -64,12 +65,13 @@ func TestDeclaredPrivate(t *testing.T) {
 		e.create(t, saved)
 		private("a-null")
 
-		// An update that knows nothing of private publishes nothing; binding does.
+		// An update that omits spec.private publishes nothing. Setting spec.record publishes the
+		// object.
 		e.change(t, "b", func(o *v1alpha1.Infra) { o.Spec.Private = nil })
 		private("b")
 		e.must(t, request{method: http.MethodPatch, path: infras + "/b", kind: mergePatch, body: `{"spec":{"record":{"repoRef":{"name":"` + repoName + `"}}}}`})
 		if got := e.infra(t, "b"); got.Spec.Private != nil || got.Status.Record == nil {
-			t.Errorf("bound: %+v", got.Spec)
+			t.Errorf("spec after binding = %+v, want a record and no private field", got.Spec)
 		}
 		e.must(t, request{method: http.MethodPatch, path: infras + "/b", kind: mergePatch, body: `{"spec":{"private":true}}`})
 		private("b")
@@ -78,57 +80,57 @@ func TestDeclaredPrivate(t *testing.T) {
 		} {
 			got := e.do(t, request{method: http.MethodPatch, path: infras + "/b?dryRun=All", kind: mergePatch, body: body})
 			if got.status != http.StatusUnprocessableEntity || !strings.Contains(got.body, want) {
-				t.Errorf("%s: %d %s", body, got.status, got.body)
+				t.Errorf("%s: got %d %s, want 422 containing %q", body, got.status, got.body, want)
 			}
 		}
 	})
 }
 
-// TestRecordThatStays: whose record stays when it isn't bound any more is told so.
-func TestRecordThatStays(t *testing.T) {
+// The server warns if a write unbinds an object and leaves its record in the repository.
+func TestUnbindingWarnsAboutRemainingRecord(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
 		e := newEnv(t, a)
-		e.must(t, request{method: http.MethodPost, path: infras, body: written("kept", `"record":{"repoRef":{"name":"`+repoName+`"},"deletionPolicy":"Retain"},`)})
-		e.must(t, request{method: http.MethodPost, path: infras, body: written("unbound", "")})
+		e.must(t, request{method: http.MethodPost, path: infras, body: infraJSON("kept", `"record":{"repoRef":{"name":"`+repoName+`"},"deletionPolicy":"Retain"},`)})
+		e.must(t, request{method: http.MethodPost, path: infras, body: infraJSON("unbound", "")})
 		for name, body := range map[string]string{"kept": `{"spec":{"private":true}}`, "unbound": `{"spec":{"record":null}}`} {
 			got := e.must(t, request{method: http.MethodPatch, path: infras + "/" + name, kind: mergePatch, body: body})
 			left, _ := a.get(t, name)
 			if w := strings.Join(got.header["Warning"], " "); !strings.Contains(w, "/"+name+" stays") || left == nil {
-				t.Errorf("%s: warned %q, record %v", name, w, left)
+				t.Errorf("%s: warning = %q, record = %v, want a warning that the record stays", name, w, left)
 			}
 		}
 	})
 }
 
-// TestPublishedByDefault: a creation that publishes user data because nobody said otherwise
-// says so, and so does its dry run, which shows the record that there will be.
+// The server warns if a creation publishes user data by default. A dry run has the same warning,
+// and shows the record binding that the object would get.
 func TestPublishedByDefault(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
 	for _, query := range []string{"?dryRun=All", ""} {
-		got := e.must(t, request{method: http.MethodPost, path: infras + query, body: written("a", "")})
+		got := e.must(t, request{method: http.MethodPost, path: infras + query, body: infraJSON("a", "")})
 		if w := strings.Join(got.header["Warning"], " "); !strings.Contains(w, "userData") || !strings.Contains(w, "spec.private") {
-			t.Errorf("%q: warnings %q", query, w)
+			t.Errorf("%q: warnings = %q, want userData and spec.private", query, w)
 		}
 		if o := decode[v1alpha1.Infra](t, got.body); o.Spec.Record == nil || o.Spec.Record.RepoRef.Name != repoName || o.Spec.Private != nil {
-			t.Errorf("%q: %s", query, got.body)
+			t.Errorf("%q: got %s, want a binding to the default repository", query, got.body)
 		}
 	}
-	got := e.must(t, request{method: http.MethodPost, path: infras, body: written("b", `"private":true,`)})
+	got := e.must(t, request{method: http.MethodPost, path: infras, body: infraJSON("b", `"private":true,`)})
 	if w := got.header["Warning"]; len(w) > 0 {
-		t.Errorf("warnings of a private object: %q", w)
+		t.Errorf("warnings for a private object = %q, want none", w)
 	}
 }
 
-// TestReplaceWithAManifest: `kubectl replace` sends a file as its author wrote it, with the
-// resourceVersion that it has read. What the server has filled in since stays.
+// `kubectl replace` sends the user's manifest with the current resourceVersion. The fields that the
+// server has filled in must survive that.
 func TestReplaceWithAManifest(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
 	replace := func(path, file string) record {
 		t.Helper()
-		for { // the server writes to the status, too
+		for { // Retry on conflicts, because the server also writes the status.
 			version := decode[metav1.PartialObjectMetadata](t, e.must(t, request{path: path}).body).ResourceVersion
 			body := decode[record](t, file)
 			body["metadata"].(record)["resourceVersion"] = version
@@ -137,46 +139,46 @@ func TestReplaceWithAManifest(t *testing.T) {
 				return decode[record](t, got.body)
 			}
 			if got.status != http.StatusConflict {
-				t.Fatalf("%s: %d %s", path, got.status, got.body)
+				t.Fatalf("%s: got %d %s, want 409", path, got.status, got.body)
 			}
 		}
 	}
-	e.must(t, request{method: http.MethodPost, path: infras, body: written("a", "")})
+	e.must(t, request{method: http.MethodPost, path: infras, body: infraJSON("a", "")})
 	e.must(t, request{method: http.MethodPatch, path: infras + "/a", kind: mergePatch, body: `{"metadata":{"finalizers":["` + v1alpha1.FinalizerRelease + `","example.com/mine"]}}`})
 	e.must(t, request{method: http.MethodPatch, path: infras + "/a", kind: "application/strategic-merge-patch+json",
 		body: `{"spec":{"record":{"deletionPolicy":"Retain"},"contracts":[{"name":"web","state":"Requested"}]}}`})
-	replace(infras+"/a", written("a", `"description":"replaced",`))
+	replace(infras+"/a", infraJSON("a", `"description":"replaced",`))
 	got := e.infra(t, "a")
 	if got.Spec.Record == nil || got.Status.Record == nil || got.Spec.Description != "replaced" || !slices.Equal(got.Finalizers, []string{v1alpha1.FinalizerRelease}) {
-		t.Errorf("replaced: finalizers %q, %+v", got.Finalizers, got.Spec)
+		t.Errorf("after replace: finalizers = %q, spec = %+v, want the release finalizer, the record and the new description", got.Finalizers, got.Spec)
 	}
 	if got.Spec.Contracts[0].State != v1alpha1.ContractRequested || got.Spec.Record.DeletionPolicy != v1alpha1.DeletionRetain {
-		t.Errorf("replaced, without a word of the state: %+v", got.Spec)
+		t.Errorf("after replace: spec = %+v, want the stored state and deletionPolicy", got.Spec)
 	}
-	// Whoever has read the object, and takes something away, means it.
+	// A client that reads the object and then removes a field intends to remove it.
 	e.change(t, "a", func(o *v1alpha1.Infra) { o.Spec.Record, o.Finalizers = nil, nil })
 	if got := e.infra(t, "a"); got.Spec.Record != nil || len(got.Finalizers) > 0 {
-		t.Errorf("unbound: finalizers %q, %+v", got.Finalizers, got.Spec)
+		t.Errorf("after unbinding: finalizers = %q, spec = %+v, want no finalizers and no record", got.Finalizers, got.Spec)
 	}
-	// The same of the other kinds.
+	// The other kinds also keep their finalizers.
 	repos := resources["AtprotoRepo"]
 	was := decode[record](t, e.must(t, request{path: repos + "/" + repoName}).body)
 	own := encode(t, record{"apiVersion": was["apiVersion"], "kind": was["kind"], "metadata": record{"name": repoName}, "spec": was["spec"]})
 	if is := replace(repos+"/"+repoName, own); !slices.Equal(is["metadata"].(record)["finalizers"].([]any), []any{v1alpha1.FinalizerInUse}) {
-		t.Errorf("AtprotoRepo: %v", is["metadata"])
+		t.Errorf("AtprotoRepo metadata = %v, want the in-use finalizer", is["metadata"])
 	}
 }
 
-// TestRepositoryOnItsWay: an AtprotoRepo and an object that names it can be created one right
-// after the other. Until the repository is served the object is told to come again.
-func TestRepositoryOnItsWay(t *testing.T) {
+// An object can be created right after the AtprotoRepo that it refers to. Until the repository is
+// mounted, the server returns 503 with Retry-After.
+func TestCreateWhileRepositoryIsMounting(t *testing.T) {
 	t.Parallel()
 	a := onEmbedded(t)
 	e := &env{server: newServer(t, a.pds.PLCURL), account: a, proxy: newProxy(t, a)}
 	e.credential(t, "default", "main", a.DID, a.Password)
-	body := written("a", `"record":{"repoRef":{"name":"main"}},`)
+	body := infraJSON("a", `"record":{"repoRef":{"name":"main"}},`)
 	if got := e.do(t, request{method: http.MethodPost, path: infras, body: body}); got.status != http.StatusUnprocessableEntity {
-		t.Errorf("without an AtprotoRepo: %d %s", got.status, got.body)
+		t.Errorf("without an AtprotoRepo: got %d %s, want 422", got.status, got.body)
 	}
 	repo := &v1alpha1.AtprotoRepo{ObjectMeta: metav1.ObjectMeta{Name: "main"}, Spec: v1alpha1.AtprotoRepoSpec{
 		Handle: a.Handle, DID: a.DID, PDS: e.proxy.URL(), CredentialsRef: &v1alpha1.CredentialsReference{Name: "main"},
@@ -190,25 +192,25 @@ func TestRepositoryOnItsWay(t *testing.T) {
 			return nil
 		}
 		if got.status != http.StatusServiceUnavailable || got.header.Get("Retry-After") == "" {
-			t.Fatalf("%d %s, Retry-After %q", got.status, got.body, got.header.Get("Retry-After"))
+			t.Fatalf("got %d %s with Retry-After %q, want 503 with Retry-After", got.status, got.body, got.header.Get("Retry-After"))
 		}
 		return errors.New(got.body)
 	})
 }
 
-// TestRetainedRecordIsTakenAgain: one manifest creates an object whose record stays when it goes,
-// the first time and each time after.
-func TestRetainedRecordIsTakenAgain(t *testing.T) {
+// A manifest with deletionPolicy Retain can be created and deleted repeatedly. Each creation takes
+// over the retained record.
+func TestRetainedRecordIsReused(t *testing.T) {
 	t.Parallel()
 	a := onEmbedded(t)
 	e := newEnv(t, a)
 	for name, uri := range map[string]string{"a": "", "b": `"uri":"at://` + a.DID + "/" + infraCollection + `/b",`} {
 		for range 3 {
-			body := written(name, `"record":{"repoRef":{"name":"main"},`+uri+`"deletionPolicy":"Retain"},`)
+			body := infraJSON(name, `"record":{"repoRef":{"name":"main"},`+uri+`"deletionPolicy":"Retain"},`)
 			e.must(t, request{method: http.MethodPost, path: infras + "?dryRun=All", body: body})
 			e.must(t, request{method: http.MethodPost, path: infras, body: body})
 			if got := e.infra(t, name); got.Status.Record == nil || got.Spec.Contracts[0].UserData == "" {
-				t.Errorf("%s: %+v", name, got)
+				t.Errorf("%s = %+v, want a record and user data", name, got)
 			}
 			if err := e.client.Infras().Delete(t.Context(), name, metav1.DeleteOptions{}); err != nil {
 				t.Fatal(err)
@@ -218,21 +220,21 @@ func TestRetainedRecordIsTakenAgain(t *testing.T) {
 			}
 		}
 	}
-	// By its name the record is taken over, whatever somebody has made of it meanwhile.
+	// A creation with the same name overwrites the retained record, even if the record was edited
+	// in the meantime.
 	kept, _ := a.get(t, "a")
 	kept["contracts"].([]any)[0].(map[string]any)["state"] = "requested"
 	a.put(t, "a", kept)
-	made := e.must(t, request{method: http.MethodPost, path: infras, body: written("a", `"record":{"repoRef":{"name":"main"},"deletionPolicy":"Retain"},`)})
+	made := e.must(t, request{method: http.MethodPost, path: infras, body: infraJSON("a", `"record":{"repoRef":{"name":"main"},"deletionPolicy":"Retain"},`)})
 	if state := decode[v1alpha1.Infra](t, made.body).Spec.Contracts[0].State; state != v1alpha1.ContractStaged {
-		t.Errorf("created with a contract that is %s", state)
+		t.Errorf("contract state = %s, want Staged", state)
 	}
 	if err := contains(a.raw(t, "a"), `"state":"staged"`); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestDryRunOfBindings: a dry run refuses what the write would, for what is wrong with the
-// record.
+// A dry run rejects an invalid record binding with the same error as the real write.
 func TestDryRunOfBindings(t *testing.T) {
 	t.Parallel()
 	a := onEmbedded(t)
@@ -248,28 +250,28 @@ func TestDryRunOfBindings(t *testing.T) {
 		name, record string
 		status       int
 	}{
-		"no such AtprotoRepo":  {"v", `"record":{"repoRef":{"name":"none"}},`, http.StatusUnprocessableEntity},
-		"no such record":       {"y", `"record":{"repoRef":{"name":"main"},"uri":"` + uri("none") + `"},`, http.StatusUnprocessableEntity},
-		"another's account":    {"z", `"record":{"repoRef":{"name":"main"},"uri":"at://did:web:a.example/` + infraCollection + `/x"},`, http.StatusUnprocessableEntity},
-		"served already":       {"w", `"record":{"repoRef":{"name":"main"},"uri":"` + uri("served") + `"},`, http.StatusUnprocessableEntity},
-		"a detached record":    {"kept", "", http.StatusConflict},
-		"a record of its own":  {"x", "", http.StatusCreated},
-		"an object's own name": {"served", "", http.StatusConflict},
+		"no such AtprotoRepo": {"v", `"record":{"repoRef":{"name":"none"}},`, http.StatusUnprocessableEntity},
+		"no such record":      {"y", `"record":{"repoRef":{"name":"main"},"uri":"` + uri("none") + `"},`, http.StatusUnprocessableEntity},
+		"another account":     {"z", `"record":{"repoRef":{"name":"main"},"uri":"at://did:web:a.example/` + infraCollection + `/x"},`, http.StatusUnprocessableEntity},
+		"served already":      {"w", `"record":{"repoRef":{"name":"main"},"uri":"` + uri("served") + `"},`, http.StatusUnprocessableEntity},
+		"a detached record":   {"kept", "", http.StatusConflict},
+		"a new record":        {"x", "", http.StatusCreated},
+		"an existing name":    {"served", "", http.StatusConflict},
 	} {
-		dry := e.do(t, request{method: http.MethodPost, path: infras + "?dryRun=All", body: written(c.name, c.record)})
-		wet := e.do(t, request{method: http.MethodPost, path: infras, body: written(c.name, c.record)})
-		if dry.status != c.status || wet.status != c.status || dry.failure.Message != wet.failure.Message {
-			t.Errorf("%s: dry run %d %s; write %d %s", name, dry.status, dry.failure.Message, wet.status, wet.failure.Message)
+		dry := e.do(t, request{method: http.MethodPost, path: infras + "?dryRun=All", body: infraJSON(c.name, c.record)})
+		actual := e.do(t, request{method: http.MethodPost, path: infras, body: infraJSON(c.name, c.record)})
+		if dry.status != c.status || actual.status != c.status || dry.failure.Message != actual.failure.Message {
+			t.Errorf("%s: dry run = %d %s, write = %d %s, want both to match the table", name, dry.status, dry.failure.Message, actual.status, actual.failure.Message)
 		}
 	}
 	e.setRepo(t, func(s *v1alpha1.AtprotoRepoSpec) { s.Access = v1alpha1.AccessRead })
-	waitFor(t, "the access", func() error {
+	waitFor(t, "read-only access to take effect", func() error {
 		if r := e.do(t, request{method: http.MethodPatch, path: infras + "/served", kind: mergePatch, body: `{"spec":{"description":"x"}}`}); r.status != http.StatusForbidden {
 			return contains(r.body, "access")
 		}
 		return nil
 	})
 	if r := e.do(t, request{method: http.MethodPatch, path: infras + "/served?dryRun=All", kind: mergePatch, body: `{"spec":{"description":"x"}}`}); r.status != http.StatusForbidden {
-		t.Errorf("dry run at a repository that is only read: %d %s", r.status, r.body)
+		t.Errorf("dry run in a read-only repository: got %d %s, want 403", r.status, r.body)
 	}
 }

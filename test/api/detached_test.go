@@ -11,18 +11,17 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// shows checks the names of the Infras that are served.
-func (e *env) shows(t *testing.T, when string, names ...string) {
+// checkNames checks the names of all Infras in a consistent list.
+func (e *env) checkNames(t *testing.T, when string, names ...string) {
 	t.Helper()
 	if got := keys(e.objects(t)); fmt.Sprint(got) != fmt.Sprint(names) {
 		t.Errorf("%s: %v, want %v", when, got, names)
 	}
 }
 
-// TestUnboundRecordStaysAway: an object that is unbound lives on privately, its
-// record stays and is served by nothing, also after a restart, until it is bound
-// again by its URI.
-func TestUnboundRecordStaysAway(t *testing.T) {
+// An unbound object becomes private. Its record remains in the repository and gets no object, even
+// after a restart, until an object binds to its URI.
+func TestUnboundRecordDoesNotReappear(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
 		e := newEnv(t, a)
@@ -31,18 +30,18 @@ func TestUnboundRecordStaysAway(t *testing.T) {
 		a.put(t, "other", infraRecord("other"))
 		got := decode[v1alpha1.Infra](t, e.must(t, request{method: http.MethodPatch, path: infras + "/a", kind: mergePatch, body: `{"spec":{"record":null}}`}).body)
 		if got.Spec.Record != nil || got.Status.Record != nil || got.UID != made.UID || got.Spec.Description != "published" {
-			t.Errorf("unbound: %+v", got)
+			t.Errorf("unbound object = %+v, want the same object without a record", got)
 		}
 		e.must(t, request{method: http.MethodPatch, path: infras + "/a", kind: mergePatch, body: `{"spec":{"description":"private words"}}`})
 		a.put(t, "a", infraRecord("edited elsewhere"))
 		check := func(when string) {
 			t.Helper()
-			e.shows(t, when, "a", "other")
+			e.checkNames(t, when, "a", "other")
 			if got := e.infra(t, "a"); got.Spec.Description != "private words" || got.UID != made.UID {
-				t.Errorf("%s: %+v", when, got)
+				t.Errorf("%s: got %+v, want the same UID and the private description", when, got)
 			}
 			if value, _ := a.get(t, "a"); value["description"] != "edited elsewhere" {
-				t.Errorf("%s: record %v", when, value)
+				t.Errorf("%s: record = %v, want the external edit", when, value)
 			}
 		}
 		check("unbound")
@@ -52,32 +51,31 @@ func TestUnboundRecordStaysAway(t *testing.T) {
 		if err := e.client.Infras().Delete(t.Context(), "a", metav1.DeleteOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		e.shows(t, "private object deleted", "other")
+		e.checkNames(t, "private object deleted", "other")
 		e.restart(t)
-		e.shows(t, "private object deleted, after a restart", "other")
+		e.checkNames(t, "private object deleted, after a restart", "other")
 		if value, _ := a.get(t, "a"); value["description"] != "edited elsewhere" {
-			t.Errorf("record %v", value)
+			t.Errorf("record = %v, want the external edit", value)
 		}
 		if _, err := e.client.Infras().Create(t.Context(), newInfra("a", "another"), metav1.CreateOptions{}); !apierrors.IsAlreadyExists(err) {
-			t.Errorf("a creation over the detached record: %v", err)
+			t.Errorf("creation over the detached record: got %v, want AlreadyExists", err)
 		}
 		again := newInfra("b", "ignored: the record wins")
 		again.Spec.Record = &v1alpha1.RecordBinding{RepoRef: v1alpha1.RepoReference{Name: repoName}, URI: uri}
 		if got := e.create(t, again); got.Spec.Description != "edited elsewhere" || got.Status.Record.URI != uri {
-			t.Errorf("bound again: %+v", got)
+			t.Errorf("rebound object = %+v, want the record's description and URI", got)
 		}
 		a.put(t, "a", infraRecord("followed"))
 		if got := e.infra(t, "b"); got.Spec.Description != "followed" {
-			t.Errorf("bound again: %q", got.Spec.Description)
+			t.Errorf("description of the rebound object = %q, want followed", got.Spec.Description)
 		}
-		e.shows(t, "bound again", "b", "other")
+		e.checkNames(t, "bound again", "b", "other")
 	})
 }
 
-// TestRetainedRecordStaysAway: the record of an object that is deleted under
-// Retain stays and is served by nothing, until it is deleted elsewhere: one that
-// then comes in its place is a new object.
-func TestRetainedRecordStaysAway(t *testing.T) {
+// If an object with deletionPolicy Retain is deleted, its record remains and gets no object. If
+// that record is then deleted and recreated externally, it appears as a new object.
+func TestRetainedRecordDoesNotReappear(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
 	obj := newInfra("a", "kept")
@@ -87,20 +85,20 @@ func TestRetainedRecordStaysAway(t *testing.T) {
 		t.Fatal(err)
 	}
 	e.account.put(t, "a", infraRecord("edited"))
-	e.shows(t, "retained")
+	e.checkNames(t, "retained")
 	e.restart(t)
-	e.shows(t, "retained, after a restart")
+	e.checkNames(t, "retained, after a restart")
 	e.account.remove(t, "a")
-	e.shows(t, "gone")
+	e.checkNames(t, "gone")
 	e.account.put(t, "a", infraRecord("new"))
 	if got := e.infra(t, "a"); got.UID == made.UID || got.Spec.Description != "new" {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want a new UID and description new", got)
 	}
 }
 
-// TestFollowingWhatIsNotThere: an object can't be created to follow a record that
-// doesn't exist, that another object shows, or that is elsewhere: 422.
-func TestFollowingWhatIsNotThere(t *testing.T) {
+// A creation gets 422 if it binds to a record that does not exist, that another object is bound to,
+// or that is in another repository or collection.
+func TestInvalidBindingsAreRefused(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
 	shown := e.create(t, newInfra("shown", "x"))
@@ -114,8 +112,8 @@ func TestFollowingWhatIsNotThere(t *testing.T) {
 		obj := newInfra("x", "")
 		obj.Spec.Record = &b
 		if _, err := e.client.Infras().Create(t.Context(), obj, metav1.CreateOptions{}); !apierrors.IsInvalid(err) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want Invalid", name, err)
 		}
 	}
-	e.shows(t, "afterwards", "shown")
+	e.checkNames(t, "afterwards", "shown")
 }

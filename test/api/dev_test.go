@@ -27,7 +27,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
-// binary is the command, built once.
+// binary builds the server once and returns its path.
 var binary = sync.OnceValues(func() (string, error) {
 	path := filepath.Join(shared.dir, "infra-apiserver")
 	cmd := exec.Command("go", "build", "-ldflags", "-s -w", "-o", path, "../../cmd/infra-apiserver")
@@ -44,10 +44,10 @@ type devProcess struct {
 	cmd    *exec.Cmd
 	stdout *testbinary.Buffer
 	stderr *testbinary.Buffer
-	read   chan struct{} // closed when its output has ended
+	read   chan struct{} // closed at the end of stdout
 }
 
-// devCommand is the command, not yet started.
+// devCommand returns the dev command without starting it.
 func devCommand(ctx context.Context, t *testing.T, dir string, args ...string) *exec.Cmd {
 	t.Helper()
 	bin, err := binary()
@@ -57,7 +57,7 @@ func devCommand(ctx context.Context, t *testing.T, dir string, args ...string) *
 	return exec.CommandContext(ctx, bin, append([]string{"dev", "--data-dir", dir, "--secure-port", "0", "--pds-port", "0"}, args...)...)
 }
 
-// startDev starts dev and waits until it says that it is ready.
+// startDev starts the dev server and waits for its "ready" line.
 func startDev(t *testing.T, dir string, args ...string) *devProcess {
 	t.Helper()
 	p := &devProcess{cmd: devCommand(context.Background(), t, dir, args...), stdout: &testbinary.Buffer{}, stderr: &testbinary.Buffer{}, read: make(chan struct{})}
@@ -71,7 +71,7 @@ func startDev(t *testing.T, dir string, args ...string) *devProcess {
 	}
 	t.Cleanup(func() {
 		if p.cmd.ProcessState == nil {
-			p.end(syscall.SIGKILL)
+			p.stopWith(syscall.SIGKILL)
 		}
 	})
 	ready := make(chan struct{})
@@ -88,7 +88,7 @@ func startDev(t *testing.T, dir string, args ...string) *devProcess {
 	select {
 	case <-ready:
 	case <-p.read:
-		t.Fatalf("dev ended: %s%s", p.stdout.Bytes(), p.stderr.Bytes())
+		t.Fatalf("dev exited: %s%s", p.stdout.Bytes(), p.stderr.Bytes())
 	}
 	config, err := clientcmd.BuildConfigFromFlags("", filepath.Join(dir, "admin.kubeconfig"))
 	if err != nil {
@@ -108,15 +108,15 @@ func startDev(t *testing.T, dir string, args ...string) *devProcess {
 	return p
 }
 
-// end sends a signal and returns how the process ended.
-func (p *devProcess) end(s os.Signal) *os.ProcessState {
+// stopWith sends a signal and returns the exit state of the process.
+func (p *devProcess) stopWith(s os.Signal) *os.ProcessState {
 	_ = p.cmd.Process.Signal(s)
 	<-p.read
-	_ = p.cmd.Wait() // the state says it
+	_ = p.cmd.Wait() // ProcessState contains the result.
 	return p.cmd.ProcessState
 }
 
-// devAccount is the account that pds.json names.
+// devAccount logs in to the account in pds.json.
 func devAccount(t *testing.T, dir string) *account {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(dir, "pds.json"))
@@ -135,12 +135,12 @@ func devAccount(t *testing.T, dir string) *account {
 		Account: testpds.Account{DID: info.DID, Handle: info.Handle, Password: strings.TrimSpace(string(password))},
 		pds:     &testpds.Server{URL: info.URL},
 	}
-	keepSecret(a.Password)
+	registerSecret(a.Password)
 	a.login(t)
 	return a
 }
 
-// uids of all Infras.
+// uids returns the UIDs of all Infras by name.
 func (s *server) uids(t *testing.T) map[string]types.UID {
 	t.Helper()
 	l, err := s.client.Infras().List(t.Context(), metav1.ListOptions{})
@@ -154,26 +154,29 @@ func (s *server) uids(t *testing.T) map[string]types.UID {
 	return out
 }
 
-// TestLifeOfDev: what the command writes is private; two can't share a directory;
-// killed in the middle of writes it starts again with all that was acknowledged;
-// one Ctrl-C ends it cleanly; and nothing secret is told.
-func TestLifeOfDev(t *testing.T) {
+// TestDevLifecycle checks that:
+//   - The dev server's files are private to the user.
+//   - Two processes cannot share a data directory.
+//   - All acknowledged writes survive a SIGKILL during writes.
+//   - One Ctrl-C stops the server cleanly.
+//   - The output and the log contain no secrets.
+func TestDevLifecycle(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
 	p := startDev(t, dir)
 	a := devAccount(t, dir)
 	p.create(t, newInfra("first", "x"))
 	a.put(t, "second", infraRecord("x"))
-	p.shows(t, a, "first", "second")
-	privateFiles(t, dir)
+	p.checkDevNames(t, a, "first", "second")
+	checkPrivateFiles(t, dir)
 
 	out, err := devCommand(t.Context(), t, dir).CombinedOutput()
 	if err == nil || contains(string(out), dir, "--data-dir", fmt.Sprint(p.cmd.Process.Pid)) != nil {
-		t.Errorf("a second process on one directory: %v %s", err, out)
+		t.Errorf("second process on the same directory: got %v %s, want an error naming the directory and the first process", err, out)
 	}
-	p.shows(t, a, "first", "second")
+	p.checkDevNames(t, a, "first", "second")
 
-	acknowledged := p.killedWhileWriting(t)
+	acknowledged := p.killWhileWriting(t)
 	if len(acknowledged) == 0 {
 		t.Fatal("nothing was acknowledged before the kill")
 	}
@@ -182,20 +185,20 @@ func TestLifeOfDev(t *testing.T) {
 	now := p.uids(t)
 	for name, uid := range acknowledged {
 		if now[name] != uid {
-			t.Errorf("%s was acknowledged as %s and is %q", name, uid, now[name])
+			t.Errorf("%s: acknowledged with UID %s, but has UID %q after the restart", name, uid, now[name])
 		}
 	}
 	e := &env{server: p.server, account: a}
-	waitFor(t, "objects and records agree", func() error { return e.agree(t) })
+	waitFor(t, "objects and records agree", func() error { return e.compareWithRecords(t) })
 
-	if state := p.end(os.Interrupt); state.ExitCode() != 0 {
+	if state := p.stopWith(os.Interrupt); state.ExitCode() != 0 {
 		t.Errorf("Ctrl-C: %v: %s", state, p.stderr.Bytes())
 	}
 	again := startDev(t, dir)
 	if uids := again.uids(t); len(uids) != len(now) || uids["first"] != now["first"] {
-		t.Errorf("after a clean end: %v, before %v", uids, now)
+		t.Errorf("UIDs after a clean shutdown = %v, want %v", uids, now)
 	}
-	if state := again.end(syscall.SIGTERM); state.ExitCode() != 0 {
+	if state := again.stopWith(syscall.SIGTERM); state.ExitCode() != 0 {
 		t.Errorf("SIGTERM: %v: %s", state, again.stderr.Bytes())
 	}
 	log, err := os.ReadFile(filepath.Join(dir, "server.log"))
@@ -204,18 +207,18 @@ func TestLifeOfDev(t *testing.T) {
 	}
 	for _, text := range [][]byte{log, p.stdout.Bytes(), p.stderr.Bytes(), again.stdout.Bytes(), again.stderr.Bytes()} {
 		if bytes.Contains(text, []byte(a.Password)) || bytes.Contains(text, []byte("Bearer ey")) {
-			t.Errorf("a secret is told: %s", text)
+			t.Errorf("the output contains a secret: %s", text)
 		}
 	}
 }
 
-func (p *devProcess) shows(t *testing.T, a *account, names ...string) {
+func (p *devProcess) checkDevNames(t *testing.T, a *account, names ...string) {
 	t.Helper()
-	(&env{server: p.server, account: a}).shows(t, "dev", names...)
+	(&env{server: p.server, account: a}).checkNames(t, "dev", names...)
 }
 
-// privateFiles checks that nobody but this user can read what dev has written.
-func privateFiles(t *testing.T, dir string) {
+// checkPrivateFiles checks that only the current user can read the files in dir.
+func checkPrivateFiles(t *testing.T, dir string) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || d.Type()&fs.ModeSocket != 0 {
@@ -223,12 +226,12 @@ func privateFiles(t *testing.T, dir string) {
 		}
 		info, err := d.Info()
 		if err != nil {
-			return nil //nolint:nilerr // etcd's files come and go
+			return nil //nolint:nilerr // etcd may have deleted the file
 		}
-		// What lies in a directory that nobody else may enter is private too.
+		// Only the top level is checked, because a private directory protects its contents.
 		top := filepath.Dir(path) == dir || path == dir
 		if top && info.Mode().Perm()&0o077 != 0 {
-			t.Errorf("%s has mode %v", path, info.Mode())
+			t.Errorf("%s has mode %v, want no access for other users", path, info.Mode())
 		}
 		return nil
 	})
@@ -237,9 +240,9 @@ func privateFiles(t *testing.T, dir string) {
 	}
 }
 
-// killedWhileWriting kills dev while objects are being created, and returns the
-// uids of those that were acknowledged.
-func (p *devProcess) killedWhileWriting(t *testing.T) map[string]types.UID {
+// killWhileWriting kills the dev server during concurrent creations, and returns the UIDs of the
+// acknowledged objects.
+func (p *devProcess) killWhileWriting(t *testing.T) map[string]types.UID {
 	t.Helper()
 	var (
 		mu    sync.Mutex
@@ -256,7 +259,7 @@ func (p *devProcess) killedWhileWriting(t *testing.T) map[string]types.UID {
 				if errors.As(err, &status) {
 					continue // not acknowledged
 				} else if err != nil {
-					return // it was killed
+					return // The server was killed.
 				}
 				mu.Lock()
 				if acked[made.Name] = made.UID; len(acked) == 40 {
@@ -267,13 +270,13 @@ func (p *devProcess) killedWhileWriting(t *testing.T) map[string]types.UID {
 		})
 	}
 	<-enough
-	p.end(syscall.SIGKILL)
+	p.stopWith(syscall.SIGKILL)
 	wg.Wait()
 	return acked
 }
 
-// TestDevOnAPDSOfOnesOwn: dev serves an account of the reference PDS.
-func TestDevOnAPDSOfOnesOwn(t *testing.T) {
+// The dev server can use an account on an external PDS instead of its embedded PDS.
+func TestDevWithExternalPDS(t *testing.T) {
 	t.Parallel()
 	a := onReference(t)
 	a.put(t, "theirs", infraRecord("x"))
@@ -287,15 +290,15 @@ func TestDevOnAPDSOfOnesOwn(t *testing.T) {
 	p := startDev(t, data, args...)
 	p.create(t, newInfra("ours", "x"))
 	if value, _ := a.get(t, "ours"); value["description"] != "x" {
-		t.Errorf("record %v", value)
+		t.Errorf("record = %v, want description x", value)
 	}
-	p.shows(t, a, "ours", "theirs")
+	p.checkDevNames(t, a, "ours", "theirs")
 	uids := p.uids(t)
-	if state := p.end(os.Interrupt); state.ExitCode() != 0 {
+	if state := p.stopWith(os.Interrupt); state.ExitCode() != 0 {
 		t.Errorf("Ctrl-C: %v: %s", state, p.stderr.Bytes())
 	}
 	again := startDev(t, data, args...)
 	if got := again.uids(t); got["ours"] != uids["ours"] || got["theirs"] != uids["theirs"] {
-		t.Errorf("%v, before %v", got, uids)
+		t.Errorf("UIDs after a restart = %v, want %v", got, uids)
 	}
 }

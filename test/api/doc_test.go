@@ -1,7 +1,7 @@
-// Package api tests the whole server through its HTTP API, as clients see it: the
-// generated clientset and plain HTTP on one side, plain XRPC straight to the PDS
-// on the other. Between the server and its PDS stands a fault proxy.
+// Package api tests the whole server through its HTTP API. The tests use the generated clientset
+// and plain HTTP to reach the server, and XRPC to reach the PDS directly. A proxy between the
+// server and its PDS injects faults.
 //
-// Every test that is marked "on both PDSes" runs on the embedded PDS and on the
-// reference PDS; the others on the embedded one.
+// Tests that call onBoth run on the embedded PDS and on the reference PDS. Most other tests use
+// only the embedded PDS.
 package api

@@ -17,12 +17,12 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
-// With --encryption-provider-config etcd has nothing private of an object in the clear: no
-// label, no log of a guest, and not the secret by which one logs in, which is the same as before.
+// With --encryption-provider-config, etcd contains no labels, guest logs or SSH authority secret in
+// plaintext. Enabling encryption does not change the SSH authority.
 func TestEncryption(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
-	e.asking(t, "job")
+	e.createRequesting(t, "job")
 	authority := func() string {
 		t.Helper()
 		a := e.do(t, request{method: http.MethodPost, path: contractsPath + "/job/ssh", body: `{"apiVersion":"socialweb.computer/v1alpha1","kind":"SSHCertificateRequest"}`})
@@ -31,7 +31,7 @@ func TestEncryption(t *testing.T) {
 	log := func(body string) {
 		t.Helper()
 		if a := e.do(t, request{method: http.MethodPut, path: contractsPath + "/job/log", kind: "text/plain", body: body}); a.status != http.StatusNoContent {
-			t.Fatalf("put: %d %s", a.status, a.body)
+			t.Fatalf("put: got %d %s, want 204", a.status, a.body)
 		}
 	}
 	logged := func(want string) {
@@ -61,19 +61,19 @@ resources:
 	e.restart(t)
 	logged("from before")
 	if is := authority(); is != before || is == "" {
-		t.Errorf("authority %q, before %q", is, before)
+		t.Errorf("authority = %q, want %q", is, before)
 	}
 	log("canary-log")
 	obj := newInfra("a", "x")
 	obj.Labels = map[string]string{"l": "canary-label"}
 	e.create(t, obj)
-	e.settled(t)
-	guests := e.tenants(t, "default") // which are written together with their quota
+	e.awaitSync(t)
+	guests := e.tenants(t, "default") // ManagedDeployments are written together with their quota.
 	if _, err := guests.TenantQuotas().Create(t.Context(), &hosting.TenantQuota{ObjectMeta: metav1.ObjectMeta{Name: tenant, Labels: obj.Labels}}, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	guests.fine(guests.create("canary-guest", 1))
-	guests.fine(guests.patch("canary-guest", `"replicas":2`))
+	guests.noError(guests.create("canary-guest", 1))
+	guests.noError(guests.patch("canary-guest", `"replicas":2`))
 
 	found, err := etcd(t).Get(t.Context(), e.prefix+"/", clientv3.WithPrefix())
 	if err != nil {
@@ -82,25 +82,25 @@ resources:
 	secrets := 0
 	for _, kv := range found.Kvs {
 		if bytes.Contains(kv.Value, []byte("canary")) {
-			t.Errorf("in the clear: %s", kv.Key)
+			t.Errorf("%s is not encrypted", kv.Key)
 		}
 		if strings.HasPrefix(string(kv.Key), e.prefix+"/secrets/") {
 			if secrets++; !bytes.HasPrefix(kv.Value, []byte("k8s:enc:secretbox:")) {
-				t.Errorf("in the clear: %s", kv.Key)
+				t.Errorf("%s is not encrypted", kv.Key)
 			}
 		}
 	}
 	if secrets == 0 {
-		t.Error("there is no secret")
+		t.Error("etcd contains no secret, want at least one")
 	}
 
 	e.restart(t)
 	logged("canary-log")
 	if is := authority(); is != before {
-		t.Errorf("after a restart: authority %q, before %q", is, before)
+		t.Errorf("authority after a restart = %q, want %q", is, before)
 	}
-	e.tenants(t, "default").used(2, "1")
+	e.tenants(t, "default").awaitUsage(2, "1")
 	if got := e.infra(t, "a"); got.Labels["l"] != "canary-label" {
-		t.Errorf("labels %v", got.Labels)
+		t.Errorf("labels = %v, want l=canary-label", got.Labels)
 	}
 }

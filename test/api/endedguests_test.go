@@ -16,7 +16,7 @@ import (
 )
 
 // guestWarnings returns a response's warnings about guests.
-func guestWarnings(t *testing.T, a answer) []string {
+func guestWarnings(t *testing.T, a response) []string {
 	t.Helper()
 	headers, errs := utilnet.ParseWarningHeaders(a.header.Values("Warning"))
 	require.Empty(t, errs)
@@ -123,8 +123,8 @@ func TestReplacementWarns(t *testing.T) {
 	e.requireWarnings(t, patchOf(path, `{"spec":{"secrets":[{"contract":"vm","secretRef":{"name":"s","namespace":"default"}}]}}`), replaced...)
 }
 
-// The storage, not the request, supplies the declaration in these writes.
-func TestTakingOnARecordWarns(t *testing.T) {
+// In these writes, the new declaration comes from the record and not from the request.
+func TestAcceptingARecordWarns(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
 	path := e.withGuest(t, "Infra", "rebound", heldSpec)

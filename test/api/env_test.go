@@ -26,11 +26,11 @@ type env struct {
 	repo    *v1alpha1.AtprotoRepo
 }
 
-// repoName is the AtprotoRepo of an env.
+// repoName is the name of an env's AtprotoRepo.
 const repoName = "main"
 
-// newEnv starts a server with account a as its default repository, mounted and
-// ready. change, if any, changes the AtprotoRepo before it is created.
+// newEnv starts a server with account a as its default repository, and waits until the repository
+// is ready. The change functions edit the AtprotoRepo before it is created.
 func newEnv(t *testing.T, a *account, change ...func(*v1alpha1.AtprotoRepo)) *env {
 	t.Helper()
 	e := &env{server: newServer(t, a.pds.PLCURL), account: a, proxy: newProxy(t, a)}
@@ -46,7 +46,7 @@ func newProxy(t *testing.T, a *account) *testproxy.Proxy {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		keepSecret(p.Tokens()...)
+		registerSecret(p.Tokens()...)
 		if err := p.Close(); err != nil {
 			t.Error(err)
 		}
@@ -54,16 +54,15 @@ func newProxy(t *testing.T, a *account) *testproxy.Proxy {
 	return p
 }
 
-// deaf makes an AtprotoRepo whose event source never connects: once it is ready, the server
-// looks at the repository where a request needs that, and never by itself. (A stream
-// that is connected and then falls silent begins with looks at the whole repository, the
-// last of them seconds later.)
-func deaf(r *v1alpha1.AtprotoRepo) {
+// withoutEvents gives an AtprotoRepo an event source that never connects. Once the repository is
+// ready, the server reads it only when a request requires that. A stalled stream would not work as
+// well, because a stream that connects triggers full resyncs for several seconds.
+func withoutEvents(r *v1alpha1.AtprotoRepo) {
 	r.Spec.EventSource, r.Spec.JetstreamURL = v1alpha1.EventSourceJetstream, "ws://127.0.0.1:1"
 }
 
-// credential is server's, with the proxy as the PDS that the password may go to:
-// the DID document names the PDS behind it.
+// credential stores a password like server.credential, and also allows the server to send it to the
+// proxy. That is necessary because the DID document names the PDS behind the proxy.
 func (e *env) credential(t *testing.T, workspace, name, identifier, password string) {
 	t.Helper()
 	e.server.credential(t, workspace, name, identifier, password)
@@ -83,7 +82,7 @@ func (e *env) mount(t *testing.T, change ...func(*v1alpha1.AtprotoRepo)) {
 			CredentialsRef: &v1alpha1.CredentialsReference{Name: repoName},
 		},
 	}
-	if e.account.shared { // the other tests keep the shared reference PDS busy
+	if e.account.shared { // Other tests keep the shared reference PDS busy, so Auto would switch to polling.
 		repo.Spec.EventSource = v1alpha1.EventSourceFirehose
 	}
 	for _, f := range change {
@@ -97,7 +96,7 @@ func (e *env) mount(t *testing.T, change ...func(*v1alpha1.AtprotoRepo)) {
 	}
 }
 
-// awaitRepo waits for a condition of the AtprotoRepo, of its newest generation.
+// awaitRepo waits until the AtprotoRepo has the given condition for its latest generation.
 func (e *env) awaitRepo(t *testing.T, condition string, status metav1.ConditionStatus) *v1alpha1.AtprotoRepo {
 	t.Helper()
 	return testinfra.AwaitRepo(t, e.client.AtprotoRepos(), repoName, condition, status)
@@ -106,7 +105,7 @@ func (e *env) awaitRepo(t *testing.T, condition string, status metav1.ConditionS
 // setRepo changes the AtprotoRepo's spec.
 func (e *env) setRepo(t *testing.T, change func(*v1alpha1.AtprotoRepoSpec)) {
 	t.Helper()
-	waitFor(t, "change of the AtprotoRepo", func() error { // its status is written meanwhile
+	waitFor(t, "change of the AtprotoRepo", func() error { // Retry on conflicts with status writes.
 		repo, err := e.client.AtprotoRepos().Get(t.Context(), repoName, metav1.GetOptions{})
 		if err != nil {
 			return err
@@ -117,7 +116,7 @@ func (e *env) setRepo(t *testing.T, change func(*v1alpha1.AtprotoRepoSpec)) {
 	})
 }
 
-// newInfra is an Infra with one contract.
+// newInfra returns an Infra with one contract.
 func newInfra(name, description string) *v1alpha1.Infra { return testinfra.New(name, description) }
 
 // create makes an Infra through the API.
@@ -131,15 +130,15 @@ func (s *server) create(t testing.TB, infra *v1alpha1.Infra) *v1alpha1.Infra {
 		t.Fatalf("create %s: %d %s %v", infra.Name, a.status, a.body, a.err)
 	}
 	out := decode[v1alpha1.Infra](t, a.body)
-	out.TypeMeta = metav1.TypeMeta{} // as client-go has it
+	out.TypeMeta = metav1.TypeMeta{} // client-go also clears these fields.
 	return &out
 }
 
-// createSettled makes an Infra and waits until nothing of it changes by itself.
-func (s *server) createSettled(t testing.TB, infra *v1alpha1.Infra) *v1alpha1.Infra {
+// createAndSync creates an Infra and waits until the server has no more changes to make to it.
+func (s *server) createAndSync(t testing.TB, infra *v1alpha1.Infra) *v1alpha1.Infra {
 	t.Helper()
 	s.create(t, infra)
-	s.settled(t)
+	s.awaitSync(t)
 	return s.infra(t, infra.Name)
 }
 
@@ -153,15 +152,15 @@ func (s *server) infra(t testing.TB, name string) *v1alpha1.Infra {
 	return out
 }
 
-// change edits an Infra as it is now, again where it has changed meanwhile.
+// change applies edit to the latest version of an Infra, and retries on conflicts.
 func (s *server) change(t testing.TB, name string, edit func(*v1alpha1.Infra)) *v1alpha1.Infra {
 	t.Helper()
 	return testinfra.Change(t, s.client.Infras(), name, edit)
 }
 
-// inCache waits until what is read without the PDS shows objects: a cache is told of what
-// was written, and may be told late.
-func (s *server) inCache(t testing.TB, names ...string) {
+// awaitCached waits until the watch cache contains the named Infras. The cache can lag behind a
+// write.
+func (s *server) awaitCached(t testing.TB, names ...string) {
 	t.Helper()
 	waitFor(t, "the cache", func() error {
 		l, err := s.client.Infras().List(t.Context(), metav1.ListOptions{ResourceVersion: "0"})
@@ -171,19 +170,19 @@ func (s *server) inCache(t testing.TB, names ...string) {
 		shown := shownIn(l)
 		for _, n := range names {
 			if _, ok := shown[n]; !ok {
-				return fmt.Errorf("it has %v, not %s", keys(shown), n)
+				return fmt.Errorf("the cache contains %v, want %s", keys(shown), n)
 			}
 		}
 		return nil
 	})
 }
 
-// cached reads an Infra from the view alone.
+// cached reads an Infra from the watch cache, without contacting the PDS.
 func (s *server) cached(ctx context.Context, name string) (*v1alpha1.Infra, error) {
 	return s.client.Infras().Get(ctx, name, metav1.GetOptions{ResourceVersion: "0"})
 }
 
-// condition of an Infra; the zero one where it has none of that type.
+// condition returns the Infra's condition of the given type, or the zero value.
 func condition(i *v1alpha1.Infra, kind string) metav1.Condition {
 	if c := meta.FindStatusCondition(i.Status.Conditions, kind); c != nil {
 		return *c
@@ -191,12 +190,11 @@ func condition(i *v1alpha1.Infra, kind string) metav1.Condition {
 	return metav1.Condition{}
 }
 
-// settled waits until every Infra and its record agree, with nothing left to be
-// published.
-func (s *server) settled(t testing.TB) {
+// awaitSync waits until every Infra is in sync with its record and has no status left to publish.
+func (s *server) awaitSync(t testing.TB) {
 	t.Helper()
 	testinfra.Settled(t, s.client.Infras())
 }
 
-// keys of a map, sorted.
+// keys returns the sorted keys of a map.
 func keys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

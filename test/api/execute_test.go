@@ -22,7 +22,7 @@ import (
 // userHeader names the user of a request to a server with users.
 const userHeader = "X-Test-User"
 
-// allButExecute allows everything, and the verb execute to the user "owner" alone.
+// allButExecute allows every request, except that only the user "owner" has the verb execute.
 type allButExecute struct{ authorizer.Authorizer }
 
 func (a allButExecute) Authorize(ctx context.Context, attrs authorizer.Attributes) (authorizer.Decision, string, error) {
@@ -32,7 +32,7 @@ func (a allButExecute) Authorize(ctx context.Context, attrs authorizer.Attribute
 	return a.Authorizer.Authorize(ctx, attrs)
 }
 
-// newServerWithUsers starts a server that believes userHeader.
+// newServerWithUsers starts a server that trusts userHeader.
 func newServerWithUsers(t *testing.T) *server {
 	t.Helper()
 	return newServerWith(t, onEmbedded(t).pds.PLCURL, func(o *apiserver.Options) {
@@ -70,7 +70,7 @@ func (s *server) as(t *testing.T, name string) caller {
 	return caller{testhttp.Client{HTTP: client, Server: s.config.Host}, name}
 }
 
-// send returns the answer's code and text.
+// send returns the status code and body of the response.
 func (c caller) send(t *testing.T, method, path, kind, body string) (code int, text string) {
 	t.Helper()
 	a, err := c.Do(t.Context(), testhttp.Request{
@@ -82,8 +82,8 @@ func (c caller) send(t *testing.T, method, path, kind, body string) (code int, t
 	return a.Status, string(a.Body)
 }
 
-// followed are the kinds that have spec.execution, each with the rest of a spec whose
-// repository can't be written, and one whose can.
+// followed contains the kinds that have spec.execution. Each has the other spec fields for a
+// read-only repository and for a writable one.
 var followed = map[string]struct{ readonly, writable string }{
 	"AtprotoRepo": {
 		`"did":"did:plc:aaaaaaaaaaaaaaaaaaaaaaaa","access":"None"`,
@@ -93,16 +93,15 @@ var followed = map[string]struct{ readonly, writable string }{
 	"EphemeralInfraCollection": {`"repoRef":{"name":"none"}`, `"repoRef":{"name":"writable"}`},
 }
 
-// TestFollowNeedsExecute: whoever lacks the verb execute can't have the records of a
-// repository run that can't be written, by no kind of write; whoever has it grants it
-// until the word or the repository changes.
+// Only a user with the verb execute can set execution to Follow for a read-only repository,
+// regardless of the kind of write. The grant lasts until spec.execution or the repository changes.
 func TestFollowNeedsExecute(t *testing.T) {
 	t.Parallel()
 	s := newServerWithUsers(t)
 	editor, owner := s.as(t, "editor"), s.as(t, "owner")
 	if code, text := editor.send(t, http.MethodPost, resources["AtprotoRepo"], "application/json",
 		`{"apiVersion":"socialweb.computer/v1alpha1","kind":"AtprotoRepo","metadata":{"name":"writable"},"spec":{`+followed["AtprotoRepo"].writable+`}}`); code != http.StatusCreated {
-		t.Fatalf("the writable one: %d %s", code, text)
+		t.Fatalf("create the writable AtprotoRepo: %d %s", code, text)
 	}
 	for kind, specs := range followed {
 		path := resources[kind]
@@ -118,7 +117,8 @@ func TestFollowNeedsExecute(t *testing.T) {
 				t.Errorf("%s, %s: %d %s, want 403", kind, what, code, text)
 			}
 		}
-		// granted is what the object says after a request that must succeed.
+		// granted sends a request that must succeed, and returns status.executeGranted from the
+		// response.
 		granted := func(what string, c caller, method, path, content, body string) bool {
 			t.Helper()
 			code, text := c.send(t, method, path, content, body)
@@ -132,21 +132,21 @@ func TestFollowNeedsExecute(t *testing.T) {
 		expect := func(what string, want bool, c caller, method, path, content, body string) {
 			t.Helper()
 			if got := granted(what, c, method, path, content, body); got != want {
-				t.Errorf("%s, %s: granted %t", kind, what, got)
+				t.Errorf("%s, %s: executeGranted = %t, want %t", kind, what, got, want)
 			}
 		}
 		const json, jsonPatch, follow = "application/json", "application/json-patch+json", `{"spec":{"execution":"Follow"}}`
 		following := specs.readonly + `,"execution":"Follow"`
 		refused("create", editor, http.MethodPost, path, json, manifest("a", following))
 		refused("create, dry run", editor, http.MethodPost, path+"?dryRun=All", json, manifest("a", following))
-		refused("apply of nothing", editor, http.MethodPatch, at+"?fieldManager=m", applyPatch, manifest("a", following))
-		expect("create without a word", false, editor, http.MethodPost, path, json, manifest("a", specs.readonly))
+		refused("apply of a new object", editor, http.MethodPatch, at+"?fieldManager=m", applyPatch, manifest("a", following))
+		expect("create without execution", false, editor, http.MethodPost, path, json, manifest("a", specs.readonly))
 
 		refused("merge patch", editor, http.MethodPatch, at, mergePatch, follow)
 		refused("merge patch, dry run", editor, http.MethodPatch, at+"?dryRun=All", mergePatch, follow)
 		refused("JSON patch", editor, http.MethodPatch, at, jsonPatch, `[{"op":"add","path":"/spec/execution","value":"Follow"}]`)
 		refused("apply", editor, http.MethodPatch, at+"?fieldManager=m&force=true", applyPatch, manifest("a", following))
-		waitFor(t, "an update of what is there", func() error { // the server writes statuses meanwhile
+		waitFor(t, "an update without a conflict", func() error { // The server writes statuses concurrently.
 			_, text := editor.send(t, http.MethodGet, at, json, "")
 			now := decode[record](t, text)
 			now["spec"].(record)["execution"] = "Follow"
@@ -159,25 +159,25 @@ func TestFollowNeedsExecute(t *testing.T) {
 		})
 		refused("through a workspace path", owner, http.MethodPatch, "/clusters/default"+at, mergePatch, follow)
 
-		expect("who may, dry run", true, owner, http.MethodPatch, at+"?dryRun=All", mergePatch, follow)
+		expect("owner, dry run", true, owner, http.MethodPatch, at+"?dryRun=All", mergePatch, follow)
 		expect("afterwards", false, editor, http.MethodGet, at, json, "")
-		expect("who may", true, owner, http.MethodPatch, at, mergePatch, follow)
-		expect("a label of who may not", true, editor, http.MethodPatch, at, mergePatch, `{"metadata":{"labels":{"a":"b"}}}`)
+		expect("owner", true, owner, http.MethodPatch, at, mergePatch, follow)
+		expect("label set by the editor", true, editor, http.MethodPatch, at, mergePatch, `{"metadata":{"labels":{"a":"b"}}}`)
 		expect("a status", true, owner, http.MethodPatch, at+"/status", mergePatch, `{"status":{"executeGranted":false}}`)
 		expect("an apply of the same", true, editor, http.MethodPatch, at+"?fieldManager=m&force=true", applyPatch, manifest("a", following))
-		expect("away", false, editor, http.MethodPatch, at, mergePatch, `{"spec":{"execution":"ObserveOnly"}}`)
+		expect("change to ObserveOnly", false, editor, http.MethodPatch, at, mergePatch, `{"spec":{"execution":"ObserveOnly"}}`)
 		expect("a status that grants", false, owner, http.MethodPatch, at+"/status", mergePatch, `{"status":{"executeGranted":true}}`)
-		refused("and back", editor, http.MethodPatch, at, mergePatch, follow)
+		refused("change back to Follow", editor, http.MethodPatch, at, mergePatch, follow)
 
 		w := specs.writable + `,"execution":"Follow"`
-		expect("of a repository that can be written", false, editor, http.MethodPost, path+"?dryRun=All", json, manifest("w", w))
-		expect("the same by who may", true, owner, http.MethodPost, path+"?dryRun=All", json, manifest("w", w))
+		expect("writable repository", false, editor, http.MethodPost, path+"?dryRun=All", json, manifest("w", w))
+		expect("writable repository, owner", true, owner, http.MethodPost, path+"?dryRun=All", json, manifest("w", w))
 	}
 }
 
-// TestServedElsewhere: without the kind ComputeContract, the group has it neither in
-// discovery nor in OpenAPI, and is as it was otherwise.
-func TestServedElsewhere(t *testing.T) {
+// If the ComputeContract kind is disabled, it appears neither in discovery nor in OpenAPI, and the
+// other kinds still work.
+func TestComputeContractsCanBeDisabled(t *testing.T) {
 	t.Parallel()
 	a := onEmbedded(t)
 	e := &env{server: newServerWith(t, a.pds.PLCURL, func(o *apiserver.Options) { o.ComputeContracts = false }), account: a, proxy: newProxy(t, a)}
@@ -189,19 +189,19 @@ func TestServedElsewhere(t *testing.T) {
 				continue
 			}
 			if got := e.must(t, request{path: path, accept: accept}).body; strings.Contains(got, "C"+name+"s") || strings.Contains(got, "c"+name+"s") {
-				t.Errorf("%s has it", path)
+				t.Errorf("%s lists ComputeContracts", path)
 			}
 		}
 	}
 	if schemas := e.must(t, request{path: "/openapi/v3" + groupPath}).body; strings.Contains(schemas, "v1alpha1.ComputeContract") || !strings.Contains(schemas, "v1alpha1.InfraCollection") {
-		t.Error("the schemas have it, or lack another")
+		t.Error("the schemas contain ComputeContract or lack InfraCollection")
 	}
 	if a := e.do(t, request{path: resources["ComputeContract"]}); a.status != http.StatusNotFound {
-		t.Errorf("LIST: %d %s", a.status, a.body)
+		t.Errorf("LIST: got %d %s, want 404", a.status, a.body)
 	}
 	e.create(t, newInfra("a", "x"))
 	e.setPhase(t, "a", v1alpha1.PhaseStaged)
 	if r := e.apply(t, "b", "", "m", false, `},"spec":{"description":"two"}}`); r.status != http.StatusCreated {
-		t.Errorf("apply: %d %s", r.status, r.body)
+		t.Errorf("apply: got %d %s, want 201", r.status, r.body)
 	}
 }

@@ -17,17 +17,17 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// faultRun is one fault at work.
+// faultRun is the state of the test for one fault.
 type faultRun struct {
 	*env
 	faultCase
 
 	mu      sync.Mutex
-	answers map[string]int // status by operation
+	answers map[string]int // HTTP status codes, by operation
 }
 
-// rv is the resourceVersion of the list as it is now: a watch from there shows nothing of
-// what was done before.
+// rv returns the current resourceVersion of the Infra list. A watch that starts there receives no
+// earlier events.
 func (s *server) rv(t testing.TB) string {
 	t.Helper()
 	l, err := s.client.Infras().List(t.Context(), metav1.ListOptions{})
@@ -37,16 +37,16 @@ func (s *server) rv(t testing.TB) string {
 	return l.ResourceVersion
 }
 
-// all sends every request at once.
-func (f *faultRun) all(t *testing.T) {
+// sendAll sends the requests of all operations concurrently, and checks the responses.
+func (f *faultRun) sendAll(t *testing.T) {
 	t.Helper()
 	var wg sync.WaitGroup
 	for _, op := range faultOps() {
 		wg.Go(func() {
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 			defer cancel()
 			a := f.doCtx(ctx, op.request)
-			if err := f.judge(op, a); err != nil {
+			if err := f.checkResponse(op, a); err != nil {
 				t.Errorf("%s: %v", op.name, err)
 			}
 			f.mu.Lock()
@@ -57,9 +57,9 @@ func (f *faultRun) all(t *testing.T) {
 	wg.Wait()
 }
 
-// recovers: acknowledged writes are there, no other is half there, and every
-// request that failed succeeds.
-func (f *faultRun) recovers(t *testing.T) {
+// checkRecovery checks that acknowledged writes were applied, that no write was partly applied, and
+// that every failed request now succeeds.
+func (f *faultRun) checkRecovery(t *testing.T) {
 	t.Helper()
 	client := etcd(t)
 	waitFor(t, "end of the writes in flight", func() error {
@@ -69,7 +69,7 @@ func (f *faultRun) recovers(t *testing.T) {
 		}
 		return err
 	})
-	waitFor(t, "LIST", func() error { return f.agree(t) })
+	waitFor(t, "LIST", func() error { return f.compareWithRecords(t) })
 	descriptions := map[string]string{}
 	for name, o := range f.objects(t) {
 		descriptions[name] = o.description
@@ -80,7 +80,7 @@ func (f *faultRun) recovers(t *testing.T) {
 		"PATCH of the declaration": descriptions["patch"] == "patched", "CREATE": made, "DELETE": !there,
 	} {
 		if s := f.answers[op]; (s == http.StatusOK || s == http.StatusCreated) && !kept {
-			t.Errorf("%s was answered %d and is lost", op, s)
+			t.Errorf("%s returned %d, but the write is lost", op, s)
 		}
 	}
 	if got := f.infra(t, "label"); got.Labels["l"] != "set" {
@@ -89,35 +89,35 @@ func (f *faultRun) recovers(t *testing.T) {
 	waitFor(t, "status published", func() error {
 		value, _ := f.account.get(t, "status")
 		if status, _ := value["status"].(record); status["phase"] != "degraded" {
-			return fmt.Errorf("record %v", value)
+			return fmt.Errorf("record = %v, want phase degraded", value)
 		}
 		return nil
 	})
 	f.succeeds(t, "PATCH of the declaration", http.StatusOK)
 	f.succeeds(t, "CREATE", http.StatusCreated, http.StatusConflict)
 	f.succeeds(t, "DELETE", http.StatusOK, http.StatusNotFound)
-	if err := f.agree(t); err != nil {
+	if err := f.compareWithRecords(t); err != nil {
 		t.Error(err)
 	}
 }
 
-// succeeds repeats an operation until it does.
+// succeeds repeats an operation until it returns one of the given status codes.
 func (f *faultRun) succeeds(t *testing.T, name string, statuses ...int) {
 	t.Helper()
 	op := faultOps()[slices.IndexFunc(faultOps(), func(o faultOp) bool { return o.name == name })]
 	waitFor(t, name, func() error {
 		a := f.do(t, op.request)
 		if !slices.Contains(statuses, a.status) {
-			return fmt.Errorf("%d %s %v", a.status, a.body, a.err) //nolint:errorlint // there may be none
+			return fmt.Errorf("%d %s %v", a.status, a.body, a.err) //nolint:errorlint // the error may be nil
 		}
 		return nil
 	})
 }
 
-// shown is what the API or the PDS shows of an Infra.
+// shown contains the fields of an Infra that are compared between the API and the PDS.
 type shown struct{ description, cid string }
 
-// objects are the Infras of a consistent list.
+// objects returns the Infras from a consistent list.
 func (s *server) objects(t testing.TB) map[string]shown {
 	t.Helper()
 	l, err := s.client.Infras().List(t.Context(), metav1.ListOptions{})
@@ -139,7 +139,7 @@ func shownIn(l *v1alpha1.InfraList) map[string]shown {
 	return out
 }
 
-// records are the Infras as the PDS lists them.
+// records returns the Infra records from the PDS.
 func (a *account) records(t testing.TB) map[string]shown {
 	t.Helper()
 	out := map[string]shown{}
@@ -160,13 +160,13 @@ func (a *account) records(t testing.TB) map[string]shown {
 	}
 }
 
-// agree compares objects and records. The publisher may write between the two
-// looks, so callers that can't exclude that repeat it.
-func (e *env) agree(t testing.TB) error {
+// compareWithRecords returns an error if the objects differ from the records. The server may
+// publish a status between the two reads, so callers must retry unless they can rule that out.
+func (e *env) compareWithRecords(t testing.TB) error {
 	t.Helper()
 	a := e.do(t, request{path: infras})
 	if a.status != http.StatusOK {
-		return fmt.Errorf("LIST: %d %s", a.status, a.body)
+		return fmt.Errorf("LIST: got %d %s, want 200", a.status, a.body)
 	}
 	list := decode[v1alpha1.InfraList](t, a.body)
 	if objects, records := shownIn(&list), e.account.records(t); !maps.Equal(objects, records) {

@@ -13,42 +13,40 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// faultCase is a fault and what may be answered while it lasts.
+// faultCase is a PDS fault and the status codes that the server may return while it lasts.
 type faultCase struct {
 	fault  testproxy.Fault
-	reads  []int // consistent GETs and LISTs
-	writes []int // of a declaration
-	// sound: the fault doesn't touch every read, so one that succeeds must be right.
-	sound bool
+	reads  []int // for consistent GETs and LISTs
+	writes []int // for writes of a declaration
 }
 
 const (
 	unavailable = http.StatusServiceUnavailable
 	timedOut    = http.StatusGatewayTimeout
 	tooMany     = http.StatusTooManyRequests
-	fine        = http.StatusOK
+	succeeded   = http.StatusOK
 )
 
 func faultCases() []faultCase {
 	only := func(codes ...int) []int { return codes }
 	return []faultCase{
-		{testproxy.Fault{Kind: testproxy.Refused}, only(unavailable), only(unavailable, timedOut), false},
-		{testproxy.Fault{Kind: testproxy.Hung}, only(unavailable, timedOut), only(timedOut), false},
-		{testproxy.Fault{Kind: testproxy.Slow, Delay: 300 * time.Millisecond}, only(fine), only(fine), true},
-		{testproxy.Fault{Kind: testproxy.Status500}, only(unavailable), only(timedOut), false},
-		{testproxy.Fault{Kind: testproxy.Status429, Reset: 3 * time.Second}, only(tooMany), only(tooMany), false},
-		{testproxy.Fault{Kind: testproxy.NotFound}, only(unavailable), only(unavailable), false},
-		{testproxy.Fault{Kind: testproxy.Garbage}, only(unavailable), only(timedOut), false},
-		{testproxy.Fault{Kind: testproxy.Truncated}, only(unavailable), only(timedOut), false},
-		{testproxy.Fault{Kind: testproxy.LostAnswer}, only(unavailable), only(timedOut), false},
-		{testproxy.Fault{Kind: testproxy.WrongCID}, only(unavailable, fine), only(unavailable, timedOut, fine), true},
-		{testproxy.Fault{Kind: testproxy.AlteredRecord}, only(unavailable, fine), only(unavailable, timedOut, fine), true},
-		{testproxy.Fault{Kind: testproxy.Revoked}, only(fine), only(fine), true},
-		{testproxy.Fault{Kind: testproxy.LockedOut}, only(fine), only(unavailable), true},
+		{testproxy.Fault{Kind: testproxy.Refused}, only(unavailable), only(unavailable, timedOut)},
+		{testproxy.Fault{Kind: testproxy.Hung}, only(unavailable, timedOut), only(timedOut)},
+		{testproxy.Fault{Kind: testproxy.Slow, Delay: 300 * time.Millisecond}, only(succeeded), only(succeeded)},
+		{testproxy.Fault{Kind: testproxy.Status500}, only(unavailable), only(timedOut)},
+		{testproxy.Fault{Kind: testproxy.Status429, Reset: 3 * time.Second}, only(tooMany), only(tooMany)},
+		{testproxy.Fault{Kind: testproxy.NotFound}, only(unavailable), only(unavailable)},
+		{testproxy.Fault{Kind: testproxy.Garbage}, only(unavailable), only(timedOut)},
+		{testproxy.Fault{Kind: testproxy.Truncated}, only(unavailable), only(timedOut)},
+		{testproxy.Fault{Kind: testproxy.LostAnswer}, only(unavailable), only(timedOut)},
+		{testproxy.Fault{Kind: testproxy.WrongCID}, only(unavailable, succeeded), only(unavailable, timedOut, succeeded)},
+		{testproxy.Fault{Kind: testproxy.AlteredRecord}, only(unavailable, succeeded), only(unavailable, timedOut, succeeded)},
+		{testproxy.Fault{Kind: testproxy.Revoked}, only(succeeded), only(succeeded)},
+		{testproxy.Fault{Kind: testproxy.LockedOut}, only(succeeded), only(unavailable)},
 	}
 }
 
-// faultOp is one request under a fault. Each has an object of its own.
+// faultOp is one request that is sent during a fault. Each operation uses its own object.
 type faultOp struct {
 	name    string
 	request request
@@ -57,27 +55,28 @@ type faultOp struct {
 
 func reads(c faultCase) []int { return c.reads }
 
-// missing reads may say 404 where the PDS can say so.
+// missing returns the codes for a GET of a missing object. They include 404 if the PDS can still
+// answer reads.
 func missing(c faultCase) []int {
-	if slices.Contains(c.reads, fine) {
+	if slices.Contains(c.reads, succeeded) {
 		return append(slices.Clone(c.reads), http.StatusNotFound)
 	}
 	return c.reads
 }
 
 func writes(c faultCase) []int {
-	if slices.Contains(c.writes, fine) {
+	if slices.Contains(c.writes, succeeded) {
 		return append(slices.Clone(c.writes), http.StatusCreated)
 	}
 	return c.writes
 }
 
-// both reads and writes are needed.
+// both returns the codes for an operation that both reads from and writes to the PDS.
 func both(c faultCase) []int { return append(slices.Clone(c.reads), writes(c)...) }
 
-func unharmed(faultCase) []int { return []int{fine} }
+func alwaysSucceeds(faultCase) []int { return []int{succeeded} }
 
-// faultObjects are there before the fault, and have records.
+// faultObjects are created, with records, before the fault starts.
 var faultObjects = []string{"get", "patch", "label", "status", "delete"}
 
 func faultOps() []faultOp {
@@ -86,19 +85,19 @@ func faultOps() []faultOp {
 	}
 	return []faultOp{
 		{"GET", request{path: infras + "/get"}, reads},
-		{"GET of what is not there", request{path: infras + "/missing"}, missing},
+		{"GET of a missing object", request{path: infras + "/missing"}, missing},
 		{"LIST", request{path: infras}, reads},
 		{"PATCH of the declaration", patch("patch", `{"spec":{"description":"patched"}}`), writes},
 		{"CREATE", request{method: http.MethodPost, path: infras, body: manifest("create", "made")}, both},
 		{"DELETE", request{method: http.MethodDelete, path: infras + "/delete"}, both},
-		{"PATCH of a label", patch("label", `{"metadata":{"labels":{"l":"set"}}}`), unharmed},
-		{"PATCH of the status", patch("status/status", `{"status":{"phase":"Degraded"}}`), unharmed},
-		{"GET from the cache", request{path: infras + "/get?resourceVersion=0"}, unharmed},
-		{"LIST from the cache", request{path: infras + "?resourceVersion=0"}, unharmed},
+		{"PATCH of a label", patch("label", `{"metadata":{"labels":{"l":"set"}}}`), alwaysSucceeds},
+		{"PATCH of the status", patch("status/status", `{"status":{"phase":"Degraded"}}`), alwaysSucceeds},
+		{"GET from the cache", request{path: infras + "/get?resourceVersion=0"}, alwaysSucceeds},
+		{"LIST from the cache", request{path: infras + "?resourceVersion=0"}, alwaysSucceeds},
 	}
 }
 
-// manifest is an Infra as JSON.
+// manifest returns an Infra as a JSON object.
 func manifest(name, description string) record {
 	return record{
 		"apiVersion": v1alpha1.SchemeGroupVersion.String(), "kind": "Infra", "metadata": record{"name": name},
@@ -106,11 +105,10 @@ func manifest(name, description string) record {
 	}
 }
 
-// TestFaultsOfThePDS: whatever is wrong with the PDS, what needs it is answered
-// 503, 504 or 429 with a Retry-After and the name of the repository, never as if
-// there were nothing; what doesn't need it goes on; and when the fault is over all
-// works again, and objects and records agree.
-func TestFaultsOfThePDS(t *testing.T) {
+// During any PDS fault, a request that requires the PDS gets 503, 504 or 429 with Retry-After and
+// the repository's DID, and never an empty result. Other requests keep working. After the fault,
+// all requests succeed and the objects match the records.
+func TestPDSFaults(t *testing.T) {
 	t.Parallel()
 	for _, c := range faultCases() {
 		t.Run(c.fault.Kind.String(), func(t *testing.T) {
@@ -120,40 +118,40 @@ func TestFaultsOfThePDS(t *testing.T) {
 				f.create(t, newInfra(name, "before"))
 			}
 			f.awaitRepo(t, v1alpha1.ConditionStreaming, "True")
-			f.inCache(t, faultObjects...)
+			f.awaitCached(t, faultObjects...)
 			w := f.watch(t, infras+"?watch=1&resourceVersion="+f.rv(t))
 			f.proxy.Set(c.fault)
-			f.all(t)
+			f.sendAll(t)
 			w.until(t, "label", func(i *v1alpha1.Infra) bool { return i.Labels["l"] == "set" })
 			late := f.watch(t, infras+"?watch=1&resourceVersion=0")
 			late.until(t, "status", func(i *v1alpha1.Infra) bool { return i.Status.Phase == v1alpha1.PhaseDegraded })
-			waitFor(t, "readyz", func() error { // etcd may be slow beside so many tests
-				if a := f.do(t, request{path: "/readyz"}); a.status != fine {
-					return fmt.Errorf("%d %s", a.status, a.body)
+			waitFor(t, "readyz", func() error { // etcd can be slow while other tests run.
+				if a := f.do(t, request{path: "/readyz"}); a.status != succeeded {
+					return fmt.Errorf("got %d %s, want 200", a.status, a.body)
 				}
 				return nil
 			})
 			f.proxy.Clear()
-			f.recovers(t)
+			f.checkRecovery(t)
 		})
 	}
 }
 
-// judge says what is wrong with an answer.
-func (f *faultRun) judge(op faultOp, a answer) error {
+// checkResponse returns an error if a response is not acceptable during the fault.
+func (f *faultRun) checkResponse(op faultOp, a response) error {
 	if a.err != nil {
 		return a.err
 	}
 	if allowed := op.allowed(f.faultCase); !slices.Contains(allowed, a.status) {
-		return fmt.Errorf("%d, not one of %v: %s", a.status, allowed, a.body)
+		return fmt.Errorf("got %d, want one of %v: %s", a.status, allowed, a.body)
 	}
 	for _, secret := range append(f.proxy.Tokens(), f.account.Password) {
 		if strings.Contains(a.body, secret) {
-			return fmt.Errorf("a secret in %s", a.body)
+			return fmt.Errorf("the response contains a secret: %s", a.body)
 		}
 	}
 	switch {
-	case a.status == fine && strings.HasPrefix(op.name, "LIST"):
+	case a.status == succeeded && strings.HasPrefix(op.name, "LIST"):
 		for _, n := range []string{"get", "patch", "label", "status"} {
 			if err := contains(a.body, `"name":"`+n+`"`); err != nil {
 				return err
@@ -161,7 +159,7 @@ func (f *faultRun) judge(op faultOp, a answer) error {
 		}
 	case a.status == unavailable || a.status == timedOut || a.status == tooMany:
 		if n, err := strconv.Atoi(a.header.Get("Retry-After")); err != nil || n < 1 {
-			return fmt.Errorf("Retry-After %q with %s", a.header.Get("Retry-After"), a.body)
+			return fmt.Errorf("Retry-After = %q, want at least 1: %s", a.header.Get("Retry-After"), a.body)
 		}
 		return contains(a.failure.Message, f.account.DID)
 	}

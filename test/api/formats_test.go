@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// TestTables: what kubectl get prints comes from the server, in lists and watches.
+// The server provides the tables that kubectl get prints, and metadata-only lists.
 func TestTables(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
@@ -26,26 +26,26 @@ func TestTables(t *testing.T) {
 	}
 	table := decode[metav1.Table](t, e.must(t, request{path: infras + "?limit=1", accept: asTable}).body)
 	if got := fmt.Sprint(columns(table, false)); got != "[NAME PHASE CONTRACTS RECORD AGE]" {
-		t.Errorf("columns %s", got)
+		t.Errorf("columns %s, want NAME PHASE CONTRACTS RECORD AGE", got)
 	}
 	if got := fmt.Sprint(columns(table, true)); got != "[NAME PHASE CONTRACTS RECORD AGE URI CID DIRECTION]" {
-		t.Errorf("wide columns %s", got)
+		t.Errorf("wide columns %s, want URI CID DIRECTION after the default columns", got)
 	}
 	number(t, table.ResourceVersion)
 	if len(table.Rows) != 1 || len(table.Rows[0].Cells) != len(table.ColumnDefinitions) {
-		t.Fatalf("rows %+v", table.Rows)
+		t.Fatalf("rows = %+v, want one row with a cell for each column", table.Rows)
 	}
 	cells := table.Rows[0].Cells
 	if cells[0] != "a" || cells[2] != "0/1" || cells[3] != "a" || cells[4] == "<unknown>" || cells[5] != "at://"+e.account.DID+"/"+infraCollection+"/a" {
-		t.Errorf("cells %v", cells)
+		t.Errorf("cells = %v, want the name, contracts, record, age and URI of a", cells)
 	}
 	one := decode[metav1.Table](t, e.must(t, request{path: infras + "/a", accept: asTable}).body)
 	if len(one.Rows) != 1 {
-		t.Errorf("GET as a table: %+v", one)
+		t.Errorf("GET as a table: %+v, want one row", one)
 	}
 	repos := decode[metav1.Table](t, e.must(t, request{path: resources["AtprotoRepo"], accept: asTable}).body)
 	if len(repos.Rows) != 1 || slices.Contains(repos.Rows[0].Cells, any("<unknown>")) {
-		t.Errorf("AtprotoRepos: %+v", repos)
+		t.Errorf("AtprotoRepos: %+v, want one row without unknown cells", repos)
 	}
 	wide := e.kubectl(t, "get", "inf", "-o", "wide")
 	if err := contains(wide, "NAME", "AGE", "DIRECTION", e.account.DID); err != nil {
@@ -55,11 +55,11 @@ func TestTables(t *testing.T) {
 		path: infras, accept: "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1",
 	}).body)
 	if meta.Kind != "PartialObjectMetadataList" || len(meta.Items) != 1 || meta.Items[0].Name != "a" {
-		t.Errorf("metadata %+v", meta)
+		t.Errorf("metadata = %+v, want a PartialObjectMetadataList with the item a", meta)
 	}
 }
 
-// TestDeleteCollection deletes what a selector selects, and its records.
+// DeleteCollection deletes the objects that match a selector, and their records.
 func TestDeleteCollection(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
@@ -72,7 +72,7 @@ func TestDeleteCollection(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := fmt.Sprint(keys(e.account.records(t))); got != "[o0 o2 o4]" {
-		t.Errorf("records %s", got)
+		t.Errorf("records = %s, want [o0 o2 o4]", got)
 	}
-	e.shows(t, "afterwards", "o0", "o2", "o4")
+	e.checkNames(t, "afterwards", "o0", "o2", "o4")
 }

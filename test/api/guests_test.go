@@ -15,8 +15,8 @@ import (
 
 const contractsPath = groupPath + "/computecontracts"
 
-// Records of the market are written and read through the subresource, and no others; what
-// goes wrong is told by the code that a client can act on.
+// The market subresource reads and writes only market records. Each kind of error has a status code
+// that a client can act on.
 func TestMarketSubresource(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
@@ -24,7 +24,7 @@ func TestMarketSubresource(t *testing.T) {
 	market := func(method string) string {
 		return groupPath + "/atprotorepos/" + repoName + "/market/com.atproto.repo." + method
 	}
-	put := func(collection, rkey, swap, record string) answer {
+	put := func(collection, rkey, swap, record string) response {
 		body := `{"collection":"` + collection + `","rkey":"` + rkey + `","swapRecord":` + swap + `,"record":` + record + `}`
 		return e.do(t, request{method: http.MethodPost, path: market("putRecord"), body: body})
 	}
@@ -32,7 +32,7 @@ func TestMarketSubresource(t *testing.T) {
 
 	first := put(rfp, "a", "null", record)
 	if first.status != http.StatusOK {
-		t.Fatalf("put: %d %s", first.status, first.body)
+		t.Fatalf("put: got %d %s, want 200", first.status, first.body)
 	}
 	written := decode[struct{ URI, CID string }](t, first.body)
 	if want := "at://" + e.account.DID + "/" + rfp + "/a"; written.URI != want {
@@ -40,40 +40,40 @@ func TestMarketSubresource(t *testing.T) {
 	}
 	read := e.must(t, request{path: market("getRecord") + "?collection=" + rfp + "&rkey=a"})
 	if got := decode[struct{ CID string }](t, read.body); got.CID != written.CID {
-		t.Errorf("read %s", read.body)
+		t.Errorf("getRecord = %s, want the written CID", read.body)
 	}
 	if listed := e.must(t, request{path: market("listRecords") + "?collection=" + rfp}); strings.Count(listed.body, written.CID) != 1 {
-		t.Errorf("listed %s", listed.body)
+		t.Errorf("listRecords = %s, want the written CID once", listed.body)
 	}
 	for name, c := range map[string]struct {
-		answer answer
-		status int
-		says   string
+		answer  response
+		status  int
+		message string
 	}{
-		"there already":       {put(rfp, "a", "null", strings.Replace(record, "604800", "604801", 1)), http.StatusConflict, ""},
-		"another collection":  {put("computer.socialweb.infra", "a", "null", `{"$type":"computer.socialweb.infra","contracts":[]}`), http.StatusForbidden, "computer.socialweb.market."},
-		"another, to be read": {e.do(t, request{path: market("getRecord") + "?collection=app.bsky.actor.profile&rkey=self"}), http.StatusForbidden, "app.bsky.actor.profile"},
-		"a record that isn't": {e.do(t, request{path: market("getRecord") + "?collection=" + rfp + "&rkey=b"}), http.StatusNotFound, "records"},
-		"a bad record":        {put(rfp, "b", "null", `{"$type":"`+rfp+`","refreshedAt":"now","termSeconds":604800}`), http.StatusBadRequest, "refreshedAt"},
-		"no record":           {put(rfp, "b", "null", `null`), http.StatusBadRequest, "record"},
-		"a bad key":           {put(rfp, "a/b", "null", record), http.StatusBadRequest, "rkey"},
-		"a bad swap":          {put(rfp, "b", "7", record), http.StatusBadRequest, "swapRecord"},
-		"another method":      {e.do(t, request{method: http.MethodPost, path: market("createRecord"), body: "{}"}), http.StatusBadRequest, "putRecord"},
-		"by the wrong method": {e.do(t, request{path: market("putRecord")}), http.StatusBadRequest, "POST"},
-		"nobody's repository": {e.do(t, request{path: strings.Replace(market("listRecords"), repoName, "none", 1) + "?collection=" + rfp}), http.StatusNotFound, `"none"`},
+		"existing record":            {put(rfp, "a", "null", strings.Replace(record, "604800", "604801", 1)), http.StatusConflict, ""},
+		"another collection":         {put("computer.socialweb.infra", "a", "null", `{"$type":"computer.socialweb.infra","contracts":[]}`), http.StatusForbidden, "computer.socialweb.market."},
+		"read of another collection": {e.do(t, request{path: market("getRecord") + "?collection=app.bsky.actor.profile&rkey=self"}), http.StatusForbidden, "app.bsky.actor.profile"},
+		"missing record":             {e.do(t, request{path: market("getRecord") + "?collection=" + rfp + "&rkey=b"}), http.StatusNotFound, "records"},
+		"a bad record":               {put(rfp, "b", "null", `{"$type":"`+rfp+`","refreshedAt":"now","termSeconds":604800}`), http.StatusBadRequest, "refreshedAt"},
+		"no record":                  {put(rfp, "b", "null", `null`), http.StatusBadRequest, "record"},
+		"a bad key":                  {put(rfp, "a/b", "null", record), http.StatusBadRequest, "rkey"},
+		"a bad swap":                 {put(rfp, "b", "7", record), http.StatusBadRequest, "swapRecord"},
+		"another method":             {e.do(t, request{method: http.MethodPost, path: market("createRecord"), body: "{}"}), http.StatusBadRequest, "putRecord"},
+		"by the wrong method":        {e.do(t, request{path: market("putRecord")}), http.StatusBadRequest, "POST"},
+		"unknown AtprotoRepo":        {e.do(t, request{path: strings.Replace(market("listRecords"), repoName, "none", 1) + "?collection=" + rfp}), http.StatusNotFound, `"none"`},
 	} {
-		if c.answer.status != c.status || !strings.Contains(c.answer.body, c.says) {
-			t.Errorf("%s: %d %s", name, c.answer.status, c.answer.body)
+		if c.answer.status != c.status || !strings.Contains(c.answer.body, c.message) {
+			t.Errorf("%s: got %d %s, want %d containing %q", name, c.answer.status, c.answer.body, c.status, c.message)
 		}
 	}
 	gone := e.do(t, request{method: http.MethodPost, path: market("deleteRecord"), body: `{"collection":"` + rfp + `","rkey":"a","swapRecord":"` + written.CID + `"}`})
 	if gone.status != http.StatusOK {
-		t.Errorf("delete: %d %s", gone.status, gone.body)
+		t.Errorf("delete: got %d %s, want 200", gone.status, gone.body)
 	}
 }
 
-// asking gives a ComputeContract an attempt, as a requester does.
-func (e *env) asking(t *testing.T, name string) *v1alpha1.ComputeContract {
+// createRequesting creates a ComputeContract and gives it an attempt, as the requester does.
+func (e *env) createRequesting(t *testing.T, name string) *v1alpha1.ComputeContract {
 	t.Helper()
 	c, err := e.client.ComputeContracts().Create(t.Context(), &v1alpha1.ComputeContract{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{})
 	if err != nil {
@@ -91,13 +91,13 @@ func (e *env) asking(t *testing.T, name string) *v1alpha1.ComputeContract {
 	return c
 }
 
-// A key is signed for one contract's guest and some minutes; another contract has another
-// authority.
+// The ssh subresource signs a short-lived certificate that is valid only for one contract's guest.
+// Each contract has its own certificate authority.
 func TestSSHSubresource(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
-	e.asking(t, "one")
-	e.asking(t, "two")
+	e.createRequesting(t, "one")
+	e.createRequesting(t, "two")
 	public, _, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		t.Fatal(err)
@@ -106,7 +106,7 @@ func TestSSHSubresource(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	sign := func(name, key string) answer {
+	sign := func(name, key string) response {
 		return e.do(t, request{method: http.MethodPost, path: contractsPath + "/" + name + "/ssh", body: v1alpha1.SSHCertificateRequest{
 			TypeMeta: metav1.TypeMeta{APIVersion: "socialweb.computer/v1alpha1", Kind: "SSHCertificateRequest"}, Spec: v1alpha1.SSHCertificateRequestSpec{PublicKey: key},
 		}})
@@ -122,43 +122,43 @@ func TestSSHSubresource(t *testing.T) {
 		return strings.TrimSpace(string(ssh.MarshalAuthorizedKey(auth))) == signed.Authority
 	}}
 	if err := checker.CheckCert("one-1", cert); err != nil || !checker.IsUserAuthority(cert.SignatureKey) {
-		t.Errorf("the certificate isn't good: %v", err)
+		t.Errorf("the certificate is invalid or from another authority: %v", err)
 	}
 	if err := checker.CheckCert("two-1", cert); err == nil {
-		t.Error("it is good for another contract, too")
+		t.Error("the certificate is also valid for another contract")
 	}
 	if d := time.Unix(int64(cert.ValidBefore), 0).Sub(signed.ExpirationTimestamp.Time).Abs(); d > time.Second {
-		t.Errorf("it ends at another time than is told: %s", d)
+		t.Errorf("the certificate's expiry differs from expirationTimestamp by %s", d)
 	}
 	if other := decode[v1alpha1.SSHCertificateRequest](t, sign("two", "").body).Status; other.Authority == signed.Authority || other.Certificate != "" {
-		t.Errorf("the other contract: %+v", other)
+		t.Errorf("status for another contract = %+v, want another authority and no certificate", other)
 	}
 	if a := sign("one", "-----BEGIN OPENSSH PRIVATE KEY-----"); a.status != http.StatusUnprocessableEntity || strings.Contains(a.body, "BEGIN") {
-		t.Errorf("a private key: %d %s", a.status, a.body)
+		t.Errorf("a private key: got %d %s, want 422 without the key", a.status, a.body)
 	}
 	if a := sign("none", line); a.status != http.StatusNotFound {
-		t.Errorf("no contract: %d %s", a.status, a.body)
+		t.Errorf("no contract: got %d %s, want 404", a.status, a.body)
 	}
 }
 
-// The log of a guest is text, whatever it looks like, and goes with its contract.
+// A guest's log is always served as plain text, and is deleted with its ComputeContract.
 func TestLogSubresource(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
-	c := e.asking(t, "job")
+	c := e.createRequesting(t, "job")
 	path := contractsPath + "/job/log"
 	if a := e.do(t, request{path: path}); a.status != http.StatusOK || a.body != "" {
-		t.Errorf("before there is one: %d %s", a.status, a.body)
+		t.Errorf("before the first upload: got %d %s, want 200 and an empty body", a.status, a.body)
 	}
 	const log = "<script>alert(1)</script>\n"
 	if a := e.do(t, request{method: http.MethodPut, path: path, kind: "text/plain", body: log}); a.status != http.StatusNoContent {
-		t.Fatalf("put: %d %s", a.status, a.body)
+		t.Fatalf("put: got %d %s, want 204", a.status, a.body)
 	}
 	if a := e.do(t, request{path: path}); a.body != log || !strings.HasPrefix(a.header.Get("Content-Type"), "text/plain") {
-		t.Errorf("%d %q %v", a.status, a.body, a.header)
+		t.Errorf("got %d %q with headers %v, want the log as text/plain", a.status, a.body, a.header)
 	}
 	if a := e.do(t, request{method: http.MethodPut, path: path, kind: "text/plain", body: strings.Repeat("x", 1<<20+1)}); a.status != http.StatusRequestEntityTooLarge {
-		t.Errorf("too much: %d %s", a.status, a.body)
+		t.Errorf("oversized log: got %d %s, want 413", a.status, a.body)
 	}
 	c.Finalizers = nil
 	if _, err := e.client.ComputeContracts().Update(t.Context(), c, metav1.UpdateOptions{}); err != nil {
@@ -168,6 +168,6 @@ func TestLogSubresource(t *testing.T) {
 		t.Fatal(err)
 	}
 	if a := e.do(t, request{path: path}); a.status != http.StatusNotFound {
-		t.Errorf("once it is gone: %d %s", a.status, a.body)
+		t.Errorf("after the deletion: got %d %s, want 404", a.status, a.body)
 	}
 }

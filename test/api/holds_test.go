@@ -19,7 +19,7 @@ const (
 	heldSpec = `"contracts":[{"name":"vm","state":"Requested"}]`
 )
 
-func (s *server) merge(t *testing.T, path, body string) answer {
+func (s *server) merge(t *testing.T, path, body string) response {
 	t.Helper()
 	return s.must(t, request{method: http.MethodPatch, kind: mergePatch, path: path, body: body})
 }
@@ -35,7 +35,7 @@ func (e *env) withGuest(t *testing.T, kind, name, spec string) string {
 	if r := created.Status.Record; r != nil {
 		subject = v1alpha1.AwardSubject{Record: r.URI, Contract: "vm", Rev: r.Rev}
 	}
-	c := e.asking(t, name+"-vm")
+	c := e.createRequesting(t, name+"-vm")
 	c.Status.Phase, c.Status.Winner, c.Status.Attempt.Subject = v1alpha1.ComputeHeld, hostDID, &subject
 	c.Status.KeepSeconds = new(int32(86400))
 	c.Status.Receipt = &v1alpha1.ContractReceipt{URI: "at://" + hostDID + "/" + lexicons.MarketReceipt + "/r"}

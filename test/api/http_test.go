@@ -16,34 +16,33 @@ const (
 	infras    = groupPath + "/infras"
 )
 
-// request is a plain HTTP request to the API server. Unlike the client of
-// client-go it is never repeated.
+// request is a plain HTTP request to the API server. Unlike client-go, server.do never retries it.
 type request struct {
-	method string // "": GET
+	method string // The default is GET.
 	path   string
-	accept string // "": application/json
-	kind   string // content type; "": application/json
-	body   any    // a string is sent as it is, anything else as JSON
+	accept string // The default is application/json.
+	kind   string // The content type. The default is application/json.
+	body   any    // A string is sent unchanged, and any other value as JSON.
 	header http.Header
 }
 
-// answer is what came back. err is the transport's.
-type answer struct {
+// response is the result of a request. err is set only for transport errors.
+type response struct {
 	status  int
 	header  http.Header
 	body    string
-	failure metav1.Status // where it is one
+	failure metav1.Status // set if the body is an error Status
 	err     error
 }
 
-func (s *server) do(t testing.TB, r request) answer {
+func (s *server) do(t testing.TB, r request) response {
 	t.Helper()
 	return s.doCtx(t.Context(), r)
 }
 
-func (s *server) doCtx(ctx context.Context, r request) answer {
+func (s *server) doCtx(ctx context.Context, r request) response {
 	a, err := s.sender().Do(ctx, r.plain())
-	return answer{a.Status, a.Header, string(a.Body), a.Fault, err}
+	return response{a.Status, a.Header, string(a.Body), a.Fault, err}
 }
 
 // open returns the response with its body unread.
@@ -68,12 +67,12 @@ const (
 	applyPatch = "application/apply-patch+yaml"
 )
 
-// send is do, again where the server asks for that, as client-go does: the PDS was too
-// slow. resent: what was asked for may have been done by a request before.
-func (s *server) send(t testing.TB, r request) (a answer, resent bool) {
+// send is like do, but retries as client-go does if the server returns Retry-After, which happens
+// if the PDS is slow. If resent is true, an earlier attempt may already have taken effect.
+func (s *server) send(t testing.TB, r request) (a response, resent bool) {
 	t.Helper()
 	tries := 0
-	waitFor(t, "an answer", func() error {
+	waitFor(t, "a response without Retry-After", func() error {
 		tries++
 		if a = s.do(t, r); a.failure.Details != nil && a.failure.Details.RetryAfterSeconds > 0 {
 			return fmt.Errorf("%d %s", a.status, a.body)
@@ -83,9 +82,9 @@ func (s *server) send(t testing.TB, r request) (a answer, resent bool) {
 	return a, tries > 1
 }
 
-// must is send for requests that have to succeed. Of a deletion that was done before, the
-// answer is that there is nothing.
-func (s *server) must(t testing.TB, r request) answer {
+// must is like send, but fails the test unless the request succeeds. It accepts 404 for a retried
+// deletion, because the earlier attempt may have deleted the object.
+func (s *server) must(t testing.TB, r request) response {
 	t.Helper()
 	a, resent := s.send(t, r)
 	done := resent && r.method == http.MethodDelete && a.status == http.StatusNotFound
@@ -95,13 +94,13 @@ func (s *server) must(t testing.TB, r request) answer {
 	return a
 }
 
-// decode reads a JSON body that is no refusal.
+// decode parses a JSON body, which must not be an error Status.
 func decode[T any](t testing.TB, body string) T {
 	t.Helper()
 	return testhttp.Decode[T](t, body)
 }
 
-// encode writes a JSON body.
+// encode returns v as JSON.
 func encode(t testing.TB, v any) string {
 	t.Helper()
 	return testhttp.Encode(t, v)

@@ -16,8 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// TestIdleWorkspaces: workspaces in which nothing happens add neither goroutines nor
-// event streams to a server; what they need is shared.
+// Idle workspaces add neither goroutines nor event streams to a server, because they share both.
 func TestIdleWorkspaces(t *testing.T) {
 	t.Parallel()
 	const first, all = 2, 32
@@ -26,9 +25,10 @@ func TestIdleWorkspaces(t *testing.T) {
 		names = append(names, fmt.Sprint("tenant", i))
 	}
 	accounts := embedded(t, names...)
-	testetcd.Endpoint(t) // it isn't the server's
+	testetcd.Endpoint(t) // Start etcd first, so that its goroutines do not get the server's label.
 	var s *server
-	// All goroutines of the server are begun by one that has the label, and inherit it.
+	// The server's goroutines inherit this profiler label from the goroutine that starts the
+	// server.
 	pprof.Do(t.Context(), pprof.Labels("server", t.Name()), func(context.Context) { s = newServer(t, accounts[0].pds.PLCURL) })
 	var envs []*env
 	open := func(i int) {
@@ -60,20 +60,20 @@ func TestIdleWorkspaces(t *testing.T) {
 		open(i)
 	}
 	used(first)
-	const more = 10 // what happens to be under way
+	const more = 10 // allows for work in progress
 	waitFor(t, "idleness", func() error {
 		n, streams, stacks := goroutines(t)
 		if n > few+more {
 			return fmt.Errorf("%d goroutines with %d workspaces, %d with %d:\n%s", n, all, few, first, stacks)
 		}
 		if streams != 1 {
-			return fmt.Errorf("%d event streams", streams)
+			return fmt.Errorf("%d event streams, want 1", streams)
 		}
 		return nil
 	})
 }
 
-// publishedOnce says whether the publisher was at work on the workspace's object.
+// publishedOnce returns an error until the workspace's object is in sync with its record.
 func (e *env) publishedOnce(ctx context.Context) error {
 	i, err := e.cached(ctx, "a")
 	if err == nil && (i.Status.Record == nil || i.Status.Record.Direction != "InSync") {
@@ -82,12 +82,12 @@ func (e *env) publishedOnce(ctx context.Context) error {
 	return err
 }
 
-// group is a number of goroutines with one stack and one set of labels, as a profile
-// lists them.
+// group matches the count at the start of an entry in a goroutine profile. Each entry covers the
+// goroutines with the same stack and labels.
 var group = regexp.MustCompile(`(?m)^(\d+) @`)
 
-// goroutines of the test's server, but for those of connections that carry requests:
-// their number has a bound of its own. Each event stream has one.
+// goroutines returns the number of goroutines and event streams of the test's server, and their
+// stacks. It omits the goroutines of HTTP connections, which are limited separately.
 func goroutines(t *testing.T) (n, streams int, stacks string) {
 	t.Helper()
 	var text bytes.Buffer
@@ -102,7 +102,7 @@ func goroutines(t *testing.T) (n, streams int, stacks string) {
 		}
 		count := group.FindStringSubmatch(g)
 		if count == nil {
-			t.Fatalf("a profile of goroutines says %q", g)
+			t.Fatalf("cannot parse the goroutine profile entry %q", g)
 		}
 		i, err := strconv.Atoi(count[1])
 		if err != nil {

@@ -11,10 +11,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// TestImmediate: once a write straight to the PDS was answered, the next GET and
-// the next LIST show it, whether the event source delivers, is off, or is
-// connected and silent. 1,000 writes in all, on both PDSes.
-func TestImmediate(t *testing.T) {
+// After a direct write to the PDS returns, the next GET and the next LIST show it, whether the
+// event stream works, is disconnected or is stalled. The test makes 1,000 writes in total on both
+// PDSes.
+func TestExternalWritesAreVisibleImmediately(t *testing.T) {
 	type variant struct {
 		name    string
 		source  v1alpha1.EventSourceType
@@ -36,12 +36,12 @@ func TestImmediate(t *testing.T) {
 				e.setStreams(t, v.source, v.streams)
 				seen := 0
 				for i := range writes {
-					if e.seesAtOnce(t, i) {
+					if e.writeAndRead(t, i) {
 						seen++
 					}
 				}
 				if seen != writes {
-					t.Errorf("%d of %d", seen, writes)
+					t.Errorf("%d of %d writes were visible immediately, want all", seen, writes)
 				}
 			}
 		}
@@ -50,8 +50,8 @@ func TestImmediate(t *testing.T) {
 	}
 }
 
-// setStreams changes the mode of the event streams, once the server's stream is
-// what it is in that mode.
+// setStreams sets the proxy's mode for event streams, and waits for the Streaming condition that
+// belongs to that mode.
 func (e *env) setStreams(t *testing.T, source v1alpha1.EventSourceType, m testproxy.StreamMode) {
 	t.Helper()
 	switch {
@@ -65,9 +65,9 @@ func (e *env) setStreams(t *testing.T, source v1alpha1.EventSourceType, m testpr
 	}
 }
 
-// seesAtOnce makes write i (a creation, a change or a deletion of one of ten
-// records) and reads it both ways, in turns the one or the other first.
-func (e *env) seesAtOnce(t *testing.T, i int) bool {
+// writeAndRead makes write number i, which creates, changes or deletes one of ten records. It
+// reports whether both GET and LIST show the write. The order of the two reads alternates.
+func (e *env) writeAndRead(t *testing.T, i int) bool {
 	t.Helper()
 	name, want := fmt.Sprintf("r%d", i%10), fmt.Sprintf("edit %d", i)
 	if i%7 == 6 {

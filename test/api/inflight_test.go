@@ -11,8 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testproxy"
 )
 
-// TestWritesWaitForOneInFlight: while a PDS takes its time over a write, other
-// writes of the same object wait for it, and none is refused.
+// While the PDS is slow to complete a write, other writes to the same object wait for it and then
+// succeed.
 func TestWritesWaitForOneInFlight(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
@@ -29,7 +29,7 @@ func TestWritesWaitForOneInFlight(t *testing.T) {
 		}
 		g.Go(func() error {
 			if a := e.do(t, request{method: http.MethodPatch, path: infras + "/a", kind: mergePatch, body: body}); a.status != http.StatusOK {
-				t.Errorf("PATCH %s: %d %s %v", body, a.status, a.body, a.err)
+				t.Errorf("PATCH %s: got %d %s %v, want 200", body, a.status, a.body, a.err)
 			}
 			return nil
 		})
@@ -39,32 +39,33 @@ func TestWritesWaitForOneInFlight(t *testing.T) {
 	}
 	got := e.infra(t, "a")
 	if got.Spec.Description != "after" || got.Labels["l"] != "set" || got.Annotations["a"] != "set" {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want the changes of all three patches", got)
 	}
-	// Each of the two that wait looks every 0.7 s, for as long as the put takes.
+	// Each of the two waiting writes polls the PDS every 0.7 seconds until the first write
+	// finishes.
 	if n, took := e.proxy.Calls("com.atproto.sync.getRecord")-asked, time.Since(begin); n > 5+5*int(took/time.Second) {
-		t.Errorf("the PDS was asked %d times in %v", n, took)
+		t.Errorf("got %d getRecord calls in %v, want at most 5 plus 5 per second", n, took)
 	}
 }
 
-// TestCreatesWaitForOneInFlight: while a PDS takes its time over a creation, a
-// second one of the same name waits, and is then told that the object exists.
+// While the PDS is slow to complete a creation, a second creation with the same name waits and then
+// gets AlreadyExists.
 func TestCreatesWaitForOneInFlight(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
 	arrived := make(chan struct{})
 	e.proxy.Set(testproxy.Fault{Kind: testproxy.Slow, Delay: time.Second, Times: 1, Before: func() { close(arrived) }}, "com.atproto.repo.putRecord")
-	first := make(chan answer, 1)
+	first := make(chan response, 1)
 	go func() { first <- e.do(t, request{method: http.MethodPost, path: infras, body: manifest("a", "first")}) }()
 	<-arrived
 	second := e.do(t, request{method: http.MethodPost, path: infras, body: manifest("a", "second")})
 	if a := <-first; a.status != http.StatusCreated {
-		t.Errorf("first: %d %s", a.status, a.body)
+		t.Errorf("first: got %d %s, want 201", a.status, a.body)
 	}
 	if second.status != http.StatusConflict || second.failure.Reason != metav1.StatusReasonAlreadyExists {
-		t.Errorf("second: %d %s", second.status, second.body)
+		t.Errorf("second: got %d %s, want AlreadyExists", second.status, second.body)
 	}
 	if got := e.infra(t, "a"); got.Spec.Description != "first" {
-		t.Errorf("object %q", got.Spec.Description)
+		t.Errorf("description = %q, want first", got.Spec.Description)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// invalidCase is one record of the corpus that is not valid.
+// invalidCase is one record from the corpus of invalid records.
 type invalidCase struct {
 	Name   string `json:"name"`
 	Field  string `json:"field"`
@@ -22,7 +22,7 @@ type invalidCase struct {
 	cid, raw               string
 }
 
-// invalidCases are those of the corpus that a PDS stores at all.
+// invalidCases returns the cases that the PDS accepts for storage.
 func invalidCases(t *testing.T, a *account) []*invalidCase {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join("..", "..", "pkg", "registry", "socialweb", "record", "testdata", "invalid.json"))
@@ -57,8 +57,8 @@ func invalidCases(t *testing.T, a *account) []*invalidCase {
 	return out
 }
 
-// spoil puts the invalid record.
-func (c *invalidCase) spoil(t *testing.T, a *account) {
+// corrupt writes the invalid record to the PDS.
+func (c *invalidCase) corrupt(t *testing.T, a *account) {
 	t.Helper()
 	c.cid = a.putIn(t, c.collection, c.rkey, c.Record)
 	c.raw = c.now(t, a)
@@ -73,61 +73,61 @@ func (c *invalidCase) now(t *testing.T, a *account) string {
 	return string(r.raw)
 }
 
-// valid is the record that the case's object starts with, or is mended to.
+// valid returns a valid record for the case's collection.
 func (c *invalidCase) valid(description string) record {
 	r := infraRecord(description)
 	r["$type"] = c.collection
 	return r
 }
 
-// mended checks that the object follows its record again.
-func (c *invalidCase) mended(t *testing.T, e *env) {
+// repair writes a valid record, and checks that the object follows its record again.
+func (c *invalidCase) repair(t *testing.T, e *env) {
 	t.Helper()
 	e.account.putIn(t, c.collection, c.rkey, c.valid("mended"))
 	got := decode[v1alpha1.Infra](t, e.must(t, request{path: c.path}).body)
 	if cond := condition(&got, v1alpha1.ConditionRecordValid); cond.Status != "True" || got.Spec.Description != "mended" {
-		t.Errorf("%s: mended: %q, %+v", c.Name, got.Spec.Description, cond)
+		t.Errorf("%s: after the repair, description = %q and RecordValid = %+v, want mended and True", c.Name, got.Spec.Description, cond)
 	}
 	if got.Labels["kept"] != "yes" || got.Status.Phase != v1alpha1.PhaseDegraded {
-		t.Errorf("%s: mended: labels %v, phase %q", c.Name, got.Labels, got.Status.Phase)
+		t.Errorf("%s: after the repair, labels = %v and phase = %q, want kept=yes and Degraded", c.Name, got.Labels, got.Status.Phase)
 	}
 	e.must(t, request{method: http.MethodPatch, path: c.path, kind: mergePatch, body: `{"spec":{"description":"written"}}`})
 	waitFor(t, c.Name+": publishing", func() error { return contains(c.now(t, e.account), "degraded", "written") })
 }
 
-// refuses checks an object whose record is not valid: the declaration is as it was,
-// the condition says why, writes of the declaration are refused with the remedy,
-// others kept, and the record is not touched.
-func (c *invalidCase) refuses(t *testing.T, e *env, description string) {
+// checkInvalid checks an object whose record is invalid. The object keeps its declaration, and the
+// RecordValid condition gives the reason. Writes of the declaration are refused with a remedy, and
+// private writes succeed.
+func (c *invalidCase) checkInvalid(t *testing.T, e *env, description string) {
 	t.Helper()
 	got := decode[v1alpha1.Infra](t, e.must(t, request{path: c.path}).body)
 	cond := condition(&got, v1alpha1.ConditionRecordValid)
 	if got.Spec.Description != description || cond.Status != "False" || cond.Reason != v1alpha1.ReasonInvalidRecord {
-		t.Errorf("%s: %q, %+v", c.Name, got.Spec.Description, cond)
+		t.Errorf("%s: description = %q, RecordValid = %+v, want the last valid description and InvalidRecord", c.Name, got.Spec.Description, cond)
 	}
 	if err := contains(cond.Message, c.cid, c.Field); err != nil {
 		t.Errorf("%s: %v", c.Name, err)
 	}
-	patch := func(sub, body string) answer {
+	patch := func(sub, body string) response {
 		return e.do(t, request{method: http.MethodPatch, path: c.path + sub, kind: mergePatch, body: body})
 	}
 	a := patch("", `{"spec":{"description":"overwritten"}}`)
 	if a.status != http.StatusConflict || contains(a.failure.Message, "fix or delete", "at://"+e.account.DID, c.Field) != nil {
-		t.Errorf("%s: a write of the declaration: %d %s", c.Name, a.status, a.body)
+		t.Errorf("%s: write of the declaration: got %d %s, want 409 with the remedy", c.Name, a.status, a.body)
 	}
 	if a := patch("", `{"metadata":{"labels":{"kept":"yes"}}}`); a.status != http.StatusOK {
-		t.Errorf("%s: a label: %d %s", c.Name, a.status, a.body)
+		t.Errorf("%s: a label: got %d %s, want 200", c.Name, a.status, a.body)
 	}
 	if a := patch("/status", `{"status":{"phase":"Degraded"}}`); a.status != http.StatusOK {
-		t.Errorf("%s: a status: %d %s", c.Name, a.status, a.body)
+		t.Errorf("%s: a status: got %d %s, want 200", c.Name, a.status, a.body)
 	}
 	if a := e.do(t, request{path: infras}); a.status != http.StatusOK || contains(a.body, `"name":"good"`) != nil {
-		t.Errorf("%s: LIST: %d", c.Name, a.status)
+		t.Errorf("%s: LIST returned %d, want 200 with the valid object", c.Name, a.status)
 	}
 }
 
-// TestRecordsThatBecomeInvalid: every record of the corpus, put in place of a valid
-// one, and mended in the end. They are all invalid at once.
+// This test replaces a valid record with each invalid record of the corpus, so that all are invalid
+// at the same time. It then repairs them.
 func TestRecordsThatBecomeInvalid(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
@@ -142,8 +142,8 @@ func TestRecordsThatBecomeInvalid(t *testing.T) {
 	}
 	w := e.watch(t, infras+"?watch=1&resourceVersion="+e.rv(t))
 	for _, c := range cases {
-		c.spoil(t, e.account)
-		c.refuses(t, e, "last valid")
+		c.corrupt(t, e.account)
+		c.checkInvalid(t, e, "last valid")
 		if c.collection == infraCollection {
 			w.until(t, c.rkey, func(i *v1alpha1.Infra) bool {
 				return condition(i, v1alpha1.ConditionRecordValid).Status == "False" && i.Spec.Description == "last valid"
@@ -155,36 +155,36 @@ func TestRecordsThatBecomeInvalid(t *testing.T) {
 	w.until(t, "good", func(i *v1alpha1.Infra) bool { return i.Spec.Description == "three" })
 	for _, c := range cases {
 		if now := c.now(t, e.account); now != c.raw {
-			t.Errorf("%s: the record was touched: %s, was %s", c.Name, now, c.raw)
+			t.Errorf("%s: the server changed the record to %s, want %s", c.Name, now, c.raw)
 		}
 	}
 	for _, c := range cases {
-		c.mended(t, e)
+		c.repair(t, e)
 	}
 }
 
-// TestRecordsThatAreInvalidWhenFirstSeen: they are shown, with nothing declared,
-// follow their records once these are mended, and can be deleted.
+// A record that is invalid when the server first sees it appears as an object with an empty
+// declaration. The object follows the record after a repair, and can be deleted.
 func TestRecordsThatAreInvalidWhenFirstSeen(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
 	cases := invalidCases(t, e.account)
 	e.create(t, newInfra("good", "one"))
 	for i, c := range cases {
-		c.spoil(t, e.account)
-		c.refuses(t, e, "")
+		c.corrupt(t, e.account)
+		c.checkInvalid(t, e, "")
 		if now := c.now(t, e.account); now != c.raw {
-			t.Errorf("%s: the record was touched: %s, was %s", c.Name, now, c.raw)
+			t.Errorf("%s: the server changed the record to %s, want %s", c.Name, now, c.raw)
 		}
 		if i%2 == 0 {
-			c.mended(t, e)
+			c.repair(t, e)
 			continue
 		}
 		if a := e.do(t, request{method: http.MethodDelete, path: c.path}); a.status != http.StatusOK {
-			t.Errorf("%s: DELETE: %d %s", c.Name, a.status, a.body)
+			t.Errorf("%s: DELETE: got %d %s, want 200", c.Name, a.status, a.body)
 		}
 		if now := c.now(t, e.account); strings.Contains(now, c.cid) {
-			t.Errorf("%s: deleted, and still there: %s", c.Name, now)
+			t.Errorf("%s: the record still exists after the deletion: %s", c.Name, now)
 		}
 	}
 }

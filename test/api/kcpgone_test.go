@@ -14,9 +14,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
-// saysBound is what everything that leads to repositories says of its workspace: each
-// status and reason once. Of what says nothing it is "".
-func (e *env) saysBound(t *testing.T) (string, error) {
+// boundCondition returns the status and reason of the WorkspaceBound condition, or "" if the
+// condition is absent. It returns an error unless the workspace's AtprotoRepo and both collections
+// agree.
+func (e *env) boundCondition(t *testing.T) (string, error) {
 	t.Helper()
 	repos, err := e.client.AtprotoRepos().List(t.Context(), metav1.ListOptions{ResourceVersion: "0"})
 	if err != nil {
@@ -33,30 +34,30 @@ func (e *env) saysBound(t *testing.T) (string, error) {
 	if len(repos.Items) != 1 || len(infras.Items) != 1 || len(ephemerals.Items) != 1 {
 		return "", fmt.Errorf("%d AtprotoRepos, %d and %d collections", len(repos.Items), len(infras.Items), len(ephemerals.Items))
 	}
-	says := map[string]bool{}
+	got := map[string]bool{}
 	for _, list := range [][]metav1.Condition{repos.Items[0].Status.Conditions, infras.Items[0].Status.Conditions, ephemerals.Items[0].Status.Conditions} {
 		text := ""
 		if c := meta.FindStatusCondition(list, v1alpha1.ConditionWorkspaceBound); c != nil {
 			text = string(c.Status) + " " + c.Reason
 		}
-		says[text] = true
+		got[text] = true
 	}
-	if len(says) != 1 {
-		return "", fmt.Errorf("they say %v", says)
+	if len(got) != 1 {
+		return "", fmt.Errorf("the conditions differ: %v", got)
 	}
-	for text := range says {
+	for text := range got {
 		return text, nil
 	}
 	return "", nil
 }
 
-// TestWorkspaceGone: the AtprotoRepos and collections of a workspace that doesn't bind the
-// export any more say so, and that it is back; those of others say nothing.
+// The AtprotoRepos and collections of a workspace report when it stops binding the APIExport, and
+// when it binds it again. Objects in other workspaces get no such condition.
 func TestWorkspaceGone(t *testing.T) {
 	t.Parallel()
 	accounts := embedded(t, "alice", "bob")
 	kcp := testkcp.Start(t, 2)
-	keepSecret(testkcp.Token)
+	registerSecret(testkcp.Token)
 	clock := testclock.NewFakeClock(time.Now())
 	s := newServerWith(t, accounts[0].pds.PLCURL, func(o *apiserver.Options) {
 		o.Repos.KCPCredentials = apiserver.KCPCredentials{Kubeconfig: kcp.Kubeconfig(t), Export: testkcp.Export, Clock: clock}
@@ -76,13 +77,13 @@ func TestWorkspaceGone(t *testing.T) {
 		}
 		envs = append(envs, e)
 	}
-	goes, stays := envs[0], envs[1]
+	unbound, bound := envs[0], envs[1]
 	until := func(want string) {
 		t.Helper()
 		waitFor(t, "the condition "+want, func() error {
 			clock.Step(10 * time.Second)
-			if says, err := goes.saysBound(t); err != nil || says != want {
-				return fmt.Errorf("they say %q, %w", says, err)
+			if got, err := unbound.boundCondition(t); err != nil || got != want {
+				return fmt.Errorf("WorkspaceBound = %q, %w", got, err)
 			}
 			return nil
 		})
@@ -92,7 +93,7 @@ func TestWorkspaceGone(t *testing.T) {
 	until("False " + v1alpha1.ReasonWorkspaceGone)
 	kcp.Shard(0).Bind("goes", true)
 	until("True " + v1alpha1.ReasonWorkspaceBound)
-	if says, err := stays.saysBound(t); err != nil || says != "" {
-		t.Errorf("in a workspace that never went: %q, %v", says, err)
+	if got, err := bound.boundCondition(t); err != nil || got != "" {
+		t.Errorf("WorkspaceBound in the other workspace = %q, %v, want no condition", got, err)
 	}
 }

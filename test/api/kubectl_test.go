@@ -33,7 +33,8 @@ func (s *server) kubectl(t *testing.T, args ...string) string {
 	return string(out)
 }
 
-// kubeconfig is a file that reaches the server as the tests' own client does.
+// kubeconfig writes a kubeconfig with the same credentials as the test's client, and returns its
+// path.
 func (s *server) kubeconfig(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(s.creds, "kubeconfig")
@@ -50,8 +51,8 @@ func (s *server) kubeconfig(t *testing.T) string {
 	return path
 }
 
-// TestImmediateWithKubectl: the same by kubectl itself, 20 times.
-func TestImmediateWithKubectl(t *testing.T) {
+// After a direct write to the PDS returns, the next kubectl get shows it.
+func TestKubectlSeesExternalWritesImmediately(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
 	for i := range 20 {

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// rounds is how often something is done that must leave nothing behind: few, unless
-// the tier of long tests runs (make soak sets INFRA_SOAK).
+// rounds returns the number of repetitions for a leak test. It returns many if INFRA_SOAK is set,
+// as it is by `make soak`.
 func rounds(few, many int) int {
 	if os.Getenv("INFRA_SOAK") != "" {
 		return many
@@ -19,10 +19,10 @@ func rounds(few, many int) int {
 	return few
 }
 
-// The tests here count what the whole process has, so that no other test may run
-// beside them.
+// The tests in this file measure the whole process, so they must not run in parallel with other
+// tests.
 
-// count of the series, the buckets of a histogram as one.
+// count returns the number of series, without the buckets of histograms.
 func (f family) count() (n int) {
 	for _, s := range f.series {
 		if !strings.HasSuffix(s.name, "_bucket") {
@@ -32,8 +32,7 @@ func (f family) count() (n int) {
 	return n
 }
 
-// TestProbesMakeNoSeries: however often the server is asked whether it is well, no
-// metric grows by it.
+// Health probes and scrapes do not add series to any metric.
 func TestProbesMakeNoSeries(t *testing.T) {
 	e := newEnv(t, onEmbedded(t))
 	probe := func(times int) {
@@ -43,24 +42,24 @@ func TestProbesMakeNoSeries(t *testing.T) {
 			}
 		}
 	}
-	e.createSettled(t, newInfra("a", "x"))
+	e.createAndSync(t, newInfra("a", "x"))
 	probe(5)
 	before := e.scrape(t)
 	n := rounds(50, 2000)
 	probe(n)
 	after := e.scrape(t)
 	for name, f := range after {
-		// What else goes on meanwhile may make some that were not there yet.
+		// Background activity can add a few series, but not one for each probe.
 		if grown := f.count() - before[name].count(); grown >= n {
 			t.Errorf("%s has %d more series after %d probes", name, grown, n)
 		}
 	}
 }
 
-// TestWatchesLeaveNothing: watches that were opened and closed leave no goroutine.
+// Closed watches leak no goroutines.
 func TestWatchesLeaveNothing(t *testing.T) {
 	e := newEnv(t, onEmbedded(t))
-	e.createSettled(t, newInfra("a", "x"))
+	e.createAndSync(t, newInfra("a", "x"))
 	rv := e.rv(t)
 	open := func(n int) {
 		for i := range n {
@@ -77,7 +76,7 @@ func TestWatchesLeaveNothing(t *testing.T) {
 	open(20)
 	var before int
 	stable := 0
-	waitFor(t, "a number of goroutines that stays", func() error {
+	waitFor(t, "a stable number of goroutines", func() error {
 		now := runtime.NumGoroutine()
 		if stable++; now != before {
 			before, stable = now, 0

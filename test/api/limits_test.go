@@ -14,15 +14,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
-// limited starts a server with limits, whose door for kcp's shards is open, with a
-// repository in each workspace. It is made through the door: what the server itself makes
-// is counted once etcd tells of it, what others make at once.
-func limited(t *testing.T, q apiserver.QuotaOptions, workspaces ...string) []*env {
+// newLimitedEnvs starts a server that has workspace quotas and accepts kcp's shards, and mounts a
+// repository in each workspace. The clients act as a shard, because external writes are counted
+// immediately, but the server's own writes only after their etcd event.
+func newLimitedEnvs(t *testing.T, q apiserver.QuotaOptions, workspaces ...string) []*env {
 	t.Helper()
 	accounts := embedded(t, "alice", "bob")
 	s := newServerWith(t, accounts[0].pds.PLCURL, func(o *apiserver.Options) {
 		o.Quota = &q
-		letShardsIn(t, o)
+		allowShards(t, o)
 	})
 	var out []*env
 	for i, ws := range workspaces {
@@ -34,8 +34,8 @@ func limited(t *testing.T, q apiserver.QuotaOptions, workspaces ...string) []*en
 	return out
 }
 
-// letShardsIn opens the door for kcp's shards to the client of throughKCP.
-func letShardsIn(t *testing.T, o *apiserver.Options) {
+// allowShards makes the server accept the client certificate of throughKCP as a kcp shard.
+func allowShards(t *testing.T, o *apiserver.Options) {
 	t.Helper()
 	pki, err := certificates()
 	if err != nil {
@@ -44,7 +44,7 @@ func letShardsIn(t *testing.T, o *apiserver.Options) {
 	o.KCP.ShardClientCAFile, o.KCP.ShardAllowedNames = pki.CACert, []string{"admin"}
 }
 
-// collectionManifest is a collection of a repository that needn't be there.
+// collectionManifest returns an InfraCollection. Its AtprotoRepo does not have to exist.
 func collectionManifest(name string) record {
 	return record{
 		"apiVersion": v1alpha1.SchemeGroupVersion.String(), "kind": "InfraCollection",
@@ -52,7 +52,7 @@ func collectionManifest(name string) record {
 	}
 }
 
-// throughKCP is s as a shard of kcp reaches one workspace.
+// throughKCP returns a client that reaches one workspace in the same way as a kcp shard.
 func (s *server) throughKCP(t *testing.T, workspace string) *server {
 	t.Helper()
 	pki, err := certificates()
@@ -75,20 +75,20 @@ func (s *server) throughKCP(t *testing.T, workspace string) *server {
 	return &out
 }
 
-// refusedBy checks that a write was refused for a limit of the workspace, and that
-// nothing of another is told.
-func refusedBy(t *testing.T, what string, a answer, limit, workspace string) {
+// checkQuotaRefusal checks that a write was refused because of a workspace quota, and that the
+// error does not mention another workspace.
+func checkQuotaRefusal(t *testing.T, what string, a response, limit, workspace string) {
 	t.Helper()
 	if a.status != http.StatusForbidden || a.failure.Reason != metav1.StatusReasonForbidden ||
 		contains(a.failure.Message, "exceeded quota: workspace "+workspace+", requested: "+limit+"=", ", used: "+limit+"=", ", limited: "+limit+"=", "--workspace-max-"+limit) != nil {
-		t.Errorf("%s: %d %s %v", what, a.status, a.body, a.err)
+		t.Errorf("%s: got %d %s %v, want 403 with exceeded quota", what, a.status, a.body, a.err)
 	}
 	if strings.Contains(a.body, "wide") {
-		t.Errorf("%s tells of another workspace: %s", what, a.body)
+		t.Errorf("%s: the error mentions another workspace: %s", what, a.body)
 	}
 }
 
-// dryRun is a request that writes nothing.
+// dryRun returns r with dryRun=All.
 func dryRun(r request) request {
 	sep := "?"
 	if strings.Contains(r.path, "?") {
@@ -98,39 +98,39 @@ func dryRun(r request) request {
 	return r
 }
 
-// refusedAlike checks that a write is refused for a limit of the workspace, and its dry run
-// in the same words, but for what the workspace has meanwhile and for a name that was made.
-func refusedAlike(t *testing.T, e *env, what string, r request, limit string) {
+// checkRefusedWithDryRun checks that a workspace quota refuses both a write and its dry run. The
+// two messages must be equal, except for the current usage and any generated name.
+func checkRefusedWithDryRun(t *testing.T, e *env, what string, r request, limit string) {
 	t.Helper()
-	words := map[bool]string{}
+	messages := map[bool]string{}
 	for _, dry := range []bool{true, false} {
 		sent := r
 		if dry {
 			sent = dryRun(r)
 		}
 		a := e.do(t, sent)
-		refusedBy(t, fmt.Sprintf("%s, dry run %t", what, dry), a, limit, "full")
-		_, said, _ := strings.Cut(a.failure.Message, " is forbidden: ")
-		words[dry], _, _ = strings.Cut(said, ", used: ")
+		checkQuotaRefusal(t, fmt.Sprintf("%s, dry run %t", what, dry), a, limit, "full")
+		_, message, _ := strings.Cut(a.failure.Message, " is forbidden: ")
+		messages[dry], _, _ = strings.Cut(message, ", used: ")
 	}
-	if words[true] != words[false] {
-		t.Errorf("%s: a dry run says %q, the write %q", what, words[true], words[false])
+	if messages[true] != messages[false] {
+		t.Errorf("%s: the dry run's message is %q, want the write's message %q", what, messages[true], messages[false])
 	}
 }
 
-// counted waits until a workspace is seen to be too full for r: what the server itself
-// makes, and a status, are counted once etcd tells of them.
-func (s *server) counted(t *testing.T, what string, r request) {
+// awaitQuotaRefusal waits until a dry run of r exceeds the quota. Status writes and the server's
+// own writes are counted only after their etcd event.
+func (s *server) awaitQuotaRefusal(t *testing.T, what string, r request) {
 	t.Helper()
 	waitFor(t, what+" to be counted", func() error {
 		if a := s.do(t, dryRun(r)); a.status != http.StatusForbidden {
-			return fmt.Errorf("%d %s", a.status, a.body)
+			return fmt.Errorf("got %d %s, want 403", a.status, a.body)
 		}
 		return nil
 	})
 }
 
-// refusals are how many are counted in this process.
+// refusals returns the number of quota refusals from this process's metrics.
 func refusals(workspace, limit string) (n int) {
 	_, rest, _ := strings.Cut(string(metricsText()), fmt.Sprintf("infra_apiserver_workspace_refused_total{limit=%q,workspace=%q} ", limit, workspace))
 	if _, err := fmt.Sscan(rest, &n); err != nil {

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// many records are put by a few calls.
-func (a *account) many(t *testing.T, n int) {
+// createRecords creates n Infra records in batches.
+func (a *account) createRecords(t *testing.T, n int) {
 	t.Helper()
 	const most = 200
 	for done := 0; done < n; done += most {
@@ -23,19 +23,19 @@ func (a *account) many(t *testing.T, n int) {
 	}
 }
 
-// list is a list as JSON.
+// list is a list response with undecoded items.
 type list struct {
 	Items []json.RawMessage `json:"items"`
 }
 
-// TestFieldSelectors: metadata.name selects, any other field is named in a 400.
+// A field selector works for metadata.name. Any other field gets a 400 that names the field.
 func TestFieldSelectors(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
 	for _, name := range []string{"a", "ab"} {
 		e.create(t, newInfra(name, "x"))
 	}
-	e.inCache(t, "a", "ab")
+	e.awaitCached(t, "a", "ab")
 	for query, want := range map[string]int{
 		"fieldSelector=metadata.name%3Da": 1, "fieldSelector=metadata.name%3Dnone": 0, "fieldSelector=metadata.name!%3Da": 1,
 		"fieldSelector=metadata.name%3Da&resourceVersion=0": 1, "fieldSelector=metadata.name%3Da&limit=1": 1,
@@ -47,7 +47,7 @@ func TestFieldSelectors(t *testing.T) {
 	for _, query := range []string{"", "watch=1&", "resourceVersion=0&"} {
 		a := e.do(t, request{path: infras + "?" + query + "fieldSelector=spec.nope%3D1"})
 		if a.status != http.StatusBadRequest || contains(a.failure.Message, "spec.nope") != nil {
-			t.Errorf("%s: %d %s", query, a.status, a.body)
+			t.Errorf("%s: got %d %s, want 400 naming spec.nope", query, a.status, a.body)
 		}
 	}
 }

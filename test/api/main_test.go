@@ -22,20 +22,20 @@ import (
 // logs is everything that the servers of this process have logged.
 var logs testbinary.Buffer
 
-// shared is what all tests use: one etcd, in which every server has a prefix of
-// its own, one directory of certificates, and the reference PDS.
+// shared contains the temporary directory and the cleanups for resources that all tests share, such
+// as the certificates and the reference PDS.
 var shared struct {
 	dir string
 	tb  *testbinary.TB
 }
 
-// secrets are the strings that must not show in any log.
+// secrets contains the strings that must not appear in any log or metric.
 var secrets struct {
 	sync.Mutex
 	words []string
 }
 
-func keepSecret(words ...string) {
+func registerSecret(words ...string) {
 	secrets.Lock()
 	defer secrets.Unlock()
 	secrets.words = append(secrets.words, words...)
@@ -57,7 +57,7 @@ func run(m *testing.M) (code int) {
 		return 1
 	}
 	shared.dir, shared.tb = dir, testbinary.New(dir)
-	// Spans are exported soon after they end.
+	// Export spans soon after they end.
 	if err := os.Setenv("OTEL_BSP_SCHEDULE_DELAY", "100"); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
@@ -79,20 +79,20 @@ func run(m *testing.M) (code int) {
 	}
 	faults := append(logFaults(), secretsIn("/metrics", metricsText())...)
 	if len(faults) > 0 {
-		fmt.Fprintln(os.Stderr, "FAIL: the servers told", strings.Join(faults, "; "))
+		fmt.Fprintln(os.Stderr, "FAIL: the logs or metrics contain", strings.Join(faults, "; "))
 		return 1
 	}
 	return code
 }
 
-// metricsText is what /metrics of any of the servers has at the end.
+// metricsText returns the output of /metrics, which all servers in the process share.
 func metricsText() []byte {
 	w := httptest.NewRecorder()
 	legacyregistry.Handler().ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/metrics", http.NoBody))
 	return w.Body.Bytes()
 }
 
-// secretsIn are the secrets that a text holds.
+// secretsIn returns a message for each registered secret that appears in text.
 func secretsIn(where string, text []byte) (out []string) {
 	secrets.Lock()
 	defer secrets.Unlock()
@@ -104,7 +104,7 @@ func secretsIn(where string, text []byte) (out []string) {
 	return out
 }
 
-// logFaults are the things that no log may hold.
+// logFaults returns a message for each secret, panic or internal error in the log.
 func logFaults() []string {
 	text := logs.Bytes()
 	out := secretsIn("the log", text)

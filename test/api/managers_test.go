@@ -7,18 +7,18 @@ import (
 	"testing"
 )
 
-// TestManagersDontLockAnObject: managers whose fields fill etcd's limit keep nobody
-// from changing the object (kyverno/kyverno#2674): an apply that adds another one is
-// 413, and what isn't an apply goes through without them, as for every other kind.
+// An object can still be changed when its managedFields reach etcd's size limit
+// (kyverno/kyverno#2674). An apply that adds another manager gets 413. Any other write succeeds and
+// drops the managed fields, as it does for built-in kinds.
 func TestManagersDontLockAnObject(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
-	// As many annotations with long names as an object may have: each manager owns all.
+	// Use as many annotations with long names as an object can have. Each manager owns all of them.
 	annotations := record{}
 	for i := range 700 {
 		annotations[fmt.Sprintf("p%03d.%s/%s", i, strings.Repeat("a.", 120)+"x", strings.Repeat("n", 63))] = "x"
 	}
-	apply := func(manager int) answer {
+	apply := func(manager int) response {
 		m := manifest("fat", "x")
 		m["metadata"].(record)["annotations"] = annotations
 		delete(m["spec"].(record), "contracts")
@@ -28,7 +28,7 @@ func TestManagersDontLockAnObject(t *testing.T) {
 		a := apply(n)
 		if a.status == http.StatusRequestEntityTooLarge {
 			if n < 2 || contains(a.failure.Message, "etcd's size limit") != nil {
-				t.Errorf("manager %d: %s", n, a.body)
+				t.Errorf("manager %d: got %s, want etcd's size limit from the third manager at the earliest", n, a.body)
 			}
 			break
 		}
@@ -36,7 +36,7 @@ func TestManagersDontLockAnObject(t *testing.T) {
 			t.Fatalf("manager %d: %d %.500s %v", n, a.status, a.body, a.err)
 		}
 	}
-	// More than another manager would have been.
+	// This patch adds more data than another manager would.
 	var contracts []any
 	for i := range 20 {
 		contracts = append(contracts, record{"name": fmt.Sprintf("c%d", i), "userData": strings.Repeat("u", 16_000)})
@@ -44,10 +44,10 @@ func TestManagersDontLockAnObject(t *testing.T) {
 	e.must(t, request{method: http.MethodPatch, path: infras + "/fat", kind: mergePatch, body: record{"spec": record{"description": "changed", "contracts": contracts}}})
 	now := e.infra(t, "fat")
 	if _, there := managers(now)["m0/Apply/"]; there || now.Spec.Description != "changed" || len(now.Annotations) < len(annotations) {
-		t.Errorf("after the patch: %q, %d annotations, managers %v", now.Spec.Description, len(now.Annotations), keys(managers(now)))
+		t.Errorf("after the patch: description %q, %d annotations, managers %v; want changed, all annotations and no m0", now.Spec.Description, len(now.Annotations), keys(managers(now)))
 	}
 	if value, _ := e.account.get(t, "fat"); value["description"] != "changed" {
-		t.Errorf("the record has %v", value["description"])
+		t.Errorf("description in the record = %v, want changed", value["description"])
 	}
 	e.must(t, request{method: http.MethodDelete, path: infras + "/fat"})
 }

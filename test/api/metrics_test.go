@@ -27,26 +27,27 @@ import (
 
 var updateMetrics = flag.Bool("update-metrics", false, "write artifacts/monitoring/metrics.txt again")
 
-// metricsFile lists the metrics that the dashboard and the alert rules may use:
-// ours, and those of every API server that it names already.
+// metricsFile lists the metrics that the dashboard and the alert rules may use. The test keeps this
+// project's metrics in the file complete, and checks the generic API server metrics that are
+// already listed.
 const metricsFile = "../../artifacts/monitoring/metrics.txt"
 
-// exercised is a server that has done one of everything that is counted.
-func exercised(t *testing.T) *env {
+// newExercisedEnv starts a server and triggers every kind of event that has a metric.
+func newExercisedEnv(t *testing.T) *env {
 	t.Helper()
 	pds := testpds.StartDev(t, testpds.Options{RateLimits: true, Accounts: []string{"alice", "bob"}})
 	a := &account{Account: pds.Accounts[0], pds: pds}
-	keepSecret(a.Password)
+	registerSecret(a.Password)
 	a.login(t)
 	counting := func(o *apiserver.Options) {
 		o.Recommended.Etcd.StorageConfig.CountMetricPollPeriod = 100 * time.Millisecond
 		o.Quota.MaxObjects, o.Quota.MaxBytes = 1, "1Mi"
 		o.Database, o.Recommended.Etcd.StorageConfig.Transport.ServerList = testpostgres.New(t).DSN(), nil
-		letShardsIn(t, o)
+		allowShards(t, o)
 	}
 	e := &env{server: newServerWith(t, pds.PLCURL, counting), account: a, proxy: newProxy(t, a)}
-	e.mount(t, deaf)
-	e.createSettled(t, newInfra("a", "by the API"))
+	e.mount(t, withoutEvents)
+	e.createAndSync(t, newInfra("a", "by the API"))
 	e.setPhase(t, "a", v1alpha1.PhaseDeployed)
 	waitFor(t, "published status", func() error {
 		_, cid := a.get(t, "a")
@@ -55,7 +56,7 @@ func exercised(t *testing.T) *env {
 		}
 		return contains(a.raw(t, "a"), "deployed")
 	})
-	e.account.put(t, "a", infraRecord("by the PDS")) // the server is deaf
+	e.account.put(t, "a", infraRecord("by the PDS")) // The server receives no event for this edit.
 	e.must(t, request{method: http.MethodPatch, path: infras + "/a", kind: mergePatch, body: `{"spec":{"description":"again"}}`})
 	e.account.put(t, "bad", record{"$type": infraCollection, "contracts": "none"})
 	e.objects(t)
@@ -64,13 +65,13 @@ func exercised(t *testing.T) *env {
 	}
 	bounded := e.throughKCP(t, "bounded")
 	bounded.must(t, request{method: http.MethodPost, path: collections, body: collectionManifest("a")})
-	refusedBy(t, "a second object", bounded.do(t, request{method: http.MethodPost, path: collections, body: collectionManifest("b")}), "objects", "bounded")
+	checkQuotaRefusal(t, "a second object", bounded.do(t, request{method: http.MethodPost, path: collections, body: collectionManifest("b")}), "objects", "bounded")
 	if a := e.throughKCP(t, "*").do(t, request{method: http.MethodPost, path: collections, body: "{}"}); a.status < 400 {
-		t.Errorf("a write to all workspaces: %d", a.status)
+		t.Errorf("a write to all workspaces: %d, want an error", a.status)
 	}
 	e.setRepo(t, func(s *v1alpha1.AtprotoRepoSpec) { s.EventSource, s.JetstreamURL = v1alpha1.EventSourceFirehose, "" })
 	e.awaitRepo(t, v1alpha1.ConditionReady, metav1.ConditionTrue)
-	e.create(t, newInfra("last", "by a connection of its own")) // it is told what limits are left
+	e.create(t, newInfra("last", "by a connection of its own")) // The response reports the remaining rate limit.
 	e.mountExpiringSession(t, pds.URL, pds.Accounts[1].DID)
 	return e
 }
@@ -85,7 +86,7 @@ func (e *env) mountExpiringSession(t *testing.T, pds, did string) {
 	e.server.credential(t, "default", "session", "", "")
 	session := fmt.Sprintf(`{"did": %q, "pds": %q, "tokenEndpoint": "%[2]s/token", "expiresAt": %q, "dpopKey": %q, "tokens": {"access": "a", "refresh": "r"}}`,
 		did, pds, time.Now().Add(24*time.Hour).Format(time.RFC3339), key.Multibase())
-	keepSecret(key.Multibase())
+	registerSecret(key.Multibase())
 	if err := os.WriteFile(filepath.Join(e.creds, "default", "session", "oauth"), []byte(session), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -98,18 +99,18 @@ func (e *env) mountExpiringSession(t *testing.T, pds, did string) {
 	testinfra.AwaitRepo(t, e.client.AtprotoRepos(), "session", v1alpha1.ConditionSessionExpiring, metav1.ConditionTrue)
 }
 
-// happened is a metric that must show that something has happened.
-type happened struct {
+// expectedMetric is a metric that must have increased or, for a gauge, must not be zero.
+type expectedMetric struct {
 	name   string
 	labels map[string]string
 }
 
-// scraped is a scrape that has all of it, and the count of objects. That comes once a
-// period, and goes when another server of this process ends: the registry is the process's.
-// What a workspace has, and what an event source announces, is told a little later too.
-func (e *env) scraped(t *testing.T, before map[string]family, all []happened) (shown map[string]family) {
+// awaitMetrics scrapes until all expected metrics and the object count are present, and returns
+// that scrape. The object count is updated periodically, and disappears when another server stops
+// because all servers share one registry. The metrics for workspace usage and for events also lag.
+func (e *env) awaitMetrics(t *testing.T, before map[string]family, all []expectedMetric) (shown map[string]family) {
 	t.Helper()
-	waitFor(t, "what is counted", func() error {
+	waitFor(t, "the expected metrics", func() error {
 		if shown = e.scrape(t); len(shown["apiserver_resource_objects"].series) == 0 {
 			return errors.New("no objects were counted")
 		}
@@ -124,15 +125,15 @@ func (e *env) scraped(t *testing.T, before map[string]family, all []happened) (s
 	return shown
 }
 
-// TestMetrics: /metrics shows every metric of ours, with its labels, and what has
-// happened; and the list of metrics that monitoring is made from is true.
+// /metrics exposes every metric in the catalog with its labels, and the metrics reflect the
+// server's activity. The list in metricsFile is up to date.
 func TestMetrics(t *testing.T) {
 	t.Parallel()
 	before := newServer(t, "http://127.0.0.1:1").scrape(t)
-	e := exercised(t)
-	after := e.scraped(t, before, []happened{
+	e := newExercisedEnv(t)
+	after := e.awaitMetrics(t, before, []expectedMetric{
 		{"pds_request_duration_seconds", map[string]string{"method": "com.atproto.repo.putRecord", "code": "200"}},
-		{"pds_request_duration_seconds", map[string]string{"method": "com.atproto.repo.putRecord", "code": "400"}}, // the swap
+		{"pds_request_duration_seconds", map[string]string{"method": "com.atproto.repo.putRecord", "code": "400"}}, // the failed swap
 		{"pds_swap_conflicts_total", map[string]string{"resource": "infras", "operation": "update"}},
 		{"record_writes_total", map[string]string{"resource": "infras", "operation": "create", "result": "committed"}},
 		{"record_writes_total", map[string]string{"resource": "infras", "operation": "delete", "result": "committed"}},
@@ -164,7 +165,7 @@ func TestMetrics(t *testing.T) {
 		}
 		for _, l := range f.labels {
 			if l != "le" && !slices.Contains(m.Labels, l) {
-				t.Errorf("%s has the label %s", m.Name, l)
+				t.Errorf("%s has the label %s, which is not in the catalog", m.Name, l)
 			}
 		}
 	}
@@ -201,7 +202,7 @@ func checkMetricsFile(t *testing.T, shown map[string]family) {
 	for _, name := range keys(names) {
 		f, ok := shown[name]
 		if !ok {
-			t.Errorf("%s names %s, which /metrics doesn't have", metricsFile, name)
+			t.Errorf("%s lists %s, which is missing from /metrics", metricsFile, name)
 		}
 		lines = append(lines, f.line(name))
 	}
@@ -213,6 +214,6 @@ func checkMetricsFile(t *testing.T, shown map[string]family) {
 			t.Fatal(err)
 		}
 	default:
-		t.Errorf("%s is not what /metrics has: go test -tags postgres ./test/api -run TestMetrics -update-metrics", metricsFile)
+		t.Errorf("%s is out of date; run: go test -tags postgres ./test/api -run TestMetrics -update-metrics", metricsFile)
 	}
 }

@@ -21,7 +21,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// send a request to a PDS or to the did:plc directory as a program of an account's user does.
+// send sends a request to a PDS or to the did:plc directory as a user's client would, and returns
+// the body.
 func send(t *testing.T, method, address, token, kind string, body []byte) []byte {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), method, address, bytes.NewReader(body))
@@ -44,8 +45,9 @@ func send(t *testing.T, method, address, token, kind string, body []byte) []byte
 	return out
 }
 
-// migrate moves the account to another PDS, as the guide of atproto says: an account there, the
-// repository, the DID document, and the ends of both.
+// migrate moves the account to another PDS, following atproto's migration guide. It creates the
+// account there, imports the repository, updates the DID document, activates the new account and
+// deactivates the old one.
 func (a *account) migrate(t *testing.T, to *testpds.Server) *account {
 	t.Helper()
 	xrpc := func(pds, method string, query url.Values) string {
@@ -64,7 +66,7 @@ func (a *account) migrate(t *testing.T, to *testpds.Server) *account {
 	read(send(t, http.MethodPost, xrpc(to.URL, "com.atproto.server.createAccount", nil), auth.Token, "application/json",
 		[]byte(encode(t, record{"handle": moved.Handle, "email": "moved@example.com", "password": a.Password, "did": a.DID}))), &session)
 	moved.token = session.AccessJwt
-	keepSecret(moved.token)
+	registerSecret(moved.token)
 	car := a.must(t, "com.atproto.sync.getRepo", url.Values{"did": {a.DID}}, nil).raw
 	send(t, http.MethodPost, xrpc(to.URL, "com.atproto.repo.importRepo", nil), moved.token, "application/vnd.ipld.car", car)
 	var wanted record
@@ -75,7 +77,7 @@ func (a *account) migrate(t *testing.T, to *testpds.Server) *account {
 	return moved
 }
 
-// updateDID signs an operation of the did:plc directory by the rotation key of the account's PDS.
+// updateDID submits a did:plc operation that is signed with the rotation key of the account's PDS.
 func (a *account) updateDID(t *testing.T, wanted record) {
 	t.Helper()
 	data, err := os.ReadFile(filepath.Join(a.pds.DataDir, "state.json"))
@@ -112,16 +114,16 @@ func (a *account) updateDID(t *testing.T, wanted record) {
 	send(t, http.MethodPost, a.pds.PLCURL+"/"+a.DID, "", "application/json", []byte(encode(t, op)))
 }
 
-// TestAccountMoves: objects are served all the time while their account moves to another PDS, as
-// soon as the server hears of it; writes go to the new home, and none to the old.
+// After an account migrates, the server serves its objects from the new PDS. Writes go only to the
+// new PDS.
 func TestAccountMoves(t *testing.T) {
 	t.Parallel()
 	old := testpds.StartReference(t, testpds.Options{})
 	home := testpds.StartReference(t, testpds.Options{Accounts: []string{"bob"}, PLCURL: old.PLCURL})
 	a := &account{Account: old.Accounts[0], pds: old}
-	keepSecret(a.Password)
+	registerSecret(a.Password)
 	a.login(t)
-	a.many(t, 310) // more than an import keeps in one piece
+	a.createRecords(t, 310) // more records than an import handles in one batch
 	s := newServer(t, old.PLCURL)
 	s.credential(t, "default", repoName, a.DID, a.Password)
 	e := &env{server: s, account: a}
@@ -133,20 +135,20 @@ func TestAccountMoves(t *testing.T) {
 	}
 	e.awaitRepo(t, v1alpha1.ConditionReady, metav1.ConditionTrue)
 	e.create(t, newInfra("web", "at home"))
-	rev := func() string { // also of an account that is deactivated
+	rev := func() string { // This call also works for a deactivated account.
 		return decode[record](t, string(send(t, http.MethodGet, old.URL+"/xrpc/com.atproto.server.checkAccountStatus", a.token, "", nil)))["repoRev"].(string)
 	}
-	e.settled(t)
+	e.awaitSync(t)
 	before := rev()
 
 	moved := a.migrate(t, home)
-	waitFor(t, "a list from the new home", func() error {
+	waitFor(t, "a list from the new PDS", func() error {
 		l, err := e.client.Infras().List(t.Context(), metav1.ListOptions{})
 		if err != nil {
 			return err
 		}
 		if len(l.Items) != 311 {
-			return fmt.Errorf("%d objects", len(l.Items))
+			return fmt.Errorf("%d objects, want 311", len(l.Items))
 		}
 		r, err := e.client.AtprotoRepos().Get(t.Context(), repoName, metav1.GetOptions{})
 		if err != nil || r.Status.PDS != home.URL {
@@ -156,9 +158,9 @@ func TestAccountMoves(t *testing.T) {
 	})
 	e.must(t, request{method: http.MethodPatch, path: infras + "/web", kind: mergePatch, body: `{"spec":{"description":"moved"}}`})
 	if r, _ := moved.get(t, "web"); r["description"] != "moved" {
-		t.Errorf("the record at the new home: %v", r)
+		t.Errorf("record at the new PDS = %v, want description moved", r)
 	}
 	if is := rev(); is != before {
-		t.Errorf("the old home was written to: %s, was %s", is, before)
+		t.Errorf("rev at the old PDS = %s, want %s", is, before)
 	}
 }

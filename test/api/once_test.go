@@ -14,21 +14,20 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testproxy"
 )
 
-// TestLostAnswersAreNotDoubled: clients send again by themselves what is answered with
-// Retry-After. Where that would do something else, an unknown outcome is answered without:
-// of a creation by generateName there is one object, and what a JSON Patch appends is there
-// once.
-func TestLostAnswersAreNotDoubled(t *testing.T) {
+// Clients automatically retry a response that has Retry-After. If a write's outcome is unknown and
+// a retry would not be idempotent, the server omits that header. A creation with generateName
+// therefore creates one object, and a JSON Patch appends its item once.
+func TestLostResponsesCauseNoDuplicates(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
-	e.createSettled(t, newInfra("patched", "x"))
+	e.createAndSync(t, newInfra("patched", "x"))
 	lost := func(again bool, r request) {
 		t.Helper()
 		e.proxy.Set(testproxy.Fault{Kind: testproxy.LostAnswer}, "com.atproto.repo.putRecord")
 		a := e.do(t, r)
 		e.proxy.Clear()
 		if a.status != http.StatusGatewayTimeout || (a.header.Get("Retry-After") != "") != again || (a.failure.Details != nil && a.failure.Details.RetryAfterSeconds > 0) != again {
-			t.Errorf("%s %s: %d %v %s", r.method, r.path, a.status, a.header, a.body)
+			t.Errorf("%s %s: got %d %v %s, want 504 with Retry-After: %t", r.method, r.path, a.status, a.header, a.body, again)
 		}
 	}
 	lost(true, request{method: http.MethodPost, path: infras, body: manifest("named", "x")})
@@ -44,22 +43,22 @@ func TestLostAnswersAreNotDoubled(t *testing.T) {
 	obj := newInfra("", "x")
 	obj.GenerateName = "typed-"
 	if _, err := e.client.Infras().Create(t.Context(), obj, metav1.CreateOptions{}); !apierrors.IsTimeout(err) {
-		t.Errorf("a creation whose answer is lost: %v", err)
+		t.Errorf("creation with a lost response: got %v, want a timeout", err)
 	}
 	e.proxy.Clear()
-	e.settled(t)
+	e.awaitSync(t)
 	var prefixes []string
 	for name := range maps.Keys(e.account.records(t)) {
 		prefix, _, _ := strings.Cut(name, "-")
 		prefixes = append(prefixes, prefix)
 	}
 	if slices.Sort(prefixes); !slices.Equal(prefixes, []string{"named", "patched", "raw", "typed"}) {
-		t.Errorf("records of %q", prefixes)
+		t.Errorf("record prefixes = %q, want named, patched, raw and typed once each", prefixes)
 	}
 	if c := e.infra(t, "patched").Spec.Contracts; len(c) != 2 {
-		t.Errorf("contracts %+v", c)
+		t.Errorf("contracts = %+v, want 2", c)
 	}
-	if err := e.agree(t); err != nil {
+	if err := e.compareWithRecords(t); err != nil {
 		t.Error(err)
 	}
 }

@@ -7,8 +7,7 @@ import (
 	"testing"
 )
 
-// TestOpenAPIIsComplete: both documents describe every field of every kind, and
-// kubectl explains them.
+// The OpenAPI v2 and v3 documents describe every field of every kind.
 func TestOpenAPIIsComplete(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
@@ -16,7 +15,7 @@ func TestOpenAPIIsComplete(t *testing.T) {
 	paths := root["paths"].(record)
 	entry, ok := paths["apis/socialweb.computer/v1alpha1"].(record)
 	if !ok {
-		t.Fatalf("paths %v", keys(paths))
+		t.Fatalf("paths = %v, want the socialweb.computer group", keys(paths))
 	}
 	v3 := decode[record](t, e.must(t, request{path: entry["serverRelativeURL"].(string)}).body)
 	schemas := v3["components"].(record)["schemas"].(record)
@@ -37,7 +36,7 @@ func TestOpenAPIIsComplete(t *testing.T) {
 			}
 		}
 		if kinds < 34 {
-			t.Errorf("%s: %d types of ours", document, kinds)
+			t.Errorf("%s: got %d of this project's types, want at least 34", document, kinds)
 		}
 	}
 	for _, what := range []string{"infra.spec.contracts", "einf.spec", "arepo.status", "infra.status.record", "cc.spec.resources", "infcol.status.children", "einfcol"} {
@@ -48,8 +47,8 @@ func TestOpenAPIIsComplete(t *testing.T) {
 	}
 }
 
-// TestUnknownFields: a strict client is told the name of a field that isn't there;
-// a lax one gets a warning or nothing, as it asks.
+// An unknown field causes an error that names it, a warning or nothing, depending on
+// fieldValidation.
 func TestUnknownFields(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
@@ -63,7 +62,7 @@ func TestUnknownFields(t *testing.T) {
 		m["spec"].(record)["contracts"] = []any{record{"name": "web", "alsoNope": true}}
 		a := e.do(t, request{method: http.MethodPost, path: infras + "?fieldValidation=" + c.validation, body: m})
 		if a.status != c.status {
-			t.Errorf("%s: %d %s", c.validation, a.status, a.body)
+			t.Errorf("%s: got %d %s, want %d", c.validation, a.status, a.body, c.status)
 		}
 		if c.validation == "Strict" {
 			if err := contains(a.failure.Message, `"spec.nope"`, `"spec.contracts[0].alsoNope"`); err != nil {
@@ -71,11 +70,11 @@ func TestUnknownFields(t *testing.T) {
 			}
 		}
 		if warning := strings.Join(a.header["Warning"], " "); strings.Contains(warning, "spec.nope") != c.warns {
-			t.Errorf("%s: warning %q", c.validation, warning)
+			t.Errorf("%s: warning = %q, want a warning: %t", c.validation, warning, c.warns)
 		}
 	}
 	a := e.apply(t, "o1", "", "m", true, `},"spec":{"nope":1}}`)
 	if a.status < 400 || contains(a.failure.Message, "nope") != nil {
-		t.Errorf("apply: %d %s", a.status, a.body)
+		t.Errorf("apply: got %d %s, want an error naming the field", a.status, a.body)
 	}
 }

@@ -37,7 +37,8 @@ func wantMergeable(t *testing.T, document []byte) {
 		require.NoError(t, aggregator.MergeSpecsIgnorePathConflictRenamingDefinitionsAndParameters(merged, ours))
 	}
 	require.Contains(t, merged.Definitions, "io.k8s.apimachinery.pkg.apis.meta.v1.Status_v2", "the merge must have a conflict")
-	// A third server has the same libraries as ours, so its kinds are added to our copies.
+	// A third server uses the same library versions as this one, so the merge adds its kinds to the
+	// renamed definitions.
 	require.NoError(t, aggregator.MergeSpecsIgnorePathConflictRenamingDefinitionsAndParameters(merged, otherServer(t, document, "metrics.example", "")))
 
 	mux := http.NewServeMux()

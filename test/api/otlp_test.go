@@ -9,7 +9,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
-// newCollector starts a collector. It ends with the test.
+// newCollector starts an OTLP collector that stops when the test ends.
 func newCollector(t *testing.T) *testotlp.Collector {
 	t.Helper()
 	c, err := testotlp.Start()
@@ -20,7 +20,7 @@ func newCollector(t *testing.T) *testotlp.Collector {
 	return c
 }
 
-// traced makes a server that exports to c, by the generic options.
+// traced returns a function that makes a server export spans to c, with the given sampling rate.
 func traced(t *testing.T, c *testotlp.Collector, perMillion int) func(*apiserver.Options) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "tracing.yaml")

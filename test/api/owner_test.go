@@ -24,26 +24,26 @@ func TestIndexIsNotADeployment(t *testing.T) {
 	e.account.put(t, "empty", record{"$type": infraCollection, "createdAt": ownerTime})
 	check := func(when string) {
 		t.Helper()
-		e.shows(t, when, "empty")
+		e.checkNames(t, when, "empty")
 		if _, got := e.account.get(t, "self"); got != cid {
 			t.Fatalf("%s: the index was changed", when)
 		}
 	}
 	check("after an event")
 	if c := condition(e.infra(t, "empty"), v1alpha1.ConditionRecordValid); c.Status != "True" {
-		t.Errorf("a record without contracts: %+v", c)
+		t.Errorf("RecordValid for a record without contracts = %+v, want True", c)
 	}
 	follower := newInfra("follower", "x")
 	follower.Spec.Record = &v1alpha1.RecordBinding{RepoRef: v1alpha1.RepoReference{Name: repoName}, URI: "at://" + e.account.DID + "/" + infraCollection + "/self"}
 	for _, obj := range []*v1alpha1.Infra{newInfra("self", "x"), follower} {
 		for _, query := range []string{"", "?dryRun=All"} {
 			if a := e.do(t, request{method: http.MethodPost, path: infras + query, body: obj}); a.status != http.StatusUnprocessableEntity || contains(a.body, "index") != nil {
-				t.Errorf("create %s%s: %d %s", obj.Name, query, a.status, a.body)
+				t.Errorf("create %s%s: got %d %s, want 422 mentioning the index", obj.Name, query, a.status, a.body)
 			}
 		}
 	}
 	if a := e.do(t, request{method: http.MethodDelete, path: infras + "/self"}); a.status != http.StatusNotFound {
-		t.Errorf("delete: %d %s", a.status, a.body)
+		t.Errorf("delete: got %d %s, want 404", a.status, a.body)
 	}
 	e.restart(t)
 	check("after a restart")
@@ -52,10 +52,10 @@ func TestIndexIsNotADeployment(t *testing.T) {
 	e.account.remove(t, "self")
 	self := newInfra("self", "mine")
 	self.Finalizers = []string{v1alpha1.FinalizerRelease}
-	e.createSettled(t, self)
+	e.createAndSync(t, self)
 	e.account.put(t, "self", indexRecord())
 	if got := e.infra(t, "self"); got.DeletionTimestamp != nil || len(got.Spec.Contracts) != 1 {
-		t.Errorf("the replaced deployment: %+v", got)
+		t.Errorf("the replaced deployment = %+v, want it unchanged", got)
 	}
 	e.must(t, request{method: http.MethodDelete, path: infras + "/self"})
 	e.must(t, request{method: http.MethodPatch, path: infras + "/self", kind: mergePatch, body: `{"metadata":{"finalizers":null}}`})
@@ -70,13 +70,13 @@ func TestEndedRecordKeepsItsStatus(t *testing.T) {
 	e.account.put(t, "a", want)
 	e.must(t, request{method: http.MethodPatch, path: infras + "/a/status", kind: mergePatch, body: `{"status":{"phase":"Degraded","conditions":null}}`})
 	e.must(t, request{method: http.MethodPatch, path: infras + "/a", kind: mergePatch, body: `{"spec":{"description":"new"}}`})
-	e.settled(t)
+	e.awaitSync(t)
 	want["description"] = "new"
 	if got, _ := e.account.get(t, "a"); !cmp.Equal(want, got) {
 		t.Error(cmp.Diff(want, got))
 	}
 	if c := condition(e.infra(t, "a"), v1alpha1.ConditionRecordEnded); c.Status != "True" {
-		t.Errorf("RecordEnded: %+v", c)
+		t.Errorf("RecordEnded: %+v, want True", c)
 	}
 }
 
@@ -108,15 +108,15 @@ func TestUpgradeRereadsInvalidRecords(t *testing.T) {
 	for _, name := range []string{"a", "self"} {
 		cids[name] = e.account.put(t, name, record{"$type": infraCollection, "contracts": name})
 	}
-	e.shows(t, "before", "a", "self")
+	e.checkNames(t, "before", "a", "self")
 	e.restart(t, func() {
 		for name, value := range map[string]record{"a": {"$type": infraCollection, "description": "valid now"}, "self": indexRecord()} {
 			cid := e.account.put(t, name, value)
 			e.rewriteStored(t, cids[name], func(v []byte) []byte { return bytes.ReplaceAll(v, []byte(cids[name]), []byte(cid)) })
 		}
 	})
-	e.shows(t, "after", "a")
+	e.checkNames(t, "after", "a")
 	if got := e.infra(t, "a"); got.Spec.Description != "valid now" {
-		t.Errorf("got %+v", got)
+		t.Errorf("got %+v, want the description of the valid record", got)
 	}
 }

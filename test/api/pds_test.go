@@ -22,7 +22,7 @@ const (
 // record is a record as JSON.
 type record = map[string]any
 
-// account is one account of a PDS, and a plain XRPC client straight to it.
+// account is a PDS account with an XRPC client that bypasses the server and the proxy.
 type account struct {
 	// shared is true if other tests use the same PDS.
 	shared bool
@@ -33,17 +33,17 @@ type account struct {
 	token string
 }
 
-// xrpcAnswer is what the PDS said.
-type xrpcAnswer struct {
+// xrpcResponse is a response from the PDS.
+type xrpcResponse struct {
 	status int
 	body   record
 	raw    []byte
 }
 
-func (a xrpcAnswer) text(key string) string { s, _ := a.body[key].(string); return s }
+func (a xrpcResponse) text(key string) string { s, _ := a.body[key].(string); return s }
 
-// call is one XRPC call; a nil body is a query.
-func (a *account) call(ctx context.Context, method string, query url.Values, body any) (xrpcAnswer, error) {
+// call makes one XRPC call. If body is nil, the call is a query.
+func (a *account) call(ctx context.Context, method string, query url.Values, body any) (xrpcResponse, error) {
 	r := testhttp.Request{Path: "/xrpc/" + method + "?" + query.Encode(), Body: body}
 	if body != nil {
 		r.Method = http.MethodPost
@@ -55,29 +55,29 @@ func (a *account) call(ctx context.Context, method string, query url.Values, bod
 	}
 	got, err := testhttp.Client{HTTP: pdsClient, Server: a.pds.URL}.Do(ctx, r)
 	if err != nil {
-		return xrpcAnswer{}, err
+		return xrpcResponse{}, err
 	}
-	out := xrpcAnswer{status: got.Status, raw: got.Body}
-	_ = json.Unmarshal(out.raw, &out.body) // a CAR, or nothing
+	out := xrpcResponse{status: got.Status, raw: got.Body}
+	_ = json.Unmarshal(out.raw, &out.body) // The body can also be a CAR file or empty.
 	return out, nil
 }
 
 var pdsClient = &http.Client{Timeout: time.Minute}
 
-// must is call for tests: the answer must have status 200.
-func (a *account) must(t testing.TB, method string, query url.Values, body any) xrpcAnswer {
+// must is like call, but fails the test unless the status is 200.
+func (a *account) must(t testing.TB, method string, query url.Values, body any) xrpcResponse {
 	t.Helper()
 	r, err := a.call(t.Context(), method, query, body)
 	if err != nil {
 		t.Fatalf("%s: %v", method, err)
 	}
 	if r.status != http.StatusOK {
-		t.Fatalf("%s: %d %s", method, r.status, r.raw)
+		t.Fatalf("%s: got %d %s, want 200", method, r.status, r.raw)
 	}
 	return r
 }
 
-// login opens a session, once.
+// login creates a session, unless the account already has one.
 func (a *account) login(t testing.TB) {
 	t.Helper()
 	a.mu.Lock()
@@ -90,7 +90,7 @@ func (a *account) login(t testing.TB) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.token = r.text("accessJwt")
-	keepSecret(a.token, r.text("refreshJwt"))
+	registerSecret(a.token, r.text("refreshJwt"))
 }
 
 // put writes an infra's record and returns its CID.
@@ -105,7 +105,7 @@ func (a *account) putIn(t testing.TB, collection, rkey string, value record) str
 		record{"repo": a.DID, "collection": collection, "rkey": rkey, "record": value, "validate": false}).text("cid")
 }
 
-// swap writes an infra's record if it is still cid; false: it isn't.
+// swap writes an Infra's record if its current CID is cid, and reports whether it was.
 func (a *account) swap(ctx context.Context, rkey, cid string, value record) (bool, error) {
 	r, err := a.call(ctx, "com.atproto.repo.putRecord", nil,
 		record{"repo": a.DID, "collection": infraCollection, "rkey": rkey, "record": value, "swapRecord": cid})
@@ -126,7 +126,7 @@ func (a *account) remove(t testing.TB, rkey string) {
 	a.must(t, "com.atproto.repo.deleteRecord", nil, record{"repo": a.DID, "collection": infraCollection, "rkey": rkey})
 }
 
-// get reads an infra's record; a nil value: there is none.
+// get reads an Infra's record. The value is nil if the record does not exist.
 func (a *account) get(t testing.TB, rkey string) (value record, cid string) {
 	t.Helper()
 	r, err := a.read(t.Context(), infraCollection, rkey)
@@ -137,7 +137,7 @@ func (a *account) get(t testing.TB, rkey string) (value record, cid string) {
 	return value, r.text("cid")
 }
 
-// raw is the PDS's own bytes of an infra's record.
+// raw returns the PDS's getRecord response for an Infra's record.
 func (a *account) raw(t testing.TB, rkey string) string {
 	t.Helper()
 	r, err := a.read(t.Context(), infraCollection, rkey)
@@ -147,7 +147,7 @@ func (a *account) raw(t testing.TB, rkey string) string {
 	return string(r.raw)
 }
 
-func (a *account) read(ctx context.Context, collection, rkey string) (xrpcAnswer, error) {
+func (a *account) read(ctx context.Context, collection, rkey string) (xrpcResponse, error) {
 	r, err := a.call(ctx, "com.atproto.repo.getRecord", url.Values{"repo": {a.DID}, "collection": {collection}, "rkey": {rkey}}, nil)
 	if err == nil && r.status != http.StatusOK && r.text("error") != "RecordNotFound" {
 		err = fmt.Errorf("getRecord: %d %s", r.status, r.raw)
@@ -155,7 +155,7 @@ func (a *account) read(ctx context.Context, collection, rkey string) (xrpcAnswer
 	return r, err
 }
 
-// rev of the repository.
+// rev returns the repository's latest revision.
 func (a *account) rev(t testing.TB) string {
 	t.Helper()
 	return a.must(t, "com.atproto.sync.getLatestCommit", url.Values{"did": {a.DID}}, nil).text("rev")

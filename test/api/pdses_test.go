@@ -8,8 +8,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 )
 
-// referenceAccounts is how many tests can use the reference PDS: each takes an
-// account of its own.
+// referenceAccounts is the number of tests that can use the reference PDS. Each test gets its own
+// account.
 const referenceAccounts = 28
 
 var reference struct {
@@ -21,7 +21,7 @@ var reference struct {
 	next int
 }
 
-// onReference is a new account of the shared reference PDS.
+// onReference returns an unused account on the shared reference PDS.
 func onReference(t *testing.T) *account {
 	t.Helper()
 	reference.once.Do(func() {
@@ -42,25 +42,25 @@ func onReference(t *testing.T) *account {
 	}
 	a := &account{Account: reference.server.Accounts[reference.next], pds: reference.server, shared: true}
 	reference.next++
-	keepSecret(a.Password)
+	registerSecret(a.Password)
 	a.login(t)
 	return a
 }
 
-// onEmbedded is the account of an embedded PDS of the test's own.
+// onEmbedded starts an embedded PDS for the test and returns its only account.
 func onEmbedded(t *testing.T) *account {
 	t.Helper()
 	return embedded(t, "alice")[0]
 }
 
-// embedded are the accounts of an embedded PDS of the test's own.
+// embedded starts an embedded PDS for the test and returns the named accounts.
 func embedded(t *testing.T, names ...string) []*account {
 	t.Helper()
 	s := testpds.StartDev(t, testpds.Options{Accounts: names})
 	var out []*account
 	for _, one := range s.Accounts {
 		a := &account{Account: one, pds: s}
-		keepSecret(a.Password)
+		registerSecret(a.Password)
 		a.login(t)
 		out = append(out, a)
 	}

@@ -14,15 +14,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// private is an Infra whose every private field holds a word that is found
-// nowhere else, and those words.
+// private returns an Infra with a unique string in each private field, and the strings that must
+// never be published.
 func private(name string) (*v1alpha1.Infra, []string) {
 	i := newInfra(name, "public")
 	i.Labels = map[string]string{"label-key": "label-value"}
 	i.Annotations = map[string]string{"annotation-key": "annotation-value"}
 	i.Finalizers = []string{"example.com/finalizer-word"}
 	i.OwnerReferences = []metav1.OwnerReference{{APIVersion: "v1", Kind: "OwnerKind", Name: "owner-name", UID: types.UID("owner-uid")}}
-	keepSecret("secret-name", "secret-namespace")
+	registerSecret("secret-name", "secret-namespace")
 	i.Spec.Secrets = []v1alpha1.ContractSecret{{Contract: "web", SecretRef: v1alpha1.SecretReference{Name: "secret-name", Namespace: "secret-namespace"}}}
 	return i, []string{
 		"label-key", "label-value", "annotation-key", "annotation-value", "finalizer-word", "OwnerKind", "owner-name", "owner-uid",
@@ -31,8 +31,8 @@ func private(name string) (*v1alpha1.Infra, []string) {
 	}
 }
 
-// TestPrivatePartsStayPrivate: nothing private is in the record, nor anywhere else
-// in the repository, whichever way it was written.
+// No private field appears in the record or elsewhere in the repository, regardless of how it was
+// written.
 func TestPrivatePartsStayPrivate(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
@@ -46,18 +46,18 @@ func TestPrivatePartsStayPrivate(t *testing.T) {
 			"contracts":[{"name":"web","phase":"Deployed","winner":"did:web:winner.example","message":"told to all"}]}}`})
 		words = append(words, string(made.UID))
 		waitFor(t, "published status", func() error { return contains(a.raw(t, "a"), "told to all", "winner.example", "degraded", "applied") })
-		if err := e.client.Infras().Delete(t.Context(), "a", metav1.DeleteOptions{}); err != nil { // its finalizer holds it
+		if err := e.client.Infras().Delete(t.Context(), "a", metav1.DeleteOptions{}); err != nil { // The finalizer keeps the object.
 			t.Fatal(err)
 		}
 		edited, _ := a.get(t, "a")
 		edited["description"] = "edited elsewhere while it terminates"
 		a.put(t, "a", edited)
 		if got := e.infra(t, "a"); got.DeletionTimestamp == nil || got.Spec.Description != edited["description"] {
-			t.Errorf("object %+v", got)
+			t.Errorf("got %+v, want a terminating object with the external edit", got)
 		}
 		repo := a.must(t, "com.atproto.sync.getRepo", url.Values{"did": {a.DID}}, nil).raw
 		if !bytes.Contains(repo, []byte("told to all")) {
-			t.Error("the export holds no record")
+			t.Error("the exported repository lacks the record")
 		}
 		record := a.raw(t, "a")
 		for _, w := range words {
@@ -68,8 +68,8 @@ func TestPrivatePartsStayPrivate(t *testing.T) {
 	})
 }
 
-// foreign is a record with fields of other clients and of a newer lexicon, at
-// every place where ours could lose them.
+// foreign returns a record with unknown fields, as another client or a newer lexicon would write,
+// at every level where the server could lose them.
 func foreign(description string) record {
 	return record{
 		"$type": infraCollection, "description": description, "createdAt": "2025-05-05T05:05:05.123Z",
@@ -84,8 +84,7 @@ func foreign(description string) record {
 	}
 }
 
-// TestForeignFieldsSurvive: what other clients keep in a record is there after
-// every kind of write of ours.
+// Fields that other clients store in a record survive every kind of write through the API.
 func TestForeignFieldsSurvive(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
@@ -103,7 +102,7 @@ func TestForeignFieldsSurvive(t *testing.T) {
 			for _, c := range now["contracts"].([]any) {
 				c := c.(record)
 				if c["name"] == "web" && (c["region"] != "eu" || fmt.Sprint(c["nested"]) != "map[a:[1]]") || c["name"] == "db" && c["gpus"] != float64(2) {
-					t.Errorf("%s: contract %v", step, c)
+					t.Errorf("%s: contract %v has lost its unknown fields", step, c)
 				}
 			}
 		}
@@ -125,10 +124,10 @@ func TestForeignFieldsSurvive(t *testing.T) {
 		now, _ := a.get(t, "a")
 		contracts := now["contracts"].([]any)
 		if len(contracts) != 3 || contracts[1].(record)["region"] != "eu" || contracts[1].(record)["state"] != "requested" {
-			t.Errorf("contracts %v", contracts)
+			t.Errorf("contracts = %v, want 3, the second requested and with its region", contracts)
 		}
 		if now["description"] != "ours" {
-			t.Errorf("record %v", now)
+			t.Errorf("record = %v, want description ours", now)
 		}
 	})
 }

@@ -44,17 +44,17 @@ func TestExcessiveQuantitiesAreRefused(t *testing.T) {
 		} {
 			a := e.do(t, request{method: c[0], path: c[1], kind: c[2], body: strings.ReplaceAll(c[3], "@", q)})
 			if a.status != http.StatusBadRequest && a.status != http.StatusUnprocessableEntity || contains(a.body, "two-digit exponent") != nil {
-				t.Errorf("%v with %.20s: %d %.300s", c, q, a.status, a.body)
+				t.Errorf("%v with %.20s: got %d %.300s, want 400 or 422 mentioning the exponent", c, q, a.status, a.body)
 			}
 		}
 		e.account.put(t, "b", record{"$type": infraCollection, "contracts": []any{record{"name": "a", "state": "staged", "resources": record{"cpu": q}}}})
 		if c := condition(e.infra(t, "b"), v1alpha1.ConditionRecordValid); contains(c.Message, "resources.cpu") != nil {
-			t.Errorf("a record with %.20s: %+v", q, c)
+			t.Errorf("record with %.20s: RecordValid = %+v, want it to name resources.cpu", q, c)
 		}
 	}
 	for _, kind := range []string{"application/cbor", "application/vnd.kubernetes.protobuf"} {
 		if a := e.do(t, request{method: http.MethodPost, path: infras, kind: kind, body: "\xa1\x63cpu\x6c1e-999999999"}); a.status != http.StatusUnsupportedMediaType {
-			t.Errorf("%s: %d %s", kind, a.status, a.body)
+			t.Errorf("%s: got %d %s, want 415", kind, a.status, a.body)
 		}
 	}
 
@@ -65,7 +65,7 @@ func TestExcessiveQuantitiesAreRefused(t *testing.T) {
 			return bytes.ReplaceAll(v, []byte(stored), []byte(`"cpu":"1e999999999","memory":"1e-999999999"`))
 		})
 	})
-	e.shows(t, "after a restart", "a", "b")
+	e.checkNames(t, "after a restart", "a", "b")
 	if err := contains(e.must(t, request{path: contractsPath}).body, `"cpu":"1E"`); err != nil {
 		t.Error(err)
 	}

@@ -17,9 +17,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
-// control runs a companion controller of all workspaces of s. It is no more than any
-// user: limits hold for it.
-func (s *server) control(t *testing.T) {
+// runController runs the deployment controller for all workspaces of s. It is an ordinary user, so
+// quotas apply to it.
+func (s *server) runController(t *testing.T) {
 	t.Helper()
 	c, err := infra.New(infra.Config{Server: rest.AnonymousClientConfig(s.config), Workspaces: true})
 	if err != nil {
@@ -36,7 +36,8 @@ func (s *server) control(t *testing.T) {
 	})
 }
 
-// asUser is one workspace of s to somebody who isn't the server itself.
+// asUser returns a client for one workspace that is an ordinary user instead of the server's
+// loopback user.
 func (s *server) asUser(t *testing.T, workspace string) *server {
 	t.Helper()
 	out := *s
@@ -50,9 +51,9 @@ func (s *server) asUser(t *testing.T, workspace string) *server {
 	return &out
 }
 
-// inPhase waits until the only contract of an Infra is in a phase, and its creation is
-// refused for a reason; "": for none.
-func (e *env) inPhase(t *testing.T, name string, phase v1alpha1.ContractPhase, refused string) (out *v1alpha1.Infra) {
+// awaitPhase waits until the only contract of an Infra is in the given phase, and the reason of the
+// ContractsAdmitted condition is refused. If refused is empty, the condition must be absent.
+func (e *env) awaitPhase(t *testing.T, name string, phase v1alpha1.ContractPhase, refused string) (out *v1alpha1.Infra) {
 	t.Helper()
 	waitFor(t, fmt.Sprintf("%s %s %s", name, phase, refused), func() error {
 		out = e.infra(t, name)
@@ -68,45 +69,45 @@ func (e *env) inPhase(t *testing.T, name string, phase v1alpha1.ContractPhase, r
 	return out
 }
 
-// TestDeploymentInAFullWorkspace: where there is no room for its ComputeContract a
-// deployment says so, once; it goes on as soon as there is some. And where the workspace
-// is beyond its bytes it gets its finalizer, is released, and goes.
+// If the quota blocks a deployment's ComputeContract, the deployment reports that in a stable
+// condition, and continues once quota is available. In a workspace over its byte quota, a
+// deployment can still get its finalizer, be released and be deleted.
 func TestDeploymentInAFullWorkspace(t *testing.T) {
 	t.Parallel()
 	const ws = "crowded"
 	a := embedded(t, "alice")[0]
 	s := newServerWith(t, a.pds.PLCURL, func(o *apiserver.Options) { o.Quota = &apiserver.QuotaOptions{MaxObjects: 3, MaxBytes: "48Ki"} })
-	s.control(t)
+	s.runController(t)
 	e := &env{server: s.workspace(t, ws), account: a, proxy: newProxy(t, a)}
 	e.credential(t, ws, repoName, a.DID, a.Password)
 	e.mount(t)
 	user := s.asUser(t, ws)
 	e.create(t, newInfra("other", "x"))
 	e.create(t, newInfra("web", "x"))
-	user.counted(t, "three objects", request{method: http.MethodPost, path: infras, body: manifest("more", "x")})
+	user.awaitQuotaRefusal(t, "three objects", request{method: http.MethodPost, path: infras, body: manifest("more", "x")})
 	e.change(t, "web", func(i *v1alpha1.Infra) { i.Spec.Contracts[0].State = v1alpha1.ContractRequested })
 
-	web := e.inPhase(t, "web", v1alpha1.ContractPhaseRequesting, v1alpha1.ReasonQuotaExceeded)
+	web := e.awaitPhase(t, "web", v1alpha1.ContractPhaseRequesting, v1alpha1.ReasonQuotaExceeded)
 	c := meta.FindStatusCondition(web.Status.Conditions, v1alpha1.ConditionContractsAdmitted)
 	if c.Status != metav1.ConditionFalse || !strings.HasPrefix(c.Message, `creation refused: web: computecontracts.socialweb.computer "infra-web-web" is forbidden: exceeded quota: workspace `+ws+`, requested: objects=1, `) {
-		t.Errorf("%+v", c)
+		t.Errorf("ContractsAdmitted = %+v, want False with the quota error", c)
 	}
 	tries := refusals(ws, "objects")
-	waitFor(t, "more tries", func() error {
+	waitFor(t, "retries", func() error {
 		if refusals(ws, "objects") < tries+3 {
-			return errors.New("it isn't tried again")
+			return errors.New("the creation is not retried")
 		}
 		return nil
 	})
 	if now := meta.FindStatusCondition(e.infra(t, "web").Status.Conditions, v1alpha1.ConditionContractsAdmitted); *now != *c {
-		t.Errorf("%+v, was %+v", now, c)
+		t.Errorf("the condition changed to %+v, want %+v", now, c)
 	}
 	waitFor(t, "the record's status", func() error { return contains(a.raw(t, "web"), `"requesting"`) })
-	if told := a.raw(t, "web"); strings.Contains(told, "quota") {
-		t.Errorf("the record tells of it: %s", told)
+	if raw := a.raw(t, "web"); strings.Contains(raw, "quota") {
+		t.Errorf("the record mentions the quota: %s", raw)
 	}
 	e.must(t, request{method: http.MethodDelete, path: infras + "/other"})
-	e.inPhase(t, "web", v1alpha1.ContractPhaseRequesting, "")
+	e.awaitPhase(t, "web", v1alpha1.ContractPhaseRequesting, "")
 
 	waitFor(t, "a status of many bytes", func() error {
 		now := e.infra(t, "web")
@@ -121,29 +122,29 @@ func TestDeploymentInAFullWorkspace(t *testing.T) {
 	update := func(body string) request {
 		return request{method: http.MethodPatch, path: infras + "/web", kind: mergePatch, body: body}
 	}
-	patch := func(body string) answer { return user.do(t, update(body)) }
+	patch := func(body string) response { return user.do(t, update(body)) }
 	const label = `{"metadata":{"labels":{"a":"b"}}}`
-	user.counted(t, "the status", update(label))
-	refusedBy(t, "a label", patch(label), "bytes", ws)
+	user.awaitQuotaRefusal(t, "the status", update(label))
+	checkQuotaRefusal(t, "a label", patch(label), "bytes", ws)
 	if a := patch(`{"metadata":{"finalizers":null}}`); a.status != http.StatusOK {
-		t.Errorf("its finalizer's end: %d %s", a.status, a.body)
+		t.Errorf("removal of the finalizer: got %d %s, want 200", a.status, a.body)
 	}
-	waitFor(t, "its finalizer", func() error {
+	waitFor(t, "the controller to restore the finalizer", func() error {
 		if f := e.infra(t, "web").Finalizers; len(f) != 1 || f[0] != v1alpha1.FinalizerRelease {
 			return fmt.Errorf("finalizers %q", f)
 		}
 		return nil
 	})
 	if a := patch(`{"spec":{"contracts":[{"name":"web","state":"Released"}]}}`); a.status != http.StatusOK {
-		t.Errorf("its release: %d %s", a.status, a.body)
+		t.Errorf("release: got %d %s, want 200", a.status, a.body)
 	}
-	e.inPhase(t, "web", v1alpha1.ContractPhaseReleased, "")
+	e.awaitPhase(t, "web", v1alpha1.ContractPhaseReleased, "")
 	if a := user.do(t, request{method: http.MethodDelete, path: infras + "/web"}); a.status != http.StatusOK {
-		t.Errorf("its deletion: %d %s", a.status, a.body)
+		t.Errorf("deletion: got %d %s, want 200", a.status, a.body)
 	}
-	waitFor(t, "its end", func() error {
+	waitFor(t, "deletion of the Infra", func() error {
 		if a := e.do(t, request{path: infras + "/web"}); a.status != http.StatusNotFound {
-			return fmt.Errorf("%d %s", a.status, a.body)
+			return fmt.Errorf("got %d %s, want 404", a.status, a.body)
 		}
 		return nil
 	})

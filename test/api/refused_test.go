@@ -7,14 +7,13 @@ import (
 	"testing"
 )
 
-// TestRefusedRepos: an AtprotoRepo that could not work as it stands is refused, by
-// the field, the value and what to do; one that serves less than it seems to is
-// accepted with a warning.
+// An AtprotoRepo that cannot work is refused with an error that names the field, the value and the
+// remedy. An AtprotoRepo that works only with limitations is accepted with a warning.
 func TestRefusedRepos(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
 	const did = "did:plc:aaaaaaaaaaaaaaaaaaaaaaaa"
-	create := func(spec record) answer {
+	create := func(spec record) response {
 		if spec["did"] == nil {
 			spec["did"] = did
 		}
@@ -24,7 +23,7 @@ func TestRefusedRepos(t *testing.T) {
 	}
 	for _, c := range []struct {
 		spec record
-		want []string // of the message
+		want []string // parts of the error message
 	}{
 		{record{"eventSource": "Jetstream"}, []string{"spec.jetstreamURL", `"Jetstream"`, "--jetstream-url", "Firehose or Poll"}},
 		{record{"eventSource": "Jetstream", "jetstreamURL": "https://jet.example"}, []string{"spec.jetstreamURL", "https://jet.example", "wss"}},
@@ -67,9 +66,9 @@ func TestRefusedRepos(t *testing.T) {
 			t.Errorf("%v: %d %s, warnings %q, want %q", c.spec, a.status, a.body, warnings, c.want)
 		}
 	}
-	// A change is held to the same rules.
+	// The same rules apply to updates.
 	a := e.do(t, request{method: http.MethodPatch, path: resources["AtprotoRepo"] + "/" + repoName, kind: mergePatch, body: `{"spec":{"eventSource":"Jetstream"}}`})
 	if a.status != http.StatusUnprocessableEntity || contains(a.failure.Message, "spec.jetstreamURL") != nil {
-		t.Errorf("changed to a Jetstream without an address: %d %s", a.status, a.body)
+		t.Errorf("update to Jetstream without a URL: got %d %s, want 422 naming spec.jetstreamURL", a.status, a.body)
 	}
 }

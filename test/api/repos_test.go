@@ -14,7 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// repoCondition of an AtprotoRepo; the zero one where it has none of that type.
+// repoCondition returns the AtprotoRepo's condition of the given type, or the zero value.
 func repoCondition(r *v1alpha1.AtprotoRepo, kind string) metav1.Condition {
 	if c := meta.FindStatusCondition(r.Status.Conditions, kind); c != nil {
 		return *c
@@ -22,7 +22,7 @@ func repoCondition(r *v1alpha1.AtprotoRepo, kind string) metav1.Condition {
 	return metav1.Condition{}
 }
 
-// TestRepoStatus: what an AtprotoRepo tells once it is served.
+// A mounted AtprotoRepo reports its conditions, account, access and revision.
 func TestRepoStatus(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
@@ -31,14 +31,14 @@ func TestRepoStatus(t *testing.T) {
 		r := e.repo
 		for _, c := range []string{v1alpha1.ConditionReachable, v1alpha1.ConditionAuthorized, v1alpha1.ConditionSwapSupported, v1alpha1.ConditionReady} {
 			if repoCondition(r, c).Status != metav1.ConditionTrue {
-				t.Errorf("%s: %+v", c, repoCondition(r, c))
+				t.Errorf("%s: %+v, want True", c, repoCondition(r, c))
 			}
 		}
 		if r.Status.DID != a.DID || r.Status.Handle != a.Handle || r.Status.PDS != e.proxy.URL() || r.Status.Access != v1alpha1.AccessReadWrite {
-			t.Errorf("status %+v", r.Status)
+			t.Errorf("status = %+v, want the account's DID, handle and PDS, and access ReadWrite", r.Status)
 		}
 		if got := keys(a.records(t)); len(got) > 0 {
-			t.Errorf("the probe of the swap left %v", got)
+			t.Errorf("the swap probe left the records %v", got)
 		}
 		e.create(t, newInfra("a", "x"))
 		waitFor(t, "rev in the status", func() error {
@@ -51,13 +51,13 @@ func TestRepoStatus(t *testing.T) {
 	})
 }
 
-// TestOneDefaultRepo: a second default is refused, at creation and by a change.
+// A second default AtprotoRepo is refused, both on creation and on update.
 func TestOneDefaultRepo(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
 	second := &v1alpha1.AtprotoRepo{ObjectMeta: metav1.ObjectMeta{Name: "second"}, Spec: v1alpha1.AtprotoRepoSpec{DID: "did:plc:aaaaaaaaaaaaaaaaaaaaaaaa", PDS: e.proxy.URL(), Default: true, Access: v1alpha1.AccessNone}}
 	if _, err := e.client.AtprotoRepos().Create(t.Context(), second, metav1.CreateOptions{}); !apierrors.IsInvalid(err) || contains(err.Error(), "spec.default", repoName) != nil {
-		t.Errorf("a second default: %v", err)
+		t.Errorf("a second default: %v, want Invalid naming spec.default", err)
 	}
 	second.Spec.Default = false
 	made, err := e.client.AtprotoRepos().Create(t.Context(), second, metav1.CreateOptions{})
@@ -66,16 +66,16 @@ func TestOneDefaultRepo(t *testing.T) {
 	}
 	a := e.do(t, request{method: http.MethodPatch, path: resources["AtprotoRepo"] + "/" + made.Name, kind: mergePatch, body: `{"spec":{"default":true}}`})
 	if a.status != http.StatusUnprocessableEntity || contains(a.failure.Message, "spec.default", repoName) != nil {
-		t.Errorf("a change to a second default: %d %s", a.status, a.body)
+		t.Errorf("a change to a second default: %d %s, want 422 naming spec.default", a.status, a.body)
 	}
 	a = e.do(t, request{method: http.MethodPatch, path: resources["AtprotoRepo"] + "/" + repoName, kind: mergePatch, body: `{"spec":{"did":"did:plc:bbbbbbbbbbbbbbbbbbbbbbbb"}}`})
 	if a.status != http.StatusUnprocessableEntity || contains(a.failure.Message, "spec.did") != nil {
-		t.Errorf("another DID: %d %s", a.status, a.body)
+		t.Errorf("another DID: %d %s, want 422 naming spec.did", a.status, a.body)
 	}
 }
 
-// TestRepoInUseStays: an AtprotoRepo whose records are served is not deleted; its
-// condition names the objects; it goes with the last of them.
+// A deleted AtprotoRepo remains while objects are bound to its records, and its InUse condition
+// names those objects. It disappears when the last object is deleted or unbound.
 func TestRepoInUseStays(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
@@ -86,31 +86,30 @@ func TestRepoInUseStays(t *testing.T) {
 	}
 	r := e.awaitRepo(t, v1alpha1.ConditionInUse, metav1.ConditionTrue)
 	if err := contains(repoCondition(r, v1alpha1.ConditionInUse).Message, "infra/a", "infra/b"); err != nil || r.DeletionTimestamp == nil {
-		t.Errorf("%v, %+v", err, r.ObjectMeta)
+		t.Errorf("InUse: %v; metadata = %+v, want a deletionTimestamp", err, r.ObjectMeta)
 	}
-	e.change(t, "a", func(i *v1alpha1.Infra) { i.Spec.Description = "y" }) // it goes on serving
+	e.change(t, "a", func(i *v1alpha1.Infra) { i.Spec.Description = "y" }) // Writes still work.
 	if err := e.client.Infras().Delete(t.Context(), "a", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	e.must(t, request{method: http.MethodPatch, path: infras + "/b", kind: mergePatch, body: `{"spec":{"record":null}}`})
-	waitFor(t, "the end of the AtprotoRepo", func() error {
+	waitFor(t, "deletion of the AtprotoRepo", func() error {
 		_, err := e.client.AtprotoRepos().Get(t.Context(), repoName, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
 			return nil
 		}
-		return fmt.Errorf("it is there: %w", err)
+		return fmt.Errorf("got %w, want NotFound", err)
 	})
 	if got := e.infra(t, "b"); got.Spec.Description != "x" {
-		t.Errorf("the private object: %+v", got)
+		t.Errorf("the private object: %+v, want description x", got)
 	}
 	if value, _ := e.account.get(t, "b"); value["description"] != "x" {
-		t.Errorf("its record: %v", value)
+		t.Errorf("record = %v, want description x", value)
 	}
 }
 
-// TestWithdrawnAccess: with less access than ReadWrite, writes of a declaration are
-// refused with the reason and nothing is stored; the private part can be written;
-// and with the access back all works again.
+// If access is not ReadWrite, writes of a declaration are refused with the reason and change
+// nothing, but private writes succeed. Everything works again when access is restored.
 func TestWithdrawnAccess(t *testing.T) {
 	t.Parallel()
 	for _, access := range []v1alpha1.RepoAccess{v1alpha1.AccessRead, v1alpha1.AccessNone} {
@@ -118,7 +117,7 @@ func TestWithdrawnAccess(t *testing.T) {
 			t.Parallel()
 			e := newEnv(t, onEmbedded(t))
 			e.create(t, newInfra("a", "before"))
-			e.settled(t)
+			e.awaitSync(t)
 			before := e.account.raw(t, "a")
 			e.setRepo(t, func(s *v1alpha1.AtprotoRepoSpec) { s.Access = access })
 			waitFor(t, "access in effect", func() error {
@@ -134,12 +133,12 @@ func TestWithdrawnAccess(t *testing.T) {
 				"DELETE": {method: http.MethodDelete, path: infras + "/a"},
 			} {
 				if a := e.do(t, r); a.status != http.StatusForbidden || contains(a.failure.Message, repoName, string(access)) != nil {
-					t.Errorf("%s: %d %s", what, a.status, a.body)
+					t.Errorf("%s: got %d %s, want 403 naming the AtprotoRepo and its access", what, a.status, a.body)
 				}
 			}
 			e.must(t, request{method: http.MethodPatch, path: infras + "/a", kind: mergePatch, body: `{"metadata":{"labels":{"l":"x"}}}`})
 			e.setPhase(t, "a", v1alpha1.PhaseDegraded)
-			e.shows(t, "meanwhile", "a")
+			e.checkNames(t, "meanwhile", "a")
 			if e.account.raw(t, "a") != before {
 				t.Errorf("record %s, was %s", e.account.raw(t, "a"), before)
 			}
@@ -148,12 +147,12 @@ func TestWithdrawnAccess(t *testing.T) {
 			e.account.put(t, "a", edited)
 			want := map[v1alpha1.RepoAccess]string{v1alpha1.AccessRead: "edited elsewhere", v1alpha1.AccessNone: "before"}[access]
 			if got := e.infra(t, "a"); got.Spec.Description != want || got.Labels["l"] != "x" || got.Status.Phase != v1alpha1.PhaseDegraded {
-				t.Errorf("object %+v", got)
+				t.Errorf("got %+v, want description %q, the label and phase Degraded", got, want)
 			}
 			e.setRepo(t, func(s *v1alpha1.AtprotoRepoSpec) { s.Access = v1alpha1.AccessReadWrite })
 			e.awaitRepo(t, v1alpha1.ConditionReady, metav1.ConditionTrue)
 			if got := e.infra(t, "a"); got.Spec.Description != "edited elsewhere" {
-				t.Errorf("afterwards: %q", got.Spec.Description)
+				t.Errorf("description after access is restored = %q, want the external edit", got.Spec.Description)
 			}
 			waitFor(t, "publishing", func() error { return contains(e.account.raw(t, "a"), "degraded", "edited elsewhere") })
 			e.create(t, newInfra("b", "x"))
@@ -161,25 +160,25 @@ func TestWithdrawnAccess(t *testing.T) {
 	}
 }
 
-// TestStaleReads: where the owner prefers a stale answer to none, an outage is
-// answered from the view, with a warning that names repository and rev.
+// With staleReads set to Allow, reads during a PDS outage return the stored objects, with a warning
+// that names the repository and its rev.
 func TestStaleReads(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t), func(r *v1alpha1.AtprotoRepo) { r.Spec.StaleReads = v1alpha1.StaleReadsAllow })
 	e.create(t, newInfra("a", "x"))
-	e.settled(t)
+	e.awaitSync(t)
 	rev := e.account.rev(t)
 	if a := e.do(t, request{path: infras}); a.header.Get("Warning") != "" {
-		t.Errorf("a warning without need: %q", a.header.Get("Warning"))
+		t.Errorf("warning before the outage = %q, want none", a.header.Get("Warning"))
 	}
 	e.proxy.Set(testproxy.Fault{Kind: testproxy.Refused})
 	for _, path := range []string{infras, infras + "/a"} {
 		a := e.do(t, request{path: path})
 		if err := contains(a.header.Get("Warning"), repoName, rev); a.status != http.StatusOK || err != nil || !strings.Contains(a.body, `"name":"a"`) {
-			t.Errorf("%s: %d %v %s", path, a.status, err, a.body)
+			t.Errorf("%s: got %d %v %s, want 200 with the object and a warning", path, a.status, err, a.body)
 		}
 	}
 	if a := e.do(t, request{method: http.MethodPatch, path: infras + "/a", kind: mergePatch, body: `{"spec":{"description":"y"}}`}); a.status < 500 {
-		t.Errorf("a write: %d %s", a.status, a.body)
+		t.Errorf("write: got %d %s, want a 5xx status", a.status, a.body)
 	}
 }

@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// snapshot is every Infra, by name: as of now, or with a resourceVersion of "0" as it is
-// shown without the PDS.
+// snapshot returns all Infras by name. If rv is "0", it reads the cache and does not contact the
+// PDS.
 func (s *server) snapshot(t *testing.T, rv string) map[string]v1alpha1.Infra {
 	t.Helper()
 	out := map[string]v1alpha1.Infra{}
@@ -29,8 +29,8 @@ func (s *server) snapshot(t *testing.T, rv string) map[string]v1alpha1.Infra {
 	return out
 }
 
-// populate makes ten objects: by the API and by the PDS, some with labels, some
-// with a status that is published.
+// populate creates ten objects with labels, half through the API and half at the PDS. One of them
+// has a published status.
 func populate(t *testing.T, e *env) {
 	t.Helper()
 	for i := range 10 {
@@ -45,19 +45,18 @@ func populate(t *testing.T, e *env) {
 	}
 	e.setPhase(t, "o1", v1alpha1.PhaseDeployed)
 	waitFor(t, "publishing", func() error { return contains(e.account.raw(t, "o1"), "deployed") })
-	e.settled(t)
+	e.awaitSync(t)
 }
 
-// TestRestartChangesNothing: after a restart every object that nobody touched is
-// what it was, in every field; what changed meanwhile shows; and the server starts
-// and serves its cache while the PDS is away.
+// A restart changes no field of any object, and the server picks up records that changed while it
+// was stopped. The server also starts and serves its cache during a PDS outage.
 func TestRestartChangesNothing(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
 	populate(t, e)
 	before := e.snapshot(t, "")
 	e.restart(t)
-	if diff := cmp.Diff(before, e.snapshot(t, "")); diff != "" { // a consistent list: everything was compared
+	if diff := cmp.Diff(before, e.snapshot(t, "")); diff != "" { // A consistent list waits for the full resync.
 		t.Errorf("before (-), after (+):\n%s", diff)
 	}
 
@@ -67,11 +66,11 @@ func TestRestartChangesNothing(t *testing.T) {
 	}
 	for _, path := range []string{infras, infras + "/o1"} {
 		if a := e.do(t, request{path: path}); a.status != unavailable {
-			t.Errorf("%s without the PDS: %d %s", path, a.status, a.body)
+			t.Errorf("%s without the PDS: got %d %s, want 503", path, a.status, a.body)
 		}
 	}
 	if a := e.do(t, request{method: http.MethodPatch, path: infras + "/o1", kind: mergePatch, body: `{"metadata":{"labels":{"l":"y"}}}`}); a.status != http.StatusOK {
-		t.Errorf("a label without the PDS: %d %s", a.status, a.body)
+		t.Errorf("a label without the PDS: got %d %s, want 200", a.status, a.body)
 	}
 	e.proxy.Clear()
 
@@ -83,16 +82,15 @@ func TestRestartChangesNothing(t *testing.T) {
 	objects := e.objects(t)
 	_, gone := objects["o3"]
 	if objects["o2"].description != "while it was down" || objects["o10"].description != "while it was down" || gone || len(objects) != 10 {
-		t.Errorf("after edits while it was down: %v", objects)
+		t.Errorf("objects = %v, want 10, with o2 edited, o3 deleted and o10 created", objects)
 	}
 	if got := e.infra(t, "o2"); got.UID != before["o2"].UID || got.Generation != before["o2"].Generation+1 {
-		t.Errorf("o2 %+v, was %+v", got.ObjectMeta, before["o2"].ObjectMeta)
+		t.Errorf("o2 = %+v, want the same UID and the next generation after %+v", got.ObjectMeta, before["o2"].ObjectMeta)
 	}
 }
 
-// TestWipedViewsAreRebuilt: with every view gone from etcd, the next start serves
-// every record again, under its old uid, with the status that it publishes; what
-// was unbound stays away.
+// If all views are deleted from etcd, the next start rebuilds each object from its record, with its
+// old UID and its published status. An unbound record still gets no object.
 func TestWipedViewsAreRebuilt(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
@@ -104,7 +102,7 @@ func TestWipedViewsAreRebuilt(t *testing.T) {
 		e.restart(t, func() {
 			r, err := etcd(t).Delete(t.Context(), e.prefix+"/views/", clientv3.WithPrefix())
 			if err != nil || r.Deleted != int64(len(before)) {
-				t.Fatalf("%d views wiped, of %d: %v", r.Deleted, len(before), err)
+				t.Fatalf("deleted %d views, want %d: %v", r.Deleted, len(before), err)
 			}
 		})
 		uids := func(objects map[string]v1alpha1.Infra) map[string]types.UID {
@@ -129,9 +127,9 @@ func TestWipedViewsAreRebuilt(t *testing.T) {
 			}
 		}
 		if after["o1"].Status.Phase != v1alpha1.PhaseDeployed {
-			t.Errorf("phase %q", after["o1"].Status.Phase)
+			t.Errorf("phase = %q, want Deployed", after["o1"].Status.Phase)
 		}
-		if err := e.agree(t); err == nil {
+		if err := e.compareWithRecords(t); err == nil {
 			t.Error("the unbound record is served")
 		}
 	})

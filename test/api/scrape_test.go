@@ -10,20 +10,20 @@ import (
 	"testing"
 )
 
-// family is a metric as /metrics shows it.
+// family is one metric family from /metrics.
 type family struct {
 	kind   string
-	labels []string // their names, of all series
+	labels []string // the label names of all series
 	series []series
 }
 
 type series struct {
-	name   string // with _bucket, _sum or _count of a histogram
+	name   string // includes a histogram's _bucket, _sum or _count suffix
 	labels map[string]string
 	value  float64
 }
 
-// sum of the series whose labels are these, of a histogram the counts of
+// sum adds up the series that have the given labels. For a histogram, it adds up the numbers of
 // observations.
 func (f family) sum(labels map[string]string) (sum float64) {
 	for _, s := range f.series {

@@ -10,9 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// TestSeriesGoWithTheirRepository: an AtprotoRepo's series are there while it is
-// mounted, and no longer.
-func TestSeriesGoWithTheirRepository(t *testing.T) {
+// The metric series of an AtprotoRepo exist only while the repository is mounted.
+func TestSeriesAreRemovedWithTheirRepository(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
 	has := func() bool {
@@ -26,18 +25,18 @@ func TestSeriesGoWithTheirRepository(t *testing.T) {
 	if _, err := e.client.AtprotoRepos().Create(t.Context(), repo, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "its series", func() error {
+	waitFor(t, "the AtprotoRepo's series", func() error {
 		if !has() {
-			return errors.New("there are none")
+			return errors.New("no series exists")
 		}
 		return nil
 	})
 	if err := e.client.AtprotoRepos().Delete(t.Context(), repo.Name, metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "the end of its series", func() error {
+	waitFor(t, "removal of the series", func() error {
 		if has() {
-			return errors.New("they are there")
+			return errors.New("the series still exist")
 		}
 		return nil
 	})

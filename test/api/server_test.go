@@ -29,27 +29,27 @@ import (
 
 // server is a running API server.
 type server struct {
-	prefix string // in the shared etcd
+	prefix string // the key prefix in the shared etcd
 	plc    string
-	creds  string // directory
+	creds  string // the credentials directory
 	config *rest.Config
 	http   *http.Client
 	client v1alpha1client.SocialwebV1alpha1Interface
 	stop   func()
 
-	// configure, where set, changes the options before each start.
+	// configure, if not nil, changes the options before each start.
 	configure func(*apiserver.Options)
 }
 
 var servers atomic.Int64
 
-// newServer starts a server with nothing in it. It ends with the test.
+// newServer starts an empty server that stops when the test ends.
 func newServer(t *testing.T, plc string) *server {
 	t.Helper()
 	return newServerWith(t, plc, nil)
 }
 
-// newServerWith is newServer with other options.
+// newServerWith is like newServer, but calls configure to change the options.
 func newServerWith(t *testing.T, plc string, configure func(*apiserver.Options)) *server {
 	t.Helper()
 	s := &server{prefix: fmt.Sprintf("/registry/test-%d", servers.Add(1)), plc: plc, creds: t.TempDir(), configure: configure}
@@ -57,16 +57,16 @@ func newServerWith(t *testing.T, plc string, configure func(*apiserver.Options))
 	return s
 }
 
-// twin starts another replica of s.
-func (s *server) twin(t *testing.T) *server {
+// startReplica starts another replica of s.
+func (s *server) startReplica(t *testing.T) *server {
 	t.Helper()
 	r := &server{prefix: s.prefix, plc: s.plc, creds: s.creds}
 	r.start(t)
 	return r
 }
 
-// restart stops s and starts it on the same data. between, if any, is called
-// while it is down.
+// restart stops s and starts it with the same data. It calls the between functions while the server
+// is stopped.
 func (s *server) restart(t *testing.T, between ...func()) {
 	t.Helper()
 	s.stop()
@@ -96,7 +96,7 @@ func (s *server) start(t *testing.T) {
 	r.Features.EnablePriorityAndFairness = false
 	o.Workspaces = true
 	o.Repos.CredentialsDir, o.Repos.AllowPrivate, o.Repos.PLCURL = s.creds, true, s.plc
-	o.Repos.PollInterval = time.Hour // Poll is then as good as no source at all
+	o.Repos.PollInterval = time.Hour // With this interval, the Poll source effectively delivers no events.
 	o.Modify = func(c *genericapiserver.RecommendedConfig) error {
 		c.Authentication.Authenticator = anonymous.NewAuthenticator(nil)
 		c.Authorization.Authorizer = authorizerfactory.NewAlwaysAllowAuthorizer()
@@ -133,13 +133,13 @@ func (s *server) start(t *testing.T) {
 	waitFor(t, "readyz", func() error {
 		a := s.do(t, request{path: "/readyz?verbose"})
 		if a.status != http.StatusOK {
-			return fmt.Errorf("%d %s", a.status, a.body)
+			return fmt.Errorf("got %d %s, want 200", a.status, a.body)
 		}
 		return nil
 	})
 }
 
-// certificates of all servers, made once.
+// certificates creates the certificates that all servers share.
 var certificates = sync.OnceValues(func() (installation.PKI, error) {
 	return installation.EnsurePKI(filepath.Join(shared.dir, "pki"))
 })
@@ -173,7 +173,7 @@ func (s *server) credential(t *testing.T, workspace, name, identifier, password 
 	}
 }
 
-// etcd is a client of the shared etcd.
+// etcd returns a client for the shared etcd.
 func etcd(t *testing.T) *clientv3.Client {
 	t.Helper()
 	c, err := clientv3.New(clientv3.Config{Endpoints: []string{testetcd.Endpoint(t)}, DialTimeout: 10 * time.Second})
@@ -184,8 +184,8 @@ func etcd(t *testing.T) *clientv3.Client {
 	return c
 }
 
-// patience is how long a test waits for what must come at some time.
-const patience = testwait.Patience
+// waitTimeout is how long a test waits for an expected event.
+const waitTimeout = testwait.Patience
 
 // waitFor waits until ok returns nil.
 func waitFor(t testing.TB, what string, ok func() error) {
@@ -193,7 +193,7 @@ func waitFor(t testing.TB, what string, ok func() error) {
 	testwait.Until(t, what, ok)
 }
 
-// contains tells whether text holds each of words.
+// contains returns an error unless text contains all of the words.
 func contains(text string, words ...string) error {
 	for _, w := range words {
 		if !strings.Contains(text, w) {

@@ -10,9 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// TestEventSourceIsChanged: a repository changes from one kind of event source to
-// another and back while it is served. Reads are immediate all the time, also with
-// a source that never delivers; and a watch that was opened before goes on.
+// The event source of a mounted repository can be changed. Reads stay consistent, even with a
+// source that delivers nothing, and an open watch continues.
 func TestEventSourceIsChanged(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
@@ -33,7 +32,7 @@ func TestEventSourceIsChanged(t *testing.T) {
 		e.awaitRepo(t, v1alpha1.ConditionStreaming, streaming)
 		e.awaitRepo(t, v1alpha1.ConditionReady, metav1.ConditionTrue)
 		for n := range 5 {
-			if !e.seesAtOnce(t, i*5+n) {
+			if !e.writeAndRead(t, i*5+n) {
 				t.Errorf("%s: write %d was not seen at once", source, n)
 			}
 		}
@@ -42,9 +41,9 @@ func TestEventSourceIsChanged(t *testing.T) {
 	w.untilType(t, "ADDED", "last")
 }
 
-// TestStreamComesBack: events that a broken stream missed come through the watch
-// once it is back, the deletions too, though nobody reads.
-func TestStreamComesBack(t *testing.T) {
+// After a broken event stream reconnects, a watch receives the missed changes and deletions,
+// without any read to trigger them.
+func TestWatchCatchesUpAfterReconnect(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
 		e := newEnv(t, a)
@@ -60,17 +59,17 @@ func TestStreamComesBack(t *testing.T) {
 		e.proxy.SetStreams(testproxy.StreamPass)
 		seen := map[string]bool{}
 		for len(seen) < 22 {
-			ev, more := w.next(patience)
+			ev, more := w.next(waitTimeout)
 			if !more {
-				t.Fatalf("the watch showed %v", keys(seen))
+				t.Fatalf("the watch delivered only %v, want 22 objects", keys(seen))
 			}
 			i := ev.infra(t)
 			if ev.Type == "MODIFIED" && i.Spec.Description != "y" {
-				continue // the status of its record
+				continue // Only status.record changed.
 			}
 			seen[i.Name] = true
 			if i.Name == "gone" != (ev.Type == "DELETED") {
-				t.Errorf("%s %s", ev.Type, i.Name)
+				t.Errorf("got %s for %s, want DELETED for gone and for no other object", ev.Type, i.Name)
 			}
 		}
 	})

@@ -36,7 +36,7 @@ func TestAbsentStateChangesNothing(t *testing.T) {
 		} {
 			e.must(t, request{method: http.MethodPatch, kind: applyPatch, path: path + "?fieldManager=gitops", body: manifest("", requested)})
 			for _, query := range []string{"?fieldManager=gitops&dryRun=All", "?fieldManager=gitops"} {
-				var got answer
+				var got response
 				waitFor(t, c.name, func() error { // The server can change the resourceVersion at any time.
 					stored := decode[v1alpha1.Infra](t, e.must(t, request{path: path}).body)
 					r := request{method: http.MethodPatch, kind: c.kind, path: path + query}

@@ -21,7 +21,7 @@ func (s *server) setPhase(t *testing.T, name string, phase v1alpha1.DeploymentPh
 	return &i
 }
 
-// published is the phase that the record shows.
+// published returns the phase in the record.
 func published(t *testing.T, a *account, name string) string {
 	t.Helper()
 	value, _ := a.get(t, name)
@@ -30,8 +30,8 @@ func published(t *testing.T, a *account, name string) string {
 	return phase
 }
 
-// TestStatusDuringAnOutage: statuses are accepted while the PDS is away, and
-// published when it is back: the last one, by one write.
+// Status writes succeed during a PDS outage. Afterwards, the server publishes only the last status,
+// with one write.
 func TestStatusDuringAnOutage(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
@@ -42,13 +42,13 @@ func TestStatusDuringAnOutage(t *testing.T) {
 			if got := e.setPhase(t, "a", phase); got.Status.Phase != phase {
 				t.Errorf("phase %q, want %q", got.Status.Phase, phase)
 			}
-			time.Sleep(600 * time.Millisecond) // longer than changes are collected: each is tried
+			time.Sleep(600 * time.Millisecond) // This exceeds the batching delay, so the server tries to publish each status.
 		}
 		puts := e.proxy.Calls("com.atproto.repo.putRecord")
 		e.proxy.Clear()
 		waitFor(t, "publishing", func() error {
 			if got := published(t, a, "a"); got != "degraded" {
-				return fmt.Errorf("the record shows %q", got)
+				return fmt.Errorf("phase in the record = %q, want degraded", got)
 			}
 			return nil
 		})
@@ -63,21 +63,21 @@ func TestStatusDuringAnOutage(t *testing.T) {
 			return nil
 		})
 		if n := e.proxy.Calls("com.atproto.repo.putRecord") - puts; n != 1 {
-			t.Errorf("%d writes for one status", n)
+			t.Errorf("got %d putRecord calls, want 1", n)
 		}
 	})
 }
 
-// TestStatusThatSaysNothingNew: a status whose published part is what the record
-// shows, and a label, cost the PDS nothing.
-func TestStatusThatSaysNothingNew(t *testing.T) {
+// Label changes, and status changes that do not affect the published fields, cause no write to the
+// PDS.
+func TestUnchangedStatusIsNotPublished(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
 	e.create(t, newInfra("a", "x"))
 	e.setPhase(t, "a", v1alpha1.PhaseStaged)
 	waitFor(t, "publishing", func() error {
 		if got := published(t, e.account, "a"); got != "staged" {
-			return fmt.Errorf("the record shows %q", got)
+			return fmt.Errorf("phase in the record = %q, want staged", got)
 		}
 		return nil
 	})
@@ -88,14 +88,14 @@ func TestStatusThatSaysNothingNew(t *testing.T) {
 		e.must(t, request{method: http.MethodPatch, path: infras + "/a", kind: mergePatch,
 			body: fmt.Sprintf(`{"metadata":{"labels":{"n":"%d"}}}`, i)})
 	}
-	time.Sleep(1500 * time.Millisecond) // three times what changes are collected for
+	time.Sleep(1500 * time.Millisecond) // three times the batching delay
 	if now := e.account.rev(t); now != rev {
-		t.Errorf("rev %s, was %s", now, rev)
+		t.Errorf("rev = %s, want %s", now, rev)
 	}
 }
 
-// TestStatusIsWrittenBack: an edit made elsewhere that drops our status takes
-// effect, and the status is put back.
+// An external edit that drops the published status takes effect, and the server publishes the
+// status again.
 func TestStatusIsWrittenBack(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
@@ -103,21 +103,21 @@ func TestStatusIsWrittenBack(t *testing.T) {
 		e.create(t, newInfra("a", "x"))
 		e.setPhase(t, "a", v1alpha1.PhaseDeployed)
 		waitFor(t, "publishing", func() error { return contains(a.raw(t, "a"), "deployed") })
-		for i := range 5 { // an honest client that knows nothing of statuses contests nothing
+		for i := range 5 { // A client that only drops the status must not cause StatusContested.
 			want := fmt.Sprintf("edit %d", i)
 			a.put(t, "a", infraRecord(want))
 			waitFor(t, "writing back", func() error { return contains(a.raw(t, "a"), "deployed", want) })
 		}
 		if c := condition(e.infra(t, "a"), v1alpha1.ConditionStatusContested); c.Status == metav1.ConditionTrue {
-			t.Errorf("condition %+v", c)
+			t.Errorf("StatusContested = %+v, want it not to be True", c)
 		}
 	})
 }
 
-// TestTwoDeploymentsOfOneAccount: two servers that know nothing of each other
-// serve one account and observe different things. Neither loses an edit, and
-// their fight over the published status ends, with a condition that says so.
-func TestTwoDeploymentsOfOneAccount(t *testing.T) {
+// Two independent installations serve one account and have different statuses for an object.
+// Neither loses an edit. They stop overwriting each other's published status, and one reports
+// StatusContested.
+func TestTwoInstallationsShareOneAccount(t *testing.T) {
 	t.Parallel()
 	a := onEmbedded(t)
 	one, two := newEnv(t, a), newEnv(t, a)
@@ -131,11 +131,11 @@ func TestTwoDeploymentsOfOneAccount(t *testing.T) {
 				return nil
 			}
 		}
-		return fmt.Errorf("neither has it, at rev %s", a.rev(t))
+		return fmt.Errorf("neither server has the condition at rev %s", a.rev(t))
 	})
 	quiet := 0
 	last := a.rev(t)
-	waitFor(t, "peace", func() error {
+	waitFor(t, "the rev to stop changing", func() error {
 		time.Sleep(500 * time.Millisecond)
 		now := a.rev(t)
 		if quiet++; now != last {
@@ -146,13 +146,12 @@ func TestTwoDeploymentsOfOneAccount(t *testing.T) {
 		}
 		return nil
 	})
-	// A later status of the loser's counts again, and the declaration was never
-	// contested.
+	// Edits of the declaration still work on both servers.
 	for i, e := range []*env{one, two} {
 		e.change(t, "a", func(obj *v1alpha1.Infra) { obj.Spec.Description = fmt.Sprintf("edit %d", i) })
 	}
 	if x, y := one.infra(t, "a"), two.infra(t, "a"); x.Spec.Description != "edit 1" || y.Spec.Description != "edit 1" {
-		t.Errorf("%q and %q", x.Spec.Description, y.Spec.Description)
+		t.Errorf("descriptions = %q and %q, want edit 1 on both servers", x.Spec.Description, y.Spec.Description)
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 
 const tenant = "did:plc:ewvi7nxzyoun6zhxrhs64oiz"
 
-// tenants is the group hosting at a server, in a workspace.
+// tenants is a client for the hosting API group in one workspace.
 type tenants struct {
 	*testing.T
 	typed.HostingV1alpha1Interface
@@ -35,7 +35,7 @@ func (s *server) tenants(t *testing.T, workspace string) tenants {
 	return tenants{t, c.HostingV1alpha1()}
 }
 
-// create a deployment with so many guests of half a core each.
+// create creates a ManagedDeployment with the given number of guests, each with half a CPU.
 func (t tenants) create(name string, guests int32, o ...metav1.CreateOptions) error {
 	_, err := t.ManagedDeployments().Create(t.Context(), &v1alpha1.ManagedDeployment{
 		ObjectMeta: metav1.ObjectMeta{Name: name},
@@ -46,21 +46,21 @@ func (t tenants) create(name string, guests int32, o ...metav1.CreateOptions) er
 	return err
 }
 
-// patch a deployment's workload.
+// patch changes the workload of a ManagedDeployment.
 func (t tenants) patch(name, workload string) error {
 	_, err := t.ManagedDeployments().Patch(t.Context(), name, types.StrategicMergePatchType, []byte(`{"spec":{"workloads":[{"name":"main",`+workload+`}]}}`), metav1.PatchOptions{})
 	return err
 }
 
-func (t tenants) bound(hard string) {
+func (t tenants) setHardLimits(hard string) {
 	t.Helper()
 	if _, err := t.TenantQuotas().Patch(t.Context(), tenant, types.MergePatchType, []byte(`{"spec":{"hard":`+hard+`}}`), metav1.PatchOptions{}); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// used waits until the status says so.
-func (t tenants) used(guests int32, cpu string) {
+// awaitUsage waits until the TenantQuota's status reports the given usage.
+func (t tenants) awaitUsage(guests int32, cpu string) {
 	t.Helper()
 	waitFor(t, fmt.Sprintf("%d guests in use", guests), func() error {
 		q, err := t.TenantQuotas().Get(t.Context(), tenant, metav1.GetOptions{})
@@ -74,7 +74,8 @@ func (t tenants) used(guests int32, cpu string) {
 	})
 }
 
-// refused wants a 403 that says so, in its message and in its details.
+// refused checks that err is a 403 with the given code in its message and its causes, and that the
+// message contains words.
 func (t tenants) refused(err error, code, words string) {
 	t.Helper()
 	if !apierrors.IsForbidden(err) || !strings.Contains(err.Error(), code+": ") || !strings.Contains(err.Error(), words) || !apierrors.HasStatusCause(err, metav1.CauseType(code)) {
@@ -82,60 +83,60 @@ func (t tenants) refused(err error, code, words string) {
 	}
 }
 
-func (t tenants) fine(err error) {
+func (t tenants) noError(err error) {
 	t.Helper()
 	if err != nil {
 		t.Error(err)
 	}
 }
 
-// TestTenantQuota: what is there counts, also what was there before the quota; nobody takes
-// more than is left, and nobody loses what he has.
+// A TenantQuota counts existing guests, including those created before it. It refuses requests for
+// more than is left, but lowering it removes no guests.
 func TestTenantQuota(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, "")
 	red := s.tenants(t, "red")
-	red.fine(red.create("before", 2))
+	red.noError(red.create("before", 2))
 	_, err := red.TenantQuotas().Create(t.Context(), &v1alpha1.TenantQuota{
 		ObjectMeta: metav1.ObjectMeta{Name: tenant},
 		Spec:       v1alpha1.TenantQuotaSpec{Hard: v1alpha1.TenantResources{Guests: ptr.To[int32](5), CPU: ptr.To(resource.MustParse("2"))}},
 	}, metav1.CreateOptions{})
-	red.fine(err)
-	red.used(2, "1")
+	red.noError(err)
+	red.awaitUsage(2, "1")
 
 	red.refused(red.create("large", 4), "quota-guests-exceeded", "guests of tenant "+tenant+": 2 of 5 used, 3 left, 4 more requested: request less")
 	red.refused(red.create("rehearsed", 3, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}}), "quota-cpu-exceeded", "1 of 2 used, 1 left, 1500m more")
-	red.fine(red.create("second", 1))
-	red.used(3, "1500m")
+	red.noError(red.create("second", 1))
+	red.awaitUsage(3, "1500m")
 	red.refused(red.patch("second", `"replicas":3`), "quota-cpu-exceeded", "500m left, 1 more")
 	red.refused(red.patch("second", `"cpu":null`), "quota-cpu-unstated", `workload "main" does not specify an amount`)
-	red.fine(red.patch("second", `"replicas":2`))
-	red.used(4, "2")
+	red.noError(red.patch("second", `"replicas":2`))
+	red.awaitUsage(4, "2")
 
 	blue := s.tenants(t, "blue")
-	blue.fine(blue.create("elsewhere", 100))
+	blue.noError(blue.create("elsewhere", 100))
 
-	red.bound(`{"guests":1,"cpu":null}`) // less than there is
+	red.setHardLimits(`{"guests":1,"cpu":null}`) // less than the current usage
 	red.refused(red.create("another", 1), "quota-guests-exceeded", "0 left")
-	red.fine(red.patch("second", `"image":"other"`))
-	red.fine(red.patch("second", `"replicas":1`))
-	red.used(3, "1500m")
+	red.noError(red.patch("second", `"image":"other"`))
+	red.noError(red.patch("second", `"replicas":1`))
+	red.awaitUsage(3, "1500m")
 
 	s.restart(t, func() {})
 	red = s.tenants(t, "red")
 	deployments := red.ManagedDeployments()
-	red.fine(deployments.Delete(t.Context(), "before", metav1.DeleteOptions{}))
-	red.refused(red.create("another", 1), "quota-guests-exceeded", "3 of 1 used, 0 left") // its guests are there still
+	red.noError(deployments.Delete(t.Context(), "before", metav1.DeleteOptions{}))
+	red.refused(red.create("another", 1), "quota-guests-exceeded", "3 of 1 used, 0 left") // The guests of a terminating deployment still count.
 	_, err = deployments.Patch(t.Context(), "before", types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`), metav1.PatchOptions{})
-	red.fine(err)
-	red.used(1, "500m")
-	red.bound(`{"guests":2}`)
-	red.fine(red.create("another", 1))
-	red.fine(red.TenantQuotas().Delete(t.Context(), tenant, metav1.DeleteOptions{}))
-	red.fine(red.create("unbounded", 100))
+	red.noError(err)
+	red.awaitUsage(1, "500m")
+	red.setHardLimits(`{"guests":2}`)
+	red.noError(red.create("another", 1))
+	red.noError(red.TenantQuotas().Delete(t.Context(), tenant, metav1.DeleteOptions{}))
+	red.noError(red.create("unbounded", 100))
 }
 
-// TestTenantQuotaNames: a quota is its tenant's by its name, and says what is wrong with it.
+// The name of a TenantQuota must be its tenant's DID, and its limits must not be negative.
 func TestTenantQuotaNames(t *testing.T) {
 	t.Parallel()
 	api := newServer(t, "").tenants(t, "default").TenantQuotas()

@@ -16,19 +16,19 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// tracedEnv is an env whose server exports all spans to a collector. Its event
-// source never delivers, so that what a request finds is what the request fetched.
+// tracedEnv returns an env whose server exports spans to a collector. The server receives no
+// events, so each request has to fetch external edits itself.
 func tracedEnv(t *testing.T, a *account, perMillion int) (*env, *testotlp.Collector) {
 	t.Helper()
 	c := newCollector(t)
-	e := &env{server: newServerWith(t, a.pds.PLCURL, traced(t, c, perMillion)), account: a, proxy: newProxy(t, headless(t, a))}
-	e.mount(t, deaf)
+	e := &env{server: newServerWith(t, a.pds.PLCURL, traced(t, c, perMillion)), account: a, proxy: newProxy(t, rejectTraceHeaders(t, a))}
+	e.mount(t, withoutEvents)
 	return e, c
 }
 
-// headless is a's account behind a proxy that fails the test where a PDS is told of
-// a trace.
-func headless(t *testing.T, a *account) *account {
+// rejectTraceHeaders puts an account behind a proxy that fails the test if the PDS receives a
+// tracing header.
+func rejectTraceHeaders(t *testing.T, a *account) *account {
 	t.Helper()
 	u, err := url.Parse(a.pds.URL)
 	if err != nil {
@@ -37,7 +37,7 @@ func headless(t *testing.T, a *account) *account {
 	proxy := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
 		for _, h := range []string{"Traceparent", "Tracestate", "Baggage"} {
 			if v := r.In.Header.Get(h); v != "" {
-				t.Errorf("the PDS is sent %s %s with %s", h, v, r.In.URL.Path)
+				t.Errorf("the PDS received the header %s: %s for %s", h, v, r.In.URL.Path)
 			}
 		}
 		r.SetURL(u)
@@ -49,12 +49,12 @@ func headless(t *testing.T, a *account) *account {
 	return &account{Account: a.Account, pds: &front}
 }
 
-// ours are the spans that are compared: the request, the storage's steps, the calls
-// to the PDS.
-var ours = []string{"PATCH ", "repostore.barrier", "repostore.ingest", "repostore.intent", "repostore.put", "repostore.finalize", "repostore.compare", "com.atproto."}
+// comparedSpans contains the name prefixes of the spans that the tests compare: the request, the
+// storage steps and the PDS calls.
+var comparedSpans = []string{"PATCH ", "repostore.barrier", "repostore.ingest", "repostore.intent", "repostore.put", "repostore.finalize", "repostore.compare", "com.atproto."}
 
-// patchTraced sends a patch as the aggregator does for one whose trace began with
-// kubectl's request, and returns the trace once its spans have arrived.
+// patchTraced sends a patch with a sampled Traceparent header, as the aggregator does. It waits for
+// the request's span and returns the spans of the trace.
 func (e *env) patchTraced(t *testing.T, c *testotlp.Collector, name, body string) []*testotlp.Span {
 	t.Helper()
 	id := make([]byte, 24)
@@ -73,16 +73,16 @@ func (e *env) patchTraced(t *testing.T, c *testotlp.Collector, name, body string
 	return spans
 }
 
-// TestTraceOfAPatch: a patch is one trace, from the aggregator's span through the
-// storage's steps down to each call to the PDS. The PDS is not told of it.
+// A patch produces one trace, from the aggregator's span through the storage steps to each PDS
+// call. The trace context is not sent to the PDS.
 func TestTraceOfAPatch(t *testing.T) {
 	t.Parallel()
 	a := onEmbedded(t)
-	e, c := tracedEnv(t, a, 0) // only what is sampled already
+	e, c := tracedEnv(t, a, 0) // Only requests that are already sampled are traced.
 	const patch = "PATCH /apis/socialweb.computer/v1alpha1/infras/{:name}"
 
-	e.createSettled(t, newInfra("a", "x"))
-	got := testotlp.Tree(e.patchTraced(t, c, "a", `{"spec":{"description":"known"}}`), ours...)
+	e.createAndSync(t, newInfra("a", "x"))
+	got := testotlp.Tree(e.patchTraced(t, c, "a", `{"spec":{"description":"known"}}`), comparedSpans...)
 	want := []string{
 		patch,
 		patch + " > repostore.finalize",
@@ -94,10 +94,10 @@ func TestTraceOfAPatch(t *testing.T) {
 		t.Errorf("trace\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 
-	// An edit that the server has not heard of costs the write its swap, and a record
-	// that it has not heard of a look at the whole repository.
+	// If the server has missed an edit, the write's first swap fails. If it has missed a new
+	// record, the write causes a full resync.
 	a.put(t, "a", infraRecord("edited elsewhere"))
-	got = testotlp.Tree(e.patchTraced(t, c, "a", `{"spec":{"description":"raced"}}`), ours...)
+	got = testotlp.Tree(e.patchTraced(t, c, "a", `{"spec":{"description":"raced"}}`), comparedSpans...)
 	want = append(want,
 		patch+" > repostore.ingest",
 		patch+" > repostore.ingest > com.atproto.sync.getRecord")
@@ -106,7 +106,7 @@ func TestTraceOfAPatch(t *testing.T) {
 		t.Errorf("trace of a lost swap\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 	a.put(t, "b", infraRecord("made elsewhere"))
-	got = testotlp.Tree(e.patchTraced(t, c, "b", `{"spec":{"description":"new"}}`), ours...)
+	got = testotlp.Tree(e.patchTraced(t, c, "b", `{"spec":{"description":"new"}}`), comparedSpans...)
 	for _, w := range []string{
 		patch + " > repostore.barrier > com.atproto.sync.getLatestCommit",
 		patch + " > repostore.barrier > repostore.compare > repostore.ingest > com.atproto.sync.getRecord",
@@ -119,27 +119,26 @@ func TestTraceOfAPatch(t *testing.T) {
 	}
 }
 
-// TestTraceOfKubectl: one kubectl patch is one trace that writes.
+// A kubectl patch produces one trace that contains the write.
 func TestTraceOfKubectl(t *testing.T) {
 	t.Parallel()
 	e, c := tracedEnv(t, onEmbedded(t), 1_000_000)
-	e.createSettled(t, newInfra("a", "x"))
+	e.createAndSync(t, newInfra("a", "x"))
 	e.kubectl(t, "patch", "infra", "a", "--type=merge", "-p", `{"spec":{"description":"by kubectl"}}`)
 	const patch = "PATCH /apis/socialweb.computer/v1alpha1/infras/{:name}"
-	waitFor(t, "its trace", func() error {
+	waitFor(t, "the patch's trace", func() error {
 		roots := c.Named(patch)
 		if len(roots) != 1 {
 			return fmt.Errorf("%d spans %s", len(roots), patch)
 		}
-		got := testotlp.Tree(c.Trace(hex.EncodeToString(roots[0].TraceId)), ours...)
+		got := testotlp.Tree(c.Trace(hex.EncodeToString(roots[0].TraceId)), comparedSpans...)
 		return contains(strings.Join(got, "\n"), patch+" > repostore.intent", patch+" > repostore.put > com.atproto.repo.putRecord", patch+" > repostore.finalize")
 	})
 }
 
-// TestTracesByThemselves: with a sampling rate, what happens without a request (a
-// publication, an ingest) is a trace of its own; and none holds what is private or
-// secret, nor what is in a record.
-func TestTracesByThemselves(t *testing.T) {
+// With a sampling rate, background work such as publishing a status or ingesting a record produces
+// its own traces. No trace contains private fields, secrets or record contents.
+func TestBackgroundWorkIsTraced(t *testing.T) {
 	t.Parallel()
 	a := onEmbedded(t)
 	e, c := tracedEnv(t, a, 1_000_000)
@@ -149,16 +148,16 @@ func TestTracesByThemselves(t *testing.T) {
 	e.setPhase(t, "a", v1alpha1.PhaseDeployed)
 	a.put(t, "bad", record{"$type": infraCollection, "description": "description-word", "contracts": "contracts-word"})
 	e.setRepo(t, func(s *v1alpha1.AtprotoRepoSpec) { s.EventSource, s.JetstreamURL = v1alpha1.EventSourceFirehose, "" })
-	waitFor(t, "traces of their own", func() error {
+	waitFor(t, "traces of background work", func() error {
 		return contains(c.Text(), "repostore.publish", "repostore.ingest", "com.atproto.repo.putRecord")
 	})
 	text := c.Text()
 	secrets.Lock()
 	defer secrets.Unlock()
 	for _, w := range append(slices.Clone(secrets.words), append(words, "description-word", "contracts-word")...) {
-		// Words that say what kind of request it was stand in paths and names.
+		// The excluded words legitimately appear in request paths and span names.
 		if w != "" && !slices.Contains([]string{"manager-word", "generation", "resourceVersion", "kcp.io", "conditions", "managedFields"}, w) && strings.Contains(text, w) {
-			t.Errorf("a trace holds %q", w)
+			t.Errorf("a trace contains %q", w)
 		}
 	}
 }

@@ -9,8 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A ComputeContract that no deployment owns is deleted without a controller: at once while
-// nobody has taken it on, and else when its fulfiller has given it back.
+// A ComputeContract without an owner can be deleted without the deployment controller. It
+// disappears immediately if it is pending or finished, and otherwise when its guest is released.
 func TestContractsEndWithoutController(t *testing.T) {
 	t.Parallel()
 	contracts := newEnv(t, onEmbedded(t)).client.ComputeContracts()
@@ -46,7 +46,7 @@ func TestContractsEndWithoutController(t *testing.T) {
 	create("pending")
 	remove("pending", metav1.DeleteOptions{DryRun: []string{metav1.DryRunAll}})
 	if c := left("pending"); c == nil || c.Status.Phase != v1alpha1.ComputePending || c.DeletionTimestamp != nil {
-		t.Errorf("after a dry run: %+v", c)
+		t.Errorf("after a dry run: %+v, want an unchanged pending contract", c)
 	}
 	remove("pending", metav1.DeleteOptions{})
 	create("failed", v1alpha1.ComputeRequesting, v1alpha1.ComputeFailed)
@@ -58,7 +58,7 @@ func TestContractsEndWithoutController(t *testing.T) {
 	}
 	for _, name := range []string{"pending", "failed", "one", "two"} {
 		if c := left(name); c != nil {
-			t.Errorf("%s is left: %+v", name, c)
+			t.Errorf("%s still exists: %+v", name, c)
 		}
 	}
 
@@ -66,13 +66,13 @@ func TestContractsEndWithoutController(t *testing.T) {
 	remove("held", metav1.DeleteOptions{})
 	c := left("held")
 	if c == nil || !c.Spec.Release || c.Status.Phase != v1alpha1.ComputeHeld || len(c.Finalizers) != 1 {
-		t.Fatalf("held: %+v", c)
+		t.Fatalf("held contract after its deletion = %+v, want spec.release, phase Held and the finalizer", c)
 	}
 	c.Status.Phase = v1alpha1.ComputeReleased
 	if _, err := contracts.UpdateStatus(t.Context(), c, metav1.UpdateOptions{}); err != nil {
 		t.Error(err)
 	}
 	if c := left("held"); c != nil {
-		t.Errorf("given back: %+v", c)
+		t.Errorf("the released contract still exists: %+v", c)
 	}
 }

@@ -22,10 +22,10 @@ func TestCommitThatCannotBeFetched(t *testing.T) {
 			e := newEnv(t, onEmbedded(t))
 			e.create(t, newInfra("a", "old"))
 			e.create(t, newInfra("gone", "old"))
-			e.inCache(t, "a", "gone")
+			e.awaitCached(t, "a", "gone")
 			e.setStreams(t, v1alpha1.EventSourceFirehose, testproxy.StreamStalled)
-			// Before there is anything new: the server looks by itself at a repository whose
-			// stream has begun.
+			// Start the fault before the edits, because the server also reads the repository in the
+			// background after a stream connects.
 			e.proxy.Set(testproxy.Fault{Kind: kind}, contents...)
 			e.proxy.AwaitAnswers(contents...)
 			e.account.put(t, "a", infraRecord("new"))
@@ -34,26 +34,26 @@ func TestCommitThatCannotBeFetched(t *testing.T) {
 			for _, path := range []string{infras + "/a", infras + "/b", infras} {
 				a := e.do(t, request{path: path})
 				if a.status != unavailable || strings.Contains(a.body, "old") {
-					t.Errorf("%s: %d %s", path, a.status, a.body)
+					t.Errorf("%s: got %d %s, want 503 without the old state", path, a.status, a.body)
 				}
 				if err := contains(a.failure.Message, e.account.DID); err != nil {
 					t.Error(err)
 				}
 			}
 			if a := e.do(t, request{path: infras + "/gone"}); a.status != unavailable && kind != testproxy.AlteredRecord {
-				t.Errorf("a record that is gone, which nobody can say: %d %s", a.status, a.body)
+				t.Errorf("GET of a deleted record whose deletion cannot be verified: got %d %s, want 503", a.status, a.body)
 			}
 			for _, path := range []string{infras + "/a?resourceVersion=0", infras + "?resourceVersion=0"} {
-				if a := e.do(t, request{path: path}); a.status != fine || !strings.Contains(a.body, "old") {
-					t.Errorf("%s: %d %s", path, a.status, a.body)
+				if a := e.do(t, request{path: path}); a.status != succeeded || !strings.Contains(a.body, "old") {
+					t.Errorf("%s: got %d %s, want 200 with the old state", path, a.status, a.body)
 				}
 			}
 			e.proxy.Clear()
 			if got := fmt.Sprint(keys(e.objects(t))); got != "[a b]" {
-				t.Errorf("afterwards: %s", got)
+				t.Errorf("objects after the fault = %s, want [a b]", got)
 			}
 			if got := e.infra(t, "a"); got.Spec.Description != "new" {
-				t.Errorf("afterwards: %q", got.Spec.Description)
+				t.Errorf("description after the fault = %q, want new", got.Spec.Description)
 			}
 		})
 	}

@@ -9,9 +9,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// TestStatusUnderAnUnknownOutcome: the answer to a put is lost and the PDS goes
-// away, so that nobody can tell what became of the put. The object's status and
-// labels are written all the same, and stay. The put's declaration comes with the record.
+// The response to a putRecord is lost and the PDS becomes unavailable, so the write's outcome is
+// unknown. Status and label writes still succeed and are kept. The written declaration appears once
+// the server can read the record.
 func TestStatusUnderAnUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
@@ -23,15 +23,15 @@ func TestStatusUnderAnUnknownOutcome(t *testing.T) {
 		put := e.do(t, request{method: http.MethodPatch, path: infras + "/a?fieldManager=putter", kind: mergePatch,
 			body: `{"spec":{"description":"put"},"metadata":{"labels":{"put":"l"}}}`})
 		if put.status != timedOut {
-			t.Fatalf("the put: %d %s", put.status, put.body)
+			t.Fatalf("the put: %d %s, want 504", put.status, put.body)
 		}
 		e.setPhase(t, "a", v1alpha1.PhaseDegraded)
 		e.must(t, request{method: http.MethodPatch, path: infras + "/a?fieldManager=labeller", kind: mergePatch, body: `{"metadata":{"labels":{"between":"l"}}}`})
 		if got := e.setPhase(t, "a", v1alpha1.PhaseDeployed); got.Spec.Description != "before" || got.Labels["between"] == "" {
-			t.Errorf("meanwhile: %q, labels %v", got.Spec.Description, got.Labels)
+			t.Errorf("during the outage: description = %q, labels = %v, want before and the new label", got.Spec.Description, got.Labels)
 		}
 		e.proxy.Clear()
-		waitFor(t, "all of it", func() error {
+		waitFor(t, "the declaration, the label and the status", func() error {
 			got, err := e.cached(t.Context(), "a")
 			if err != nil {
 				return err
@@ -40,7 +40,7 @@ func TestStatusUnderAnUnknownOutcome(t *testing.T) {
 				return fmt.Errorf("description %q, labels %v, phase %q, generation %d", got.Spec.Description, got.Labels, got.Status.Phase, got.Generation)
 			}
 			if phase := published(t, a, "a"); phase != "deployed" {
-				return fmt.Errorf("the record shows phase %q", phase)
+				return fmt.Errorf("phase in the record = %q, want deployed", phase)
 			}
 			return nil
 		})

@@ -8,35 +8,35 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// watching is an open watch, read as it comes.
-type watching struct{ *testhttp.Watch }
+// watchStream is an open watch.
+type watchStream struct{ *testhttp.Watch }
 
 // watchEvent is one line of a watch.
 type watchEvent testhttp.Event
 
-// infra is the event's object.
+// infra decodes the event's object.
 func (e watchEvent) infra(t testing.TB) *v1alpha1.Infra {
 	t.Helper()
 	i := decode[v1alpha1.Infra](t, string(e.Object))
 	return &i
 }
 
-// watch opens a watch of a path with its query. It ends with the test.
-func (s *server) watch(t *testing.T, path string) *watching {
+// watch opens a watch on path, which includes the query. The watch is closed when the test ends.
+func (s *server) watch(t *testing.T, path string) *watchStream {
 	t.Helper()
-	return &watching{s.sender().Watch(t, request{path: path}.plain())}
+	return &watchStream{s.sender().Watch(t, request{path: path}.plain())}
 }
 
-// next is the next event; false: the watch ended, or nothing came.
-func (w *watching) next(timeout time.Duration) (watchEvent, bool) {
+// next returns the next event. It returns false if the watch has ended or the timeout expires.
+func (w *watchStream) next(timeout time.Duration) (watchEvent, bool) {
 	e, ok := w.Next(timeout)
 	return watchEvent(e), ok
 }
 
-// until reads events up to an Infra's that is as wanted, and returns that.
-func (w *watching) until(t testing.TB, name string, ok func(*v1alpha1.Infra) bool) watchEvent {
+// until reads events until the named Infra satisfies ok, and returns that event.
+func (w *watchStream) until(t testing.TB, name string, ok func(*v1alpha1.Infra) bool) watchEvent {
 	t.Helper()
-	return watchEvent(w.Until(t, "what was waited for of "+name, func(e testhttp.Event) bool {
+	return watchEvent(w.Until(t, "a matching event for "+name, func(e testhttp.Event) bool {
 		if e.Type == testhttp.Bookmark || e.Type == "ERROR" {
 			return false
 		}
@@ -45,8 +45,9 @@ func (w *watching) until(t testing.TB, name string, ok func(*v1alpha1.Infra) boo
 	}))
 }
 
-// untilType reads events up to one of a type, of the object name.
-func (w *watching) untilType(t testing.TB, kind, name string) watchEvent {
+// untilType reads events until the named object has an event of the given type, and returns that
+// event.
+func (w *watchStream) untilType(t testing.TB, kind, name string) watchEvent {
 	t.Helper()
 	return watchEvent(w.Until(t, kind+" of "+name, func(e testhttp.Event) bool {
 		return e.Type == kind && watchEvent(e).infra(t).Name == name

@@ -15,13 +15,13 @@ func number(t *testing.T, rv string) uint64 {
 	t.Helper()
 	n, err := strconv.ParseUint(rv, 10, 64)
 	if err != nil || n == 0 {
-		t.Fatalf("resourceVersion %q", rv)
+		t.Fatalf("resourceVersion = %q, want a positive integer", rv)
 	}
 	return n
 }
 
-// TestWaitingForOneObject: what kubectl wait does: a watch of one name shows the
-// object as it is, then its changes, then its end, and no other object.
+// A watch with a name selector, as kubectl wait uses, delivers the current object, its changes and
+// its deletion, and no other object.
 func TestWaitingForOneObject(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
@@ -29,9 +29,9 @@ func TestWaitingForOneObject(t *testing.T) {
 		e.create(t, newInfra(name, "x"))
 	}
 	w := e.watch(t, infras+"?watch=1&fieldSelector=metadata.name%3Da")
-	first, _ := w.next(patience)
+	first, _ := w.next(waitTimeout)
 	if first.Type != "ADDED" || first.infra(t).Name != "a" {
-		t.Fatalf("first event %s %s", first.Type, first.Object)
+		t.Fatalf("first event %s %s, want ADDED for a", first.Type, first.Object)
 	}
 	e.setPhase(t, "b", v1alpha1.PhaseDeployed)
 	e.must(t, request{method: http.MethodPatch, path: infras + "/a/status", kind: mergePatch,
@@ -42,12 +42,12 @@ func TestWaitingForOneObject(t *testing.T) {
 	}
 	e.account.remove(t, "a")
 	for {
-		ev, more := w.next(patience)
+		ev, more := w.next(waitTimeout)
 		if !more {
-			t.Fatal("the watch ended before the object")
+			t.Fatal("the watch ended before the DELETED event")
 		}
 		if i := ev.infra(t); i.Name != "a" {
-			t.Errorf("event %s of %s", ev.Type, i.Name)
+			t.Errorf("unexpected event %s for %s", ev.Type, i.Name)
 		}
 		if ev.Type == "DELETED" {
 			break
@@ -58,8 +58,8 @@ func TestWaitingForOneObject(t *testing.T) {
 	}
 }
 
-// TestWatchOfForeignEdits: edits made elsewhere come through the watch by
-// themselves, each state at most once, with resourceVersions that grow.
+// A watch delivers external edits in order and with increasing resourceVersions, without any read
+// to trigger them.
 func TestWatchOfForeignEdits(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
@@ -71,14 +71,14 @@ func TestWatchOfForeignEdits(t *testing.T) {
 		}
 		last, seen := uint64(0), -1
 		for seen < edits-1 {
-			ev, more := w.next(patience)
+			ev, more := w.next(waitTimeout)
 			if !more {
 				t.Fatalf("the watch ended after edit %d", seen)
 			}
 			i := ev.infra(t)
 			rv, n := number(t, i.ResourceVersion), 0
 			if _, err := fmt.Sscan(i.Spec.Description, &n); err != nil || n < seen || rv <= last {
-				t.Errorf("edit %q at %d after %d at %d", i.Spec.Description, rv, seen, last)
+				t.Errorf("out of order: edit %q at resourceVersion %d follows edit %d at %d", i.Spec.Description, rv, seen, last)
 			}
 			last, seen = rv, n
 		}

@@ -13,7 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
-// workspace is s as the door of one workspace shows it.
+// workspace returns a client that reaches one workspace through its /clusters/ path.
 func (s *server) workspace(t *testing.T, name string) *server {
 	t.Helper()
 	out := *s
@@ -27,10 +27,9 @@ func (s *server) workspace(t *testing.T, name string) *server {
 	return &out
 }
 
-// TestWorkspacesAreApart: two workspaces with repositories of their own have
-// objects of the same names, and know nothing of each other, not even that the
-// other's PDS is dead; one can't use the other's credentials.
-func TestWorkspacesAreApart(t *testing.T) {
+// Two workspaces with their own repositories can have objects with the same names. A PDS outage in
+// one does not affect the other, and neither can use the other's credentials.
+func TestWorkspacesAreIsolated(t *testing.T) {
 	t.Parallel()
 	accounts := embedded(t, "alice", "bob")
 	s := newServer(t, accounts[0].pds.PLCURL)
@@ -44,33 +43,33 @@ func TestWorkspacesAreApart(t *testing.T) {
 	}
 	one, two := envs[0], envs[1]
 	accounts[0].put(t, "only-one", infraRecord("x"))
-	one.shows(t, "one", "a", "only-one")
-	two.shows(t, "two", "a")
+	one.checkNames(t, "one", "a", "only-one")
+	two.checkNames(t, "two", "a")
 	for _, e := range envs {
 		if got := e.infra(t, "a"); got.Spec.Description != e.account.records(t)["a"].description {
-			t.Errorf("%q", got.Spec.Description)
+			t.Errorf("description = %q, want the one from the workspace's own record", got.Spec.Description)
 		}
 	}
 	if a := s.do(t, request{path: infras}); a.status != http.StatusOK || len(decode[list](t, a.body).Items) != 0 {
-		t.Errorf("the default workspace: %d %s", a.status, a.body)
+		t.Errorf("the default workspace: %d %s, want an empty list", a.status, a.body)
 	}
 	all := decode[list](t, s.must(t, request{path: "/clusters/*" + infras}).body)
 	if len(all.Items) != 3 {
-		t.Errorf("%d objects in all workspaces", len(all.Items))
+		t.Errorf("%d objects in all workspaces, want 3", len(all.Items))
 	}
 
 	w := two.watch(t, infras+"?watch=1&resourceVersion="+two.rv(t))
 	one.proxy.Set(testproxy.Fault{Kind: testproxy.Refused})
 	if a := one.do(t, request{path: infras}); a.status != unavailable || contains(a.failure.Message, accounts[0].DID) != nil {
-		t.Errorf("one, without its PDS: %d %s", a.status, a.body)
+		t.Errorf("one, without its PDS: %d %s, want 503 naming the DID", a.status, a.body)
 	}
 	if err := one.client.Infras().Delete(t.Context(), "only-one", metav1.DeleteOptions{}); err == nil {
 		t.Error("a deletion without the PDS succeeded")
 	}
-	two.shows(t, "two, while the other's PDS is dead", "a")
+	two.checkNames(t, "two, while the other's PDS is dead", "a")
 	accounts[1].put(t, "b", infraRecord("x"))
 	if ev := w.untilType(t, "ADDED", "b"); ev.infra(t).Annotations["kcp.io/cluster"] != "two" {
-		t.Errorf("event %s", ev.Object)
+		t.Errorf("event = %s, want workspace two", ev.Object)
 	}
 
 	theirs := &v1alpha1.AtprotoRepo{
@@ -90,9 +89,9 @@ func TestWorkspacesAreApart(t *testing.T) {
 	})
 }
 
-// TestRestartKeepsWorkspacesApart: a start finds what each workspace has, though the
-// others have objects of the same names.
-func TestRestartKeepsWorkspacesApart(t *testing.T) {
+// After a restart, each workspace has its own objects, even though other workspaces use the same
+// names.
+func TestRestartKeepsWorkspacesIsolated(t *testing.T) {
 	t.Parallel()
 	accounts := embedded(t, "alice", "bob", "carol")
 	s := newServer(t, accounts[0].pds.PLCURL)
@@ -116,22 +115,22 @@ func TestRestartKeepsWorkspacesApart(t *testing.T) {
 		e := envs[i]
 		e.server = s.workspace(t, ws)
 		accounts[i].put(t, "new", infraRecord("since the start"))
-		e.shows(t, ws, "new", "same") // a consistent list: its repository is mounted
+		e.checkNames(t, ws, "new", "same") // A consistent list shows that the repository is mounted.
 		if got := e.infra(t, "same"); got.Spec.Description != ws || got.Annotations["kcp.io/cluster"] != ws {
-			t.Errorf("%s: %+v", ws, got)
+			t.Errorf("%s: got %+v, want the workspace's own object", ws, got)
 		}
 		waitFor(t, "the collection of "+ws, func() error {
 			c, err := e.client.InfraCollections().Get(t.Context(), "same", metav1.GetOptions{})
 			if err == nil && c.Status.Items != 2 {
-				err = fmt.Errorf("%d items", c.Status.Items)
+				err = fmt.Errorf("%d items, want 2", c.Status.Items)
 			}
 			return err
 		})
 	}
 }
 
-// TestSecondRepo: an object goes to the repository that it names; the records of
-// one that isn't the default appear by a binding alone.
+// An object is stored in the repository that it names. A record in a repository other than the
+// default appears only if an object binds to it.
 func TestSecondRepo(t *testing.T) {
 	t.Parallel()
 	accounts := embedded(t, "alice", "bob")
@@ -152,19 +151,19 @@ func TestSecondRepo(t *testing.T) {
 		return err
 	})
 	if value, _ := bob.get(t, "a"); value["description"] != "in the second" {
-		t.Errorf("record %v", value)
+		t.Errorf("record = %v, want the object's description", value)
 	}
 	if value, _ := accounts[0].get(t, "a"); value != nil {
 		t.Errorf("record in the default repository: %v", value)
 	}
-	e.shows(t, "before it is bound", "a")
+	e.checkNames(t, "before it is bound", "a")
 	follow := newInfra("mine", "")
 	follow.Spec.Record = &v1alpha1.RecordBinding{RepoRef: v1alpha1.RepoReference{Name: "second"}, URI: "at://" + bob.DID + "/" + infraCollection + "/theirs"}
 	if got := e.create(t, follow); got.Spec.Description != "by bob" {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want the record's description", got)
 	}
 	bob.put(t, "theirs", infraRecord("by bob again"))
 	if got := e.infra(t, "mine"); got.Spec.Description != "by bob again" {
-		t.Errorf("%q", got.Spec.Description)
+		t.Errorf("description = %q, want the external edit", got.Spec.Description)
 	}
 }

@@ -11,16 +11,16 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// resources are the paths of every kind.
+// resources maps each kind to its API path.
 var resources = map[string]string{
 	"Infra": infras, "EphemeralInfra": groupPath + "/ephemeralinfras", "AtprotoRepo": groupPath + "/atprotorepos",
 	"InfraCollection": groupPath + "/infracollections", "EphemeralInfraCollection": groupPath + "/ephemeralinfracollections",
 	"ComputeContract": groupPath + "/computecontracts",
 }
 
-// TestGenerationCountsSpecChanges: labels and statuses don't move it, a change of
-// the spec does, by one, private parts of the spec and edits made elsewhere too;
-// and a PUT of what is there is nothing: no commit, no event, no new version.
+// Each change to the spec increments the generation by one, including changes to private fields and
+// external edits. Labels and statuses do not. An unchanged PUT creates no commit, event or
+// resourceVersion.
 func TestGenerationCountsSpecChanges(t *testing.T) {
 	t.Parallel()
 	onBoth(t, func(t *testing.T, a *account) {
@@ -42,7 +42,7 @@ func TestGenerationCountsSpecChanges(t *testing.T) {
 		step("binding", 1, "", `{"spec":{"record":{"deletionPolicy":"Retain"}}}`)
 		step("the same again", 0, "", `{"spec":{"description":"y"}}`)
 
-		waitFor(t, "publishing", func() error { return contains(a.raw(t, "a"), `"phase":"staged"`) }) // so are its contracts
+		waitFor(t, "publishing", func() error { return contains(a.raw(t, "a"), `"phase":"staged"`) }) // The published status includes the contracts.
 		value, _ := a.get(t, "a")
 		value["foreign"] = "field"
 		a.put(t, "a", value)
@@ -55,23 +55,23 @@ func TestGenerationCountsSpecChanges(t *testing.T) {
 			t.Errorf("edit made elsewhere: generation %d, want %d", e.infra(t, "a").Generation, generation)
 		}
 
-		e.settled(t)
+		e.awaitSync(t)
 		now, rev := e.infra(t, "a"), a.rev(t)
 		w := e.watch(t, infras+"?watch=1&resourceVersion="+now.ResourceVersion)
 		after, err := e.client.Infras().Update(t.Context(), now, metav1.UpdateOptions{})
 		if err != nil || after.ResourceVersion != now.ResourceVersion || a.rev(t) != rev {
-			t.Errorf("PUT of the same: %v, resourceVersion %s after %s, rev %s after %s", err, after.ResourceVersion, now.ResourceVersion, a.rev(t), rev)
+			t.Errorf("unchanged PUT: error %v, resourceVersion %s (want %s), rev %s (want %s)", err, after.ResourceVersion, now.ResourceVersion, a.rev(t), rev)
 		}
 		e.create(t, newInfra("next", "x"))
-		if ev, _ := w.next(patience); ev.infra(t).Name != "next" {
-			t.Errorf("an event of a PUT that changed nothing: %s", ev.Object)
+		if ev, _ := w.next(waitTimeout); ev.infra(t).Name != "next" {
+			t.Errorf("an unchanged PUT caused an event: %s", ev.Object)
 		}
 	})
 }
 
-// TestStatusIsItsOwn: the main resource doesn't write the status, the status
-// subresource writes nothing else, and neither writes status.record.
-func TestStatusIsItsOwn(t *testing.T) {
+// The main resource ignores the status, the status subresource ignores everything else, and neither
+// can change status.record.
+func TestSpecAndStatusAreWrittenSeparately(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
 	obj := newInfra("a", "x")
@@ -80,15 +80,15 @@ func TestStatusIsItsOwn(t *testing.T) {
 	if made.Status.Phase != "" {
 		t.Errorf("a creation set the phase %q", made.Status.Phase)
 	}
-	e.settled(t)
+	e.awaitSync(t)
 	made = e.infra(t, "a")
 	made.Status.Phase = v1alpha1.PhaseDeployed
 	made.Labels = map[string]string{"main": "yes"}
 	got, err := e.client.Infras().Update(t.Context(), made, metav1.UpdateOptions{})
 	if err != nil || got.Status.Phase != "" || got.Labels["main"] != "yes" {
-		t.Errorf("PUT: %+v, %v", got, err)
+		t.Errorf("PUT: %+v, %v, want the label and no phase", got, err)
 	}
-	e.settled(t)
+	e.awaitSync(t)
 	got = e.infra(t, "a")
 	record := *got.Status.Record
 	got.Status.Phase = v1alpha1.PhaseDeployed
@@ -97,24 +97,24 @@ func TestStatusIsItsOwn(t *testing.T) {
 	got, err = e.client.Infras().UpdateStatus(t.Context(), got, metav1.UpdateOptions{})
 	if err != nil || got.Status.Phase != v1alpha1.PhaseDeployed || got.Spec.Description != "x" || got.Labels["status"] != "" ||
 		len(got.Finalizers) > 0 || got.Status.Record.URI != record.URI || got.Status.Record.CID != record.CID {
-		t.Errorf("PUT of the status: %+v, %v", got, err)
+		t.Errorf("PUT of the status: %+v, %v, want only the phase to change", got, err)
 	}
 	if a := e.do(t, request{method: http.MethodPatch, path: infras + "/none/status?fieldManager=m", kind: applyPatch,
 		body: `{"apiVersion":"socialweb.computer/v1alpha1","kind":"Infra","metadata":{"name":"none"},"status":{"phase":"Staged"}}`}); a.status != http.StatusNotFound {
-		t.Errorf("apply of the status of nothing: %d %s", a.status, a.body)
+		t.Errorf("status apply to a missing object: got %d %s, want 404", a.status, a.body)
 	}
 }
 
-// TestHeavyRecord: what another client keeps in a record counts too: only the PDS
-// can tell that an object is too large, and then nothing was written.
-func TestHeavyRecord(t *testing.T) {
+// Fields from other clients count toward a record's size. If the PDS rejects the record as too
+// large, the write gets 413 and changes nothing.
+func TestOversizedRecord(t *testing.T) {
 	t.Parallel()
 	e := newEnv(t, onEmbedded(t))
 	value := infraRecord("x")
 	value["theirs"] = strings.Repeat("t", 900_000)
 	e.account.put(t, "heavy", value)
 	if got := e.infra(t, "heavy"); got.Spec.Description != "x" {
-		t.Errorf("heavy: %+v", got)
+		t.Errorf("got %+v, want description x", got)
 	}
 	e.must(t, request{method: http.MethodPatch, path: infras + "/heavy", kind: mergePatch, body: `{"spec":{"description":"y"}}`})
 	var contracts []any
@@ -122,11 +122,11 @@ func TestHeavyRecord(t *testing.T) {
 		contracts = append(contracts, record{"name": fmt.Sprintf("c%d", i), "userData": strings.Repeat("u", 16000)})
 	}
 	if a := e.do(t, request{method: http.MethodPatch, path: infras + "/heavy", kind: mergePatch, body: record{"spec": record{"contracts": contracts}}}); a.status != http.StatusRequestEntityTooLarge {
-		t.Errorf("1.1 MB in the record: %d %.300s", a.status, a.body)
+		t.Errorf("1.1 MB in the record: got %d %.300s, want 413", a.status, a.body)
 	}
 	now, _ := e.account.get(t, "heavy")
 	if now["theirs"] != value["theirs"] || now["description"] != "y" {
-		t.Error("the heavy record changed")
+		t.Error("the rejected write changed the record")
 	}
 	e.must(t, request{method: http.MethodPatch, path: infras + "/heavy", kind: mergePatch, body: `{"metadata":{"labels":{"l":"x"}}}`})
 }
