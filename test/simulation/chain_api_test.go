@@ -30,7 +30,7 @@ func (a requesterAPI) Contract(ctx context.Context, k requester.Key) (*contract,
 }
 
 func (a requesterAPI) Contracts(ctx context.Context, _ string) ([]contract, error) {
-	return answer(ctx, "read contracts", func() ([]contract, error) { return a.contractList(), nil })
+	return callWithResult(ctx, "read contracts", func() ([]contract, error) { return a.contractList(), nil })
 }
 
 func (a requesterAPI) UpdateStatus(ctx context.Context, c *contract) (*contract, error) {
@@ -52,7 +52,7 @@ func (a requesterAPI) AccountOf(_, _ string) *requester.Account {
 	return &requester.Account{Repo: repo, DID: a.alice.did, Holder: string(a.repo.UID), HasExecutor: a.repo.Status.Executor != nil}
 }
 
-// sharedAuthority stands for a recovery key that every site has imported.
+// sharedAuthority represents a recovery key that every site has imported.
 var sharedAuthority = sshKey(-1)
 
 func (requesterAPI) Authority(context.Context, *contract) (string, error) {
@@ -105,7 +105,7 @@ func (controllerCache) Collection(_, _, _ string) *lifecycle.Collection { return
 type controllerAPI struct{ *site }
 
 func (a controllerAPI) Deployment(ctx context.Context, k infra.Key) (*lifecycle.Deployment, error) {
-	return answer(ctx, "read deployment", func() (*lifecycle.Deployment, error) {
+	return callWithResult(ctx, "read deployment", func() (*lifecycle.Deployment, error) {
 		if v := a.views[k.Name]; v != nil {
 			return v.Deployment, nil
 		}
@@ -115,7 +115,7 @@ func (a controllerAPI) Deployment(ctx context.Context, k infra.Key) (*lifecycle.
 
 // update runs do if the deployment has not changed since it was read.
 func (a controllerAPI) update(ctx context.Context, d *lifecycle.Deployment, do func(*view) error) (*lifecycle.Deployment, error) {
-	return answer(ctx, "update deployment", func() (*lifecycle.Deployment, error) {
+	return callWithResult(ctx, "update deployment", func() (*lifecycle.Deployment, error) {
 		v := a.views[d.Name]
 		if v == nil || v.ResourceVersion != d.ResourceVersion {
 			return nil, errModified
@@ -161,7 +161,7 @@ func (a controllerAPI) Contract(ctx context.Context, _, name string) (*contract,
 }
 
 func (a controllerAPI) ContractsOf(ctx context.Context, d *lifecycle.Deployment) ([]*contract, error) {
-	return answer(ctx, "read contracts", func() ([]*contract, error) { return controllerCache(a).ContractsOf(d.UID), nil })
+	return callWithResult(ctx, "read contracts", func() ([]*contract, error) { return controllerCache(a).ContractsOf(d.UID), nil })
 }
 
 func (a controllerAPI) Create(ctx context.Context, d *lifecycle.Deployment, action *lifecycle.Action) error {

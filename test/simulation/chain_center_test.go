@@ -132,7 +132,8 @@ func (h *center) hideVolume() {
 	h.restart()
 }
 
-// rebuild runs `kubectl infra rebuild` for each ledger that is ahead of the store.
+// rebuild runs `kubectl infra rebuild` for each ledger that is newer than its ManagedDeployment, or
+// that has none.
 func (h *center) rebuild() {
 	for _, g := range sortedValues(h.volume.disks) {
 		switch d := h.deployments.items[g.ref.Name]; {

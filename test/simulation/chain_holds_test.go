@@ -61,7 +61,7 @@ func TestChainObserveOnlyKeepsGuestOfDeletedRecord(t *testing.T) {
 	scenario(t, 1, func(c *chain, s *site) {
 		g := s.deploy("web", "")
 		s.repo.Spec.Execution = v1alpha1.ExecutionObserveOnly
-		c.alice.commit(recordKey("web"), nil) // Someone else has the password, so this is no instruction.
+		c.alice.commit(recordKey("web"), nil) // Someone else has the password, so the oracle does not count this deletion as an instruction.
 		s.expectState("web", v1alpha1.ContractPhaseDeployed, v1alpha1.ReasonChangedWhileObserveOnly)
 		s.repo.Spec.Execution = v1alpha1.ExecutionFollow
 		s.restart()

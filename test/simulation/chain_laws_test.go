@@ -16,8 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// oracle remembers what users asked for, independently of every store and repository, and checks
-// these laws:
+// oracle records the instructions of users, independently of every store and repository, and checks
+// these invariants:
 //
 //	C1 A guest that may hold data is ended only on an instruction.
 //	C2 The user data of a request reaches at most one guest. Only a replace policy after a
@@ -34,7 +34,7 @@ import (
 // chain_limits_test.go lists the exceptions.
 type oracle struct {
 	disks []*disk
-	// requests are indexed by their user data, which is unique.
+	// requests maps each request's unique user data to the request.
 	requests map[string]*userRequest
 	// revoked maps a deployment, a "deployment/contract" or an award to the sequence number of
 	// the last instruction that ends its guests.
@@ -55,7 +55,7 @@ type userRequest struct {
 	deadline             time.Time
 	// renews is true if the contract has a replace policy.
 	renews bool
-	// guests have received the user data.
+	// guests contains the guests that have received the user data.
 	guests []*disk
 	// overwritten is true if an operator has republished another declaration over it.
 	overwritten bool
@@ -90,8 +90,9 @@ func (o *oracle) adopted(award string, d *lifecycle.Deployment, contractName str
 	}
 }
 
-// resumed lets the withdrawn requests of a declaration run again, because an operator chose it. It
-// withdraws the requests that only the previous record contained.
+// resumed records that an operator has resumed a deployment. The withdrawn requests in its
+// declaration may then run again, and the requests that only the previous record contained count as
+// withdrawn.
 func (c *chain) resumed(v *view, previous records) {
 	for userData, r := range c.requests {
 		r.overwritten = r.overwritten || c.declares(previous, userData) && !c.declares(c.alice.current(), userData)
@@ -110,8 +111,8 @@ func (c *chain) withdrawn(r *userRequest) bool {
 	return r.overwritten || max(c.revoked[r.deployment], c.revoked[r.deployment+"/"+r.contract]) > r.sequence || !r.deadline.IsZero() && !c.now.Before(r.deadline)
 }
 
-// purposes returns the requests whose withdrawal ends a guest. A recorded adoption replaces the
-// original request.
+// purposes returns the requests that a guest serves. Withdrawing any of them permits the guest to
+// end. Once the award records an adoption, the adopting request replaces the original one.
 func (c *chain) purposes(g *disk) []*userRequest {
 	if g.userData == "" || c.rebound[g.award] || g.previous != nil {
 		return c.adoptions[g.award]

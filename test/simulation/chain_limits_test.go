@@ -12,7 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/market/recovery"
 )
 
-// This file contains every exception to the laws. Each requires that the evidence is gone.
+// This file contains every exception to the invariants. Each exception applies only if faults have
+// destroyed the evidence that the controllers rely on.
 //
 //	L1 A guest that the repository and all stores have lost is deleted after its host's notice.
 //	L2 A request can run again if the repository has lost the award, and the store that runs it is
@@ -32,19 +33,21 @@ type diskFacts struct {
 	awardLost, forgotten, exitLost bool
 	// store is the incarnation of the store that delivered the user data.
 	store int
-	// promised is the latest keptUntil of the disk. It is set on the disk's first guest, as are destroyed and
-	// discarded, which means that the host has chosen to delete the disk.
+	// promised is the latest keptUntil of the disk. discarded is true if the host has chosen to
+	// delete the disk. These fields and destroyed are set only on the disk's first guest.
 	promised             time.Time
 	destroyed, discarded bool
 }
 
 // requestFacts records what rollbacks did to a request.
 type requestFacts struct {
-	// erased and revived are true if a rollback removed the request from its record, or put it back.
+	// erased is true if a rollback removed the request from its record, and revived is true if a
+	// rollback put it back.
 	erased, revived bool
-	// exposed is true if the request is erased and no missing award reveals that.
+	// exposed is true if the request was erased and no missing award reveals the rollback.
 	exposed bool
-	// editedAway is true once a server has taken the erasure for an edit.
+	// editedAway is true once a server has mistaken the rollback for an edit that removes the
+	// request.
 	editedAway bool
 }
 
@@ -57,7 +60,8 @@ func (c *chain) declares(repository records, userData string) bool {
 	})
 }
 
-// noteLostEvidence is called after a restore. previous is the repository before it.
+// noteLostEvidence records which evidence a restore has destroyed. previous is the repository
+// before the restore.
 func (c *chain) noteLostEvidence(previous records) {
 	for _, g := range c.disks {
 		g.awardLost = g.awardLost || c.awardMissing(g.award)

@@ -25,13 +25,14 @@ import (
 // This file models how the API server follows a repository. It mirrors ingest.go, hold.go and
 // executor.go of package repostore, and executor.go of package repos, which all require etcd.
 
-// Keys in the server's queue. Any other key is a deployment whose status is to be published.
+// These are keys in the server's work queue. Any other key is the name of a deployment whose status
+// must be published.
 const (
 	taskIngest = "/ingest"
 	taskRepo   = "/repo"
 )
 
-var errWentBack = apierrors.NewServiceUnavailable("the repository's revision went back")
+var errRolledBack = apierrors.NewServiceUnavailable("the repository's revision went back")
 
 // mount is the state that an API server loses when it restarts.
 type mount struct {
@@ -66,13 +67,13 @@ func (m *mount) reconcile(ctx context.Context, key string) (time.Time, error) {
 	})
 }
 
-// sync is Hub.Sync.
+// sync models Hub.Sync, which brings all objects up to date with the repository.
 func (m *mount) sync() error {
 	if m.server.stopped {
 		return errors.New("the server is not running")
 	}
 	for range 2 {
-		if err := m.catchUp(); !errors.Is(err, errWentBack) {
+		if err := m.catchUp(); !errors.Is(err, errRolledBack) {
 			return err
 		}
 	}
@@ -89,9 +90,9 @@ func (m *mount) catchUp() (err error) {
 	}
 	if known := max(m.knownRev, m.rolledBackFrom); m.alice.rev < known {
 		m.noteRollback(known)
-		_ = m.ingestAll() // The only possible error is errWentBack.
+		_ = m.ingestAll() // The only possible error is errRolledBack.
 		m.holdsPersisted = true
-		return errWentBack
+		return errRolledBack
 	}
 	if m.gap || m.announced[recovery.ClaimKey] != "" {
 		m.refreshClaim()
@@ -100,7 +101,7 @@ func (m *mount) catchUp() (err error) {
 		return err
 	}
 	if m.knownRev = m.alice.rev; m.knownRev < m.rolledBackFrom {
-		return errWentBack
+		return errRolledBack
 	}
 	m.rolledBackFrom, m.holdsPersisted, m.gap, m.announced = "", false, false, nil
 	return nil
@@ -141,7 +142,8 @@ func (m *mount) ingestAll() (err error) {
 	return err
 }
 
-// ingest brings one object up to its record. reach is the revision of the event, if there was one.
+// ingest updates one object from its record. reach is the revision of the triggering event, or
+// empty if there was no event.
 func (m *mount) ingest(name, reach string) error {
 	v, rec, rev := m.views[name], m.alice.current()[recordKey(name)], m.alice.rev
 	stamp := ptr.Deref(v, view{}).stamp
@@ -165,7 +167,7 @@ func (m *mount) ingest(name, reach string) error {
 		m.must(m.kindOf(name).SetRecordStatus(next, stamp, mapping.Pulled))
 		m.putView(next, stamp)
 	case rev < stamp.Rev && (stamp.Orphaned() || !hasGuests(v)):
-		return errWentBack
+		return errRolledBack
 	case !stamp.Orphaned():
 		m.pull(v, rec)
 	}

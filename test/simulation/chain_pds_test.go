@@ -28,7 +28,7 @@ type pds struct {
 	chain *chain
 	rev   string
 	dumps []repoDump
-	// points is the write budget that is left until resetAt.
+	// points is the write budget that remains until resetAt.
 	points  int
 	resetAt time.Time
 }
@@ -57,7 +57,7 @@ func (p *pds) Delete(ctx context.Context, key atproto.Key, was string) error {
 	return p.Put(ctx, key, nil, was)
 }
 
-// write is a write by an API server, which applies the reserve policy.
+// write performs a write as an API server does, including the policy that reserves write points.
 func (p *pds) write(w reserve.Write, was string) error {
 	if p.down {
 		return errPDSDown
@@ -111,7 +111,7 @@ func (p *pds) commit(key atproto.Key, value map[string]any) {
 	p.announce(key)
 }
 
-// announce sends an event to all subscribers. The zero key is a gap in the events.
+// announce sends an event to all subscribers. The zero key announces a gap in the events.
 func (p *pds) announce(key atproto.Key) {
 	for _, s := range p.chain.sites {
 		s.receive(p, key)
@@ -132,7 +132,7 @@ func (p *pds) setDown(down bool) {
 	}
 }
 
-// limit leaves the account a number of write points for the next hour.
+// limit sets the account's remaining write points for the next hour.
 func (p *pds) limit(points int) {
 	p.note("PDS of %s has %d write points left", short(p.did), points)
 	p.points, p.resetAt = points, p.now.Add(time.Hour)

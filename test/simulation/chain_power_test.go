@@ -11,8 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/deployment"
 )
 
-// A power request is not an instruction to end a guest, so the oracle's laws must hold when users stop,
-// start and restart guests between all other steps.
+// A power request is not an instruction to end a guest, so the oracle's invariants must hold when
+// users stop, start and restart guests between the other steps.
 func TestChainWithPowerRequests(t *testing.T) {
 	for seed := *chainFirst; seed < *chainFirst+max(1, *chainSeeds/4); seed++ {
 		var s schedule

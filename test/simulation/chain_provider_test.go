@@ -16,7 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// disk is a guest and what the oracle knows about it.
+// disk is a guest together with the oracle's facts about it.
 type disk struct {
 	center           *center
 	ref              provider.Ref
@@ -29,7 +29,7 @@ type disk struct {
 	used bool
 	// wasKept is true if the disk was kept after the guest ended.
 	wasKept bool
-	// userData is what the guest has received.
+	// userData is the user data that the guest has received.
 	userData                 string
 	exitCode                 *int32
 	broken, deleted, stopped bool
@@ -107,7 +107,7 @@ func (v *volume) change(ctx context.Context, ref provider.Ref, do func() error) 
 }
 
 func (v *volume) Observe(ctx context.Context, ref provider.Ref) (*provider.Observed, error) {
-	return answer(ctx, "read guests", func() (*provider.Observed, error) {
+	return callWithResult(ctx, "read guests", func() (*provider.Observed, error) {
 		if v.hidden {
 			return &provider.Observed{}, nil
 		}
@@ -131,7 +131,7 @@ func (v *volume) Observe(ctx context.Context, ref provider.Ref) (*provider.Obser
 // login returns the guest of a contract, which accepts only the principal of the request that created its disk.
 func (c *chain) login(cc *contract) (*disk, error) {
 	for _, g := range c.disks {
-		if g.runs() && !g.stopped && !c.deaf && cc.Status.Endpoint == g.address+":22" && g.first().award == authorizedkey.Principal(cc.Status.Attempt.AuthorizedKey) {
+		if g.runs() && !g.stopped && !c.dropGuestReplies && cc.Status.Endpoint == g.address+":22" && g.first().award == authorizedkey.Principal(cc.Status.Attempt.AuthorizedKey) {
 			return g, nil
 		}
 	}
@@ -140,13 +140,13 @@ func (c *chain) login(cc *contract) (*disk, error) {
 
 // Check implements requester.Guests.
 func (c *chain) Check(ctx context.Context, cc *contract) error {
-	_, err := answer(ctx, "log in", func() (*disk, error) { return c.login(cc) })
+	_, err := callWithResult(ctx, "log in", func() (*disk, error) { return c.login(cc) })
 	return err
 }
 
 // Sync implements requester.Guests. Like the agent, a guest applies only its first configuration.
 func (s *site) Sync(ctx context.Context, _ requester.Key, cc *contract) (*guest.Status, error) {
-	return answer(ctx, "configure", func() (*guest.Status, error) {
+	return callWithResult(ctx, "configure", func() (*guest.Status, error) {
 		g, err := s.login(cc)
 		if err != nil {
 			return nil, err

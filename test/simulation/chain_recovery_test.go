@@ -12,7 +12,7 @@ const afterRecovery = 45 * day
 
 func (c *chain) endOutages() {
 	c.note("outages end")
-	c.deaf = false
+	c.dropGuestReplies = false
 	c.alice.setDown(false)
 	for _, h := range c.centers {
 		h.pds.setDown(false)

@@ -8,7 +8,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// These scenarios are faults that TestChain has found.
+// Each of these scenarios reproduces a bug that TestChain found.
 
 // orphan deploys a guest and restores the store to the time before. It also returns a backup that
 // still contains the guest.
@@ -24,7 +24,7 @@ func (s *site) orphan(name string) (*disk, siteDump) {
 func TestChainRollbackBeforeFirstLoginKeepsAdoptedGuest(t *testing.T) {
 	scenario(t, 1, func(c *chain, s *site) {
 		g, _ := s.orphan("web")
-		c.deaf = true
+		c.dropGuestReplies = true
 		c.must(s.adopt(g.award, "web", "a"))
 		c.settle(time.Minute)
 		c.alice.lose()

@@ -19,7 +19,7 @@ import (
 
 // This file restores objects through the API of an empty installation, as Velero does.
 
-// exported returns the metadata that survives such a restore.
+// exported returns the metadata that survives a restore through the API.
 func exported(o metav1.Object) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Name: o.GetName(), Labels: o.GetLabels(), Annotations: o.GetAnnotations()}
 }

@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/provider"
 )
 
-// scenario runs a script, and then the recovery and the 45 days that end every schedule. guests is
-// the number of guests that may be created in total.
+// scenario runs a script, followed by the same recovery and 45 idle days that end every random
+// schedule. guests is the expected total number of guests created.
 func scenario(t *testing.T, guests int, script func(c *chain, s *site)) {
 	t.Helper()
 	failure, history := simulate(func(c *chain) {

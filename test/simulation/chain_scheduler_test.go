@@ -34,8 +34,8 @@ func (c *chain) must(err error) {
 	}
 }
 
-// simulate runs a script against one requesting installation and two hosts. It returns the
-// violated law, if any, and the history.
+// simulate runs a script against one requesting installation and two hosts. It returns the violated
+// invariant, if any, and the history.
 func simulate(script func(*chain)) (failure violation, history []string) {
 	c := &chain{world: newWorld(nil), random: rand.New(rand.NewPCG(0, 0)), oracle: newOracle()}
 	c.fail = c.violate
@@ -133,14 +133,14 @@ func (c *chain) runnable() (tasks []task, next time.Time) {
 }
 
 // advance lets a task make one call.
-func (t task) advance(f fate) {
+func (t task) advance(f outcome) {
 	r := t.running[t.key]
 	if r == nil {
 		delete(t.queue.due, t.key)
 		r = begin(t.name, func(ctx context.Context) (time.Time, error) { return t.reconcile(ctx, t.key) })
 		t.running[t.key] = r
 	}
-	r.fate = f
+	r.outcome = f
 	if _, more := r.next(); !more {
 		delete(t.running, t.key)
 		t.done(r)
@@ -151,7 +151,7 @@ func (t task) complete() {
 	if t.running[t.key] == nil {
 		delete(t.queue.due, t.key)
 		r := &run{}
-		r.again, r.err = t.reconcile(direct, t.key)
+		r.requeueAt, r.err = t.reconcile(direct, t.key)
 		t.done(r)
 	}
 	for t.running[t.key] != nil {
@@ -166,7 +166,8 @@ func (t task) done(r *run) {
 	t.queue.done(t.key, t.world.now, r, 0)
 }
 
-// interleave makes a number of calls in random order. If flaky, some fail or lose their answer.
+// interleave makes a number of calls in random order. If flaky is true, some calls fail or lose
+// their response.
 func (c *chain) interleave(calls int, flaky bool) {
 	for range calls {
 		tasks, _ := c.runnable()
@@ -190,13 +191,13 @@ func (c *chain) until(condition func() bool) {
 	}
 }
 
-// settle runs all processes without new faults. Timers fire later as the period goes on, so that a
-// controller that polls does not make weeks expensive.
+// settle runs all processes for the given period without new faults. It delays timers more and more
+// as the period goes on, so that simulating weeks stays cheap even if a controller polls.
 func (c *chain) settle(period time.Duration) {
 	start, end := c.now, c.now.Add(period)
 	for rounds, shortWaits := 0, 0; ; rounds++ {
 		if rounds > 500 {
-			c.violate("C5: the controllers do not come to rest")
+			c.violate("C5: the controllers do not become idle")
 		}
 		tasks, next := c.runnable()
 		c.random.Shuffle(len(tasks), func(i, j int) { tasks[i], tasks[j] = tasks[j], tasks[i] })
@@ -217,8 +218,8 @@ func (c *chain) settle(period time.Duration) {
 	}
 }
 
-// answer is call for a function that returns a value.
-func answer[T any](ctx context.Context, what string, do func() (T, error)) (T, error) {
+// callWithResult is like call, for a function that returns a value.
+func callWithResult[T any](ctx context.Context, what string, do func() (T, error)) (T, error) {
 	var out, zero T
 	err := call(ctx, what, func() (err error) {
 		out, err = do()

@@ -158,7 +158,8 @@ func (s *site) viewChanged(v *view) {
 	}
 }
 
-// updateRepo edits the status of the AtprotoRepo, and enqueues what the event handlers do.
+// updateRepo edits the status of the AtprotoRepo, and enqueues the same keys as the controllers'
+// event handlers.
 func (s *site) updateRepo(edit func(*v1alpha1.AtprotoRepoStatus)) {
 	old := s.repo
 	s.repo = old.DeepCopy()
@@ -196,7 +197,7 @@ func (s *site) contractList() (list []contract) {
 
 // Evidence implements the subresource for both controllers.
 func (s *site) Evidence(ctx context.Context, _, _ string, query recovery.Query) (*recovery.Evidence, error) {
-	return answer(ctx, "evidence", func() (*recovery.Evidence, error) {
+	return callWithResult(ctx, "evidence", func() (*recovery.Evidence, error) {
 		m := s.mount
 		if query.Sync || m.knownRev == "" {
 			if err := m.sync(); err != nil {

@@ -39,8 +39,8 @@ func inWorldTime[K any](c *siteClock, reconcile func(context.Context, K) (time.T
 	}
 }
 
-// sleep suspends a site, even in the middle of a reconcile, while the rest of the world continues. Its
-// timers are then late by as much of the period as the clock of the controllers' queues has missed.
+// sleep suspends a site, even in the middle of a reconcile, while everything else continues.
+// Afterwards, the site's timers are delayed by the time that the work queues' clock did not count.
 func (s *site) sleep(period time.Duration) {
 	if s.server.stopped {
 		return
@@ -65,7 +65,8 @@ func (s *site) sleep(period time.Duration) {
 	}
 }
 
-// useAnHourADay lets a site sleep for 23 hours of each day, for longer than a host waits for a heartbeat.
+// useAnHourADay suspends a site for 23 hours a day. It does so for 14 days, which is longer than a
+// host waits for a heartbeat.
 func (s *site) useAnHourADay(eachDay func()) {
 	for range 14 {
 		s.sleep(23 * time.Hour)
@@ -74,7 +75,8 @@ func (s *site) useAnHourADay(eachDay func()) {
 	}
 }
 
-// withSleep lets sites sleep in every third schedule. It leaves the other steps as they are.
+// withSleep adds steps that suspend a site to every third schedule. It does not change the other
+// steps.
 func (s schedule) withSleep(seed uint64) schedule {
 	if seed%3 != 1 {
 		return s
@@ -145,12 +147,12 @@ func TestChainRunningRequesterAnswersANotice(t *testing.T) {
 
 func TestChainSleepDoesNotTimeOutAnAttempt(t *testing.T) {
 	scenario(t, 1, func(c *chain, s *site) {
-		c.deaf = true // The network is not up yet when the machine wakes.
+		c.dropGuestReplies = true // The network is not up yet when the machine wakes.
 		c.must(s.apply("web", "", "a"))
 		c.settle(time.Minute)
 		s.sleep(9 * time.Hour)
 		c.settle(time.Minute)
-		c.deaf = false
+		c.dropGuestReplies = false
 		c.settle(time.Minute)
 		s.expectState("web", v1alpha1.ContractPhaseDeployed, "")
 	})

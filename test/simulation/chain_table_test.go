@@ -66,7 +66,7 @@ type table[T any, P interface {
 }
 
 func (t *table[T, P]) get(ctx context.Context, name string) (P, error) {
-	return answer(ctx, "read object", func() (P, error) {
+	return callWithResult(ctx, "read object", func() (P, error) {
 		if t.items[name] == nil {
 			return nil, apierrors.NewNotFound(t.kind.Resource, name)
 		}
@@ -101,7 +101,7 @@ func (t *table[T, P]) store(o P) {
 
 // update edits the object that has the name of ref, and its UID and resourceVersion if they are set.
 func (t *table[T, P]) update(ctx context.Context, ref metav1.Object, edit func(P)) (P, error) {
-	return answer(ctx, "update", func() (P, error) {
+	return callWithResult(ctx, "update", func() (P, error) {
 		old, err := t.get(direct, ref.GetName())
 		if err != nil {
 			return nil, err

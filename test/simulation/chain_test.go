@@ -17,8 +17,8 @@ var (
 	chainFirst = flag.Uint64("chain.first", 0, "seed of the first schedule that TestChain runs")
 )
 
-// TestChain checks the oracle's laws under random commands and faults. The seeds are fixed, so
-// every run is the same. A failure prints the history of a minimized schedule.
+// TestChain checks the oracle's invariants under random commands and faults. The seeds are fixed,
+// so every run is the same. A failure prints the history of a minimized schedule.
 func TestChain(t *testing.T) {
 	for seed := *chainFirst; seed < *chainFirst+*chainSeeds; seed++ {
 		checkSeed(t, seed)
@@ -53,7 +53,8 @@ func TestChainIsReproducible(t *testing.T) {
 	}
 }
 
-// schedule is a list of steps. Each has its own seed, so that removing one changes little else.
+// schedule is a list of steps. Each step has its own seed, so removing a step barely affects the
+// others.
 type schedule []step
 
 type step struct {
@@ -61,7 +62,8 @@ type step struct {
 	seed uint64
 }
 
-// newSchedule picks a few deployments and a few kinds of disasters, so that they meet often.
+// newSchedule returns a random schedule. It uses only a few deployments and a few kinds of
+// disasters, so that they often interact.
 func newSchedule(seed uint64) schedule {
 	random := rand.New(rand.NewPCG(seed, 1))
 	names := [][]string{{"web"}, {"web"}, {"web"}, {"job"}, {"private"}, {"web", "job", "private-job"}}[random.IntN(6)]
@@ -80,7 +82,7 @@ func newSchedule(seed uint64) schedule {
 	return append(s, step{(*chain).recoverAndCheck, random.Uint64()}).withSleep(seed)
 }
 
-// run takes a backup of everything before each step.
+// run executes the steps, and takes a backup of everything before each step.
 func (s schedule) run(c *chain) {
 	for _, step := range s {
 		c.random = rand.New(rand.NewPCG(step.seed, 2))
@@ -89,7 +91,7 @@ func (s schedule) run(c *chain) {
 	}
 }
 
-// minimize removes steps as long as the same law is violated.
+// minimize removes steps as long as the same invariant is violated.
 func (s schedule) minimize(failure violation) schedule {
 	for _, size := range []int{16, 8, 4, 2, 1, 1} {
 		for end := len(s); end >= size; end -= size {
@@ -184,7 +186,7 @@ func disturb(c *chain) {
 		func() { p.limit(choose(c, 0, 30, 150, 400)) },
 		func() {
 			c.note("guests are unreachable")
-			c.deaf = true
+			c.dropGuestReplies = true
 		},
 		func() {
 			if !s.server.stopped {

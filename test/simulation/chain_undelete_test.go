@@ -56,7 +56,7 @@ func (v *volume) DeleteKept(ctx context.Context, kept *provider.KeptDisk) error 
 }
 
 func (v *volume) Kept(ctx context.Context) ([]provider.KeptDisk, error) {
-	return answer(ctx, "list kept disks", func() ([]provider.KeptDisk, error) {
+	return callWithResult(ctx, "list kept disks", func() ([]provider.KeptDisk, error) {
 		if v.hidden {
 			return nil, provider.ErrStorageUnavailable
 		}
@@ -133,7 +133,7 @@ func (c *chain) checkPromise(first *disk) {
 	}
 }
 
-// discard is `kubectl infra kept-disks --delete`.
+// discard models `kubectl infra kept-disks --delete`.
 func (h *center) discard(g *disk) {
 	h.note("%s deletes the disk of %s", short(h.pds.did), g)
 	g.first().discarded = true
@@ -142,18 +142,19 @@ func (h *center) discard(g *disk) {
 	h.keeper.enqueue(hosting.KeptKey("model"))
 }
 
-// keptDisks is `kubectl infra undelete` without arguments.
+// keptDisks models `kubectl infra undelete` without arguments.
 func (s *site) keptDisks() []recovery.KeptDisk {
 	if s.server.stopped {
 		return nil
 	}
-	disks, _ := s.recoveryAccount().KeptDisks(direct, s.hosts(), s.contractList(), "", s.now) // An outage lists nothing.
+	disks, _ := s.recoveryAccount().KeptDisks(direct, s.hosts(), s.contractList(), "", s.now) // During an outage, the list is empty.
 	return disks
 }
 
 func (s *site) hosts() recovery.Hosts { return &network{world: s.world, places: map[string]place{}} }
 
-// undelete is `kubectl infra undelete`. It creates a missing deployment, whose name must be a private one.
+// undelete models `kubectl infra undelete`. If the deployment does not exist and its name starts
+// with "private", undelete creates it.
 func (s *site) undelete(award, name, contractName string) error {
 	account := s.recoveryAccount()
 	kept, err := account.KeptDisk(direct, s.hosts(), s.contractList(), award, s.now)
@@ -179,7 +180,7 @@ func (s *site) undelete(award, name, contractName string) error {
 		return c.Name == contractName && (c.Phase == v1alpha1.ContractPhaseReleased || c.Phase == v1alpha1.ContractPhaseFailed)
 	})
 	if i < 0 || v.Spec.Contracts[i].State == v1alpha1.ContractRequested && !final {
-		return errRefused // It requires --replace.
+		return errRefused // The real command would require --replace.
 	}
 	cc, err := lifecycle.Undeletion(account, repo, kept, v.Deployment, contractName, s.contractList(), s.now)
 	if err != nil {
@@ -199,7 +200,8 @@ func (s *site) undelete(award, name, contractName string) error {
 	return err
 }
 
-// undeleteCommand brings a disk back, or lets its host delete it.
+// undeleteCommand undeletes a random kept disk. Sometimes a host first deletes one of its kept
+// disks.
 func undeleteCommand(c *chain) {
 	s := choose(c, c.sites...)
 	if h := choose(c, c.centers...); len(h.volume.kept) > 0 && c.oneIn(8) {
@@ -215,7 +217,7 @@ func undeleteCommand(c *chain) {
 	}
 }
 
-// The laws must hold when users undelete guests between all other steps.
+// The invariants must hold when users undelete guests between the other steps.
 func TestChainWithUndelete(t *testing.T) {
 	for seed := *chainFirst; seed < *chainFirst+max(1, *chainSeeds/2); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { checkSchedule(t, seed, scheduleWithUndelete(seed)) })
@@ -280,11 +282,11 @@ func TestChainFailedUndeleteKeepsTheDiskAndRentsNothing(t *testing.T) {
 		g := s.deploy("web", v1alpha1.ReplaceOnFailure)
 		g.powerOff(0)
 		s.expectState("web", v1alpha1.ContractPhaseReleased, "")
-		c.deaf = true
+		c.dropGuestReplies = true
 		c.must(s.undelete(g.award, "web", "a"))
 		c.settle(time.Hour)
 		s.expectState("web", v1alpha1.ContractPhaseReleased, "")
-		c.deaf = false
+		c.dropGuestReplies = false
 		s.expectUndeleted(c.disks[1], "web")
 	})
 }

@@ -18,8 +18,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/deployment"
 )
 
-// This file contains what users and operators do. Each command that succeeds is reported to the
-// oracle as an instruction.
+// This file models the commands of users and operators. Each command that succeeds is reported to
+// the oracle as an instruction.
 
 const jobLifetime = 20 * day
 
@@ -110,7 +110,7 @@ func (s *site) setState(name, contractName string, state socialweb.ContractState
 	return err
 }
 
-// remove is `kubectl delete`.
+// remove models `kubectl delete`.
 func (s *site) remove(name string) error {
 	v, err := s.read(name)
 	if err != nil {
@@ -137,7 +137,7 @@ func (s *site) setAccess(access v1alpha1.RepoAccess) {
 	s.enqueueAll()
 }
 
-// resume is `kubectl infra resume`, with --accept or --republish.
+// resume models `kubectl infra resume`, with --accept or --republish.
 func (s *site) resume(name string, accept bool) error {
 	v, err := s.read(name)
 	if err != nil || !v.stamp.Held {
@@ -155,7 +155,7 @@ func (s *site) resume(name string, accept bool) error {
 	return nil
 }
 
-// takeOver is `kubectl infra takeover`.
+// takeOver models `kubectl infra takeover`.
 func (s *site) takeOver() error {
 	if err := s.mount.sync(); err != nil {
 		return err
@@ -164,16 +164,16 @@ func (s *site) takeOver() error {
 	return s.recoveryAccount().TakeOver(direct, s.now)
 }
 
-// orphans is `kubectl infra orphans`, without the guests that another site still uses.
+// orphans models `kubectl infra orphans`, but omits the guests that another site still uses.
 func (s *site) orphans() []recovery.Guest {
 	if s.server.stopped {
 		return nil
 	}
-	guests, _ := s.recoveryAccount().Guests(direct) // An outage lists nothing.
+	guests, _ := s.recoveryAccount().Guests(direct) // During an outage, the list is empty.
 	return slices.DeleteFunc(guests, func(g recovery.Guest) bool { return !g.Ours || s.manager(g.Key) != nil })
 }
 
-// releaseOrphan is `kubectl infra orphans --release`.
+// releaseOrphan models `kubectl infra orphans --release`.
 func (s *site) releaseOrphan(award string) error {
 	s.note("%s: operator releases %s", s.name, award)
 	err := s.recoveryAccount().Release(direct, award, "released as an orphan", s.now)
@@ -183,7 +183,7 @@ func (s *site) releaseOrphan(award string) error {
 	return err
 }
 
-// adopt is `kubectl infra adopt`.
+// adopt models `kubectl infra adopt`.
 func (s *site) adopt(award, name, contractName string) error {
 	v, err := s.read(name)
 	if err != nil {

@@ -24,8 +24,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/record"
 )
 
-// This file models how package repostore writes deployments. A record and its object change in one
-// step here; the intents that make this true have their own schedule tests in that package.
+// This file models how package repostore writes deployments. Here, a record and its object change
+// atomically. The real storage achieves that with intents, which have their own schedule tests in
+// that package.
 
 // view is a stored deployment. It is never modified.
 type view struct {
@@ -61,7 +62,7 @@ func versioned(d *lifecycle.Deployment) runtime.Object {
 	return d.EphemeralInfra()
 }
 
-// deploymentKind is the server's code for one kind of deployment.
+// deploymentKind bundles the server's strategies and record mapping for one kind of deployment.
 type deploymentKind struct {
 	*registry.Kind
 	*mapping.Translator

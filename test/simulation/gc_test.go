@@ -13,64 +13,64 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A look for records that no contract stands behind takes nothing from a guest that was
-// asked for meanwhile, wherever the look stood.
+// The requester's garbage collection of records without a ComputeContract must not affect a guest
+// that is requested concurrently. The test pauses the collection before each of its calls in turn.
 func TestGarbageCollectionKeepsAConcurrentRequest(t *testing.T) {
-	const calls = 4 // of such a look, at least
-	for stood := 0; ; stood++ {
+	const calls = 4 // the minimum number of calls in one collection
+	for pausedAfter := 0; ; pausedAfter++ {
 		m := newCase(t, 1)
-		a := m.askers[0]
-		a.request(&v1alpha1.ComputeContractSpec{}) // whose records there are
-		m.calm(time.Second)
-		look := begin("alice", func(ctx context.Context) (time.Time, error) {
+		a := m.requesters[0]
+		a.request(&v1alpha1.ComputeContractSpec{}) // This gives the collection some records to examine.
+		m.runFor(time.Second)
+		collection := begin("alice", func(ctx context.Context) (time.Time, error) {
 			return a.controllers[1].Reconcile(ctx, requester.Key{Workspace: workspace, Repo: repo})
 		})
 		more := true
-		for range stood {
-			_, more = look.next()
+		for range pausedAfter {
+			_, more = collection.next()
 		}
 		name := a.request(&v1alpha1.ComputeContractSpec{}).Name
-		m.calm(time.Second)
+		m.runFor(time.Second)
 		m.contract(name, v1alpha1.ComputeHeld)
-		m.finish(look, func(*run) {})
-		m.calm(time.Minute)
+		m.finish(collection, func(*run) {})
+		m.runFor(time.Minute)
 		m.contract(name, v1alpha1.ComputeHeld)
 		for _, g := range m.guests {
 			if !g.runs {
-				t.Errorf("the look stood after %d calls: guest %s has ended", stood, g.address)
+				t.Errorf("collection paused after %d calls: guest %s has ended", pausedAfter, g.address)
 			}
 		}
 		if !more {
-			if stood < calls {
-				t.Errorf("a look has only %d calls", stood)
+			if pausedAfter < calls {
+				t.Errorf("the collection made only %d calls, want at least 4", pausedAfter)
 			}
 			return
 		}
 	}
 }
 
-// An open request that no contract stands behind may be another installation's, and is
-// left alone for as long as anybody waits for bids. Then it is closed.
+// An open rfp without a ComputeContract may belong to another installation. The requester closes it
+// only after the longest time for which any installation waits for bids.
 func TestAbandonedRequestGetsAGracePeriod(t *testing.T) {
 	m := newCase(t, 1)
-	a := m.askers[0]
-	a.request(&v1alpha1.ComputeContractSpec{}) // so that the account is looked after
-	m.calm(time.Second)
-	stray := atproto.Key{Collection: lexicons.MarketRFP, RKey: "somebody-elses"}
+	a := m.requesters[0]
+	a.request(&v1alpha1.ComputeContractSpec{}) // The requester collects garbage only for an account in use.
+	m.runFor(time.Second)
+	orphan := atproto.Key{Collection: lexicons.MarketRFP, RKey: "somebody-elses"}
 	value, _, err := market.Encode(&socialweb.MarketRfp{AuthorizedKey: "ssh-ed25519 AAAA", ReadyWithinSeconds: 600, CreatedAt: m.now.UTC().Format(time.RFC3339)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.laws.tampered[a.did] = true
-	a.put(stray, value)
+	m.invariants.tampered[a.did] = true
+	a.put(orphan, value)
 	closed := func() bool {
-		award := decode[socialweb.MarketAward](lexicons.MarketAward, a.current()[atproto.Key{Collection: lexicons.MarketAward, RKey: stray.RKey}])
+		award := decode[socialweb.MarketAward](lexicons.MarketAward, a.current()[atproto.Key{Collection: lexicons.MarketAward, RKey: orphan.RKey}])
 		return award != nil && award.Release != nil
 	}
-	if m.calm(day); closed() {
-		t.Error("it is closed after a day")
+	if m.runFor(day); closed() {
+		t.Error("the rfp is closed after one day, want it open")
 	}
-	if m.calm(3 * day); !closed() {
-		t.Error("it is open after four days")
+	if m.runFor(3 * day); !closed() {
+		t.Error("the rfp is open after four days, want it closed")
 	}
 }

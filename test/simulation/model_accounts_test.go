@@ -19,28 +19,29 @@ import (
 
 var recordsResource = schema.GroupResource{Group: "socialweb.computer", Resource: "records"}
 
-// errAway is what a PDS that is down answers.
-var errAway = errors.New("the PDS is away")
+// errUnavailable is the error for a read from a PDS that is down.
+var errUnavailable = errors.New("the PDS is unavailable")
 
-// records of a repository.
+// records is the content of a repository.
 type records map[atproto.Key]*atproto.Record
 
-// account is a repository at its PDS.
+// account is a repository on a PDS.
 type account struct {
 	*world
 	did string
-	// homes are the PDSes where it has lived. It lives at the last; the others serve what it
-	// was when it moved.
+	// homes contains the repository's content on each PDS that has hosted it. The last entry is the
+	// current PDS. The others still serve the content from the time when the account moved away.
 	homes   []records
 	backups []records
-	// down since downAt, or up since upAt, after an outage of that length.
+	// down is true during an outage. downAt and upAt are the start and end of the latest outage,
+	// and outage is the length of the last outage that ended.
 	down         bool
 	downAt, upAt time.Time
 	outage       time.Duration
 }
 
-// turn the PDS off or on.
-func (a *account) turn(down bool) {
+// setOutage starts or ends an outage of the PDS.
+func (a *account) setOutage(down bool) {
 	if a.down == down {
 		return
 	}
@@ -54,7 +55,7 @@ func (a *account) turn(down bool) {
 
 func (a *account) current() records { return a.homes[len(a.homes)-1] }
 
-// put a record; nil deletes it. Who follows the account may hear of it.
+// put writes a record, or deletes it if value is nil, and notifies the account's followers.
 func (a *account) put(key atproto.Key, value map[string]any) {
 	next := maps.Clone(a.current())
 	if value == nil {
@@ -65,25 +66,26 @@ func (a *account) put(key atproto.Key, value map[string]any) {
 			panic(err)
 		}
 		next[key] = &atproto.Record{CID: cid, Value: value}
-		a.laws.record(a, key, next[key])
+		a.invariants.record(a, key, next[key])
 	}
 	a.homes[len(a.homes)-1] = next
 	a.changed(a.did, key)
 }
 
-// restore the account from a backup.
+// restore replaces the repository with a backup.
 func (a *account) restore(b records) {
 	a.homes[len(a.homes)-1] = b
 	a.changed(a.did, atproto.Key{})
 }
 
-// ownRecords of an account, as the API lets its controllers write them.
+// ownRecords gives an installation's controllers access to its own records, as the market
+// subresource does.
 type ownRecords struct{ *account }
 
 func (o ownRecords) call(ctx context.Context, what string, key atproto.Key, do func() error) error {
 	return call(ctx, what+" "+key.Path()+" of "+o.did, func() error {
 		if o.down {
-			return apierrors.NewServiceUnavailable("the PDS is away")
+			return apierrors.NewServiceUnavailable("the PDS is unavailable")
 		}
 		return do()
 	})
@@ -115,7 +117,7 @@ func (r records) of(collection string) map[string]*atproto.Record {
 	return out
 }
 
-// swap checks what a write depends on.
+// swap returns a conflict unless the record's current CID is was.
 func (o ownRecords) swap(key atproto.Key, was string) error {
 	is := o.current()[key]
 	if is == nil && was != "" || is != nil && is.CID != was {
@@ -127,19 +129,19 @@ func (o ownRecords) swap(key atproto.Key, was string) error {
 func (o ownRecords) Put(ctx context.Context, key atproto.Key, value map[string]any, was string) error {
 	return o.call(ctx, "put", key, func() error {
 		if err := lexicons.ValidateAs(key.Collection, value); err != nil {
-			o.fail("a controller writes what no PDS takes: %v", err)
+			o.fail("a controller wrote an invalid record: %v", err)
 		}
 		cid, err := recordcid.Of(value)
 		if err != nil {
 			return err
 		}
 		if is := o.current()[key]; is != nil && is.CID == cid {
-			return nil // the same bytes: nothing is written, and the swap isn't looked at
+			return nil // Like a real PDS, ignore the swap if the record is unchanged.
 		}
 		if err := o.swap(key, was); err != nil {
 			return err
 		}
-		o.laws.written(o.account, key, &atproto.Record{CID: cid, Value: value})
+		o.invariants.checkWrite(o.account, key, &atproto.Record{CID: cid, Value: value})
 		o.put(key, value)
 		o.writes++
 		return nil
@@ -156,7 +158,8 @@ func (o ownRecords) Delete(ctx context.Context, key atproto.Key, was string) err
 	})
 }
 
-// network is the accounts of others to one controller, which remembers where they live.
+// network lets one controller read other accounts. Like the real client, it caches which PDS hosts
+// each account.
 type network struct {
 	*world
 	places map[string]place
@@ -168,7 +171,7 @@ type place struct {
 	at   time.Time
 }
 
-func (n *network) read(ctx context.Context, what, did string, anew bool, do func(records)) error {
+func (n *network) read(ctx context.Context, what, did string, fresh bool, do func(records)) error {
 	return call(ctx, "read "+what+" of "+did, func() error {
 		n.mu.Lock()
 		defer n.mu.Unlock()
@@ -177,12 +180,12 @@ func (n *network) read(ctx context.Context, what, did string, anew bool, do func
 			return fmt.Errorf("%s: %w", did, atproto.ErrRepoNotFound)
 		}
 		p, known := n.places[did]
-		if !known || anew || n.now.Sub(p.at) >= 5*time.Minute {
+		if !known || fresh || n.now.Sub(p.at) >= 5*time.Minute {
 			p = place{len(a.homes) - 1, n.now}
 			n.places[did] = p
 		}
 		if a.down && p.home == len(a.homes)-1 {
-			return errAway
+			return errUnavailable
 		}
 		do(a.homes[p.home])
 		return nil
@@ -214,5 +217,5 @@ func (n *network) List(ctx context.Context, did, collection string) (out map[str
 	return out, err
 }
 
-// short name of an account, for the history.
+// short returns an account's name without the DID prefix, for the history.
 func short(did string) string { return strings.TrimPrefix(did, "did:web:") }

@@ -28,8 +28,9 @@ import (
 
 var contractsResource = v1alpha1.SchemeGroupVersion.WithResource("computecontracts").GroupResource()
 
-// asker is an installation that requests guests: an API server with two controllers.
-type asker struct {
+// requesterSite is an installation that requests guests. It has an API server and two requester
+// replicas.
+type requesterSite struct {
 	*world
 	*account
 	clock       skewed
@@ -37,21 +38,21 @@ type asker struct {
 	authority   string
 	rules       requester.Rules
 	contracts   map[string]*contract
-	controllers [2]*asking
+	controllers [2]*requesterReplica
 	// orphans is the Orphans condition of the AtprotoRepo.
 	orphans *metav1.Condition
 	index   recovery.Index
 }
 
-// asking is a controller of an asker.
-type asking struct {
-	*asker
+// requesterReplica is one requester controller of a requesterSite.
+type requesterReplica struct {
+	*requesterSite
 	network *network
 	queue   queue[requester.Key]
 	runs    []*run
 	*requester.Reconciler
 	follows map[requester.Key]followed
-	// cached contracts, which may be behind.
+	// cached is the informer cache, which may be stale.
 	cached map[string]*contract
 }
 
@@ -60,8 +61,8 @@ type followed struct {
 	dids []string
 }
 
-// start the controller: it has forgotten everything.
-func (a *asking) start() {
+// start starts or restarts the controller with no state in memory.
+func (a *requesterReplica) start() {
 	for _, r := range a.runs {
 		r.stop()
 	}
@@ -83,21 +84,23 @@ func (a *asking) start() {
 	}
 }
 
-func (a *asking) catchUp() { a.cached = maps.Clone(a.contracts) }
+func (a *requesterReplica) catchUp() { a.cached = maps.Clone(a.contracts) }
 
-// Contract of which nothing was decided is that of the cache.
-func (a *asking) Contract(ctx context.Context, k requester.Key) (*contract, error) {
+// Contract returns the cached contract if it has no attempt yet, and otherwise reads it from the
+// API.
+func (a *requesterReplica) Contract(ctx context.Context, k requester.Key) (*contract, error) {
 	if c := a.cached[k.Name]; c != nil && c.Status.Attempt == nil {
 		return c, nil
 	}
-	return a.asker.Contract(ctx, k)
+	return a.requesterSite.Contract(ctx, k)
 }
 
-// UpdateStatus wakes the other controller, and whoever isn't answered.
-func (a *asking) UpdateStatus(ctx context.Context, c *contract) (*contract, error) {
+// UpdateStatus writes the status, which enqueues the contract on the other replica. This replica is
+// enqueued only if the call returns an error.
+func (a *requesterReplica) UpdateStatus(ctx context.Context, c *contract) (*contract, error) {
 	k := requester.Key{Workspace: workspace, Name: c.Name}
 	was, waits := a.queue.due[k]
-	out, err := a.asker.UpdateStatus(ctx, c)
+	out, err := a.requesterSite.UpdateStatus(ctx, c)
 	if err == nil {
 		if delete(a.queue.due, k); waits {
 			a.queue.add(k, was)
@@ -106,8 +109,9 @@ func (a *asking) UpdateStatus(ctx context.Context, c *contract) (*contract, erro
 	return out, err
 }
 
-// announced are those who have a bid of a key, as a stream of everybody's events would tell.
-func (a *asker) announced(rkey string) (dids []string) {
+// announced returns the hosts that have a bid with the given key, as a network-wide event stream
+// would report them.
+func (a *requesterSite) announced(rkey string) (dids []string) {
 	for _, h := range a.hosts {
 		if h.current()[atproto.Key{Collection: lexicons.MarketBid, RKey: rkey}] != nil {
 			dids = append(dids, h.did)
@@ -116,8 +120,8 @@ func (a *asker) announced(rkey string) (dids []string) {
 	return dids
 }
 
-// keys that the controller may be woken for.
-func (a *asker) keys() []requester.Key {
+// keys returns all keys that the controller can reconcile.
+func (a *requesterSite) keys() []requester.Key {
 	out := []requester.Key{{Workspace: workspace, Repo: repo}}
 	for _, name := range slices.Sorted(maps.Keys(a.contracts)) {
 		out = append(out, requester.Key{Workspace: workspace, Name: name})
@@ -125,15 +129,15 @@ func (a *asker) keys() []requester.Key {
 	return out
 }
 
-// Wakes the controllers for a contract that has changed.
-func (a *asker) changedContract(name string) {
+// changedContract enqueues a contract on both replicas.
+func (a *requesterSite) changedContract(name string) {
 	for _, c := range a.controllers {
 		c.queue.add(requester.Key{Workspace: workspace, Name: name}, a.now)
 	}
 }
 
-// request a guest.
-func (a *asker) request(spec *v1alpha1.ComputeContractSpec) *v1alpha1.ComputeContract {
+// request creates a ComputeContract.
+func (a *requesterSite) request(spec *v1alpha1.ComputeContractSpec) *v1alpha1.ComputeContract {
 	a.uids++
 	c := &v1alpha1.ComputeContract{Spec: *spec}
 	c.Name, c.UID = fmt.Sprintf("c%d", a.uids), a.uid()
@@ -144,8 +148,8 @@ func (a *asker) request(spec *v1alpha1.ComputeContractSpec) *v1alpha1.ComputeCon
 	return c
 }
 
-// change a contract as its user does.
-func (a *asker) change(name string, change func(*v1alpha1.ComputeContract)) {
+// change edits a contract as a user would.
+func (a *requesterSite) change(name string, change func(*v1alpha1.ComputeContract)) {
 	c := a.contracts[name].DeepCopy()
 	change(c)
 	c.ResourceVersion = a.version()
@@ -153,8 +157,8 @@ func (a *asker) change(name string, change func(*v1alpha1.ComputeContract)) {
 	a.changedContract(name)
 }
 
-// force takes a contract away, whatever its finalizers say.
-func (a *asker) force(name string) {
+// force deletes a contract, ignoring its finalizers.
+func (a *requesterSite) force(name string) {
 	delete(a.contracts, name)
 	a.changedContract(name)
 	for _, c := range a.controllers {
@@ -162,9 +166,9 @@ func (a *asker) force(name string) {
 	}
 }
 
-// companion does what the controller of the deployments does: nobody's contracts are
-// withdrawn, and finished ones go.
-func (a *asker) companion() {
+// runDeploymentController models the deployment controller. It marks pending contracts as Released
+// if they are released or deleted, and removes deleted contracts that have finished.
+func (a *requesterSite) runDeploymentController() {
 	for _, name := range slices.Sorted(maps.Keys(a.contracts)) {
 		c := a.contracts[name]
 		switch leaving := c.Spec.Release || c.DeletionTimestamp != nil; {
@@ -177,7 +181,7 @@ func (a *asker) companion() {
 	}
 }
 
-func (a *asker) Contract(ctx context.Context, k requester.Key) (out *v1alpha1.ComputeContract, err error) {
+func (a *requesterSite) Contract(ctx context.Context, k requester.Key) (out *v1alpha1.ComputeContract, err error) {
 	err = call(ctx, "read "+k.Name, func() error {
 		if out = a.contracts[k.Name]; out == nil {
 			return apierrors.NewNotFound(contractsResource, k.Name)
@@ -187,7 +191,7 @@ func (a *asker) Contract(ctx context.Context, k requester.Key) (out *v1alpha1.Co
 	return out, err
 }
 
-func (a *asker) Contracts(ctx context.Context, _ string) (out []v1alpha1.ComputeContract, err error) {
+func (a *requesterSite) Contracts(ctx context.Context, _ string) (out []v1alpha1.ComputeContract, err error) {
 	err = call(ctx, "read all contracts", func() error {
 		for _, name := range slices.Sorted(maps.Keys(a.contracts)) {
 			out = append(out, *a.contracts[name])
@@ -197,34 +201,34 @@ func (a *asker) Contracts(ctx context.Context, _ string) (out []v1alpha1.Compute
 	return out, err
 }
 
-func (a *asker) UpdateStatus(ctx context.Context, c *v1alpha1.ComputeContract) (out *v1alpha1.ComputeContract, err error) {
+func (a *requesterSite) UpdateStatus(ctx context.Context, c *v1alpha1.ComputeContract) (out *v1alpha1.ComputeContract, err error) {
 	err = call(ctx, "status of "+c.Name, func() error {
 		is := a.contracts[c.Name]
 		switch {
 		case is == nil:
 			return apierrors.NewNotFound(contractsResource, c.Name)
 		case is.ResourceVersion != c.ResourceVersion:
-			return apierrors.NewConflict(contractsResource, c.Name, errors.New("it has changed"))
+			return apierrors.NewConflict(contractsResource, c.Name, errors.New("the object was modified"))
 		}
 		next := is.DeepCopy()
 		c.Status.DeepCopyInto(&next.Status)
 		a.complete(&next.Status)
 		a.valid(next, is)
 		if equality.Semantic.DeepEqual(next, is) {
-			a.fail("%s: a status is written that says nothing new", c.Name)
+			a.fail("%s: the controller wrote an unchanged status", c.Name)
 		}
 		next.ResourceVersion = a.version()
 		a.contracts[c.Name], out = next, next
 		a.note("%s of %s is %s: %s", c.Name, short(a.did), next.Status.Phase, next.Status.Message)
-		a.laws.decided(a, is, next)
+		a.invariants.checkStatus(a, is, next)
 		a.changedContract(c.Name)
 		return nil
 	})
 	return out, err
 }
 
-// complete sets the times that the server sets.
-func (a *asker) complete(s *v1alpha1.ComputeContractStatus) {
+// complete sets the timestamps that the API server would set.
+func (a *requesterSite) complete(s *v1alpha1.ComputeContractStatus) {
 	now := metav1.NewTime(a.now)
 	if s.Phase == v1alpha1.ComputeHeld && s.HeldAt == nil {
 		s.HeldAt = &now
@@ -234,8 +238,8 @@ func (a *asker) complete(s *v1alpha1.ComputeContractStatus) {
 	}
 }
 
-// valid checks that the server takes a status.
-func (a *asker) valid(next, was *v1alpha1.ComputeContract) {
+// valid fails the test if the API server would reject the status update.
+func (a *requesterSite) valid(next, was *v1alpha1.ComputeContract) {
 	internal := func(c *v1alpha1.ComputeContract) *socialweb.ComputeContract {
 		out := &socialweb.ComputeContract{}
 		if err := v1alpha1.Convert_v1alpha1_ComputeContract_To_socialweb_ComputeContract(c.DeepCopy(), out, nil); err != nil {
@@ -248,7 +252,7 @@ func (a *asker) valid(next, was *v1alpha1.ComputeContract) {
 	}
 }
 
-func (a *asker) Account(ctx context.Context, _ *v1alpha1.ComputeContract) (out *requester.Account, _ string, err error) {
+func (a *requesterSite) Account(ctx context.Context, _ *v1alpha1.ComputeContract) (out *requester.Account, _ string, err error) {
 	err = call(ctx, "read the deployment", func() error {
 		out = a.AccountOf(workspace, repo)
 		return nil
@@ -256,11 +260,11 @@ func (a *asker) Account(ctx context.Context, _ *v1alpha1.ComputeContract) (out *
 	return out, "", err
 }
 
-func (a *asker) AccountOf(_, _ string) *requester.Account {
+func (a *requesterSite) AccountOf(_, _ string) *requester.Account {
 	return &requester.Account{Repo: repo, DID: a.did, Holder: a.holder}
 }
 
-func (a *asker) Authority(ctx context.Context, _ *v1alpha1.ComputeContract) (out string, err error) {
+func (a *requesterSite) Authority(ctx context.Context, _ *v1alpha1.ComputeContract) (out string, err error) {
 	err = call(ctx, "read authority", func() error {
 		out = a.authority
 		return nil
@@ -268,13 +272,13 @@ func (a *asker) Authority(ctx context.Context, _ *v1alpha1.ComputeContract) (out
 	return out, err
 }
 
-func (a *asker) Own(string, string) (market.Own, error) { return ownRecords{a.account}, nil }
+func (a *requesterSite) Own(string, string) (market.Own, error) { return ownRecords{a.account}, nil }
 
-func (a *asker) recoveryAccount() recovery.Account {
+func (a *requesterSite) recoveryAccount() recovery.Account {
 	return recovery.Account{Records: ownRecords{a.account}, DID: a.did, Holder: a.holder}
 }
 
-func (a *asker) Evidence(ctx context.Context, _, _ string, query recovery.Query) (out *recovery.Evidence, err error) {
+func (a *requesterSite) Evidence(ctx context.Context, _, _ string, query recovery.Query) (out *recovery.Evidence, err error) {
 	err = call(ctx, "read evidence", func() (err error) {
 		out, err = a.index.Evidence(direct, a.recoveryAccount(), recovery.RepoState{Epoch: a.upAt.Unix()}, query)
 		return err
@@ -282,7 +286,7 @@ func (a *asker) Evidence(ctx context.Context, _, _ string, query recovery.Query)
 	return out, err
 }
 
-func (a *asker) SetOrphansCondition(ctx context.Context, _, _ string, condition *metav1.Condition) error {
+func (a *requesterSite) SetOrphansCondition(ctx context.Context, _, _ string, condition *metav1.Condition) error {
 	return call(ctx, "report orphans", func() error {
 		a.orphans = condition
 		return nil
@@ -290,7 +294,7 @@ func (a *asker) SetOrphansCondition(ctx context.Context, _, _ string, condition 
 }
 
 // orphanKeys returns the keys of the installation's live awards that have no contract.
-func (a *asker) orphanKeys() (keys []string) {
+func (a *requesterSite) orphanKeys() (keys []string) {
 	for _, award := range recovery.Summarize(a.current().of(lexicons.MarketAward)) {
 		if award.Live() && award.Holder == a.holder && a.held(award.Key) == nil {
 			keys = append(keys, award.Key)
@@ -300,9 +304,9 @@ func (a *asker) orphanKeys() (keys []string) {
 }
 
 // releaseOrphans runs `kubectl infra orphans --release` for each orphan.
-func (a *asker) releaseOrphans() {
+func (a *requesterSite) releaseOrphans() {
 	for _, key := range a.orphanKeys() {
-		a.laws.instructed[key] = true
+		a.invariants.instructed[key] = true
 		if err := a.recoveryAccount().Release(direct, key, "released as an orphan", a.clock.Now()); err != nil {
 			a.fail("release orphan %s: %v", key, err)
 		}
@@ -310,35 +314,35 @@ func (a *asker) releaseOrphans() {
 }
 
 // login returns the guest of a contract, which accepts only the key of its own request.
-func (a *asker) login(c *contract) (*machine, error) {
+func (a *requesterSite) login(c *contract) (*machine, error) {
 	g := a.guestAt(c.Status.Endpoint)
 	switch {
 	case g == nil || !g.runs:
-		return nil, errors.New("nobody answers")
+		return nil, errors.New("the guest does not answer")
 	case !slices.Contains(c.Status.SSHHostKeys, g.hostKey):
-		return nil, errors.New("it has another host key")
+		return nil, errors.New("the guest has another host key")
 	case !strings.HasSuffix(g.authorizedKey, a.authority) || !strings.Contains(g.authorizedKey, `principals="`+keyOf(c)+`"`):
-		return nil, errors.New("it doesn't let us in")
+		return nil, errors.New("the guest rejects the key")
 	}
 	return g, nil
 }
 
-func (a *asker) Check(ctx context.Context, c *contract) error {
+func (a *requesterSite) Check(ctx context.Context, c *contract) error {
 	return call(ctx, "log in to "+c.Status.Endpoint, func() error {
 		_, err := a.login(c)
 		return err
 	})
 }
 
-func (a *asker) Sync(ctx context.Context, _ requester.Key, c *v1alpha1.ComputeContract) (out *guest.Status, err error) {
+func (a *requesterSite) Sync(ctx context.Context, _ requester.Key, c *v1alpha1.ComputeContract) (out *guest.Status, err error) {
 	err = call(ctx, "ask "+c.Status.Endpoint, func() error {
 		g, err := a.login(c)
 		if err != nil {
 			return err
 		}
-		a.laws.configured(a, c, g)
-		if g.isFor = string(c.UID); a.deaf {
-			return errors.New("the answer was lost")
+		a.invariants.checkConfiguration(a, c, g)
+		if g.configuredBy = string(c.UID); a.dropGuestReplies {
+			return errors.New("the response was lost")
 		}
 		out = &guest.Status{InstanceID: keyOf(c), Phase: guest.Done}
 		return nil
@@ -346,7 +350,7 @@ func (a *asker) Sync(ctx context.Context, _ requester.Key, c *v1alpha1.ComputeCo
 	return out, err
 }
 
-// keyOf the records of a contract's attempt.
+// keyOf returns the record key of a contract's current attempt.
 func keyOf(c *v1alpha1.ComputeContract) string {
 	uri := c.Status.Attempt.RFP.URI
 	return uri[strings.LastIndexByte(uri, '/')+1:]
@@ -361,7 +365,7 @@ func (w *world) guestAt(endpoint string) *machine {
 	return nil
 }
 
-// skewed is the clock of an installation.
+// skewed is an installation's clock, which has a fixed offset from the simulated time.
 type skewed struct {
 	*world
 	by time.Duration

@@ -14,14 +14,16 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// newCase is a world for one schedule: alice asks hugo, who has as many installations.
+// newCase returns a model for one handwritten schedule. The requester is alice, and the host
+// account hugo has the given number of installations. others names additional bidders that alice
+// accepts.
 func newCase(t *testing.T, installations int, others ...string) *model {
 	m := &model{world: newWorld(t.Fatalf), gone: map[string]bool{}}
 	bidders := []string{"did:web:hugo.test"}
 	for _, name := range others {
 		bidders = append(bidders, "did:web:"+name)
 	}
-	m.addAsker("alice.test", 0, requester.Rules{Bidders: bidders, MaxPrice: market.Free})
+	m.addRequester("alice.test", 0, requester.Rules{Bidders: bidders, MaxPrice: market.Free})
 	for range installations {
 		m.addHost("hugo.test", 0)
 	}
@@ -29,7 +31,7 @@ func newCase(t *testing.T, installations int, others ...string) *model {
 }
 
 func (m *model) contract(name string, phase v1alpha1.ComputeContractPhase) *contract {
-	c := m.askers[0].contracts[name]
+	c := m.requesters[0].contracts[name]
 	if c.Status.Phase != phase {
 		m.fail("%s is %s, want %s: %s", name, c.Status.Phase, phase, c.Status.Message)
 	}
@@ -39,11 +41,11 @@ func (m *model) contract(name string, phase v1alpha1.ComputeContractPhase) *cont
 // An award that was written by hand is never released. If the requester chooses the same bid, it
 // uses the guest that already exists.
 func TestForgedAward(t *testing.T) {
-	m := newCase(t, 1, "ines.test") // who never bids, and is waited for
+	m := newCase(t, 1, "ines.test") // ines never bids, so alice keeps waiting.
 	m.account("ines.test")
-	a, hugo := m.askers[0], m.hosts[0]
+	a, hugo := m.requesters[0], m.hosts[0]
 	name := a.request(&v1alpha1.ComputeContractSpec{Policy: requester.PolicyCheapest}).Name
-	m.calm(time.Second)
+	m.runFor(time.Second)
 	rfp := m.contract(name, v1alpha1.ComputeRequesting).Status.Attempt.RFP
 	for rkey, r := range hugo.current().of(lexicons.MarketBid) {
 		bid := market.Ref{Uri: market.URI(hugo.did, atproto.Key{Collection: lexicons.MarketBid, RKey: rkey}), Cid: r.CID}
@@ -56,22 +58,23 @@ func TestForgedAward(t *testing.T) {
 		_, key := market.SplitURI(rfp.URI)
 		a.put(atproto.Key{Collection: lexicons.MarketAward, RKey: key.RKey}, value)
 	}
-	m.laws.tampered[a.did] = true
-	m.calm(time.Second)
+	m.invariants.tampered[a.did] = true
+	m.runFor(time.Second)
 	if len(m.guests) != 1 {
-		t.Fatalf("%d guests are made of the forged award", len(m.guests))
+		t.Fatalf("got %d guests for the forged award, want 1", len(m.guests))
 	}
-	m.calm(time.Minute)
+	m.runFor(time.Minute)
 	c := m.contract(name, v1alpha1.ComputeHeld)
-	if g := m.guests[0]; !g.runs || g.isFor != string(c.UID) || len(m.guests) != 1 {
+	if g := m.guests[0]; !g.runs || g.configuredBy != string(c.UID) || len(m.guests) != 1 {
 		t.Errorf("got %d guests, first %+v; want one running and configured guest", len(m.guests), g)
 	}
 }
 
-// Two installations of one account are awarded the same bid at once: one has the guest.
+// If two installations of one account see the same award at the same time, only one creates a
+// guest.
 func TestConcurrentClaimsCreateOneGuest(t *testing.T) {
 	m := newCase(t, 2)
-	a := m.askers[0]
+	a := m.requesters[0]
 	name := a.request(&v1alpha1.ComputeContractSpec{}).Name
 	k := requester.Key{Workspace: workspace, Name: name}
 	ask := func() {
@@ -81,7 +84,7 @@ func TestConcurrentClaimsCreateOneGuest(t *testing.T) {
 		key := requestKey(a.contracts[name].Status.Attempt.RFP.URI)
 		return begin("hugo", func(ctx context.Context) (time.Time, error) { return h.controllers[1].Reconcile(ctx, key) })
 	}
-	for _, h := range m.hosts { // both have published their offer
+	for _, h := range m.hosts { // Both installations publish their offer.
 		m.finish(begin("hugo", func(ctx context.Context) (time.Time, error) { return h.controllers[1].Reconcile(ctx, offerKey) }), func(*run) {})
 		h.controllers[1].catchUp()
 	}
@@ -89,7 +92,7 @@ func TestConcurrentClaimsCreateOneGuest(t *testing.T) {
 	m.finish(bid(m.hosts[0]), func(*run) {})
 	ask()
 	var runs []*run
-	for _, h := range m.hosts { // both stand before their claim
+	for _, h := range m.hosts { // Both installations pause just before they write their claim.
 		r := bid(h)
 		for what, more := "read ", true; more && strings.HasPrefix(what, "read "); {
 			what, more = r.next()
@@ -99,118 +102,119 @@ func TestConcurrentClaimsCreateOneGuest(t *testing.T) {
 	for _, r := range runs {
 		m.finish(r, func(*run) {})
 	}
-	m.calm(time.Minute)
+	m.runFor(time.Minute)
 	m.contract(name, v1alpha1.ComputeHeld)
 	if len(m.guests) != 1 {
-		t.Errorf("%d guests are made", len(m.guests))
+		t.Errorf("got %d guests, want 1", len(m.guests))
 	}
 }
 
-// Where anybody is admitted, the bids of those count that nobody has named, once they are
-// announced; but not for a Secret.
-func TestAnybodyBids(t *testing.T) {
+// If the requester accepts any bidder, it considers announced bids from hosts that it has not
+// listed. A contract with a Secret still requires a listed bidder.
+func TestUnlistedBidderIsAccepted(t *testing.T) {
 	m := newCase(t, 1)
-	a := m.askers[0]
+	a := m.requesters[0]
 	a.rules.Bidders = []string{requester.Anybody}
 	name := a.request(&v1alpha1.ComputeContractSpec{}).Name
 	secret := a.request(&v1alpha1.ComputeContractSpec{SecretsRef: &v1alpha1.SecretReference{Name: "s"}}).Name
-	m.calm(10 * time.Second)
+	m.runFor(10 * time.Second)
 	m.contract(name, v1alpha1.ComputeHeld)
 	m.contract(secret, v1alpha1.ComputePending)
 }
 
-// A bidder that was away for as long as its notice doesn't know that the requester was
-// heard meanwhile: it gives notice anew.
-func TestNoticeOfBidderThatWasAway(t *testing.T) {
+// A bidder that was offline for its whole notice period cannot know whether the requester was
+// reachable in the meantime, so it must give notice again.
+func TestBidderRenewsNoticeAfterDowntime(t *testing.T) {
 	m := newCase(t, 1)
-	alice, hugo := m.askers[0], m.hosts[0]
+	alice, hugo := m.requesters[0], m.hosts[0]
 	name := alice.request(&v1alpha1.ComputeContractSpec{}).Name
-	m.calm(time.Second)
+	m.runFor(time.Second)
 	m.contract(name, v1alpha1.ComputeHeld)
-	away := func(yes bool) { // with its controllers, whose retries would take the model long
+	setOffline := func(yes bool) { // This also stops the controllers, because their retries would make the test slow.
 		m.gone[alice.did] = yes
-		alice.turn(yes)
+		alice.setOutage(yes)
 	}
-	away(true)
-	m.calm(2 * day) // hugo gives notice
+	setOffline(true)
+	m.runFor(2 * day) // hugo gives notice.
 	if r := decode[socialweb.MarketReceipt](lexicons.MarketReceipt, hugo.current()[bidKey(m.guests[0].rfpURI)]); r.EndsAt == nil {
-		t.Fatalf("no notice: %+v", r)
+		t.Fatalf("the receipt has no endsAt: %+v", r)
 	}
-	away(false)
+	setOffline(false)
 	m.gone[hugo.did] = true
-	m.calm(keepUnreachable)
-	away(true)
+	m.runFor(keepUnreachable)
+	setOffline(true)
 	m.gone[hugo.did] = false
 	hugo.controllers[0].start()
-	m.calm(keepUnreachable - 2*day)
+	m.runFor(keepUnreachable - 2*day)
 	if !m.guests[0].runs {
-		t.Error("the guest has ended")
+		t.Error("the guest ended before the second notice expired")
 	}
-	m.calm(4 * day)
+	m.runFor(4 * day)
 	if m.guests[0].runs {
-		t.Error("the guest is kept for ever")
+		t.Error("the guest still runs after the second notice expired")
 	}
 }
 
-// A request that could be published only after its time gets its full time from then on.
+// If an rfp can be published only after its timeout has passed, the timeout starts again at
+// publication.
 func TestRequestPublishedTooLate(t *testing.T) {
 	m := newCase(t, 1)
-	a := m.askers[0]
-	a.turn(true)
+	a := m.requesters[0]
+	a.setOutage(true)
 	name := a.request(&v1alpha1.ComputeContractSpec{}).Name
-	m.calm(11 * time.Minute)
+	m.runFor(11 * time.Minute)
 	m.contract(name, v1alpha1.ComputeRequesting)
-	a.turn(false)
-	m.calm(time.Minute)
+	a.setOutage(false)
+	m.runFor(time.Minute)
 	if n := m.contract(name, v1alpha1.ComputeHeld).Status.Attempt.Number; n != 1 {
-		t.Errorf("held by attempt %d", n)
+		t.Errorf("attempt number = %d, want 1", n)
 	}
 }
 
-// What a guest costs, from the request to its end: a call is a round trip to the API, and
-// often on to a PDS.
-func TestCallsOfAGuest(t *testing.T) {
+// This test limits the number of calls from a request until its guest is held. Each call is a round
+// trip to the API server, and often to a PDS.
+func TestCallsPerGuest(t *testing.T) {
 	m := newCase(t, 1)
-	a := m.askers[0]
-	m.calm(time.Second)
-	for _, most := range []int{40, 32} { // the first makes the sign of life
+	a := m.requesters[0]
+	m.runFor(time.Second)
+	for _, most := range []int{40, 32} { // The first request also creates the heartbeat.
 		m.calls = nil
 		name := a.request(&v1alpha1.ComputeContractSpec{}).Name
-		m.calm(time.Second)
+		m.runFor(time.Second)
 		m.contract(name, v1alpha1.ComputeHeld)
 		if n := len(m.calls); n > most {
-			t.Errorf("%d calls until the guest is held, at most %d are needed:\n%s", n, most, strings.Join(m.calls, "\n"))
+			t.Errorf("got %d calls until the guest was held, want at most %d:\n%s", n, most, strings.Join(m.calls, "\n"))
 		}
 	}
 }
 
-// Of a guest that has ended nothing is left in the end; of one whose contract was taken away
-// by force, as well, but only after a user has released the orphan.
-func TestNothingIsLeft(t *testing.T) {
+// All records of an ended guest are eventually deleted. If its contract was deleted by force, that
+// happens only after a user releases the orphan.
+func TestRecordsOfEndedGuestsAreDeleted(t *testing.T) {
 	m := newCase(t, 1)
-	a, hugo := m.askers[0], m.hosts[0]
+	a, hugo := m.requesters[0], m.hosts[0]
 	released, forced := a.request(&v1alpha1.ComputeContractSpec{}).Name, a.request(&v1alpha1.ComputeContractSpec{}).Name
-	m.calm(time.Second)
+	m.runFor(time.Second)
 	m.contract(forced, v1alpha1.ComputeHeld)
 	a.change(released, func(c *contract) { c.Spec.Release = true })
 	a.force(forced)
-	m.calm(45 * day)
+	m.runFor(45 * day)
 	m.contract(released, v1alpha1.ComputeReleased)
 	if m.guests[0].runs == m.guests[1].runs || a.orphans == nil {
 		t.Fatalf("want one running and reported orphan, got condition %v", a.orphans)
 	}
 	a.releaseOrphans()
-	m.calm(time.Second)
+	m.runFor(time.Second)
 	for _, g := range m.guests {
 		if g.runs {
-			t.Errorf("guest %s runs", g.address)
+			t.Errorf("guest %s still runs", g.address)
 		}
 	}
-	m.calm(32 * day)
+	m.runFor(32 * day)
 	for _, r := range []records{a.current(), hugo.current()} {
 		for key := range r {
 			if key.Collection != lexicons.MarketRequester && key.Collection != lexicons.MarketOffering {
-				t.Errorf("%s is left", key.Path())
+				t.Errorf("record %s still exists", key.Path())
 			}
 		}
 	}

@@ -21,28 +21,29 @@ var (
 	offersResource      = v1alpha1.SchemeGroupVersion.WithResource("computeoffers").GroupResource()
 )
 
-// host is an installation that offers guests: an API server, a provider, two controllers.
+// host is an installation that offers guests. It has an API server, a provider and two bidder
+// replicas.
 type host struct {
 	*world
 	*account
 	clock       skewed
 	offer       *v1alpha1.ComputeOffer
 	deployments map[string]*v1alpha1.ManagedDeployment
-	// used identities never get guests again.
+	// used contains the identities of deleted deployments, which never get guests again.
 	used        map[string]bool
 	private     bool
-	controllers [2]*bidding
+	controllers [2]*bidderReplica
 }
 
-// bidding is a controller of a host.
-type bidding struct {
+// bidderReplica is one bidder controller of a host.
+type bidderReplica struct {
 	*host
 	network *network
 	queue   queue[bidder.Key]
 	runs    []*run
 	*bidder.Reconciler
 	follows []string
-	// cache of the deployments and the offer, which may be behind.
+	// cached and cachedOffer are the informer caches, which may be stale.
 	cached      map[string]*v1alpha1.ManagedDeployment
 	cachedOffer *v1alpha1.ComputeOffer
 }
@@ -55,12 +56,12 @@ type machine struct {
 	hostKey, address string
 	port             int32
 	runs             bool
-	// isFor is the uid of the contract that has told it what it is for.
-	isFor string
+	// configuredBy is the UID of the contract that has configured the guest.
+	configuredBy string
 }
 
-// start the controller: it has forgotten everything.
-func (b *bidding) start() {
+// start starts or restarts the controller with no state in memory.
+func (b *bidderReplica) start() {
 	for _, r := range b.runs {
 		r.stop()
 	}
@@ -71,7 +72,7 @@ func (b *bidding) start() {
 		API: b, Remote: b.network, Clock: b.clock, Enqueue: func(k bidder.Key) { b.queue.add(k, b.now) },
 		Follow: func(offer bidder.Key, dids []string) {
 			for _, did := range dids {
-				if did != bidder.Anyone && !slices.Contains(b.follows, did) { // a subscription begins with a gap
+				if did != bidder.Anyone && !slices.Contains(b.follows, did) { // A new subscription starts with a gap event.
 					b.queue.add(bidder.Key{Workspace: workspace, Offer: offer.Offer, Requester: did}, b.now)
 				}
 			}
@@ -85,7 +86,7 @@ func (b *bidding) start() {
 	}
 }
 
-func (b *bidding) catchUp() { b.cached, b.cachedOffer = maps.Clone(b.deployments), b.offer }
+func (b *bidderReplica) catchUp() { b.cached, b.cachedOffer = maps.Clone(b.deployments), b.offer }
 
 var offerKey = bidder.Key{Workspace: workspace, Offer: "offer"}
 
@@ -98,20 +99,20 @@ func (h *host) keyOf(d *v1alpha1.ManagedDeployment) bidder.Key {
 	return requestKey(d.Annotations["hosting.socialweb.computer/rfp"])
 }
 
-// keys that the controller may be woken for.
+// keys returns the keys that the controller can reconcile.
 func (h *host) keys() []bidder.Key {
 	out := []bidder.Key{offerKey}
-	for _, a := range h.askers {
+	for _, a := range h.requesters {
 		out = append(out, bidder.Key{Workspace: workspace, Offer: offerKey.Offer, Requester: a.did})
 		rkeys := slices.Sorted(maps.Keys(a.current().of(lexicons.MarketRFP)))
-		for _, rkey := range rkeys[max(len(rkeys)-3, 0):] { // the newest: of the others little comes
+		for _, rkey := range rkeys[max(len(rkeys)-3, 0):] { // Use only the newest rfps, because older ones rarely cause any work.
 			out = append(out, bidder.Key{Workspace: workspace, Offer: offerKey.Offer, Requester: a.did, RKey: rkey})
 		}
 	}
 	return out
 }
 
-// put a deployment, or take it away, and tell the controllers.
+// put stores a deployment, or removes it if gone is true, and enqueues it on both replicas.
 func (h *host) put(d *v1alpha1.ManagedDeployment, gone bool) {
 	d.ResourceVersion = h.version()
 	if h.deployments[d.Name] = d; gone {
@@ -125,7 +126,8 @@ func (h *host) put(d *v1alpha1.ManagedDeployment, gone bool) {
 	}
 }
 
-// step takes what the provider does with a deployment on; false: there is nothing to do.
+// step advances a deployment by one step of the provider. It returns false if there is nothing to
+// do.
 func (h *host) step(name string) bool {
 	d := h.deployments[name].DeepCopy()
 	g := h.guestOf(d.Spec.Identity)
@@ -142,7 +144,7 @@ func (h *host) step(name string) bool {
 	case h.used[d.Spec.Identity]:
 		d.Status.Phase, d.Status.DiagnosticCode = v1alpha1.DeploymentFailed, "IdentityUsed"
 	case g == nil:
-		h.make(d)
+		h.createGuest(d)
 		d.Status.Phase = v1alpha1.DeploymentProvisioning
 	default:
 		d.Status.Phase = v1alpha1.DeploymentReady
@@ -155,7 +157,7 @@ func (h *host) step(name string) bool {
 	return true
 }
 
-func (h *host) make(d *v1alpha1.ManagedDeployment) {
+func (h *host) createGuest(d *v1alpha1.ManagedDeployment) {
 	h.uids++
 	g := &machine{
 		host: h, identity: d.Spec.Identity, rfpURI: d.Annotations["hosting.socialweb.computer/rfp"],
@@ -166,8 +168,8 @@ func (h *host) make(d *v1alpha1.ManagedDeployment) {
 		g.address = fmt.Sprintf("10.0.%d.%d", h.uids/200, h.uids%200+1)
 	}
 	h.guests = append(h.guests, g)
-	h.note("guest %s of %s is made for %s", g.address, short(h.did), g.rfpURI)
-	h.laws.made(g)
+	h.note("guest %s of %s is created for %s", g.address, short(h.did), g.rfpURI)
+	h.invariants.checkCreation(g)
 }
 
 func (h *host) guestOf(identity string) *machine {
@@ -179,15 +181,15 @@ func (h *host) guestOf(identity string) *machine {
 	return nil
 }
 
-// ends a guest by itself, or by a fault of its disk.
-func (h *host) ends(name string, broken bool) {
+// endGuest powers a guest off or, if broken is true, loses its disk.
+func (h *host) endGuest(name string, broken bool) {
 	d := h.deployments[name].DeepCopy()
 	g := h.guestOf(d.Spec.Identity)
 	if g == nil || !g.runs || len(d.Status.Guests) == 0 {
 		return
 	}
 	g.runs = false
-	h.laws.ended[g] = true
+	h.invariants.ended[g] = true
 	d.Status.Phase, d.Status.Guests[0].Phase, d.Status.Guests[0].Reason = v1alpha1.DeploymentEnded, v1alpha1.GuestEnded, "PoweredOff"
 	if broken {
 		d.Status.Phase, d.Status.Guests[0].Phase, d.Status.DiagnosticCode = v1alpha1.DeploymentFailed, v1alpha1.GuestLost, "DiskLost"
@@ -196,13 +198,13 @@ func (h *host) ends(name string, broken bool) {
 	h.put(d, false)
 }
 
-func (b *bidding) Offer(bidder.Key) *v1alpha1.ComputeOffer { return b.cachedOffer }
+func (b *bidderReplica) Offer(bidder.Key) *v1alpha1.ComputeOffer { return b.cachedOffer }
 
-func (b *bidding) Offers(string) []*v1alpha1.ComputeOffer {
+func (b *bidderReplica) Offers(string) []*v1alpha1.ComputeOffer {
 	return []*v1alpha1.ComputeOffer{b.cachedOffer}
 }
 
-func (b *bidding) Guests(bidder.Key) (out []*v1alpha1.ManagedDeployment) {
+func (b *bidderReplica) Guests(bidder.Key) (out []*v1alpha1.ManagedDeployment) {
 	for _, name := range slices.Sorted(maps.Keys(b.cached)) {
 		out = append(out, b.cached[name])
 	}
@@ -234,7 +236,7 @@ func (h *host) Create(ctx context.Context, _ string, d *v1alpha1.ManagedDeployme
 func (h *host) Link(ctx context.Context, _ string, d *v1alpha1.ManagedDeployment) error {
 	return call(ctx, "link deployment "+d.Name, func() error {
 		if is := h.deployments[d.Name]; is == nil || is.ResourceVersion != d.ResourceVersion {
-			return apierrors.NewConflict(deploymentsResource, d.Name, errors.New("it has changed"))
+			return apierrors.NewConflict(deploymentsResource, d.Name, errors.New("the object was modified"))
 		}
 		h.put(d.DeepCopy(), false)
 		return nil
@@ -242,7 +244,7 @@ func (h *host) Link(ctx context.Context, _ string, d *v1alpha1.ManagedDeployment
 }
 
 func (h *host) SetPower(ctx context.Context, workspace string, d *v1alpha1.ManagedDeployment) error {
-	return h.Link(ctx, workspace, d) // it writes the whole object
+	return h.Link(ctx, workspace, d) // Link writes the whole object.
 }
 
 func (h *host) Delete(ctx context.Context, _ string, d *v1alpha1.ManagedDeployment) error {
@@ -252,7 +254,7 @@ func (h *host) Delete(ctx context.Context, _ string, d *v1alpha1.ManagedDeployme
 			return apierrors.NewNotFound(deploymentsResource, d.Name)
 		}
 		if is.DeletionTimestamp == nil {
-			h.laws.destroyed(h, is)
+			h.invariants.checkDeletion(h, is)
 			is = is.DeepCopy()
 			is.DeletionTimestamp = new(metav1.NewTime(h.now))
 			h.put(is, false)
@@ -272,7 +274,7 @@ func (h *host) Account(ctx context.Context, _, _ string) (did, reason string, er
 func (h *host) UpdateOffer(ctx context.Context, _ string, o *v1alpha1.ComputeOffer) error {
 	return call(ctx, "status of the offer", func() error {
 		if o.ResourceVersion != h.offer.ResourceVersion {
-			return apierrors.NewConflict(offersResource, o.Name, errors.New("it has changed"))
+			return apierrors.NewConflict(offersResource, o.Name, errors.New("the object was modified"))
 		}
 		o = o.DeepCopy()
 		o.ResourceVersion = h.version()

@@ -16,13 +16,13 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// calm lets one controller of each installation do what it is woken for, and the providers
-// what they are told, until that time has passed. Nothing goes wrong by itself.
-func (m *model) calm(most time.Duration) {
+// runFor runs the providers and one controller of each installation for the given period, without
+// new faults.
+func (m *model) runFor(most time.Duration) {
 	end := m.now.Add(most)
 	for n := 0; ; n++ {
 		if n > 20000 {
-			m.fail("it doesn't come to rest")
+			m.fail("the controllers do not become idle")
 		}
 		next := m.work()
 		if next.After(end) {
@@ -33,17 +33,18 @@ func (m *model) calm(most time.Duration) {
 	}
 }
 
-// some of what is due now is done, and the rest stays due.
-func (m *model) some(reconciles int) {
+// runSome runs a limited number of the reconciles that are due, and leaves the others in their
+// queues.
+func (m *model) runSome(reconciles int) {
 	m.left = reconciles
 	m.work()
 	m.left = 0
 }
 
-// work does all that is due now, and tells when something is due next.
+// work runs everything that is due now, and returns the time when the next key is due.
 func (m *model) work() time.Time {
-	for _, a := range m.askers {
-		a.companion()
+	for _, a := range m.requesters {
+		a.runDeploymentController()
 		if m.gone[a.did] {
 			continue
 		}
@@ -71,7 +72,7 @@ func (m *model) work() time.Time {
 		}
 	}
 	next := m.now.Add(1000 * day)
-	for _, a := range m.askers {
+	for _, a := range m.requesters {
 		if !m.gone[a.did] {
 			next = earliest(next, a.controllers[0].queue.due)
 		}
@@ -84,7 +85,7 @@ func (m *model) work() time.Time {
 	return next
 }
 
-// finish a reconcile without a fault.
+// finish runs a reconcile to its end without faults.
 func (m *model) finish(r *run, done func(*run)) {
 	for more := true; more; {
 		var what string
@@ -99,7 +100,7 @@ func (m *model) finish(r *run, done func(*run)) {
 	done(r)
 }
 
-// dueNow takes what is due out of a queue, as much as is left to do.
+// dueNow removes the keys that are due from a queue and returns them, up to the limit in m.left.
 func dueNow[K comparable](m *model, q *queue[K], compare func(a, b K) int) []K {
 	var out []K
 	for k, at := range q.due {
@@ -127,14 +128,15 @@ func earliest[K comparable](at time.Time, due map[K]time.Time) time.Time {
 	return at
 }
 
-// rest ends all faults, but for the crash of the controllers that go on.
-func (m *model) rest(t *rapid.T) {
+// checkRecovery ends all faults, restarts the controllers and checks that the system converges.
+// Sometimes one account's installations stay offline permanently.
+func (m *model) checkRecovery(t *rapid.T) {
 	m.note("the faults stop")
-	m.deaf = false
+	m.dropGuestReplies = false
 	for _, a := range m.accounts {
-		a.turn(false)
+		a.setOutage(false)
 	}
-	for _, a := range m.askers {
+	for _, a := range m.requesters {
 		for _, c := range a.controllers {
 			c.start()
 		}
@@ -147,32 +149,32 @@ func (m *model) rest(t *rapid.T) {
 	if all := slices.Sorted(maps.Keys(m.accounts)); rapid.IntRange(0, 2).Draw(t, "gone") == 0 {
 		did := pick(t, "who", all)
 		m.gone[did] = true
-		m.accounts[did].turn(rapid.Bool().Draw(t, "silent"))
+		m.accounts[did].setOutage(rapid.Bool().Draw(t, "silent"))
 		m.note("%s is never seen again", short(did))
 	}
-	m.calm(2 * day)
-	m.settled()
-	m.promptly(t)
+	m.runFor(2 * day)
+	m.checkConverged()
+	m.checkPromptness(t)
 	if rapid.IntRange(0, 3).Draw(t, "long") > 0 {
 		return
 	}
 	m.note("weeks pass")
-	m.calm(25 * day) // whoever isn't held by anybody is announced, and ends
-	m.settled()
-	m.alone()
-	m.idle()
+	m.runFor(25 * day) // Hosts give notice for abandoned guests and then end them.
+	m.checkConverged()
+	m.checkNoLeakedGuests()
+	m.checkIdleWrites()
 }
 
-// promptly checks that a guest is had, and given back, by events alone: nothing waits for a
-// timer.
-func (m *model) promptly(t *rapid.T) {
+// checkPromptness checks that events are enough to obtain and release a guest, so that no step
+// waits for a timer.
+func (m *model) checkPromptness(t *rapid.T) {
 	if len(m.gone) > 0 || m.hosts[0].private {
 		return
 	}
-	a := pick(t, "asker", m.askers)
+	a := pick(t, "asker", m.requesters)
 	m.note("%s wants a guest now", short(a.did))
 	name := a.request(&v1alpha1.ComputeContractSpec{UserData: canary}).Name
-	m.calm(2 * time.Second)
+	m.runFor(2 * time.Second)
 	if c := a.contracts[name]; c.Status.Phase != v1alpha1.ComputeHeld {
 		m.fail("%s is %s after two seconds: %s", name, c.Status.Phase, c.Status.Message)
 	}
@@ -180,15 +182,16 @@ func (m *model) promptly(t *rapid.T) {
 		return
 	}
 	a.change(name, func(c *contract) { c.Spec.Release = true })
-	m.calm(2 * time.Second)
+	m.runFor(2 * time.Second)
 	if c := a.contracts[name]; c.Status.Phase != v1alpha1.ComputeReleased || m.guestAt(c.Status.Endpoint).runs {
 		m.fail("M7: %s is %s two seconds after its release: %s", name, c.Status.Phase, c.Status.Message)
 	}
 }
 
-// settled checks that every contract has come to what it asks for.
-func (m *model) settled() {
-	for _, a := range m.askers {
+// checkConverged checks that every contract has reached its requested state, and that orphans are
+// reported.
+func (m *model) checkConverged() {
+	for _, a := range m.requesters {
 		if m.gone[a.did] {
 			continue
 		}
@@ -196,7 +199,7 @@ func (m *model) settled() {
 			switch p := c.Status.Phase; {
 			case p.Finished():
 			case c.Spec.Release || c.DeletionTimestamp != nil:
-				m.fail("M7: %s is given back, and is %s", name, p)
+				m.fail("M7: %s was released or deleted, but is still %s", name, p)
 			case p != v1alpha1.ComputeHeld:
 				m.fail("%s is %s: %s", name, p, c.Status.Message)
 			}
@@ -207,8 +210,8 @@ func (m *model) settled() {
 	}
 }
 
-// held is the contract that holds the guest of a request; nil: none.
-func (a *asker) held(rkey string) *contract {
+// held returns the unfinished contract whose attempt has the given record key, or nil.
+func (a *requesterSite) held(rkey string) *contract {
 	for _, c := range a.contracts {
 		if !c.Status.Phase.Finished() && c.Status.Attempt != nil && keyOf(c) == rkey {
 			return c
@@ -217,32 +220,33 @@ func (a *asker) held(rkey string) *contract {
 	return nil
 }
 
-// alone checks that nobody runs whom no contract holds, or none that is looked after.
-func (m *model) alone() {
+// checkNoLeakedGuests checks that every running guest is either a reported orphan, or is held by a
+// contract of an installation that is online.
+func (m *model) checkNoLeakedGuests() {
 	for _, g := range m.guests {
 		if !g.runs || m.gone[g.host.did] {
 			continue
 		}
 		k := requestKey(g.rfpURI)
-		a := m.askerOf(k.Requester)
+		a := m.requesterOf(k.Requester)
 		c := a.held(k.RKey)
 		if !m.gone[a.did] && slices.Contains(a.orphanKeys(), k.RKey) {
-			continue // settled checks that it is reported.
+			continue // checkConverged checks that the orphan is reported.
 		}
-		if m.gone[a.did] || c == nil || g.isFor != string(c.UID) && !m.laws.loose(g) {
-			m.fail("M7: guest %s runs, and nobody holds it", g.address)
+		if m.gone[a.did] || c == nil || g.configuredBy != string(c.UID) && !m.invariants.hostLostRecords(g) {
+			m.fail("M7: guest %s runs, but no contract holds it", g.address)
 		}
 	}
 }
 
-func (m *model) askerOf(did string) *asker {
-	return m.askers[slices.IndexFunc(m.askers, func(a *asker) bool { return a.did == did })]
+func (m *model) requesterOf(did string) *requesterSite {
+	return m.requesters[slices.IndexFunc(m.requesters, func(a *requesterSite) bool { return a.did == did })]
 }
 
-// idle checks that guests at rest cost no writes but the signs of life. One whose date is
-// wrong by weeks looks old, and is answered.
-func (m *model) idle() {
-	for _, a := range m.askers {
+// checkIdleWrites checks that idle guests cause no writes except heartbeats. It skips the check if
+// clocks differ by days, because a heartbeat then appears expired and causes extra writes.
+func (m *model) checkIdleWrites() {
+	for _, a := range m.requesters {
 		for _, h := range m.hosts {
 			if (a.clock.by - h.clock.by).Abs() > 3*day {
 				return
@@ -250,8 +254,8 @@ func (m *model) idle() {
 		}
 	}
 	before := m.writes
-	m.calm(3 * day)
-	if most := 4 * (len(m.askers) + len(m.hosts)); m.writes-before > most {
-		m.fail("%d records are written in 3 days at rest, at most %d are due", m.writes-before, most)
+	m.runFor(3 * day)
+	if most := 4 * (len(m.requesters) + len(m.hosts)); m.writes-before > most {
+		m.fail("got %d record writes in 3 idle days, want at most %d", m.writes-before, most)
 	}
 }

@@ -11,29 +11,29 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// errCrash is what the calls of a controller that was killed come to.
+// errCrash is returned by all calls of a controller that was killed.
 var errCrash = errors.New("crashed")
 
-// fate of a call.
-type fate int
+// outcome is the result that the scheduler chooses for a call.
+type outcome int
 
 const (
-	works fate = iota
-	fails      // nothing happens, and it fails
-	lost       // it happens, and its answer is lost
+	works outcome = iota
+	fails         // The call fails and has no effect.
+	lost          // The call takes effect, but its response is lost.
 )
 
-// run is one reconcile, which stops before each call.
+// run is one reconcile, which pauses before each call.
 type run struct {
-	what  string
-	next  func() (string, bool)
-	stop  func()
-	pause func(string) bool
-	fate  fate // of the call that it stops at
-	dead  bool
-	// again and err are what it came to.
-	again time.Time
-	err   error
+	what    string
+	next    func() (string, bool)
+	stop    func()
+	pause   func(string) bool
+	outcome outcome // of the pending call
+	dead    bool
+	// requeueAt and err are the results of the reconcile.
+	requeueAt time.Time
+	err       error
 }
 
 type runKey struct{}
@@ -42,17 +42,18 @@ type runKey struct{}
 // with reconciles. It discards logs.
 var direct = klog.NewContext(context.Background(), klog.Logger{})
 
-// begin a reconcile: it stands before its first call then.
+// begin prepares a reconcile. Each call of next then runs it up to its next API call.
 func begin(what string, reconcile func(context.Context) (time.Time, error)) *run {
 	r := &run{what: what}
 	r.next, r.stop = iter.Pull(func(yield func(string) bool) {
 		r.pause = yield
-		r.again, r.err = reconcile(context.WithValue(direct, runKey{}, r))
+		r.requeueAt, r.err = reconcile(context.WithValue(direct, runKey{}, r))
 	})
 	return r
 }
 
-// call is what all calls have in common. do changes nothing where it fails.
+// call wraps every simulated API call. It pauses the reconcile, and then applies the chosen
+// outcome. If do returns an error, it must not have changed anything.
 func call(ctx context.Context, what string, do func() error) error {
 	r, scheduled := ctx.Value(runKey{}).(*run)
 	if !scheduled {
@@ -62,16 +63,16 @@ func call(ctx context.Context, what string, do func() error) error {
 		r.dead = true
 		return errCrash
 	}
-	f := r.fate
-	r.fate = works
+	f := r.outcome
+	r.outcome = works
 	if f == fails {
-		return apierrors.NewServiceUnavailable("it is away")
+		return apierrors.NewServiceUnavailable("injected failure")
 	}
 	if err := do(); err != nil {
 		return err
 	}
 	if f == lost && !strings.HasPrefix(what, "read ") {
-		return apierrors.NewTimeoutError("the answer was lost", 1)
+		return apierrors.NewTimeoutError("the response was lost", 1)
 	}
 	return nil
 }

@@ -21,30 +21,31 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// model is the world with all that goes wrong in it.
+// model is a world together with the faults that the property test injects.
 type model struct {
 	*world
-	// hands change records, where the history has such people.
-	hands bool
-	// gone are accounts whose installations never come back.
+	// tampering is true if this run includes manual edits of records.
+	tampering bool
+	// gone contains the accounts whose installations are offline.
 	gone map[string]bool
-	// most contracts of an asker at a time: with few, more happens to each.
+	// most limits the unfinished contracts of each requester. With fewer contracts, each one is
+	// affected by more events.
 	most int
 }
 
 var skews = []time.Duration{0, 0, time.Hour, -time.Hour, 40 * 24 * time.Hour, -40 * 24 * time.Hour}
 
 func newModel(t *rapid.T) *model {
-	m := &model{world: newWorld(t.Fatalf), hands: rapid.Bool().Draw(t, "hands"), gone: map[string]bool{}, most: pick(t, "contracts", []int{1, 2, 5})}
+	m := &model{world: newWorld(t.Fatalf), tampering: rapid.Bool().Draw(t, "hands"), gone: map[string]bool{}, most: pick(t, "contracts", []int{1, 2, 5})}
 	names := []string{"did:web:hugo.test", "did:web:ines.test"}
-	m.addAsker("alice.test", pick(t, "skew", skews), requester.Rules{Bidders: names, MaxPrice: market.Free})
+	m.addRequester("alice.test", pick(t, "skew", skews), requester.Rules{Bidders: names, MaxPrice: market.Free})
 	if rapid.Bool().Draw(t, "two") {
-		m.addAsker("bob.test", pick(t, "skew", skews), requester.Rules{Bidders: names[:1], MaxPrice: market.Free})
+		m.addRequester("bob.test", pick(t, "skew", skews), requester.Rules{Bidders: names[:1], MaxPrice: market.Free})
 	}
 	skew := pick(t, "skew", skews)
 	m.addHost("hugo.test", skew)
 	m.addHost("ines.test", pick(t, "skew", skews)).private = rapid.Bool().Draw(t, "private")
-	if rapid.Bool().Draw(t, "shared") { // the two are about as old to each other as they say
+	if rapid.Bool().Draw(t, "shared") { // The clocks of two installations that share an account differ by at most an hour.
 		m.addHost("hugo.test", skew+pick(t, "skew", skews[:4]))
 	}
 	return m
@@ -56,26 +57,26 @@ func pick[T any](t *rapid.T, label string, from []T) T {
 
 func (m *model) actions() map[string]func(*rapid.T) {
 	out := map[string]func(*rapid.T){
-		"":     func(*rapid.T) { m.laws.look() },
+		"":     func(*rapid.T) { m.invariants.observeRequesters() },
 		"user": m.user, "user2": m.user, "time": m.time, "pds": m.pds, "provider": m.provider, "provider2": m.provider,
 		"crash": m.crash, "overtaken": m.overtaken, "overtaken2": m.overtaken, "lag": m.lag, "pds2": m.pds,
-		"calm": func(t *rapid.T) { m.calm(time.Duration(rapid.IntRange(0, 20).Draw(t, "minutes")) * time.Minute) },
+		"calm": func(t *rapid.T) { m.runFor(time.Duration(rapid.IntRange(0, 20).Draw(t, "minutes")) * time.Minute) },
 	}
-	for i := range 3 { // most is seen from states that are on the way
-		out[fmt.Sprint("some", i)] = func(t *rapid.T) { m.some(rapid.IntRange(1, 12).Draw(t, "reconciles")) }
+	for i := range 3 { // Partial progress is weighted higher, because intermediate states reveal the most bugs.
+		out[fmt.Sprint("some", i)] = func(t *rapid.T) { m.runSome(rapid.IntRange(1, 12).Draw(t, "reconciles")) }
 	}
 	for i := range 4 {
-		out[fmt.Sprint("ask", i)], out[fmt.Sprint("bid", i)] = m.ask, m.bid
+		out[fmt.Sprint("ask", i)], out[fmt.Sprint("bid", i)] = m.stepRequester, m.stepBidder
 	}
-	if m.hands {
-		out["hand"], out["copy"], out["forge"] = m.hand, m.copy, m.forge
+	if m.tampering {
+		out["hand"], out["copy"], out["forge"] = m.tamper, m.copy, m.forge
 	}
 	return out
 }
 
-// user requests a guest, gives one back, or takes its contract away.
+// user requests a guest, releases it, or deletes its contract.
 func (m *model) user(t *rapid.T) {
-	a := pick(t, "asker", m.askers)
+	a := pick(t, "asker", m.requesters)
 	names := slices.Sorted(maps.Keys(a.contracts))
 	how := rapid.IntRange(0, 9).Draw(t, "how")
 	running := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return a.contracts[name].Status.Phase.Finished() })
@@ -103,10 +104,10 @@ func (m *model) user(t *rapid.T) {
 		m.note("%s deletes %s", short(a.did), name)
 		a.change(name, func(c *contract) { c.DeletionTimestamp = new(metav1.NewTime(m.now)) })
 	default:
-		m.note("%s takes %s away by force", short(a.did), name)
+		m.note("%s deletes %s by force", short(a.did), name)
 		a.force(name)
 	}
-	a.companion()
+	a.runDeploymentController()
 }
 
 func (m *model) time(t *rapid.T) {
@@ -115,38 +116,39 @@ func (m *model) time(t *rapid.T) {
 	m.note("%s later", by)
 }
 
-// pass time, in steps at which it is seen who can be heard.
+// pass advances the time in steps of at most an hour, and records after each step which requesters
+// are readable.
 func (m *model) pass(by time.Duration) {
 	for ; by > 0; by -= time.Hour {
 		m.now = m.now.Add(min(by, time.Hour))
-		m.laws.look()
+		m.invariants.observeRequesters()
 	}
 }
 
-// pds of an account goes or comes, is restored, or the account moves and the old copy stays.
+// pds starts or ends an outage of a PDS, backs it up or restores it, or moves the account while the
+// old PDS keeps its copy. It can also toggle the loss of guests' replies.
 func (m *model) pds(t *rapid.T) {
 	a := m.accounts[pick(t, "account", slices.Sorted(maps.Keys(m.accounts)))]
 	how := rapid.IntRange(0, 9).Draw(t, "how")
 	m.note("PDS of %s: %d", short(a.did), how)
 	switch {
 	case how == 0:
-		m.deaf = !m.deaf
+		m.dropGuestReplies = !m.dropGuestReplies
 	case how < 5:
-		a.turn(!a.down)
+		a.setOutage(!a.down)
 	case how < 6 || how > 7 && len(a.backups) == 0:
 		a.backups = append(a.backups, a.current())
 	case how < 8:
 		a.homes = append(a.homes, a.current())
-		a.turn(false)
+		a.setOutage(false)
 	default:
-		m.laws.restored[a.did] = true
+		m.invariants.restored[a.did] = true
 		a.restore(pick(t, "backup", a.backups))
 	}
 }
 
-// provider takes a deployment on, or a guest ends by itself. Where an action of the model has
-// nothing to act on it is skipped, here and below: rapid draws another in its place, and no
-// check is left out.
+// provider advances a deployment or ends its guest. Like the actions below, it calls t.Skip if it
+// has nothing to act on. rapid then draws another action, so no check is lost.
 func (m *model) provider(t *rapid.T) {
 	h := pick(t, "host", m.hosts)
 	names := slices.Sorted(maps.Keys(h.deployments))
@@ -157,15 +159,15 @@ func (m *model) provider(t *rapid.T) {
 	if how := rapid.IntRange(0, 19).Draw(t, "how"); how > 1 {
 		h.step(name)
 	} else {
-		h.ends(name, how == 0)
+		h.endGuest(name, how == 0)
 	}
 }
 
-// hand changes or deletes a record.
-func (m *model) hand(t *rapid.T) {
+// tamper edits or deletes a record by hand.
+func (m *model) tamper(t *rapid.T) {
 	a := m.accounts[pick(t, "account", slices.Sorted(maps.Keys(m.accounts)))]
 	key, r := m.record(t, a, "")
-	m.laws.tampered[a.did] = true
+	m.invariants.tampered[a.did] = true
 	if rapid.Bool().Draw(t, "delete") {
 		m.note("somebody deletes %s of %s", key.Path(), short(a.did))
 		a.put(key, nil)
@@ -184,7 +186,8 @@ func (m *model) hand(t *rapid.T) {
 	a.put(key, value)
 }
 
-// record of an account, and of a collection if one is given.
+// record picks one of an account's records. If collection is not empty, the record is from that
+// collection.
 func (m *model) record(t *rapid.T, a *account, collection string) (atproto.Key, *atproto.Record) {
 	keys := slices.SortedFunc(maps.Keys(a.current()), func(a, b atproto.Key) int { return strings.Compare(a.Path(), b.Path()) })
 	keys = slices.DeleteFunc(keys, func(k atproto.Key) bool { return collection != "" && k.Collection != collection })
@@ -195,8 +198,8 @@ func (m *model) record(t *rapid.T, a *account, collection string) (atproto.Key, 
 	return key, a.current()[key]
 }
 
-// copy a receipt over another one, as a bidder may do to reach what isn't its own; or an
-// award over another one.
+// copy copies one receipt over another, as a malicious bidder might do to direct a requester to
+// another guest.
 func (m *model) copy(t *rapid.T) {
 	from, to := pick(t, "from", m.hosts).account, pick(t, "to", m.hosts).account
 	a, r := m.record(t, from, lexicons.MarketReceipt)
@@ -211,20 +214,20 @@ func (m *model) copy(t *rapid.T) {
 		}
 	}
 	m.note("%s of %s is copied over %s of %s", a.Path(), short(from.did), b.Path(), short(to.did))
-	m.laws.tampered[to.did] = true
+	m.invariants.tampered[to.did] = true
 	to.put(b, value)
 }
 
-// forge an award of a bid that nobody has taken.
+// forge writes an award for a bid by hand.
 func (m *model) forge(t *rapid.T) {
 	h := pick(t, "host", m.hosts)
 	key, r := m.record(t, h.account, lexicons.MarketBid)
 	bid := decode[socialweb.MarketBid](lexicons.MarketBid, r)
 	if bid == nil {
-		t.Skip("somebody has changed it")
+		t.Skip("the bid is invalid after a manual edit")
 	}
 	did, rfp := market.SplitURI(bid.Rfp.Uri)
-	a := m.askerOf(did)
+	a := m.requesterOf(did)
 	value, _, err := market.Encode(&socialweb.MarketAward{
 		Holder: a.holder, Rfp: bid.Rfp, CreatedAt: bid.CreatedAt, Bid: &market.Ref{Uri: market.URI(h.did, key), Cid: r.CID},
 	})
@@ -232,14 +235,14 @@ func (m *model) forge(t *rapid.T) {
 		m.fail("%v", err)
 	}
 	m.note("somebody forges an award for %s", rfp.RKey)
-	m.laws.tampered[did] = true
+	m.invariants.tampered[did] = true
 	a.put(atproto.Key{Collection: lexicons.MarketAward, RKey: rfp.RKey}, value)
 }
 
 func (m *model) crash(t *rapid.T) {
 	i := rapid.IntRange(0, 1).Draw(t, "controller")
 	if rapid.Bool().Draw(t, "asker") {
-		a := pick(t, "who", m.askers)
+		a := pick(t, "who", m.requesters)
 		m.note("a controller of %s crashes", short(a.did))
 		a.controllers[i].start()
 		return
@@ -253,9 +256,9 @@ func (m *model) lag(t *rapid.T) {
 	pick(t, "host", m.hosts).controllers[rapid.IntRange(0, 1).Draw(t, "controller")].catchUp()
 }
 
-// ask lets a controller of an asker go on.
-func (m *model) ask(t *rapid.T) {
-	a := pick(t, "asker", m.askers)
+// stepRequester advances a requester replica.
+func (m *model) stepRequester(t *rapid.T) {
+	a := pick(t, "asker", m.requesters)
 	i := rapid.IntRange(0, 1).Draw(t, "controller")
 	c := a.controllers[i]
 	if rapid.IntRange(0, 3).Draw(t, "fresh") > 0 {
@@ -267,8 +270,8 @@ func (m *model) ask(t *rapid.T) {
 	})
 }
 
-// bid lets a controller of a host go on.
-func (m *model) bid(t *rapid.T) {
+// stepBidder advances a bidder replica.
+func (m *model) stepBidder(t *rapid.T) {
 	h := pick(t, "host", m.hosts)
 	i := rapid.IntRange(0, 1).Draw(t, "controller")
 	c := h.controllers[i]
@@ -281,15 +284,15 @@ func (m *model) bid(t *rapid.T) {
 	})
 }
 
-// step begins a reconcile and takes it to its end, or some calls further; or goes on with
-// one that stands before a call.
+// step starts a reconcile or picks a paused one, and lets it make some or all of its remaining
+// calls.
 func (m *model) step(t *rapid.T, runs []*run, begin func() *run) []*run {
 	n := rapid.IntRange(0, 3).Draw(t, "run")
 	if n >= len(runs) {
 		runs, n = append(runs, begin()), len(runs)
 	}
 	r := runs[n]
-	// Much depends on what happens between the last look and a write.
+	// Many bugs depend on what happens between the last read and a write.
 	calls := pick(t, "calls", []int{1, 2, beforeWrite, beforeWrite, 100, 100})
 	bad := rapid.IntRange(0, 2).Draw(t, "weather") == 0
 	for i := range max(calls, 100) {
@@ -299,10 +302,10 @@ func (m *model) step(t *rapid.T, runs []*run, begin func() *run) []*run {
 			return slices.Delete(runs, n, n+1)
 		}
 		if bad && !strings.HasPrefix(what, "read ") || bad && rapid.IntRange(0, 5).Draw(t, "read") == 0 {
-			r.fate = pick(t, "fate", []fate{works, works, works, fails, lost})
+			r.outcome = pick(t, "fate", []outcome{works, works, works, fails, lost})
 		}
-		if r.fate != works || !strings.HasPrefix(what, "read ") {
-			m.note("%s: %s%s", r.what, what, []string{"", " fails", " is lost"}[r.fate])
+		if r.outcome != works || !strings.HasPrefix(what, "read ") {
+			m.note("%s: %s%s", r.what, what, []string{"", " fails", " is lost"}[r.outcome])
 		}
 		if i+1 == calls || calls == beforeWrite && !strings.HasPrefix(what, "read ") {
 			break
@@ -311,10 +314,10 @@ func (m *model) step(t *rapid.T, runs []*run, begin func() *run) []*run {
 	return runs
 }
 
-// overtaken is a bidder that stops before a write, while its requester gives the guest back,
-// perhaps from another PDS. Chance alone seldom comes to that.
+// overtaken pauses a bidder before a write while the requester releases the guest, possibly after
+// moving to another PDS. Random steps rarely produce this race.
 func (m *model) overtaken(t *rapid.T) {
-	a, h := pick(t, "asker", m.askers), pick(t, "host", m.hosts)
+	a, h := pick(t, "asker", m.requesters), pick(t, "host", m.hosts)
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(a.contracts)), func(name string) bool {
 		c := a.contracts[name]
 		return c.Status.Phase.Finished() || c.Status.Attempt == nil
@@ -323,13 +326,13 @@ func (m *model) overtaken(t *rapid.T) {
 		t.Skip("nothing is requested")
 	}
 	name := pick(t, "contract", names)
-	ask := func() {
+	stepRequester := func() {
 		c := a.controllers[1]
 		m.finish(begin(short(a.did)+" "+name, func(ctx context.Context) (time.Time, error) {
 			return c.Reconcile(ctx, requester.Key{Workspace: workspace, Name: name})
 		}), func(*run) {})
 	}
-	ask()
+	stepRequester()
 	k := requestKey(a.contracts[name].Status.Attempt.RFP.URI)
 	c := h.controllers[1]
 	c.catchUp()
@@ -347,19 +350,19 @@ func (m *model) overtaken(t *rapid.T) {
 	}
 	m.note("%s releases %s", short(a.did), name)
 	a.change(name, func(c *contract) { c.Spec.Release = true })
-	ask()
+	stepRequester()
 	m.finish(r, func(*run) {})
 }
 
-// beforeWrite is where a run stops that is taken as far as its next write.
+// beforeWrite is a special number of calls that runs a reconcile up to its next write.
 const beforeWrite = -1
 
-// Whatever users, providers, PDSes, people and controllers do: the laws hold, and when the
-// faults stop everything comes to rest.
+// The invariants hold for any sequence of actions by users, providers, PDSes and controllers, and
+// the system converges after the faults stop.
 func TestModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newModel(t)
 		t.Repeat(m.actions())
-		m.rest(t)
+		m.checkRecovery(t)
 	})
 }

@@ -28,24 +28,24 @@ const (
 	keepUnreachable = 10 * day
 )
 
-// world is two installations that request guests and three that offer some, of which two
-// share an account.
+// world contains the simulated time, accounts and installations. The property test uses up to two
+// requesting installations and three hosts, two of which share an account.
 type world struct {
-	now      time.Time
-	accounts map[string]*account
-	askers   []*asker
-	hosts    []*host
-	guests   []*machine
-	laws     *laws
-	fail     func(string, ...any)
-	history  []string
-	uids     int
-	versions int
-	writes   int      // of records, by controllers
-	calls    []string // of controllers, while nothing goes wrong
-	left     int      // reconciles before something else happens, 0: no bound
-	// deaf are requesters that hear no answer of their guests.
-	deaf bool
+	now        time.Time
+	accounts   map[string]*account
+	requesters []*requesterSite
+	hosts      []*host
+	guests     []*machine
+	invariants *invariants
+	fail       func(string, ...any)
+	history    []string
+	uids       int
+	versions   int
+	writes     int      // the number of record writes by controllers
+	calls      []string // the calls that controllers made in fault-free reconciles
+	left       int      // limits the reconciles in work, unless it is 0
+	// dropGuestReplies is true while requesters receive no replies from their guests.
+	dropGuestReplies bool
 }
 
 func (w *world) note(format string, args ...any) {
@@ -62,7 +62,7 @@ func (w *world) version() string {
 	return fmt.Sprint(w.versions)
 }
 
-// sshKey is the public key of a number.
+// sshKey returns a public key that is derived from n.
 func sshKey(n int) string {
 	seed := sha256.Sum256([]byte{byte(n), byte(n >> 8)})
 	key, err := ssh.NewPublicKey(ed25519.NewKeyFromSeed(seed[:]).Public())
@@ -85,19 +85,19 @@ func newWorld(fail func(string, ...any)) *world {
 	w.fail = func(format string, args ...any) {
 		fail("%s\n%s", fmt.Sprintf(format, args...), strings.Join(w.history, "\n"))
 	}
-	w.laws = newLaws(w)
+	w.invariants = newInvariants(w)
 	return w
 }
 
-func (w *world) addAsker(name string, skew time.Duration, rules requester.Rules) {
+func (w *world) addRequester(name string, skew time.Duration, rules requester.Rules) {
 	w.uids++
-	a := &asker{
+	a := &requesterSite{
 		world: w, account: w.account(name), clock: skewed{w, skew}, holder: string(w.uid()), authority: sshKey(w.uids),
 		rules: rules, contracts: map[string]*contract{},
 	}
-	w.askers = append(w.askers, a)
+	w.requesters = append(w.requesters, a)
 	for i := range a.controllers {
-		a.controllers[i] = &asking{asker: a}
+		a.controllers[i] = &requesterReplica{requesterSite: a}
 		a.controllers[i].start()
 	}
 }
@@ -108,22 +108,22 @@ func (w *world) addHost(name string, skew time.Duration) *host {
 		RepoRef: v1alpha1.RepoReference{Name: repo}, Provider: "model", Images: []v1alpha1.OfferedImage{{Name: "debian", Source: "x"}},
 		GuestsPerRequester: new(int32(50)), KeepUnreachableSeconds: new(int32(keepUnreachable.Seconds())),
 	}
-	for _, a := range w.askers {
+	for _, a := range w.requesters {
 		o.Spec.Requesters = append(o.Spec.Requesters, a.did)
 	}
 	h := &host{world: w, account: w.account(name), clock: skewed{w, skew}, offer: o, deployments: map[string]*v1alpha1.ManagedDeployment{}, used: map[string]bool{}}
 	w.hosts = append(w.hosts, h)
 	for i := range h.controllers {
-		h.controllers[i] = &bidding{host: h}
+		h.controllers[i] = &bidderReplica{host: h}
 		h.controllers[i].start()
 	}
 	return h
 }
 
-// changed tells who follows an account of a record, or, without a key, that it may have
-// missed some.
+// changed notifies an account's followers that a record has changed. The zero key announces a gap
+// in the events.
 func (w *world) changed(did string, key atproto.Key) {
-	for _, a := range w.askers {
+	for _, a := range w.requesters {
 		for _, c := range a.controllers {
 			for k, f := range c.follows {
 				if slices.Contains(f.dids, did) && (key.RKey == "" || key.RKey == f.rkey) {
@@ -141,7 +141,7 @@ func (w *world) changed(did string, key atproto.Key) {
 	}
 }
 
-// queue is when keys are to be looked at.
+// queue is a work queue that stores when each key is due.
 type queue[K comparable] struct {
 	due      map[K]time.Time
 	failures map[K]int
@@ -156,14 +156,15 @@ func (q *queue[K]) add(k K, at time.Time) {
 	}
 }
 
-// done with a key, which may be due again.
+// done requeues a key according to the result of its reconcile. by is the skew of the controller's
+// clock.
 func (q *queue[K]) done(k K, now time.Time, r *run, by time.Duration) {
 	if r.err != nil {
 		q.failures[k]++
 		q.add(k, now.Add(min(10*time.Millisecond<<min(q.failures[k], 20), 30*time.Second)))
 		return
 	}
-	if delete(q.failures, k); !r.again.IsZero() {
-		q.add(k, r.again.Add(-by)) // it has told the time by its own clock
+	if delete(q.failures, k); !r.requeueAt.IsZero() {
+		q.add(k, r.requeueAt.Add(-by)) // Convert from the controller's clock to the simulated time.
 	}
 }

@@ -2,6 +2,5 @@
 
 package simulation
 
-// The race detector makes everything about ten times slower, and the model does one thing
-// after the other.
+// The race detector makes the simulations about ten times slower, so run fewer schedules.
 func init() { modelEffort["rapid.checks"], modelEffort["chain.seeds"] = "25", "5" }
