@@ -29,10 +29,10 @@ import (
 )
 
 const (
-	// ofSecret is the value of a Secret that a guest gets, and ofProvider stands in the words
-	// of a provider that fails.
-	ofSecret, ofProvider = "canary-of-a-secret", "canary-of-a-provider"
-	// userData says the secret, and ends well if it is the right one.
+	// secretCanary is the value of a Secret that a guest receives. providerCanary appears in the
+	// error output of a failing provider.
+	secretCanary, providerCanary = "canary-of-a-secret", "canary-of-a-provider"
+	// userData prints the secret, and succeeds only if the secret has the expected hash.
 	userData = `#!/bin/sh
 echo "the secret is $(cat /run/secrets/infra/value)"
 test "$(sha256sum < /run/secrets/infra/value | cut -c 1-64)" = %x
@@ -43,7 +43,7 @@ test "$(sha256sum < /run/secrets/infra/value | cut -c 1-64)" = %x
 func failingAgent(t *testing.T) (path string, repair func()) {
 	t.Helper()
 	dir := t.TempDir()
-	script := fmt.Sprintf("#!/bin/sh\nif [ ! -e %s/repaired ]; then echo %s; exit 1; fi\nexec %s \"$@\"\n", dir, ofProvider, testguest.Program(t))
+	script := fmt.Sprintf("#!/bin/sh\nif [ ! -e %s/repaired ]; then echo %s; exit 1; fi\nexec %s \"$@\"\n", dir, providerCanary, testguest.Program(t))
 	path = filepath.Join(dir, "infra-guest")
 	if err := os.WriteFile(path, []byte(script), 0o700); err != nil {
 		t.Fatal(err)
@@ -51,7 +51,8 @@ func failingAgent(t *testing.T) (path string, repair func()) {
 	return path, func() { require.NoError(t, os.Mkdir(filepath.Join(dir, "repaired"), 0o700)) }
 }
 
-// failDeployment lets a provider call fail. It bypasses the market, because the offer does not bid in this state.
+// failDeployment causes a provider call to fail. It bypasses the market, because the offer does not
+// bid while its provider is broken.
 func failDeployment(t *testing.T, d *testdev.Dev) {
 	t.Helper()
 	deployments := d.Hosting.ManagedDeployments()
@@ -68,10 +69,11 @@ func failDeployment(t *testing.T, d *testdev.Dev) {
 	})
 }
 
-// watched is all that a kind's watch is told from now on, until told is called.
-func watched(t *testing.T, api interface {
+// recordWatch starts a watch. The returned function stops the watch and returns all objects that it
+// received, as JSON.
+func recordWatch(t *testing.T, api interface {
 	Watch(ctx context.Context, o metav1.ListOptions) (watch.Interface, error)
-}) (told func() []byte) {
+}) (stopWatch func() []byte) {
 	t.Helper()
 	w, err := api.Watch(t.Context(), metav1.ListOptions{})
 	if err != nil {
@@ -93,7 +95,7 @@ func watched(t *testing.T, api interface {
 	}
 }
 
-// stored is what the server has in etcd.
+// stored returns all keys and values in the server's etcd.
 func stored(t *testing.T, d *testdev.Dev) []byte {
 	t.Helper()
 	etcd := d.Store(t)
@@ -122,7 +124,7 @@ func metrics(t *testing.T, d *testdev.Dev) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer answer.Body.Close() //nolint:errcheck // it was read
+	defer answer.Body.Close() //nolint:errcheck // the body is only read
 	out, err := io.ReadAll(answer.Body)
 	if err != nil || answer.StatusCode != http.StatusOK {
 		t.Fatal(answer.Status, err)
@@ -130,8 +132,8 @@ func metrics(t *testing.T, d *testdev.Dev) []byte {
 	return out
 }
 
-// files below dir that hold one of the words: the data of etcd and of the PDS, with their
-// history, and what was written beside them.
+// files returns the files below dir that contain any of the words. This covers the data of etcd and
+// the PDS, including their history.
 func files(t *testing.T, dir string, words ...string) (out []string) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -154,25 +156,25 @@ func files(t *testing.T, dir string, words ...string) (out []string) {
 	return out
 }
 
-// A Secret gets to its guest, and a provider's words to the log of those who ask for
-// details. Neither is in any version of an object, nor in etcd, a record, a metric, or the log
-// at its default level. Events say what the conditions say.
+// A Secret reaches only its guest, and a provider's error output appears only in verbose logs.
+// Neither appears in any version of an object, in etcd, in a record, in a metric or in the log at
+// its default level. Events need no separate check, because they repeat the conditions.
 func TestSecretsDoNotLeak(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.MkdirAll(filepath.Join(dir, "secrets", "token"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(dir, "secrets", "token", "value"), []byte(ofSecret), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "secrets", "token", "value"), []byte(secretCanary), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	agent, repair := failingAgent(t)
 	d := testdev.Start(t, testdev.Options{DataDir: dir, Controller: true, Guests: agent})
 	api := d.Client.SocialwebV1alpha1()
-	told := []func() []byte{watched(t, api.Infras()), watched(t, api.ComputeContracts()), watched(t, d.Hosting.ManagedDeployments())}
+	stopWatch := []func() []byte{recordWatch(t, api.Infras()), recordWatch(t, api.ComputeContracts()), recordWatch(t, d.Hosting.ManagedDeployments())}
 	failDeployment(t, d)
 	repair()
 	_, err := api.Infras().Create(t.Context(), &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web"}, Spec: v1alpha1.InfraSpec{
-		Contracts: []v1alpha1.Contract{{Name: "front", State: v1alpha1.ContractRequested, UserData: fmt.Sprintf(userData, sha256.Sum256([]byte(ofSecret)))}},
+		Contracts: []v1alpha1.Contract{{Name: "front", State: v1alpha1.ContractRequested, UserData: fmt.Sprintf(userData, sha256.Sum256([]byte(secretCanary)))}},
 		Secrets:   []v1alpha1.ContractSecret{{Contract: "front", SecretRef: v1alpha1.SecretReference{Name: "token"}}},
 	}}, metav1.CreateOptions{})
 	if err != nil {
@@ -187,25 +189,25 @@ func TestSecretsDoNotLeak(t *testing.T) {
 	})
 
 	places := map[string][]byte{"etcd": stored(t, d), "metrics": metrics(t, d), "log": log.Bytes(), "output": d.Out.Bytes()}
-	for i, f := range told {
+	for i, f := range stopWatch {
 		places[fmt.Sprint("watch ", i)] = f()
 	}
 	for place, text := range places {
-		for _, canary := range []string{ofSecret, ofProvider} {
+		for _, canary := range []string{secretCanary, providerCanary} {
 			if at := bytes.Index(text, []byte(canary)); at >= 0 {
-				t.Errorf("%s has %s: …%s…", place, canary, text[max(0, at-200):at])
+				t.Errorf("%s contains %s: …%s…", place, canary, text[max(0, at-200):at])
 			}
 		}
 	}
-	// They were where they could have told it.
+	// Check that the searched places contain related data, so that the search above is meaningful.
 	for place, word := range map[string]string{"etcd": "the secret is ", "watch 2": provider.CodeFailed, "log": provider.CodeFailed} {
 		if !bytes.Contains(places[place], []byte(word)) {
-			t.Errorf("%s has no %q", place, word)
+			t.Errorf("%s does not contain %q", place, word)
 		}
 	}
 	d.Stop(t)
-	found := files(t, dir, ofSecret, ofProvider)
+	found := files(t, dir, secretCanary, providerCanary)
 	if len(found) != 2 || !strings.HasSuffix(found[0], "/disk/run/secrets/infra/value") || found[1] != "secrets/token/value" {
-		t.Errorf("it is in other files than the user's and the guest's own: %q", found)
+		t.Errorf("files with a canary = %q, want only the user's Secret and the guest's copy", found)
 	}
 }

@@ -1,5 +1,5 @@
-// Package canary sends secrets all the way through the product, and looks for them wherever
-// they must not be.
+// Package canary passes secrets through the whole product, and checks that they appear nowhere
+// else.
 package canary
 
 import (
@@ -10,7 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 )
 
-// log of everything in this process, at the default level.
+// log contains this process's log at the default level.
 var log testbinary.Buffer
 
 func TestMain(m *testing.M) {

@@ -13,7 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// Every verb that discovery names is served, and none that it doesn't
+// Discovery lists the expected resources and verbs, and the server serves each listed verb
 // (nephio-project/porch#55).
 func TestDiscovery(t *testing.T) {
 	e := start(t)
@@ -35,10 +35,10 @@ func TestDiscovery(t *testing.T) {
 		slices.Sort(r.Verbs)
 		slices.Sort(status.Verbs)
 		if !slices.Equal(r.Verbs, full) || !slices.Equal(status.Verbs, []string{"get", "patch", "update"}) {
-			t.Errorf("%s: verbs %v, of the status %v", name, r.Verbs, status.Verbs)
+			t.Errorf("%s: verbs = %v and status verbs = %v, want all standard verbs", name, r.Verbs, status.Verbs)
 		}
 		if r.SingularName != want.singular || !slices.Equal(r.ShortNames, []string{want.short}) || !slices.Equal(r.Categories, []string{"socialweb"}) || r.StorageVersionHash == "" {
-			t.Errorf("%s: %+v", name, r)
+			t.Errorf("%s: got %+v, want its singular name, short name, category and storage version hash", name, r)
 		}
 		for _, verb := range []struct{ method, path, body, contentType string }{
 			{"GET", "", "", ""}, {"POST", "", "{}", ""}, {"DELETE", "?dryRun=All", "", ""},
@@ -46,7 +46,7 @@ func TestDiscovery(t *testing.T) {
 			{"GET", "/x/status", "", ""}, {"PUT", "/x/status", "{}", ""}, {"PATCH", "/x/status", "{}", "application/merge-patch+json"},
 		} {
 			if a := e.do(t, verb.method, base+"/"+name+verb.path, verb.body, "Content-Type: "+verb.contentType); a.code == 405 || a.code >= 500 {
-				t.Errorf("%s %s%s: %d %s", verb.method, name, verb.path, a.code, a.body)
+				t.Errorf("%s %s%s: %d %s, want neither 405 nor a server error", verb.method, name, verb.path, a.code, a.body)
 			}
 		}
 		e.sender().Watch(t, testhttp.Request{Path: base + "/" + name + "?watch=1"})
@@ -62,37 +62,37 @@ func TestDiscovery(t *testing.T) {
 		}
 	}
 	if len(got) != 21 {
-		t.Errorf("%d resources: %v", len(got), got)
+		t.Errorf("got %d resources, want 21: %v", len(got), got)
 	}
 	aggregated := e.do(t, "GET", "/apis", "", "Accept: application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList")
 	if !strings.Contains(aggregated.contentType, "as=APIGroupDiscoveryList") || !strings.Contains(string(aggregated.body), `"atprotorepos"`) {
-		t.Errorf("aggregated discovery: %s %.300s", aggregated.contentType, aggregated.body)
+		t.Errorf("aggregated discovery: %s %.300s, want an APIGroupDiscoveryList with atprotorepos", aggregated.contentType, aggregated.body)
 	}
 }
 
-// A client that speaks protobuf gets 406, or JSON where it takes that too; what
-// it sends is 415 (k/k#86666, gardener/gardener#1605).
+// A client that accepts only protobuf gets 406, and a client that also accepts JSON gets JSON. A
+// protobuf body gets 415 (k/k#86666, gardener/gardener#1605).
 func TestNoProtobuf(t *testing.T) {
 	e := start(t)
 	const protobuf = "application/vnd.kubernetes.protobuf"
 	for _, path := range []string{"/infras", "/infras?watch=1&timeoutSeconds=5"} {
 		if a := e.do(t, "GET", base+path, "", "Accept: "+protobuf); a.code != 406 {
-			t.Errorf("%s, protobuf alone: %d", path, a.code)
+			t.Errorf("%s, only protobuf: got %d, want 406", path, a.code)
 		}
 		if a := e.do(t, "GET", base+path, "", "Accept: "+protobuf+",application/json"); a.code != 200 || !strings.HasPrefix(a.contentType, "application/json") {
-			t.Errorf("%s, with a fallback: %d %s", path, a.code, a.contentType)
+			t.Errorf("%s, with a fallback: %d %s, want 200 with JSON", path, a.code, a.contentType)
 		}
 	}
 	if a := e.do(t, "POST", base+"/infras", "k8s\x00", "Content-Type: "+protobuf); a.code != 415 {
-		t.Errorf("a protobuf body: %d", a.code)
+		t.Errorf("a protobuf body: %d, want 415", a.code)
 	}
 	if a := e.do(t, "GET", base+"/infras", "", "Accept: application/yaml"); a.code != 200 || !strings.HasPrefix(string(a.body), "apiVersion:") {
-		t.Errorf("YAML: %d %.100s", a.code, a.body)
+		t.Errorf("YAML: %d %.100s, want 200 with YAML", a.code, a.body)
 	}
 }
 
-// Tables and metadata alone are served, as lists (k/k#65579).
-func TestOtherForms(t *testing.T) {
+// The server returns tables and metadata-only objects on request (k/k#65579).
+func TestTablesAndMetadata(t *testing.T) {
 	e := start(t)
 	e.create(t, "a")
 	e.create(t, "b")
@@ -100,14 +100,14 @@ func TestOtherForms(t *testing.T) {
 	a := e.do(t, "GET", base+"/infras?limit=1", "", "Accept: application/json;as=Table;g=meta.k8s.io;v=v1,application/json")
 	a.decode(t, &table)
 	if len(table.Rows) != 1 || table.ResourceVersion == "" || table.Continue == "" || len(table.ColumnDefinitions) != 8 {
-		t.Errorf("table %.400s", a.body)
+		t.Errorf("table = %.400s, want one row, 8 columns, a resourceVersion and a continue token", a.body)
 	}
 	for path, kind := range map[string]string{"/infras": "PartialObjectMetadataList", "/infras/a": "PartialObjectMetadata"} {
 		var m metav1.PartialObjectMetadataList
 		a := e.do(t, "GET", base+path, "", "Accept: application/json;as="+kind+";g=meta.k8s.io;v=v1")
 		a.decode(t, &m)
 		if m.Kind != kind || strings.Contains(string(a.body), `"spec"`) {
-			t.Errorf("%s: %.300s", path, a.body)
+			t.Errorf("%s: %.300s, want only metadata", path, a.body)
 		}
 	}
 }
@@ -123,7 +123,7 @@ func TestOpenAPI(t *testing.T) {
 	}
 	var v3 struct{ Paths map[string]any }
 	var v2 struct{ Definitions map[string]schema }
-	// An aggregator fetches both in the background, long after the server is there.
+	// An aggregator fetches both documents in the background, some time after the server starts.
 	testwait.Until(t, "OpenAPI", func() error {
 		e.do(t, "GET", "/openapi/v3", "").decode(t, &v3)
 		if v3.Paths["apis/socialweb.computer/v1alpha1"] == nil {
@@ -135,7 +135,7 @@ func TestOpenAPI(t *testing.T) {
 				return nil
 			}
 		}
-		return errors.New("version 2 has none of our schemas")
+		return errors.New("version 2 has none of this project's schemas")
 	})
 	var doc struct {
 		Components struct{ Schemas map[string]schema }
@@ -157,6 +157,6 @@ func TestOpenAPI(t *testing.T) {
 		}
 	}
 	if found < 10 {
-		t.Errorf("%d schemas of ours", found)
+		t.Errorf("got %d of this project's schemas, want at least 10", found)
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// Health is open to everybody who reaches the port, and nothing else is.
+// The health endpoints require no credentials, and all other paths do.
 func TestWithoutCredentials(t *testing.T) {
-	devOnly(t, "a cluster lets its anonymous user see more")
+	devOnly(t, "a cluster grants its anonymous user more access")
 	e := start(t)
 	anonymous := *e
 	anonymous.http = anonymousClient(t, e.Config)
@@ -23,18 +23,18 @@ func TestWithoutCredentials(t *testing.T) {
 	}
 	for _, check := range []string{"/livez/ingest", "/readyz/repositories", "/readyz/etcd", "/metrics"} {
 		if a := e.do(t, "GET", check, ""); a.code != 200 {
-			t.Errorf("%s: %d %s", check, a.code, a.body)
+			t.Errorf("%s: got %d %s, want 200", check, a.code, a.body)
 		}
 	}
 }
 
-// The door of the workspaces is shut unless a flag opens it.
-func TestWorkspacesAreShut(t *testing.T) {
+// The /clusters/ paths are forbidden unless a flag enables workspaces.
+func TestWorkspacesAreDisabledByDefault(t *testing.T) {
 	devOnly(t, ownPaths)
 	e := start(t)
 	for _, path := range []string{"/clusters/w1" + base + "/infras", "/clusters/*" + base + "/infras", "/clusters/default/apis"} {
 		if a := e.do(t, "GET", path, ""); a.code != 403 {
-			t.Errorf("%s: %d %s", path, a.code, a.body)
+			t.Errorf("%s: got %d %s, want 403", path, a.code, a.body)
 		}
 	}
 }

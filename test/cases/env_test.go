@@ -22,27 +22,27 @@ const (
 	collection = "computer.socialweb.infra"
 )
 
-// server is what a case speaks to.
+// server is the server under test.
 type server struct {
-	// Config of an admin, and a client of it.
+	// Config and Client have administrator access.
 	Config *rest.Config
 	Client versioned.Interface
-	// Repo is the default repository, past the server.
+	// Repo accesses the default repository directly, bypassing the server.
 	Repo *atproto.Client
-	// restart ends the server and starts it again with the same data.
+	// restart stops the server and starts it again with the same data.
 	restart func(t *testing.T) *server
 }
 
-// What the cases run on: dev, or what the build tag e2e puts in its place. begin
-// gives a server without objects.
+// The tests run against the dev server, unless the e2e build tag replaces these variables. begin
+// returns a server without objects.
 var (
 	begin = beginDev
 	run   = func(m *testing.M) { testdev.Main(m) }
 	onDev = true
 )
 
-// devOnly leaves a case out on a control plane, where it has no subject: it asks for a
-// path or a user that the aggregator doesn't pass on. Each says which.
+// devOnly skips a test on a real control plane. It is for tests that use a path or a user that the
+// aggregator does not forward.
 func devOnly(t *testing.T, why string) {
 	t.Helper()
 	if !onDev {
@@ -86,40 +86,41 @@ func connect(t *testing.T, s *server) *env {
 	return &env{s, s.Client.SocialwebV1alpha1().Infras(), client}
 }
 
-// answer of a raw request.
-type answer struct {
+// response is the result of a raw request.
+type response struct {
 	code        int
 	contentType string
 	header      http.Header
 	body        []byte
-	fault       metav1.Status // where it is one
+	fault       metav1.Status // set if the body is an error Status
 }
 
-// decode reads an answer that is no refusal.
-func (a answer) decode(t *testing.T, into any) {
+// decode parses the body, which must not be an error Status.
+func (a response) decode(t *testing.T, into any) {
 	t.Helper()
 	if err := testhttp.Unmarshal(a.body, into); err != nil {
 		t.Fatalf("%v in %.300s", err, a.body)
 	}
 }
 
-// reason of a refusal. The test fails where the answer is none.
-func (a answer) reason(t *testing.T) metav1.StatusReason {
+// reason returns the reason of an error response. It fails the test if the body is not an error
+// Status.
+func (a response) reason(t *testing.T) metav1.StatusReason {
 	t.Helper()
 	if a.fault.Kind == "" {
-		t.Fatalf("%d is no refusal: %.300s", a.code, a.body)
+		t.Fatalf("got %d %.300s, want an error Status", a.code, a.body)
 	}
 	return a.fault.Reason
 }
 
-// do sends a request; headers are "Name: value".
-func (e *env) do(t *testing.T, method, path, body string, headers ...string) answer {
+// do sends a request. Each header has the form "Name: value".
+func (e *env) do(t *testing.T, method, path, body string, headers ...string) response {
 	t.Helper()
 	a, err := e.sender().Do(t.Context(), testhttp.Request{Method: method, Path: path, Body: body, Header: testhttp.Headers(headers...)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return answer{a.Status, a.Header.Get("Content-Type"), a.Header, a.Body, a.Fault}
+	return response{a.Status, a.Header.Get("Content-Type"), a.Header, a.Body, a.Fault}
 }
 
 func (e *env) sender() testhttp.Client {
@@ -133,7 +134,7 @@ func infra(name string) *v1alpha1.Infra {
 	}
 }
 
-// create makes an Infra and waits until nothing is left to write to its record.
+// create creates an Infra and waits until it is in sync with its record.
 func (e *env) create(t *testing.T, name string) *v1alpha1.Infra {
 	t.Helper()
 	if _, err := e.infras.Create(t.Context(), infra(name), metav1.CreateOptions{}); err != nil {

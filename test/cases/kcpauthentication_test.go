@@ -16,7 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
-// authority signs certificates of clients.
+// authority signs client certificates.
 type authority struct {
 	*certpair.Pair
 	file string
@@ -41,7 +41,7 @@ func newAuthority(t *testing.T, name string) authority {
 	return authority{ca, file}
 }
 
-// client has a certificate that says that it is name, of the masters.
+// client returns an env whose client certificate has the given name and the group system:masters.
 func (a authority) client(t *testing.T, e *env, name string) *env {
 	t.Helper()
 	p, err := certpair.Sign(a.Pair, time.Now().Add(-time.Minute), time.Now().Add(time.Hour), x509.Certificate{
@@ -55,7 +55,7 @@ func (a authority) client(t *testing.T, e *env, name string) *env {
 	roots.AppendCertsFromPEM(e.Config.CAData)
 	transport := &http.Transport{ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{
 		RootCAs: roots, MinVersion: tls.VersionTLS13,
-		// It is sent whether or not the server says that it knows the authority.
+		// Send the certificate even if the server does not list its authority.
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			return &tls.Certificate{Certificate: [][]byte{p.Cert.Raw}, PrivateKey: p.Key}, nil
 		},
@@ -66,11 +66,11 @@ func (a authority) client(t *testing.T, e *env, name string) *env {
 	return &out
 }
 
-// TestShardOfKCP: over a shard's certificate the workspaces of kcp are served, and
-// nothing else is; without it none of kcp's paths is. There, the records of an account
-// run if the server names it for the workspace.
-func TestShardOfKCP(t *testing.T) {
-	devOnly(t, "shards have certificates, and the aggregator passes none on")
+// A shard's certificate grants access to kcp's workspaces and nothing else, and kcp's paths require
+// such a certificate. In a workspace, an account's records can be executed only if
+// --kcp-execute-dids lists the account for that workspace.
+func TestKCPShardAuthentication(t *testing.T) {
+	devOnly(t, "the aggregator does not forward a shard's client certificate")
 	ca := newAuthority(t, "kcp")
 	kcp := apiserver.NewKCPOptions()
 	kcp.ShardClientCAFile = ca.file
@@ -80,12 +80,12 @@ func TestShardOfKCP(t *testing.T) {
 	shard := ca.client(t, admin, "system:kcp:shard:root")
 	const prefix = "/services/infra"
 	if a := shard.do(t, "POST", prefix+"/clusters/w1"+base+"/infras", `{"apiVersion":"socialweb.computer/v1alpha1","kind":"Infra","metadata":{"name":"a"},"spec":{"contracts":[{"name":"web"}]}}`); a.code != 201 {
-		t.Errorf("create: %d %s", a.code, a.body)
+		t.Errorf("create: got %d %s, want 201", a.code, a.body)
 	}
 	for ws, code := range map[string]int{"w1": 201, "w2": 403} {
 		a := shard.do(t, "POST", prefix+"/clusters/"+ws+base+"/atprotorepos", `{"apiVersion":"socialweb.computer/v1alpha1","kind":"AtprotoRepo","metadata":{"name":"theirs"},"spec":{"did":"`+named+`","pds":"`+admin.Repo.Host()+`","access":"Read","execution":"Follow"}}`)
 		if text := string(a.body); a.code != code || code == 201 && !strings.Contains(text, `"executeGranted":true`) || code == 403 && !(strings.Contains(text, named) && strings.Contains(text, "--kcp-execute-dids") && strings.Contains(text, "ObserveOnly")) {
-			t.Errorf("to execute in %s: %d %s", ws, a.code, text)
+			t.Errorf("Follow in %s: got %d %s, want %d with the grant or the remedy", ws, a.code, text, code)
 		}
 	}
 	type row struct {
@@ -119,10 +119,10 @@ func TestShardOfKCP(t *testing.T) {
 	} {
 		a := c.who.do(t, c.method, c.path, "")
 		if a.code != c.code {
-			t.Errorf("%s %s: %d %.300s", c.method, c.path, a.code, a.body)
+			t.Errorf("%s %s: got %d %.300s, want %d", c.method, c.path, a.code, a.body, c.code)
 		}
 		if c.code >= 400 && a.reason(t) == "" {
-			t.Errorf("%s %s: %s", c.method, c.path, a.body)
+			t.Errorf("%s %s: %s, want a reason", c.method, c.path, a.body)
 		}
 	}
 }

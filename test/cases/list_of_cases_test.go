@@ -11,7 +11,8 @@ import (
 // testLink is a link to a test in README.md: [TestName/case](path).
 var testLink = regexp.MustCompile(`\[(Test\w+)(?:/([\w -]+))?\]\(([\w./-]+)\)`)
 
-// Every case of README.md names its tests, and they are where it says.
+// Every case in README.md links to at least one test, and each linked test exists in the linked
+// file.
 func TestEveryCaseHasItsTests(t *testing.T) {
 	doc, err := os.ReadFile("README.md")
 	if err != nil {
@@ -24,11 +25,11 @@ func TestEveryCaseHasItsTests(t *testing.T) {
 		}
 		cases++
 		if strings.Count(line, " | ") != 3 {
-			t.Errorf("not four columns: %s", line)
+			t.Errorf("the row does not have four columns: %s", line)
 		}
 		links := testLink.FindAllStringSubmatch(line, -1)
 		if len(links) == 0 {
-			t.Errorf("no test: %s", line)
+			t.Errorf("the row links to no test: %s", line)
 		}
 		for _, l := range links {
 			name, sub, file := l[1], l[2], filepath.FromSlash(l[3])
@@ -44,6 +45,6 @@ func TestEveryCaseHasItsTests(t *testing.T) {
 		}
 	}
 	if cases < 35 {
-		t.Errorf("%d cases", cases)
+		t.Errorf("got %d cases, want at least 35", cases)
 	}
 }

@@ -18,15 +18,14 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// An empty list has a resourceVersion that a watch can begin at
-// (kyverno/kyverno#11574).
+// An empty list has a resourceVersion from which a watch can start (kyverno/kyverno#11574).
 func TestEmptyListCanBeWatched(t *testing.T) {
 	e := start(t)
 	for _, resource := range []string{"infras", "ephemeralinfras"} {
 		var list metav1.PartialObjectMetadataList
 		e.do(t, "GET", base+"/"+resource, "").decode(t, &list)
 		if n, err := strconv.ParseUint(list.ResourceVersion, 10, 64); err != nil || n == 0 || len(list.Items) != 0 {
-			t.Errorf("%s: resourceVersion %q, %d items", resource, list.ResourceVersion, len(list.Items))
+			t.Errorf("%s: resourceVersion %q, %d items, want a positive resourceVersion and no items", resource, list.ResourceVersion, len(list.Items))
 		}
 	}
 	list, err := e.infras.List(t.Context(), metav1.ListOptions{})
@@ -42,12 +41,12 @@ func TestEmptyListCanBeWatched(t *testing.T) {
 		t.Fatal(err)
 	}
 	if ev := <-w.ResultChan(); ev.Type != watch.Added || ev.Object.(*v1alpha1.Infra).Name != "a" {
-		t.Errorf("event %v", ev)
+		t.Errorf("event = %v, want ADDED for a", ev)
 	}
 }
 
-// A list has every object, whole (kagent-dev/tools#69), page by page too: each
-// once, at one resourceVersion, whatever is written meanwhile
+// A list contains every object in full (kagent-dev/tools#69). A paginated list contains each object
+// once, and all pages have the same resourceVersion despite concurrent writes
 // (karmada-io/karmada#3402, argoproj/argo-cd#6915).
 func TestListsAndPages(t *testing.T) {
 	e := start(t)
@@ -60,7 +59,7 @@ func TestListsAndPages(t *testing.T) {
 			t.Fatalf("%d of %d objects", len(list), n)
 		}
 		workqueue.ParallelizeUntil(t.Context(), 16, n, func(i int) {
-			from := list[i].ResourceVersion // the replica's cache, once it has it; some straight from the repository
+			from := list[i].ResourceVersion // Read most objects from the cache, and every twentieth with a consistent read.
 			if i%20 == 0 {
 				from = ""
 			}
@@ -80,12 +79,12 @@ func TestListsAndPages(t *testing.T) {
 	}
 	a := e.do(t, "GET", base+"/infras?limit=5&continue="+url.QueryEscape("garbage"), "")
 	if a.code != 400 {
-		t.Errorf("a garbage continue token: %d %s", a.code, a.body)
+		t.Errorf("a garbage continue token: got %d %s, want 400", a.code, a.body)
 	}
 }
 
-// manyObjects are enough for several pages, and populate makes them with half=yes
-// where it is said. A control plane has its own.
+// manyObjects is enough objects for several pages. populate creates them, and labels those that
+// half selects with half=yes. The e2e build tag replaces both variables.
 var (
 	manyObjects = 250
 	populate    = create
@@ -104,7 +103,7 @@ func create(t *testing.T, e *env, all []string, half func(int) bool) {
 	})
 }
 
-// allSettled lists once nothing is left to write to any record.
+// allSettled waits until every Infra is in sync with its record, and returns the list.
 func (e *env) allSettled(t *testing.T) (all []v1alpha1.Infra) {
 	t.Helper()
 	testwait.Until(t, "everything in sync", func() error {
@@ -147,7 +146,7 @@ func testPages(t *testing.T, e *env, selector string, n int) {
 			seen[list.Items[i].Name]++
 		}
 		if selector != "" && list.RemainingItemCount != nil {
-			t.Errorf("page %d counts what remains, with a selector", page)
+			t.Errorf("page %d has remainingItemCount, want none with a selector", page)
 		}
 		if selector == "" && list.Continue != "" && (list.RemainingItemCount == nil || int(*list.RemainingItemCount) != n-len(seen)) {
 			t.Errorf("page %d: remainingItemCount %v, %d seen", page, list.RemainingItemCount, len(seen))
@@ -162,12 +161,12 @@ func testPages(t *testing.T, e *env, selector string, n int) {
 	}
 	for name, times := range seen {
 		if times != 1 {
-			t.Errorf("%s is there %d times", name, times)
+			t.Errorf("%s appears %d times, want once", name, times)
 		}
 	}
 }
 
-// disturb writes while pages are read.
+// disturb creates and deletes objects while the test reads pages.
 func disturb(t *testing.T, e *env) {
 	for _, name := range names("zz-%d", 10) {
 		if _, err := e.infras.Create(t.Context(), infra(name), metav1.CreateOptions{}); err != nil {
@@ -181,7 +180,7 @@ func disturb(t *testing.T, e *env) {
 	}
 }
 
-// 200 creations of one generateName at once get 200 names.
+// 200 concurrent creations with the same generateName get 200 different names.
 func TestGenerateName(t *testing.T) {
 	e := start(t)
 	const n = 200
@@ -200,6 +199,6 @@ func TestGenerateName(t *testing.T) {
 		got[made.Name] = true
 	})
 	if len(got) != n {
-		t.Errorf("%d names", len(got))
+		t.Errorf("got %d names, want 200", len(got))
 	}
 }

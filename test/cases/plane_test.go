@@ -13,9 +13,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// plane takes dev's place: the same cases go through the aggregator of a real
-// control plane, to two replicas, onto the reference PDS. They come one after the
-// other, and each finds no objects.
+// plane replaces the dev server. The same tests then go through the aggregator of a real control
+// plane to two replicas that use the reference PDS. The tests run one at a time, and each starts
+// without objects.
 var plane *harness.Plane
 
 func init() {
@@ -36,7 +36,7 @@ func planeServer() *server {
 		for _, r := range plane.Replicas {
 			r.Kill(t)
 		}
-		plane.Available(t, false) // or what is told below could be of before
+		plane.Available(t, false) // Otherwise the check below could see the status from before the kill.
 		for _, r := range plane.Replicas {
 			r.Start(t)
 		}
@@ -45,14 +45,14 @@ func planeServer() *server {
 	}}
 }
 
-// ingest makes the objects by their records, many at once: the PDS takes some thirty
-// single writes a second.
+// ingest creates the objects by writing their records in batches, because the PDS handles only
+// about thirty single writes per second.
 func ingest(t *testing.T, e *env, all []string, half func(int) bool) {
 	t.Helper()
 	plane.CreateRecords(t, collection, all, func(rkey string) map[string]any {
 		return map[string]any{"description": "of " + rkey, "contracts": []any{map[string]any{"name": "web", "state": "staged"}}, "createdAt": "2026-01-01T00:00:00Z"}
 	})
-	harness.Eventually(t, func(ctx context.Context) error { // a read waits for all of it, and may have to ask again
+	harness.Eventually(t, func(ctx context.Context) error { // A consistent read waits until all records are ingested, and may time out first.
 		_, err := e.infras.Get(ctx, all[len(all)-1], metav1.GetOptions{})
 		return err
 	})

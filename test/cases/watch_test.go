@@ -15,9 +15,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A bookmark has a kind, a version and a resourceVersion that goes on from where
-// the watch began; without being asked for, none comes (antrea-io/antrea#8123,
-// rancher/steve#1229). The cache sends one shortly before a watch times out.
+// A bookmark has a kind, an API version and a resourceVersion that is later than the start of the
+// watch. Bookmarks are sent only on request (antrea-io/antrea#8123, rancher/steve#1229). The cache
+// sends a bookmark shortly before a watch times out.
 func TestBookmarks(t *testing.T) {
 	e := start(t)
 	e.create(t, "a")
@@ -25,9 +25,9 @@ func TestBookmarks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Another kind is written to: the resourceVersion moves, and no event comes. The
-	// cache learns of it by etcd's progress, which may take two intervals; a read that
-	// asks for it makes it learn at once.
+	// Write to another kind, so that the resourceVersion advances without an event. The cache would
+	// notice that only through etcd's progress notifications, which can take two intervals. A list
+	// at the new resourceVersion makes it catch up immediately.
 	other, err := e.Client.SocialwebV1alpha1().EphemeralInfras().Create(t.Context(), &v1alpha1.EphemeralInfra{ObjectMeta: metav1.ObjectMeta{GenerateName: "e-"}}, metav1.CreateOptions{})
 	if err != nil {
 		t.Fatal(err)
@@ -39,13 +39,13 @@ func TestBookmarks(t *testing.T) {
 	for _, asked := range []bool{true, false} {
 		t.Run(fmt.Sprintf("asked for: %t", asked), func(t *testing.T) {
 			t.Parallel()
-			testwait.Until(t, "a bookmark", func() error { // the server may be too late for one watch
+			testwait.Until(t, "a bookmark", func() error { // A slow server can miss the end of one watch, so retry.
 				n := e.bookmarks(t, list.ResourceVersion, asked)
 				if !asked && n > 0 {
-					t.Errorf("%d bookmarks", n)
+					t.Errorf("got %d bookmarks, want none", n)
 				}
 				if asked && n == 0 {
-					return errors.New("none came")
+					return errors.New("no bookmark arrived")
 				}
 				return nil
 			})
@@ -53,7 +53,7 @@ func TestBookmarks(t *testing.T) {
 	}
 }
 
-// bookmarks checks those of a watch on a quiet server, and counts them.
+// bookmarks watches an idle server, checks each bookmark, and returns the number of bookmarks.
 func (e *env) bookmarks(t *testing.T, rv string, asked bool) (n int) {
 	t.Helper()
 	for _, ev := range e.watchAll(t, base+"/infras?watch=1&timeoutSeconds=5&resourceVersion="+rv+"&allowWatchBookmarks="+strconv.FormatBool(asked)) {
@@ -64,7 +64,7 @@ func (e *env) bookmarks(t *testing.T, rv string, asked bool) (n int) {
 		n++
 		m := testhttp.Decode[metav1.PartialObjectMetadata](t, ev.Object)
 		if m.Kind != "Infra" || m.APIVersion != "socialweb.computer/v1alpha1" || number(t, m.ResourceVersion) <= number(t, rv) {
-			t.Errorf("bookmark %s", ev.Object)
+			t.Errorf("bookmark = %s, want kind Infra, its API version and a later resourceVersion", ev.Object)
 		}
 		if _, ok := m.Annotations[metav1.InitialEventsAnnotationKey]; ok {
 			t.Errorf("an ordinary bookmark ends the initial events: %s", ev.Object)
@@ -73,14 +73,15 @@ func (e *env) bookmarks(t *testing.T, rv string, asked bool) (n int) {
 	return n
 }
 
-// A watch that sends the state first ends it with the bookmark that says so.
+// A watch with sendInitialEvents sends the current objects, and then a bookmark that marks their
+// end.
 func TestWatchList(t *testing.T) {
 	e := start(t)
 	e.create(t, "a")
 	e.create(t, "b")
 	w := e.sender().Watch(t, testhttp.Request{Path: base + "/infras?watch=1&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true"})
 	var kinds []string
-	w.Until(t, "the end of the state", func(ev testhttp.Event) bool {
+	w.Until(t, "the end of the initial events", func(ev testhttp.Event) bool {
 		m := testhttp.Decode[metav1.PartialObjectMetadata](t, ev.Object)
 		if m.Annotations[metav1.InitialEventsAnnotationKey] == "true" {
 			kinds = append(kinds, "END")
@@ -90,12 +91,12 @@ func TestWatchList(t *testing.T) {
 		return false
 	})
 	if len(kinds) != 3 || kinds[0] != "ADDED a" || kinds[1] != "ADDED b" || kinds[2] != "END" {
-		t.Errorf("events %v", kinds)
+		t.Errorf("events = %v, want ADDED a, ADDED b and END", kinds)
 	}
 }
 
-// DELETED carries the last object, whole, with the deletion's resourceVersion,
-// whether the API or the PDS deleted it.
+// A DELETED event contains the complete last object with the deletion's resourceVersion, whether it
+// was deleted through the API or at the PDS.
 func TestDeletedEvent(t *testing.T) {
 	e := start(t)
 	for _, by := range []string{"api", "pds"} {
@@ -121,22 +122,22 @@ func TestDeletedEvent(t *testing.T) {
 		w.Stop()
 		got, ok := ev.Object.(*v1alpha1.Infra)
 		if ev.Type != watch.Deleted || !ok {
-			t.Fatalf("by %s: event %s %v", by, ev.Type, ev.Object)
+			t.Fatalf("by %s: event %s %v, want DELETED", by, ev.Type, ev.Object)
 		}
 		if got.UID != last.UID || got.Labels["l"] != "v" || got.Spec.Description != "of "+by || len(got.Spec.Contracts) != 1 {
-			t.Errorf("by %s: %+v", by, got)
+			t.Errorf("by %s: %+v, want the complete object", by, got)
 		}
 		if number(t, got.ResourceVersion) <= number(t, last.ResourceVersion) {
-			t.Errorf("by %s: resourceVersion %s after %s", by, got.ResourceVersion, last.ResourceVersion)
+			t.Errorf("by %s: resourceVersion = %s, want more than %s", by, got.ResourceVersion, last.ResourceVersion)
 		}
 	}
 }
 
-// An idle watch lives until its timeout.
-func TestIdleWatchLives(t *testing.T) {
+// An idle watch stays open until its timeout.
+func TestIdleWatchStaysOpen(t *testing.T) {
 	e := start(t)
 	if events := e.watchAll(t, base+"/infras?watch=1&timeoutSeconds=3"); len(events) != 0 {
-		t.Errorf("events %v", events)
+		t.Errorf("events = %v, want none", events)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
-// inWorkspace is a client of one workspace, by its own path.
+// inWorkspace returns a client that reaches one workspace through its /clusters/ path.
 func (e *env) inWorkspace(t *testing.T, ws string) versioned.Interface {
 	t.Helper()
 	c := rest.CopyConfig(e.Config)
@@ -23,10 +23,10 @@ func (e *env) inWorkspace(t *testing.T, ws string) versioned.Interface {
 	return client
 }
 
-const ownPaths = "workspaces have paths of their own, and the aggregator passes /apis alone"
+const ownPaths = "workspaces use /clusters/ paths, and the aggregator forwards only /apis"
 
-// Workspaces don't see each other; all of them together can be read and not
-// written.
+// Workspaces are isolated from each other. The wildcard workspace can read all of them, but cannot
+// write.
 func TestWorkspaces(t *testing.T) {
 	devOnly(t, ownPaths)
 	e := connect(t, devServer(t, testdev.Options{Workspaces: true}))
@@ -41,7 +41,7 @@ func TestWorkspaces(t *testing.T) {
 			t.Fatal(err)
 		}
 		if made.Annotations["kcp.io/cluster"] != ws || made.Spec.Record != nil {
-			t.Errorf("in %s: annotations %v, record %v", ws, made.Annotations, made.Spec.Record)
+			t.Errorf("in %s: annotations %v, record %v, want the workspace's name and no record", ws, made.Annotations, made.Spec.Record)
 		}
 	}
 	for ws, want := range map[string]string{"default": "of same", "w1": "w1", "w2": "w2"} {
@@ -51,7 +51,7 @@ func TestWorkspaces(t *testing.T) {
 			t.Fatal(err)
 		}
 		if len(list.Items) != 1 || list.Items[0].Spec.Description != want {
-			t.Errorf("%s: %+v", ws, list.Items)
+			t.Errorf("%s: %+v, want only the workspace's own object", ws, list.Items)
 		}
 	}
 	if err := e.inWorkspace(t, "w1").SocialwebV1alpha1().Infras().Delete(t.Context(), "same", metav1.DeleteOptions{}); err != nil {
@@ -66,22 +66,21 @@ func TestWorkspaces(t *testing.T) {
 		seen[list.Items[i].Annotations["kcp.io/cluster"]] = true
 	}
 	if len(list.Items) != 2 || !seen["default"] || !seen["w2"] {
-		t.Errorf("all: %v", seen)
+		t.Errorf("workspaces in the wildcard list = %v, want default and w2", seen)
 	}
 	for path, want := range map[string]int{
 		"/clusters/%2A" + base: 200, "/clusters/*" + base + "/infras?fieldSelector=metadata.name%3Dsame": 200, "/clusters/*" + base + "/infras/same": 400,
 	} {
 		if a := e.do(t, "GET", path, ""); a.code != want {
-			t.Errorf("GET %s: %d %s", path, a.code, a.body)
+			t.Errorf("GET %s: got %d %s, want %d", path, a.code, a.body, want)
 		}
 	}
 	if a := e.do(t, "DELETE", "/clusters/*"+base+"/infras", ""); a.code != 405 {
-		t.Errorf("deleting in all workspaces: %d %s", a.code, a.body)
+		t.Errorf("deleting in all workspaces: got %d %s, want 405", a.code, a.body)
 	}
 }
 
-// At most one AtprotoRepo of a workspace is the default, however many try at
-// once.
+// A workspace has at most one default AtprotoRepo, even if several are created concurrently.
 func TestOneDefaultRepository(t *testing.T) {
 	devOnly(t, ownPaths)
 	e := connect(t, devServer(t, testdev.Options{Workspaces: true}))
@@ -104,6 +103,6 @@ func TestOneDefaultRepository(t *testing.T) {
 		}
 	}
 	if made != 1 {
-		t.Errorf("%d defaults were made", made)
+		t.Errorf("%d default AtprotoRepos were created, want 1", made)
 	}
 }

@@ -12,9 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A stale PUT is 409 and one without a resourceVersion 422, for every kind, as
-// for custom resources (kptdev/kpt#3991, grafana/grafana-operator#2865); one for
-// a name that isn't there is 404.
+// For every kind, a stale PUT gets 409 and a PUT without a resourceVersion gets 422, as for custom
+// resources (kptdev/kpt#3991, grafana/grafana-operator#2865). A PUT to a missing object gets 404.
 func TestPutNeedsAResourceVersion(t *testing.T) {
 	e := start(t)
 	for resource, body := range map[string]string{
@@ -27,23 +26,23 @@ func TestPutNeedsAResourceVersion(t *testing.T) {
 	} {
 		at := base + "/" + resource
 		if a := e.do(t, "PUT", at+"/a", body); a.code != 404 {
-			t.Errorf("%s: PUT to nothing: %d %s", resource, a.code, a.body)
+			t.Errorf("%s: PUT to a missing object: got %d %s, want 404", resource, a.code, a.body)
 		}
 		made := e.do(t, "POST", at, body)
 		if made.code != 201 {
-			t.Fatalf("%s: POST: %d %s", resource, made.code, made.body)
+			t.Fatalf("%s: POST: got %d %s, want 201", resource, made.code, made.body)
 		}
 		if a := e.do(t, "PUT", at+"/a", body); a.code != 422 || a.reason(t) != metav1.StatusReasonInvalid {
-			t.Errorf("%s: PUT without a resourceVersion: %d %s", resource, a.code, a.body)
+			t.Errorf("%s: PUT without a resourceVersion: %d %s, want 422", resource, a.code, a.body)
 		}
 		if a := e.do(t, "PUT", at+"/a/status", body); a.code != 422 {
-			t.Errorf("%s: PUT of the status without a resourceVersion: %d %s", resource, a.code, a.body)
+			t.Errorf("%s: PUT of the status without a resourceVersion: got %d %s, want 422", resource, a.code, a.body)
 		}
 		if a := e.do(t, "PATCH", at+"/a", `{"metadata":{"labels":{"x":"1"}}}`, "Content-Type: application/merge-patch+json"); a.code != 200 {
-			t.Fatalf("%s: PATCH: %d %s", resource, a.code, a.body)
+			t.Fatalf("%s: PATCH: got %d %s, want 200", resource, a.code, a.body)
 		}
 		if a := e.do(t, "PUT", at+"/a", string(made.body)); a.code != 409 || a.reason(t) != metav1.StatusReasonConflict {
-			t.Errorf("%s: stale PUT: %d %s", resource, a.code, a.body)
+			t.Errorf("%s: stale PUT: %d %s, want 409", resource, a.code, a.body)
 		}
 	}
 }
@@ -73,7 +72,7 @@ func TestManagedFieldsSurvive(t *testing.T) {
 		t.Errorf("before %s\nafter %s", fields(t, before), fields(t, after))
 	}
 	if err := apply("m2", "two", false); !apierrors.IsConflict(err) || !strings.Contains(err.Error(), `"m1"`) {
-		t.Errorf("an apply of another's field: %v", err)
+		t.Errorf("apply of another manager's field: got %v, want a conflict with m1", err)
 	}
 	if err := apply("m2", "two", true); err != nil {
 		t.Error(err)
@@ -89,11 +88,11 @@ func fields(t *testing.T, o *v1alpha1.Infra) string {
 	return string(b)
 }
 
-// What is too large is 413 or 422 with words, never 500 or a timeout
-// (kyverno/kyverno#2674); a large object that is allowed works.
+// An oversized object gets 413 or 422 with an explanation, and never 500 or a timeout
+// (kyverno/kyverno#2674). A large object within the limits is accepted.
 func TestLargeObjects(t *testing.T) {
 	e := start(t)
-	// contracts with 16 KB of user data each, as much as one may have.
+	// contracts returns n contracts with 16 KB of user data each.
 	contracts := func(n int) []v1alpha1.Contract {
 		out := make([]v1alpha1.Contract, n)
 		for i, name := range names("c-%d", n) {
@@ -109,15 +108,15 @@ func TestLargeObjects(t *testing.T) {
 	o = infra("larger")
 	o.Spec.Contracts = contracts(40)
 	if _, err := e.infras.Create(t.Context(), o, metav1.CreateOptions{}); !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "spec") {
-		t.Errorf("640 KB of declaration: %v", err)
+		t.Errorf("640 KB of declaration: %v, want Invalid naming spec", err)
 	}
 	o = infra("annotated")
 	o.Annotations = map[string]string{"big": strings.Repeat("x", 300_000)}
 	if _, err := e.infras.Create(t.Context(), o, metav1.CreateOptions{}); !apierrors.IsInvalid(err) {
-		t.Errorf("annotations over the limit: %v", err)
+		t.Errorf("annotations over the limit: %v, want Invalid", err)
 	}
 	body := `{"apiVersion":"socialweb.computer/v1alpha1","kind":"Infra","metadata":{"name":"huge"},"spec":{"description":"` + strings.Repeat("x", 4<<20) + `"}}`
 	if a := e.do(t, "POST", base+"/infras", body); a.code != 413 {
-		t.Errorf("a body of 4 MB: %d %.200s", a.code, a.body)
+		t.Errorf("a body of 4 MB: got %d %.200s, want 413", a.code, a.body)
 	}
 }

@@ -80,7 +80,7 @@ func (a api) create(obj runtime.Object) {
 	must(a.t, scheme.Convert(internal, obj, nil))
 }
 
-// update stores what change does to obj through the main resource.
+// update calls change to modify obj, and then applies the main resource's update strategy.
 func (a api) update(obj runtime.Object, change func()) {
 	main, _, old := a.open(obj)
 	change()
@@ -89,8 +89,8 @@ func (a api) update(obj runtime.Object, change func()) {
 	must(a.t, scheme.Convert(next, obj, nil))
 }
 
-// updateStatus stores what change does to obj through the status subresource. The fixtures are
-// minimal, so only the conditions must be valid.
+// updateStatus calls change to modify obj, and then applies the status subresource's update
+// strategy. The fixtures are minimal, so it validates only the conditions.
 func (a api) updateStatus(obj runtime.Object, change func()) {
 	_, status, old := a.open(obj)
 	change()

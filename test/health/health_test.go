@@ -20,16 +20,17 @@ const (
 	yes, no                                  = metav1.ConditionTrue, metav1.ConditionFalse
 )
 
-// state is a row of the table.
+// state is one test case: an object's history and the expected verdicts.
 type state struct {
 	name    string
 	history step
 	want    status.Status
-	// cause is a part of the message that both tools show.
+	// cause is a substring of the message that both tools show.
 	cause string
-	// argo is Argo CD's verdict if it differs from that of kstatus.
+	// argo is Argo CD's verdict, if it differs from the kstatus verdict.
 	argo string
-	// ready is the status of a deployment's Ready condition, and column the phase in `kubectl get`. Both are optional.
+	// ready is the expected status of a deployment's Ready condition, and column is the expected
+	// phase in `kubectl get`. Both are optional.
 	ready  metav1.ConditionStatus
 	column string
 }
@@ -78,7 +79,8 @@ func spec(state v1alpha1.ContractState, replace v1alpha1.ReplacePolicy) v1alpha1
 
 func image(name string) step { return contractEdited(func(c *v1alpha1.Contract) { c.Image = name }) }
 
-// boundTo creates an Infra that is bound to a record in a repository, which is nil if it does not exist.
+// boundTo creates an Infra that is bound to a record in repo. If repo is nil, the AtprotoRepo does
+// not exist.
 func boundTo(repo *v1alpha1.AtprotoRepo) step {
 	s := spec(v1alpha1.ContractRequested, "")
 	s.Record = &v1alpha1.RecordBinding{RepoRef: v1alpha1.RepoReference{Name: "default"}}
@@ -252,7 +254,8 @@ func managedStates() []state {
 		{name: "just edited", history: then(running, edit), want: inProgress},
 		{name: "unknown image", history: then(fresh, hosted(unknownImage)), want: failed, cause: "no such image"},
 		{name: "unknown image just corrected", history: then(fresh, hosted(unknownImage), edit), want: inProgress},
-		// status.observedGeneration is the generation that was applied, so kstatus does not reach the conditions.
+		// status.observedGeneration is the generation that was applied. It is behind here, so
+		// kstatus reports InProgress without reading the conditions.
 		{name: "edit refused", history: then(running, edit, hosted(unknownImage, guest(hosting.GuestRunning))), want: inProgress, argo: "Degraded", cause: "no such image"},
 		{name: "image downloading", history: then(fresh, hosted(provider.Refuse(provider.CodeImageDownloading, nil))), want: inProgress, cause: "downloading"},
 		{name: "paused before it ran", history: then(fresh, edited(func(d *hosting.ManagedDeployment) { d.Spec.Paused = true }), hosted(nil)), want: failed, cause: "spec.paused"},

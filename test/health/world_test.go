@@ -55,7 +55,8 @@ func deleted(w *world) {
 
 func after(d time.Duration) step { return func(w *world) { w.clock.Step(d) } }
 
-// deployment returns a view of the object that shares its contracts.
+// deployment returns the object as a lifecycle.Deployment. Changes to its contracts also change the
+// object.
 func (w *world) deployment() *lifecycle.Deployment {
 	if o, ok := w.object.(*v1alpha1.Infra); ok {
 		return lifecycle.FromInfra(o)
@@ -163,7 +164,8 @@ func fulfilled(change func(*world, *v1alpha1.ComputeContract)) step {
 	}
 }
 
-// requesterSees runs the requester on a contract whose receipt it has accepted.
+// requesterSees runs the requester's decision function with the given observation, on a contract
+// whose receipt is already accepted.
 func requesterSees(seen requester.Observed) step {
 	return fulfilled(func(w *world, cc *v1alpha1.ComputeContract) {
 		if s, now := &cc.Status, metav1.NewTime(w.clock.Now()); s.Attempt == nil {
@@ -219,7 +221,8 @@ func reports(conditions ...metav1.Condition) step {
 	}
 }
 
-// hosted runs the hosting controller once. With guests, the provider has applied the current spec.
+// hosted runs the hosting controller's decision function once. If guests are given, the provider
+// has a ledger, which matches the current spec unless refused is set.
 func hosted(refused error, guests ...hosting.GuestStatus) step {
 	return func(w *world) {
 		d := w.object.(*hosting.ManagedDeployment)

@@ -11,8 +11,8 @@ import (
 
 func isSwap(err error) bool { return errors.Is(err, atproto.ErrInvalidSwap) }
 
-// testDryRun: nothing is written, nothing is seen, and the answers are as if it
-// had been.
+// testDryRun checks that a dry run returns the same result as the real write, but stores nothing
+// and causes no event.
 func testDryRun(t *testing.T, e env) {
 	e.create(t, "dry")
 	e.settle(t, "dry")
@@ -23,11 +23,11 @@ func testDryRun(t *testing.T, e env) {
 	fresh := strings.Replace(manifest("dry-new", "x"), `,"state":"Staged"`, "", 1)
 	out := e.k.RunIn(t, fresh, "create", "--dry-run=server", "-f", "-", "-o", "jsonpath={.spec.contracts[0].state}")
 	if out != "Staged" {
-		t.Errorf("a dry create doesn't show the defaults: %q", out)
+		t.Errorf("state after a dry run = %q, want the default Staged", out)
 	}
 	out = e.k.Run(t, "patch", "infra", "dry", "--dry-run=server", "--type=merge", "-p", `{"spec":{"description":"dry"}}`, "-o", "jsonpath={.spec.description}")
 	if out != "dry" {
-		t.Errorf("a dry patch answers %q", out)
+		t.Errorf("description after a dry run = %q, want dry", out)
 	}
 	e.k.RunIn(t, manifest("dry", "applied"), "apply", "--server-side", "--force-conflicts", "--dry-run=server", "-f", "-")
 	e.k.RunIn(t, manifest("dry-apply", "applied"), "apply", "--server-side", "--dry-run=server", "-f", "-")
@@ -41,7 +41,7 @@ func testDryRun(t *testing.T, e env) {
 		t.Errorf("dry runs moved resourceVersion: %s, %s", rv, got)
 	}
 	e.k.Fails(t, "", "get", "infra", "dry-new")
-	// An event of a dry run would come before this one.
+	// An event from a dry run would arrive before the event from this write.
 	e.k.Run(t, "label", "infra", "dry", "real=true")
 	select {
 	case line := <-lines:
@@ -56,7 +56,7 @@ func testStatus(t *testing.T, e env) {
 	e.create(t, "status")
 	e.k.Run(t, "patch", "infra", "status", "--type=merge", "-p", `{"status":{"phase":"Deployed"}}`)
 	if got := e.field(t, "status", ".status.phase"); got != "" {
-		t.Errorf("the main resource took the phase %q", got)
+		t.Errorf("the main resource set the phase to %q", got)
 	}
 	uri := e.field(t, "status", ".status.record.uri")
 	e.k.Run(t, "patch", "infra", "status", "--subresource=status", "--type=merge", "-p",
@@ -69,7 +69,7 @@ func testStatus(t *testing.T, e env) {
 		}
 	}
 	if got := e.k.Run(t, "get", "infra", "status", "--subresource=status", "-o", "jsonpath={.status.phase}"); got != "Staged" {
-		t.Errorf("get of the subresource: phase %q", got)
+		t.Errorf("get of the subresource: phase %q, want Staged", got)
 	}
 }
 
@@ -82,18 +82,18 @@ func testDelete(t *testing.T, e env) {
 		t.Errorf("delete: %s", out)
 	}
 	if r := e.record(t, "delete-1"); r != nil {
-		t.Errorf("the record is there: %v", r)
+		t.Errorf("the record still exists: %v", r)
 	}
 	if err := e.k.Fails(t, "", "delete", "infra", "delete-1"); !strings.Contains(err, "NotFound") {
-		t.Errorf("deleting it again: %s", err)
+		t.Errorf("deleting it again: %s, want NotFound", err)
 	}
 	e.k.Run(t, "delete", "infras", "-l", "gone=soon")
 	if out := e.k.Run(t, "get", "infras", "-o", "name"); out != "" {
-		t.Errorf("left: %s", out)
+		t.Errorf("objects still exist: %s", out)
 	}
 	for _, name := range []string{"delete-2", "delete-3"} {
 		if r := e.record(t, name); r != nil {
-			t.Errorf("the record of %s is there: %v", name, r)
+			t.Errorf("the record of %s still exists: %v", name, r)
 		}
 	}
 }

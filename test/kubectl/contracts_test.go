@@ -11,7 +11,7 @@ func contractsManifest(contracts ...string) string {
 "spec":{"contracts":[` + strings.Join(contracts, ",") + `]}}`
 }
 
-// recorded are the contracts of the record, in order, as NAME=STATE.
+// recorded returns the contracts in the record, in order, as NAME=STATE.
 func (e env) recorded(t *testing.T) string {
 	t.Helper()
 	var out []string
@@ -25,9 +25,9 @@ func (e env) recorded(t *testing.T) string {
 	return strings.Join(out, " ")
 }
 
-// testContracts: a client-side apply and a strategic merge patch merge contracts
-// and secrets by name, so that defaults make no difference of their own, what
-// others declared stays, and the record has the order that was applied.
+// testContracts checks that a client-side apply and a strategic merge patch merge contracts and
+// secrets by name. Defaults cause no diff, contracts from other clients are kept, and the record
+// has the applied order.
 func testContracts(t *testing.T, e env) {
 	t.Cleanup(func() { e.remove(t, "contracts") })
 	apply := func(want, record string, contracts ...string) {
@@ -45,10 +45,10 @@ func testContracts(t *testing.T, e env) {
 	rev := e.rev(t)
 	apply("unchanged", "a=staged b=requested", a, b)
 	if r := e.k.Do(t, contractsManifest(a, b), "diff", "-f", "-"); r.Code != 0 {
-		t.Errorf("diff of what is there: exit %d\n%s%s", r.Code, r.Out, r.Err)
+		t.Errorf("diff of an unchanged manifest: exit %d, want 0\n%s%s", r.Code, r.Out, r.Err)
 	}
 	if now := e.rev(t); now != rev {
-		t.Errorf("apply of the same made a commit: %s, %s", rev, now)
+		t.Errorf("an unchanged apply made a commit: %s, %s", rev, now)
 	}
 	apply("configured", "b=requested c=staged a=staged", b, c, a)
 	apply("configured", "b=requested a=staged", b, a)
@@ -56,37 +56,37 @@ func testContracts(t *testing.T, e env) {
 	// By default kubectl sends a strategic merge patch.
 	e.k.Run(t, "patch", "infra", "contracts", "-p", `{"spec":{"contracts":[{"name":"a","state":"Requested"}]}}`)
 	if got := e.recorded(t); !sameWords(got, "b=requested a=requested") {
-		t.Errorf("after a patch of one contract: %q", got)
+		t.Errorf("after a patch of one contract: %q, want a and b requested", got)
 	}
 	if got := e.field(t, "contracts", `.spec.contracts[?(@.name=="b")].policy`); got != "cheapest" {
-		t.Errorf("the other contract's policy: %q", got)
+		t.Errorf("the other contract's policy: %q, want cheapest", got)
 	}
 	for _, name := range []string{"a", "b"} {
 		e.k.Run(t, "patch", "infra", "contracts", "-p", `{"spec":{"secrets":[{"contract":"`+name+`","secretRef":{"name":"of-`+name+`"}}]}}`)
 	}
 	if got := e.field(t, "contracts", ".spec.secrets[*].secretRef.name"); !sameWords(got, "of-a of-b") {
-		t.Errorf("secrets after two patches: %q", got)
+		t.Errorf("secrets after two patches: %q, want of-a and of-b", got)
 	}
 
 	e.k.Run(t, "patch", "infra", "contracts", "-p", `{"spec":{"secrets":[{"contract":"b","$patch":"delete"}]}}`)
 	if got := e.field(t, "contracts", ".spec.secrets[*].secretRef.name"); got != "of-a" {
-		t.Errorf("secrets after one was deleted: %q", got)
+		t.Errorf("secrets after one was deleted: %q, want of-a", got)
 	}
 
-	// What somebody else declared in the record is not the applier's to drop.
+	// An apply must not drop a contract that another client added to the record.
 	e.change(t, "contracts", func(record map[string]any) {
 		list, _ := record["contracts"].([]any)
 		record["contracts"] = append(list, map[string]any{"name": "theirs", "state": "staged"})
 	})
 	e.k.RunIn(t, contractsManifest(b, a), "apply", "-f", "-")
 	if got := e.field(t, "contracts", ".spec.contracts[*].name"); !sameWords(got, "a b theirs") {
-		t.Errorf("an apply left of a contract that others declared: %q", got)
+		t.Errorf("contracts after the apply = %q, want a, b and theirs", got)
 	}
-	// A server-side apply drops what kubectl had applied before. What others declared stays, and
-	// so does the state that somebody asked for.
+	// A server-side apply drops the contracts that kubectl applied earlier. It keeps the contracts
+	// from other clients, and any state that was set separately.
 	e.k.RunIn(t, contractsManifest(a), "apply", "--server-side", "--force-conflicts", "-f", "-")
 	if got := e.recorded(t); !sameWords(got, "a=requested theirs=staged") {
-		t.Errorf("after a server-side apply: %q", got)
+		t.Errorf("after a server-side apply: %q, want a=requested theirs=staged", got)
 	}
 }
 

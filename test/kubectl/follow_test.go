@@ -36,7 +36,7 @@ func testWait(t *testing.T, e env) {
 		`{"status":{"phase":"Deployed","conditions":[{"type":"Ready","status":"True","reason":"Test","message":"","lastTransitionTime":"2026-01-01T00:00:00Z"}]}}`)
 	testkubectl.Expect(t, lines, "wait")
 	testkubectl.Expect(t, phase, "wait")
-	e.k.Run(t, ready...) // true already
+	e.k.Run(t, ready...) // The condition is already true.
 	gone := make(chan testkubectl.Result, 1)
 	go func() { gone <- e.k.Do(t, "", "wait", "infra/wait", "--for=delete", "--timeout=5m") }()
 	e.k.Run(t, "delete", "infra", "wait", "--wait=false")
@@ -45,8 +45,8 @@ func testWait(t *testing.T, e env) {
 	}
 }
 
-// testForeignEdits: after a putRecord straight to the PDS returns, the next get
-// shows it, 20 times by kubectl itself.
+// testForeignEdits checks that after a direct putRecord to the PDS returns, the next kubectl get
+// shows it.
 func testForeignEdits(t *testing.T, e env) {
 	e.create(t, "foreign")
 	for i := range 20 {
@@ -63,17 +63,17 @@ func testForeignEdits(t *testing.T, e env) {
 		}
 	}
 	if got := e.field(t, "foreign", ".metadata.generation"); got != "21" {
-		t.Errorf("generation after 20 edits: %s", got)
+		t.Errorf("generation after 20 edits: %s, want 21", got)
 	}
 }
 
-// edit changes the description in the record, past the server.
+// edit changes the description directly in the record.
 func (e env) edit(t *testing.T, name, description string) {
 	t.Helper()
 	e.change(t, name, func(record map[string]any) { record["description"] = description })
 }
 
-// change edits a record, past the server.
+// change edits a record directly at the PDS.
 func (e env) change(t *testing.T, name string, how func(map[string]any)) {
 	t.Helper()
 	key := atproto.Key{Collection: collection, RKey: name}
@@ -87,7 +87,7 @@ func (e env) change(t *testing.T, name string, how func(map[string]any)) {
 		if err == nil {
 			return
 		}
-		if !isSwap(err) { // the server published a status in between
+		if !isSwap(err) { // A failed swap means that the server published a status in between, so retry.
 			t.Fatal(err)
 		}
 	}

@@ -13,15 +13,14 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// env is one server with its PDS, for all cases.
+// env is a server and its PDS, which all cases share.
 type env struct {
-	// Repo is the default repository, past the server.
+	// Repo accesses the default repository directly, bypassing the server.
 	Repo *atproto.Client
 	k    *testkubectl.Kubectl
 }
 
-// cases run one after the other; each uses names of its own and leaves nothing
-// behind that another would see.
+// The cases run one at a time. Each uses its own object names and deletes its objects afterwards.
 var cases = []struct {
 	name string
 	run  func(*testing.T, env)
@@ -49,8 +48,8 @@ var cases = []struct {
 	{"plugin", testPlugin},
 }
 
-// servers are what the cases run on, by name. With the build tag e2e it is a real
-// control plane instead.
+// servers contains the servers that the cases run against, by name. The e2e build tag replaces them
+// with a real control plane.
 var servers = map[string]func(*testing.T) env{
 	"embedded PDS": func(t *testing.T) env { return onDev(t, nil) },
 	"reference PDS": func(t *testing.T) env {
@@ -77,13 +76,14 @@ func TestKubectl(t *testing.T) {
 
 const collection = "computer.socialweb.infra"
 
-// manifest of an Infra with one contract.
+// manifest returns an Infra with one contract, as JSON.
 func manifest(name, description string) string {
 	return `{"apiVersion":"socialweb.computer/v1alpha1","kind":"Infra","metadata":{"name":"` + name + `"},
 "spec":{"description":"` + description + `","contracts":[{"name":"web","state":"Staged"}]}}`
 }
 
-// record reads the record of an Infra, past the server; nil: there is none.
+// record reads an Infra's record directly from the PDS. It returns nil if the record does not
+// exist.
 func (e env) record(t *testing.T, name string) map[string]any {
 	t.Helper()
 	r, _, err := e.Repo.ProveRecord(t.Context(), atproto.Key{Collection: collection, RKey: name})
@@ -96,7 +96,7 @@ func (e env) record(t *testing.T, name string) map[string]any {
 	return r.Value
 }
 
-// rev is the repository's latest revision: it moves with every commit.
+// rev returns the repository's latest revision, which changes with every commit.
 func (e env) rev(t *testing.T) string {
 	t.Helper()
 	c, err := e.Repo.LatestCommit(t.Context())
@@ -112,15 +112,15 @@ func (e env) field(t *testing.T, name, path string) string {
 	return e.k.Run(t, "get", "infra", name, "-o", "jsonpath={"+path+"}")
 }
 
-// create makes an Infra and removes it at the test's end.
+// create creates an Infra and deletes it when the test ends.
 func (e env) create(t *testing.T, name string) {
 	t.Helper()
 	e.k.RunIn(t, manifest(name, "of "+name), "create", "-f", "-")
 	t.Cleanup(func() { e.remove(t, name) })
 }
 
-// settle waits until the server has nothing left to write to an Infra's record, nor the
-// status that it shows, so that what moves after it was moved by the test.
+// settle waits until an Infra is in sync with its record and its phase is published. Any later
+// change is then caused by the test.
 func (e env) settle(t *testing.T, name string) {
 	t.Helper()
 	testwait.Until(t, name+" to be in sync", func() error {
@@ -135,7 +135,7 @@ func (e env) settle(t *testing.T, name string) {
 		status, _ := r.Value["status"].(map[string]any)
 		phase, _ := status["phase"].(string)
 		if want := strings.TrimSpace("InSync " + r.CID + " " + phase); !strings.EqualFold(strings.TrimSpace(now), want) {
-			return fmt.Errorf("it is %s, the record %s", now, want)
+			return fmt.Errorf("the object has %s, want %s", now, want)
 		}
 		return nil
 	})

@@ -7,7 +7,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testdev"
 )
 
-// run is TestMain: of a control plane with the build tag e2e.
+// run runs the tests. The e2e build tag replaces it with a function that starts a control plane.
 var run = func(m *testing.M) { testdev.Main(m) }
 
 func TestMain(m *testing.M) {

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// testPlainKinds: the kinds that have no record, by their short names; an admin's Follow
-// counts as one who may execute.
+// testPlainKinds checks the kinds without a record, using their short names. An administrator has
+// the verb execute, so setting Follow is granted.
 func testPlainKinds(t *testing.T, e env) {
 	for _, c := range []struct{ kind, short, spec, head, row string }{
 		{"ComputeContract", "cc", `{"image":"debian-13","resources":{"cpu":"2"}}`, "NAME PHASE WINNER RELEASE AGE ENDPOINT RECEIPT IMAGE", "plain Pending <none> false"},
@@ -16,15 +16,15 @@ func testPlainKinds(t *testing.T, e env) {
 		e.k.RunIn(t, `{"apiVersion":"socialweb.computer/v1alpha1","kind":"`+c.kind+`","metadata":{"name":"plain"},"spec":`+c.spec+`}`, "apply", "-f", "-")
 		lines := strings.Split(strings.TrimSpace(e.k.Run(t, "get", c.short, "plain", "-o", "wide")), "\n")
 		if head, row := strings.Join(strings.Fields(lines[0]), " "), strings.Join(strings.Fields(lines[1]), " "); head != c.head || !strings.HasPrefix(row, c.row) {
-			t.Errorf("%s: %q %q", c.short, head, row)
+			t.Errorf("%s: got %q %q, want %q %q", c.short, head, row, c.head, c.row)
 		}
 		if c.kind != "ComputeContract" {
 			if granted := e.k.Run(t, "get", c.short, "plain", "-o", "jsonpath={.status.executeGranted}"); granted != "true" {
-				t.Errorf("%s of an admin: granted %q", c.short, granted)
+				t.Errorf("%s created by an administrator: executeGranted = %q, want true", c.short, granted)
 			}
 		}
 		e.k.Run(t, "delete", c.short, "plain", "--wait=false")
-		// Whoever holds the finalizer may have let go already.
+		// The finalizer may already be gone, so ignore errors.
 		e.k.Do(t, "", "patch", c.short, "plain", "--type=merge", "-p", `{"metadata":{"finalizers":null}}`)
 	}
 }

@@ -14,13 +14,15 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// asPlugin makes this test's program the plugin, so that none has to be built.
+// asPlugin is an environment variable that makes the test binary act as the plugin, so that the
+// test does not have to build it.
 const asPlugin = "TEST_AS_KUBECTL_INFRA"
 
-// completionTime is how long the plugin looks for what it offers; then it offers nothing.
+// completionTime is the plugin's timeout for completions. After that time, it returns no
+// candidates.
 const completionTime = 5 * time.Second
 
-// plugin runs the plugin where kubectl has called it.
+// plugin runs the plugin if kubectl started this process as the plugin.
 func plugin() (code int, called bool) {
 	if os.Getenv(asPlugin) == "" {
 		return 0, false
@@ -28,7 +30,7 @@ func plugin() (code int, called bool) {
 	return kubectlinfra.Run(context.Background(), os.Args[1:], kubectlinfra.Streams{Out: os.Stdout, Err: os.Stderr}), true
 }
 
-// withPlugin is kubectl with the plugin and its completion on the PATH.
+// withPlugin returns a kubectl that has the plugin and its completion helper on the PATH.
 func withPlugin(t *testing.T, k *testkubectl.Kubectl) *testkubectl.Kubectl {
 	t.Helper()
 	root, err := testkubectl.ModuleRoot()
@@ -54,8 +56,8 @@ func withPlugin(t *testing.T, k *testkubectl.Kubectl) *testkubectl.Kubectl {
 	return k
 }
 
-// testPlugin: kubectl finds the plugin, gives it the cluster and passes on what it
-// says and its exit code; and its completion.
+// testPlugin checks that kubectl finds the plugin, that the plugin uses kubectl's cluster, and that
+// its output, exit code and completions reach the user.
 func testPlugin(t *testing.T, e env) {
 	e.create(t, "plugged")
 	k := withPlugin(t, e.k)
@@ -63,7 +65,7 @@ func testPlugin(t *testing.T, e env) {
 		t.Error(out)
 	}
 	if c := e.record(t, "plugged")["contracts"].([]any)[0].(map[string]any); c["state"] != "requested" {
-		t.Errorf("the record has %v", c)
+		t.Errorf("contract in the record = %v, want state requested", c)
 	}
 	if out := k.Run(t, "infra", "tree", "inf/plugged"); !strings.Contains(out, "\nInfra/plugged") || !strings.Contains(out, "─Contract/web") {
 		t.Error(out)
@@ -72,10 +74,10 @@ func testPlugin(t *testing.T, e env) {
 		t.Error(out)
 	}
 	if r := k.Do(t, "", "infra", "record", "nothing", "--exit-code"); r.Code != 2 || r.Err != "Error from server (NotFound): infras.socialweb.computer \"nothing\" not found\n" {
-		t.Errorf("%+v", r)
+		t.Errorf("record of a missing object: got %+v, want exit code 2 and NotFound", r)
 	}
 	if r := k.Do(t, "", "infra", "wait", "plugged", "--for=phase=Degraded", "--timeout=0"); r.Code != 1 || r.Err != "error: condition not met for infras/plugged\n" {
-		t.Errorf("%+v", r)
+		t.Errorf("wait for an unmet condition: got %+v, want exit code 1", r)
 	}
 	testwait.Until(t, "completion in time", func() error {
 		begin := time.Now()
@@ -84,8 +86,8 @@ func testPlugin(t *testing.T, e env) {
 			return nil
 		}
 		if time.Since(begin) < completionTime {
-			t.Fatalf("kubectl completes the plugin's arguments with %s", out)
+			t.Fatalf("completions = %s, want web", out)
 		}
-		return errors.New("it took too long")
+		return errors.New("the completion timed out")
 	})
 }

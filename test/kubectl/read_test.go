@@ -38,13 +38,13 @@ func testFormats(t *testing.T, e env) {
 		t.Fatal(err)
 	}
 	if rv := list.Metadata.ResourceVersion; rv == "" || rv == "0" {
-		t.Errorf("the list's resourceVersion is %q", rv)
+		t.Errorf("the list's resourceVersion is %q, want a real version", rv)
 	}
 	if len(list.Items) != 1 || list.Items[0]["spec"] == nil {
-		t.Errorf("items: %v", list.Items)
+		t.Errorf("items = %v, want one complete object", list.Items)
 	}
 	if out := e.k.Run(t, "describe", "infra", "formats"); !strings.Contains(out, "of formats") {
-		t.Errorf("describe: %s", out)
+		t.Errorf("describe: %s, want the description", out)
 	}
 }
 
@@ -53,21 +53,21 @@ func testTable(t *testing.T, e env) {
 	e.k.Run(t, "patch", "infra", "table", "--subresource=status", "--type=merge", "-p", `{"status":{"phase":"Deployed","contracts":[{"name":"web","phase":"Deployed"}]}}`)
 	lines := strings.Split(strings.TrimSpace(e.k.Run(t, "get", "infras")), "\n")
 	if got := strings.Fields(lines[0]); strings.Join(got, " ") != "NAME PHASE CONTRACTS RECORD AGE" {
-		t.Errorf("head: %v", got)
+		t.Errorf("header = %v, want NAME PHASE CONTRACTS RECORD AGE", got)
 	}
 	if got := strings.Fields(lines[1]); strings.Join(got[:4], " ") != "table Deployed 1/1 table" || strings.Contains(got[4], "unknown") {
-		t.Errorf("row: %v", got)
+		t.Errorf("row = %v, want table Deployed 1/1 table and an age", got)
 	}
 	lines = strings.Split(strings.TrimSpace(e.k.Run(t, "get", "infras", "-o", "wide")), "\n")
 	if got := strings.Fields(lines[0]); strings.Join(got[5:], " ") != "URI CID DIRECTION" {
-		t.Errorf("wide head: %v", got)
+		t.Errorf("wide header = %v, want URI CID DIRECTION at the end", got)
 	}
 	if got := strings.Fields(lines[1]); !strings.HasPrefix(got[5], "at://"+e.Repo.DID()) || !strings.HasPrefix(got[6], "bafyrei") {
-		t.Errorf("wide row: %v", got)
+		t.Errorf("wide row = %v, want the record's URI and CID", got)
 	}
 	repos := e.k.Run(t, "get", "arepo")
 	if got := strings.Fields(repos); strings.Join(got[:7], " ") != "NAME ACCOUNT ACCESS DEFAULT READY REV AGE" || got[7] != "default" || got[11] != "True" {
-		t.Errorf("AtprotoRepos: %s", repos)
+		t.Errorf("AtprotoRepos: %s, want the default repository to be ready", repos)
 	}
 }
 
@@ -88,7 +88,7 @@ func testSelectors(t *testing.T, e env) {
 	}
 	err := e.k.Fails(t, "", "get", "infras", "--field-selector=spec.nope=1")
 	if !strings.Contains(err, "BadRequest") || !strings.Contains(err, "spec.nope") {
-		t.Errorf("an unknown field: %s", err)
+		t.Errorf("an unknown field: %s, want BadRequest naming spec.nope", err)
 	}
 }
 
@@ -101,7 +101,7 @@ func testExplain(t *testing.T, e env) {
 	}
 	for _, field := range []string{"infra.spec.contracts.state", "einf.spec.ttlSeconds", "arepo.spec.access", "infra.status.record.cid", "cc.spec.resources.cpu", "infcol.spec.maxItems", "einfcol.status.children.boundBy"} {
 		if out := e.k.Run(t, "explain", field); !strings.Contains(out, "DESCRIPTION") || strings.Contains(out, "<empty>") {
-			t.Errorf("explain %s: %s", field, out)
+			t.Errorf("explain %s lacks a description: %s", field, out)
 		}
 	}
 	e.k.Fails(t, "", "explain", "infra.spec.nope")
@@ -110,19 +110,19 @@ func testExplain(t *testing.T, e env) {
 func testValidation(t *testing.T, e env) {
 	unknown := strings.Replace(manifest("invalid", "x"), `"description"`, `"colour"`, 1)
 	if err := e.k.Fails(t, unknown, "apply", "--dry-run=server", "--validate=strict", "-f", "-"); !strings.Contains(err, "spec.colour") {
-		t.Errorf("strict: %s", err)
+		t.Errorf("strict: %s, want an error naming spec.colour", err)
 	}
 	r := e.k.Do(t, unknown, "create", "--dry-run=server", "--validate=warn", "-f", "-")
 	if r.Code != 0 || !strings.Contains(r.Err, "spec.colour") {
-		t.Errorf("warn: exit %d, %s", r.Code, r.Err)
+		t.Errorf("warn: exit %d, %s, want a warning naming spec.colour", r.Code, r.Err)
 	}
 	twice := strings.Replace(manifest("invalid", "x"), `"contracts":[`, `"contracts":[{"name":"web"},`, 1)
 	if err := e.k.Fails(t, twice, "create", "-f", "-"); !strings.Contains(err, "spec.contracts[1].name") || !strings.Contains(err, "Duplicate") {
-		t.Errorf("two contracts of one name: %s", err)
+		t.Errorf("two contracts of one name: %s, want a Duplicate error", err)
 	}
 	err := e.k.Fails(t, `{"apiVersion":"socialweb.computer/v1alpha1","kind":"AtprotoRepo","metadata":{"name":"second"},
 "spec":{"did":"did:plc:ewvi7nxzyoun6zhxrhs64oiz","pds":"`+e.Repo.Host()+`","default":true}}`, "create", "-f", "-")
 	if !strings.Contains(err, "spec.default") {
-		t.Errorf("a second default repository: %s", err)
+		t.Errorf("a second default repository: %s, want an error naming spec.default", err)
 	}
 }

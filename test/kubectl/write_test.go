@@ -10,13 +10,13 @@ func testCreateGetList(t *testing.T, e env) {
 	e.create(t, "create-1")
 	e.create(t, "create-2")
 	if got := e.record(t, "create-1")["description"]; got != "of create-1" {
-		t.Errorf("description in the record: %v", got)
+		t.Errorf("description in the record: %v, want of create-1", got)
 	}
 	if got := e.field(t, "create-1", ".spec.description"); got != "of create-1" {
-		t.Errorf("description: %q", got)
+		t.Errorf("description: %q, want of create-1", got)
 	}
 	if got := e.field(t, "create-1", ".status.record.uri"); got != "at://"+e.Repo.DID()+"/"+collection+"/create-1" {
-		t.Errorf("uri: %q", got)
+		t.Errorf("uri: %q, want the record's URI", got)
 	}
 	for _, list := range []string{"infras", "infra", "inf", "infras.socialweb.computer", "infras.v1alpha1.socialweb.computer", "socialweb"} {
 		out := e.k.Run(t, "get", list, "-o", "name")
@@ -27,10 +27,10 @@ func testCreateGetList(t *testing.T, e env) {
 		}
 	}
 	if err := e.k.Fails(t, manifest("create-1", "again"), "create", "-f", "-"); !strings.Contains(err, "AlreadyExists") {
-		t.Errorf("creating it again: %s", err)
+		t.Errorf("creating it again: %s, want AlreadyExists", err)
 	}
 	if err := e.k.Fails(t, "", "get", "infra", "nobody"); !strings.Contains(err, "NotFound") {
-		t.Errorf("getting what is not there: %s", err)
+		t.Errorf("get of a missing object: %s, want NotFound", err)
 	}
 	out := e.k.RunIn(t, strings.Replace(manifest("x", "generated"), `"name":"x"`, `"generateName":"gen-"`, 1), "create", "-f", "-", "-o", "name")
 	name := strings.TrimPrefix(strings.TrimSpace(out), "infra.socialweb.computer/")
@@ -43,27 +43,27 @@ func testCreateGetList(t *testing.T, e env) {
 func testApply(t *testing.T, e env) {
 	t.Cleanup(func() { e.remove(t, "apply") })
 	if out := e.k.RunIn(t, manifest("apply", "one"), "apply", "-f", "-"); !strings.Contains(out, "created") {
-		t.Errorf("first apply: %s", out)
+		t.Errorf("first apply: %s, want created", out)
 	}
 	e.settle(t, "apply")
 	before := e.rev(t)
 	if out := e.k.RunIn(t, manifest("apply", "one"), "apply", "-f", "-"); !strings.Contains(out, "unchanged") {
-		t.Errorf("same apply: %s", out)
+		t.Errorf("same apply: %s, want unchanged", out)
 	}
 	if r := e.k.Do(t, manifest("apply", "one"), "diff", "-f", "-"); r.Code != 0 {
-		t.Errorf("diff of what is there: exit %d\n%s%s", r.Code, r.Out, r.Err)
+		t.Errorf("diff of an unchanged manifest: exit %d, want 0\n%s%s", r.Code, r.Out, r.Err)
 	}
 	if r := e.k.Do(t, manifest("apply", "two"), "diff", "-f", "-"); r.Code != 1 || !strings.Contains(r.Out, "+  description: two") {
 		t.Errorf("diff of a change: exit %d\n%s%s", r.Code, r.Out, r.Err)
 	}
 	if after := e.rev(t); after != before {
-		t.Errorf("apply of the same and diff made a commit: %s, %s", before, after)
+		t.Errorf("an unchanged apply or a diff made a commit: %s, %s", before, after)
 	}
 	if out := e.k.RunIn(t, manifest("apply", "two"), "apply", "-f", "-"); !strings.Contains(out, "configured") {
-		t.Errorf("changed apply: %s", out)
+		t.Errorf("changed apply: %s, want configured", out)
 	}
 	if got := e.record(t, "apply")["description"]; got != "two" {
-		t.Errorf("description in the record: %v", got)
+		t.Errorf("description in the record: %v, want two", got)
 	}
 	if _, ok := e.record(t, "apply")["annotations"]; ok {
 		t.Error("the record has annotations")
@@ -82,7 +82,7 @@ func testServerSideApply(t *testing.T, e env) {
 	}
 	e.k.RunIn(t, manifest("ssa", "m2"), apply("m2", "--force-conflicts")...)
 	if got := e.record(t, "ssa")["description"]; got != "m2" {
-		t.Errorf("description in the record: %v", got)
+		t.Errorf("description in the record: %v, want m2", got)
 	}
 	e.k.Run(t, "patch", "infra", "ssa", "--subresource=status", "--type=merge", "--field-manager=controller", "-p", `{"status":{"phase":"Staged"}}`)
 	var obj struct {
@@ -102,10 +102,10 @@ func testServerSideApply(t *testing.T, e env) {
 		managers[f.Manager+"/"+f.Subresource] = string(f.FieldsV1)
 	}
 	if !strings.Contains(managers["m2/"], "f:description") || strings.Contains(managers["m1/"], "f:description") {
-		t.Errorf("the description's owner: %v", managers)
+		t.Errorf("managers = %v, want only m2 to own the description", managers)
 	}
 	if got := managers["controller/status"]; !strings.Contains(got, "f:phase") || strings.Contains(got, "f:spec") {
-		t.Errorf("what the status write owns: %q", got)
+		t.Errorf("fields of the status manager = %q, want the phase and no spec", got)
 	}
 	e.settle(t, "ssa")
 	before := e.field(t, "ssa", ".metadata.resourceVersion")
@@ -132,7 +132,7 @@ func testPatch(t *testing.T, e env) {
 	}
 	err := e.k.Fails(t, "", "patch", "infra", "patch", "--type=json", "-p", `[{"op":"test","path":"/spec/description","value":"other"}]`)
 	if !strings.Contains(err, "invalid") || e.field(t, "patch", ".spec.description") == "other" {
-		t.Errorf("a failed test operation: %s", err)
+		t.Errorf("a failed test operation: %s, want an error and no change", err)
 	}
 }
 
@@ -141,16 +141,16 @@ func testEditReplace(t *testing.T, e env) {
 	editor := e.k.With(`KUBE_EDITOR=sed -i s/"of edit"/edited/`)
 	editor.Run(t, "edit", "infra", "edit")
 	if got := e.record(t, "edit")["description"]; got != "edited" {
-		t.Errorf("description in the record after an edit: %v", got)
+		t.Errorf("description in the record after an edit: %v, want edited", got)
 	}
 	e.settle(t, "edit")
 	full := e.k.Run(t, "get", "infra", "edit", "-o", "json")
 	e.k.RunIn(t, strings.ReplaceAll(full, `"edited"`, `"replaced"`), "replace", "-f", "-")
 	if got := e.record(t, "edit")["description"]; got != "replaced" {
-		t.Errorf("description in the record after a replace: %v", got)
+		t.Errorf("description in the record after a replace: %v, want replaced", got)
 	}
 	if err := e.k.Fails(t, full, "replace", "-f", "-"); !strings.Contains(err, "Conflict") {
-		t.Errorf("a stale replace: %s", err)
+		t.Errorf("a stale replace: %s, want a conflict", err)
 	}
 	if got := e.field(t, "edit", ".spec.description"); got != "replaced" {
 		t.Errorf("a stale replace changed the description to %q", got)
@@ -164,17 +164,17 @@ func testLabelAnnotate(t *testing.T, e env) {
 	e.k.Run(t, "label", "infra", "label", "tier=gold")
 	e.k.Run(t, "annotate", "infra", "label", "note=private")
 	if got := e.field(t, "label", ".metadata.labels.tier") + e.field(t, "label", ".metadata.annotations.note"); got != "goldprivate" {
-		t.Errorf("label and annotation: %q", got)
+		t.Errorf("label and annotation: %q, want goldprivate", got)
 	}
 	if err := e.k.Fails(t, "", "label", "infra", "label", "tier=lead"); !strings.Contains(err, "already has a value") {
-		t.Errorf("labelling over: %s", err)
+		t.Errorf("label without --overwrite: %s, want an error", err)
 	}
 	e.k.Run(t, "label", "infra", "label", "tier-")
 	if after := e.rev(t); after != before {
 		t.Errorf("labels and annotations made a commit: %s, %s", before, after)
 	}
 	if err := e.k.Fails(t, "", "annotate", "infra", "label", "--overwrite", "kcp.io/cluster=other"); !strings.Contains(err, "immutable") {
-		t.Errorf("moving it to another workspace: %s", err)
+		t.Errorf("moving it to another workspace: %s, want an immutable field error", err)
 	}
 }
 
@@ -198,12 +198,12 @@ func testGeneration(t *testing.T, e env) {
 		}
 	}
 	if text, err := json.Marshal(e.record(t, "generation")); err != nil || strings.Contains(string(text), "secret") {
-		t.Errorf("the record knows of secrets: %s %v", text, err)
+		t.Errorf("the record mentions secrets: %s %v", text, err)
 	}
 	e.settle(t, "generation")
 	rev, rv := e.rev(t), e.field(t, "generation", ".metadata.resourceVersion")
 	e.k.RunIn(t, e.k.Run(t, "get", "infra", "generation", "-o", "json"), "replace", "-f", "-")
 	if e.rev(t) != rev || e.field(t, "generation", ".metadata.resourceVersion") != rv {
-		t.Error("a replace by the same made a commit or an event")
+		t.Error("an unchanged replace made a commit or changed the resourceVersion")
 	}
 }

@@ -34,7 +34,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// pointsLeft spends one point to read the PDS's headers.
+// pointsLeft returns the account's remaining write points. It spends one point to get the PDS's
+// rate limit headers.
 func pointsLeft(t *testing.T, d *testdev.Dev) int {
 	t.Helper()
 	_, err := d.Repo.DeleteRecord(t.Context(), atproto.Key{Collection: "com.example.none", RKey: "a"}, atproto.Swap{Any: true})
@@ -43,7 +44,8 @@ func pointsLeft(t *testing.T, d *testdev.Dev) int {
 	return points.Left
 }
 
-// spend uses up more than 200 points with a batch that the PDS charges for and then refuses.
+// spend uses up the given number of points, which must be more than 200. It sends an oversized
+// batch, which the PDS charges for and then refuses.
 func spend(t *testing.T, c *testpds.Client, points int) {
 	t.Helper()
 	write := map[string]any{"$type": "com.atproto.repo.applyWrites#delete", "collection": "com.example.none", "rkey": "a"}
@@ -88,7 +90,8 @@ func TestEveryGuestCanBeReleased(t *testing.T) {
 	d := testdev.Start(t, testdev.Options{PDS: pds, Controller: true, Guests: testguest.Program(t)})
 	api, alice, ctx := d.Client.SocialwebV1alpha1(), pds.Clients()["alice"], t.Context()
 
-	// The first guest comes from a record in the owner's form, with the largest user data.
+	// The first guest comes from a record that is written directly to the PDS, with the alternative
+	// size fields and the largest allowed user data.
 	const head, tail = "#!/bin/sh\n#", "\necho complete\n"
 	alice.Put(t, lexicons.Infra, "first", map[string]any{"$type": lexicons.Infra, "createdAt": "2026-01-02T03:04:05Z", "contracts": []any{
 		map[string]any{"name": "a", "state": "requested", "cpus": 1, "mem": "1G", "userData": head + strings.Repeat("x", 65536-len(head+tail)) + tail},
@@ -112,10 +115,10 @@ func TestEveryGuestCanBeReleased(t *testing.T) {
 	names := held(t, d, 61)
 	t.Logf("%d guests are held, and %d points are left", len(names), pointsLeft(t, d))
 	if len(names) < 10 {
-		t.Errorf("only %d guests are held", len(names))
+		t.Errorf("only %d guests are held, want at least 10", len(names))
 	}
 
-	// Ordinary edits take every point that they are allowed to.
+	// Ordinary edits use up all points that are not reserved.
 	var err error
 	for i := 0; err == nil; i++ {
 		err = api.RESTClient().Patch(types.MergePatchType).Resource("infras").Name("first").

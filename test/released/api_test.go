@@ -43,7 +43,7 @@ func TestReleasedGoAPI(t *testing.T) {
 			}
 		}
 		if len(lines) < 1000 {
-			t.Errorf("%s: only %d lines", file, len(lines))
+			t.Errorf("%s: only %d lines, want at least 1000", file, len(lines))
 		}
 	}
 }
@@ -54,7 +54,7 @@ func linesOf(t *testing.T, file string) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer f.Close() //nolint:errcheck // it was read only
+	defer f.Close() //nolint:errcheck // the file is only read
 	text, err := gzip.NewReader(f)
 	if err != nil {
 		t.Fatal(err)
