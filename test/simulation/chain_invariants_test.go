@@ -31,7 +31,7 @@ import (
 //	C7 A disk exists until every keptUntil that a receipt has stated for it, unless it breaks or
 //	   the host deletes it. A disk with data is kept unless its request has declined that.
 //
-// chain_limits_test.go lists the exceptions.
+// chain_exceptions_test.go lists the exceptions.
 type oracle struct {
 	disks []*disk
 	// requests maps each request's unique user data to the request.
