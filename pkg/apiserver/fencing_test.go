@@ -21,16 +21,16 @@ import (
 
 var prefixes atomic.Int64
 
-// sharedEtcd has a prefix of its own at each call.
+// sharedEtcd returns options for the shared test etcd, with a new key prefix on each call.
 func sharedEtcd(t *testing.T) etcdOptions {
 	t.Helper()
 	return etcdOptions{testetcd.Client(t), testetcd.Endpoint(t), fmt.Sprint("/test-", prefixes.Add(1))}
 }
 
-// A status that was admitted under an old token, and is written only once another lease
-// was given, is refused: the store finds another object, and asks again.
+// A status update that started under an old token is rejected if a new lease is granted before it
+// commits. The store detects the conflict and validates the update again.
 func TestFaultLateStatusIsRefused(t *testing.T) {
-	w := newLeaseWorld(t, sharedEtcd(t))
+	w := newLeaseFixture(t, sharedEtcd(t))
 	w.create("web")
 	old, err := w.acquire("web", "a")
 	if err != nil {
@@ -43,7 +43,7 @@ func TestFaultLateStatusIsRefused(t *testing.T) {
 	})
 	late := make(chan error, 1)
 	go func() {
-		// A patch, which names no resourceVersion.
+		// Send a patch, because it has no resourceVersion.
 		patch := func(_ context.Context, _, is runtime.Object) (runtime.Object, error) {
 			d := is.DeepCopyObject().(*hosting.ManagedDeployment)
 			d.Status.Phase, d.Status.FencingToken = hosting.DeploymentReady, old
@@ -57,19 +57,19 @@ func TestFaultLateStatusIsRefused(t *testing.T) {
 	w.expire("web")
 	token, err := w.acquire("web", "b")
 	if err != nil || token <= old {
-		t.Fatalf("token %d after %d, %v", token, old, err)
+		t.Fatalf("second acquire = %d, want a token above %d: %v", token, old, err)
 	}
 	close(resume)
 	if err := <-late; !apierrors.IsInvalid(err) {
-		t.Errorf("the late status: %v", err)
+		t.Errorf("late status update = %v, want an Invalid error", err)
 	}
 	if s := w.get("web").Status; s.FencingToken != token || s.Phase != hosting.DeploymentPending {
-		t.Errorf("status %+v", s)
+		t.Errorf("status = %+v, want the new token and phase Pending", s)
 	}
 }
 
-// Whether a lease lasts is asked of the store at the moment at which its token is given,
-// not before: who was held up since gets none, and does nothing to the one who came next.
+// The store checks that a lease is still held at the moment when it assigns the token. A delayed
+// holder whose lease has expired gets no token, and does not affect the next holder.
 func TestFaultExpiredLeaseGetsNoToken(t *testing.T) {
 	o := sharedEtcd(t)
 	leases := etcdstore.Leases{Keys: etcdstore.Keys{Etcd: o.etcd, Prefix: o.prefix}}
@@ -82,28 +82,28 @@ func TestFaultExpiredLeaseGetsNoToken(t *testing.T) {
 		return l
 	}
 	first := take("a")
-	first.Drop(t.Context()) // as the end of its time does
+	first.Drop(t.Context()) // Simulate expiry.
 	if err := first.Confirm(t.Context(), 1); !errors.Is(err, manageddeployment.ErrFenced) {
-		t.Errorf("after its end: %v", err)
+		t.Errorf("Confirm after expiry = %v, want ErrFenced", err)
 	}
 	second := take("b")
 	if err := first.Confirm(t.Context(), 1); !errors.Is(err, manageddeployment.ErrFenced) {
-		t.Errorf("after another was taken: %v", err)
+		t.Errorf("Confirm after a new lease was granted = %v, want ErrFenced", err)
 	}
 	if err := second.Confirm(t.Context(), 2); err != nil {
-		t.Errorf("the other: %v", err)
+		t.Errorf("Confirm of the new lease failed: %v", err)
 	}
 	if err := leases.Renew(t.Context(), "/x", 2); err != nil {
-		t.Errorf("its renewal: %v", err)
+		t.Errorf("Renew of the new lease failed: %v", err)
 	}
 }
 
-// A token that was given isn't given again, though the store crashes right after.
+// A token is never reused, even if the store crashes immediately after granting it.
 func TestFaultTokensIncreaseAcrossAStoreCrash(t *testing.T) {
 	dir, last := t.TempDir(), int64(0)
 	for crash := range 3 {
 		etcd := testetcd.StartProcess(t, dir)
-		w := newLeaseWorld(t, etcdOptions{etcd.Client, etcd.Endpoint, "/f25"})
+		w := newLeaseFixture(t, etcdOptions{etcd.Client, etcd.Endpoint, "/f25"})
 		if crash == 0 {
 			w.create("web")
 		} else {
@@ -111,10 +111,10 @@ func TestFaultTokensIncreaseAcrossAStoreCrash(t *testing.T) {
 		}
 		token, err := w.acquire("web", "a")
 		if err != nil || token != last+1 {
-			t.Fatalf("after %d crashes: token %d after %d, %v", crash, token, last, err)
+			t.Fatalf("after %d crashes: token = %d, want one more than %d: %v", crash, token, last, err)
 		}
 		last = token
-		w.main.Destroy() // its connections
+		w.main.Destroy() // Close its etcd connections.
 		etcd.Kill()
 	}
 }

@@ -14,24 +14,26 @@ import (
 	"socialweb.computer/infra-apiserver/internal/server/preflight"
 )
 
-// What the host can't do is left out, but for what the operator asked for by name.
-func TestFitToAnOldHost(t *testing.T) {
+// Features that the host cluster does not support are disabled, except for plugins that the
+// operator enabled explicitly.
+func TestUnsupportedFeaturesAreDisabled(t *testing.T) {
 	o := NewOptions()
 	o.Recommended.Admission.EnablePlugins = []string{"ValidatingAdmissionPolicy"}
-	for range 2 { // it may be looked at again
+	for range 2 { // The check can run more than once.
 		o.disableUnsupported(t.Context(), preflight.Host{})
 	}
 	want := []string{"MutatingAdmissionPolicy", "MutatingAdmissionWebhook", "ValidatingAdmissionWebhook"}
 	if diff := cmp.Diff(want, o.Recommended.Admission.DisablePlugins); diff != "" || o.Recommended.Features.EnablePriorityAndFairness {
-		t.Errorf("%s, priority and fairness %t", diff, o.Recommended.Features.EnablePriorityAndFairness)
+		t.Errorf("disabled plugins (-want +got): %s; priority and fairness = %t, want false", diff, o.Recommended.Features.EnablePriorityAndFairness)
 	}
 	if errs := o.Recommended.Admission.Validate(); len(errs) > 0 {
 		t.Error(errs)
 	}
 }
 
-// What another kubeconfig does isn't asked of the identity of --kubeconfig.
-func TestRightsOfOtherKubeconfigs(t *testing.T) {
+// Preflight does not require the --kubeconfig identity to have permissions for a feature that uses
+// a separate kubeconfig.
+func TestPreflightSkipsSeparateKubeconfigs(t *testing.T) {
 	for _, c := range []struct {
 		core, authentication, authorization string
 		lookup, tokens, access              bool
@@ -49,13 +51,13 @@ func TestRightsOfOtherKubeconfigs(t *testing.T) {
 		o.Recommended.Authorization.RemoteKubeConfigFile = c.authorization
 		o.Complete()
 		if p := o.preflight(nil); p.AuthenticationLookup != c.lookup || p.TokenReviews != c.tokens || p.AccessReviews != c.access {
-			t.Errorf("%+v: lookup %t, token reviews %t, access reviews %t", c, p.AuthenticationLookup, p.TokenReviews, p.AccessReviews)
+			t.Errorf("want %+v, got lookup %t, token reviews %t, access reviews %t", c, p.AuthenticationLookup, p.TokenReviews, p.AccessReviews)
 		}
 	}
 }
 
-// A warning is logged when it comes, not at each look, and again when it comes back.
-func TestWarnsOfWhatIsNew(t *testing.T) {
+// A warning is logged when it first appears and when it reappears, but not on every check.
+func TestOnlyNewWarningsAreLogged(t *testing.T) {
 	var log bytes.Buffer
 	ctx := klog.NewContext(t.Context(), textlogger.NewLogger(textlogger.NewConfig(textlogger.Output(&log))))
 	one, two := preflight.Finding{Fault: "one"}, preflight.Finding{Fault: "two"}
@@ -73,12 +75,12 @@ func TestWarnsOfWhatIsNew(t *testing.T) {
 		log.Reset()
 		o.warn(ctx, c.warnings)
 		if n := strings.Count(log.String(), "fault="); n != c.lines {
-			t.Errorf("look %d: %d lines, want %d: %s", i, n, c.lines, log.String())
+			t.Errorf("check %d: logged %d lines, want %d: %s", i, n, c.lines, log.String())
 		}
 	}
 }
 
-func TestKnowsAuthorities(t *testing.T) {
+func TestClientCAsLoaded(t *testing.T) {
 	pem := func(name string) string {
 		t.Helper()
 		c, _, err := cert.GenerateSelfSignedCertKey(name, nil, nil)
@@ -97,7 +99,7 @@ func TestKnowsAuthorities(t *testing.T) {
 		return p
 	}
 	if err := clientCAsLoaded(ca(one), []string{one, two})(); err == nil {
-		t.Error("ready with one of two")
+		t.Error("the check passed with one of two CAs loaded, want an error")
 	}
 	if err := clientCAsLoaded(ca(two, strings.TrimSpace(one)), []string{one, two})(); err != nil {
 		t.Error(err)
@@ -110,7 +112,7 @@ func TestKnowsAuthorities(t *testing.T) {
 func TestServingOptions(t *testing.T) {
 	o := NewOptions().Serving
 	if errs := o.check(true); len(errs) > 0 {
-		t.Errorf("nothing is asked for: %v", errs)
+		t.Errorf("errors without a Secret = %v, want none", errs)
 	}
 	o.Secret = "infra-system/serving"
 	if errs := o.check(false); len(errs) > 0 {
@@ -136,7 +138,7 @@ func TestServingOptions(t *testing.T) {
 		wrong := *o
 		c.change(&wrong)
 		if errs := wrong.check(c.files); len(errs) != 1 || !strings.Contains(errs[0].Error(), c.want) {
-			t.Errorf("%+v: %v", wrong, errs)
+			t.Errorf("%+v: got %v, want one error that names %s", wrong, errs, c.want)
 		}
 	}
 }

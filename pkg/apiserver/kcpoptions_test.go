@@ -34,7 +34,7 @@ func TestKCPOptions(t *testing.T) {
 	const file, names, prefix, dids = "--kcp-shard-client-ca-file=", "--kcp-shard-allowed-names=", "--kcp-path-prefix=", "--kcp-execute-dids="
 	for _, c := range []struct {
 		args []string
-		want string // of the error; "": none
+		want string // a substring of the error, or "" for no error
 	}{
 		{nil, ""},
 		{[]string{file + good}, ""},
@@ -80,7 +80,7 @@ func TestKCPOptions(t *testing.T) {
 	if errs := none.Validate(); len(errs) > 0 {
 		t.Error(errs)
 	}
-	if door, policy, err := none.shardFilterAndPolicy(nil); door != nil || policy != nil || err != nil {
-		t.Errorf("%v, %v, %v", door, policy, err)
+	if filter, policy, err := none.shardFilterAndPolicy(nil); filter != nil || policy != nil || err != nil {
+		t.Errorf("nil options returned %v, %v, %v, want all nil", filter, policy, err)
 	}
 }

@@ -22,7 +22,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/hosting/manageddeployment"
 )
 
-// etcdOptions keep the resources of the group hosting in an etcd, below a prefix.
+// etcdOptions stores the resources of the hosting group in etcd, below a prefix.
 type etcdOptions struct {
 	etcd             *clientv3.Client
 	endpoint, prefix string
@@ -38,8 +38,8 @@ func (o etcdOptions) GetRESTOptions(resource schema.GroupResource, _ runtime.Obj
 	}, nil
 }
 
-// leaseWorld is what a server has of ManagedDeployments and their leases.
-type leaseWorld struct {
+// leaseFixture contains the REST storage for ManagedDeployments, their status and their leases.
+type leaseFixture struct {
 	*testing.T
 	etcdOptions
 	main   *registry.REST
@@ -47,9 +47,9 @@ type leaseWorld struct {
 	lease  *manageddeployment.LeaseREST
 }
 
-func newLeaseWorld(t *testing.T, o etcdOptions) *leaseWorld {
+func newLeaseFixture(t *testing.T, o etcdOptions) *leaseFixture {
 	t.Helper()
-	w := &leaseWorld{T: t, etcdOptions: o}
+	w := &leaseFixture{T: t, etcdOptions: o}
 	var err error
 	if w.main, w.status, err = registry.NewREST(manageddeployment.Kind(), Scheme, o); err != nil {
 		t.Fatal(err)
@@ -59,11 +59,11 @@ func newLeaseWorld(t *testing.T, o etcdOptions) *leaseWorld {
 	return w
 }
 
-func (w *leaseWorld) ctx() context.Context {
+func (w *leaseFixture) ctx() context.Context {
 	return genericapirequest.WithNamespace(workspaces.With(w.Context(), workspaces.Default), metav1.NamespaceNone)
 }
 
-func (w *leaseWorld) create(name string) {
+func (w *leaseFixture) create(name string) {
 	w.Helper()
 	one := int32(1)
 	_, err := w.main.Create(w.ctx(), &hosting.ManagedDeployment{
@@ -77,7 +77,7 @@ func (w *leaseWorld) create(name string) {
 	}
 }
 
-func (w *leaseWorld) get(name string) *hosting.ManagedDeployment {
+func (w *leaseFixture) get(name string) *hosting.ManagedDeployment {
 	w.Helper()
 	o, err := w.main.Get(w.ctx(), name, &metav1.GetOptions{})
 	if err != nil {
@@ -86,8 +86,8 @@ func (w *leaseWorld) get(name string) *hosting.ManagedDeployment {
 	return o.(*hosting.ManagedDeployment)
 }
 
-// acquire a lease, and get its token.
-func (w *leaseWorld) acquire(name, holder string) (int64, error) {
+// acquire acquires a lease and returns its token.
+func (w *leaseFixture) acquire(name, holder string) (int64, error) {
 	got, err := w.lease.Create(w.ctx(), name, &hosting.ManagedDeploymentLease{Spec: hosting.ManagedDeploymentLeaseSpec{Holder: holder}}, nil, &metav1.CreateOptions{})
 	if err != nil {
 		return 0, err
@@ -95,8 +95,8 @@ func (w *leaseWorld) acquire(name, holder string) (int64, error) {
 	return got.(*hosting.ManagedDeploymentLease).Status.FencingToken, nil
 }
 
-// expire the lease of a deployment, as its time does.
-func (w *leaseWorld) expire(name string) {
+// expire revokes a deployment's lease to simulate its expiry.
+func (w *leaseFixture) expire(name string) {
 	w.Helper()
 	r, err := w.etcd.Get(w.Context(), w.prefix+"/leases/manageddeployments/default/"+name)
 	if err != nil || len(r.Kvs) != 1 {

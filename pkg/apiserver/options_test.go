@@ -9,8 +9,9 @@ import (
 	genericoptions "k8s.io/apiserver/pkg/server/options"
 )
 
-// The flags that operators of aggregated servers and of kcp pass to any server.
-func TestFlagsOfOtherOperators(t *testing.T) {
+// The server accepts the standard flags that operators pass to aggregated API servers, including
+// behind kcp.
+func TestStandardFlagsAreAccepted(t *testing.T) {
 	o := NewOptions()
 	fs := pflag.NewFlagSet("serve", pflag.ContinueOnError)
 	o.AddFlags(fs)
@@ -26,16 +27,16 @@ func TestFlagsOfOtherOperators(t *testing.T) {
 		t.Fatal(err)
 	}
 	if o.Recommended.SecureServing.BindPort != 8443 || o.Recommended.Etcd.StorageConfig.Prefix != "/p" {
-		t.Errorf("port %d, prefix %q", o.Recommended.SecureServing.BindPort, o.Recommended.Etcd.StorageConfig.Prefix)
+		t.Errorf("port = %d and prefix = %q, want 8443 and /p", o.Recommended.SecureServing.BindPort, o.Recommended.Etcd.StorageConfig.Prefix)
 	}
 }
 
-func TestOptionsSayWhatIsWrong(t *testing.T) {
+func TestValidateNamesInvalidFlags(t *testing.T) {
 	o := NewOptions()
 	o.Repos = &RepoOptions{CredentialsDir: "d", CredentialsNamespace: "n", PLCURL: "://", RequestRate: -1, PollInterval: -1}
 	err := o.Validate()
 	if err == nil {
-		t.Fatal("accepted")
+		t.Fatal("Validate accepted invalid options")
 	}
 	for _, want := range []string{"--etcd-servers", "--credentials-dir", "--plc-url", "--pds-request-rate", "--poll-interval"} {
 		if !strings.Contains(err.Error(), want) {
@@ -47,7 +48,7 @@ func TestOptionsSayWhatIsWrong(t *testing.T) {
 func TestTextCodecs(t *testing.T) {
 	for _, info := range (textCodecs{Codecs}).SupportedMediaTypes() {
 		if info.MediaType != runtime.ContentTypeJSON && info.MediaType != runtime.ContentTypeYAML {
-			t.Errorf("offers %s", info.MediaType)
+			t.Errorf("the codecs offer %s, want only JSON and YAML", info.MediaType)
 		}
 	}
 	if len((textCodecs{Codecs}).SupportedMediaTypes()) != 2 {
@@ -61,10 +62,10 @@ func TestOneKubeconfigServesAll(t *testing.T) {
 	o.Recommended.Authorization.RemoteKubeConfigFile = "own"
 	o.Complete()
 	if got := o.Recommended.Authentication.RemoteKubeConfigFile; got != "one" {
-		t.Errorf("authentication by %q", got)
+		t.Errorf("authentication kubeconfig = %q, want one", got)
 	}
 	if got := o.Recommended.Authorization.RemoteKubeConfigFile; got != "own" {
-		t.Errorf("authorization by %q", got)
+		t.Errorf("authorization kubeconfig = %q, want own", got)
 	}
-	(&Options{Recommended: &genericoptions.RecommendedOptions{}}).Complete() // nothing to complete
+	(&Options{Recommended: &genericoptions.RecommendedOptions{}}).Complete() // Empty options must not cause a panic.
 }

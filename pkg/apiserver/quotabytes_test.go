@@ -20,46 +20,46 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// empty is an etcd that has nothing.
-type empty struct {
+// emptyEtcd is a fake etcd without keys.
+type emptyEtcd struct {
 	clientv3.KV
 	clientv3.Watcher
 }
 
-func (empty) Get(context.Context, string, ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+func (emptyEtcd) Get(context.Context, string, ...clientv3.OpOption) (*clientv3.GetResponse, error) {
 	return &clientv3.GetResponse{Header: &etcdserverpb.ResponseHeader{Revision: 1}}, nil
 }
 
-func (empty) Watch(ctx context.Context, _ string, _ ...clientv3.OpOption) clientv3.WatchChan {
+func (emptyEtcd) Watch(ctx context.Context, _ string, _ ...clientv3.OpOption) clientv3.WatchChan {
 	c := make(chan clientv3.WatchResponse)
 	context.AfterFunc(ctx, func() { close(c) })
 	return c
 }
 
-// slow is a storage in which something happens while an object is written.
-type slow struct {
-	calls
-	meanwhile func()
+// hookedStorage is a fake storage that calls duringWrite while a write is in progress.
+type hookedStorage struct {
+	fakeStorage
+	duringWrite func()
 }
 
-func (s *slow) Create(ctx context.Context, key string, obj, out runtime.Object, ttl uint64) error {
-	s.meanwhile()
-	return s.calls.Create(ctx, key, obj, out, ttl)
+func (s *hookedStorage) Create(ctx context.Context, key string, obj, out runtime.Object, ttl uint64) error {
+	s.duringWrite()
+	return s.fakeStorage.Create(ctx, key, obj, out, ttl)
 }
 
-func (s *slow) GuaranteedUpdate(_ context.Context, _ string, _ runtime.Object, _ bool, _ *storage.Preconditions, try storage.UpdateFunc, cached runtime.Object) error {
+func (s *hookedStorage) GuaranteedUpdate(_ context.Context, _ string, _ runtime.Object, _ bool, _ *storage.Preconditions, try storage.UpdateFunc, cached runtime.Object) error {
 	_, _, err := try(cached, storage.ResponseMeta{})
 	if err == nil {
-		s.meanwhile()
+		s.duringWrite()
 	}
 	return err
 }
 
-// slowly is a slow storage within quotas, in which nothing is yet.
-func slowly(t *testing.T, limits quota.Limits) (*quotaStorage, *slow, *testclock.FakeClock) {
+// newHookedStorage returns an empty hookedStorage, wrapped in a quota.
+func newHookedStorage(t *testing.T, limits quota.Limits) (*quotaStorage, *hookedStorage, *testclock.FakeClock) {
 	t.Helper()
-	inner, clock := &slow{}, testclock.NewFakeClock(time.Now())
-	u := quota.New(quota.Config{Etcd: &clientv3.Client{KV: empty{}, Watcher: empty{}}, Prefix: "/test", Limits: limits, Exempt: workspaces.Default, Clock: clock})
+	inner, clock := &hookedStorage{}, testclock.NewFakeClock(time.Now())
+	u := quota.New(quota.Config{Etcd: &clientv3.Client{KV: emptyEtcd{}, Watcher: emptyEtcd{}}, Prefix: "/test", Limits: limits, Exempt: workspaces.Default, Clock: clock})
 	u.Add("infras")
 	done := make(chan struct{})
 	ctx, cancel := context.WithCancel(t.Context())
@@ -77,9 +77,9 @@ func slowly(t *testing.T, limits quota.Limits) (*quotaStorage, *slow, *testclock
 	return &quotaStorage{Interface: inner, usage: u, codec: Codecs.LegacyCodec(v1alpha1.SchemeGroupVersion), resource: socialweb.Resource("infras")}, inner, clock
 }
 
-// TestBytesAtOnce: writes that are under way at once have together what one of them
-// may have, however far from the limit they begin.
-func TestBytesAtOnce(t *testing.T) {
+// TestConcurrentWritesShareTheByteQuota checks that in-flight writes count toward the quota
+// together, even if usage is far below the limit when they start.
+func TestConcurrentWritesShareTheByteQuota(t *testing.T) {
 	t.Parallel()
 	infra := func(version, description string) *socialweb.Infra {
 		return &socialweb.Infra{ObjectMeta: metav1.ObjectMeta{Name: "a", ResourceVersion: version}, Spec: socialweb.InfraSpec{Description: description}}
@@ -95,38 +95,39 @@ func TestBytesAtOnce(t *testing.T) {
 			}, infra("9", ""))
 		},
 	} {
-		s, inner, _ := slowly(t, quota.Limits{Bytes: 5 << 20})
+		s, inner, _ := newHookedStorage(t, quota.Limits{Bytes: 5 << 20})
 		const more = 10
 		under := 0
 		var refused error
-		inner.meanwhile = func() {
+		inner.duringWrite = func() {
 			if under++; under > more {
 				return
 			}
-			if err := write(ofRequest(t, "one", "alice", verb, ""), s, "/infras/one/"+strings.Repeat("a", under)); err != nil {
+			if err := write(requestContext(t, "one", "alice", verb, ""), s, "/infras/one/"+strings.Repeat("a", under)); err != nil {
 				refused = err
 			}
 		}
-		inner.meanwhile()
+		inner.duringWrite()
 		if under != 5 || !apierrors.IsForbidden(refused) {
-			t.Errorf("%s: %d of 1 MiB each at once, within 5 MiB: %v", verb, under-1, refused)
+			t.Errorf("%s: admitted %d concurrent 1 MiB writes with a 5 MiB quota, then got %v; want 4, then Forbidden", verb, under-1, refused)
 		}
 	}
 }
 
-// TestPanicOfStorage: the room of a write that ended in a panic is free after a while.
-func TestPanicOfStorage(t *testing.T) {
+// TestPanickedWriteReleasesItsQuota checks that the reservation of a write that panics eventually
+// expires.
+func TestPanickedWriteReleasesItsQuota(t *testing.T) {
 	t.Parallel()
-	s, inner, clock := slowly(t, quota.Limits{Objects: 1})
-	inner.meanwhile = func() { panic("a fault") }
+	s, inner, clock := newHookedStorage(t, quota.Limits{Objects: 1})
+	inner.duringWrite = func() { panic("a fault") }
 	create := func(name string) error {
-		return s.Create(ofRequest(t, "one", "alice", "create", ""), "/infras/one/"+name, &socialweb.Infra{ObjectMeta: metav1.ObjectMeta{Name: name}}, &socialweb.Infra{}, 0)
+		return s.Create(requestContext(t, "one", "alice", "create", ""), "/infras/one/"+name, &socialweb.Infra{ObjectMeta: metav1.ObjectMeta{Name: name}}, &socialweb.Infra{}, 0)
 	}
 	func() {
 		defer func() { _ = recover() }()
 		t.Error(create("a"))
 	}()
-	inner.meanwhile = func() {}
+	inner.duringWrite = func() {}
 	clock.Step(time.Minute)
 	if err := create("b"); err != nil {
 		t.Error(err)

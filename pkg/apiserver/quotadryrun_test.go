@@ -19,16 +19,16 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// TestRehearsal: a dry run is refused as the write would be, and is not counted, not as a
-// refusal either.
-func TestRehearsal(t *testing.T) {
+// TestDryRunChecksTheQuota checks that a dry run fails like the real write, but reserves no quota
+// and is not counted in the metrics.
+func TestDryRunChecksTheQuota(t *testing.T) {
 	t.Parallel()
-	s, inner, _ := slowly(t, quota.Limits{Bytes: 2000})
+	s, inner, _ := newHookedStorage(t, quota.Limits{Bytes: 2000})
 	infra := func(version, description string) *socialweb.Infra {
 		return &socialweb.Infra{ObjectMeta: metav1.ObjectMeta{Name: "a", ResourceVersion: version}, Spec: socialweb.InfraSpec{Description: description}}
 	}
 	small, large := "x", strings.Repeat("x", 3000)
-	ws := "rehearses-" + rand.String(5) // metrics outlive a run of the test
+	ws := "rehearses-" + rand.String(5) // Metrics are global, so each run needs a unique name.
 	try := func(ctx context.Context, name string, obj, old *socialweb.Infra, refused bool) {
 		t.Helper()
 		var was runtime.Object
@@ -36,20 +36,20 @@ func TestRehearsal(t *testing.T) {
 			was = old
 		}
 		if err := s.Rehearse(ctx, "/infras/"+ws+"/a", obj, was); apierrors.IsForbidden(err) != refused || err != nil && !refused {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want Forbidden = %t", name, err, refused)
 		}
 	}
-	for range 5 { // together they would be too much
-		try(ofRequest(t, ws, "alice", "create", ""), "a creation", infra("", strings.Repeat("x", 1000)), nil, false)
+	for range 5 { // These would exceed the quota if dry runs reserved it.
+		try(requestContext(t, ws, "alice", "create", ""), "a creation", infra("", strings.Repeat("x", 1000)), nil, false)
 	}
-	try(ofRequest(t, ws, "alice", "create", ""), "a creation that is too large", infra("", large), nil, true)
-	try(ofRequest(t, ws, "alice", "update", ""), "an update that is too large", infra("9", large), infra("9", small), true)
-	try(ofRequest(t, ws, "alice", "patch", ""), "one that makes it smaller", infra("9", small), infra("9", large), false)
-	try(ofRequest(t, ws, "alice", "patch", "status"), "a status", infra("9", large), infra("9", small), false)
-	try(ofRequest(t, ws, user.APIServerUser, "create", ""), "of the server itself", infra("", large), nil, false)
-	try(ofRequest(t, "default", "alice", "create", ""), "in the default workspace", infra("", large), nil, false)
+	try(requestContext(t, ws, "alice", "create", ""), "a creation that is too large", infra("", large), nil, true)
+	try(requestContext(t, ws, "alice", "update", ""), "an update that is too large", infra("9", large), infra("9", small), true)
+	try(requestContext(t, ws, "alice", "patch", ""), "an update that shrinks the object", infra("9", small), infra("9", large), false)
+	try(requestContext(t, ws, "alice", "patch", "status"), "a status", infra("9", large), infra("9", small), false)
+	try(requestContext(t, ws, user.APIServerUser, "create", ""), "the server's own request", infra("", large), nil, false)
+	try(requestContext(t, "default", "alice", "create", ""), "in the default workspace", infra("", large), nil, false)
 	if inner.made != 0 {
-		t.Errorf("%d were made", inner.made)
+		t.Errorf("dry runs created %d objects, want 0", inner.made)
 	}
 	metrics.Register()
 	counted := func() bool {
@@ -58,9 +58,9 @@ func TestRehearsal(t *testing.T) {
 		return strings.Contains(w.Body.String(), ws)
 	}
 	if counted() {
-		t.Error("a dry run counts as a refusal")
+		t.Error("a dry run was counted in the rejection metric")
 	}
-	if err := s.Create(ofRequest(t, ws, "alice", "create", ""), "/infras/"+ws+"/a", infra("", large), &socialweb.Infra{}, 0); !apierrors.IsForbidden(err) || !counted() {
-		t.Errorf("the write: %v, counted %t", err, counted())
+	if err := s.Create(requestContext(t, ws, "alice", "create", ""), "/infras/"+ws+"/a", infra("", large), &socialweb.Infra{}, 0); !apierrors.IsForbidden(err) || !counted() {
+		t.Errorf("real write = %v and counted = %t, want Forbidden and true", err, counted())
 	}
 }

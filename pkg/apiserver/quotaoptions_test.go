@@ -9,7 +9,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/quota"
 )
 
-// TestQuotaOptions: flags are read, and what can't be is told with a remedy.
+// TestQuotaOptions checks that the quota flags are parsed, and that each error names a remedy.
 func TestQuotaOptions(t *testing.T) {
 	t.Parallel()
 	for args, want := range map[string]struct {
@@ -38,17 +38,17 @@ func TestQuotaOptions(t *testing.T) {
 		errs := o.Validate()
 		switch {
 		case o.limits() != want.limits:
-			t.Errorf("%s: %+v", args, o.limits())
+			t.Errorf("%s: limits = %+v, want %+v", args, o.limits(), want.limits)
 		case want.fault == "" && len(errs) > 0:
-			t.Errorf("%s: %v", args, errs)
+			t.Errorf("%s: got %v, want no errors", args, errs)
 		case want.fault != "" && (len(errs) != 1 || !strings.Contains(errs[0].Error(), want.fault) || !strings.Contains(args, strings.Fields(errs[0].Error())[0])):
-			t.Errorf("%s: %v", args, errs)
+			t.Errorf("%s: got %v, want one error with the flag and %q", args, errs, want.fault)
 		}
 	}
 	if o := (*QuotaOptions)(nil); o.Validate() != nil || o.limits() != (quota.Limits{}) {
-		t.Error("without options there are limits")
+		t.Error("nil options have errors or limits, want neither")
 	}
 	if NewQuotaOptions().MaxInflight != 100 {
-		t.Error("the default")
+		t.Error("the default MaxInflight is not 100")
 	}
 }

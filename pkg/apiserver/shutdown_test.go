@@ -9,8 +9,8 @@ import (
 	testingclock "k8s.io/utils/clock/testing"
 )
 
-// Clients are asked to connect anew from the middle of the delay on, not before.
-func TestSendAway(t *testing.T) {
+// The server asks clients to reconnect only after half of the shutdown delay has passed.
+func TestCloseConnectionsOnShutdown(t *testing.T) {
 	clk := testingclock.NewFakePassiveClock(time.Now())
 	ending := make(chan struct{})
 	handler := closeConnectionsOnShutdown(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }), ending, 5*time.Second, clk)
@@ -26,19 +26,19 @@ func TestSendAway(t *testing.T) {
 	clk.SetTime(clk.Now().Add(time.Hour))
 	ask("after an hour", "")
 	close(ending)
-	ask("told to end", "")
+	ask("at the start of shutdown", "")
 	clk.SetTime(clk.Now().Add(5*time.Second - 1))
-	ask("shortly before", "")
+	ask("just before half of the delay", "")
 	clk.SetTime(clk.Now().Add(1))
 	ask("half of the delay later", "close")
 }
 
-func TestShutdownOptionsSayWhatIsWrong(t *testing.T) {
+func TestShutdownOptionsValidation(t *testing.T) {
 	if errs := (&ShutdownOptions{Delay: -1, WatchGrace: -1}).check(); len(errs) != 2 {
-		t.Errorf("%v", errs)
+		t.Errorf("errors = %v, want 2", errs)
 	}
 	o := GracefulShutdown()
 	if errs := o.check(); len(errs) > 0 {
-		t.Errorf("%v", errs)
+		t.Errorf("errors = %v, want none", errs)
 	}
 }

@@ -21,7 +21,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/hosting/tenantquota"
 )
 
-// storageOf a kind of the group hosting, as one replica has it.
+// storageOf creates one replica's storage for a resource of the hosting group.
 func (o etcdOptions) storageOf(t *testing.T, resource string, newFunc, newListFunc func() runtime.Object) storage.Interface {
 	t.Helper()
 	r, err := o.GetRESTOptions(hosting.Resource(resource), nil)
@@ -33,15 +33,14 @@ func (o etcdOptions) storageOf(t *testing.T, resource string, newFunc, newListFu
 		t.Fatal(err)
 	}
 	t.Cleanup(destroy)
-	// A list is refused until the cache was filled.
+	// Lists fail until the watch cache is initialized.
 	if err := wait.PollUntilContextCancel(t.Context(), time.Millisecond, true, func(context.Context) (bool, error) { return s.ReadinessCheck() == nil, nil }); err != nil {
 		t.Fatal(err)
 	}
 	return s
 }
 
-// barrier is a storage that comes to a halt before its first creation: what is created was
-// admitted then.
+// barrier is a storage that pauses before its first create, which is after the quota check.
 type barrier struct {
 	storage.Interface
 	once sync.Once
@@ -54,8 +53,8 @@ func (b *barrier) Create(ctx context.Context, key string, obj, out runtime.Objec
 	return b.Interface.Create(ctx, key, obj, out, ttl)
 }
 
-// oneRoom is a quota of two guests, of which one is there.
-type oneRoom struct {
+// quotaRace sets up a tenant with a quota of two guests and one existing guest.
+type quotaRace struct {
 	tenant   string
 	quotas   storage.Interface
 	replicas [2]storage.Interface
@@ -65,13 +64,14 @@ func metaOf(name string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Name: name, UID: types.UID(name), Annotations: map[string]string{workspaces.Annotation: "default"}}
 }
 
-func (r *oneRoom) create(ctx context.Context, s storage.Interface, name string) error {
+func (r *quotaRace) create(ctx context.Context, s storage.Interface, name string) error {
 	d := &hosting.ManagedDeployment{ObjectMeta: metaOf(name), Spec: hosting.ManagedDeploymentSpec{Tenant: r.tenant, Workloads: []hosting.Workload{{Name: "main"}}}}
 	return tenantquota.NewBounded(s, r.quotas).Create(ctx, "/manageddeployments/default/"+name, d, &hosting.ManagedDeployment{}, 0)
 }
 
-// compete creates a deployment at each replica, once all are admitted.
-func (r *oneRoom) compete(ctx context.Context) error {
+// compete creates one deployment through each replica. Both writes wait until both have passed the
+// quota check.
+func (r *quotaRace) compete(ctx context.Context) error {
 	q := &hosting.TenantQuota{ObjectMeta: metaOf(r.tenant), Spec: hosting.TenantQuotaSpec{Hard: hosting.TenantResources{Guests: ptr.To[int32](2)}}}
 	if err := r.quotas.Create(ctx, "/tenantquotas/default/"+r.tenant, q, &hosting.TenantQuota{}, 0); err != nil {
 		return err
@@ -96,20 +96,20 @@ func (r *oneRoom) compete(ctx context.Context) error {
 	return nil
 }
 
-// Two replicas admit a deployment each where there is room for one, and then write them
-// at once. One is there afterwards, beside the one that was there before.
+// Two replicas each admit a deployment while the quota allows only one more, and then write
+// concurrently. Exactly one write must succeed.
 func TestFaultConcurrentCreatesRespectTheQuota(t *testing.T) {
 	const runs = 200
 	o := sharedEtcd(t)
-	room := oneRoom{quotas: o.storageOf(t, "tenantquotas", func() runtime.Object { return &hosting.TenantQuota{} }, func() runtime.Object { return &hosting.TenantQuotaList{} })}
-	for i := range room.replicas {
-		room.replicas[i] = o.storageOf(t, "manageddeployments", func() runtime.Object { return &hosting.ManagedDeployment{} }, func() runtime.Object { return &hosting.ManagedDeploymentList{} })
+	race := quotaRace{quotas: o.storageOf(t, "tenantquotas", func() runtime.Object { return &hosting.TenantQuota{} }, func() runtime.Object { return &hosting.TenantQuotaList{} })}
+	for i := range race.replicas {
+		race.replicas[i] = o.storageOf(t, "manageddeployments", func() runtime.Object { return &hosting.ManagedDeployment{} }, func() runtime.Object { return &hosting.ManagedDeploymentList{} })
 	}
 	var all errgroup.Group
 	all.SetLimit(20)
 	for run := range runs {
 		all.Go(func() error {
-			r := room
+			r := race
 			r.tenant = fmt.Sprint("did:web:", run)
 			return r.compete(t.Context())
 		})

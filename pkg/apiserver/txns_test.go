@@ -18,59 +18,65 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting"
 )
 
-// stoppedKV calls commit for each transaction, which does it or doesn't.
-type stoppedKV struct {
+// interceptedKV passes each transaction to commit, which decides whether to run it.
+type interceptedKV struct {
 	clientv3.KV
 	commit func(do func() (*clientv3.TxnResponse, error)) (*clientv3.TxnResponse, error)
 }
 
-func (k stoppedKV) Txn(ctx context.Context) clientv3.Txn { return stoppedTxn{k.KV.Txn(ctx), k} }
+func (k interceptedKV) Txn(ctx context.Context) clientv3.Txn { return interceptedTxn{k.KV.Txn(ctx), k} }
 
-type stoppedTxn struct {
+type interceptedTxn struct {
 	clientv3.Txn
-	kv stoppedKV
+	kv interceptedKV
 }
 
-func (t stoppedTxn) If(c ...clientv3.Cmp) clientv3.Txn { return stoppedTxn{t.Txn.If(c...), t.kv} }
+func (t interceptedTxn) If(c ...clientv3.Cmp) clientv3.Txn {
+	return interceptedTxn{t.Txn.If(c...), t.kv}
+}
 
-func (t stoppedTxn) Then(o ...clientv3.Op) clientv3.Txn { return stoppedTxn{t.Txn.Then(o...), t.kv} }
+func (t interceptedTxn) Then(o ...clientv3.Op) clientv3.Txn {
+	return interceptedTxn{t.Txn.Then(o...), t.kv}
+}
 
-func (t stoppedTxn) Else(o ...clientv3.Op) clientv3.Txn { return stoppedTxn{t.Txn.Else(o...), t.kv} }
+func (t interceptedTxn) Else(o ...clientv3.Op) clientv3.Txn {
+	return interceptedTxn{t.Txn.Else(o...), t.kv}
+}
 
-func (t stoppedTxn) Commit() (*clientv3.TxnResponse, error) { return t.kv.commit(t.Txn.Commit) }
+func (t interceptedTxn) Commit() (*clientv3.TxnResponse, error) { return t.kv.commit(t.Txn.Commit) }
 
-// stopping is the same etcd, whose transactions stop at commit.
-func (o etcdOptions) stopping(commit func(do func() (*clientv3.TxnResponse, error)) (*clientv3.TxnResponse, error)) etcdOptions {
+// withCommitHook returns options for the same etcd, whose transactions go through commit.
+func (o etcdOptions) withCommitHook(commit func(do func() (*clientv3.TxnResponse, error)) (*clientv3.TxnResponse, error)) etcdOptions {
 	c := clientv3.NewCtxClient(context.Background())
-	c.KV, c.Lease, c.Watcher, c.Cluster, c.Maintenance = stoppedKV{o.etcd.KV, commit}, o.etcd.Lease, o.etcd.Watcher, o.etcd.Cluster, o.etcd.Maintenance
+	c.KV, c.Lease, c.Watcher, c.Cluster, c.Maintenance = interceptedKV{o.etcd.KV, commit}, o.etcd.Lease, o.etcd.Watcher, o.etcd.Cluster, o.etcd.Maintenance
 	o.etcd = c
 	return o
 }
 
-// The connection to the store is cut after a commit, so that nobody knows of it. A lease
-// that was asked for is asked for again, with a higher token than any that was written; the
-// other is never used. A status is read before it is written again.
+// The connection to the store fails after a commit, so the server does not learn the outcome. A
+// retried lease request must get a higher token than any stored one, so that the lost token is
+// never used. A retried status update must fail until the client reads the object again.
 func TestFaultLostCommitResponseReusesNoToken(t *testing.T) {
 	const never = -1
-	left := never // transactions until the one whose answer is lost
-	w := newLeaseWorld(t, sharedEtcd(t).stopping(func(do func() (*clientv3.TxnResponse, error)) (*clientv3.TxnResponse, error) {
+	left := never // the number of transactions before the response is lost
+	w := newLeaseFixture(t, sharedEtcd(t).withCommitHook(func(do func() (*clientv3.TxnResponse, error)) (*clientv3.TxnResponse, error) {
 		r, err := do()
 		if left--; left == never {
 			return nil, errors.New("the connection was cut")
 		}
 		return r, err
 	}))
-	const transactions = 3 // of a lease: taken, counted, given
+	const transactions = 3 // Acquiring a lease takes it, increments the token and confirms it.
 	for cut := range transactions {
 		name := fmt.Sprint("web-", cut)
 		w.create(name)
 		left = cut
 		if token, err := w.acquire(name, "a"); err == nil {
-			t.Fatalf("cut after transaction %d: it got token %d", cut, token)
+			t.Fatalf("cut after transaction %d: acquire returned token %d, want an error", cut, token)
 		}
 		written := w.get(name).Status.FencingToken
 		if token, err := w.acquire(name, "b"); err != nil || token <= written {
-			t.Errorf("cut after transaction %d: token %d after %d, %v", cut, token, written, err)
+			t.Errorf("cut after transaction %d: token = %d, want one above %d: %v", cut, token, written, err)
 		}
 	}
 
@@ -83,18 +89,18 @@ func TestFaultLostCommitResponseReusesNoToken(t *testing.T) {
 	}
 	left = 0
 	if err := update(); err == nil {
-		t.Error("the status was written, and its answer not lost")
+		t.Error("the status update succeeded, want an error from the lost response")
 	}
 	if is := w.get("web-0"); is.Status.Phase != hosting.DeploymentReady || is.ResourceVersion == seen.ResourceVersion {
-		t.Errorf("status %+v", is.Status)
+		t.Errorf("status = %+v, want phase Ready with a new resourceVersion", is.Status)
 	}
 	if err := update(); err == nil {
-		t.Error("it was written again over what nobody had read")
+		t.Error("a retry with the stale resourceVersion succeeded, want an error")
 	}
 }
 
-// What the server needs once, and makes at its first use, all replicas make at once: one
-// has made it, and the others take it as it is.
+// If all replicas create a server secret concurrently on first use, one write succeeds and the
+// other replicas use its value.
 func TestFaultConcurrentReplicasCreateOneSecret(t *testing.T) {
 	const replicas = 8
 	var asked sync.WaitGroup
@@ -103,11 +109,11 @@ func TestFaultConcurrentReplicasCreateOneSecret(t *testing.T) {
 	var made sync.WaitGroup
 	shared := sharedEtcd(t)
 	for i := range secrets {
-		all := sync.OnceFunc(func() { // none is there yet when all have looked
+		all := sync.OnceFunc(func() { // Wait until every replica has found that the secret is missing.
 			asked.Done()
 			asked.Wait()
 		})
-		o := shared.stopping(func(do func() (*clientv3.TxnResponse, error)) (*clientv3.TxnResponse, error) {
+		o := shared.withCommitHook(func(do func() (*clientv3.TxnResponse, error)) (*clientv3.TxnResponse, error) {
 			all()
 			return do()
 		})
@@ -121,19 +127,19 @@ func TestFaultConcurrentReplicasCreateOneSecret(t *testing.T) {
 	made.Wait()
 	for i, s := range secrets {
 		if len(s) == 0 || !bytes.Equal(s, secrets[0]) {
-			t.Errorf("replica %d has another secret", i)
+			t.Errorf("replica %d has an empty or different secret", i)
 		}
 	}
 	r, err := shared.etcd.Get(t.Context(), shared.prefix+"/secrets/ssh")
 	if err != nil || len(r.Kvs) != 1 || r.Kvs[0].Version != 1 {
-		t.Errorf("it was written more than once: %v, %v", r, err)
+		t.Errorf("stored secret = %v, %v, want one key that was written once", r, err)
 	}
 }
 
-// What a newer version of the program has stored in a format of its own is neither read nor
-// written, and stays as it is.
+// An object that a newer server stored in an unknown API version cannot be read or written, and is
+// left unchanged.
 func TestFaultNewerFormatIsRefused(t *testing.T) {
-	w := newLeaseWorld(t, sharedEtcd(t))
+	w := newLeaseFixture(t, sharedEtcd(t))
 	w.create("web")
 	seen := w.get("web")
 	key := w.prefix + "/manageddeployments/default/web"
@@ -169,10 +175,10 @@ func TestFaultNewerFormatIsRefused(t *testing.T) {
 		},
 	} {
 		if err := do(); err == nil || !strings.Contains(err.Error(), `no kind "ManagedDeployment" is registered for version "hosting.socialweb.computer/v9"`) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got %v, want an error about the unknown version", what, err)
 		}
 	}
 	if r, err := w.etcd.Get(t.Context(), key); err != nil || len(r.Kvs) != 1 || !bytes.Equal(r.Kvs[0].Value, newer) {
-		t.Errorf("stored: %v, %v", r, err)
+		t.Errorf("stored object = %v, %v, want it unchanged", r, err)
 	}
 }

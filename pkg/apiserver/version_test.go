@@ -8,14 +8,14 @@ import (
 	baseversion "k8s.io/component-base/version"
 )
 
-// What /version says can be read by kubectl and Helm, also where the linker was told nothing,
-// as here.
+// /version returns a version that kubectl and Helm can parse, even in a build without linker flags
+// such as this test.
 func TestVersion(t *testing.T) {
 	t.Parallel()
 	components := registerComponents()
 	v := effectiveVersion{components.EffectiveVersionFor(component), components.EffectiveVersionFor(basecompatibility.DefaultKubeComponent)}
 	info := v.Info()
 	if got, err := version.ParseSemantic(info.GitVersion); err != nil || info.Major+"."+info.Minor != baseversion.DefaultKubeBinaryVersion || !got.AtLeast(version.MustParse(baseversion.DefaultKubeBinaryVersion)) {
-		t.Errorf("%+v, %v", info, err)
+		t.Errorf("version = %+v, %v, want the semantic version of the Kubernetes libraries", info, err)
 	}
 }

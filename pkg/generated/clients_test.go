@@ -17,21 +17,21 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/openapi"
 )
 
-const ours = "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1."
+const definitionPrefix = "computer.socialweb.infra-apiserver.pkg.apis.socialweb.v1alpha1."
 
-// definitions are the OpenAPI definitions of the group's types, by their name.
+// definitions returns the OpenAPI definitions of the group's types by name.
 func definitions() map[string]common.OpenAPIDefinition {
 	all := openapi.GetOpenAPIDefinitions(func(name string) spec.Ref { return spec.MustCreateRef("#/definitions/" + name) })
 	out := map[string]common.OpenAPIDefinition{}
 	for name, def := range all {
-		if short, ok := strings.CutPrefix(name, ours); ok {
+		if short, ok := strings.CutPrefix(name, definitionPrefix); ok {
 			out[short] = def
 		}
 	}
 	return out
 }
 
-// TestEveryFieldIsExplained: kubectl explain has a word on every field.
+// TestEveryFieldIsExplained checks that every type and field has a description for kubectl explain.
 func TestEveryFieldIsExplained(t *testing.T) {
 	defs := definitions()
 	if len(defs) < 29 {
@@ -49,8 +49,8 @@ func TestEveryFieldIsExplained(t *testing.T) {
 	}
 }
 
-// TestListsHaveMergeRules: an apply replaces an atomic list whole, and merges a
-// map by its key.
+// TestListsHaveMergeRules checks the list type of every list. Server-side apply replaces an atomic
+// list, and merges a map list by key.
 func TestListsHaveMergeRules(t *testing.T) {
 	want := map[string]string{
 		"InfraSpec.contracts":                     "map",
@@ -125,7 +125,7 @@ func TestFakeClientApplies(t *testing.T) {
 		t.Fatal(err)
 	}
 	if c := infra.Spec.Contracts; len(c) != 2 {
-		t.Errorf("each manager has a contract of its own, got %v", c)
+		t.Errorf("contracts = %v, want one from each of the two managers", c)
 	}
 	extracted, err := applyv1alpha1.ExtractInfra(infra, "two")
 	if err != nil {
@@ -157,6 +157,6 @@ func TestInformerAndLister(t *testing.T) {
 		t.Error(err)
 	}
 	if all, err := repos.List(labels.Everything()); err != nil || len(all) != 1 {
-		t.Errorf("listed %v, %v", all, err)
+		t.Errorf("List = %v, %v, want one AtprotoRepo", all, err)
 	}
 }

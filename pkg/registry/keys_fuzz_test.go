@@ -10,9 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 )
 
-// FuzzObjectKeys: two objects have one key only if they are of one workspace and have
-// one name; a key lies below its workspace's root and below no other's, whatever the
-// names are.
+// FuzzObjectKeys checks that two objects share a key only if they have the same workspace and name,
+// and that a key is below the root of its own workspace only.
 func FuzzObjectKeys(f *testing.F) {
 	for _, s := range [][4]string{
 		{"w1", "a", "w2", "a"}, {"w1", "a", "w1", "b"}, {"w1", "a", "w1", "a"}, {"w", "1", "w1", ""}, {"w1", "..", "w2", "."}, {"w1", "../w2/a", "w2", "a"}, {"w1", "a/b", "w1", "a%2Fb"},
@@ -32,21 +31,21 @@ func FuzzObjectKeys(f *testing.F) {
 		}{{ws1, name1, key1, err1}, {ws2, name2, key2, err2}} {
 			switch {
 			case c.err != nil && c.key != "":
-				t.Fatalf("%q in %q is refused, and at %q", c.name, c.ws, c.key)
+				t.Fatalf("%q in %q is rejected but has the key %q, want no key", c.name, c.ws, c.key)
 			case c.err != nil:
 			case c.key != prefix+"/"+c.ws+"/"+c.name || strings.Count(c.key, "/") != 3 || path.Clean(c.key) != c.key || !workspaces.Valid(c.ws):
-				t.Fatalf("%q in %q is at %q", c.name, c.ws, c.key)
+				t.Fatalf("%q in %q has the key %q, want a clean key in a valid workspace", c.name, c.ws, c.key)
 			}
 		}
 		if err1 != nil || err2 != nil {
 			return
 		}
 		if (key1 == key2) != (ws1 == ws2 && name1 == name2) {
-			t.Fatalf("%q in %q and %q in %q are at %q and %q", name1, ws1, name2, ws2, key1, key2)
+			t.Fatalf("%q in %q and %q in %q have the keys %q and %q, want equal keys only for the same object", name1, ws1, name2, ws2, key1, key2)
 		}
-		// The storage adds the slash to what it lists.
+		// The storage appends a slash to the prefix of a list.
 		if strings.HasPrefix(key1, rootKey(two, prefix)+"/") != (ws1 == ws2) {
-			t.Fatalf("%q lies below %q", key1, rootKey(two, prefix))
+			t.Fatalf("key %q must be below %q if and only if the workspaces are equal", key1, rootKey(two, prefix))
 		}
 	})
 }

@@ -23,22 +23,22 @@ func TestKeysCarryTheWorkspace(t *testing.T) {
 		}
 	}
 	if got := s.KeyRootFunc(t.Context()); got != "/things" {
-		t.Errorf("root without a workspace: %q", got)
+		t.Errorf("root without a workspace = %q, want /things", got)
 	}
 	got, err := s.KeyFunc(in("w2"), "a")
 	if err != nil || got != "/things/w2/a" {
-		t.Errorf("key: %q, %v", got, err)
+		t.Errorf("key = %q, %v, want /things/w2/a", got, err)
 	}
-	// A name or a workspace must not reach beyond its own place.
+	// A crafted name or workspace must not escape its key prefix.
 	for _, c := range []struct{ ws, name string }{
 		{"w2", ""}, {"w2", ".."}, {"w2", "../default/a"}, {"w2", "a/b"}, {"w2", "a%2fb"},
 		{"*", "a"}, {"", "a"}, {"w2/..", "a"}, {"W2", "a"}, {strings.Repeat("w", 64), "a"},
 	} {
 		if key, err := s.KeyFunc(in(c.ws), c.name); !apierrors.IsBadRequest(err) {
-			t.Errorf("%q in %q: key %q, error %v", c.name, c.ws, key, err)
+			t.Errorf("%q in %q: key %q, error %v, want BadRequest", c.name, c.ws, key, err)
 		}
 	}
 	if key, err := s.KeyFunc(t.Context(), "a"); !apierrors.IsBadRequest(err) {
-		t.Errorf("without a workspace: key %q, error %v", key, err)
+		t.Errorf("without a workspace: key %q, error %v, want BadRequest", key, err)
 	}
 }

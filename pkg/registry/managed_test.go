@@ -9,8 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// An apply of what is there leaves the managed fields as they are, though its time
-// changes their order; one that changes a field, or what a manager owns, doesn't.
+// An apply that changes nothing keeps the old managed fields, even if its new timestamp reorders
+// them. An apply that changes a value or its ownership does not.
 func TestManagedFieldsOfAnApplyThatChangesNothing(t *testing.T) {
 	entry := func(manager string, at int, fields string) metav1.ManagedFieldsEntry {
 		then := metav1.NewTime(time.Unix(int64(at), 0))
@@ -38,10 +38,10 @@ func TestManagedFieldsOfAnApplyThatChangesNothing(t *testing.T) {
 		keepManagedFields(c.obj, old)
 		last := c.obj.ManagedFields[len(c.obj.ManagedFields)-1]
 		if kept := c.obj.ManagedFields[0].Manager == "a" && c.obj.ManagedFields[0].Time.Unix() == 1 && len(c.obj.ManagedFields) == 2; kept != c.kept {
-			t.Errorf("%s: %+v", name, c.obj.ManagedFields)
+			t.Errorf("%s: managed fields = %+v, want the old ones kept = %t", name, c.obj.ManagedFields, c.kept)
 		}
 		if !c.kept && last.Manager != before.Manager {
-			t.Errorf("%s: the last is %s, was %s", name, last.Manager, before.Manager)
+			t.Errorf("%s: last manager = %s, want %s", name, last.Manager, before.Manager)
 		}
 	}
 }

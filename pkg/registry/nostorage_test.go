@@ -9,14 +9,14 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// none is a storage that says it is ready and is never called otherwise.
-type none struct{ storage.Interface }
+// stubStorage reports that it is ready. The tests call none of its other methods.
+type stubStorage struct{ storage.Interface }
 
-func (none) ReadinessCheck() error { return nil }
+func (stubStorage) ReadinessCheck() error { return nil }
 
 func noStorage(*storagebackend.ConfigForResource, string, func(runtime.Object) (string, error), func() runtime.Object, func() runtime.Object,
 	storage.AttrFunc, storage.IndexerFuncs, *cache.Indexers) (storage.Interface, factory.DestroyFunc, error) {
-	return none{}, func() {}, nil
+	return stubStorage{}, func() {}, nil
 }
 
 func equalObjects(a, b runtime.Object) bool { return apiequality.Semantic.DeepEqual(a, b) }

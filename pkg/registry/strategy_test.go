@@ -19,8 +19,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/deployment"
 )
 
-// stores are the stores of a kind's main resource and of its status. Nothing is
-// stored: these tests call the strategies alone.
+// stores returns a kind's main store and its status strategy. There is no real storage, because
+// these tests call only the strategies.
 func stores(t *testing.T, k registry.Kind) (main *genericregistry.Store, status rest.RESTUpdateStrategy) {
 	t.Helper()
 	c := storagebackend.NewDefaultConfig("/test", apiserver.Codecs.LegacyCodec(k.Version))
@@ -58,13 +58,13 @@ func TestCreate(t *testing.T) {
 	})
 	main.CreateStrategy.PrepareForCreate(in(t, "w"), o)
 	if o.Generation != 1 || o.Status.Phase != "" || o.Status.Record != nil {
-		t.Errorf("generation %d, status %+v", o.Generation, o.Status)
+		t.Errorf("generation = %d and status = %+v, want 1 and no phase or record", o.Generation, o.Status)
 	}
 	if got := o.Annotations[workspaces.Annotation]; got != "w" {
-		t.Errorf("workspace %q", got)
+		t.Errorf("workspace = %q, want w", got)
 	}
 	if len(o.Finalizers) != 1 {
-		t.Errorf("finalizers %v", o.Finalizers)
+		t.Errorf("finalizers = %v, want one", o.Finalizers)
 	}
 
 	repos, _ := stores(t, atprotorepo.Kind(false))
@@ -72,7 +72,7 @@ func TestCreate(t *testing.T) {
 	repos.CreateStrategy.PrepareForCreate(in(t, "w"), r)
 	repos.CreateStrategy.PrepareForCreate(in(t, "w"), r)
 	if len(r.Finalizers) != 1 || r.Finalizers[0] != socialweb.FinalizerInUse {
-		t.Errorf("finalizers %v", r.Finalizers)
+		t.Errorf("finalizers = %v, want only the in-use finalizer", r.Finalizers)
 	}
 	if main.CreateStrategy.NamespaceScoped() || main.UpdateStrategy.AllowCreateOnUpdate(t.Context()) || main.UpdateStrategy.AllowUnconditionalUpdate(t.Context()) {
 		t.Error("a kind is namespaced, created by an update or updated unconditionally")
@@ -86,7 +86,7 @@ func TestUpdate(t *testing.T) {
 		generation int64
 		refused    string
 	}{
-		"nothing":         {func(*socialweb.Infra) {}, 3, ""},
+		"no change":       {func(*socialweb.Infra) {}, 3, ""},
 		"a label":         {func(o *socialweb.Infra) { o.Labels["l"] = "2" }, 3, ""},
 		"the status":      {func(o *socialweb.Infra) { o.Status.Phase = socialweb.PhaseDeployed }, 3, ""},
 		"status.record":   {func(o *socialweb.Infra) { o.Status.Record.URI = "at://y" }, 3, ""},
@@ -94,10 +94,10 @@ func TestUpdate(t *testing.T) {
 		"a secret": {func(o *socialweb.Infra) {
 			o.Spec.Secrets = []socialweb.ContractSecret{{Contract: "c", SecretRef: socialweb.SecretReference{Name: "s"}}}
 		}, 4, ""},
-		"empty in place of none":  {func(o *socialweb.Infra) { o.Spec.Secrets = []socialweb.ContractSecret{} }, 3, ""},
-		"the workspace dropped":   {func(o *socialweb.Infra) { o.Annotations = nil }, 3, ""},
-		"the workspace changed":   {func(o *socialweb.Infra) { o.Annotations[workspaces.Annotation] = "v" }, 3, workspaces.Annotation},
-		"two contracts of a name": {func(o *socialweb.Infra) { o.Spec.Contracts = append(o.Spec.Contracts, o.Spec.Contracts[0]) }, 4, "spec.contracts[1].name"},
+		"empty list instead of nil": {func(o *socialweb.Infra) { o.Spec.Secrets = []socialweb.ContractSecret{} }, 3, ""},
+		"the workspace dropped":     {func(o *socialweb.Infra) { o.Annotations = nil }, 3, ""},
+		"the workspace changed":     {func(o *socialweb.Infra) { o.Annotations[workspaces.Annotation] = "v" }, 3, workspaces.Annotation},
+		"duplicate contract name":   {func(o *socialweb.Infra) { o.Spec.Contracts = append(o.Spec.Contracts, o.Spec.Contracts[0]) }, 4, "spec.contracts[1].name"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			old, o := infra(nil), infra(c.change)
@@ -106,14 +106,14 @@ func TestUpdate(t *testing.T) {
 				t.Errorf("generation %d, want %d", o.Generation, c.generation)
 			}
 			if o.Status.Phase != old.Status.Phase || *o.Status.Record != *old.Status.Record {
-				t.Errorf("status %+v", o.Status)
+				t.Errorf("status = %+v, want it unchanged", o.Status)
 			}
 			errs := main.UpdateStrategy.ValidateUpdate(in(t, "w"), o, old).ToAggregate()
 			switch {
 			case c.refused == "" && errs != nil:
-				t.Errorf("refused: %v", errs)
+				t.Errorf("got %v, want no errors", errs)
 			case c.refused == "" && o.Annotations[workspaces.Annotation] != "w":
-				t.Errorf("workspace %q", o.Annotations[workspaces.Annotation])
+				t.Errorf("workspace = %q, want w", o.Annotations[workspaces.Annotation])
 			case c.refused != "" && (errs == nil || !strings.Contains(errs.Error(), c.refused)):
 				t.Errorf("error %v, want one at %s", errs, c.refused)
 			}
@@ -121,7 +121,7 @@ func TestUpdate(t *testing.T) {
 	}
 }
 
-func TestStatusUpdateChangesTheStatusAlone(t *testing.T) {
+func TestStatusUpdateChangesOnlyTheStatus(t *testing.T) {
 	_, status := stores(t, deployment.Infra())
 	old := infra(nil)
 	o := infra(func(o *socialweb.Infra) {
@@ -149,13 +149,13 @@ func TestWarnings(t *testing.T) {
 	main, _ := stores(t, deployment.Infra())
 	key := func(o *socialweb.Infra) { o.Spec.Contracts[0].UserData = "#!/bin/sh\n-----BEGIN PRIVATE KEY-----" }
 	if w := main.CreateStrategy.WarningsOnCreate(t.Context(), infra(key)); len(w) != 1 || !strings.Contains(w[0], "spec.contracts[0].userData") {
-		t.Errorf("at creation: %v", w)
+		t.Errorf("warnings on create = %v, want one for userData", w)
 	}
 	if w := main.UpdateStrategy.WarningsOnUpdate(t.Context(), infra(key), infra(nil)); len(w) != 1 {
-		t.Errorf("by a change: %v", w)
+		t.Errorf("warnings on update = %v, want one", w)
 	}
 	if w := main.UpdateStrategy.WarningsOnUpdate(t.Context(), infra(key), infra(key)); len(w) != 0 {
-		t.Errorf("again, for what was there: %v", w)
+		t.Errorf("warnings for an unchanged field = %v, want none", w)
 	}
 }
 
@@ -164,6 +164,6 @@ func TestResetFields(t *testing.T) {
 	main, _ := stores(t, k)
 	set := main.ResetFieldsStrategy.GetResetFields()["socialweb.computer/v1alpha1"]
 	if set == nil || !strings.Contains(set.String(), "status") || strings.Contains(set.String(), "spec") {
-		t.Errorf("main resource: %v", set)
+		t.Errorf("reset fields = %v, want status but not spec", set)
 	}
 }

@@ -19,13 +19,13 @@ import (
 
 const follow, observe = socialweb.ExecutionFollow, socialweb.ExecutionObserveOnly
 
-// rules allow the verb execute to the user "may", and break for "broken".
-type rules struct {
+// fakeAuthorizer allows the user "may", and returns an error for the user "broken".
+type fakeAuthorizer struct {
 	authorizer.Authorizer
 	asked []authorizer.Attributes
 }
 
-func (r *rules) Authorize(_ context.Context, a authorizer.Attributes) (authorizer.Decision, string, error) {
+func (r *fakeAuthorizer) Authorize(_ context.Context, a authorizer.Attributes) (authorizer.Decision, string, error) {
 	r.asked = append(r.asked, a)
 	switch a.GetUser().GetName() {
 	case "may":
@@ -40,7 +40,8 @@ func as(name string) context.Context {
 	return request.WithUser(context.Background(), &user.DefaultInfo{Name: name})
 }
 
-// aRepo is the one that asks for execution; change, if any, changes it.
+// aRepo returns a read-only AtprotoRepo with the given execution policy, after applying the
+// changes.
 func aRepo(e socialweb.ExecutionPolicy, change ...func(*socialweb.AtprotoRepo)) *socialweb.AtprotoRepo {
 	r := &socialweb.AtprotoRepo{ObjectMeta: metav1.ObjectMeta{Name: "main"}, Spec: socialweb.AtprotoRepoSpec{
 		DID: "did:web:a.example.com", Access: socialweb.AccessRead, Execution: e,
@@ -72,27 +73,27 @@ func TestAdmitRepos(t *testing.T) {
 		want     string // "granted", "" or refused
 		asked    bool
 	}{
-		"created by who may":                   {"may", aRepo(follow), nil, "granted", true},
-		"created by who may not":               {"nobody", aRepo(follow), nil, refused, true},
-		"created without a word":               {"nobody", aRepo(""), nil, "", false},
-		"created to observe":                   {"nobody", aRepo(observe), nil, "", false},
-		"writable, who may not":                {"nobody", aRepo(follow, writableOne), nil, "", true},
-		"writable, who may":                    {"may", aRepo(follow, writableOne), nil, "granted", true},
-		"ReadWrite without credentials":        {"nobody", aRepo(follow, withoutCredentials), nil, refused, true},
-		"left as it was, granted":              {"nobody", aRepo(follow, labelled, granted), aRepo(follow, granted), "granted", false},
-		"left as it was, not granted":          {"may", aRepo(follow, labelled), aRepo(follow), "", false},
-		"no longer writable":                   {"nobody", aRepo(follow), aRepo(follow, writableOne), "", false},
-		"changed to follow by who may":         {"may", aRepo(follow), aRepo(observe), "granted", true},
-		"changed to follow by who may not":     {"nobody", aRepo(follow), aRepo(""), refused, true},
-		"changed away":                         {"nobody", aRepo(observe, granted), aRepo(follow, granted), "", false},
-		"word removed":                         {"nobody", aRepo("", granted), aRepo(follow, granted), "", false},
-		"another account, who may not":         {"nobody", aRepo(follow, otherDID, granted), aRepo(follow, granted), refused, true},
-		"another account, writable":            {"nobody", aRepo(follow, otherDID, writableOne, granted), aRepo(follow, granted), "", true},
-		"a handle's own DID written down":      {"nobody", aRepo(follow, func(r *socialweb.AtprotoRepo) { r.Status.DID = r.Spec.DID }, granted), aRepo(follow, byHandle("did:web:a.example.com"), granted), "granted", false},
-		"a handle's DID, before it's resolved": {"nobody", aRepo(follow, granted), aRepo(follow, byHandle(""), granted), refused, true},
+		"created with the verb":                 {"may", aRepo(follow), nil, "granted", true},
+		"created without the verb":              {"nobody", aRepo(follow), nil, refused, true},
+		"created with execution omitted":        {"nobody", aRepo(""), nil, "", false},
+		"created to observe":                    {"nobody", aRepo(observe), nil, "", false},
+		"writable, without the verb":            {"nobody", aRepo(follow, writableOne), nil, "", true},
+		"writable, with the verb":               {"may", aRepo(follow, writableOne), nil, "granted", true},
+		"ReadWrite without credentials":         {"nobody", aRepo(follow, withoutCredentials), nil, refused, true},
+		"unchanged, granted":                    {"nobody", aRepo(follow, labelled, granted), aRepo(follow, granted), "granted", false},
+		"unchanged, not granted":                {"may", aRepo(follow, labelled), aRepo(follow), "", false},
+		"no longer writable":                    {"nobody", aRepo(follow), aRepo(follow, writableOne), "", false},
+		"changed to follow with the verb":       {"may", aRepo(follow), aRepo(observe), "granted", true},
+		"changed to follow without the verb":    {"nobody", aRepo(follow), aRepo(""), refused, true},
+		"changed to observe":                    {"nobody", aRepo(observe, granted), aRepo(follow, granted), "", false},
+		"execution removed":                     {"nobody", aRepo("", granted), aRepo(follow, granted), "", false},
+		"another account, without the verb":     {"nobody", aRepo(follow, otherDID, granted), aRepo(follow, granted), refused, true},
+		"another account, writable":             {"nobody", aRepo(follow, otherDID, writableOne, granted), aRepo(follow, granted), "", true},
+		"did set to the resolved account":       {"nobody", aRepo(follow, func(r *socialweb.AtprotoRepo) { r.Status.DID = r.Spec.DID }, granted), aRepo(follow, byHandle("did:web:a.example.com"), granted), "granted", false},
+		"did set before the handle is resolved": {"nobody", aRepo(follow, granted), aRepo(follow, byHandle(""), granted), refused, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r, g := &rules{}, ForRepos()
+			r, g := &fakeAuthorizer{}, ForRepos()
 			g.Authorizer = r
 			var old runtime.Object
 			if c.old != nil {
@@ -100,13 +101,13 @@ func TestAdmitRepos(t *testing.T) {
 			}
 			err := g.Admit(as(c.user), c.now, old)
 			if (err != nil) != (c.want == refused) || c.now.Status.ExecuteGranted != (c.want == "granted") || (len(r.asked) > 0) != c.asked {
-				t.Fatalf("granted %t, asked %d times: %v", c.now.Status.ExecuteGranted, len(r.asked), err)
+				t.Fatalf("granted = %t after %d authorizer calls, error %v; want %q, called = %t", c.now.Status.ExecuteGranted, len(r.asked), err, c.want, c.asked)
 			}
 			if err == nil {
 				return
 			}
 			if !apierrors.IsForbidden(err) {
-				t.Errorf("%v is no 403", err)
+				t.Errorf("got %v, want Forbidden", err)
 			}
 			for _, part := range []string{`"execute"`, "atprotorepos.socialweb.computer", `"main"`, "no rule", "ObserveOnly"} {
 				if !strings.Contains(err.Error(), part) {
@@ -117,34 +118,34 @@ func TestAdmitRepos(t *testing.T) {
 	}
 }
 
-// What is asked for is the verb on this very object.
+// The gate checks the verb execute on the specific object.
 func TestAttributes(t *testing.T) {
-	r, g := &rules{}, ForRepos()
+	r, g := &fakeAuthorizer{}, ForRepos()
 	g.Authorizer = r
 	if err := g.Admit(as("may"), aRepo(follow), nil); err != nil || len(r.asked) != 1 {
-		t.Fatalf("asked %d times: %v", len(r.asked), err)
+		t.Fatalf("got %d authorizer calls and error %v, want one call and no error", len(r.asked), err)
 	}
 	a := r.asked[0]
 	if a.GetVerb() != "execute" || a.GetResource() != "atprotorepos" || a.GetAPIGroup() != socialweb.GroupName ||
 		a.GetName() != "main" || !a.IsResourceRequest() || a.GetSubresource() != "" || a.GetUser().GetName() != "may" {
-		t.Errorf("asked for %+v", a)
+		t.Errorf("attributes = %+v, want execute on the AtprotoRepo main", a)
 	}
 }
 
-// Where nobody can say, nothing is granted; and nobody is no user.
-func TestNoAnswer(t *testing.T) {
+// Nothing is granted if the authorizer fails or the request has no user.
+func TestAuthorizerFailureGrantsNothing(t *testing.T) {
 	g := ForRepos()
-	g.Authorizer = &rules{}
+	g.Authorizer = &fakeAuthorizer{}
 	obj := aRepo(follow)
 	if err := g.Admit(as("broken"), obj, nil); !apierrors.IsInternalError(err) || !strings.Contains(err.Error(), "no answer") || obj.Status.ExecuteGranted {
-		t.Errorf("granted %t: %v", obj.Status.ExecuteGranted, err)
+		t.Errorf("granted = %t, error %v; want false and an internal error", obj.Status.ExecuteGranted, err)
 	}
 	if err := g.Admit(context.Background(), obj, nil); !apierrors.IsForbidden(err) || obj.Status.ExecuteGranted {
-		t.Errorf("without a user: granted %t: %v", obj.Status.ExecuteGranted, err)
+		t.Errorf("without a user: granted = %t, error %v; want false and Forbidden", obj.Status.ExecuteGranted, err)
 	}
 }
 
-// getter has one AtprotoRepo, or an error.
+// getter returns a fixed AtprotoRepo or error.
 type getter struct {
 	repo *socialweb.AtprotoRepo
 	err  error
@@ -163,33 +164,33 @@ func (g getter) Get(_ context.Context, name string, _ *metav1.GetOptions) (runti
 }
 
 func TestAdmitCollections(t *testing.T) {
-	broken := apierrors.NewServiceUnavailable("etcd is away")
+	broken := apierrors.NewServiceUnavailable("etcd is unavailable")
 	for name, c := range map[string]struct {
 		user    string
 		repos   getter
 		refused bool
 		granted bool
 	}{
-		"of a writable one":       {"nobody", getter{repo: aRepo("", writableOne)}, false, false},
-		"of one to read":          {"nobody", getter{repo: aRepo("")}, true, false},
-		"of none":                 {"nobody", getter{}, true, false},
-		"of one that isn't known": {"nobody", getter{err: broken}, true, false},
-		"by who may":              {"may", getter{err: broken}, false, true},
+		"writable repository":     {"nobody", getter{repo: aRepo("", writableOne)}, false, false},
+		"read-only repository":    {"nobody", getter{repo: aRepo("")}, true, false},
+		"missing repository":      {"nobody", getter{}, true, false},
+		"repository lookup fails": {"nobody", getter{err: broken}, true, false},
+		"user has the verb":       {"may", getter{err: broken}, false, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			infra := &socialweb.InfraCollection{ObjectMeta: metav1.ObjectMeta{Name: "c"}, Spec: socialweb.InfraCollectionSpec{RepoRef: socialweb.RepoReference{Name: "main"}, Execution: follow}}
 			ephemeral := &socialweb.EphemeralInfraCollection{ObjectMeta: infra.ObjectMeta, Spec: infra.Spec}
 			for obj, g := range map[runtime.Object]Gate{infra: ForInfraCollections(c.repos), ephemeral: ForEphemeralInfraCollections(c.repos)} {
-				r := &rules{}
+				r := &fakeAuthorizer{}
 				g.Authorizer = r
 				if err := g.Admit(as(c.user), obj, nil); (err != nil) != c.refused || *g.Subject(obj).Granted != c.granted {
-					t.Errorf("%T: granted %t: %v", obj, *g.Subject(obj).Granted, err)
+					t.Errorf("%T: granted = %t, error %v; want %t, refused = %t", obj, *g.Subject(obj).Granted, err, c.granted, c.refused)
 				}
 				if a := r.asked[0]; a.GetResource() != g.Resource.Resource || a.GetName() != "c" {
-					t.Errorf("%T: asked for %+v", obj, a)
+					t.Errorf("%T: attributes = %+v, want the collection c", obj, a)
 				}
 				if err := g.Admit(as("nobody"), obj, obj.DeepCopyObject()); err != nil {
-					t.Errorf("%T left as it was: %v", obj, err)
+					t.Errorf("no-op update of %T failed: %v", obj, err)
 				}
 			}
 		})

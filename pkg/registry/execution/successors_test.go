@@ -14,18 +14,18 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// listed is a storage that has these collections.
-type listed struct {
+// fakeLister lists a fixed set of collections.
+type fakeLister struct {
 	rest.Lister
 	items []socialweb.InfraCollection
 }
 
-func (l listed) List(context.Context, *internalversion.ListOptions) (runtime.Object, error) {
+func (l fakeLister) List(context.Context, *internalversion.ListOptions) (runtime.Object, error) {
 	return &socialweb.InfraCollectionList{Items: l.items}, nil
 }
 
-// A grant for the records of one account is not handed to another's by who may replace
-// the AtprotoRepo, and may not execute.
+// A user without the verb execute cannot move a collection's grant to another account by recreating
+// the AtprotoRepo.
 func TestAdmitSuccessors(t *testing.T) {
 	collection := func(repo string, granted bool) socialweb.InfraCollection {
 		c := socialweb.InfraCollection{ObjectMeta: metav1.ObjectMeta{Name: "theirs"}}
@@ -38,30 +38,30 @@ func TestAdmitSuccessors(t *testing.T) {
 		old        runtime.Object
 		refused    bool
 	}{
-		"who may not":                 {"nobody", collection("main", true), nil, true},
-		"who may":                     {"may", collection("main", true), nil, false},
-		"nothing was granted":         {"nobody", collection("main", false), nil, false},
-		"for another repository":      {"nobody", collection("other", true), nil, false},
-		"it is there, and is changed": {"nobody", collection("main", true), aRepo(""), false},
+		"without the verb":                 {"nobody", collection("main", true), nil, true},
+		"with the verb":                    {"may", collection("main", true), nil, false},
+		"nothing was granted":              {"nobody", collection("main", false), nil, false},
+		"for another repository":           {"nobody", collection("other", true), nil, false},
+		"update of an existing repository": {"nobody", collection("main", true), aRepo(""), false},
 	} {
-		r := &rules{}
+		r := &fakeAuthorizer{}
 		g := ForInfraCollections(nil)
 		g.Authorizer = r
 		s := &Successors{}
-		s.Add(g, listed{items: []socialweb.InfraCollection{c.collection}})
+		s.Add(g, fakeLister{items: []socialweb.InfraCollection{c.collection}})
 		err := s.Admit(as(c.user), aRepo(""), c.old)
 		if apierrors.IsForbidden(err) != c.refused || (err != nil) != c.refused {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want Forbidden = %t", name, err, c.refused)
 		}
 		if c.refused && (!strings.Contains(err.Error(), `"theirs"`) || r.asked[0].GetName() != "theirs" || r.asked[0].GetVerb() != Verb) {
-			t.Errorf("%s: %v, asked %+v", name, err, r.asked)
+			t.Errorf("%s: got %v and checks %+v, want both to name the collection", name, err, r.asked)
 		}
 	}
 	g := ForInfraCollections(nil)
-	g.Authorizer = &rules{}
+	g.Authorizer = &fakeAuthorizer{}
 	s := &Successors{}
-	s.Add(g, listed{items: []socialweb.InfraCollection{collection("main", true)}})
+	s.Add(g, fakeLister{items: []socialweb.InfraCollection{collection("main", true)}})
 	if err := s.Admit(as("broken"), aRepo(""), nil); !apierrors.IsInternalError(err) {
-		t.Errorf("an authorizer that fails: %v", err)
+		t.Errorf("with a failing authorizer: got %v, want an internal error", err)
 	}
 }

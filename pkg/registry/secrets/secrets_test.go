@@ -14,7 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// readers may read the Secret prod/tls, and no other.
+// readers allows only the user "reader" to read the Secret prod/tls.
 var readers = Reader{Authorizer: authorizer.AuthorizerFunc(func(_ context.Context, a authorizer.Attributes) (authorizer.Decision, string, error) {
 	if a.GetUser().GetName() == "reader" && a.GetVerb() == "get" && a.GetResource() == "secrets" && a.GetNamespace() == "prod" && a.GetName() == "tls" {
 		return authorizer.DecisionAllow, "", nil
@@ -30,7 +30,7 @@ func as(name string) context.Context {
 	return request.WithUser(context.Background(), &user.DefaultInfo{Name: name})
 }
 
-// bound is a deployment whose contract gets a Secret.
+// bound returns a deployment whose contract receives a Secret.
 func bound(secret, bidder, recipient string) *socialweb.Infra {
 	o := &socialweb.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web"}}
 	o.Spec.Contracts = []socialweb.Contract{{Name: "front", BidderDIDs: []string{bidder}}}
@@ -42,9 +42,9 @@ func bound(secret, bidder, recipient string) *socialweb.Infra {
 
 const good, evil = "did:web:good.example.com", "did:web:evil.example.com"
 
-// Who binds a Secret, or changes who gets it, must be able to read it. What was agreed to
-// stays through every other write, also after the record was changed elsewhere.
-func TestWhoGetsASecret(t *testing.T) {
+// A user who binds a Secret, or changes its recipient, must be able to read it. Other writes keep
+// the approved recipient, even after an external edit of the record.
+func TestSecretRecipientAuthorization(t *testing.T) {
 	agreed, other := recipientOf(&bound("tls", good, "").Spec, "front"), recipientOf(&bound("tls", evil, "").Spec, "front")
 	if agreed == other {
 		t.Fatal("two recipients have one fingerprint")
@@ -52,21 +52,21 @@ func TestWhoGetsASecret(t *testing.T) {
 	for name, c := range map[string]struct {
 		user     string
 		old, now *socialweb.Infra
-		want     string // recipient; "": it is refused
+		want     string // the recipient, or "" if the write is rejected
 	}{
-		"bound by a reader":                        {"reader", nil, bound("tls", good, ""), agreed},
-		"bound by somebody else":                   {"writer", nil, bound("tls", good, ""), ""},
-		"another Secret":                           {"reader", bound("tls", good, agreed), bound("key", good, agreed), ""},
-		"another bidder, by a reader":              {"reader", bound("tls", good, agreed), bound("tls", evil, agreed), other},
-		"another bidder, by somebody else":         {"writer", bound("tls", good, agreed), bound("tls", evil, agreed), ""},
-		"a write that has no recipient":            {"writer", bound("tls", good, agreed), bound("tls", good, ""), agreed},
-		"changed in the record, then written":      {"writer", bound("tls", evil, agreed), bound("tls", evil, agreed), agreed},
-		"changed in the record, then put right":    {"writer", bound("tls", evil, agreed), bound("tls", good, agreed), agreed},
-		"changed in the record, then agreed to":    {"reader", bound("tls", evil, agreed), bound("tls", evil, other), other},
-		"agreed to by somebody else":               {"writer", bound("tls", evil, agreed), bound("tls", evil, other), ""},
-		"agreed to what it isn't any more":         {"reader", bound("tls", evil, agreed), bound("tls", evil, "sha256:00"), ""},
-		"bound before agreements were kept":        {"writer", bound("tls", good, ""), bound("tls", good, ""), agreed},
-		"bound before, and another bidder by then": {"writer", bound("tls", good, ""), bound("tls", evil, ""), agreed},
+		"bound by a reader":                       {"reader", nil, bound("tls", good, ""), agreed},
+		"bound by somebody else":                  {"writer", nil, bound("tls", good, ""), ""},
+		"another Secret":                          {"reader", bound("tls", good, agreed), bound("key", good, agreed), ""},
+		"another bidder, by a reader":             {"reader", bound("tls", good, agreed), bound("tls", evil, agreed), other},
+		"another bidder, by somebody else":        {"writer", bound("tls", good, agreed), bound("tls", evil, agreed), ""},
+		"a write that has no recipient":           {"writer", bound("tls", good, agreed), bound("tls", good, ""), agreed},
+		"changed in the record, then written":     {"writer", bound("tls", evil, agreed), bound("tls", evil, agreed), agreed},
+		"changed in the record, then reverted":    {"writer", bound("tls", evil, agreed), bound("tls", good, agreed), agreed},
+		"changed in the record, then approved":    {"reader", bound("tls", evil, agreed), bound("tls", evil, other), other},
+		"approved by somebody else":               {"writer", bound("tls", evil, agreed), bound("tls", evil, other), ""},
+		"approval of an outdated recipient":       {"reader", bound("tls", evil, agreed), bound("tls", evil, "sha256:00"), ""},
+		"no stored recipient":                     {"writer", bound("tls", good, ""), bound("tls", good, ""), agreed},
+		"no stored recipient, and another bidder": {"writer", bound("tls", good, ""), bound("tls", evil, ""), agreed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var old runtime.Object
@@ -76,7 +76,7 @@ func TestWhoGetsASecret(t *testing.T) {
 			err := Spec(specOf).Admit(readers)(as(c.user), c.now, old)
 			if c.want == "" {
 				if !apierrors.IsForbidden(err) && !apierrors.IsInvalid(err) {
-					t.Errorf("%v, recipient %q", err, c.now.Spec.Secrets[0].Recipient)
+					t.Errorf("got %v and recipient %q, want Forbidden or Invalid", err, c.now.Spec.Secrets[0].Recipient)
 				}
 				return
 			}
@@ -87,15 +87,15 @@ func TestWhoGetsASecret(t *testing.T) {
 	}
 }
 
-// owner has one deployment.
+// owner is a getter that returns a fixed deployment.
 type owner struct{ *socialweb.Infra }
 
 func (o owner) Get(context.Context, string, *metav1.GetOptions) (runtime.Object, error) {
 	return o.Infra, nil
 }
 
-// A ComputeContract gets the Secret that its deployment gives to this very recipient, whoever
-// makes it. Any other is its author's affair, who must be able to read it.
+// Any user may create a ComputeContract with the Secret that its deployment approved for the same
+// recipient. For any other Secret or recipient, the user must be able to read the Secret.
 func TestSecretOfAComputeContract(t *testing.T) {
 	d := bound("tls", good, "")
 	d.Spec.Secrets[0].Recipient = recipientOf(&d.Spec, "front")
@@ -113,15 +113,15 @@ func TestSecretOfAComputeContract(t *testing.T) {
 		cc   *socialweb.ComputeContract
 		ok   bool
 	}{
-		"as agreed":           {"controller", contract("tls", good, true), true},
-		"another bidder":      {"controller", contract("tls", evil, true), false},
-		"another Secret":      {"controller", contract("key", good, true), false},
-		"nobody's":            {"controller", contract("tls", good, false), false},
-		"nobody's, by reader": {"reader", contract("tls", evil, false), true},
+		"as approved":           {"controller", contract("tls", good, true), true},
+		"another bidder":        {"controller", contract("tls", evil, true), false},
+		"another Secret":        {"controller", contract("key", good, true), false},
+		"no owner":              {"controller", contract("tls", good, false), false},
+		"no owner, by a reader": {"reader", contract("tls", evil, false), true},
 	} {
 		err := AdmitContract(readers, owners)(as(c.user), c.cc, nil)
 		if (err == nil) != c.ok || err != nil && !apierrors.IsForbidden(err) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want allowed = %t", name, err, c.ok)
 		}
 	}
 }

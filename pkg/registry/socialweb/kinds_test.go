@@ -1,4 +1,4 @@
-// Package socialweb_test tests what all kinds have in common, for each of them.
+// Package socialweb_test checks the behavior that all kinds share.
 package socialweb_test
 
 import (
@@ -25,7 +25,7 @@ var kinds = map[string]registry.Kind{
 	"ComputeContract": computecontract.Kind(clock.RealClock{}),
 }
 
-// filled is an object of the kind with something in every field.
+// filled returns an object of the kind with a random value in every field.
 func filled(t *testing.T, k registry.Kind, seed int64) runtime.Object {
 	t.Helper()
 	o := k.New()
@@ -36,7 +36,7 @@ func filled(t *testing.T, k registry.Kind, seed int64) runtime.Object {
 	return o
 }
 
-// The functions of a kind copy whole parts, and copies share nothing.
+// SetSpec and SetStatus make complete deep copies.
 func TestPartsAreCopied(t *testing.T) {
 	for name, k := range kinds {
 		t.Run(name, func(t *testing.T) {
@@ -56,7 +56,7 @@ func TestPartsAreCopied(t *testing.T) {
 				t.Error("a status that was reset is not empty")
 			}
 			if k.Spec(a) != part(t, a, "Spec").Addr().Interface() {
-				t.Error("Spec is not the object's own")
+				t.Error("Spec does not return a pointer to the object's spec")
 			}
 		})
 	}
@@ -69,22 +69,21 @@ func TestNamesOfKinds(t *testing.T) {
 	} {
 		k := kinds[name]
 		if len(k.ShortNames) != 1 || k.ShortNames[0] != short || len(k.Categories) != 1 || k.Categories[0] != "socialweb" {
-			t.Errorf("%s: short names %v, categories %v", name, k.ShortNames, k.Categories)
+			t.Errorf("%s: short names = %v and categories = %v, want %s and socialweb", name, k.ShortNames, k.Categories, short)
 		}
 		if k.Resource.Group != socialweb.GroupName || k.Resource.Resource != k.Singular.Resource+"s" {
-			t.Errorf("%s: resource %v, singular %v", name, k.Resource, k.Singular)
+			t.Errorf("%s: resource = %v and singular = %v, want a matching pair in this group", name, k.Resource, k.Singular)
 		}
 		if _, err := meta.Accessor(k.New()); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 		if !meta.IsListType(k.NewList()) {
-			t.Errorf("%s: %T is no list", name, k.NewList())
+			t.Errorf("%s: %T is not a list", name, k.NewList())
 		}
 	}
 }
 
-// status.record is the storage's own, and executeGranted the server's: a status write
-// can't change them.
+// A status update cannot change status.record or status.executeGranted, which the server owns.
 func TestKeepStatus(t *testing.T) {
 	for name, field := range map[string]string{
 		"Infra": "Record", "EphemeralInfra": "Record",
@@ -98,13 +97,12 @@ func TestKeepStatus(t *testing.T) {
 		want := stored.DeepCopyObject()
 		k.KeepStatus(client, stored)
 		if !equal(t, part(t, client, "Status").FieldByName(field), part(t, want, "Status").FieldByName(field)) {
-			t.Errorf("%s: the client's %s stands", name, field)
+			t.Errorf("%s: the client's %s was kept, want the stored value", name, field)
 		}
 	}
 }
 
-// Who ends a contract, and who a collection's children, comes after the creation: the
-// finalizer is there before.
+// Finalizers are added at creation, before any controller sees the object.
 func TestFinalizersFromTheCreation(t *testing.T) {
 	for name, want := range map[string]string{
 		"AtprotoRepo": socialweb.FinalizerInUse, "ComputeContract": socialweb.FinalizerRelease,

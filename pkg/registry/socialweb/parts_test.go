@@ -7,7 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// part is a field of the object, in place.
+// part returns the named field of the object, without copying it.
 func part(t *testing.T, o runtime.Object, name string) reflect.Value {
 	t.Helper()
 	f := reflect.ValueOf(o).Elem().FieldByName(name)

@@ -29,12 +29,12 @@ func TestEveryKindHasBothVersions(t *testing.T) {
 	}
 }
 
-func TestOnlyTheNameSelects(t *testing.T) {
+func TestOnlyNameIsAFieldSelector(t *testing.T) {
 	s := newScheme()
 	for _, kind := range []string{"ManagedDeployment", "ComputeOffer", "TenantQuota"} {
 		gvk := v1alpha1.SchemeGroupVersion.WithKind(kind)
 		if _, _, err := s.ConvertFieldLabel(gvk, "metadata.name", "a"); err != nil {
-			t.Errorf("%s: %v", kind, err)
+			t.Errorf("%s: selecting by metadata.name failed: %v", kind, err)
 		}
 		if _, _, err := s.ConvertFieldLabel(gvk, "status.phase", "a"); err == nil || !strings.Contains(err.Error(), "status.phase") {
 			t.Errorf("%s: got %v, want an error that names the selector", kind, err)
@@ -42,8 +42,8 @@ func TestOnlyTheNameSelects(t *testing.T) {
 	}
 }
 
-// TestVersionsHaveTheSameFields keeps internal and v1alpha1 alike, so that every conversion
-// is a generated one.
+// TestVersionsHaveTheSameFields checks that the internal and v1alpha1 types have the same fields,
+// so that all conversions can be generated.
 func TestVersionsHaveTheSameFields(t *testing.T) {
 	sameFields(t, reflect.TypeFor[hosting.ManagedDeployment](), reflect.TypeFor[v1alpha1.ManagedDeployment]())
 	sameFields(t, reflect.TypeFor[hosting.ManagedDeploymentLease](), reflect.TypeFor[v1alpha1.ManagedDeploymentLease]())
@@ -65,7 +65,7 @@ func sameFields(t *testing.T, a, b reflect.Type) {
 		}
 		for i := range a.NumField() {
 			if a.Field(i).Name != b.Field(i).Name {
-				t.Errorf("field %d: %s of %s, %s of %s", i, a.Field(i).Name, a, b.Field(i).Name, b)
+				t.Errorf("field %d is %s in %s but %s in %s, want the same name", i, a.Field(i).Name, a, b.Field(i).Name, b)
 				continue
 			}
 			sameFields(t, a.Field(i).Type, b.Field(i).Type)

@@ -18,7 +18,7 @@ const (
 	sshKey = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJ8Hq4GdFq5h me@example.com"
 )
 
-// scheme has the kinds, for their defaults.
+// scheme is used to apply the API defaults.
 var scheme = func() *runtime.Scheme {
 	s := runtime.NewScheme()
 	install.Install(s)
@@ -67,24 +67,25 @@ func newOffer(t *testing.T) *hosting.ComputeOffer {
 	return o
 }
 
-// want checks that the errors are one of the type at the path; kind "" wants none.
+// want checks that errs contains exactly one error, with the given type and path. If kind is empty,
+// it checks that there are no errors.
 func want(t *testing.T, errs field.ErrorList, kind field.ErrorType, path string) {
 	t.Helper()
 	if kind == "" {
 		if len(errs) > 0 {
-			t.Fatalf("valid, but got %v", errs.ToAggregate())
+			t.Fatalf("got %v, want no errors", errs.ToAggregate())
 		}
 		return
 	}
 	if len(errs) != 1 {
-		t.Fatalf("%d errors, want one of %s: %v", len(errs), path, errs.ToAggregate())
+		t.Fatalf("got %d errors, want one at %s: %v", len(errs), path, errs.ToAggregate())
 	}
 	e := errs[0]
 	if e.Type != kind || e.Field != path {
 		t.Errorf("got %s at %s, want %s at %s: %v", e.Type, e.Field, kind, path, e)
 	}
 	if strings.TrimSpace(e.ErrorBody()) == "" {
-		t.Errorf("the error says nothing: %v", e)
+		t.Errorf("error %v has no message", e)
 	}
 }
 

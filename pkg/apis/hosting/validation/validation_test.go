@@ -30,40 +30,40 @@ func TestManagedDeploymentSpec(t *testing.T) {
 		kind   field.ErrorType
 		path   string
 	}{
-		"valid":             {func(*spec) {}, "", ""},
-		"no region":         {func(s *spec) { s.Region = "" }, "", ""},
-		"no tenant":         {func(s *spec) { s.Tenant = "" }, required, "spec.tenant"},
-		"tenant":            {func(s *spec) { s.Tenant = "alice" }, invalid, "spec.tenant"},
-		"no provider":       {func(s *spec) { s.Provider = "" }, required, "spec.provider"},
-		"region":            {func(s *spec) { s.Region = "EU" }, invalid, "spec.region"},
-		"identity":          {func(s *spec) { s.Identity = "../x" }, invalid, "spec.identity"},
-		"long identity":     {func(s *spec) { s.Identity = long(MaxIdentity + 1) }, tooLong, "spec.identity"},
-		"private key":       {func(s *spec) { s.SSHAuthorizedKeys = []string{"-----BEGIN OPENSSH PRIVATE KEY-----"} }, invalid, "spec.sshAuthorizedKeys[0]"},
-		"no workloads":      {func(s *spec) { s.Workloads = nil }, required, "spec.workloads"},
-		"many workloads":    {func(s *spec) { s.Workloads = make([]hosting.Workload, MaxWorkloads+1) }, tooMany, "spec.workloads"},
-		"twice":             {func(s *spec) { s.Workloads = append(s.Workloads, s.Workloads[0]) }, duplicate, "spec.workloads[1].name"},
-		"workload's name":   {workload(func(w *hosting.Workload) { w.Name = long(MaxWorkloadName + 1) }), tooLong, "spec.workloads[0].name"},
-		"image":             {workload(func(w *hosting.Workload) { w.Image = "a\nb" }), invalid, "spec.workloads[0].image"},
-		"no replicas":       {workload(func(w *hosting.Workload) { w.Replicas = ptr.To[int32](0) }), invalid, "spec.workloads[0].replicas"},
-		"many replicas":     {workload(func(w *hosting.Workload) { w.Replicas = ptr.To[int32](MaxReplicas + 1) }), invalid, "spec.workloads[0].replicas"},
-		"memory":            {workload(func(w *hosting.Workload) { w.Memory = ptr.To(resource.MustParse("1")) }), invalid, "spec.workloads[0].memory"},
-		"port of ssh":       {workload(func(w *hosting.Workload) { w.Ports[0].Name = "ssh" }), invalid, "spec.workloads[0].ports[0].name"},
-		"port":              {workload(func(w *hosting.Workload) { w.Ports[0].Port = 65536 }), invalid, "spec.workloads[0].ports[0].port"},
-		"port twice":        {workload(func(w *hosting.Workload) { w.Ports = append(w.Ports, hosting.WorkloadPort{Name: "b", Port: 80}) }), duplicate, "spec.workloads[0].ports[1].port"},
-		"secret's store":    {workload(func(w *hosting.Workload) { w.SecretReferences[0].Store = "" }), required, "spec.workloads[0].secretReferences[0].store"},
-		"secret's name":     {workload(func(w *hosting.Workload) { w.SecretReferences[0].Name = "" }), required, "spec.workloads[0].secretReferences[0].name"},
-		"negative period":   {func(s *spec) { s.KeepSeconds = new(int32(-1)) }, invalid, "spec.keepSeconds"},
-		"period for two":    {func(s *spec) { s.KeepSeconds, s.Workloads[0].Replicas = new(int32(1)), new(int32(2)) }, invalid, "spec.keepSeconds"},
-		"path as kept disk": {func(s *spec) { s.KeptDisk = "../x" }, invalid, "spec.keptDisk"},
-		"too many guests":   {many(5, MaxReplicas, 0), invalid, "spec.workloads"},
-		"as many as can be": {many(4, MaxReplicas, 3), "", ""},
-		"too many ports":    {many(4, MaxReplicas, 4), invalid, "spec.workloads"},
+		"valid":                       {func(*spec) {}, "", ""},
+		"no region":                   {func(s *spec) { s.Region = "" }, "", ""},
+		"no tenant":                   {func(s *spec) { s.Tenant = "" }, required, "spec.tenant"},
+		"tenant":                      {func(s *spec) { s.Tenant = "alice" }, invalid, "spec.tenant"},
+		"no provider":                 {func(s *spec) { s.Provider = "" }, required, "spec.provider"},
+		"region":                      {func(s *spec) { s.Region = "EU" }, invalid, "spec.region"},
+		"identity":                    {func(s *spec) { s.Identity = "../x" }, invalid, "spec.identity"},
+		"long identity":               {func(s *spec) { s.Identity = long(MaxIdentity + 1) }, tooLong, "spec.identity"},
+		"private key":                 {func(s *spec) { s.SSHAuthorizedKeys = []string{"-----BEGIN OPENSSH PRIVATE KEY-----"} }, invalid, "spec.sshAuthorizedKeys[0]"},
+		"no workloads":                {func(s *spec) { s.Workloads = nil }, required, "spec.workloads"},
+		"many workloads":              {func(s *spec) { s.Workloads = make([]hosting.Workload, MaxWorkloads+1) }, tooMany, "spec.workloads"},
+		"duplicate workload":          {func(s *spec) { s.Workloads = append(s.Workloads, s.Workloads[0]) }, duplicate, "spec.workloads[1].name"},
+		"workload's name":             {workload(func(w *hosting.Workload) { w.Name = long(MaxWorkloadName + 1) }), tooLong, "spec.workloads[0].name"},
+		"image":                       {workload(func(w *hosting.Workload) { w.Image = "a\nb" }), invalid, "spec.workloads[0].image"},
+		"no replicas":                 {workload(func(w *hosting.Workload) { w.Replicas = ptr.To[int32](0) }), invalid, "spec.workloads[0].replicas"},
+		"many replicas":               {workload(func(w *hosting.Workload) { w.Replicas = ptr.To[int32](MaxReplicas + 1) }), invalid, "spec.workloads[0].replicas"},
+		"memory":                      {workload(func(w *hosting.Workload) { w.Memory = ptr.To(resource.MustParse("1")) }), invalid, "spec.workloads[0].memory"},
+		"port named ssh":              {workload(func(w *hosting.Workload) { w.Ports[0].Name = "ssh" }), invalid, "spec.workloads[0].ports[0].name"},
+		"port":                        {workload(func(w *hosting.Workload) { w.Ports[0].Port = 65536 }), invalid, "spec.workloads[0].ports[0].port"},
+		"port twice":                  {workload(func(w *hosting.Workload) { w.Ports = append(w.Ports, hosting.WorkloadPort{Name: "b", Port: 80}) }), duplicate, "spec.workloads[0].ports[1].port"},
+		"secret's store":              {workload(func(w *hosting.Workload) { w.SecretReferences[0].Store = "" }), required, "spec.workloads[0].secretReferences[0].store"},
+		"secret's name":               {workload(func(w *hosting.Workload) { w.SecretReferences[0].Name = "" }), required, "spec.workloads[0].secretReferences[0].name"},
+		"negative keepSeconds":        {func(s *spec) { s.KeepSeconds = new(int32(-1)) }, invalid, "spec.keepSeconds"},
+		"keepSeconds with two guests": {func(s *spec) { s.KeepSeconds, s.Workloads[0].Replicas = new(int32(1)), new(int32(2)) }, invalid, "spec.keepSeconds"},
+		"path as kept disk":           {func(s *spec) { s.KeptDisk = "../x" }, invalid, "spec.keptDisk"},
+		"too many guests":             {many(5, MaxReplicas, 0), invalid, "spec.workloads"},
+		"at the limits":               {many(4, MaxReplicas, 3), "", ""},
+		"too many ports":              {many(4, MaxReplicas, 4), invalid, "spec.workloads"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d, old := newDeployment(t), newDeployment(t)
 			c.change(&d.Spec)
 			want(t, ValidateManagedDeploymentCreate(d), c.kind, c.path)
-			if c.kind != "" { // what was stored by another version can be let go of
+			if c.kind != "" { // An invalid spec that another version stored must not block other updates.
 				want(t, ValidateManagedDeploymentUpdate(d, d), "", "")
 			}
 			if s := &d.Spec; s.Tenant == old.Spec.Tenant && s.Provider == old.Spec.Provider && s.Region == old.Spec.Region && s.Identity == old.Spec.Identity {
@@ -73,7 +73,7 @@ func TestManagedDeploymentSpec(t *testing.T) {
 	}
 }
 
-// many workloads with as many replicas and ports each.
+// many returns a change that sets the given numbers of workloads, replicas and ports.
 func many(workloads, replicas, ports int) func(*hosting.ManagedDeploymentSpec) {
 	return func(s *hosting.ManagedDeploymentSpec) {
 		s.Workloads = nil
@@ -87,7 +87,7 @@ func many(workloads, replicas, ports int) func(*hosting.ManagedDeploymentSpec) {
 	}
 }
 
-func TestWhatOfAManagedDeploymentStays(t *testing.T) {
+func TestManagedDeploymentImmutableFields(t *testing.T) {
 	for path, change := range map[string]func(*hosting.ManagedDeploymentSpec){
 		"spec.tenant":   func(s *hosting.ManagedDeploymentSpec) { s.Tenant = "did:web:b.example.com" },
 		"spec.provider": func(s *hosting.ManagedDeploymentSpec) { s.Provider = "qemu" },
@@ -109,17 +109,17 @@ func TestManagedDeploymentStatus(t *testing.T) {
 		kind   field.ErrorType
 		path   string
 	}{
-		"valid":           {func(*status) {}, "", ""},
-		"an older token":  {func(s *status) { s.FencingToken = 2 }, invalid, "status.fencingToken"},
-		"one's own token": {func(s *status) { s.FencingToken = 4 }, invalid, "status.fencingToken"},
-		"another host":    {func(s *status) { s.Host = "there" }, invalid, "status.host"},
-		"no phase":        {func(s *status) { s.Phase = "" }, unknown, "status.phase"},
-		"a sentence":      {func(s *status) { s.DiagnosticCode = "token hunter2 was refused" }, invalid, "status.diagnosticCode"},
-		"guest twice":     {func(s *status) { s.Guests = append(s.Guests, s.Guests[0]) }, duplicate, "status.guests[1].name"},
-		"guest's phase":   {guest(func(g *hosting.GuestStatus) { g.Phase = "Fine" }), unknown, "status.guests[0].phase"},
-		"address":         {guest(func(g *hosting.GuestStatus) { g.Endpoints[0].Address = "192.0.2.7:22" }), invalid, "status.guests[0].endpoints[0].address"},
-		"no address":      {guest(func(g *hosting.GuestStatus) { g.Endpoints[0].Address = "999.0.2.7" }), invalid, "status.guests[0].endpoints[0].address"},
-		"host key":        {guest(func(g *hosting.GuestStatus) { g.SSHHostKeys = []string{"x"} }), invalid, "status.guests[0].sshHostKeys[0]"},
+		"valid":                       {func(*status) {}, "", ""},
+		"an older token":              {func(s *status) { s.FencingToken = 2 }, invalid, "status.fencingToken"},
+		"a newer token":               {func(s *status) { s.FencingToken = 4 }, invalid, "status.fencingToken"},
+		"another host":                {func(s *status) { s.Host = "there" }, invalid, "status.host"},
+		"no phase":                    {func(s *status) { s.Phase = "" }, unknown, "status.phase"},
+		"diagnostic code with spaces": {func(s *status) { s.DiagnosticCode = "token hunter2 was refused" }, invalid, "status.diagnosticCode"},
+		"guest twice":                 {func(s *status) { s.Guests = append(s.Guests, s.Guests[0]) }, duplicate, "status.guests[1].name"},
+		"guest's phase":               {guest(func(g *hosting.GuestStatus) { g.Phase = "Fine" }), unknown, "status.guests[0].phase"},
+		"address":                     {guest(func(g *hosting.GuestStatus) { g.Endpoints[0].Address = "192.0.2.7:22" }), invalid, "status.guests[0].endpoints[0].address"},
+		"invalid IPv4 address":        {guest(func(g *hosting.GuestStatus) { g.Endpoints[0].Address = "999.0.2.7" }), invalid, "status.guests[0].endpoints[0].address"},
+		"host key":                    {guest(func(g *hosting.GuestStatus) { g.SSHHostKeys = []string{"x"} }), invalid, "status.guests[0].sshHostKeys[0]"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := newDeployment(t)
@@ -135,10 +135,10 @@ func TestLease(t *testing.T) {
 		kind field.ErrorType
 		path string
 	}{
-		"valid":              {hosting.ManagedDeploymentLeaseSpec{Holder: "a b"}, "", ""},
-		"nobody":             {hosting.ManagedDeploymentLeaseSpec{}, required, "spec.holder"},
-		"negative":           {hosting.ManagedDeploymentLeaseSpec{Holder: "a", LedgerToken: -1}, invalid, "spec.ledgerToken"},
-		"release of nothing": {hosting.ManagedDeploymentLeaseSpec{Holder: "a", Release: true}, required, "spec.fencingToken"},
+		"valid":                   {hosting.ManagedDeploymentLeaseSpec{Holder: "a b"}, "", ""},
+		"no holder":               {hosting.ManagedDeploymentLeaseSpec{}, required, "spec.holder"},
+		"negative":                {hosting.ManagedDeploymentLeaseSpec{Holder: "a", LedgerToken: -1}, invalid, "spec.ledgerToken"},
+		"release without a token": {hosting.ManagedDeploymentLeaseSpec{Holder: "a", Release: true}, required, "spec.fencingToken"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			want(t, ValidateManagedDeploymentLease(&hosting.ManagedDeploymentLease{Spec: c.spec}), c.kind, c.path)
@@ -146,8 +146,8 @@ func TestLease(t *testing.T) {
 	}
 }
 
-// A drain that is long over ends nobody's guests by a slip; one that was there can stay.
-func TestDrainThatIsOver(t *testing.T) {
+// A drain time far in the past is rejected as a likely mistake, unless it is already stored.
+func TestDrainInThePast(t *testing.T) {
 	drained := func(ago time.Duration) *hosting.ComputeOffer {
 		o := newOffer(t)
 		o.Spec.Drain = &hosting.Drain{At: metav1.NewTime(time.Now().Add(-ago))}
@@ -157,10 +157,10 @@ func TestDrainThatIsOver(t *testing.T) {
 	over := drained(time.Hour)
 	for what, errs := range map[string]field.ErrorList{
 		"now": ValidateComputeOfferUpdate(drained(time.Minute), newOffer(t)), "in an hour": ValidateComputeOfferUpdate(drained(-time.Hour), newOffer(t)),
-		"as before": ValidateComputeOfferUpdate(over.DeepCopy(), over),
+		"unchanged": ValidateComputeOfferUpdate(over.DeepCopy(), over),
 	} {
 		if len(errs) > 0 {
-			t.Errorf("%s: %v", what, errs)
+			t.Errorf("%s: got %v, want no errors", what, errs)
 		}
 	}
 }
@@ -172,28 +172,28 @@ func TestComputeOffer(t *testing.T) {
 		kind   field.ErrorType
 		path   string
 	}{
-		"valid":                  {func(*spec) {}, "", ""},
-		"for nothing":            {func(s *spec) { s.Price = nil }, "", ""},
-		"no repository":          {func(s *spec) { s.RepoRef.Name = "" }, required, "spec.repoRef.name"},
-		"no images":              {func(s *spec) { s.Images = nil }, required, "spec.images"},
-		"image twice":            {func(s *spec) { s.Images = append(s.Images, s.Images[0]) }, duplicate, "spec.images[1].name"},
-		"image's name":           {func(s *spec) { s.Images[0].Name = "debian 13" }, invalid, "spec.images[0].name"},
-		"capacity":               {func(s *spec) { s.Capacity = &hosting.OfferedCapacity{CPU: ptr.To(resource.MustParse("0"))} }, invalid, "spec.capacity.cpu"},
-		"no more guests":         {func(s *spec) { s.Capacity = &hosting.OfferedCapacity{Guests: ptr.To[int32](0)} }, "", ""},
-		"largest guest":          {func(s *spec) { s.LargestGuest = &hosting.GuestSize{Memory: ptr.To(resource.MustParse("1Pi"))} }, invalid, "spec.largestGuest.memory"},
-		"amount":                 {func(s *spec) { s.Price.Amount = "0,05" }, invalid, "spec.price.amount"},
-		"long amount":            {func(s *spec) { s.Price.Amount = "1234567890123" }, invalid, "spec.price.amount"},
-		"currency":               {func(s *spec) { s.Price.Currency = "€" }, invalid, "spec.price.currency"},
-		"period":                 {func(s *spec) { s.Price.Per = "Year" }, unknown, "spec.price.per"},
-		"address":                {func(s *spec) { s.Address = "https://a.example.com" }, invalid, "spec.address"},
-		"requester":              {func(s *spec) { s.Requesters = []string{"alice"} }, invalid, "spec.requesters[0]"},
-		"requester twice":        {func(s *spec) { s.Requesters = []string{"*", "*"} }, duplicate, "spec.requesters[1]"},
-		"guests for each":        {func(s *spec) { s.GuestsPerRequester = ptr.To[int32](0) }, invalid, "spec.guestsPerRequester"},
-		"a drain without a time": {func(s *spec) { s.Drain = &hosting.Drain{} }, required, "spec.drain.at"},
-		"warm pool":              {func(s *spec) { s.WarmPool = []hosting.WarmGuests{{Guests: 1}, {Guests: 100, Image: "debian:13"}} }, "", ""},
-		"no warm guests":         {func(s *spec) { s.WarmPool = []hosting.WarmGuests{{}} }, invalid, "spec.warmPool[0].guests"},
-		"too many warm entries":  {func(s *spec) { s.WarmPool = make([]hosting.WarmGuests, 17) }, tooMany, "spec.warmPool"},
-		"unknown warm image":     {func(s *spec) { s.WarmPool = []hosting.WarmGuests{{Guests: 1, Image: "host"}} }, invalid, "spec.warmPool[0].image"},
+		"valid":                   {func(*spec) {}, "", ""},
+		"no price":                {func(s *spec) { s.Price = nil }, "", ""},
+		"no repository":           {func(s *spec) { s.RepoRef.Name = "" }, required, "spec.repoRef.name"},
+		"no images":               {func(s *spec) { s.Images = nil }, required, "spec.images"},
+		"image twice":             {func(s *spec) { s.Images = append(s.Images, s.Images[0]) }, duplicate, "spec.images[1].name"},
+		"image's name":            {func(s *spec) { s.Images[0].Name = "debian 13" }, invalid, "spec.images[0].name"},
+		"capacity":                {func(s *spec) { s.Capacity = &hosting.OfferedCapacity{CPU: ptr.To(resource.MustParse("0"))} }, invalid, "spec.capacity.cpu"},
+		"no more guests":          {func(s *spec) { s.Capacity = &hosting.OfferedCapacity{Guests: ptr.To[int32](0)} }, "", ""},
+		"largest guest":           {func(s *spec) { s.LargestGuest = &hosting.GuestSize{Memory: ptr.To(resource.MustParse("1Pi"))} }, invalid, "spec.largestGuest.memory"},
+		"amount":                  {func(s *spec) { s.Price.Amount = "0,05" }, invalid, "spec.price.amount"},
+		"long amount":             {func(s *spec) { s.Price.Amount = "1234567890123" }, invalid, "spec.price.amount"},
+		"currency":                {func(s *spec) { s.Price.Currency = "€" }, invalid, "spec.price.currency"},
+		"period":                  {func(s *spec) { s.Price.Per = "Year" }, unknown, "spec.price.per"},
+		"address":                 {func(s *spec) { s.Address = "https://a.example.com" }, invalid, "spec.address"},
+		"requester":               {func(s *spec) { s.Requesters = []string{"alice"} }, invalid, "spec.requesters[0]"},
+		"requester twice":         {func(s *spec) { s.Requesters = []string{"*", "*"} }, duplicate, "spec.requesters[1]"},
+		"guestsPerRequester zero": {func(s *spec) { s.GuestsPerRequester = ptr.To[int32](0) }, invalid, "spec.guestsPerRequester"},
+		"a drain without a time":  {func(s *spec) { s.Drain = &hosting.Drain{} }, required, "spec.drain.at"},
+		"warm pool":               {func(s *spec) { s.WarmPool = []hosting.WarmGuests{{Guests: 1}, {Guests: 100, Image: "debian:13"}} }, "", ""},
+		"no warm guests":          {func(s *spec) { s.WarmPool = []hosting.WarmGuests{{}} }, invalid, "spec.warmPool[0].guests"},
+		"too many warm entries":   {func(s *spec) { s.WarmPool = make([]hosting.WarmGuests, 17) }, tooMany, "spec.warmPool"},
+		"unknown warm image":      {func(s *spec) { s.WarmPool = []hosting.WarmGuests{{Guests: 1, Image: "host"}} }, invalid, "spec.warmPool[0].image"},
 		"warm size": {func(s *spec) {
 			s.LargestGuest = &hosting.GuestSize{CPU: new(resource.MustParse("2"))}
 			s.WarmPool = []hosting.WarmGuests{{Guests: 1, Size: &hosting.GuestSize{CPU: new(resource.MustParse("3"))}}}
@@ -205,7 +205,7 @@ func TestComputeOffer(t *testing.T) {
 		"default warm size": {func(s *spec) {
 			s.LargestGuest, s.WarmPool = &hosting.GuestSize{Memory: new(resource.MustParse("512Mi"))}, []hosting.WarmGuests{{Guests: 1}}
 		}, invalid, "spec.warmPool[0].size.memory"},
-		"kept too short": {func(s *spec) { s.KeepUnreachableSeconds = ptr.To[int32](604799) }, invalid, "spec.keepUnreachableSeconds"},
+		"keepUnreachableSeconds too low": {func(s *spec) { s.KeepUnreachableSeconds = ptr.To[int32](604799) }, invalid, "spec.keepUnreachableSeconds"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := newOffer(t)
@@ -218,7 +218,7 @@ func TestComputeOffer(t *testing.T) {
 	}
 	o := newOffer(t)
 	if *o.Spec.GuestsPerRequester != 10 || *o.Spec.KeepUnreachableSeconds != 2592000 {
-		t.Errorf("defaults %+v", o.Spec)
+		t.Errorf("defaulted spec = %+v, want guestsPerRequester 10 and keepUnreachableSeconds 2592000", o.Spec)
 	}
 	o.Spec.RepoRef.Name = "other"
 	want(t, ValidateComputeOfferUpdate(o, newOffer(t)), invalid, "spec.repoRef.name")

@@ -15,7 +15,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/validation"
 )
 
-// seeds are manifests of every kind, whole and broken.
+// seeds are valid and invalid manifests of every kind.
 var seeds = []string{
 	`{"apiVersion":"socialweb.computer/v1alpha1","kind":"Infra","metadata":{"name":"web"},"spec":{"description":"d","contracts":[{"name":"front","state":"Requested","vmName":"front-1","bidderDids":["did:web:a.example.com"],"denyBidderDids":["did:web:b.example.com"],"sshAuthorizedKeys":["ssh-ed25519 AAAA me"],"userData":"#cloud-config\n","policy":"cheapest","policyArgs":["max=3"],"vmReadyTimeoutSec":300},{"name":"back"}],"secrets":[{"contract":"front","secretRef":{"name":"keys","namespace":"vault"}}],"record":{"repoRef":{"name":"main"},"uri":"at://did:web:a.example.com/computer.socialweb.infra/web","deletionPolicy":"Retain"}},"status":{"observedGeneration":2,"phase":"Deploying","contracts":[{"name":"front","phase":"Deployed","winner":"did:web:a.example.com","receipt":"at://did:web:a.example.com/com.example.r/1","message":"up"}],"conditions":[{"type":"Ready","status":"True","reason":"Fine","message":"","lastTransitionTime":"2026-11-30T03:00:00Z"}],"record":{"uri":"at://did:web:a.example.com/computer.socialweb.infra/web","cid":"bafyreie5737gdxlw5i64vzichcalba3z2v5n6icifvx5xytvske7mr3hpm","rev":"3jzfcijpj2z2a","direction":"InSync","syncedAt":"2026-11-30T03:00:00Z"}}}`,
 	`{"apiVersion":"socialweb.computer/v1alpha1","kind":"EphemeralInfra","metadata":{"name":"job"},"spec":{"contracts":[{"name":"run"}],"ttlSeconds":60,"endWhen":"Deadline"},"status":{"expiresAt":"2026-11-30T03:00:00Z","endedAt":"2026-11-30T03:00:00Z","endReason":"Deadline"}}`,
@@ -30,8 +30,7 @@ var seeds = []string{
 	`{"apiVersion":"socialweb.computer/v1alpha1","kind":"InfraList","items":[{"metadata":{"name":"a"}}]}`,
 }
 
-// validate runs the validation of a kind, of the object as created, as updated
-// from itself and as its status is written.
+// validate validates obj as a create, as an update that changes nothing, and as a status update.
 func validate(obj runtime.Object) (create, update, status field.ErrorList) {
 	switch o := obj.(type) {
 	case *socialweb.Infra:
@@ -50,8 +49,8 @@ func validate(obj runtime.Object) (create, update, status field.ErrorList) {
 	return nil, nil, nil
 }
 
-// FuzzAPIRoundTrip feeds arbitrary manifests. What decodes must come back from
-// its version as it was, and validation must neither panic nor change it.
+// FuzzAPIRoundTrip checks that any manifest that decodes is unchanged by a round trip, and that
+// validation neither panics nor modifies the object.
 func FuzzAPIRoundTrip(f *testing.F) {
 	for _, seed := range seeds {
 		f.Add([]byte(seed))
@@ -73,7 +72,7 @@ func FuzzAPIRoundTrip(f *testing.F) {
 			t.Fatalf("validation changed the object")
 		}
 		if len(create) == 0 && len(update) != 0 && hasResourceVersion(obj) {
-			t.Fatalf("valid to create, but an update that changes nothing isn't: %v", update)
+			t.Fatalf("the create is valid, but a no-op update is rejected: %v", update)
 		}
 		out, err := runtime.Encode(codec, obj)
 		if err != nil {
@@ -84,7 +83,7 @@ func FuzzAPIRoundTrip(f *testing.F) {
 		}
 		again, err := runtime.Decode(codec, out)
 		if err != nil {
-			t.Fatalf("decode what was encoded: %v\n%s", err, out)
+			t.Fatalf("failed to decode the encoded object: %v\n%s", err, out)
 		}
 		if !equality.Semantic.DeepEqual(obj, again) {
 			t.Fatalf("the round trip changed the object:\n%#v\n%#v", obj, again)
@@ -92,7 +91,7 @@ func FuzzAPIRoundTrip(f *testing.F) {
 	})
 }
 
-// hasResourceVersion: an update needs one, a create has none.
+// hasResourceVersion reports whether obj has a resourceVersion, which an update requires.
 func hasResourceVersion(obj runtime.Object) bool {
 	m, err := meta.Accessor(obj)
 	return err == nil && m.GetResourceVersion() != ""

@@ -25,21 +25,21 @@ func TestEveryKindHasBothVersions(t *testing.T) {
 	for _, kind := range kinds {
 		for _, gv := range []schema.GroupVersion{socialweb.SchemeGroupVersion, v1alpha1.SchemeGroupVersion} {
 			if !s.Recognizes(gv.WithKind(kind)) || !s.Recognizes(gv.WithKind(kind+"List")) {
-				t.Errorf("%s isn't in the scheme, with its list", gv.WithKind(kind))
+				t.Errorf("%s or its list kind is missing from the scheme", gv.WithKind(kind))
 			}
 		}
 	}
 	if got := s.PrioritizedVersionsForGroup(socialweb.GroupName); len(got) != 1 || got[0] != v1alpha1.SchemeGroupVersion {
-		t.Errorf("versions in order: %v", got)
+		t.Errorf("prioritized versions = %v, want only v1alpha1", got)
 	}
 }
 
-func TestOnlyTheNameSelects(t *testing.T) {
+func TestOnlyNameIsAFieldSelector(t *testing.T) {
 	s := newScheme()
 	for _, kind := range kinds {
 		gvk := v1alpha1.SchemeGroupVersion.WithKind(kind)
 		if _, _, err := s.ConvertFieldLabel(gvk, "metadata.name", "a"); err != nil {
-			t.Errorf("%s: %v", kind, err)
+			t.Errorf("%s: selecting by metadata.name failed: %v", kind, err)
 		}
 		for _, label := range []string{"metadata.namespace", "spec.nope", "status.phase"} {
 			_, _, err := s.ConvertFieldLabel(gvk, label, "a")
@@ -50,8 +50,8 @@ func TestOnlyTheNameSelects(t *testing.T) {
 	}
 }
 
-// TestVersionsHaveTheSameFields keeps internal and v1alpha1 alike, so that every
-// conversion is a generated one.
+// TestVersionsHaveTheSameFields checks that the internal and v1alpha1 types have the same fields,
+// so that all conversions can be generated.
 func TestVersionsHaveTheSameFields(t *testing.T) {
 	pairs := map[reflect.Type]reflect.Type{
 		reflect.TypeFor[socialweb.Infra]():                    reflect.TypeFor[v1alpha1.Infra](),
@@ -80,7 +80,7 @@ func sameFields(t *testing.T, a, b reflect.Type) {
 		}
 		for i := range a.NumField() {
 			if a.Field(i).Name != b.Field(i).Name {
-				t.Errorf("field %d: %s of %s, %s of %s", i, a.Field(i).Name, a, b.Field(i).Name, b)
+				t.Errorf("field %d is %s in %s but %s in %s, want the same name", i, a.Field(i).Name, a, b.Field(i).Name, b)
 				continue
 			}
 			sameFields(t, a.Field(i).Type, b.Field(i).Type)

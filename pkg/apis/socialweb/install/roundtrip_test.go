@@ -8,8 +8,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/fuzzer"
 )
 
-// TestRoundTrip guards every conversion: random internal objects come back from
-// JSON, YAML and CBOR of every version as they were.
+// TestRoundTrip checks that random internal objects are unchanged by a round trip through JSON,
+// YAML and CBOR in every version.
 func TestRoundTrip(t *testing.T) {
 	roundtrip.RoundTripTestForAPIGroup(t, Install, fuzzer.Funcs)
 }

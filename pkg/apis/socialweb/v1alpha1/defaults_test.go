@@ -11,8 +11,7 @@ func int32p(n int32) *int32 { return &n }
 
 func TestDefaults(t *testing.T) {
 	scheme := runtime.NewScheme()
-	// The conversions register the internal types' functions only; the types of
-	// this version are enough here.
+	// The test does not convert objects, so the scheme needs only this version's types.
 	if err := AddToScheme(scheme); err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +29,7 @@ func TestDefaults(t *testing.T) {
 			}},
 		},
 		{
-			"retain stays",
+			"explicit Retain is kept",
 			&Infra{Spec: InfraSpec{Record: &RecordBinding{DeletionPolicy: DeletionRetain}}},
 			&Infra{Spec: InfraSpec{Record: &RecordBinding{DeletionPolicy: DeletionRetain}}},
 		},
@@ -53,7 +52,7 @@ func TestDefaults(t *testing.T) {
 			&InfraList{Items: []Infra{{Spec: InfraSpec{Contracts: []Contract{{Name: "a", State: ContractStaged}}}}}},
 		},
 		{"collection", &InfraCollection{}, &InfraCollection{Spec: InfraCollectionSpec{MaxItems: int32p(1000)}}},
-		{"its bound stays", &EphemeralInfraCollection{Spec: InfraCollectionSpec{MaxItems: int32p(1)}}, &EphemeralInfraCollection{Spec: InfraCollectionSpec{MaxItems: int32p(1)}}},
+		{"explicit maxItems is kept", &EphemeralInfraCollection{Spec: InfraCollectionSpec{MaxItems: int32p(1)}}, &EphemeralInfraCollection{Spec: InfraCollectionSpec{MaxItems: int32p(1)}}},
 		{"compute contract", &ComputeContract{}, &ComputeContract{}},
 		{
 			"repository",
@@ -61,7 +60,7 @@ func TestDefaults(t *testing.T) {
 			&AtprotoRepo{Spec: AtprotoRepoSpec{Access: AccessReadWrite, EventSource: EventSourceAuto, StaleReads: StaleReadsDeny}},
 		},
 		{
-			"repository, all chosen",
+			"repository with explicit values",
 			&AtprotoRepo{Spec: AtprotoRepoSpec{Access: AccessNone, EventSource: EventSourcePoll, StaleReads: StaleReadsAllow}},
 			&AtprotoRepo{Spec: AtprotoRepoSpec{Access: AccessNone, EventSource: EventSourcePoll, StaleReads: StaleReadsAllow}},
 		},

@@ -24,11 +24,11 @@ func TestValidateEventSource(t *testing.T) {
 	}{
 		{"a firehose", newRepo(t), nil, false, false},
 		{"with an address", jetstream(url), nil, false, false},
-		{"the server's", jetstream(""), nil, true, false},
-		{"nobody's", jetstream(""), nil, false, true},
-		{"changed to nobody's", jetstream(""), newRepo(t), false, true},
-		{"its address removed", jetstream(""), jetstream(url), false, true},
-		{"nobody's since the server lost its own", jetstream(""), jetstream(""), false, false},
+		{"server default", jetstream(""), nil, true, false},
+		{"no address", jetstream(""), nil, false, true},
+		{"changed to Jetstream without an address", jetstream(""), newRepo(t), false, true},
+		{"address removed", jetstream(""), jetstream(url), false, true},
+		{"unchanged after the server default was removed", jetstream(""), jetstream(""), false, false},
 	}
 	for _, tc := range cases {
 		t.Run(tc.name, func(t *testing.T) {
@@ -51,17 +51,17 @@ func TestAtprotoRepoWarnings(t *testing.T) {
 	type spec = socialweb.AtprotoRepoSpec
 	for name, tc := range map[string]struct {
 		change func(*spec)
-		want   []string // what each begins with
+		want   []string // the prefix of each warning
 	}{
-		"as it is":                {func(*spec) {}, nil},
-		"nothing to write with":   {func(s *spec) { s.CredentialsRef = nil }, []string{"spec.credentialsRef:"}},
-		"read, and meant so":      {func(s *spec) { s.CredentialsRef, s.Access = nil, socialweb.AccessRead }, nil},
-		"a default to read":       {func(s *spec) { s.Default, s.Access = true, socialweb.AccessRead }, []string{"spec.access: is Read"}},
-		"a default that is away":  {func(s *spec) { s.Default, s.Access = true, socialweb.AccessNone }, []string{"spec.access: is None"}},
-		"follows nothing":         {func(s *spec) { s.Execution, s.Access = socialweb.ExecutionFollow, socialweb.AccessNone }, []string{"spec.execution:"}},
-		"a password in the clear": {func(s *spec) { s.PDS = "http://pds.example.com" }, []string{"spec.pds:"}},
-		"over loopback":           {func(s *spec) { s.PDS = "http://127.0.0.1:2583" }, nil},
-		"over this machine":       {func(s *spec) { s.PDS = "http://localhost:2583" }, nil},
+		"no warnings":                   {func(*spec) {}, nil},
+		"ReadWrite without credentials": {func(s *spec) { s.CredentialsRef = nil }, []string{"spec.credentialsRef:"}},
+		"Read without credentials":      {func(s *spec) { s.CredentialsRef, s.Access = nil, socialweb.AccessRead }, nil},
+		"default with access Read":      {func(s *spec) { s.Default, s.Access = true, socialweb.AccessRead }, []string{"spec.access: is Read"}},
+		"default with access None":      {func(s *spec) { s.Default, s.Access = true, socialweb.AccessNone }, []string{"spec.access: is None"}},
+		"Follow with access None":       {func(s *spec) { s.Execution, s.Access = socialweb.ExecutionFollow, socialweb.AccessNone }, []string{"spec.execution:"}},
+		"password over HTTP":            {func(s *spec) { s.PDS = "http://pds.example.com" }, []string{"spec.pds:"}},
+		"over loopback":                 {func(s *spec) { s.PDS = "http://127.0.0.1:2583" }, nil},
+		"over localhost":                {func(s *spec) { s.PDS = "http://localhost:2583" }, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			repo := newRepo(t)

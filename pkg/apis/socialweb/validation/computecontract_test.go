@@ -11,7 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// newContract is a valid ComputeContract that uses every field of its spec.
+// newContract returns a valid ComputeContract with a populated spec.
 func newContract() *socialweb.ComputeContract {
 	timeout, ttl := int32(300), int32(60)
 	return &socialweb.ComputeContract{
@@ -40,9 +40,9 @@ func TestValidateComputeContractCreate(t *testing.T) {
 		kind   field.ErrorType
 		path   string
 	}{
-		{"as it is", func(*spec) {}, "", ""},
+		{"valid", func(*spec) {}, "", ""},
 		{"empty", func(s *spec) { *s = spec{} }, "", ""},
-		{"released from the beginning", func(s *spec) { s.Release = true }, "", ""},
+		{"released at creation", func(s *spec) { s.Release = true }, "", ""},
 		{"VM name", func(s *spec) { s.VMName = "A" }, field.ErrorTypeInvalid, "spec.vmName"},
 		{"bidder", func(s *spec) { s.BidderDIDs[0] = "alice" }, field.ErrorTypeInvalid, "spec.bidderDids[0]"},
 		{"bidder in both lists", func(s *spec) { s.DenyBidderDIDs[0] = alice }, field.ErrorTypeInvalid, "spec.denyBidderDids[0]"},
@@ -53,23 +53,23 @@ func TestValidateComputeContractCreate(t *testing.T) {
 		{"timeout", func(s *spec) { s.VMReadyTimeoutSec = number(0) }, field.ErrorTypeInvalid, "spec.vmReadyTimeoutSec"},
 		{"secret without a name", func(s *spec) { s.SecretsRef.Name = "" }, field.ErrorTypeRequired, "spec.secretsRef.name"},
 		{"secret's namespace", func(s *spec) { s.SecretsRef.Namespace = "a.b" }, field.ErrorTypeInvalid, "spec.secretsRef.namespace"},
-		{"resources without a word", func(s *spec) { s.Resources = &socialweb.ComputeResources{} }, "", ""},
-		{"least", func(s *spec) {
+		{"empty resources", func(s *spec) { s.Resources = &socialweb.ComputeResources{} }, "", ""},
+		{"minimum resources", func(s *spec) {
 			s.Resources = &socialweb.ComputeResources{CPU: quantity("1m"), Memory: quantity("1Mi"), Storage: quantity("1Mi")}
 		}, "", ""},
-		{"most", func(s *spec) {
+		{"maximum resources", func(s *spec) {
 			s.Resources = &socialweb.ComputeResources{CPU: quantity("4096"), Memory: quantity("64Ti"), Storage: quantity("1Pi")}
 		}, "", ""},
 		{"no cpu", func(s *spec) { s.Resources.CPU = quantity("0") }, field.ErrorTypeInvalid, "spec.resources.cpu"},
 		{"too little cpu", func(s *spec) { s.Resources.CPU = quantity("999u") }, field.ErrorTypeInvalid, "spec.resources.cpu"},
 		{"too much cpu", func(s *spec) { s.Resources.CPU = quantity("4096001m") }, field.ErrorTypeInvalid, "spec.resources.cpu"},
-		{"memory in megabytes of another kind", func(s *spec) { s.Resources.Memory = quantity("1M") }, field.ErrorTypeInvalid, "spec.resources.memory"},
+		{"1M of memory is below 1Mi", func(s *spec) { s.Resources.Memory = quantity("1M") }, field.ErrorTypeInvalid, "spec.resources.memory"},
 		{"negative memory", func(s *spec) { s.Resources.Memory = quantity("-4Gi") }, field.ErrorTypeInvalid, "spec.resources.memory"},
 		{"too much storage", func(s *spec) { s.Resources.Storage = quantity("2Pi") }, field.ErrorTypeInvalid, "spec.resources.storage"},
 		{"image", func(s *spec) { s.Image = long(MaxImage + 1) }, field.ErrorTypeTooLong, "spec.image"},
-		{"gone at once", func(s *spec) { s.TTLSecondsAfterFinished = number(0) }, "", ""},
-		{"gone before", func(s *spec) { s.TTLSecondsAfterFinished = number(-1) }, field.ErrorTypeInvalid, "spec.ttlSecondsAfterFinished"},
-		{"gone in more than ten years", func(s *spec) { s.TTLSecondsAfterFinished = number(MaxTTLSeconds + 1) }, field.ErrorTypeInvalid, "spec.ttlSecondsAfterFinished"},
+		{"zero TTL", func(s *spec) { s.TTLSecondsAfterFinished = number(0) }, "", ""},
+		{"negative TTL", func(s *spec) { s.TTLSecondsAfterFinished = number(-1) }, field.ErrorTypeInvalid, "spec.ttlSecondsAfterFinished"},
+		{"TTL over ten years", func(s *spec) { s.TTLSecondsAfterFinished = number(MaxTTLSeconds + 1) }, field.ErrorTypeInvalid, "spec.ttlSecondsAfterFinished"},
 		{"too large", func(s *spec) {
 			s.SSHAuthorizedKeys = make([]string, MaxSSHKeys)
 			for i := range s.SSHAuthorizedKeys {
@@ -86,7 +86,7 @@ func TestValidateComputeContractCreate(t *testing.T) {
 	}
 }
 
-// What was asked for stays, field by field; it can be given back, once.
+// The fields that describe the guest are immutable, and spec.release can only change to true.
 func TestValidateComputeContractUpdate(t *testing.T) {
 	type spec = socialweb.ComputeContractSpec
 	other := int32(99)
@@ -94,13 +94,13 @@ func TestValidateComputeContractUpdate(t *testing.T) {
 	cases := []struct {
 		name     string
 		old, now func(*spec)
-		path     string // "": valid
+		path     string // empty if the update is valid
 	}{
-		{"nothing", nil, nil, ""},
-		{"given back", nil, release, ""},
-		{"given back before", release, release, ""},
-		{"taken again", release, nil, "spec.release"},
-		{"the same quantity in other words", nil, func(s *spec) { s.Resources.CPU = quantity("2000m") }, ""},
+		{"no change", nil, nil, ""},
+		{"released", nil, release, ""},
+		{"already released", release, release, ""},
+		{"release undone", release, nil, "spec.release"},
+		{"equal quantity in another format", nil, func(s *spec) { s.Resources.CPU = quantity("2000m") }, ""},
 		{"vmName", nil, func(s *spec) { s.VMName = "x" }, "spec.vmName"},
 		{"bidderDids", nil, func(s *spec) { s.BidderDIDs = nil }, "spec.bidderDids"},
 		{"denyBidderDids", nil, func(s *spec) { s.DenyBidderDIDs = nil }, "spec.denyBidderDids"},
@@ -138,9 +138,9 @@ func TestValidateComputeContractUpdate(t *testing.T) {
 			}
 		})
 	}
-	// Each field of the spec is release, or one that can't change.
+	// Check that the cases cover spec.release and every immutable field.
 	s := newContract().Spec
 	if n := len(computeContractFields(&s, &s)) + 1; n != seen {
-		t.Errorf("%d fields, %d of them tested", n, seen)
+		t.Errorf("the spec has %d such fields, but %d are tested", n, seen)
 	}
 }

@@ -15,7 +15,7 @@ const (
 	aCID       = "bafyreie5737gdxlw5i64vzichcalba3z2v5n6icifvx5xytvske7mr3hpm"
 )
 
-// contractStatus is a status of the phase that uses every field that it may.
+// contractStatus returns a valid status for the phase, with the timestamps that the phase allows.
 func contractStatus(phase socialweb.ComputeContractPhase) socialweb.ComputeContractStatus {
 	s := socialweb.ComputeContractStatus{
 		ObservedGeneration: 1, Phase: phase, Winner: bob, Receipt: &socialweb.ContractReceipt{URI: receiptURI, CID: aCID},
@@ -43,24 +43,24 @@ func TestValidateComputeContractStatusUpdate(t *testing.T) {
 		kind   field.ErrorType
 		path   string
 	}{
-		{"as it is", socialweb.ComputeHeld, func(*status) {}, "", ""},
-		{"bare", socialweb.ComputePending, func(s *status) { *s = status{Phase: socialweb.ComputePending} }, "", ""},
+		{"valid", socialweb.ComputeHeld, func(*status) {}, "", ""},
+		{"phase only", socialweb.ComputePending, func(s *status) { *s = status{Phase: socialweb.ComputePending} }, "", ""},
 		{"negative generation", socialweb.ComputeHeld, func(s *status) { s.ObservedGeneration = -1 }, field.ErrorTypeInvalid, "status.observedGeneration"},
 		{"no phase", socialweb.ComputeHeld, func(s *status) { s.Phase = "" }, field.ErrorTypeNotSupported, "status.phase"},
 		{"unknown phase", socialweb.ComputeHeld, func(s *status) { s.Phase = "Deployed" }, field.ErrorTypeNotSupported, "status.phase"},
-		{"winner a handle", socialweb.ComputeHeld, func(s *status) { s.Winner = "bob.example.com" }, field.ErrorTypeInvalid, "status.winner"},
+		{"handle as winner", socialweb.ComputeHeld, func(s *status) { s.Winner = "bob.example.com" }, field.ErrorTypeInvalid, "status.winner"},
 		{"another winner", socialweb.ComputeHeld, func(s *status) { s.Winner = alice }, "", ""},
 		{"receipt without a uri", socialweb.ComputeHeld, func(s *status) { s.Receipt.URI = "" }, field.ErrorTypeRequired, "status.receipt.uri"},
-		{"receipt a web address", socialweb.ComputeHeld, func(s *status) { s.Receipt.URI = "https://x" }, field.ErrorTypeInvalid, "status.receipt.uri"},
+		{"web address as receipt", socialweb.ComputeHeld, func(s *status) { s.Receipt.URI = "https://x" }, field.ErrorTypeInvalid, "status.receipt.uri"},
 		{"receipt without a CID", socialweb.ComputeHeld, func(s *status) { s.Receipt.CID = "" }, "", ""},
-		{"receipt no CID", socialweb.ComputeHeld, func(s *status) { s.Receipt.CID = "xyz" }, field.ErrorTypeInvalid, "status.receipt.cid"},
+		{"receipt with an invalid CID", socialweb.ComputeHeld, func(s *status) { s.Receipt.CID = "xyz" }, field.ErrorTypeInvalid, "status.receipt.cid"},
 		{"endpoint too long", socialweb.ComputeHeld, func(s *status) { s.Endpoint = long(MaxEndpoint + 1) }, field.ErrorTypeTooLong, "status.endpoint"},
 		{"message too long", socialweb.ComputeHeld, func(s *status) { s.Message = long(MaxMessage + 1) }, field.ErrorTypeTooLong, "status.message"},
 		{"condition without a reason", socialweb.ComputeHeld, func(s *status) { s.Conditions[0].Reason = "" }, field.ErrorTypeRequired, "status.conditions[0].reason"},
 		{"requested at another time", socialweb.ComputeHeld, func(s *status) { s.RequestedAt = at(9) }, field.ErrorTypeInvalid, "status.requestedAt"},
-		{"never held", socialweb.ComputeHeld, func(s *status) { s.HeldAt = nil }, field.ErrorTypeInvalid, "status.heldAt"},
-		{"finished before its time", socialweb.ComputeHeld, func(s *status) { s.FinishedAt = at(9) }, field.ErrorTypeInvalid, "status.finishedAt"},
-		{"requested before its time", socialweb.ComputePending, func(s *status) { s.RequestedAt = at(9) }, field.ErrorTypeInvalid, "status.requestedAt"},
+		{"heldAt removed", socialweb.ComputeHeld, func(s *status) { s.HeldAt = nil }, field.ErrorTypeInvalid, "status.heldAt"},
+		{"finishedAt set too early", socialweb.ComputeHeld, func(s *status) { s.FinishedAt = at(9) }, field.ErrorTypeInvalid, "status.finishedAt"},
+		{"requestedAt set too early", socialweb.ComputePending, func(s *status) { s.RequestedAt = at(9) }, field.ErrorTypeInvalid, "status.requestedAt"},
 		{"finished: message and endpoint", socialweb.ComputeFailed, func(s *status) { s.Message, s.Endpoint = "x", "" }, "", ""},
 		{"finished: another outcome", socialweb.ComputeFailed, func(s *status) { s.Phase = socialweb.ComputeReleased }, field.ErrorTypeInvalid, "status.phase"},
 		{"finished: another winner", socialweb.ComputeReleased, func(s *status) { s.Winner = alice }, field.ErrorTypeInvalid, "status.winner"},
@@ -79,7 +79,7 @@ func TestValidateComputeContractStatusUpdate(t *testing.T) {
 	}
 }
 
-// The phase goes on, also over some, and never back; what is finished stays.
+// The phase may skip ahead but never moves back, and a final phase never changes.
 func TestPhaseOrder(t *testing.T) {
 	order := computePhases[:5]
 	may := func(from, to socialweb.ComputeContractPhase) bool {
@@ -107,11 +107,11 @@ func TestPhaseOrder(t *testing.T) {
 			old.Status, now.Status = socialweb.ComputeContractStatus{Phase: from}, socialweb.ComputeContractStatus{Phase: to}
 			errs := ValidateComputeContractStatusUpdate(now, old)
 			if (len(errs) == 0) != may(from, to) {
-				t.Errorf("%s to %s: %v", from, to, errs)
+				t.Errorf("%s to %s: errors = %v, want allowed = %t", from, to, errs, may(from, to))
 			}
 			for _, e := range errs {
 				if e.Field != "status.phase" || !strings.Contains(e.Error(), string(from)) || !strings.Contains(e.Error(), string(to)) {
-					t.Errorf("%s to %s: %v", from, to, e)
+					t.Errorf("%s to %s: got %v, want an error at status.phase that names both phases", from, to, e)
 				}
 			}
 		}

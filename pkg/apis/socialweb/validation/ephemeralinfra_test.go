@@ -10,7 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// at is a fixed time, n seconds later.
+// at returns the time n seconds after a fixed instant.
 func at(n int) *metav1.Time {
 	t := metav1.NewTime(time.Date(2026, 11, 30, 3, 0, n, 0, time.UTC))
 	return &t
@@ -23,15 +23,15 @@ func TestValidateEphemeralInfraCreate(t *testing.T) {
 		kind   field.ErrorType
 		path   string
 	}{
-		{"as it is", func(*socialweb.EphemeralInfra) {}, "", ""},
-		{"shortest life", func(i *socialweb.EphemeralInfra) { i.Spec.TTLSeconds = seconds(60) }, "", ""},
-		{"no life", func(i *socialweb.EphemeralInfra) { i.Spec.TTLSeconds = nil }, field.ErrorTypeRequired, "spec.ttlSeconds"},
-		{"life zero", func(i *socialweb.EphemeralInfra) { i.Spec.TTLSeconds = seconds(0) }, field.ErrorTypeInvalid, "spec.ttlSeconds"},
-		{"life too short", func(i *socialweb.EphemeralInfra) { i.Spec.TTLSeconds = seconds(59) }, field.ErrorTypeInvalid, "spec.ttlSeconds"},
-		{"life too long", func(i *socialweb.EphemeralInfra) { i.Spec.TTLSeconds = seconds(315360001) }, field.ErrorTypeInvalid, "spec.ttlSeconds"},
+		{"valid", func(*socialweb.EphemeralInfra) {}, "", ""},
+		{"minimum TTL", func(i *socialweb.EphemeralInfra) { i.Spec.TTLSeconds = seconds(60) }, "", ""},
+		{"no TTL", func(i *socialweb.EphemeralInfra) { i.Spec.TTLSeconds = nil }, field.ErrorTypeRequired, "spec.ttlSeconds"},
+		{"zero TTL", func(i *socialweb.EphemeralInfra) { i.Spec.TTLSeconds = seconds(0) }, field.ErrorTypeInvalid, "spec.ttlSeconds"},
+		{"TTL too short", func(i *socialweb.EphemeralInfra) { i.Spec.TTLSeconds = seconds(59) }, field.ErrorTypeInvalid, "spec.ttlSeconds"},
+		{"TTL too long", func(i *socialweb.EphemeralInfra) { i.Spec.TTLSeconds = seconds(315360001) }, field.ErrorTypeInvalid, "spec.ttlSeconds"},
 		{"at the deadline", func(i *socialweb.EphemeralInfra) { i.Spec.EndWhen = socialweb.EndDeadline }, "", ""},
-		{"unknown end", func(i *socialweb.EphemeralInfra) { i.Spec.EndWhen = "Never" }, field.ErrorTypeNotSupported, "spec.endWhen"},
-		{"end of a record", func(i *socialweb.EphemeralInfra) { i.Spec.EndWhen = "complete" }, field.ErrorTypeNotSupported, "spec.endWhen"},
+		{"unknown endWhen", func(i *socialweb.EphemeralInfra) { i.Spec.EndWhen = "Never" }, field.ErrorTypeNotSupported, "spec.endWhen"},
+		{"lowercase endWhen", func(i *socialweb.EphemeralInfra) { i.Spec.EndWhen = "complete" }, field.ErrorTypeNotSupported, "spec.endWhen"},
 		{"contract without a name", func(i *socialweb.EphemeralInfra) { i.Spec.Contracts[0].Name = "" }, field.ErrorTypeRequired, "spec.contracts[0].name"},
 		{"name upper case", func(i *socialweb.EphemeralInfra) { i.Name = "Job" }, field.ErrorTypeInvalid, "metadata.name"},
 		{"uri of another kind", func(i *socialweb.EphemeralInfra) {
@@ -43,7 +43,7 @@ func TestValidateEphemeralInfraCreate(t *testing.T) {
 			infra := newEphemeral(t)
 			tc.change(infra)
 			want(t, ValidateEphemeralInfraCreate(infra), tc.kind, tc.path)
-			// An update into the same is refused for the same reason.
+			// An update to the same value fails with the same error.
 			if tc.path != "metadata.name" {
 				want(t, ValidateEphemeralInfraUpdate(infra, newEphemeral(t)), tc.kind, tc.path)
 			}
@@ -55,11 +55,11 @@ func TestEphemeralUpdateWarnings(t *testing.T) {
 	old, now := newEphemeral(t), newEphemeral(t)
 	now.Spec.TTLSeconds = seconds(120)
 	if w := EphemeralInfraUpdateWarnings(now, old); len(w) != 0 {
-		t.Errorf("the deadline isn't fixed yet, but: %v", w)
+		t.Errorf("warnings before the deadline is fixed = %v, want none", w)
 	}
 	old.Status.ExpiresAt = at(0)
 	if w := EphemeralInfraUpdateWarnings(now, old); len(w) != 1 {
-		t.Errorf("the deadline doesn't move: want one warning, got %v", w)
+		t.Errorf("warnings after the deadline is fixed = %v, want one", w)
 	}
 }
 
@@ -73,7 +73,7 @@ func TestValidateEphemeralInfraStatusUpdate(t *testing.T) {
 		kind     field.ErrorType
 		path     string
 	}{
-		{"nothing", nil, nil, "", ""},
+		{"no change", nil, nil, "", ""},
 		{"ends", nil, ended, "", ""},
 		{"ending", nil, func(i *socialweb.EphemeralInfra) { i.Status.Phase = socialweb.PhaseEnding }, "", ""},
 		{"stays ended", ended, ended, "", ""},

@@ -19,7 +19,7 @@ const (
 	sshKey = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIJp4UeYmwH1nXhKeRxwgMWRQ3xsRCEpkuGhLOKBZ4mQm me@example.com"
 )
 
-// scheme has the kinds, for their defaults.
+// scheme is used to apply the API defaults.
 var scheme = func() *runtime.Scheme {
 	s := runtime.NewScheme()
 	install.Install(s)
@@ -35,7 +35,7 @@ func defaulted(t *testing.T, in, out runtime.Object) {
 	}
 }
 
-// newInfra is a valid Infra that uses every field of its spec.
+// newInfra returns a valid Infra with a populated spec.
 func newInfra(t *testing.T) *socialweb.Infra {
 	t.Helper()
 	timeout := int32(300)
@@ -57,7 +57,7 @@ func newInfra(t *testing.T) *socialweb.Infra {
 	return infra
 }
 
-// newEphemeral is a valid EphemeralInfra.
+// newEphemeral returns a valid EphemeralInfra.
 func newEphemeral(t *testing.T) *socialweb.EphemeralInfra {
 	t.Helper()
 	infra := &socialweb.EphemeralInfra{}
@@ -70,7 +70,7 @@ func newEphemeral(t *testing.T) *socialweb.EphemeralInfra {
 	return infra
 }
 
-// newRepo is a valid AtprotoRepo.
+// newRepo returns a valid AtprotoRepo.
 func newRepo(t *testing.T) *socialweb.AtprotoRepo {
 	t.Helper()
 	repo := &socialweb.AtprotoRepo{}
@@ -84,18 +84,18 @@ func newRepo(t *testing.T) *socialweb.AtprotoRepo {
 	return repo
 }
 
-// want checks that the errors are one of the type at the path; kind "" wants
-// none. Every error must say more than its path and type.
+// want checks that errs contains exactly one error, with the given type and path and a message. If
+// kind is empty, it checks that there are no errors.
 func want(t *testing.T, errs field.ErrorList, kind field.ErrorType, path string) {
 	t.Helper()
 	if kind == "" {
 		if len(errs) > 0 {
-			t.Fatalf("valid, but got %v", errs.ToAggregate())
+			t.Fatalf("got %v, want no errors", errs.ToAggregate())
 		}
 		return
 	}
 	if len(errs) != 1 {
-		t.Fatalf("%d errors, want one of %s: %v", len(errs), path, errs.ToAggregate())
+		t.Fatalf("got %d errors, want one at %s: %v", len(errs), path, errs.ToAggregate())
 	}
 	e := errs[0]
 	if e.Type != kind || e.Field != path {
@@ -106,5 +106,5 @@ func want(t *testing.T, errs field.ErrorList, kind field.ErrorType, path string)
 	}
 }
 
-// long is a string of n bytes.
+// long returns a string of n bytes.
 func long(n int) string { return strings.Repeat("x", n) }

@@ -10,7 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// dids are n DIDs that differ.
+// dids returns n distinct DIDs.
 func dids(n int) []string {
 	out := make([]string, n)
 	for i := range out {
@@ -19,7 +19,7 @@ func dids(n int) []string {
 	return out
 }
 
-// contracts are n contracts with the user data.
+// contracts returns n contracts with the given user data.
 func contracts(n int, userData string) []socialweb.Contract {
 	out := make([]socialweb.Contract, n)
 	for i := range out {
@@ -30,14 +30,14 @@ func contracts(n int, userData string) []socialweb.Contract {
 
 func seconds(n int32) *int32 { return &n }
 
-// infraCases change one thing of a valid Infra.
+// Each of infraCases makes one change to a valid Infra.
 var infraCases = []struct {
 	name   string
 	change func(*socialweb.Infra)
 	kind   field.ErrorType
 	path   string
 }{
-	{"as it is", func(*socialweb.Infra) {}, "", ""},
+	{"valid", func(*socialweb.Infra) {}, "", ""},
 	{"no contracts", func(i *socialweb.Infra) { i.Spec.Contracts, i.Spec.Secrets = nil, nil }, "", ""},
 	{"unbound", func(i *socialweb.Infra) { i.Spec.Record = nil }, "", ""},
 	{"name with dots", func(i *socialweb.Infra) { i.Name = "a.b.c" }, "", ""},
@@ -45,14 +45,14 @@ var infraCases = []struct {
 	{"name too long", func(i *socialweb.Infra) { i.Name = long(254) }, field.ErrorTypeInvalid, "metadata.name"},
 	{"namespaced", func(i *socialweb.Infra) { i.Namespace = "default" }, field.ErrorTypeForbidden, "metadata.namespace"},
 
-	{"description at its bound", func(i *socialweb.Infra) { i.Spec.Description = long(4096) }, "", ""},
+	{"description at the limit", func(i *socialweb.Infra) { i.Spec.Description = long(4096) }, "", ""},
 	{"description too long", func(i *socialweb.Infra) { i.Spec.Description = long(4097) }, field.ErrorTypeTooLong, "spec.description"},
 	{"description too long in bytes", func(i *socialweb.Infra) { i.Spec.Description = strings.Repeat("é", 2049) }, field.ErrorTypeTooLong, "spec.description"},
-	{"contracts at their bound", func(i *socialweb.Infra) { i.Spec.Secrets, i.Spec.Contracts = nil, contracts(128, "") }, "", ""},
+	{"contracts at the limit", func(i *socialweb.Infra) { i.Spec.Secrets, i.Spec.Contracts = nil, contracts(128, "") }, "", ""},
 	{"too many contracts", func(i *socialweb.Infra) { i.Spec.Secrets, i.Spec.Contracts = nil, contracts(129, "") }, field.ErrorTypeTooMany, "spec.contracts"},
-	{"declaration under its bound", func(i *socialweb.Infra) { i.Spec.Secrets, i.Spec.Contracts = nil, contracts(24, long(16384)) }, "", ""},
-	{"declaration over its bound", func(i *socialweb.Infra) { i.Spec.Secrets, i.Spec.Contracts = nil, contracts(25, long(16384)) }, field.ErrorTypeInvalid, "spec.contracts"},
-	{"declaration over its bound when escaped", func(i *socialweb.Infra) {
+	{"declaration under the limit", func(i *socialweb.Infra) { i.Spec.Secrets, i.Spec.Contracts = nil, contracts(24, long(16384)) }, "", ""},
+	{"declaration over the limit", func(i *socialweb.Infra) { i.Spec.Secrets, i.Spec.Contracts = nil, contracts(25, long(16384)) }, field.ErrorTypeInvalid, "spec.contracts"},
+	{"declaration over the limit when escaped", func(i *socialweb.Infra) {
 		i.Spec.Secrets, i.Spec.Contracts = nil, contracts(5, strings.Repeat("<", 16384))
 	}, field.ErrorTypeInvalid, "spec.contracts"},
 
@@ -61,29 +61,29 @@ var infraCases = []struct {
 	{"contract name too long", func(i *socialweb.Infra) { i.Spec.Contracts[1].Name = long(64) }, field.ErrorTypeInvalid, "spec.contracts[1].name"},
 	{"contract name twice", func(i *socialweb.Infra) { i.Spec.Contracts[1].Name = "front" }, field.ErrorTypeDuplicate, "spec.contracts[1].name"},
 	{"no state", func(i *socialweb.Infra) { i.Spec.Contracts[1].State = "" }, field.ErrorTypeNotSupported, "spec.contracts[1].state"},
-	{"state of a record", func(i *socialweb.Infra) { i.Spec.Contracts[1].State = "staged" }, field.ErrorTypeNotSupported, "spec.contracts[1].state"},
+	{"lowercase state", func(i *socialweb.Infra) { i.Spec.Contracts[1].State = "staged" }, field.ErrorTypeNotSupported, "spec.contracts[1].state"},
 	{"unknown state", func(i *socialweb.Infra) { i.Spec.Contracts[1].State = "Paused" }, field.ErrorTypeNotSupported, "spec.contracts[1].state"},
 	{"vmName with a space", func(i *socialweb.Infra) { i.Spec.Contracts[0].VMName = "my vm" }, field.ErrorTypeInvalid, "spec.contracts[0].vmName"},
 	{"vmName too long", func(i *socialweb.Infra) { i.Spec.Contracts[0].VMName = long(254) }, field.ErrorTypeInvalid, "spec.contracts[0].vmName"},
-	{"bidder a handle", func(i *socialweb.Infra) { i.Spec.Contracts[0].BidderDIDs = []string{"alice.example.com"} }, field.ErrorTypeInvalid, "spec.contracts[0].bidderDids[0]"},
+	{"handle as bidder", func(i *socialweb.Infra) { i.Spec.Contracts[0].BidderDIDs = []string{"alice.example.com"} }, field.ErrorTypeInvalid, "spec.contracts[0].bidderDids[0]"},
 	{"bidder empty", func(i *socialweb.Infra) { i.Spec.Contracts[0].BidderDIDs = []string{""} }, field.ErrorTypeInvalid, "spec.contracts[0].bidderDids[0]"},
 	{"bidder too long", func(i *socialweb.Infra) { i.Spec.Contracts[0].BidderDIDs = []string{"did:web:" + long(2048)} }, field.ErrorTypeTooLong, "spec.contracts[0].bidderDids[0]"},
 	{"bidder twice", func(i *socialweb.Infra) { i.Spec.Contracts[0].BidderDIDs = []string{alice, alice} }, field.ErrorTypeDuplicate, "spec.contracts[0].bidderDids[1]"},
-	{"bidders at their bound", func(i *socialweb.Infra) { i.Spec.Contracts[0].BidderDIDs = dids(64) }, "", ""},
+	{"bidders at the limit", func(i *socialweb.Infra) { i.Spec.Contracts[0].BidderDIDs = dids(64) }, "", ""},
 	{"too many bidders", func(i *socialweb.Infra) { i.Spec.Contracts[0].BidderDIDs = dids(65) }, field.ErrorTypeTooMany, "spec.contracts[0].bidderDids"},
 	{"denied not a DID", func(i *socialweb.Infra) { i.Spec.Contracts[0].DenyBidderDIDs = []string{"did:web"} }, field.ErrorTypeInvalid, "spec.contracts[0].denyBidderDids[0]"},
 	{"denied twice", func(i *socialweb.Infra) { i.Spec.Contracts[0].DenyBidderDIDs = []string{bob, bob} }, field.ErrorTypeDuplicate, "spec.contracts[0].denyBidderDids[1]"},
-	{"denied and wanted", func(i *socialweb.Infra) { i.Spec.Contracts[0].DenyBidderDIDs = []string{alice} }, field.ErrorTypeInvalid, "spec.contracts[0].denyBidderDids[0]"},
+	{"denied and allowed", func(i *socialweb.Infra) { i.Spec.Contracts[0].DenyBidderDIDs = []string{alice} }, field.ErrorTypeInvalid, "spec.contracts[0].denyBidderDids[0]"},
 	{"too many denied", func(i *socialweb.Infra) { i.Spec.Contracts[0].DenyBidderDIDs = dids(65) }, field.ErrorTypeTooMany, "spec.contracts[0].denyBidderDids"},
 	{"key with options", func(i *socialweb.Infra) {
 		i.Spec.Contracts[0].SSHAuthorizedKeys = []string{`restrict,command="/bin/true" ` + sshKey}
 	}, "", ""},
 	{"key empty", func(i *socialweb.Infra) { i.Spec.Contracts[0].SSHAuthorizedKeys = []string{""} }, field.ErrorTypeInvalid, "spec.contracts[0].sshAuthorizedKeys[0]"},
-	{"key no key", func(i *socialweb.Infra) { i.Spec.Contracts[0].SSHAuthorizedKeys = []string{"~/.ssh/id_ed25519.pub"} }, field.ErrorTypeInvalid, "spec.contracts[0].sshAuthorizedKeys[0]"},
+	{"path as key", func(i *socialweb.Infra) { i.Spec.Contracts[0].SSHAuthorizedKeys = []string{"~/.ssh/id_ed25519.pub"} }, field.ErrorTypeInvalid, "spec.contracts[0].sshAuthorizedKeys[0]"},
 	{"two keys in one", func(i *socialweb.Infra) { i.Spec.Contracts[0].SSHAuthorizedKeys = []string{sshKey + "\n" + sshKey} }, field.ErrorTypeInvalid, "spec.contracts[0].sshAuthorizedKeys[0]"},
 	{"key too long", func(i *socialweb.Infra) { i.Spec.Contracts[0].SSHAuthorizedKeys = []string{"ssh-rsa " + long(8192)} }, field.ErrorTypeTooLong, "spec.contracts[0].sshAuthorizedKeys[0]"},
 	{"too many keys", func(i *socialweb.Infra) { i.Spec.Contracts[0].SSHAuthorizedKeys = make([]string, 65) }, field.ErrorTypeTooMany, "spec.contracts[0].sshAuthorizedKeys"},
-	{"user data at its bound", func(i *socialweb.Infra) { i.Spec.Contracts[0].UserData = long(65536) }, "", ""},
+	{"user data at the limit", func(i *socialweb.Infra) { i.Spec.Contracts[0].UserData = long(65536) }, "", ""},
 	{"user data too long", func(i *socialweb.Infra) { i.Spec.Contracts[0].UserData = long(65537) }, field.ErrorTypeTooLong, "spec.contracts[0].userData"},
 	{"policy too long", func(i *socialweb.Infra) { i.Spec.Contracts[0].Policy = long(254) }, field.ErrorTypeTooLong, "spec.contracts[0].policy"},
 	{"arguments of the fulfiller's policy", func(i *socialweb.Infra) { i.Spec.Contracts[0].Policy = "" }, "", ""},
@@ -93,17 +93,17 @@ var infraCases = []struct {
 	{"timeout zero", func(i *socialweb.Infra) { i.Spec.Contracts[0].VMReadyTimeoutSec = seconds(0) }, field.ErrorTypeInvalid, "spec.contracts[0].vmReadyTimeoutSec"},
 	{"timeout too long", func(i *socialweb.Infra) { i.Spec.Contracts[0].VMReadyTimeoutSec = seconds(86401) }, field.ErrorTypeInvalid, "spec.contracts[0].vmReadyTimeoutSec"},
 
-	{"secret of no contract", func(i *socialweb.Infra) { i.Spec.Secrets[0].Contract = "side" }, field.ErrorTypeInvalid, "spec.secrets[0].contract"},
+	{"secret for an unknown contract", func(i *socialweb.Infra) { i.Spec.Secrets[0].Contract = "side" }, field.ErrorTypeInvalid, "spec.secrets[0].contract"},
 	{"secret without a contract", func(i *socialweb.Infra) { i.Spec.Secrets[0].Contract = "" }, field.ErrorTypeRequired, "spec.secrets[0].contract"},
 	{"two secrets of a contract", func(i *socialweb.Infra) { i.Spec.Secrets = append(i.Spec.Secrets, i.Spec.Secrets[0]) }, field.ErrorTypeDuplicate, "spec.secrets[1].contract"},
 	{"secret without a name", func(i *socialweb.Infra) { i.Spec.Secrets[0].SecretRef.Name = "" }, field.ErrorTypeRequired, "spec.secrets[0].secretRef.name"},
-	{"secret name a path", func(i *socialweb.Infra) { i.Spec.Secrets[0].SecretRef.Name = "../x" }, field.ErrorTypeInvalid, "spec.secrets[0].secretRef.name"},
+	{"path as secret name", func(i *socialweb.Infra) { i.Spec.Secrets[0].SecretRef.Name = "../x" }, field.ErrorTypeInvalid, "spec.secrets[0].secretRef.name"},
 	{"secret namespace with a dot", func(i *socialweb.Infra) { i.Spec.Secrets[0].SecretRef.Namespace = "a.b" }, field.ErrorTypeInvalid, "spec.secrets[0].secretRef.namespace"},
 
 	{"follows a record", func(i *socialweb.Infra) { i.Spec.Record.URI = "at://" + alice + "/computer.socialweb.infra/web" }, "", ""},
 	{"no repository", func(i *socialweb.Infra) { i.Spec.Record.RepoRef.Name = "" }, field.ErrorTypeRequired, "spec.record.repoRef.name"},
-	{"repository name a path", func(i *socialweb.Infra) { i.Spec.Record.RepoRef.Name = "a/b" }, field.ErrorTypeInvalid, "spec.record.repoRef.name"},
-	{"uri a web address", func(i *socialweb.Infra) { i.Spec.Record.URI = "https://example.com/x" }, field.ErrorTypeInvalid, "spec.record.uri"},
+	{"path as repository name", func(i *socialweb.Infra) { i.Spec.Record.RepoRef.Name = "a/b" }, field.ErrorTypeInvalid, "spec.record.repoRef.name"},
+	{"web address as uri", func(i *socialweb.Infra) { i.Spec.Record.URI = "https://example.com/x" }, field.ErrorTypeInvalid, "spec.record.uri"},
 	{"uri of a handle", func(i *socialweb.Infra) { i.Spec.Record.URI = "at://alice.example.com/computer.socialweb.infra/web" }, field.ErrorTypeInvalid, "spec.record.uri"},
 	{"uri of a repository", func(i *socialweb.Infra) { i.Spec.Record.URI = "at://" + alice }, field.ErrorTypeInvalid, "spec.record.uri"},
 	{"uri of a collection", func(i *socialweb.Infra) { i.Spec.Record.URI = "at://" + alice + "/computer.socialweb.infra" }, field.ErrorTypeInvalid, "spec.record.uri"},
@@ -124,9 +124,9 @@ func TestValidateInfraCreate(t *testing.T) {
 	}
 }
 
-// TestValidateInfraUpdateFindsWhatChanged holds an update to the rules of a
-// create in whatever it changes of the spec.
-func TestValidateInfraUpdateFindsWhatChanged(t *testing.T) {
+// TestValidateInfraUpdateChecksChangedFields checks that an update applies the rules for a create
+// to the parts of the spec that it changes.
+func TestValidateInfraUpdateChecksChangedFields(t *testing.T) {
 	for _, tc := range infraCases {
 		if !strings.HasPrefix(tc.path, "spec.contracts") && !strings.HasPrefix(tc.path, "spec.secrets") && tc.path != "spec.description" {
 			continue

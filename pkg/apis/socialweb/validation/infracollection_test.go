@@ -12,7 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// newCollection is a valid InfraCollection.
+// newCollection returns a valid InfraCollection.
 func newCollection(t *testing.T) *socialweb.InfraCollection {
 	t.Helper()
 	c := &socialweb.InfraCollection{}
@@ -23,7 +23,7 @@ func newCollection(t *testing.T) *socialweb.InfraCollection {
 	return c
 }
 
-// ephemeralOf is the same of the other kind.
+// ephemeralOf returns an EphemeralInfraCollection with the same contents as c.
 func ephemeralOf(c *socialweb.InfraCollection) *socialweb.EphemeralInfraCollection {
 	return &socialweb.EphemeralInfraCollection{ObjectMeta: c.ObjectMeta, Spec: c.Spec, Status: c.Status}
 }
@@ -34,23 +34,23 @@ func TestValidateCollections(t *testing.T) {
 	cases := []struct {
 		name          string
 		change        func(*spec)
-		created       bool // false: checked as an update of newCollection
+		created       bool // if false, the case is an update of newCollection
 		kind          field.ErrorType
 		path, remarks string
 	}{
-		{"as it is", func(*spec) {}, true, "", "", ""},
-		{"as it was", func(*spec) {}, false, "", "", ""},
+		{"valid", func(*spec) {}, true, "", "", ""},
+		{"no change", func(*spec) {}, false, "", "", ""},
 		{"no repository", func(s *spec) { s.RepoRef.Name = "" }, true, field.ErrorTypeRequired, "spec.repoRef.name", ""},
-		{"repository no name", func(s *spec) { s.RepoRef.Name = "A" }, true, field.ErrorTypeInvalid, "spec.repoRef.name", ""},
+		{"invalid repository name", func(s *spec) { s.RepoRef.Name = "A" }, true, field.ErrorTypeInvalid, "spec.repoRef.name", ""},
 		{"another repository", func(s *spec) { s.RepoRef.Name = "other" }, false, field.ErrorTypeInvalid, "spec.repoRef.name", "create another collection"},
-		{"execution without a word", func(s *spec) { s.Execution = "" }, true, "", "", ""},
+		{"execution omitted", func(s *spec) { s.Execution = "" }, true, "", "", ""},
 		{"unknown execution", func(s *spec) { s.Execution = "Run" }, true, field.ErrorTypeNotSupported, "spec.execution", "ObserveOnly"},
 		{"execution changed", func(s *spec) { s.Execution = socialweb.ExecutionObserveOnly }, false, "", "", ""},
-		{"least", number(1), true, "", "", ""},
-		{"most", number(10000), false, "", "", ""},
-		{"none", number(0), true, field.ErrorTypeInvalid, "spec.maxItems", "omit it to use the default of 1000"},
+		{"minimum maxItems", number(1), true, "", "", ""},
+		{"maximum maxItems", number(10000), false, "", "", ""},
+		{"zero maxItems", number(0), true, field.ErrorTypeInvalid, "spec.maxItems", "omit it to use the default of 1000"},
 		{"too many", number(10001), false, field.ErrorTypeInvalid, "spec.maxItems", "1 to 10000"},
-		{"no bound", func(s *spec) { s.MaxItems = nil }, true, field.ErrorTypeRequired, "spec.maxItems", ""},
+		{"maxItems omitted", func(s *spec) { s.MaxItems = nil }, true, field.ErrorTypeRequired, "spec.maxItems", ""},
 	}
 	for _, tc := range cases {
 		t.Run(tc.name, func(t *testing.T) {
@@ -73,9 +73,9 @@ func TestValidateCollections(t *testing.T) {
 	old.Spec.MaxItems = &over
 	now := old.DeepCopy()
 	now.Labels = map[string]string{"a": "b"}
-	want(t, ValidateInfraCollectionUpdate(now, old), "", "") // a bound was lowered since
+	want(t, ValidateInfraCollectionUpdate(now, old), "", "") // The unchanged value stays valid after a limit is lowered.
 	if n := newCollection(t).Spec.MaxItems; n == nil || *n != 1000 {
-		t.Errorf("maxItems is %v by default", n)
+		t.Errorf("default maxItems = %v, want 1000", n)
 	}
 }
 
@@ -99,7 +99,7 @@ func TestValidateCollectionStatus(t *testing.T) {
 		kind   field.ErrorType
 		path   string
 	}{
-		{"as it is", func(*status) {}, "", ""},
+		{"valid", func(*status) {}, "", ""},
 		{"empty", func(s *status) { *s = status{} }, "", ""},
 		{"negative generation", func(s *status) { s.ObservedGeneration = -1 }, field.ErrorTypeInvalid, "status.observedGeneration"},
 		{"negative items", func(s *status) { s.Items = -1 }, field.ErrorTypeInvalid, "status.items"},

@@ -8,7 +8,7 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// schema is what of a lexicon node the test reads.
+// schema contains the fields of a lexicon definition that the tests read.
 type schema struct {
 	MaxLength   *int              `json:"maxLength"`
 	Minimum     *int              `json:"minimum"`
@@ -35,9 +35,9 @@ func defs(t *testing.T, nsid string) map[string]schema {
 	return file.Defs
 }
 
-// TestBoundsAreThoseOfTheLexicons: whatever the API takes must be publishable,
-// and whatever a record may hold must be servable.
-func TestBoundsAreThoseOfTheLexicons(t *testing.T) {
+// TestLimitsMatchTheLexicons checks that the API and the lexicons have the same limits, so that
+// every valid object can be published and every valid record can be served.
+func TestLimitsMatchTheLexicons(t *testing.T) {
 	infra, ephemeral := defs(t, lexicons.Infra), defs(t, lexicons.EphemeralInfra)
 	contract := infra["contract"].Properties
 	contractStatus := infra["contractStatus"].Properties
@@ -72,13 +72,13 @@ func TestBoundsAreThoseOfTheLexicons(t *testing.T) {
 		"message":               {contractStatus["message"].MaxLength, MaxMessage},
 	} {
 		if bound.lexicon == nil || *bound.lexicon != bound.api {
-			t.Errorf("%s: the API says %d, the lexicon doesn't", name, bound.api)
+			t.Errorf("%s: the lexicon's limit differs from the API's limit of %d", name, bound.api)
 		}
 	}
 }
 
-// known checks that the values of an enumeration are the lower-case knownValues.
-func known[T ~string](t *testing.T, name string, values []T, lexicon []string) {
+// checkEnum checks that the API's enum values, in lowercase, equal the lexicon's knownValues.
+func checkEnum[T ~string](t *testing.T, name string, values []T, lexicon []string) {
 	t.Helper()
 	want := map[string]bool{}
 	for _, v := range values {
@@ -91,18 +91,18 @@ func known[T ~string](t *testing.T, name string, values []T, lexicon []string) {
 	}
 	for _, v := range lexicon {
 		if !want[v] {
-			t.Errorf("%s: the API doesn't know %q", name, v)
+			t.Errorf("%s: the API lacks the lexicon's value %q", name, v)
 		}
 	}
 }
 
-func TestEnumsAreThoseOfTheLexicons(t *testing.T) {
+func TestEnumsMatchTheLexicons(t *testing.T) {
 	infra, ephemeral := defs(t, lexicons.Infra), defs(t, lexicons.EphemeralInfra)
-	known(t, "state", contractStates, infra["contract"].Properties["state"].KnownValues)
-	known(t, "replace", replacePolicies, infra["contract"].Properties["replace"].KnownValues)
-	known(t, "contract phase", contractPhases, infra["contractStatus"].Properties["phase"].KnownValues)
+	checkEnum(t, "state", contractStates, infra["contract"].Properties["state"].KnownValues)
+	checkEnum(t, "replace", replacePolicies, infra["contract"].Properties["replace"].KnownValues)
+	checkEnum(t, "contract phase", contractPhases, infra["contractStatus"].Properties["phase"].KnownValues)
 	// Both kinds share the phases in their lexicons; an Infra never reports Ending.
-	known(t, "phase", ephemeralPhases, infra["status"].Properties["phase"].KnownValues)
-	known(t, "ephemeral phase", ephemeralPhases, ephemeral["status"].Properties["phase"].KnownValues)
-	known(t, "endWhen", endWhens, ephemeral["main"].Record.Properties["endWhen"].KnownValues)
+	checkEnum(t, "phase", ephemeralPhases, infra["status"].Properties["phase"].KnownValues)
+	checkEnum(t, "ephemeral phase", ephemeralPhases, ephemeral["status"].Properties["phase"].KnownValues)
+	checkEnum(t, "endWhen", endWhens, ephemeral["main"].Record.Properties["endWhen"].KnownValues)
 }

@@ -10,8 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// A private key of any tool is known as one, however it was pasted: folded, indented, encoded.
-// What isn't one is not warned of.
+// Private keys in all common formats are detected, even if they are rewrapped, indented or encoded.
+// Other text is not reported.
 func TestPrivateKeys(t *testing.T) {
 	t.Parallel()
 	const pem = "-----BEGIN OPENSSH PRIVATE KEY-----\nb3BlbnNzaC1rZXktdjEAAAAA\n-----END OPENSSH PRIVATE KEY-----\n"
@@ -23,11 +23,11 @@ func TestPrivateKeys(t *testing.T) {
 		"PuTTY": "PuTTY-User-Key-File-3: ssh-ed25519 Encryption: none Comment: me Public-Lines: 2 AAAA", "age": "AGE-SECRET-KEY-1QQ",
 	} {
 		if !holdsPrivateKey("#cloud-config\nwrite_files: [" + text) {
-			t.Errorf("%s: not seen", name)
+			t.Errorf("%s: the private key was not detected", name)
 		}
 		errs := validateSSHKey(text, field.NewPath("key"))
 		if len(errs) != 1 || !strings.Contains(errs[0].Detail, "is a private key") || strings.Contains(errs[0].Error(), "AAAA") {
-			t.Errorf("%s as a public key: %v", name, errs)
+			t.Errorf("%s as a public key: got %v, want one private key error that omits the key", name, errs)
 		}
 	}
 	for name, text := range map[string]string{
@@ -35,30 +35,30 @@ func TestPrivateKeys(t *testing.T) {
 		"encoded certificate": base64.StdEncoding.EncodeToString([]byte("-----BEGIN CERTIFICATE-----\nMIIB")), "prose": "never put a private key here",
 	} {
 		if holdsPrivateKey(text) {
-			t.Errorf("%s: taken for a private key", name)
+			t.Errorf("%s: wrongly detected as a private key", name)
 		}
 	}
 }
 
-// Only what is published is warned of.
+// A private key in user data causes a warning only if the object is published.
 func TestPrivateKeyInPrivateObject(t *testing.T) {
 	t.Parallel()
 	spec := &socialweb.InfraSpec{Contracts: []socialweb.Contract{{UserData: "AGE-SECRET-KEY-1QQ"}}}
 	if w := InfraWarnings(spec); len(w) != 1 || !strings.HasPrefix(w[0], "spec.contracts[0].userData:") {
-		t.Errorf("warnings %q", w)
+		t.Errorf("warnings = %q, want one for userData", w)
 	}
 	spec.Private = new(true)
 	if w := InfraWarnings(spec); len(w) != 0 {
-		t.Errorf("private: warnings %q", w)
+		t.Errorf("warnings for a private object = %q, want none", w)
 	}
 }
 
-// Between the fields of a line a tab is as good as a space, as for sshd.
+// The fields of an authorized_keys line may be separated by tabs, as sshd allows.
 func TestTabsInAuthorizedKeys(t *testing.T) {
 	t.Parallel()
 	for _, key := range []string{strings.ReplaceAll(sshKey, " ", "\t"), "restrict,command=\"a b\"\t" + sshKey + "\r\n"} {
 		if errs := validateSSHKey(key, field.NewPath("key")); len(errs) > 0 {
-			t.Errorf("%q: %v", key, errs)
+			t.Errorf("%q: got %v, want no errors", key, errs)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func TestValidateInfraUpdate(t *testing.T) {
 		kind     field.ErrorType
 		path     string
 	}{
-		{"nothing", nil, nil, "", ""},
+		{"no change", nil, nil, "", ""},
 		{"rename", nil, func(i *socialweb.Infra) { i.Name = "x" }, field.ErrorTypeInvalid, "metadata.name"},
 		{"unbind", nil, func(i *socialweb.Infra) { i.Spec.Record = nil }, "", ""},
 		{"bind", func(i *socialweb.Infra) { i.Spec.Record = nil }, nil, "", ""},
@@ -33,7 +33,7 @@ func TestValidateInfraUpdate(t *testing.T) {
 		{"uri set to another record", func(i *socialweb.Infra) { i.Status.Record = &socialweb.RecordStatus{URI: ownURI} }, func(i *socialweb.Infra) { i.Spec.Record.URI = otherURI }, field.ErrorTypeInvalid, "spec.record.uri"},
 		{"uri set before the record is known", nil, func(i *socialweb.Infra) { i.Spec.Record.URI = ownURI }, field.ErrorTypeInvalid, "spec.record.uri"},
 		{
-			"label of an object that a bound was lowered under",
+			"label change on an object that exceeds a lowered limit",
 			func(i *socialweb.Infra) { i.Spec.Description = long(5000) },
 			func(i *socialweb.Infra) { i.Spec.Description, i.Labels = long(5000), map[string]string{"a": "b"} },
 			"", "",
@@ -77,7 +77,7 @@ func TestValidateInfraUpdate(t *testing.T) {
 func TestWarnings(t *testing.T) {
 	infra := newInfra(t)
 	if w := InfraWarnings(&infra.Spec); len(w) != 0 {
-		t.Errorf("nothing to warn of, but: %v", w)
+		t.Errorf("warnings = %v, want none", w)
 	}
 	infra.Spec.Contracts[1].UserData = "-----BEGIN RSA PRIVATE KEY-----"
 	if w := InfraWarnings(&infra.Spec); len(w) != 1 {

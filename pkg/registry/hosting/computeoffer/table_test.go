@@ -8,18 +8,19 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting"
 )
 
-// TestReady: an offer that takes no more guests says so where people look.
+// TestReady checks that the READY column shows the Ready condition and whether the offer is
+// draining.
 func TestReady(t *testing.T) {
 	o := &hosting.ComputeOffer{}
 	if got := ready(o); got != "Unknown" {
-		t.Errorf("a new one: %s", got)
+		t.Errorf("new offer: READY = %s, want Unknown", got)
 	}
 	o.Status.Conditions = []metav1.Condition{{Type: hosting.ConditionReady, Status: metav1.ConditionTrue}}
 	if got := ready(o); got != "True" {
-		t.Errorf("a published one: %s", got)
+		t.Errorf("published offer: READY = %s, want True", got)
 	}
 	o.Spec.Drain = &hosting.Drain{}
 	if got := ready(o); got != "True,Draining" {
-		t.Errorf("one that is drained: %s", got)
+		t.Errorf("draining offer: READY = %s, want True,Draining", got)
 	}
 }

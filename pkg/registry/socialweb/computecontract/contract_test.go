@@ -11,7 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// start is when the tests begin; a fraction of a second doesn't come back from JSON.
+// start is the initial time of the tests. It has a fractional second, which JSON encoding drops.
 var start = time.Date(2026, 11, 30, 3, 0, 0, 7e8, time.UTC)
 
 func at(minute int) *metav1.Time {
@@ -19,19 +19,18 @@ func at(minute int) *metav1.Time {
 	return &t
 }
 
-// The times are those at which a phase was reached; a writer may know them better, and
-// one that says nothing takes none away.
+// Each timestamp records when its phase was reached, and an update that omits a timestamp keeps it.
 func TestTimes(t *testing.T) {
 	type phases = []socialweb.ComputeContractPhase
 	for name, c := range map[string]struct {
-		phases                    phases // one a minute, from the first on
-		requested, held, finished int    // minutes; -1: never
+		phases                    phases // one update per minute, starting at minute 0
+		requested, held, finished int    // in minutes, or -1 if the timestamp is never set
 	}{
-		"untouched":             {phases{socialweb.ComputePending, socialweb.ComputePending}, -1, -1, -1},
-		"the whole way":         {phases{socialweb.ComputeRequesting, socialweb.ComputeHeld, socialweb.ComputeHeld, socialweb.ComputeReleasing, socialweb.ComputeReleased}, 0, 1, 4},
-		"held at once":          {phases{socialweb.ComputeHeld, socialweb.ComputeFailed}, 0, 0, 1},
-		"released while asking": {phases{socialweb.ComputeRequesting, socialweb.ComputeReleasing, socialweb.ComputeReleased}, 0, -1, 2},
-		"never taken on":        {phases{socialweb.ComputePending, socialweb.ComputeReleased, socialweb.ComputeReleased}, -1, -1, 1},
+		"untouched":                 {phases{socialweb.ComputePending, socialweb.ComputePending}, -1, -1, -1},
+		"full lifecycle":            {phases{socialweb.ComputeRequesting, socialweb.ComputeHeld, socialweb.ComputeHeld, socialweb.ComputeReleasing, socialweb.ComputeReleased}, 0, 1, 4},
+		"held at once":              {phases{socialweb.ComputeHeld, socialweb.ComputeFailed}, 0, 0, 1},
+		"released while requesting": {phases{socialweb.ComputeRequesting, socialweb.ComputeReleasing, socialweb.ComputeReleased}, 0, -1, 2},
+		"never claimed":             {phases{socialweb.ComputePending, socialweb.ComputeReleased, socialweb.ComputeReleased}, -1, -1, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			clk := clocktesting.NewFakePassiveClock(start)
@@ -39,7 +38,7 @@ func TestTimes(t *testing.T) {
 			old := k.New().(*socialweb.ComputeContract)
 			k.BeginStatus(old)
 			if old.Status.Phase != socialweb.ComputePending {
-				t.Fatalf("a new one is %q", old.Status.Phase)
+				t.Fatalf("initial phase = %q, want Pending", old.Status.Phase)
 			}
 			for i, phase := range c.phases {
 				clk.SetTime(start.Add(time.Duration(i) * time.Minute))
@@ -63,11 +62,11 @@ func TestTimes(t *testing.T) {
 	}
 }
 
-func TestTimesOfTheWriterStand(t *testing.T) {
+func TestExplicitTimesAreKept(t *testing.T) {
 	now := socialweb.ComputeContractStatus{Phase: socialweb.ComputeHeld, RequestedAt: at(1), HeldAt: at(2)}
 	completeTimes(&now, &socialweb.ComputeContractStatus{Phase: socialweb.ComputePending}, clocktesting.NewFakePassiveClock(start))
 	if !now.RequestedAt.Equal(at(1)) || !now.HeldAt.Equal(at(2)) || now.FinishedAt != nil {
-		t.Errorf("%+v", now)
+		t.Errorf("status = %+v, want the writer's timestamps and no finishedAt", now)
 	}
 }
 

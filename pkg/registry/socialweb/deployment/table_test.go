@@ -91,7 +91,7 @@ func TestTable(t *testing.T) {
 	}
 }
 
-// A list's table is a list: clients page and watch by it.
+// The table of a list keeps the list's metadata, which clients need for paging and watching.
 func TestTableOfAListKeepsItsMetadata(t *testing.T) {
 	left := int64(7)
 	list := &socialweb.InfraList{ListMeta: metav1.ListMeta{ResourceVersion: "42", Continue: "next", RemainingItemCount: &left}}
@@ -100,6 +100,6 @@ func TestTableOfAListKeepsItsMetadata(t *testing.T) {
 		t.Fatal(err)
 	}
 	if table.ResourceVersion != "42" || table.Continue != "next" || table.RemainingItemCount != &left {
-		t.Errorf("metadata %+v", table.ListMeta)
+		t.Errorf("metadata = %+v, want the list's metadata", table.ListMeta)
 	}
 }

@@ -13,10 +13,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/recordmap"
 )
 
-var update = flag.Bool("update", false, "write testdata/messages.txt anew")
+var update = flag.Bool("update", false, "regenerate testdata/messages.txt")
 
-// refusal is what a user is told of a record.
-func refusal(t *testing.T, m recordmap.Mapper, record map[string]any) string {
+// decodeError returns the error message for an invalid record.
+func decodeError(t *testing.T, m recordmap.Mapper, record map[string]any) string {
 	t.Helper()
 	_, err := m.Decode(record, m.New())
 	var invalid *recordmap.InvalidRecordError
@@ -26,16 +26,15 @@ func refusal(t *testing.T, m recordmap.Mapper, record map[string]any) string {
 	return err.Error()
 }
 
-// TestMessages: what each record of the corpus is refused with, word by word, so
-// that a change of the words is seen. The words say what to do, and not how Go
-// holds the value.
+// TestMessages compares the error for each record of the corpus with a golden file. It also checks
+// that no message exposes Go types or formatting.
 func TestMessages(t *testing.T) {
 	var out strings.Builder
 	for _, c := range corpus(t) {
-		message := refusal(t, mapperFor(c.Name), c.Record)
+		message := decodeError(t, mapperFor(c.Name), c.Record)
 		for _, raw := range []string{"map[", "interface", "int64", "%!", "<nil>", "expected"} {
 			if strings.Contains(message, raw) {
-				t.Errorf("%s: %q speaks Go: %s", c.Name, message, raw)
+				t.Errorf("%s: %q exposes Go internals: %s", c.Name, message, raw)
 			}
 		}
 		fmt.Fprintf(&out, "%s\n\t%s\n", c.Name, message)
@@ -51,12 +50,12 @@ func TestMessages(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(string(want), out.String()); diff != "" {
-		t.Errorf("go test -run TestMessages -update writes them anew: %s", diff)
+		t.Errorf("messages differ; regenerate them with go test -run TestMessages -update: %s", diff)
 	}
 }
 
-// TestEveryFaultIsNamed: each with its field, in the order of the record, five at
-// most; what is of the wrong type is told once.
+// TestEveryFaultIsNamed checks that an error lists up to five faults with their fields, sorted by
+// path, and reports a type error only once.
 func TestEveryFaultIsNamed(t *testing.T) {
 	for name, c := range map[string]struct {
 		record string
@@ -70,12 +69,12 @@ func TestEveryFaultIsNamed(t *testing.T) {
 				`contracts[1].bidderDids[2]: Invalid value: "alice": not a DID: use a value such as did:plc:ewvi7nxzyoun6zhxrhs64oiz or did:web:example.com; ` +
 				`contracts[1].state: Unsupported value: "on": supported values: "staged", "requested", "released"; and 2 more`,
 		},
-		"rules alone": {
+		"only validation errors": {
 			`{"$type":"computer.socialweb.infra","contracts":[{"name":"a","state":"staged"},{"name":"a","state":"requested","bidderDids":["did:web:a.example"],"denyBidderDids":["did:web:a.example"]}]}`,
 			`contracts[1].denyBidderDids[0]: Invalid value: "did:web:a.example": is also in bidderDids: remove it from one of the lists; ` +
 				`contracts[1].name: Duplicate value: "a"`,
 		},
-		"items by number": {
+		"items sorted by index": {
 			`{"$type":"computer.socialweb.infra","contracts":[0,1,{"name":"c","state":"staged"},3,4,5,6,7,8,9,10]}`,
 			`contracts[0]: Invalid value: 0: must be an object with a name and a state, not a number; ` +
 				`contracts[1]: Invalid value: 1: must be an object with a name and a state, not a number; ` +
@@ -83,11 +82,11 @@ func TestEveryFaultIsNamed(t *testing.T) {
 				`contracts[4]: Invalid value: 4: must be an object with a name and a state, not a number; ` +
 				`contracts[5]: Invalid value: 5: must be an object with a name and a state, not a number; and 5 more`,
 		},
-		"no number that the API could hold": {
+		"number out of range": {
 			`{"$type":"computer.socialweb.ephemeralInfra","ttlSeconds":9007199254740991,"endWhen":[],"contracts":[]}`,
 			`endWhen: Invalid value: must be a string, not a list; ttlSeconds: Invalid value: 9007199254740991: is out of range: specify the time in seconds`,
 		},
-		"the wrong type alone": {
+		"wrong $type hides other errors": {
 			`{"$type":"app.bsky.feed.post","contracts":5,"description":5}`,
 			`$type: Invalid value: "app.bsky.feed.post": must be "computer.socialweb.infra"`,
 		},
@@ -98,15 +97,15 @@ func TestEveryFaultIsNamed(t *testing.T) {
 			if strings.Contains(c.record, "ephemeralInfra") {
 				m = EphemeralInfra()
 			}
-			if diff := cmp.Diff(c.want, refusal(t, m, parse(t, c.record))); diff != "" {
+			if diff := cmp.Diff(c.want, decodeError(t, m, parse(t, c.record))); diff != "" {
 				t.Error(diff)
 			}
 		})
 	}
 }
 
-// TestFaultsAreBounded: neither a huge record nor a huge value makes a huge
-// message, and keys and user data are never repeated.
+// TestFaultsAreBounded checks that a huge record or value produces a short message, which never
+// includes keys or user data.
 func TestFaultsAreBounded(t *testing.T) {
 	const secret = "hunter2"
 	huge := strings.Repeat("ä", 100_000)
@@ -121,12 +120,12 @@ func TestFaultsAreBounded(t *testing.T) {
 	for _, contracts := range []any{list, list[:1], huge, []any{map[string]any{
 		"name": "a", "state": "staged", "sshAuthorizedKeys": secret, "userData": int64(5),
 	}}} {
-		message := refusal(t, Infra(), map[string]any{"$type": "computer.socialweb.infra", "contracts": contracts, "description": huge})
+		message := decodeError(t, Infra(), map[string]any{"$type": "computer.socialweb.infra", "contracts": contracts, "description": huge})
 		if len(message) > (maxFault+100)*maxFaults {
-			t.Errorf("%d bytes", len(message))
+			t.Errorf("the message has %d bytes, which exceeds the limit", len(message))
 		}
 		if strings.Contains(message, secret) {
-			t.Errorf("it is repeated: %s", message)
+			t.Errorf("the message reveals the secret: %s", message)
 		}
 	}
 }

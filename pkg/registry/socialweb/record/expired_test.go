@@ -11,8 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// TestExpiredAtFirstSight: what had expired when it was first seen says so, also
-// after its view was lost, and nothing else does.
+// TestExpiredAtFirstSight checks that the condition is set only if the record had already expired
+// when it was first seen, including after the view is rebuilt.
 func TestExpiredAtFirstSight(t *testing.T) {
 	created := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	before, after := created.Add(time.Hour-time.Second), created.Add(time.Hour)
@@ -22,13 +22,13 @@ func TestExpiredAtFirstSight(t *testing.T) {
 		sight  recordmap.Sight
 		want   bool
 	}{
-		"in time":                     {EphemeralInfra(), recordmap.Sight{Record: rec, Now: before, First: before}, false},
-		"too late":                    {EphemeralInfra(), recordmap.Sight{Record: rec, Now: after, First: after}, true},
-		"rebuilt, seen in time":       {EphemeralInfra(), recordmap.Sight{Record: rec, Ours: true, Now: after, First: before}, false},
-		"rebuilt, seen too late":      {EphemeralInfra(), recordmap.Sight{Record: rec, Ours: true, Now: after.Add(time.Hour), First: after}, true},
-		"rebuilt, nobody knows since": {EphemeralInfra(), recordmap.Sight{Record: rec, Ours: true, Now: after}, false},
-		"created by the API":          {EphemeralInfra(), recordmap.Sight{Now: after, First: after}, false},
-		"an Infra":                    {Infra(), recordmap.Sight{Record: rec, Now: after, First: after}, false},
+		"in time":                      {EphemeralInfra(), recordmap.Sight{Record: rec, Now: before, First: before}, false},
+		"too late":                     {EphemeralInfra(), recordmap.Sight{Record: rec, Now: after, First: after}, true},
+		"rebuilt, seen in time":        {EphemeralInfra(), recordmap.Sight{Record: rec, Ours: true, Now: after, First: before}, false},
+		"rebuilt, seen too late":       {EphemeralInfra(), recordmap.Sight{Record: rec, Ours: true, Now: after.Add(time.Hour), First: after}, true},
+		"rebuilt, first sight unknown": {EphemeralInfra(), recordmap.Sight{Record: rec, Ours: true, Now: after}, false},
+		"created by the API":           {EphemeralInfra(), recordmap.Sight{Now: after, First: after}, false},
+		"an Infra":                     {Infra(), recordmap.Sight{Record: rec, Now: after, First: after}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			obj := c.mapper.New()
@@ -45,17 +45,17 @@ func TestExpiredAtFirstSight(t *testing.T) {
 			c.mapper.FirstSight(obj, c.sight)
 			got := meta.FindStatusCondition(*c.mapper.Conditions(obj), socialweb.ConditionExpiredAtFirstSight)
 			if (got != nil) != c.want || got != nil && (got.Status != metav1.ConditionTrue || got.Reason != socialweb.ReasonExpired) {
-				t.Errorf("%+v", got)
+				t.Errorf("condition = %+v, want present = %t", got, c.want)
 			}
 			if e, ok := obj.(*socialweb.EphemeralInfra); ok && e.Status.ExpiresAt == nil {
-				t.Error("no expiry")
+				t.Error("status.expiresAt is not set")
 			}
 		})
 	}
 }
 
-// TestValidAgain: what a valid record has fixed stays when its record is mended; one
-// that was never valid gets it then.
+// TestValidAgain checks that an existing deadline is kept when an invalid record is fixed. A record
+// that was never valid gets its deadline at that time.
 func TestValidAgain(t *testing.T) {
 	created := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	fixed := metav1.NewTime(created.Add(time.Minute))
@@ -65,7 +65,7 @@ func TestValidAgain(t *testing.T) {
 		before *metav1.Time
 		now    time.Time
 		want   time.Time
-		shown  bool // only
+		shown  bool // whether ExpiredAtFirstSight is True
 	}{
 		{"never valid", nil, created.Add(time.Minute), created.Add(time.Hour), false},
 		{"never valid, and too late", nil, created.Add(2 * time.Hour), created.Add(time.Hour), true},
@@ -79,7 +79,7 @@ func TestValidAgain(t *testing.T) {
 		EphemeralInfra().FirstSight(o, recordmap.Sight{Record: rec, Late: true, Now: c.now, First: c.now})
 		if o.Status.ExpiresAt == nil || !o.Status.ExpiresAt.Time.Equal(c.want) ||
 			meta.IsStatusConditionTrue(o.Status.Conditions, socialweb.ConditionExpiredAtFirstSight) != c.shown {
-			t.Errorf("%s: %+v", c.name, o.Status)
+			t.Errorf("%s: status = %+v, want expiresAt %v and ExpiredAtFirstSight = %t", c.name, o.Status, c.want, c.shown)
 		}
 	}
 }

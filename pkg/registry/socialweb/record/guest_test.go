@@ -8,8 +8,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// What a contract says of the machine comes back as it was, with what another client
-// wrote beside it.
+// A contract's image, resources and ports survive a round trip, together with another client's
+// unknown fields.
 func TestGuestOfAContract(t *testing.T) {
 	const text = `{"$type":"computer.socialweb.infra","contracts":[{"name":"front","state":"staged","image":"debian-13","replace":"onchange",
 		"resources":{"cpu":"500m","memory":"512Mi","gpu":"1"},"ports":[{"name":"web","port":80,"why":"http"},{"name":"tls","port":443}]}]}`
@@ -21,7 +21,7 @@ func TestGuestOfAContract(t *testing.T) {
 	}
 	c := obj.Spec.Contracts[0]
 	if c.Image != "debian-13" || c.Replace != socialweb.ReplaceOnChange || c.Resources.CPU.MilliValue() != 500 || c.Resources.Memory.Value() != 512<<20 || c.Resources.Storage != nil {
-		t.Errorf("read as %+v", c)
+		t.Errorf("contract = %+v, want the record's image, replace policy and resources", c)
 	}
 	if diff := cmp.Diff([]socialweb.ContractPort{{Name: "web", Port: 80}, {Name: "tls", Port: 443}}, c.Ports); diff != "" {
 		t.Error(diff)
@@ -31,6 +31,6 @@ func TestGuestOfAContract(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(in, out); diff != "" {
-		t.Errorf("written back otherwise: %s", diff)
+		t.Errorf("the round trip changed the record (-want +got): %s", diff)
 	}
 }

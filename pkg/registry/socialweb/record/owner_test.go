@@ -19,7 +19,8 @@ import (
 
 func bothKinds() []mapper { return []mapper{Infra().(mapper), EphemeralInfra().(mapper)} }
 
-// ownerRecord has one contract with the given fields, and a TTL above our limit.
+// ownerRecord returns a record in the domain owner's form. It has one contract with the given
+// fields, and a TTL above this project's limit.
 func ownerRecord(t *testing.T, m mapper, fields string) map[string]any {
 	t.Helper()
 	if fields != "" {
@@ -55,7 +56,7 @@ func expectRecord(t *testing.T, m mapper, obj runtime.Object, rest, want map[str
 
 func TestOwnerFormsAreReadAndPreserved(t *testing.T) {
 	x := func(n int) string { return `"` + strings.Repeat("x", n) + `"` }
-	for _, c := range [][2]string{ // the owner's form and ours
+	for _, c := range [][2]string{ // the domain owner's form, then this project's form
 		{`"policyArgs":"{\"max\": 3}"`, `"policyArgs":["{\"max\": 3}"]`},
 		{`"policyArgs":"[ \"a\", \"b\" ]"`, `"policyArgs":["a","b"]`},
 		{`"policyArgs":""`, ``},
@@ -130,8 +131,8 @@ func TestValuesWithoutASafeEquivalentAreReported(t *testing.T) {
 		`"mem":"1e-999999999"`:              "memory",
 		`"resources":{"cpu":"1e999999999"}`: "resources.cpu",
 	} {
-		if got := refusal(t, m, ownerRecord(t, m, fields)); !strings.Contains(got, want) {
-			t.Errorf("%s: %s", fields, got)
+		if got := decodeError(t, m, ownerRecord(t, m, fields)); !strings.Contains(got, want) {
+			t.Errorf("%s: error = %s, want it to contain %q", fields, got, want)
 		}
 	}
 }
@@ -165,6 +166,6 @@ func TestPublishedStatusHasAPhase(t *testing.T) {
 	obj := &socialweb.EphemeralInfra{}
 	obj.Status.ExpiresAt = new(metav1.Now())
 	if got := encodeStatus(bothKinds()[1].parts(obj)); got["phase"] != "pending" {
-		t.Errorf("got %v", got)
+		t.Errorf("status = %v, want phase pending", got)
 	}
 }

@@ -26,7 +26,7 @@ func parse(t testing.TB, s string) map[string]any {
 	return m
 }
 
-// mapperFor reads the kind off an entry's name.
+// mapperFor returns the mapper for a corpus entry, based on the entry's name.
 func mapperFor(name string) recordmap.Mapper {
 	if strings.HasPrefix(name, "ephemeral") {
 		return EphemeralInfra()
@@ -34,8 +34,8 @@ func mapperFor(name string) recordmap.Mapper {
 	return Infra()
 }
 
-// TestInvalidCorpus: each record of the corpus is refused, the error names the
-// field, and the object is left as it was.
+// TestInvalidCorpus checks that each record of the corpus is rejected with an error that names the
+// field, and that the object is unchanged.
 func TestInvalidCorpus(t *testing.T) {
 	for _, c := range corpus(t) {
 		t.Run(c.Name, func(t *testing.T) {
@@ -54,7 +54,7 @@ func TestInvalidCorpus(t *testing.T) {
 				t.Error("no reason given")
 			}
 			if diff := cmp.Diff(before, obj); diff != "" {
-				t.Errorf("the object was touched: %s", diff)
+				t.Errorf("the object was modified: %s", diff)
 			}
 		})
 	}
@@ -94,8 +94,8 @@ const foreign = `{"$type":"computer.socialweb.infra","createdAt":"2025-03-01T10:
  "description":null,
  "contracts":[{"name":"web","state":"requested","bidderDids":["did:web:a.example"],"x-price":12},{"name":"db","state":"staged","vmReadyTimeoutSec":60}]}`
 
-// TestUnknownFieldsSurvive: what other clients put into a record and into its
-// contracts is there after our write, wherever the contract went.
+// TestUnknownFieldsSurvive checks that a write preserves other clients' fields in the record and
+// its contracts, even if the contracts are reordered.
 func TestUnknownFieldsSurvive(t *testing.T) {
 	m := Infra()
 	obj := &socialweb.Infra{}
@@ -105,7 +105,7 @@ func TestUnknownFieldsSurvive(t *testing.T) {
 	}
 	obj.Spec.Description = "ours"
 	obj.Spec.Contracts[0], obj.Spec.Contracts[1] = obj.Spec.Contracts[1], obj.Spec.Contracts[0]
-	// As the storage does: the remainder goes through JSON.
+	// Pass the remainder through JSON, as the storage does.
 	b, err := json.Marshal(rest)
 	if err != nil {
 		t.Fatal(err)
@@ -122,7 +122,7 @@ func TestUnknownFieldsSurvive(t *testing.T) {
 	}
 }
 
-// TestPrivacy: nothing of the private part reaches a record.
+// TestPrivacy checks that no private field is written to a record.
 func TestPrivacy(t *testing.T) {
 	const marker = "PRIVATE-7f3a"
 	obj := &socialweb.EphemeralInfra{ObjectMeta: metav1.ObjectMeta{
@@ -148,7 +148,7 @@ func TestPrivacy(t *testing.T) {
 	}
 }
 
-// TestStatusRoundTrip: the status that we publish is what a lost view gets back.
+// TestStatusRoundTrip checks that a rebuilt view recovers the status that the server published.
 func TestStatusRoundTrip(t *testing.T) {
 	m := EphemeralInfra()
 	ttl := int32(120)
@@ -178,7 +178,7 @@ func TestStatusRoundTrip(t *testing.T) {
 	if !back.Status.ExpiresAt.Equal(&expires) {
 		t.Errorf("expiresAt %v, want %v", back.Status.ExpiresAt, expires)
 	}
-	back.Status.ExpiresAt = obj.Status.ExpiresAt // other location, same time
+	back.Status.ExpiresAt = obj.Status.ExpiresAt // The times are equal, but their locations differ.
 	if diff := cmp.Diff(obj.Status, back.Status); diff != "" {
 		t.Error(diff)
 	}
@@ -187,9 +187,9 @@ func TestStatusRoundTrip(t *testing.T) {
 	}
 }
 
-// TestForeignStatusIsNotOurs: a record seen for the first time says nothing about
-// what we observed, and its expiry counts from its creation.
-func TestForeignStatusIsNotOurs(t *testing.T) {
+// TestForeignStatusIsIgnored checks that the status of a newly seen record is ignored, and that the
+// deadline is computed from the creation time.
+func TestForeignStatusIsIgnored(t *testing.T) {
 	m := EphemeralInfra()
 	rec := parse(t, `{"$type":"computer.socialweb.ephemeralInfra","contracts":[],"status":{"phase":"deployed","expiresAt":"2099-01-01T00:00:00Z"}}`)
 	obj := &socialweb.EphemeralInfra{}
@@ -199,15 +199,15 @@ func TestForeignStatusIsNotOurs(t *testing.T) {
 	}
 	m.FirstSight(obj, recordmap.Sight{Record: rec, Now: time.Now()})
 	if obj.Status.Phase != "" {
-		t.Errorf("took over phase %q", obj.Status.Phase)
+		t.Errorf("phase = %q, want it empty", obj.Status.Phase)
 	}
 	if want := time.Date(2026, 1, 1, 1, 0, 0, 0, time.UTC); !obj.Status.ExpiresAt.Time.Equal(want) {
 		t.Errorf("expiresAt %v, want %v (the default of an hour)", obj.Status.ExpiresAt, want)
 	}
 }
 
-// TestForeignStatusIsReplaced: a status that is not even one makes no record
-// invalid: it is ours to write.
+// TestForeignStatusIsReplaced checks that a malformed status does not make a record invalid, and is
+// overwritten.
 func TestForeignStatusIsReplaced(t *testing.T) {
 	m := Infra()
 	obj := &socialweb.Infra{}
@@ -225,8 +225,8 @@ func TestForeignStatusIsReplaced(t *testing.T) {
 	}
 }
 
-// TestEncodeIsStable: what Decode read, Encode writes, byte for byte: a record of
-// ours never needs a put that nobody asked for.
+// TestEncodeIsStable checks that decoding and encoding reproduces a record exactly, so that the
+// server never makes an unnecessary write.
 func TestEncodeIsStable(t *testing.T) {
 	m := Infra()
 	obj := &socialweb.Infra{}
@@ -281,8 +281,8 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// checkRoundTrip: a record is refused with a typed error, or what it declares
-// survives our own writing of it.
+// checkRoundTrip checks that a record is either rejected with a typed error, or keeps its
+// declaration through a round trip.
 func checkRoundTrip(t *testing.T, m recordmap.Mapper, record map[string]any) {
 	var obj runtime.Object = m.New()
 	rest, err := m.Decode(record, obj)
@@ -295,11 +295,11 @@ func checkRoundTrip(t *testing.T, m recordmap.Mapper, record map[string]any) {
 	}
 	out, err := m.Encode(obj, rest)
 	if err != nil {
-		t.Fatalf("can't write what could be read: %v", err)
+		t.Fatalf("failed to encode a decoded record: %v", err)
 	}
 	back := m.New()
 	if _, err := m.Decode(out, back); err != nil {
-		t.Fatalf("can't read what we wrote: %v", err)
+		t.Fatalf("failed to decode an encoded record: %v", err)
 	}
 	before, _ := m.Declaration(obj)
 	after, _ := m.Declaration(back)
