@@ -24,11 +24,12 @@ import (
 )
 
 const (
-	// allowedAccounts are spread over busyPDSes, to each of which a stranger writes strangerRate bytes a second.
+	// The host allows allowedAccounts accounts, which are spread over busyPDSes PDSes. On each PDS,
+	// an unrelated account writes strangerRate bytes a second.
 	allowedAccounts, busyPDSes, strangerRate = 20, 4, 40_000
 	// dailyBytes is the goal for the idle traffic of a host.
 	dailyBytes = 100e6
-	// manyPosts is the size of a well-used account.
+	// manyPosts is the number of posts in a heavily used account.
 	manyPosts = 100_000
 )
 
@@ -104,14 +105,15 @@ func startNeighborhood(b *testing.B, busy, jetstream bool) *neighborhood {
 	testwait.Until(b, "the offer", func() error {
 		o, err := client.ComputeOffers().Get(b.Context(), offer.Name, metav1.GetOptions{})
 		if err == nil && !meta.IsStatusConditionTrue(o.Status.Conditions, hosting.ConditionReady) {
-			return fmt.Errorf("conditions: %+v", o.Status.Conditions)
+			return fmt.Errorf("conditions = %+v, want Ready", o.Status.Conditions)
 		}
 		return err
 	})
 	return n
 }
 
-// awaitChoice waits until no installation has read a firehose for two seconds, in which the first polls finish.
+// awaitChoice waits until the installations have switched to polling. No firehose may be open for
+// two seconds, which also lets the first polls finish.
 func (n *neighborhood) awaitChoice(b *testing.B) {
 	b.Helper()
 	seen := time.Now()
@@ -149,9 +151,9 @@ func BenchmarkBusyPDS(b *testing.B) {
 	for i, bytes := range []int64{with.bytes.Load(), without.bytes.Load()} {
 		daily := float64(bytes) * (24 * time.Hour).Seconds() / idleWindow.Seconds()
 		addAccountRow(b, measure.Row{
-			What: fmt.Sprintf("Idle traffic of a host with %d allowed accounts on busy PDSes, %s a Jetstream", allowedAccounts, []string{"with", "without"}[i]),
-			Ours: fmt.Sprintf("%.0f MB a day", daily/1e6), Theirs: "the budget: 100 MB", Ratio: daily / dailyBytes, Goal: "≤ 1",
-			Where: "one getLatestCommit for each account every 25 s",
+			Name:   fmt.Sprintf("Idle traffic of a host with %d allowed accounts on busy PDSes, %s a Jetstream", allowedAccounts, []string{"with", "without"}[i]),
+			Result: fmt.Sprintf("%.0f MB a day", daily/1e6), Baseline: "the budget: 100 MB", Ratio: daily / dailyBytes, Goal: "≤ 1",
+			Breakdown: "one getLatestCommit for each account every 25 s",
 		})
 	}
 
@@ -161,18 +163,19 @@ func BenchmarkBusyPDS(b *testing.B) {
 	}
 	with.awaitChoice(b)
 	without.awaitChoice(b)
-	// Only the first request finds the host polling at its idle rate.
+	// The first request is measured separately, because only then is the host still polling at its
+	// idle rate.
 	first := make([]time.Duration, len(all))
 	for i, n := range all {
 		var err error
 		first[i], err = n.shell(b.Context(), -1)
 		require.NoError(b, err)
 	}
-	later := measure.Turns(b, 0, 5, quiet.shell, with.shell, without.shell)
+	later := measure.Alternate(b, 0, 5, quiet.shell, with.shell, without.shell)
 	row := func(what string, busy, quiet, allowed time.Duration) {
 		addAccountRow(b, measure.Row{
-			What: what, Ours: measure.Round(busy).String(), Theirs: fmt.Sprintf("on quiet PDSes: %s, plus %s", measure.Round(quiet), allowed),
-			Ratio: ratio(busy, quiet+allowed), Goal: "≤ 1", Where: "each event of a Jetstream triggers a poll of up to three requests",
+			Name: what, Result: measure.Round(busy).String(), Baseline: fmt.Sprintf("on quiet PDSes: %s, plus %s", measure.Round(quiet), allowed),
+			Ratio: ratio(busy, quiet+allowed), Goal: "≤ 1", Breakdown: "each event of a Jetstream triggers a poll of up to three requests",
 		})
 	}
 	row("First request to shell on busy PDSes, with a Jetstream", first[1], first[0], time.Second)
@@ -181,13 +184,14 @@ func BenchmarkBusyPDS(b *testing.B) {
 	row("Later requests to shell on busy PDSes, without a Jetstream", later[2].Median(), later[0].Median(), 30*time.Second)
 }
 
-// BenchmarkStartWithPosts compares the start of a server for an account that has many posts with that for an empty one.
+// BenchmarkStartWithPosts compares a server's start for an account with many posts and for an empty
+// account.
 func BenchmarkStartWithPosts(b *testing.B) {
 	build(b)
 	n := newMeteredNetwork(b, nil)
 	pds, clients := n.addPDS(b, "poster", "empty")
 	clients["poster"].Post(b, manyPosts)
-	// bytes has the traffic of each side's starts, the first of which has no data directory.
+	// bytes contains the traffic of each side's starts. The first start has no data directory.
 	var bytes [2][]int64
 	var sides []measure.Side
 	for i, account := range pds.Accounts {
@@ -208,19 +212,19 @@ func BenchmarkStartWithPosts(b *testing.B) {
 		})
 	}
 	const restarts = 7
-	took := measure.Turns(b, 1, restarts, sides...)
+	took := measure.Alternate(b, 1, restarts, sides...)
 	for what, start := range []int{0, restarts} {
 		ours, theirs := bytes[0][start], bytes[1][start]
 		addAccountRow(b, measure.Row{
-			What: fmt.Sprintf("Bytes of %s with %d posts in the account", []string{"the first start", "a restart"}[what], manyPosts),
-			Ours: fmt.Sprintf("%.1f kB", float64(ours)/1e3), Theirs: fmt.Sprintf("an empty account: %.1f kB", float64(theirs)/1e3),
-			Ratio: float64(ours) / float64(theirs), Goal: "≤ 1.2", Where: "proofs and commit events grow with the depth of the repository's tree",
+			Name:   fmt.Sprintf("Bytes of %s with %d posts in the account", []string{"the first start", "a restart"}[what], manyPosts),
+			Result: fmt.Sprintf("%.1f kB", float64(ours)/1e3), Baseline: fmt.Sprintf("an empty account: %.1f kB", float64(theirs)/1e3),
+			Ratio: float64(ours) / float64(theirs), Goal: "≤ 1.2", Breakdown: "proofs and commit events grow with the depth of the repository's tree",
 		})
 	}
 	ours, theirs := took[0].Median(), took[1].Median()
 	addAccountRow(b, measure.Row{
-		What: fmt.Sprintf("Time of a restart with %d posts in the account, median of %d", manyPosts, restarts),
-		Ours: measure.Round(ours).String(), Theirs: "an empty account: " + measure.Round(theirs).String(), Ratio: ratio(ours, theirs), Goal: "≤ 1.2",
+		Name:   fmt.Sprintf("Time of a restart with %d posts in the account, median of %d", manyPosts, restarts),
+		Result: measure.Round(ours).String(), Baseline: "an empty account: " + measure.Round(theirs).String(), Ratio: ratio(ours, theirs), Goal: "≤ 1.2",
 	})
 }
 

@@ -28,7 +28,7 @@ type meteredNetwork struct {
 	directory string
 	// homes maps DIDs to their PDSes. It is complete before the first installation starts.
 	homes map[string]http.Handler
-	// direct has the uncounted URLs of the PDSes.
+	// direct contains the PDS URLs whose traffic is not counted.
 	direct []string
 }
 

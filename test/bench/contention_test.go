@@ -124,7 +124,7 @@ func BenchmarkAnnotations(b *testing.B) {
 	}, float64(failed.Load()))
 	add(b, result{
 		what: "The same: CPU time of the server", ours: contended.String(), theirs: "one client and no other writer: " + alone.String(), goal: "≤ 3",
-		where: "ingesting each edit, and computing again the patch that the ingest has overtaken",
+		where: "ingesting each edit, and recomputing each patch that conflicts with an ingest",
 	}, ratio(contended, alone))
 }
 

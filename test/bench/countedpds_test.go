@@ -12,19 +12,18 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 )
 
-// countedPDS is the embedded PDS of many accounts at two addresses: one for the
-// server that is measured, at which connections, event streams and requests are
-// counted, and one for everybody else.
+// countedPDS is an embedded PDS with two addresses. The server under test uses one address, at
+// which connections, event streams and requests are counted. The benchmark itself uses the other.
 type countedPDS struct {
-	*testpds.Server        // at the address for everybody else
-	counted         string // the base URL for the server that is measured
+	*testpds.Server        // uses the uncounted address
+	counted         string // base URL for the server under test
 
 	conns, streams, requests atomic.Int64
-	// most at once since they were set to zero.
+	// mostConns and mostStreams are the peaks since the last reset.
 	mostConns, mostStreams atomic.Int64
 }
 
-// startCounted makes a PDS with accounts of these names.
+// startCounted starts a PDS with the named accounts.
 func startCounted(b *testing.B, names []string) *countedPDS {
 	b.Helper()
 	counted, plain := listenLocal(b), listenLocal(b)
@@ -45,7 +44,7 @@ func startCounted(b *testing.B, names []string) *countedPDS {
 		plain:   {Handler: pds.Handler(), ReadHeaderTimeout: time.Minute},
 		counted: {Handler: p.count(pds.Handler()), ConnState: p.connState, ReadHeaderTimeout: time.Minute},
 	} {
-		go func() { _ = s.Serve(l) }() // it ends with Close
+		go func() { _ = s.Serve(l) }() // Close stops it
 		b.Cleanup(func() { _ = s.Close() })
 	}
 	b.Cleanup(func() { _ = pds.Close() })
@@ -61,7 +60,8 @@ func listenLocal(b *testing.B) net.Listener {
 	return l
 }
 
-// connState counts the connections that carry requests; a stream's is taken over.
+// connState counts the connections that carry requests. An event stream hijacks its connection,
+// which then no longer counts.
 func (p *countedPDS) connState(_ net.Conn, s http.ConnState) {
 	switch s {
 	case http.StateNew:

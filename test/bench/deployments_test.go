@@ -17,13 +17,12 @@ import (
 	"socialweb.computer/infra-apiserver/test/bench/measure"
 )
 
-// The deployments of the two sizes that are compared, and the contracts of each.
+// The benchmark compares two numbers of deployments. Each deployment has contractsEach contracts.
 const (
 	fewDeployments, manyDeployments = 500, 2000
 	contractsEach                   = 3
 )
 
-// deployments are the rows of their own section.
 var deployments []measure.Row
 
 func deploymentsSection() *measure.Section {
@@ -35,17 +34,16 @@ func deploymentsSection() *measure.Section {
 	}
 }
 
-// BenchmarkDeployments measures the controller: records that request contracts, put
-// at once by another client, until a fulfiller holds every contract, every deployment
-// is Deployed and its record says so. What one contract costs must not depend on how
-// many there are.
+// BenchmarkDeployments measures the deployment controller. An atproto client writes many records
+// that request contracts. The measurement ends when every deployment is Deployed and its record
+// shows that phase. The cost per contract must not depend on the number of contracts.
 func BenchmarkDeployments(b *testing.B) {
 	few, all := converge(b, fewDeployments), converge(b, manyDeployments)
 	row := func(what, goal, where string, of func(*converged) float64, show func(float64) string) {
 		ours, theirs := of(all), of(few)
 		r := measure.Row{
-			What: what, Ours: show(ours), Theirs: fmt.Sprintf("of %d: %s", fewDeployments, show(theirs)),
-			Ratio: ours / theirs, Goal: goal, Where: where,
+			Name: what, Result: show(ours), Baseline: fmt.Sprintf("of %d: %s", fewDeployments, show(theirs)),
+			Ratio: ours / theirs, Goal: goal, Breakdown: where,
 		}
 		deployments = append(deployments, r)
 		r.Log(b)
@@ -55,21 +53,22 @@ func BenchmarkDeployments(b *testing.B) {
 	took := func(s float64) string { return each(time.Duration(s * float64(time.Second))) }
 	plain := func(f float64) string { return fmt.Sprintf("%.2f", f) }
 	n := float64(contractsEach)
-	row("Time until all are Deployed, per contract", "≤ 1.25", fmt.Sprintf("in all %s for %d contracts: requests, the fulfiller's two status writes and the controller's on the same two cores; the PDS takes the statuses meanwhile", all.deployed.Round(100*time.Millisecond), manyDeployments*contractsEach),
+	row("Time until all are Deployed, per contract", "≤ 1.25", fmt.Sprintf("%s in total for %d contracts; the fulfiller, the controller and the PDS share the same cores", all.deployed.Round(100*time.Millisecond), manyDeployments*contractsEach),
 		func(c *converged) float64 { return seconds(c.deployed) / (n * float64(c.size)) }, took)
-	row("Time until all statuses are published, per deployment", "≤ 1.25", fmt.Sprintf("in all %s: one putRecord at a time for an account, by its PDS", all.published.Round(100*time.Millisecond)),
+	row("Time until all statuses are published, per deployment", "≤ 1.25", fmt.Sprintf("%s in total; the PDS commits an account's writes one at a time", all.published.Round(100*time.Millisecond)),
 		func(c *converged) float64 { return seconds(c.published) / float64(c.size) }, took)
-	row("Requests to the API, per contract", "≤ 1.1", "the fulfiller's two status writes are among them; watches aren't",
+	row("Requests to the API, per contract", "≤ 1.1", "includes the fulfiller's two status writes, and excludes watches",
 		func(c *converged) float64 { return c.api / (n * float64(c.size)) }, plain)
-	row("Requests to the PDS, per contract", "≤ 1.1", "status publications, and what checks them; polls of the head are excluded",
+	row("Requests to the PDS, per contract", "≤ 1.1", "status publications, and the reads that verify them; polls of the head are excluded",
 		func(c *converged) float64 { return c.pds / (n * float64(c.size)) }, plain)
 	row("Repository commits, per deployment", "—", "status publications; faster contracts need fewer",
 		func(c *converged) float64 { return c.puts / float64(c.size) }, plain)
-	row("Resident memory, per deployment with its contracts", "≤ 1.25", "server, controller, embedded etcd: objects in watch caches and informers, and uncollected garbage. In all "+strconv.FormatInt(all.memory>>20, 10)+" MiB",
+	row("Resident memory, per deployment with its contracts", "≤ 1.25", "server, controller, embedded etcd: objects in watch caches and informers, and uncollected garbage. Total: "+strconv.FormatInt(all.memory>>20, 10)+" MiB",
 		func(c *converged) float64 { return float64(c.memory-c.empty) / float64(c.size) }, func(f float64) string { return fmt.Sprintf("%.1f KiB", f/1024) })
 }
 
-// converged is what it took until all deployments of a repository were Deployed.
+// converged contains the time and resources that were used until all deployments of a repository
+// were Deployed.
 type converged struct {
 	size                int
 	deployed, published time.Duration
@@ -104,7 +103,7 @@ func converge(b *testing.B, size int) *converged {
 	return out
 }
 
-// request puts records that request contracts, 200 at a time.
+// request creates n records that request contracts, in batches of 200.
 func (e *env) request(b *testing.B, n int) {
 	b.Helper()
 	for i := 0; i < n; {
@@ -126,7 +125,7 @@ func (e *env) request(b *testing.B, n int) {
 	}
 }
 
-// fulfil holds every contract as soon as it is asked for, until ctx ends.
+// fulfil moves every requested ComputeContract to Held, until ctx is canceled.
 func (e *env) fulfil(ctx context.Context) error {
 	contracts := e.client.SocialwebV1alpha1().ComputeContracts()
 	w, err := contracts.Watch(ctx, metav1.ListOptions{})
@@ -161,8 +160,8 @@ func (e *env) fulfil(ctx context.Context) error {
 	return nil
 }
 
-// until waits until size objects are so.
-func (e *env) until(b *testing.B, size int, so func(*v1alpha1.Infra) bool) {
+// until waits until size objects satisfy the condition.
+func (e *env) until(b *testing.B, size int, condition func(*v1alpha1.Infra) bool) {
 	b.Helper()
 	ctx, cancel := context.WithTimeout(b.Context(), 20*time.Minute)
 	defer cancel()
@@ -171,24 +170,24 @@ func (e *env) until(b *testing.B, size int, so func(*v1alpha1.Infra) bool) {
 		b.Fatal(err)
 	}
 	defer w.Stop()
-	are := map[string]bool{}
+	matching := map[string]bool{}
 	for event := range w.ResultChan() {
 		o, ok := event.Object.(*v1alpha1.Infra)
 		if !ok {
-			b.Fatalf("the watch says %v", event.Object)
+			b.Fatalf("watch event contains %v, want an Infra", event.Object)
 		}
-		if are[o.Name] = so(o); !are[o.Name] {
-			delete(are, o.Name)
+		if matching[o.Name] = condition(o); !matching[o.Name] {
+			delete(matching, o.Name)
 		}
-		if len(are) == size {
+		if len(matching) == size {
 			return
 		}
 	}
-	b.Fatalf("%d of %d, then the watch ended", len(are), size)
+	b.Fatalf("the watch ended when %d objects satisfied the condition, want %d", len(matching), size)
 }
 
-// spent is how many requests the server has answered, watches apart, and has sent to
-// the PDS, and how many of those were puts.
+// spent returns the number of requests that the server has answered (excluding watches), the number
+// that it has sent to the PDS, and how many of the latter were putRecord calls.
 func (e *env) spent(b *testing.B) (api, pds, puts float64) {
 	b.Helper()
 	text, err := e.client.SocialwebV1alpha1().RESTClient().Get().AbsPath("/metrics").Do(b.Context()).Raw()
@@ -212,7 +211,7 @@ func (e *env) spent(b *testing.B) (api, pds, puts float64) {
 		}
 	}
 	if api == 0 {
-		b.Fatal("the metrics don't count requests")
+		b.Fatal("apiserver_request_total is 0, want at least one request")
 	}
 	return api, pds, puts
 }

@@ -1,4 +1,4 @@
-// Package bench compares the server with direct calls to its PDS and prints the ratios. Both sides
-// are measured in the same run. `make bench` runs the package and writes docs/benchmarks.md.
-// Timings never fail a benchmark.
+// Package bench compares the server with a baseline, such as direct calls to its PDS, in the same
+// run. `make bench` runs the package, prints all results, and updates the rows that
+// docs/benchmarks.md shows. Timings never fail a benchmark.
 package bench

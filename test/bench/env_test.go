@@ -25,7 +25,7 @@ import (
 
 const collection = "computer.socialweb.infra"
 
-// env is a reference PDS with our server in front of it.
+// env is an API server and the reference PDS that it uses.
 type env struct {
 	pds    *testpds.Server
 	client versioned.Interface
@@ -63,8 +63,8 @@ func build(b *testing.B) {
 	}
 }
 
-// start builds the server once and runs it over a PDS of its own. prepare fills
-// the repository first.
+// start builds the programs if necessary, and runs a server with its own PDS. If prepare is not
+// nil, it is called first to fill the repository.
 func start(b *testing.B, prepare func(*env), flags ...string) *env {
 	b.Helper()
 	build(b)
@@ -79,20 +79,19 @@ func start(b *testing.B, prepare func(*env), flags ...string) *env {
 	}
 	e.args = []string{"dev", "--data-dir", filepath.Join(e.dir, "data"), "--secure-port", "0", "--pds-port", "0",
 		"--pds", e.pds.URL, "--identifier", e.pds.Accounts[0].DID, "--password-file", password, "--vmodule", "resync=2",
-		"--controller=false"} // its statuses would be commits between those that are measured
+		"--controller=false"} // its status writes would add commits to the measured ones
 	e.args = append(e.args, flags...)
 	e.run(b)
 	b.Cleanup(e.stop)
 	return e
 }
 
-// run starts the server and waits until its repository is mounted and a
-// consistent list is answered.
+// run starts the server, and waits until its repository is mounted and a consistent list succeeds.
 func (e *env) run(b *testing.B) {
 	b.Helper()
 	kubeconfig := e.kubeconfig()
 	_ = os.Remove(kubeconfig)
-	e.cmd = exec.Command(binary, e.args...) // it outlives the call; stop ends it
+	e.cmd = exec.Command(binary, e.args...) // e.stop ends the process
 	log, err := os.Create(filepath.Join(e.dir, "server.log"))
 	if err != nil {
 		b.Fatal(err)
@@ -126,7 +125,8 @@ func (e *env) connect(kubeconfig string) error {
 	return err
 }
 
-// ready checks once. It ignores Retry-After, which would add a second to a start if the check comes a moment too early.
+// ready checks once whether the server is ready. It ignores Retry-After, which would add a second
+// to the measured start.
 func (e *env) ready(ctx context.Context) error {
 	api, repo := e.client.SocialwebV1alpha1().RESTClient(), &v1alpha1.AtprotoRepo{}
 	if err := api.Get().Resource("atprotorepos").Name("default").MaxRetries(0).Do(ctx).Into(repo); err != nil {
@@ -143,7 +143,7 @@ func (e *env) stop() {
 	_ = e.cmd.Wait()
 }
 
-// xrpc calls the PDS as any client would.
+// xrpc calls the PDS directly.
 func (e *env) xrpc(ctx context.Context, method, path string, body, out any) error {
 	r := testhttp.Request{Method: method, Path: "/xrpc/" + path, Body: body}
 	if body != nil && e.token != "" {
@@ -162,7 +162,7 @@ func (e *env) xrpc(ctx context.Context, method, path string, body, out any) erro
 	return json.Unmarshal(a.Body, out)
 }
 
-// export downloads an account's repository, as anybody could.
+// export downloads an account's repository without credentials.
 func (e *env) export(ctx context.Context, did string) error {
 	resp, err := testhttp.Client{HTTP: e.http, Server: e.pds.URL}.Open(ctx, testhttp.Request{Path: "/xrpc/com.atproto.sync.getRepo?did=" + did})
 	if err != nil {
@@ -186,7 +186,7 @@ func (e *env) login(b *testing.B) string {
 
 func (e *env) did() string { return e.pds.Accounts[0].DID }
 
-// put is a raw putRecord; swap "" creates.
+// put calls putRecord directly. If swap is empty, it creates the record.
 func (e *env) put(ctx context.Context, rkey, description, swap string) (cid string, err error) {
 	in := map[string]any{"repo": e.did(), "collection": collection, "rkey": rkey, "record": record(description), "swapRecord": nil}
 	if swap != "" {
@@ -204,7 +204,7 @@ func record(description string) map[string]any {
 	}
 }
 
-// fill puts n records by applyWrites, 200 at a time.
+// fill creates n records with applyWrites, in batches of 200.
 func (e *env) fill(b *testing.B, n int) {
 	b.Helper()
 	for i := 0; i < n; {

@@ -26,18 +26,18 @@ import (
 )
 
 const (
-	// singleGuests are measured one after the other, manyGuests at once, and heldGuests are
-	// there in the end.
+	// The benchmark requests singleGuests guests in sequence, then a burst of manyGuests, and then
+	// a burst of heldGuests.
 	singleGuests, manyGuests, heldGuests = 11, 100, 1000
-	// restTime is how long the server is looked at with nothing to do.
+	// restTime is how long the CPU use of an idle server is measured.
 	restTime = 60 * time.Second
 )
 
 var guests []measure.Row
 
-// BenchmarkGuests measures the way from a requested contract to a guest that answers ssh,
-// against the provider alone. Requester and bidder have accounts at the embedded PDS, and the
-// guests are processes of the same machine.
+// BenchmarkGuests measures the time from requesting a contract until its guest answers SSH. The
+// baseline uses only the provider. The requester and the bidder have accounts on the embedded PDS,
+// and the guests are local processes.
 func BenchmarkGuests(b *testing.B) {
 	build(b)
 	e := startDev(b, "--guests=local")
@@ -49,7 +49,7 @@ func BenchmarkGuests(b *testing.B) {
 	idle := e.idle(b)
 
 	var held measure.Times
-	times := measure.Turns(b, 1, singleGuests,
+	times := measure.Alternate(b, 1, singleGuests,
 		func(ctx context.Context, i int) (time.Duration, error) {
 			begin, name := time.Now(), fmt.Sprintf("one-%d", i)
 			if err := e.contracts(ctx, name, 1); err != nil {
@@ -68,9 +68,9 @@ func BenchmarkGuests(b *testing.B) {
 			return err
 		}))
 	row(measure.Row{
-		What: "Time from requesting a contract until `kubectl infra ssh` can reach its guest", Ours: times[0].String(), Theirs: "provider only: " + times[1].String(),
+		Name: "Time from requesting a contract until `kubectl infra ssh` can reach its guest", Result: times[0].String(), Baseline: "provider only: " + times[1].String(),
 		Ratio: times[0].Median().Seconds() / times[1].Median().Seconds(), Goal: "≤ 3",
-		Where: "five record commits and their proofs; status writes for the contract, deployment and guest; starting the guest",
+		Breakdown: "five record commits and their proofs; status writes for the contract, deployment and guest; starting the guest",
 	})
 
 	begin, cpu := time.Now(), e.cpu(b)
@@ -79,10 +79,10 @@ func BenchmarkGuests(b *testing.B) {
 	}
 	took := time.Since(begin)
 	row(measure.Row{
-		What: fmt.Sprintf("%d contracts requested at once, until all are held", manyGuests), Ours: measure.Round(took).String(), Theirs: "one: " + held.String(),
-		Ratio: took.Seconds() / held.Median().Seconds(), Goal: "≤ 30", Where: "each contract requires the same work, and all share two cores",
+		Name: fmt.Sprintf("%d contracts requested at once, until all are held", manyGuests), Result: measure.Round(took).String(), Baseline: "one: " + held.String(),
+		Ratio: took.Seconds() / held.Median().Seconds(), Goal: "≤ 30", Breakdown: "each contract requires the same work, and all share two cores",
 	})
-	row(measure.Row{What: "CPU time of the server, its controllers and the embedded PDS per contract in that burst", Ours: measure.Round((e.cpu(b) - cpu) / manyGuests).String(), Theirs: "—", Goal: "—"})
+	row(measure.Row{Name: "CPU time of the server, its controllers and the embedded PDS per contract in that burst", Result: measure.Round((e.cpu(b) - cpu) / manyGuests).String(), Baseline: "—", Goal: "—"})
 	if err := e.allow(b.Context(), 2*heldGuests); err != nil {
 		b.Fatal(err)
 	}
@@ -94,24 +94,24 @@ func BenchmarkGuests(b *testing.B) {
 	}
 	perContract := time.Since(begin) / heldGuests
 	row(measure.Row{
-		What: fmt.Sprintf("%d contracts requested at once, per contract", heldGuests), Ours: measure.Round(perContract).String(),
-		Theirs: fmt.Sprintf("of %d: %s", manyGuests, measure.Round(took/manyGuests)), Ratio: perContract.Seconds() / (took / manyGuests).Seconds(), Goal: "≤ 1.25",
-		Where: "a deeper repository tree, and the bidder's scans of its guests; the batches of progress and peer lists grow with the burst",
+		Name: fmt.Sprintf("%d contracts requested at once, per contract", heldGuests), Result: measure.Round(perContract).String(),
+		Baseline: fmt.Sprintf("of %d: %s", manyGuests, measure.Round(took/manyGuests)), Ratio: perContract.Seconds() / (took / manyGuests).Seconds(), Goal: "≤ 1.25",
+		Breakdown: "a deeper repository tree, and the bidder's scans of its guests; the batches of progress and peer lists grow with the burst",
 	})
 	settled := e.idle(b)
 	row(measure.Row{
-		What: fmt.Sprintf("Idle CPU time of the server and its controllers, with more than %d held guests", heldGuests), Ours: settled.cpu.String(), Theirs: "with none: " + idle.cpu.String(),
-		Ratio: settled.cpu.Seconds() / idle.cpu.Seconds(), Goal: "≤ 1.2", Where: fmt.Sprintf("the probes of the next row, in %s; puts to the PDS meanwhile: %.0f", restTime, settled.puts),
+		Name: fmt.Sprintf("Idle CPU time of the server and its controllers, with more than %d held guests", heldGuests), Result: settled.cpu.String(), Baseline: "with none: " + idle.cpu.String(),
+		Ratio: settled.cpu.Seconds() / idle.cpu.Seconds(), Goal: "≤ 1.2", Breakdown: fmt.Sprintf("health probes during %s; PDS writes in that period: %.0f", restTime, settled.puts),
 	})
-	// All CPU time that the guests add at rest is attributed to probing, so this is an upper bound.
+	// All additional idle CPU time is attributed to probing, so this is an upper bound.
 	probing := (settled.cpu - idle.cpu).Seconds() / restTime.Seconds()
 	row(measure.Row{
-		What: fmt.Sprintf("CPU time of probing more than %d healthy guests", heldGuests), Ours: fmt.Sprintf("%.2f %% of a core", 100*probing), Theirs: "the budget: 3 %",
-		Ratio: probing / 0.03, Goal: "≤ 1", Where: "one TCP connection and one SSH banner per guest every 45 s",
+		Name: fmt.Sprintf("CPU time of probing more than %d healthy guests", heldGuests), Result: fmt.Sprintf("%.2f %% of a core", 100*probing), Baseline: "the budget: 3 %",
+		Ratio: probing / 0.03, Goal: "≤ 1", Breakdown: "one TCP connection and one SSH banner per guest every 45 s",
 	})
 }
 
-// startDev runs the dev server; with --guests=local it does what `make run` does.
+// startDev starts the dev server. With --guests=local, it is equivalent to `make run`.
 func startDev(b *testing.B, flags ...string) *env {
 	b.Helper()
 	dir := b.TempDir()
@@ -121,7 +121,7 @@ func startDev(b *testing.B, flags ...string) *env {
 	return e
 }
 
-// allow a requester that many guests.
+// allow sets the offer's limit of guests per requester.
 func (e *env) allow(ctx context.Context, guests int) error {
 	config, err := clientcmd.BuildConfigFromFlags("", e.kubeconfig())
 	if err != nil {
@@ -136,7 +136,7 @@ func (e *env) allow(ctx context.Context, guests int) error {
 	return err
 }
 
-// contracts requests n of them, by one deployment.
+// contracts creates a deployment that requests n contracts.
 func (e *env) contracts(ctx context.Context, name string, n int) error {
 	o := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: name}}
 	for i := range n {
@@ -146,7 +146,7 @@ func (e *env) contracts(ctx context.Context, name string, n int) error {
 	return err
 }
 
-// reachable returns once users of a ComputeContract can log in to its guest.
+// reachable waits until users can log in to a ComputeContract's guest.
 func (e *env) reachable(ctx context.Context, name string) (*v1alpha1.ComputeContract, error) {
 	w, err := e.client.SocialwebV1alpha1().ComputeContracts().Watch(ctx, byName(name))
 	if err != nil {
@@ -164,7 +164,7 @@ func (e *env) reachable(ctx context.Context, name string) (*v1alpha1.ComputeCont
 	return nil, errors.New("the watch has ended")
 }
 
-// held returns once all contracts of a deployment are.
+// held waits until n contracts of a deployment are Deployed.
 func (e *env) held(ctx context.Context, name string, n int) error {
 	infras := e.client.SocialwebV1alpha1().Infras()
 	w, err := infras.Watch(ctx, byName(name))
@@ -200,7 +200,7 @@ func startProvider(b *testing.B) *supervisor.Provider {
 	return p
 }
 
-// runGuest has the provider run one, and returns once it answers.
+// runGuest starts a guest directly at the provider, and waits until it is running.
 func runGuest(ctx context.Context, p *supervisor.Provider, i int, keys ...string) (*provider.Guest, error) {
 	id := fmt.Sprintf("alone-%d", i)
 	d := &provider.Deployment{
@@ -238,7 +238,7 @@ func runGuest(ctx context.Context, p *supervisor.Provider, i int, keys ...string
 	}
 }
 
-// resting is what the server did with nothing to do.
+// resting contains the CPU time and the PDS writes of an idle server during restTime.
 type resting struct {
 	cpu  time.Duration
 	puts float64
@@ -246,7 +246,7 @@ type resting struct {
 
 func (e *env) idle(b *testing.B) resting {
 	b.Helper()
-	time.Sleep(restTime / 4) // what is under way comes to its end
+	time.Sleep(restTime / 4) // let work in progress finish
 	_, _, puts := e.spent(b)
 	before := e.cpu(b)
 	time.Sleep(restTime)
@@ -256,7 +256,7 @@ func (e *env) idle(b *testing.B) resting {
 	return out
 }
 
-// cpu that the server's process has taken.
+// cpu returns the CPU time of the server's process.
 func (e *env) cpu(b *testing.B) time.Duration {
 	b.Helper()
 	return cpuOf(b, e.cmd.Process.Pid)

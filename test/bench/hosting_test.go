@@ -23,18 +23,19 @@ import (
 )
 
 const (
-	// hostedDeployments are at rest, and lostGuests of theirs are on one node.
+	// The benchmark creates hostedDeployments idle deployments, and then loses the guests of
+	// lostGuests of them, as a failed node would.
 	hostedDeployments, lostGuests = 10_000, 500
-	// hostedSingles are measured one after the other.
+	// hostedSingles is the number of samples for a single deployment.
 	hostedSingles = 21
-	// creators work at once.
+	// creators is the number of concurrent clients that create deployments.
 	creators = 16
 )
 
 var hosted []measure.Row
 
-// BenchmarkHosting measures what ManagedDeployments cost whose guests cost nothing: the server
-// and the hosting controller alone.
+// BenchmarkHosting measures what ManagedDeployments cost in the server and the hosting controller.
+// The guests are fakes that use no resources.
 func BenchmarkHosting(b *testing.B) {
 	build(b)
 	e := startDev(b)
@@ -71,13 +72,13 @@ func BenchmarkHosting(b *testing.B) {
 	after := h.idle(b, e)
 	among, _ := single("among")
 	row(measure.Row{
-		What: fmt.Sprintf("Time until a new ManagedDeployment is Ready, with %d others idle", hostedDeployments), Ours: among.String(), Theirs: "with none: " + alone.String(),
+		Name: fmt.Sprintf("Time until a new ManagedDeployment is Ready, with %d others idle", hostedDeployments), Result: among.String(), Baseline: "with none: " + alone.String(),
 		Ratio: among.Median().Seconds() / alone.Median().Seconds(), Goal: "≤ 1.2",
-		Where: fmt.Sprintf("one lease and three status writes; %s each when %d are created at once", measure.Round(each), creators),
+		Breakdown: fmt.Sprintf("one lease and three status writes; %s each when %d are created at once", measure.Round(each), creators),
 	})
 	row(measure.Row{
-		What: fmt.Sprintf("CPU time of the server and controller, with %d idle ManagedDeployments", hostedDeployments), Ours: after.String(), Theirs: "with none: " + before.String(),
-		Ratio: after.Seconds() / before.Seconds(), Goal: "≤ 1.2", Where: fmt.Sprintf("in %s", restTime),
+		Name: fmt.Sprintf("CPU time of the server and controller, with %d idle ManagedDeployments", hostedDeployments), Result: after.String(), Baseline: "with none: " + before.String(),
+		Ratio: after.Seconds() / before.Seconds(), Goal: "≤ 1.2", Breakdown: fmt.Sprintf("measured for %s", restTime),
 	})
 	var names []string
 	for i := range lostGuests {
@@ -87,23 +88,24 @@ func BenchmarkHosting(b *testing.B) {
 	h.lose(names...)
 	took := time.Since(begin)
 	row(measure.Row{
-		What: fmt.Sprintf("Time to restart %d guests of a lost node", lostGuests), Ours: measure.Round(took).String(), Theirs: "one guest: " + one.String(),
-		Ratio: took.Seconds() / one.Median().Seconds(), Goal: fmt.Sprintf("≤ %d", lostGuests), Where: "one lease and two status writes per guest",
+		Name: fmt.Sprintf("Time to restart %d guests of a lost node", lostGuests), Result: measure.Round(took).String(), Baseline: "one guest: " + one.String(),
+		Ratio: took.Seconds() / one.Median().Seconds(), Goal: fmt.Sprintf("≤ %d", lostGuests), Breakdown: "one lease and two status writes per guest",
 	})
 }
 
-// hostedWorld is a hosting controller in this process, over guests in memory.
+// hostedWorld is a hosting controller that runs in this process, with a provider whose guests exist
+// only in memory.
 type hostedWorld struct {
 	fake.Provider
 	api hostingclient.ManagedDeploymentInterface
 
 	mu      sync.Mutex
-	ready   map[string]chan struct{} // closed once the deployment is
-	lost    map[string]chan struct{} // closed once the guest is started again
+	ready   map[string]chan struct{} // closed when the deployment is Ready
+	lost    map[string]chan struct{} // closed when the guest has restarted
 	changed func(provider.Ref)
 }
 
-// host starts the controller, which ends with the benchmark.
+// host starts the controller, which stops when the benchmark ends.
 func host(b *testing.B, e *env) *hostedWorld {
 	b.Helper()
 	config, err := clientcmd.BuildConfigFromFlags("", filepath.Join(e.dir, "data", "admin.kubeconfig"))
@@ -143,7 +145,7 @@ func hostedRef(name string) provider.Ref {
 	return provider.Ref{Workspace: "default", Name: name, Tenant: "did:web:a.example", Identity: name}
 }
 
-// create a deployment, and return once it is Ready.
+// create creates a deployment, and waits until it is Ready.
 func (h *hostedWorld) create(ctx context.Context, name string) error {
 	ready := make(chan struct{})
 	h.mu.Lock()
@@ -163,7 +165,7 @@ func (h *hostedWorld) create(ctx context.Context, name string) error {
 	}
 }
 
-// follow all deployments by one watch.
+// follow reads a watch of all deployments, and signals each one that becomes Ready.
 func (h *hostedWorld) follow(w watch.Interface) {
 	for event := range w.ResultChan() {
 		d, ok := event.Object.(*v1alpha1.ManagedDeployment)
@@ -179,19 +181,19 @@ func (h *hostedWorld) follow(w watch.Interface) {
 	}
 }
 
-// lose the guests of deployments at once, and return once all are started again.
+// lose marks the guests of the named deployments as lost, and waits until all have restarted.
 func (h *hostedWorld) lose(names ...string) {
-	var again []chan struct{}
+	var restarts []chan struct{}
 	h.mu.Lock()
 	for _, name := range names {
 		h.lost[name] = make(chan struct{})
-		again = append(again, h.lost[name])
+		restarts = append(restarts, h.lost[name])
 	}
 	h.mu.Unlock()
 	for _, name := range names {
 		h.changed(hostedRef(name))
 	}
-	for _, started := range again {
+	for _, started := range restarts {
 		<-started
 	}
 }
@@ -225,7 +227,8 @@ func (h *hostedWorld) Notify(changed func(provider.Ref)) (stop func()) {
 	return func() {}
 }
 
-// idle is the CPU that the server and this process, which has the controller, take at rest.
+// idle returns the CPU time that the idle server and this process, which runs the controller, use
+// during restTime.
 func (*hostedWorld) idle(b *testing.B, e *env) time.Duration {
 	b.Helper()
 	spent := func() time.Duration {
@@ -235,7 +238,7 @@ func (*hostedWorld) idle(b *testing.B, e *env) time.Duration {
 		}
 		return e.cpu(b) + time.Duration(own.Utime.Nano()+own.Stime.Nano())
 	}
-	time.Sleep(restTime / 4) // what is under way comes to its end
+	time.Sleep(restTime / 4) // let work in progress finish
 	before := spent()
 	time.Sleep(restTime)
 	return measure.Round(spent() - before)

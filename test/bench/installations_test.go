@@ -63,7 +63,7 @@ func startTwoInstallations(b *testing.B, offer *hosting.ComputeOfferSpec, hostFl
 	testwait.Until(b, "the offer", func() error {
 		o, err := two.hosting.ComputeOffers().Get(b.Context(), o.Name, metav1.GetOptions{})
 		if err == nil && !meta.IsStatusConditionTrue(o.Status.Conditions, hosting.ConditionReady) {
-			return fmt.Errorf("conditions: %+v", o.Status.Conditions)
+			return fmt.Errorf("conditions = %+v, want Ready", o.Status.Conditions)
 		}
 		return err
 	})
@@ -109,7 +109,8 @@ func (e *env) requestShell(ctx context.Context, name string) error {
 	return runCommand(ctx, login)
 }
 
-// requestLogin creates an Infra with one contract, and returns what is required to log in to its guest.
+// requestLogin creates an Infra with one contract, and returns the address and credentials of its
+// guest.
 func (e *env) requestLogin(ctx context.Context, name string) (login client.Config, err error) {
 	if err := e.contracts(ctx, name, 1); err != nil {
 		return login, err

@@ -42,7 +42,7 @@ const (
 
 var (
 	machineRows []measure.Row
-	// accelerator is the one that both sides of a row use.
+	// accelerator is the QEMU accelerator that both sides of a row use.
 	accelerator string
 )
 
@@ -100,8 +100,8 @@ func warmPoolRows(b *testing.B) []measure.Row {
 
 	row := func(what string, times measure.Times, goal, where string) measure.Row {
 		return measure.Row{
-			What: what, Ours: measure.Round(times.Median()).String(), Theirs: "a cold boot under bare QEMU: " + measure.Round(cold).String(),
-			Ratio: times.Median().Seconds() / cold.Seconds(), Goal: goal, Where: fmt.Sprintf("%s; the samples range from %s to %s", where, measure.Round(times.At(0)), measure.Round(times.At(1))),
+			Name: what, Result: measure.Round(times.Median()).String(), Baseline: "a cold boot under bare QEMU: " + measure.Round(cold).String(),
+			Ratio: times.Median().Seconds() / cold.Seconds(), Goal: goal, Breakdown: fmt.Sprintf("%s; the samples range from %s to %s", where, measure.Round(times.At(0)), measure.Round(times.At(1))),
 		}
 	}
 	rows := []measure.Row{row("Request to shell for a Debian machine from a warm pool, between two installations", shell, "≤ 0.03",
@@ -128,7 +128,7 @@ func startWarmPool(b *testing.B, path string) *twoInstallations {
 		time.Sleep(idlePeriod) // Frequent polling would slow down the boot.
 		o, err := two.hosting.ComputeOffers().Get(b.Context(), "bench", metav1.GetOptions{})
 		if err == nil && !meta.IsStatusConditionTrue(o.Status.Conditions, hosting.ConditionWarmPoolReady) {
-			err = fmt.Errorf("conditions: %+v", o.Status.Conditions)
+			err = fmt.Errorf("conditions = %+v, want WarmPoolReady", o.Status.Conditions)
 		}
 		return err
 	})
@@ -200,14 +200,14 @@ func networkRow(b *testing.B) measure.Row {
 	supervisor, emulator := machineProcesses(b, guestDir)
 	before := cpuOf(b, supervisor)
 	const warm, samples = 2, 11
-	times := measure.Turns(b, warm, samples, stream(b, address(g.Endpoints[1]), supervisor, emulator), stream(b, fmt.Sprint("127.0.0.1:", port), bare))
+	times := measure.Alternate(b, warm, samples, stream(b, address(g.Endpoints[1]), supervisor, emulator), stream(b, fmt.Sprint("127.0.0.1:", port), bare))
 	describe := func(t measure.Times) string {
 		return fmt.Sprintf("%.0f MiB per CPU second", float64(streamMiB())/t.Median().Seconds())
 	}
 	return measure.Row{
-		What: "CPU time of QEMU and `infra-vm` for TCP into a machine", Ours: describe(times[0]), Theirs: "`-netdev user`: " + describe(times[1]),
+		Name: "CPU time of QEMU and `infra-vm` for TCP into a machine", Result: describe(times[0]), Baseline: "`-netdev user`: " + describe(times[1]),
 		Ratio: times[0].Median().Seconds() / times[1].Median().Seconds(), Goal: "≤ 1",
-		Where: fmt.Sprintf("`infra-vm` uses %s of the %s for %d MiB", measure.Round((cpuOf(b, supervisor)-before)/(warm+samples)), measure.Round(times[0].Mean()), streamMiB()),
+		Breakdown: fmt.Sprintf("`infra-vm` uses %s of the %s for %d MiB", measure.Round((cpuOf(b, supervisor)-before)/(warm+samples)), measure.Round(times[0].Mean()), streamMiB()),
 	}
 }
 
@@ -278,7 +278,7 @@ func startSmallMachine(b *testing.B, p *supervisor.Provider, key ssh.Signer) (g 
 		o, err := p.Observe(b.Context(), d.Ref)
 		require.NoError(b, err)
 		if g = o.Guests[0]; g.Phase != hosting.GuestRunning {
-			return fmt.Errorf("guest: %+v", g)
+			return fmt.Errorf("guest = %+v, want phase Running", g)
 		}
 		return nil
 	})
@@ -377,6 +377,6 @@ func machinesSection() *measure.Section {
 		Title: measure.Machines, Rows: machineRows,
 		Intro: fmt.Sprintf("Measured on %s:\nthe `qemu` provider against bare QEMU. All machines %s. The rows for the warm pool compare the median\n"+
 			"of three machines with one cold boot without such a cloud-config. A shell is a command through the image's OpenSSH. Each cloud-config is\n"+
-			"sent to the same machine afterwards, and its time is added. The rows use the installations of the previous section.", machine, how),
+			"sent to the same machine afterwards, and its time is added. The rows use two installations, as BenchmarkMarket does.", machine, how),
 	}
 }

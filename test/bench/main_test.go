@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -9,12 +10,13 @@ import (
 	"socialweb.computer/infra-apiserver/test/bench/measure"
 )
 
-var reportPath = flag.String("report", "", "file to write the results to, as Markdown")
+var reportPath = flag.String("report", "", "Markdown page whose rows are updated with the results")
 
-// machine that it is measured on.
+// machine describes the machine that runs the benchmarks.
 var machine string
 
-// results of the run, in the order in which they were measured.
+// results contains the rows that compare the server with its PDS, in the order of their
+// measurement.
 var results []measure.Row
 
 // result is one row of the report.
@@ -36,32 +38,29 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// add a row, and its ratio to go's own output.
+// add appends a row to results and logs it.
 func add(b *testing.B, r result, ratio float64) {
 	b.Helper()
-	row := measure.Row{What: r.what, Ours: r.ours, Theirs: r.theirs, Ratio: ratio, Goal: r.goal, Where: r.where}
+	row := measure.Row{Name: r.what, Result: r.ours, Baseline: r.theirs, Ratio: ratio, Goal: r.goal, Breakdown: r.where}
 	results = append(results, row)
 	row.Log(b)
 }
 
-// writeReport writes the sections that were measured: each of a benchmark of its own, and the
-// one of all others if all were run.
+// writeReport prints each section that has results, and updates its rows in the page at path.
 func writeReport(path string) error {
-	sections := []*measure.Section{marketSection(), accountsSection(), machinesSection(), deploymentsSection(), guestsSection(), hostingSection(), relaySection(), workspacesSection(), storeSection()}
-	if measure.Whole() {
-		sections = append(sections, &measure.Section{
-			Title: measure.AgainstPDS,
-			Intro: fmt.Sprintf("Measured on %s:\n`infra-apiserver dev --pds` over the reference PDS (npm `@atproto/pds`) on loopback, with one account.", machine),
-			Rows:  results,
-		})
+	againstPDS := &measure.Section{
+		Title: measure.AgainstPDS,
+		Intro: fmt.Sprintf("Measured on %s:\n`infra-apiserver dev --pds` over the reference PDS (npm `@atproto/pds`) on loopback, with one account.", machine),
+		Rows:  results,
 	}
-	for _, s := range sections {
-		if len(s.Rows) == 0 {
-			continue
-		}
-		if err := measure.Write(path, s); err != nil {
-			return err
+	var errs []error
+	for _, s := range []*measure.Section{
+		marketSection(), accountsSection(), machinesSection(), againstPDS, deploymentsSection(), guestsSection(), hostingSection(),
+		relaySection(), workspacesSection(), storeSection(),
+	} {
+		if len(s.Rows) > 0 {
+			errs = append(errs, measure.Report(path, machine, s))
 		}
 	}
-	return nil
+	return errors.Join(errs...)
 }

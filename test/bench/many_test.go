@@ -16,8 +16,8 @@ import (
 
 const many = 10000
 
-// BenchmarkMany measures what depends on the number of records: the start, the
-// consistent list and the memory.
+// BenchmarkMany measures the costs that depend on the number of records: startup, a consistent list
+// and memory.
 func BenchmarkMany(b *testing.B) {
 	var empty int64
 	e := start(b, nil)
@@ -30,7 +30,7 @@ func BenchmarkMany(b *testing.B) {
 	e.benchMemory(b, empty)
 }
 
-// benchStart: a start with an empty cache against one export of the repository.
+// benchStart compares a start with an empty store with one export of the repository.
 func (e *env) benchStart(b *testing.B) {
 	b.Helper()
 	var ours, theirs, rebuilt times
@@ -44,9 +44,9 @@ func (e *env) benchStart(b *testing.B) {
 			b.Fatal(err)
 		}
 		begin = time.Now()
-		e.run(b) // returns when the first consistent list was answered
+		e.run(b) // returns when the first consistent list succeeds
 		ours = append(ours, time.Since(begin))
-		rebuilt = append(rebuilt, e.compared(b))
+		rebuilt = append(rebuilt, e.resyncTime(b))
 		if len(ours) < 3 {
 			e.stop()
 		}
@@ -61,8 +61,8 @@ func (e *env) benchStart(b *testing.B) {
 	}, ratio(ours.median(), theirs.median()))
 }
 
-// compared is how long the server says that its first comparison took.
-func (e *env) compared(b *testing.B) time.Duration {
+// resyncTime returns the duration of the first full resync, from the server's log.
+func (e *env) resyncTime(b *testing.B) time.Duration {
 	b.Helper()
 	log, err := os.ReadFile(filepath.Join(e.dir, "data", "server.log"))
 	if err != nil {
@@ -74,14 +74,14 @@ func (e *env) compared(b *testing.B) time.Duration {
 	took, _, _ = strings.Cut(took, `"`)
 	d, err := time.ParseDuration(took)
 	if !found || err != nil {
-		b.Fatalf("the server tells of no comparison: %q, %v", line, err)
+		b.Fatalf("log line = %q (%v), want a finished resync with its duration", line, err)
 	}
 	return d
 }
 
 func (e *env) benchList(b *testing.B) {
 	b.Helper()
-	ours, theirs := turns(b, 5, func(ctx context.Context, _ int) error { return e.list(ctx) }, func(ctx context.Context, _ int) error {
+	ours, theirs := alternate(b, 5, func(ctx context.Context, _ int) error { return e.list(ctx) }, func(ctx context.Context, _ int) error {
 		var all []any
 		if err := e.pages(ctx, func(page json.RawMessage) (n int, err error) {
 			var records []any
@@ -96,10 +96,10 @@ func (e *env) benchList(b *testing.B) {
 		}
 		return nil
 	})
-	rawOurs, rawTheirs := turns(b, 5, func(ctx context.Context, _ int) error {
+	rawOurs, rawTheirs := alternate(b, 5, func(ctx context.Context, _ int) error {
 		body, err := e.client.SocialwebV1alpha1().RESTClient().Get().Resource("infras").Do(ctx).Raw()
 		if err == nil && len(body) < many*100 {
-			err = fmt.Errorf("a list of %d bytes", len(body))
+			err = fmt.Errorf("the list has %d bytes, want at least %d", len(body), many*100)
 		}
 		return err
 	}, func(ctx context.Context, _ int) error {
@@ -115,8 +115,8 @@ func (e *env) benchList(b *testing.B) {
 	}, ratio(rawOurs.median(), rawTheirs.median()))
 }
 
-// pages walks the collection; records gets each page's records and says how many
-// there are.
+// pages lists the collection at the PDS. It calls records for each page, which must return the
+// page's number of records.
 func (e *env) pages(ctx context.Context, records func(json.RawMessage) (int, error)) error {
 	for cursor := ""; ; {
 		var page struct {
@@ -137,14 +137,14 @@ func (e *env) pages(ctx context.Context, records func(json.RawMessage) (int, err
 	}
 }
 
-// benchMemory divides what the process grew by by the number of objects.
+// benchMemory reports the growth of the server's resident memory per object.
 func (e *env) benchMemory(b *testing.B, empty int64) {
 	b.Helper()
 	full := e.rss(b)
 	perObject := float64(full-empty) / many
 	size := len(mustJSON(b, record("record 0")))
 	add(b, result{
-		what: "Resident memory per object (server, cache and embedded etcd)", ours: fmt.Sprintf("%.1f KiB (%d MiB in all)", perObject/1024, full>>20),
+		what: "Resident memory per object (server, cache and embedded etcd)", ours: fmt.Sprintf("%.1f KiB (%d MiB in total)", perObject/1024, full>>20),
 		theirs: fmt.Sprintf("its record as JSON: %d B", size), goal: "—", where: "the watch cache's object, etcd's page cache, uncollected garbage from the last list",
 	}, perObject/float64(size))
 }
@@ -164,6 +164,6 @@ func (e *env) rss(b *testing.B) int64 {
 			return kib << 10
 		}
 	}
-	b.Fatal("no VmRSS")
+	b.Fatal("the process status has no VmRSS line")
 	return 0
 }

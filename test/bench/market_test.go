@@ -28,7 +28,7 @@ import (
 )
 
 const (
-	// idlePeriod is the interval at which an idle reference PDS looks for new events.
+	// idlePeriod is the interval at which an idle reference PDS polls for new events.
 	idlePeriod = time.Second
 	// pointsPerGuest and requestsPerGuest are the goals for both sides together, from creation to deletion.
 	pointsPerGuest, requestsPerGuest = 19, 30
@@ -57,7 +57,7 @@ func BenchmarkMarket(b *testing.B) {
 
 	var all calls
 	var traces []string
-	times := measure.Turns(b, 0, singleGuests, func(ctx context.Context, i int) (time.Duration, error) {
+	times := measure.Alternate(b, 0, singleGuests, func(ctx context.Context, i int) (time.Duration, error) {
 		// Both firehoses become idle, and the samples are spread over their polling period.
 		time.Sleep(2*idlePeriod + time.Duration(i)*idlePeriod/singleGuests)
 		two.link.take()
@@ -78,9 +78,9 @@ func BenchmarkMarket(b *testing.B) {
 		}
 	}
 	row(measure.Row{
-		What: "Request to shell, with idle PDSes", Ours: times[0].String(), Theirs: "the floor: " + times[1].String(),
+		Name: "Request to shell, with idle PDSes", Result: times[0].String(), Baseline: "the floor: " + times[1].String(),
 		Ratio: times[0].Median().Seconds() / times[1].Median().Seconds(), Goal: "≤ 1.5",
-		Where: "an idle reference PDS announces the rfp up to a second late, and a bidder cannot poll for a record that it does not expect",
+		Breakdown: "an idle reference PDS announces the rfp up to a second late, and a bidder cannot poll for a record that it does not expect",
 	})
 	for _, r := range costRows("", all, singleGuests) {
 		row(r)
@@ -96,10 +96,10 @@ func BenchmarkMarket(b *testing.B) {
 	took := time.Since(begin)
 	require.NoError(b, each(manyGuests, func(name string) error { return two.finish(b.Context(), name) }))
 	row(measure.Row{
-		What: fmt.Sprintf("%d Infras created at once, until the last shell; any failed request fails the benchmark", manyGuests),
-		Ours: measure.Round(took).String(), Theirs: "one: " + times[0].String(), Ratio: took.Seconds() / times[0].Median().Seconds(), Goal: "—",
+		Name:   fmt.Sprintf("%d Infras created at once, until the last shell; any failed request fails the benchmark", manyGuests),
+		Result: measure.Round(took).String(), Baseline: "one: " + times[0].String(), Ratio: took.Seconds() / times[0].Median().Seconds(), Goal: "—",
 	})
-	row(measure.Row{What: "CPU time of both installations per guest in that burst, until its deletion", Ours: measure.Round((two.cpu(b) - cpu) / manyGuests).String(), Theirs: "—", Goal: "—"})
+	row(measure.Row{Name: "CPU time of both installations per guest in that burst, until its deletion", Result: measure.Round((two.cpu(b) - cpu) / manyGuests).String(), Baseline: "—", Goal: "—"})
 	for _, r := range costRows(" in that burst", two.link.take(), manyGuests) {
 		row(r)
 	}
@@ -129,8 +129,8 @@ func costRows(when string, log calls, guests int) []measure.Row {
 	row := func(what string, total, budget int) measure.Row {
 		per := float64(total) / float64(guests)
 		return measure.Row{
-			What: what + " per guest" + when, Ours: fmt.Sprintf("%.1f", per), Theirs: fmt.Sprint("the budget: ", budget),
-			Ratio: per / float64(budget), Goal: "≤ 1", Where: log.toPDS().summary(guests),
+			Name: what + " per guest" + when, Result: fmt.Sprintf("%.1f", per), Baseline: fmt.Sprint("the budget: ", budget),
+			Ratio: per / float64(budget), Goal: "≤ 1", Breakdown: log.toPDS().summary(guests),
 		}
 	}
 	return []measure.Row{row("Write points", log.points(), pointsPerGuest), row("PDS requests", len(log.toPDS()), requestsPerGuest)}
@@ -139,9 +139,9 @@ func costRows(when string, log calls, guests int) []measure.Row {
 // floor does only the necessary work for a guest. It uses each PDS's second account, which no controller follows.
 type floor struct {
 	requester, host *testpds.Client
-	// servers has the PDS of each account.
+	// servers maps each account's client to its PDS.
 	servers map[*testpds.Client]*testpds.Server
-	// records has a real record of each collection.
+	// records contains a real record of each collection.
 	records  map[string]map[string]any
 	provider *supervisor.Provider
 }

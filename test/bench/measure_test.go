@@ -10,17 +10,17 @@ import (
 	"socialweb.computer/infra-apiserver/test/bench/measure"
 )
 
-// times of one side.
+// times contains the samples of one side.
 type times []time.Duration
 
 func (t times) median() time.Duration { return measure.Times(t).Median() }
 
 func (t times) String() string { return measure.Times(t).String() }
 
-// turns measures both sides n times, taking turns, after a few for warmth.
-func turns(b *testing.B, n int, ours, theirs func(ctx context.Context, i int) error) (o, t times) {
+// alternate measures both sides alternately n times, after five warm-up calls.
+func alternate(b *testing.B, n int, ours, theirs func(ctx context.Context, i int) error) (o, t times) {
 	b.Helper()
-	out := measure.Turns(b, 5, n, measure.Timed(ours), measure.Timed(theirs))
+	out := measure.Alternate(b, 5, n, measure.Timed(ours), measure.Timed(theirs))
 	return times(out[0]), times(out[1])
 }
 

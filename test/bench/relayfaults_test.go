@@ -57,15 +57,16 @@ func BenchmarkRelayAfterANewAddress(b *testing.B) {
 	b.Logf("sshd released the baseline's ports after %v", releases)
 
 	row := measure.Row{
-		What: "Time until a guest is reachable after a new public address", Ours: recovery.Round(time.Second).String(),
-		Theirs: fmt.Sprintf("The relay's own timeout of %s, plus %s", timeout.Round(time.Second), allowance),
-		Ratio:  recovery.Seconds() / (timeout + allowance).Seconds(), Goal: "≤ 1", Where: "waiting until sshd releases the ports",
+		Name: "Time until a guest is reachable after a new public address", Result: recovery.Round(time.Second).String(),
+		Baseline: fmt.Sprintf("The relay's own timeout of %s, plus %s", timeout.Round(time.Second), allowance),
+		Ratio:    recovery.Seconds() / (timeout + allowance).Seconds(), Goal: "≤ 1", Breakdown: "waiting until sshd releases the ports",
 	}
 	row.Log(b)
 	relayed = append(relayed, row)
 }
 
-// BenchmarkRelayWithABusyGuest opens more connections to one guest than the relay's sshd can have files.
+// BenchmarkRelayWithABusyGuest opens more connections to one guest than the file limit of the
+// relay's sshd allows.
 func BenchmarkRelayWithABusyGuest(b *testing.B) {
 	const flood, attempts = 1500, 10
 	server, busy, other := startRelay(b), reservePort(b), reservePort(b)
@@ -84,14 +85,14 @@ func BenchmarkRelayWithABusyGuest(b *testing.B) {
 		}
 	}
 	row := measure.Row{
-		What: fmt.Sprintf("Failed connections to a guest after %d connections to another guest", flood), Ours: fmt.Sprint(failed),
-		Theirs: fmt.Sprint(attempts, " attempts"), Ratio: float64(failed) / attempts, Goal: "≤ 0", Where: "the file limit of sshd",
+		Name: fmt.Sprintf("Failed connections to a guest after %d connections to another guest", flood), Result: fmt.Sprint(failed),
+		Baseline: fmt.Sprint(attempts, " attempts"), Ratio: float64(failed) / attempts, Goal: "≤ 0", Breakdown: "the file limit of sshd",
 	}
 	row.Log(b)
 	relayed = append(relayed, row)
 }
 
-// router passes connections on to a port.
+// router forwards connections to a port.
 type router struct {
 	port int
 
@@ -118,7 +119,7 @@ func startRouter(b *testing.B, to int) *router {
 	return r
 }
 
-// changeAddress stops passing on the open connections, and tells neither side.
+// changeAddress stops forwarding on the open connections, without notifying either side.
 func (r *router) changeAddress() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

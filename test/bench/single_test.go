@@ -15,7 +15,7 @@ func BenchmarkGet(b *testing.B) {
 	if _, err := e.put(b.Context(), "one", "one", ""); err != nil {
 		b.Fatal(err)
 	}
-	ours, theirs := turns(b, 300, func(ctx context.Context, _ int) error {
+	ours, theirs := alternate(b, 300, func(ctx context.Context, _ int) error {
 		_, err := e.client.SocialwebV1alpha1().Infras().Get(ctx, "one", metav1.GetOptions{})
 		return err
 	}, func(ctx context.Context, _ int) error {
@@ -27,8 +27,8 @@ func BenchmarkGet(b *testing.B) {
 	}, ratio(ours.median(), theirs.median()))
 }
 
-// BenchmarkGetBusy: another record of the repository is written all the time, so
-// that its head moves between any two reads.
+// BenchmarkGetBusy measures a GET while another record is written continuously, so that the
+// repository's head moves between any two reads.
 func BenchmarkGetBusy(b *testing.B) {
 	e := start(b, nil)
 	if _, err := e.put(b.Context(), "one", "one", ""); err != nil {
@@ -51,7 +51,7 @@ func BenchmarkGetBusy(b *testing.B) {
 		}
 		ended <- nil
 	}()
-	ours, theirs := turns(b, 300, func(ctx context.Context, _ int) error {
+	ours, theirs := alternate(b, 300, func(ctx context.Context, _ int) error {
 		_, err := e.client.SocialwebV1alpha1().Infras().Get(ctx, "one", metav1.GetOptions{})
 		return err
 	}, func(ctx context.Context, _ int) error {
@@ -63,12 +63,12 @@ func BenchmarkGetBusy(b *testing.B) {
 	}
 	add(b, result{
 		what: "GET of one object, during continuous writes to another record", ours: ours.String(), theirs: "raw getRecord: " + theirs.String(), goal: "—",
-		where: "as above, because only this record is read. Both sides wait for the writes in the PDS",
+		where: "the same as for an idle repository, because only this record is read. Both sides wait for the writes in the PDS",
 	}, ratio(ours.median(), theirs.median()))
 }
 
-// BenchmarkGetCached is GET's floor: what the API machinery and TLS take when
-// nobody is asked.
+// BenchmarkGetCached measures the lower bound of a GET: the cost of the API machinery and TLS,
+// without a call to etcd or the PDS.
 func BenchmarkGetCached(b *testing.B) {
 	e := start(b, nil)
 	if _, err := e.put(b.Context(), "one", "one", ""); err != nil {
@@ -77,7 +77,7 @@ func BenchmarkGetCached(b *testing.B) {
 	if err := e.list(b.Context()); err != nil {
 		b.Fatal(err)
 	}
-	ours, theirs := turns(b, 300, func(ctx context.Context, _ int) error {
+	ours, theirs := alternate(b, 300, func(ctx context.Context, _ int) error {
 		_, err := e.client.SocialwebV1alpha1().Infras().Get(ctx, "one", metav1.GetOptions{ResourceVersion: "0"})
 		return err
 	}, func(ctx context.Context, _ int) error {
@@ -99,7 +99,7 @@ func BenchmarkPatch(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	ours, theirs := turns(b, 150, func(ctx context.Context, i int) error {
+	ours, theirs := alternate(b, 150, func(ctx context.Context, i int) error {
 		patch := fmt.Appendf(nil, `{"spec":{"description":"%d"}}`, i+1)
 		_, err := e.client.SocialwebV1alpha1().Infras().Patch(ctx, "ours", types.MergePatchType, patch, metav1.PatchOptions{})
 		return err
@@ -119,7 +119,7 @@ func BenchmarkPatchPrivate(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	ours, theirs := turns(b, 150, func(ctx context.Context, i int) error {
+	ours, theirs := alternate(b, 150, func(ctx context.Context, i int) error {
 		patch := fmt.Appendf(nil, `{"metadata":{"labels":{"n":"%d"}}}`, i+1)
 		_, err := e.client.SocialwebV1alpha1().Infras().Patch(ctx, "one", types.MergePatchType, patch, metav1.PatchOptions{})
 		return err

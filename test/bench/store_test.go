@@ -21,17 +21,18 @@ import (
 )
 
 const (
-	// storeRounds are measured in turns.
+	// storeRounds is the number of samples of each side.
 	storeRounds = 7
-	// storeCallers work at once, where many do.
+	// storeCallers is the number of concurrent callers in the parallel measurements.
 	storeCallers = 32
-	// storeKeys are there, storeList of them in a list.
+	// The store contains storeKeys keys for single calls, and storeList further keys for lists.
 	storeKeys, storeList = 8000, 1000
 )
 
 var stored []measure.Row
 
-// storeCall is what is measured: n of them, by so many callers at once.
+// storeCall is an operation to measure. Each sample runs it n times, divided among the concurrent
+// callers.
 type storeCall struct {
 	what       string
 	n, callers int
@@ -48,7 +49,7 @@ func storeCalls() []storeCall {
 	list := func(ctx context.Context, c storeSide, opts ...clientv3.OpOption) error {
 		r, err := c.Get(ctx, "/list/", append(opts, clientv3.WithPrefix())...)
 		if err == nil && len(r.Kvs) != storeList {
-			err = fmt.Errorf("%d keys", len(r.Kvs))
+			err = fmt.Errorf("listed %d keys, want %d", len(r.Kvs), storeList)
 		}
 		return err
 	}
@@ -87,7 +88,8 @@ func storeCalls() []storeCall {
 	}
 }
 
-// storeSide is a client of a store, and watches of one key there and at another server on it.
+// storeSide is a client of a store, with two watches of watchedKey. seen uses the client's server,
+// and elsewhere uses another server on the same store.
 type storeSide struct {
 	*clientv3.Client
 	seen, elsewhere clientv3.WatchChan
@@ -95,7 +97,8 @@ type storeSide struct {
 
 const watchedKey = "/watched"
 
-// putToWatch waits for the event of a put. Those that another watch is told of stay there.
+// putToWatch writes watchedKey, and waits for the event on the given watch. The other watch keeps
+// its events queued.
 func putToWatch(ctx context.Context, c storeSide, seen clientv3.WatchChan) error {
 	r, err := c.Put(ctx, watchedKey, "")
 	if err != nil {
@@ -112,7 +115,7 @@ func putToWatch(ctx context.Context, c storeSide, seen clientv3.WatchChan) error
 	return errors.New("the watch ended")
 }
 
-// newStoreSide connects to a store and to another server on it, and fills it.
+// newStoreSide connects to the servers of a store, and fills the store.
 func newStoreSide(b *testing.B, endpoints ...string) storeSide {
 	b.Helper()
 	var clients []*clientv3.Client
@@ -121,7 +124,7 @@ func newStoreSide(b *testing.B, endpoints ...string) storeSide {
 		if err != nil {
 			b.Fatal(err)
 		}
-		b.Cleanup(func() { _ = c.Close() }) // nothing depends on it
+		b.Cleanup(func() { _ = c.Close() }) // the results are already recorded
 		clients = append(clients, c)
 	}
 	s := storeSide{clients[0], clients[0].Watch(b.Context(), watchedKey), clients[len(clients)-1].Watch(b.Context(), watchedKey)}
@@ -144,7 +147,7 @@ func newStoreSide(b *testing.B, endpoints ...string) storeSide {
 	return s
 }
 
-// each is how long a call takes of the whole.
+// each returns the total time divided by the number of calls.
 func (c storeCall) each(ctx context.Context, on storeSide) (time.Duration, error) {
 	g, ctx := errgroup.WithContext(ctx)
 	begin := time.Now()
@@ -162,8 +165,8 @@ func (c storeCall) each(ctx context.Context, on storeSide) (time.Duration, error
 	return time.Since(begin) / time.Duration(c.n), err
 }
 
-// BenchmarkStore measures the store in PostgreSQL beside an etcd, each by gRPC over a socket and
-// waiting for the disk at each commit.
+// BenchmarkStore compares the PostgreSQL store with etcd. Both are called through gRPC on a socket,
+// and both sync each commit to disk.
 func BenchmarkStore(b *testing.B) {
 	dir := b.TempDir()
 	etcd, err := oneprocess.StartEtcd(b.Context(), filepath.Join(dir, "etcd"))
@@ -186,21 +189,21 @@ func BenchmarkStore(b *testing.B) {
 				if err != nil {
 					b.Fatalf("%s: %v", call.what, err)
 				}
-				if round > 0 { // the first one warms up
+				if round > 0 { // the first round is a warm-up
 					times[i] = append(times[i], took)
 				}
 			}
 		}
 		r := measure.Row{
-			What: call.what, Ours: measure.Round(times[0].Median()).String(), Theirs: "etcd: " + measure.Round(times[1].Median()).String(),
-			Ratio: times[0].Median().Seconds() / times[1].Median().Seconds(), Goal: call.goal, Where: call.where,
+			Name: call.what, Result: measure.Round(times[0].Median()).String(), Baseline: "etcd: " + measure.Round(times[1].Median()).String(),
+			Ratio: times[0].Median().Seconds() / times[1].Median().Seconds(), Goal: call.goal, Breakdown: call.where,
 		}
 		stored = append(stored, r)
 		r.Log(b)
 	}
 }
 
-// servePostgres starts a server on the store, at a socket.
+// servePostgres starts a server for the store on a Unix socket, and returns its endpoint.
 func servePostgres(b *testing.B, c pgetcd.Config, socket string) string {
 	b.Helper()
 	s, err := pgetcd.Start(b.Context(), c)

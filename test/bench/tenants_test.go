@@ -25,11 +25,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
-// infrasEach is how many records each workspace's account has.
+// infrasEach is the number of records in each workspace's account.
 const infrasEach = 10
 
-// tenants are workspaces, each with an account and credentials of its own, on one
-// PDS and one server.
+// tenants is a set of workspaces on one server. Each workspace has its own account and credentials
+// on a shared PDS.
 type tenants struct {
 	*env
 	pds     *countedPDS
@@ -38,8 +38,8 @@ type tenants struct {
 	tokens  []string
 }
 
-// startTenants makes n workspaces' accounts and credentials, and a server that has no
-// AtprotoRepo of theirs yet.
+// startTenants creates the accounts and credentials of n workspaces, and starts a server. It
+// creates no AtprotoRepos for them.
 func startTenants(b *testing.B, n int) *tenants {
 	b.Helper()
 	build(b)
@@ -61,7 +61,7 @@ func startTenants(b *testing.B, n int) *tenants {
 	b.Cleanup(func() {
 		e.stop()
 		if log, err := os.ReadFile(filepath.Join(e.dir, "server.log")); err == nil && b.Failed() {
-			b.Logf("the server said:\n%s", log[max(0, len(log)-10000):])
+			b.Logf("server log:\n%s", log[max(0, len(log)-10000):])
 		}
 	})
 	return t
@@ -73,7 +73,7 @@ func (t *tenants) data() string { return filepath.Join(t.dir, "data") }
 
 func (t *tenants) account(i int) testpds.Account { return t.pds.Accounts[i+1] }
 
-// prepare fills the account of a workspace, and leaves its credentials for the server.
+// prepare fills a workspace's account, and writes its credentials to the server's data directory.
 func (t *tenants) prepare(ctx context.Context, i int) error {
 	a := t.account(i)
 	var session struct{ AccessJwt string }
@@ -101,14 +101,14 @@ func (t *tenants) prepare(ctx context.Context, i int) error {
 
 func recordName(i int) string { return fmt.Sprintf("infra-%d", i) }
 
-// as calls a procedure of the PDS by a session.
+// as calls a PDS procedure with the given access token.
 func (t *tenants) as(ctx context.Context, token, method string, body, out any) error {
 	e := *t.env
 	e.token = token
 	return e.xrpc(ctx, http.MethodPost, method, body, out)
 }
 
-// run starts the server, and makes clients of the workspaces.
+// run starts the server, and creates a client for each workspace.
 func (t *tenants) run(b *testing.B) {
 	b.Helper()
 	t.env.run(b)
@@ -138,7 +138,7 @@ func (t *tenants) client(b *testing.B, shared *http.Client, ws string) versioned
 	return out
 }
 
-// each calls f for workspaces, eight at once.
+// each calls f for the workspaces in the range [from, to), eight at a time.
 func (t *tenants) each(b *testing.B, from, to int, f func(ctx context.Context, i int) error) {
 	b.Helper()
 	g, ctx := errgroup.WithContext(b.Context())
@@ -151,8 +151,8 @@ func (t *tenants) each(b *testing.B, from, to int, f func(ctx context.Context, i
 	}
 }
 
-// open makes the AtprotoRepo of a workspace, and returns how long it took until a
-// consistent list was answered with all its records.
+// open creates a workspace's AtprotoRepo, and returns the time until a consistent list contains all
+// its records.
 func (t *tenants) open(ctx context.Context, i int) (time.Duration, error) {
 	begin := time.Now()
 	if _, err := t.clients[i].SocialwebV1alpha1().AtprotoRepos().Create(ctx, &v1alpha1.AtprotoRepo{
@@ -167,7 +167,7 @@ func (t *tenants) open(ctx context.Context, i int) (time.Duration, error) {
 	return time.Since(begin), err
 }
 
-// listed returns when a consistent list of the workspace shows all records.
+// listed waits until a consistent list of the workspace contains all records.
 func (t *tenants) listed(ctx context.Context, i int) error {
 	for begin := time.Now(); ; {
 		list, err := t.clients[i].SocialwebV1alpha1().Infras().List(ctx, metav1.ListOptions{})
@@ -175,7 +175,7 @@ func (t *tenants) listed(ctx context.Context, i int) error {
 			return nil
 		}
 		if time.Since(begin) > 2*time.Minute {
-			return fmt.Errorf("workspace %d isn't served: %d infras, error %v", i, len(list.Items), err) //nolint:errorlint // it may be nil
+			return fmt.Errorf("workspace %d lists %d infras (error %v), want %d", i, len(list.Items), err, infrasEach) //nolint:errorlint // it may be nil
 		}
 		select {
 		case <-ctx.Done():
@@ -185,8 +185,8 @@ func (t *tenants) listed(ctx context.Context, i int) error {
 	}
 }
 
-// settle returns when n workspaces' AtprotoRepos are ready and nothing is asked of the
-// PDS any more but what an idle server asks.
+// settle waits until the AtprotoRepos of n workspaces are ready, and then until the server has
+// closed its idle connections.
 func (t *tenants) settle(b *testing.B, n int) {
 	b.Helper()
 	all, err := versioned.NewForConfig(func() *rest.Config {
@@ -197,7 +197,7 @@ func (t *tenants) settle(b *testing.B, n int) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	for ready := 0; ready <= n; { // and the default workspace's
+	for ready := 0; ready <= n; { // the default workspace adds one AtprotoRepo
 		time.Sleep(200 * time.Millisecond)
 		list, err := all.SocialwebV1alpha1().AtprotoRepos().List(b.Context(), metav1.ListOptions{ResourceVersion: "0"})
 		if err != nil {
@@ -213,16 +213,16 @@ func (t *tenants) settle(b *testing.B, n int) {
 	time.Sleep(idleConns)
 }
 
-// idleConns is longer than the server keeps connections that nobody uses.
+// idleConns is longer than the server's timeout for idle connections.
 const idleConns = 50 * time.Second
 
-// footprint of the server.
+// footprint contains the server's resource use.
 type footprint struct {
 	live, resident, goroutines float64
 	conns, streams             int64
 }
 
-// footprint after a collection of the garbage.
+// footprint measures the server after a garbage collection.
 func (t *tenants) footprint(b *testing.B, name string) (f footprint) {
 	b.Helper()
 	profile := t.get(b, "/debug/pprof/heap?gc=1")
@@ -241,8 +241,8 @@ func (t *tenants) footprint(b *testing.B, name string) (f footprint) {
 	return f
 }
 
-// profile keeps a profile of what the server's CPU does for a while, if it is wanted.
-// wait returns when it is there.
+// profile records a CPU profile of the server if -profiles is set. The returned function waits
+// until the profile is written.
 func (t *tenants) profile(b *testing.B, name string, during time.Duration) (wait func()) {
 	b.Helper()
 	if *profiles == "" {
@@ -280,8 +280,7 @@ func sample(metrics, name string) float64 {
 	return f
 }
 
-// idle is the share of a core that the server takes, and how many requests a second it
-// sends to the PDS, while nobody wants anything.
+// idle returns an idle server's CPU use as a share of one core, and its PDS requests per second.
 func (t *tenants) idle(b *testing.B) (cpu, requests float64) {
 	b.Helper()
 	const during = 20 * time.Second
@@ -290,7 +289,7 @@ func (t *tenants) idle(b *testing.B) (cpu, requests float64) {
 	return (t.cpu(b) - spent) / during.Seconds(), float64(t.pds.requests.Load()-sent) / during.Seconds()
 }
 
-// cpu that the server has used, in seconds.
+// cpu returns the server's CPU time in seconds.
 func (t *tenants) cpu(b *testing.B) float64 {
 	b.Helper()
 	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", t.cmd.Process.Pid))
@@ -311,7 +310,7 @@ func (t *tenants) cpu(b *testing.B) float64 {
 	return sum / ticks
 }
 
-// jsonSize of the workspace's infras, as a list has them.
+// jsonSize returns the size of a workspace's Infras as JSON, in bytes.
 func (t *tenants) jsonSize(b *testing.B, i int) int {
 	b.Helper()
 	list, err := t.clients[i].SocialwebV1alpha1().Infras().List(b.Context(), metav1.ListOptions{})
@@ -325,7 +324,7 @@ func (t *tenants) jsonSize(b *testing.B, i int) int {
 	return len(data)
 }
 
-// exports downloads every account's repository, eight at once, as anybody could.
+// exports returns the time to download every account's repository, eight at a time.
 func (t *tenants) exports(b *testing.B) time.Duration {
 	b.Helper()
 	begin := time.Now()

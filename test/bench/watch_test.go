@@ -25,10 +25,10 @@ func mustJSON(b *testing.B, v any) []byte {
 	return data
 }
 
-// BenchmarkWatchBusy: from the answer to a foreign putRecord to our watch event,
-// and to the event of a bare firehose subscriber of the very same put. A busy
-// PDS's sequencer looks for events in pauses that double, so the time depends on
-// when a put falls; only of the same puts can it be compared.
+// BenchmarkWatchBusy measures the time from the response to an external putRecord until the watch
+// event. The baseline is a plain firehose subscriber that receives the same write. Both must use
+// the same writes, because the PDS's sequencer polls with exponential backoff, so the delay depends
+// on when a write occurs.
 func BenchmarkWatchBusy(b *testing.B) {
 	const n = 100
 	e := start(b, nil)
@@ -47,7 +47,7 @@ func BenchmarkWatchBusy(b *testing.B) {
 	add(b, watchResult("busy", ours, theirs, "≤ 1.5", "the event; one etcd transaction to read, one to write; the watch cache"), ratio(ours.median(), max(theirs.median(), time.Microsecond)))
 }
 
-// warmPuts are made before it is measured.
+// warmPuts is the number of initial writes that are not measured.
 const warmPuts = 10
 
 // BenchmarkWatchIdle measures the same for a put that follows a pause. The bare subscriber is
@@ -81,13 +81,14 @@ func (e *env) watch(b *testing.B) watch.Interface {
 	return w
 }
 
-// putTimes puts n times, and takes the time from each answer to what each of
-// awaits saw, one after the other.
+// putTimes writes a record n times. For each write, it returns one sample per function in awaits:
+// the time from the PDS's response until that function saw the event.
 func (e *env) putTimes(b *testing.B, n int, pause time.Duration, cid *string, awaits ...func(text string) time.Time) times {
 	b.Helper()
 	var out times
 	for i := range n {
-		// Out of step with the sequencer's own pauses, which double up to a second.
+		// The random pause avoids synchronizing with the sequencer's backoff, which doubles up to a
+		// second.
 		time.Sleep(pause + rand.N(pause))
 		text := fmt.Sprintf("%s %d", time.Now(), i)
 		var seen []chan time.Time
@@ -108,7 +109,8 @@ func (e *env) putTimes(b *testing.B, n int, pause time.Duration, cid *string, aw
 	return out
 }
 
-// subscribe opens a bare firehose, which awaits one event at a time.
+// subscribe opens a plain firehose connection. await reads it until an event contains the given
+// text.
 func (e *env) subscribe(b *testing.B) (await func(string) time.Time, end func()) {
 	b.Helper()
 	conn, _, err := websocket.DefaultDialer.DialContext(b.Context(), strings.Replace(e.pds.URL, "http", "ws", 1)+"/xrpc/com.atproto.sync.subscribeRepos", nil) //nolint:bodyclose // a websocket

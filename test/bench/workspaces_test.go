@@ -17,15 +17,14 @@ import (
 )
 
 var (
-	workspaces = flag.Int("workspaces", 1000, "how many workspaces BenchmarkWorkspaces has")
+	workspaces = flag.Int("workspaces", 1000, "number of workspaces in BenchmarkWorkspaces")
 	profiles   = flag.String("profiles", "", "directory for the heap and goroutine profiles of the idle server")
 )
 
-// fewWorkspaces are there when it is measured first, and as many are opened one after
-// the other at last.
+// fewWorkspaces is the number of workspaces in the baseline. The same number is opened sequentially
+// at the end, for comparison.
 const fewWorkspaces = 10
 
-// workspaceRows are the rows of their own section.
 var workspaceRows []measure.Row
 
 func workspacesSection() *measure.Section {
@@ -37,10 +36,9 @@ func workspacesSection() *measure.Section {
 	}
 }
 
-// BenchmarkWorkspaces measures what a workspace costs while nobody uses it, and how
-// much those that nobody uses cost one that somebody does. The PDS is another process. Few and
-// many are measured on the same server; memory and counts while it is idle, after a collection
-// of the garbage.
+// BenchmarkWorkspaces measures the cost of an idle workspace, and how much idle workspaces slow
+// down an active one. It compares few and many workspaces on the same server, whose PDS runs in
+// another process. Memory and counts are measured on the idle server, after a garbage collection.
 func BenchmarkWorkspaces(b *testing.B) {
 	workspaceRows = nil
 	n := *workspaces
@@ -70,9 +68,9 @@ func BenchmarkWorkspaces(b *testing.B) {
 	rows := t.footprintRows(b, fewSize, allSize, cpu, requests, max(opening, start.conns))
 	rows = append(rows,
 		row("Startup time until all workspaces are ready", start.ready, start.exports, "their exports, 8 at once", "—",
-			fmt.Sprintf("each repository is resynced at startup: head, export, views. It took %.1f s of CPU, %.1f ms for each. All lists were answered after %s; %d connections at once at most",
+			fmt.Sprintf("each repository is resynced at startup: head, export, views. It took %.1f s of CPU, %.1f ms for each. All lists were answered after %s; the peak was %d connections",
 				start.cpu, start.cpu*1000/float64(n), measure.Round(start.listed), start.conns)),
-		timesRow("Time from creating an AtprotoRepo to the first consistent list", many, few, "≤ 1.5", "identity, session, probe of the swap, export, one transaction an object"))
+		timesRow("Time from creating an AtprotoRepo to the first consistent list", many, few, "≤ 1.5", "identity, session, swap probe, export, one transaction per object"))
 	for i, what := range timed {
 		rows = append(rows, timesRow(what.name, allTimes[i], fewTimes[i], "≤ 1.5", what.where))
 	}
@@ -82,7 +80,7 @@ func BenchmarkWorkspaces(b *testing.B) {
 	workspaceRows = rows
 }
 
-// footprintRows are what a workspace that nobody uses costs.
+// footprintRows reports the cost of an idle workspace.
 func (t *tenants) footprintRows(b *testing.B, few, all footprint, cpu, requests float64, most int64) []measure.Row {
 	b.Helper()
 	n := float64(len(t.tokens) - fewWorkspaces)
@@ -91,14 +89,14 @@ func (t *tenants) footprintRows(b *testing.B, few, all footprint, cpu, requests 
 	memory := func(what string, of func(footprint) float64, where string) measure.Row {
 		each := (of(all) - of(few)) / n
 		return measure.Row{
-			What: what, Ours: fmt.Sprintf("%s (%.0f MiB in all)", kib(each), of(all)/(1<<20)), Theirs: "its infras as JSON: " + kib(size),
-			Ratio: each / size, Goal: "—", Where: where,
+			Name: what, Result: fmt.Sprintf("%s (%.0f MiB in total)", kib(each), of(all)/(1<<20)), Baseline: "its infras as JSON: " + kib(size),
+			Ratio: each / size, Goal: "—", Breakdown: where,
 		}
 	}
 	count := func(what string, now, before float64, goal, where string) measure.Row {
 		return measure.Row{
-			What: what, Ours: fmt.Sprintf("%.0f", now), Theirs: fmt.Sprintf("with %d: %.0f", fewWorkspaces, before),
-			Ratio: now / max(before, 1), Goal: goal, Where: where,
+			Name: what, Result: fmt.Sprintf("%.0f", now), Baseline: fmt.Sprintf("with %d: %.0f", fewWorkspaces, before),
+			Ratio: now / max(before, 1), Goal: goal, Breakdown: where,
 		}
 	}
 	return []measure.Row{
@@ -108,27 +106,27 @@ func (t *tenants) footprintRows(b *testing.B, few, all footprint, cpu, requests 
 		count("Event streams of an idle server", float64(all.streams), float64(few.streams), "≤ 1", "one for the PDS host"),
 		count("PDS connections of an idle server, excluding streams", float64(all.conns), float64(few.conns), "≤ 2", fmt.Sprintf("at most %d at once, while all were read", most)),
 		{
-			What: "CPU of an idle server, as a share of one core", Ours: fmt.Sprintf("%.2f %%", cpu*100), Theirs: "—", Goal: "—",
-			Where: fmt.Sprintf("%.1f requests a second to the PDS", requests),
+			Name: "CPU of an idle server, as a share of one core", Result: fmt.Sprintf("%.2f %%", cpu*100), Baseline: "—", Goal: "—",
+			Breakdown: fmt.Sprintf("%.1f requests a second to the PDS", requests),
 		},
 	}
 }
 
 func row(what string, ours, theirs time.Duration, than, goal, where string) measure.Row {
 	return measure.Row{
-		What: what, Ours: measure.Round(ours).String(), Theirs: than + ": " + measure.Round(theirs).String(),
-		Ratio: ratio(ours, theirs), Goal: goal, Where: where,
+		Name: what, Result: measure.Round(ours).String(), Baseline: than + ": " + measure.Round(theirs).String(),
+		Ratio: ratio(ours, theirs), Goal: goal, Breakdown: where,
 	}
 }
 
 func timesRow(what string, ours, theirs times, goal, where string) measure.Row {
 	return measure.Row{
-		What: what, Ours: ours.String(), Theirs: fmt.Sprintf("with %d: %s", fewWorkspaces, theirs),
-		Ratio: ratio(ours.median(), theirs.median()), Goal: goal, Where: where,
+		Name: what, Result: ours.String(), Baseline: fmt.Sprintf("with %d: %s", fewWorkspaces, theirs),
+		Ratio: ratio(ours.median(), theirs.median()), Goal: goal, Breakdown: where,
 	}
 }
 
-// openAll opens one workspace after the other.
+// openAll opens a range of workspaces sequentially, and returns the time for each.
 func (t *tenants) openAll(b *testing.B, from, to int) (out times) {
 	b.Helper()
 	for i := from; i < to; i++ {
@@ -141,8 +139,8 @@ func (t *tenants) openAll(b *testing.B, from, to int) (out times) {
 	return out
 }
 
-// timed is what is measured in one workspace while the others are idle, in the order of
-// times.
+// timed describes the operations that are measured in one workspace while the others are idle.
+// Their order matches the result of tenants.times.
 var timed = []struct{ name, where string }{
 	{"Consistent LIST of a workspace", "one getLatestCommit"},
 	{"Create in a workspace", "putRecord, two etcd writes"},
@@ -150,7 +148,7 @@ var timed = []struct{ name, where string }{
 	{"External write to watch event in a workspace", "the event; two etcd transactions; the watch cache"},
 }
 
-// times of what is timed, in the first workspace.
+// times measures the operations of timed in the first workspace.
 func (t *tenants) times(b *testing.B) [4]times {
 	b.Helper()
 	infras := t.clients[0].SocialwebV1alpha1().Infras()
@@ -182,15 +180,15 @@ func (t *tenants) times(b *testing.B) [4]times {
 		return time.Since(begin), err
 	}
 	const warm, n = 3, 40
-	out := measure.Turns(b, warm, n, list, create, patch, foreign)
+	out := measure.Alternate(b, warm, n, list, create, patch, foreign)
 	t.each(b, 0, warm+n, func(ctx context.Context, i int) error { return infras.Delete(ctx, name(i), metav1.DeleteOptions{}) })
 	return [4]times{times(out[0]), times(out[1]), times(out[2]), times(out[3])}
 }
 
-// started is what a start over all workspaces took.
+// started contains the measurements of a restart with all workspaces.
 type started struct {
 	ready, listed, exports time.Duration
-	cpu                    float64 // seconds, until it was ready
+	cpu                    float64 // CPU seconds until the server was ready
 	conns                  int64
 }
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// BenchmarkControlPlane measures in the order in which the objects become more.
+// BenchmarkControlPlane runs the measurements in the order of an increasing number of objects.
 func BenchmarkControlPlane(b *testing.B) {
 	e := newEnv(b)
 	empty := e.memory(b)

@@ -18,7 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testhttp"
 )
 
-// side is one of the two APIs, with a connection of its own.
+// side is a client of one of the two APIs, with its own connection.
 type side struct {
 	host, path string
 	client     *http.Client
@@ -29,7 +29,7 @@ func newSide(b *testing.B, config *rest.Config, path string) *side {
 	return &side{config.Host, path, newClient(b, config)}
 }
 
-// newClient is client-go's, with connections of its own.
+// newClient returns a client-go HTTP client that shares no connections with other clients.
 func newClient(b *testing.B, config *rest.Config) *http.Client {
 	b.Helper()
 	config = rest.CopyConfig(config)
@@ -40,7 +40,7 @@ func newClient(b *testing.B, config *rest.Config) *http.Client {
 	return client
 }
 
-// do answers with the body of a 200.
+// do sends a request and returns the response body. Any status other than 200 is an error.
 func (s *side) do(ctx context.Context, method, path string, patch []byte) ([]byte, error) {
 	r := testhttp.Request{Method: method, Path: path, Kind: "application/merge-patch+json", Body: patch}
 	a, err := testhttp.Client{HTTP: s.client, Server: s.host}.Do(ctx, r)
@@ -67,7 +67,7 @@ func (s *side) patch(ctx context.Context, name, patch string) error {
 	return err
 }
 
-// now is the resourceVersion from which a watch tells what is new.
+// now returns the current resourceVersion, from which a watch reports only new changes.
 func (s *side) now(b *testing.B) string {
 	b.Helper()
 	data, err := s.list(b.Context(), "?limit=1")
@@ -79,7 +79,7 @@ func (s *side) now(b *testing.B) string {
 	return list.Metadata.ResourceVersion
 }
 
-// watch opens a watch from a resourceVersion on. The stream ends with ctx.
+// watch opens a watch that starts at a resourceVersion. The stream ends when ctx is canceled.
 func (s *side) watch(ctx context.Context, client *http.Client, rv string) (io.ReadCloser, error) {
 	resp, err := testhttp.Client{HTTP: client, Server: s.host}.Open(ctx, testhttp.Request{Path: s.path + "?watch=true&timeoutSeconds=3600&resourceVersion=" + rv})
 	if err != nil {

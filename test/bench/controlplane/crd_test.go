@@ -24,7 +24,7 @@ const (
 
 var crds = schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
 
-// createCRD makes the kind Infra as a CRD of our schema.
+// createCRD creates a CRD with the schema of the Infra kind.
 func (e *env) createCRD(b *testing.B) {
 	b.Helper()
 	_, err := plane.Admin().Dynamic.Resource(crds).Create(b.Context(), &unstructured.Unstructured{Object: map[string]any{
@@ -47,12 +47,12 @@ func (e *env) createCRD(b *testing.B) {
 	})
 }
 
-// schema is our kind's, as the aggregator publishes it, in the structural form that a
-// CRD wants.
+// schema returns the Infra schema that the aggregator publishes, in the structural form that a CRD
+// requires.
 func (e *env) schema(b *testing.B) any {
 	b.Helper()
 	var data []byte
-	harness.Eventually(b, func(ctx context.Context) (err error) { // the aggregator publishes it a while later
+	harness.Eventually(b, func(ctx context.Context) (err error) { // the aggregator publishes the schema with a delay
 		data, err = e.ours.do(ctx, "GET", "/openapi/v3/apis/socialweb.computer/v1alpha1", nil)
 		return err
 	})
@@ -71,7 +71,7 @@ func (e *env) schema(b *testing.B) any {
 	return nil
 }
 
-// structural puts what is referred to in place of the references.
+// structural replaces each reference with the schema that it refers to.
 func structural(v any, schemas map[string]map[string]any) any {
 	switch v := v.(type) {
 	case map[string]any:

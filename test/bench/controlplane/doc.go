@@ -1,6 +1,6 @@
 // Package controlplane compares the Infra kind with an equivalent CRD on the same kube-apiserver
-// and etcd. It requires the programs in bin/, so it has the build tag e2e. `make bench` runs it
-// and writes its section of docs/benchmarks.md. Timings never fail a benchmark.
+// and etcd. It requires the programs in bin/, so it has the build tag e2e. `make bench` runs it and
+// updates its rows in docs/benchmarks.md. Timings never fail a benchmark.
 //
 // The custom resources are copies of the Infras, so both sides serve the same bytes. Responses are
 // read completely but not decoded, because decoding costs the same on both sides. Lists are

@@ -15,17 +15,18 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// env is both sides, and what is behind them.
+// env contains the clients of both APIs, the PDS and etcd.
 type env struct {
-	// ours through the aggregator, ours at its own port, and the CRD.
+	// ours reaches this server through the aggregator, direct reaches it at its own port, and crd
+	// reaches the CRD.
 	ours, direct, crd *side
 	pds               *pds
 	etcd              *clientv3.Client
-	// n objects are on each side.
+	// n is the number of objects on each side.
 	n int
 }
 
-// objectSize is what an object takes in a list of ours.
+// objectSize is the size of one Infra in a list response, in bytes.
 var objectSize int
 
 func newEnv(b *testing.B) *env {
@@ -51,8 +52,8 @@ func newEnv(b *testing.B) *env {
 
 func name(i int) string { return fmt.Sprintf("infra-%05d", i) }
 
-// fill brings each side to n objects: ours as records, of which a start makes the
-// objects, the CRD's as copies of them.
+// fill increases the number of objects on each side to n. It writes records, restarts the server so
+// that it builds their objects, and copies those objects to the CRD.
 func (e *env) fill(b *testing.B, n int) {
 	b.Helper()
 	var names []string
@@ -63,7 +64,7 @@ func (e *env) fill(b *testing.B, n int) {
 	replica := plane.Replicas[0]
 	replica.Stop(b)
 	plane.CreateRecords(b, harness.InfraCollection, names, record)
-	// A start over an empty cache makes the views 25 at a time.
+	// A start without any views builds them in bulk.
 	_, err := e.etcd.Delete(b.Context(), "/registry/socialweb.computer/views/", clientv3.WithPrefix())
 	require.NoError(b, err)
 	replica.Start(b)
@@ -79,7 +80,7 @@ func record(rkey string) map[string]any {
 	}
 }
 
-// settle waits until every object is there and the publisher is done with it.
+// settle waits until every object exists and its status is published.
 func (e *env) settle(b *testing.B) {
 	b.Helper()
 	harness.Eventually(b, func(ctx context.Context) error {
@@ -94,7 +95,7 @@ func (e *env) settle(b *testing.B) {
 			}
 		}
 		if settled < e.n {
-			return fmt.Errorf("%d of %d objects, %d of them in sync", len(items), e.n, settled)
+			return fmt.Errorf("got %d objects, of which %d are in sync, want %d in sync", len(items), settled, e.n)
 		}
 		return nil
 	})
@@ -119,12 +120,12 @@ func (e *env) items(ctx context.Context) ([]map[string]any, error) {
 	return list.Items, nil
 }
 
-// copy writes our objects to etcd as kube-apiserver would write the custom resources.
+// copy writes the Infras to etcd as custom resources, in kube-apiserver's format.
 func (e *env) copy(b *testing.B) {
 	b.Helper()
 	items, err := e.items(b.Context())
 	require.NoError(b, err)
-	// Each has a revision of its own, on which the watch cache relies.
+	// Each object is written separately, because the watch cache requires distinct revisions.
 	g, ctx := errgroup.WithContext(b.Context())
 	g.SetLimit(8)
 	for _, o := range items {

@@ -15,11 +15,11 @@ import (
 )
 
 var (
-	reportPath = flag.String("report", "", "file to write the results to, as Markdown, if all is measured")
+	reportPath = flag.String("report", "", "Markdown page whose rows are updated with the results of a complete run")
 	objects    = flag.Int("objects", 10000, "number of objects on each side; lists of a tenth as many are also measured")
-	watchers   = flag.Int("watchers", 1000, "watchers of each side")
+	watchers   = flag.Int("watchers", 1000, "number of watchers on each side")
 	events     = flag.Int("events", 50, "number of events that each watcher receives")
-	times      = flag.Int("times", 200, "how often single requests are measured")
+	times      = flag.Int("times", 200, "number of samples of each single request")
 )
 
 var plane *harness.Plane
@@ -38,10 +38,11 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// run returns the tests' exit code. An error is what went wrong around them.
+// run returns the tests' exit code. It returns an error if the setup, the report or the cleanup
+// fails.
 func run(m *testing.M) (code int, err error) {
-	// One replica, so that its memory is all of ours. pprof collects the garbage before
-	// memory is measured.
+	// With one replica, one process contains all of this server's memory. Profiling is enabled so
+	// that pprof can trigger a garbage collection before memory is measured.
 	plane, err = harness.Start(context.Background(), harness.Options{
 		Replicas: 1, NoControllerManager: true, APIServerFlags: []string{"--profiling=true"},
 	})
@@ -56,16 +57,16 @@ func run(m *testing.M) (code int, err error) {
 			fmt.Fprintf(os.Stderr, "logs of the control plane: %s/*.log\n", plane.Dir())
 		}
 	}()
-	if code = m.Run(); code != 0 || *reportPath == "" || !measure.Whole() {
+	if code = m.Run(); code != 0 || *reportPath == "" || len(rows) == 0 {
 		return code, nil
 	}
-	return code, measure.Write(*reportPath, section())
+	return code, measure.Report(*reportPath, machine, section())
 }
 
-// machine that it is measured on.
+// machine describes the machine that runs the benchmarks.
 var machine string
 
-// rows of the run, in the order in which they were measured.
+// rows contains the results, in the order of their measurement.
 var rows []measure.Row
 
 func add(b *testing.B, r measure.Row) {

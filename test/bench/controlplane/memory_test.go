@@ -16,18 +16,17 @@ import (
 	"socialweb.computer/infra-apiserver/test/bench/measure"
 )
 
-// use of memory by one server, in bytes: of the machine's, and what lives on its heap and
-// its stacks.
+// use is the memory use of one server in bytes. live counts only the heap and the stacks.
 type use struct{ resident, live float64 }
 
-// memory of both servers, and the size of etcd's database, of which each side's share
-// is estimated by the bytes below its prefix.
+// memory contains the memory use of both servers, and the size of etcd's database. Each side's
+// share of the database is estimated from the bytes below its key prefix.
 type memory struct {
 	ours, kube                 use
 	database, ourKeys, crdKeys float64
 }
 
-// memory after a collection of the garbage.
+// memory measures both servers after a garbage collection.
 func (e *env) memory(b *testing.B) (m memory) {
 	b.Helper()
 	m.ours = e.use(b, e.direct, plane.Replicas[0].Process().PID())
@@ -59,11 +58,11 @@ func rss(b *testing.B, pid int) float64 {
 			return float64(n << 10)
 		}
 	}
-	b.Fatal("no VmRSS")
+	b.Fatal("the process status has no VmRSS line")
 	return 0
 }
 
-// keys is the size of what is below a prefix of etcd, keys and values.
+// keys returns the total size of the keys and values below an etcd prefix.
 func (e *env) keys(b *testing.B, prefix string) float64 {
 	b.Helper()
 	resp, err := e.etcd.Get(b.Context(), prefix, clientv3.WithPrefix())
@@ -75,21 +74,21 @@ func (e *env) keys(b *testing.B, prefix string) float64 {
 	return float64(n)
 }
 
-// benchMemory compares what the servers grew by: until the objects were there, and
-// until they had been listed many times.
+// benchMemory compares the growth of both servers after the objects were created, and after they
+// were listed many times.
 func (e *env) benchMemory(b *testing.B, empty, full, listed memory) {
 	n := float64(e.n)
 	row := func(what string, ours, kube float64, where string) {
 		add(b, measure.Row{
-			What: fmt.Sprintf("%s for %d objects", what, e.n), Ours: fmt.Sprintf("%s, %s per object", mib(ours), kib(ours/n)),
-			Theirs: fmt.Sprintf("CRD: %s, %s per object", mib(kube), kib(kube/n)), Ratio: ours / kube, Goal: "—", Where: where,
+			Name: fmt.Sprintf("%s for %d objects", what, e.n), Result: fmt.Sprintf("%s, %s per object", mib(ours), kib(ours/n)),
+			Baseline: fmt.Sprintf("CRD: %s, %s per object", mib(kube), kib(kube/n)), Ratio: ours / kube, Goal: "—", Breakdown: where,
 		})
 	}
 	row("Live memory", full.ours.live-empty.ours.live, full.kube.live-empty.kube.live, "typed objects against maps in the watch cache, and its history")
 	row("Resident memory once filled", full.ours.resident-empty.ours.resident, full.kube.resident-empty.kube.resident,
-		fmt.Sprintf("the same, and uncollected garbage. In all %s (empty: %s), kube-apiserver %s (empty: %s)", mib(full.ours.resident), mib(empty.ours.resident), mib(full.kube.resident), mib(empty.kube.resident)))
+		fmt.Sprintf("the same, and uncollected garbage. Total: %s (empty: %s), kube-apiserver %s (empty: %s)", mib(full.ours.resident), mib(empty.ours.resident), mib(full.kube.resident), mib(empty.kube.resident)))
 	row("Resident memory after the lists", listed.ours.resident-empty.ours.resident, listed.kube.resident-empty.kube.resident,
-		fmt.Sprintf("uncollected garbage from the lists. In all %s, kube-apiserver %s, which also proxied this server's lists", mib(listed.ours.resident), mib(listed.kube.resident)))
+		fmt.Sprintf("uncollected garbage from the lists. Total: %s, kube-apiserver %s, which also proxied this server's lists", mib(listed.ours.resident), mib(listed.kube.resident)))
 	row("Keys and values in etcd", full.ourKeys-empty.ourKeys, full.crdKeys-empty.crdKeys,
 		"the object, its stamp and its uid. The database with both is "+mib(full.database))
 }

@@ -16,11 +16,11 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// pds makes raw calls, by the way that the server's take: through the harness's proxy.
+// pds calls the PDS directly. Like the server, it connects through the harness's proxy.
 type pds struct {
 	client     *http.Client
 	token, did string
-	cid        string // of the record that put writes
+	cid        string // CID of the record that put writes
 }
 
 func newPDS(b *testing.B) *pds {
@@ -34,7 +34,7 @@ func newPDS(b *testing.B) *pds {
 	return p
 }
 
-// call of a query, or with a body of a procedure.
+// call sends a query, or a procedure if in is not nil.
 func (p *pds) call(ctx context.Context, method string, in map[string]any, out any) error {
 	r := testhttp.Request{Path: "/xrpc/" + method}
 	if in != nil {
@@ -53,13 +53,13 @@ func (p *pds) call(ctx context.Context, method string, in map[string]any, out an
 	return json.Unmarshal(a.Body, out)
 }
 
-// get is a raw getRecord.
+// get calls getRecord.
 func (p *pds) get(ctx context.Context, _ int) error {
 	var out struct{}
 	return p.call(ctx, fmt.Sprintf("com.atproto.repo.getRecord?repo=%s&collection=%s&rkey=%s", p.did, harness.InfraCollection, name(0)), nil, &out)
 }
 
-// put is a raw putRecord with its swap, of a record that nobody serves.
+// put calls putRecord with a swap, in a collection that the server ignores.
 func (p *pds) put(ctx context.Context, i int) error {
 	const collection = "computer.socialweb.bench"
 	value := record(fmt.Sprintf("raw %d", i))

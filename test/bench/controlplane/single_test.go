@@ -15,15 +15,15 @@ import (
 	"socialweb.computer/infra-apiserver/test/bench/measure"
 )
 
-// warm requests are made before it is measured.
+// warm is the number of initial requests that are not measured.
 const warm = 10
 
-// withinCall compares ours with the CRD's time plus one raw call to the PDS.
+// withinCall reports this server's time against the sum of the CRD's time and one direct PDS call.
 func withinCall(b *testing.B, r measure.Row, call string, t []measure.Times) {
 	b.Helper()
 	ours, crd, raw := t[0].Median(), t[1].Median(), t[2].Median()
-	r.Ours = t[0].String()
-	r.Theirs = fmt.Sprintf("CRD: %s; %s: %s", t[1], call, t[2])
+	r.Result = t[0].String()
+	r.Baseline = fmt.Sprintf("CRD: %s; %s: %s", t[1], call, t[2])
 	r.Ratio = float64(ours) / float64(crd+raw)
 	r.Goal = fmt.Sprintf("≤ 1 (against the sum of both; against only the CRD %.2f)", float64(ours)/float64(crd))
 	add(b, r)
@@ -31,25 +31,26 @@ func withinCall(b *testing.B, r measure.Row, call string, t []measure.Times) {
 
 func (e *env) benchGet(b *testing.B) {
 	w := e.within(b, "GET", "getRecord")
-	t := measure.Turns(b, warm, *times,
+	t := measure.Alternate(b, warm, *times,
 		w.during(measure.Timed(func(ctx context.Context, _ int) error { return e.ours.get(ctx, name(0), "") })),
 		measure.Timed(func(ctx context.Context, _ int) error { return e.crd.get(ctx, name(0), "") }),
 		measure.Timed(e.pds.get))
-	withinCall(b, measure.Row{What: "GET of one object", Where: w.where(b)}, "raw getRecord", t)
+	withinCall(b, measure.Row{Name: "GET of one object", Breakdown: w.where(b)}, "raw getRecord", t)
 }
 
-// benchGetCached: nobody is asked. What is left is the aggregator.
+// benchGetCached measures a GET that calls neither etcd nor the PDS, which shows the aggregator's
+// overhead.
 func (e *env) benchGetCached(b *testing.B) {
 	const query = "?resourceVersion=0"
 	w := e.within(b, "GET", "")
-	t := measure.Turns(b, warm, *times,
+	t := measure.Alternate(b, warm, *times,
 		w.during(measure.Timed(func(ctx context.Context, _ int) error { return e.ours.get(ctx, name(0), query) })),
 		measure.Timed(func(ctx context.Context, _ int) error { return e.crd.get(ctx, name(0), query) }))
 	where := w.where(b)
-	direct := measure.Turns(b, warm, *times, measure.Timed(func(ctx context.Context, _ int) error { return e.direct.get(ctx, name(0), query) }))
+	direct := measure.Alternate(b, warm, *times, measure.Timed(func(ctx context.Context, _ int) error { return e.direct.get(ctx, name(0), query) }))
 	add(b, measure.Row{
-		What: "GET with resourceVersion=0", Ours: t[0].String(), Theirs: "CRD: " + t[1].String(), Ratio: float64(t[0].Median()) / float64(t[1].Median()), Goal: "—",
-		Where: fmt.Sprintf("%s. Without the aggregator, directly to the server: %s", where, direct[0]),
+		Name: "GET with resourceVersion=0", Result: t[0].String(), Baseline: "CRD: " + t[1].String(), Ratio: float64(t[0].Median()) / float64(t[1].Median()), Goal: "—",
+		Breakdown: fmt.Sprintf("%s. Without the aggregator, directly to the server: %s", where, direct[0]),
 	})
 }
 
@@ -58,8 +59,8 @@ func (e *env) benchPatchLabel(b *testing.B) {
 		return measure.Timed(func(ctx context.Context, i int) error { return s.patch(ctx, name(1), label("n", i)) })
 	}
 	w := e.within(b, "PATCH", "")
-	t := measure.Turns(b, warm, *times, w.during(patch(e.ours)), patch(e.crd), measure.Timed(e.pds.put))
-	withinCall(b, measure.Row{What: "Merge-patch of a label", Where: w.where(b) + ". The PDS is not contacted"}, "raw putRecord with swap", t)
+	t := measure.Alternate(b, warm, *times, w.during(patch(e.ours)), patch(e.crd), measure.Timed(e.pds.put))
+	withinCall(b, measure.Row{Name: "Merge-patch of a label", Breakdown: w.where(b) + ". The PDS is not contacted"}, "raw putRecord with swap", t)
 }
 
 func (e *env) benchPatchDeclaration(b *testing.B) {
@@ -69,22 +70,22 @@ func (e *env) benchPatchDeclaration(b *testing.B) {
 		})
 	}
 	w := e.within(b, "PATCH", "putRecord")
-	t := measure.Turns(b, warm, *times, w.during(patch(e.ours)), patch(e.crd), measure.Timed(e.pds.put))
-	withinCall(b, measure.Row{What: "Merge-patch of the declaration", Where: w.where(b)}, "raw putRecord with swap", t)
+	t := measure.Alternate(b, warm, *times, w.during(patch(e.ours)), patch(e.crd), measure.Timed(e.pds.put))
+	withinCall(b, measure.Row{Name: "Merge-patch of the declaration", Breakdown: w.where(b)}, "raw putRecord with swap", t)
 }
 
-// benchWatch: from a patch of a label to its event.
+// benchWatch measures the time from a label patch to its watch event.
 func (e *env) benchWatch(b *testing.B) {
 	ours, crd := e.events(b, e.ours), e.events(b, e.crd)
-	t := measure.Turns(b, warm, *times, ours, crd)
+	t := measure.Alternate(b, warm, *times, ours, crd)
 	add(b, measure.Row{
-		What: "Time from a label patch to its watch event", Ours: t[0].String(), Theirs: "CRD: " + t[1].String(),
+		Name: "Time from a label patch to its watch event", Result: t[0].String(), Baseline: "CRD: " + t[1].String(),
 		Ratio: float64(t[0].Median()) / float64(t[1].Median()), Goal: "≤ 1.15",
-		Where: "the patch itself, the etcd watch and cache (the same code on both sides), and proxying the event through the aggregator",
+		Breakdown: "the patch itself, the etcd watch and cache (the same code on both sides), and proxying the event through the aggregator",
 	})
 }
 
-// events is a side that patches a label and takes the time until its watch tells of it.
+// events returns a side that patches a label, and measures the time until the watch event arrives.
 func (e *env) events(b *testing.B, s *side) measure.Side {
 	b.Helper()
 	ctx, cancel := context.WithCancel(b.Context())
@@ -100,7 +101,7 @@ func (e *env) events(b *testing.B, s *side) measure.Side {
 	}()
 	b.Cleanup(func() {
 		cancel()
-		for range lines { // until its reader has ended
+		for range lines { // drain the channel until the reader has stopped
 		}
 		<-done
 	})

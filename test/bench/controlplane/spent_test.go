@@ -16,10 +16,10 @@ import (
 	"socialweb.computer/infra-apiserver/test/bench/measure"
 )
 
-// cpu is what the servers have computed.
+// cpu contains the CPU time of this server and of kube-apiserver.
 type cpu struct{ ours, kube time.Duration }
 
-// during adds what a side makes them compute, 10 ms precisely a call.
+// during wraps a side, and adds the CPU time of each call to c. The resolution is 10 ms.
 func (c *cpu) during(s measure.Side) measure.Side {
 	return func(ctx context.Context, i int) (time.Duration, error) {
 		before, err := cpuNow()
@@ -45,13 +45,13 @@ func cpuNow() (c cpu, err error) {
 	return c, err
 }
 
-// cpuOf a process, from the 14th and 15th fields of its stat: proc(5).
+// cpuOf returns a process's CPU time, from fields 14 and 15 of its stat file. See proc(5).
 func cpuOf(pid int) (time.Duration, error) {
 	data, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return 0, err
 	}
-	_, rest, _ := strings.Cut(string(data), ") ") // the name may hold anything
+	_, rest, _ := strings.Cut(string(data), ") ") // the process name can contain spaces
 	var ticks int
 	for _, f := range strings.Fields(rest)[11:13] {
 		n, err := strconv.Atoi(f)
@@ -63,7 +63,8 @@ func cpuOf(pid int) (time.Duration, error) {
 	return time.Duration(ticks) * 10 * time.Millisecond, nil
 }
 
-// within tells how long our server took for requests, and of that the PDS and etcd.
+// within breaks down the time of requests into this server's share, and its calls to the PDS and
+// etcd.
 type within struct {
 	e            *env
 	verb, method string
@@ -72,18 +73,18 @@ type within struct {
 	n            int
 }
 
-// counts of histograms: seconds and observations.
+// counts contains the sums and counts of the latency histograms.
 type counts struct{ request, pds, etcd seconds }
 
 type seconds struct{ sum, count float64 }
 
-// within starts to look at requests of a verb, and the calls to the PDS that they make.
+// within starts a breakdown of the requests with a verb, and of their calls to a PDS method.
 func (e *env) within(b *testing.B, verb, method string) *within {
 	b.Helper()
 	return &within{e: e, verb: verb, method: method, before: e.counts(b, verb, method)}
 }
 
-// during counts what the client sees.
+// during wraps a side, and adds up the times that the client observes.
 func (w *within) during(s measure.Side) measure.Side {
 	return func(ctx context.Context, i int) (time.Duration, error) {
 		d, err := s(ctx, i)
@@ -97,7 +98,7 @@ func (w *within) where(b *testing.B) string {
 	b.Helper()
 	after := w.e.counts(b, w.verb, w.method)
 	request := after.request.minus(w.before.request)
-	require.InDelta(b, w.n, request.count, 1, "requests that our server has counted")
+	require.InDelta(b, w.n, request.count, 1, "number of requests in the server's metrics")
 	mean := func(s seconds) time.Duration { return measure.Round(time.Duration(s.sum / float64(w.n) * 1e9)) }
 	out := fmt.Sprintf("in our server %s", mean(request))
 	if w.method != "" {
@@ -133,7 +134,7 @@ func (e *env) metrics(b *testing.B, s *side) metrics {
 	return strings.Split(string(data), "\n")
 }
 
-// seconds of the series of a histogram that have all the labels.
+// seconds returns the sum and count of a histogram, over the series that have all the labels.
 func (m metrics) seconds(name string, labels ...string) seconds {
 	return seconds{m.sum(name+"_sum", labels...), m.sum(name+"_count", labels...)}
 }

@@ -18,10 +18,10 @@ import (
 	"socialweb.computer/infra-apiserver/test/bench/measure"
 )
 
-// perConnection watchers share a connection.
+// perConnection is the number of watchers that share a connection.
 const perConnection = 100
 
-// benchWatchers: how many events a second reach many watchers, and what those cost.
+// benchWatchers measures the rate at which events reach many watchers, and the watchers' memory.
 func (e *env) benchWatchers(b *testing.B) {
 	const rounds = 3
 	before := e.memory(b)
@@ -30,39 +30,39 @@ func (e *env) benchWatchers(b *testing.B) {
 	crd := e.crowd(b, e.crd)
 	after := e.memory(b)
 	var ourCPU, crdCPU cpu
-	t := measure.Turns(b, 1, rounds, ourCPU.during(ours.tell), crdCPU.during(crd.tell))
+	t := measure.Alternate(b, 1, rounds, ourCPU.during(ours.broadcast), crdCPU.during(crd.broadcast))
 	n := float64(*watchers * *events)
 	rate := func(t measure.Times) float64 { return n / t.Median().Seconds() }
 	each := func(d time.Duration) time.Duration {
 		return (d / time.Duration(rounds+1) / time.Duration(n)).Round(100)
 	}
 	add(b, measure.Row{
-		What: fmt.Sprintf("Events to %d watchers, from %d patches", *watchers, *events),
-		Ours: fmt.Sprintf("%.0f a second", rate(t[0])), Theirs: fmt.Sprintf("CRD: %.0f a second", rate(t[1])),
+		Name:   fmt.Sprintf("Events to %d watchers, from %d patches", *watchers, *events),
+		Result: fmt.Sprintf("%.0f a second", rate(t[0])), Baseline: fmt.Sprintf("CRD: %.0f a second", rate(t[1])),
 		Ratio: float64(t[0].Median()) / float64(t[1].Median()), Goal: "—",
-		Where: fmt.Sprintf("writing to %d streams, for ours twice; CPU of one event to one watcher: ours %s and kube-apiserver's %s for proxying, for the CRD %s. The ratio is that of the times",
+		Breakdown: fmt.Sprintf("writing to %d streams, twice for this server; CPU of one event to one watcher: ours %s and kube-apiserver's %s for proxying, for the CRD %s. The ratio compares the durations",
 			*watchers, each(ourCPU.ours), each(ourCPU.kube), each(crdCPU.kube)),
 	})
 	w := float64(*watchers)
 	add(b, measure.Row{
-		What: "Live memory of a watcher", Ours: kib((between.ours.live-before.ours.live)/w) + ", and kube-apiserver's " + kib((between.kube.live-before.kube.live)/w) + " for proxying",
-		Theirs: "CRD: " + kib((after.kube.live-between.kube.live)/w), Goal: "—",
+		Name: "Live memory of a watcher", Result: kib((between.ours.live-before.ours.live)/w) + ", and kube-apiserver's " + kib((between.kube.live-before.kube.live)/w) + " for proxying",
+		Baseline: "CRD: " + kib((after.kube.live-between.kube.live)/w), Goal: "—",
 		Ratio: (between.ours.live - before.ours.live) / (after.kube.live - between.kube.live),
-		Where: fmt.Sprintf("goroutines, buffers and channels of the stream; %d share a connection. The ratio is that of our server alone. Resident: ours %s, from %s, kube-apiserver with both sets of watchers %s, from %s",
+		Breakdown: fmt.Sprintf("goroutines, buffers and channels of the stream; %d share a connection. The ratio excludes the proxying. Resident: ours %s, from %s, kube-apiserver with both sets of watchers %s, from %s",
 			perConnection, mib(between.ours.resident), mib(before.ours.resident), mib(after.kube.resident), mib(before.kube.resident)),
 	})
 }
 
-// crowd of watchers of one side.
+// crowd is a set of watchers on one side.
 type crowd struct {
-	side  *side
-	told  atomic.Int64
-	ended atomic.Int64
-	seen  chan struct{} // holds a token where told has moved
-	round int
+	side     *side
+	received atomic.Int64
+	ended    atomic.Int64
+	seen     chan struct{} // signaled when received increases
+	round    int
 }
 
-// crowd opens the watches; they end with the benchmark.
+// crowd opens the watches, which close when the benchmark ends.
 func (e *env) crowd(b *testing.B, s *side) *crowd {
 	b.Helper()
 	c := &crowd{side: s, seen: make(chan struct{}, 1)}
@@ -91,7 +91,7 @@ func (e *env) crowd(b *testing.B, s *side) *crowd {
 				defer body.Close() //nolint:errcheck // it ends with ctx
 				for lines := scanner(body); lines.Scan(); {
 					if bytes.HasPrefix(lines.Bytes(), []byte(`{"type":"MODIFIED"`)) {
-						c.told.Add(1)
+						c.received.Add(1)
 						select {
 						case c.seen <- struct{}{}:
 						default:
@@ -106,12 +106,12 @@ func (e *env) crowd(b *testing.B, s *side) *crowd {
 	return c
 }
 
-// tell makes the changes, at most ahead of them before all watchers were told of the
-// first, and takes the time until all were told of all.
-func (c *crowd) tell(ctx context.Context, _ int) (time.Duration, error) {
+// broadcast makes the changes, and returns the time until every watcher has received all of them.
+// It stays at most ten changes ahead of the watchers.
+func (c *crowd) broadcast(ctx context.Context, _ int) (time.Duration, error) {
 	const ahead = 10
 	begin := time.Now()
-	start := c.told.Load()
+	start := c.received.Load()
 	for i := range *events {
 		if err := c.await(ctx, start+int64((i-ahead)**watchers)); err != nil {
 			return 0, err
@@ -125,17 +125,17 @@ func (c *crowd) tell(ctx context.Context, _ int) (time.Duration, error) {
 	return time.Since(begin), err
 }
 
-// await until so many events were told.
+// await waits until the watchers have received want events in total.
 func (c *crowd) await(ctx context.Context, want int64) error {
 	deadline := time.NewTimer(2 * time.Minute)
 	defer deadline.Stop()
-	for c.told.Load() < want {
+	for c.received.Load() < want {
 		select {
 		case <-c.seen:
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-deadline.C:
-			return fmt.Errorf("%d of %d events were told, %d watches ended", c.told.Load(), want, c.ended.Load())
+			return fmt.Errorf("received %d events, want %d; %d watches have ended", c.received.Load(), want, c.ended.Load())
 		}
 	}
 	return nil

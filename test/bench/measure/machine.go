@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// Machine says on which day and machine it is measured, and how busy that is. It is
-// called before anything starts, so that the load is what others make of it.
+// Machine returns the date, the Go version, the number of cores and the load average. Call it
+// before any benchmark starts, so that the load comes only from other programs.
 func Machine() string {
 	out := fmt.Sprintf("%s: %s, %d cores", time.Now().UTC().Format(time.DateOnly), runtime.Version(), runtime.NumCPU())
-	if data, err := os.ReadFile("/proc/loadavg"); err == nil { // on Linux alone
+	if data, err := os.ReadFile("/proc/loadavg"); err == nil { // only Linux has this file
 		if load := strings.Fields(string(data)); len(load) > 0 {
 			out += fmt.Sprintf(" (load %s before)", load[0])
 		}

@@ -1,22 +1,17 @@
 package measure
 
 import (
-	"errors"
 	"flag"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"regexp"
-	"slices"
+	"strconv"
 	"strings"
 	"testing"
 )
 
-// Titles of the report's sections, in their order.
+// These are the titles of the sections. docs/benchmarks.md refers to them.
 const (
 	Market      = "Between two installations"
-	Accounts    = "Accounts as people have them"
+	Accounts    = "Busy accounts"
 	Machines    = "Virtual machines"
 	AgainstPDS  = "Against the PDS"
 	Deployments = "Deployments"
@@ -24,36 +19,29 @@ const (
 	Hosting     = "Hosting"
 	Relay       = "Relay"
 	Workspaces  = "Workspaces"
-	Store       = "PostgreSQL beside etcd"
-	AgainstCRD  = "Against a CRD, through the aggregator"
+	Store       = "PostgreSQL against etcd"
+	AgainstCRD  = "Against a CRD"
 )
 
-var titles = []string{Market, Accounts, Machines, AgainstPDS, Deployments, Guests, Hosting, Relay, Workspaces, Store, AgainstCRD}
-
-const head = `# Benchmarks
-
-` + "`make bench`" + ` writes this page, and prints a breakdown of each row. Both sides of a row are measured alternately in one
-run. Times are medians, and the output also includes 95th percentiles. A ratio below 1 means that this server is faster
-or smaller.
-`
-
-// Row of the report.
+// Row is one measurement.
 type Row struct {
-	// What was measured, what our side and the other took; "—": there is no other.
-	What, Ours, Theirs string
-	// Ratio of the two.
+	// Name identifies the row in its section.
+	Name string
+	// Result and Baseline are the formatted values of both sides. Baseline is "—" if the row has none.
+	Result, Baseline string
+	// Ratio is the result divided by the baseline.
 	Ratio float64
-	// Goal for the ratio: "≤ 1.3", with a remark if need be; "—": there is none.
+	// Goal is the limit for the ratio, such as "≤ 1.3", optionally followed by a remark. It is "—" if the row has no goal.
 	Goal string
-	// Where the time goes. The report says it of missed goals, go's own output of all.
-	Where string
+	// Breakdown explains which work causes the result.
+	Breakdown string
 }
 
-// Missed says whether the row has a goal that it doesn't reach. It judges what the
-// report shows: two digits.
+// Missed reports whether the row has a goal that its ratio exceeds. The ratio is rounded to two decimals, as in the report.
 func (r Row) Missed() bool {
 	limit, ok := r.limit()
-	return ok && round2(r.Ratio) > limit
+	ratio, err := strconv.ParseFloat(r.ratio(), 64)
+	return ok && err == nil && ratio > limit
 }
 
 func (r Row) limit() (limit float64, ok bool) {
@@ -61,14 +49,15 @@ func (r Row) limit() (limit float64, ok bool) {
 	return limit, err == nil
 }
 
-func round2(f float64) float64 {
-	var out float64
-	_, _ = fmt.Sscan(fmt.Sprintf("%.2f", f), &out) // it was just written
-	return out
+func (r Row) ratio() string {
+	if r.Baseline == "—" {
+		return r.Baseline
+	}
+	return fmt.Sprintf("%.2f", r.Ratio)
 }
 
-// goal with whether it is met.
-func (r Row) goal() string {
+// verdict returns the goal, and whether it is met.
+func (r Row) verdict() string {
 	switch _, ok := r.limit(); {
 	case !ok:
 		return r.Goal
@@ -79,87 +68,37 @@ func (r Row) goal() string {
 	}
 }
 
-// Log tells of the row, in go's own output too.
+// Log logs the row, and reports its ratio as the benchmark's metric.
 func (r Row) Log(b *testing.B) {
 	b.Helper()
 	b.ReportMetric(r.Ratio, "ratio")
 	b.ReportMetric(0, "ns/op")
-	b.Logf("%s: ours %s, theirs %s, ratio %.2f (goal %s); %s", r.What, r.Ours, r.Theirs, r.Ratio, r.goal(), r.Where)
+	b.Logf("%s: result %s, baseline %s, ratio %s (goal %s); %s", r.Name, r.Result, r.Baseline, r.ratio(), r.verdict(), r.Breakdown)
 }
 
-// Section of the report.
+// Section is a group of rows that share a setup.
 type Section struct {
-	// Title is one of the constants.
+	// Title is one of the constants above.
 	Title string
-	// Intro says when and on what it was measured. The method is told where the code is.
+	// Intro describes the setup.
 	Intro string
-	// Rows in their order.
+	// Rows are in the order of their measurement.
 	Rows []Row
-	// Notes follow the table.
-	Notes string
 }
 
-func (s *Section) markdown() string {
+// String returns the section with all its rows as Markdown.
+func (s *Section) String() string {
 	var out strings.Builder
 	fmt.Fprintf(&out, "## %s\n\n%s\n\n", s.Title, strings.TrimSpace(s.Intro))
-	out.WriteString("| Measurement | Result | Baseline | Ratio | Goal |\n|---|---|---|---|---|\n")
-	var missed strings.Builder
+	out.WriteString("| Measurement | Result | Baseline | Ratio | Goal | Breakdown |\n|---|---|---|---|---|---|\n")
 	for _, r := range s.Rows {
-		ratio := fmt.Sprintf("%.2f", r.Ratio)
-		if r.Theirs == "—" {
-			ratio = r.Theirs
-		}
-		fmt.Fprintf(&out, "| %s | %s | %s | %s | %s |\n", r.What, medians(r.Ours), medians(r.Theirs), ratio, r.goal())
-		if r.Missed() {
-			fmt.Fprintf(&missed, "- %s: %s\n", r.What, r.Where)
-		}
-	}
-	if missed.Len() > 0 {
-		fmt.Fprintf(&out, "\nWhere the time goes in the rows that miss their goal:\n\n%s", missed.String())
-	}
-	if notes := strings.TrimSpace(s.Notes); notes != "" {
-		fmt.Fprintf(&out, "\n%s\n", notes)
+		fmt.Fprintf(&out, "| %s | %s | %s | %s | %s | %s |\n", r.Name, r.Result, r.Baseline, r.ratio(), r.verdict(), r.Breakdown)
 	}
 	return out.String()
 }
 
-var percentile = regexp.MustCompile(` \(p95 [^)]*\)`)
-
-// medians is what Times say, without the percentiles.
-func medians(times string) string { return percentile.ReplaceAllString(times, "") }
-
-// Whole says whether this run measures all that its package can. What a part of it
-// says would stand for the section.
+// Whole reports whether this run includes all benchmarks of its package.
 func Whole() bool {
 	f := flag.Lookup("test.bench")
 	return f != nil && f.Value.String() == "."
-}
-
-// Write puts a section into the report at path, in place of what it said before. Other
-// sections stay as they are. An error is the file system's.
-func Write(path string, s *Section) error {
-	path = filepath.Clean(path)
-	old, err := os.ReadFile(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("report: %w", err)
-	}
-	sections := map[string]string{}
-	for _, part := range strings.Split("\n"+string(old), "\n## ")[1:] {
-		title, _, _ := strings.Cut(part, "\n")
-		sections[title] = "## " + strings.TrimSpace(part) + "\n"
-	}
-	sections[s.Title] = s.markdown()
-	parts := []string{head}
-	for _, title := range titles {
-		if text, ok := sections[title]; ok {
-			parts = append(parts, text)
-		}
-	}
-	if !slices.Contains(titles, s.Title) {
-		return fmt.Errorf("report: no section is called %q", s.Title)
-	}
-	if err := os.WriteFile(path, []byte(strings.Join(parts, "\n")), 0o644); err != nil {
-		return fmt.Errorf("report: %w", err)
-	}
-	return nil
 }

@@ -1,5 +1,4 @@
-// Package measure is what the benchmarks share: measuring sides that take turns, and
-// the report.
+// Package measure contains the sampling and reporting code that the benchmarks share.
 package measure
 
 import (
@@ -10,13 +9,13 @@ import (
 	"time"
 )
 
-// Times of one side.
+// Times contains the samples of one side of a comparison.
 type Times []time.Duration
 
-// Median of them.
+// Median returns the median of the samples.
 func (t Times) Median() time.Duration { return t.At(0.5) }
 
-// Mean of them.
+// Mean returns the mean of the samples, or 0 if there are none.
 func (t Times) Mean() time.Duration {
 	var sum time.Duration
 	for _, d := range t {
@@ -25,19 +24,19 @@ func (t Times) Mean() time.Duration {
 	return sum / time.Duration(max(1, len(t)))
 }
 
-// At is the time that a share of them, between 0 and 1, doesn't exceed.
+// At returns the quantile for a share between 0 and 1.
 func (t Times) At(share float64) time.Duration {
 	s := slices.Clone(t)
 	slices.Sort(s)
 	return s[min(len(s)-1, int(share*float64(len(s))))]
 }
 
-// String is the median and the 95th percentile.
+// String returns the median and the 95th percentile.
 func (t Times) String() string {
 	return fmt.Sprintf("%s (p95 %s)", Round(t.Median()), Round(t.At(0.95)))
 }
 
-// Round leaves three digits or so.
+// Round rounds a duration to about three significant digits.
 func Round(d time.Duration) time.Duration {
 	switch {
 	case d > time.Second:
@@ -49,10 +48,10 @@ func Round(d time.Duration) time.Duration {
 	}
 }
 
-// Side does something for the i-th time and says how long it took.
+// Side runs the i-th operation of one side of a comparison, and returns its duration.
 type Side func(ctx context.Context, i int) (time.Duration, error)
 
-// Timed is a side that takes as long as f.
+// Timed returns a side that measures the duration of f.
 func Timed(f func(ctx context.Context, i int) error) Side {
 	return func(ctx context.Context, i int) (time.Duration, error) {
 		begin := time.Now()
@@ -61,9 +60,9 @@ func Timed(f func(ctx context.Context, i int) error) Side {
 	}
 }
 
-// Turns measures every side n times, after warm times that don't count. They take
-// turns, and each is as often the first: what else the machine does hits all alike.
-func Turns(b *testing.B, warm, n int, sides ...Side) []Times {
+// Alternate measures every side n times, after warm calls that are discarded. The order of the
+// sides rotates, so that other load on the machine affects all sides equally.
+func Alternate(b *testing.B, warm, n int, sides ...Side) []Times {
 	b.Helper()
 	out := make([]Times, len(sides))
 	for i := range warm + n {

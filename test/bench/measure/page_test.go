@@ -1,0 +1,78 @@
+package measure_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"socialweb.computer/infra-apiserver/test/bench/measure"
+)
+
+const page = `# Benchmarks
+
+| A method. <!-- Relay: GET: one --> | 1ms | 1ms | 1.00 | ≤ 1.3: met | 200 |
+| Another section. <!-- Guests: GET: one --> | 5ms | 5ms | 1.00 | — | 11 |
+
+| Relay | old machine | 2 | None |
+| Guests | old machine | 1 | None |
+`
+
+func relaySection() *measure.Section {
+	return &measure.Section{Title: measure.Relay, Rows: []measure.Row{
+		{Name: "GET: one", Result: "2ms (p95 3ms)", Baseline: "1ms (p95 2ms)", Ratio: 2, Goal: "≤ 1.3"},
+		{Name: "LIST", Result: "9ms", Baseline: "3ms", Ratio: 3, Goal: "≤ 0.5 (a remark)", Breakdown: "decoding"},
+	}}
+}
+
+func TestReportUpdatesOnlyChosenRowsAndTheSummary(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "page.md")
+	require.NoError(t, os.WriteFile(path, []byte(page), 0o600))
+	want := strings.NewReplacer(
+		"| 1ms | 1ms | 1.00 | ≤ 1.3: met |", "| 2ms | 1ms | 2.00 | ≤ 1.3: **missed** |",
+		"| old machine | 2 | None |", "| new machine | 2 | GET: one (2.00 > 1.3)<br>LIST (3.00 > 0.5) |",
+	).Replace(page)
+	for range 2 {
+		require.NoError(t, measure.Report(path, "new machine", relaySection()))
+		got, err := os.ReadFile(path)
+		require.NoError(t, err)
+		require.Equal(t, want, string(got))
+	}
+}
+
+func TestSectionPrintsAllRows(t *testing.T) {
+	t.Parallel()
+	printed := relaySection().String()
+	require.Contains(t, printed, "| GET: one | 2ms (p95 3ms) |")
+	require.Contains(t, printed, "| LIST | 9ms | 3ms | 3.00 | ≤ 0.5 (a remark): **missed** | decoding |")
+}
+
+func TestUpdatePageRefusesMismatchedSections(t *testing.T) {
+	t.Parallel()
+	partial, renamed := relaySection(), relaySection()
+	partial.Rows, renamed.Rows[0].Name = partial.Rows[:1], "GET"
+	for _, s := range []*measure.Section{partial, renamed} {
+		_, err := measure.UpdatePage(page, "new machine", s)
+		require.ErrorIs(t, err, measure.ErrIncomplete)
+	}
+	_, err := measure.UpdatePage(page, "new machine", &measure.Section{Title: measure.Store})
+	require.ErrorContains(t, err, "no summary")
+}
+
+// TestPublishedPageHasEverySection checks that a benchmark run can update docs/benchmarks.md. An empty section is
+// incomplete only if the page refers to its title.
+func TestPublishedPageHasEverySection(t *testing.T) {
+	t.Parallel()
+	published, err := os.ReadFile("../../../docs/benchmarks.md")
+	require.NoError(t, err)
+	for _, title := range []string{
+		measure.Market, measure.Accounts, measure.Machines, measure.AgainstPDS, measure.Deployments, measure.Guests,
+		measure.Hosting, measure.Relay, measure.Workspaces, measure.Store, measure.AgainstCRD,
+	} {
+		_, err := measure.UpdatePage(string(published), "", &measure.Section{Title: title})
+		require.ErrorIs(t, err, measure.ErrIncomplete, title)
+	}
+}
