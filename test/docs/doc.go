@@ -1,0 +1,2 @@
+// Package docs checks the Markdown files of the repository.
+package docs
