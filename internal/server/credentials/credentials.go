@@ -13,51 +13,50 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 )
 
-// What keeps a provider from an answer. Everything else that Get returns says that the
-// credentials are there and no good.
+// These errors mean that no credentials were read. Any other error from Get means that the
+// credentials exist but are invalid.
 var (
-	// ErrNotFound: there are no credentials of that name in that workspace.
+	// ErrNotFound means that the workspace has no credentials with that name.
 	ErrNotFound = errors.New("credentials not found")
-	// ErrUnavailable: whether there are can't be told now. No error of the API that was
-	// asked is wrapped by it: it would be taken for the answer to another request.
+	// ErrUnavailable means that the lookup failed, so the credentials may or may not exist. The
+	// underlying API error is not wrapped, because callers could mistake it for the result of their
+	// own request.
 	ErrUnavailable = errors.New("failed to read credentials")
 )
 
-// The entries of one account's credentials, as file names or as keys of a
-// Secret.
+// These are the entries of an account's credentials. They are used as file names or as the keys of
+// a Secret.
 const (
 	// IdentifierKey holds the account's handle or DID.
 	IdentifierKey = "identifier"
 	// PasswordKey holds the account's password or an app password.
 	PasswordKey = "password"
-	// PDSKey, where there is one, holds the base URL of the only PDS that the
-	// password may be sent to.
+	// PDSKey is optional, and holds the base URL of the only PDS to which the password may be sent.
 	PDSKey = "pds"
 	// OAuthKey holds an OAuth session. If it exists, the other entries are ignored.
 	OAuthKey = "oauth"
 )
 
-// Credentials of an account, with where they may be used. They print as nothing
-// but the identifier.
+// Credentials contains an account's credentials and the PDS at which they may be used. Formatting a
+// Credentials value prints only the identifier.
 type Credentials struct {
 	atproto.Credentials
-	// PDS is the only PDS that the password may be sent to, as
-	// pdsnet.NormalizeHost writes it; "": the one that the account's DID document
-	// names.
+	// PDS is the only PDS to which the password may be sent, normalized by pdsnet.NormalizeHost. If
+	// it is empty, the PDS in the account's DID document is used.
 	PDS string
 	// OAuth is the JSON form of an oauth.Session, or empty. It replaces the password.
 	OAuth string
 }
 
-// Provider finds credentials. It may be asked often: an answer is not kept, so
-// that a changed password is seen.
+// Provider looks up credentials. Callers do not cache the result, so that they notice a changed
+// password, and may therefore call it often.
 type Provider interface {
-	// Get returns the credentials of a name in a workspace, ErrNotFound or
-	// ErrUnavailable.
+	// Get returns the named credentials of a workspace. It returns ErrNotFound if they do not
+	// exist, and ErrUnavailable if the lookup fails.
 	Get(ctx context.Context, workspace, name string) (Credentials, error)
 }
 
-// None has no credentials.
+// None is a Provider that has no credentials.
 type None struct{}
 
 // Get implements Provider.
@@ -65,8 +64,8 @@ func (None) Get(context.Context, string, string) (Credentials, error) {
 	return Credentials{}, ErrNotFound
 }
 
-// parse makes credentials of their entries. White space around them, such as the
-// line end of a file, isn't part of them.
+// parse builds Credentials from their entries. It trims surrounding white space, such as a file's
+// final newline.
 func parse(entries map[string][]byte) (Credentials, error) {
 	if data := entries[OAuthKey]; len(data) > 0 {
 		s, err := oauth.ParseSession(data)

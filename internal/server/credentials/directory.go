@@ -16,7 +16,7 @@ type Directory struct{ root string }
 
 var _ Provider = Directory{}
 
-// NewDirectory reads below root, which is read at each Get.
+// NewDirectory returns a Provider that reads the files below root on every call to Get.
 func NewDirectory(root string) Directory { return Directory{root} }
 
 // Get implements Provider.
@@ -60,8 +60,9 @@ func readFile(path string) ([]byte, error) {
 	return b, err
 }
 
-// checkNames refuses what could lead out of the workspace's own place. The API
-// validates both names; this is the last gate before a path or a Secret's name.
+// checkNames rejects names that could refer to another workspace's credentials. The API also
+// validates both names, and this is the last check before they become part of a path or a Secret's
+// name.
 func checkNames(workspace, name string) error {
 	if msgs := validation.IsDNS1123Label(workspace); len(msgs) > 0 {
 		return fmt.Errorf("workspace %q: %s", workspace, msgs[0])

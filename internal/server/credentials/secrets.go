@@ -15,14 +15,13 @@ type SecretGetter interface {
 	Get(ctx context.Context, name string, opts metav1.GetOptions) (*corev1.Secret, error)
 }
 
-// Secrets finds credentials in Kubernetes Secrets of one namespace, named
-// <workspace>.<name>. A workspace's name holds no dot, so the first one divides
-// the two and no workspace can name another's.
+// Secrets reads credentials from the Kubernetes Secrets named <workspace>.<name> in one namespace.
+// A workspace name cannot contain a dot, so one workspace cannot refer to another's Secret.
 type Secrets struct{ secrets SecretGetter }
 
 var _ Provider = Secrets{}
 
-// NewSecrets reads with g.
+// NewSecrets returns a Provider that reads Secrets through g.
 func NewSecrets(g SecretGetter) Secrets { return Secrets{g} }
 
 // Get implements Provider.
@@ -45,7 +44,7 @@ func (s Secrets) Get(ctx context.Context, workspace, name string) (Credentials, 
 	return c, nil
 }
 
-// unavailable is ErrUnavailable in words.
+// unavailable returns ErrUnavailable with the message of err. A cancellation is wrapped instead.
 func unavailable(workspace, name string, err error) error {
 	if errors.Is(err, context.Canceled) {
 		return fmt.Errorf("credentials %s/%s: %w", workspace, name, err)

@@ -2,12 +2,11 @@ package credentials
 
 import "context"
 
-// Split asks one provider for the workspace of the server's own cluster and another for
-// all others.
+// Split uses one Provider for the server's own workspace and another for all other workspaces.
 type Split struct {
 	// Default is the name of the server's own workspace.
 	Default string
-	// Own has its credentials, Others those of all other workspaces.
+	// Own serves the Default workspace, and Others serves all other workspaces.
 	Own, Others Provider
 }
 

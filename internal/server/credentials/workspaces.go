@@ -18,36 +18,36 @@ import (
 )
 
 const (
-	// sliceTerm is how long the addresses of the shards count. A workspace that is found
-	// at none of them has them read again at once.
-	sliceTerm = time.Minute
-	// maxHomes bounds for how many workspaces is remembered where they are.
+	// shardURLsTTL is how long the shards' URLs are cached. They are refreshed immediately if no
+	// known shard has a workspace.
+	shardURLsTTL = time.Minute
+	// maxHomes limits the number of workspaces whose shard is cached.
 	maxHomes = 10_000
-	// clusterAnnotation names the workspace on every object of a kcp.
+	// clusterAnnotation is the annotation in which kcp records each object's workspace.
 	clusterAnnotation = "kcp.io/cluster"
 )
 
-// Workspaces finds credentials in Secrets of the workspaces of a kcp: those of one
-// namespace, named as the API names them, which each workspace lets us read by accepting
-// the permission claim of an APIExport.
+// Workspaces reads credentials from Secrets in kcp workspaces. Each Secret is in a fixed namespace
+// and has the same name as the credentials. A workspace grants access to the Secrets by accepting
+// the APIExport's permission claim.
 type Workspaces struct {
 	export    *export.Client
 	namespace string
 	clock     clock.PassiveClock
-	// reading is full while somebody reads the addresses: all who miss them wait for one.
+	// reading is a semaphore that lets concurrent callers share one refresh of the URLs.
 	reading chan struct{}
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	urls  []string
-	read  time.Time         // when urls were read
-	reads int               // how many times
-	home  map[string]string // workspace → the URL that has it
+	read  time.Time         // time of the last refresh
+	reads int               // number of refreshes
+	home  map[string]string // shard URL by workspace
 }
 
 var _ Provider = (*Workspaces)(nil)
 
-// NewWorkspaces reads the Secrets of a namespace of each workspace through the virtual
-// workspaces of an export.
+// NewWorkspaces returns a Provider that reads the Secrets in one namespace of each workspace,
+// through the virtual workspaces of an APIExport.
 func NewWorkspaces(e *export.Client, namespace string, c clock.PassiveClock) *Workspaces {
 	return &Workspaces{export: e, namespace: namespace, clock: c, reading: make(chan struct{}, 1), home: map[string]string{}}
 }
@@ -71,7 +71,7 @@ func (w *Workspaces) Get(ctx context.Context, workspace, name string) (Credentia
 	return c, nil
 }
 
-// Secret is the data of one of the Secrets that a workspace lets us read, for its guests.
+// Secret returns the data of a workspace's Secret, for delivery to one of the workspace's guests.
 func (w *Workspaces) Secret(ctx context.Context, workspace, namespace, name string) (map[string][]byte, error) {
 	if err := checkNames(workspace, name); err != nil {
 		return nil, err
@@ -83,22 +83,23 @@ func (w *Workspaces) Secret(ctx context.Context, workspace, namespace, name stri
 	if err != nil {
 		return nil, err
 	}
-	// The label that shows it is that of credentials, and who names a Secret for a guest need
-	// not be somebody who may read it: kcp doesn't say who it is.
+	// Account credentials have the same label as Secrets for guests. The user who bound this Secret
+	// to a guest may not be allowed to read it, and kcp does not identify that user, so passwords
+	// are never sent.
 	if len(secret.Data[IdentifierKey]) > 0 && len(secret.Data[PasswordKey]) > 0 {
 		return nil, fmt.Errorf("%w: Secret %s/%s contains an account password (keys %s and %s) and cannot be sent to a guest", ErrNotFound, w.namespace, name, IdentifierKey, PasswordKey)
 	}
 	return secret.Data, nil
 }
 
-// find asks the shards in turn, the one first that had the workspace before. Where none
-// has it, it may be on one that wasn't known.
+// find queries the shards one by one, starting with the shard that last had the workspace. If no
+// known shard has the workspace, find refreshes the URLs and queries any new shards.
 func (w *Workspaces) find(ctx context.Context, workspace, name string) (*corev1.Secret, error) {
-	urls, fresh, err := w.known(ctx, workspace)
+	urls, fresh, err := w.shardURLs(ctx, workspace)
 	if err != nil {
 		return nil, err
 	}
-	secret, tried, err := w.try(ctx, urls, workspace, name)
+	secret, tried, err := w.tryShards(ctx, urls, workspace, name)
 	if secret != nil || errors.Is(err, ErrNotFound) || fresh {
 		return secret, err
 	}
@@ -115,20 +116,21 @@ func (w *Workspaces) find(ctx context.Context, workspace, name string) (*corev1.
 	if len(others) == 0 {
 		return nil, err
 	}
-	secret, _, oerr := w.try(ctx, others, workspace, name)
+	secret, _, oerr := w.tryShards(ctx, others, workspace, name)
 	if secret != nil || errors.Is(oerr, ErrNotFound) {
 		return secret, oerr
 	}
 	return nil, errors.Join(err, oerr)
 }
 
-// known are the addresses, that of the workspace first. fresh: they were just read.
-func (w *Workspaces) known(ctx context.Context, workspace string) (urls []string, fresh bool, err error) {
+// shardURLs returns the URLs of all shards, starting with the shard that last had the workspace.
+// fresh is true if the URLs were just refreshed.
+func (w *Workspaces) shardURLs(ctx context.Context, workspace string) (urls []string, fresh bool, err error) {
 	w.mu.Lock()
-	old := w.reads == 0 || w.clock.Since(w.read) >= sliceTerm
+	old := w.reads == 0 || w.clock.Since(w.read) >= shardURLsTTL
 	w.mu.Unlock()
 	if old {
-		// Where the provider's workspace is away, what was known before goes on to count.
+		// If the workspace of the APIExport is unavailable, the cached URLs remain in use.
 		_, err = w.refresh(ctx)
 	}
 	w.mu.Lock()
@@ -148,7 +150,7 @@ func (w *Workspaces) known(ctx context.Context, workspace string) (urls []string
 	return urls, old && err == nil, nil
 }
 
-// refresh reads the addresses, unless somebody did while this waited for its turn.
+// refresh reads the shards' URLs, unless another caller refreshed them while this call was waiting.
 func (w *Workspaces) refresh(ctx context.Context) ([]string, error) {
 	w.mu.Lock()
 	before := w.reads
@@ -185,13 +187,14 @@ func (w *Workspaces) remember(workspace, at string) {
 	w.home[workspace] = at
 }
 
-// try asks one address after the other. ErrNotFound is the word of the workspace itself.
-func (w *Workspaces) try(ctx context.Context, urls []string, workspace, name string) (secret *corev1.Secret, tried map[string]bool, err error) {
+// tryShards queries each URL in order. It returns ErrNotFound only if the workspace's own shard
+// reports that the Secret is missing.
+func (w *Workspaces) tryShards(ctx context.Context, urls []string, workspace, name string) (secret *corev1.Secret, tried map[string]bool, err error) {
 	tried = map[string]bool{}
 	var errs []error
 	for _, u := range urls {
 		tried[u] = true
-		secret, err := w.ask(ctx, u, workspace, name)
+		secret, err := w.getFromShard(ctx, u, workspace, name)
 		switch {
 		case err == nil || errors.Is(err, ErrNotFound):
 			w.remember(workspace, u)
@@ -200,7 +203,7 @@ func (w *Workspaces) try(ctx context.Context, urls []string, workspace, name str
 			return nil, tried, context.Cause(ctx)
 		case apierrors.IsForbidden(err):
 			if err = w.whyForbidden(ctx, u, workspace); err == nil {
-				continue // it is none of this shard's
+				continue // The workspace is not on this shard.
 			}
 		}
 		errs = append(errs, err)
@@ -213,14 +216,15 @@ func (w *Workspaces) try(ctx context.Context, urls []string, workspace, name str
 	return nil, tried, errors.Join(errs...)
 }
 
-// ask one address. ErrNotFound only where the server that has the workspace says of this
-// very Secret that it isn't there, or isn't labelled as the claim was accepted for.
-func (w *Workspaces) ask(ctx context.Context, at, workspace, name string) (*corev1.Secret, error) {
+// getFromShard reads the Secret from one shard. It returns ErrNotFound only if the shard has the
+// workspace and reports that this Secret does not exist, or that its labels do not match the
+// accepted permission claim.
+func (w *Workspaces) getFromShard(ctx context.Context, at, workspace, name string) (*corev1.Secret, error) {
 	var s corev1.Secret
 	path := at + "/clusters/" + workspace + "/api/v1/namespaces/" + url.PathEscape(w.namespace) + "/secrets/" + url.PathEscape(name)
 	err := w.export.Get(ctx, path, &s)
 	switch {
-	case saysGone(err, name):
+	case isSecretNotFound(err, name):
 		return nil, fmt.Errorf("%w: the workspace %s has no Secret %s/%s, or the Secret's labels do not match the accepted permission claim", ErrNotFound, workspace, w.namespace, name)
 	case apierrors.IsNotFound(err):
 		return nil, fmt.Errorf("the APIExport %s does not expose Secrets: add a permission claim for them (%s)", w.export.Export(), err.Error())
@@ -232,9 +236,9 @@ func (w *Workspaces) ask(ctx context.Context, at, workspace, name string) (*core
 	return &s, nil
 }
 
-// saysGone tells whether a 404 is about the Secret. One about its kind, or of a proxy on
-// the way, says nothing of it.
-func saysGone(err error, name string) bool {
+// isSecretNotFound reports whether err is a 404 for the named Secret. A 404 for the resource type,
+// or from a proxy, does not show that the Secret is missing.
+func isSecretNotFound(err error, name string) bool {
 	var status apierrors.APIStatus
 	if !apierrors.IsNotFound(err) || !errors.As(err, &status) {
 		return false
@@ -243,8 +247,8 @@ func saysGone(err error, name string) bool {
 	return d != nil && d.Kind == "secrets" && d.Name == name && !apierrors.HasStatusCause(err, metav1.CauseTypeUnexpectedServerResponse)
 }
 
-// whyForbidden tells why a shard refused: kcp doesn't say. nil: it has no APIBinding of
-// the export in the workspace, or doesn't show it.
+// whyForbidden works out why a shard denied access, because kcp gives no reason. It returns nil if
+// the shard shows no APIBinding for the export in the workspace.
 func (w *Workspaces) whyForbidden(ctx context.Context, at, workspace string) error {
 	bindings, err := w.export.BindingsIn(ctx, at, workspace)
 	if apierrors.IsForbidden(err) {

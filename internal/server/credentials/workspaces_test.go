@@ -71,13 +71,13 @@ func TestWorkspacesFindTheirShard(t *testing.T) {
 	get("w2", "ba")
 	get("w2", "a")
 	// A shard that has got its first workspace is known at once.
-	clock.Step(sliceTerm)
+	clock.Step(shardURLsTTL)
 	get("w1", "a")
 	k.Shard(1).Bind("w3", true)
 	k.Shard(1).PutSecret("w3", "infra", "alice", true, alice)
 	get("w3", "ab")
 	// What is known counts while the provider's workspace is away.
-	clock.Step(2 * sliceTerm)
+	clock.Step(2 * shardURLsTTL)
 	k.Fail(func(rw http.ResponseWriter, r *http.Request) bool {
 		if !strings.Contains(r.URL.Path, "apiexportendpointslices") {
 			return false

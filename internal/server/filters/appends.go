@@ -7,9 +7,9 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// appends tells whether a request may do something else when it is sent again: a JSON
-// Patch may append to a list. Only here is it known which kind a patch is of.
-func appends(r *http.Request) bool {
+// isJSONPatch reports whether a request is a JSON Patch. Such a patch can append to a list, so
+// repeating it may change the result. The patch type is not visible in the storage layer.
+func isJSONPatch(r *http.Request) bool {
 	kind, _, _ := strings.Cut(r.Header.Get("Content-Type"), ";")
 	return r.Method == http.MethodPatch && types.PatchType(strings.TrimSpace(kind)) == types.JSONPatchType
 }

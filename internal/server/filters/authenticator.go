@@ -11,12 +11,12 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// Authenticator knows the users of shards' requests. Whoever else comes the inner
-// authenticator has to know, and by a door it is noted if it doesn't.
+// Authenticator authenticates requests from kcp shards, and delegates all other requests to the
+// embedded authenticator. It logs and counts authentication failures on workspace paths.
 //
-// kcp makes shards, and some administrators, of system:masters, and --client-ca-file may
-// name the authority that is trusted with shards too, as with kcp's operator. So a
-// certificate of that authority makes nobody one of this server's masters.
+// kcp puts its shards and some administrators in the group system:masters. The CA for shards may
+// also be in --client-ca-file, as it is with kcp's operator. A certificate from that CA therefore
+// never grants system:masters on this server.
 type Authenticator struct{ authenticator.Request }
 
 // AuthenticateRequest implements authenticator.Request.
@@ -36,15 +36,15 @@ func (a Authenticator) AuthenticateRequest(r *http.Request) (*authenticator.Resp
 		return nil, false, nil
 	case e != nil && (err != nil || !ok):
 		e.unauthenticated(ctx, err)
-		return nil, false, nil // the log has the error
+		return nil, false, nil // The error has been logged.
 	}
 	return resp, ok, err
 }
 
 type mastersFilter struct{}
 
-// withoutMasters is the context of a request over a certificate of system:masters that an
-// authority of shards stands behind, and that isn't a shard's.
+// withoutMasters marks a request that must not be authenticated as system:masters, because its
+// client certificate is signed by the shard CA but does not belong to a shard.
 func withoutMasters(ctx context.Context, v *requestLogInfo) context.Context {
 	return context.WithValue(ctx, mastersFilter{}, v)
 }

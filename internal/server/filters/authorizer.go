@@ -15,21 +15,23 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// accessVerb is what a user needs on the path /clusters/<workspace> to come by it.
+// accessVerb is the verb that a user needs on /clusters/<workspace> to send requests below that
+// path.
 const accessVerb = "access"
 
-// entry is how a request came in by /clusters/<workspace>/….
+// entry describes a request that arrived on a workspace path, /clusters/<workspace>/….
 type entry struct {
 	workspace string
-	// shard is the common name of the kcp shard that sent it; "": whoever else.
+	// shard is the common name of the kcp shard that sent the request. It is empty for other
+	// clients.
 	shard string
-	// user of a shard's request.
+	// user is the user for whom the shard sent the request.
 	user user.Info
 
 	*requestLogInfo
 }
 
-// requestLogInfo is what the log tells of a request.
+// requestLogInfo contains the details that are logged when a request is rejected.
 type requestLogInfo struct {
 	remote, path, cn string
 	refused          atomic.Bool
@@ -37,30 +39,30 @@ type requestLogInfo struct {
 
 type entryKey struct{}
 
-// withEntry is the context of a request that came in so.
+// withEntry returns a context that carries e and its workspace.
 func withEntry(ctx context.Context, e *entry) context.Context {
 	return context.WithValue(workspaces.With(ctx, e.workspace), entryKey{}, e)
 }
 
-// entryFrom is nil where the request came by neither door.
+// entryFrom returns nil if the request did not use a workspace path.
 func entryFrom(ctx context.Context) *entry {
 	e, _ := ctx.Value(entryKey{}).(*entry)
 	return e
 }
 
-// annotate tells the audit log the workspace, which the path no longer has.
+// annotate records the workspace in the audit log, because it has been removed from the path.
 func (e *entry) annotate(ctx context.Context) {
 	audit.AddAuditAnnotation(ctx, "socialweb.computer/workspace", e.workspace)
 }
 
-// refuse logs and counts a refusal, once for each request.
+// refuse logs and counts a rejection, at most once for each request.
 func (v *requestLogInfo) refuse(ctx context.Context, why metrics.RejectionReason, more ...any) {
 	if v.refused.CompareAndSwap(false, true) {
 		logRefusal(ctx, why, v.remote, v.path, v.cn, more...)
 	}
 }
 
-// unauthenticated notes that nobody knows who asks.
+// unauthenticated logs and counts an authentication failure.
 func (e *entry) unauthenticated(ctx context.Context, err error) {
 	var more []any
 	if err != nil {
@@ -69,14 +71,13 @@ func (e *entry) unauthenticated(ctx context.Context, err error) {
 	e.refuse(ctx, metrics.RejectedUnauthenticated, more...)
 }
 
-// Authorizer decides what comes by a door. Over a shard's certificate kcp has
-// authorized it, and what kcp does not send isn't let through. Everybody else needs the
-// verb access on the path of the workspace, where the door is open at all; the server
-// itself doesn't. What else such a request needs is the inner authorizer's to say: it
-// knows nothing of workspaces.
+// Authorizer authorizes requests on workspace paths. kcp has already authorized a shard's request,
+// so Authorizer only rejects kinds of request that kcp never sends. Other users require Open and
+// the verb access on the workspace's path, except for the server itself. Their requests must then
+// also pass the embedded authorizer, which is unaware of workspaces.
 type Authorizer struct {
 	authorizer.Authorizer
-	// Open to others than shards.
+	// Open allows clients other than shards to use workspace paths.
 	Open bool
 }
 
@@ -98,7 +99,8 @@ func (a Authorizer) ConditionsAwareAuthorize(ctx context.Context, attrs authoriz
 	return authorizer.ConditionsAwareDecisionFromParts(v.decision, v.reason, v.err)
 }
 
-// authzResult of the door. NoOpinion without an error leaves it to the inner authorizer.
+// authzResult is the decision about a workspace path. NoOpinion without an error defers to the
+// embedded authorizer.
 type authzResult struct {
 	decision authorizer.Decision
 	reason   string
@@ -131,8 +133,8 @@ func (a Authorizer) decide(ctx context.Context, attrs authorizer.Attributes) aut
 	return a.deny(ctx, e, attrs, metrics.RejectedAccess, "the user needs the verb "+accessVerb+" on the non-resource URL "+path)
 }
 
-// deny refuses, and notes it where it is the request itself that was asked about.
-// Whoever looks whether a user might do something else is no refusal.
+// deny returns a denial. It logs the denial only if attrs describes the request itself or an
+// impersonation, because a check of some other permission does not reject the request.
 func (Authorizer) deny(ctx context.Context, e *entry, attrs authorizer.Attributes, why metrics.RejectionReason, reason string) authzResult {
 	info, ok := request.RequestInfoFrom(ctx)
 	same := ok && info.Verb == attrs.GetVerb() && info.Resource == attrs.GetResource() && info.Subresource == attrs.GetSubresource() && info.Name == attrs.GetName()
@@ -146,13 +148,13 @@ func (Authorizer) deny(ctx context.Context, e *entry, attrs authorizer.Attribute
 	return authzResult{decision: authorizer.DecisionDeny, reason: reason}
 }
 
-// IsServer tells whether u is this server itself, over its own loopback connection.
+// IsServer reports whether u is this server's own loopback client.
 func IsServer(u user.Info) bool {
 	return u != nil && u.GetName() == user.APIServerUser && slices.Contains(u.GetGroups(), user.SystemPrivilegedGroup)
 }
 
-// ExecuteAuthorizer asks for the verb execute. By the door of a workspace nobody has
-// it: who comes there stands for users that this server doesn't know.
+// ExecuteAuthorizer authorizes the verb execute. It always denies the verb on workspace paths,
+// because clients there act for users that this server cannot identify.
 type ExecuteAuthorizer struct{ authorizer.Authorizer }
 
 // Authorize implements authorizer.Authorizer.

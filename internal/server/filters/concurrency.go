@@ -6,29 +6,29 @@ import (
 	genericapirequest "k8s.io/apiserver/pkg/endpoints/request"
 )
 
-// concurrencyLimit counts the requests of one sort that are at work.
+// concurrencyLimit counts and limits the requests of one class that are in flight.
 type concurrencyLimit struct {
-	what, limit string // in words, and for the metric
-	most        int    // of a workspace; 0: any number
-	// shared is how many all workspaces may have until each is held to its share: else
-	// a few, whose PDSes let them wait, would take all that the server does at once.
-	// 0: any number.
+	what, limit  string // labels for error messages and for the metric
+	perWorkspace int    // limit for each workspace, or 0 for no limit
+	// shared is the total above which each workspace is limited to an equal share. Without it, a
+	// few workspaces with slow PDSes could use all of the server's concurrency. Zero means no
+	// limit.
 	shared int
 
-	of    map[string]int // by workspace; none: no entry
-	total int
+	counts map[string]int // requests in flight by workspace, without zero entries
+	total  int
 }
 
-// Share lets the workspaces together have half of what the server itself does at once.
-// What is left is for those that come once others have more than their share.
+// Share sets the limit for all workspaces together to half of the server's own concurrency limits.
+// The other half remains available to workspaces that are below their share.
 func (l *Limits) Share(reads, writes int) {
 	if l != nil {
 		l.reads.shared, l.writes.shared = reads/2, writes/2
 	}
 }
 
-// sortsOf are the sorts that a request is of.
-func (l *Limits) sortsOf(info *genericapirequest.RequestInfo) []*concurrencyLimit {
+// limitsFor returns the concurrency limits that apply to a request.
+func (l *Limits) limitsFor(info *genericapirequest.RequestInfo) []*concurrencyLimit {
 	switch info.Verb {
 	case "watch":
 		return []*concurrencyLimit{&l.watches}
@@ -38,42 +38,43 @@ func (l *Limits) sortsOf(info *genericapirequest.RequestInfo) []*concurrencyLimi
 	return []*concurrencyLimit{&l.inflight, &l.writes}
 }
 
-// enter counts a request until leave. Where one of its sorts is full, it tells which and
-// why, and counts nothing.
-func (l *Limits) enter(ws string, sorts []*concurrencyLimit) (why string, full *concurrencyLimit) {
+// enter counts a request until leave is called. If a limit has been reached, enter counts nothing
+// and returns that limit with an error message.
+func (l *Limits) enter(ws string, limits []*concurrencyLimit) (why string, full *concurrencyLimit) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, a := range sorts {
+	for _, a := range limits {
 		if why := a.full(ws); why != "" {
 			return why, a
 		}
 	}
-	for _, a := range sorts {
-		a.of[ws]++
+	for _, a := range limits {
+		a.counts[ws]++
 		a.total++
 	}
 	return "", nil
 }
 
-func (l *Limits) leave(ws string, sorts []*concurrencyLimit) {
+func (l *Limits) leave(ws string, limits []*concurrencyLimit) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, a := range sorts {
+	for _, a := range limits {
 		a.total--
-		if a.of[ws]--; a.of[ws] == 0 {
-			delete(a.of, ws)
+		if a.counts[ws]--; a.counts[ws] == 0 {
+			delete(a.counts, ws)
 		}
 	}
 }
 
-// full tells why a workspace may have no more; "": it may.
+// full returns an error message if the workspace has reached this limit, and otherwise an empty
+// string.
 func (a *concurrencyLimit) full(ws string) string {
-	has, all := a.of[ws], len(a.of)
+	has, all := a.counts[ws], len(a.counts)
 	if has == 0 {
 		all++
 	}
 	switch {
-	case a.most > 0 && has >= a.most:
+	case a.perWorkspace > 0 && has >= a.perWorkspace:
 		return fmt.Sprintf("workspace %s has %d %s, which is its limit", ws, has, a.what)
 	case a.shared > 0 && a.total >= a.shared && has >= max(1, a.shared/all):
 		return fmt.Sprintf("workspace %s has %d %s, which is its share of the server's concurrency limit", ws, has, a.what)

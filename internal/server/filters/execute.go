@@ -11,14 +11,14 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/execution"
 )
 
-// ExecutePolicy is server policy: whose records may be executed on the word of a
-// workspace.
+// ExecutePolicy lists the accounts whose records a kcp workspace may execute.
 type ExecutePolicy map[workspaceDID]bool
 
 // workspaceDID is an account, in one workspace or in any ("*").
 type workspaceDID struct{ workspace, did string }
 
-// NewExecutePolicy reads accounts, with the workspace in front where it is one alone.
+// NewExecutePolicy parses entries of the form DID, which applies to all workspaces, or
+// WORKSPACE/DID.
 func NewExecutePolicy(entries []string) (ExecutePolicy, error) {
 	p := ExecutePolicy{}
 	for _, entry := range entries {
@@ -37,8 +37,8 @@ func NewExecutePolicy(entries []string) (ExecutePolicy, error) {
 	return p, nil
 }
 
-// Ask implements execution.Policy. It is asked about the workspaces of kcp alone: their
-// users aren't known here.
+// Ask implements execution.Policy. The policy applies only to kcp workspaces, whose users this
+// server cannot identify.
 func (p ExecutePolicy) Ask(ctx context.Context, did string) (may, asked bool) {
 	e := entryFrom(ctx)
 	if e == nil || e.workspace == workspaces.Default {

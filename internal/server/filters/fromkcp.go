@@ -17,14 +17,14 @@ var (
 	writeVerbs      = []string{"create", "update", "patch", "delete", "deletecollection"}
 )
 
-// fromKCP tells whether a request is one that kcp sends for a workspace.
+// fromKCP reports whether attrs describes a kind of request that kcp sends for a workspace.
 func fromKCP(attrs authorizer.Attributes, ws string) bool {
 	verb := attrs.GetVerb()
 	if !attrs.IsResourceRequest() {
-		// The verb of a path is the method, in lower case.
+		// For a non-resource request, the verb is the HTTP method in lowercase.
 		return (verb == "get" || verb == "head") && servedInWorkspace(attrs.GetPath())
 	}
-	// What controllers alone call comes by no workspace's own road.
+	// Subresources that only controllers use are not available through kcp.
 	if slices.Contains(controllersOnly, attrs.GetSubresource()) {
 		return false
 	}

@@ -14,13 +14,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// ClustersPrefix comes before the name of a workspace in a path.
+// ClustersPrefix precedes the workspace name in a request path.
 const ClustersPrefix = "/clusters/"
 
-// New makes the outermost handler: it puts the request's workspace into its context.
-// /apis/… is the default workspace; /clusters/<workspace>/apis/… is the named one, or
-// all of them as "*" (which comes as %2A too). Below it the request looks as if it had
-// come to /apis/…; who may come by /clusters/… is Authorizer's to say.
+// New returns the outermost handler, which puts the request's workspace into its context. /apis/…
+// selects the default workspace, and /clusters/<workspace>/apis/… selects the named workspace. The
+// name "*", which may be escaped as %2A, selects all workspaces. Inner handlers see the path
+// without the workspace prefix. Authorizer decides who may use workspace paths.
 func New(next http.Handler, codecs runtime.NegotiatedSerializer, shards *Shards) http.Handler {
 	return handler{next, codecs, shards}
 }
@@ -28,7 +28,7 @@ func New(next http.Handler, codecs runtime.NegotiatedSerializer, shards *Shards)
 type handler struct {
 	next   http.Handler
 	codecs runtime.NegotiatedSerializer
-	kcp    *Shards // nil: shut
+	kcp    *Shards // nil if shards are not accepted
 }
 
 // ServeHTTP implements http.Handler.
@@ -38,11 +38,11 @@ func (d handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	v.cn = c.cn
 	e, inner, refused := d.enter(r, v, c)
 	if refused != nil {
-		refused.answer(w, r, d.codecs)
+		refused.respond(w, r, d.codecs)
 		return
 	}
 	ctx := r.Context()
-	if appends(r) { // whichever door it came by
+	if isJSONPatch(r) { // This applies with or without a workspace path.
 		ctx = repostore.WithNonIdempotent(ctx)
 	}
 	if c.known && c.masters && !c.shard {
@@ -60,14 +60,14 @@ func (d handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	d.next.ServeHTTP(w, r2)
 }
 
-// enter decides about a request. Without an entry and a refusal it came by neither
-// door.
+// enter returns the request's entry and inner URL, or a rejection. All results are nil if the
+// request is admitted and does not use a workspace path.
 func (d handler) enter(r *http.Request, v *requestLogInfo, c caller) (*entry, *url.URL, *rejection) {
-	rest, atPrefix, atDoor := d.kcp.cut(v.path)
-	if refused := d.kcp.admit(c, atPrefix, atDoor); refused != nil {
+	rest, atPrefix, inWorkspace := d.kcp.cut(v.path)
+	if refused := d.kcp.admit(c, atPrefix, inWorkspace); refused != nil {
 		return nil, nil, refused
 	}
-	if !atDoor {
+	if !inWorkspace {
 		return nil, nil, nil
 	}
 	ws, inner, err := splitWorkspace(rest, r.Method)
@@ -83,7 +83,8 @@ func (d handler) enter(r *http.Request, v *requestLogInfo, c caller) (*entry, *u
 	return e, inner, nil
 }
 
-// splitWorkspace takes <workspace> off what follows /clusters/ in an escaped path.
+// splitWorkspace splits the escaped path that follows /clusters/ into the workspace and the
+// remaining URL.
 func splitWorkspace(rest, method string) (ws string, inner *url.URL, err error) {
 	segment, rest, _ := strings.Cut(rest, "/")
 	ws, uerr := url.PathUnescape(segment)
@@ -96,15 +97,15 @@ func splitWorkspace(rest, method string) (ws string, inner *url.URL, err error) 
 	if err := checkSegments(rest, method); err != nil {
 		return "", nil, err
 	}
-	inner, uerr = url.ParseRequestURI("/" + rest) // as a path: to Parse, "//x/apis" is a host
+	inner, uerr = url.ParseRequestURI("/" + rest) // url.Parse would read "//x/apis" as a host and a path.
 	if uerr != nil || !servedInWorkspace(inner.Path) {
 		return "", nil, notFound(method)
 	}
 	return ws, inner, nil
 }
 
-// checkSegments wants each segment of an escaped path to be one segment whoever
-// decodes it, once or twice: no name of an object has what it refuses.
+// checkSegments rejects an escaped path whose segments could change if it is decoded once or twice.
+// No valid object name is rejected.
 func checkSegments(escaped, method string) error {
 	for s := range strings.SplitSeq(escaped, "/") {
 		if s == "" {
@@ -124,8 +125,8 @@ func notFound(method string) error {
 	return apierrors.NewGenericServerResponse(http.StatusNotFound, method, schema.GroupResource{}, "", "", 0, true)
 }
 
-// servedInWorkspace are the paths that a workspace has: the API and its
-// description. The server's own (health, metrics, profiles) have one door.
+// servedInWorkspace reports whether a path is available below a workspace path. The API, discovery,
+// OpenAPI and the version are available. Health checks, metrics and profiles are not.
 func servedInWorkspace(path string) bool {
 	for _, p := range []string{"/api", "/apis", "/openapi", "/version"} {
 		if path == p || strings.HasPrefix(path, p+"/") {

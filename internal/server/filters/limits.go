@@ -19,39 +19,39 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// LimitConfig are of each workspace. 0: any number.
+// LimitConfig contains the limits for each workspace. Zero means no limit.
 type LimitConfig struct {
-	WriteRate               float64 // a second
+	WriteRate               float64 // writes per second
 	MaxInflight, MaxWatches int
 }
 
-// Limits bounds how fast, and how many at once, the requests of a workspace come
-// through the door of kcp, where all users of all workspaces are one client. What comes
-// otherwise (the controller, administrators, the server itself) isn't bounded here.
+// Limits restricts the write rate and concurrency of each workspace's requests from kcp. It is
+// needed because all kcp users reach this server as a single client. It does not limit other
+// clients, such as the controller, administrators and the server itself.
 type Limits struct {
-	rate  float64 // writes a second; 0: any number
+	rate  float64 // writes per second, or 0 for no limit
 	clock clock.PassiveClock
 
-	mu                sync.Mutex // guards what follows
+	mu                sync.Mutex // guards the fields below
 	inflight, watches concurrencyLimit
-	reads, writes     concurrencyLimit // those in flight, by what they take of the server's own limits
+	reads, writes     concurrencyLimit // requests in flight, split like the server's own concurrency limits
 	buckets           map[string]*rate.Limiter
 	swept             time.Time
 }
 
-// NewLimits has the bounds.
+// NewLimits returns Limits that enforce o.
 func NewLimits(o LimitConfig, c clock.PassiveClock) *Limits {
 	return &Limits{
 		rate: o.WriteRate, clock: c, buckets: map[string]*rate.Limiter{}, swept: c.Now(),
-		inflight: concurrencyLimit{what: "requests in flight", limit: metrics.LimitInflight, most: o.MaxInflight, of: map[string]int{}},
-		watches:  concurrencyLimit{what: "watches", limit: metrics.LimitWatches, most: o.MaxWatches, of: map[string]int{}},
-		reads:    concurrencyLimit{what: "reads", limit: metrics.LimitInflight, of: map[string]int{}},
-		writes:   concurrencyLimit{what: "writes", limit: metrics.LimitInflight, of: map[string]int{}},
+		inflight: concurrencyLimit{what: "requests in flight", limit: metrics.LimitInflight, perWorkspace: o.MaxInflight, counts: map[string]int{}},
+		watches:  concurrencyLimit{what: "watches", limit: metrics.LimitWatches, perWorkspace: o.MaxWatches, counts: map[string]int{}},
+		reads:    concurrencyLimit{what: "reads", limit: metrics.LimitInflight, counts: map[string]int{}},
+		writes:   concurrencyLimit{what: "writes", limit: metrics.LimitInflight, counts: map[string]int{}},
 	}
 }
 
-// Handler holds next to the limits. All workspaces together are no workspace: they are
-// read by the shard itself.
+// Handler applies the limits to next. Requests for all workspaces ("*") are exempt, because the
+// shard sends them for its own use.
 func (l *Limits) Handler(next http.Handler, resolver genericapirequest.RequestInfoResolver, codecs runtime.NegotiatedSerializer) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		e := entryFrom(r.Context())
@@ -69,12 +69,12 @@ func (l *Limits) Handler(next http.Handler, resolver genericapirequest.RequestIn
 			responsewriters.ErrorNegotiated(apierrors.NewBadRequest("failed to parse the path or the query"), codecs, schema.GroupVersion{Version: "v1"}, w, r)
 			return
 		}
-		sorts := l.sortsOf(info)
-		if why, full := l.enter(ws, sorts); full != nil {
+		limits := l.limitsFor(info)
+		if why, full := l.enter(ws, limits); full != nil {
 			refuse(apierrors.NewTooManyRequests(why+": try again", 1), full.limit)
 			return
 		}
-		defer l.leave(ws, sorts)
+		defer l.leave(ws, limits)
 		if wait := l.wait(ws, r, info); wait > 0 {
 			refuse(apierrors.NewTooManyRequests(fmt.Sprintf("workspace %s exceeded its limit of %g writes per second: try again", ws, l.rate), wait), metrics.LimitWriteRate)
 			return
@@ -83,15 +83,14 @@ func (l *Limits) Handler(next http.Handler, resolver genericapirequest.RequestIn
 	})
 }
 
-// dryRun tells whether a request says in its query that it writes nothing. That of a
-// deletion doesn't count where there are options in its body, and so not here.
+// dryRun reports whether the query requests a dry run. It returns false for a DELETE, because
+// options in the request body override the query.
 func dryRun(r *http.Request) bool {
 	return r.Method != http.MethodDelete && r.URL.Query().Get("dryRun") != ""
 }
 
-// wait takes a write from the workspace's bucket. If there is none it is how many
-// seconds it takes until there is. A request that writes nothing takes none, nor does a
-// dry run.
+// wait takes a token from the workspace's write bucket and returns 0. If the bucket is empty, it
+// returns the number of seconds until a token is available. Reads and dry runs need no token.
 func (l *Limits) wait(ws string, r *http.Request, info *genericapirequest.RequestInfo) (seconds int) {
 	if l.rate <= 0 || !info.IsResourceRequest || r.Method == http.MethodGet || r.Method == http.MethodHead || dryRun(r) {
 		return 0
@@ -114,10 +113,10 @@ func (l *Limits) wait(ws string, r *http.Request, info *genericapirequest.Reques
 	return max(1, int(math.Ceil(delay.Seconds())))
 }
 
-// sweepEvery is how often buckets of workspaces that don't write are dropped.
+// sweepEvery is how often the buckets of idle workspaces are removed.
 const sweepEvery = time.Minute
 
-// sweepLocked drops the buckets that are full: a new one is the same.
+// sweepLocked removes full buckets, which are equivalent to new ones.
 func (l *Limits) sweepLocked(now time.Time) {
 	if now.Sub(l.swept) < sweepEvery {
 		return

@@ -163,8 +163,8 @@ func TestAtOnce(t *testing.T) {
 					t.Errorf("%d", code)
 				}
 			}
-			if w := d.send(http.MethodGet, infras+c.query, "one", shardName); w.Code != http.StatusOK || len(d.limits.inflight.of)+len(d.limits.watches.of) != 0 {
-				t.Errorf("afterwards: %d, %v, %v", w.Code, d.limits.inflight.of, d.limits.watches.of)
+			if w := d.send(http.MethodGet, infras+c.query, "one", shardName); w.Code != http.StatusOK || len(d.limits.inflight.counts)+len(d.limits.watches.counts) != 0 {
+				t.Errorf("afterwards: %d, %v, %v", w.Code, d.limits.inflight.counts, d.limits.watches.counts)
 			}
 		})
 	}
@@ -212,7 +212,7 @@ func TestShare(t *testing.T) {
 				t.Errorf("%s: %d", method, code)
 			}
 		}
-		if l := d.limits; l.inflight.total+l.reads.total+l.writes.total+len(l.reads.of)+len(l.writes.of) != 0 {
+		if l := d.limits; l.inflight.total+l.reads.total+l.writes.total+len(l.reads.counts)+len(l.writes.counts) != 0 {
 			t.Errorf("afterwards: %+v, %+v, %+v", l.inflight, l.reads, l.writes)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/printable"
 )
 
-// rejection is a request that is refused before anything of the server has seen it.
+// rejection describes a request that is rejected before it reaches the server's handler chain.
 type rejection struct {
 	why metrics.RejectionReason
 	who caller
@@ -28,21 +28,22 @@ func refuse(why metrics.RejectionReason, who caller, err error) *rejection {
 	return &rejection{why, who, err}
 }
 
-// forbidden is a 403 that names no object.
+// forbidden returns a 403 error that does not refer to an object.
 func forbidden(text string) *apierrors.StatusError {
 	err := apierrors.NewForbidden(schema.GroupResource{}, "", errors.New(text))
 	err.ErrStatus.Message, err.ErrStatus.Details = text, nil
 	return err
 }
 
-// because names the cause, by which kcp init knows who has answered.
-func because(cause metav1.CauseType, err *apierrors.StatusError) error {
+// withCause adds a cause to err, which lets `kcp init` recognize that the response is from this
+// server.
+func withCause(cause metav1.CauseType, err *apierrors.StatusError) error {
 	err.ErrStatus.Details = endpoint.Details(cause)
 	return err
 }
 
-// answer tells the client, and the log and the metric once.
-func (f *rejection) answer(w http.ResponseWriter, r *http.Request, codecs runtime.NegotiatedSerializer) {
+// respond sends the rejection to the client, and logs and counts it.
+func (f *rejection) respond(w http.ResponseWriter, r *http.Request, codecs runtime.NegotiatedSerializer) {
 	more := []any{"because", f.err.Error()}
 	switch {
 	case f.who.fault != nil:
@@ -52,13 +53,13 @@ func (f *rejection) answer(w http.ResponseWriter, r *http.Request, codecs runtim
 	}
 	logRefusal(r.Context(), f.why, r.RemoteAddr, r.URL.EscapedPath(), f.who.cn, more...)
 	if r.ProtoMajor == 2 && !f.who.shard {
-		// Strangers keep no connection, as with the stock handler of 401.
+		// Close the connection of an unknown client, as the upstream handler for 401 does.
 		w.Header().Set("Connection", "close")
 	}
 	responsewriters.ErrorNegotiated(f.err, codecs, schema.GroupVersion{Version: "v1"}, w, r)
 }
 
-// logRefusal logs and counts a refusal. Path and name are what a stranger wrote.
+// logRefusal logs and counts a rejection. The path and the common name are untrusted input.
 func logRefusal(ctx context.Context, why metrics.RejectionReason, remote, path, cn string, more ...any) {
 	metrics.RequestRejected(why)
 	fields := []any{"reason", string(why), "remote", remote, "path", shortened(path)}
@@ -68,7 +69,7 @@ func logRefusal(ctx context.Context, why metrics.RejectionReason, remote, path, 
 	klog.FromContext(ctx).Info("Rejected a request in the workspace filter", append(fields, more...)...)
 }
 
-// longest is how much of what a stranger wrote is logged, in bytes.
-const longest = 256
+// maxLoggedBytes limits the length of untrusted input in the log.
+const maxLoggedBytes = 256
 
-func shortened(s string) string { return printable.Truncate(s, longest) }
+func shortened(s string) string { return printable.Truncate(s, maxLoggedBytes) }

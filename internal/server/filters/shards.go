@@ -19,24 +19,26 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// Shards lets kcp's shards in. kcp has authenticated and authorized what comes over
-// a shard's certificate, and for the workspace in the path alone; so nothing else is
-// open to it, and it is never a user's. nil: shut.
+// Shards admits requests from kcp shards. kcp has authenticated and authorized such a request, but
+// only for the workspace in its path. A shard's certificate therefore works only on workspace
+// paths, and never identifies a user. A nil *Shards admits no shards.
 type Shards struct {
-	prefix      string   // of kcp's own paths, with /clusters/
-	names       []string // patterns of common names
+	prefix      string   // path prefix that kcp uses, including /clusters/
+	names       []string // patterns for the allowed common names
 	authorities x509request.VerifyOptionFunc
 }
 
-// ShardNamesFlag is the flag with the patterns, which messages tell.
+// ShardNamesFlag is the flag that lists the allowed shard names. Error messages refer to it.
 const ShardNamesFlag = "--kcp-shard-allowed-names"
 
-// ErrNoAuthenticator: a server that authenticates nobody can't tell shards from others.
+// ErrNoAuthenticator means that the server has no authenticator, so it cannot distinguish shards
+// from other clients.
 var ErrNoAuthenticator = errors.New("the server has no authenticator")
 
-// OpenToShards has the authorities of the shards' certificates in a file, which is read again
-// while the server serves, and makes the server ask every client for a certificate. names are
-// patterns of their common names, and prefix comes before /clusters/ in kcp's own paths.
+// OpenToShards configures the server to request client certificates and to accept kcp shards.
+// authorities is the path of the shards' CA file, which is reloaded while the server runs. names
+// contains patterns for the shards' common names. prefix precedes /clusters/ in the paths that kcp
+// uses.
 func OpenToShards(c *genericapiserver.Config, authorities string, names []string, prefix string) (*Shards, error) {
 	if c.Authentication.Authenticator == nil {
 		return nil, ErrNoAuthenticator
@@ -51,23 +53,24 @@ func OpenToShards(c *genericapiserver.Config, authorities string, names []string
 	return &Shards{prefix: prefix + ClustersPrefix, names: names, authorities: ca.VerifyOptions}, nil
 }
 
-// ownNames begin the common names of kcp's own certificates. One that isn't let in, of
-// an authority that is trusted with shards, is nobody's.
-const ownNames = "system:kcp:"
+// kcpNamePrefix starts the common names of kcp's own certificates. If the shard CA signed such a
+// certificate and its name is not an allowed shard name, the request is rejected.
+const kcpNamePrefix = "system:kcp:"
 
-// caller is who a client certificate says.
+// caller describes the client certificate of a request.
 type caller struct {
-	cn    string // as the certificate has it, verified or not; "": there is none
-	cert  bool   // there is one
-	known bool   // an authority of shards stands behind it
-	shard bool   // it is a shard's, and its name is let in
-	fault error  // why no authority of shards stands behind it
-	// masters: it says that whoever has it is of system:masters.
+	cn    string // common name, which may be unverified or empty
+	cert  bool   // the client presented a certificate
+	known bool   // a shard CA signed the certificate
+	shard bool   // the certificate is verified and has an allowed shard name
+	fault error  // why verification against the shard CAs failed
+	// masters is true if the certificate claims the group system:masters.
 	masters bool
 }
 
-// cut takes the prefix of a door off an escaped path. atPrefix: it is kcp's own.
-func (d *Shards) cut(escaped string) (rest string, atPrefix, atDoor bool) {
+// cut removes the prefix that precedes the workspace from an escaped path. inWorkspace is true if
+// the path has such a prefix, and atPrefix is true if that prefix is reserved for kcp.
+func (d *Shards) cut(escaped string) (rest string, atPrefix, inWorkspace bool) {
 	if d != nil && d.prefix != ClustersPrefix {
 		if rest, ok := strings.CutPrefix(escaped, d.prefix); ok {
 			return rest, true, true
@@ -77,8 +80,8 @@ func (d *Shards) cut(escaped string) (rest string, atPrefix, atDoor bool) {
 	return rest, false, ok
 }
 
-// identify looks at the certificate of the request's connection. It does so for each
-// request: a connection may last longer than the certificate or its authority.
+// identify verifies the client certificate. It runs for every request, because a connection can
+// outlive the certificate or its CA.
 func (d *Shards) identify(r *http.Request) caller {
 	if r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
 		return caller{}
@@ -91,14 +94,14 @@ func (d *Shards) identify(r *http.Request) caller {
 	c.fault = d.verify(r.TLS.PeerCertificates)
 	c.known = c.fault == nil
 	c.shard = c.known && c.cn != "" && slices.ContainsFunc(d.names, func(pattern string) bool {
-		ok, _ := path.Match(pattern, c.cn) // the patterns were checked
+		ok, _ := path.Match(pattern, c.cn) // The patterns were validated at startup.
 		return ok
 	})
 	return c
 }
 
-// verify wants an authority of shards behind the first certificate, as a client's. The
-// others, which the client sent too, lead to the authority.
+// verify checks that chain[0] is a client certificate signed by a shard CA. The rest of the chain
+// contains intermediate certificates.
 func (d *Shards) verify(chain []*x509.Certificate) error {
 	o, ok := d.authorities()
 	if !ok {
@@ -112,25 +115,26 @@ func (d *Shards) verify(chain []*x509.Certificate) error {
 	return err
 }
 
-// admit keeps shards to the doors, and others from kcp's own.
-func (d *Shards) admit(c caller, atPrefix, atDoor bool) *rejection {
+// admit restricts shards to workspace paths, and rejects other clients on the path prefix that is
+// reserved for kcp.
+func (d *Shards) admit(c caller, atPrefix, inWorkspace bool) *rejection {
 	switch {
-	case d == nil, c.shard && atDoor:
+	case d == nil, c.shard && inWorkspace:
 		return nil
 	case c.shard:
-		return refuse(metrics.RejectedElsewhere, c, because(endpoint.CauseElsewhere, forbidden("a shard certificate is valid only for /clusters/<workspace>/apis/…")))
-	case c.known && strings.HasPrefix(c.cn, ownNames):
-		return refuse(metrics.RejectedName, c, because(endpoint.CauseName, forbidden("the certificate's name is not an allowed shard name")))
+		return refuse(metrics.RejectedElsewhere, c, withCause(endpoint.CauseElsewhere, forbidden("a shard certificate is valid only for /clusters/<workspace>/apis/…")))
+	case c.known && strings.HasPrefix(c.cn, kcpNamePrefix):
+		return refuse(metrics.RejectedName, c, withCause(endpoint.CauseName, forbidden("the certificate's name is not an allowed shard name")))
 	case !atPrefix:
 		return nil
 	case !c.cert:
-		return refuse(metrics.RejectedNoCertificate, c, because(endpoint.CauseShardsOnly, apierrors.NewUnauthorized("this path requires a shard certificate")))
+		return refuse(metrics.RejectedNoCertificate, c, withCause(endpoint.CauseShardsOnly, apierrors.NewUnauthorized("this path requires a shard certificate")))
 	default:
-		return refuse(metrics.RejectedCertificate, c, because(endpoint.CauseShardsOnly, forbidden("this path requires a shard certificate")))
+		return refuse(metrics.RejectedCertificate, c, withCause(endpoint.CauseShardsOnly, forbidden("this path requires a shard certificate")))
 	}
 }
 
-// enter makes e the entry of a shard's request.
+// enter records the shard and its user in e.
 func (d *Shards) enter(e *entry, c caller, r *http.Request) *rejection {
 	if e.workspace == workspaces.Default {
 		return refuse(metrics.RejectedWorkspace, c, forbidden("the workspace is not a kcp workspace"))

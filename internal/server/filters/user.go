@@ -11,24 +11,25 @@ import (
 )
 
 const (
-	// workspaceUsers begins the names of users that stand for workspaces.
+	// workspaceUsers is the prefix of the user names that represent workspaces.
 	workspaceUsers = "system:kcp:workspace:"
-	// extraShard and extraCluster of a user tell where the request came from.
+	// extraShard and extraCluster are keys of a user's extra fields. They record the request's
+	// shard and workspace.
 	extraShard, extraCluster = "kcp.io/shard", "kcp.io/cluster"
-	// systemNames begin the names of users and groups that Kubernetes, and so the
-	// cluster that this server belongs to, gives a meaning.
+	// systemNames is the prefix of the user and group names that have a special meaning in
+	// Kubernetes, and therefore in this server's host cluster.
 	systemNames = "system:"
 )
 
-// remoteHeaders are what a shard names the user with.
+// remoteHeaders parses the headers in which a shard identifies the user.
 var remoteHeaders = headerrequest.NewDynamic(
 	headerrequest.StaticStringSlice{"X-Remote-User"}, headerrequest.StaticStringSlice{"X-Remote-Uid"},
 	headerrequest.StaticStringSlice{"X-Remote-Group"}, headerrequest.StaticStringSlice{"X-Remote-Extra-"},
 )
 
-// kcpUser is who a shard's request is of: the user that it names, or the workspace. No
-// such user has power here by its name or groups: of those that Kubernetes gives a
-// meaning none gets through as it is.
+// kcpUser returns the user that a shard's request identifies, or else a user that represents the
+// workspace. It renames system users and removes system groups, so that a kcp user gains no
+// privileges on this server.
 func kcpUser(r *http.Request, ws, shard string) (user.Info, error) {
 	for _, h := range []string{"X-Remote-User", "X-Remote-Uid"} {
 		if len(r.Header[h]) > 1 {
@@ -43,7 +44,7 @@ func kcpUser(r *http.Request, ws, shard string) (user.Info, error) {
 		}
 	}
 	u.Groups = slices.DeleteFunc(slices.Clone(u.Groups), func(g string) bool {
-		return strings.HasPrefix(g, systemNames) && !strings.HasPrefix(g, ownNames) && g != user.AllUnauthenticated
+		return strings.HasPrefix(g, systemNames) && !strings.HasPrefix(g, kcpNamePrefix) && g != user.AllUnauthenticated
 	})
 	if u.Name != user.Anonymous && !slices.Contains(u.Groups, user.AllUnauthenticated) {
 		u.Groups = append(u.Groups, user.AllAuthenticated)
@@ -55,7 +56,8 @@ func kcpUser(r *http.Request, ws, shard string) (user.Info, error) {
 	return u, nil
 }
 
-// remoteUser reads the user from a copy of the headers, which reading removes.
+// remoteUser reads the user from the headers. It uses a copy, because the authenticator deletes the
+// headers that it reads.
 func remoteUser(r *http.Request) (user.Info, bool) {
 	resp, ok, err := remoteHeaders.AuthenticateRequest(&http.Request{Header: r.Header.Clone()})
 	if err != nil || !ok {
@@ -64,8 +66,8 @@ func remoteUser(r *http.Request) (user.Info, bool) {
 	return resp.User, true
 }
 
-// removeIdentity removes what could name a user to anybody behind the door, in all the
-// ways of writing that somebody might take for the same name.
+// removeIdentity deletes all headers that could identify a user to inner handlers, including
+// variants with underscores or different case.
 func removeIdentity(h http.Header) {
 	for name := range h {
 		n := strings.ToLower(strings.ReplaceAll(name, "_", "-"))

@@ -75,7 +75,8 @@ func (w Warner) Deployment(ctx context.Context, change registry.Change) []string
 		if request.Superseded || g.Replaced && !w.replaces(ctx, old, updated, status, request.ComputeContract) {
 			continue
 		}
-		// A guest without a request is either another installation's, or an orphan that no write ends.
+		// A guest without a request either belongs to another installation or is an orphan. Writes
+		// to the deployment do not end orphans.
 		if g.Elsewhere = request.ComputeContract == ""; g.Elsewhere && !w.reachesExecutor(ctx, old, updated) {
 			continue
 		}

@@ -10,7 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Orphan returns the warning for the release of an orphan. subject is the award's, and may be nil.
+// Orphan returns the warning for the release of an orphan. subject comes from the orphan's award,
+// and may be nil.
 func Orphan(award string, subject *v1alpha1.AwardSubject) string {
 	g := guest{Deployment: defaultDeployment, Contract: defaultContract, Subject: fmt.Sprintf("orphan %q", award), Award: award}
 	if subject == nil {

@@ -11,24 +11,25 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// defaultAccount is whom the manifests run the server as.
+// defaultAccount is the service account that the manifests use for the server.
 const defaultAccount = "system:serviceaccount:infra-system:infra-apiserver"
 
-// permission is one thing that the server has to be allowed to do.
+// permission is an action that the server must be allowed to perform.
 type permission = authorizationv1.ResourceAttributes
 
-// grant is the object that gives some rights.
+// grant is an RBAC object and the permissions that it must provide.
 type grant struct {
-	object string // as a person knows it
+	object string // kind and name, for messages
 	rights []permission
-	// remedy is a command; %s is where the subject goes.
+	// remedy is the command that creates the object, with %s in place of the subject.
 	remedy string
-	// unless says what does as well and can't be seen here; without the grant the
-	// server is warned alone. "": nothing does.
+	// unless describes an alternative that cannot be checked here. If it is set, a missing grant is
+	// only a warning.
 	unless string
 }
 
-// subject is a user in the words of kubectl create …binding.
+// subject returns the flag that names a user in `kubectl create rolebinding` and
+// `clusterrolebinding`.
 func subject(user string) string {
 	if account, ok := strings.CutPrefix(user, "system:serviceaccount:"); ok {
 		return "--serviceaccount=" + account
@@ -36,7 +37,7 @@ func subject(user string) string {
 	return "--user=" + user
 }
 
-// finding says which rights a grant doesn't give.
+// finding returns the Finding for the grant's missing permissions.
 func (g grant) finding(who string, missing []string) Finding {
 	return Finding{
 		Fault:  g.object + " is missing or insufficient" + g.unless + ": " + who + " may not " + strings.Join(missing, ", "),
@@ -44,7 +45,7 @@ func (g grant) finding(who string, missing []string) Finding {
 	}
 }
 
-// grants are what the server needs. The names are those of the manifests.
+// grants returns the RBAC objects that the server needs, with the names that the manifests use.
 func (l checker) grants(host Host) []grant {
 	var out []grant
 	if l.AuthenticationLookup {
@@ -68,14 +69,15 @@ func (l checker) grants(host Host) []grant {
 			remedy: "kubectl create clusterrolebinding infra-apiserver:system:auth-delegator --clusterrole=system:auth-delegator %s",
 		})
 	}
-	if g := l.watching(host); len(g.rights) > 0 {
+	if g := l.informerGrant(host); len(g.rights) > 0 {
 		out = append(out, g)
 	}
 	return append(out, l.secrets()...)
 }
 
-// watching is what the informers of admission, and of priority and fairness, read.
-func (l checker) watching(host Host) grant {
+// informerGrant returns the grant for the informers of admission control and of API Priority and
+// Fairness.
+func (l checker) informerGrant(host Host) grant {
 	const read = "get,list,watch"
 	var resources []string
 	var rights []permission
@@ -106,7 +108,7 @@ func (l checker) watching(host Host) grant {
 	}
 }
 
-// secrets are the certificate that the server keeps and the credentials it reads.
+// secrets returns the grants for managing the serving certificate and for reading credentials.
 func (l checker) secrets() []grant {
 	var out []grant
 	if s := l.ServingSecret; s != (Name{}) {
@@ -132,7 +134,7 @@ func (l checker) secrets() []grant {
 	if ns := l.CredentialsNamespace; ns != "" {
 		out = append(out, grant{
 			object: "Role or RoleBinding " + ns + "/infra-apiserver",
-			// Which Secrets are read is known only once objects name them.
+			// The Secrets' names are unknown until objects refer to them.
 			rights: verbs(permission{Namespace: ns, Resource: "secrets"}, "get"),
 			unless: ", unless a Role names each Secret that is used",
 			remedy: "kubectl -n " + ns + " create role infra-apiserver --verb=get --resource=secrets; kubectl -n " + ns +
@@ -151,15 +153,15 @@ func verbs(r permission, verbs ...string) []permission {
 	return out
 }
 
-// reviewsAtOnce bounds the reviews in flight: some dozens one after the other would
-// take longer than a look may where the control plane is slow.
-const reviewsAtOnce = 8
+// maxConcurrentReviews limits the access reviews in flight. They run in parallel because dozens of
+// sequential reviews could exceed the check's timeout on a slow control plane.
+const maxConcurrentReviews = 8
 
-// missing asks the cluster which rights of each grant we don't have, in words.
+// missing runs access reviews, and returns descriptions of the denied permissions for each grant.
 func (l checker) missing(ctx context.Context, grants []grant) ([][]string, error) {
 	lacks := make([][]bool, len(grants))
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(reviewsAtOnce)
+	group.SetLimit(maxConcurrentReviews)
 	for i, g := range grants {
 		lacks[i] = make([]bool, len(g.rights))
 		for j, r := range g.rights {

@@ -16,7 +16,7 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 )
 
-// A control plane that answers only once reviewsAtOnce reviews wait isn't waited for
+// A control plane that answers only once maxConcurrentReviews reviews wait isn't waited for
 // for ever, and never has more to answer.
 func TestReviewsAreAtOnce(t *testing.T) {
 	var mu sync.Mutex // guards waiting and most
@@ -29,7 +29,7 @@ func TestReviewsAreAtOnce(t *testing.T) {
 		}
 		mu.Lock()
 		waiting++
-		if most = max(most, waiting); most == reviewsAtOnce {
+		if most = max(most, waiting); most == maxConcurrentReviews {
 			select {
 			case <-full:
 			default:
@@ -58,7 +58,7 @@ func TestReviewsAreAtOnce(t *testing.T) {
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	if len(r.Findings) > 0 || most != reviewsAtOnce {
+	if len(r.Findings) > 0 || most != maxConcurrentReviews {
 		t.Errorf("%d at once, %v", most, r.Findings)
 	}
 }

@@ -17,17 +17,17 @@ var (
 	crds        = schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
 )
 
-// automanaged marks an APIService that kube-apiserver made for CRDs, and would take
-// back from whoever points it at a Service.
+// automanaged is the label of an APIService that kube-apiserver created for CRDs. kube-apiserver
+// reverts any attempt to point such an APIService at a Service.
 const automanaged = "kube-aggregator.kubernetes.io/automanaged"
 
-// hidden looks for CRDs that the APIService hides or would hide.
+// checkHiddenCRDs reports CRDs that the APIService hides or would hide.
 //
-// Where the group and version are still theirs, that is a fault: to hand it over
-// would hide their objects. Where the APIService is ours already, somebody made
-// them behind it: they are hidden, and to stop serving would help nobody.
-func (l checker) hidden(ctx context.Context, r *Report, apiService string) error {
-	theirs, ours, err := l.owner(ctx, apiService)
+// If CRDs still serve the group and version, the result is a Finding, because registering this
+// server would hide their objects. If the APIService already refers to a Service, the result is
+// only a warning, because the CRDs are already hidden and refusing to start would not help.
+func (l checker) checkHiddenCRDs(ctx context.Context, r *Report, apiService string) error {
+	byCRDs, byService, err := l.owner(ctx, apiService)
 	if err != nil {
 		return err
 	}
@@ -36,7 +36,7 @@ func (l checker) hidden(ctx context.Context, r *Report, apiService string) error
 	if err != nil {
 		return err
 	}
-	if theirs && len(names) == 0 {
+	if byCRDs && len(names) == 0 {
 		if names, err = l.discovered(group, version); err != nil {
 			return err
 		}
@@ -50,7 +50,7 @@ func (l checker) hidden(ctx context.Context, r *Report, apiService string) error
 		Remedy: fmt.Sprintf("kubectl get %s -A -o yaml > saved.yaml && kubectl delete crd %s; then apply the APIService and saved.yaml",
 			strings.Join(names, ","), strings.Join(names, " ")),
 	}
-	if ours {
+	if byService {
 		r.Warnings = append(r.Warnings, f)
 	} else {
 		r.Findings = append(r.Findings, f)
@@ -58,8 +58,9 @@ func (l checker) hidden(ctx context.Context, r *Report, apiService string) error
 	return nil
 }
 
-// owner tells whose the APIService is; neither: there is none, or we may not look.
-func (l checker) owner(ctx context.Context, apiService string) (theirs, ours bool, err error) {
+// owner reports whether the APIService is served by CRDs or by a Service. Both results are false if
+// it does not exist or reading it is forbidden.
+func (l checker) owner(ctx context.Context, apiService string) (byCRDs, byService bool, err error) {
 	o, err := l.objects.Resource(apiServices).Get(ctx, apiService, metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err) || apierrors.IsForbidden(err):
@@ -68,12 +69,12 @@ func (l checker) owner(ctx context.Context, apiService string) (theirs, ours boo
 		return false, false, fmt.Errorf("preflight: APIService %s: %w", apiService, err)
 	}
 	service, _, _ := unstructured.NestedMap(o.Object, "spec", "service")
-	theirs = o.GetLabels()[automanaged] != "" || len(service) == 0
-	return theirs, !theirs, nil
+	byCRDs = o.GetLabels()[automanaged] != "" || len(service) == 0
+	return byCRDs, !byCRDs, nil
 }
 
-// crds are the CRDs of the group that serve the version. Who may not list them, as
-// the server itself, finds none.
+// crds returns the names of the group's CRDs that serve the version. It returns nothing if listing
+// CRDs is forbidden, as it is for the server's own account.
 func (l checker) crds(ctx context.Context, group, version string) ([]string, error) {
 	list, err := l.objects.Resource(crds).List(ctx, metav1.ListOptions{})
 	switch {
@@ -96,12 +97,12 @@ func (l checker) crds(ctx context.Context, group, version string) ([]string, err
 	return out, nil
 }
 
-// discovered names the CRDs by what the group serves, while that is theirs: it needs
-// no right to read CRDs.
+// discovered derives the names of the CRDs from discovery, which requires no permission to read
+// CRDs. It works only while CRDs serve the group.
 func (l checker) discovered(group, version string) ([]string, error) {
 	list, err := l.client.Discovery().ServerResourcesForGroupVersion(group + "/" + version)
 	switch {
-	case apierrors.IsNotFound(err): // the last one is being deleted
+	case apierrors.IsNotFound(err): // The last CRD is being deleted.
 		return nil, nil
 	case err != nil:
 		return nil, fmt.Errorf("preflight: %s/%s: %w", group, version, err)

@@ -11,17 +11,17 @@ import (
 const (
 	admissionGroup   = "admissionregistration.k8s.io"
 	flowControlGroup = "flowcontrol.apiserver.k8s.io"
-	// hostVersion is the version of both that the libraries of this server read.
+	// hostVersion is the version of both groups that this server's libraries use.
 	hostVersion = "v1"
 )
 
-// admissionResources are what the admission plug-ins of an aggregated server read.
+// admissionResources are the resources that the admission plug-ins of an aggregated server read.
 var admissionResources = []string{
 	"mutatingadmissionpolicies", "mutatingadmissionpolicybindings", "mutatingwebhookconfigurations",
 	"validatingadmissionpolicies", "validatingadmissionpolicybindings", "validatingwebhookconfigurations",
 }
 
-// pluginOf names the admission plug-in that can't work without a resource.
+// pluginOf maps a resource to the admission plug-in that requires it.
 var pluginOf = map[string]string{
 	"mutatingadmissionpolicies":       "MutatingAdmissionPolicy",
 	"mutatingwebhookconfigurations":   "MutatingAdmissionWebhook",
@@ -29,21 +29,21 @@ var pluginOf = map[string]string{
 	"validatingwebhookconfigurations": "ValidatingAdmissionWebhook",
 }
 
-// Host is what a cluster can do, of what older or trimmed ones can't.
+// Host describes which optional APIs a cluster serves. Older or minimal clusters lack some of them.
 type Host struct {
-	// FlowControl says that it has the API of priority and fairness.
+	// FlowControl is true if the cluster serves the API Priority and Fairness group.
 	FlowControl bool
 
 	admission map[string]bool
 }
 
-// Serves tells whether the cluster serves a resource of the admission group.
+// Serves reports whether the cluster serves a resource of the admission group.
 func (h Host) Serves(group, resource string) bool {
 	return group == admissionGroup && h.admission[resource]
 }
 
-// UnsupportedPlugins are the admission plug-ins that would wait for ever for an API
-// that the cluster doesn't have.
+// UnsupportedPlugins returns the admission plug-ins that would wait forever for an API that the
+// cluster does not serve.
 func (h Host) UnsupportedPlugins() []string {
 	var out []string
 	for _, r := range admissionResources {

@@ -13,63 +13,66 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// Config says what is looked for.
+// Config selects the checks to run.
 type Config struct {
-	// Client is how the cluster is asked; its rights are those that are looked at.
+	// Client connects to the cluster. Its permissions are checked, unless As is set.
 	Client *rest.Config
-	// As is whose rights are looked at; its zero value: Client's.
+	// As is the user whose permissions are checked, through impersonation. It defaults to the user
+	// of Client.
 	As rest.ImpersonationConfig
-	// APIServices are the names, VERSION.GROUP, of those that hand our groups over to the
-	// server. None: nobody looks at CRDs.
+	// APIServices contains the names (VERSION.GROUP) of the APIServices that register this server.
+	// If it is empty, CRDs are not checked.
 	APIServices []string
-	// AuthenticationLookup says that the server reads from the cluster, as Client,
-	// whom to believe.
+	// AuthenticationLookup is true if the server uses Client to read its authentication
+	// configuration from the cluster.
 	AuthenticationLookup bool
-	// TokenReviews and AccessReviews say that the server asks the cluster, as Client,
-	// who somebody is and what they may do.
+	// TokenReviews and AccessReviews are true if the server uses Client to delegate authentication
+	// and authorization to the cluster.
 	TokenReviews, AccessReviews bool
-	// Admission and PriorityAndFairness say that the server has these on.
+	// Admission and PriorityAndFairness are true if the server enables those features.
 	Admission, PriorityAndFairness bool
-	// ServingSecret holds the serving certificate that the server keeps itself.
+	// ServingSecret is the Secret in which the server manages its serving certificate.
 	ServingSecret Name
-	// PatchAPIServices says that the server keeps the APIServices' caBundle.
+	// PatchAPIServices is true if the server updates the caBundle of its APIServices.
 	PatchAPIServices bool
-	// CredentialsNamespace has the Secrets of accounts; "": none are in the cluster.
+	// CredentialsNamespace is the namespace of the Secrets with account credentials. It is empty if
+	// credentials are not stored in the cluster.
 	CredentialsNamespace string
 }
 
-// Name of an object in a namespace. Its zero value is none.
+// Name identifies a namespaced object. The zero value means no object.
 type Name struct{ Namespace, Name string }
 
-// Finding is a fault and what mends it.
+// Finding describes a problem and how to fix it.
 type Finding struct {
-	// Fault says what is missing or in the way, in one line.
+	// Fault describes the missing or conflicting resource in one line.
 	Fault string
 	// Remedy is a command line.
 	Remedy string
 }
 
-// String is one line for a log.
+// String formats the Finding as one line for the log.
 func (f Finding) String() string { return f.Fault + "; to fix: " + f.Remedy }
 
-// Report of a look at a cluster.
+// Report contains the results of the checks.
 type Report struct {
-	// Findings keep the server from working.
+	// Findings are problems that prevent the server from working.
 	Findings []Finding
-	// Warnings don't: the server works, and something else, or a part of it, may not.
+	// Warnings are problems that let the server start, but may break one of its features or
+	// something else in the cluster.
 	Warnings []Finding
-	// Host is what the cluster can do.
+	// Host describes the cluster's optional APIs.
 	Host Host
-	// Authorities are those, in PEM, of client certificates and of the front proxy,
-	// where the server reads them from the cluster.
+	// Authorities contains the client CA and the front-proxy CA in PEM format, if the server reads
+	// them from the cluster.
 	Authorities []string
 }
 
-// Run looks at the cluster. An error means that it could not be asked: it isn't
-// there, or doesn't know us.
+// Run checks the cluster. An error means that the checks could not run, for example because the
+// cluster is unreachable or rejects the credentials.
 func Run(ctx context.Context, c Config) (*Report, error) {
 	config := rest.CopyConfig(c.Client)
-	// A look is some dozens of small requests.
+	// The checks send a few dozen small requests.
 	config.QPS, config.Burst = 50, 100
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
@@ -88,7 +91,8 @@ func Run(ctx context.Context, c Config) (*Report, error) {
 	return l.run(ctx)
 }
 
-// checker is one look. self has the rights that are looked at, client those that look.
+// checker runs the checks once. self acts as the user whose permissions are checked, and client
+// reads the cluster's objects.
 type checker struct {
 	Config
 	client  kubernetes.Interface
@@ -97,8 +101,8 @@ type checker struct {
 }
 
 func (l checker) run(ctx context.Context) (*Report, error) {
-	// An old cluster doesn't tell who we are: the commands then name the service
-	// account that the manifests have.
+	// Older clusters do not serve SelfSubjectReview. The suggested commands then name the service
+	// account from the manifests.
 	who := defaultAccount
 	if self, err := l.self.AuthenticationV1().SelfSubjectReviews().Create(ctx, newSelfSubjectReview(), metav1.CreateOptions{}); err == nil {
 		who = self.Status.UserInfo.Username
@@ -130,15 +134,15 @@ func (l checker) run(ctx context.Context) (*Report, error) {
 		}
 	}
 	for _, name := range l.APIServices {
-		if err := l.hidden(ctx, &r, name); err != nil {
+		if err := l.checkHiddenCRDs(ctx, &r, name); err != nil {
 			return &r, err
 		}
 	}
 	return &r, nil
 }
 
-// frontProxy looks for the ConfigMap by which kube-apiserver names the authorities
-// of its clients and of its own proxy.
+// frontProxy checks the ConfigMap in which kube-apiserver publishes its client CA and its
+// front-proxy CA.
 func (l checker) frontProxy(ctx context.Context, r *Report) error {
 	const name = "extension-apiserver-authentication"
 	m, err := l.client.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, name, metav1.GetOptions{})
@@ -165,7 +169,7 @@ func (l checker) frontProxy(ctx context.Context, r *Report) error {
 	return nil
 }
 
-// Unauthorized tells whether an error of Run says that the cluster doesn't know us.
+// Unauthorized reports whether an error from Run means that the cluster rejected the credentials.
 func Unauthorized(err error) bool {
 	var status apierrors.APIStatus
 	return errors.As(err, &status) && status.Status().Code == http.StatusUnauthorized

@@ -10,18 +10,18 @@ import (
 	"socialweb.computer/infra-apiserver/internal/server/credentials"
 )
 
-// rotatingAuth is the Auth of an account whose credentials may change: where they
-// are refused it asks the provider again, and goes on with new ones if there are.
+// rotatingAuth is an atproto.Auth whose credentials can change. If the PDS rejects the credentials,
+// rotatingAuth reloads them from the provider and retries if they have changed.
 type rotatingAuth struct {
 	provider        credentials.Provider
 	workspace, name string
 	make            func(credentials.Credentials) (atproto.Auth, error)
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	creds credentials.Credentials
 	inner atproto.Auth
-	// epoch counts the credentials. It is the upper half of the generations that
-	// callers see, so that those of two sessions never meet.
+	// epoch increases each time the credentials change. It forms the upper 32 bits of the
+	// generation that callers see, so generations from different sessions never collide.
 	epoch uint32
 }
 
@@ -34,8 +34,8 @@ func (r *rotatingAuth) Authorize(ctx context.Context, req *http.Request) (uint64
 		return 0, err
 	}
 	gen, err := inner.Authorize(ctx, req)
-	// A login that comes too soon after others that were refused may be one with a password that
-	// was corrected since.
+	// Logins are rate-limited after failures. Reload in that case too, because the password may
+	// have been corrected since.
 	if errors.Is(err, atproto.ErrUnauthorized) || errors.Is(err, atproto.ErrRateLimited) {
 		changed, rerr := r.reload(ctx, epoch)
 		if rerr != nil || !changed {
@@ -55,7 +55,7 @@ func (r *rotatingAuth) Renew(ctx context.Context, generation uint64) error {
 		return err
 	}
 	if uint64(epoch) != generation>>32 {
-		return nil // replaced already
+		return nil // The credentials have already been replaced.
 	}
 	err = inner.Renew(ctx, generation&(1<<32-1))
 	if !errors.Is(err, atproto.ErrUnauthorized) {
@@ -68,7 +68,7 @@ func (r *rotatingAuth) Renew(ctx context.Context, generation uint64) error {
 	return nil
 }
 
-// current is the session in use; the first call loads the credentials.
+// current returns the Auth in use and its epoch. The first call loads the credentials.
 func (r *rotatingAuth) current(ctx context.Context) (atproto.Auth, uint32, error) {
 	r.mu.Lock()
 	inner, epoch := r.inner, r.epoch
@@ -84,8 +84,8 @@ func (r *rotatingAuth) current(ctx context.Context) (atproto.Auth, uint32, error
 	return r.inner, r.epoch, nil
 }
 
-// reload asks the provider, unless somebody did since epoch, and tells whether
-// the credentials are others than those of epoch.
+// reload reads the credentials from the provider, and reports whether they have changed since
+// epoch. If another caller has already replaced them, it keeps that caller's result.
 func (r *rotatingAuth) reload(ctx context.Context, epoch uint32) (bool, error) {
 	creds, err := find(ctx, r.provider, r.workspace, r.name)
 	if err != nil {

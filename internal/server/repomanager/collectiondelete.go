@@ -20,27 +20,27 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
-// childrenAtOnce are deleted or orphaned at once.
-const childrenAtOnce = 8
+// maxConcurrentChildren limits how many children are deleted or orphaned in parallel.
+const maxConcurrentChildren = 8
 
-// terminateCollection lets a deleted collection go once its children are gone, or
-// orphaned. A garbage collector does both too, where one runs: each step is done
-// only where it is still to be done, and none relies on it.
+// terminateCollection deletes or orphans the children of a terminating collection, and then removes
+// its finalizer. A garbage collector may be doing the same work, so every step is idempotent. No
+// step depends on a garbage collector.
 func (m *Manager) terminateCollection(ctx context.Context, client versioned.Interface, c *collection) (time.Duration, error) {
 	if !slices.Contains(c.Finalizers, v1alpha1.FinalizerChildren) {
 		return 0, nil
 	}
 	m.keepState(c.key(), func(s *collectionState) { s.read = m.Clock.Now() })
-	// No record appears by it here any more: fillSeat saw to that. Nor, from here on,
-	// on any other replica, whatever that one has seen of the deletion.
+	// syncSlot has already stopped this replica from creating children. Closing the collection also
+	// stops all other replicas, even if they have not seen the deletion yet.
 	if err := m.Hub.CloseCollection(ctx, c.key().workspace, c.Name, c.UID); err != nil {
 		return 0, err
 	}
-	// Remembered before anything is orphaned: a garbage collector that is done takes
-	// its finalizer away, and the deletion would look like one of the children too.
+	// Record the orphan policy in the status before orphaning anything. A garbage collector removes
+	// the orphan finalizer when it finishes, and the deletion would then look like a cascading one.
 	orphan := slices.Contains(c.Finalizers, metav1.FinalizerOrphanDependents) || c.orphaning()
 	if orphan && !c.orphaning() {
-		return 0, m.writeEnd(ctx, client, c, v1alpha1.ReasonOrphaning, "the children are being orphaned and will outlive the collection")
+		return 0, m.writeDeletionStatus(ctx, client, c, v1alpha1.ReasonOrphaning, "the children are being orphaned and will outlive the collection")
 	}
 	o, err := asOfNow(ctx, client)
 	if err != nil {
@@ -50,8 +50,8 @@ func (m *Manager) terminateCollection(ctx context.Context, client versioned.Inte
 	if err != nil {
 		return 0, err
 	}
-	// What has the label alone was orphaned: here, or by a garbage collector that was done
-	// before this deletion was seen.
+	// An object with the label but no owner reference has already been orphaned, either here or by
+	// a garbage collector, and its label must still be removed.
 	children := slices.DeleteFunc(all, func(o metav1.Object) bool { return !c.owns(o) && !c.labels(o) })
 	if len(children) == 0 {
 		return 0, m.release(ctx, client, c)
@@ -60,20 +60,20 @@ func (m *Manager) terminateCollection(ctx context.Context, client versioned.Inte
 	if orphan || m.reappears(c) {
 		end = m.orphanChild
 	}
-	if err := m.endAll(ctx, client, c, children, end); err != nil {
-		return 0, errors.Join(err, m.writeEnd(ctx, client, c, c.endReason(orphan), err.Error()))
+	if err := m.forEachChild(ctx, client, c, children, end); err != nil {
+		return 0, errors.Join(err, m.writeDeletionStatus(ctx, client, c, c.deletionReason(orphan), err.Error()))
 	}
-	return useEvery, m.writeEnd(ctx, client, c, c.endReason(orphan), left(c, children))
+	return useEvery, m.writeDeletionStatus(ctx, client, c, c.deletionReason(orphan), waitingMessage(c, children))
 }
 
-func (c *collection) endReason(orphan bool) string {
+func (c *collection) deletionReason(orphan bool) string {
 	if orphan {
 		return v1alpha1.ReasonOrphaning
 	}
 	return v1alpha1.ReasonDeleting
 }
 
-// orphaning tells whether it was seen already that the children are to stay.
+// orphaning reports whether the status records that the children are being orphaned.
 func (c *collection) orphaning() bool {
 	ready := meta.FindStatusCondition(c.Status.Conditions, v1alpha1.ConditionReady)
 	return ready != nil && ready.Reason == v1alpha1.ReasonOrphaning
@@ -87,26 +87,26 @@ func (c *collection) labels(o metav1.Object) bool {
 	return o.GetLabels()[v1alpha1.LabelCollection] == v1alpha1.LabelValue(c.Name)
 }
 
-// reappears tells that the children can't be deleted, for their records stay and make
-// them appear again: those of a default repository that is only read. They stay then,
-// as they would be without the collection.
+// reappears reports whether deleted children would be recreated from their records, which happens
+// in a read-only default repository. Such children are orphaned instead, because they would exist
+// without the collection too.
 func (m *Manager) reappears(c *collection) bool {
-	repo := m.mirror.get(c.seat().repo)
+	repo := m.mirror.get(c.slot().repo)
 	return repo != nil && repo.Spec.Default && (repo.Spec.Access == v1alpha1.AccessRead || repo.Spec.CredentialsRef == nil)
 }
 
-// endAll does the same with all children.
-func (m *Manager) endAll(ctx context.Context, client versioned.Interface, c *collection, children []metav1.Object, end func(context.Context, collectionAPI, *collection, metav1.Object) error) error {
+// forEachChild calls end for all children in parallel, and returns the first error.
+func (m *Manager) forEachChild(ctx context.Context, client versioned.Interface, c *collection, children []metav1.Object, end func(context.Context, collectionAPI, *collection, metav1.Object) error) error {
 	api := c.kind.api(client)
 	var group errgroup.Group
-	group.SetLimit(childrenAtOnce)
+	group.SetLimit(maxConcurrentChildren)
 	var mu sync.Mutex
 	var first error
 	for _, o := range children {
 		group.Go(func() error {
 			err := end(ctx, api, c, o)
 			if err == nil || apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
-				return nil // gone, or changed: the next look tells
+				return nil // The child was deleted or changed. The next reconcile handles it.
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -116,7 +116,7 @@ func (m *Manager) endAll(ctx context.Context, client versioned.Interface, c *col
 			return nil
 		})
 	}
-	_ = group.Wait() // its functions return nil
+	_ = group.Wait() // The goroutines always return nil.
 	return first
 }
 
@@ -132,7 +132,7 @@ func (m *Manager) deleteChild(ctx context.Context, api collectionAPI, c *collect
 	})
 }
 
-// orphanChild takes from a child what makes it one.
+// orphanChild removes the collection's owner reference and label from a child.
 func (m *Manager) orphanChild(ctx context.Context, api collectionAPI, c *collection, o metav1.Object) error {
 	refs := slices.DeleteFunc(slices.Clone(o.GetOwnerReferences()), func(r metav1.OwnerReference) bool { return r.UID == c.UID })
 	change := map[string]any{"uid": o.GetUID(), "resourceVersion": o.GetResourceVersion(), "ownerReferences": refs}
@@ -146,8 +146,8 @@ func (m *Manager) orphanChild(ctx context.Context, api collectionAPI, c *collect
 	return api.patchChild(ctx, o.GetName(), merge)
 }
 
-// release lets the collection go. What asks a garbage collector to act goes with our
-// finalizer: where none runs nobody else would take it away.
+// release removes the collection's finalizer. It also removes the garbage collection finalizers,
+// which would otherwise remain forever if no garbage collector runs.
 func (m *Manager) release(ctx context.Context, client versioned.Interface, c *collection) error {
 	changed := c.DeepCopy()
 	done := []string{v1alpha1.FinalizerChildren, metav1.FinalizerOrphanDependents, metav1.FinalizerDeleteDependents}
@@ -159,8 +159,8 @@ func (m *Manager) release(ctx context.Context, client versioned.Interface, c *co
 	return err
 }
 
-// writeEnd tells in condition Ready what the deletion waits for.
-func (m *Manager) writeEnd(ctx context.Context, client versioned.Interface, c *collection, reason, message string) error {
+// writeDeletionStatus reports in the Ready condition what the deletion is waiting for.
+func (m *Manager) writeDeletionStatus(ctx context.Context, client versioned.Interface, c *collection, reason, message string) error {
 	status := c.Status.DeepCopy()
 	status.ObservedGeneration = c.Generation
 	set := conditions{list: &status.Conditions, generation: c.Generation, now: metav1.NewTime(m.Clock.Now())}
@@ -179,8 +179,8 @@ func (m *Manager) writeEnd(ctx context.Context, client versioned.Interface, c *c
 	return err
 }
 
-// left names the children that are not gone.
-func left(c *collection, children []metav1.Object) string {
+// waitingMessage returns a message that lists the remaining children.
+func waitingMessage(c *collection, children []metav1.Object) string {
 	names := make([]string, 0, usersShown)
 	for _, o := range children[:min(len(children), usersShown)] {
 		names = append(names, strings.ToLower(c.kind.childKind)+"/"+o.GetName())

@@ -195,17 +195,17 @@ func TestDeletionIsTakenUp(t *testing.T) {
 	c, child := aCollection("col")
 	deleted()(c)
 	m, client := ending(t, &collector{}, clk, c, child)
-	if late := m.outrunCollections(); len(late) != 1 {
+	if late := m.staleCollections(); len(late) != 1 {
 		t.Errorf("%v", late)
 	}
 	if _, err := again(t, m, client, "col"); err != nil {
 		t.Fatal(err)
 	}
-	if late := m.outrunCollections(); len(late) != 0 {
+	if late := m.staleCollections(); len(late) != 0 {
 		t.Errorf("%v", late)
 	}
-	clk.Step(endEvery)
-	if late := m.outrunCollections(); len(late) != 1 {
+	clk.Step(stalledDeletionAge)
+	if late := m.staleCollections(); len(late) != 1 {
 		t.Errorf("%v", late)
 	}
 }
@@ -269,7 +269,7 @@ func TestStatusOfACollectionIsWrittenSeldom(t *testing.T) {
 	if got := cid(); got != "a" {
 		t.Fatalf("at first: %q", got)
 	}
-	if late := m.outrunCollections(); len(late) > 0 {
+	if late := m.staleCollections(); len(late) > 0 {
 		t.Errorf("%v is outrun", late)
 	}
 	hub.members.Items[0].CID = "b"

@@ -15,25 +15,23 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
-// collection is an InfraCollection or an EphemeralInfraCollection: the two have the
-// same fields.
+// collection is an InfraCollection or an EphemeralInfraCollection. Both kinds have the same fields.
 type collection struct {
 	kind *collectionKind
 	*v1alpha1.InfraCollection
 }
 
-// collectionKind is how the two kinds differ.
+// collectionKind describes the differences between the two kinds of collection.
 type collectionKind struct {
 	kind, childKind string
-	user            string // as it is named among the users of an AtprotoRepo
-	nsid            string // of the children's records
+	user            string // the kind's name in an AtprotoRepo's InUse condition
+	nsid            string // NSID of the children's records
 	new             func() runtime.Object
-	// api gives the clients of collections and children.
+	// api returns the clients for the collections and their children.
 	api func(versioned.Interface) collectionAPI
 }
 
-// collectionAPI is what is done with the collections of one kind and with their
-// children.
+// collectionAPI contains the API calls for the collections of one kind and for their children.
 type collectionAPI struct {
 	list         func(context.Context, metav1.ListOptions) (runtime.Object, error)
 	watch        func(context.Context, metav1.ListOptions) (watch.Interface, error)
@@ -44,8 +42,8 @@ type collectionAPI struct {
 	patchChild   func(ctx context.Context, name string, merge []byte) error
 }
 
-// listed is a typed client's List, whose result is its items.
-func listed[L runtime.Object](list func(context.Context, metav1.ListOptions) (L, error)) func(context.Context, metav1.ListOptions) ([]metav1.Object, error) {
+// listItems adapts a typed client's List method to return the list's items.
+func listItems[L runtime.Object](list func(context.Context, metav1.ListOptions) (L, error)) func(context.Context, metav1.ListOptions) ([]metav1.Object, error) {
 	return func(ctx context.Context, o metav1.ListOptions) ([]metav1.Object, error) {
 		l, err := list(ctx, o)
 		if err != nil {
@@ -61,8 +59,8 @@ func listed[L runtime.Object](list func(context.Context, metav1.ListOptions) (L,
 	}
 }
 
-// patched is a typed client's Patch by a merge patch, whose result doesn't matter.
-func patched[C any](patch func(context.Context, string, types.PatchType, []byte, metav1.PatchOptions, ...string) (C, error)) func(context.Context, string, []byte) error {
+// mergePatcher adapts a typed client's Patch method to send a merge patch and discard the result.
+func mergePatcher[C any](patch func(context.Context, string, types.PatchType, []byte, metav1.PatchOptions, ...string) (C, error)) func(context.Context, string, []byte) error {
 	return func(ctx context.Context, name string, merge []byte) error {
 		_, err := patch(ctx, name, types.MergePatchType, merge, metav1.PatchOptions{})
 		return err
@@ -85,9 +83,9 @@ var infraCollections = &collectionKind{
 				_, err := own.UpdateStatus(ctx, o, metav1.UpdateOptions{})
 				return err
 			},
-			children:    listed(children.List),
+			children:    listItems(children.List),
 			deleteChild: children.Delete,
-			patchChild:  patched(children.Patch),
+			patchChild:  mergePatcher(children.Patch),
 		}
 	},
 }
@@ -108,16 +106,16 @@ var ephemeralInfraCollections = &collectionKind{
 				_, err := own.UpdateStatus(ctx, (*v1alpha1.EphemeralInfraCollection)(o), metav1.UpdateOptions{})
 				return err
 			},
-			children:    listed(children.List),
+			children:    listItems(children.List),
 			deleteChild: children.Delete,
-			patchChild:  patched(children.Patch),
+			patchChild:  mergePatcher(children.Patch),
 		}
 	},
 }
 
 var collectionKinds = []*collectionKind{infraCollections, ephemeralInfraCollections}
 
-// of is an object of the kind as a collection.
+// of wraps an object of this kind as a collection.
 func (k *collectionKind) of(o any) *collection {
 	switch o := o.(type) {
 	case *v1alpha1.InfraCollection:
@@ -129,9 +127,8 @@ func (k *collectionKind) of(o any) *collection {
 	}
 }
 
-// asOfNow are the options of a list of what etcd holds at this moment. It asks the
-// PDS for nothing, as a list of the newest state would: a dead one then keeps nobody
-// from being deleted.
+// asOfNow returns options for a list that is at least as recent as etcd's current revision. Unlike
+// a consistent list, such a list does not contact the PDS, so a PDS outage cannot block a deletion.
 func asOfNow(ctx context.Context, client versioned.Interface) (metav1.ListOptions, error) {
 	now, err := client.SocialwebV1alpha1().AtprotoRepos().List(ctx, metav1.ListOptions{Limit: 1})
 	if err != nil {

@@ -12,14 +12,14 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
-// collectionKey names a collection.
+// collectionKey identifies a collection.
 type collectionKey struct {
 	kind *collectionKind
 	key
 }
 
-// collectionSlot is what one collection at most serves: the records of one kind in one
-// AtprotoRepo.
+// collectionSlot identifies the records of one kind in one AtprotoRepo. At most one collection
+// serves each slot.
 type collectionSlot struct {
 	kind *collectionKind
 	repo key
@@ -29,42 +29,42 @@ func (c *collection) key() collectionKey {
 	return collectionKey{c.kind, key{c.Annotations[workspaces.Annotation], c.Name}}
 }
 
-func (c *collection) seat() collectionSlot {
+func (c *collection) slot() collectionSlot {
 	return collectionSlot{c.kind, key{c.Annotations[workspaces.Annotation], c.Spec.RepoRef.Name}}
 }
 
-// collectionMirror holds the collections of all workspaces, and names each seat at
-// which something changed.
+// collectionMirror caches the collections of all workspaces, and calls change for each slot whose
+// collections change.
 type collectionMirror struct {
 	change func(collectionSlot)
 
-	mu     sync.Mutex // guards what follows
-	all    map[collectionKey]*collection
-	seats  map[collectionSlot]map[collectionKey]*collection // all, by what they are of
-	missed map[*collectionKind]bool                         // kinds that were not listed yet
+	mu       sync.Mutex // guards the fields below
+	all      map[collectionKey]*collection
+	slots    map[collectionSlot]map[collectionKey]*collection // the same collections, indexed by slot
+	unlisted map[*collectionKind]bool                         // kinds that have not been listed yet
 
-	listed chan struct{} // closed once all kinds were listed
+	listed chan struct{} // closed once all kinds have been listed
 }
 
 func newCollectionMirror(change func(collectionSlot)) *collectionMirror {
 	m := &collectionMirror{
-		change: change, all: map[collectionKey]*collection{}, seats: map[collectionSlot]map[collectionKey]*collection{},
-		missed: map[*collectionKind]bool{}, listed: make(chan struct{}),
+		change: change, all: map[collectionKey]*collection{}, slots: map[collectionSlot]map[collectionKey]*collection{},
+		unlisted: map[*collectionKind]bool{}, listed: make(chan struct{}),
 	}
 	for _, k := range collectionKinds {
-		m.missed[k] = true
+		m.unlisted[k] = true
 	}
 	return m
 }
 
-// follow lists and watches one kind until ctx ends.
+// follow lists and watches one kind until ctx is canceled.
 func (m *collectionMirror) follow(ctx context.Context, kind *collectionKind, client versioned.Interface) {
 	api := kind.api(client)
 	lw := &cache.ListWatch{ListWithContextFunc: api.list, WatchFuncWithContext: api.watch}
 	cache.NewReflectorWithOptions(pagedListWatch{lw}, kind.new(), kindMirror{m, kind}, cache.ReflectorOptions{Name: kind.user + "s"}).RunWithContext(ctx)
 }
 
-// get returns a collection, not to be changed; nil: there is none.
+// get returns a collection, or nil if it does not exist. The caller must not modify it.
 func (m *collectionMirror) get(k collectionKey) *collection {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -81,39 +81,39 @@ func (m *collectionMirror) keys() []collectionKey {
 	return out
 }
 
-// at lists the collections of a seat.
+// at returns the collections that refer to a slot.
 func (m *collectionMirror) at(s collectionSlot) []*collection {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	out := make([]*collection, 0, len(m.seats[s]))
-	for _, c := range m.seats[s] {
+	out := make([]*collection, 0, len(m.slots[s]))
+	for _, c := range m.slots[s] {
 		out = append(out, c)
 	}
 	return out
 }
 
-// setLocked puts what is under a key, nil: nothing, and returns what was.
+// setLocked stores c under k and returns the previous value. If c is nil, it deletes the entry.
 func (m *collectionMirror) setLocked(k collectionKey, c *collection) (was *collection) {
 	was = m.all[k]
 	if was != nil {
-		delete(m.seats[was.seat()], k)
-		if len(m.seats[was.seat()]) == 0 {
-			delete(m.seats, was.seat())
+		delete(m.slots[was.slot()], k)
+		if len(m.slots[was.slot()]) == 0 {
+			delete(m.slots, was.slot())
 		}
 		delete(m.all, k)
 	}
 	if c != nil {
-		if m.seats[c.seat()] == nil {
-			m.seats[c.seat()] = map[collectionKey]*collection{}
+		if m.slots[c.slot()] == nil {
+			m.slots[c.slot()] = map[collectionKey]*collection{}
 		}
-		m.all[k], m.seats[c.seat()][k] = c, c
+		m.all[k], m.slots[c.slot()][k] = c, c
 	}
 	return was
 }
 
-// holder is the collection that has the seat: the first that was created. One that is
-// being deleted keeps it until it is gone: were its records to appear by another
-// meanwhile, those that are only read could not go.
+// holder returns the collection that serves a slot, which is the oldest one. A terminating
+// collection keeps the slot until it is gone. Otherwise another collection could recreate the
+// children of read-only records, and the deletion would never finish.
 func (m *collectionMirror) holder(s collectionSlot) *collection {
 	var first *collection
 	for _, c := range m.at(s) {
@@ -124,37 +124,37 @@ func (m *collectionMirror) holder(s collectionSlot) *collection {
 	return first
 }
 
-// before orders collections by their creation. Of two that were created in the same
-// second the one that has the seat keeps it.
+// before orders collections by creation time. If two were created in the same second, the one that
+// already holds the slot comes first.
 func (c *collection) before(o *collection) bool {
 	switch {
 	case !c.CreationTimestamp.Equal(&o.CreationTimestamp):
 		return c.CreationTimestamp.Before(&o.CreationTimestamp)
-	case c.seated() != o.seated():
-		return c.seated()
+	case c.holdsSlot() != o.holdsSlot():
+		return c.holdsSlot()
 	default:
 		return c.UID < o.UID
 	}
 }
 
-// seated tells whether the status says that the collection has its seat.
-func (c *collection) seated() bool {
+// holdsSlot reports whether the collection's status shows that it holds its slot.
+func (c *collection) holdsSlot() bool {
 	ready := meta.FindStatusCondition(c.Status.Conditions, v1alpha1.ConditionReady)
 	return ready != nil && ready.Reason != v1alpha1.ReasonAlreadyCollected
 }
 
-// put takes a collection. What its own status says changes nothing, until it is being
-// deleted.
+// put stores a collection. A status update triggers no reconcile, unless the collection is
+// terminating.
 func (m *collectionMirror) put(c *collection) {
 	m.mu.Lock()
 	was := m.setLocked(c.key(), c)
 	m.mu.Unlock()
 	if was == nil || was.UID != c.UID || was.Generation != c.Generation || len(was.Finalizers) != len(c.Finalizers) ||
 		c.DeletionTimestamp != nil {
-		m.change(c.seat())
+		m.change(c.slot())
 	}
-	if was != nil && was.seat() != c.seat() { // deleted and created again, unseen
-		m.change(was.seat())
+	if was != nil && was.slot() != c.slot() { // The collection was deleted and recreated between two events.
+		m.change(was.slot())
 	}
 }
 
@@ -162,7 +162,7 @@ func (m *collectionMirror) remove(c *collection) {
 	m.mu.Lock()
 	m.setLocked(c.key(), nil)
 	m.mu.Unlock()
-	m.change(c.seat())
+	m.change(c.slot())
 }
 
 func (m *collectionMirror) replace(kind *collectionKind, now []*collection) {
@@ -170,12 +170,12 @@ func (m *collectionMirror) replace(kind *collectionKind, now []*collection) {
 	m.mu.Lock()
 	for k, c := range m.all {
 		if k.kind == kind {
-			changed[c.seat()] = true
+			changed[c.slot()] = true
 			m.setLocked(k, nil)
 		}
 	}
 	for _, c := range now {
-		changed[c.seat()] = true
+		changed[c.slot()] = true
 		m.setLocked(c.key(), c)
 	}
 	m.mu.Unlock()
@@ -184,9 +184,9 @@ func (m *collectionMirror) replace(kind *collectionKind, now []*collection) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	delete(m.missed, kind)
-	if len(m.missed) == 0 {
-		m.missed = nil
+	delete(m.unlisted, kind)
+	if len(m.unlisted) == 0 {
+		m.unlisted = nil
 		closeOnce(m.listed)
 	}
 }
@@ -199,7 +199,7 @@ func closeOnce(c chan struct{}) {
 	}
 }
 
-// kindMirror is the mirror as one kind's reflector sees it.
+// kindMirror adapts the mirror for the reflector of one kind.
 type kindMirror struct {
 	*collectionMirror
 	kind *collectionKind

@@ -15,38 +15,38 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// collectionWorkers begin to reconcile collections.
+// collectionWorkers is the base number of workers that reconcile collections.
 const collectionWorkers = 4
 
-// endEvery is how long ago a deletion must have been worked at to be looked for: by
-// another leader, that is.
-const endEvery = 2 * retryMax
+// stalledDeletionAge is how long after its last reconcile a terminating collection is requeued.
+// This lets a new leader continue the deletion.
+const stalledDeletionAge = 2 * retryMax
 
 // defaultMaxItems is the API's default of spec.maxItems.
 const defaultMaxItems = 1000
 
-// collectionState is what the manager knows of a collection beyond its object.
+// collectionState is the manager's in-memory state for a collection.
 type collectionState struct {
-	mark  repostore.MembersMark // of the members that the status shows
-	ready readiness             // that it shows
-	// workspace is what was known of the workspace then.
+	mark  repostore.MembersMark // version of the members in the status
+	ready readiness             // readiness in the status
+	// workspace is the workspace's presence when the status was computed.
 	workspace presence
-	read      time.Time // when the members were read last
-	wrote     time.Time // when the status was written last
+	read      time.Time // when the members were last read
+	wrote     time.Time // when the status was last written
 }
 
-// seatChanged is told that something changed at a seat.
-func (m *Manager) seatChanged(s collectionSlot) {
-	m.fillSeat(s)
+// slotChanged handles a change to the collections of a slot.
+func (m *Manager) slotChanged(s collectionSlot) {
+	m.syncSlot(s)
 	for _, c := range m.collections.at(s) {
 		m.collectionQueue.Add(c.key())
 	}
 	if m.mirror.get(s.repo) != nil {
-		m.queue.Add(s.repo) // its place, where it can't be mounted, depends on it
+		m.queue.Add(s.repo) // If the repository cannot be mounted, its placeholder in the hub depends on its collections.
 	}
 }
 
-// repoChanged queues what an AtprotoRepo is of interest to.
+// repoChanged enqueues an AtprotoRepo and the collections that refer to it.
 func (m *Manager) repoChanged(k key) {
 	m.queue.Add(k)
 	for _, kind := range collectionKinds {
@@ -56,9 +56,9 @@ func (m *Manager) repoChanged(k key) {
 	}
 }
 
-// fillSeat gives the hub the collection that has a seat. One without its finalizer
-// waits: nobody would look after its children.
-func (m *Manager) fillSeat(s collectionSlot) {
+// syncSlot registers the slot's holder with the hub. A collection is registered only after it has
+// its finalizer, because otherwise nothing would clean up its children.
+func (m *Manager) syncSlot(s collectionSlot) {
 	c := m.collections.holder(s)
 	if c == nil || !c.serves() {
 		m.Hub.SetCollection(s.repo.workspace, s.repo.name, s.kind.nsid, nil)
@@ -78,7 +78,7 @@ func (c *collection) serves() bool {
 	return c.DeletionTimestamp == nil && slices.Contains(c.Finalizers, v1alpha1.FinalizerChildren)
 }
 
-// collected tells whether records of an AtprotoRepo appear by a collection.
+// collected reports whether a collection serves the records of an AtprotoRepo.
 func (m *Manager) collected(k key) bool {
 	return slices.ContainsFunc(collectionKinds, func(kind *collectionKind) bool {
 		c := m.collections.holder(collectionSlot{kind, k})
@@ -86,19 +86,19 @@ func (m *Manager) collected(k key) bool {
 	})
 }
 
-// collectionCrew reconciles collections.
-func (m *Manager) collectionCrew(n int) *fairqueue.WorkerPool[collectionKey] {
+// collectionPool returns the worker pool that reconciles collections.
+func (m *Manager) collectionPool(n int) *fairqueue.WorkerPool[collectionKey] {
 	return &fairqueue.WorkerPool[collectionKey]{
 		Queue: m.collectionQueue, Workspace: func(k collectionKey) string { return k.workspace }, Do: m.workCollection, Workers: n, Clock: m.Clock,
 	}
 }
 
-// workCollection reconciles a collection of the queue.
+// workCollection reconciles one collection from the queue, and requeues it if necessary.
 func (m *Manager) workCollection(ctx context.Context, k collectionKey) {
 	ctx, cancel := context.WithTimeout(ctx, reconcileTimeout)
 	defer cancel()
 	logger := klog.FromContext(ctx).WithValues(k.kind.user, klog.KRef(k.workspace, k.name))
-	again, err := m.reconcileCollection(klog.NewContext(ctx, logger), k)
+	requeueAfter, err := m.reconcileCollection(klog.NewContext(ctx, logger), k)
 	switch {
 	case err != nil:
 		if ctx.Err() == nil {
@@ -109,17 +109,17 @@ func (m *Manager) workCollection(ctx context.Context, k collectionKey) {
 		} else {
 			m.collectionQueue.AddRateLimited(k)
 		}
-	case again > 0:
+	case requeueAfter > 0:
 		m.collectionQueue.Forget(k)
-		m.collectionQueue.AddAfter(k, again)
+		m.collectionQueue.AddAfter(k, requeueAfter)
 	default:
 		m.collectionQueue.Forget(k)
 	}
 }
 
-// reconcileCollection brings the status of a collection, and its children where it
-// is being deleted, to what they should be. The hub has it already: see fillSeat.
-func (m *Manager) reconcileCollection(ctx context.Context, k collectionKey) (again time.Duration, err error) {
+// reconcileCollection updates a collection's finalizer and status, or handles its deletion.
+// syncSlot has already registered the collection with the hub.
+func (m *Manager) reconcileCollection(ctx context.Context, k collectionKey) (requeueAfter time.Duration, err error) {
 	c := m.collections.get(k)
 	if c == nil {
 		m.mu.Lock()
@@ -145,9 +145,9 @@ func (m *Manager) reconcileCollection(ctx context.Context, k collectionKey) (aga
 	return m.writeCollectionStatus(ctx, client, c)
 }
 
-// outrunCollections are the collections whose status may show less than the hub
-// knows. It costs no request.
-func (m *Manager) outrunCollections() []collectionKey {
+// staleCollections returns the collections whose status may be older than the hub's state. It sends
+// no requests.
+func (m *Manager) staleCollections() []collectionKey {
 	var out []collectionKey
 	for _, k := range m.collections.keys() {
 		c := m.collections.get(k)
@@ -158,7 +158,7 @@ func (m *Manager) outrunCollections() []collectionKey {
 		st, known := m.stateOf(k)
 		switch {
 		case known && c.DeletionTimestamp != nil:
-			if m.Clock.Since(st.read) >= endEvery { // else it is at work
+			if m.Clock.Since(st.read) >= stalledDeletionAge { // A more recent deletion is still in the queue.
 				out = append(out, k)
 			}
 		case !known, st.mark.Who != mark.Who, st.workspace != m.presenceOf(k.workspace), st.ready.coarse() != m.readinessOf(c).coarse(),

@@ -15,26 +15,28 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
-// childrenBytes bounds the list of children, as JSON, below what the API takes.
+// childrenBytes limits the JSON size of status.children, so that the object stays below the API's
+// size limit.
 const childrenBytes = 900_000
 
-// childPause is between two writes, for each child. All of them are written each time, and each
-// watcher gets that: some 200 KB a second at most, whoever creates records.
+// childPause is the minimum delay between status writes, per child. Every write sends all children
+// to every watcher, so this limits that traffic to about 200 KB per second however fast records are
+// created.
 const childPause = time.Millisecond
 
-// readiness is what condition Ready of a collection says.
+// readiness is the content of a collection's Ready condition.
 type readiness struct {
 	verdict         checkResult
 	reason, message string
 }
 
-// coarse is without the words, which change all the time while a PDS fails.
+// coarse returns r without its message, which changes constantly during a PDS outage.
 func (r readiness) coarse() readiness { return readiness{r.verdict, r.reason, ""} }
 
-// readinessOf says whether the records of a collection can be served, by what it is
-// of; the members are another question.
+// readinessOf determines from a collection's slot and AtprotoRepo whether its records can be
+// served. It does not consider the members.
 func (m *Manager) readinessOf(c *collection) readiness {
-	s := c.seat()
+	s := c.slot()
 	if first := m.collections.holder(s); first != nil && first.UID != c.UID {
 		return readiness{no, v1alpha1.ReasonAlreadyCollected, fmt.Sprintf("%s %q already serves these records of AtprotoRepo "+
 			"%q: delete one of the two collections", c.kind.kind, first.Name, s.repo.name)}
@@ -57,13 +59,13 @@ func (m *Manager) readinessOf(c *collection) readiness {
 	case state.Err != nil:
 		return notReady(no, "can't be read: "+state.Err.Error())
 	case state.IngestedRev == "":
-		return notReady(open, "is being read for the first time")
+		return notReady(unknown, "is being read for the first time")
 	}
 	return readiness{yes, v1alpha1.ReasonServing, ""}
 }
 
-// observeCollection is the status that a collection should have now, and how it was
-// found.
+// observeCollection returns the status that a collection should have, and the state from which it
+// was computed.
 func (m *Manager) observeCollection(ctx context.Context, c *collection) (*v1alpha1.InfraCollectionStatus, collectionState, error) {
 	found := collectionState{ready: m.readinessOf(c), workspace: m.presenceOf(c.key().workspace), read: m.Clock.Now()}
 	st := c.Status.DeepCopy()
@@ -77,7 +79,7 @@ func (m *Manager) observeCollection(ctx context.Context, c *collection) (*v1alph
 		conditions.set(v1alpha1.ConditionReady, ready.verdict, ready.reason, ready.message)
 		return st, found, nil
 	}
-	ws, repo := c.seat().repo.workspace, c.seat().repo.name
+	ws, repo := c.slot().repo.workspace, c.slot().repo.name
 	found.mark, _ = m.Hub.MembersMark(ws, repo, c.kind.nsid)
 	members, ok, err := m.Hub.Members(ctx, ws, repo, c.kind.nsid)
 	if err != nil {
@@ -88,14 +90,14 @@ func (m *Manager) observeCollection(ctx context.Context, c *collection) (*v1alph
 		all := len(members.Items)
 		switch {
 		case ready.verdict == yes && !members.Compared:
-			ready = readiness{open, v1alpha1.ReasonRepoNotReady, fmt.Sprintf("the records of AtprotoRepo %q are being read", repo)}
+			ready = readiness{unknown, v1alpha1.ReasonRepoNotReady, fmt.Sprintf("the records of AtprotoRepo %q are being read", repo)}
 		case ready.verdict == yes && listed < all:
 			ready.message = fmt.Sprintf("status.children lists the first %d of %d", listed, all)
 		}
 		if members.Beyond > 0 {
 			reason, remedy := v1alpha1.ReasonMaxItems, "raise spec.maxItems, or remove other records"
 			if members.WorkspaceFull {
-				reason, remedy = v1alpha1.ReasonWorkspaceFull, roomRemedy
+				reason, remedy = v1alpha1.ReasonWorkspaceFull, quotaRemedy
 			}
 			conditions.set(v1alpha1.ConditionTruncated, yes, reason, fmt.Sprintf("%d more records are not served: %s", members.Beyond, remedy))
 		} else if members.Compared {
@@ -106,7 +108,8 @@ func (m *Manager) observeCollection(ctx context.Context, c *collection) (*v1alph
 	return st, found, nil
 }
 
-// setChildren sets items and children, and says how many it lists.
+// setChildren sets status.items and status.children, and returns the number of children that it
+// listed.
 func setChildren(st *v1alpha1.InfraCollectionStatus, members repostore.Members) int {
 	st.Items, st.Children = 0, nil
 	size := 0
@@ -133,9 +136,9 @@ func setChildren(st *v1alpha1.InfraCollectionStatus, members repostore.Members) 
 	return len(st.Children)
 }
 
-// writeCollectionStatus writes what is worth it: who is a member soon, what the
-// members are and words once in a while.
-func (m *Manager) writeCollectionStatus(ctx context.Context, client versioned.Interface, c *collection) (again time.Duration, err error) {
+// writeCollectionStatus writes a collection's status with throttling. Membership changes are
+// written promptly. Changes to only CIDs or messages are written at most once per revEvery.
+func (m *Manager) writeCollectionStatus(ctx context.Context, client versioned.Interface, c *collection) (requeueAfter time.Duration, err error) {
 	status, found, err := m.observeCollection(ctx, c)
 	if err != nil {
 		return 0, err
@@ -170,7 +173,7 @@ func equalStatus(a, b *v1alpha1.InfraCollectionStatus) bool {
 	return apiequality.Semantic.DeepEqual(a, b)
 }
 
-// coarseCollection is a status without what changes all the time.
+// coarseCollection returns a copy of the status without CIDs and messages, which change frequently.
 func coarseCollection(s *v1alpha1.InfraCollectionStatus) *v1alpha1.InfraCollectionStatus {
 	c := s.DeepCopy()
 	for i := range c.Children {

@@ -18,7 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// connection is one way to reach an account.
+// connection holds the client and the event source for an account.
 type connection struct {
 	route
 	client  *atproto.Client
@@ -27,10 +27,10 @@ type connection struct {
 	release func()
 }
 
-// route is what a connection depends on: with an equal route it stays.
+// route contains the settings of a connection. A connection is reused until its route changes.
 type route struct {
 	did, pds    string
-	credentials string // "": none
+	credentials string // name of the credentials, or empty
 	source      SourceKey
 }
 
@@ -48,14 +48,14 @@ func routeOf(obj *v1alpha1.AtprotoRepo, a account) route {
 	return r
 }
 
-// sourceError says that the event source that a spec asks for can't be made.
+// sourceError means that the event source in the spec cannot be created.
 type sourceError struct{ error }
 
-// Unwrap gives the cause.
+// Unwrap returns the cause.
 func (e *sourceError) Unwrap() error { return e.error }
 
-// tenantOf a workspace: the server's own is nobody's, and each of its accounts waits for
-// itself.
+// tenantOf returns the tenant for a workspace's PDS request budget. The default workspace has no
+// tenant, so its accounts are queued separately.
 func tenantOf(workspace string) string {
 	if workspace == workspaces.Default {
 		return ""
@@ -63,7 +63,7 @@ func tenantOf(workspace string) string {
 	return workspace
 }
 
-// connect makes a connection. It sends nothing.
+// connect creates a connection. It sends no requests.
 func (m *Manager) connect(k key, rt route) (*connection, error) {
 	cfg := atproto.Config{
 		PDS: rt.pds, DID: rt.did, HTTP: m.HTTP, Keys: m.Keys, Budget: m.Budgets.For(rt.pds), Tenant: tenantOf(k.workspace), Clock: m.Clock,
@@ -102,9 +102,9 @@ func (m *Manager) connect(k key, rt route) (*connection, error) {
 	return &connection{route: rt, client: client, auth: rotating, source: source, release: release}, nil
 }
 
-// reach makes r's connection that of a's route, and keeps it where it is that
-// already.
-func (m *Manager) reach(k key, r *repo, obj *v1alpha1.AtprotoRepo, a account) error {
+// ensureConnection creates a connection for the account's route, unless r already has one with the
+// same route.
+func (m *Manager) ensureConnection(k key, r *repo, obj *v1alpha1.AtprotoRepo, a account) error {
 	rt := routeOf(obj, a)
 	r.mu.Lock()
 	old := r.conn
@@ -124,7 +124,7 @@ func (m *Manager) reach(k key, r *repo, obj *v1alpha1.AtprotoRepo, a account) er
 	r.mu.Lock()
 	r.conn, r.resolved, r.connectErr = conn, false, nil
 	r.authorized, r.authChecked = nil, time.Time{}
-	r.swap, r.swapErr = remembered(obj, rt), nil
+	r.swap, r.swapErr = savedSwapResult(obj, rt), nil
 	r.mu.Unlock()
 	if old != nil {
 		old.release()
@@ -132,21 +132,20 @@ func (m *Manager) reach(k key, r *repo, obj *v1alpha1.AtprotoRepo, a account) er
 	return nil
 }
 
-// remembered is the verdict on swapRecord that the status keeps, where it is of
-// the same account and PDS.
-func remembered(obj *v1alpha1.AtprotoRepo, rt route) checkResult {
+// savedSwapResult returns the result of the swapRecord probe that is saved in the status, if the
+// status is for the same account and PDS.
+func savedSwapResult(obj *v1alpha1.AtprotoRepo, rt route) checkResult {
 	if obj.Status.DID != rt.did || obj.Status.PDS != rt.pds {
-		return open
+		return unknown
 	}
 	c := meta.FindStatusCondition(obj.Status.Conditions, v1alpha1.ConditionSwapSupported)
 	if c != nil && c.Status == metav1.ConditionTrue && c.Message != swapAsLexicon && c.Message != legacySwapAsLexicon {
-		return open // what its client has to know of it is forgotten, or was never asked
+		return unknown // Probe again, because the status does not record which workarounds the client needs.
 	}
 	return verdictOf(obj.Status.Conditions, v1alpha1.ConditionSwapSupported)
 }
 
-// mountWith gives the hub what obj asks for, where it differs from what the hub
-// has.
+// mountWith mounts the repository as obj specifies, unless the hub already has that configuration.
 func (m *Manager) mountWith(k key, r *repo, obj *v1alpha1.AtprotoRepo) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -157,9 +156,9 @@ func (m *Manager) mountWith(k key, r *repo, obj *v1alpha1.AtprotoRepo) {
 	}
 	want.Withheld = want.Access == repostore.AccessRead && obj.Spec.Access == v1alpha1.AccessReadWrite && obj.Spec.CredentialsRef != nil
 	refused := errors.Is(errors.Join(r.authorized, r.swapErr), atproto.ErrUnauthorized)
-	want.Asked = want.Withheld && r.swap == open && !refused
+	want.Asked = want.Withheld && r.swap == unknown && !refused
 	if obj.DeletionTimestamp != nil {
-		want.Closing, want.Default = true, false // no record appears by itself any more
+		want.Closing, want.Default = true, false // Stop creating objects for new records.
 	}
 	if want == r.mount {
 		return
@@ -168,7 +167,7 @@ func (m *Manager) mountWith(k key, r *repo, obj *v1alpha1.AtprotoRepo) {
 	m.Hub.SetRepo(want)
 }
 
-// unmount takes the repository from the hub. Its connection stays.
+// unmount removes the repository from the hub, but keeps its connection.
 func (m *Manager) unmount(k key, r *repo) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -176,8 +175,8 @@ func (m *Manager) unmount(k key, r *repo) {
 	m.Hub.RemoveRepo(k.workspace, k.name)
 }
 
-// expect holds the place of a repository that isn't mounted, for reason; nil: it
-// wasn't looked at yet.
+// expect registers a placeholder in the hub for a repository that is not mounted. reason explains
+// why it is not mounted, and is nil if no attempt has failed.
 func (m *Manager) expect(k key, r *repo, obj *v1alpha1.AtprotoRepo, reason error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -50,7 +50,8 @@ func resign(ctx context.Context, r *repo, obj *v1alpha1.AtprotoRepo) {
 	}
 }
 
-// orphanUsers keeps an AtprotoRepo whose orphans depend on its heartbeat, unless a user has chosen to leave them.
+// orphanUsers returns an InUse entry if the AtprotoRepo has orphans, which depend on its heartbeat.
+// The entry blocks deletion, unless a user has chosen to leave the orphans.
 func orphanUsers(obj *v1alpha1.AtprotoRepo) []string {
 	leave := obj.Annotations[recovery.AnnotationLeaveOrphans] == "true"
 	orphans := meta.FindStatusCondition(obj.Status.Conditions, v1alpha1.ConditionOrphans)

@@ -29,18 +29,18 @@ import (
 )
 
 const (
-	// workers begin to reconcile. What waits for a dead PDS, for reconcileTimeout,
-	// holds up its workspace alone.
+	// workers is the base number of workers that reconcile AtprotoRepos. A reconcile can wait up to
+	// reconcileTimeout for an unreachable PDS, but it delays only its own workspace.
 	workers          = 8
 	reconcileTimeout = 30 * time.Second
-	// lookEvery is how often the hub's state of each repository is compared with
-	// what the status says. It costs no request.
-	lookEvery = time.Second
-	// retryBase and retryMax bound the wait after a failure.
+	// statusPollInterval is how often each repository's state in the hub is compared with its
+	// status. The comparison sends no requests.
+	statusPollInterval = time.Second
+	// retryBase and retryMax are the minimum and maximum backoff after a failure.
 	retryBase, retryMax = time.Second, 2 * time.Minute
 )
 
-// Hub is what the manager needs of a repostore.Hub.
+// Hub contains the methods of repostore.Hub that the manager uses.
 type Hub interface {
 	SetRepo(repostore.MountedRepo)
 	RemoveRepo(workspace, name string)
@@ -56,40 +56,40 @@ type Hub interface {
 	Members(ctx context.Context, workspace, repo, nsid string) (repostore.Members, bool, error)
 }
 
-// Config of a Manager.
+// Config configures a Manager.
 type Config struct {
-	// Hub that the repositories are mounted in.
+	// Hub is the hub in which the repositories are mounted.
 	Hub Hub
-	// All is a client of all workspaces, for reading.
+	// All is the client for reads across all workspaces.
 	All versioned.Interface
-	// For is a client of one workspace.
+	// For returns a client for one workspace.
 	For func(workspace string) (versioned.Interface, error)
 	// HostingFor returns a workspace's client of the hosting group. If nil, there are no offers.
 	HostingFor func(workspace string) (hostingclient.Interface, error)
-	// Credentials of the accounts.
+	// Credentials looks up the accounts' credentials.
 	Credentials credentials.Provider
 	// Sessions returns the store for a workspace's sessions.
 	Sessions func(workspace string) oauth.Store
 	// Identities reads DID documents.
 	Identities Identities
-	// Keys finds signing keys; nil: the default of the atproto client.
+	// Keys resolves signing keys. If it is nil, the atproto client's default is used.
 	Keys atproto.KeyResolver
-	// HTTP reaches the PDSes; it decides which addresses are allowed.
+	// HTTP is the client for PDS requests. It determines which addresses are allowed.
 	HTTP *http.Client
-	// Budgets of requests, one a PDS host.
+	// Budgets holds the request budget of each PDS host.
 	Budgets *budget.Registry
-	// NewSource makes an event source; nil: there are none, and reads alone bring
-	// the views up.
+	// NewSource creates an event source. If it is nil, views are updated only by reads.
 	NewSource func(SourceKey) (events.Source, error)
-	// Workspace tells whether a workspace is there still; nil: none comes or goes.
+	// Workspace reports whether a workspace still exists. If it is nil, workspaces are permanent.
 	Workspace func(name string) bindings.State
-	// Leading tells whether this process writes the statuses; nil: always.
+	// Leading reports whether this process is the leader, which writes the statuses. If it is nil,
+	// the process always leads.
 	Leading func() bool
-	// Clock; nil: the real one.
+	// Clock defaults to the real clock.
 	Clock clock.WithTicker
 }
 
-// Manager mounts repositories. Run it once.
+// Manager mounts repositories. Call its Run method only once.
 type Manager struct {
 	Config
 	mirror  *mirror
@@ -99,19 +99,19 @@ type Manager struct {
 	collections     *collectionMirror
 	collectionQueue workqueue.TypedRateLimitingInterface[collectionKey]
 
-	mu               sync.Mutex // guards what follows
+	mu               sync.Mutex // guards the fields below
 	collectionStates map[collectionKey]collectionState
 	repos            map[key]*repo
-	// loading are the AtprotoRepos of the first listing that were not looked at
-	// yet; nil before the listing and after all were.
+	// loading contains the AtprotoRepos from the initial list that have not been reconciled yet. It
+	// is nil before that list arrives and after all are reconciled.
 	loading map[key]bool
 	loaded  bool
 }
 
-// key names an AtprotoRepo.
+// key identifies an AtprotoRepo.
 type key struct{ workspace, name string }
 
-// New makes a manager.
+// New returns a Manager.
 func New(c Config) *Manager {
 	if c.Clock == nil {
 		c.Clock = clock.RealClock{}
@@ -123,7 +123,7 @@ func New(c Config) *Manager {
 	m.queue = newQueue[key](c.Clock)
 	m.collectionQueue = newQueue[collectionKey](c.Clock)
 	m.mirror = newMirror(m.repoChanged, m.listed)
-	m.collections = newCollectionMirror(m.seatChanged)
+	m.collections = newCollectionMirror(m.slotChanged)
 	m.sources = newSources(c.NewSource)
 	return m
 }
@@ -133,28 +133,28 @@ func newQueue[T comparable](c clock.WithTicker) workqueue.TypedRateLimitingInter
 		workqueue.NewTypedItemExponentialFailureRateLimiter[T](retryBase, retryMax), workqueue.TypedRateLimitingQueueConfig[T]{Clock: awake.QueueClock(c)})
 }
 
-// Run works until ctx ends, and returns when all has stopped.
+// Run runs the manager until ctx is canceled, and returns after all its goroutines have stopped.
 func (m *Manager) Run(ctx context.Context) error {
 	defer utilruntime.HandleCrashWithContext(ctx)
 	defer metrics.AddSessions(m.sessions)()
 	g, ctx := errgroup.WithContext(ctx)
 	m.sources.start(ctx)
 	g.Go(func() error { m.mirror.follow(ctx, m.All); return nil })
-	g.Go(func() error { m.look(ctx); return nil })
+	g.Go(func() error { m.pollStatuses(ctx); return nil })
 	for _, kind := range collectionKinds {
 		g.Go(func() error { m.collections.follow(ctx, kind, m.All); return nil })
 	}
 	g.Go(func() error {
-		// What appears by a collection must be known before anything is mounted: a
-		// rebuild makes the children anew.
+		// All collections must be listed before any repository is mounted, because rebuilding the
+		// views recreates the collections' children.
 		select {
 		case <-m.collections.listed:
-			m.crew(workers).Run(ctx)
+			m.repoPool(workers).Run(ctx)
 		case <-ctx.Done():
 		}
 		return nil
 	})
-	g.Go(func() error { m.collectionCrew(collectionWorkers).Run(ctx); return nil })
+	g.Go(func() error { m.collectionPool(collectionWorkers).Run(ctx); return nil })
 	<-ctx.Done()
 	m.shutDown()
 	err := g.Wait()
@@ -167,17 +167,17 @@ func (m *Manager) shutDown() {
 	m.collectionQueue.ShutDown()
 }
 
-// crew reconciles AtprotoRepos.
-func (m *Manager) crew(n int) *fairqueue.WorkerPool[key] {
+// repoPool returns the worker pool that reconciles AtprotoRepos.
+func (m *Manager) repoPool(n int) *fairqueue.WorkerPool[key] {
 	return &fairqueue.WorkerPool[key]{Queue: m.queue, Workspace: func(k key) string { return k.workspace }, Do: m.work, Workers: n, Clock: m.Clock}
 }
 
-// work reconciles an AtprotoRepo of the queue.
+// work reconciles one AtprotoRepo from the queue, and requeues it if necessary.
 func (m *Manager) work(ctx context.Context, k key) {
 	ctx, cancel := context.WithTimeout(ctx, reconcileTimeout)
 	defer cancel()
 	logger := klog.FromContext(ctx).WithValues("atprotorepo", klog.KRef(k.workspace, k.name))
-	again, err := m.reconcile(klog.NewContext(ctx, logger), k)
+	requeueAfter, err := m.reconcile(klog.NewContext(ctx, logger), k)
 	switch {
 	case err != nil:
 		if ctx.Err() == nil {
@@ -188,17 +188,17 @@ func (m *Manager) work(ctx context.Context, k key) {
 		} else {
 			m.queue.AddRateLimited(k)
 		}
-	case again > 0:
+	case requeueAfter > 0:
 		m.queue.Forget(k)
-		m.queue.AddAfter(k, again)
+		m.queue.AddAfter(k, requeueAfter)
 	default:
 		m.queue.Forget(k)
 	}
 }
 
-// look queues every AtprotoRepo whose status the hub has outrun.
-func (m *Manager) look(ctx context.Context) {
-	ticker := m.Clock.NewTicker(lookEvery)
+// pollStatuses periodically enqueues the AtprotoRepos and collections whose status is out of date.
+func (m *Manager) pollStatuses(ctx context.Context) {
+	ticker := m.Clock.NewTicker(statusPollInterval)
 	defer ticker.Stop()
 	for {
 		select {
@@ -209,17 +209,18 @@ func (m *Manager) look(ctx context.Context) {
 		if !m.Leading() {
 			continue
 		}
-		for _, k := range m.outrun() {
+		for _, k := range m.staleRepos() {
 			m.queue.Add(k)
 		}
-		for _, k := range m.outrunCollections() {
+		for _, k := range m.staleCollections() {
 			m.collectionQueue.Add(k)
 		}
 	}
 }
 
-// outrun are the AtprotoRepos whose status would change if it were written now.
-func (m *Manager) outrun() []key {
+// staleRepos returns the AtprotoRepos whose status is out of date, or that need their DID document
+// read or their claim repaired.
+func (m *Manager) staleRepos() []key {
 	type pair struct {
 		key  key
 		repo *repo
@@ -237,7 +238,7 @@ func (m *Manager) outrun() []key {
 			continue
 		}
 		state, _ := m.Hub.RepoState(p.key.workspace, p.key.name)
-		seen, known := p.repo.sight(obj, state, m.presenceOf(p.key.workspace))
+		seen, known := p.repo.snapshot(obj, state, m.presenceOf(p.key.workspace))
 		if p.repo.mayHaveMoved(obj, state, m.Clock.Now()) || claimNeedsRepair(obj, state) {
 			out = append(out, p.key)
 			continue
@@ -249,14 +250,14 @@ func (m *Manager) outrun() []key {
 		case m.worthWriting(p.repo, &obj.Status, st):
 			out = append(out, p.key)
 		case apiequality.Semantic.DeepEqual(&obj.Status, st):
-			p.repo.keepSight(seen)
+			p.repo.markShown(seen)
 		}
 	}
 	return out
 }
 
-// listed is told what the first listing held: until each was mounted no
-// consistent read may be answered (I7 of package repostore).
+// listed records the AtprotoRepos from the initial list. Consistent reads must wait until all of
+// them are mounted (invariant I7 of package repostore).
 func (m *Manager) listed(keys []key) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -270,7 +271,7 @@ func (m *Manager) listed(keys []key) {
 	m.finishLoadingLocked()
 }
 
-// mounted is told that an AtprotoRepo was mounted, or can't be yet.
+// mounted records that an AtprotoRepo has been mounted, or cannot be mounted yet.
 func (m *Manager) mounted(k key) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -278,7 +279,7 @@ func (m *Manager) mounted(k key) {
 	m.finishLoadingLocked()
 }
 
-// allMounted tells whether the first listing was mounted.
+// allMounted reports whether every AtprotoRepo from the initial list has been processed.
 func (m *Manager) allMounted() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

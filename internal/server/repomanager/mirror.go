@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
-// mirror holds the AtprotoRepos of all workspaces, by workspace and name (an
-// ordinary informer knows the name alone), and names each that changes.
+// mirror caches the AtprotoRepos of all workspaces, and calls change for each one that changes. It
+// replaces an informer, whose keys do not include the workspace.
 type mirror struct {
 	store  cache.Store
 	change func(key)
@@ -38,7 +38,7 @@ func (e entry) cacheKey() string { return e.key().cacheKey() }
 
 func (k key) cacheKey() string { return k.workspace + "/" + k.name }
 
-// follow lists and watches until ctx ends.
+// follow lists and watches AtprotoRepos until ctx is canceled.
 func (m *mirror) follow(ctx context.Context, client versioned.Interface) {
 	repos := client.SocialwebV1alpha1().AtprotoRepos()
 	lw := &cache.ListWatch{
@@ -50,23 +50,23 @@ func (m *mirror) follow(ctx context.Context, client versioned.Interface) {
 	cache.NewReflectorWithOptions(pagedListWatch{lw}, &v1alpha1.AtprotoRepo{}, m, cache.ReflectorOptions{Name: "atprotorepos"}).RunWithContext(ctx)
 }
 
-// pagedListWatch reads what all workspaces have by a consistent list. A stream the reflector
-// would collect by namespace and name: of all objects of one name, in whatever
-// workspaces, one would be left.
+// pagedListWatch makes a reflector use a consistent list instead of a streaming list. The reflector
+// collects a streaming list by namespace and name, so it would lose objects that have the same name
+// in different workspaces.
 type pagedListWatch struct{ *cache.ListWatch }
 
-// IsWatchListSemanticsUnSupported is asked by package watchlist of client-go.
+// IsWatchListSemanticsUnSupported disables streaming lists in client-go's watchlist package.
 func (pagedListWatch) IsWatchListSemanticsUnSupported() bool { return true }
 
 // ListWithContext implements cache.ListerWatcherWithContext.
 func (l pagedListWatch) ListWithContext(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) {
 	if o.ResourceVersion == "0" {
-		o.ResourceVersion = "" // all that exists, not what some cache has (I7)
+		o.ResourceVersion = "" // A cached list could miss objects (invariant I7 of package repostore).
 	}
 	return l.ListWatch.ListWithContext(ctx, o)
 }
 
-// get returns an AtprotoRepo, not to be changed; nil: there is none.
+// get returns an AtprotoRepo, or nil if it does not exist. The caller must not modify it.
 func (m *mirror) get(k key) *v1alpha1.AtprotoRepo {
 	o, ok, err := m.store.GetByKey(k.cacheKey())
 	if err != nil || !ok {
@@ -94,8 +94,7 @@ func (m *mirror) Delete(o any) error {
 	return m.store.Delete(e)
 }
 
-// Replace implements cache.ReflectorStore. What was there and is not any more
-// changed too.
+// Replace implements cache.ReflectorStore. It also reports removed objects as changed.
 func (m *mirror) Replace(objs []any, rv string) error {
 	changed := map[key]bool{}
 	for _, o := range m.store.List() {

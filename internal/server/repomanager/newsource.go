@@ -15,33 +15,34 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// anyAccount stands where a configuration wants an account and none is meant.
+// anyAccount is a placeholder DID for a client that is not tied to one account.
 const anyAccount = "did:plc:unknown"
 
-// EventOptions of NewEventSources.
+// EventOptions configures NewEventSources.
 type EventOptions struct {
-	// Collections whose records matter.
+	// Collections lists the record collections whose events are delivered.
 	Collections []string
-	// Jetstream is the server for AtprotoRepos that name none; "": there is none.
+	// Jetstream is the default server for AtprotoRepos that specify none. It may be empty.
 	Jetstream string
 	// DisablePublicJetstream keeps the source type Auto from using events.PublicJetstream.
 	DisablePublicJetstream bool
 	// Keys verify the commits that the source type Auto polls.
 	Keys atproto.KeyResolver
-	// PollInterval of the source type Poll; 0: its default.
+	// PollInterval is the interval of the source type Poll. Zero selects the default.
 	PollInterval time.Duration
-	// Leading tells whether this replica is the one that polls; nil: always.
+	// Leading reports whether this replica should poll. If it is nil, the replica always polls.
 	Leading func() bool
-	// Dialer decides which addresses are allowed; HTTP likewise, for polls.
+	// Dialer connects event streams, and HTTP sends polls. Both determine which addresses are
+	// allowed.
 	Dialer pdsnet.Dialer
 	HTTP   *http.Client
-	// Budgets of requests.
+	// Budgets holds the request budget of each PDS host.
 	Budgets *budget.Registry
-	// Clock; nil: the real one.
+	// Clock defaults to the real clock.
 	Clock clock.WithTicker
 }
 
-// NewEventSources makes event sources of all types.
+// NewEventSources returns a function that creates an event source of any type.
 func NewEventSources(o EventOptions) func(SourceKey) (events.Source, error) {
 	return func(k SourceKey) (events.Source, error) {
 		stream := events.Stream{URL: k.PDS, Collections: o.Collections, Dialer: o.Dialer, Clock: o.Clock}

@@ -17,10 +17,10 @@ func TestSight(t *testing.T) {
 	obj := &v1alpha1.AtprotoRepo{}
 	settled := repostore.RepoState{Rev: "2", IngestedRev: "2", CaughtUp: true, Reachable: true, Streaming: true}
 	r := &repo{}
-	seen, known := r.sight(obj, settled, workspaceThere)
+	seen, known := r.snapshot(obj, settled, workspacePresent)
 	require.False(t, known)
-	r.keepSight(seen)
-	_, known = r.sight(obj, settled, workspaceThere)
+	r.markShown(seen)
+	_, known = r.snapshot(obj, settled, workspacePresent)
 	require.True(t, known)
 	for name, change := range map[string]func(*repostore.RepoState){
 		"rev":     func(s *repostore.RepoState) { s.Rev, s.IngestedRev = "3", "3" },
@@ -32,20 +32,20 @@ func TestSight(t *testing.T) {
 	} {
 		state := settled
 		change(&state)
-		_, known = r.sight(obj, state, workspaceThere)
+		_, known = r.snapshot(obj, state, workspacePresent)
 		require.False(t, known, name)
 	}
-	_, known = r.sight(obj.DeepCopy(), settled, workspaceThere)
+	_, known = r.snapshot(obj.DeepCopy(), settled, workspacePresent)
 	require.False(t, known, "another object")
-	_, known = r.sight(obj, settled, workspaceGone)
+	_, known = r.snapshot(obj, settled, workspaceGone)
 	require.False(t, known, "the workspace goes")
 	r.reconciled()
-	_, known = r.sight(obj, settled, workspaceThere)
+	_, known = r.snapshot(obj, settled, workspacePresent)
 	require.False(t, known, "a turn of the worker")
 
 	failing := repostore.RepoState{Err: errors.New("away")}
-	seen, _ = r.sight(obj, failing, workspaceThere)
-	r.keepSight(seen)
-	_, known = r.sight(obj, failing, workspaceThere)
+	seen, _ = r.snapshot(obj, failing, workspacePresent)
+	r.markShown(seen)
+	_, known = r.snapshot(obj, failing, workspacePresent)
 	require.False(t, known, "what fails is never settled")
 }

@@ -14,19 +14,19 @@ import (
 	"socialweb.computer/infra-apiserver/internal/server/credentials"
 )
 
-// permitTimeout bounds the questions before a login.
+// permitTimeout limits the lookups that precede a login.
 const permitTimeout = 10 * time.Second
 
-// permit decides, before each login, whether the password of c may be sent to the
-// PDS of rt. An AtprotoRepo names both credentials and PDS, and who may write
-// AtprotoRepos need not be who owns the credentials: so the owner's word counts,
-// which is the DID document of the account, or the entry "pds" beside the password.
-// ErrUnauthorized: it may not. ErrUnavailable: it can't be told now.
+// permit checks before each login whether the password in c may be sent to the PDS in rt. An
+// AtprotoRepo names both the credentials and the PDS, but its author may not own the credentials.
+// The PDS must therefore match a source that the owner controls: the account's DID document, or the
+// "pds" entry of the credentials. permit returns ErrUnauthorized if the login is not allowed, and
+// ErrUnavailable if a lookup fails.
 func (m *Manager) permit(ctx context.Context, k key, rt route, c credentials.Credentials) error {
 	ctx, cancel := context.WithTimeout(ctx, permitTimeout)
 	defer cancel()
-	// What the owner took back since c was read counts too; the refusal makes the
-	// caller take the new ones.
+	// The owner may have changed the credentials since c was read. ErrUnauthorized makes the caller
+	// reload them.
 	now, err := find(ctx, m.Credentials, k.workspace, rt.credentials)
 	if err != nil {
 		return err
@@ -39,27 +39,27 @@ func (m *Manager) permit(ctx context.Context, k key, rt route, c credentials.Cre
 	}
 	owner, err := m.Identities.ResolveHandle(ctx, c.Identifier)
 	if err != nil {
-		return notFound(err, fmt.Sprintf("failed to resolve the handle %s of credentials %q: set the account's DID in the key %q",
+		return loginError(err, fmt.Sprintf("failed to resolve the handle %s of credentials %q: set the account's DID in the key %q",
 			c.Identifier, rt.credentials, credentials.IdentifierKey))
 	}
 	return matches(rt, c, owner.DID.String(), pdsOf(owner))
 }
 
-// permitDID needs no network where the owner pinned the PDS.
+// permitDID checks credentials whose identifier is a DID. It needs no network if the owner pinned
+// the PDS.
 func (m *Manager) permitDID(ctx context.Context, rt route, c credentials.Credentials) error {
 	if c.PDS != "" || c.Identifier != rt.did {
 		return matches(rt, c, c.Identifier, "")
 	}
 	owner, err := m.Identities.Resolve(ctx, c.Identifier)
 	if err != nil {
-		return notFound(err, fmt.Sprintf("failed to read the DID document of %s, which determines where credentials %q may "+
+		return loginError(err, fmt.Sprintf("failed to read the DID document of %s, which determines where credentials %q may "+
 			"be used: fix the document, or set the PDS URL in the credentials' key %q", c.Identifier, rt.credentials, credentials.PDSKey))
 	}
 	return matches(rt, c, owner.DID.String(), pdsOf(owner))
 }
 
-// matches compares a route with whose the credentials are, and with the PDS of
-// that account.
+// matches checks that a route has the DID and the PDS of the account that owns the credentials.
 func matches(rt route, c credentials.Credentials, did, pds string) error {
 	switch {
 	case did != rt.did:
@@ -77,7 +77,7 @@ func matches(rt route, c credentials.Credentials, did, pds string) error {
 	return nil
 }
 
-// pdsOf is the PDS of an account in the form of a route; "": its document names
+// pdsOf returns the normalized PDS from an account's DID document, or an empty string if there is
 // none.
 func pdsOf(ident *identity.Identity) string {
 	host, err := pdsnet.NormalizeHost(ident.PDSEndpoint())
@@ -87,16 +87,16 @@ func pdsOf(ident *identity.Identity) string {
 	return host
 }
 
-// notFound is a failed resolution as a failed login. It wraps nothing of err: that
-// an identity isn't found must not be taken for the repository's absence.
-func notFound(err error, what string) error {
+// loginError converts a failed identity lookup to a login error. It does not wrap err, because
+// callers would mistake a missing identity for a missing repository.
+func loginError(err error, what string) error {
 	if errors.Is(err, atproto.ErrRepoNotFound) || errors.Is(err, atproto.ErrBadData) {
 		return fmt.Errorf("%w: %s (%s)", atproto.ErrUnauthorized, what, err.Error())
 	}
 	return fmt.Errorf("%w: %s (%s)", atproto.ErrUnavailable, what, err.Error())
 }
 
-// find asks a provider. Without credentials nothing is authorized.
+// find reads credentials from a provider. It reports missing credentials as ErrUnauthorized.
 func find(ctx context.Context, p credentials.Provider, workspace, name string) (credentials.Credentials, error) {
 	c, err := p.Get(ctx, workspace, name)
 	if errors.Is(err, credentials.ErrNotFound) {

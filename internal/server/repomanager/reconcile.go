@@ -18,22 +18,21 @@ import (
 )
 
 const (
-	// authEvery is how long an answer to our credentials counts.
+	// authEvery is how long a successful check of the credentials remains valid.
 	authEvery = 10 * time.Minute
-	// resolveEvery is how soon the DID document of an account is read again whose
-	// PDS fails.
+	// resolveEvery is how often an account's DID document is read while its PDS is failing.
 	resolveEvery = time.Minute
-	// resolveAnyway is how soon it is read again where nothing is wrong: who has moved may have
-	// left a copy behind, which takes writes.
+	// resolveAnyway is how often the DID document is read while the PDS works. An account that has
+	// moved may have left a copy on its old PDS, which still accepts writes.
 	resolveAnyway = 10 * time.Minute
-	// unsettledEvery is how often a repository is looked at of which it isn't
-	// known yet whether it is ready.
+	// unsettledEvery is how often an AtprotoRepo is reconciled while its Ready condition is
+	// Unknown.
 	unsettledEvery = 50 * time.Millisecond
 )
 
-// reconcile brings the hub and the status to what an AtprotoRepo asks for. again
-// is when to look at it next, if nothing changes before; zero: never.
-func (m *Manager) reconcile(ctx context.Context, k key) (again time.Duration, err error) {
+// reconcile updates the hub and the status to match an AtprotoRepo's spec. It returns the delay
+// until the next reconcile, or zero if none is needed.
+func (m *Manager) reconcile(ctx context.Context, k key) (requeueAfter time.Duration, err error) {
 	obj := m.mirror.get(k)
 	m.Hub.ExpectDefault(k.workspace, k.name, obj != nil && obj.Spec.Default)
 	if obj == nil {
@@ -46,42 +45,43 @@ func (m *Manager) reconcile(ctx context.Context, k key) (again time.Duration, er
 	merr := m.mountKnown(k, r, obj)
 	m.expect(k, r, obj, merr)
 	if m.mounted(k); !m.allMounted() {
-		m.queue.Add(k) // what asks the network waits until all that exist were mounted
+		m.queue.Add(k) // Postpone network calls until all existing repositories are mounted.
 		return 0, nil
 	}
 	if obj.DeletionTimestamp != nil {
 		return m.terminate(ctx, k, r, obj)
 	}
-	err = errors.Join(merr, m.settle(ctx, k, r, obj))
+	err = errors.Join(merr, m.resolveAndMount(ctx, k, r, obj))
 	m.expect(k, r, obj, err)
 	err = errors.Join(err, m.repairClaim(ctx, k, r, obj))
-	again, werr := m.writeStatus(ctx, k, r, obj)
-	return again, errors.Join(err, werr)
+	requeueAfter, werr := m.writeStatus(ctx, k, r, obj)
+	return requeueAfter, errors.Join(err, werr)
 }
 
-// mountKnown mounts without asking the network, where what is known suffices. A
-// repository that we may come to write waits until its PDS was probed, unless
-// the server can't become ready before it is mounted.
+// mountKnown mounts a repository without network calls, if the spec and the status contain its DID
+// and PDS. A writable repository is mounted only after its PDS has been probed, unless the server's
+// readiness is waiting for the mount.
 func (m *Manager) mountKnown(k key, r *repo, obj *v1alpha1.AtprotoRepo) error {
 	a, ok := known(obj)
 	if !ok {
 		return nil
 	}
-	if err := m.reach(k, r, obj, a); err != nil {
+	if err := m.ensureConnection(k, r, obj, a); err != nil {
 		return err
 	}
 	m.mu.Lock()
 	starting := m.loading[k]
 	m.mu.Unlock()
-	if !starting && m.toProbe(r, obj) {
+	if !starting && m.needsProbe(r, obj) {
 		return nil
 	}
 	m.mountWith(k, r, obj)
 	return nil
 }
 
-// settle asks the network for what is missing, and mounts what comes of it.
-func (m *Manager) settle(ctx context.Context, k key, r *repo, obj *v1alpha1.AtprotoRepo) error {
+// resolveAndMount resolves the account, checks the credentials and probes the PDS as needed. It
+// then mounts the repository.
+func (m *Manager) resolveAndMount(ctx context.Context, k key, r *repo, obj *v1alpha1.AtprotoRepo) error {
 	if obj.Spec.Access == v1alpha1.AccessNone {
 		return nil
 	}
@@ -91,7 +91,7 @@ func (m *Manager) settle(ctx context.Context, k key, r *repo, obj *v1alpha1.Atpr
 	}
 	if obj.Spec.Access == v1alpha1.AccessReadWrite && obj.Spec.CredentialsRef != nil {
 		err = errors.Join(err, m.authorize(ctx, r))
-		if m.toProbe(r, obj) {
+		if m.needsProbe(r, obj) {
 			err = errors.Join(err, m.probe(ctx, r))
 		}
 	}
@@ -99,8 +99,8 @@ func (m *Manager) settle(ctx context.Context, k key, r *repo, obj *v1alpha1.Atpr
 	return err
 }
 
-// resolveOnce reads the DID document once a connection, and again, once in a
-// while, when the PDS that it named fails us: the account may have moved.
+// resolveOnce reads the DID document once for each connection, and again whenever the account may
+// have moved to another PDS.
 func (m *Manager) resolveOnce(ctx context.Context, k key, r *repo, obj *v1alpha1.AtprotoRepo) error {
 	state, _ := m.Hub.RepoState(k.workspace, k.name)
 	r.mu.Lock()
@@ -111,7 +111,7 @@ func (m *Manager) resolveOnce(ctx context.Context, k key, r *repo, obj *v1alpha1
 	}
 	a, err := resolve(ctx, m.Identities, obj)
 	if err == nil {
-		err = m.reach(k, r, obj, a)
+		err = m.ensureConnection(k, r, obj, a)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -123,7 +123,7 @@ func (m *Manager) resolveOnce(ctx context.Context, k key, r *repo, obj *v1alpha1
 	return err
 }
 
-// mayHaveMovedLocked tells whether it is time to read the DID document again.
+// mayHaveMovedLocked reports whether the DID document should be read again.
 func (r *repo) mayHaveMovedLocked(obj *v1alpha1.AtprotoRepo, state repostore.RepoState, now time.Time) bool {
 	since := awake.Elapsed(r.resolvedAt, now)
 	return obj.Spec.PDS == "" && (state.Err != nil && since >= resolveEvery || state.Told.After(r.resolvedAt) || since >= resolveAnyway)
@@ -135,7 +135,7 @@ func (r *repo) mayHaveMoved(obj *v1alpha1.AtprotoRepo, state repostore.RepoState
 	return r.resolved && r.mayHaveMovedLocked(obj, state, now)
 }
 
-// authorize asks the PDS whether it accepts our credentials, once in a while.
+// authorize checks that the PDS accepts the credentials. A success is cached for authEvery.
 func (m *Manager) authorize(ctx context.Context, r *repo) error {
 	r.mu.Lock()
 	fresh := r.authorized == nil && awake.Elapsed(r.authChecked, m.Clock.Now()) < authEvery
@@ -151,12 +151,12 @@ func (m *Manager) authorize(ctx context.Context, r *repo) error {
 	return err
 }
 
-// toProbe tells whether swapRecord is to be probed before obj's repository may be
-// written.
-func (m *Manager) toProbe(r *repo, obj *v1alpha1.AtprotoRepo) bool {
+// needsProbe reports whether the PDS's support for swapRecord must be probed before the repository
+// can be written.
+func (m *Manager) needsProbe(r *repo, obj *v1alpha1.AtprotoRepo) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return obj.Spec.Access == v1alpha1.AccessReadWrite && obj.Spec.CredentialsRef != nil && r.swap == open
+	return obj.Spec.Access == v1alpha1.AccessReadWrite && obj.Spec.CredentialsRef != nil && r.swap == unknown
 }
 
 func (m *Manager) probe(ctx context.Context, r *repo) error {
@@ -174,18 +174,18 @@ func (m *Manager) probe(ctx context.Context, r *repo) error {
 	return err
 }
 
-// writeStatus writes what is worth it.
-func (m *Manager) writeStatus(ctx context.Context, k key, r *repo, obj *v1alpha1.AtprotoRepo) (again time.Duration, err error) {
-	again = authEvery
+// writeStatus writes the status if this replica is the leader and worthWriting allows it.
+func (m *Manager) writeStatus(ctx context.Context, k key, r *repo, obj *v1alpha1.AtprotoRepo) (requeueAfter time.Duration, err error) {
+	requeueAfter = authEvery
 	if !m.Leading() {
-		return again, nil
+		return requeueAfter, nil
 	}
 	status := m.observe(k, r, obj)
 	if meta.IsStatusConditionPresentAndEqual(status.Conditions, v1alpha1.ConditionReady, metav1.ConditionUnknown) {
-		again = unsettledEvery
+		requeueAfter = unsettledEvery
 	}
 	if !m.worthWriting(r, &obj.Status, status) {
-		return again, nil
+		return requeueAfter, nil
 	}
 	client, err := m.For(k.workspace)
 	if err != nil {
@@ -198,10 +198,10 @@ func (m *Manager) writeStatus(ctx context.Context, k key, r *repo, obj *v1alpha1
 	}
 	r.statusWritten(m.Clock.Now())
 	klog.FromContext(ctx).V(2).Info("Status written", "ready", meta.IsStatusConditionTrue(status.Conditions, v1alpha1.ConditionReady))
-	return again, nil
+	return requeueAfter, nil
 }
 
-// reasonOf is a condition's reason for a failed call.
+// reasonOf returns the condition reason for a failed call.
 func reasonOf(err error) string {
 	switch {
 	case errors.Is(err, atproto.ErrRepoInactive):

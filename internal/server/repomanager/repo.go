@@ -8,53 +8,54 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// repo is what the manager knows of one AtprotoRepo beyond its object. Only the
-// worker that reconciles it changes it.
+// repo is the manager's in-memory state for an AtprotoRepo. Only the worker that reconciles the
+// AtprotoRepo changes it.
 type repo struct {
-	mu sync.Mutex // guards what follows
-	// conn reaches the account; nil before it was resolved.
+	mu sync.Mutex // guards the fields below
+	// conn is the connection to the account. It is nil until the account is resolved.
 	conn *connection
-	// mount is what the hub was given last; Repo is nil where there is none.
+	// mount is the configuration that was last passed to the hub. Its Repo is nil if the repository
+	// is not mounted.
 	mount repostore.MountedRepo
-	// connectErr is why there is no connection as the spec asks for one: conn, if
-	// there is one, is of an earlier spec.
+	// connectErr is the error from connecting with the current spec. If it is set, conn is nil or
+	// belongs to an earlier spec.
 	connectErr error
-	// resolveErr is why the account isn't known (any more).
+	// resolveErr is the error from the last attempt to resolve the account.
 	resolveErr error
-	// handle of the account, as its DID document names it.
+	// handle is the handle in the account's DID document.
 	handle string
-	// resolved tells that the DID document was read for conn.
+	// resolved is true if the DID document has been read for conn.
 	resolved bool
-	// resolvedAt is when it was read last.
+	// resolvedAt is when the DID document was last read.
 	resolvedAt time.Time
-	// authorized is the last answer to our credentials; nil with authChecked set
-	// is a yes.
+	// authorized is the error from the last check of the credentials. They are valid if it is nil
+	// and authChecked is set.
 	authorized  error
 	authChecked time.Time
-	// swap tells whether the PDS of conn honours swapRecord.
+	// swap records whether the PDS enforces swapRecord.
 	swap    checkResult
 	swapErr error
-	// wrote is when the status was written last.
+	// wrote is when the status was last written.
 	wrote time.Time
-	// turns counts the times that it was reconciled: what else is here stays as it is
-	// between two.
-	turns int
-	// shown is what the status shows in every word; zero: it isn't known.
+	// reconciles counts completed reconciles. The fields above change only during a reconcile.
+	reconciles int
+	// shown is the state that the current status reflects exactly. It is zero if that state is
+	// unknown.
 	shown observedState
 	// claimRepaired is one more than the epoch in which the executor claim was last repaired.
 	claimRepaired int64
 }
 
-// checkResult on a question that may be open.
+// checkResult is the result of a check: yes, no or unknown.
 type checkResult int
 
 const (
-	open checkResult = iota
+	unknown checkResult = iota
 	yes
 	no
 )
 
-// granted is the access in effect.
+// granted returns the effective access to the repository.
 func (r *repo) granted(spec *v1alpha1.AtprotoRepoSpec) repostore.Access {
 	switch {
 	case spec.Access == v1alpha1.AccessNone:
@@ -66,43 +67,45 @@ func (r *repo) granted(spec *v1alpha1.AtprotoRepoSpec) repostore.Access {
 	}
 }
 
-// observedState is what a status is made of, where nothing fails and nothing lags: those are
-// told in words, and by how long. It is compared each second, for every repository.
+// observedState contains the inputs of a healthy, caught-up repository's status. The manager
+// compares it every second to avoid computing each status. It does not cover errors or lag, which
+// appear in the status as messages and durations.
 type observedState struct {
-	obj       *v1alpha1.AtprotoRepo // as the mirror has it, which never changes one
-	turns     int
-	rev       string // which all views have reached
-	streaming bool
-	polling   bool
-	told      time.Time
-	beyond    int
-	workspace presence
-	executor  repostore.ExecutorState
+	obj        *v1alpha1.AtprotoRepo // the cached object, which is immutable
+	reconciles int
+	rev        string // the rev that all views have reached
+	streaming  bool
+	polling    bool
+	told       time.Time
+	beyond     int
+	workspace  presence
+	executor   repostore.ExecutorState
 }
 
-// sight is what the status would be made of now; known: it shows that already.
-func (r *repo) sight(obj *v1alpha1.AtprotoRepo, state repostore.RepoState, workspace presence) (s observedState, known bool) {
+// snapshot returns the current inputs of the status. known is true if the status already reflects
+// them.
+func (r *repo) snapshot(obj *v1alpha1.AtprotoRepo, state repostore.RepoState, workspace presence) (s observedState, known bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !state.CaughtUp || state.Err != nil || state.Rev != state.IngestedRev {
 		return observedState{}, false
 	}
-	s = observedState{obj, r.turns, state.Rev, state.Streaming, state.Polling, state.Told, state.Beyond, workspace, state.Executor}
+	s = observedState{obj, r.reconciles, state.Rev, state.Streaming, state.Polling, state.Told, state.Beyond, workspace, state.Executor}
 	return s, s == r.shown
 }
 
-// keepSight remembers what the status shows.
-func (r *repo) keepSight(s observedState) {
+// markShown records the state that the status reflects.
+func (r *repo) markShown(s observedState) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.shown = s
 }
 
-// reconciled is called at the end of each turn.
+// reconciled is called at the end of each reconcile.
 func (r *repo) reconciled() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.turns++
+	r.reconciles++
 }
 
 func (r *repo) statusWritten(at time.Time) {
@@ -111,7 +114,7 @@ func (r *repo) statusWritten(at time.Time) {
 	r.wrote = at
 }
 
-// repoFor is the manager's part of an AtprotoRepo, made if need be.
+// repoFor returns the state for an AtprotoRepo, and creates it if necessary.
 func (m *Manager) repoFor(k key) *repo {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -121,7 +124,7 @@ func (m *Manager) repoFor(k key) *repo {
 	return m.repos[k]
 }
 
-// drop forgets an AtprotoRepo that is gone.
+// drop unmounts a deleted AtprotoRepo and discards its state.
 func (m *Manager) drop(k key) {
 	m.mu.Lock()
 	r := m.repos[k]

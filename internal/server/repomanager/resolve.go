@@ -11,7 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Identities reads the identities of accounts. atproto.DIDResolver is one.
+// Identities resolves the identities of accounts. atproto.DIDResolver implements it.
 type Identities interface {
 	// Resolve reads the DID document of did.
 	Resolve(ctx context.Context, did string) (*identity.Identity, error)
@@ -19,17 +19,17 @@ type Identities interface {
 	ResolveHandle(ctx context.Context, handle string) (*identity.Identity, error)
 }
 
-// account is where an AtprotoRepo's account is.
+// account contains the DID, handle and PDS of an AtprotoRepo's account.
 type account struct {
 	did, handle, pds string
 }
 
-// known is what needs no network: the spec, and what an earlier look left in the
-// status. ok tells whether the account can be reached with it.
+// known returns the account from the spec and the status, without network calls. ok is true if both
+// the DID and the PDS are known.
 func known(obj *v1alpha1.AtprotoRepo) (a account, ok bool) {
 	a = account{did: obj.Spec.DID, handle: obj.Status.Handle, pds: obj.Spec.PDS}
 	if a.did == "" {
-		a.did = obj.Status.DID // a handle is resolved once
+		a.did = obj.Status.DID // A handle is resolved only once.
 	}
 	if a.pds == "" && a.did == obj.Status.DID {
 		a.pds = obj.Status.PDS
@@ -37,7 +37,7 @@ func known(obj *v1alpha1.AtprotoRepo) (a account, ok bool) {
 	return a, a.did != "" && a.pds != ""
 }
 
-// resolve asks for what known doesn't tell.
+// resolve looks up the account's DID document, and fills in the fields that the spec does not set.
 func resolve(ctx context.Context, ids Identities, obj *v1alpha1.AtprotoRepo) (account, error) {
 	a, _ := known(obj)
 	var ident *identity.Identity
@@ -60,16 +60,16 @@ func resolve(ctx context.Context, ids Identities, obj *v1alpha1.AtprotoRepo) (ac
 	return a, nil
 }
 
-// otherHandle tells where the spec and the DID document, which was read, name
-// different handles. The account is the DID's: nothing else depends on the handle.
-func otherHandle(spec *v1alpha1.AtprotoRepoSpec, declared string) string {
+// handleMismatch returns a message if the spec and the DID document have different handles. The
+// mismatch is harmless, because only the DID determines the account.
+func handleMismatch(spec *v1alpha1.AtprotoRepoSpec, declared string) string {
 	if spec.DID == "" || spec.Handle == "" || declared == "" || strings.EqualFold(spec.Handle, declared) {
 		return ""
 	}
 	return fmt.Sprintf("spec.handle is %s, but the DID document of %s names %s: spec.did determines the repository; correct spec.handle", spec.Handle, spec.DID, declared)
 }
 
-// handleOf is the handle that the document names, whether or not it was checked.
+// handleOf returns the handle in the DID document, which may be unverified.
 func handleOf(ident *identity.Identity) string {
 	h, err := ident.DeclaredHandle()
 	if err != nil {

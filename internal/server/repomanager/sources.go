@@ -10,22 +10,22 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// SourceKey names an event source. Repositories with equal keys share one.
+// SourceKey identifies an event source. Repositories with equal keys share a source.
 type SourceKey struct {
-	// Type of the source.
+	// Type is the type of the source.
 	Type v1alpha1.EventSourceType
-	// PDS whose repositories' events it delivers.
+	// PDS is the PDS whose events the source delivers.
 	PDS string
-	// Jetstream is the address of the Jetstream server; "" with other types, or
-	// where the server's own setting counts.
+	// Jetstream is the address of the Jetstream server. It is empty for other types, or to use the
+	// server's default.
 	Jetstream string
 }
 
-// sources runs one event source a key, as long as somebody holds it.
+// sources runs one reference-counted event source for each key.
 type sources struct {
 	newSource func(SourceKey) (events.Source, error)
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	base    context.Context
 	running map[SourceKey]*source
 	wg      sync.WaitGroup
@@ -41,15 +41,15 @@ func newSources(newSource func(SourceKey) (events.Source, error)) *sources {
 	return &sources{newSource: newSource, running: map[SourceKey]*source{}}
 }
 
-// start allows sources, which end with ctx.
+// start sets the context in which sources run. They stop when ctx is canceled.
 func (s *sources) start(ctx context.Context) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.base = ctx
 }
 
-// hold returns the source of a key, running, until release is called; a nil
-// source where there are none.
+// hold returns the source for a key, which keeps running until release is called. The source is nil
+// if event sources are disabled.
 func (s *sources) hold(k SourceKey) (src events.Source, release func(), err error) {
 	if s.newSource == nil {
 		return nil, func() {}, nil
@@ -88,5 +88,5 @@ func (s *sources) release(k SourceKey, r *source) {
 	}
 }
 
-// wait returns when every source has ended.
+// wait blocks until every source has stopped.
 func (s *sources) wait() { s.wg.Wait() }

@@ -14,11 +14,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// revEvery is how often a status may be written that differs from what is there
-// in revs, lag and words alone.
+// revEvery is the minimum interval between status writes that change only revisions, lag or
+// messages.
 const revEvery = 10 * time.Second
 
-// observe is the status that obj should have now.
+// observe returns the status that obj should have now.
 func (m *Manager) observe(k key, r *repo, obj *v1alpha1.AtprotoRepo) *v1alpha1.AtprotoRepoStatus {
 	state, mounted := m.Hub.RepoState(k.workspace, k.name)
 	r.mu.Lock()
@@ -66,12 +66,12 @@ func (m *Manager) observe(k key, r *repo, obj *v1alpha1.AtprotoRepo) *v1alpha1.A
 	case swap != yes:
 		c.set(v1alpha1.ConditionReady, swap, "SwapNotSupported", "see condition SwapSupported")
 	default:
-		c.set(v1alpha1.ConditionReady, yes, "Serving", otherHandle(&obj.Spec, st.Handle))
+		c.set(v1alpha1.ConditionReady, yes, "Serving", handleMismatch(&obj.Spec, st.Handle))
 	}
 	return st
 }
 
-// conditions of a status that is being made.
+// conditions sets the conditions of a status that is being built.
 type conditions struct {
 	list       *[]metav1.Condition
 	generation int64
@@ -89,22 +89,22 @@ func (c conditions) reachable(r *repo, state repostore.RepoState, mounted bool) 
 	v, reason, message := yes, "Answering", ""
 	switch {
 	case r.conn == nil && r.connectErr != nil:
-		v, reason = open, "NotConnected"
+		v, reason = unknown, "NotConnected"
 	case r.conn == nil && r.resolveErr != nil:
 		v, reason, message = no, "NotResolved", r.resolveErr.Error()
 	case !mounted:
-		v, reason = open, "NotMounted"
+		v, reason = unknown, "NotMounted"
 	case state.Err != nil:
 		v, reason, message = no, reasonOf(state.Err), state.Err.Error()
 	case state.IngestedRev == "":
-		v, reason = open, "Connecting"
+		v, reason = unknown, "Connecting"
 	}
 	c.set(v1alpha1.ConditionReachable, v, reason, message)
 	return v
 }
 
-// streaming tells of the event source that is connected, which is not the one of
-// the spec where that can't be had.
+// streaming sets the Streaming condition. If the event source in the spec cannot be created, the
+// condition reports that error, even if an earlier source is still connected.
 func (c conditions) streaming(r *repo, state repostore.RepoState) {
 	var source *sourceError
 	if errors.As(r.connectErr, &source) {
@@ -122,17 +122,17 @@ func (c conditions) streaming(r *repo, state repostore.RepoState) {
 	c.set(v1alpha1.ConditionStreaming, yes, "Connected", "")
 }
 
-// roomRemedy is what helps where a workspace has no room.
-const roomRemedy = "the workspace has reached its quota: delete unneeded objects, or ask the server's operator to raise the quota"
+// quotaRemedy is the advice for a workspace that has reached its quota.
+const quotaRemedy = "the workspace has reached its quota: delete unneeded objects, or ask the server's operator to raise the quota"
 
-// truncated tells of records that have no object for want of room in the workspace. A
-// repository that never had any doesn't say so.
+// truncated sets the Truncated condition, which reports records that have no object because of the
+// workspace's quota. The condition is omitted if the repository has never been truncated.
 func (c conditions) truncated(state repostore.RepoState, mounted bool) {
 	switch {
 	case !mounted:
 		meta.RemoveStatusCondition(c.list, v1alpha1.ConditionTruncated)
 	case state.Beyond > 0:
-		c.set(v1alpha1.ConditionTruncated, yes, v1alpha1.ReasonWorkspaceFull, fmt.Sprintf("%d more records are not served: %s", state.Beyond, roomRemedy))
+		c.set(v1alpha1.ConditionTruncated, yes, v1alpha1.ReasonWorkspaceFull, fmt.Sprintf("%d more records are not served: %s", state.Beyond, quotaRemedy))
 	case meta.FindStatusCondition(*c.list, v1alpha1.ConditionTruncated) != nil && state.IngestedRev != "":
 		c.set(v1alpha1.ConditionTruncated, no, v1alpha1.ReasonAllServed, "")
 	}
@@ -144,7 +144,7 @@ func (c conditions) authorized(r *repo, obj *v1alpha1.AtprotoRepo) checkResult {
 	case obj.Spec.CredentialsRef == nil:
 		v, reason, message = no, "NoCredentials", "spec.credentialsRef is empty: specify the credentials, or set spec.access to Read"
 	case r.authChecked.IsZero():
-		v, reason = open, "NotAsked"
+		v, reason = unknown, "NotAsked"
 	case r.authorized != nil:
 		v, reason, message = no, reasonOf(r.authorized), r.authorized.Error()
 	}
@@ -160,7 +160,7 @@ const legacySwapAsLexicon = "also where no record must exist"
 const swapAsLexicon = "the PDS enforces swapRecord, including when a record is created"
 
 func (c conditions) swap(r *repo) checkResult {
-	reason, message := map[checkResult]string{yes: "Honoured", no: "Ignored", open: "NotProbed"}[r.swap], ""
+	reason, message := map[checkResult]string{yes: "Honoured", no: "Ignored", unknown: "NotProbed"}[r.swap], ""
 	switch {
 	case r.swap == yes && r.conn != nil && r.conn.client.SwapMatchesLexicon():
 		message = swapAsLexicon
@@ -176,8 +176,8 @@ func (c conditions) swap(r *repo) checkResult {
 	return r.swap
 }
 
-// worthWriting keeps writes few: what users and controllers act on is written at
-// once, revs, lag and words once in a while.
+// worthWriting throttles status writes. Changes that users and controllers act on are written
+// immediately. Changes to only revisions, lag or messages are written at most once per revEvery.
 func (m *Manager) worthWriting(r *repo, old, now *v1alpha1.AtprotoRepoStatus) bool {
 	if apiequality.Semantic.DeepEqual(old, now) {
 		return false
@@ -190,7 +190,7 @@ func (m *Manager) worthWriting(r *repo, old, now *v1alpha1.AtprotoRepoStatus) bo
 	return m.Clock.Since(r.wrote) >= revEvery
 }
 
-// coarse is a status without what changes all the time.
+// coarse returns a copy of the status without revisions, lag and messages, which change frequently.
 func coarse(s *v1alpha1.AtprotoRepoStatus) *v1alpha1.AtprotoRepoStatus {
 	c := s.DeepCopy()
 	c.Rev, c.IngestedRev, c.LagSeconds = "", "", nil
@@ -218,6 +218,6 @@ func verdictOf(list []metav1.Condition, kind string) checkResult {
 	case meta.IsStatusConditionFalse(list, kind):
 		return no
 	default:
-		return open
+		return unknown
 	}
 }

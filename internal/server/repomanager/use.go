@@ -18,13 +18,13 @@ import (
 )
 
 const (
-	// useEvery is how often the users of a terminating AtprotoRepo are counted.
+	// useEvery is how often a terminating AtprotoRepo is checked for objects that use it.
 	useEvery = time.Second
-	// usersShown are named in the condition; the rest is counted.
+	// usersShown is the maximum number of objects that a condition lists by name.
 	usersShown = 10
 )
 
-// terminate lets a deleted AtprotoRepo go when nothing uses it.
+// terminate removes the finalizer of a terminating AtprotoRepo once nothing uses it.
 func (m *Manager) terminate(ctx context.Context, k key, r *repo, obj *v1alpha1.AtprotoRepo) (time.Duration, error) {
 	if r.conn != nil {
 		m.mountWith(k, r, obj)
@@ -36,9 +36,9 @@ func (m *Manager) terminate(ctx context.Context, k key, r *repo, obj *v1alpha1.A
 	if err != nil {
 		return 0, err
 	}
-	// In this order: once it is closed, no replica begins to bind to it, whatever it
-	// has seen of the deletion; and what a write in flight makes is there when it has
-	// ended.
+	// The order matters. Closing the repository stops every replica from starting a new binding,
+	// even if it has not seen the deletion. Once no write is in flight, the list of users includes
+	// every object that earlier writes created.
 	if err := m.Hub.CloseRepo(ctx, k.workspace, k.name, obj.UID); err != nil {
 		return 0, err
 	}
@@ -67,7 +67,7 @@ func (m *Manager) terminate(ctx context.Context, k key, r *repo, obj *v1alpha1.A
 	return 0, err
 }
 
-// didOf is the account that an AtprotoRepo's objects are of; "": it was never known.
+// didOf returns the DID of an AtprotoRepo's account, or an empty string if it was never resolved.
 func didOf(r *repo, obj *v1alpha1.AtprotoRepo) string {
 	if r.conn != nil {
 		return r.conn.did
@@ -76,7 +76,7 @@ func didOf(r *repo, obj *v1alpha1.AtprotoRepo) string {
 	return a.did
 }
 
-// writeInUse names the users in condition InUse.
+// writeInUse lists the objects that use the AtprotoRepo in its InUse condition.
 func (m *Manager) writeInUse(ctx context.Context, client versioned.Interface, k key, r *repo, obj *v1alpha1.AtprotoRepo, users []string) error {
 	status := m.observe(k, r, obj)
 	message := strings.Join(users[:min(len(users), usersShown)], ", ")
@@ -97,8 +97,8 @@ func (m *Manager) writeInUse(ctx context.Context, client versioned.Interface, k 
 	return err
 }
 
-// usersOf names the objects that are bound to a repository now, and the collections
-// of it.
+// usersOf returns the names of the deployments, ComputeContracts and collections that use a
+// repository.
 func usersOf(ctx context.Context, client versioned.Interface, repo string) ([]string, error) {
 	api := client.SocialwebV1alpha1()
 	o, err := asOfNow(ctx, client)
@@ -148,9 +148,9 @@ func usersOf(ctx context.Context, client versioned.Interface, repo string) ([]st
 	return users, nil
 }
 
-// contractsBy names the ComputeContracts whose guests are asked for by the account of a
-// repository: without it they couldn't be given back. Where another server has the
-// ComputeContracts there are none here.
+// contractsBy returns the names of the unfinished ComputeContracts that requested their guests
+// through a repository. They need the repository to release those guests. The result is empty if
+// this server does not serve ComputeContracts.
 func contractsBy(ctx context.Context, client versioned.Interface, repo string) ([]string, error) {
 	list, err := client.SocialwebV1alpha1().ComputeContracts().List(ctx, metav1.ListOptions{})
 	if apierrors.IsNotFound(err) {

@@ -10,8 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Workspaces are those that have AtprotoRepos or collections, as far as is known now, but
-// for the server's own. A workspace that has none is nobody's here to flag.
+// Workspaces returns the workspaces that have AtprotoRepos or collections in the cache, except for
+// the default workspace. Other workspaces have no objects on which to set a condition.
 func (m *Manager) Workspaces() []string {
 	var out []string
 	for _, o := range m.mirror.store.List() {
@@ -24,45 +24,45 @@ func (m *Manager) Workspaces() []string {
 	return slices.DeleteFunc(slices.Compact(out), func(ws string) bool { return ws == workspaces.Default })
 }
 
-// presence of a workspace.
+// presence describes whether a workspace still exists.
 type presence int
 
 const (
-	workspaceStays   presence = iota // no workspace comes or goes here
-	workspaceUnknown                 // nobody knows yet, and what was said last counts
-	workspaceThere                   // it binds the export
-	workspaceGone                    // it doesn't any more, or isn't there
+	workspacePermanent presence = iota // The workspace cannot be deleted.
+	workspaceUnknown                   // The state is not known yet, so the condition is left unchanged.
+	workspacePresent                   // The workspace binds the APIExport.
+	workspaceGone                      // The workspace was deleted or no longer binds the APIExport.
 )
 
 func (m *Manager) presenceOf(workspace string) presence {
 	if m.Workspace == nil || workspace == workspaces.Default {
-		return workspaceStays
+		return workspacePermanent
 	}
 	switch m.Workspace(workspace) {
 	case bindings.Gone:
 		return workspaceGone
 	case bindings.Bound:
-		return workspaceThere
+		return workspacePresent
 	default:
 		return workspaceUnknown
 	}
 }
 
-// messageGone is what is said of an object whose workspace is gone.
+// messageGone is the condition message for an object whose workspace is gone.
 const messageGone = "the workspace no longer binds the APIExport or does not exist: the object is kept until the workspace is released"
 
-// workspaceBound says that the workspace is gone, or is back. Of one that never went
-// nothing is said.
+// workspaceBound sets the WorkspaceBound condition when the workspace is gone or has returned. The
+// condition is omitted if the workspace has never been gone.
 func (c conditions) workspaceBound(is presence) {
 	const kind = v1alpha1.ConditionWorkspaceBound
 	switch is {
 	case workspaceGone:
 		c.set(kind, no, v1alpha1.ReasonWorkspaceGone, messageGone)
-	case workspaceThere:
+	case workspacePresent:
 		if meta.FindStatusCondition(*c.list, kind) != nil {
 			c.set(kind, yes, v1alpha1.ReasonWorkspaceBound, "")
 		}
-	case workspaceStays:
+	case workspacePermanent:
 		meta.RemoveStatusCondition(c.list, kind)
 	case workspaceUnknown:
 	}

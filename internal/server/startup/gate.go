@@ -14,58 +14,58 @@ import (
 )
 
 const (
-	// firstPause is between the first two rounds of checks; it doubles up to
-	// longestPause, so that what comes up is noticed soon.
+	// firstPause is the delay between the first two rounds of checks. The delay doubles up to
+	// longestPause, which is short so that a dependency is noticed soon after it starts.
 	firstPause   = 250 * time.Millisecond
 	longestPause = 5 * time.Second
-	// checkTimeout bounds one check.
+	// checkTimeout is the timeout of one check.
 	checkTimeout = 10 * time.Second
-	// firstReminder is when an unchanged reason is logged again; the time doubles up
-	// to longestReminder.
+	// firstReminder is the delay before an unchanged error is logged again. The delay doubles up to
+	// longestReminder.
 	firstReminder   = 10 * time.Second
 	longestReminder = 5 * time.Minute
 )
 
-// Dependency is something that must be there before the server can start.
+// Dependency is something that must be available before the server can start.
 type Dependency struct {
-	// Name as it stands in the log and at /readyz.
+	// Name identifies the dependency in the log and at /readyz.
 	Name string
-	// Check returns nil once it is there. Its error is logged; whoever can reach
-	// /readyz reads it only where it is a PublicError.
+	// Check returns nil once the dependency is available. Its error is logged, and is shown at
+	// /readyz only if it is a PublicError.
 	Check func(context.Context) error
 }
 
-// PublicError is an error whose text may be told to everybody who reaches the port: it
-// names no addresses and no secrets.
+// PublicError is an error that may be shown to unauthenticated clients. It must not contain
+// addresses or secrets.
 type PublicError string
 
 // Error implements error.
 func (t PublicError) Error() string { return string(t) }
 
-// WithCause is an error of which everybody may read t, and the log has the cause too.
+// WithCause returns an error that shows only t to clients, and includes the cause in the log.
 func (t PublicError) WithCause(cause error) error { return causedError{t, cause} }
 
 type causedError struct {
-	told  PublicError
-	cause error
+	message PublicError
+	cause   error
 }
 
 // Error implements error.
-func (e causedError) Error() string { return e.told.Error() + ": " + e.cause.Error() }
+func (e causedError) Error() string { return e.message.Error() + ": " + e.cause.Error() }
 
-// Unwrap is the cause.
+// Unwrap returns the cause.
 func (e causedError) Unwrap() error { return e.cause }
 
-// As finds what may be told.
+// As lets errors.As extract the PublicError.
 func (e causedError) As(target any) bool {
 	t, ok := target.(*PublicError)
 	if ok {
-		*t = e.told
+		*t = e.message
 	}
 	return ok
 }
 
-// Gate is shut until all needs are met.
+// Gate blocks startup until all dependencies are available.
 type Gate struct {
 	clock clock.Clock
 
@@ -73,20 +73,21 @@ type Gate struct {
 	missing []unmetDependency
 }
 
-// unmetDependency is a need that isn't met.
+// unmetDependency is a dependency whose check failed.
 type unmetDependency struct {
 	name string
 	err  error
 }
 
-// NewGate returns a gate that waits for everything.
+// NewGate returns a Gate that reports itself as not ready until its checks have run.
 func NewGate(c clock.Clock) *Gate {
 	return &Gate{clock: c, missing: []unmetDependency{{name: "start", err: PublicError("no checks have run yet")}}}
 }
 
-// Wait returns nil once all needs are met at the same time, or the error of ctx.
+// Wait returns nil once all dependencies are available at the same time. It returns the context's
+// error if ctx is canceled first.
 func (g *Gate) Wait(ctx context.Context, needs ...Dependency) error {
-	var said string
+	var lastLogged string
 	pause, remind, next := firstPause, firstReminder, time.Time{}
 	for waited := false; ; waited = true {
 		missing := check(ctx, needs)
@@ -103,8 +104,8 @@ func (g *Gate) Wait(ctx context.Context, needs ...Dependency) error {
 			return nil
 		}
 		now, text := g.clock.Now(), describe(missing)
-		if text != said {
-			said, remind, next = text, firstReminder, time.Time{}
+		if text != lastLogged {
+			lastLogged, remind, next = text, firstReminder, time.Time{}
 		}
 		if !now.Before(next) {
 			log(ctx, missing)
@@ -119,7 +120,7 @@ func (g *Gate) Wait(ctx context.Context, needs ...Dependency) error {
 	}
 }
 
-// check looks at all needs at once; what is missing comes in their order.
+// check runs all checks in parallel, and returns the failures in the order of needs.
 func check(ctx context.Context, needs []Dependency) []unmetDependency {
 	errs := make([]error, len(needs))
 	var g errgroup.Group
@@ -131,7 +132,7 @@ func check(ctx context.Context, needs []Dependency) []unmetDependency {
 			return nil
 		})
 	}
-	_ = g.Wait() // each has its own error
+	_ = g.Wait() // The errors are collected in errs.
 	var missing []unmetDependency
 	for i, err := range errs {
 		if err != nil {
@@ -141,7 +142,7 @@ func check(ctx context.Context, needs []Dependency) []unmetDependency {
 	return missing
 }
 
-// log says one line for each thing that is missing.
+// log writes one line for each error of each missing dependency.
 func log(ctx context.Context, missing []unmetDependency) {
 	for _, m := range missing {
 		for _, err := range parts(m.err) {
@@ -150,7 +151,7 @@ func log(ctx context.Context, missing []unmetDependency) {
 	}
 }
 
-// parts of an error that joins several.
+// parts splits a joined error into its individual errors.
 func parts(err error) []error {
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		return joined.Unwrap()
@@ -158,21 +159,21 @@ func parts(err error) []error {
 	return []error{err}
 }
 
-// public is what everybody may read of an error.
+// public returns the parts of an error message that any client may see.
 func public(err error) string {
-	var told []string
+	var message []string
 	for _, part := range parts(err) {
 		if t := PublicError(""); errors.As(part, &t) {
-			told = append(told, string(t))
+			message = append(message, string(t))
 		}
 	}
-	if len(told) == 0 {
+	if len(message) == 0 {
 		return "not ready; see the log for details"
 	}
-	return strings.Join(told, "; ")
+	return strings.Join(message, "; ")
 }
 
-// describe is the same for the same reasons.
+// describe returns a summary of the failures, which Wait compares to detect changes.
 func describe(missing []unmetDependency) string {
 	var b strings.Builder
 	for _, m := range missing {
@@ -189,7 +190,7 @@ func names(needs []Dependency) []string {
 	return out
 }
 
-// reasons are what is missing now.
+// reasons returns the dependencies that are currently missing.
 func (g *Gate) reasons() []unmetDependency {
 	g.mu.Lock()
 	defer g.mu.Unlock()

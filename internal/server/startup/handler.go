@@ -11,8 +11,8 @@ import (
 	"k8s.io/apiserver/pkg/endpoints/handlers/responsewriters"
 )
 
-// Handler answers while the gate is shut: /livez says ok, /readyz and /healthz name
-// what is missing, and everything else is 503 with the same words.
+// Handler serves requests while the server waits for its dependencies. /livez succeeds, and /readyz
+// and /healthz list the missing dependencies. All other paths return 503 with the same list.
 func (g *Gate) Handler(codecs runtime.NegotiatedSerializer) http.Handler {
 	mux := http.NewServeMux()
 	live := func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "ok") }
@@ -32,15 +32,15 @@ func (g *Gate) Handler(codecs runtime.NegotiatedSerializer) http.Handler {
 		w.Header().Set("Retry-After", "1")
 		responsewriters.ErrorNegotiated(err, codecs, schema.GroupVersion{Version: "v1"}, w, r)
 	})
-	// Each answer ends its connection, in HTTP/2 too: one that came while the port was
-	// handed over would otherwise be answered by this handler for ever.
+	// Close the connection after each response, including in HTTP/2. Otherwise a connection that
+	// was accepted while the port was handed over would stay on this handler forever.
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close")
 		mux.ServeHTTP(w, r)
 	})
 }
 
-// unready answers in the form of every API server.
+// unready responds in the format of a failed Kubernetes health check.
 func (g *Gate) unready(w http.ResponseWriter, r *http.Request) {
 	var b strings.Builder
 	for _, m := range g.reasons() {
@@ -48,6 +48,6 @@ func (g *Gate) unready(w http.ResponseWriter, r *http.Request) {
 	}
 	name, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 	fmt.Fprintf(&b, "%s check failed\n", name)
-	// The stock checks answer 500 too.
+	// The upstream health checks also return 500.
 	http.Error(w, b.String(), http.StatusInternalServerError)
 }

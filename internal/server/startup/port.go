@@ -6,21 +6,20 @@ import (
 	"time"
 )
 
-// Port is a listening port that servers use one after the other, without a moment
-// in which nobody listens: connections that come in between wait in the kernel's
-// queue.
+// Port is a listening port that several servers use in sequence. It stays open between servers, so
+// new connections wait in the kernel's backlog.
 type Port struct{ l *net.TCPListener }
 
-// NewPort takes over l.
+// NewPort takes ownership of l.
 func NewPort(l *net.TCPListener) Port { return Port{l} }
 
-// Borrow is the port for one server. Closing it ends that server's turn and leaves
-// the port open. The next server may have it once that server's Serve has returned.
+// Borrow returns a listener for one server. Closing that listener leaves the port open. The next
+// server may use the port once the previous server's Serve has returned.
 func (p Port) Borrow() (net.Listener, error) {
 	return &borrowedListener{TCPListener: p.l}, p.l.SetDeadline(time.Time{})
 }
 
-// Last is the port for the last server, which closes it.
+// Last returns the listener for the final server. Closing it closes the port.
 func (p Port) Last() (net.Listener, error) { return p.l, p.l.SetDeadline(time.Time{}) }
 
 type borrowedListener struct {
@@ -32,21 +31,21 @@ type borrowedListener struct {
 
 // Accept implements net.Listener.
 func (t *borrowedListener) Accept() (net.Conn, error) {
-	if err := t.over(); err != nil {
+	if err := t.errIfClosed(); err != nil {
 		return nil, err
 	}
 	conn, err := t.TCPListener.Accept()
 	if err == nil {
-		return conn, nil // where the turn is over now, the next call says so
+		return conn, nil // If the listener was closed meanwhile, the next call reports it.
 	}
-	if over := t.over(); over != nil {
-		return nil, over
+	if errIfClosed := t.errIfClosed(); errIfClosed != nil {
+		return nil, errIfClosed
 	}
 	return nil, err
 }
 
-// over is net.ErrClosed once the turn is over.
-func (t *borrowedListener) over() error {
+// errIfClosed returns net.ErrClosed after Close has been called.
+func (t *borrowedListener) errIfClosed() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed {
@@ -63,5 +62,5 @@ func (t *borrowedListener) Close() error {
 		return nil
 	}
 	t.closed = true
-	return t.SetDeadline(time.Unix(1, 0)) // wakes the Accept that waits
+	return t.SetDeadline(time.Unix(1, 0)) // The expired deadline interrupts a blocked Accept.
 }

@@ -16,21 +16,21 @@ import (
 	"k8s.io/client-go/util/keyutil"
 )
 
-// serialBits is how long serial numbers are: RFC 5280 allows 20 octets, CAs must use
-// 64 bits at least.
+// serialBits is the length of serial numbers. RFC 5280 allows up to 20 octets, and CAs must use at
+// least 64 bits.
 const serialBits = 126
 
 // Pair is a certificate and its key.
 type Pair struct {
-	// Cert is signed by an authority, or by Key.
+	// Cert is signed by a CA, or is self-signed.
 	Cert *x509.Certificate
-	// Key is Cert's.
+	// Key is the certificate's private key.
 	Key crypto.Signer
 }
 
-// Sign makes a new key (ECDSA, P-256) and a certificate of it from template, valid
-// from begin to end. ca signs it; where ca is nil it signs itself. A certificate never
-// outlives the one that signed it.
+// Sign generates an ECDSA P-256 key and a certificate from template that is valid from begin to
+// end. The certificate is signed by ca, or is self-signed if ca is nil. It never expires later than
+// ca.
 func Sign(ca *Pair, begin, end time.Time, template x509.Certificate) (*Pair, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -63,9 +63,9 @@ func SignKey(ca *Pair, key crypto.Signer, begin, end time.Time, template x509.Ce
 	return &Pair{c, key}, nil
 }
 
-// Parse reads a pair; of several certificates the first counts. It is nil where
-// certificate or key is missing, broken or not the other's: then it has to be made
-// anew.
+// Parse decodes a certificate and its key. If certPEM contains several certificates, Parse uses the
+// first. It returns nil if the certificate or the key is missing or invalid, or if they do not
+// match.
 func Parse(certPEM, keyPEM []byte) *Pair {
 	certs, err := cert.ParseCertsPEM(certPEM)
 	if err != nil {
@@ -87,7 +87,7 @@ func samePublic(a, b crypto.PublicKey) bool {
 	return ok && key.Equal(b)
 }
 
-// Encode is the PEM form of a pair.
+// Encode returns the certificate and the key in PEM format.
 func (p *Pair) Encode() (certPEM, keyPEM []byte, err error) {
 	if certPEM, err = cert.EncodeCertificates(p.Cert); err != nil {
 		return nil, nil, fmt.Errorf("certificate: %w", err)
@@ -98,5 +98,5 @@ func (p *Pair) Encode() (certPEM, keyPEM []byte, err error) {
 	return certPEM, keyPEM, nil
 }
 
-// SignedBy tells whether ca signed p. It says nothing of time.
+// SignedBy reports whether ca signed p. It does not check the validity period.
 func (p *Pair) SignedBy(ca *x509.Certificate) bool { return p.Cert.CheckSignatureFrom(ca) == nil }

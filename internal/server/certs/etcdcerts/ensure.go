@@ -16,17 +16,17 @@ import (
 	"socialweb.computer/infra-apiserver/internal/server/certs/certpair"
 )
 
-// Keys of the Secrets.
+// These keys hold the CA's certificate and private key in the Secrets.
 const (
 	caCert = "ca.crt"
 	caKey  = "ca.key"
-	// fieldManager writes them.
+	// fieldManager is the field manager for updates of the Secrets.
 	fieldManager = "infra-apiserver-etcd-certificates"
 )
 
-// Ensure fills in what the Secrets lack and returns what etcd's files hold. The
-// authority is written first: whatever stops in between, the next call finds a client
-// certificate of another authority and makes a new one.
+// Ensure generates any certificates that the Secrets lack, and returns etcd's TLS files by name.
+// The CA is written first. If Ensure is interrupted after that, the next call sees that the client
+// certificate is from a different CA and replaces it.
 func Ensure(ctx context.Context, o Options) (map[string][]byte, error) {
 	if o.Clock == nil {
 		o.Clock = clock.RealClock{}
@@ -43,20 +43,20 @@ func Ensure(ctx context.Context, o Options) (map[string][]byte, error) {
 	return data, err
 }
 
-// ensureServer keeps the authority and etcd's own certificate.
+// ensureServer creates or renews the CA and etcd's server certificate.
 func (o Options) ensureServer(ctx context.Context) (ca *certpair.Pair, data map[string][]byte, err error) {
 	secret, err := o.get(ctx, o.ServerSecret)
 	if err != nil {
 		return nil, nil, err
 	}
 	now := o.Clock.Now()
-	if ca = certpair.Parse(secret.Data[caCert], secret.Data[caKey]); !lasts(ca, now) {
+	if ca = certpair.Parse(secret.Data[caCert], secret.Data[caKey]); !isFresh(ca, now) {
 		if ca, err = newAuthority(now); err != nil {
 			return nil, nil, fmt.Errorf("authority: %w", err)
 		}
 	}
 	leaf := certpair.Parse(secret.Data[corev1.TLSCertKey], secret.Data[corev1.TLSPrivateKeyKey])
-	if !goodFor(leaf, now, ca, o.Names) {
+	if !isReusable(leaf, now, ca, o.Names) {
 		if leaf, err = newServer(now, ca, o.Names); err != nil {
 			return nil, nil, fmt.Errorf("server certificate: %w", err)
 		}
@@ -71,7 +71,7 @@ func (o Options) ensureServer(ctx context.Context) (ca *certpair.Pair, data map[
 	return ca, data, o.update(ctx, secret, kept, leaf.Cert.NotAfter)
 }
 
-// ensureClient keeps what the API server shows to etcd.
+// ensureClient creates or renews the client certificate that the API server presents to etcd.
 func (o Options) ensureClient(ctx context.Context, ca *certpair.Pair) error {
 	secret, err := o.get(ctx, o.ClientSecret)
 	if err != nil {
@@ -79,7 +79,7 @@ func (o Options) ensureClient(ctx context.Context, ca *certpair.Pair) error {
 	}
 	now := o.Clock.Now()
 	leaf := certpair.Parse(secret.Data[corev1.TLSCertKey], secret.Data[corev1.TLSPrivateKeyKey])
-	if !goodFor(leaf, now, ca, nil) {
+	if !isReusable(leaf, now, ca, nil) {
 		if leaf, err = newClient(now, ca); err != nil {
 			return fmt.Errorf("client certificate: %w", err)
 		}
@@ -91,7 +91,7 @@ func (o Options) ensureClient(ctx context.Context, ca *certpair.Pair) error {
 	return o.update(ctx, secret, data, leaf.Cert.NotAfter)
 }
 
-// files of a certificate, with the authority that the other side's is of.
+// files returns a certificate, its key and the CA certificate that verifies the peer, by file name.
 func files(p, ca *certpair.Pair) (map[string][]byte, error) {
 	out := map[string][]byte{}
 	var err error
@@ -110,7 +110,7 @@ func (o Options) get(ctx context.Context, name string) (*corev1.Secret, error) {
 	return secret, nil
 }
 
-// update writes what a Secret should hold, if it doesn't.
+// update writes data to the Secret, unless the Secret already contains it.
 func (o Options) update(ctx context.Context, secret *corev1.Secret, data map[string][]byte, until time.Time) error {
 	if maps.EqualFunc(secret.Data, data, bytes.Equal) {
 		return nil

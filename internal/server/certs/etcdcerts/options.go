@@ -7,11 +7,11 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// Options say which Secrets, and for which names.
+// Options specifies the Secrets to update and the DNS names of etcd.
 type Options struct {
-	// Client reaches the cluster of the Secrets.
+	// Client connects to the cluster that contains the Secrets.
 	Client kubernetes.Interface
-	// Namespace of both Secrets.
+	// Namespace is the namespace of both Secrets.
 	Namespace string
 	// ServerSecret holds ca.crt, ca.key, tls.crt and tls.key of etcd.
 	ServerSecret string
@@ -20,13 +20,13 @@ type Options struct {
 	// Names are the DNS names at which the API server reaches etcd. localhost and
 	// 127.0.0.1 are added, for etcdctl in the pod.
 	Names []string
-	// Dir gets ca.crt, tls.crt and tls.key of etcd.
+	// Dir is the directory to which etcd's ca.crt, tls.crt and tls.key are written.
 	Dir string
-	// Clock; nil: the real one.
+	// Clock defaults to the real clock.
 	Clock clock.PassiveClock
 }
 
-// Validate tells everything that is missing.
+// Validate returns an error that lists every missing or invalid option.
 func (o Options) Validate() error {
 	var errs []error
 	for flag, missing := range map[string]bool{

@@ -11,16 +11,16 @@ import (
 )
 
 const (
-	// lifetime of everything that is made. etcd's pod renews when it starts, which
-	// may be long after.
+	// lifetime is the validity period of all certificates. It is long because certificates are
+	// renewed only when the etcd pod starts, which may be rare.
 	lifetime = 10 * 365 * 24 * time.Hour
-	// renewal is how long before its end something is made anew.
+	// renewal is how long before its expiry a certificate is replaced.
 	renewal = 365 * 24 * time.Hour
-	// backdate is for clocks that differ.
+	// backdate allows for clock skew.
 	backdate = 5 * time.Minute
 )
 
-// newAuthority signs both sides' certificates, and nothing else.
+// newAuthority generates the CA, which signs only the server and client certificates.
 func newAuthority(now time.Time) (*certpair.Pair, error) {
 	return sign(now, nil, x509.Certificate{
 		Subject:  pkix.Name{CommonName: "infra-apiserver-etcd-ca"},
@@ -29,7 +29,8 @@ func newAuthority(now time.Time) (*certpair.Pair, error) {
 	})
 }
 
-// newServer is what etcd serves with. etcd's gateway to itself shows it as a client.
+// newServer generates etcd's server certificate. It also allows client authentication, because
+// etcd's gateway uses it to connect to etcd.
 func newServer(now time.Time, ca *certpair.Pair, names []string) (*certpair.Pair, error) {
 	return sign(now, ca, x509.Certificate{
 		Subject:     pkix.Name{CommonName: names[0]},
@@ -40,7 +41,7 @@ func newServer(now time.Time, ca *certpair.Pair, names []string) (*certpair.Pair
 	})
 }
 
-// newClient is what the API server shows.
+// newClient generates the API server's client certificate.
 func newClient(now time.Time, ca *certpair.Pair) (*certpair.Pair, error) {
 	return sign(now, ca, x509.Certificate{
 		Subject:     pkix.Name{CommonName: "infra-apiserver"},
@@ -53,13 +54,14 @@ func sign(now time.Time, ca *certpair.Pair, template x509.Certificate) (*certpai
 	return certpair.Sign(ca, now.Add(-backdate), now.Add(lifetime), template)
 }
 
-// lasts says whether p needs no renewal yet.
-func lasts(p *certpair.Pair, now time.Time) bool {
+// isFresh reports whether p exists and is not yet due for renewal.
+func isFresh(p *certpair.Pair, now time.Time) bool {
 	return p != nil && now.Before(p.Cert.NotAfter.Add(-renewal))
 }
 
-// goodFor says whether p is of an authority, lasts, and has all the names.
-func goodFor(p *certpair.Pair, now time.Time, ca *certpair.Pair, names []string) bool {
-	return lasts(p, now) && p.SignedBy(ca.Cert) &&
+// isReusable reports whether p is signed by ca, is not due for renewal, and is valid for all the
+// names.
+func isReusable(p *certpair.Pair, now time.Time, ca *certpair.Pair, names []string) bool {
+	return isFresh(p, now) && p.SignedBy(ca.Cert) &&
 		!slices.ContainsFunc(names, func(name string) bool { return p.Cert.VerifyHostname(name) != nil })
 }

@@ -16,34 +16,34 @@ import (
 	"k8s.io/client-go/dynamic"
 )
 
-// APIServices is the resource that tells kube-apiserver whom to trust.
+// APIServices is the resource whose caBundle kube-apiserver uses to verify an aggregated server.
 var APIServices = schema.GroupVersionResource{Group: "apiregistration.k8s.io", Version: "v1", Resource: "apiservices"}
 
-// automanaged marks an APIService that kube-apiserver made for CRDs.
+// automanaged is the label of an APIService that kube-apiserver created for CRDs.
 const automanaged = "kube-aggregator.kubernetes.io/automanaged"
 
-// errNotOurs is an APIService that points at no Service: CRDs serve it.
-var errNotOurs = errors.New("the APIService belongs to CustomResourceDefinitions and is not modified")
+// errServedByCRDs means that the APIService belongs to CRDs instead of referring to a Service.
+var errServedByCRDs = errors.New("the APIService belongs to CustomResourceDefinitions and is not modified")
 
-// registration are the APIServices, one for each group, whose caBundle follows the Secret.
-// Its zero value is none: clients learn whom to trust by other ways.
+// registration identifies the APIServices, one for each group, whose caBundle is kept in sync with
+// the Secret. The zero value has no APIServices, and clients must then get the CA in another way.
 type registration struct {
 	client dynamic.ResourceInterface
 	names  []string
 }
 
-// registered is what an APIService says of trust.
+// registered holds the caBundle and resourceVersion of an APIService.
 type registered struct {
 	name   string
 	bundle []byte
 	rv     string
 }
 
-// get reads the APIServices that there are.
+// get reads the APIServices, and skips any that do not exist.
 func (r registration) get(ctx context.Context) ([]registered, error) {
 	var out []registered
 	for _, name := range r.names {
-		one, err := r.one(ctx, name)
+		one, err := r.getOne(ctx, name)
 		if err != nil {
 			return nil, err
 		}
@@ -54,8 +54,8 @@ func (r registration) get(ctx context.Context) ([]registered, error) {
 	return out, nil
 }
 
-// one APIService; nil where there is none.
-func (r registration) one(ctx context.Context, name string) (*registered, error) {
+// getOne reads an APIService. It returns nil if the APIService does not exist.
+func (r registration) getOne(ctx context.Context, name string) (*registered, error) {
 	obj, err := r.client.Get(ctx, name, metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err):
@@ -64,7 +64,7 @@ func (r registration) one(ctx context.Context, name string) (*registered, error)
 		return nil, fmt.Errorf("APIService %s: %w", name, err)
 	}
 	if service, ok, _ := unstructured.NestedMap(obj.Object, "spec", "service"); !ok || len(service) == 0 || obj.GetLabels()[automanaged] != "" {
-		return nil, fmt.Errorf("APIService %s: %w", name, errNotOurs)
+		return nil, fmt.Errorf("APIService %s: %w", name, errServedByCRDs)
 	}
 	encoded, _, err := unstructured.NestedString(obj.Object, "spec", "caBundle")
 	if err != nil {
@@ -77,8 +77,8 @@ func (r registration) one(ctx context.Context, name string) (*registered, error)
 	return &registered{name: name, bundle: bundle, rv: obj.GetResourceVersion()}, nil
 }
 
-// put makes bundle that of all APIServices, and tells which it had to change. It loses to
-// whoever changed one of them since now was read.
+// put sets the caBundle of all APIServices, and returns the names of those that changed. It fails
+// with a conflict if an APIService was modified after it was read.
 func (r registration) put(ctx context.Context, now []registered, bundle []byte) (changed []string, err error) {
 	for _, one := range now {
 		if bytes.Equal(one.bundle, bundle) {

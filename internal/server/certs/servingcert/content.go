@@ -10,10 +10,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/server/certs/certpair"
 )
 
-// content is what is served now. Connections that exist keep what they began with,
-// so that no watch notices a change.
+// content holds the certificate and key that are currently served. A change affects only new
+// connections, so it does not interrupt watches.
 type content struct {
-	mu        sync.RWMutex // guards what follows
+	mu        sync.RWMutex // guards the fields below
 	cert, key []byte
 	listeners []dynamiccertificates.Listener
 }
@@ -37,7 +37,7 @@ func (c *content) CurrentCertKeyContent() (cert, key []byte) {
 	return c.cert, c.key
 }
 
-// set serves p from now on, and tells whether it is another than before.
+// set starts serving p, and reports whether the certificate changed.
 func (c *content) set(p *certpair.Pair) (changed bool, err error) {
 	cert, key, err := p.Encode()
 	if err != nil {

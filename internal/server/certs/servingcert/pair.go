@@ -10,13 +10,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/server/certs/certpair"
 )
 
-// backdate is how long before its making a certificate is valid: clocks differ.
+// backdate is how long before its creation a certificate becomes valid, to allow for clock skew.
 const backdate = 5 * time.Minute
 
-// newAuthority makes a certificate authority that lasts for lifetime.
+// newAuthority generates a CA that is valid for lifetime.
 func newAuthority(now time.Time, lifetime time.Duration) (*certpair.Pair, error) {
 	return certpair.Sign(nil, now.Add(-backdate), now.Add(lifetime), x509.Certificate{
-		// The time makes the subject its own: verifiers find the issuer by it.
+		// The timestamp makes the subject unique, because verifiers look up the issuer by subject.
 		Subject:               pkix.Name{CommonName: fmt.Sprintf("infra-apiserver-ca@%d", now.Unix())},
 		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature,
 		IsCA:                  true,
@@ -25,7 +25,7 @@ func newAuthority(now time.Time, lifetime time.Duration) (*certpair.Pair, error)
 	})
 }
 
-// newLeaf makes a serving certificate for names. It never outlives its authority.
+// newLeaf generates a serving certificate for names. It never expires later than its CA.
 func newLeaf(now time.Time, lifetime time.Duration, ca *certpair.Pair, names []string) (*certpair.Pair, error) {
 	return certpair.Sign(ca, now.Add(-backdate), now.Add(lifetime), x509.Certificate{
 		Subject:     pkix.Name{CommonName: names[0]},
@@ -35,10 +35,10 @@ func newLeaf(now time.Time, lifetime time.Duration, ca *certpair.Pair, names []s
 	})
 }
 
-// serves tells whether p is good for every one of names at the time now. One that
-// isn't valid yet is as good as any: the clock that made it was ahead of ours, and
-// clients go by theirs.
-func serves(p *certpair.Pair, now time.Time, names []string) bool {
+// canServe reports whether p has not expired and is valid for all the names. A certificate that is
+// not yet valid is accepted, because the replica that issued it may have a faster clock, and
+// clients use their own clocks.
+func canServe(p *certpair.Pair, now time.Time, names []string) bool {
 	return p != nil && now.Before(p.Cert.NotAfter) &&
 		!slices.ContainsFunc(names, func(name string) bool { return p.Cert.VerifyHostname(name) != nil })
 }

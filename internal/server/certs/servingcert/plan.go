@@ -8,39 +8,40 @@ import (
 )
 
 const (
-	// leafLifetime of a serving certificate, and how long before its end the next
-	// one is made: a replica set that sleeps for a month still wakes up with a good
-	// one.
+	// leafLifetime is the validity period of a serving certificate, and leafRenewal is how long
+	// before its expiry it is replaced. Replicas that are stopped for a month therefore still start
+	// with a valid certificate.
 	leafLifetime = 90 * 24 * time.Hour
 	leafRenewal  = 30 * 24 * time.Hour
-	// authorityLifetime, and how long before its end the next one is made. More
-	// than a leaf's lifetime: no leaf is cut short.
+	// authorityLifetime is the validity period of a CA, and authorityRenewal is how long before its
+	// expiry it is replaced. authorityRenewal exceeds leafLifetime, so a CA's expiry never shortens
+	// a leaf.
 	authorityLifetime = 2 * 365 * 24 * time.Hour
 	authorityRenewal  = 180 * 24 * time.Hour
-	// overlap is how long a new authority is trusted before it signs a leaf that
-	// replaces a good one. kube-apiservers take seconds to know it.
+	// overlap is how long a new CA is trusted before it signs the replacement for a valid leaf. A
+	// kube-apiserver needs a few seconds to load a new CA.
 	overlap = 10 * time.Minute
-	// maxTrusted bounds the bundle, should the newest authority's key be lost again
-	// and again.
+	// maxTrusted limits the number of CAs in the bundle, in case the newest CA's key is lost
+	// repeatedly.
 	maxTrusted = 4
 )
 
-// change is something that a plan does, for the log.
+// change describes one step of a plan in the log.
 type change string
 
 const (
-	madeAuthority change = "added a new CA to the trust bundle"
-	madeLeaf      change = "issued a new serving certificate"
-	forgot        change = "removed expired CAs from the trust bundle"
+	addedAuthority change = "added a new CA to the trust bundle"
+	issuedLeaf     change = "issued a new serving certificate"
+	removedExpired change = "removed expired CAs from the trust bundle"
 )
 
-// plan tells what the Secret should hold next; without changes it is s.
-// published says that the newest authority is trusted where clients look for it.
+// plan returns the next state of the Secret, which is s if nothing is due. published is true if
+// clients already have the newest CA in their trust bundle.
 func (s state) plan(now time.Time, names []string, published bool) (state, []change, error) {
 	var changes []change
 	valid := slices.DeleteFunc(slices.Clone(s.trusted), func(ca *x509.Certificate) bool { return !now.Before(ca.NotAfter) })
 	if len(valid) != len(s.trusted) {
-		s.trusted, changes = valid, append(changes, forgot)
+		s.trusted, changes = valid, append(changes, removedExpired)
 	}
 	if s.signer == nil || now.After(s.signer.Cert.NotAfter.Add(-authorityRenewal)) {
 		ca, err := newAuthority(now, authorityLifetime)
@@ -50,7 +51,7 @@ func (s state) plan(now time.Time, names []string, published bool) (state, []cha
 		s.signer, published = ca, false
 		s.trusted = append([]*x509.Certificate{ca.Cert}, s.trusted...)
 		s.trusted = s.trusted[:min(len(s.trusted), maxTrusted)]
-		changes = append(changes, madeAuthority)
+		changes = append(changes, addedAuthority)
 	}
 	if !s.leafDue(now, names, published) {
 		return s, changes, nil
@@ -60,13 +61,14 @@ func (s state) plan(now time.Time, names []string, published bool) (state, []cha
 		return s, nil, fmt.Errorf("serving certificate: %w", err)
 	}
 	s.leaf = leaf
-	return s, append(changes, madeLeaf), nil
+	return s, append(changes, issuedLeaf), nil
 }
 
-// leafDue tells whether a leaf has to be made. One that can't be served or trusted
-// is replaced at once; a good one only when clients know who signs the next.
+// leafDue reports whether a new leaf must be issued. An unusable or untrusted leaf is replaced
+// immediately. A valid leaf is replaced only after clients trust the CA that will sign its
+// replacement.
 func (s state) leafDue(now time.Time, names []string, published bool) bool {
-	if !serves(s.leaf, now, names) || !slices.ContainsFunc(s.trusted, s.leaf.SignedBy) {
+	if !canServe(s.leaf, now, names) || !slices.ContainsFunc(s.trusted, s.leaf.SignedBy) {
 		return true
 	}
 	due := now.After(s.leaf.Cert.NotAfter.Add(-leafRenewal)) || !s.leaf.SignedBy(s.signer.Cert)
@@ -74,8 +76,9 @@ func (s state) leafDue(now time.Time, names []string, published bool) bool {
 	return due && known
 }
 
-// leafNames of the next leaf. A good leaf that lacks a name gets it added: replicas
-// with other flags, as in an update, don't take turns at dropping each other's.
+// leafNames returns the DNS names for the next leaf. It keeps the names of a current leaf that is
+// not due for renewal. Otherwise replicas with different flags, as during a rolling update, would
+// keep removing each other's names.
 func (s state) leafNames(now time.Time, names []string) []string {
 	out := slices.Clone(names)
 	if s.leaf != nil && now.Before(s.leaf.Cert.NotAfter.Add(-leafRenewal)) {

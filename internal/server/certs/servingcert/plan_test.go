@@ -23,13 +23,13 @@ func TestPlan(t *testing.T) {
 	}{
 		{"at once", 0, true, nil},
 		{"before anything is due", leafLifetime - leafRenewal - time.Hour, true, nil},
-		{"the leaf is due", leafLifetime - leafRenewal + time.Hour, true, []change{madeLeaf}},
+		{"the leaf is due", leafLifetime - leafRenewal + time.Hour, true, []change{issuedLeaf}},
 		{"due, and nobody knows the authority yet", leafLifetime - leafRenewal + time.Hour, false, nil},
-		{"expired, and nobody knows the authority yet", leafLifetime + time.Hour, false, []change{madeLeaf}},
+		{"expired, and nobody knows the authority yet", leafLifetime + time.Hour, false, []change{issuedLeaf}},
 		{"by a clock that is behind", -time.Minute, true, nil},
-		{"a year later", 365 * day, true, []change{madeLeaf}},
-		{"the authority is due", authorityLifetime - authorityRenewal + time.Hour, true, []change{madeAuthority, madeLeaf}},
-		{"everything expired", authorityLifetime + day, true, []change{forgot, madeAuthority, madeLeaf}},
+		{"a year later", 365 * day, true, []change{issuedLeaf}},
+		{"the authority is due", authorityLifetime - authorityRenewal + time.Hour, true, []change{addedAuthority, issuedLeaf}},
+		{"everything expired", authorityLifetime + day, true, []change{removedExpired, addedAuthority, issuedLeaf}},
 	} {
 		next, changes := mustPlan(t, s, epoch.Add(c.at), names, c.published)
 		if diff := cmp.Diff(c.want, changes); diff != "" {
@@ -49,7 +49,7 @@ func TestAuthorityOverlaps(t *testing.T) {
 	old := s.leaf
 	now = now.Add(day + time.Hour)
 	s, changes := mustPlan(t, s, now, names, true)
-	if diff := cmp.Diff([]change{madeAuthority}, changes); diff != "" || len(s.trusted) != 2 || s.leaf != old {
+	if diff := cmp.Diff([]change{addedAuthority}, changes); diff != "" || len(s.trusted) != 2 || s.leaf != old {
 		t.Fatalf("%s, %d authorities", diff, len(s.trusted))
 	}
 	for _, published := range []bool{true, false} {
@@ -61,7 +61,7 @@ func TestAuthorityOverlaps(t *testing.T) {
 		t.Errorf("though nobody knows the authority: %v", changes)
 	}
 	moved, changes := mustPlan(t, s, now.Add(overlap+time.Second), names, true)
-	if diff := cmp.Diff([]change{madeLeaf}, changes); diff != "" || !moved.leaf.SignedBy(s.signer.Cert) || len(moved.trusted) != 2 {
+	if diff := cmp.Diff([]change{issuedLeaf}, changes); diff != "" || !moved.leaf.SignedBy(s.signer.Cert) || len(moved.trusted) != 2 {
 		t.Errorf("%s, %d authorities", diff, len(moved.trusted))
 	}
 	if err := verify(moved, old, now.Add(overlap+time.Second)); err != nil {
@@ -82,14 +82,14 @@ func TestNobodyLosesTrust(t *testing.T) {
 		now = now.Add(time.Duration(random.Int64N(int64(40 * day))))
 		for range random.IntN(3) + 1 { // looks, minutes apart
 			next, changes := mustPlan(t, s, now, names, random.IntN(4) > 0)
-			if slices.Contains(changes, madeAuthority) {
+			if slices.Contains(changes, addedAuthority) {
 				authorities++
 			}
 			if next.leaf != s.leaf {
 				leaves = append(leaves, next.leaf)
 			}
 			s = next
-			if !serves(s.leaf, now, names) { // until the next look it may expire
+			if !canServe(s.leaf, now, names) { // until the next look it may expire
 				t.Fatalf("%s: nothing to serve", now)
 			}
 			now = now.Add(overlap)
@@ -112,10 +112,10 @@ func TestNames(t *testing.T) {
 	s := fresh(t, epoch)
 	other := []string{"other.infra.svc"}
 	both, changes := mustPlan(t, s, epoch.Add(time.Hour), other, true)
-	if diff := cmp.Diff([]change{madeLeaf}, changes); diff != "" {
+	if diff := cmp.Diff([]change{issuedLeaf}, changes); diff != "" {
 		t.Fatal(diff)
 	}
-	if !serves(both.leaf, epoch.Add(time.Hour), append(other, names...)) {
+	if !canServe(both.leaf, epoch.Add(time.Hour), append(other, names...)) {
 		t.Errorf("names %v", both.leaf.Cert.DNSNames)
 	}
 	if _, changes := mustPlan(t, both, epoch.Add(2*time.Hour), names, true); len(changes) > 0 {
@@ -147,13 +147,13 @@ func TestBrokenSecret(t *testing.T) {
 		want        []change
 		authorities int
 	}{
-		{"no leaf", LeafCert, nil, []change{madeLeaf}, 1},
-		{"half a leaf", LeafCert, good.Data[LeafCert][:40], []change{madeLeaf}, 1},
-		{"another's leaf key", LeafKey, stranger.Data[LeafKey], []change{madeLeaf}, 1},
-		{"no authority key", AuthorityKey, nil, []change{madeAuthority}, 2},
-		{"another's authority key", AuthorityKey, stranger.Data[AuthorityKey], []change{madeAuthority}, 2},
-		{"no authority", Bundle, nil, []change{madeAuthority, madeLeaf}, 1},
-		{"another authority", Bundle, stranger.Data[Bundle], []change{madeAuthority, madeLeaf}, 2},
+		{"no leaf", LeafCert, nil, []change{issuedLeaf}, 1},
+		{"half a leaf", LeafCert, good.Data[LeafCert][:40], []change{issuedLeaf}, 1},
+		{"another's leaf key", LeafKey, stranger.Data[LeafKey], []change{issuedLeaf}, 1},
+		{"no authority key", AuthorityKey, nil, []change{addedAuthority}, 2},
+		{"another's authority key", AuthorityKey, stranger.Data[AuthorityKey], []change{addedAuthority}, 2},
+		{"no authority", Bundle, nil, []change{addedAuthority, issuedLeaf}, 1},
+		{"another authority", Bundle, stranger.Data[Bundle], []change{addedAuthority, issuedLeaf}, 2},
 	} {
 		secret := good.DeepCopy()
 		secret.Data[c.key] = c.value

@@ -23,52 +23,50 @@ import (
 
 const (
 	fieldManager = "infra-apiserver-serving-cert"
-	// lookInterval is between two looks at Secret and APIService, whether or not a
-	// watch told something: a caBundle that somebody reset is put back, and a watch
-	// that isn't allowed costs a delay alone.
-	lookInterval = time.Minute
-	// earlyInterval is between two looks while an APIService isn't there: it is usable
-	// only after it got its caBundle.
-	earlyInterval = 5 * time.Second
-	// retryInterval is between two looks while there is nothing to serve, or after
-	// one failed.
+	// resyncInterval is how often the Secret and the APIServices are reconciled without a watch
+	// event. This restores a caBundle that was reset, and keeps rotation working if the watch is
+	// forbidden.
+	resyncInterval = time.Minute
+	// unregisteredInterval is the polling interval while an APIService is missing. It is short
+	// because a new APIService is unusable until it has its caBundle.
+	unregisteredInterval = 5 * time.Second
+	// retryInterval is the delay after a failed reconcile.
 	retryInterval = 2 * time.Second
-	// lostRaces is how often in a row others may be faster.
-	lostRaces = 10
+	// maxConflicts is the number of consecutive update conflicts after which a reconcile fails.
+	maxConflicts = 10
 )
 
-// Config of a Rotator.
+// Config configures a Rotator.
 type Config struct {
-	// Client reaches the cluster of the Secret.
+	// Client connects to the cluster that contains the Secret.
 	Client kubernetes.Interface
-	// Namespace and Name of the Secret.
+	// Namespace and Name identify the Secret.
 	Namespace, Name string
-	// DNSNames that the certificate is for; at least one.
+	// DNSNames are the names for which the certificate is valid. At least one is required.
 	DNSNames []string
-	// APIServices reaches those that get the bundle; nil: none does.
+	// APIServices is the client that updates caBundles. If it is nil, no APIService is updated.
 	APIServices dynamic.ResourceInterface
-	// Registered are their names.
+	// Registered contains the names of the APIServices to update.
 	Registered []string
-	// Clock; nil is the real one.
+	// Clock defaults to the real clock.
 	Clock clock.WithTicker
 }
 
-// Rotator keeps the Secret in order and gives what it holds to be served. It is a
-// dynamiccertificates.CertKeyContentProvider. Until the Secret was read it serves a
-// certificate of its own that nobody trusts, which is enough for probes.
+// Rotator renews the certificate in the Secret and provides it to the server as a
+// dynamiccertificates.CertKeyContentProvider. Until it has read the Secret, it serves a temporary
+// untrusted certificate, which is enough for probes.
 type Rotator struct {
 	content
 	config   Config
 	register registration
-	wake     chan struct{}
-	ready    atomic.Pointer[error] // its nil: what is served was the Secret's at some time
+	trigger  chan struct{}
+	ready    atomic.Pointer[error] // points to a nil error once a certificate from the Secret has been served
 
-	// What follows is Run's alone. served is what is served, nil where it is the
-	// Rotator's own; trusted are the authorities that the APIService was last seen
-	// with.
+	// Only Run uses the fields below. served is the current certificate, or nil while the temporary
+	// certificate is in use. trusted contains the CAs that were last seen in the APIServices.
 	served  *certpair.Pair
 	trusted []*x509.Certificate
-	// unregistered says that the last look didn't find each APIService.
+	// unregistered is true if an APIService was missing during the last reconcile.
 	unregistered bool
 }
 
@@ -81,7 +79,7 @@ func New(c Config) (*Rotator, error) {
 	if c.Clock == nil {
 		c.Clock = clock.RealClock{}
 	}
-	r := &Rotator{config: c, register: registration{c.APIServices, c.Registered}, wake: make(chan struct{}, 1)}
+	r := &Rotator{config: c, register: registration{c.APIServices, c.Registered}, trigger: make(chan struct{}, 1)}
 	ca, err := newAuthority(c.Clock.Now(), leafLifetime)
 	if err != nil {
 		return nil, fmt.Errorf("serving certificate: %w", err)
@@ -98,11 +96,12 @@ func New(c Config) (*Rotator, error) {
 	return r, nil
 }
 
-// Ready fails until what is served is what the Secret holds, and says why. Later
-// failures don't count: a good certificate stays good.
+// Ready returns an error until the Rotator serves a certificate from the Secret. Later failures do
+// not affect readiness, because that certificate remains valid.
 func (r *Rotator) Ready() error { return *r.ready.Load() }
 
-// Run keeps Secret, APIService and what is served in order until ctx ends.
+// Run keeps the Secret, the APIServices and the served certificate up to date until ctx is
+// canceled.
 func (r *Rotator) Run(ctx context.Context) {
 	watching := make(chan struct{})
 	go func() {
@@ -111,45 +110,44 @@ func (r *Rotator) Run(ctx context.Context) {
 	}()
 	defer func() { <-watching }()
 	for ctx.Err() == nil {
-		pause := lookInterval
+		pause := resyncInterval
 		r.unregistered = false
-		if err := r.look(ctx); err != nil && ctx.Err() == nil {
+		if err := r.reconcile(ctx); err != nil && ctx.Err() == nil {
 			klog.FromContext(ctx).Error(err, "Failed to update the serving certificate, retrying", "secret", r.ref())
 			if r.Ready() != nil {
 				r.ready.Store(&err)
 			}
 			pause = retryInterval
 		} else if r.unregistered {
-			pause = earlyInterval
+			pause = unregisteredInterval
 		}
 		timer := r.config.Clock.NewTimer(pause)
 		select {
 		case <-ctx.Done():
-		case <-r.wake:
+		case <-r.trigger:
 		case <-timer.C():
 		}
 		timer.Stop()
 	}
 }
 
-// look does what is due, once.
-func (r *Rotator) look(ctx context.Context) error {
-	for range lostRaces {
-		err := r.try(ctx)
+// reconcile performs any renewal that is due, and retries on conflicts.
+func (r *Rotator) reconcile(ctx context.Context) error {
+	for range maxConflicts {
+		err := r.reconcileOnce(ctx)
 		if !apierrors.IsConflict(err) && !apierrors.IsAlreadyExists(err) {
 			return err
 		}
 	}
-	return fmt.Errorf("secret %s: %d consecutive update conflicts", r.ref(), lostRaces)
+	return fmt.Errorf("secret %s: %d consecutive update conflicts", r.ref(), maxConflicts)
 }
 
-// try reads, plans, writes, makes others trust, and serves, in this order. It fails
-// with a conflict where another replica was faster.
+// reconcileOnce reads the current state, plans changes, writes the Secret, publishes the CA bundle
+// and serves the certificate, in that order. It returns a conflict if another replica wrote first.
 //
-// The APIService is read before the Secret, because the Secret is written before the
-// APIService: what the Secret then holds is never older than the bundle. A replica
-// that was slow would put old authorities back otherwise.
-func (r *Rotator) try(ctx context.Context) error {
+// The APIServices are read before the Secret and written after it, so the Secret is never older
+// than the bundle that was read. Otherwise a slow replica could restore old CAs.
+func (r *Rotator) reconcileOnce(ctx context.Context) error {
 	registered, registrationErr := r.register.get(ctx)
 	r.unregistered = r.register.client != nil && len(registered) < len(r.register.names) && registrationErr == nil
 	secret, err := r.config.Client.CoreV1().Secrets(r.config.Namespace).Get(ctx, r.config.Name, metav1.GetOptions{})
@@ -185,10 +183,10 @@ func (r *Rotator) try(ctx context.Context) error {
 	return registrationErr
 }
 
-// serve serves leaf, unless clients are not known to trust it and what is served
-// now is still good.
+// serve switches to leaf. It keeps the current certificate if that is still valid and clients may
+// not trust leaf yet.
 func (r *Rotator) serve(ctx context.Context, leaf *certpair.Pair) error {
-	if serves(r.served, r.config.Clock.Now(), r.config.DNSNames) && !slices.ContainsFunc(r.trusted, leaf.SignedBy) {
+	if canServe(r.served, r.config.Clock.Now(), r.config.DNSNames) && !slices.ContainsFunc(r.trusted, leaf.SignedBy) {
 		return nil
 	}
 	changed, err := r.set(leaf)
@@ -204,8 +202,8 @@ func (r *Rotator) serve(ctx context.Context, leaf *certpair.Pair) error {
 	return nil
 }
 
-// published tells whether the newest authority of s is trusted by clients. Where no
-// APIService is ours to look at, time alone has to do.
+// published reports whether all APIServices contain the CA bundle of s. If the Rotator manages no
+// APIServices, it returns true, and only the overlap period protects clients.
 func (r *Rotator) published(s state, now []registered, err error) bool {
 	if r.register.client == nil {
 		return true
@@ -226,8 +224,8 @@ func (r *Rotator) publish(ctx context.Context, s state, now []registered) error 
 	return err
 }
 
-// write stores s where nobody stored anything since secret was read; nil: where
-// there was none.
+// write stores s in the Secret, and fails if the Secret has changed since it was read. If secret is
+// nil, write creates it.
 func (r *Rotator) write(ctx context.Context, secret *corev1.Secret, s state) error {
 	secrets := r.config.Client.CoreV1().Secrets(r.config.Namespace)
 	if secret == nil {

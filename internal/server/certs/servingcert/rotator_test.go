@@ -234,7 +234,7 @@ func TestPutBack(t *testing.T) {
 	if _, err := c.dynamic.Resource(APIServices).Update(t.Context(), newAPIService(nil), metav1.UpdateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	c.pass(t, lookInterval, 1)
+	c.pass(t, resyncInterval, 1)
 	c.settled(t, "", r)
 	c.known(t)
 	if err := c.client.CoreV1().Secrets("infra").Delete(t.Context(), "serving", metav1.DeleteOptions{}); err != nil {
@@ -263,7 +263,7 @@ func TestTrustComesFirst(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.ready.Store(new(error))
-	if err := r.look(t.Context()); !apierrors.IsForbidden(err) {
+	if err := r.reconcile(t.Context()); !apierrors.IsForbidden(err) {
 		t.Errorf("looked: %v", err)
 	}
 	if cert, _ := r.CurrentCertKeyContent(); string(cert) != first {
@@ -275,7 +275,7 @@ func TestTrustComesFirst(t *testing.T) {
 		t.Error("a replica that had nothing doesn't serve what there is")
 	}
 	forbidden.Store(false)
-	if err := r.look(t.Context()); err != nil {
+	if err := r.reconcile(t.Context()); err != nil {
 		t.Error(err)
 	}
 	c.settled(t, first, r, late)
@@ -291,8 +291,8 @@ func TestOthersAPIService(t *testing.T) {
 		r, stop := c.replica(t)
 		eventually(t, func() bool { return r.Ready() == nil })
 		stop()
-		err := r.look(t.Context())
-		if crds := len(objects) > 0; errors.Is(err, errNotOurs) != crds || (err != nil) != crds || c.patches.Load() != 0 {
+		err := r.reconcile(t.Context())
+		if crds := len(objects) > 0; errors.Is(err, errServedByCRDs) != crds || (err != nil) != crds || c.patches.Load() != 0 {
 			t.Errorf("%s: %v, %d patches", name, err, c.patches.Load())
 		}
 	}

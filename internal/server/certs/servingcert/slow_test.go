@@ -61,7 +61,7 @@ func TestSlowReplicaPutsNothingBack(t *testing.T) {
 			service.Object["spec"].(map[string]any)["caBundle"] = patch.Object["spec"].(map[string]any)["caBundle"]
 			return true, service, nil
 		})
-		if err := r.look(t.Context()); err != nil {
+		if err := r.reconcile(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		want, err := renewed.bundle()

@@ -10,30 +10,29 @@ import (
 	"socialweb.computer/infra-apiserver/internal/server/certs/certpair"
 )
 
-// The keys of the Secret. The first two are those of every TLS Secret.
+// These are the keys of the Secret. The first two are the standard keys of a TLS Secret.
 const (
-	// LeafCert is what the replicas serve.
+	// LeafCert holds the certificate that the replicas serve.
 	LeafCert = corev1.TLSCertKey
-	// LeafKey is its key.
+	// LeafKey holds the serving certificate's private key.
 	LeafKey = corev1.TLSPrivateKeyKey
-	// Bundle is every authority that is to be trusted, the newest first.
+	// Bundle holds all trusted CAs, newest first.
 	Bundle = "ca.crt"
-	// AuthorityKey is the key of the newest authority. Older ones sign no more.
+	// AuthorityKey holds the private key of the newest CA. Older CAs no longer sign certificates.
 	AuthorityKey = "ca.key"
 )
 
-// state is what the Secret says.
+// state is the decoded content of the Secret.
 type state struct {
-	// leaf is nil where there is none that could be served.
+	// leaf is nil if the Secret has no usable serving certificate.
 	leaf *certpair.Pair
-	// trusted are the authorities, the newest first. signer is the newest with its
-	// key; nil: the key is missing or another's.
+	// trusted contains the CAs, newest first. signer is the newest CA with its key, or nil if the
+	// key is missing or does not match.
 	trusted []*x509.Certificate
 	signer  *certpair.Pair
 }
 
-// decode reads a Secret. What is missing or broken counts as not there: it is made
-// anew.
+// decode parses a Secret. It treats invalid entries as missing, so that they are regenerated.
 func decode(secret *corev1.Secret) state {
 	if secret == nil {
 		return state{}
@@ -48,7 +47,7 @@ func decode(secret *corev1.Secret) state {
 	return s
 }
 
-// encodeInto puts s into a Secret and leaves what others keep there.
+// encodeInto writes s to a Secret and preserves the Secret's other keys.
 func (s state) encodeInto(secret *corev1.Secret) error {
 	data := map[string][]byte{}
 	maps.Copy(data, secret.Data)
@@ -66,5 +65,5 @@ func (s state) encodeInto(secret *corev1.Secret) error {
 	return nil
 }
 
-// bundle is what clients have to trust, in PEM.
+// bundle returns the CAs that clients must trust, in PEM format.
 func (s state) bundle() ([]byte, error) { return cert.EncodeCertificates(s.trusted...) }

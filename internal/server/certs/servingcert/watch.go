@@ -9,8 +9,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// watch wakes the loop whenever the Secret changes, until ctx ends. It names the
-// Secret, so that rights to that one are enough.
+// watch triggers a reconcile whenever the Secret changes, until ctx is canceled. It selects the
+// Secret by name, so it needs no permission for other Secrets.
 func (r *Rotator) watch(ctx context.Context) {
 	factory := informers.NewSharedInformerFactoryWithOptions(r.config.Client, 0,
 		informers.WithNamespace(r.config.Namespace),
@@ -18,20 +18,20 @@ func (r *Rotator) watch(ctx context.Context) {
 			o.FieldSelector = fields.OneTermEqualSelector(metav1.ObjectNameField, r.config.Name).String()
 		}))
 	informer := factory.Core().V1().Secrets().Informer()
-	// It can't fail: the informer doesn't run yet.
+	// AddEventHandler cannot fail, because the informer has not started.
 	_, _ = informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
-		AddFunc:    func(any) { r.nudge() },
-		UpdateFunc: func(any, any) { r.nudge() },
-		DeleteFunc: func(any) { r.nudge() },
+		AddFunc:    func(any) { r.triggerReconcile() },
+		UpdateFunc: func(any, any) { r.triggerReconcile() },
+		DeleteFunc: func(any) { r.triggerReconcile() },
 	})
 	factory.StartWithContext(ctx)
 	<-ctx.Done()
 	factory.Shutdown()
 }
 
-func (r *Rotator) nudge() {
+func (r *Rotator) triggerReconcile() {
 	select {
-	case r.wake <- struct{}{}:
-	default: // a look is due already
+	case r.trigger <- struct{}{}:
+	default: // A reconcile is already pending.
 	}
 }
