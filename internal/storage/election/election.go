@@ -12,28 +12,28 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// Elector are the processes that hold elections below one prefix.
+// Elector takes part in leader elections whose keys share one prefix.
 type Elector struct {
 	Etcd *clientv3.Client
-	// Prefix of the elections' keys.
+	// Prefix is the prefix of the elections' keys.
 	Prefix string
-	// Name of this process: no other has it.
+	// Name identifies this process, and must be unique.
 	Name string
-	// Clock of the pauses.
+	// Clock times the delay between attempts.
 	Clock clock.Clock
 }
 
-// RunAsLeader runs f on one process at a time, and again after it failed, until
-// ctx ends.
+// RunAsLeader runs f while this process is the task's leader. If f returns, it campaigns again,
+// until ctx is canceled.
 func (v Elector) RunAsLeader(ctx context.Context, task string, f func(context.Context) error) {
-	said := "" // the same is told once
+	lastLogged := "" // A repeated error is logged only once.
 	for ctx.Err() == nil {
 		err := v.elected(ctx, task, f)
 		switch {
 		case err == nil || ctx.Err() != nil:
-			said = ""
-		case err.Error() != said:
-			said = err.Error()
+			lastLogged = ""
+		case err.Error() != lastLogged:
+			lastLogged = err.Error()
 			klog.FromContext(ctx).Error(err, "Leader-elected task stopped, retrying", "task", task)
 		}
 		select {
@@ -43,12 +43,12 @@ func (v Elector) RunAsLeader(ctx context.Context, task string, f func(context.Co
 	}
 }
 
-// releaseTimeout bounds how long a stop waits to give an election up.
+// releaseTimeout limits how long a stopping process tries to resign from an election.
 const releaseTimeout = 2 * time.Second
 
-// campaigner is a client of etcd for the elections of a process that works until ctx ends. A
-// campaign that is cut short gives its place up with the client's own context, which has no end
-// by itself: with etcd away the process would never end.
+// campaigner returns an etcd client whose own context is canceled releaseTimeout after ctx. An
+// interrupted campaign resigns using the client's context, so without that limit an etcd outage
+// would block shutdown forever.
 func campaigner(ctx context.Context, etcd *clientv3.Client) (client *clientv3.Client, release func()) {
 	last, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() { time.AfterFunc(releaseTimeout, cancel) })
@@ -70,11 +70,11 @@ func (v Elector) elected(ctx context.Context, task string, f func(context.Contex
 	}
 	defer func() {
 		session.Orphan()
-		// The session's own Close would use ctx, which has ended when this process
-		// stops: the next leader would wait until the lease is over.
+		// session.Close would use ctx, which is already canceled during shutdown. The next leader
+		// would then have to wait for the lease to expire.
 		release, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 		defer cancel()
-		_, _ = v.Etcd.Revoke(release, session.Lease()) // if this fails the lease ends by itself
+		_, _ = v.Etcd.Revoke(release, session.Lease()) // If this fails, the lease expires.
 	}()
 	election := concurrency.NewElection(session, v.Prefix+"/"+task)
 	if err := election.Campaign(ctx, v.Name); err != nil {

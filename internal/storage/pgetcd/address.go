@@ -53,10 +53,11 @@ func Parse(address string) (*pgx.ConnConfig, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s%w", ErrAddress, where, err)
 	}
-	// Whatever target_session_attrs says, a standby would answer with stale data.
+	// Require a writable server regardless of target_session_attrs, because a standby would return
+	// stale data.
 	config.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
-	if config.ConnectTimeout == 0 || config.ConnectTimeout > answers {
-		config.ConnectTimeout = answers
+	if config.ConnectTimeout == 0 || config.ConnectTimeout > queryTimeout {
+		config.ConnectTimeout = queryTimeout
 	}
 	return config, nil
 }
@@ -113,7 +114,7 @@ func parseAddress(text string) (*pgx.ConnConfig, error) {
 	if err != nil {
 		return nil, withoutValues(err)
 	}
-	// Errors of connections quote all of these.
+	// Connection errors include all of these values, so none of them may contain a password.
 	quoted := []string{config.Host, config.User, config.Database}
 	for _, fallback := range config.Fallbacks {
 		quoted = append(quoted, fallback.Host)
@@ -145,7 +146,8 @@ func checkSyntax(text string) error {
 	case strings.ContainsAny(text, "\r\n"):
 		return errors.New("has several lines: a URL must be on one line")
 	}
-	// An @ or / that is not encoded ends the password early, and its rest becomes the host or database.
+	// An unencoded @ or / ends the password early, and the rest of the password becomes the host or
+	// database.
 	rest := text[len(scheme[0]):]
 	if i := strings.IndexAny(rest, "@/"); i >= 0 {
 		rest = rest[i+1:]
@@ -166,7 +168,8 @@ func withOption(text, option string) string {
 	return text + "?" + option
 }
 
-// withoutValues reduces an error of pgx, which quotes the address, to the file or option at fault.
+// withoutValues reduces a pgx error, which quotes the address, to the file or option that caused
+// it.
 func withoutValues(err error) error {
 	if file, ok := errors.AsType[*os.PathError](err); ok && !credentials.MatchString(file.Path) {
 		return file

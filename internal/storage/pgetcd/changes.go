@@ -12,26 +12,26 @@ import (
 	"go.etcd.io/etcd/server/v3/storage/mvcc"
 )
 
-// changes are transactions that run one after the other on a view of their own, and are then
-// committed together. It is an mvcc.KV for etcd's package txn, which does the rest: compares,
-// nested transactions, filters, orders and previous values.
+// changes is a batch of transactions that run in sequence on a private view, and are then committed
+// together. It implements mvcc.KV for etcd's txn package, which handles compares, nested
+// transactions, filters, sorting and previous values.
 type changes struct {
-	mvcc.KV // nil: what package txn never calls
+	mvcc.KV // nil, because package txn never calls the remaining methods
 	view
-	base   int64 // the revision that they began at
-	name   int64 // of their commit
+	base   int64 // revision at the start of the batch
+	name   int64 // random ID of the batch's commit
 	made   []event
-	began  int // where in made the transaction that runs began
+	began  int // index in made of the current transaction's first event
 	leases map[int64]bool
 }
 
-// begin returns no changes yet.
+// begin returns an empty batch.
 func (m *memory) begin() *changes {
 	v := m.clone()
 	return &changes{view: v, base: v.revision, name: 1 + rand.Int64N(1<<62)}
 }
 
-// reading runs transactions that change nothing on a view.
+// reading returns a batch for read-only transactions on a view.
 func reading(v view) *changes { return &changes{view: v, base: v.revision} }
 
 // Read implements mvcc.KV.
@@ -49,10 +49,10 @@ func (c *changes) FirstRev() int64 { return c.first }
 // Rev implements mvcc.ReadView.
 func (c *changes) Rev() int64 { return c.revision }
 
-// next ends the transaction that runs.
+// next finishes the current transaction.
 func (c *changes) next() { c.revision, c.began = c.now(), len(c.made) }
 
-// now is the revision that the transaction that runs reads.
+// now returns the revision that the current transaction reads.
 func (c *changes) now() int64 {
 	if len(c.made) > c.began {
 		return c.revision + 1
@@ -75,10 +75,10 @@ func (c *changes) Range(_ context.Context, key, end []byte, o mvcc.RangeOptions)
 	r := &mvcc.RangeResult{Rev: now}
 	add := func(i *item) bool {
 		if r.Count++; o.CountOnly || o.Limit > 0 && int64(len(r.KVs)) >= o.Limit {
-			return true // counted alone
+			return true // The item is only counted.
 		}
 		kv := i.message()
-		if o.FastKeysOnly { // etcd leaves the lease out, too
+		if o.FastKeysOnly { // etcd also omits the lease.
 			kv.Value, kv.Lease = nil, 0
 		}
 		r.KVs = append(r.KVs, kv)
@@ -94,7 +94,7 @@ func (c *changes) Range(_ context.Context, key, end []byte, o mvcc.RangeOptions)
 	return r, nil
 }
 
-// at is what was there at a past revision: what is there, without what came since.
+// at returns the items as of a past revision, by undoing all later events.
 func (c *changes) at(revision int64, keys span) []*item {
 	is := map[string]*item{}
 	c.each(keys, func(i *item) bool {
@@ -149,7 +149,7 @@ func (c *changes) drop(gone []*item) {
 	}
 }
 
-// revoke ends a lease, and deletes what hangs on it.
+// revoke deletes a lease and the keys attached to it.
 func (c *changes) revoke(id int64) {
 	var gone []*item
 	c.leased.AscendRange(&item{lease: id}, &item{lease: id + 1}, func(i *item) bool {
@@ -160,9 +160,9 @@ func (c *changes) revoke(id int64) {
 	delete(c.leases, id)
 }
 
-// lessor tells package txn whether a lease is there.
+// lessor lets package txn check whether a lease exists.
 type lessor struct {
-	lease.Lessor // nil: what package txn never calls
+	lease.Lessor // nil, because package txn never calls the remaining methods
 	leases       map[int64]bool
 }
 

@@ -8,7 +8,8 @@ import (
 	"go.etcd.io/etcd/server/v3/proxy/grpcproxy/adapter"
 )
 
-// Client calls the server in this process, without a connection. It is closed before the server is.
+// Client returns an etcd client that calls the server directly, without a network connection. Close
+// the client before the server.
 func (s *Server) Client() *clientv3.Client {
 	c := clientv3.NewCtxClient(context.Background(), clientv3.WithZapLogger(nop))
 	c.KV = clientv3.NewKVFromKVClient(adapter.KvServerToKvClient(s), c)
@@ -19,8 +20,9 @@ func (s *Server) Client() *clientv3.Client {
 	return c
 }
 
-// watcher keeps a context's values out of the client's map of streams, as etcd's own client in
-// process does: it prints them, while others may change them.
+// watcher hides a context's values from the etcd client, which formats the context as a key for its
+// streams. Formatting would race with changes to those values. etcd's own in-process client does
+// the same.
 type watcher struct{ clientv3.Watcher }
 
 type valuelessContext struct{ context.Context }

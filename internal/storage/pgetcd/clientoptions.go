@@ -24,7 +24,7 @@ var ignoredOptions = []string{"load_balance_hosts", "tcp_user_timeout", "gsslib"
 // unsupportedOptions ask for protection that pgx cannot give, so ignoring them would be unsafe.
 var unsupportedOptions = []struct {
 	name     string
-	harmless []string // values that ask for nothing
+	harmless []string // values that request no protection
 	remedy   string
 }{
 	{"gssencmode", []string{"disable", "prefer"}, "use sslmode=verify-full instead"},

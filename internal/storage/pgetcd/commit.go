@@ -14,28 +14,31 @@ import (
 )
 
 const (
-	// maxBatch is how many waiting transactions one commit carries.
+	// maxBatch is the maximum number of transactions in one commit.
 	maxBatch = 512
-	// patience is how long a request waits for PostgreSQL: as long as etcd's for a leader.
-	patience = 7 * time.Second
-	// firstPause is between two attempts; it doubles up to longestPause.
+	// requestTimeout is how long a request waits for PostgreSQL. It matches the time that an etcd
+	// request waits for a leader.
+	requestTimeout = 7 * time.Second
+	// firstPause is the initial delay between attempts. The delay doubles up to longestPause.
 	firstPause, longestPause = 50 * time.Millisecond, time.Second
 )
 
-// lockSQL takes the log's lock, until the transaction ends, and tells the other servers then.
+// lockSQL locks the log until the end of the transaction, and notifies the other servers on commit.
 const lockSQL = "SELECT pg_advisory_xact_lock($1), pg_notify($2, $3)"
 
-// appendSQL does nothing where the log doesn't end at revision $10, or isn't to be written.
+// appendSQL appends rows to the log. It inserts nothing if the log does not end at revision $10, if
+// the store's format is not $11, or if the store is marked as having lost data.
 const appendSQL = `INSERT INTO log (revision, part, key, value, created, version, lease, replaced, batch)
 SELECT *, $9::bigint FROM unnest($1::bigint[], $2::int[], $3::bytea[], $4::bytea[], $5::bigint[], $6::bigint[], $7::bigint[], $8::bigint[])
 WHERE (SELECT coalesce(max(revision), 1) FROM log) = $10 AND (SELECT format = $11 AND missing IS NULL FROM store)`
 
-// write is a transaction that waits for its commit.
+// write is a transaction that is waiting to be committed.
 type write struct {
-	apply  func(c *changes) error // may run several times; the last one counts
-	leases []int64                // that it names
-	// ends, where not 0, is a lease to end: where expired, only if its time has run out.
-	ends    int64
+	apply  func(c *changes) error // may run several times; only the last run takes effect
+	leases []int64                // leases that the transaction refers to
+	// revokes is the ID of a lease to revoke, or 0. If expired is true, the lease is revoked only
+	// if it has expired.
+	revokes int64
 	expired bool
 
 	until time.Time
@@ -43,21 +46,21 @@ type write struct {
 	done  chan struct{}
 }
 
-// do hands a write to the writer and waits for its end.
+// do passes a write to the writer goroutine and waits for the result.
 func (s *Server) do(ctx context.Context, w *write) error {
 	if why := s.UnusableReason(); why != nil {
 		return why
 	}
-	w.until, w.done = time.Now().Add(patience), make(chan struct{})
-	if err := handOver(ctx, s.ctx, s.writes, w, w.done); err != nil {
+	w.until, w.done = time.Now().Add(requestTimeout), make(chan struct{})
+	if err := submit(ctx, s.ctx, s.writes, w, w.done); err != nil {
 		return err
 	}
 	return w.err
 }
 
-// handOver gives one to who serves it, and waits for its end, or for that of the request or of the
-// server.
-func handOver[T any](ctx, server context.Context, to chan<- T, one T, done <-chan struct{}) error {
+// submit sends a request to the goroutine that serves it. It waits until the request is done, ctx
+// is canceled or the server stops.
+func submit[T any](ctx, server context.Context, to chan<- T, one T, done <-chan struct{}) error {
 	select {
 	case to <- one:
 	case <-ctx.Done():
@@ -75,7 +78,7 @@ func handOver[T any](ctx, server context.Context, to chan<- T, one T, done <-cha
 	}
 }
 
-// gather waits for one, and takes all that wait with it.
+// gather waits for one request, and returns it with any others that are queued, up to maxBatch.
 func gather[T any](ctx context.Context, waiting <-chan T) (all []T) {
 	select {
 	case first := <-waiting:
@@ -94,7 +97,7 @@ func gather[T any](ctx context.Context, waiting <-chan T) (all []T) {
 	return all
 }
 
-// writer commits what waits together.
+// writer commits queued writes in batches until ctx is canceled.
 func (s *Server) writer(ctx context.Context) {
 	for ctx.Err() == nil {
 		batch := gather(ctx, s.writes)
@@ -105,24 +108,24 @@ func (s *Server) writer(ctx context.Context) {
 	}
 }
 
-// commit ends when all of a batch have their answers. What was sent and got none is looked for
-// before anything is tried again.
+// commit retries a batch until each of its writes has a result. If the outcome of an attempt is
+// unknown, the next attempt first checks whether it was committed.
 func (s *Server) commit(ctx context.Context, batch []*write) {
-	alone := s.contended || slices.ContainsFunc(batch, func(w *write) bool { return w.ends != 0 || len(w.leases) > 0 })
+	exclusive := s.contended || slices.ContainsFunc(batch, func(w *write) bool { return w.revokes != 0 || len(w.leases) > 0 })
 	var sent *changes
 	var failure error
 	for pause := firstPause; len(batch) > 0; pause = min(2*pause, longestPause) {
-		attempt, cancel := context.WithTimeout(ctx, answers)
-		done, unknown, err := s.try(attempt, batch, alone, sent)
+		attempt, cancel := context.WithTimeout(ctx, queryTimeout)
+		done, unknown, err := s.try(attempt, batch, exclusive, sent)
 		cancel()
 		if done {
 			finish(batch, nil)
 			return
 		}
 		if ctx.Err() != nil {
-			return // whoever waits sees that, too
+			return // The waiting callers also see that the server has stopped.
 		}
-		alone = true
+		exclusive = true
 		if err == nil {
 			s.contended = true
 			continue
@@ -130,10 +133,10 @@ func (s *Server) commit(ctx context.Context, batch []*write) {
 		err = rightsError(s.config.diagnose(ctx, s.pool, err))
 		klog.FromContext(ctx).V(2).Info("A commit failed, will try again", "err", err)
 		sent = unknown
-		if final(err) || Cause(err) != nil || Cause(failure) == nil { // a known cause is more useful than a later timeout
+		if isPermanent(err) || Cause(err) != nil || Cause(failure) == nil { // A known cause is more useful than a later timeout.
 			failure = err
 		}
-		if batch = patient(batch, failure); len(batch) == 0 {
+		if batch = retryable(batch, failure); len(batch) == 0 {
 			klog.FromContext(ctx).Error(withCause(failure), "Failed to write to the database")
 			return
 		}
@@ -150,10 +153,10 @@ func finish(batch []*write, err error) {
 	}
 }
 
-// patient keeps the writes that may still wait, and ends the others. Their outcome is unknown,
-// as etcd's timeout says.
-func patient(batch []*write, err error) (left []*write) {
-	if final(err) {
+// retryable returns the writes that have not timed out, and fails the others. As with a timeout in
+// etcd, the outcome of a failed write is unknown.
+func retryable(batch []*write, err error) (left []*write) {
+	if isPermanent(err) {
 		finish(batch, err)
 		return nil
 	}
@@ -167,10 +170,13 @@ func patient(batch []*write, err error) (left []*write) {
 	return left
 }
 
-// try commits a batch: at once if the log ends where the memory does, or alone, with the lock
-// held since before the memory was brought up to date. Not done and without an error it was not
-// the only one. unknown is there where an error leaves the outcome open.
-func (s *Server) try(ctx context.Context, batch []*write, alone bool, sent *changes) (done bool, unknown *changes, err error) {
+// try makes one attempt to commit a batch. If exclusive is false, it commits optimistically, which
+// succeeds only if the log has no revisions that the memory lacks. Otherwise it calls tryExclusive,
+// which takes the log's lock before it updates the memory.
+//
+// If done is false and err is nil, another server wrote first. unknown holds the changes that may
+// or may not have been committed when an error occurred.
+func (s *Server) try(ctx context.Context, batch []*write, exclusive bool, sent *changes) (done bool, unknown *changes, err error) {
 	conn, err := s.pool.Acquire(ctx)
 	if err != nil {
 		return false, sent, err
@@ -182,16 +188,16 @@ func (s *Server) try(ctx context.Context, batch []*write, alone bool, sent *chan
 		if err == nil {
 			state.keepWaiting.Store(false)
 		} else {
-			_ = conn.Conn().Close(context.WithoutCancel(ctx)) // and so the pool drops it
+			_ = conn.Conn().Close(context.WithoutCancel(ctx)) // The pool discards closed connections.
 		}
 		conn.Release()
 	}()
-	if alone {
-		return s.tryAlone(ctx, conn.Conn(), batch, sent)
+	if exclusive {
+		return s.tryExclusive(ctx, conn.Conn(), batch, sent)
 	}
 	c := s.memory.begin()
 	c.run(batch)
-	if len(c.made) == 0 { // an answer like a read's
+	if len(c.made) == 0 { // Nothing changed, so only check that the view was current, as for a read.
 		err := s.catchUp(ctx, conn)
 		now, _ := s.memory.now()
 		return err == nil && now.revision == c.base, nil, err
@@ -209,7 +215,7 @@ func (s *Server) try(ctx context.Context, batch []*write, alone bool, sent *chan
 	return true, nil, nil
 }
 
-func (s *Server) tryAlone(ctx context.Context, conn *pgx.Conn, batch []*write, sent *changes) (done bool, unknown *changes, err error) {
+func (s *Server) tryExclusive(ctx context.Context, conn *pgx.Conn, batch []*write, sent *changes) (done bool, unknown *changes, err error) {
 	known, _ := s.memory.now()
 	var committed bool
 	b := &pgx.Batch{}
@@ -221,7 +227,7 @@ func (s *Server) tryAlone(ctx context.Context, conn *pgx.Conn, batch []*write, s
 	}
 	leases := map[int64]bool{}
 	queueLeases(b, batch, leases)
-	b.Queue(newsSQL, known.revision, known.batch).Query(func(rows pgx.Rows) error { return s.learn(ctx, known, rows) })
+	b.Queue(logUpdateSQL, known.revision, known.batch).Query(func(rows pgx.Rows) error { return s.applyLog(ctx, known, rows) })
 	err = conn.SendBatch(ctx, b).Close()
 	if errors.Is(err, errBehind) {
 		err = s.readAll(ctx, conn, known.revision)
@@ -229,7 +235,7 @@ func (s *Server) tryAlone(ctx context.Context, conn *pgx.Conn, batch []*write, s
 	if err != nil {
 		return false, sent, err
 	}
-	if committed { // and replicated, because learn has confirmed every new row
+	if committed { // The commit is also replicated, because applyLog has confirmed every new row.
 		_, err := conn.Exec(ctx, "ROLLBACK")
 		return err == nil, sent, err
 	}
@@ -250,42 +256,43 @@ func (s *Server) tryAlone(ctx context.Context, conn *pgx.Conn, batch []*write, s
 	return true, nil, nil
 }
 
-// queueLeases asks which of the leases that a batch names are there, and ends those that are to.
-func queueLeases(b *pgx.Batch, batch []*write, there map[int64]bool) {
-	var named, ended, expired []int64
+// queueLeases queues statements that look up the leases that a batch refers to, and delete revoked
+// and expired leases. The IDs of all leases found are added to existing.
+func queueLeases(b *pgx.Batch, batch []*write, existing map[int64]bool) {
+	var named, revoked, expired []int64
 	for _, w := range batch {
 		named = append(named, w.leases...)
 		switch {
 		case w.expired:
-			expired = append(expired, w.ends)
-		case w.ends != 0:
-			ended = append(ended, w.ends)
+			expired = append(expired, w.revokes)
+		case w.revokes != 0:
+			revoked = append(revoked, w.revokes)
 		}
 	}
 	found := func(rows pgx.Rows) error {
 		ids, err := pgx.CollectRows(rows, pgx.RowTo[int64])
 		for _, id := range ids {
-			there[id] = true
+			existing[id] = true
 		}
 		return err
 	}
 	if len(named) > 0 {
 		b.Queue("SELECT id FROM lease WHERE id = ANY($1)", named).Query(found)
 	}
-	if len(ended)+len(expired) > 0 {
-		b.Queue("DELETE FROM lease WHERE id = ANY($1) OR id = ANY($2) AND ends < clock_timestamp() RETURNING id", ended, expired).Query(found)
+	if len(revoked)+len(expired) > 0 {
+		b.Queue("DELETE FROM lease WHERE id = ANY($1) OR id = ANY($2) AND ends < clock_timestamp() RETURNING id", revoked, expired).Query(found)
 	}
 }
 
-// run a batch, one transaction after the other.
+// run applies the transactions of a batch in order.
 func (c *changes) run(batch []*write) {
 	for _, w := range batch {
 		w.err = nil
 		switch {
-		case w.ends != 0 && !c.leases[w.ends]:
+		case w.revokes != 0 && !c.leases[w.revokes]:
 			w.err = lease.ErrLeaseNotFound
-		case w.ends != 0:
-			c.revoke(w.ends)
+		case w.revokes != 0:
+			c.revoke(w.revokes)
 		default:
 			w.err = w.apply(c)
 		}
@@ -293,7 +300,8 @@ func (c *changes) run(batch []*write) {
 	}
 }
 
-// append queues what writes the changes to the log. It tells how many rows that were.
+// append queues the statement that writes the changes to the log. The result holds the number of
+// inserted rows once the statement has run.
 func (c *changes) append(b *pgx.Batch) *int64 {
 	n := len(c.made)
 	revisions, parts, keys, values := make([]int64, n), make([]int32, n), make([][]byte, n), make([][]byte, n)
@@ -302,7 +310,7 @@ func (c *changes) append(b *pgx.Batch) *int64 {
 		i := e.item
 		revisions[k], keys[k], values[k], created[k], versions[k], leases[k] = i.revision, i.key, i.value, i.create, i.version, i.lease
 		if values[k] == nil {
-			values[k] = []byte{} // not NULL
+			values[k] = []byte{} // pgx would send a nil slice as NULL.
 		}
 		if keys[k] == nil {
 			keys[k] = []byte{}

@@ -15,21 +15,21 @@ const compactRows = 1000
 // batchEndSQL finds the revision that is $3 rows after revision $1, but not after revision $2.
 const batchEndSQL = "SELECT least($2::bigint, (SELECT revision FROM log WHERE revision > $1 ORDER BY revision OFFSET $3 LIMIT 1))"
 
-// compactSQL deletes what no read or watch from revision $2 on needs, in what came since the
-// compaction before it, $1: versions that another one has replaced by then, and deletions. The
-// last row of the log always stays.
+// compactSQL deletes the rows that no read or watch at revision $2 or later needs: superseded
+// versions and deletion markers. It examines only the rows since the previous compaction, $1. It
+// never deletes the last row of the log.
 const compactSQL = `WITH since AS (SELECT revision, key, version, replaced FROM log WHERE revision >= $1 AND revision <= $2),
   gone AS (SELECT replaced AS revision, key FROM since WHERE replaced > 0 UNION SELECT revision, key FROM since WHERE version = 0 AND revision < $2)
 DELETE FROM log USING gone WHERE log.revision = gone.revision AND log.key = gone.key`
 
-// Compact implements the API's KV. Each batch is a complete compaction up to an earlier revision,
-// so an interrupted call keeps its progress.
+// Compact implements pb.KVServer. Each batch is a complete compaction up to an earlier revision, so
+// an interrupted call keeps its progress.
 func (s *Server) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.CompactionResponse, error) {
-	is, err := s.current(ctx)
+	v, err := s.current(ctx)
 	if err != nil {
 		return nil, toGRPC(err)
 	}
-	if r.Revision > is.revision {
+	if r.Revision > v.revision {
 		return nil, toGRPC(mvcc.ErrFutureRev)
 	}
 	for rows := compactRows; ; {
@@ -43,15 +43,16 @@ func (s *Server) Compact(ctx context.Context, r *pb.CompactionRequest) (*pb.Comp
 		case err != nil:
 			return nil, toGRPC(err)
 		case reached == r.Revision:
-			ctx, cancel := context.WithTimeout(ctx, answers)
-			err = s.catchUp(ctx, s.pool) // so that this server knows of it at once
+			ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+			err = s.catchUp(ctx, s.pool) // Apply the compaction to this server's memory immediately.
 			cancel()
 			return &pb.CompactionResponse{Header: s.header()}, toGRPC(err)
 		}
 	}
 }
 
-// compactBatch compacts about that many rows toward target, and returns the revision that it reached.
+// compactBatch compacts approximately the given number of rows toward target, and returns the
+// revision that it reached.
 func (s *Server) compactBatch(ctx context.Context, target int64, rows int) (reached int64, err error) {
 	err = s.withConn(ctx, func(ctx context.Context, conn *pgx.Conn) error {
 		return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
@@ -66,7 +67,7 @@ func (s *Server) compactBatch(ctx context.Context, target int64, rows int) (reac
 			if err := tx.QueryRow(ctx, batchEndSQL, before, target, rows-1).Scan(&reached); err != nil {
 				return err
 			}
-			// These joins would read the whole log for each batch.
+			// Hash joins and merge joins would read the whole log for each batch.
 			if _, err := tx.Exec(ctx, "SET LOCAL enable_hashjoin = off; SET LOCAL enable_mergejoin = off"); err != nil {
 				return err
 			}

@@ -11,19 +11,19 @@ import (
 )
 
 var (
-	// ErrNotEmpty is a store that something was written to.
+	// ErrNotEmpty means that the target store already contains data.
 	ErrNotEmpty = errors.New("the database already contains a store: use an empty database, or drop the schema " + Schema)
-	// ErrNothing is an etcd without anything of ours.
+	// ErrNothing means that etcd has no keys to copy.
 	ErrNothing = errors.New("etcd has no keys")
-	// ErrInUse is an etcd that a server still uses.
+	// ErrInUse means that a server is still using etcd.
 	ErrInUse = errors.New("etcd is still in use: stop all servers and controllers, and wait 30 seconds")
 )
 
-// copied is how many keys are copied at once.
-const copied = 500
+// copyPageSize is the number of keys that are copied per request.
+const copyPageSize = 500
 
-// Copy takes what an etcd has below a prefix to an empty store: all of it or, with an error, nothing.
-// Versions and revisions stay, and the next ones are higher than any that the etcd has given out.
+// Copy atomically copies all keys below a prefix from etcd to an empty store. It preserves versions
+// and revisions, and later revisions are higher than any that etcd has issued.
 func Copy(ctx context.Context, etcd *clientv3.Client, prefix string, c Config) (keys int, err error) {
 	c.complete()
 	if err := Migrate(ctx, c); err != nil {
@@ -33,7 +33,7 @@ func Copy(ctx context.Context, etcd *clientv3.Client, prefix string, c Config) (
 	if err != nil {
 		return 0, err
 	}
-	defer conn.Close(context.WithoutCancel(ctx)) //nolint:errcheck // committed, or not
+	defer conn.Close(context.WithoutCancel(ctx)) //nolint:errcheck // closing cannot change the outcome
 	err = pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
 		// The transaction is idle while it reads from etcd.
 		if _, err := tx.Exec(ctx, "SET LOCAL idle_in_transaction_session_timeout = '1min'; SET LOCAL lock_timeout = '2min'"); err != nil {
@@ -42,11 +42,11 @@ func Copy(ctx context.Context, etcd *clientv3.Client, prefix string, c Config) (
 		if _, err := tx.Exec(ctx, "SELECT pg_advisory_xact_lock($1)", c.lock()); err != nil {
 			return err
 		}
-		var there bool
-		if err := tx.QueryRow(ctx, "SELECT EXISTS (SELECT FROM log)").Scan(&there); err != nil {
+		var exists bool
+		if err := tx.QueryRow(ctx, "SELECT EXISTS (SELECT FROM log)").Scan(&exists); err != nil {
 			return rightsError(err)
 		}
-		if there {
+		if exists {
 			return ErrNotEmpty
 		}
 		keys, err = copyAll(ctx, etcd, prefix, tx)
@@ -67,9 +67,9 @@ func copyAll(ctx context.Context, etcd *clientv3.Client, prefix string, tx pgx.T
 		return 0, fmt.Errorf("%w under %s", ErrNothing, prefix)
 	}
 	revision, end := first.Header.Revision, clientv3.GetPrefixRangeEnd(prefix)
-	parts := map[int64]int32{} // of a revision, that there are
+	parts := map[int64]int32{} // number of rows copied for each revision
 	for next := prefix; ; {
-		r, err := etcd.Get(ctx, next, clientv3.WithRange(end), clientv3.WithRev(revision), clientv3.WithLimit(copied))
+		r, err := etcd.Get(ctx, next, clientv3.WithRange(end), clientv3.WithRev(revision), clientv3.WithLimit(copyPageSize))
 		if err != nil {
 			return 0, err
 		}
@@ -88,7 +88,7 @@ func copyAll(ctx context.Context, etcd *clientv3.Client, prefix string, tx pgx.T
 	if len(now.Kvs) > 0 || now.Count != first.Count {
 		return 0, fmt.Errorf("%w: it was modified during the copy", ErrInUse)
 	}
-	// Whoever has seen a revision of the etcd's is told to begin anew.
+	// Compact past etcd's last revision, so that clients with an older revision must list again.
 	if _, err := tx.Exec(ctx, "INSERT INTO log VALUES ($1, 0, '', '', $1, 1, 0, 0, 1)", revision+1); err != nil {
 		return 0, err
 	}

@@ -11,25 +11,25 @@ import (
 )
 
 const (
-	// connections of a server's pool; another one listens.
-	connections = 6
-	// oldest PostgreSQL that has all that is used here.
-	oldest = 130000
-	// answers is how long PostgreSQL may take for one thing before the connection is given up.
-	answers = 5 * time.Second
+	// poolSize is the size of a server's connection pool. One more connection is used for LISTEN.
+	poolSize = 6
+	// minServerVersion is the oldest supported PostgreSQL version.
+	minServerVersion = 130000
+	// queryTimeout is how long one database operation may take before its connection is abandoned.
+	queryTimeout = 5 * time.Second
 )
 
-// session is what each connection sets. Every statement finds its rows by a key, so one plan is
-// right for all arguments. A role's or a database's own defaults don't weaken a commit, and
-// don't hide the warning that it was not replicated. The timeouts keep an abandoned session from
-// holding a lock or waiting for one forever.
-const session = `SET search_path = %s;
+// sessionSQL configures each connection. It forces generic plans, because every statement finds its
+// rows by key. It overrides role and database defaults that would weaken commits or hide the
+// warning about an unreplicated commit. The timeouts prevent an abandoned session from holding or
+// waiting for a lock forever.
+const sessionSQL = `SET search_path = %s;
 SET default_transaction_isolation = 'read committed';
 SET plan_cache_mode = force_generic_plan; SET enable_seqscan = off; SET enable_bitmapscan = off; SET jit = off;
 SET client_min_messages = warning; SET idle_in_transaction_session_timeout = '5s'; SET lock_timeout = '3s';
 SELECT set_config('synchronous_commit', CASE WHEN s IN ('off', 'local') THEN 'on' ELSE s END, false) FROM current_setting('synchronous_commit') s`
 
-// connect makes a connection whose session is set.
+// connect opens and configures a connection.
 func (c *Config) connect(ctx context.Context) (*pgx.Conn, error) {
 	config, err := Parse(c.Database)
 	if err != nil {
@@ -47,9 +47,9 @@ func (c *Config) connect(ctx context.Context) (*pgx.Conn, error) {
 }
 
 func (c *Config) prepare(ctx context.Context, conn *pgx.Conn) error {
-	ctx, cancel := context.WithTimeout(ctx, answers)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	_, err := conn.PgConn().Exec(ctx, fmt.Sprintf(session, pgx.Identifier{c.Schema}.Sanitize())).ReadAll()
+	_, err := conn.PgConn().Exec(ctx, fmt.Sprintf(sessionSQL, pgx.Identifier{c.Schema}.Sanitize())).ReadAll()
 	return err
 }
 
@@ -63,22 +63,23 @@ func (c *Config) pool(ctx context.Context) (*pgxpool.Pool, error) {
 		return nil, err
 	}
 	config.ConnConfig = first
-	config.MaxConns, config.MinConns = connections, 2
+	config.MaxConns, config.MinConns = poolSize, 2
 	config.BeforeConnect = func(_ context.Context, conn *pgx.ConnConfig) error {
-		again, err := Parse(c.Database) // a password or a certificate may have been replaced
+		reloaded, err := Parse(c.Database) // A password or certificate may have been rotated.
 		if err == nil {
-			trackCommits(again)
-			*conn = *again
+			trackCommits(reloaded)
+			*conn = *reloaded
 		}
 		return err
 	}
 	config.AfterConnect = c.prepare
 	config.BeforeClose = func(conn *pgx.Conn) {
-		if conn.IsClosed() { // pgx would occupy a place in the pool while it waits for the server to hang up
+		if conn.IsClosed() { // Otherwise pgx would occupy a pool slot until the server closes the socket.
 			_ = conn.PgConn().Conn().Close()
 		}
 	}
-	// What is asked tells whether the connection lives; nothing is taken for done before.
+	// A ping is unnecessary, because the query itself detects a dead connection, and no request
+	// succeeds before its query does.
 	config.ShouldPing = func(context.Context, pgxpool.ShouldPingParams) bool { return false }
 	return pgxpool.NewWithConfig(ctx, config)
 }
@@ -86,7 +87,7 @@ func (c *Config) pool(ctx context.Context) (*pgxpool.Pool, error) {
 // withConn runs f on a connection of the pool, with a timeout. It fails if f commits something that
 // is not replicated.
 func (s *Server) withConn(ctx context.Context, f func(context.Context, *pgx.Conn) error) error {
-	attempt, cancel := context.WithTimeout(ctx, answers)
+	attempt, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	err := s.pool.AcquireFunc(attempt, func(conn *pgxpool.Conn) error {
 		return replicated(conn.Conn(), f(attempt, conn.Conn()))
@@ -105,19 +106,19 @@ func (s *Server) queryRow(ctx context.Context, sql string, args []any, into ...a
 	return err
 }
 
-// checkConnection finds a server that is too old, and connections that share what must be a session
-// of their own.
+// checkConnection rejects a PostgreSQL version that is too old, and a pooler that shares one
+// session between connections.
 func (c *Config) checkConnection(ctx context.Context) error {
 	first, err := c.connect(ctx)
 	if err != nil {
 		return err
 	}
-	defer first.Close(context.WithoutCancel(ctx)) //nolint:errcheck // it was for one look
+	defer first.Close(context.WithoutCancel(ctx)) //nolint:errcheck // it is only used for this check
 	second, err := c.connect(ctx)
 	if err != nil {
 		return err
 	}
-	defer second.Close(context.WithoutCancel(ctx)) //nolint:errcheck // likewise
+	defer second.Close(context.WithoutCancel(ctx)) //nolint:errcheck // it is only used for this check
 	one, err := backend(ctx, first)
 	if err != nil {
 		return err
@@ -132,19 +133,20 @@ func (c *Config) checkConnection(ctx context.Context) error {
 	return nil
 }
 
-// backend is the number of the process that answers.
+// backend returns the process ID of the connection's backend, and checks the server's version.
 func backend(ctx context.Context, conn *pgx.Conn) (pid uint32, err error) {
-	ctx, cancel := context.WithTimeout(ctx, answers)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	var release int
 	err = conn.QueryRow(ctx, "SELECT pg_backend_pid(), current_setting('server_version_num')::int", pgx.QueryExecModeSimpleProtocol).Scan(&pid, &release)
-	if err == nil && release < oldest {
+	if err == nil && release < minServerVersion {
 		err = fmt.Errorf("%w: found version %d", ErrVersion, release/10000)
 	}
 	return pid, err
 }
 
-// Check tells why Start would fail, or whether the role may make the tables. It changes nothing.
+// Check reports why Start would fail, for example because the role cannot create the tables. It
+// changes nothing.
 func Check(ctx context.Context, c Config) error {
 	c.complete()
 	if err := c.checkConnection(ctx); err != nil {
@@ -154,8 +156,8 @@ func Check(ctx context.Context, c Config) error {
 	if err != nil {
 		return err
 	}
-	defer conn.Close(context.WithoutCancel(ctx)) //nolint:errcheck // it was for one look
-	ctx, cancel := context.WithTimeout(ctx, answers)
+	defer conn.Close(context.WithoutCancel(ctx)) //nolint:errcheck // it is only used for this check
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	format, err := formatOf(ctx, conn, c.Schema)
 	if err != nil || format > 0 {

@@ -16,21 +16,22 @@ import (
 )
 
 var (
-	// ErrAddress is an address of a database that can't be used.
+	// ErrAddress means that the database address is invalid.
 	ErrAddress = errors.New("not the address of a PostgreSQL database")
-	// ErrPooler is a connection that doesn't keep what a session sets.
+	// ErrPooler means that the connection does not preserve session state.
 	ErrPooler = errors.New("the address points to a connection pooler in transaction mode, such as PgBouncer, which drops " +
 		"notifications and settings: connect directly to PostgreSQL, or use session mode")
-	// ErrVersion is a PostgreSQL that is too old.
+	// ErrVersion means that PostgreSQL is too old.
 	ErrVersion = errors.New("PostgreSQL must be version 13 or later")
-	// ErrFormat is a store that a newer version of this program has made.
+	// ErrFormat means that a newer version of this program created or migrated the store.
 	ErrFormat = errors.New("the database has a newer format than this version supports: run the version that created it, or a later one")
-	// ErrRights is a role that may not do what is needed.
+	// ErrRights means that the role lacks a required privilege.
 	ErrRights = errors.New("the role lacks privileges in the database: run GRANT USAGE ON SCHEMA infra, and GRANT SELECT, " +
 		"INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA infra")
-	// ErrLost is a database without commits that were acknowledged.
+	// ErrLost means that the database is missing commits that were acknowledged.
 	ErrLost = errors.New("the database has lost acknowledged commits")
-	// ErrUnreplicated is a commit that no synchronous standby has confirmed. It may still take effect.
+	// ErrUnreplicated means that no synchronous standby has confirmed a commit. The commit may
+	// still take effect.
 	ErrUnreplicated = errors.New("no synchronous standby of the database has confirmed the latest commit: start the standby, or change synchronous_standby_names")
 
 	errReadOnly = errors.New("the database is read-only: connect to the primary, and check default_transaction_read_only and the free disk space")
@@ -64,8 +65,9 @@ func sqlState(err error) string {
 	return ""
 }
 
-// Cause explains why a reachable database failed, in words that are safe to show to any client. It
-// returns nil if the database is unreachable or restarting, or if err did not come from it.
+// Cause explains why a reachable database failed, with a message that is safe to show to any
+// client. It returns nil if the database is unreachable or restarting, or if err is not a database
+// error.
 func Cause(err error) error {
 	if e, ok := errors.AsType[outageError](err); ok {
 		return e.cause
@@ -97,7 +99,7 @@ func outage(err error) error {
 	if cause := Cause(err); cause != nil {
 		return outageError{cause}
 	}
-	return errAway
+	return errUnavailable
 }
 
 // outageError is a failed request with a known cause. The outcome of a write is unknown.
@@ -115,16 +117,18 @@ func (e outageError) Is(target error) bool {
 // then report only the deadline.
 func (e outageError) GRPCStatus() *status.Status { return status.New(codes.Internal, e.Error()) }
 
-// errAway is what clients get while PostgreSQL doesn't answer. Etcd's own client tries such reads again.
-var errAway = status.Error(codes.Unavailable, "the database is not responding: request timed out")
+// errUnavailable is returned to clients while PostgreSQL is not responding. The etcd client retries
+// reads that fail with it.
+var errUnavailable = status.Error(codes.Unavailable, "the database is not responding: request timed out")
 
-// lostError is ErrLost, with what is known.
+// lostError returns ErrLost with the missing revision and the remedy.
 func lostError(missing int64) error {
 	return fmt.Errorf("%w: revision %d is missing, possibly because a lagging standby was promoted or a backup was restored: "+
 		"recover the database that contains it, or accept the loss: UPDATE %s.store SET missing = NULL", ErrLost, missing, Schema)
 }
 
-// rightsError names the role's right that is missing, where that is what err is about.
+// rightsError converts PostgreSQL's insufficient_privilege error to ErrRights. It returns other
+// errors unchanged.
 func rightsError(err error) error {
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok && e.Code == "42501" {
 		return fmt.Errorf("%w: %s", ErrRights, e.Message)
@@ -132,12 +136,12 @@ func rightsError(err error) error {
 	return err
 }
 
-// final tells whether an error stays, whatever the database does.
-func final(err error) bool {
+// isPermanent reports whether retrying cannot fix an error.
+func isPermanent(err error) bool {
 	return errors.Is(err, ErrLost) || errors.Is(err, ErrFormat) || errors.Is(err, ErrRights)
 }
 
-// toGRPC is the error that a client of etcd gets.
+// toGRPC converts an error to the form that etcd clients expect.
 func toGRPC(err error) error {
 	switch err = rightsError(err); {
 	case err == nil:
@@ -154,11 +158,11 @@ func toGRPC(err error) error {
 		return outage(err)
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		return status.FromContextError(err).Err()
-	case final(err):
+	case isPermanent(err):
 		return status.Error(codes.Unavailable, err.Error())
 	}
 	if _, ok := status.FromError(err); ok {
 		return err
 	}
-	return errAway
+	return errUnavailable
 }

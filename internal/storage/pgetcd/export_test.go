@@ -20,7 +20,7 @@ func (s *Server) ConnectedFor(d time.Duration) {
 const MaxHistory = maxHistory
 
 // Leap is over how many revisions a start goes.
-const Leap = leap
+const RevisionGap = revisionGap
 
 // Formats is how many formats of the store this program knows.
 var Formats = len(steps)

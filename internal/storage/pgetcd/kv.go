@@ -11,12 +11,13 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// part is how many keys a stream of a range sends at once.
-const part = 1000
+// streamChunkSize is the number of keys in each RangeStream message.
+const streamChunkSize = 1000
 
 var nop = zap.NewNop()
 
-// keysOf a request. Where it has no end, the end is nil, and one zero byte is no end at all.
+// keysOf converts a request's key range to a span. An empty end selects a single key, and an end of
+// one zero byte means that the range has no upper bound.
 func keysOf(key, end []byte) span {
 	switch {
 	case len(end) == 0:
@@ -27,25 +28,25 @@ func keysOf(key, end []byte) span {
 	return span{key, end}
 }
 
-// view that a read is answered from.
+// view returns the view that serves a read. Only a serializable read may get a stale view.
 func (s *Server) view(ctx context.Context, serializable bool) (view, error) {
 	if serializable {
-		is, _ := s.memory.now()
-		return is, nil
+		v, _ := s.memory.now()
+		return v, nil
 	}
 	return s.current(ctx)
 }
 
-// Range implements the API's KV.
+// Range implements pb.KVServer.
 func (s *Server) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeResponse, error) {
 	if err := checkRange(r); err != nil {
 		return nil, err
 	}
-	is, err := s.view(ctx, r.Serializable)
+	v, err := s.view(ctx, r.Serializable)
 	if err != nil {
 		return nil, toGRPC(err)
 	}
-	resp, _, err := txn.Range(ctx, nop, reading(is), r, true)
+	resp, _, err := txn.Range(ctx, nop, reading(v), r, true)
 	if err != nil {
 		return nil, toGRPC(err)
 	}
@@ -53,7 +54,7 @@ func (s *Server) Range(ctx context.Context, r *pb.RangeRequest) (*pb.RangeRespon
 	return resp, nil
 }
 
-// RangeStream implements the API's KV. It reads like Range, and sends in parts.
+// RangeStream implements pb.KVServer. It reads like Range, and sends the result in chunks.
 func (s *Server) RangeStream(r *pb.RangeRequest, stream pb.KV_RangeStreamServer) error {
 	if txn.HasRevisionFilters(r) || !txn.IsDefaultOrdering(r.SortTarget, r.SortOrder) {
 		return status.Error(codes.Unimplemented, "RangeStream does not support filtering or sorting")
@@ -62,16 +63,16 @@ func (s *Server) RangeStream(r *pb.RangeRequest, stream pb.KV_RangeStreamServer)
 	if err != nil {
 		return err
 	}
-	for len(resp.Kvs) > part {
-		if err := stream.Send(&pb.RangeStreamResponse{RangeResponse: &pb.RangeResponse{Kvs: resp.Kvs[:part]}}); err != nil {
+	for len(resp.Kvs) > streamChunkSize {
+		if err := stream.Send(&pb.RangeStreamResponse{RangeResponse: &pb.RangeResponse{Kvs: resp.Kvs[:streamChunkSize]}}); err != nil {
 			return err
 		}
-		resp.Kvs = resp.Kvs[part:]
+		resp.Kvs = resp.Kvs[streamChunkSize:]
 	}
 	return stream.Send(&pb.RangeStreamResponse{RangeResponse: resp})
 }
 
-// Put implements the API's KV.
+// Put implements pb.KVServer.
 func (s *Server) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, error) {
 	if err := checkSize(r, checkPut(r)); err != nil {
 		return nil, err
@@ -91,7 +92,7 @@ func (s *Server) Put(ctx context.Context, r *pb.PutRequest) (*pb.PutResponse, er
 	return resp, nil
 }
 
-// DeleteRange implements the API's KV.
+// DeleteRange implements pb.KVServer.
 func (s *Server) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*pb.DeleteRangeResponse, error) {
 	if len(r.Key) == 0 {
 		return nil, rpctypes.ErrGRPCEmptyKey
@@ -108,7 +109,7 @@ func (s *Server) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*pb
 	return resp, nil
 }
 
-// Txn implements the API's KV.
+// Txn implements pb.KVServer.
 func (s *Server) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
 	if err := checkSize(r, checkTxn(r)); err != nil {
 		return nil, err
@@ -120,9 +121,9 @@ func (s *Server) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, er
 	}
 	var err error
 	if txn.IsTxnReadonly(r) {
-		var is view
-		if is, err = s.view(ctx, txn.IsTxnSerializable(r)); err == nil {
-			err = run(reading(is))
+		var v view
+		if v, err = s.view(ctx, txn.IsTxnSerializable(r)); err == nil {
+			err = run(reading(v))
 		}
 	} else {
 		err = s.do(ctx, &write{apply: run, leases: leasesOf(r, nil)})
@@ -134,7 +135,7 @@ func (s *Server) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, er
 	return resp, nil
 }
 
-// leasesOf all puts of a transaction.
+// leasesOf appends the leases of all puts in a transaction to all.
 func leasesOf(r *pb.TxnRequest, all []int64) []int64 {
 	for _, ops := range [][]*pb.RequestOp{r.Success, r.Failure} {
 		for _, op := range ops {

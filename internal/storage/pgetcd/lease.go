@@ -14,18 +14,18 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// A lease runs by PostgreSQL's clock alone: no host's clock changes anything. Who couldn't renew
-// one because PostgreSQL was away gets his time back: a server ends a lease only after it has
-// been connected itself for as long as the lease lasts.
+// Leases use only PostgreSQL's clock, so the hosts' clocks do not matter. A server expires a lease
+// only after it has been continuously connected for the lease's TTL. This gives holders time to
+// renew their leases after a database outage.
 
 const (
-	// maxTTL is etcd's, in seconds.
+	// maxTTL is etcd's maximum TTL, in seconds.
 	maxTTL = 9_000_000_000
-	// reaping is between two looks for leases that have run out.
-	reaping = 500 * time.Millisecond
+	// reapInterval is how often a server checks for expired leases.
+	reapInterval = 500 * time.Millisecond
 )
 
-// LeaseGrant implements the API's Lease.
+// LeaseGrant implements pb.LeaseServer.
 func (s *Server) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {
 	id, ttl := r.ID, max(r.TTL, 1)
 	if ttl > maxTTL {
@@ -45,15 +45,15 @@ func (s *Server) LeaseGrant(ctx context.Context, r *pb.LeaseGrantRequest) (*pb.L
 	return &pb.LeaseGrantResponse{Header: s.header(), ID: id, TTL: ttl}, nil
 }
 
-// LeaseRevoke implements the API's Lease.
+// LeaseRevoke implements pb.LeaseServer.
 func (s *Server) LeaseRevoke(ctx context.Context, r *pb.LeaseRevokeRequest) (*pb.LeaseRevokeResponse, error) {
-	if err := s.do(ctx, &write{ends: r.ID}); err != nil {
+	if err := s.do(ctx, &write{revokes: r.ID}); err != nil {
 		return nil, toGRPC(err)
 	}
 	return &pb.LeaseRevokeResponse{Header: s.header()}, nil
 }
 
-// LeaseKeepAlive implements the API's Lease.
+// LeaseKeepAlive implements pb.LeaseServer.
 func (s *Server) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 	for {
 		r, err := stream.Recv()
@@ -64,7 +64,8 @@ func (s *Server) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 			return err
 		}
 		resp := &pb.LeaseKeepAliveResponse{Header: s.header(), ID: r.ID}
-		// One that has run out and is still there lives again: its end looks at the time again.
+		// This also renews a lease that has expired but has not been deleted yet. That is safe,
+		// because the deletion checks the expiry time again.
 		err = s.queryRow(stream.Context(), "UPDATE lease SET ends = clock_timestamp() + ttl * interval '1 second' WHERE id = $1 RETURNING ttl", []any{r.ID}, &resp.TTL)
 		if err != nil && !errors.Is(err, pgx.ErrNoRows) {
 			return toGRPC(err)
@@ -75,7 +76,7 @@ func (s *Server) LeaseKeepAlive(stream pb.Lease_LeaseKeepAliveServer) error {
 	}
 }
 
-// LeaseTimeToLive implements the API's Lease.
+// LeaseTimeToLive implements pb.LeaseServer.
 func (s *Server) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveRequest) (*pb.LeaseTimeToLiveResponse, error) {
 	resp := &pb.LeaseTimeToLiveResponse{ID: r.ID}
 	err := s.queryRow(ctx, "SELECT ttl, greatest(extract(epoch FROM ends - clock_timestamp()), 0)::bigint FROM lease WHERE id = $1",
@@ -86,11 +87,11 @@ func (s *Server) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveReque
 	case err != nil:
 		return nil, toGRPC(err)
 	case r.Keys:
-		is, err := s.current(ctx)
+		v, err := s.current(ctx)
 		if err != nil {
 			return nil, toGRPC(err)
 		}
-		is.leased.AscendRange(&item{lease: r.ID}, &item{lease: r.ID + 1}, func(i *item) bool {
+		v.leased.AscendRange(&item{lease: r.ID}, &item{lease: r.ID + 1}, func(i *item) bool {
 			resp.Keys = append(resp.Keys, i.key)
 			return true
 		})
@@ -99,7 +100,7 @@ func (s *Server) LeaseTimeToLive(ctx context.Context, r *pb.LeaseTimeToLiveReque
 	return resp, nil
 }
 
-// LeaseLeases implements the API's Lease.
+// LeaseLeases implements pb.LeaseServer.
 func (s *Server) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest) (*pb.LeaseLeasesResponse, error) {
 	resp := &pb.LeaseLeasesResponse{Header: s.header()}
 	rows, err := s.pool.Query(ctx, "SELECT id FROM lease ORDER BY id")
@@ -113,9 +114,9 @@ func (s *Server) LeaseLeases(ctx context.Context, _ *pb.LeaseLeasesRequest) (*pb
 	return resp, toGRPC(err)
 }
 
-// reap ends the leases that have run out, until ctx ends.
+// reap revokes expired leases until ctx is canceled.
 func (s *Server) reap(ctx context.Context) {
-	tick := time.NewTicker(reaping)
+	tick := time.NewTicker(reapInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -129,15 +130,16 @@ func (s *Server) reap(ctx context.Context) {
 		}
 		var ending sync.WaitGroup
 		for _, id := range ids {
-			// Another server may be faster, or its holder; else it is found again.
-			ending.Go(func() { _ = s.do(ctx, &write{ends: id, expired: true}) })
+			// Errors are ignored. Either the lease was renewed or revoked meanwhile, or the next
+			// check finds it again.
+			ending.Go(func() { _ = s.do(ctx, &write{revokes: id, expired: true}) })
 		}
 		ending.Wait()
 	}
 }
 
 func (s *Server) expired(ctx context.Context) ([]int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, answers)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	rows, err := s.pool.Query(ctx, "SELECT id FROM lease WHERE ends < clock_timestamp() AND ttl <= $1 LIMIT 1000", int64(s.connected()/time.Second))
 	if err != nil {

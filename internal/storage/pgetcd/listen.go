@@ -9,28 +9,29 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// quiet is how long nothing is heard before the connection is tried.
-const quiet = 2 * time.Second
+// idleCheckInterval is how long the listener waits for a notification before it checks the
+// connection.
+const idleCheckInterval = 2 * time.Second
 
-// listen follows the writes of other servers until ctx ends.
+// listen applies the writes of other servers, and reconnects after errors, until ctx is canceled.
 func (s *Server) listen(ctx context.Context) {
-	said, pause := "", firstPause
+	lastLogged, pause := "", firstPause
 	for ctx.Err() == nil {
-		err := s.hear(ctx, func() {
-			if said != "" {
+		err := s.listenOnce(ctx, func() {
+			if lastLogged != "" {
 				klog.FromContext(ctx).Info("The database is available again")
 			}
-			said, pause = "", firstPause
+			lastLogged, pause = "", firstPause
 		})
 		if s.UnusableReason() != nil {
-			return // who runs the server was told
+			return // The failure has been reported through Failed.
 		}
-		if ctx.Err() == nil && err.Error() != said { // another reason may follow the first
+		if ctx.Err() == nil && err.Error() != lastLogged { // Log each distinct error once.
 			klog.FromContext(ctx).Error(withCause(err), "The database is unavailable, retrying")
-			said = err.Error()
+			lastLogged = err.Error()
 		}
 		s.since.Store(nil)
-		s.pool.Reset() // the others end likewise
+		s.pool.Reset() // The pooled connections have probably failed too.
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
@@ -39,37 +40,38 @@ func (s *Server) listen(ctx context.Context) {
 	}
 }
 
-// hear calls there once it is connected.
-func (s *Server) hear(ctx context.Context, there func()) error {
+// listenOnce follows the log on one connection until it fails. It calls onConnected once it is
+// listening.
+func (s *Server) listenOnce(ctx context.Context, onConnected func()) error {
 	conn, err := s.config.connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer conn.Close(context.WithoutCancel(ctx)) //nolint:errcheck // nothing depends on it
-	attempt, cancel := context.WithTimeout(ctx, answers)
+	attempt, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	if _, err := conn.Exec(attempt, "LISTEN "+pgx.Identifier{s.channel}.Sanitize()); err != nil {
 		return err
 	}
-	there()
+	onConnected()
 	began := time.Now()
 	s.since.Store(&began)
 	for {
-		attempt, cancel := context.WithTimeout(ctx, answers)
+		attempt, cancel := context.WithTimeout(ctx, queryTimeout)
 		err := s.catchUp(attempt, conn)
 		cancel()
 		if err != nil {
 			return s.config.diagnose(ctx, s.pool, err)
 		}
-		if err := s.heard(ctx, conn); err != nil {
+		if err := s.waitForWrite(ctx, conn); err != nil {
 			return err
 		}
 	}
 }
 
-// heard returns when another server has written, or when it is time to look at the connection.
-func (s *Server) heard(ctx context.Context, conn *pgx.Conn) error {
-	wait, cancel := context.WithTimeout(ctx, quiet)
+// waitForWrite returns when another server has written, or after idleCheckInterval.
+func (s *Server) waitForWrite(ctx context.Context, conn *pgx.Conn) error {
+	wait, cancel := context.WithTimeout(ctx, idleCheckInterval)
 	defer cancel()
 	for {
 		n, err := conn.WaitForNotification(wait)
@@ -84,7 +86,7 @@ func (s *Server) heard(ctx context.Context, conn *pgx.Conn) error {
 	}
 }
 
-// connected is how long the database was there without a break.
+// connected returns how long the server has been continuously connected to the database.
 func (s *Server) connected() time.Duration {
 	if began := s.since.Load(); began != nil {
 		return time.Since(*began)

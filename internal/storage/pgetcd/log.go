@@ -9,34 +9,35 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// newsSQL reads what the log has after a revision, in one snapshot with the rest: whether it
-// still has the commit that made that revision, too.
-const newsSQL = `SELECT s.format, s.compacted, coalesce(s.missing, 0), EXISTS (SELECT FROM log WHERE revision = $1 AND batch = $2),
+// logUpdateSQL reads the log entries after revision $1. In the same snapshot, it reads the store's
+// metadata and checks that the log still contains revision $1 from commit $2.
+const logUpdateSQL = `SELECT s.format, s.compacted, coalesce(s.missing, 0), EXISTS (SELECT FROM log WHERE revision = $1 AND batch = $2),
   (SELECT current_setting('synchronous_standby_names') <> ''), l.revision, l.key, l.value, l.created, l.version, l.lease, l.batch
 FROM store s LEFT JOIN log l ON l.revision > $1 ORDER BY l.revision, l.part`
 
-// logUpdate is its answer.
+// logUpdate is the result of logUpdateSQL.
 type logUpdate struct {
 	format             int
 	compacted, missing int64
 	same               bool
 	synchronous        bool // commits wait for standbys
 	items              []*item
-	batch              int64 // of the last item
+	batch              int64 // ID of the last item's commit
 }
 
-// last revision of the log, where it was read from the beginning.
+// last returns the revision of the last item. For a read of the whole log, that is the log's
+// current revision.
 func (n *logUpdate) last() int64 {
 	if len(n.items) == 0 {
-		return 1 // of an empty one
+		return 1 // An empty log is at revision 1.
 	}
 	return n.items[len(n.items)-1].revision
 }
 
-func readNews(rows pgx.Rows) (n logUpdate, err error) {
+func readLogUpdate(rows pgx.Rows) (n logUpdate, err error) {
 	for rows.Next() {
 		i := &item{}
-		var revision, created, version, lease, batch *int64 // nil: there is nothing new
+		var revision, created, version, lease, batch *int64 // These are nil if there are no new entries.
 		if err := rows.Scan(&n.format, &n.compacted, &n.missing, &n.same, &n.synchronous, &revision, &i.key, &i.value, &created, &version, &lease, &batch); err != nil {
 			return n, err
 		}
@@ -52,17 +53,18 @@ func readNews(rows pgx.Rows) (n logUpdate, err error) {
 	return n, errNoStore
 }
 
-// errNoStore: the tables are there and have nothing yet, as while a backup is restored.
+// errNoStore means that the tables exist but are empty, for example while a backup is being
+// restored.
 var errNoStore = errors.New("the database has no store")
 
-// errBehind: between what is known and what is new something was compacted.
+// errBehind means that entries after the last known revision have been compacted.
 var errBehind = errors.New("the revision has been compacted")
 
 type querier interface {
 	Query(ctx context.Context, sql string, args ...any) (pgx.Rows, error)
 }
 
-// catchUp brings the memory up to what the log has at a moment after the call.
+// catchUp updates the memory to include every commit that finished before the call.
 func (s *Server) catchUp(ctx context.Context, q querier) error {
 	known, _ := s.memory.now()
 	err := s.catchUpFrom(ctx, q, known)
@@ -73,46 +75,48 @@ func (s *Server) catchUp(ctx context.Context, q querier) error {
 }
 
 func (s *Server) catchUpFrom(ctx context.Context, q querier, known view) error {
-	rows, err := q.Query(ctx, newsSQL, known.revision, known.batch)
+	rows, err := q.Query(ctx, logUpdateSQL, known.revision, known.batch)
 	if err != nil {
 		return err
 	}
 	defer rows.Close()
-	return s.learn(ctx, known, rows)
+	return s.applyLog(ctx, known, rows)
 }
 
-// readAll begins anew, with a log that must go as far as what is known.
+// readAll reloads the memory from the whole log. It fails if the log ends before the known
+// revision.
 func (s *Server) readAll(ctx context.Context, q querier, known int64) error {
-	rows, err := q.Query(ctx, newsSQL, 0, 0)
+	rows, err := q.Query(ctx, logUpdateSQL, 0, 0)
 	if err != nil {
 		return err
 	}
 	defer rows.Close()
 	from := emptyView()
 	from.revision = known
-	return s.learn(ctx, from, rows)
+	return s.applyLog(ctx, from, rows)
 }
 
-// learn takes the answer to newsSQL, which was asked with what was known.
-func (s *Server) learn(ctx context.Context, known view, rows pgx.Rows) error {
-	n, err := readNews(rows)
+// applyLog checks the rows of logUpdateSQL and applies them to the memory. known is the view on
+// which the query was based.
+func (s *Server) applyLog(ctx context.Context, known view, rows pgx.Rows) error {
+	n, err := readLogUpdate(rows)
 	if err != nil {
 		return rightsError(err)
 	}
 	if err := s.check(known, n); err != nil {
-		if final(err) {
-			s.end(ctx, err)
+		if isPermanent(err) {
+			s.fail(ctx, err)
 		}
 		return err
 	}
 	if err := s.confirm(ctx, n); err != nil {
 		return rightsError(err)
 	}
-	s.memory.learn(known, n)
+	s.memory.applyLog(known, n)
 	return nil
 }
 
-// check tells why the log can't be followed.
+// check returns an error if the update cannot be applied to the known view.
 func (s *Server) check(known view, n logUpdate) error {
 	switch {
 	case n.format > len(steps):
@@ -121,7 +125,7 @@ func (s *Server) check(known view, n logUpdate) error {
 		return lostError(n.missing)
 	case known.batch == 0 && n.last() >= known.revision:
 		return nil
-	case known.revision < n.compacted: // even if the known row remains, later deletions may be gone
+	case known.revision < n.compacted: // Even if the known row remains, later deletions may have been compacted.
 		return errBehind
 	case n.same:
 		return nil
@@ -129,62 +133,62 @@ func (s *Server) check(known view, n logUpdate) error {
 	return lostError(known.revision)
 }
 
-// learn adds news to what is known, or takes them in place of everything where they begin at the
-// beginning. Others may have learned some of it meanwhile.
-func (m *memory) learn(known view, n logUpdate) {
+// applyLog adds new log entries to the current view, or replaces the view if n contains the whole
+// log. It skips entries that another goroutine has already applied.
+func (m *memory) applyLog(known view, n logUpdate) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	whole, is := known.batch == 0, m.view
+	whole, v := known.batch == 0, m.view
 	switch {
-	case whole && n.last() < is.revision:
-		return // others have learned more
+	case whole && n.last() < v.revision:
+		return // The memory is already newer.
 	case whole:
-		is = emptyView()
+		v = emptyView()
 	default:
-		for len(n.items) > 0 && n.items[0].revision <= is.revision {
+		for len(n.items) > 0 && n.items[0].revision <= v.revision {
 			n.items = n.items[1:]
 		}
 	}
-	if len(n.items) == 0 && n.compacted <= is.first {
+	if len(n.items) == 0 && n.compacted <= v.first {
 		return
 	}
 	if !whole {
-		is = m.cloneLocked()
+		v = m.cloneLocked()
 	}
 	for _, i := range n.items {
-		previous := is.set(i)
+		previous := v.set(i)
 		if i.revision >= n.compacted {
-			is.past(event{i, previous})
+			v.addHistory(event{i, previous})
 		}
-		is.revision, is.batch = i.revision, n.batch
+		v.revision, v.batch = i.revision, n.batch
 	}
-	is.forget(n.compacted)
-	m.publishLocked(is)
+	v.forget(n.compacted)
+	m.publishLocked(v)
 }
 
-// publish takes changes that were committed, unless they were read from the log before.
+// publish applies committed changes to the memory, unless they have already been read from the log.
 func (m *memory) publish(c *changes) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(c.made) == 0 || m.view.revision != c.base {
 		return
 	}
-	is := c.view
-	is.first, is.events, is.size = m.view.first, m.view.events, m.view.size
-	is.batch = c.name
-	is.past(c.made...)
-	m.publishLocked(is)
+	v := c.view
+	v.first, v.events, v.size = m.view.first, m.view.events, m.view.size
+	v.batch = c.name
+	v.addHistory(c.made...)
+	m.publishLocked(v)
 }
 
-// end refuses all that is asked from here on, and tells who runs the server, and all other servers of
-// a loss.
-func (s *Server) end(ctx context.Context, why error) {
+// fail makes the server reject all further requests, and closes the Failed channel. If data was
+// lost, it also notifies the other servers.
+func (s *Server) fail(ctx context.Context, why error) {
 	s.ending.Do(func() {
 		s.refusal.Store(&why)
 		close(s.failed)
 		if known, _ := s.memory.now(); errors.Is(why, ErrLost) {
 			s.running.Go(func() {
-				if err := s.tellLoss(ctx, known.revision); err != nil {
+				if err := s.markLost(ctx, known.revision); err != nil {
 					klog.FromContext(ctx).Error(err, "Failed to notify the other servers of the data loss")
 				}
 			})
@@ -192,9 +196,9 @@ func (s *Server) end(ctx context.Context, why error) {
 	})
 }
 
-// tellLoss marks the store, so that nobody uses it.
-func (s *Server) tellLoss(ctx context.Context, missing int64) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), patience)
+// markLost records the missing revision in the store, which makes all servers reject it.
+func (s *Server) markLost(ctx context.Context, missing int64) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 	defer cancel()
 	return pgx.BeginFunc(ctx, s.pool, func(tx pgx.Tx) error {
 		if _, err := tx.Exec(ctx, "SET LOCAL lock_timeout = 0"); err != nil {

@@ -6,18 +6,19 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// version is etcd's whose API this is.
+// version is the etcd version whose API this package implements.
 const version = "3.7.0"
 
-// Usage is what the store takes in the database.
+// Usage describes the size of the store in the database.
 type Usage struct {
-	// Bytes of its tables, with all that belongs to them.
+	// Bytes is the size of the tables, including their indexes and TOAST data.
 	Bytes int64
-	// Rows of the log, and DeadRows that a vacuum has yet to remove, as PostgreSQL estimates them.
+	// Rows and DeadRows are PostgreSQL's estimates of the log's live rows and of its rows that
+	// await a vacuum.
 	Rows, DeadRows int64
 }
 
-// Usage asks PostgreSQL.
+// Usage queries PostgreSQL for the size of the store.
 func (s *Server) Usage(ctx context.Context) (u Usage, err error) {
 	err = s.queryRow(ctx, `SELECT pg_total_relation_size('log') + pg_total_relation_size('lease'),
 		coalesce(pg_stat_get_live_tuples('log'::regclass), 0), coalesce(pg_stat_get_dead_tuples('log'::regclass), 0)`,
@@ -25,13 +26,14 @@ func (s *Server) Usage(ctx context.Context) (u Usage, err error) {
 	return u, err
 }
 
-// Status implements the API's Maintenance.
+// Status implements pb.MaintenanceServer.
 func (s *Server) Status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusResponse, error) {
 	u, err := s.Usage(ctx)
 	return &pb.StatusResponse{Header: s.header(), Version: version, Leader: 1, RaftTerm: 1, DbSize: u.Bytes, DbSizeInUse: u.Bytes}, toGRPC(err)
 }
 
-// MemberList implements the API's Cluster. Whoever asks is where he needs to be.
+// MemberList implements pb.ClusterServer. It returns a single member without URLs, because clients
+// need no other endpoint.
 func (s *Server) MemberList(context.Context, *pb.MemberListRequest) (*pb.MemberListResponse, error) {
 	return &pb.MemberListResponse{Header: s.header(), Members: []*pb.Member{{ID: 1, Name: "pgetcd"}}}, nil
 }

@@ -10,19 +10,19 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// maxHistory is how many bytes of past versions a server keeps in memory, about. A watch or a
-// read that goes back further is told that its revision was compacted.
+// maxHistory is the approximate number of bytes of history that a server keeps in memory. A watch
+// or read at an older revision fails as compacted.
 const maxHistory = 64 << 20
 
-// item is a version of a key: what a put or a deletion made of it. It is never changed.
+// item is one immutable version of a key, created by a put or a deletion.
 type item struct {
 	key, value                       []byte
-	create, revision, version, lease int64 // version 0: the key was deleted
+	create, revision, version, lease int64 // Version 0 marks a deletion.
 }
 
 func (i *item) size() int { return len(i.key) + len(i.value) + 100 }
 
-// message is what the API tells of it, for the caller to change.
+// message returns the item as a new API message, which the caller may modify.
 func (i *item) message() *mvccpb.KeyValue {
 	if i == nil {
 		return nil
@@ -32,10 +32,11 @@ func (i *item) message() *mvccpb.KeyValue {
 	}
 }
 
-// event is a change of a key, and what it was before; nil: not there, or no longer known.
+// event is a change to a key. previous is nil if the key did not exist, or if its earlier version
+// is no longer known.
 type event struct{ item, previous *item }
 
-// tree holds the keys that are there.
+// tree holds the current version of each existing key.
 type tree = btree.BTreeG[*item]
 
 const degree = 32
@@ -49,16 +50,16 @@ func byLease(a, b *item) bool {
 	return byKey(a, b)
 }
 
-// view is the store at one revision. Once it is published, nobody changes it.
+// view is the store at one revision. It is immutable once it is published.
 type view struct {
 	revision int64
-	// first is the oldest revision that can be read, and that a watch can begin at.
+	// first is the oldest revision at which a read or a watch can start.
 	first  int64
 	items  *tree
-	leased *tree // those with a lease, by it
+	leased *tree // items that have a lease, ordered by lease
 	events []event
-	size   int // of events, in bytes
-	// batch names the commit that made revision; 0: none did.
+	size   int // size of events, in bytes
+	// batch is the ID of the commit that created revision, or 0 if there is none.
 	batch int64
 }
 
@@ -66,7 +67,7 @@ func emptyView() view {
 	return view{revision: 1, items: btree.NewG(degree, byKey), leased: btree.NewG(degree, byLease)}
 }
 
-// set makes i what its key is, and returns what it was.
+// set stores i as the current version of its key, and returns the previous version.
 func (v *view) set(i *item) (previous *item) {
 	if i.version == 0 {
 		previous, _ = v.items.Delete(i)
@@ -82,8 +83,8 @@ func (v *view) set(i *item) (previous *item) {
 	return previous
 }
 
-// past adds to the history.
-func (v *view) past(events ...event) {
+// addHistory appends events to the history.
+func (v *view) addHistory(events ...event) {
 	v.events = append(v.events, events...)
 	for _, e := range events {
 		v.size += e.item.size()
@@ -102,12 +103,13 @@ func (v *view) forget(first int64) {
 	v.first, v.events = first, slices.Clone(v.events[n:])
 }
 
-// after is the index of the first event after a revision.
+// after returns the index of the first event after a revision.
 func after(events []event, revision int64) int {
 	return sort.Search(len(events), func(i int) bool { return events[i].item.revision > revision })
 }
 
-// span is a range of keys as etcd writes it: end nil is key alone, end empty has no end.
+// span is a range of keys. A nil end selects only key, and an empty end means that there is no
+// upper bound.
 type span struct{ key, end []byte }
 
 func (s span) has(key []byte) bool {
@@ -120,7 +122,7 @@ func (s span) has(key []byte) bool {
 	return len(s.end) == 0 || bytes.Compare(key, s.end) < 0
 }
 
-// each calls f with what is there in a span, in the order of keys, until f returns false.
+// each calls f for the items in a span, in key order, until f returns false.
 func (v *view) each(s span, f func(*item) bool) {
 	from := &item{key: s.key}
 	switch {
@@ -135,23 +137,23 @@ func (v *view) each(s span, f func(*item) bool) {
 	}
 }
 
-// memory has the latest view.
+// memory holds the latest view.
 type memory struct {
 	mu      sync.Mutex
 	view    view
-	changed chan struct{} // closed at each change
+	changed chan struct{} // closed and replaced on each change
 }
 
 func newMemory() *memory { return &memory{view: emptyView(), changed: make(chan struct{})} }
 
-// now is the latest view, and what is closed once there is another.
+// now returns the latest view, and a channel that is closed when a newer view is published.
 func (m *memory) now() (view, <-chan struct{}) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.view, m.changed
 }
 
-// clone is the latest view, with keys that the caller may change.
+// clone returns a copy of the latest view, whose keys the caller may modify.
 func (m *memory) clone() view {
 	m.mu.Lock()
 	defer m.mu.Unlock()

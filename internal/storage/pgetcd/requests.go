@@ -6,10 +6,11 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// What etcd refuses is refused here, with the same errors.
+// This file rejects the same requests as etcd does, with the same errors. The limits are etcd's
+// defaults.
 const (
-	maxRequest = 3 << 19 // bytes of a write: etcd's default
-	maxOps     = 128     // of a transaction, likewise
+	maxRequest = 3 << 19 // bytes per write request
+	maxOps     = 128     // operations per transaction
 )
 
 func checkSize(r proto.Message, err error) error {
@@ -90,14 +91,14 @@ func checkOp(op *pb.RequestOp, left int) error {
 	return rpctypes.ErrGRPCKeyNotFound
 }
 
-// writeSet is what operations change.
+// writeSet contains the keys that a list of operations puts or deletes.
 type writeSet struct {
 	puts    map[string]bool
 	deletes []span
 }
 
-// put refuses a key that is put twice, or put and deleted. Those of the other branch don't count:
-// only one of both runs.
+// put records a put, and rejects a key that is put twice or both put and deleted. Keys in branch
+// may be put again, because they belong to the transaction's other branch and only one branch runs.
 func (t *writeSet) put(key string, branch map[string]bool) error {
 	if t.puts[key] && !branch[key] {
 		return rpctypes.ErrGRPCDuplicateKey

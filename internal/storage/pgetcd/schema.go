@@ -9,14 +9,15 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// Schema of the database that has the tables.
+// Schema is the default database schema that contains the tables.
 const Schema = "infra"
 
-// steps make the tables, each from what the one before has left. A store's format is how many
-// it has had; a server refuses a store that has had more than it knows.
+// steps are the schema migrations, in order. A store's format is the number of steps that have been
+// applied to it. A server rejects a store with a higher format than it supports.
 //
-// log has all versions of all keys since the last compaction, and the latest before it: version 0
-// is a deletion, replaced the revision of what the key was before, batch the commit.
+// The table log contains every version of every key since the last compaction, and each key's last
+// version before it. In that table, version 0 marks a deletion, replaced is the revision of the
+// key's previous version, and batch is the ID of the commit.
 var steps = []string{`
 CREATE TABLE store (
   one bool PRIMARY KEY DEFAULT true CHECK (one),
@@ -34,14 +35,15 @@ CREATE TABLE lease (id bigint PRIMARY KEY, ttl bigint NOT NULL, ends timestamptz
   WITH (fillfactor = 50, autovacuum_vacuum_scale_factor = 0, autovacuum_vacuum_threshold = 200);
 INSERT INTO store (format) VALUES (0)`}
 
-// makeTables is the remedy where a role may not.
+// makeTables is the remedy for a role that cannot create the tables.
 const makeTables = "run infra-apiserver migrate-store --database=… with a role that can create tables"
 
 // migrateTimeout limits a migration, including its wait for the migrations of other servers.
 const migrateTimeout = 30 * time.Second
 
-// Migrate makes the tables, or brings them up to date. Any number of servers may do so at once;
-// one that is stopped on its way leaves nothing. Where nothing is to do, it needs no right to.
+// Migrate creates or upgrades the tables. Several servers may call it concurrently, and an
+// interrupted migration is rolled back. If the tables are up to date, it requires no privilege to
+// change them.
 func Migrate(ctx context.Context, c Config) error {
 	c.complete()
 	attempts, cancel := context.WithTimeout(ctx, migrateTimeout)
@@ -64,7 +66,7 @@ func migrate(ctx context.Context, c Config) error {
 	if err != nil {
 		return err
 	}
-	defer conn.Close(ctx) //nolint:errcheck // committed, or not
+	defer conn.Close(ctx) //nolint:errcheck // closing cannot change the outcome
 	format, err := formatOf(ctx, conn, c.Schema)
 	if err != nil || format == len(steps) {
 		return err
@@ -73,7 +75,7 @@ func migrate(ctx context.Context, c Config) error {
 		if _, err := tx.Exec(ctx, "SELECT pg_advisory_xact_lock($1)", c.lock()); err != nil {
 			return err
 		}
-		if format, err = formatOf(ctx, tx, c.Schema); err != nil { // somebody else may have done it
+		if format, err = formatOf(ctx, tx, c.Schema); err != nil { // Another server may have migrated the store meanwhile.
 			return err
 		}
 		if format == 0 {
@@ -95,10 +97,11 @@ func migrate(ctx context.Context, c Config) error {
 	return err
 }
 
-// makeSchema unless it is there, perhaps made by somebody who may.
+// makeSchema creates the schema unless it exists. An administrator may have created it for a role
+// that cannot.
 func makeSchema(ctx context.Context, tx pgx.Tx, name string) error {
-	var there bool
-	if err := tx.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_namespace WHERE nspname = $1)", name).Scan(&there); err != nil || there {
+	var exists bool
+	if err := tx.QueryRow(ctx, "SELECT EXISTS (SELECT FROM pg_namespace WHERE nspname = $1)", name).Scan(&exists); err != nil || exists {
 		return err
 	}
 	_, err := tx.Exec(ctx, "CREATE SCHEMA "+pgx.Identifier{name}.Sanitize())
@@ -109,11 +112,11 @@ type rowQuerier interface {
 	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
 }
 
-// formatOf the store; 0: there is none.
+// formatOf returns the store's format, or 0 if the store does not exist.
 func formatOf(ctx context.Context, q rowQuerier, schema string) (format int, err error) {
-	var there, usable bool
+	var exists, usable bool
 	if err := q.QueryRow(ctx, `SELECT EXISTS (SELECT FROM pg_class WHERE relname = 'store' AND relnamespace = n.oid), has_schema_privilege(n.oid, 'USAGE')
-		FROM pg_namespace n WHERE nspname = $1`, schema).Scan(&there, &usable); errors.Is(err, pgx.ErrNoRows) || err == nil && !there {
+		FROM pg_namespace n WHERE nspname = $1`, schema).Scan(&exists, &usable); errors.Is(err, pgx.ErrNoRows) || err == nil && !exists {
 		return 0, nil
 	} else if err != nil {
 		return 0, err

@@ -19,18 +19,18 @@ import (
 	"google.golang.org/grpc/keepalive"
 )
 
-// leap is over how many revisions a start goes: more than the last seconds of a database that
-// was lost can have had.
-const leap = 1_000_000
+// revisionGap is the number of revisions that each start skips. It exceeds the number of revisions
+// that a database can lose from its last few seconds.
+const revisionGap = 1_000_000
 
-// Config of a server.
+// Config configures a Server.
 type Config struct {
-	// Database is its address, as Parse takes it.
+	// Database is the database's address, in a form that Parse accepts.
 	Database string
-	// Schema has the tables. "": Schema.
+	// Schema is the schema that contains the tables. It defaults to the constant Schema.
 	Schema string
-	// Progress is between two notifications of progress, which bookmarks of quiet resources
-	// follow. 0: 5 seconds.
+	// Progress is the interval between progress notifications, which drive the watch bookmarks of
+	// idle resources. It defaults to 5 seconds.
 	Progress time.Duration
 }
 
@@ -43,14 +43,15 @@ func (c *Config) complete() {
 	}
 }
 
-// lock is the number of the store's advisory lock.
+// lock returns the key of the store's advisory lock.
 func (c *Config) lock() int64 {
 	h := fnv.New64a()
-	_, _ = h.Write([]byte("pgetcd/" + c.Schema)) // it never fails
+	_, _ = h.Write([]byte("pgetcd/" + c.Schema)) // Writing to a hash never fails.
 	return int64(h.Sum64())
 }
 
-// Server is one of any number on a database. Start makes it.
+// Server serves the etcd API from a database, which any number of Servers can share. Create one
+// with Start.
 type Server struct {
 	pb.UnimplementedKVServer
 	pb.UnimplementedWatchServer
@@ -60,25 +61,25 @@ type Server struct {
 
 	config    Config
 	lock      int64
-	channel   string // of notifications
-	name      string // in them
+	channel   string // channel for LISTEN and NOTIFY
+	name      string // identifies this server in notifications
 	pool      *pgxpool.Pool
 	memory    *memory
 	writes    chan *write
-	looks     chan *syncRequest
-	contended bool                      // the writer's: others write, too
-	since     atomic.Pointer[time.Time] // when the connection that listens was made; nil: there is none
+	syncs     chan *syncRequest
+	contended bool                      // other servers are writing; used only by the writer goroutine
+	since     atomic.Pointer[time.Time] // when the listener connected, or nil if it is disconnected
 
 	ctx     context.Context
 	stop    context.CancelFunc
 	running sync.WaitGroup
 	ending  sync.Once
-	refusal atomic.Pointer[error] // why the store can't be used; nil: it can
+	refusal atomic.Pointer[error] // why the store is unusable, or nil
 	failed  chan struct{}
 }
 
-// Start makes the tables where they are missing, reads the store, and runs until Close. It fails
-// where the database can't be reached or can't be used.
+// Start creates any missing tables, loads the store, and returns a Server that runs until Close is
+// called. It fails if the database is unreachable or unusable.
 func Start(ctx context.Context, c Config) (_ *Server, err error) {
 	c.complete()
 	if err := c.checkConnection(ctx); err != nil {
@@ -89,7 +90,7 @@ func Start(ctx context.Context, c Config) (_ *Server, err error) {
 	}
 	s := &Server{
 		config: c, lock: c.lock(), channel: "pgetcd_" + c.Schema, name: strconv.FormatInt(rand.Int64(), 36),
-		memory: newMemory(), writes: make(chan *write, maxBatch), looks: make(chan *syncRequest, maxBatch), failed: make(chan struct{}),
+		memory: newMemory(), writes: make(chan *write, maxBatch), syncs: make(chan *syncRequest, maxBatch), failed: make(chan struct{}),
 	}
 	s.ctx, s.stop = context.WithCancel(context.WithoutCancel(ctx))
 	defer func() {
@@ -107,28 +108,28 @@ func Start(ctx context.Context, c Config) (_ *Server, err error) {
 	for _, part := range []func(context.Context){s.writer, s.reader, s.listen, s.reap} {
 		s.running.Go(func() { part(s.ctx) })
 	}
-	if err := s.leap(ctx); err != nil {
+	if err := s.skipRevisions(ctx); err != nil {
 		return nil, err
 	}
 	return s, nil
 }
 
-// leap leaves the revisions behind that were given out and are missing now, if there are any. The
-// mark is a key that no client can name.
-func (s *Server) leap(ctx context.Context) error {
+// skipRevisions advances the revision past any that were issued and then lost. It records the new
+// revision by writing the empty key, which clients cannot use.
+func (s *Server) skipRevisions(ctx context.Context) error {
 	return s.do(ctx, &write{apply: func(c *changes) error {
 		if c.revision > 1 {
-			c.revision += leap
+			c.revision += revisionGap
 			c.Put(nil, []byte(s.name), 0)
 		}
 		return nil
 	}})
 }
 
-// Failed is closed if the store can't be used any more.
+// Failed returns a channel that is closed when the store becomes unusable.
 func (s *Server) Failed() <-chan struct{} { return s.failed }
 
-// UnusableReason is why that is; nil: it can be used.
+// UnusableReason returns the error that made the store unusable, or nil.
 func (s *Server) UnusableReason() error {
 	if why := s.refusal.Load(); why != nil {
 		return *why
@@ -136,10 +137,10 @@ func (s *Server) UnusableReason() error {
 	return nil
 }
 
-// Name tells the servers on a store apart.
+// Name returns an identifier that is unique among the store's servers.
 func (s *Server) Name() string { return s.name }
 
-// Close ends the server and waits for it.
+// Close stops the server and waits for its goroutines to exit.
 func (s *Server) Close() {
 	s.stop()
 	s.running.Wait()
@@ -148,7 +149,7 @@ func (s *Server) Close() {
 	}
 }
 
-// Serve the API on a listener, until the returned function is called.
+// Serve serves the API on a listener until the returned function is called.
 func (s *Server) Serve(l net.Listener) (stop func()) {
 	g := grpc.NewServer(grpc.MaxRecvMsgSize(maxRequest+512<<10), grpc.MaxSendMsgSize(math.MaxInt32), grpc.MaxConcurrentStreams(math.MaxUint32),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}))
@@ -161,7 +162,7 @@ func (s *Server) Serve(l net.Listener) (stop func()) {
 	go func() {
 		defer close(served)
 		if err := g.Serve(l); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
-			s.end(s.ctx, err)
+			s.fail(s.ctx, err)
 		}
 	}()
 	return func() {
@@ -174,8 +175,8 @@ func header(revision int64) *pb.ResponseHeader {
 	return &pb.ResponseHeader{ClusterId: 1, MemberId: 1, RaftTerm: 1, Revision: revision}
 }
 
-// header tells the revision that this server knows.
+// header returns a response header with this server's latest revision.
 func (s *Server) header() *pb.ResponseHeader {
-	is, _ := s.memory.now()
-	return header(is.revision)
+	v, _ := s.memory.now()
+	return header(v.revision)
 }

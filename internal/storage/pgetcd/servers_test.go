@@ -79,7 +79,7 @@ func TestStartAgain(t *testing.T) {
 	if len(r.Kvs) != 1 || string(r.Kvs[0].Value) != "1" || r.Kvs[0].ModRevision != revision {
 		t.Errorf("is %v", r.Kvs)
 	}
-	if r.Header.Revision <= pgetcd.Leap {
+	if r.Header.Revision <= pgetcd.RevisionGap {
 		t.Errorf("revision %d after a start", r.Header.Revision)
 	}
 	resp := <-c.Watch(t.Context(), "", clientv3.WithPrefix(), clientv3.WithRev(revision+1))

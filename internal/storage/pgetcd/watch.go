@@ -14,26 +14,26 @@ import (
 type watch struct {
 	id       int64
 	keys     span
-	next     int64 // the first revision that it wasn't told of
-	previous bool  // it wants to know what was before
+	next     int64 // first revision that has not been sent
+	previous bool  // include previous values
 	progress bool
-	quiet    bool // nothing was sent since the last tick
+	quiet    bool // no events were sent since the last tick
 	without  [2]bool
 }
 
-// watches are those of one stream.
+// watches holds the watches of one stream.
 type watches struct {
 	stream pb.Watch_WatchServer
 	all    []*watch
 	nextID int64
 }
 
-// inbox has the requests of a stream. It takes any number at any time: a client in this process
-// may wait for that before it reads what is sent to it.
+// inbox queues a stream's requests without a limit. An in-process client may wait for its request
+// to be received before it reads any responses, so blocking could deadlock.
 type inbox struct {
 	mu       sync.Mutex
 	requests []*pb.WatchRequest
-	some     chan struct{} // holds an element when there may be some
+	some     chan struct{} // signals that requests may be queued
 	ended    chan error
 }
 
@@ -62,28 +62,29 @@ func (i *inbox) take() []*pb.WatchRequest {
 	return all
 }
 
-// Watch implements the API's Watch. One goroutine serves all watches of a stream: it brings each up to the
-// same revision, and tells that revision then, so that progress never overtakes events.
+// Watch implements pb.WatchServer. One goroutine serves all watches of a stream. It sends each
+// watch its events up to a revision before it reports progress to that revision, so progress never
+// overtakes events.
 func (s *Server) Watch(stream pb.Watch_WatchServer) error {
 	in := &inbox{some: make(chan struct{}, 1), ended: make(chan error, 1)}
-	go in.receive(stream) // until the stream ends, with the call
+	go in.receive(stream) // The goroutine exits when this call returns and the stream ends.
 	tick := time.NewTicker(s.config.Progress)
 	defer tick.Stop()
 	w := &watches{stream: stream}
 	for {
-		is, changed := s.memory.now()
-		if err := w.deliver(is); err != nil {
+		v, changed := s.memory.now()
+		if err := w.deliver(v); err != nil {
 			return err
 		}
 		select {
 		case <-changed:
 		case <-tick.C:
-			if err := w.tick(is); err != nil {
+			if err := w.tick(v); err != nil {
 				return err
 			}
 		case <-in.some:
 			for _, r := range in.take() {
-				if err := w.request(r, is); err != nil {
+				if err := w.request(r, v); err != nil {
 					return err
 				}
 			}
@@ -100,52 +101,52 @@ func (s *Server) Watch(stream pb.Watch_WatchServer) error {
 	}
 }
 
-func (w *watches) request(r *pb.WatchRequest, is view) error {
+func (w *watches) request(r *pb.WatchRequest, v view) error {
 	switch {
 	case r.GetCreateRequest() != nil:
-		return w.create(r.GetCreateRequest(), is)
+		return w.create(r.GetCreateRequest(), v)
 	case r.GetCancelRequest() != nil:
-		return w.cancel(r.GetCancelRequest().WatchId, is)
+		return w.cancel(r.GetCancelRequest().WatchId, v)
 	case r.GetProgressRequest() != nil:
-		return w.stream.Send(&pb.WatchResponse{Header: header(is.revision), WatchId: -1})
+		return w.stream.Send(&pb.WatchResponse{Header: header(v.revision), WatchId: -1})
 	}
 	return nil
 }
 
-func (w *watches) create(r *pb.WatchCreateRequest, is view) error {
+func (w *watches) create(r *pb.WatchCreateRequest, v view) error {
 	one := &watch{id: r.WatchId, keys: keysOf(r.Key, r.RangeEnd), next: r.StartRevision, previous: r.PrevKv, progress: r.ProgressNotify, quiet: true}
 	if len(r.Key) == 0 {
 		one.keys.key = []byte{0}
 	}
 	for _, f := range r.Filters {
-		one.without[f] = true // NOPUT and NODELETE are the types' numbers
+		one.without[f] = true // The filters NOPUT and NODELETE have the same values as the event types.
 	}
 	if one.id == 0 {
 		one.id = w.nextID
 		w.nextID++
 	}
 	if one.next == 0 {
-		one.next = is.revision + 1
+		one.next = v.revision + 1
 	}
 	w.all = append(w.all, one)
-	return w.stream.Send(&pb.WatchResponse{Header: header(is.revision), WatchId: one.id, Created: true})
+	return w.stream.Send(&pb.WatchResponse{Header: header(v.revision), WatchId: one.id, Created: true})
 }
 
-func (w *watches) cancel(id int64, is view) error {
+func (w *watches) cancel(id int64, v view) error {
 	for i, one := range w.all {
 		if one.id == id {
 			w.all = append(w.all[:i:i], w.all[i+1:]...)
-			return w.stream.Send(&pb.WatchResponse{Header: header(is.revision), WatchId: id, Canceled: true})
+			return w.stream.Send(&pb.WatchResponse{Header: header(v.revision), WatchId: id, Canceled: true})
 		}
 	}
 	return nil
 }
 
-// tick tells the watches for which nothing happened how far they are.
-func (w *watches) tick(is view) error {
+// tick sends a progress notification to each idle watch that requested them.
+func (w *watches) tick(v view) error {
 	for _, one := range w.all {
 		if one.progress && one.quiet {
-			if err := w.stream.Send(&pb.WatchResponse{Header: header(is.revision), WatchId: one.id}); err != nil {
+			if err := w.stream.Send(&pb.WatchResponse{Header: header(v.revision), WatchId: one.id}); err != nil {
 				return err
 			}
 		}
@@ -154,27 +155,28 @@ func (w *watches) tick(is view) error {
 	return nil
 }
 
-// deliver sends each watch what it hasn't seen, and ends those whose revision is forgotten.
-func (w *watches) deliver(is view) error {
+// deliver sends each watch its new events, and cancels the watches whose revision has been
+// compacted.
+func (w *watches) deliver(v view) error {
 	live := w.all[:0]
 	for _, one := range w.all {
-		if one.next < is.first {
-			if err := w.stream.Send(&pb.WatchResponse{Header: header(is.revision), WatchId: one.id, Canceled: true, CompactRevision: is.first}); err != nil {
+		if one.next < v.first {
+			if err := w.stream.Send(&pb.WatchResponse{Header: header(v.revision), WatchId: one.id, Canceled: true, CompactRevision: v.first}); err != nil {
 				return err
 			}
 			continue
 		}
 		live = append(live, one)
-		if one.next > is.revision {
+		if one.next > v.revision {
 			continue
 		}
-		events := one.events(is.events[after(is.events, one.next-1):], is.first)
-		one.next = is.revision + 1
+		events := one.events(v.events[after(v.events, one.next-1):], v.first)
+		one.next = v.revision + 1
 		if len(events) == 0 {
 			continue
 		}
 		one.quiet = false
-		if err := w.stream.Send(&pb.WatchResponse{Header: header(is.revision), WatchId: one.id, Events: events}); err != nil {
+		if err := w.stream.Send(&pb.WatchResponse{Header: header(v.revision), WatchId: one.id, Events: events}); err != nil {
 			return err
 		}
 	}
@@ -182,8 +184,9 @@ func (w *watches) deliver(is view) error {
 	return nil
 }
 
-// events as the watch wants them. What was before the oldest revision is not known to etcd.
-func (w *watch) events(all []event, first int64) (told []*mvccpb.Event) {
+// events filters and converts events for the watch. As in etcd, events at the oldest revision have
+// no previous value.
+func (w *watch) events(all []event, first int64) (out []*mvccpb.Event) {
 	for _, e := range all {
 		kind := mvccpb.Event_PUT
 		if e.item.version == 0 {
@@ -192,11 +195,11 @@ func (w *watch) events(all []event, first int64) (told []*mvccpb.Event) {
 		if w.without[kind] || !w.keys.has(e.item.key) {
 			continue
 		}
-		is := &mvccpb.Event{Type: kind, Kv: e.item.message()}
+		v := &mvccpb.Event{Type: kind, Kv: e.item.message()}
 		if w.previous && e.item.revision > first {
-			is.PrevKv = e.previous.message()
+			v.PrevKv = e.previous.message()
 		}
-		told = append(told, is)
+		out = append(out, v)
 	}
-	return told
+	return out
 }

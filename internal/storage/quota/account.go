@@ -5,29 +5,27 @@ import (
 	"time"
 )
 
-// account is what one workspace has.
+// account tracks the usage of one workspace.
 type account struct {
-	// sizes are the bytes of each object's value in etcd: for each place, by what
-	// follows the workspace in its key.
+	// sizes holds the size in bytes of each object's value in etcd.
 	sizes map[id]int
 	bytes int64
-	// intents are the bytes of each open intent, by its object: a creation whose outcome
-	// nobody knows has one until its PDS answers, and no object. Nil: there are none.
+	// intents holds the size in bytes of each open intent, by object. A create with an unknown
+	// outcome has an intent but no object until its PDS responds. The map is nil if it is empty.
 	intents map[id]int
-	// remains are the bytes of what dropped intents leave, and left is their sum. Nil:
-	// there are none.
-	remains map[id]int
-	left    int64
-	// pending are the writes of this process that the tracker may not have seen; nil:
-	// there are none, as in most workspaces.
+	// remains holds the sizes of the tombstones of dropped intents, and remainsBytes is their sum.
+	// The map is nil if it is empty.
+	remains      map[id]int
+	remainsBytes int64
+	// pending holds this process's writes that the tracker may not have observed yet. It is nil if
+	// it is empty, as it is in most workspaces.
 	pending map[*Reservation]bool
-	// freed is the revision of this process's last deletion, at each place: a creation
-	// that comes after it must not be refused because the tracker is behind it. Nil:
-	// there was none.
+	// freed holds the revision of this process's last deletion under each prefix. A later create
+	// must not be rejected just because the tracker has not observed that deletion yet.
 	freed map[*trackedPrefix]int64
 }
 
-// id is an object within a workspace.
+// id identifies an object within a workspace.
 type id struct {
 	place    *trackedPrefix
 	resource string
@@ -38,7 +36,7 @@ func newAccount() *account {
 	return &account{sizes: map[id]int{}}
 }
 
-// set makes the size of what is at p what it is; negative: it is gone.
+// set records the size of an entry under p. A negative size removes the entry.
 func (a *account) set(p *trackedPrefix, i id, size int) {
 	switch p.holds {
 	case holdsObjects:
@@ -46,12 +44,12 @@ func (a *account) set(p *trackedPrefix, i id, size int) {
 	case holdsIntents:
 		a.intents = put(a.intents, i, size)
 	case holdsRemains:
-		a.left += int64(max(0, size) - a.remains[i])
+		a.remainsBytes += int64(max(0, size) - a.remains[i])
 		a.remains = put(a.remains, i, size)
 	}
 }
 
-// at are those that are known at p.
+// at returns the map that holds the entries of p's kind.
 func (a *account) at(p *trackedPrefix) map[id]int {
 	switch p.holds {
 	case holdsIntents:
@@ -63,7 +61,7 @@ func (a *account) at(p *trackedPrefix) map[id]int {
 	}
 }
 
-// put makes a size what it is in a map that is nil while it is empty.
+// put sets a size in m, or removes it if it is negative. It returns nil if the map becomes empty.
 func put(m map[id]int, i id, size int) map[id]int {
 	if size >= 0 {
 		if m == nil {
@@ -88,7 +86,7 @@ func (a *account) setObject(i id, size int) {
 	a.sizes[i] = size
 }
 
-// size is what the object has after all that is known to stand.
+// size returns an object's size, including committed writes that the tracker has not observed yet.
 func (a *account) size(i id) int {
 	size := a.sizes[i]
 	for r := range a.pending {
@@ -106,22 +104,22 @@ func (a *account) hold(r *Reservation) {
 	a.pending[r] = true
 }
 
-// drop ends what hold began.
+// drop removes a pending reservation.
 func (a *account) drop(r *Reservation) {
 	if delete(a.pending, r); len(a.pending) == 0 {
 		a.pending = nil
 	}
 }
 
-// idle tells that nothing is known of the workspace that matters.
+// idle reports whether the account is empty and can be discarded.
 func (a *account) idle() bool {
 	return len(a.sizes) == 0 && len(a.pending) == 0 && a.intents == nil && a.remains == nil
 }
 
-// used is what the workspace has and what is on its way to it. Of several writes of
-// one object, and its intent, the largest counts, and only by what it adds.
+// used returns the workspace's usage, including pending writes and intents. If an object has
+// several of those, only the largest counts, and only by the amount that it adds.
 func (a *account) used(now time.Time) (objects int, bytes int64) {
-	objects, bytes = len(a.sizes), a.bytes+a.left
+	objects, bytes = len(a.sizes), a.bytes+a.remainsBytes
 	coming := maps.Clone(a.intents)
 	for r := range a.pending {
 		if !r.until.IsZero() && now.After(r.until) {
@@ -134,11 +132,11 @@ func (a *account) used(now time.Time) (objects int, bytes int64) {
 		coming[r.id] = max(coming[r.id], r.size)
 	}
 	for i, size := range coming {
-		there, ok := a.sizes[i]
+		stored, ok := a.sizes[i]
 		if !ok {
 			objects++
 		}
-		bytes += int64(max(0, size-there))
+		bytes += int64(max(0, size-stored))
 	}
 	return objects, bytes
 }

@@ -6,9 +6,9 @@ import (
 	"math"
 )
 
-// Free is for how many more objects, and for how many bytes of them, there is room in
-// the workspace: math.MaxInt and math.MaxInt64 where that has no limit. ok is false where
-// neither has. It waits for the first count, and fails as ctx does.
+// Free returns the workspace's remaining quota of objects and bytes. An unlimited quota is returned
+// as math.MaxInt or math.MaxInt64, and ok is false if both are unlimited. Free waits for the
+// initial count, and fails if ctx is canceled first.
 func (t *Tracker) Free(ctx context.Context, workspace string) (objects int, bytes int64, ok bool, err error) {
 	if !t.Limits(workspace) {
 		return math.MaxInt, math.MaxInt64, false, nil
@@ -33,9 +33,9 @@ func (t *Tracker) Free(ctx context.Context, workspace string) (objects int, byte
 	return objects, bytes, true, nil
 }
 
-// Take takes room for the object that an ingest makes of a record: key is its storage
-// key. ok is false where there is none. done tells at which revision the object was
-// made; 0: it wasn't.
+// Take reserves quota for the object that an ingest creates from a record. key is the object's
+// storage key. ok is false if the quota is exhausted. Call done with the revision at which the
+// object was created, or with 0 if it was not created.
 func (t *Tracker) Take(ctx context.Context, key string, size int) (done func(revision int64), ok bool, err error) {
 	workspace, i, limited := t.parse(key)
 	if !limited || !t.Limits(workspace) {

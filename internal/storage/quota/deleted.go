@@ -12,7 +12,8 @@ type objectKey struct {
 	id        id
 }
 
-// deletedView is the deletion of a view that the watch of intents had not reached.
+// deletedView records the deletion of a view at a revision that the intent watch has not reached
+// yet.
 type deletedView struct {
 	key      objectKey
 	revision int64

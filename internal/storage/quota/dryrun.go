@@ -2,13 +2,14 @@ package quota
 
 import "context"
 
-// MayCreate fails as Create does, where that would at this moment. Nothing is reserved:
-// it is for a write that is not going to be made.
+// MayCreate returns the error that Create would return now. It reserves nothing, and is meant for
+// dry runs.
 func (t *Tracker) MayCreate(ctx context.Context, key string, size int) error {
 	return t.may(ctx, key, creation(size))
 }
 
-// MayGrow fails as Grow does. It is as MayCreate.
+// MayGrow returns the error that Grow would return now. It reserves nothing, and is meant for dry
+// runs.
 func (t *Tracker) MayGrow(ctx context.Context, key string, more int) error {
 	return t.may(ctx, key, growth(more))
 }
@@ -18,11 +19,11 @@ func (t *Tracker) may(ctx context.Context, key string, p plan) error {
 	if !ok || !t.Limits(workspace) {
 		return nil
 	}
-	_, err := tried(ctx, t, workspace, func() (struct{}, error) { return struct{}{}, t.fits(workspace, i, p) })
+	_, err := tryWithCatchUp(ctx, t, workspace, func() (struct{}, error) { return struct{}{}, t.fits(workspace, i, p) })
 	return err
 }
 
-// fits fails where there is no room.
+// fits returns an error if the write would exceed the quota.
 func (t *Tracker) fits(workspace string, i id, p plan) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -2,11 +2,11 @@ package quota
 
 import "fmt"
 
-// Limits of every workspace that has any. 0: there is none.
+// Limits contains the quota of each workspace. Zero means no limit.
 type Limits struct {
-	// Objects of all kinds together.
+	// Objects is the maximum number of objects of all kinds.
 	Objects int
-	// Bytes that the objects take in etcd, encoded.
+	// Bytes is the maximum total size of the encoded objects in etcd.
 	Bytes int64
 }
 
@@ -18,17 +18,18 @@ const (
 	Bytes   = "bytes"
 )
 
-// ExceededError refuses a write that would pass a limit of its workspace.
+// ExceededError means that a write would exceed its workspace's quota.
 type ExceededError struct {
-	// Workspace whose limit it is.
+	// Workspace is the name of the workspace.
 	Workspace string
 	// Limit is Objects or Bytes.
 	Limit string
-	// Requested is what the write would add, Used what there is, Max the limit.
+	// Requested is the amount that the write would add, Used is the current usage, and Max is the
+	// limit.
 	Requested, Used, Max int64
 }
 
-// Error is in the words that Kubernetes has for quotas.
+// Error returns a message in the format of Kubernetes quota errors.
 func (e *ExceededError) Error() string {
 	return fmt.Sprintf("exceeded quota: workspace %s, requested: %[2]s=%[3]d, used: %[2]s=%[4]d, limited: %[2]s=%[5]d", e.Workspace, e.Limit, e.Requested, e.Used, e.Max)
 }

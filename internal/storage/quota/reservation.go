@@ -11,60 +11,60 @@ import (
 )
 
 const (
-	// unknownTerm is how long a write counts whose outcome nobody knows: longer than
-	// its intent lives.
+	// unknownTerm is how long a write with an unknown outcome counts against the quota. It exceeds
+	// the lifetime of the write's intent.
 	unknownTerm = 30 * time.Second
-	// readyWait is how long a write waits for the first count after a start.
+	// readyWait is how long a write waits for the initial count after startup.
 	readyWait = 5 * time.Second
-	// seenWait is how long a write waits until the tracker has seen what this process
-	// has deleted and written before.
+	// seenWait is how long a write waits for the tracker to observe this process's earlier writes
+	// and deletions.
 	seenWait = 5 * time.Second
 )
 
-// ErrNotReady: not everything has been counted yet.
+// ErrNotReady means that the initial count has not finished.
 var ErrNotReady = errors.New("workspace usage is still being calculated")
 
-// Reservation is room that a write of this process has until the tracker sees what
-// became of it. Each must be ended by Done or Unknown.
+// Reservation holds quota for one of this process's writes until the tracker observes the result.
+// Every Reservation must be completed by a call to Done or Unknown.
 type Reservation struct {
 	tracker   *Tracker
 	workspace string
 	id        id
 	size      int
-	revision  int64     // of the write, once it is known to stand
-	until     time.Time // zero: until it is ended
+	revision  int64     // revision of the write, once it is known to be committed
+	until     time.Time // expiry time, which is set only by Unknown
 }
 
-// Limits tells whether the workspace has limits.
+// Limits reports whether the workspace has a quota.
 func (t *Tracker) Limits(workspace string) bool {
 	return t.limits.any() && workspace != t.exempt
 }
 
-// LimitsBytes tells whether the workspace has a limit of bytes.
+// LimitsBytes reports whether the workspace has a byte quota.
 func (t *Tracker) LimitsBytes(workspace string) bool {
 	return t.limits.Bytes > 0 && t.Limits(workspace)
 }
 
-// Create asks for room for a new object of size bytes. key is its storage key,
-// /<resource>/<workspace>/<name>. It fails with an *ExceededError, with ErrNotReady, or as
-// ctx does. An object that is there already needs no room: its creation will fail.
-// Where the workspace has no limits, the reservation is nil, which can be ended too.
+// Create reserves quota for a new object of size bytes. key is its storage key,
+// /<resource>/<workspace>/<name>. Create fails with an *ExceededError, ErrNotReady or the context's
+// error. An object that already exists needs no quota, because the create will fail. If the
+// workspace has no quota, the Reservation is nil, and its methods do nothing.
 func (t *Tracker) Create(ctx context.Context, key string, size int) (*Reservation, error) {
 	return t.write(ctx, key, creation(size))
 }
 
-// Grow asks for room for more bytes of an object that is there. It is as Create.
+// Grow reserves quota for additional bytes of an existing object. It otherwise behaves like Create.
 func (t *Tracker) Grow(ctx context.Context, key string, more int) (*Reservation, error) {
 	return t.write(ctx, key, growth(more))
 }
 
-// plan tells which size a write gives the object, and whether that needs room.
+// plan returns an object's size after a write, and whether the write needs quota.
 type plan func(*account, id) (size int, needs bool)
 
 func creation(size int) plan {
 	return func(a *account, i id) (int, bool) {
-		_, there := a.sizes[i]
-		return size, !there
+		_, exists := a.sizes[i]
+		return size, !exists
 	}
 }
 
@@ -72,18 +72,18 @@ func growth(more int) plan {
 	return func(a *account, i id) (int, bool) { return a.size(i) + more, more > 0 }
 }
 
-// write reserves for a request.
+// write reserves quota for an API request.
 func (t *Tracker) write(ctx context.Context, key string, p plan) (*Reservation, error) {
 	workspace, i, ok := t.parse(key)
 	if !ok || !t.Limits(workspace) {
 		return nil, nil
 	}
-	return tried(ctx, t, workspace, func() (*Reservation, error) { return t.reserve(workspace, i, p) })
+	return tryWithCatchUp(ctx, t, workspace, func() (*Reservation, error) { return t.reserve(workspace, i, p) })
 }
 
-// tried tries once everything was counted, and where that fails once more when what this
-// process has done in the workspace was seen.
-func tried[T any](ctx context.Context, t *Tracker, workspace string, try func() (T, error)) (none T, err error) {
+// tryWithCatchUp calls try after the initial count. If try fails, it waits for the tracker to
+// observe this process's changes in the workspace, and calls try once more.
+func tryWithCatchUp[T any](ctx context.Context, t *Tracker, workspace string, try func() (T, error)) (none T, err error) {
 	if err := t.awaitReady(ctx, readyWait); err != nil {
 		return none, err
 	}
@@ -110,7 +110,7 @@ func (t *Tracker) reserve(workspace string, i id, p plan) (*Reservation, error) 
 	return r, nil
 }
 
-// sizedLocked is the size that an object gets, or which limit that would pass.
+// sizedLocked returns the object's size after the write, and an error if that would exceed a limit.
 func (t *Tracker) sizedLocked(workspace string, a *account, i id, p plan) (int, *ExceededError) {
 	size, needs := p(a, i)
 	if !needs {
@@ -119,7 +119,7 @@ func (t *Tracker) sizedLocked(workspace string, a *account, i id, p plan) (int, 
 	return size, t.exceededLocked(workspace, a, i, size)
 }
 
-// exceededLocked says which limit an object of this size would pass; nil: none.
+// exceededLocked returns the limit that an object of this size would exceed, or nil.
 func (t *Tracker) exceededLocked(workspace string, a *account, i id, size int) *ExceededError {
 	now := t.clock.Now()
 	objects, bytes := a.used(now)
@@ -136,7 +136,8 @@ func (t *Tracker) exceededLocked(workspace string, a *account, i id, size int) *
 	return nil
 }
 
-// Done ends the reservation of a write that stands since revision; 0: it was not made.
+// Done completes the reservation of a write that was committed at revision. Pass 0 if nothing was
+// written.
 func (r *Reservation) Done(revision int64) {
 	if r == nil {
 		return
@@ -152,8 +153,8 @@ func (r *Reservation) Done(revision int64) {
 	t.releaseLocked(r)
 }
 
-// Unknown ends the reservation of a write of which nobody knows whether it stands. It
-// counts on for a while.
+// Unknown completes the reservation of a write whose outcome is unknown. The write keeps counting
+// against the quota for unknownTerm.
 func (r *Reservation) Unknown() {
 	if r == nil {
 		return
@@ -171,7 +172,7 @@ func (t *Tracker) releaseLocked(r *Reservation) {
 	}
 }
 
-// Freed tells that this process has deleted the object of key at revision.
+// Freed records that this process deleted the object with the given key at revision.
 func (t *Tracker) Freed(key string, revision int64) {
 	workspace, i, ok := t.parse(key)
 	if !ok || !t.Limits(workspace) {
@@ -187,7 +188,7 @@ func (t *Tracker) Freed(key string, revision int64) {
 	}
 }
 
-// parse reads a storage key. ok is false where nothing is counted there.
+// parse splits a storage key. ok is false if the key is not of a tracked resource.
 func (t *Tracker) parse(key string) (workspace string, i id, ok bool) {
 	parts := strings.Split(strings.Trim(key, "/"), "/")
 	if len(parts) != 3 {
@@ -197,9 +198,9 @@ func (t *Tracker) parse(key string) (workspace string, i id, ok bool) {
 	return parts[1], id{p, parts[0], parts[2]}, p != nil
 }
 
-// awaitReady waits until everything has been counted once.
-func (t *Tracker) awaitReady(ctx context.Context, most time.Duration) error {
-	ok, err := t.await(ctx, most, t.readyLocked)
+// awaitReady waits for the initial count.
+func (t *Tracker) awaitReady(ctx context.Context, timeout time.Duration) error {
+	ok, err := t.await(ctx, timeout, t.readyLocked)
 	if err == nil && !ok {
 		err = ErrNotReady
 	}
@@ -209,8 +210,8 @@ func (t *Tracker) awaitReady(ctx context.Context, most time.Duration) error {
 	return nil
 }
 
-// awaitSeen waits until the tracker has seen what this process has deleted and written
-// so far, for a moment.
+// awaitSeen waits up to seenWait for the tracker to observe this process's earlier writes and
+// deletions.
 func (t *Tracker) awaitSeen(ctx context.Context, workspace string) error {
 	until := t.latest(workspace)
 	_, err := t.await(ctx, seenWait, func() bool {
@@ -224,8 +225,8 @@ func (t *Tracker) awaitSeen(ctx context.Context, workspace string) error {
 	return err
 }
 
-// latest are the revisions of what this process has changed last in the workspace, at
-// each place where the tracker is behind it.
+// latest returns the revision of this process's last change in the workspace, for each prefix where
+// the tracker has not observed that change yet.
 func (t *Tracker) latest(workspace string) map[*trackedPrefix]int64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -249,8 +250,9 @@ func (t *Tracker) latest(workspace string) map[*trackedPrefix]int64 {
 	return out
 }
 
-// await waits until ok, which is called under the lock, or for most; 0: for ever.
-func (t *Tracker) await(ctx context.Context, most time.Duration, ok func() bool) (bool, error) {
+// await waits until ok returns true or the timeout passes. It calls ok with the lock held. A zero
+// timeout means no timeout.
+func (t *Tracker) await(ctx context.Context, timeout time.Duration, ok func() bool) (bool, error) {
 	var timer clock.Timer
 	var late <-chan time.Time
 	defer func() {
@@ -266,8 +268,8 @@ func (t *Tracker) await(ctx context.Context, most time.Duration, ok func() bool)
 		}
 		moved := t.moved
 		t.mu.Unlock()
-		if timer == nil && most > 0 {
-			timer = t.clock.NewTimer(most)
+		if timer == nil && timeout > 0 {
+			timer = t.clock.NewTimer(timeout)
 			late = timer.C()
 		}
 		select {

@@ -15,19 +15,19 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// Config of a Tracker.
+// Config configures a Tracker.
 type Config struct {
-	// Etcd to follow.
+	// Etcd is the client whose keys are watched.
 	Etcd *clientv3.Client
-	// Prefix of everything that is kept in etcd.
+	// Prefix is the prefix of all the server's keys in etcd.
 	Prefix string
-	// Views are the resources whose objects lie below <Prefix>/views.
+	// Views lists the resources whose objects are stored below <Prefix>/views.
 	Views []string
-	// Limits of every workspace but Exempt.
+	// Limits applies to every workspace except Exempt.
 	Limits Limits
-	// Exempt is the workspace that has none.
+	// Exempt is the workspace that has no quota.
 	Exempt string
-	// Clock; nil is the real one.
+	// Clock defaults to the real clock.
 	Clock clock.WithTicker
 }
 
@@ -39,12 +39,12 @@ type Tracker struct {
 	exempt string
 	clock  clock.WithTicker
 
-	mu       sync.Mutex                // guards what follows, and what is in it
+	mu       sync.Mutex                // guards the fields below and their contents
 	resource map[string]*trackedPrefix // by resource
 	places   []*trackedPrefix
 	accounts map[string]*account // by workspace
-	unknown  []*Reservation      // ended by Unknown, in the order of their ends
-	moved    chan struct{}       // closed and made anew when the tracker gets on
+	unknown  []*Reservation      // reservations completed by Unknown, in order of expiry
+	moved    chan struct{}       // closed and replaced whenever the tracker advances
 
 	intents *trackedPrefix // nil if no resource has views
 	// deletions are the recent deletions of views in their order, and deletedAt has the last revision for each object.
@@ -52,22 +52,22 @@ type Tracker struct {
 	deletedAt map[objectKey]int64
 }
 
-// contentKind is what lies at a place.
+// contentKind describes what is stored under a prefix.
 type contentKind int
 
 const (
 	holdsObjects contentKind = iota
-	holdsIntents             // of objects; at most one each
-	holdsRemains             // of intents that were dropped; several of an object
+	holdsIntents             // at most one for each object
+	holdsRemains             // tombstones of dropped intents, possibly several for each object
 )
 
-// trackedPrefix is a prefix in etcd where something lies, as <resource>/<workspace>/<name>…
-// after cut.
+// trackedPrefix is an etcd prefix that the tracker watches. Removing cut from one of its keys
+// leaves <resource>/<workspace>/<name>….
 type trackedPrefix struct {
 	prefix, cut string
 	holds       contentKind
-	of          *trackedPrefix // where the objects of intents lie
-	revision    int64          // up to which it is counted; 0: it was not read yet
+	of          *trackedPrefix // for intents, the prefix of their objects
+	revision    int64          // last revision counted, or 0 before the first list
 	settling    []*Reservation
 }
 
@@ -94,7 +94,7 @@ func New(c Config) *Tracker {
 	return t
 }
 
-// Add makes the tracker count a resource, unless it does already. It comes before Run.
+// Add registers a resource to count, unless it is already registered. Call it before Run.
 func (t *Tracker) Add(resource string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -111,7 +111,7 @@ func (t *Tracker) placeOf(resource string) *trackedPrefix {
 	return t.resource[resource]
 }
 
-// Run counts until ctx ends.
+// Run tracks usage until ctx is canceled.
 func (t *Tracker) Run(ctx context.Context) error {
 	defer metrics.AddWorkspaces(t.observe)()
 	defer metrics.AddWorkspaceLimits(t.limits.Objects, t.limits.Bytes)()
@@ -125,25 +125,25 @@ func (t *Tracker) Run(ctx context.Context) error {
 	return nil
 }
 
-// followPause is between two attempts to read a place.
+// followPause is the delay before a prefix is listed again after a failure.
 const followPause = time.Second
 
-// follow counts one place: it reads everything, then what changes, and everything
-// again where changes were missed. Meanwhile what is known stays.
+// follow lists and watches one prefix, and lists it again if the watch fails. The previous counts
+// remain in use until then.
 func (t *Tracker) follow(ctx context.Context, p *trackedPrefix) {
-	told := false
+	logged := false
 	for ctx.Err() == nil {
 		revision, err := t.list(ctx, p)
 		if err == nil {
-			told = false
+			logged = false
 			err = t.watch(ctx, p, revision)
 		}
 		if ctx.Err() != nil {
 			return
 		}
-		if !told {
+		if !logged {
 			klog.FromContext(ctx).Info("Recalculating workspace usage", "below", p.prefix, "err", err)
-			told = true
+			logged = true
 		}
 		select {
 		case <-ctx.Done():
@@ -152,12 +152,12 @@ func (t *Tracker) follow(ctx context.Context, p *trackedPrefix) {
 	}
 }
 
-// list counts everything at one revision, and returns it.
+// list counts all keys under a prefix at one revision, and returns that revision.
 func (t *Tracker) list(ctx context.Context, p *trackedPrefix) (revision int64, err error) {
 	const page = 500
 	key, end := p.prefix, clientv3.GetPrefixRangeEnd(p.prefix)
 	found := map[string]map[id]int{}
-	names := map[string]string{} // resources, each once
+	names := map[string]string{} // interned resource names
 	for {
 		resp, err := t.etcd.Get(ctx, key, clientv3.WithRange(end), clientv3.WithLimit(page), clientv3.WithRev(revision))
 		if err != nil {
@@ -203,7 +203,7 @@ func (t *Tracker) list(ctx context.Context, p *trackedPrefix) (revision int64, e
 	return revision, nil
 }
 
-// watch counts what changes after revision, until it misses something.
+// watch counts the changes after revision, until the watch fails.
 func (t *Tracker) watch(ctx context.Context, p *trackedPrefix, revision int64) error {
 	ctx, cancel := context.WithCancel(clientv3.WithRequireLeader(ctx))
 	defer cancel()
@@ -244,7 +244,8 @@ func (t *Tracker) apply(p *trackedPrefix, events []*clientv3.Event, names map[st
 	t.reachedLocked(p, last)
 }
 
-// reachedLocked: everything at p is counted up to revision.
+// reachedLocked records that p has been counted up to revision, and releases the reservations that
+// are no longer needed.
 func (t *Tracker) reachedLocked(p *trackedPrefix, revision int64) {
 	p.revision = max(p.revision, revision)
 	var still []*Reservation
@@ -257,14 +258,14 @@ func (t *Tracker) reachedLocked(p *trackedPrefix, revision int64) {
 	}
 	p.settling = still
 	for now := t.clock.Now(); len(t.unknown) > 0 && now.After(t.unknown[0].until); t.unknown = t.unknown[1:] {
-		t.releaseLocked(t.unknown[0]) // else what nobody writes to any more would be kept for ever
+		t.releaseLocked(t.unknown[0]) // Otherwise a workspace without further writes would keep the reservation forever.
 	}
 	t.forgetDeletionsLocked()
 	close(t.moved)
 	t.moved = make(chan struct{})
 }
 
-// Ready fails until the limits can be kept: until everything has been counted once.
+// Ready returns ErrNotReady if quotas are configured and the initial count has not finished.
 func (t *Tracker) Ready() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -274,7 +275,7 @@ func (t *Tracker) Ready() error {
 	return nil
 }
 
-// readyLocked tells whether everything has been counted once.
+// readyLocked reports whether the initial count has finished.
 func (t *Tracker) readyLocked() bool {
 	for _, p := range t.places {
 		if p.revision == 0 {
@@ -299,7 +300,8 @@ func (t *Tracker) dropIdleLocked(workspace string) {
 	}
 }
 
-// parse reads a key in etcd. Its parts are copied, and a resource's name is kept once.
+// parse splits an etcd key. It copies the parts so that they do not retain the key, and interns the
+// resource name in names.
 func (p *trackedPrefix) parse(key string, names map[string]string) (workspace string, i id, ok bool) {
 	parts := strings.SplitN(strings.TrimPrefix(key, p.cut), "/", 3)
 	if len(parts) != 3 || p.holds != holdsRemains && strings.Contains(parts[2], "/") {
@@ -317,14 +319,14 @@ func (p *trackedPrefix) parse(key string, names map[string]string) (workspace st
 	return strings.Clone(parts[1]), id{at, resource, strings.Clone(parts[2])}, true
 }
 
-// observe is what metrics tell.
+// observe returns each workspace's usage for the metrics.
 func (t *Tracker) observe() []metrics.Workspace {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	out := make([]metrics.Workspace, 0, len(t.accounts))
 	for ws, a := range t.accounts {
-		if len(a.sizes) > 0 || a.left > 0 {
-			out = append(out, metrics.Workspace{Name: ws, Objects: len(a.sizes), Bytes: a.bytes + a.left})
+		if len(a.sizes) > 0 || a.remainsBytes > 0 {
+			out = append(out, metrics.Workspace{Name: ws, Objects: len(a.sizes), Bytes: a.bytes + a.remainsBytes})
 		}
 	}
 	return out

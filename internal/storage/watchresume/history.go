@@ -11,79 +11,79 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// progressInterval is between two questions how far a look has come.
+// progressInterval is how often a scan requests a progress notification.
 const progressInterval = 10 * time.Millisecond
 
-// historyLimits keep the question about the past from being worse than a 410.
+// historyLimits bounds the cost of scanning history, so that a scan is never worse than returning
+// 410.
 type historyLimits struct {
-	look time.Duration // for a look at etcd's history
-	// wait is for others' looks: a watch that waits holds a seat that the requests of
-	// others need.
+	scan time.Duration // timeout for one scan of etcd's history
+	// wait limits how long a watch waits for another scan, because a waiting watch occupies a
+	// concurrency slot that other requests need.
 	wait time.Duration
-	// pause is between a look that got no answer and the next: those who wait for the
-	// same are told 410 instead.
+	// pause is how long scans are suspended after one fails. During that time, watches that would
+	// need a scan get 410.
 	pause time.Duration
 }
 
-var resumeBounds = historyLimits{look: 2 * time.Second, wait: time.Second, pause: 5 * time.Second}
+var resumeBounds = historyLimits{scan: 2 * time.Second, wait: time.Second, pause: 5 * time.Second}
 
-// history tells of a resource whether anything happened to it between two revisions.
-// etcd takes its time for a look at the past, however little is there, and after a
-// restart everybody wants one at once. So there is one at a time, and whatever it
-// shows, yes or no, answers all whom it concerns.
+// history determines whether a resource changed between two revisions. Scanning etcd's history is
+// slow even if it is short, and many clients need a scan at the same time after a restart. Only one
+// scan therefore runs at a time, and its result is cached for all clients.
 type history struct {
 	etcd   clientv3.Watcher
-	prefix string // of the resource's keys
+	prefix string // prefix of the resource's keys
 	bounds historyLimits
-	look   chan struct{} // holds an element while somebody looks
+	scan   chan struct{} // semaphore that is held during a scan
 
-	mu sync.Mutex // guards what follows; not held while etcd is asked
-	// Nothing happened after the revision from, up to the revision to.
+	mu sync.Mutex // guards the fields below, and is not held during a scan
+	// The resource is known to have no changes in the revision range (from, to].
 	from, to int64
-	// Something happened at the revision event: of those that were seen, the last.
+	// event is the revision of the latest change that a scan has found.
 	event int64
-	// What was before the revision compacted isn't known any more.
+	// The history before the revision compacted is no longer available.
 	compacted int64
-	// No look before then: the last one got no answer.
+	// pause is the time until which scans are suspended after a failure.
 	pause time.Time
 }
 
 func newHistory(etcd clientv3.Watcher, prefix string) *history {
-	return &history{etcd: etcd, prefix: prefix, bounds: resumeBounds, look: make(chan struct{}, 1)}
+	return &history{etcd: etcd, prefix: prefix, bounds: resumeBounds, scan: make(chan struct{}, 1)}
 }
 
-// quiet tells whether nothing happened after from, up to to. Where that can't be
-// told, something may have.
-func (h *history) quiet(ctx context.Context, from, to int64) bool {
-	if quiet, known := h.known(from, to); known {
-		return quiet
+// unchanged reports whether the resource had no changes in the revision range (from, to]. It
+// returns false if that cannot be determined.
+func (h *history) unchanged(ctx context.Context, from, to int64) bool {
+	if unchanged, known := h.known(from, to); known {
+		return unchanged
 	}
 	wait := time.NewTimer(h.bounds.wait)
 	defer wait.Stop()
 	select {
-	case h.look <- struct{}{}:
-		defer func() { <-h.look }()
+	case h.scan <- struct{}{}:
+		defer func() { <-h.scan }()
 	case <-wait.C:
 		return false
 	case <-ctx.Done():
 		return false
 	}
-	// Whoever looked before may have seen it.
-	if quiet, known := h.known(from, to); known {
-		return quiet
+	// The previous scan may have covered this range.
+	if unchanged, known := h.known(from, to); known {
+		return unchanged
 	}
-	answered := h.ask(ctx, from, to)
-	if !answered && ctx.Err() == nil { // a client that left says nothing of etcd
+	answered := h.scanRange(ctx, from, to)
+	if !answered && ctx.Err() == nil { // A canceled request does not indicate a problem with etcd.
 		h.mu.Lock()
 		h.pause = time.Now().Add(h.bounds.pause)
 		h.mu.Unlock()
 	}
-	quiet, known := h.known(from, to)
-	return known && quiet
+	unchanged, known := h.known(from, to)
+	return known && unchanged
 }
 
-// known is what quiet can tell without a look.
-func (h *history) known(from, to int64) (quiet, known bool) {
+// known returns the result of unchanged if it can be determined without a scan.
+func (h *history) known(from, to int64) (unchanged, known bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
@@ -95,10 +95,10 @@ func (h *history) known(from, to int64) (quiet, known bool) {
 	return false, time.Now().Before(h.pause)
 }
 
-// ask looks at what etcd has after from, up to to, and remembers it. It tells whether
-// etcd has answered.
-func (h *history) ask(ctx context.Context, from, to int64) bool {
-	ctx, cancel := context.WithTimeout(ctx, h.bounds.look)
+// scanRange reads etcd's history in the revision range (from, to] and caches the result. It reports
+// whether etcd responded.
+func (h *history) scanRange(ctx context.Context, from, to int64) bool {
+	ctx, cancel := context.WithTimeout(ctx, h.bounds.scan)
 	defer cancel()
 	ctx = ownStream(ctx)
 	past := h.etcd.Watch(ctx, h.prefix, clientv3.WithPrefix(), clientv3.WithRev(from+1), clientv3.WithProgressNotify())
@@ -131,19 +131,19 @@ func (h *history) ask(ctx context.Context, from, to int64) bool {
 	}
 }
 
-// looks counts those of this process.
-var looks atomic.Uint64
+// scanCount numbers this process's scans.
+var scanCount atomic.Uint64
 
-// ownStream is a context whose watch has a stream to etcd for itself. The client shares
-// one among all whose contexts have the same metadata, and progress is told to all of
-// them: what an earlier look has asked for could come to a watch that has just begun,
-// before its events, and would pass for there being none.
+// ownStream returns a context that gives a watch its own gRPC stream. The etcd client shares a
+// stream between watches whose contexts have the same metadata, and delivers progress notifications
+// to all of them. A notification that an earlier scan requested could then reach a new watch before
+// its events, and wrongly suggest that there are none.
 func ownStream(ctx context.Context) context.Context {
-	return metadata.AppendToOutgoingContext(clientv3.WithRequireLeader(ctx), "infra-look", strconv.FormatUint(looks.Add(1), 10))
+	return metadata.AppendToOutgoingContext(clientv3.WithRequireLeader(ctx), "infra-look", strconv.FormatUint(scanCount.Add(1), 10))
 }
 
-// learn takes in the first events after from, in their order. None: there was nothing
-// up to to.
+// learn caches the result of a scan. events contains the first events after from, in order, and is
+// empty if there were none up to the revision to.
 func (h *history) learn(events []*clientv3.Event, from, to int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -153,7 +153,7 @@ func (h *history) learn(events []*clientv3.Event, from, to int64) {
 			whole = true
 			break
 		}
-		// Everything after the last one is as good a version to go on from.
+		// A watch can still resume from the last change or later.
 		from = e.Kv.ModRevision
 		h.event = max(h.event, from)
 	}

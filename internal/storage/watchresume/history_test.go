@@ -69,7 +69,7 @@ type past struct {
 // patientHistory is a history on a machine that may be slow: that isn't what is tested.
 func patientHistory(etcd clientv3.Watcher, prefix string) *history {
 	h := newHistory(etcd, prefix)
-	h.bounds = historyLimits{look: patience, wait: patience, pause: patience}
+	h.bounds = historyLimits{scan: patience, wait: patience, pause: patience}
 	return h
 }
 
@@ -121,13 +121,13 @@ func TestResumingAtOnce(t *testing.T) {
 			}
 			if c.silent {
 				p.etcd.silent.Store(true)
-				p.history.bounds.look = time.Millisecond
+				p.history.bounds.scan = time.Millisecond
 			}
 			var wg sync.WaitGroup
 			var quiet atomic.Int64
 			for i := range callers {
 				wg.Go(func() {
-					if p.history.quiet(t.Context(), p.revs[c.from[i%len(c.from)]], to) {
+					if p.history.unchanged(t.Context(), p.revs[c.from[i%len(c.from)]], to) {
 						quiet.Add(1)
 					}
 				})
@@ -167,7 +167,7 @@ func TestResumingRemembers(t *testing.T) {
 		{"over the third", 10, 19, false, 4},
 		{"after it", 17, 19, true, 5},
 	} {
-		if got := p.history.quiet(t.Context(), p.revs[step.from], p.revs[step.to]); got != step.quiet {
+		if got := p.history.unchanged(t.Context(), p.revs[step.from], p.revs[step.to]); got != step.quiet {
 			t.Errorf("%s: quiet is %t", step.name, got)
 		}
 		if n := p.etcd.looks.Load(); n != step.looks {
@@ -183,7 +183,7 @@ func TestResumingAsksOnItsOwnStream(t *testing.T) {
 	another := patientHistory(p.etcd, p.history.prefix+"another/")
 	for _, h := range []*history{p.history, another, p.history, another} {
 		n := len(p.etcd.streams)
-		if !h.quiet(t.Context(), p.revs[15-n], p.revs[19-n]) {
+		if !h.unchanged(t.Context(), p.revs[15-n], p.revs[19-n]) {
 			t.Errorf("look %d: something happened", n)
 		}
 	}
@@ -206,18 +206,18 @@ func TestResumingWaitIsBounded(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p := newPast(t)
 			p.history.bounds.wait = c.wait
-			p.history.look <- struct{}{} // somebody looks
+			p.history.scan <- struct{}{} // somebody looks
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			if c.left {
 				cancel()
 			}
-			if p.history.quiet(ctx, p.revs[3], p.revs[15]) || p.etcd.looks.Load() != 0 {
+			if p.history.unchanged(ctx, p.revs[3], p.revs[15]) || p.etcd.looks.Load() != 0 {
 				t.Errorf("it went on, after %d looks at etcd", p.etcd.looks.Load())
 			}
-			<-p.history.look
+			<-p.history.scan
 			p.history.bounds.wait = patience // else it is over at once on a slow machine
-			if !p.history.quiet(t.Context(), p.revs[3], p.revs[15]) {
+			if !p.history.unchanged(t.Context(), p.revs[3], p.revs[15]) {
 				t.Error("the next one is refused")
 			}
 		})
@@ -232,14 +232,14 @@ func TestResumingClientLeaves(t *testing.T) {
 	p.etcd.looked = make(chan struct{}, 2)
 	ctx, cancel := context.WithCancel(t.Context())
 	first := make(chan bool)
-	go func() { first <- p.history.quiet(ctx, p.revs[3], p.revs[15]) }()
+	go func() { first <- p.history.unchanged(ctx, p.revs[3], p.revs[15]) }()
 	<-p.etcd.looked
 	cancel()
 	if <-first {
 		t.Error("it went on without an answer")
 	}
 	p.etcd.silent.Store(false)
-	if !p.history.quiet(t.Context(), p.revs[3], p.revs[15]) {
+	if !p.history.unchanged(t.Context(), p.revs[3], p.revs[15]) {
 		t.Error("the next one is refused")
 	}
 }

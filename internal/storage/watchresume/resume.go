@@ -15,18 +15,17 @@ import (
 	"k8s.io/apiserver/pkg/storage"
 )
 
-// Storage is behind a watch cache that begins with the start of its process. Such a cache
-// answers 410 to whoever comes with an older version, although nothing may have
-// changed since: after a rolling update everybody who watches something quiet would
-// list it again, all at once. etcd has the history, so it is asked whether anything
-// happened in between. Where nothing did, the watch begins where the cache does,
-// which is the same to the client.
+// Storage wraps a watch cache, whose history begins when its process starts. The cache returns 410
+// for an older resourceVersion even if nothing has changed since, so after a rolling update all
+// watchers of idle resources would list again at once. Storage checks etcd's history instead. If
+// nothing changed in between, it starts the watch at the beginning of the cache, which is
+// equivalent for the client.
 type Storage struct {
 	storage.Interface
 	history *history
 }
 
-// New puts one in front of a cache. The keys of its resource begin with prefix in etcd.
+// New wraps a watch cache. prefix is the etcd prefix of the resource's keys.
 func New(cache storage.Interface, etcd clientv3.Watcher, prefix string) *Storage {
 	return &Storage{cache, newHistory(etcd, prefix)}
 }
@@ -38,7 +37,7 @@ func (r *Storage) Watch(ctx context.Context, key string, opts storage.ListOption
 		return w, err
 	}
 	w, asked, begin := peek(w)
-	if begin == 0 || !r.history.quiet(ctx, asked, begin) {
+	if begin == 0 || !r.history.unchanged(ctx, asked, begin) {
 		return w, nil
 	}
 	w.Stop()
@@ -46,24 +45,25 @@ func (r *Storage) Watch(ctx context.Context, key string, opts storage.ListOption
 	return r.Interface.Watch(ctx, key, opts)
 }
 
-// peek tells which version was asked for and from which on a watch could begin, if w
-// was refused because the first is older than the cache; 0: it wasn't. The watch
-// that it returns is to be used in place of w.
+// peek checks whether w was rejected because its resourceVersion is older than the cache. If so, it
+// returns the requested revision and the cache's oldest revision, and otherwise zeros. The caller
+// must use the returned watch instead of w.
 func peek(w watch.Interface) (out watch.Interface, asked, begin int64) {
 	select {
 	case e, open := <-w.ResultChan():
 		if !open {
 			return w, 0, 0
 		}
-		asked, begin = refusal(e)
+		asked, begin = parseTooOld(e)
 		return withFirst(w, e), asked, begin
-	default: // a refusal is there at once
+	default: // A rejection would be available immediately.
 		return w, 0, 0
 	}
 }
 
-// refusal reads both from the words of the cache: nothing else tells them.
-func refusal(e watch.Event) (asked, begin int64) {
+// parseTooOld extracts the requested and the oldest revision from the cache's error message, which
+// is the only place that has them.
+func parseTooOld(e watch.Event) (asked, begin int64) {
 	if e.Type != watch.Error {
 		return 0, 0
 	}
@@ -78,7 +78,7 @@ func refusal(e watch.Event) (asked, begin int64) {
 	return asked, begin
 }
 
-// withFirst is w with an event that was taken from it.
+// withFirst returns a watch that delivers first, and then the events of w.
 func withFirst(w watch.Interface, first watch.Event) watch.Interface {
 	out := &resumed{Interface: w, events: make(chan watch.Event), stopped: make(chan struct{})}
 	go func() {

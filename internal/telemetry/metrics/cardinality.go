@@ -6,25 +6,25 @@ import (
 	"strings"
 )
 
-// MaxRepositories is how many repositories have series of their own. Those beyond
-// it, in the order of workspaces and names, share one series whose workspace and
-// name are Others, with the worst of their states.
+// MaxRepositories is the maximum number of repositories that have their own series. They are chosen
+// in order of workspace and name. The rest share one series, labeled Others, that reports their
+// worst values.
 const MaxRepositories = 1000
 
-// Others stands for a workspace and a name in the series of the repositories
-// beyond MaxRepositories. No workspace has that name.
+// Others is the workspace and name label of the series that the repositories beyond MaxRepositories
+// share. It is not a valid workspace name.
 const Others = "*"
 
-// bounded sorts repositories, makes one of those with the same workspace and name,
-// and one of those beyond the bound. n is how many there are.
+// bounded sorts repositories, merges duplicates, and merges all repositories beyond MaxRepositories
+// into one entry. n is the number of distinct repositories.
 func bounded(all []Repository) (out []Repository, n int) {
 	slices.SortStableFunc(all, func(a, b Repository) int {
 		return cmp.Or(strings.Compare(a.Workspace, b.Workspace), strings.Compare(a.Name, b.Name))
 	})
 	var last Repository
 	for _, r := range all {
-		again := n > 0 && last.Workspace == r.Workspace && last.Name == r.Name
-		if last = r; !again {
+		duplicate := n > 0 && last.Workspace == r.Workspace && last.Name == r.Name
+		if last = r; !duplicate {
 			n++
 		}
 		if n > MaxRepositories {
@@ -39,7 +39,7 @@ func bounded(all []Repository) (out []Repository, n int) {
 	return out, n
 }
 
-// worse is a's series with the worse of each state.
+// worse merges b into a, keeping the worse value of each field.
 func worse(a, b Repository) Repository {
 	a.Reachable = a.Reachable && b.Reachable
 	a.Streaming = a.Streaming && b.Streaming

@@ -9,16 +9,16 @@ import (
 	"k8s.io/component-base/metrics/legacyregistry"
 )
 
-// namespace begins every name.
+// namespace is the prefix of every metric name.
 const namespace = "infra_apiserver"
 
-// Entry describes a metric: what docs/metrics.md says of it.
+// Entry describes a metric for docs/metrics.md.
 type Entry struct {
-	// Name in full.
+	// Name is the metric's full name.
 	Name string
 	// Type is counter, gauge or histogram.
 	Type string
-	// Labels in the order of their names.
+	// Labels contains the label names in alphabetical order.
 	Labels []string
 	// Help is one sentence.
 	Help string
@@ -30,15 +30,15 @@ var (
 	register sync.Once
 )
 
-// Register makes the metrics part of the process's registry. Before, counting
-// costs nothing and does nothing.
+// Register adds the metrics to the process's registry. Until it is called, recording a metric has
+// no effect.
 func Register() {
 	register.Do(func() {
 		for _, m := range counted {
 			legacyregistry.MustRegister(m)
 		}
 		legacyregistry.CustomMustRegister(newCollector())
-		begin()
+		initCounters()
 	})
 }
 
@@ -49,7 +49,7 @@ func Catalog() []Entry {
 	return out
 }
 
-// add notes a metric in the catalog and returns its full name.
+// add records a metric in the catalog and returns its full name.
 func add(kind, name, help string, labels []string) string {
 	e := Entry{Name: namespace + "_" + name, Type: kind, Labels: slices.Sorted(slices.Values(labels)), Help: help}
 	entries = append(entries, e)
@@ -72,7 +72,7 @@ func histogram(name, help string, buckets []float64, labels ...string) *metrics.
 	return v
 }
 
-// gauge is a metric that is asked for at each scrape.
+// gauge describes a metric whose value is collected at each scrape.
 func gauge(name, help string, labels ...string) *metrics.Desc {
 	return metrics.NewDesc(add("gauge", name, help, labels), help, labels, nil, metrics.ALPHA, "")
 }

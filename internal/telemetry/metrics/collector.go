@@ -41,7 +41,7 @@ var (
 		"Expiration time of the current serving certificate, in seconds since the epoch; absent if there is none.")
 )
 
-// collector tells states.
+// collector reports the gauges at each scrape.
 type collector struct{ metrics.BaseStableCollector }
 
 var _ metrics.StableCollector = (*collector)(nil)
@@ -60,48 +60,48 @@ func (*collector) DescribeWithStability(ch chan<- *metrics.Desc) {
 
 // CollectWithStability implements metrics.StableCollector.
 func (*collector) CollectWithStability(ch chan<- metrics.Metric) {
-	tell := func(d *metrics.Desc, v float64, labels ...string) {
+	report := func(d *metrics.Desc, v float64, labels ...string) {
 		ch <- metrics.NewLazyConstMetric(d, metrics.GaugeValue, v, labels...)
 	}
 	s, mounted := current()
 	for _, r := range s.Repositories {
-		tell(lagSeconds, r.Lag.Seconds(), r.Workspace, r.Name)
-		tell(lagRevs, float64(r.LagRevs), r.Workspace, r.Name)
-		tell(reachable, number(r.Reachable), r.Workspace, r.Name)
-		tell(streaming, number(r.Streaming), r.Workspace, r.Name)
+		report(lagSeconds, r.Lag.Seconds(), r.Workspace, r.Name)
+		report(lagRevs, float64(r.LagRevs), r.Workspace, r.Name)
+		report(reachable, number(r.Reachable), r.Workspace, r.Name)
+		report(streaming, number(r.Streaming), r.Workspace, r.Name)
 		if r.WritePointsKnown {
-			tell(pointsLeft, float64(r.WritePoints), r.Workspace, r.Name)
+			report(pointsLeft, float64(r.WritePoints), r.Workspace, r.Name)
 		}
 	}
-	tell(build, 1, buildinfo.Version())
-	tell(repositories, float64(mounted), "mounted")
-	tell(repositories, float64(s.Waiting), "waiting")
-	tell(intents, float64(s.IntentsLive), "live")
-	tell(intents, float64(s.IntentsExpired), "expired")
-	tell(publishing, number(s.Publishing))
-	tell(unpublished, float64(s.Unpublished))
-	tell(oldestUnpublished, s.OldestUnpublished.Seconds())
-	tell(writesQueued, float64(s.WritesQueued))
+	report(build, 1, buildinfo.Version())
+	report(repositories, float64(mounted), "mounted")
+	report(repositories, float64(s.Waiting), "waiting")
+	report(intents, float64(s.IntentsLive), "live")
+	report(intents, float64(s.IntentsExpired), "expired")
+	report(publishing, number(s.Publishing))
+	report(unpublished, float64(s.Unpublished))
+	report(oldestUnpublished, s.OldestUnpublished.Seconds())
+	report(writesQueued, float64(s.WritesQueued))
 	for label, w := range workspaces(time.Now()) {
-		tell(workspaceObjects, float64(w.Objects), label)
-		tell(workspaceBytes, float64(w.Bytes), label)
+		report(workspaceObjects, float64(w.Objects), label)
+		report(workspaceBytes, float64(w.Bytes), label)
 	}
 	for name, n := range workspaceLimits() {
-		tell(workspaceLimit, n, name)
+		report(workspaceLimit, n, name)
 	}
 	for _, usage := range sources.databases.all() {
 		if u := usage(); u.Bytes > 0 {
-			tell(databaseBytes, float64(u.Bytes))
-			tell(databaseRows, float64(u.Rows), "live")
-			tell(databaseRows, float64(u.DeadRows), "dead")
-			break // tests have several
+			report(databaseBytes, float64(u.Bytes))
+			report(databaseRows, float64(u.Rows), "live")
+			report(databaseRows, float64(u.DeadRows), "dead")
+			break // Only tests register more than one database.
 		}
 	}
 	for repo, end := range sessionEnds() {
-		tell(sessionEnd, float64(end.Unix()), repo[0], repo[1])
+		report(sessionEnd, float64(end.Unix()), repo[0], repo[1])
 	}
 	if end := certificateEnd(); !end.IsZero() {
-		tell(certificate, float64(end.Unix()))
+		report(certificate, float64(end.Unix()))
 	}
 }
 

@@ -10,29 +10,30 @@ type RejectionReason string
 
 // Reasons for rejecting a request.
 const (
-	// RejectedNoCertificate: kcp's path, without a client certificate.
+	// RejectedNoCertificate means that a request on kcp's path had no client certificate.
 	RejectedNoCertificate RejectionReason = "no_certificate"
-	// RejectedCertificate: kcp's path, with a certificate that is not of a shard.
+	// RejectedCertificate means that a request on kcp's path had a certificate that is not a
+	// shard's.
 	RejectedCertificate RejectionReason = "certificate"
-	// RejectedName: a certificate of kcp's own, by its name, that isn't let in.
+	// RejectedName means that a certificate from the shard CA does not have an allowed shard name.
 	RejectedName RejectionReason = "name"
-	// RejectedElsewhere: a shard asked for something that is in no workspace.
+	// RejectedElsewhere means that a shard requested a path outside all workspaces.
 	RejectedElsewhere RejectionReason = "elsewhere"
-	// RejectedPath: the path names no workspace, or nothing that a workspace has.
+	// RejectedPath means that the path has an invalid workspace, or is not served in workspaces.
 	RejectedPath RejectionReason = "path"
-	// RejectedWorkspace: a workspace that isn't served at this endpoint.
+	// RejectedWorkspace means that the workspace is not served at this endpoint.
 	RejectedWorkspace RejectionReason = "workspace"
-	// RejectedIdentity: the user that a shard names is ambiguous.
+	// RejectedIdentity means that a shard's request identifies more than one user.
 	RejectedIdentity RejectionReason = "identity"
-	// RejectedVerb: a shard used a verb that it may not use.
+	// RejectedVerb means that a shard used a verb that is not allowed.
 	RejectedVerb RejectionReason = "verb"
-	// RejectedUnauthenticated: the request has no valid credentials.
+	// RejectedUnauthenticated means that the request has no valid credentials.
 	RejectedUnauthenticated RejectionReason = "unauthenticated"
-	// RejectedAccess: the user may not come by the path of this workspace.
+	// RejectedAccess means that the user may not use the workspace's path.
 	RejectedAccess RejectionReason = "access"
 )
 
-// rejectionReasons are all of them.
+// rejectionReasons lists every RejectionReason.
 var rejectionReasons = []RejectionReason{
 	RejectedNoCertificate, RejectedCertificate, RejectedName, RejectedElsewhere, RejectedPath,
 	RejectedWorkspace, RejectedIdentity, RejectedVerb, RejectedUnauthenticated, RejectedAccess,

@@ -13,10 +13,10 @@ var (
 		"Records read that are not valid as an object of their kind. They are neither hidden nor overwritten.", "collection")
 )
 
-// IngestEvent counts an event by its kind, one of package events.
+// IngestEvent counts an event. kind is an event kind from package events.
 func IngestEvent(kind string) { ingestEvents.WithLabelValues(kind).Inc() }
 
-// DecodeError counts a record that is not valid, by its collection, one of ours.
+// DecodeError counts an invalid record. collection must be one of this project's collections.
 func DecodeError(collection string) { decodeErrors.WithLabelValues(collection).Inc() }
 
 // ConsistentRead is the reason for a full resync that a consistent read requested.

@@ -122,10 +122,10 @@ func TestLabelsAreBounded(t *testing.T) {
 	for status := -1; status < 2000; status++ {
 		codes[code(status)] = true
 	}
-	if len(codes) != len(told)+6 {
+	if len(codes) != len(distinctStatuses)+6 {
 		t.Errorf("codes %v", codes)
 	}
-	for status, want := range map[int]string{0: noAnswer, 200: "200", 204: "2xx", 418: "4xx", 429: "429", 599: "5xx", 600: noAnswer} {
+	for status, want := range map[int]string{0: noResponse, 200: "200", 204: "2xx", 418: "4xx", 429: "429", 599: "5xx", 600: noResponse} {
 		if got := code(status); got != want {
 			t.Errorf("%d is %s, want %s", status, got, want)
 		}

@@ -13,24 +13,24 @@ var (
 		"Requests to a PDS that were not sent because a 429 had paused the host or account, or the client-side rate limit was reached.", "reason")
 )
 
-// PDSRequest counts a request that was sent; status 0: no answer came.
+// PDSRequest records a request that was sent. A status of 0 means that there was no response.
 func PDSRequest(method string, status int, took time.Duration) {
 	pdsRequests.WithLabelValues(method, code(status)).Observe(took.Seconds())
 }
 
-// noAnswer is the code of a request without an answer, as client-go has it.
-const noAnswer = "<error>"
+// noResponse is the code label for a request without a response. client-go uses the same value.
+const noResponse = "<error>"
 
-// told are the statuses that are told apart. A PDS chooses what it answers, so
-// any other counts for its class.
-var told = map[int]bool{200: true, 400: true, 401: true, 403: true, 404: true, 413: true, 429: true, 500: true, 502: true, 503: true, 504: true}
+// distinctStatuses are the HTTP statuses that have their own label. Other statuses are grouped by
+// class, so that a PDS cannot create arbitrary series.
+var distinctStatuses = map[int]bool{200: true, 400: true, 401: true, 403: true, 404: true, 413: true, 429: true, 500: true, 502: true, 503: true, 504: true}
 
 func code(status int) string {
 	switch {
-	case told[status]:
+	case distinctStatuses[status]:
 		return strconv.Itoa(status)
 	case status < 100 || status > 599:
-		return noAnswer
+		return noResponse
 	default:
 		return strconv.Itoa(status/100) + "xx"
 	}
@@ -38,11 +38,11 @@ func code(status int) string {
 
 // Reasons why a request to a PDS is not sent.
 const (
-	// RefusedHost: a 429 has paused the host.
+	// RefusedHost means that requests to the host are paused after a 429.
 	RefusedHost = "host_paused"
-	// RefusedAccount: a 429 has paused the account's writes.
+	// RefusedAccount means that the account's writes are paused after a 429.
 	RefusedAccount = "account_paused"
-	// RefusedRate: our own rate for the host is used up.
+	// RefusedRate means that the client-side rate limit for the host was reached.
 	RefusedRate = "own_rate"
 )
 

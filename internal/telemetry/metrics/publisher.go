@@ -7,7 +7,7 @@ var (
 		"Object changes that were coalesced with an earlier change to the same object and needed no separate write.")
 )
 
-// Published counts a write of a status into its record.
+// Published counts an attempt to write a status to its record.
 func Published(ok bool) {
 	result := "published"
 	if !ok {
@@ -16,5 +16,5 @@ func Published(ok bool) {
 	publisherWrites.WithLabelValues(result).Inc()
 }
 
-// Coalesced counts a change that shares the write of an earlier one.
+// Coalesced counts a change that was merged into the write of an earlier change.
 func Coalesced() { publisherCoalesced.WithLabelValues().Inc() }

@@ -9,31 +9,31 @@ import (
 
 // Repository is the state of a mounted repository at one moment.
 type Repository struct {
-	// Workspace and Name of its AtprotoRepo.
+	// Workspace and Name identify the AtprotoRepo.
 	Workspace, Name string
-	// Reachable tells whether the PDS answered the last call, Streaming whether
-	// the event source is connected.
+	// Reachable is true if the PDS responded to the last call. Streaming is true if the event
+	// source is connected.
 	Reachable, Streaming bool
-	// Lag is for how long the views have been behind what is known of the
-	// repository, LagRevs by how many commits.
+	// Lag is how long the views have been behind the repository's latest known commit. LagRevs is
+	// the number of commits that they are behind.
 	Lag     time.Duration
 	LagRevs int
-	// WritePoints are left of the account's tightest limit, where the PDS told.
+	// WritePoints is the number of points left in the account's tightest rate limit. It is valid
+	// only if WritePointsKnown is true.
 	WritePoints      int
 	WritePointsKnown bool
 }
 
-// State of a process's storage at one moment.
+// State is a snapshot of a process's storage.
 type State struct {
-	// Repositories that are mounted.
+	// Repositories contains the mounted repositories.
 	Repositories []Repository
 	// Waiting is the number of AtprotoRepos that can't be mounted yet.
 	Waiting int
-	// IntentsLive and IntentsExpired are the open intents, when they were last
-	// looked at.
+	// IntentsLive and IntentsExpired are the numbers of open intents at the last scan.
 	IntentsLive, IntentsExpired int
-	// Publishing tells whether this replica publishes statuses; Unpublished is how
-	// many objects then wait for it, and OldestUnpublished for how long.
+	// Publishing is true if this replica publishes statuses. Unpublished is the number of objects
+	// that are waiting to be published, and OldestUnpublished is the longest wait.
 	Publishing        bool
 	Unpublished       int
 	OldestUnpublished time.Duration
@@ -41,26 +41,26 @@ type State struct {
 	WritesQueued int
 }
 
-// Source tells a state. It is asked at each scrape and must answer at once.
+// Source returns the current State. It is called at each scrape and must not block.
 type Source func() State
 
 var sources struct {
 	sync.Mutex
 	next   int
-	states kind[Source]
-	// certificates tell when a serving certificate ends; zero: there is none.
-	certificates kind[func() time.Time]
-	databases    kind[func() Database]
-	sessions     kind[func() []Session]
-	workspaces   kind[func() []Workspace]
-	limits       kind[map[string]float64] // of workspaces, by name
+	states sourceSet[Source]
+	// certificates return the expiry time of a serving certificate, or zero if there is none.
+	certificates sourceSet[func() time.Time]
+	databases    sourceSet[func() Database]
+	sessions     sourceSet[func() []Session]
+	workspaces   sourceSet[func() []Workspace]
+	limits       sourceSet[map[string]float64] // workspace limits, by limit name
 }
 
-// kind is one kind of sources, below the lock of all.
-type kind[S any] struct{ of map[int]S }
+// sourceSet holds the sources of one type. The mutex of sources guards it.
+type sourceSet[S any] struct{ of map[int]S }
 
-// add adds one, until remove is called.
-func (k *kind[S]) add(source S) (remove func()) {
+// add registers a source until remove is called.
+func (k *sourceSet[S]) add(source S) (remove func()) {
 	sources.Lock()
 	defer sources.Unlock()
 	if k.of == nil {
@@ -76,23 +76,24 @@ func (k *kind[S]) add(source S) (remove func()) {
 	}
 }
 
-// all are those that are there now.
-func (k *kind[S]) all() []S {
+// all returns the registered sources.
+func (k *sourceSet[S]) all() []S {
 	sources.Lock()
 	defer sources.Unlock()
 	return slices.Collect(maps.Values(k.of))
 }
 
-// AddSource adds a state to what is served, until remove is called.
+// AddSource adds a Source to the metrics until remove is called.
 func AddSource(s Source) (remove func()) { return sources.states.add(s) }
 
-// AddCertificate adds the end of a serving certificate's validity to what is
-// served, until remove is called. Of several the first to end counts.
+// AddCertificate adds a serving certificate's expiry time to the metrics until remove is called. If
+// there are several, the earliest is reported.
 func AddCertificate(notAfter func() time.Time) (remove func()) {
 	return sources.certificates.add(notAfter)
 }
 
-// certificateEnd is the first end of a serving certificate; zero: there is none.
+// certificateEnd returns the earliest expiry time of the serving certificates, or zero if there are
+// none.
 func certificateEnd() (end time.Time) {
 	for _, f := range sources.certificates.all() {
 		if t := f(); !t.IsZero() && (end.IsZero() || t.Before(end)) {
@@ -102,19 +103,20 @@ func certificateEnd() (end time.Time) {
 	return end
 }
 
-// Database is what the store takes in PostgreSQL. The zero value: it isn't known.
+// Database describes the size of the store in PostgreSQL. The zero value means that the size is
+// unknown.
 type Database struct {
-	// Bytes of its tables, with all that belongs to them.
+	// Bytes is the size of the tables, including their indexes.
 	Bytes int64
-	// Rows that it has, and DeadRows that were deleted and take room until a vacuum, about.
+	// Rows and DeadRows are estimates of the live rows and of the deleted rows that await a vacuum.
 	Rows, DeadRows int64
 }
 
-// AddDatabase adds one to what is served, until remove is called.
+// AddDatabase adds a database's size to the metrics until remove is called.
 func AddDatabase(usage func() Database) (remove func()) { return sources.databases.add(usage) }
 
-// current is the state of all sources as one. A process has one but in tests, where
-// several servers may serve the same repositories: the worse counts then.
+// current merges the states of all sources. Only tests have several sources. If more than one
+// reports the same repository, the worst values are used.
 func current() (sum State, mounted int) {
 	for _, s := range sources.states.all() {
 		st := s()

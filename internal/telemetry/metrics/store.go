@@ -19,11 +19,11 @@ var (
 		"Intents that were settled after their writer did not finish, by outcome: rolled_forward or dropped.", "outcome")
 )
 
-// operations are those of a write.
+// operations lists the values of the operation label for record writes.
 var operations = []string{"create", "update", "delete"}
 
-// Kind makes the counters of a record-backed kind exist, at zero: what has never
-// happened can be told from what isn't counted then.
+// Kind initializes the counters of a record-backed kind to zero, so that their series exist before
+// the first event.
 func Kind(resource, collection string) {
 	decodeErrors.WithLabelValues(collection)
 	for _, op := range operations {
@@ -39,8 +39,8 @@ func Kind(resource, collection string) {
 	}
 }
 
-// begin makes the counters whose labels are known exist, at zero.
-func begin() {
+// initCounters initializes the counters with fixed label values to zero.
+func initCounters() {
 	for _, reason := range []string{RefusedHost, RefusedAccount, RefusedRate} {
 		pdsRefusals.WithLabelValues(reason)
 	}
@@ -69,28 +69,27 @@ func begin() {
 	}
 }
 
-// SwapConflict counts a write whose swap was not met.
+// SwapConflict counts a write whose compare-and-swap failed.
 func SwapConflict(resource, operation string) {
 	swapConflicts.WithLabelValues(resource, operation).Inc()
 }
 
-// Results of a write of a record.
+// These are the results of writing a record.
 const (
-	// WriteCommitted: the PDS has it.
+	// WriteCommitted means that the PDS committed the write.
 	WriteCommitted = "committed"
-	// WriteUnknown: it was sent and its answer was lost.
+	// WriteUnknown means that the write was sent but no response arrived.
 	WriteUnknown = "unknown"
-	// WriteRefused: nothing was written.
+	// WriteRefused means that nothing was written.
 	WriteRefused = "refused"
 )
 
-// RecordWrite counts a write of a record by one of the results above.
+// RecordWrite counts a record write with one of the results above.
 func RecordWrite(resource, operation, result string) {
 	recordWrites.WithLabelValues(resource, operation, result).Inc()
 }
 
-// Transaction counts a transaction in etcd. succeeded tells whether its compares
-// held.
+// Transaction counts an etcd transaction. succeeded is true if its comparisons succeeded.
 func Transaction(resource, operation string, succeeded bool, err error) {
 	result := "committed"
 	switch {
@@ -102,7 +101,7 @@ func Transaction(resource, operation string, succeeded bool, err error) {
 	transactions.WithLabelValues(resource, operation, result).Inc()
 }
 
-// BarrierWait notes how long a consistent read waited.
+// BarrierWait records how long a consistent read waited.
 func BarrierWait(took time.Duration, err error) {
 	result := "ok"
 	if err != nil {
@@ -111,26 +110,26 @@ func BarrierWait(took time.Duration, err error) {
 	barrierWaits.WithLabelValues(result).Observe(took.Seconds())
 }
 
-// CatchUp says how the views of a repository came up to its head.
+// CatchUp describes how a repository's views reached its head.
 type CatchUp string
 
 const (
-	// CatchUpCurrent: they had reached it.
+	// CatchUpCurrent means that the views were already up to date.
 	CatchUpCurrent CatchUp = "current"
-	// CatchUpEvents: the event source brought it.
+	// CatchUpEvents means that the event source delivered the missing commits.
 	CatchUpEvents CatchUp = "events"
-	// CatchUpAsked: the event source was asked for what it had not announced.
+	// CatchUpAsked means that the missing commits were requested from the event source.
 	CatchUpAsked CatchUp = "catch_up"
-	// CatchUpCompared: the repository was compared.
+	// CatchUpCompared means that a full resync was required.
 	CatchUpCompared CatchUp = "comparison"
-	// CatchUpFailed: they have not.
+	// CatchUpFailed means that the views did not reach the head.
 	CatchUpFailed CatchUp = "failed"
 )
 
-// CaughtUp counts one bringing up of a repository's views.
+// CaughtUp counts an attempt to bring a repository's views up to its head.
 func CaughtUp(by CatchUp) { catchUps.WithLabelValues(string(by)).Inc() }
 
-// IntentSettled counts an intent that somebody else than its writer ended.
+// IntentSettled counts an intent that was resolved after its writer failed to finish it.
 func IntentSettled(rolledForward bool) {
 	outcome := "dropped"
 	if rolledForward {

@@ -5,13 +5,11 @@ import (
 	"time"
 )
 
-// MaxWorkspaces is how many workspaces have series of their own. Those beyond it share
-// one whose workspace is Others: of states it has the largest, of what is counted the
-// sum.
+// MaxWorkspaces is the maximum number of workspaces that have their own series. The rest share the
+// label Others, for which gauges report the maximum and counters the sum.
 const MaxWorkspaces = 1000
 
-// workspaceIdle is how long a workspace without objects keeps its series after
-// something of it was counted last.
+// workspaceIdle is how long a workspace without objects keeps its series after its last activity.
 const workspaceIdle = time.Hour
 
 var (
@@ -27,55 +25,55 @@ var (
 		"Operations rejected by a workspace limit: writes for objects and bytes; requests for write_rate, inflight and watches.", "workspace", "limit")
 )
 
-// Workspace is what a workspace has at one moment.
+// Workspace is a snapshot of a workspace's usage.
 type Workspace struct {
-	// Name of the workspace.
+	// Name is the name of the workspace.
 	Name string
-	// Objects and Bytes that it has in etcd.
+	// Objects and Bytes are the number and total size of the workspace's objects in etcd.
 	Objects int
 	Bytes   int64
 }
 
 // WorkspaceWrite counts a write of an object.
 func WorkspaceWrite(workspace string) {
-	workspaceWrites.WithLabelValues(seats.take(workspace, time.Now())).Inc()
+	workspaceWrites.WithLabelValues(workspaceSeries.take(workspace, time.Now())).Inc()
 }
 
-// The limits that WorkspaceRefused counts by.
+// These are the values of the limit label of WorkspaceRefused.
 const (
-	// LimitObjects and LimitBytes refuse a write.
+	// LimitObjects and LimitBytes are the quotas that reject writes.
 	LimitObjects = "objects"
 	LimitBytes   = "bytes"
-	// LimitWriteRate, LimitInflight and LimitWatches refuse a request.
+	// LimitWriteRate, LimitInflight and LimitWatches are the limits that reject requests.
 	LimitWriteRate = "write_rate"
 	LimitInflight  = "inflight"
 	LimitWatches   = "watches"
 )
 
-// WorkspaceRefused counts what a limit refused, by one of the names above.
+// WorkspaceRefused counts an operation that one of the limits above rejected.
 func WorkspaceRefused(workspace, limit string) {
-	workspaceRefused.WithLabelValues(seats.take(workspace, time.Now()), limit).Inc()
+	workspaceRefused.WithLabelValues(workspaceSeries.take(workspace, time.Now()), limit).Inc()
 }
 
-// seats are the workspaces that have series of their own.
-var seats = seriesAllocator{most: MaxWorkspaces}
+// workspaceSeries tracks the workspaces that have their own series.
+var workspaceSeries = seriesAllocator{limit: MaxWorkspaces}
 
-// seriesAllocator gives the first workspaces that come a series each, and the seat of one that
-// has gone to the next. A seat is kept while its workspace is there: a counter that
-// moved between two series would count twice.
+// seriesAllocator assigns a limited number of series to workspaces in order of arrival. A workspace
+// keeps its series for as long as it exists, because a counter that moved between series would be
+// counted twice.
 type seriesAllocator struct {
-	most int
+	limit int
 
 	mu   sync.Mutex
-	used map[string]time.Time // when it was counted last
+	used map[string]time.Time // time of each workspace's last activity
 }
 
-// take is the label of a workspace.
+// take returns the label for a workspace: its name, or Others if no series is free.
 func (s *seriesAllocator) take(workspace string, now time.Time) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if _, ok := s.used[workspace]; !ok {
-		if len(s.used) >= s.most {
+		if len(s.used) >= s.limit {
 			return Others
 		}
 		if s.used == nil {
@@ -86,12 +84,12 @@ func (s *seriesAllocator) take(workspace string, now time.Time) string {
 	return workspace
 }
 
-// leave gives away the seats of those that aren't there any more.
-func (s *seriesAllocator) leave(there map[string]bool, now time.Time) (gone []string) {
+// evict frees the series of idle workspaces that no longer exist, and returns their names.
+func (s *seriesAllocator) evict(present map[string]bool, now time.Time) (gone []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for ws, last := range s.used {
-		if !there[ws] && now.Sub(last) > workspaceIdle {
+		if !present[ws] && now.Sub(last) > workspaceIdle {
 			delete(s.used, ws)
 			gone = append(gone, ws)
 		}
@@ -99,31 +97,31 @@ func (s *seriesAllocator) leave(there map[string]bool, now time.Time) (gone []st
 	return gone
 }
 
-// AddWorkspaces adds what workspaces have to what is served, until remove is called.
-// The source is asked at each scrape and must answer at once.
+// AddWorkspaces adds workspace usage to the metrics until remove is called. source is called at
+// each scrape and must not block.
 func AddWorkspaces(source func() []Workspace) (remove func()) {
 	return sources.workspaces.add(source)
 }
 
-// AddWorkspaceLimits adds the limits of workspaces to what is served, until remove is
-// called; 0: there is none.
+// AddWorkspaceLimits adds the workspace quotas to the metrics until remove is called. Zero means no
+// limit.
 func AddWorkspaceLimits(objects int, bytes int64) (remove func()) {
 	return sources.limits.add(map[string]float64{LimitObjects: float64(objects), LimitBytes: float64(bytes)})
 }
 
-// workspaces are those of all sources by their labels. Where several sources or
-// workspaces share a label, the largest counts.
+// workspaces returns the usage from all sources, by label. If several sources or workspaces share a
+// label, it uses the largest values.
 func workspaces(now time.Time) map[string]Workspace {
-	there, out := map[string]bool{}, map[string]Workspace{}
+	present, out := map[string]bool{}, map[string]Workspace{}
 	for _, source := range sources.workspaces.all() {
 		for _, w := range source() {
-			there[w.Name] = true
-			label := seats.take(w.Name, now)
+			present[w.Name] = true
+			label := workspaceSeries.take(w.Name, now)
 			o := out[label]
 			out[label] = Workspace{label, max(o.Objects, w.Objects), max(o.Bytes, w.Bytes)}
 		}
 	}
-	for _, ws := range seats.leave(there, now) {
+	for _, ws := range workspaceSeries.evict(present, now) {
 		workspaceWrites.Delete(map[string]string{"workspace": ws})
 		for _, l := range []string{LimitObjects, LimitBytes, LimitWriteRate, LimitInflight, LimitWatches} {
 			workspaceRefused.Delete(map[string]string{"workspace": ws, "limit": l})
@@ -132,7 +130,7 @@ func workspaces(now time.Time) map[string]Workspace {
 	return out
 }
 
-// workspaceLimits are the limits of all sources by their names, the smallest of each.
+// workspaceLimits returns the smallest value of each limit among all sources.
 func workspaceLimits() map[string]float64 {
 	out := map[string]float64{}
 	for _, limits := range sources.limits.all() {

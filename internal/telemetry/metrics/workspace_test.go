@@ -34,7 +34,7 @@ func TestSeriesOfWorkspaces(t *testing.T) {
 		t.Errorf("limits %s", got)
 	}
 	told = nil
-	if gone := seats.leave(map[string]bool{}, time.Now().Add(workspaceIdle/2)); slices.Contains(gone, ws) {
+	if gone := workspaceSeries.evict(map[string]bool{}, time.Now().Add(workspaceIdle/2)); slices.Contains(gone, ws) {
 		t.Error("the seat was given away at once")
 	}
 }
@@ -43,7 +43,7 @@ func TestSeriesOfWorkspaces(t *testing.T) {
 // free; nobody who is there loses its own.
 func TestWorkspacesBeyondTheBound(t *testing.T) {
 	t.Parallel()
-	s, now := seriesAllocator{most: 2}, time.Now()
+	s, now := seriesAllocator{limit: 2}, time.Now()
 	take := func(ws, want string, at time.Time) {
 		t.Helper()
 		if got := s.take(ws, at); got != want {
@@ -54,7 +54,7 @@ func TestWorkspacesBeyondTheBound(t *testing.T) {
 	take("b", "b", now)
 	take("c", Others, now)
 	later := now.Add(workspaceIdle + time.Second)
-	if gone := s.leave(map[string]bool{"a": true}, later); fmt.Sprint(gone) != "[b]" {
+	if gone := s.evict(map[string]bool{"a": true}, later); fmt.Sprint(gone) != "[b]" {
 		t.Errorf("gone: %s", gone)
 	}
 	take("c", "c", later)

@@ -14,13 +14,14 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// scope is the instrumentation scope of all spans of ours.
+// scope is the instrumentation scope of this server's spans.
 const scope = "socialweb.computer/infra-apiserver"
 
-// Span is one step. The zero value is a span that nobody records.
+// Span traces one step. The zero value records nothing.
 type Span struct{ span trace.Span }
 
-// Child begins a span below the one in ctx. Where that isn't recorded, nor is this.
+// Child starts a child of the span in ctx. If the parent is not being recorded, neither is the
+// child.
 func Child(ctx context.Context, name string, kind trace.SpanKind, attributes ...attribute.KeyValue) (context.Context, Span) {
 	parent := trace.SpanFromContext(ctx)
 	if !parent.IsRecording() {
@@ -29,8 +30,8 @@ func Child(ctx context.Context, name string, kind trace.SpanKind, attributes ...
 	return start(ctx, parent.TracerProvider(), name, kind, attributes)
 }
 
-// Start is Child for a step that may also happen by itself, without a request: then
-// it begins a trace of its own, by p. A nil p records none.
+// Start is like Child, for a step that can also run outside a request. If ctx has no span, Start
+// begins a new trace with p. If p is also nil, nothing is recorded.
 func Start(ctx context.Context, p trace.TracerProvider, name string, attributes ...attribute.KeyValue) (context.Context, Span) {
 	if p == nil || trace.SpanContextFromContext(ctx).IsValid() {
 		return Child(ctx, name, trace.SpanKindInternal, attributes...)
@@ -40,7 +41,7 @@ func Start(ctx context.Context, p trace.TracerProvider, name string, attributes 
 
 func start(ctx context.Context, p trace.TracerProvider, name string, kind trace.SpanKind, attributes []attribute.KeyValue) (context.Context, Span) {
 	ctx, span := p.Tracer(scope).Start(ctx, name, trace.WithSpanKind(kind), trace.WithAttributes(attributes...)) //nolint:spancheck // Span.End ends it
-	return ctx, Span{span}                                                                                       //nolint:spancheck // the same
+	return ctx, Span{span}                                                                                       //nolint:spancheck // Span.End ends it
 }
 
 // Set adds attributes.
@@ -50,7 +51,7 @@ func (s Span) Set(attributes ...attribute.KeyValue) {
 	}
 }
 
-// End ends the span. kind is that of the failure; "": there was none.
+// End ends the span. kind is the kind of error, and is empty on success.
 func (s Span) End(kind string) {
 	if s.span == nil {
 		return
@@ -62,7 +63,7 @@ func (s Span) End(kind string) {
 	s.span.End()
 }
 
-// Kind is the kind of an error that no layer knows better: "" where there is none.
+// Kind returns a generic error kind for use with End. It returns an empty string for nil.
 func Kind(err error) string {
 	switch {
 	case err == nil:

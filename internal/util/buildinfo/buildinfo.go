@@ -3,10 +3,10 @@ package buildinfo
 
 import "runtime/debug"
 
-// version is set by the linker (see the Makefile): a tag, or a commit.
+// version is a tag or a commit. The Makefile sets it through the linker.
 var version string
 
-// Version that was built. By `go install` it is the module's.
+// Version returns the version of this build. A binary from `go install` reports its module version.
 func Version() string {
 	if version != "" {
 		return version

@@ -19,7 +19,8 @@ func HasDeploymentLabels(contract metav1.Object) bool {
 	return labels["infra.socialweb.computer/contract"] != "" || labels["infra.socialweb.computer/kind"] != "" && labels["infra.socialweb.computer/name"] != ""
 }
 
-// CopiedContract returns why a pending ComputeContract without an owner must not request a guest, or "" if it may.
+// CopiedContract checks a pending ComputeContract that has no owner. It returns a message if the
+// contract must not request a guest, and otherwise an empty string.
 func CopiedContract(contract metav1.Object) string {
 	switch {
 	case HasDeploymentLabels(contract):

@@ -14,8 +14,8 @@ import (
 // it. On a deployment's ComputeContract, it is the origin of the deployment.
 const Annotation = "infra.socialweb.computer/origin"
 
-// AnnotationNoDefaultRepo marks a deployment that is private only because no default AtprotoRepo existed
-// at its creation. Its manifest may be that of an existing record.
+// AnnotationNoDefaultRepo marks a deployment that is private only because no default AtprotoRepo
+// existed at its creation. A record for the same deployment may already exist.
 const AnnotationNoDefaultRepo = "infra.socialweb.computer/no-default-repo"
 
 // In returns the UID that annotations record for the named object, or "". An export that is created
