@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"socialweb.computer/infra-apiserver/internal/util/flagsections"
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
@@ -44,6 +45,7 @@ func newPreflight() *cobra.Command {
 	o.AddFlags(cmd.Flags())
 	cmd.Flags().StringVar(&as, "as", "", "User whose permissions to check, such as system:serviceaccount:NAMESPACE:NAME. If "+
 		"empty, the user of --kubeconfig is checked.")
+	flagsections.Use(cmd, preflightSections)
 	return cmd
 }
 

@@ -61,8 +61,10 @@ func flagsAndSubcommands(t *testing.T, command []string) []string {
 	switch command[0] {
 	case "kubectl-infra":
 		var help bytes.Buffer
-		if code := kubectlinfra.Run(t.Context(), append(command[1:], "--help"), kubectlinfra.Streams{Out: &help, Err: &help}); code != 0 {
-			t.Errorf("%v: %s", command, &help)
+		for _, args := range [][]string{append(command[1:], "--help"), {"options"}} {
+			if code := kubectlinfra.Run(t.Context(), args, kubectlinfra.Streams{Out: &help, Err: &help}); code != 0 {
+				t.Errorf("%v: exit %d, want 0: %s", args, code, &help)
+			}
 		}
 		return append(out, strings.Fields(help.String())...)
 	case "infra-controller":

@@ -8,6 +8,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/cmd/dev"
 	"socialweb.computer/infra-apiserver/internal/cmd/standalone"
 	"socialweb.computer/infra-apiserver/internal/util/buildinfo"
+	"socialweb.computer/infra-apiserver/internal/util/flagsections"
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
@@ -37,6 +38,7 @@ func newServe() *cobra.Command {
 		RunE:              func(cmd *cobra.Command, _ []string) error { return o.Run(cmd.Context()) },
 	}
 	o.AddFlags(cmd.Flags())
+	flagsections.Use(cmd, serveSections)
 	return cmd
 }
 

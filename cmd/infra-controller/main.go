@@ -13,6 +13,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/cmd/controller"
 	"socialweb.computer/infra-apiserver/internal/util/buildinfo"
+	"socialweb.computer/infra-apiserver/internal/util/flagsections"
 )
 
 func main() {
@@ -36,5 +37,6 @@ func newRoot(ctx context.Context) *cobra.Command {
 	}
 	cmd.SetContext(ctx)
 	o.AddFlags(cmd.Flags())
+	flagsections.Use(cmd, sections)
 	return cmd
 }

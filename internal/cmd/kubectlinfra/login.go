@@ -30,6 +30,10 @@ func newLogin(f *factory, s Streams) *cobra.Command {
 		Example: "  kubectl infra login alice.example.com --secret=infra-credentials/default.alice",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			// With --secret and without --client-id, --client-key can only be the TLS key for the cluster.
+			if oauthClient.ID != "" || secret == "" {
+				f.takeOAuthKey(&oauthClient)
+			}
 			ctx, where := cmd.Context(), file
 			save := func(session []byte) error { return saveSessionFile(file, session) }
 			if secret != "" {
@@ -69,7 +73,7 @@ func newLogin(f *factory, s Streams) *cobra.Command {
 	cmd.Flags().StringVar(&file, "file", "", "The file to write instead of a Secret. For --credentials-dir, use <workspace>/<name>/oauth.")
 	cmd.MarkFlagsOneRequired("secret", "file")
 	cmd.MarkFlagsMutuallyExclusive("secret", "file")
-	oauthClient.AddFlags(cmd.Flags())
+	addOAuthFlags(cmd, &oauthClient)
 	return cmd
 }
 

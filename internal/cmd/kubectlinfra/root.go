@@ -83,11 +83,17 @@ func newRoot(s Streams) *cobra.Command {
 	var logs flag.FlagSet
 	klog.InitFlags(&logs)
 	root.PersistentFlags().AddGoFlag(logs.Lookup("v"))
-	root.AddCommand(newTree(f, s), newRecord(f, s), newWait(f, s), newCompletion(s), newSSH(f, s), newSCP(f, s), newSFTP(f, s), newLogs(f, s), newOffers(f, s), newAgree(f, s))
-	root.AddCommand(newOrphans(f, s), newAdopt(f, s), newTakeover(f, s), newResume(f, s), newRecoveryKey(f, s), newRebuild(f, s))
-	root.AddCommand(newUndelete(f, s), newKeptDisks(f, s))
-	root.AddCommand(newSSHConfig(f, s), newSSHPrepare(f), newRun(f, s), newLogin(f, s), newOAuthClient(s))
-	root.AddCommand(newRequest(f, s), newStage(f, s), newRelease(f, s), newStop(f, s), newStart(f, s), newRestart(f, s))
+	addGroups(root, []commandGroup{
+		{"Basic commands", []*cobra.Command{newRun(f, s), newSSH(f, s), newLogs(f, s), newTree(f, s), newWait(f, s), newOffers(f, s)}},
+		{"Guest lifecycle commands", []*cobra.Command{
+			newStart(f, s), newStop(f, s), newRestart(f, s), newRequest(f, s), newRelease(f, s), newStage(f, s), newUndelete(f, s),
+		}},
+		{"File transfer and SSH commands", []*cobra.Command{newSCP(f, s), newSFTP(f, s), newSSHConfig(f, s), newSSHPrepare(f)}},
+		{"Account and record commands", []*cobra.Command{newLogin(f, s), newOAuthClient(f, s), newRecord(f, s), newAgree(f, s)}},
+		{"Recovery commands", []*cobra.Command{newOrphans(f, s), newAdopt(f, s), newResume(f, s), newTakeover(f, s), newRecoveryKey(f, s)}},
+		{"Hosting commands", []*cobra.Command{newKeptDisks(f, s), newRebuild(f, s)}},
+	})
+	root.AddCommand(newCompletion(s), newOptions())
 	f.completeConfig(root)
 	return root
 }
