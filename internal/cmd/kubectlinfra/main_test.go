@@ -3,6 +3,7 @@ package kubectlinfra
 import (
 	"bytes"
 	"context"
+	"flag"
 	"testing"
 	"time"
 
@@ -19,6 +20,11 @@ import (
 func TestMain(m *testing.M) {
 	testguest.RunAgent()
 	runPlugin()
+	// Most tests spend their time waiting for a server or a guest, so more tests than cores can run
+	// at once. The -parallel flag overrides this value.
+	if err := flag.Set("test.parallel", "8"); err != nil {
+		panic(err)
+	}
 	testdev.Main(m)
 }
 
@@ -118,6 +124,7 @@ func (p plugin) write(t *testing.T, name string, edit func(*v1alpha1.Infra), put
 
 // TestPlugin runs the tests that require no controller. They share one server.
 func TestPlugin(t *testing.T) {
+	t.Parallel()
 	p := plugin{testdev.Start(t, testdev.Options{})}
 	for name, run := range map[string]func(*testing.T, plugin){
 		"request, stage, release":    testStateCommands,
