@@ -8,24 +8,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-)
 
-// replaceFile writes a file atomically, so that neither a concurrent reader nor a crash can observe
-// a part of it.
-func replaceFile(path string, content []byte, mode fs.FileMode) error {
-	f, err := os.CreateTemp(filepath.Dir(path), ".kubectl-infra-*.tmp")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(content)
-	if err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(f.Name()))
-	}
-	return nil
-}
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
+)
 
 // addLine inserts line at the top of a user's file, unless the file already contains it anywhere.
 // In an OpenSSH configuration, only the top is outside all Host and Match blocks.
@@ -59,7 +44,7 @@ func editLines(path string, edit func([]string) []string) error {
 		return nil
 	}
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
-		return replaceFile(path, []byte(edited), 0o600)
+		return atomicfile.Write(path, []byte(edited), 0o600)
 	}
 	if path, err = filepath.EvalSymlinks(path); err != nil {
 		return err
@@ -71,5 +56,5 @@ func editLines(path string, edit func([]string) []string) error {
 	if info.Mode()&0o200 == 0 || !ownedByUser(info) {
 		return fmt.Errorf("%s is read-only or belongs to another user", path)
 	}
-	return replaceFile(path, []byte(edited), info.Mode().Perm())
+	return atomicfile.Write(path, []byte(edited), info.Mode().Perm())
 }

@@ -14,6 +14,7 @@ import (
 
 	"socialweb.computer/infra-apiserver/internal/atproto"
 	"socialweb.computer/infra-apiserver/internal/atproto/oauth"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 // newLogin returns `kubectl infra login`.
@@ -82,14 +83,12 @@ func saveSessionFile(path string, session []byte) error {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("%s is not a regular file", path)
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), ".oauth-")
+	if session != nil {
+		return atomicfile.Write(path, session, 0o600)
+	}
+	probe, err := os.CreateTemp(filepath.Dir(path), ".oauth-")
 	if err != nil {
 		return err
 	}
-	defer os.Remove(f.Name()) //nolint:errcheck // it may have been renamed
-	_, err = f.Write(session)
-	if err := errors.Join(err, f.Close()); err != nil || session == nil {
-		return err
-	}
-	return os.Rename(f.Name(), path)
+	return errors.Join(probe.Close(), os.Remove(probe.Name()))
 }

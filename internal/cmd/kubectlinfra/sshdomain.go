@@ -14,6 +14,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 // ephemeralPrefix precedes the domain in the names of the guests of EphemeralInfras. It is not a
@@ -83,7 +84,7 @@ func (d sshDomain) install(userConfig string, source *guestSource, overwrite boo
 		if old, err := d.source(); err == nil && !overwrite && old.Deployments.Server != source.Deployments.Server {
 			return fmt.Errorf("the domain %s refers to %s: choose another domain with --domain, or pass --overwrite", d.name(), old.Deployments)
 		}
-		if err := errors.Join(d.ensureKey(), replaceFile(d.sourceFile(), encoded, 0o600), replaceFile(d.configFile(), []byte(config), 0o600)); err != nil {
+		if err := errors.Join(d.ensureKey(), atomicfile.Write(d.sourceFile(), encoded, 0o600), atomicfile.Write(d.configFile(), []byte(config), 0o600)); err != nil {
 			return err
 		}
 		if err := addLine(userConfig, d.includeLine()); err != nil {
@@ -137,11 +138,11 @@ func (d sshDomain) ensureKey() error {
 		if private, public, err = client.GenerateSSHKey(); err != nil {
 			return err
 		}
-		if err := replaceFile(d.keyFile(), private, 0o600); err != nil {
+		if err := atomicfile.Write(d.keyFile(), private, 0o600); err != nil {
 			return err
 		}
 	}
-	return replaceFile(d.keyFile()+".pub", ssh.MarshalAuthorizedKey(public), 0o600)
+	return atomicfile.Write(d.keyFile()+".pub", ssh.MarshalAuthorizedKey(public), 0o600)
 }
 
 // checkQuotable rejects a path that cannot be quoted in a way that all OpenSSH versions accept.

@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"socialweb.computer/infra-apiserver/internal/client"
+	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
 // prepareTimeout limits the API requests before a connection. ssh waits for them without a timeout.
@@ -102,10 +103,10 @@ func (d sshDomain) writeGuest(host string, a *client.SSHAccess) error {
 	prefix := d.guestPath(knownHosts)
 	files := loginFiles{key: d.keyFile(), certificate: prefix + "-cert.pub", knownHosts: prefix + ".known_hosts"}
 	settings := append([]string{"Match originalhost " + host, "Hostname=" + a.Address}, sshSettings(a, host, files)...)
-	if err := errors.Join(replaceFile(files.certificate, []byte(a.Certificate), 0o600), replaceFile(files.knownHosts, knownHosts, 0o600)); err != nil {
+	if err := errors.Join(atomicfile.Write(files.certificate, []byte(a.Certificate), 0o600), atomicfile.Write(files.knownHosts, knownHosts, 0o600)); err != nil {
 		return err
 	}
-	return replaceFile(d.guestPath([]byte(host))+".conf", []byte(strings.Join(settings, "\n  ")+"\n"), 0o600)
+	return atomicfile.Write(d.guestPath([]byte(host))+".conf", []byte(strings.Join(settings, "\n  ")+"\n"), 0o600)
 }
 
 // guestPath returns the path, without an extension, of the files for id. It hashes id, because a
