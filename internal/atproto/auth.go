@@ -9,12 +9,12 @@ import (
 // Auth adds the account's credentials to requests. NewPasswordAuth and package oauth
 // provide implementations, which are safe for concurrent use.
 type Auth interface {
-	// Authorize sets the credentials of req, opening a session first where there
-	// is none. The generation identifies the credentials that were used.
+	// Authorize adds credentials to req, and first opens a session if there is none. The generation
+	// identifies the credentials that were used.
 	Authorize(ctx context.Context, req *http.Request) (generation uint64, err error)
-	// Renew replaces the credentials of the generation after the PDS refused
-	// them. If they have been replaced already it returns at once, so that many
-	// callers whose token expired at the same time cause one refresh.
+	// Renew replaces the credentials of a generation after the PDS has rejected them. It returns
+	// immediately if they were already replaced, so that concurrent callers with the same expired
+	// token cause only one refresh.
 	Renew(ctx context.Context, generation uint64) error
 }
 
@@ -25,7 +25,7 @@ type NonceAuth interface {
 	SetNonce(nonce string)
 }
 
-// Credentials of a password session. They print as nothing but the identifier.
+// Credentials are used to open a password session. Formatting them prints only the identifier.
 type Credentials struct {
 	// Identifier is the account's handle or DID.
 	Identifier string
@@ -33,7 +33,7 @@ type Credentials struct {
 	Password string
 }
 
-// String names the account and hides the password.
+// String returns the identifier and hides the password.
 func (c Credentials) String() string { return c.Identifier + " (password hidden)" }
 
 // GoString hides the password in %#v too.

@@ -8,14 +8,14 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// readBackoff is the pause before a query is tried again: 50 to 150 ms, then
-// twice that, and so on. It is short because a person waits behind it.
+// readBackoff returns the delay before a query is retried. The first delay is 50 to 150 ms, and it
+// doubles with each attempt. It is short because a user is waiting for the result.
 func readBackoff(attempt int) time.Duration {
 	base := 100 * time.Millisecond << min(attempt-1, 5)
 	return base/2 + rand.N(base)
 }
 
-// sleep waits on clk, or until ctx ends.
+// sleep waits for d on clk, or until ctx is done.
 func sleep(ctx context.Context, clk clock.Clock, d time.Duration) error {
 	if d <= 0 {
 		return ctx.Err()

@@ -8,8 +8,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/internal/cartest"
 )
 
-// BenchmarkExport is our part of an export of 10,000 records: reading the CAR,
-// verifying hashes, signature and tree, decoding the records.
+// BenchmarkExport measures the client's work for an export of 10,000 records. The client reads the
+// CAR file, verifies the hashes, the signature and the tree, and decodes the records.
 func BenchmarkExport(b *testing.B) {
 	r := cartest.Repo{DID: testDID, Records: map[string]map[string]any{}}
 	for i := range 10_000 {

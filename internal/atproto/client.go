@@ -12,27 +12,28 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/budget"
 )
 
-// Client is one account's repository at its PDS, over XRPC. Reads are anonymous,
-// so that they work while a session can't be had; writes are signed by
-// Config.Auth.
+// Client accesses one account's repository over XRPC. Reads are anonymous, so they also work if no
+// session can be opened. Writes are authorized by Config.Auth.
 type Client struct {
-	// exported is true after the first export, and lastExport is the tree of the latest later one.
+	// exported is true after the first export. From the second export on, lastExport keeps the
+	// downloaded tree for reuse.
 	exported   atomic.Bool
 	lastExport atomic.Pointer[tree]
 
 	cfg Config
 	rpc *rpc
-	// What ProbeSwap has found out about the PDS, which the lexicons leave open: that a
-	// swapRecord of null is no condition to it, that its puts tell no commit, and that a
-	// condition that isn't met is an internal error.
-	nullIgnored, commitUntold, refusalUntold atomic.Bool
-	// latest is what getLatestCommit has told last.
+	// ProbeSwap sets these flags if the PDS deviates from the reference PDS in ways that the
+	// lexicons allow. nullIgnored means that a null swapRecord is not treated as a condition.
+	// omitsCommit means that putRecord responses contain no commit. swapFailureIs5xx means that a
+	// failed swap is reported as an internal error.
+	nullIgnored, omitsCommit, swapFailureIs5xx atomic.Bool
+	// latest is the most recent result of getLatestCommit.
 	latest atomic.Pointer[Commit]
 }
 
 var _ Repo = (*Client)(nil)
 
-// NewClient makes a client. It sends nothing yet.
+// NewClient returns a client. It sends no requests.
 func NewClient(cfg Config) (*Client, error) {
 	cfg, err := cfg.complete()
 	if err != nil {
@@ -47,21 +48,20 @@ func (c *Client) DID() string { return c.cfg.DID }
 // Host implements Repo.
 func (c *Client) Host() string { return c.cfg.PDS }
 
-// Budget is the request budget that this client shares with its host's others.
+// Budget returns the request budget, which all clients of the same host share.
 func (c *Client) Budget() *budget.Budget { return c.cfg.Budget }
 
-// Keys finds the account's signing key; event sources can share it.
+// Keys returns the resolver for the account's signing key, so that event sources can share it.
 func (c *Client) Keys() KeyResolver { return c.cfg.Keys }
 
-// CheckAuth makes sure that the credentials open a session of this account
-// (com.atproto.server.getSession). ErrUnauthorized where they don't, or where
-// there are none.
+// CheckAuth calls com.atproto.server.getSession to verify that the credentials belong to this
+// account. It returns ErrUnauthorized if they do not, or if the client has no credentials.
 func (c *Client) CheckAuth(ctx context.Context) error {
 	if c.cfg.Auth == nil {
 		return c.noAuth()
 	}
 	var out session
-	err := c.rpc.call(ctx, &call{method: "com.atproto.server.getSession", did: c.cfg.DID, upkeep: true, auth: c.cfg.Auth, secret: true, out: &out})
+	err := c.rpc.call(ctx, &call{method: "com.atproto.server.getSession", did: c.cfg.DID, prerequisite: true, auth: c.cfg.Auth, secret: true, out: &out})
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (c *Client) LatestCommit(ctx context.Context) (Commit, error) {
 		Rev string `json:"rev"`
 	}
 	err := c.rpc.call(ctx, &call{
-		method: "com.atproto.sync.getLatestCommit", params: url.Values{"did": {c.cfg.DID}}, did: c.cfg.DID, upkeep: true, out: &out,
+		method: "com.atproto.sync.getLatestCommit", params: url.Values{"did": {c.cfg.DID}}, did: c.cfg.DID, prerequisite: true, out: &out,
 	})
 	if errors.Is(err, errNotLocated) {
 		return Commit{}, fmt.Errorf("%w: %w", ErrRepoNotFound, err)
@@ -97,7 +97,8 @@ func (c *Client) LatestCommit(ctx context.Context) (Commit, error) {
 	return at, err
 }
 
-// checkCommit refuses a commit whose rev could not be compared.
+// checkCommit validates the CID and the rev of a commit. An invalid rev could not be compared with
+// other revs.
 func (c *Client) checkCommit(id, rev string) (Commit, error) {
 	if _, err := syntax.ParseTID(rev); err != nil {
 		return Commit{}, fmt.Errorf("commit of %s at %s: %w: %w", c.cfg.DID, c.cfg.PDS, ErrBadData, err)
@@ -108,14 +109,14 @@ func (c *Client) checkCommit(id, rev string) (Commit, error) {
 	return Commit{CID: id, Rev: rev}, nil
 }
 
-// explain finds out what "could not locate" means by asking for the latest
-// commit: nil when the repository is there and active, else why it is not.
-func (c *Client) explain(ctx context.Context) error {
+// checkRepoStatus finds the cause of errNotLocated by requesting the latest commit. It returns nil
+// if the repository exists and is active.
+func (c *Client) checkRepoStatus(ctx context.Context) error {
 	_, err := c.LatestCommit(ctx)
 	return err
 }
 
-// checkKey refuses a key that the PDS would refuse, or misread.
+// checkKey rejects a key that the PDS would reject or misinterpret.
 func checkKey(k Key) error {
 	if err := checkCollection(k.Collection); err != nil {
 		return err

@@ -12,60 +12,61 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 )
 
-// Defaults of Config.
+// Default values for Config.
 const (
-	// DefaultTimeout bounds one XRPC call, retries not included.
+	// DefaultTimeout limits each attempt of an XRPC call.
 	DefaultTimeout = 10 * time.Second
 	// DefaultExportTimeout bounds one export.
 	DefaultExportTimeout = 2 * time.Minute
-	// DefaultReadAttempts is how often a read is tried before it is given up.
+	// DefaultReadAttempts is the maximum number of attempts for a read.
 	DefaultReadAttempts = 3
-	// DefaultMaxExportBytes bounds an export.
+	// DefaultMaxExportBytes limits the size of an export.
 	DefaultMaxExportBytes = 512 << 20
-	// maxAnswerBytes bounds every answer but an export. A page of 100 records of
-	// at most 1 MB each is the largest honest one.
-	maxAnswerBytes = 128 << 20
+	// maxResponseBytes limits the size of every response except an export. The largest legitimate
+	// response is a page of 100 records of 1 MB each.
+	maxResponseBytes = 128 << 20
 )
 
-// Config of a Client. PDS and DID are required; every other zero value is useful.
+// Config configures a Client. PDS and DID are required, and the other fields are optional.
 type Config struct {
-	// PDS is the base URL of the account's PDS, "https://pds.example".
+	// PDS is the base URL of the account's PDS, such as "https://pds.example".
 	PDS string
-	// DID of the account.
+	// DID identifies the account.
 	DID string
-	// Auth signs writes; nil makes a client that can only read. See
-	// NewPasswordAuth.
+	// Auth authorizes writes. If it is nil, the client is read-only. See NewPasswordAuth.
 	Auth Auth
-	// HTTP sends the requests. nil: a client of its own over pdsnet.NewTransport, which
-	// refuses private addresses.
+	// HTTP sends the requests. The default is a new client that uses pdsnet.NewTransport, which
+	// rejects private addresses.
 	HTTP *http.Client
-	// Keys finds the account's signing key. nil: the DID document, cached.
+	// Keys resolves the account's signing key. By default, the key is read from the DID document
+	// and cached.
 	Keys KeyResolver
-	// PLCURL is the did:plc directory for the default Keys; "": https://plc.directory.
+	// PLCURL is the did:plc directory that the default Keys uses. It defaults to
+	// https://plc.directory.
 	PLCURL string
-	// Budget limits the requests to this host. nil: only what the PDS itself
-	// says is honoured, for this client alone. Take it from a budget.Registry so
-	// that clients of one host share it.
+	// Budget limits the requests to this host. Get it from a budget.Registry, so that all clients
+	// of a host share it. If it is nil, the client gets its own budget, which enforces only the
+	// limits that the PDS reports.
 	Budget *budget.Budget
-	// Tenant for whom the account is used, a workspace: all accounts of one together
-	// take turns of the Budget with the other tenants. "": nobody in particular, and
-	// the account takes turns of its own.
+	// Tenant is the workspace that uses the account. The Budget queues tenants fairly, and all
+	// accounts of a tenant share one queue. If Tenant is empty, the account has its own queue.
 	Tenant string
-	// Clock for backoff, pauses and cached keys; nil: the real one.
+	// Clock is used for backoff, pauses and the key cache. It defaults to the real clock.
 	Clock clock.WithTicker
-	// Timeout of one call; 0: DefaultTimeout. It is measured on the real clock.
+	// Timeout limits one call, and always uses the real clock. It defaults to DefaultTimeout.
 	Timeout time.Duration
-	// ExportTimeout of one export; 0: DefaultExportTimeout.
+	// ExportTimeout limits one export. It defaults to DefaultExportTimeout.
 	ExportTimeout time.Duration
-	// ReadAttempts of a read that fails at once; 0: DefaultReadAttempts.
+	// ReadAttempts is the maximum number of attempts for a read that fails before its timeout. It
+	// defaults to DefaultReadAttempts.
 	ReadAttempts int
-	// MaxExportBytes bounds an export; 0: DefaultMaxExportBytes.
+	// MaxExportBytes limits the size of an export. It defaults to DefaultMaxExportBytes.
 	MaxExportBytes int64
-	// UserAgent of the requests; "": "infra-apiserver".
+	// UserAgent is sent with each request. It defaults to "infra-apiserver".
 	UserAgent string
-	// Observe, if set, is told of every request that was sent: the method's NSID,
-	// the HTTP status (0: no answer) and how long the answer's head took. It must
-	// return at once.
+	// Observe, if set, is called after each request with the method's NSID, the HTTP status and the
+	// time until the response headers arrived. The status is 0 if there was no response. Observe
+	// must not block.
 	Observe func(method string, status int, took time.Duration)
 }
 
@@ -109,5 +110,4 @@ func (c Config) complete() (Config, error) {
 	return c, nil
 }
 
-// defaultUserAgent names us to the PDS.
 const defaultUserAgent = "infra-apiserver"

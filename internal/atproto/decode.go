@@ -11,9 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/recordcid"
 )
 
-// DecodeRecord reads a record's bytes (DAG-CBOR), as a commit holds them. Its
-// error wraps ErrBadData: they are not what id, a CID, names. Bytes that are no
-// atproto data make a Record without a Value.
+// DecodeRecord decodes a DAG-CBOR record from a commit. It returns ErrBadData if the bytes do not
+// match the CID id. If they match but are not valid atproto data, it returns a Record without a
+// Value.
 func DecodeRecord(id string, data []byte) (*Record, error) {
 	is, err := recordcid.OfBytes(data)
 	if err != nil {
@@ -25,7 +25,7 @@ func DecodeRecord(id string, data []byte) (*Record, error) {
 	return decodeBlock(id, data), nil
 }
 
-// record decodes the record block id; its error is carproof's.
+// record decodes the record block with the given CID. It returns carproof's errors unchanged.
 func record(b *carproof.Blocks, id cid.Cid) (*Record, error) {
 	data, err := b.Get(id)
 	if err != nil {
@@ -34,8 +34,8 @@ func record(b *carproof.Blocks, id cid.Cid) (*Record, error) {
 	return decodeBlock(id.String(), data), nil
 }
 
-// decodeBlock decodes a record's bytes. They are kept without a value where they
-// are no atproto data: see Record.Value.
+// decodeBlock decodes the bytes of a record. If they are not valid atproto data, Record.Value is
+// nil.
 func decodeBlock(id string, data []byte) *Record {
 	if shallowCBOR.Wellformed(data) != nil {
 		return &Record{CID: id}
@@ -47,7 +47,7 @@ func decodeBlock(id string, data []byte) *Record {
 	return &Record{CID: id, Value: value}
 }
 
-// decodeJSON gives the record if its value has the CID that came with it.
+// decodeJSON decodes a record, and reports whether its value matches the CID in the response.
 func decodeJSON(r recordOutput) (*Record, bool) {
 	if !shallowJSON(r.Value) {
 		return nil, false
@@ -62,13 +62,12 @@ func decodeJSON(r recordOutput) (*Record, bool) {
 	return &Record{CID: r.CID, Value: value}, true
 }
 
-// maxReadDepth is how deep the containers of a record may be nested for us to
-// look into it. The decoders that we use take time and memory that grow with the
-// square of the depth: a record of a megabyte of brackets would take them half a
-// minute and gigabytes. The data model's own limit is 32.
+// maxReadDepth is the maximum nesting depth of a record that is decoded. The decoders' time and
+// memory grow with the square of the depth, so a megabyte of brackets would cost half a minute and
+// gigabytes of memory. The data model's own limit is 32.
 const maxReadDepth = 64
 
-// shallowCBOR accepts well-formed CBOR of a reasonable depth.
+// shallowCBOR accepts well-formed CBOR that is nested at most maxReadDepth levels deep.
 var shallowCBOR = func() cbor.DecMode {
 	m, err := cbor.DecOptions{MaxNestedLevels: maxReadDepth, TagsMd: cbor.TagsAllowed}.DecMode()
 	if err != nil {
@@ -77,8 +76,8 @@ var shallowCBOR = func() cbor.DecMode {
 	return m
 }()
 
-// shallowJSON tells whether b nests at most maxReadDepth containers; whether it
-// is JSON at all is for the decoder to say.
+// shallowJSON reports whether b is nested at most maxReadDepth levels deep. It does not check that
+// b is valid JSON.
 func shallowJSON(b []byte) bool {
 	depth, inString := 0, false
 	for i := 0; i < len(b); i++ {

@@ -23,28 +23,29 @@ func TestDecodeRecord(t *testing.T) {
 		t.Fatal(err)
 	}
 	if rec, err := DecodeRecord(id, data); err != nil || rec.CID != id || rec.Value["text"] != "x" {
-		t.Errorf("%+v, %v", rec, err)
+		t.Errorf("DecodeRecord = %+v, %v; want the encoded record", rec, err)
 	}
 	if rec, err := DecodeRecord(id, append([]byte{}, data[:len(data)-1]...)); !errors.Is(err, ErrBadData) {
-		t.Errorf("other bytes: %+v, %v", rec, err)
+		t.Errorf("truncated bytes: got %+v, %v; want ErrBadData", rec, err)
 	}
 	float := []byte{0xfb, 0x3f, 0xf8, 0, 0, 0, 0, 0, 0}
 	if id, err = recordcid.OfBytes(float); err != nil {
 		t.Fatal(err)
 	}
 	if rec, err := DecodeRecord(id, float); err != nil || rec.Value != nil {
-		t.Errorf("what is no atproto data: %+v, %v", rec, err)
+		t.Errorf("a float: got %+v, %v; want a record without a value", rec, err)
 	}
 }
 
-// Brackets without end exist and have no value; they cost nothing to refuse.
+// TestDeepRecordsAreNotDecoded checks that a deeply nested record is returned without a value, and
+// without the cost of decoding it.
 func TestDeepRecordsAreNotDecoded(t *testing.T) {
 	deep := slices.Concat([]byte{0xa1, 0x61, 'a'}, bytes.Repeat([]byte{0x81}, 900_000), []byte{0x80})
 	if rec := decodeBlock("cid", deep); rec.Value != nil || rec.CID != "cid" {
-		t.Errorf("%+v", rec)
+		t.Errorf("deep record = %+v, want a CID and no value", rec)
 	}
 	if _, ok := decodeJSON(recordOutput{Value: bytes.Repeat([]byte{'['}, 900_000)}); ok {
-		t.Error("decoded")
+		t.Error("deeply nested JSON was decoded, want it rejected")
 	}
 	for text, want := range map[string]bool{
 		`{"a":"[[[\\\"[[["}`: true, strings.Repeat("[", maxReadDepth) + strings.Repeat("]", maxReadDepth): true,
@@ -52,10 +53,10 @@ func TestDeepRecordsAreNotDecoded(t *testing.T) {
 		strings.Repeat("[]", 1000): true, `"\`: true, ``: true,
 	} {
 		if shallowJSON([]byte(text)) != want {
-			t.Errorf("%.40s: %v", text, !want)
+			t.Errorf("shallowJSON(%.40s) = %v, want %v", text, !want, want)
 		}
 	}
-	// As deep as may be written can be read.
+	// A record with the maximum depth that CheckRecord allows can be decoded.
 	v := testValue("A")
 	inner := v
 	for range maxDepth - 1 {
@@ -68,7 +69,7 @@ func TestDeepRecordsAreNotDecoded(t *testing.T) {
 	}
 	b, err := atdata.MarshalCBOR(v)
 	if err != nil || decodeBlock("cid", b).Value == nil {
-		t.Errorf("%v", err)
+		t.Errorf("CBOR of the maximum depth was not decoded: %v", err)
 	}
 	j, err := json.Marshal(output(t, testKey, v, ""))
 	var out recordOutput
@@ -76,6 +77,6 @@ func TestDeepRecordsAreNotDecoded(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, ok := decodeJSON(out); !ok {
-		t.Error("not decoded")
+		t.Error("JSON of the maximum depth was not decoded")
 	}
 }

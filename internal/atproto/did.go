@@ -19,22 +19,22 @@ import (
 // DefaultPLCURL is the public did:plc directory.
 const DefaultPLCURL = "https://plc.directory"
 
-// maxDIDDocument bounds a DID document.
+// maxDIDDocument limits the size of a DID document, in bytes.
 const maxDIDDocument = 256 << 10
 
 // DIDResolver reads DID documents (did:plc from a directory, did:web from its
 // host) and resolves handles. It caches nothing.
 type DIDResolver struct {
-	// PLCURL is the did:plc directory; "": DefaultPLCURL.
+	// PLCURL is the did:plc directory. It defaults to DefaultPLCURL.
 	PLCURL string
-	// HTTP sends the requests and decides which addresses are allowed; required.
+	// HTTP sends the requests and decides which addresses are allowed. It is required.
 	HTTP *http.Client
-	// DialDNS connects to the DNS server that handles are looked up at; nil: the
-	// machine's.
+	// DialDNS connects to the DNS server that resolves handles. If it is nil, the system's resolver
+	// is used.
 	DialDNS func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// Resolve reads the DID document of did. ErrRepoNotFound: there is none.
+// Resolve reads the DID document of did. It returns ErrRepoNotFound if the document does not exist.
 func (r *DIDResolver) Resolve(ctx context.Context, did string) (*identity.Identity, error) {
 	d, err := syntax.ParseDID(did)
 	if err != nil {
@@ -59,9 +59,9 @@ func (r *DIDResolver) Resolve(ctx context.Context, did string) (*identity.Identi
 	return &ident, nil
 }
 
-// documentURL is where a DID's document is. A did:web with a port is allowed for
-// localhost alone and by http, as the atproto DID specification says; whether
-// loopback may be dialled is the HTTP client's decision.
+// documentURL returns the URL of a DID document. As the atproto DID specification requires, only a
+// did:web on localhost can have a port, and it uses plain HTTP. The HTTP client decides whether
+// loopback addresses are allowed.
 func (r *DIDResolver) documentURL(did syntax.DID) (string, error) {
 	switch did.Method() {
 	case "plc":
@@ -99,7 +99,7 @@ func (r *DIDResolver) ResolveHandle(ctx context.Context, handle string) (*identi
 	}
 	h = h.Normalize()
 	client := *r.HTTP
-	client.CheckRedirect = nil // a handle's host may redirect; each address is checked as it is dialled
+	client.CheckRedirect = nil // A handle's host can redirect. The dialer still checks each address.
 	dir := identity.BaseDirectory{HTTPClient: client, UserAgent: defaultUserAgent}
 	if r.DialDNS != nil {
 		dir.Resolver.PreferGo, dir.Resolver.Dial = true, r.DialDNS

@@ -8,50 +8,51 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/budget"
 )
 
-// The sentinels of this package. Match them with errors.Is; the errors that wrap
-// them say which call, which repository and what the PDS answered, and never
-// hold a token or a password.
+// These are the package's sentinel errors. Match them with errors.Is. The errors that wrap them
+// contain the call, the repository and the PDS's response, but never a token or a password.
 var (
-	// ErrInvalidSwap: the record is not (any more) what the swap said.
+	// ErrInvalidSwap means that the record does not match the write's swap condition.
 	ErrInvalidSwap = errors.New("swap precondition failed")
-	// ErrRecordNotFound: the repository exists, the record does not.
+	// ErrRecordNotFound means that the repository exists but the record does not.
 	ErrRecordNotFound = errors.New("record not found")
-	// ErrRepoNotFound: the PDS doesn't host this account.
+	// ErrRepoNotFound means that the PDS does not host this account.
 	ErrRepoNotFound = errors.New("repository not found")
-	// ErrRepoInactive: the account is deactivated, suspended or taken down. Its
-	// records are not gone.
+	// ErrRepoInactive means that the account is deactivated, suspended or taken down. Its records
+	// still exist.
 	ErrRepoInactive = errors.New("repository inactive")
-	// ErrRateLimited: a limit of the PDS or of our own request budget; RetryAfter
-	// tells how long to wait.
+	// ErrRateLimited means that the request exceeded a limit of the PDS or the local request
+	// budget. RetryAfter returns how long to wait.
 	ErrRateLimited = errors.New("rate limited")
-	// ErrUnauthorized: the credentials are missing, wrong, revoked, or belong to
+	// ErrUnauthorized means that the credentials are missing, wrong or revoked, or belong to
 	// another account.
 	ErrUnauthorized = errors.New("not authorized")
-	// ErrTooLarge: the record is over the PDS's size limit.
+	// ErrTooLarge means that the record exceeds the PDS's size limit.
 	ErrTooLarge = errors.New("record too large")
-	// ErrInvalidRecord: the PDS or the data model refuses the record's content.
+	// ErrInvalidRecord means that the record violates the data model, or that the PDS rejected its
+	// content.
 	ErrInvalidRecord = errors.New("record refused")
-	// ErrUnavailable: the PDS can't be reached or answered with a server error,
-	// and a write was certainly not applied. Where its address may not be dialled, the
-	// error is a pdsnet.ErrAddressRefused, too.
+	// ErrUnavailable means that the PDS is unreachable or returned a server error. A write that
+	// fails with it was not applied. If the PDS's address is not allowed, the error also matches
+	// pdsnet.ErrAddressRefused.
 	ErrUnavailable = errors.New("PDS unavailable")
-	// ErrUnknownOutcome: a write was sent and its answer was lost; it may or may
-	// not have been applied, now or later.
+	// ErrUnknownOutcome means that a write was sent and its response was lost. The write may have
+	// been applied, or may be applied later.
 	ErrUnknownOutcome = errors.New("outcome unknown")
-	// ErrBadData: what the PDS sent fails verification (CID, proof, signature) or
-	// can't be decoded.
+	// ErrBadData means that data from the PDS cannot be decoded, or has an invalid CID, proof or
+	// signature.
 	ErrBadData = errors.New("PDS sent bad data")
-	// ErrIncomplete: an export lacked blocks (the PDS wrote while it exported).
+	// ErrIncomplete means that an export lacked blocks, because the repository changed during the
+	// export.
 	ErrIncomplete = errors.New("incomplete export")
 )
 
-// RateLimitError carries when the limit resets. It matches ErrRateLimited.
+// RateLimitError reports when a rate limit resets. It matches ErrRateLimited.
 type RateLimitError struct {
-	// Host whose limit it is.
+	// Host is the PDS to which the limit applies.
 	Host string
-	// RetryAfter is how long to wait from now; at least a second.
+	// RetryAfter is how long to wait before retrying. It is at least one second.
 	RetryAfter time.Duration
-	// Local is true where our own budget refused the request before it was sent.
+	// Local is true if the local request budget rejected the request before it was sent.
 	Local bool
 }
 
@@ -67,8 +68,8 @@ func (e *RateLimitError) Error() string {
 // Is makes errors.Is(err, ErrRateLimited) true.
 func (e *RateLimitError) Is(target error) bool { return target == ErrRateLimited }
 
-// notSent gives the error of a Budget its sentinel: it has refused the request, or the wait for its
-// turn has ended with its context.
+// notSent converts an error from Budget.Acquire. A rejected request becomes a RateLimitError, and a
+// canceled wait becomes ErrUnavailable.
 func notSent(err error) error {
 	var refused *budget.RefusedError
 	if errors.As(err, &refused) {
@@ -77,7 +78,7 @@ func notSent(err error) error {
 	return fmt.Errorf("%w: %w", ErrUnavailable, err)
 }
 
-// RetryAfter is the time to wait that err names, or zero.
+// RetryAfter returns the delay of the RateLimitError in err, or zero if there is none.
 func RetryAfter(err error) time.Duration {
 	var rl *RateLimitError
 	if errors.As(err, &rl) {

@@ -9,8 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/budget"
 )
 
-// A record is changed under the condition that it is what was read. Every other
-// outcome has its sentinel.
+// This example updates a record only if it has not changed since it was read, and handles the other
+// outcomes.
 func Example() {
 	ctx := context.Background()
 	budgets := budget.NewRegistry(budget.Options{})
@@ -29,10 +29,10 @@ func Example() {
 	res, err := repo.PutRecord(ctx, key, rec.Value, atproto.Swap{CID: rec.CID})
 	switch {
 	case errors.Is(err, atproto.ErrInvalidSwap):
-		fmt.Println("somebody else was faster: read again")
+		fmt.Println("another client changed the record: read it again")
 	case errors.Is(err, atproto.ErrUnknownOutcome):
-		fmt.Println("it may have been written, now or later: look")
+		fmt.Println("the write may have been applied, or may be applied later: read the record")
 	case err == nil && res.Commit == nil:
-		fmt.Println("it was like this already; the swap was not checked")
+		fmt.Println("the record already had this content; the swap was not checked")
 	}
 }

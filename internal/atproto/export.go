@@ -18,7 +18,8 @@ func (c *Client) Export(ctx context.Context, collections []string) (map[Key]Reco
 	}
 	selection, err := t.load(bounded)
 	if err != nil && bounded.Err() != nil && ctx.Err() == nil {
-		// Another export would take as long, whereas a listing has a timeout for each page.
+		// Another export would also time out. ErrIncomplete makes the caller list the records, with
+		// a timeout for each page.
 		err = fmt.Errorf("%w: not finished after %s", ErrIncomplete, c.cfg.ExportTimeout)
 	}
 	if err != nil {
@@ -33,8 +34,9 @@ func (c *Client) Export(ctx context.Context, collections []string) (map[Key]Reco
 		records[keyOf(path)] = *rec
 	}
 	at := t.at
-	// Most repositories are exported only at the start. Others keep their blocks, so that repeated resyncs download only
-	// the changes and stay within the PDS's rate limit.
+	// Most repositories are exported only once, at startup. If a repository is exported again, keep
+	// its blocks, so that repeated resyncs download only the changes and stay within the PDS's rate
+	// limit.
 	if c.exported.Swap(true) {
 		t.prune(selection)
 		c.lastExport.Store(t)

@@ -19,12 +19,12 @@ import (
 
 const testDID = "did:plc:test"
 
-// start is when the clocks of tests begin.
+// start is the initial time of the fake clocks.
 var start = time.Unix(1_800_000_000, 0)
 
 var testKey = Key{Collection: "computer.socialweb.infra", RKey: "a"}
 
-// fakePDS answers XRPC methods by name and counts the calls.
+// fakePDS routes XRPC calls to handlers by method name, and counts the calls.
 type fakePDS struct {
 	*httptest.Server
 
@@ -58,8 +58,8 @@ func (f *fakePDS) on(method string, h http.HandlerFunc) {
 	f.handlers[method] = h
 }
 
-// say makes the method always answer this.
-func (f *fakePDS) say(method string, status int, body any) {
+// respond sets a fixed response for a method.
+func (f *fakePDS) respond(method string, status int, body any) {
 	f.on(method, func(w http.ResponseWriter, _ *http.Request) { reply(w, status, body) })
 }
 
@@ -79,7 +79,8 @@ func xrpcError(name, message string) map[string]any {
 	return map[string]any{"error": name, "message": message}
 }
 
-// config of a client of f, which waits for as long as a machine may stand still.
+// config returns the configuration for a client of f. Its timeouts are long enough for an
+// overloaded test machine.
 func (f *fakePDS) config(t testing.TB) Config {
 	t.Helper()
 	transport := pdsnet.NewTransport(true)
@@ -112,14 +113,14 @@ func (s staticAuth) Authorize(_ context.Context, req *http.Request) (uint64, err
 
 func (s staticAuth) Renew(context.Context, uint64) error { return ErrUnauthorized }
 
-// noKeys knows no key.
+// noKeys is a KeyResolver that always fails.
 type noKeys struct{}
 
 func (noKeys) SigningKey(context.Context, string, bool) (atcrypto.PublicKey, error) {
 	return nil, ErrUnavailable
 }
 
-// oneKey is everybody's key.
+// oneKey is a KeyResolver that returns the same key for every account.
 type oneKey struct{ atcrypto.PublicKey }
 
 func (k oneKey) SigningKey(context.Context, string, bool) (atcrypto.PublicKey, error) {

@@ -15,19 +15,20 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/awake"
 )
 
-// An account that moves takes its last commit along, signed by the key that it had before, and
-// that is its head until somebody writes. The directory of did:plc keeps the keys of each
-// account; did:web has no history.
+// After an account moves to another PDS, its head commit is still signed with its previous key
+// until the next write. The did:plc directory records all keys of an account. A did:web has no
+// history.
 
-// maxAuditLog bounds what a directory says of an account's past.
+// maxAuditLog limits the size of an account's did:plc audit log, in bytes.
 const maxAuditLog = 2 << 20
 
-// pastTTL is how long it is believed where an account lives and which keys it has had.
-const pastTTL = 5 * time.Minute
+// historyTTL is how long an account's PDS and former keys are cached.
+const historyTTL = 5 * time.Minute
 
-// FormerKeySource is an IdentitySource that knows which keys an account has had.
+// FormerKeySource is an IdentitySource that also provides the earlier signing keys of an account.
 type FormerKeySource interface {
-	// FormerKeys of an account; none: they aren't known.
+	// FormerKeys returns the keys that an account has used. The result is empty if they are
+	// unknown.
 	FormerKeys(ctx context.Context, did string) ([]atcrypto.PublicKey, error)
 }
 
@@ -37,7 +38,7 @@ var _ FormerKeySource = (*DIDResolver)(nil)
 func (r *DIDResolver) FormerKeys(ctx context.Context, did string) ([]atcrypto.PublicKey, error) {
 	d, err := syntax.ParseDID(did)
 	if err != nil || d.Method() != "plc" {
-		return nil, nil //nolint:nilerr // nothing is known of it
+		return nil, nil //nolint:nilerr // only a valid did:plc has a history
 	}
 	document, err := r.documentURL(d)
 	if err != nil {
@@ -50,7 +51,7 @@ func (r *DIDResolver) FormerKeys(ctx context.Context, did string) ([]atcrypto.Pu
 	var log []struct {
 		Nullified bool
 		Operation struct {
-			SigningKey          string // of the first form of operations
+			SigningKey          string // used by the legacy operation format
 			VerificationMethods map[string]string
 		}
 	}
@@ -70,14 +71,15 @@ func (r *DIDResolver) FormerKeys(ctx context.Context, did string) ([]atcrypto.Pu
 	return keys, nil
 }
 
-// brought tells whether a commit was brought along by an account that has moved to this PDS:
-// the DID document names it as the account's home, and the account has had the key.
-func (c *Client) brought(ctx context.Context, commit *repo.Commit) bool {
+// signedBeforeMigration reports whether a commit was imported when the account moved to this PDS.
+// That is the case if the DID document lists this PDS and one of the account's former keys signed
+// the commit.
+func (c *Client) signedBeforeMigration(ctx context.Context, commit *repo.Commit) bool {
 	keys, ok := c.cfg.Keys.(*Keys)
 	if !ok {
 		return false
 	}
-	home, former, err := keys.past(ctx, c.cfg.DID)
+	home, former, err := keys.history(ctx, c.cfg.DID)
 	if err != nil || home != c.cfg.PDS {
 		return false
 	}
@@ -89,16 +91,16 @@ func (c *Client) brought(ctx context.Context, commit *repo.Commit) bool {
 	return false
 }
 
-// past is where an account lives, and the keys that it has had. It is remembered as long as the
-// account's key is.
-func (k *Keys) past(ctx context.Context, did string) (home string, former []atcrypto.PublicKey, err error) {
+// history returns an account's PDS and former keys. The result is cached together with the
+// account's current key.
+func (k *Keys) history(ctx context.Context, did string) (home string, former []atcrypto.PublicKey, err error) {
 	source, ok := k.source.(FormerKeySource)
 	if !ok {
 		return "", nil, nil
 	}
 	now := k.clock.Now()
 	k.mu.Lock()
-	if c := k.cached(did); c != nil && c.home != "" && awake.Elapsed(c.pastAt, now) < pastTTL {
+	if c := k.cached(did); c != nil && c.home != "" && awake.Elapsed(c.historyAt, now) < historyTTL {
 		defer k.mu.Unlock()
 		return c.home, c.former, nil
 	}
@@ -116,7 +118,7 @@ func (k *Keys) past(ctx context.Context, did string) (home string, former []atcr
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if c := k.cached(did); c != nil {
-		c.home, c.former, c.pastAt = home, former, now
+		c.home, c.former, c.historyAt = home, former, now
 	}
 	return home, former, nil
 }

@@ -13,8 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/recordcid"
 )
 
-// FuzzDecodeRecord: whatever a PDS sends as a record, what comes out has the CID
-// that came with it, or nothing comes out.
+// FuzzDecodeRecord checks that decodeJSON accepts a record only if it matches its CID.
 func FuzzDecodeRecord(f *testing.F) {
 	for _, s := range []string{
 		`{"$type":"a.b.c","description":"A"}`, `{"$type":"a.b.c","n":9007199254740991}`, `{"x":1.5}`, `{"x":1e400}`, `[]`, `null`, ``,
@@ -25,24 +24,25 @@ func FuzzDecodeRecord(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if rec, ok := decodeJSON(recordOutput{CID: someCID, Value: b}); ok {
 			if id, err := recordcid.Of(rec.Value); err != nil || id != someCID {
-				t.Errorf("a record with CID %s, %v passes for %s", id, err, someCID)
+				t.Errorf("a record with CID %s (error: %v) was accepted as %s", id, err, someCID)
 			}
 		}
 		var v map[string]any
 		if json.Unmarshal(b, &v) != nil {
 			return
 		}
-		// What we would send can be hashed: the storage needs its CID beforehand.
+		// Every valid record must have a CID, because the storage computes the CID before it
+		// writes.
 		if CheckRecord(v) == nil {
 			if _, err := recordcid.Of(v); err != nil {
-				t.Errorf("%s: %v", b, err)
+				t.Errorf("failed to compute the CID of the valid record %s: %v", b, err)
 			}
 		}
 	})
 }
 
-// FuzzRecordBlock: no record's bytes make decoding panic, and what decodes can be
-// written back as it was or is refused.
+// FuzzRecordBlock checks that decoding never panics, and that a decoded record that passes
+// CheckRecord can be encoded again.
 func FuzzRecordBlock(f *testing.F) {
 	for _, v := range []map[string]any{testValue("A"), {"$type": "a.b.c", "x": []any{int64(-1), nil, true, atdata.Bytes{1}, map[string]any{}}}} {
 		b, err := atdata.MarshalCBOR(v)
@@ -61,13 +61,13 @@ func FuzzRecordBlock(f *testing.F) {
 			return
 		}
 		if _, err := recordcid.Of(rec.Value); err != nil {
-			t.Errorf("%x: %v", b, err)
+			t.Errorf("failed to encode the decoded record %x: %v", b, err)
 		}
 	})
 }
 
-// FuzzAnswer: no answer of a PDS, whatever its status, headers and body, makes a
-// read succeed with bad data or a write look as if it had not been sent.
+// FuzzAnswer checks that a read or a write succeeds only if the PDS's response has a success status
+// and valid content.
 func FuzzAnswer(f *testing.F) {
 	f.Add(200, []byte(`{"cid":"`+someCID+`","rev":"3kabcdefghi22"}`), "", "")
 	f.Add(400, []byte(`{"error":"InvalidSwap","message":"Record was at x"}`), "", "")
@@ -93,11 +93,11 @@ func FuzzAnswer(f *testing.F) {
 		}
 		if commit, err := c.LatestCommit(t.Context()); err == nil {
 			if _, err := c.checkCommit(commit.CID, commit.Rev); err != nil || status > 299 {
-				t.Errorf("commit %+v from HTTP %d", commit, status)
+				t.Errorf("commit %+v from HTTP %d was accepted, want an error", commit, status)
 			}
 		}
 		if res, err := c.PutRecord(t.Context(), testKey, testValue("A"), Swap{}); err == nil && (res.CID == "" || status > 299) {
-			t.Errorf("put %+v from HTTP %d", res, status)
+			t.Errorf("put %+v from HTTP %d was accepted, want an error", res, status)
 		}
 	})
 }

@@ -8,7 +8,7 @@ import (
 	"net/url"
 )
 
-// recordOutput is the answer of com.atproto.repo.getRecord and one record of
+// recordOutput is the response of com.atproto.repo.getRecord, and one item in the response of
 // listRecords.
 type recordOutput struct {
 	URI   string          `json:"uri"`
@@ -18,9 +18,9 @@ type recordOutput struct {
 
 // GetRecord implements Repo.
 //
-// The JSON form of a record loses what is not in the data model (a float, an
-// integer over 2^53). Where it does not give the CID that the PDS names, the
-// record is read with its proof instead, whose bytes decide.
+// The JSON form of a record loses values that are outside the data model, such as floats and
+// integers above 2^53. If the JSON does not match the CID in the response, GetRecord reads the
+// record's exact bytes from its proof.
 func (c *Client) GetRecord(ctx context.Context, key Key) (*Record, error) {
 	if err := checkKey(key); err != nil {
 		return nil, err
@@ -33,9 +33,9 @@ func (c *Client) GetRecord(ctx context.Context, key Key) (*Record, error) {
 	})
 	switch {
 	case errors.Is(err, errNotLocated):
-		// The repository may be inactive. If it isn't, the proof says whether
-		// there is a record: older PDSes answer a missing one like this.
-		if err := c.explain(ctx); err != nil {
+		// The repository may be inactive. If it is active, the proof shows whether the record
+		// exists, because older PDSes also return this error for a missing record.
+		if err := c.checkRepoStatus(ctx); err != nil {
 			return nil, fmt.Errorf("%s: %w", key.Path(), err)
 		}
 		return c.getProven(ctx, key)
@@ -48,7 +48,7 @@ func (c *Client) GetRecord(ctx context.Context, key Key) (*Record, error) {
 	return c.getProven(ctx, key)
 }
 
-// getProven is GetRecord by way of ProveRecord.
+// getProven implements GetRecord with ProveRecord.
 func (c *Client) getProven(ctx context.Context, key Key) (*Record, error) {
 	rec, _, err := c.ProveRecord(ctx, key)
 	if err != nil {

@@ -52,7 +52,7 @@ func ResolveAccount(ctx context.Context, ids Identities, name string) (string, e
 	return "", fmt.Errorf("%q: the lookup failed: check the spelling and the network, or use the account's DID (%w)", name, err)
 }
 
-// Limits of a Handles cache. Other accounts choose the names that it looks up.
+// These constants limit a Handles cache, because other accounts control which names it looks up.
 const (
 	maxHandles        = 4096
 	maxHandleLookups  = 32
@@ -64,7 +64,7 @@ const (
 // Handles finds the handles of accounts for display. It returns only handles that resolve back to their DID.
 type Handles struct {
 	ids     Identities
-	ctx     context.Context // of the lookups
+	ctx     context.Context // cancels the lookups
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 	slots   chan struct{}

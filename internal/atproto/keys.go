@@ -17,81 +17,80 @@ import (
 
 // KeyResolver finds the key that signs an account's commits.
 type KeyResolver interface {
-	// SigningKey of an account. fresh asks for a new look at the source, since a
-	// signature did not verify and the key may have been rotated.
+	// SigningKey returns an account's key. Set fresh after a signature fails to verify, to read the
+	// key again in case it was rotated.
 	SigningKey(ctx context.Context, did string, fresh bool) (atcrypto.PublicKey, error)
 }
 
-// IdentitySource reads the identity of an account; DIDResolver and PDSIdentity
-// are two.
+// IdentitySource reads the identity of an account. DIDResolver and PDSIdentity implement it.
 type IdentitySource interface {
 	// Resolve reads the account's DID document.
 	Resolve(ctx context.Context, did string) (*identity.Identity, error)
 }
 
 const (
-	// keyTTL is how long a key is used without another look. A rotated key shows
-	// itself earlier by signatures that don't verify.
+	// keyTTL is how long a key is cached. A rotation is detected earlier, when a signature fails to
+	// verify.
 	keyTTL = 12 * time.Hour
-	// keyFreshEvery bounds how often bad signatures make us ask the directory.
-	keyFreshEvery = 10 * time.Second
-	// keyRetryFirst and keyRetryMost bound how long a failed lookup is remembered;
-	// the time doubles with each failure. An account whose document can't be had
-	// costs its callers, and those behind them in an event stream, little.
-	keyRetryFirst, keyRetryMost = time.Second, time.Minute
-	// keysKept bounds the accounts that are remembered, those that were asked for last:
-	// tenants come and go. One that is forgotten costs a lookup.
-	keysKept = 32768
+	// keyRefreshInterval is the minimum time between lookups that are caused by invalid signatures.
+	keyRefreshInterval = 10 * time.Second
+	// A failed lookup is cached for keyRetryMin, and the period doubles with each failure up to
+	// keyRetryMax. An unavailable DID document therefore causes little delay for callers and for
+	// later events in a stream.
+	keyRetryMin, keyRetryMax = time.Second, time.Minute
+	// maxCachedKeys limits the cache, because tenants change over time. The least recently used
+	// account is evicted, and costs one lookup if it is needed again.
+	maxCachedKeys = 32768
 )
 
-// Keys is a KeyResolver over an IdentitySource that remembers keys. When the
-// source fails, a key that is known already stays in use.
+// Keys is a KeyResolver that caches the keys from an IdentitySource. If the source fails, the
+// cached key remains in use.
 type Keys struct {
 	source IdentitySource
 	clock  clock.PassiveClock
 	flight singleflight.Group
 
-	mu   sync.Mutex // guards what keys holds
+	mu   sync.Mutex // guards the entries of keys
 	keys *lru.Cache // DID → *cachedKey
 }
 
-// cachedKey is what is known of one account's key.
+// cachedKey is the cache entry for one account.
 type cachedKey struct {
-	// key is nil until a lookup succeeded, at.
+	// key is the result of the last successful lookup, or nil. at is the time of that lookup.
 	key atcrypto.PublicKey
 	at  time.Time
-	// err is the last lookup's, remembered until retryAt; failures counts the
-	// failed ones in a row.
+	// err is the error of the last lookup, and is cached until retryAt. failures counts consecutive
+	// failed lookups.
 	err      error
 	failures int
 	retryAt  time.Time
-	// home and former are the account's PDS and earlier keys, as they were at pastAt.
-	home   string
-	former []atcrypto.PublicKey
-	pastAt time.Time
+	// home and former are the account's PDS and earlier keys. They were read at historyAt.
+	home      string
+	former    []atcrypto.PublicKey
+	historyAt time.Time
 }
 
 var _ KeyResolver = (*Keys)(nil)
 
-// NewKeys makes a cache over source; share one between the clients of a process.
-// clk nil is the real clock.
+// NewKeys returns a cache for source. All clients of a process should share one cache. If clk is
+// nil, the real clock is used.
 func NewKeys(source IdentitySource, clk clock.PassiveClock) *Keys {
 	if clk == nil {
 		clk = clock.RealClock{}
 	}
-	return &Keys{source: source, clock: clk, keys: lru.New(keysKept)}
+	return &Keys{source: source, clock: clk, keys: lru.New(maxCachedKeys)}
 }
 
 // SigningKey implements KeyResolver.
 func (k *Keys) SigningKey(ctx context.Context, did string, fresh bool) (atcrypto.PublicKey, error) {
-	known, done, err := k.remembered(did, fresh)
+	known, done, err := k.fromCache(did, fresh)
 	if done {
 		return known, err
 	}
-	// Detached: a caller that gives up doesn't spoil the lookup for the others.
+	// The lookup is shared, so it must continue if one caller's context is canceled.
 	ch := k.flight.DoChan(did, func() (any, error) {
 		key, err := k.fetch(context.WithoutCancel(ctx), did)
-		k.remember(did, key, err)
+		k.store(did, key, err)
 		return key, err
 	})
 	select {
@@ -108,8 +107,9 @@ func (k *Keys) SigningKey(ctx context.Context, did string, fresh bool) (atcrypto
 	return nil, fmt.Errorf("signing key of %s: %w", did, err)
 }
 
-// remembered answers from the cache if it may. Else key is the one known so far.
-func (k *Keys) remembered(did string, fresh bool) (key atcrypto.PublicKey, done bool, err error) {
+// fromCache sets done if the cached result is still valid. Otherwise a lookup is required, and key
+// is the previous key or nil.
+func (k *Keys) fromCache(did string, fresh bool) (key atcrypto.PublicKey, done bool, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	c := k.cached(did)
@@ -117,28 +117,28 @@ func (k *Keys) remembered(did string, fresh bool) (key atcrypto.PublicKey, done 
 		return nil, false, nil
 	}
 	now := k.clock.Now()
-	failedLately := now.Before(c.retryAt)
+	failedRecently := now.Before(c.retryAt)
 	if c.key == nil {
-		if failedLately {
+		if failedRecently {
 			return nil, true, fmt.Errorf("signing key of %s: %w", did, c.err)
 		}
 		return nil, false, nil
 	}
 	ttl := keyTTL
 	if fresh {
-		ttl = keyFreshEvery
+		ttl = keyRefreshInterval
 	}
-	return c.key, awake.Elapsed(c.at, now) < ttl || failedLately, nil
+	return c.key, awake.Elapsed(c.at, now) < ttl || failedRecently, nil
 }
 
-// cached is what is known of an account's key; nil: nothing. mu is held.
+// cached returns an account's cache entry, or nil. The caller must hold k.mu.
 func (k *Keys) cached(did string) *cachedKey {
 	c, _ := k.keys.Get(did)
 	known, _ := c.(*cachedKey)
 	return known
 }
 
-func (k *Keys) remember(did string, key atcrypto.PublicKey, err error) {
+func (k *Keys) store(did string, key atcrypto.PublicKey, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	c := k.cached(did)
@@ -152,7 +152,7 @@ func (k *Keys) remember(did string, key atcrypto.PublicKey, err error) {
 		return
 	}
 	c.err = err
-	c.retryAt = now.Add(min(keyRetryFirst<<min(c.failures, 10), keyRetryMost))
+	c.retryAt = now.Add(min(keyRetryMin<<min(c.failures, 10), keyRetryMax))
 	c.failures++
 }
 

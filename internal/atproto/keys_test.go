@@ -17,18 +17,18 @@ import (
 	testclock "k8s.io/utils/clock/testing"
 )
 
-// identities is a source whose answer the test sets.
+// identities is an IdentitySource whose result the test sets.
 type identities struct {
-	mu    sync.Mutex
-	asked int
-	key   atcrypto.PublicKey
-	err   error
+	mu      sync.Mutex
+	lookups int
+	key     atcrypto.PublicKey
+	err     error
 }
 
 func (i *identities) Resolve(context.Context, string) (*identity.Identity, error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.asked++
+	i.lookups++
 	if i.err != nil {
 		return nil, i.err
 	}
@@ -73,25 +73,25 @@ func TestRotatedKeyIsLookedUpOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if src.asked != 1 {
-		t.Errorf("asked %d times for one key", src.asked)
+	if src.lookups != 1 {
+		t.Errorf("got %d lookups for one key, want 1", src.lookups)
 	}
 	src.key = pub2
-	clk.Step(keyFreshEvery)
-	if err := verify(k2); err != nil || src.asked != 2 {
-		t.Errorf("after the rotation: %v, asked %d times", err, src.asked)
+	clk.Step(keyRefreshInterval)
+	if err := verify(k2); err != nil || src.lookups != 2 {
+		t.Errorf("after the rotation: got %v after %d lookups, want success after 2", err, src.lookups)
 	}
-	// Bad signatures don't make us ask all the time.
+	// Repeated invalid signatures do not cause more lookups.
 	for range 10 {
 		if err := verify(k1); !errors.Is(err, ErrBadData) {
-			t.Errorf("the old key: %v", err)
+			t.Errorf("signature with the old key: got %v, want ErrBadData", err)
 		}
 	}
-	if src.asked != 2 {
-		t.Errorf("asked %d times", src.asked)
+	if src.lookups != 2 {
+		t.Errorf("got %d lookups, want 2", src.lookups)
 	}
 	if err := VerifySignature(t.Context(), keys, "did:plc:other", signed(t, testDID, k2)); !errors.Is(err, ErrBadData) {
-		t.Errorf("another account's commit: %v", err)
+		t.Errorf("another account's commit: got %v, want ErrBadData", err)
 	}
 }
 
@@ -101,27 +101,27 @@ func TestKnownKeySurvivesAnOutageOfTheDirectory(t *testing.T) {
 	clk := testclock.NewFakeClock(start)
 	keys := NewKeys(src, clk)
 	if _, err := keys.SigningKey(t.Context(), testDID, false); !errors.Is(err, ErrUnavailable) {
-		t.Errorf("unknown key: %v", err)
+		t.Errorf("unknown key: got %v, want ErrUnavailable", err)
 	}
 	src.key, src.err = pub, nil
-	// The failure is remembered for a moment, so that nobody waits for it again.
-	if _, err := keys.SigningKey(t.Context(), testDID, false); !errors.Is(err, ErrUnavailable) || src.asked != 1 {
-		t.Errorf("right after a failure: %v, asked %d times", err, src.asked)
+	// The failure is cached briefly, so the next caller does not wait for another lookup.
+	if _, err := keys.SigningKey(t.Context(), testDID, false); !errors.Is(err, ErrUnavailable) || src.lookups != 1 {
+		t.Errorf("right after a failure: got %v after %d lookups, want ErrUnavailable after 1", err, src.lookups)
 	}
-	clk.Step(keyRetryFirst)
+	clk.Step(keyRetryMin)
 	if _, err := keys.SigningKey(t.Context(), testDID, false); err != nil {
 		t.Error(err)
 	}
 	src.err = ErrUnavailable
 	clk.Step(2 * keyTTL)
 	if k, err := keys.SigningKey(t.Context(), testDID, false); err != nil || !k.Equal(pub) {
-		t.Errorf("known key: %v", err)
+		t.Errorf("during the outage: got error %v or another key, want the cached key", err)
 	}
 }
 
-// TestKeysOfAccountsThatNobodyAsksFor: however many accounts come, those that are in use
-// stay known, and the others are forgotten.
-func TestKeysOfAccountsThatNobodyAsksFor(t *testing.T) {
+// TestKeyCacheEvictsUnusedAccounts checks that a full cache keeps the keys that are in use and
+// evicts the others.
+func TestKeyCacheEvictsUnusedAccounts(t *testing.T) {
 	t.Parallel()
 	_, pub := newKey(t)
 	src := &identities{key: pub}
@@ -133,25 +133,25 @@ func TestKeysOfAccountsThatNobodyAsksFor(t *testing.T) {
 		}
 	}
 	ask("did:plc:first")
-	for i := range keysKept + 100 {
-		if i%(keysKept/2) == 0 {
+	for i := range maxCachedKeys + 100 {
+		if i%(maxCachedKeys/2) == 0 {
 			ask(testDID)
 		}
 		ask(fmt.Sprint("did:plc:", i))
 	}
-	if n := keys.keys.Len(); n != keysKept {
-		t.Errorf("%d keys are kept, want %d", n, keysKept)
+	if n := keys.keys.Len(); n != maxCachedKeys {
+		t.Errorf("%d keys are kept, want %d", n, maxCachedKeys)
 	}
-	asked := src.asked
-	if ask(testDID); src.asked != asked {
-		t.Error("a key that is in use was forgotten")
+	lookups := src.lookups
+	if ask(testDID); src.lookups != lookups {
+		t.Error("a key that is in use was evicted")
 	}
-	if ask("did:plc:first"); src.asked != asked+1 {
-		t.Error("a key that nobody asked for is kept")
+	if ask("did:plc:first"); src.lookups != lookups+1 {
+		t.Error("an unused key was not evicted")
 	}
 }
 
-func TestConcurrentLookupsAskOnce(t *testing.T) {
+func TestConcurrentLookupsAreShared(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		_, pub := newKey(t)
@@ -165,16 +165,16 @@ func TestConcurrentLookupsAskOnce(t *testing.T) {
 				}
 			})
 		}
-		synctest.Wait() // until all have asked
+		synctest.Wait() // wait until all callers are blocked
 		close(src.answer)
 		wg.Wait()
-		if src.asked != 1 {
-			t.Errorf("asked %d times", src.asked)
+		if src.lookups != 1 {
+			t.Errorf("got %d lookups, want 1", src.lookups)
 		}
 	})
 }
 
-// slowIdentities is a source that answers once it may.
+// slowIdentities is an IdentitySource that blocks until answer is closed.
 type slowIdentities struct {
 	identities
 	answer chan struct{}
@@ -195,19 +195,19 @@ func TestResolveDID(t *testing.T) {
 		"service":            []any{map[string]any{"id": "#atproto_pds", "type": "AtprotoPersonalDataServer", "serviceEndpoint": "https://pds.example"}},
 	}
 	f := newFakePDS(t)
-	f.say("/"+did, 200, doc)
+	f.respond("/"+did, 200, doc)
 	r := &DIDResolver{PLCURL: f.URL + "/", HTTP: f.config(t).HTTP}
 	ident, err := r.Resolve(t.Context(), did)
 	if err != nil || ident.PDSEndpoint() != "https://pds.example" {
-		t.Fatalf("%+v, %v", ident, err)
+		t.Fatalf("Resolve = %+v, %v; want the PDS https://pds.example", ident, err)
 	}
 	if k, err := ident.PublicKey(); err != nil || !k.Equal(pub) {
-		t.Errorf("key: %v", err)
+		t.Errorf("got error %v or another key, want the document's key", err)
 	}
 	host := strings.TrimPrefix(f.URL, "http://127.0.0.1")
 	web := "did:web:localhost" + strings.ReplaceAll(host, ":", "%3A")
 	doc["id"] = web
-	f.say("/.well-known/did.json", 200, doc)
+	f.respond("/.well-known/did.json", 200, doc)
 	if _, err := r.Resolve(t.Context(), web); err != nil {
 		t.Errorf("%s: %v", web, err)
 	}
@@ -216,13 +216,13 @@ func TestResolveDID(t *testing.T) {
 		h    http.HandlerFunc
 		want error
 	}{
-		"not there":     {did, status(404), ErrRepoNotFound},
+		"not found":     {did, status(404), ErrRepoNotFound},
 		"tombstone":     {did, status(410), ErrRepoNotFound},
 		"down":          {did, status(500), ErrUnavailable},
 		"redirect":      {did, status(302), ErrUnavailable},
-		"cut":           {did, truncate, ErrUnavailable},
+		"truncated":     {did, truncate, ErrUnavailable},
 		"not json":      {did, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("<")) }, ErrBadData},
-		"another's":     {did, func(w http.ResponseWriter, _ *http.Request) { reply(w, 200, map[string]any{"id": web}) }, ErrBadData},
+		"wrong DID":     {did, func(w http.ResponseWriter, _ *http.Request) { reply(w, 200, map[string]any{"id": web}) }, ErrBadData},
 		"too large":     {did, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(make([]byte, maxDIDDocument+1)) }, ErrBadData},
 		"no DID":        {"alice", nil, ErrBadData},
 		"other method":  {"did:key:zQ3sh", nil, ErrBadData},
@@ -236,7 +236,7 @@ func TestResolveDID(t *testing.T) {
 		}
 	}
 	if _, err := r.ResolveHandle(t.Context(), "no handle"); !errors.Is(err, ErrBadData) {
-		t.Errorf("%v", err)
+		t.Errorf("invalid handle: got %v, want ErrBadData", err)
 	}
 }
 
@@ -251,17 +251,17 @@ func TestPDSIdentity(t *testing.T) {
 		"id":                 testDID,
 		"verificationMethod": []any{map[string]any{"id": testDID + "#atproto", "type": "Multikey", "controller": testDID, "publicKeyMultibase": pub.Multibase()}},
 	}
-	f.say("com.atproto.repo.describeRepo", 200, map[string]any{"did": testDID, "didDoc": doc})
+	f.respond("com.atproto.repo.describeRepo", 200, map[string]any{"did": testDID, "didDoc": doc})
 	if k, err := NewKeys(src, nil).SigningKey(t.Context(), testDID, false); err != nil || !k.Equal(pub) {
-		t.Errorf("%v", err)
+		t.Errorf("got error %v or another key, want the document's key", err)
 	}
 	doc["id"] = "did:plc:other"
-	f.say("com.atproto.repo.describeRepo", 200, map[string]any{"did": testDID, "didDoc": doc})
+	f.respond("com.atproto.repo.describeRepo", 200, map[string]any{"did": testDID, "didDoc": doc})
 	if _, err := src.Resolve(t.Context(), testDID); !errors.Is(err, ErrBadData) {
-		t.Errorf("%v", err)
+		t.Errorf("document of another DID: got %v, want ErrBadData", err)
 	}
-	f.say("com.atproto.repo.describeRepo", 400, xrpcError("RepoNotFound", ""))
+	f.respond("com.atproto.repo.describeRepo", 400, xrpcError("RepoNotFound", ""))
 	if _, err := src.Resolve(t.Context(), testDID); !errors.Is(err, ErrRepoNotFound) {
-		t.Errorf("%v", err)
+		t.Errorf("unknown account: got %v, want ErrRepoNotFound", err)
 	}
 }

@@ -6,18 +6,18 @@ import (
 	"io"
 )
 
-// limitedReader reads at most left bytes, and remembers whether reading failed,
-// so that a broken connection is told apart from bad content.
+// limitedReader reads at most left bytes. It records read errors, so that callers can distinguish a
+// broken connection from invalid content.
 type limitedReader struct {
 	r      io.Reader
 	left   int64
 	failed error
 }
 
-// Read implements io.Reader. Content over the limit is ErrBadData.
+// Read implements io.Reader. It returns ErrBadData if the content exceeds the limit.
 func (l *limitedReader) Read(p []byte) (int, error) {
 	if l.left <= 0 {
-		// Exactly the limit is allowed: only a further byte is too much.
+		// Content of exactly the maximum size is allowed, so check whether another byte follows.
 		var one [1]byte
 		n, err := l.r.Read(one[:])
 		if n > 0 {

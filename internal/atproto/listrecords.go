@@ -9,10 +9,10 @@ import (
 	"strings"
 )
 
-// maxPage is the most that listRecords gives at once.
+// maxPage is the maximum page size of listRecords.
 const maxPage = 100
 
-// ListRecords implements Repo. limit 0 or over 100 is 100.
+// ListRecords implements Repo. A limit that is 0 or greater than 100 is treated as 100.
 func (c *Client) ListRecords(ctx context.Context, collection, cursor string, limit int) ([]ListedRecord, string, error) {
 	if err := checkCollection(collection); err != nil {
 		return nil, "", err
@@ -30,7 +30,7 @@ func (c *Client) ListRecords(ctx context.Context, collection, cursor string, lim
 	}
 	err := c.rpc.call(ctx, &call{method: "com.atproto.repo.listRecords", params: params, did: c.cfg.DID, out: &out})
 	if errors.Is(err, errNotLocated) {
-		if why := c.explain(ctx); why != nil {
+		if why := c.checkRepoStatus(ctx); why != nil {
 			err = why
 		} else {
 			err = fmt.Errorf("%w: %w", ErrUnavailable, err)
@@ -43,15 +43,15 @@ func (c *Client) ListRecords(ctx context.Context, collection, cursor string, lim
 	for _, r := range out.Records {
 		rec, err := c.listed(ctx, collection, r)
 		if errors.Is(err, ErrRecordNotFound) {
-			continue // deleted since the page was made
+			continue // the record was deleted after the page was built
 		}
 		if err != nil {
 			return nil, "", fmt.Errorf("list %s: %w", collection, err)
 		}
 		records = append(records, rec)
 	}
-	// The reference PDS gives a cursor with the last page too; an empty page is
-	// the end wherever it comes.
+	// The reference PDS also returns a cursor with the last page, so an empty page always ends the
+	// list.
 	if len(out.Records) == 0 {
 		out.Cursor = ""
 	}
@@ -61,7 +61,7 @@ func (c *Client) ListRecords(ctx context.Context, collection, cursor string, lim
 	return records, out.Cursor, nil
 }
 
-// listed checks one record of a page.
+// listed validates and decodes one record of a page.
 func (c *Client) listed(ctx context.Context, collection string, r recordOutput) (ListedRecord, error) {
 	rkey, ok := strings.CutPrefix(r.URI, "at://"+c.cfg.DID+"/"+collection+"/")
 	key := Key{Collection: collection, RKey: rkey}

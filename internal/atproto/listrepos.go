@@ -10,9 +10,9 @@ import (
 
 // Limits of ListReposByCollection.
 const (
-	reposPageSize  = "500"
-	maxReposPages  = 20
-	maxReposAnswer = 2 << 20
+	reposPageSize    = "500"
+	maxReposPages    = 20
+	maxReposResponse = 2 << 20
 )
 
 // ListReposByCollection asks the relay at cfg.PDS for up to limit accounts that have records in a collection.
@@ -28,7 +28,7 @@ func ListReposByCollection(ctx context.Context, cfg Config, collection string, l
 			Cursor string
 			Repos  []struct{ DID string }
 		}
-		if err := relay.call(ctx, &call{method: "com.atproto.sync.listReposByCollection", params: params, did: anyDID, out: &page, limit: maxReposAnswer}); err != nil {
+		if err := relay.call(ctx, &call{method: "com.atproto.sync.listReposByCollection", params: params, did: anyDID, out: &page, limit: maxReposResponse}); err != nil {
 			return nil, false, err
 		}
 		for _, repo := range page.Repos {

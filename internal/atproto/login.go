@@ -15,15 +15,15 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 )
 
-// LoginOptions of Login; the zero value is useful.
+// LoginOptions configures Login. All fields are optional.
 type LoginOptions struct {
 	// AllowPrivate lets the PDS be at a private or loopback address. It is
 	// ignored when HTTP is set.
 	AllowPrivate bool
-	// TrustPDS takes the account's signing key from the PDS itself instead of
-	// its DID document (PDSIdentity): for the embedded PDS.
+	// TrustPDS reads the account's signing key from the PDS instead of a DID directory. It is
+	// intended for the embedded PDS. See PDSIdentity.
 	TrustPDS bool
-	// HTTP, PLCURL, Keys, Budget, Clock, Timeout and Observe as in Config.
+	// HTTP and the following fields have the same meaning as in Config.
 	HTTP    *http.Client
 	PLCURL  string
 	Keys    KeyResolver
@@ -33,7 +33,7 @@ type LoginOptions struct {
 	Observe func(method string, status int, took time.Duration)
 }
 
-// Login opens a session and makes the client of the account that it is of.
+// Login opens a session and returns a client for the session's account.
 func Login(ctx context.Context, pds string, creds Credentials, o LoginOptions) (*Client, error) {
 	if o.HTTP == nil {
 		o.HTTP = pdsnet.NewHTTPClient(o.AllowPrivate)
@@ -65,8 +65,8 @@ func Login(ctx context.Context, pds string, creds Credentials, o LoginOptions) (
 	return NewClient(cfg)
 }
 
-// UsesMainPassword reports whether Login was given the account's own password instead of an app password. It is
-// false if the PDS's tokens do not say.
+// UsesMainPassword reports whether Login was given the account's own password instead of an app
+// password. It returns false if the access token does not reveal its scope.
 func (c *Client) UsesMainPassword() bool {
 	auth, ok := c.cfg.Auth.(*PasswordAuth)
 	if !ok {
@@ -80,5 +80,5 @@ func (c *Client) UsesMainPassword() bool {
 	return err == nil && json.Unmarshal(data, &claims) == nil && claims.Scope == "com.atproto.access"
 }
 
-// anyDID stands for the account until the session says which one it is.
+// anyDID is a placeholder for calls whose account is not known, such as a login.
 const anyDID = "did:plc:unknown"

@@ -8,17 +8,17 @@ import (
 )
 
 const (
-	// maxSafeInteger is 2^53-1: what every JSON implementation keeps. The
-	// reference PDS fails with a 500 above it.
+	// maxSafeInteger is 2^53-1, the largest integer that every JSON implementation preserves. The
+	// reference PDS returns 500 for larger values.
 	maxSafeInteger = atdata.MAX_SAFE_INTEGER
-	// maxDepth of nested containers.
+	// maxDepth is the maximum nesting depth of arrays and objects.
 	maxDepth = atdata.MAX_CBOR_NESTED_LEVELS
 )
 
-// CheckRecord refuses, as ErrInvalidRecord, a value that is not in the atproto
-// data model or that a PDS would store otherwise than as given: it must have a
-// $type (a PDS fills it in), integers are at most 2^53-1, strings are UTF-8.
-// https://atproto.com/specs/data-model
+// CheckRecord returns ErrInvalidRecord if a value is outside the atproto data model
+// (https://atproto.com/specs/data-model), or if a PDS would not store it unchanged. The value must
+// have a $type, which a PDS would otherwise add. Integers must not exceed 2^53-1, and strings must
+// be UTF-8.
 func CheckRecord(value map[string]any) error {
 	if t, ok := value["$type"].(string); !ok || t == "" {
 		return fmt.Errorf("%w: it has no $type", ErrInvalidRecord)

@@ -12,8 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/tracing"
 )
 
-// span begins the span of one request to the PDS. The PDS isn't told of it: it is
-// somebody else's, and what of ours belongs together is not for it to know.
+// span starts the trace span of one request. The trace context is not sent to the PDS, because a
+// third party operates the PDS and must not learn which requests are related.
 func (r *rpc) span(ctx context.Context, c *call) (context.Context, tracing.Span) {
 	host := r.host
 	if u, err := url.Parse(r.host); err == nil {
@@ -25,8 +25,8 @@ func (r *rpc) span(ctx context.Context, c *call) (context.Context, tracing.Span)
 	return tracing.Child(ctx, c.method.String(), trace.SpanKindClient, attributes...)
 }
 
-// kinds are the sentinels by the names that metrics and traces give them. An error
-// that wraps two has the name of the first.
+// kinds maps the sentinel errors to their names in metrics and traces. If an error wraps several
+// sentinels, the first entry wins.
 var kinds = []struct {
 	err  error
 	name string
@@ -46,8 +46,8 @@ var kinds = []struct {
 	{ErrIncomplete, "Incomplete"},
 }
 
-// Kind names the kind of an error of this package, without what a PDS said: "" for
-// no error.
+// Kind returns the name of the sentinel that err wraps, without any text from the PDS. It returns
+// "" if err is nil.
 func Kind(err error) string {
 	for _, k := range kinds {
 		if errors.Is(err, k.err) {

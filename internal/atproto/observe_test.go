@@ -7,28 +7,28 @@ import (
 	"testing"
 )
 
-// TestKindOfErrors: each kind of error has a name of its own, without what a PDS
-// said, however it is wrapped.
+// TestKindOfErrors checks that each sentinel error has a unique name, even if it is wrapped, and
+// that the name contains no text from the PDS.
 func TestKindOfErrors(t *testing.T) {
 	seen := map[string]bool{}
 	for _, k := range kinds {
 		err := fmt.Errorf("putRecord: %w: %w", k.err, errors.New("the record said hello"))
 		got := Kind(err)
 		if got != k.name || seen[got] || strings.Contains(got, " ") {
-			t.Errorf("%v is %q", err, got)
+			t.Errorf("Kind(%v) = %q, want the unique name %q", err, got, k.name)
 		}
 		seen[got] = true
 	}
 	if got := Kind(&RateLimitError{Host: "h"}); got != "RateLimited" {
-		t.Errorf("a rate limit is %q", got)
+		t.Errorf("Kind of a rate limit = %q, want RateLimited", got)
 	}
 	if got := Kind(&XRPCError{Message: "hello", kind: ErrInvalidSwap}); got != "InvalidSwap" {
-		t.Errorf("a swap is %q", got)
+		t.Errorf("Kind of a failed swap = %q, want InvalidSwap", got)
 	}
 	if got := Kind(errors.New("hello")); got != "Error" {
-		t.Errorf("any other is %q", got)
+		t.Errorf("Kind of another error = %q, want Error", got)
 	}
 	if got := Kind(nil); got != "" {
-		t.Errorf("none is %q", got)
+		t.Errorf("Kind(nil) = %q, want an empty string", got)
 	}
 }

@@ -15,16 +15,17 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/awake"
 )
 
-// loginHoldOff is how long a refused login is remembered: a PDS allows 30 logins
-// in 5 minutes and 300 a day, and a wrong password does not become right by repetition. The time
-// doubles with each refusal, up to longestHoldOff. Other credentials are tried at once.
+// After a rejected login, the same credentials are not tried again for loginHoldOff. The period
+// doubles with each rejection, up to longestHoldOff. A PDS allows only 30 logins in 5 minutes and
+// 300 per day, so retrying a wrong password would exhaust the limit. New credentials are tried
+// immediately.
 const loginHoldOff, longestHoldOff = 30 * time.Second, 6 * time.Hour
 
 // PasswordAuth is a session opened with a password or an app password
 // (com.atproto.server.createSession and refreshSession).
 type PasswordAuth struct {
-	// Permit, if set before the first use, is asked before each login, with the
-	// password unsent. Its error is the login's, and is not remembered.
+	// Permit, if set, is called before each login, before the password is sent. If it returns an
+	// error, the login fails with that error, which is not cached. Set Permit before the first use.
 	Permit func(context.Context) error
 
 	rpc   *rpc
@@ -38,10 +39,10 @@ type PasswordAuth struct {
 	mu sync.Mutex // guards the fields below
 	// generation counts the changes of the tokens.
 	generation uint64
-	// access and refresh are the session's tokens; "": there is no session.
+	// access and refresh are the session's tokens. They are empty if there is no session.
 	access, refresh string
-	// refused is why the last login was refused, until refusedUntil; refusals counts those in
-	// a row.
+	// refused is the error of the last rejected login, and is cached until refusedUntil. refusals
+	// counts consecutive rejections.
 	refused      error
 	refusedUntil time.Time
 	refusals     int
@@ -49,9 +50,9 @@ type PasswordAuth struct {
 
 var _ Auth = (*PasswordAuth)(nil)
 
-// NewPasswordAuth makes the Auth of an account; it asks the PDS only when first
-// used. Of cfg it takes PDS, DID, HTTP, Budget, Clock, Timeout and UserAgent. A
-// session that turns out to be another account's than cfg.DID is ErrUnauthorized.
+// NewPasswordAuth returns an Auth that logs in on first use. It uses the fields PDS, DID, HTTP,
+// Budget, Clock, Timeout and UserAgent of cfg. If the session belongs to an account other than
+// cfg.DID, the Auth returns ErrUnauthorized.
 func NewPasswordAuth(cfg Config, creds Credentials) (*PasswordAuth, error) {
 	cfg, err := cfg.complete()
 	if err != nil {
@@ -77,12 +78,12 @@ func (a *PasswordAuth) Authorize(ctx context.Context, req *http.Request) (uint64
 	return gen, nil
 }
 
-// Renew implements Auth: one refresh for all callers, and where the refresh
-// token is refused one login.
+// Renew implements Auth. Concurrent callers share one refresh, and one login if the PDS rejects the
+// refresh token.
 func (a *PasswordAuth) Renew(ctx context.Context, generation uint64) error {
-	// The work is detached from the caller: if it gave up in the middle, the
-	// rotated refresh token would be lost for everybody else. It is shared by those of
-	// one generation: for one that was replaced before there is nothing to do.
+	// The renewal ignores the caller's cancellation, because an interrupted refresh would lose the
+	// rotated refresh token for all callers. Only callers with the same generation share a renewal,
+	// because renewing an older generation does nothing.
 	ch := a.flight.DoChan(strconv.FormatUint(generation, 10), func() (any, error) {
 		return nil, a.renew(context.WithoutCancel(ctx), generation)
 	})
@@ -106,7 +107,7 @@ func (a *PasswordAuth) renew(ctx context.Context, generation uint64) error {
 	}
 	a.mu.Unlock()
 	if current != generation {
-		return nil // somebody else renewed it
+		return nil // another caller has renewed the session
 	}
 	if refused != nil {
 		return refused
@@ -144,7 +145,7 @@ func (a *PasswordAuth) resume(ctx context.Context, refresh string) (done bool, e
 	return true, a.adopt(ctx, out)
 }
 
-// adopt takes a session if it is the configured account's.
+// adopt stores a session's tokens if the session belongs to the configured account.
 func (a *PasswordAuth) adopt(ctx context.Context, s session) error {
 	if s.DID != a.did || s.AccessJwt == "" || s.RefreshJwt == "" {
 		err := fmt.Errorf("%w: the session belongs to account %q, not %q", ErrUnauthorized, s.DID, a.did)
@@ -160,7 +161,7 @@ func (a *PasswordAuth) adopt(ctx context.Context, s session) error {
 	return nil
 }
 
-// holdOff remembers a refusal, not a failure of the network.
+// holdOff delays the next login if the PDS rejected this one. It ignores network failures.
 func (a *PasswordAuth) holdOff(err error) {
 	wait := loginHoldOff
 	switch {
@@ -172,8 +173,8 @@ func (a *PasswordAuth) holdOff(err error) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	// The PDS counts the logins of a day, and those that come after the password was corrected
-	// would be refused, too.
+	// The PDS limits logins per day. Without a growing delay, a wrong password would exhaust that
+	// limit, and the corrected password would be rejected too.
 	wait = max(wait, min(loginHoldOff<<min(a.refusals, 16), longestHoldOff))
 	a.refusals++
 	a.refused, a.refusedUntil = err, a.clock.Now().Add(wait)

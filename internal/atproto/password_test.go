@@ -16,7 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testsleep"
 )
 
-// sessionPDS is a fake PDS with sessions: it knows which tokens are good.
+// sessionPDS is a fake PDS that issues and validates session tokens.
 type sessionPDS struct {
 	*fakePDS
 	did string
@@ -24,7 +24,7 @@ type sessionPDS struct {
 	mu              sync.Mutex
 	n               int
 	access, refresh string
-	// passwordWrong and refreshWrong refuse logins and refreshes.
+	// passwordWrong and refreshWrong make the PDS reject logins and refreshes.
 	passwordWrong, refreshWrong bool
 }
 
@@ -62,7 +62,7 @@ func newSessionPDS(t *testing.T) *sessionPDS {
 	return s
 }
 
-// issue gives out new tokens; the caller holds mu.
+// issue responds with new tokens. The caller must hold s.mu.
 func (s *sessionPDS) issue(w http.ResponseWriter) {
 	s.n++
 	s.access, s.refresh = fmt.Sprintf("access-%d", s.n), fmt.Sprintf("refresh-%d", s.n)
@@ -96,7 +96,8 @@ func (s *sessionPDS) client(t *testing.T, clk clock.WithTicker) *Client {
 	return c
 }
 
-// Many callers whose token expired cause one refresh, and all of them succeed.
+// TestRefreshIsSingleFlight checks that concurrent callers with an expired token share one refresh,
+// and that all of them succeed.
 func TestRefreshIsSingleFlight(t *testing.T) {
 	s := newSessionPDS(t)
 	c := s.client(t, nil)
@@ -112,13 +113,13 @@ func TestRefreshIsSingleFlight(t *testing.T) {
 		}
 		wg.Wait()
 		if s.logins() != 1 || s.refreshes() != round-1 {
-			t.Fatalf("round %d: %d logins, %d refreshes", round, s.logins(), s.refreshes())
+			t.Fatalf("round %d: got %d logins and %d refreshes, want 1 login and 1 refresh per later round", round, s.logins(), s.refreshes())
 		}
 	}
 }
 
-// A caller that is late, whose credentials were replaced long ago, doesn't answer for one
-// whose own are refused now.
+// TestEachGenerationIsRenewed checks that a concurrent Renew of an outdated generation does not
+// prevent the renewal of the current generation.
 func TestEachGenerationIsRenewed(t *testing.T) {
 	s := newSessionPDS(t)
 	c := s.client(t, nil)
@@ -127,7 +128,7 @@ func TestEachGenerationIsRenewed(t *testing.T) {
 	}
 	auth := c.cfg.Auth.(*PasswordAuth)
 	_, now := auth.token()
-	auth.mu.Lock() // both have asked before either is answered
+	auth.mu.Lock() // block both calls until both have started
 	var wg sync.WaitGroup
 	for _, generation := range []uint64{now - 1, now} {
 		wg.Go(func() {
@@ -135,12 +136,12 @@ func TestEachGenerationIsRenewed(t *testing.T) {
 				t.Error(err)
 			}
 		})
-		time.Sleep(10 * time.Millisecond) // enough to fail, were it otherwise
+		time.Sleep(10 * time.Millisecond) // long enough for the calls to be merged if the code is wrong
 	}
 	auth.mu.Unlock()
 	wg.Wait()
 	if _, renewed := auth.token(); renewed != now+1 || s.refreshes() != 1 {
-		t.Errorf("generation %d after %d, %d refreshes", renewed, now, s.refreshes())
+		t.Errorf("got generation %d after %d and %d refreshes, want the next generation and 1 refresh", renewed, now, s.refreshes())
 	}
 }
 
@@ -151,16 +152,16 @@ func TestLogoutEndsTheSession(t *testing.T) {
 	c := s.client(t, nil)
 	auth := c.cfg.Auth.(*PasswordAuth)
 	if err := auth.Logout(t.Context()); err != nil || ended != "" {
-		t.Errorf("without a session: %v, %q", err, ended)
+		t.Errorf("Logout without a session: got %v and a call with %q, want no error and no call", err, ended)
 	}
 	if err := put(c); err != nil {
 		t.Fatal(err)
 	}
 	if err := auth.Logout(t.Context()); err != nil || ended != "Bearer refresh-1" {
-		t.Errorf("%v, %q", err, ended)
+		t.Errorf("Logout: got %v and a call with %q, want a call with the refresh token", err, ended)
 	}
 	if err := put(c); err != nil || s.logins() != 2 || s.refreshes() != 0 {
-		t.Errorf("%v, %d logins, %d refreshes", err, s.logins(), s.refreshes())
+		t.Errorf("put after Logout: got %v, %d logins and %d refreshes; want success, 2 and 0", err, s.logins(), s.refreshes())
 	}
 }
 
@@ -175,11 +176,12 @@ func TestRefusedRefreshLogsInAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s.logins() != 2 || s.refreshes() != 1 {
-		t.Errorf("%d logins, %d refreshes", s.logins(), s.refreshes())
+		t.Errorf("got %d logins and %d refreshes, want 2 and 1", s.logins(), s.refreshes())
 	}
 }
 
-// A refused login is not repeated for a while: PDSes count logins.
+// TestRefusedLoginHoldsOff checks that a rejected login is not retried immediately, because a PDS
+// limits logins.
 func TestRefusedLoginHoldsOff(t *testing.T) {
 	s := newSessionPDS(t)
 	clk := &testsleep.Clock{WithTicker: testclock.NewFakeClock(time.Unix(1_800_000_000, 0))}
@@ -191,7 +193,7 @@ func TestRefusedLoginHoldsOff(t *testing.T) {
 		}
 	}
 	if s.logins() != 1 {
-		t.Errorf("%d logins with a wrong password", s.logins())
+		t.Errorf("got %d logins with a wrong password, want 1", s.logins())
 	}
 	s.set(func() { s.passwordWrong = false })
 	clk.Sleep(loginHoldOff)
@@ -200,8 +202,9 @@ func TestRefusedLoginHoldsOff(t *testing.T) {
 	}
 }
 
-// A password that stays wrong leaves most of the day's logins to the one that is right.
-func TestRefusedLoginsOfADay(t *testing.T) {
+// TestWrongPasswordDoesNotExhaustDailyLogins checks that retries with a wrong password use only a
+// small part of the daily login limit.
+func TestWrongPasswordDoesNotExhaustDailyLogins(t *testing.T) {
 	s := newSessionPDS(t)
 	clk := testclock.NewFakeClock(time.Unix(1_800_000_000, 0))
 	c := s.client(t, clk)
@@ -213,7 +216,7 @@ func TestRefusedLoginsOfADay(t *testing.T) {
 		clk.Step(30 * time.Second)
 	}
 	if n := s.logins(); n < 5 || n > 20 {
-		t.Errorf("%d logins in a day", n)
+		t.Errorf("got %d logins in a day, want 5 to 20", n)
 	}
 }
 
@@ -222,14 +225,15 @@ func TestSessionOfAnotherAccount(t *testing.T) {
 	c := s.client(t, nil)
 	s.set(func() { s.did = "did:plc:other" })
 	if err := put(c); !errors.Is(err, ErrUnauthorized) || !strings.Contains(err.Error(), "did:plc:other") {
-		t.Errorf("%v", err)
+		t.Errorf("got %v, want ErrUnauthorized with the other account's DID", err)
 	}
 	if s.count(putMethod) != 0 {
 		t.Error("a write was sent with another account's token")
 	}
 }
 
-// While the session service fails nothing is written, and the caller hears that.
+// TestSessionServiceDown checks that a write whose token refresh fails is reported as not applied,
+// and causes no new login.
 func TestSessionServiceDown(t *testing.T) {
 	s := newSessionPDS(t)
 	c := s.client(t, nil)
@@ -240,11 +244,11 @@ func TestSessionServiceDown(t *testing.T) {
 	for name, h := range map[string]http.HandlerFunc{"500": status(500), "hang-up": hangUp, "not json": func(http.ResponseWriter, *http.Request) {}} {
 		s.on("com.atproto.server.refreshSession", h)
 		if err := put(c); errors.Is(err, ErrUnknownOutcome) || !(errors.Is(err, ErrUnavailable) || errors.Is(err, ErrBadData)) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want ErrUnavailable or ErrBadData with a known outcome", name, err)
 		}
 	}
 	if s.logins() != 1 {
-		t.Errorf("%d logins", s.logins())
+		t.Errorf("got %d logins, want 1", s.logins())
 	}
 }
 
@@ -257,11 +261,11 @@ func TestLoginLimitIsRemembered(t *testing.T) {
 	c := s.client(t, testclock.NewFakeClock(time.Unix(1_800_000_000, 0)))
 	for range 3 {
 		if err := put(c); !errors.Is(err, ErrRateLimited) || RetryAfter(err) != 2*time.Minute {
-			t.Errorf("%v", err)
+			t.Errorf("got %v, want ErrRateLimited with a delay of 2 minutes", err)
 		}
 	}
 	if s.logins() != 1 {
-		t.Errorf("%d logins", s.logins())
+		t.Errorf("got %d logins, want 1", s.logins())
 	}
 	if !c.Budget().PausedUntil().IsZero() {
 		t.Error("a login limit paused the reads")
@@ -272,7 +276,7 @@ func TestCredentialsPrintWithoutPassword(t *testing.T) {
 	c := Credentials{Identifier: "alice.test", Password: "hunter2"}
 	for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%q", "%x", "%d"} {
 		if got := fmt.Sprintf(verb, c); strings.Contains(got, "hunter2") || strings.Contains(got, fmt.Sprintf("%x", "hunter2")) || !strings.Contains(got, "alice.test") {
-			t.Errorf("%s: %s", verb, got)
+			t.Errorf("%s printed %s, want the identifier without the password", verb, got)
 		}
 	}
 }

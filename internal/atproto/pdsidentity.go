@@ -10,15 +10,13 @@ import (
 	"github.com/bluesky-social/indigo/atproto/identity"
 )
 
-// PDSIdentity takes the DID document from the PDS itself
-// (com.atproto.repo.describeRepo). What it says is as trustworthy as the PDS:
-// right for the embedded one, whose accounts no directory knows, wrong for any
-// other.
+// PDSIdentity reads DID documents from the PDS itself (com.atproto.repo.describeRepo), so it trusts
+// the PDS completely. Use it only for the embedded PDS, whose accounts are not in any directory.
 type PDSIdentity struct{ rpc *rpc }
 
 var _ IdentitySource = (*PDSIdentity)(nil)
 
-// NewPDSIdentity makes the source for the PDS of cfg.
+// NewPDSIdentity returns a PDSIdentity for the PDS in cfg.
 func NewPDSIdentity(cfg Config) (*PDSIdentity, error) {
 	cfg, err := cfg.complete()
 	if err != nil {
@@ -33,7 +31,7 @@ func (p *PDSIdentity) Resolve(ctx context.Context, did string) (*identity.Identi
 		DIDDoc json.RawMessage `json:"didDoc"`
 	}
 	err := p.rpc.call(ctx, &call{
-		method: "com.atproto.repo.describeRepo", params: url.Values{"repo": {did}}, did: did, upkeep: true, out: &out, limit: maxDIDDocument,
+		method: "com.atproto.repo.describeRepo", params: url.Values{"repo": {did}}, did: did, prerequisite: true, out: &out, limit: maxDIDDocument,
 	})
 	if errors.Is(err, errNotLocated) {
 		return nil, fmt.Errorf("%w: %w", ErrRepoNotFound, err)

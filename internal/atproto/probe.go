@@ -11,13 +11,14 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/recordcid"
 )
 
-// ProbeSwap finds out whether the PDS honours swapRecord, on which every write of
-// the storage stands: some don't. It tries to replace a record that does not
-// exist, which an honest PDS refuses without writing anything. One that ignores
-// the swap creates the record; it is deleted again, and the answer is false.
+// ProbeSwap reports whether the PDS enforces swapRecord. Every write of the storage depends on it,
+// but some PDSes ignore it. ProbeSwap tries to replace a record that does not exist, which a
+// correct PDS rejects. If the PDS creates the record instead, ProbeSwap deletes it and returns
+// false.
 //
-// Where it is honoured, a record is made and put again where none must exist: to some
-// null is no condition, and the client then finds another one. That record is deleted, too.
+// If the PDS enforces swapRecord, ProbeSwap also tests whether a null swapRecord prevents
+// overwriting a temporary record, which it then deletes. If not, the client uses swapCommit to
+// create records.
 func ProbeSwap(ctx context.Context, c *Client, collection string) (honoured bool, err error) {
 	key := Key{Collection: collection, RKey: "swap-probe-" + strings.ToLower(rand.Text())}
 	value := map[string]any{"$type": collection, "description": "Temporary record that tests compare-and-swap support. It can " +
@@ -26,10 +27,10 @@ func ProbeSwap(ctx context.Context, c *Client, collection string) (honoured bool
 	if err != nil {
 		return false, fmt.Errorf("probe swap support of %s: %w", c.Host(), err)
 	}
-	for _, found := range []*atomic.Bool{&c.nullIgnored, &c.commitUntold, &c.refusalUntold} {
+	for _, found := range []*atomic.Bool{&c.nullIgnored, &c.omitsCommit, &c.swapFailureIs5xx} {
 		found.Store(false)
 	}
-	refused, err := c.refuses(ctx, key, value, Swap{CID: id})
+	refused, err := c.rejectsPut(ctx, key, value, Swap{CID: id})
 	if err == nil && refused {
 		err = c.probeNull(ctx, key, value)
 	}
@@ -39,12 +40,13 @@ func ProbeSwap(ctx context.Context, c *Client, collection string) (honoured bool
 	return refused, nil
 }
 
-// SwapMatchesLexicon tells whether ProbeSwap has found nothing that the client has to mind.
+// SwapMatchesLexicon reports whether ProbeSwap found no deviation that requires a workaround.
 func (c *Client) SwapMatchesLexicon() bool {
-	return !c.nullIgnored.Load() && !c.commitUntold.Load() && !c.refusalUntold.Load()
+	return !c.nullIgnored.Load() && !c.omitsCommit.Load() && !c.swapFailureIs5xx.Load()
 }
 
-// probeNull finds out what a swapRecord of null is to the PDS, and whether it tells commits.
+// probeNull tests whether the PDS enforces a null swapRecord, and whether its putRecord responses
+// contain the commit.
 func (c *Client) probeNull(ctx context.Context, key Key, value map[string]any) error {
 	first, err := c.put(ctx, key, value, Swap{}, "")
 	if errors.Is(err, ErrUnknownOutcome) {
@@ -53,15 +55,16 @@ func (c *Client) probeNull(ctx context.Context, key Key, value map[string]any) e
 	if err != nil {
 		return err
 	}
-	c.commitUntold.Store(first.Commit == nil)
-	refused, err := c.refuses(ctx, key, map[string]any{"$type": value["$type"]}, Swap{})
+	c.omitsCommit.Store(first.Commit == nil)
+	refused, err := c.rejectsPut(ctx, key, map[string]any{"$type": value["$type"]}, Swap{})
 	c.nullIgnored.Store(!refused)
 	return errors.Join(err, c.remove(ctx, key))
 }
 
-// refuses tells whether a put whose condition isn't met is refused. To some that is an error of
-// their own, so the record tells. What was written is removed.
-func (c *Client) refuses(ctx context.Context, key Key, value map[string]any, swap Swap) (bool, error) {
+// rejectsPut sends a put whose swap condition is false, and reports whether the PDS rejects it.
+// Some PDSes respond with an internal error, in which case rejectsPut reads the record to find the
+// outcome. If the put was applied, rejectsPut deletes the record.
+func (c *Client) rejectsPut(ctx context.Context, key Key, value map[string]any, swap Swap) (bool, error) {
 	_, err := c.put(ctx, key, value, swap, "")
 	if errors.Is(err, ErrInvalidSwap) {
 		return true, nil
@@ -75,7 +78,7 @@ func (c *Client) refuses(ctx context.Context, key Key, value map[string]any, swa
 	written, cerr := recordcid.Of(value)
 	is, rerr := c.GetRecord(ctx, key)
 	if errors.Is(rerr, ErrRecordNotFound) {
-		c.refusalUntold.Store(true)
+		c.swapFailureIs5xx.Store(true)
 		return true, cerr
 	}
 	if err := errors.Join(cerr, rerr); err != nil {

@@ -14,10 +14,10 @@ func TestProbeSwap(t *testing.T) {
 		t.Helper()
 		got, err := ProbeSwap(t.Context(), c, testKey.Collection)
 		if got != want || !errors.Is(err, wantErr) {
-			t.Errorf("%v, %v; want %v, %v", got, err, want, wantErr)
+			t.Errorf("ProbeSwap = %v, %v; want %v, %v", got, err, want, wantErr)
 		}
 	}
-	// One that does as the lexicon says. What it was asked to write is deleted.
+	// This PDS enforces swaps as the lexicon specifies. The probe must delete its record.
 	written := false
 	f.on(putMethod, func(w http.ResponseWriter, r *http.Request) {
 		var in putRecordInput
@@ -37,13 +37,13 @@ func TestProbeSwap(t *testing.T) {
 	})
 	probe(true, nil)
 	if !c.SwapMatchesLexicon() || written {
-		t.Errorf("as the lexicon has it: %t; a record is left: %t", c.SwapMatchesLexicon(), written)
+		t.Errorf("SwapMatchesLexicon = %t, record left behind = %t; want true and false", c.SwapMatchesLexicon(), written)
 	}
 	deletes := f.count("com.atproto.repo.deleteRecord")
-	f.say(putMethod, 401, xrpcError("AuthMissing", ""))
+	f.respond(putMethod, 401, xrpcError("AuthMissing", ""))
 	probe(false, ErrUnauthorized)
 	if n := f.count("com.atproto.repo.deleteRecord"); n != deletes {
-		t.Errorf("%d deletes where nothing was written", n)
+		t.Errorf("got %d deletes, want no new delete after a rejected put", n)
 	}
 	var rkey, deleted string
 	take := func(rkey *string, answer map[string]any) http.HandlerFunc {
@@ -60,8 +60,8 @@ func TestProbeSwap(t *testing.T) {
 	f.on("com.atproto.repo.deleteRecord", take(&deleted, map[string]any{}))
 	probe(false, nil)
 	if rkey == "" || rkey != deleted {
-		t.Errorf("put %q, deleted %q", rkey, deleted)
+		t.Errorf("the probe wrote %q and deleted %q, want the same key", rkey, deleted)
 	}
-	f.say("com.atproto.repo.deleteRecord", 500, nil)
+	f.respond("com.atproto.repo.deleteRecord", 500, nil)
 	probe(false, ErrUnknownOutcome)
 }

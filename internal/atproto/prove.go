@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	// maxProofBytes bounds the proof of one record: a commit, a path of nodes, a
-	// record.
+	// maxProofBytes limits the size of a proof, which contains a commit, a path of tree nodes and
+	// one record.
 	maxProofBytes = 16 << 20
-	// carAttempts is how often a proof or an export that lacks blocks is fetched:
-	// the reference PDS reads without a snapshot while it writes.
+	// carAttempts is the maximum number of attempts to fetch a complete proof or export. The
+	// reference PDS reads without a snapshot, so a concurrent write can cause missing blocks.
 	carAttempts = 4
 )
 
@@ -44,8 +44,9 @@ func (c *Client) ProveRecord(ctx context.Context, key Key) (*Record, Commit, err
 	return rec, at, nil
 }
 
-// proveMissing is for a PDS that proves no absence, but says so in words. It may say so of a
-// commit before the latest, so it is asked once that is known.
+// proveMissing handles a PDS that returns RecordNotFound instead of a proof of absence. That error
+// has no rev and can predate the latest commit, so proveMissing reads the latest commit first and
+// then reads the record again.
 func (c *Client) proveMissing(ctx context.Context, key Key) (*Record, Commit, error) {
 	at, err := c.LatestCommit(ctx)
 	if err != nil {
@@ -56,7 +57,7 @@ func (c *Client) proveMissing(ctx context.Context, key Key) (*Record, Commit, er
 		return nil, at, nil
 	case err != nil:
 		return nil, Commit{}, fmt.Errorf("prove %s: %w", key.Path(), err)
-	default: // it came to exist meanwhile
+	default: // the record was created in the meantime
 		return rec, at, nil
 	}
 }
@@ -80,7 +81,7 @@ func (c *Client) prove(ctx context.Context, b *carproof.Blocks, key Key) (*Recor
 	return rec, at, nil
 }
 
-// fetchCAR fetches a CAR and hands it to use, again while it is incomplete.
+// fetchCAR fetches a CAR file and passes it to use. It retries if blocks are missing.
 func (c *Client) fetchCAR(ctx context.Context, cl *call, use func(*carproof.Blocks) error) error {
 	for attempt := 1; ; attempt++ {
 		var blocks *carproof.Blocks
@@ -92,7 +93,7 @@ func (c *Client) fetchCAR(ctx context.Context, cl *call, use func(*carproof.Bloc
 		}
 		err := c.rpc.call(ctx, cl)
 		if errors.Is(err, errNotLocated) {
-			if why := c.explain(ctx); why != nil {
+			if why := c.checkRepoStatus(ctx); why != nil {
 				return why
 			}
 			return fmt.Errorf("%w: %w", ErrUnavailable, err)

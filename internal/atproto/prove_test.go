@@ -16,10 +16,10 @@ func TestProofsAreVerified(t *testing.T) {
 	c := p.client(t)
 	rec, at, err := c.ProveRecord(t.Context(), testKey)
 	if err != nil || rec.Value["description"] != "A" || at.CID != p.built.Root.String() || at.Rev != "3kabcdefghi22" {
-		t.Fatalf("%+v at %v, %v", rec, at, err)
+		t.Fatalf("ProveRecord = %+v at %v, %v; want record A at the latest commit", rec, at, err)
 	}
 	if rec, _, err := c.ProveRecord(t.Context(), Key{testKey.Collection, "b"}); err != nil || rec != nil {
-		t.Errorf("absence: %+v, %v", rec, err)
+		t.Errorf("absent record: got %+v, %v; want nil without an error", rec, err)
 	}
 	other := one("A")
 	other.DID = "did:plc:other"
@@ -32,18 +32,18 @@ func TestProofsAreVerified(t *testing.T) {
 		"no commit":     without(p.built.Root.String()),
 		"no tree":       without(p.built.Data.String()),
 		"no record":     without(rec.CID),
-		"cut":           p.built.CAR(t, nil)[:100],
+		"truncated":     p.built.CAR(t, nil)[:100],
 		"empty":         {},
 	} {
-		p.sayCAR(proveMethod, b)
+		p.respondCAR(proveMethod, b)
 		if rec, _, err := c.ProveRecord(t.Context(), testKey); !errors.Is(err, ErrBadData) || rec != nil {
-			t.Errorf("%s: %+v, %v", name, rec, err)
+			t.Errorf("%s: got %+v, %v; want ErrBadData", name, rec, err)
 		}
 	}
 }
 
-// The reference PDS reads without a snapshot while it writes: an incomplete
-// answer is asked for again.
+// TestIncompleteCARsAreFetchedAgain checks that the client retries an incomplete response, which
+// the reference PDS can send during a concurrent write.
 func TestIncompleteCARsAreFetchedAgain(t *testing.T) {
 	p := newRepoPDS(t, one("A"))
 	c := p.client(t)
@@ -59,28 +59,28 @@ func TestIncompleteCARsAreFetchedAgain(t *testing.T) {
 		})
 	}
 	if rec, _, err := c.ProveRecord(t.Context(), testKey); err != nil || rec == nil {
-		t.Errorf("prove: %+v, %v", rec, err)
+		t.Errorf("ProveRecord = %+v, %v; want the record", rec, err)
 	}
-	p.sayCAR(proveMethod, cut)
+	p.respondCAR(proveMethod, cut)
 	if all, _, err := c.Export(t.Context(), []string{testKey.Collection}); err != nil || len(all) != 1 {
-		t.Errorf("export: %+v, %v", all, err)
+		t.Errorf("Export = %+v, %v; want 1 record", all, err)
 	}
-	p.sayCAR(blocksMethod, cut)
+	p.respondCAR(blocksMethod, cut)
 	if _, _, err := c.Export(t.Context(), []string{testKey.Collection}); !errors.Is(err, ErrIncomplete) {
-		t.Errorf("never whole: %v", err)
+		t.Errorf("blocks always missing: got %v, want ErrIncomplete", err)
 	}
 	if n := p.count(blocksMethod); n != 3+carAttempts {
-		t.Errorf("%d requests for blocks", n)
+		t.Errorf("got %d requests for blocks, want %d", n, 3+carAttempts)
 	}
 }
 
-func TestExportAsksForAListingIfItCannotFinish(t *testing.T) {
+func TestExportIsIncompleteIfItCannotFinish(t *testing.T) {
 	for name, blocks := range map[string]http.HandlerFunc{
 		"the PDS lacks getBlocks":  nil,
 		"getBlocks takes too long": func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() },
 	} {
 		p := newRepoPDS(t, one("A"))
-		p.sayCAR(proveMethod, p.built.CAR(t, func(b cartest.Block) bool { return b.CID != p.built.Data }))
+		p.respondCAR(proveMethod, p.built.CAR(t, func(b cartest.Block) bool { return b.CID != p.built.Data }))
 		p.on(blocksMethod, blocks)
 		c := p.fakePDS.client(t, func(cfg *Config) { cfg.Keys, cfg.ExportTimeout = oneKey{p.built.Public}, 300*time.Millisecond })
 		if _, _, err := c.Export(t.Context(), []string{testKey.Collection}); !errors.Is(err, ErrIncomplete) {
@@ -91,14 +91,14 @@ func TestExportAsksForAListingIfItCannotFinish(t *testing.T) {
 
 func TestExportRefusesAnAlteredBlock(t *testing.T) {
 	p := newRepoPDS(t, one("original"))
-	p.sayCAR(proveMethod, p.built.CAR(t, func(b cartest.Block) bool { return b.CID == p.built.Root }))
-	p.sayCAR(blocksMethod, bytes.Replace(p.built.CAR(t, nil), []byte("original"), []byte("replaced"), 1))
+	p.respondCAR(proveMethod, p.built.CAR(t, func(b cartest.Block) bool { return b.CID == p.built.Root }))
+	p.respondCAR(blocksMethod, bytes.Replace(p.built.CAR(t, nil), []byte("original"), []byte("replaced"), 1))
 	if _, _, err := p.client(t).Export(t.Context(), []string{testKey.Collection}); !errors.Is(err, ErrBadData) {
 		t.Errorf("got %v, want ErrBadData", err)
 	}
 }
 
-func TestExportTakesItsCollectionsAlone(t *testing.T) {
+func TestExportReturnsOnlyItsCollections(t *testing.T) {
 	r := cartest.Repo{Records: map[string]map[string]any{}}
 	for i := range 50 {
 		for _, collection := range []string{"a.b.one", "a.b.two", "a.b.oneandmore"} {
@@ -108,15 +108,15 @@ func TestExportTakesItsCollectionsAlone(t *testing.T) {
 	p := newRepoPDS(t, r)
 	all, at, err := p.client(t).Export(t.Context(), []string{"a.b.one", "a.b.none"})
 	if err != nil || len(all) != 50 || at.CID != p.built.Root.String() {
-		t.Fatalf("%d records at %v, %v", len(all), at, err)
+		t.Fatalf("Export returned %d records at %v, %v; want 50 at the latest commit", len(all), at, err)
 	}
 	for k, rec := range all {
 		if k.Collection != "a.b.one" || rec.Value["$type"] != "a.b.one" || rec.CID != p.built.CIDs[k.Path()].String() {
-			t.Errorf("%v: %+v", k, rec)
+			t.Errorf("exported %v = %+v, want an unchanged record of a.b.one", k, rec)
 		}
 	}
 	c := p.fakePDS.client(t, func(cfg *Config) { cfg.Keys, cfg.MaxExportBytes = oneKey{p.built.Public}, 1000 })
 	if _, _, err := c.Export(t.Context(), []string{"a.b.one"}); !errors.Is(err, ErrBadData) {
-		t.Errorf("over the size limit: %v", err)
+		t.Errorf("over the size limit: got %v, want ErrBadData", err)
 	}
 }

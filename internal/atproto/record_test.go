@@ -16,7 +16,8 @@ const (
 	blocksMethod = "com.atproto.sync.getBlocks"
 )
 
-// repoPDS is a fake PDS that serves a repository, honestly at first.
+// repoPDS is a fake PDS that serves a repository. A test can replace its responses with invalid
+// ones.
 type repoPDS struct {
 	*fakePDS
 	built *cartest.Built
@@ -26,12 +27,12 @@ func newRepoPDS(t *testing.T, r cartest.Repo) *repoPDS {
 	t.Helper()
 	r.DID = testDID
 	p := &repoPDS{fakePDS: newFakePDS(t), built: r.Build(t)}
-	p.sayCAR(proveMethod, p.built.CAR(t, nil))
-	p.say(latestMethod, 200, map[string]any{"cid": p.built.Root.String(), "rev": "3kabcdefghi22"})
+	p.respondCAR(proveMethod, p.built.CAR(t, nil))
+	p.respond(latestMethod, 200, map[string]any{"cid": p.built.Root.String(), "rev": "3kabcdefghi22"})
 	return p
 }
 
-func (p *repoPDS) sayCAR(method string, b []byte) {
+func (p *repoPDS) respondCAR(method string, b []byte) {
 	p.on(method, func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(b) })
 }
 
@@ -59,37 +60,38 @@ func output(t *testing.T, key Key, value any, cid string) map[string]any {
 func TestGetRecordChecksTheCID(t *testing.T) {
 	p := newRepoPDS(t, one("A"))
 	c := p.client(t)
-	p.say(getMethod, 200, output(t, testKey, testValue("A"), ""))
+	p.respond(getMethod, 200, output(t, testKey, testValue("A"), ""))
 	rec, err := c.GetRecord(t.Context(), testKey)
 	if err != nil || rec.Value["description"] != "A" || p.count(proveMethod) != 0 {
-		t.Fatalf("%+v, %v", rec, err)
+		t.Fatalf("GetRecord = %+v, %v; want record A without reading a proof", rec, err)
 	}
-	// A value that is not the CID's: the proof decides.
-	p.say(getMethod, 200, output(t, testKey, testValue("forged"), rec.CID))
+	// If the value does not match the CID, the client reads the record from its proof.
+	p.respond(getMethod, 200, output(t, testKey, testValue("forged"), rec.CID))
 	rec, err = c.GetRecord(t.Context(), testKey)
 	if err != nil || rec.Value["description"] != "A" {
-		t.Errorf("%+v, %v", rec, err)
+		t.Errorf("GetRecord = %+v, %v; want record A from the proof", rec, err)
 	}
-	// Without a good proof there is no record.
-	p.sayCAR(proveMethod, []byte("junk"))
+	// If the proof is also invalid, the read fails.
+	p.respondCAR(proveMethod, []byte("junk"))
 	if rec, err = c.GetRecord(t.Context(), testKey); !errors.Is(err, ErrBadData) {
-		t.Errorf("%+v, %v", rec, err)
+		t.Errorf("GetRecord = %+v, %v; want ErrBadData", rec, err)
 	}
 }
 
-// A record whose bytes are no atproto data exists and has no value.
+// TestInvalidRecordsExist checks that every read returns a record that violates the data model with
+// its CID and a nil value.
 func TestInvalidRecordsExist(t *testing.T) {
 	float := cartest.Float(t)
 	p := newRepoPDS(t, cartest.Repo{Raw: map[string][]byte{testKey.Path(): float}})
 	c := p.client(t)
 	want := cartest.Sum(t, float).String()
 	out := output(t, testKey, map[string]any{"$type": "a.b.c", "x": 1.5}, want)
-	p.say(getMethod, 200, out)
-	p.say(listMethod, 200, map[string]any{"records": []any{out}})
+	p.respond(getMethod, 200, out)
+	p.respond(listMethod, 200, map[string]any{"records": []any{out}})
 	check := func(what string, rec Record, err error) {
 		t.Helper()
 		if err != nil || rec.CID != want || rec.Value != nil {
-			t.Errorf("%s: %+v, %v", what, rec, err)
+			t.Errorf("%s: got %+v, %v; want the CID and no value", what, rec, err)
 		}
 	}
 	rec, err := c.GetRecord(t.Context(), testKey)
@@ -105,31 +107,31 @@ func TestInvalidRecordsExist(t *testing.T) {
 func TestCouldNotLocateIsExplained(t *testing.T) {
 	p := newRepoPDS(t, one("A"))
 	c := p.client(t)
-	p.say(getMethod, 400, xrpcError("InvalidRequest", "Could not locate record: at://x"))
-	p.say(listMethod, 400, xrpcError("InvalidRequest", "Could not find repo: x"))
-	// The repository is active: the proof says what there is.
+	p.respond(getMethod, 400, xrpcError("InvalidRequest", "Could not locate record: at://x"))
+	p.respond(listMethod, 400, xrpcError("InvalidRequest", "Could not find repo: x"))
+	// If the repository is active, the proof shows whether the record exists.
 	if rec, err := c.GetRecord(t.Context(), testKey); err != nil || rec.Value["description"] != "A" {
-		t.Errorf("%+v, %v", rec, err)
+		t.Errorf("GetRecord = %+v, %v; want record A", rec, err)
 	}
 	if _, err := c.GetRecord(t.Context(), Key{testKey.Collection, "b"}); !errors.Is(err, ErrRecordNotFound) {
-		t.Errorf("absent: %v", err)
+		t.Errorf("absent record: got %v, want ErrRecordNotFound", err)
 	}
 	if _, _, err := c.ListRecords(t.Context(), testKey.Collection, "", 0); !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrRepoNotFound) {
-		t.Errorf("list: %v", err)
+		t.Errorf("list: got %v, want only ErrUnavailable", err)
 	}
 	for name, want := range map[string]error{"RepoDeactivated": ErrRepoInactive, "RepoTakendown": ErrRepoInactive, "RepoNotFound": ErrRepoNotFound} {
-		p.say(latestMethod, 400, xrpcError(name, ""))
+		p.respond(latestMethod, 400, xrpcError(name, ""))
 		_, err := c.GetRecord(t.Context(), testKey)
 		_, _, lerr := c.ListRecords(t.Context(), testKey.Collection, "", 0)
 		for _, err := range []error{err, lerr} {
 			if !errors.Is(err, want) || errors.Is(err, ErrRecordNotFound) {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: got %v, want only %v", name, err, want)
 			}
 		}
 	}
-	p.say(latestMethod, 503, nil)
+	p.respond(latestMethod, 503, nil)
 	if _, err := c.GetRecord(t.Context(), testKey); !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrRecordNotFound) {
-		t.Errorf("no explanation: %v", err)
+		t.Errorf("status check failed: got %v, want only ErrUnavailable", err)
 	}
 }
 
@@ -145,18 +147,18 @@ func TestListPages(t *testing.T) {
 	answer = map[string]any{"cursor": "a", "records": []any{output(t, testKey, testValue("A"), "")}}
 	page, next, err := c.ListRecords(t.Context(), testKey.Collection, "z", 7)
 	if err != nil || next != "a" || len(page) != 1 || page[0].RKey != testKey.RKey || page[0].Value["description"] != "A" {
-		t.Errorf("%+v, %q, %v", page, next, err)
+		t.Errorf("ListRecords = %+v, %q, %v; want record A and cursor a", page, next, err)
 	}
 	if query["limit"][0] != "7" || query["cursor"][0] != "z" || query["repo"][0] != testDID {
-		t.Errorf("query %v", query)
+		t.Errorf("query = %v, want limit 7, cursor z and the account's DID", query)
 	}
-	// A cursor with an empty page is the end.
+	// An empty page ends the list, even if it has a cursor.
 	answer = map[string]any{"cursor": "a", "records": []any{}}
 	if page, next, err := c.ListRecords(t.Context(), testKey.Collection, "", 1000); err != nil || next != "" || len(page) != 0 {
-		t.Errorf("%+v, %q, %v", page, next, err)
+		t.Errorf("ListRecords = %+v, %q, %v; want no records and no cursor", page, next, err)
 	}
 	if query["limit"][0] != "100" || query["cursor"] != nil {
-		t.Errorf("query %v", query)
+		t.Errorf("query = %v, want limit 100 and no cursor", query)
 	}
 	gone := Key{testKey.Collection, "gone"}
 	for name, tc := range map[string]struct {
@@ -164,19 +166,19 @@ func TestListPages(t *testing.T) {
 		want   error
 		n      int
 	}{
-		"cursor stands still":   {map[string]any{"cursor": "z", "records": []any{output(t, testKey, testValue("A"), "")}}, ErrBadData, 0},
-		"record of another":     {map[string]any{"records": []any{map[string]any{"uri": "at://did:plc:x/" + testKey.Path(), "cid": someCID, "value": map[string]any{}}}}, ErrBadData, 0},
-		"of another collection": {map[string]any{"records": []any{output(t, Key{"x.y.z", "a"}, testValue("A"), "")}}, ErrBadData, 0},
-		"deleted meanwhile":     {map[string]any{"records": []any{output(t, gone, testValue("A"), someCID), output(t, testKey, testValue("A"), "")}}, nil, 1},
-		"no list":               {map[string]any{"records": "x"}, ErrBadData, 0},
+		"cursor does not advance": {map[string]any{"cursor": "z", "records": []any{output(t, testKey, testValue("A"), "")}}, ErrBadData, 0},
+		"wrong account":           {map[string]any{"records": []any{map[string]any{"uri": "at://did:plc:x/" + testKey.Path(), "cid": someCID, "value": map[string]any{}}}}, ErrBadData, 0},
+		"wrong collection":        {map[string]any{"records": []any{output(t, Key{"x.y.z", "a"}, testValue("A"), "")}}, ErrBadData, 0},
+		"deleted meanwhile":       {map[string]any{"records": []any{output(t, gone, testValue("A"), someCID), output(t, testKey, testValue("A"), "")}}, nil, 1},
+		"not a list":              {map[string]any{"records": "x"}, ErrBadData, 0},
 	} {
 		answer = tc.answer
 		page, _, err := c.ListRecords(t.Context(), testKey.Collection, "z", 0)
 		if !errors.Is(err, tc.want) || len(page) != tc.n {
-			t.Errorf("%s: %+v, %v", name, page, err)
+			t.Errorf("%s: got %+v, %v; want %d records, %v", name, page, err, tc.n, tc.want)
 		}
 	}
 	if _, _, err := c.ListRecords(t.Context(), "no nsid", "", 0); !errors.Is(err, ErrInvalidRecord) {
-		t.Errorf("%v", err)
+		t.Errorf("invalid collection: got %v, want ErrInvalidRecord", err)
 	}
 }

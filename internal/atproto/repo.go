@@ -2,31 +2,30 @@ package atproto
 
 import "context"
 
-// Record is one record as the repository holds it.
+// Record is one record as it is stored in the repository.
 type Record struct {
-	// CID is the record's content identifier (CIDv1, dag-cbor, sha-256) in its
-	// string form. Every Record that leaves this package has been checked
-	// against it.
+	// CID is the string form of the record's content identifier (CIDv1, dag-cbor, sha-256). This
+	// package verifies every Record against its CID before returning it.
 	CID string
-	// Value is the record in the atproto data model (package atdata of indigo):
-	// strings, bools, int64, nil, []any, map[string]any, CIDLink, Bytes, Blob.
-	// Unknown fields are kept. It is nil where the record's bytes are what the
-	// CID says but no data of the atproto model (a float, an integer over 64
-	// bits, no map at all): such a record exists and is invalid.
+	// Value is the record in the atproto data model, as indigo's package atdata represents it:
+	// string, bool, int64, nil, []any, map[string]any, CIDLink, Bytes and Blob. Unknown fields are
+	// preserved.
+	//
+	// Value is nil if the record exists and matches its CID but violates the data model, for
+	// example because it contains a float or an integer of more than 64 bits, or is not a map.
 	Value map[string]any
 }
 
-// Commit names one state of a repository.
+// Commit identifies one state of a repository.
 type Commit struct {
 	// CID is the commit's content identifier.
 	CID string
-	// Rev is the repository revision, a TID: it rises strictly within one
-	// repository, also for writes to collections that are not ours, compares as
-	// a string, and is not comparable between repositories.
+	// Rev is the repository's revision, a TID that compares as a string. It increases with every
+	// write to any collection. Revs of different repositories are not comparable.
 	Rev string
 }
 
-// Key names a record within its repository.
+// Key identifies a record within its repository.
 type Key struct {
 	// Collection is an NSID.
 	Collection string
@@ -34,24 +33,24 @@ type Key struct {
 	RKey string
 }
 
-// Path is the key of the record in the repository's MST: "collection/rkey".
+// Path returns the record's key in the repository's Merkle search tree, which is "collection/rkey".
 func (k Key) Path() string { return k.Collection + "/" + k.RKey }
 
 // Swap is the condition of a write.
 type Swap struct {
-	// Any makes the write unconditional; CID is ignored then.
+	// Any makes the write unconditional. If it is true, CID is ignored.
 	Any bool
-	// CID is what the record must be now; "" means that it must not exist.
+	// CID is the expected current CID of the record. If it is empty, the record must not exist.
 	CID string
 }
 
-// PutResult is the answer to a put.
+// PutResult is the result of PutRecord.
 type PutResult struct {
-	// CID of the record as stored. It differs from what was sent where the PDS
-	// changed the record (a missing $type filled in).
+	// CID identifies the stored record. It differs from the CID of the sent value if the PDS
+	// changed the record, for example by adding $type.
 	CID string
-	// Commit is nil when the PDS wrote nothing because the record had these very
-	// bytes already. The swap was then NOT checked.
+	// Commit is nil if the PDS wrote nothing because the record already had this content. In that
+	// case, the PDS did NOT check the swap condition.
 	Commit *Commit
 }
 
@@ -64,34 +63,33 @@ type ListedRecord struct {
 // Repo is one account's repository. All methods are safe for concurrent use and
 // return errors that wrap the sentinels of this package.
 type Repo interface {
-	// DID of the account.
+	// DID returns the account's DID.
 	DID() string
-	// Host is the base URL of the PDS, for messages and budgets.
+	// Host returns the base URL of the PDS, for use in messages and budgets.
 	Host() string
 
-	// GetRecord reads one record (com.atproto.repo.getRecord).
-	// ErrRecordNotFound: the repository is there, the record is not.
+	// GetRecord reads one record (com.atproto.repo.getRecord). It returns ErrRecordNotFound if the
+	// repository exists but the record does not.
 	GetRecord(ctx context.Context, key Key) (*Record, error)
-	// ProveRecord reads one record with the rev at which it was read
-	// (com.atproto.sync.getRecord) and checks the proof, of presence or absence,
-	// up to the signed commit. A nil record is proven absent.
+	// ProveRecord reads one record and the commit at which it was read
+	// (com.atproto.sync.getRecord). It verifies the proof of presence or absence up to the signed
+	// commit. A nil record means that the record is proven absent.
 	ProveRecord(ctx context.Context, key Key) (*Record, Commit, error)
-	// LatestCommit is com.atproto.sync.getLatestCommit.
+	// LatestCommit returns the head of the repository (com.atproto.sync.getLatestCommit).
 	LatestCommit(ctx context.Context) (Commit, error)
-	// ListRecords returns one page in rkey order, descending, and the cursor of
-	// the next ("" when there is none). A walk is not a snapshot, but a record
-	// that does not change during the walk is in it exactly once.
+	// ListRecords returns one page of records in descending rkey order, and the cursor of the next
+	// page. The cursor is empty if there are no more pages. The pages are not a snapshot, but a
+	// record that does not change during the listing appears exactly once.
 	ListRecords(ctx context.Context, collection, cursor string, limit int) ([]ListedRecord, string, error)
 	// Export returns every record of one or more collections at one commit, complete
 	// and verified. It downloads other collections only if they are small. It returns ErrIncomplete
 	// if the PDS did not provide all blocks in time; the caller then lists the records.
 	Export(ctx context.Context, collections []string) (map[Key]Record, Commit, error)
 
-	// PutRecord creates or replaces a record under the swap. ErrInvalidSwap when
-	// it is not met. Any other error but ErrUnknownOutcome means that nothing was
-	// written.
+	// PutRecord creates or replaces a record. It returns ErrInvalidSwap if the swap condition is
+	// not met. Every error except ErrUnknownOutcome means that nothing was written.
 	PutRecord(ctx context.Context, key Key, value map[string]any, swap Swap) (PutResult, error)
-	// DeleteRecord deletes a record under the swap (CID "" is not allowed). A nil
-	// commit means that there was nothing to delete.
+	// DeleteRecord deletes a record if the swap condition is met. The swap must set Any or CID. A
+	// nil commit means that the record did not exist.
 	DeleteRecord(ctx context.Context, key Key, swap Swap) (*Commit, error)
 }

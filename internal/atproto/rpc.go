@@ -24,8 +24,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// rpc sends XRPC calls to one host. It knows nothing of records: budget,
-// credentials, timeouts, retries and the meaning of failures are its business.
+// rpc sends XRPC calls to one host. It handles the request budget, credentials, timeouts, retries
+// and the classification of errors. It does not interpret records.
 type rpc struct {
 	host      string
 	tenant    string
@@ -39,7 +39,8 @@ type rpc struct {
 }
 
 func newRPC(cfg Config) *rpc {
-	// Whatever client was given: a redirected write could be applied twice.
+	// Disable redirects even in a caller's HTTP client, because a redirected write could be applied
+	// twice.
 	h := *cfg.HTTP
 	h.CheckRedirect = pdsnet.NoRedirect
 	return &rpc{
@@ -53,32 +54,33 @@ func newRPC(cfg Config) *rpc {
 type call struct {
 	method syntax.NSID
 	params url.Values
-	// post makes it a procedure with body as JSON; else it is a query.
+	// If post is true, the call is a procedure and sends body as JSON. Otherwise it is a query.
 	post bool
 	body any
-	// write marks a procedure that changes the repository of did: a lost answer
-	// is ErrUnknownOutcome then.
+	// write marks a procedure that changes a repository. If its response is lost, the call returns
+	// ErrUnknownOutcome.
 	write bool
-	// did is the account whose call it is. upkeep: other calls of the account depend on
-	// this one.
-	did    string
-	upkeep bool
-	// auth signs the call; nil: it is anonymous.
+	// did is the account for which the call is made. prerequisite is true if other calls of the
+	// account depend on this call.
+	did          string
+	prerequisite bool
+	// auth authorizes the call. If it is nil, the call is anonymous.
 	auth Auth
-	// header is set last, over everything else.
+	// header overrides all other headers.
 	header http.Header
-	// secret keeps the PDS's message out of errors: it might quote the request.
+	// secret omits the PDS's message from errors, because the message could quote the request.
 	secret bool
-	// out takes a JSON answer; consume takes a stream instead, and its error is
-	// the call's. Exactly one is set.
+	// Exactly one of out and consume must be set. A JSON response is decoded into out. consume
+	// reads the response as a stream, and the call returns its error.
 	out     any
 	consume func(io.Reader) error
-	// timeout and limit of the answer; 0: the defaults.
+	// timeout limits the duration of the call, and limit the size of the response. Zero selects the
+	// default.
 	timeout time.Duration
 	limit   int64
 }
 
-// call does c, and repeats a query that failed without having been answered.
+// call sends c. It retries queries after transient failures.
 func (r *rpc) call(ctx context.Context, c *call) error {
 	body, err := encode(c.body)
 	if err != nil {
@@ -86,8 +88,8 @@ func (r *rpc) call(ctx context.Context, c *call) error {
 	}
 	for attempt := 1; ; attempt++ {
 		err := r.authorized(ctx, c, body)
-		var again *transient
-		if err == nil || c.post || attempt >= r.attempts || !errors.As(err, &again) {
+		var retryable *transient
+		if err == nil || c.post || attempt >= r.attempts || !errors.As(err, &retryable) {
 			return err
 		}
 		if sleep(ctx, r.clock, readBackoff(attempt)) != nil {
@@ -96,9 +98,8 @@ func (r *rpc) call(ctx context.Context, c *call) error {
 	}
 }
 
-// encode makes a request's body; nil stays nil. It doesn't escape <, > and & as
-// Go does for HTML: a script in a record would be three times as large as the
-// PDS's limit counts it.
+// encode returns the JSON body of a request, or nil if v is nil. It disables Go's HTML escaping of
+// <, > and &, which could triple the size of a script and make it exceed the PDS's limit.
 func encode(v any) ([]byte, error) {
 	if v == nil {
 		return nil, nil
@@ -112,8 +113,8 @@ func encode(v any) ([]byte, error) {
 	return bytes.TrimSuffix(buf.Bytes(), []byte("\n")), nil
 }
 
-// maxDPoPRetries allows for a new nonce, another replica's expired tokens, and a refresh that races with one
-// of another replica.
+// maxDPoPRetries is enough for one retry each after a new nonce, expired tokens from another
+// replica, and a refresh that races with another replica's refresh.
 const maxDPoPRetries = 4
 
 // authorized sends c, and repeats it with renewed credentials if the PDS refuses them. A refused call was not
@@ -137,10 +138,10 @@ func (r *rpc) authorized(ctx context.Context, c *call, body []byte) error {
 	}
 }
 
-// once sends c and interprets what comes back.
+// once sends c without retries and interprets the response.
 func (r *rpc) once(ctx context.Context, c *call, body []byte) (generation uint64, err error) {
-	asked := budget.Request{Method: c.method.String(), Account: c.did, Tenant: r.tenant, Prerequisite: c.upkeep, Write: c.write}
-	if err := r.budget.Acquire(ctx, asked); err != nil {
+	budgetRequest := budget.Request{Method: c.method.String(), Account: c.did, Tenant: r.tenant, Prerequisite: c.prerequisite, Write: c.write}
+	if err := r.budget.Acquire(ctx, budgetRequest); err != nil {
 		return 0, fmt.Errorf("%s: %w", c.method, notSent(err))
 	}
 	timeout := c.timeout
@@ -152,8 +153,8 @@ func (r *rpc) once(ctx context.Context, c *call, body []byte) (generation uint64
 	ctx, span := r.span(ctx, c)
 	defer func() { span.End(Kind(err)) }()
 
-	// Before the headers are written no part of the body can have been, and a
-	// write without its body can't have been applied.
+	// The body is sent after the headers. If the headers were never written, the PDS cannot have
+	// applied the write.
 	var sent atomic.Bool
 	trace := &httptrace.ClientTrace{WroteHeaders: func() { sent.Store(true) }}
 	req, err := r.request(httptrace.WithClientTrace(ctx, trace), c, body)
@@ -174,14 +175,14 @@ func (r *rpc) once(ctx context.Context, c *call, body []byte) (generation uint64
 	}
 	defer func() { _ = resp.Body.Close() }()
 	span.Set(attribute.Int("http.response.status_code", resp.StatusCode))
-	r.budget.Observe(asked, resp.StatusCode, resp.Header)
+	r.budget.Observe(budgetRequest, resp.StatusCode, resp.Header)
 	if auth, ok := c.auth.(NonceAuth); ok && resp.Header.Get("DPoP-Nonce") != "" {
 		auth.SetNonce(resp.Header.Get("DPoP-Nonce"))
 	}
-	return generation, r.answer(ctx, c, resp)
+	return generation, r.readResponse(ctx, c, resp)
 }
 
-// send does the round trip.
+// send performs the HTTP request and records its metrics.
 func (r *rpc) send(c *call, req *http.Request) (*http.Response, error) {
 	begin := r.clock.Now()
 	resp, err := r.http.Do(req)
@@ -216,14 +217,14 @@ func (r *rpc) request(ctx context.Context, c *call, body []byte) (*http.Request,
 	return req, nil
 }
 
-// answer reads what the PDS sent.
-func (r *rpc) answer(ctx context.Context, c *call, resp *http.Response) error {
+// readResponse decodes the response, or converts it to an error.
+func (r *rpc) readResponse(ctx context.Context, c *call, resp *http.Response) error {
 	if resp.StatusCode < 200 || resp.StatusCode > 299 {
-		return r.refused(c, resp)
+		return r.responseError(c, resp)
 	}
 	limit := c.limit
 	if limit <= 0 {
-		limit = maxAnswerBytes
+		limit = maxResponseBytes
 	}
 	body := &limitedReader{r: resp.Body, left: limit}
 	if c.consume != nil {
@@ -252,11 +253,10 @@ func (r *rpc) answer(ctx context.Context, c *call, resp *http.Response) error {
 	return fmt.Errorf("%s at %s: %w: %w", c.method, r.host, ErrBadData, err)
 }
 
-// refused turns an error answer into an error.
-func (r *rpc) refused(c *call, resp *http.Response) error {
+// responseError converts an error response to an XRPCError.
+func (r *rpc) responseError(c *call, resp *http.Response) error {
 	var eb atclient.ErrorBody
-	// A body that can't be read or is no XRPC error leaves the status alone to
-	// speak.
+	// If the body is unreadable or is not an XRPC error, only the status code determines the error.
 	b, _ := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
 	_ = json.Unmarshal(b, &eb)
 	if c.secret {
@@ -272,14 +272,15 @@ func (r *rpc) refused(c *call, resp *http.Response) error {
 	return xe
 }
 
-// transportError is for calls that got no complete answer.
+// transportError returns the error for a call that received no complete response.
 func (r *rpc) transportError(ctx context.Context, c *call, sent bool, err error) error {
 	sentinel := ErrUnavailable
 	if c.write && sent {
 		sentinel = ErrUnknownOutcome
 	}
 	wrapped := fmt.Errorf("%s at %s: %w: %w", c.method, r.host, sentinel, err)
-	// A call that used up its time is not repeated: the caller waited enough.
+	// A call that timed out is not retried, because the caller has already waited for the full
+	// timeout.
 	if c.post || ctx.Err() != nil || errors.Is(err, pdsnet.ErrAddressRefused) {
 		return wrapped
 	}
@@ -289,5 +290,5 @@ func (r *rpc) transportError(ctx context.Context, c *call, sent bool, err error)
 // transient marks a failed query that may be tried again.
 type transient struct{ error }
 
-// Unwrap gives the error itself.
+// Unwrap returns the underlying error.
 func (t *transient) Unwrap() error { return t.error }

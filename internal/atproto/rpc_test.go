@@ -31,7 +31,7 @@ func get(c *Client) error {
 	return err
 }
 
-// hangUp closes the connection after the request was read, without an answer.
+// hangUp reads the request and closes the connection without a response.
 func hangUp(w http.ResponseWriter, r *http.Request) {
 	buf := make([]byte, 1<<20)
 	_, _ = r.Body.Read(buf)
@@ -41,7 +41,7 @@ func hangUp(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// truncate promises more than it sends.
+// truncate sends a body that is shorter than its Content-Length.
 func truncate(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Length", "1000")
 	_, _ = w.Write([]byte(`{"cid":`))
@@ -51,8 +51,8 @@ func status(code int) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(code) }
 }
 
-// What a client must conclude from a call that failed on the way. Nothing else
-// decides whether the storage may tell its caller that a write didn't happen.
+// TestOutcomeOfFailedCalls checks the error and the number of attempts for each kind of failure.
+// The storage relies on these errors to decide whether a write can have been applied.
 func TestOutcomeOfFailedCalls(t *testing.T) {
 	for name, tc := range map[string]struct {
 		handler     http.HandlerFunc
@@ -80,7 +80,7 @@ func TestOutcomeOfFailedCalls(t *testing.T) {
 				t.Errorf("write: %v, want %v", err, tc.write)
 			}
 			if n := f.count(putMethod); n != 1 {
-				t.Errorf("the write was sent %d times", n)
+				t.Errorf("the write was sent %d times, want 1", n)
 			}
 			if err := get(c); !errors.Is(err, tc.read) || errors.Is(err, ErrUnknownOutcome) {
 				t.Errorf("read: %v, want %v", err, tc.read)
@@ -93,11 +93,11 @@ func TestOutcomeOfFailedCalls(t *testing.T) {
 }
 
 func TestRefusedConnectionIsUnavailable(t *testing.T) {
-	nobody, err := testport.Free() // who had just ended might be followed by another
+	unused, err := testport.Free() // the port of a closed server could be reused by another test
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := newFakePDS(t).client(t, func(cfg *Config) { cfg.PDS = "http://" + nobody })
+	c := newFakePDS(t).client(t, func(cfg *Config) { cfg.PDS = "http://" + unused })
 	for _, err := range []error{put(c), get(c)} {
 		if !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrUnknownOutcome) {
 			t.Errorf("%v, want %v", err, ErrUnavailable)
@@ -105,28 +105,29 @@ func TestRefusedConnectionIsUnavailable(t *testing.T) {
 	}
 }
 
-// A server that never answers: the write may still be applied.
+// TestTimeouts checks that a write that times out has an unknown outcome, and that a read that
+// times out is not retried.
 func TestTimeouts(t *testing.T) {
 	if _, err := timeOut(t, putMethod, put); !errors.Is(err, ErrUnknownOutcome) || !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("write: %v", err)
+		t.Errorf("write: got %v, want ErrUnknownOutcome and DeadlineExceeded", err)
 	}
 	sent, err := timeOut(t, latestMethod, get)
 	if !errors.Is(err, ErrUnavailable) || !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("read: %v", err)
+		t.Errorf("read: got %v, want ErrUnavailable and DeadlineExceeded", err)
 	}
 	if sent != 1 {
-		t.Errorf("a read that used up its time was sent %d times", sent)
+		t.Errorf("a read that timed out was sent %d times, want 1", sent)
 	}
 }
 
-// timeOut makes a call that reaches a server and isn't answered, in a time that is
-// enough for the former. It returns the call's error, and how often it was sent.
+// timeOut makes a call to a server that never responds. It doubles the timeout until the call
+// reaches the server, and returns the number of requests and the call's error.
 func timeOut(t *testing.T, method string, do func(*Client) error) (sent int, err error) {
 	t.Helper()
 	for timeout := 50 * time.Millisecond; timeout < time.Minute; timeout *= 2 {
 		f := newFakePDS(t)
 		f.on(method, func(_ http.ResponseWriter, r *http.Request) {
-			_, _ = r.Body.Read(make([]byte, 1<<20)) // so that the server notices the client's leaving
+			_, _ = r.Body.Read(make([]byte, 1<<20)) // the server detects a disconnect only after the body is read
 			<-r.Context().Done()
 		})
 		err = do(f.client(t, func(cfg *Config) { cfg.Timeout = timeout }))
@@ -134,11 +135,12 @@ func timeOut(t *testing.T, method string, do func(*Client) error) (sent int, err
 			return sent, err
 		}
 	}
-	t.Fatalf("%s never came to the server: %v", method, err)
+	t.Fatalf("%s never reached the server: %v", method, err)
 	return 0, err
 }
 
-// A server that accepts and never speaks TLS can't have taken the request.
+// TestUnansweredHandshakeOfTLSIsUnavailable checks that a write is known not to be applied if the
+// TLS handshake never completes.
 func TestUnansweredHandshakeOfTLSIsUnavailable(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -151,7 +153,7 @@ func TestUnansweredHandshakeOfTLSIsUnavailable(t *testing.T) {
 		cfg.Timeout = 50 * time.Millisecond
 	})
 	if err := put(c); !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrUnknownOutcome) {
-		t.Errorf("the headers were never sent: %v", err)
+		t.Errorf("got %v, want ErrUnavailable because the headers were never sent", err)
 	}
 }
 
@@ -169,7 +171,7 @@ func TestReadRecoversFromAShortFailure(t *testing.T) {
 	}
 }
 
-func TestCallerGivingUpEndsTheCall(t *testing.T) {
+func TestCancellationEndsTheCall(t *testing.T) {
 	f := newFakePDS(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	f.on(latestMethod, func(_ http.ResponseWriter, r *http.Request) {
@@ -177,27 +179,28 @@ func TestCallerGivingUpEndsTheCall(t *testing.T) {
 		<-r.Context().Done()
 	})
 	if _, err := f.client(t, nil).LatestCommit(ctx); !errors.Is(err, context.Canceled) || !errors.Is(err, ErrUnavailable) {
-		t.Errorf("%v", err)
+		t.Errorf("got %v, want Canceled and ErrUnavailable", err)
 	}
 	if n := f.count(latestMethod); n != 1 {
-		t.Errorf("sent %d times", n)
+		t.Errorf("the read was sent %d times, want 1", n)
 	}
 }
 
-func TestAnswerOverTheLimitIsBadData(t *testing.T) {
+func TestOversizedResponseIsBadData(t *testing.T) {
 	f := newFakePDS(t)
-	f.say("com.atproto.x.y", 200, map[string]any{"x": strings.Repeat("x", 1000)})
+	f.respond("com.atproto.x.y", 200, map[string]any{"x": strings.Repeat("x", 1000)})
 	c := f.client(t, nil)
 	var out map[string]any
 	for limit, want := range map[int64]error{100: ErrBadData, 1008: ErrBadData, 1009: nil, 5000: nil} {
 		err := c.rpc.call(t.Context(), &call{method: "com.atproto.x.y", out: &out, limit: limit})
 		if !errors.Is(err, want) {
-			t.Errorf("limit %d: %v", limit, err)
+			t.Errorf("limit %d: got %v, want %v", limit, err, want)
 		}
 	}
 }
 
-// A redirected write could be applied twice, or elsewhere.
+// TestRedirectsAreNotFollowed checks that the client never follows a redirect, which could apply a
+// write twice or on another host.
 func TestRedirectsAreNotFollowed(t *testing.T) {
 	other := newFakePDS(t)
 	f := newFakePDS(t)
@@ -208,7 +211,7 @@ func TestRedirectsAreNotFollowed(t *testing.T) {
 	defer followsAll.CloseIdleConnections()
 	for _, err := range []error{put(f.client(t, nil)), put(f.client(t, func(cfg *Config) { cfg.HTTP = followsAll }))} {
 		if !errors.Is(err, ErrUnavailable) {
-			t.Errorf("%v", err)
+			t.Errorf("got %v, want ErrUnavailable", err)
 		}
 	}
 	if n := other.count(putMethod); n != 0 {
@@ -216,9 +219,9 @@ func TestRedirectsAreNotFollowed(t *testing.T) {
 	}
 }
 
-func TestObserveIsToldOfEveryRequest(t *testing.T) {
+func TestObserveIsCalledForEveryRequest(t *testing.T) {
 	f := newFakePDS(t)
-	f.say(putMethod, 400, xrpcError("InvalidSwap", ""))
+	f.respond(putMethod, 400, xrpcError("InvalidSwap", ""))
 	f.on(latestMethod, hangUp)
 	var got []string
 	c := f.client(t, func(cfg *Config) {
@@ -227,17 +230,17 @@ func TestObserveIsToldOfEveryRequest(t *testing.T) {
 		}
 	})
 	if put(c) == nil || get(c) == nil {
-		t.Error("no error")
+		t.Error("a call succeeded, want both to fail")
 	}
 	want := []string{putMethod + " 400 true", latestMethod + " 0 true", latestMethod + " 0 true", latestMethod + " 0 true"}
 	if !slices.Equal(got, want) {
-		t.Errorf("%q, want %q", got, want)
+		t.Errorf("observed %q, want %q", got, want)
 	}
 }
 
 func TestErrorsHoldNoSecrets(t *testing.T) {
 	f := newFakePDS(t)
-	f.say(putMethod, 401, xrpcError("AuthMissing", "no"))
+	f.respond(putMethod, 401, xrpcError("AuthMissing", "no"))
 	f.on("com.atproto.server.createSession", func(w http.ResponseWriter, r *http.Request) {
 		b := make([]byte, 1000)
 		n, _ := r.Body.Read(b)
@@ -246,16 +249,17 @@ func TestErrorsHoldNoSecrets(t *testing.T) {
 	creds := Credentials{Identifier: "alice.test", Password: "hunter2"}
 	_, err := Login(t.Context(), f.URL, creds, LoginOptions{HTTP: f.config(t).HTTP})
 	if !errors.Is(err, ErrUnauthorized) || strings.Contains(err.Error(), "hunter2") {
-		t.Errorf("login: %v", err)
+		t.Errorf("login: got %v, want ErrUnauthorized without the password", err)
 	}
 	err = put(f.client(t, func(cfg *Config) { cfg.Auth = staticAuth("sesame") }))
 	if !errors.Is(err, ErrUnauthorized) || strings.Contains(err.Error(), "sesame") {
-		t.Errorf("put: %v", err)
+		t.Errorf("put: got %v, want ErrUnauthorized without the token", err)
 	}
 }
 
-// The whole way: the PDS says 429 once, and is left alone until it resets.
-func TestClientLeavesALimitedHostAlone(t *testing.T) {
+// TestClientPausesAfter429 checks that the client sends no requests after a 429 until the limit
+// resets.
+func TestClientPausesAfter429(t *testing.T) {
 	f := newFakePDS(t)
 	f.on(latestMethod, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("RateLimit-Limit", "3000")
@@ -266,13 +270,13 @@ func TestClientLeavesALimitedHostAlone(t *testing.T) {
 	c := f.client(t, func(cfg *Config) { cfg.Clock = testclock.NewFakeClock(start) })
 	for range 5 {
 		if err := get(c); RetryAfter(err) != time.Minute {
-			t.Errorf("%v", err)
+			t.Errorf("got %v, want a rate limit error with a delay of 1 minute", err)
 		}
 	}
 	if err := put(c); !errors.Is(err, ErrRateLimited) {
-		t.Errorf("write while the host is paused: %v", err)
+		t.Errorf("write while the host is paused: got %v, want ErrRateLimited", err)
 	}
 	if f.count(latestMethod) != 1 || f.count(putMethod) != 0 {
-		t.Errorf("%d reads and %d writes were sent", f.count(latestMethod), f.count(putMethod))
+		t.Errorf("%d reads and %d writes were sent, want 1 and 0", f.count(latestMethod), f.count(putMethod))
 	}
 }

@@ -16,7 +16,8 @@ import (
 const (
 	// keyIterations slows down guessing a password from a copy of the store.
 	keyIterations = 100_000
-	// sessionStoreTimeout limits each use of the store, which only saves a login.
+	// sessionStoreTimeout limits each access to the store. It is short because a failure costs only
+	// an additional login.
 	sessionStoreTimeout = 5 * time.Second
 )
 
@@ -57,7 +58,7 @@ func (a *PasswordAuth) SaveIn(store SessionStore, name string) {
 // load returns the saved refresh token, or "" if there is none for this password.
 func (s *savedSession) load(ctx context.Context) (token string) {
 	s.use(ctx, func(_ context.Context, aead cipher.AEAD, sealed []byte, _ int64) error {
-		plain, _ := aead.Open(nil, nil, sealed, nil) // it fails after a change of the password
+		plain, _ := aead.Open(nil, nil, sealed, nil) // decryption fails if the password has changed
 		token = string(plain)
 		return nil
 	})

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// memorySessions is a SessionStore for one goroutine at a time.
+// memorySessions is an in-memory SessionStore. It is not safe for concurrent use.
 type memorySessions struct {
 	values map[string][]byte
 	err    error

@@ -6,8 +6,7 @@ import (
 	"net/http"
 )
 
-// session is what createSession, refreshSession and getSession answer
-// (com.atproto.server.*).
+// session is the response of createSession, refreshSession and getSession in com.atproto.server.
 type session struct {
 	DID        string `json:"did"`
 	Handle     string `json:"handle"`
@@ -21,22 +20,22 @@ type createSessionInput struct {
 	Password   string `json:"password"`
 }
 
-// createSession logs in. It is not retried: logins are counted by the PDS.
+// createSession logs in. It does not retry, because the PDS limits the number of logins.
 func (r *rpc) createSession(ctx context.Context, did string, creds Credentials) (session, error) {
 	var out session
 	err := r.call(ctx, &call{
-		method: "com.atproto.server.createSession", post: true, did: did, upkeep: true, secret: true,
+		method: "com.atproto.server.createSession", post: true, did: did, prerequisite: true, secret: true,
 		body: createSessionInput(creds), out: &out,
 	})
 	return out, err
 }
 
-// refreshSession exchanges a refresh token. The PDS accepts the old token for a
-// while after the exchange, so a lost answer does no harm.
+// refreshSession exchanges a refresh token for new tokens. The PDS accepts the old token for a
+// grace period, so a lost response is harmless.
 func (r *rpc) refreshSession(ctx context.Context, did, refreshJwt string) (session, error) {
 	var out session
 	err := r.call(ctx, &call{
-		method: "com.atproto.server.refreshSession", post: true, did: did, upkeep: true, secret: true,
+		method: "com.atproto.server.refreshSession", post: true, did: did, prerequisite: true, secret: true,
 		header: http.Header{"Authorization": {"Bearer " + refreshJwt}}, out: &out,
 	})
 	return out, err
@@ -45,7 +44,7 @@ func (r *rpc) refreshSession(ctx context.Context, did, refreshJwt string) (sessi
 // deleteSession ends the session of a refresh token.
 func (r *rpc) deleteSession(ctx context.Context, did, refreshJwt string) error {
 	return r.call(ctx, &call{
-		method: "com.atproto.server.deleteSession", post: true, did: did, upkeep: true, secret: true,
+		method: "com.atproto.server.deleteSession", post: true, did: did, prerequisite: true, secret: true,
 		header:  http.Header{"Authorization": {"Bearer " + refreshJwt}},
 		consume: func(body io.Reader) error { _, err := io.Copy(io.Discard, body); return err },
 	})

@@ -24,8 +24,9 @@ const (
 	parallelBlockRequests = 8
 	// maxChangeBytes limits the download of a repository's recent changes.
 	maxChangeBytes = 1 << 20
-	// The whole repository is downloaded if it has at least manyRecords in the collections, and at most one other record
-	// for each oursPerOther of them. The download is abandoned after bytesPerRecord for each of them.
+	// The whole repository is downloaded if the selected collections have at least manyRecords
+	// records, and at least oursPerOther times as many as the rest of the repository. That download
+	// is limited to bytesPerRecord for each selected record.
 	manyRecords, oursPerOther, bytesPerRecord = 1000, 4, 4 << 10
 )
 
@@ -37,13 +38,14 @@ type tree struct {
 	collections []string
 	// withRecords also downloads the records.
 	withRecords bool
-	// limit is the maximum of size, in bytes.
+	// size is the number of bytes in blocks, and must not exceed limit.
 	limit, size int64
 	blocks      *carproof.Blocks
 	// at is the newest commit that was read, and root is the root of its tree.
 	at   Commit
 	root cid.Cid
-	// skipChanges is set if the recent changes are too costly to read. Some PDSes ignore the parameter since.
+	// skipChanges is set if the recent changes are too costly to read. Some PDSes ignore the
+	// "since" parameter.
 	skipChanges bool
 }
 
@@ -199,7 +201,7 @@ func (t *tree) readBlocks(ctx context.Context, ids []cid.Cid) error {
 	requests.SetLimit(parallelBlockRequests)
 	for batch := range slices.Chunk(ids, blocksPerRequest) {
 		requests.Go(func() error {
-			b, err := t.client.getBlocks(ctx, batch, min(t.limit, maxAnswerBytes))
+			b, err := t.client.getBlocks(ctx, batch, min(t.limit, maxResponseBytes))
 			mu.Lock()
 			defer mu.Unlock()
 			switch {

@@ -10,9 +10,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/carproof"
 )
 
-// VerifySignature checks that commit is did's and signed by its key. When the
-// signature fails, the key is looked up once more: it may have been rotated.
-// ErrBadData: it is not; anything else: the key could not be had.
+// VerifySignature checks that commit belongs to did and is signed with that account's key. If the
+// signature does not match, it resolves the key again in case the key was rotated. It returns
+// ErrBadData if the check fails. Any other error means that the key could not be resolved.
 func VerifySignature(ctx context.Context, keys KeyResolver, did string, commit *repo.Commit) error {
 	if commit.DID != did {
 		return fmt.Errorf("%w: the commit belongs to %q, not to %s", ErrBadData, clip(commit.DID), did)
@@ -36,18 +36,18 @@ func (c *Client) verifiedCommit(ctx context.Context, b *carproof.Blocks) (*repo.
 	if err != nil {
 		return nil, Commit{}, badData(err)
 	}
-	if err := VerifySignature(ctx, c.cfg.Keys, c.cfg.DID, commit); err != nil && !(errors.Is(err, ErrBadData) && commit.DID == c.cfg.DID && c.brought(ctx, commit)) {
+	if err := VerifySignature(ctx, c.cfg.Keys, c.cfg.DID, commit); err != nil && !(errors.Is(err, ErrBadData) && commit.DID == c.cfg.DID && c.signedBeforeMigration(ctx, commit)) {
 		return nil, Commit{}, err
 	}
 	at := Commit{CID: b.Root().String(), Rev: commit.Rev}
-	if told := c.latest.Load(); told != nil && told.CID == at.CID {
-		at.Rev = max(at.Rev, told.Rev) // an import has given the same commit a later one
+	if latest := c.latest.Load(); latest != nil && latest.CID == at.CID {
+		at.Rev = max(at.Rev, latest.Rev) // an import can assign a later rev to the same commit
 	}
 	return commit, at, nil
 }
 
-// badData gives a carproof error its sentinel: blocks are missing when a PDS
-// writes while it reads, which is worth another try.
+// badData wraps a carproof error in a sentinel. A missing block becomes ErrIncomplete, because a
+// concurrent write can cause it and a retry can succeed. Other errors become ErrBadData.
 func badData(err error) error {
 	if errors.Is(err, carproof.ErrMissingBlock) {
 		return fmt.Errorf("%w: %w", ErrIncomplete, err)

@@ -11,9 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/recordcid"
 )
 
-// putRecordInput is the body of com.atproto.repo.putRecord. indigo's types can't
-// express the three conditions of a write: one of them drops a null swapRecord
-// (unconditional), the other always sends one (create only).
+// putRecordInput is the body of com.atproto.repo.putRecord. Neither of indigo's types can express
+// all three forms of swapRecord (absent, null or a CID): one omits a null, and the other never
+// omits the field.
 type putRecordInput struct {
 	Repo       string          `json:"repo"`
 	Collection string          `json:"collection"`
@@ -37,7 +37,8 @@ type commitMeta struct {
 	Rev string `json:"rev"`
 }
 
-// swapJSON: absent, null or a CID.
+// swapJSON returns the value of swapRecord. It is absent for an unconditional write, null if the
+// record must not exist, and otherwise the CID.
 func (s Swap) swapJSON() (json.RawMessage, error) {
 	if s.Any {
 		return nil, nil
@@ -65,20 +66,21 @@ func (c *Client) PutRecord(ctx context.Context, key Key, value map[string]any, s
 	return c.put(ctx, key, value, swap, "")
 }
 
-// creations bounds how often a record is created anew because its repository has changed.
-const creations = 10
+// maxCreateAttempts limits the attempts to create a record while other writes keep changing the
+// repository.
+const maxCreateAttempts = 10
 
-// create puts a record that must not exist where the PDS has no such condition: the repository
-// must be as it was when the record was seen not to be there.
+// create creates a record on a PDS that ignores a null swapRecord. It proves that the record is
+// absent at a commit, and then uses that commit as swapCommit.
 func (c *Client) create(ctx context.Context, key Key, value map[string]any) (PutResult, error) {
-	for range creations {
+	for range maxCreateAttempts {
 		rec, at, err := c.ProveRecord(ctx, key)
 		if err != nil {
 			return PutResult{}, err
 		}
 		if rec != nil {
 			if id, err := recordcid.Of(value); err == nil && id == rec.CID {
-				return PutResult{CID: id}, nil // as where null is a condition
+				return PutResult{CID: id}, nil // the reference PDS also accepts identical content
 			}
 			return PutResult{}, fmt.Errorf("put %s: %w: record was at %s", key.Path(), ErrInvalidSwap, rec.CID)
 		}
@@ -106,30 +108,31 @@ func (c *Client) put(ctx context.Context, key Key, value map[string]any, swap Sw
 	})
 	if err != nil {
 		if written, cerr := recordcid.Of(value); cerr == nil && swapCommit+swap.CID != "" {
-			err = c.refusal(ctx, key, err, swap.CID, written)
+			err = c.detectSwapFailure(ctx, key, err, swap.CID, written)
 		}
 		return PutResult{}, c.writeError(ctx, "put", key, err)
 	}
 	if _, err := syntax.ParseCID(out.CID); err != nil {
 		return PutResult{}, fmt.Errorf("put %s: %w: %w: %w", key.Path(), ErrUnknownOutcome, ErrBadData, err)
 	}
-	commit, err := c.written(out.Commit)
+	commit, err := c.checkWriteCommit(out.Commit)
 	if err != nil {
 		return PutResult{}, fmt.Errorf("put %s: %w", key.Path(), err)
 	}
-	if commit == nil && c.commitUntold.Load() {
-		return c.seen(ctx, key, out.CID)
+	if commit == nil && c.omitsCommit.Load() {
+		return c.confirmPut(ctx, key, out.CID)
 	}
 	return PutResult{CID: out.CID, Commit: commit}, nil
 }
 
-// seen is a put at a PDS that doesn't tell its commit: the record is read at a later one.
-func (c *Client) seen(ctx context.Context, key Key, id string) (PutResult, error) {
+// confirmPut finds a commit for a put whose response contained none. It reads the record's proof,
+// whose commit includes the put.
+func (c *Client) confirmPut(ctx context.Context, key Key, id string) (PutResult, error) {
 	rec, at, err := c.ProveRecord(ctx, key)
 	if err != nil {
 		return PutResult{}, fmt.Errorf("put %s: %w: %w", key.Path(), ErrUnknownOutcome, err)
 	}
-	if rec == nil || rec.CID != id { // somebody has written it since
+	if rec == nil || rec.CID != id { // another client has changed the record
 		return PutResult{}, fmt.Errorf("put %s: %w: the record has changed since the write", key.Path(), ErrUnknownOutcome)
 	}
 	return PutResult{CID: id, Commit: &at}, nil
@@ -160,22 +163,22 @@ func (c *Client) DeleteRecord(ctx context.Context, key Key, swap Swap) (*Commit,
 	})
 	if err != nil {
 		if !swap.Any {
-			err = c.refusal(ctx, key, err, swap.CID, "")
+			err = c.detectSwapFailure(ctx, key, err, swap.CID, "")
 		}
 		return nil, c.writeError(ctx, "delete", key, err)
 	}
-	commit, err := c.written(out.Commit)
+	commit, err := c.checkWriteCommit(out.Commit)
 	if err != nil {
 		return nil, fmt.Errorf("delete %s: %w", key.Path(), err)
 	}
 	return commit, nil
 }
 
-// refusal is err, the answer to a write that depends on the CID was, or on the whole
-// repository. Where the PDS doesn't say that a condition isn't met, the record does: it is
-// neither what it had to be nor what was to be written.
-func (c *Client) refusal(ctx context.Context, key Key, err error, was, written string) error {
-	if !errors.Is(err, ErrUnknownOutcome) || !c.refusalUntold.Load() {
+// detectSwapFailure handles a PDS that reports a failed swap as an internal error. It reads the
+// record, and converts err to ErrInvalidSwap if the record has neither the expected CID (was) nor
+// the CID of the write (written). For other PDSes and other errors, it returns err.
+func (c *Client) detectSwapFailure(ctx context.Context, key Key, err error, was, written string) error {
+	if !errors.Is(err, ErrUnknownOutcome) || !c.swapFailureIs5xx.Load() {
 		return err
 	}
 	is, rerr := c.GetRecord(ctx, key)
@@ -188,12 +191,12 @@ func (c *Client) refusal(ctx context.Context, key Key, err error, was, written s
 	return fmt.Errorf("%w: record was at %s: %w", ErrInvalidSwap, is.CID, textError{err})
 }
 
-// textError is an error that means nothing any more but its words.
+// textError keeps the message of an error but hides the error from errors.Is.
 type textError struct{ error }
 
-// written checks the commit of a write that succeeded; a bad one leaves open
-// which state the repository is in.
-func (c *Client) written(m *commitMeta) (*Commit, error) {
+// checkWriteCommit validates the commit in the response to a write. An invalid commit yields
+// ErrUnknownOutcome, because the repository's state is then unknown.
+func (c *Client) checkWriteCommit(m *commitMeta) (*Commit, error) {
 	if m == nil {
 		return nil, nil
 	}
@@ -204,11 +207,11 @@ func (c *Client) written(m *commitMeta) (*Commit, error) {
 	return &commit, nil
 }
 
-// writeError explains a write that could not find its repository: nothing was
-// written then.
+// writeError adds context to the error of a write. It replaces errNotLocated, which implies that
+// nothing was written, with the actual cause.
 func (c *Client) writeError(ctx context.Context, what string, key Key, err error) error {
 	if errors.Is(err, errNotLocated) {
-		if why := c.explain(ctx); why != nil {
+		if why := c.checkRepoStatus(ctx); why != nil {
 			err = why
 		} else {
 			err = fmt.Errorf("%w: %w", ErrUnavailable, err)

@@ -11,7 +11,8 @@ import (
 
 const someCID = "bafyreidfayvfuwqa7qlnopdjiqrxzs6blmoeu4rujcjtnci5beludirz2a"
 
-// The three conditions of a write are three different bodies.
+// TestSwapInTheBody checks that swapRecord is null, absent or a CID, depending on the swap
+// condition.
 func TestSwapInTheBody(t *testing.T) {
 	f := newFakePDS(t)
 	var body map[string]json.RawMessage
@@ -26,7 +27,7 @@ func TestSwapInTheBody(t *testing.T) {
 				t.Error(err)
 			}
 			if r.ContentLength != int64(len(b)) {
-				t.Errorf("Content-Length %d of %d bytes", r.ContentLength, len(b))
+				t.Errorf("Content-Length = %d, want %d", r.ContentLength, len(b))
 			}
 			reply(w, 200, map[string]any{"uri": "at://x", "cid": someCID})
 		})
@@ -43,7 +44,7 @@ func TestSwapInTheBody(t *testing.T) {
 	} {
 		res, err := c.PutRecord(t.Context(), testKey, testValue("A"), tc.swap)
 		if err != nil || res.Commit != nil || res.CID != someCID {
-			t.Errorf("%+v: %+v, %v", tc.swap, res, err)
+			t.Errorf("put with %+v = %+v, %v; want the CID and no commit", tc.swap, res, err)
 		}
 		if got := string(body["swapRecord"]); got != tc.want {
 			t.Errorf("put %+v sends swapRecord %q, want %q", tc.swap, got, tc.want)
@@ -52,7 +53,7 @@ func TestSwapInTheBody(t *testing.T) {
 			continue
 		}
 		if commit, err := c.DeleteRecord(t.Context(), testKey, tc.swap); err != nil || commit != nil {
-			t.Errorf("%+v: %+v, %v", tc.swap, commit, err)
+			t.Errorf("delete with %+v = %+v, %v; want no commit", tc.swap, commit, err)
 		}
 		if got := string(body["swapRecord"]); got != tc.want {
 			t.Errorf("delete %+v sends swapRecord %q, want %q", tc.swap, got, tc.want)
@@ -60,7 +61,8 @@ func TestSwapInTheBody(t *testing.T) {
 	}
 }
 
-// Scripts in a record don't grow on their way.
+// TestBodyIsNotEscapedForHTML checks that <, > and & in a record are not escaped, which would
+// enlarge scripts.
 func TestBodyIsNotEscapedForHTML(t *testing.T) {
 	f := newFakePDS(t)
 	var body string
@@ -77,11 +79,12 @@ func TestBodyIsNotEscapedForHTML(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !strings.Contains(body, `"`+script+`"`) || strings.HasSuffix(body, "\n") {
-		t.Errorf("%s", body)
+		t.Errorf("body = %s, want the unescaped script and no trailing newline", body)
 	}
 }
 
-// What a PDS would refuse, store otherwise, or fail on is not sent.
+// TestBadWritesAreNotSent checks that the client rejects records and keys that a PDS would reject
+// or modify, without sending a request.
 func TestBadWritesAreNotSent(t *testing.T) {
 	f := newFakePDS(t)
 	c := f.client(t, nil)
@@ -90,47 +93,48 @@ func TestBadWritesAreNotSent(t *testing.T) {
 		deep = map[string]any{"d": deep}
 	}
 	for name, v := range map[string]map[string]any{
-		"no type":       {"description": "A"},
-		"empty type":    {"$type": ""},
-		"type no text":  {"$type": int64(1)},
-		"float":         {"$type": "a.b.c", "x": 1.5},
-		"large integer": {"$type": "a.b.c", "x": []any{int64(1) << 53}},
-		"small integer": {"$type": "a.b.c", "x": -(int64(1) << 53)},
-		"no UTF-8":      {"$type": "a.b.c", "x": "\xff"},
-		"key no UTF-8":  {"$type": "a.b.c", "\xff": ""},
-		"raw link":      {"$type": "a.b.c", "x": map[string]any{"$link": someCID}},
-		"raw bytes":     {"$type": "a.b.c", "x": map[string]any{"$bytes": "AA"}},
-		"deep":          {"$type": "a.b.c", "x": deep},
-		"other Go type": {"$type": "a.b.c", "x": []string{"a"}},
+		"no type":           {"description": "A"},
+		"empty type":        {"$type": ""},
+		"type not a string": {"$type": int64(1)},
+		"float":             {"$type": "a.b.c", "x": 1.5},
+		"large integer":     {"$type": "a.b.c", "x": []any{int64(1) << 53}},
+		"small integer":     {"$type": "a.b.c", "x": -(int64(1) << 53)},
+		"invalid UTF-8":     {"$type": "a.b.c", "x": "\xff"},
+		"invalid UTF-8 key": {"$type": "a.b.c", "\xff": ""},
+		"raw link":          {"$type": "a.b.c", "x": map[string]any{"$link": someCID}},
+		"raw bytes":         {"$type": "a.b.c", "x": map[string]any{"$bytes": "AA"}},
+		"deep":              {"$type": "a.b.c", "x": deep},
+		"other Go type":     {"$type": "a.b.c", "x": []string{"a"}},
 	} {
 		if _, err := c.PutRecord(t.Context(), testKey, v, Swap{}); !errors.Is(err, ErrInvalidRecord) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want ErrInvalidRecord", name, err)
 		}
 	}
 	for _, k := range []Key{{}, {"nonsid", "a"}, {testKey.Collection, ""}, {testKey.Collection, "."}, {testKey.Collection, "a/b"}, {testKey.Collection, "a b"}} {
 		if _, err := c.PutRecord(t.Context(), k, testValue("A"), Swap{}); !errors.Is(err, ErrInvalidRecord) {
-			t.Errorf("put %v: %v", k, err)
+			t.Errorf("put %v: got %v, want ErrInvalidRecord", k, err)
 		}
 		if _, err := c.DeleteRecord(t.Context(), k, Swap{Any: true}); !errors.Is(err, ErrInvalidRecord) {
-			t.Errorf("delete %v: %v", k, err)
+			t.Errorf("delete %v: got %v, want ErrInvalidRecord", k, err)
 		}
 		if _, err := c.GetRecord(t.Context(), k); !errors.Is(err, ErrInvalidRecord) {
-			t.Errorf("get %v: %v", k, err)
+			t.Errorf("get %v: got %v, want ErrInvalidRecord", k, err)
 		}
 	}
 	if _, err := c.PutRecord(t.Context(), testKey, testValue("A"), Swap{CID: "junk"}); !errors.Is(err, ErrInvalidSwap) {
-		t.Errorf("junk swap: %v", err)
+		t.Errorf("invalid swap CID: got %v, want ErrInvalidSwap", err)
 	}
 	if _, err := c.DeleteRecord(t.Context(), testKey, Swap{}); !errors.Is(err, ErrInvalidSwap) {
-		t.Errorf("delete where none exists: %v", err)
+		t.Errorf("delete with an empty swap: got %v, want ErrInvalidSwap", err)
 	}
 	if n := f.count(putMethod) + f.count("com.atproto.repo.deleteRecord"); n != 0 {
-		t.Errorf("%d requests were sent", n)
+		t.Errorf("%d requests were sent, want 0", n)
 	}
 }
 
-// An answer that says "written" but not what leaves the outcome unknown.
-func TestBadWriteAnswerIsUnknownOutcome(t *testing.T) {
+// TestBadWriteResponseIsUnknownOutcome checks that a successful response with an invalid CID or
+// commit yields ErrUnknownOutcome.
+func TestBadWriteResponseIsUnknownOutcome(t *testing.T) {
 	f := newFakePDS(t)
 	c := f.client(t, nil)
 	for name, answer := range map[string]map[string]any{
@@ -139,9 +143,9 @@ func TestBadWriteAnswerIsUnknownOutcome(t *testing.T) {
 		"junk rev":    {"cid": someCID, "commit": map[string]any{"cid": someCID, "rev": "7"}},
 		"junk commit": {"cid": someCID, "commit": map[string]any{"cid": "", "rev": "3kabcdefghi22"}},
 	} {
-		f.say(putMethod, 200, answer)
+		f.respond(putMethod, 200, answer)
 		if err := put(c); !errors.Is(err, ErrUnknownOutcome) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want ErrUnknownOutcome", name, err)
 		}
 	}
 }
@@ -149,15 +153,15 @@ func TestBadWriteAnswerIsUnknownOutcome(t *testing.T) {
 func TestWriteToAnInactiveRepo(t *testing.T) {
 	f := newFakePDS(t)
 	c := f.client(t, nil)
-	f.say(putMethod, 400, xrpcError("InvalidRequest", "Could not find repo: "+testDID))
+	f.respond(putMethod, 400, xrpcError("InvalidRequest", "Could not find repo: "+testDID))
 	for name, want := range map[string]error{"RepoDeactivated": ErrRepoInactive, "RepoTakendown": ErrRepoInactive, "RepoNotFound": ErrRepoNotFound} {
-		f.say(latestMethod, 400, xrpcError(name, ""))
+		f.respond(latestMethod, 400, xrpcError(name, ""))
 		if err := put(c); !errors.Is(err, want) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want %v", name, err, want)
 		}
 	}
-	f.say(latestMethod, 200, map[string]any{"cid": someCID, "rev": "3kabcdefghi22"})
+	f.respond(latestMethod, 200, map[string]any{"cid": someCID, "rev": "3kabcdefghi22"})
 	if err := put(c); !errors.Is(err, ErrUnavailable) || errors.Is(err, ErrUnknownOutcome) {
-		t.Errorf("an active repository that could not be found: %v", err)
+		t.Errorf("an active repository that could not be found: got %v, want only ErrUnavailable", err)
 	}
 }

@@ -11,13 +11,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/budget"
 )
 
-// XRPCError is an error answer of a PDS. It wraps the sentinel that it means.
+// XRPCError is an error response from a PDS. It wraps the corresponding sentinel error.
 type XRPCError struct {
-	// Method is the NSID of the call, Host the base URL of the PDS.
+	// Method is the NSID of the call, and Host is the base URL of the PDS.
 	Method, Host string
 	// Status is the HTTP status.
 	Status int
-	// Name and Message are the PDS's, shortened; both may be "".
+	// Name and Message come from the response, and are truncated. Either can be empty.
 	Name, Message string
 
 	kind error
@@ -37,16 +37,16 @@ func (e *XRPCError) Error() string {
 	return s
 }
 
-// Unwrap gives the sentinel, or the RateLimitError.
+// Unwrap returns the sentinel error or the RateLimitError.
 func (e *XRPCError) Unwrap() error { return e.kind }
 
-// errNotLocated is the reference PDS's answer to a read of a repository that is
-// inactive or not there ("Could not locate record", "Could not find repo"). It
-// never leaves the package: Client.explain asks what it means.
+// errNotLocated represents the reference PDS's responses "Could not locate record" and "Could not
+// find repo", which mean that the repository is either inactive or missing. Client.checkRepoStatus
+// determines which, so callers of this package get a specific error.
 var errNotLocated = errors.New("not located")
 
-// namedErrors are the error names of the lexicons and of the reference PDS,
-// whatever status comes with them.
+// namedErrors maps the error names of the lexicons and the reference PDS to sentinel errors. The
+// name takes precedence over a 4xx status code.
 var namedErrors = map[string]error{
 	"InvalidSwap":             ErrInvalidSwap,
 	"RecordNotFound":          ErrRecordNotFound,
@@ -71,15 +71,15 @@ var namedErrors = map[string]error{
 	"PayloadTooLargeError":    ErrTooLarge,
 }
 
-// classify is the one place where an error answer gets its meaning: a sentinel
-// or a *RateLimitError. write tells whether the call changes a repository.
+// classify maps an error response to a sentinel error or a *RateLimitError. write is true if the
+// call changes a repository.
 func classify(e *XRPCError, write bool, h http.Header, now time.Time) error {
 	if e.Status == http.StatusTooManyRequests || e.Name == "RateLimitExceeded" {
 		return &RateLimitError{Host: e.Host, RetryAfter: budget.RetryAfter(h, now)}
 	}
 	if e.Status >= 500 {
-		// Conservative for writes: a gateway that lost its backend and a PDS that
-		// failed after its transaction look alike.
+		// The outcome of a write is unknown, because a gateway that lost its backend is
+		// indistinguishable from a PDS that failed after its transaction.
 		if write {
 			return ErrUnknownOutcome
 		}
@@ -106,18 +106,20 @@ func classify(e *XRPCError, write bool, h http.Header, now time.Time) error {
 			return ErrInvalidRecord
 		}
 	}
-	// Redirects, a plain 404 of something that is no PDS, a method that is not
-	// implemented: nothing was done, and nothing can be said of the record.
+	// The remaining cases include redirects, a 404 from a server that is not a PDS, and
+	// unimplemented methods. Nothing was written, and the response reveals nothing about the
+	// record.
 	return ErrUnavailable
 }
 
-// renewable tells whether fresh credentials may help.
+// renewable reports whether new credentials could resolve the error.
 func renewable(err error) bool {
 	var xe *XRPCError
 	return errors.As(err, &xe) && errors.Is(xe.kind, ErrUnauthorized) && xe.Status != http.StatusForbidden
 }
 
-// clip shortens what a PDS says to what a log line bears.
+// clip truncates text from a PDS and replaces unprintable characters, so that the text is safe to
+// log.
 func clip(s string) string {
 	const most = 300
 	if len(s) > most {

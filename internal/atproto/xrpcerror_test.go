@@ -19,8 +19,8 @@ func TestClassify(t *testing.T) {
 		{400, "InvalidSwap", "Record was at bafy", ErrInvalidSwap, ErrInvalidSwap},
 		{400, "RecordNotFound", "", ErrRecordNotFound, ErrRecordNotFound},
 		{404, "RecordNotFound", "", ErrRecordNotFound, ErrRecordNotFound},
-		// A 404 that is no XRPC error comes from something that is no PDS: it says
-		// nothing of the record.
+		// A 404 without a known XRPC error comes from a server that is not a PDS, so it does not
+		// mean that the record is missing.
 		{404, "", "", ErrUnavailable, ErrUnavailable},
 		{404, "NotFound", "no such page", ErrUnavailable, ErrUnavailable},
 		{400, "RepoNotFound", "", ErrRepoNotFound, ErrRepoNotFound},
@@ -45,7 +45,7 @@ func TestClassify(t *testing.T) {
 		{429, "", "", ErrRateLimited, ErrRateLimited},
 		{408, "", "", ErrUnavailable, ErrUnknownOutcome},
 		{500, "InternalServerError", "", ErrUnavailable, ErrUnknownOutcome},
-		// Names don't count in a server error: the write may have happened.
+		// The error name is ignored in a server error, because the write may have been applied.
 		{500, "InvalidSwap", "", ErrUnavailable, ErrUnknownOutcome},
 		{502, "", "", ErrUnavailable, ErrUnknownOutcome},
 		{503, "", "", ErrUnavailable, ErrUnknownOutcome},
@@ -71,15 +71,15 @@ func TestClassify(t *testing.T) {
 func TestRetryAfter(t *testing.T) {
 	err := fmt.Errorf("call: %w", &RateLimitError{Host: "h", RetryAfter: 3 * time.Second})
 	if RetryAfter(err) != 3*time.Second || RetryAfter(ErrUnavailable) != 0 {
-		t.Error("RetryAfter doesn't find the time in the error")
+		t.Error("RetryAfter did not return the delay of a wrapped RateLimitError, or zero for another error")
 	}
 }
 
 func TestClipKeepsLogLinesWhole(t *testing.T) {
 	if got := clip("a\nb\x00c\xff"); strings.ContainsAny(got, "\n\x00") || got != strings.ToValidUTF8(got, "") {
-		t.Errorf("%q", got)
+		t.Errorf("clip = %q, want valid UTF-8 without control characters", got)
 	}
 	if got := clip(strings.Repeat("x", 1000)); len(got) > 310 {
-		t.Errorf("%d bytes", len(got))
+		t.Errorf("clip returned %d bytes, want at most 310", len(got))
 	}
 }

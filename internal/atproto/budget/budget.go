@@ -15,61 +15,62 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/awake"
 )
 
-// Options of a host's Budget. The zero value sets no limit of our own and
-// honours the PDS's.
+// Options configures a Budget. With the zero value, the Budget enforces only the limits that the
+// PDS reports.
 type Options struct {
-	// Rate is how many requests a second we allow ourselves, 0: no limit. A
-	// hosted PDS allows 3,000 in 5 minutes (10 a second) from one address.
+	// Rate is the maximum number of requests per second. Zero means no limit. A hosted PDS allows
+	// 3,000 requests in 5 minutes (10 per second) from one address.
 	Rate float64
-	// Burst is how many may be sent at once; 0: as many as Rate gives in 10
-	// seconds.
+	// Burst is the number of requests that can be sent without waiting. It defaults to 10 times
+	// Rate.
 	Burst int
-	// MaxWait is how long a request waits for its turn. One that would wait longer is
-	// refused with a RefusedError; 0: a second.
+	// MaxWait is the longest time that a request waits in the queue. A request that would wait
+	// longer fails with a RefusedError. It defaults to one second.
 	MaxWait time.Duration
-	// Clock; nil: the real one.
+	// Clock defaults to the real clock.
 	Clock clock.WithTicker
 }
 
-// Budget limits the requests of this process to one PDS host. All clients and
-// event sources of the host share it, so that many workspaces on one hosted PDS
-// don't use up the limit of our address: after a 429 everyone pauses until the
-// PDS's reset, and is told so at once instead of asking again.
+// Budget limits the requests from this process to one PDS host. All clients and event sources of
+// the host share it, so that many workspaces on a hosted PDS do not exhaust the limit for the
+// server's IP address. After a 429, all requests fail immediately, without being sent, until the
+// PDS's limit resets.
 //
-// Where requests have to wait for their turn, turns go round among their tenants.
-// One that has queued much keeps no other waiting for longer than a round, and is
-// the one that is refused.
+// Waiting requests are served round-robin by tenant. A tenant with a long queue delays other
+// tenants by at most one round, and its own requests are the ones that are rejected.
 type Budget struct {
 	host    string
 	clock   clock.WithTicker
 	limiter *rate.Limiter
 	maxWait time.Duration
 
-	// lead holds a token of the waiter that sleeps until something is due.
+	// lead is a semaphore. The waiter that holds it runs the timer and dispatches requests for all
+	// waiters.
 	lead chan struct{}
 
 	mu sync.Mutex // guards the fields below
-	// turns are what waits; turn is the next one, taken from the limiter while
-	// something waits, and turnAt when it is.
-	turns  fairQueue
+	// queue contains the waiting requests. While it is not empty, turn is the limiter's reservation
+	// for the next request, which can be sent at turnAt.
+	queue  fairQueue
 	turn   *rate.Reservation
 	turnAt time.Time
-	// paused is when the host may be asked again.
+	// paused is the time until which requests to the host are paused after a 429.
 	paused time.Time
-	// accounts holds what the PDS said about each account's writes, of those that
-	// wrote last: DID → *WritePoints. One that is forgotten asks the PDS again.
+	// accounts maps the DIDs of accounts that wrote recently to their *WritePoints. If an entry is
+	// evicted, the account's next write is sent and restores it.
 	accounts *lru.Cache
 }
 
-// accountsKept bounds the accounts of one host whose write points are remembered.
-const accountsKept = 16384
+// maxAccounts limits the number of accounts per host whose write points are cached.
+const maxAccounts = 16384
 
-// WritePoints is what a PDS last said about an account's write limit.
+// WritePoints is the state of an account's write limit, as last reported by the PDS.
 type WritePoints struct {
-	// Limit and Left of the tightest window, in the PDS's points (reference PDS:
-	// create 3, put 2, delete 1, also for a put whose swap fails).
+	// Limit and Left are the total and remaining points of the most restrictive window. The
+	// reference PDS charges 3 points for a create, 2 for a put and 1 for a delete, even if the swap
+	// fails.
 	Limit, Left int
-	// Reset is when the window starts anew.
+	// Reset is the time at which the window ends.
 	Reset time.Time
 	// paused is when this account may write again after a 429.
 	paused time.Time
@@ -81,9 +82,9 @@ func (p WritePoints) SameWindow(other WritePoints) bool {
 	return p.Limit == other.Limit && p.Reset.Sub(other.Reset).Abs() <= time.Second
 }
 
-// New makes the budget of a host, a base URL as pdsnet.NormalizeHost gives it.
+// New returns a Budget for a host. The host is a base URL that pdsnet.NormalizeHost has normalized.
 func New(host string, o Options) *Budget {
-	b := &Budget{host: host, clock: o.Clock, maxWait: o.MaxWait, lead: make(chan struct{}, 1), accounts: lru.New(accountsKept)}
+	b := &Budget{host: host, clock: o.Clock, maxWait: o.MaxWait, lead: make(chan struct{}, 1), accounts: lru.New(maxAccounts)}
 	if b.clock == nil {
 		b.clock = clock.RealClock{}
 	}
@@ -100,8 +101,8 @@ func New(host string, o Options) *Budget {
 	return b
 }
 
-// PausedUntil is when the host may be asked again after a 429; zero when it may
-// be asked now.
+// PausedUntil returns the end of the pause that follows a 429, or the zero time if requests are not
+// paused.
 func (b *Budget) PausedUntil() time.Time {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -111,8 +112,8 @@ func (b *Budget) PausedUntil() time.Time {
 	return time.Time{}
 }
 
-// WritePoints tells what the PDS said about the account's write limit with its
-// last answer; false where it says nothing or the window has passed.
+// WritePoints returns the account's write limit as the PDS last reported it. It returns false if
+// the PDS reported no limit or the window has ended.
 func (b *Budget) WritePoints(did string) (WritePoints, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -132,30 +133,30 @@ func (b *Budget) WritesUnlimited(did string) bool {
 	return p != nil && p.Limit == 0
 }
 
-// account is what is known of an account; nil: nothing. b.mu is held.
+// account returns the cached write points of an account, or nil. The caller must hold b.mu.
 func (b *Budget) account(did string) *WritePoints {
 	p, _ := b.accounts.Get(did)
 	known, _ := p.(*WritePoints)
 	return known
 }
 
-// Acquire waits for the turn of r, shortly, or refuses it with a RefusedError. Any other error is
-// that of ctx, which ended the wait.
+// Acquire waits until r can be sent. It returns a RefusedError if requests are paused or the wait
+// would exceed MaxWait. Any other error means that ctx is done.
 func (b *Budget) Acquire(ctx context.Context, r Request) error {
 	if err := b.blocked(r); err != nil || b.limiter == nil {
 		return err
 	}
-	w, err := b.enter(r.flow(ctx), r.line())
+	w, err := b.enqueue(r.flow(ctx), r.line())
 	if w == nil {
 		return err
 	}
 	if err := b.wait(ctx, w); err != nil {
 		return err
 	}
-	return b.blocked(r) // the PDS may have said so meanwhile
+	return b.blocked(r) // a 429 may have arrived during the wait
 }
 
-// blocked is the refusal of a request that a 429 has paused; nil: none has.
+// blocked returns a RefusedError if a 429 has paused requests like r, and otherwise nil.
 func (b *Budget) blocked(r Request) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -177,8 +178,9 @@ func (b *Budget) refuse(wait time.Duration, why string) error {
 	return &RefusedError{Host: b.host, RetryAfter: max(wait, time.Second)}
 }
 
-// Observe learns from the answer to r. A 429 to a write pauses the account's writes,
-// one to a login nothing (atproto.PasswordAuth holds off itself), any other the host.
+// Observe updates the budget from the response to r. A 429 for a write pauses that account's
+// writes. A 429 for a session call pauses nothing, because atproto.PasswordAuth has its own
+// backoff. Any other 429 pauses all requests to the host.
 func (b *Budget) Observe(r Request, status int, h http.Header) {
 	limit, left, limited := pointsOf(h)
 	if status != http.StatusTooManyRequests && !(r.Write && (limited || status == http.StatusOK)) {

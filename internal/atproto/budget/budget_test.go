@@ -20,7 +20,7 @@ func write(did string) Request {
 	return Request{Method: "com.atproto.repo.putRecord", Account: did, Write: true}
 }
 
-// retryAfter is the time that a refusal names; 0: err is none.
+// retryAfter returns the delay of a RefusedError, or 0 for any other error.
 func retryAfter(err error) time.Duration {
 	var refused *RefusedError
 	if errors.As(err, &refused) {
@@ -56,12 +56,12 @@ func TestBudgetRefusesQuicklyWhenEmpty(t *testing.T) {
 	}
 	err := b.Acquire(t.Context(), read())
 	if retryAfter(err) < 9*time.Second {
-		t.Fatalf("over the budget: %v", err)
+		t.Fatalf("over the budget: got %v, want a refusal with a delay of at least 9s", err)
 	}
-	// Refused requests took nothing from the budget.
+	// A rejected request does not consume the budget.
 	clk.Step(10 * time.Second)
 	if !allowed(t, b, read()) {
-		t.Error("refused after the time that it named")
+		t.Error("a request was refused after the retry delay had passed")
 	}
 }
 
@@ -82,20 +82,21 @@ func TestBudgetWaitsShortly(t *testing.T) {
 	}
 }
 
-// A 429 to a read pauses the host for every client until the reset.
+// TestReadLimitPausesTheHost checks that a 429 for a read pauses all requests to the host until the
+// limit resets.
 func TestReadLimitPausesTheHost(t *testing.T) {
 	clk := testclock.NewFakeClock(start)
 	budgets := NewRegistry(Options{Clock: clk})
 	b := budgets.For("https://pds.example/")
 	b.Observe(read(), 429, limitHeaders(3000, 0, start.Add(time.Minute)))
 	if got := b.PausedUntil(); !got.Equal(start.Add(time.Minute)) {
-		t.Errorf("paused until %v", got)
+		t.Errorf("paused until %v, want 1 minute after the start", got)
 	}
 	same := budgets.For("https://PDS.example")
 	for _, r := range []Request{read(), write("did:a")} {
 		err := same.Acquire(t.Context(), r)
 		if retryAfter(err) != time.Minute {
-			t.Errorf("%s: %v", r.Method, err)
+			t.Errorf("%s: got %v, want a refusal with a delay of 1 minute", r.Method, err)
 		}
 	}
 	if !allowed(t, budgets.For("https://other.example"), read()) {
@@ -107,16 +108,17 @@ func TestReadLimitPausesTheHost(t *testing.T) {
 	}
 }
 
-// A 429 to a write is the account's own: reads and other accounts go on.
+// TestWriteLimitPausesTheAccountsWrites checks that a 429 for a write does not pause reads or other
+// accounts.
 func TestWriteLimitPausesTheAccountsWrites(t *testing.T) {
 	clk := testclock.NewFakeClock(start)
 	b := New("h", Options{Clock: clk})
 	b.Observe(write("did:a"), 429, limitHeaders(5000, 0, start.Add(time.Hour)))
 	if allowed(t, b, write("did:a")) {
-		t.Error("the account may write")
+		t.Error("the account's write was allowed after a 429")
 	}
 	if !allowed(t, b, write("did:b")) || !allowed(t, b, read()) {
-		t.Error("others are paused too")
+		t.Error("a read or another account's write was paused too")
 	}
 	clk.Step(time.Hour)
 	if !allowed(t, b, write("did:a")) {
@@ -128,40 +130,40 @@ func TestWritePoints(t *testing.T) {
 	clk := testclock.NewFakeClock(start)
 	b := New("h", Options{Clock: clk})
 	if _, ok := b.WritePoints("did:a"); ok {
-		t.Error("points before any answer")
+		t.Error("got write points before any response")
 	}
 	b.Observe(write("did:a"), 200, http.Header{})
 	if _, ok := b.WritePoints("did:a"); ok {
-		t.Error("points where the PDS names none")
+		t.Error("got write points although the PDS reported none")
 	}
 	b.Observe(read(), 200, limitHeaders(3000, 1, start.Add(time.Hour)))
 	b.Observe(write("did:a"), 200, limitHeaders(5000, 4321, start.Add(time.Hour)))
 	p, ok := b.WritePoints("did:a")
 	if !ok || p.Limit != 5000 || p.Left != 4321 || !p.Reset.Equal(start.Add(time.Hour)) {
-		t.Errorf("%+v, %v", p, ok)
+		t.Errorf("WritePoints = %+v, %v; want 4321 of 5000 with a reset in 1 hour", p, ok)
 	}
 	clk.Step(time.Hour)
 	if _, ok := b.WritePoints("did:a"); ok {
-		t.Error("points of a window that has passed")
+		t.Error("got write points after the window ended")
 	}
 }
 
-// TestWritePointsOfAccountsThatDontWrite: however many accounts come, what is known of
-// those that write stays, and the others are forgotten.
-func TestWritePointsOfAccountsThatDontWrite(t *testing.T) {
+// TestWritePointsOfUnusedAccountsAreEvicted checks that a full cache keeps the accounts that are in
+// use and evicts the others.
+func TestWritePointsOfUnusedAccountsAreEvicted(t *testing.T) {
 	t.Parallel()
 	b := New("h", Options{Clock: testclock.NewFakeClock(start)})
 	h := limitHeaders(5000, 4321, start.Add(time.Hour))
 	b.Observe(write("did:first"), 200, h)
 	b.Observe(write("did:busy"), 200, h)
-	for i := range accountsKept - 1 {
+	for i := range maxAccounts - 1 {
 		b.Observe(write(fmt.Sprint("did:", i)), 200, h)
 		if _, ok := b.WritePoints("did:busy"); !ok {
-			t.Fatal("forgotten although it is in use")
+			t.Fatal("an account that is in use was evicted")
 		}
 	}
-	if _, ok := b.WritePoints("did:first"); ok || b.accounts.Len() != accountsKept {
-		t.Errorf("%d accounts are kept", b.accounts.Len())
+	if _, ok := b.WritePoints("did:first"); ok || b.accounts.Len() != maxAccounts {
+		t.Errorf("%d accounts are cached, want a full cache without the oldest account", b.accounts.Len())
 	}
 }
 

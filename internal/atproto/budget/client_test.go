@@ -17,12 +17,12 @@ import (
 
 const testDID = "did:plc:test"
 
-// TestEachCallTakesItsTenantsTurn: also those that are made on the way to another, and
-// the server's own are nobody's.
-func TestEachCallTakesItsTenantsTurn(t *testing.T) {
+// TestEachCallIsQueuedInItsTenantsFlow checks the flow and the class of each kind of call. Indirect
+// calls, such as logins, belong to the tenant's flow, and housekeeping calls do not.
+func TestEachCallIsQueuedInItsTenantsFlow(t *testing.T) {
 	t.Parallel()
 	b, clk := budget.Emptied(budget.Options{Rate: 0.001, MaxWait: 24 * time.Hour})
-	// next lets the one that waits go.
+	// next advances the clock until the waiting request is sent.
 	next := func() {
 		budget.Waiting(t, b, clk, 1)
 		clk.Step(1001 * time.Second)
@@ -62,10 +62,10 @@ func TestEachCallTakesItsTenantsTurn(t *testing.T) {
 	const mine = "tenant shop"
 	key := atproto.Key{Collection: "computer.socialweb.infra", RKey: "a"}
 	for name, tc := range map[string]struct {
-		call   func(context.Context) error
-		flow   string
-		upkeep bool
-		// detached: it goes on without the caller.
+		call         func(context.Context) error
+		flow         string
+		prerequisite bool
+		// detached is true if the call continues after its caller cancels.
 		detached bool
 	}{
 		"getRecord": {call: func(ctx context.Context) error { _, err := c.GetRecord(ctx, key); return err }, flow: mine},
@@ -83,28 +83,28 @@ func TestEachCallTakesItsTenantsTurn(t *testing.T) {
 			_, err := c.DeleteRecord(ctx, key, atproto.Swap{Any: true})
 			return err
 		}, flow: mine},
-		"head":     {call: func(ctx context.Context) error { _, err := c.LatestCommit(ctx); return err }, flow: mine, upkeep: true},
-		"session":  {call: c.CheckAuth, flow: mine, upkeep: true},
-		"login":    {call: func(ctx context.Context) error { return fresh.Renew(ctx, 0) }, flow: mine, upkeep: true, detached: true},
-		"refresh":  {call: func(ctx context.Context) error { return toRefresh.Renew(ctx, 1) }, flow: mine, upkeep: true, detached: true},
-		"logout":   {call: toEnd.Logout, flow: mine, upkeep: true},
-		"identity": {call: func(ctx context.Context) error { _, err := identity.Resolve(ctx, testDID); return err }, flow: mine, upkeep: true},
-		"poll":     {call: func(ctx context.Context) error { _, err := latest(ctx, testDID); return err }, upkeep: true},
-		"own look": {call: func(ctx context.Context) error {
+		"head":     {call: func(ctx context.Context) error { _, err := c.LatestCommit(ctx); return err }, flow: mine, prerequisite: true},
+		"session":  {call: c.CheckAuth, flow: mine, prerequisite: true},
+		"login":    {call: func(ctx context.Context) error { return fresh.Renew(ctx, 0) }, flow: mine, prerequisite: true, detached: true},
+		"refresh":  {call: func(ctx context.Context) error { return toRefresh.Renew(ctx, 1) }, flow: mine, prerequisite: true, detached: true},
+		"logout":   {call: toEnd.Logout, flow: mine, prerequisite: true},
+		"identity": {call: func(ctx context.Context) error { _, err := identity.Resolve(ctx, testDID); return err }, flow: mine, prerequisite: true},
+		"poll":     {call: func(ctx context.Context) error { _, err := latest(ctx, testDID); return err }, prerequisite: true},
+		"housekeeping": {call: func(ctx context.Context) error {
 			_, err := c.LatestCommit(budget.Housekeeping(ctx))
 			return err
-		}, upkeep: true},
+		}, prerequisite: true},
 	} {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
 		go func() { done <- tc.call(ctx) }()
 		budget.Waiting(t, b, clk, 1)
-		if !b.Waits(tc.flow, tc.upkeep) {
-			t.Errorf("%s doesn't wait in the flow %q, upkeep: %v", name, tc.flow, tc.upkeep)
+		if !b.Waits(tc.flow, tc.prerequisite) {
+			t.Errorf("%s is not queued in flow %q with prerequisite=%v", name, tc.flow, tc.prerequisite)
 		}
 		cancel()
 		if err := <-done; !errors.Is(err, context.Canceled) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want context.Canceled", name, err)
 		}
 		if tc.detached {
 			next()
@@ -112,7 +112,7 @@ func TestEachCallTakesItsTenantsTurn(t *testing.T) {
 	}
 }
 
-// logins serves a PDS where one can log in, and nothing else.
+// logins starts a fake PDS that supports only createSession.
 func logins(t *testing.T) (url string) {
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !strings.HasSuffix(r.URL.Path, "/com.atproto.server.createSession") {
@@ -125,7 +125,7 @@ func logins(t *testing.T) (url string) {
 	return s.URL
 }
 
-// token is an Auth that asks nobody.
+// token is an Auth that sends no requests.
 type token struct{}
 
 func (token) Authorize(context.Context, *http.Request) (uint64, error) { return 1, nil }

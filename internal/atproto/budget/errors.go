@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// RefusedError is the answer to a request that isn't sent: its turn would come too late, or the
-// PDS has said 429. Package atproto makes an atproto.RateLimitError of it.
+// RefusedError means that a request was not sent, because it would wait too long or the PDS has
+// returned 429. Package atproto converts it to an atproto.RateLimitError.
 type RefusedError struct {
-	// Host whose Budget it is.
+	// Host is the PDS to which the Budget applies.
 	Host string
-	// RetryAfter is how long to wait from now; at least a second.
+	// RetryAfter is how long to wait before retrying. It is at least one second.
 	RetryAfter time.Duration
 }
 

@@ -1,15 +1,16 @@
 package budget
 
-// Emptied is a budget whose burst is used up, and its clock, which stands still.
+// Emptied returns a budget whose burst is exhausted, and its fake clock.
 var Emptied = emptied
 
-// Waiting returns once so many requests wait and one of them watches the clock.
+// Waiting blocks until the given number of requests are queued and the leader has started its
+// timer.
 var Waiting = waiting
 
-// Waits tells whether one request waits in a flow, in the line of upkeep or in the other.
-func (b *Budget) Waits(flow string, isUpkeep bool) bool {
+// Waits reports whether exactly one request is queued in a flow and class.
+func (b *Budget) Waits(flow string, isPrerequisite bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	f := b.turns.flows[flow]
-	return f != nil && len(f.lines[Request{Prerequisite: isUpkeep}.line()]) == 1
+	f := b.queue.flows[flow]
+	return f != nil && len(f.lines[Request{Prerequisite: isPrerequisite}.line()]) == 1
 }

@@ -5,63 +5,68 @@ import (
 	"time"
 )
 
-// fairQueue says which of the requests that wait for one host goes next: start-time fair
-// queueing (Goyal, Vin, Chen 1996) over flows, which are tenants or accounts. Each flow is due at
-// a virtual time, one turn later with each that it takes, and the earliest goes first:
-// flows that all wait take turns, and one that comes newly waits for what is left of a
-// round, however much the others have queued. Guarded by Budget.mu.
+// fairQueue orders the requests that wait for one host. It implements start-time fair queueing
+// (Goyal, Vin, Chen 1996) over flows, which are tenants or accounts. A turn is the permission to
+// send one request.
+//
+// Each flow has a virtual start time that advances by one turn with each request, and the flow with
+// the earliest time is served first. Busy flows are therefore served round-robin, and a new flow
+// waits at most for the rest of the current round, however long the other queues are. Budget.mu
+// guards the queue.
 type fairQueue struct {
-	// now is the virtual time: it moves on by one turn while each of the flows takes one.
+	// now is the virtual time. It advances by one turn in each round.
 	now int64
-	// flows that wait, and those that have had a turn ahead of now: these must not be
-	// taken for new ones. Empty while nothing waits.
+	// flows contains the flows with waiting requests. It also keeps idle flows whose start time is
+	// after now, so that they are not treated as new. It is empty if no request is waiting.
 	flows   map[string]*flow
-	waiting int    // requests
-	events  uint64 // counts what flows are ordered by
+	waiting int    // number of waiting requests
+	events  uint64 // counter for flow.served and flow.joined
 }
 
-// turn is a turn's length in virtual time. It divides by small numbers.
+// turn is the length of a turn in virtual time. It is divisible by 1 to 16, which avoids rounding.
 const turn = int64(720720)
 
-// flow is what waits of one tenant, of one account that is no tenant's, or of the
-// server's own.
+// flow contains the waiting requests of one tenant, of one account without a tenant, or of the
+// server's housekeeping.
 type flow struct {
 	name string
-	// due is when its next turn begins.
+	// due is the virtual time at which the flow's next turn starts.
 	due int64
-	// served and joined are when it last took a turn (0: never), and when it came: the
-	// order of flows that are due at once.
+	// served and joined are the values of fairQueue.events when the flow was last served (0 if
+	// never) and when it joined the queue. They break ties between flows with the same due time.
 	served, joined uint64
-	// lines take turns within the flow: neither what keeps a session and a head known
-	// nor what they are kept for waits for all of the other.
+	// lines has one queue for each class. The flow alternates between them, so that neither class
+	// can starve the other.
 	lines [lines][]*waiter
-	next  queueClass // whose turn it is
+	next  queueClass // the class to serve next
 }
 
-// queueClass of a flow.
+// queueClass selects one of the two queues of a flow.
 type queueClass int
 
 const (
-	// bulk is every other call.
+	// bulk is the class of ordinary calls.
 	bulk queueClass = iota
-	// upkeep are calls that others of the account depend on: sessions, heads, identity.
-	upkeep
+	// prerequisite is the class of calls that the account's other calls depend on, such as opening
+	// a session or reading the head or the identity.
+	prerequisite
 	lines
 )
 
-// waiter is a request that waits.
+// waiter is a request in the queue.
 type waiter struct {
-	flow  *flow // nil: it doesn't wait any more
+	flow  *flow // nil after the request has left the queue
 	line  queueClass
-	until time.Time     // when it has waited for long enough
-	ended chan struct{} // closed when it waits no more; err is set before
-	err   error         // nil: it has its turn
+	until time.Time     // when the wait times out
+	ended chan struct{} // closed when the wait ends, after err is set
+	err   error         // nil if the request can be sent
 }
 
-func (f *flow) waiting() int { return len(f.lines[bulk]) + len(f.lines[upkeep]) }
+func (f *flow) waiting() int { return len(f.lines[bulk]) + len(f.lines[prerequisite]) }
 
-// place of the request that is at i in a line: how many of the flow go before it.
-func (f *flow) place(l queueClass, i int) int {
+// position returns how many of the flow's requests are served before the request at index i of
+// class l.
+func (f *flow) position(l queueClass, i int) int {
 	other := len(f.lines[lines-1-l])
 	if f.next == l {
 		return i + min(other, i)
@@ -69,8 +74,8 @@ func (f *flow) place(l queueClass, i int) int {
 	return i + min(other, i+1)
 }
 
-// flow of a name as a request that comes now finds it: it isn't kept yet where nothing
-// of it waits.
+// flow returns the flow that a new request with this name would join. It does not add a new flow to
+// the queue.
 func (t *fairQueue) flow(name string) *flow {
 	f := t.flows[name]
 	if f == nil {
@@ -82,7 +87,7 @@ func (t *fairQueue) flow(name string) *flow {
 	return f
 }
 
-// add lets a request wait.
+// add appends a request to the queue.
 func (t *fairQueue) add(name string, l queueClass, until time.Time) *waiter {
 	f := t.flow(name)
 	t.events++
@@ -96,27 +101,27 @@ func (t *fairQueue) add(name string, l queueClass, until time.Time) *waiter {
 	return w
 }
 
-// ahead is how many turns are before that of a request that would come now.
+// ahead returns how many requests would be served before a new request.
 func (t *fairQueue) ahead(name string, l queueClass) int {
 	f := t.flow(name)
-	return t.before(f, f.place(l, len(f.lines[l])))
+	return t.before(f, f.position(l, len(f.lines[l])))
 }
 
-// aheadOf is how many turns are before that of one that waits.
+// aheadOf returns how many requests are served before w.
 func (t *fairQueue) aheadOf(w *waiter) int {
-	return t.before(w.flow, w.flow.place(w.line, slices.Index(w.flow.lines[w.line], w)))
+	return t.before(w.flow, w.flow.position(w.line, slices.Index(w.flow.lines[w.line], w)))
 }
 
-// before is how many turns, of all flows, are before the one at a place of f.
-func (t *fairQueue) before(f *flow, place int) int {
-	at, n := f.due+int64(place)*turn, place
+// before returns how many requests, in all flows, are served before the request at a position in f.
+func (t *fairQueue) before(f *flow, position int) int {
+	at, n := f.due+int64(position)*turn, position
 	for _, g := range t.flows {
 		if g == f || g.due > at {
 			continue
 		}
-		k := int((at - g.due) / turn) // turns of g that begin before at, or k at it
+		k := int((at - g.due) / turn) // turn k is the last turn of g that starts no later than at
 		earlier := k
-		if exact := (at-g.due)%turn == 0; !exact || k < place || (k == place && g.precedes(f)) {
+		if exact := (at-g.due)%turn == 0; !exact || k < position || (k == position && g.precedes(f)) {
 			earlier++
 		}
 		n += min(earlier, g.waiting())
@@ -124,8 +129,8 @@ func (t *fairQueue) before(f *flow, place int) int {
 	return n
 }
 
-// precedes tells which of two flows that are due at once goes first: the one that has
-// waited longer for a turn.
+// precedes breaks a tie between two flows with the same due time. It reports whether f has waited
+// longer than g.
 func (f *flow) precedes(g *flow) bool {
 	if f.served != g.served {
 		return f.served < g.served
@@ -133,7 +138,7 @@ func (f *flow) precedes(g *flow) bool {
 	return f.joined < g.joined
 }
 
-// pop takes the request whose turn it is; something must wait.
+// pop removes and returns the next request. The queue must not be empty.
 func (t *fairQueue) pop() *waiter {
 	var first *flow
 	for _, f := range t.flows {
@@ -158,7 +163,8 @@ func (t *fairQueue) pop() *waiter {
 	return w
 }
 
-// remove lets a request wait no more. The turn that it doesn't take is the next's.
+// remove deletes a request from the queue. If the request was not served, the next request gets its
+// turn.
 func (t *fairQueue) remove(w *waiter) {
 	l := &w.flow.lines[w.line]
 	*l = slices.DeleteFunc(*l, func(o *waiter) bool { return o == w })
@@ -174,8 +180,8 @@ func (t *fairQueue) remove(w *waiter) {
 	}
 }
 
-// oldest is the request that has waited longest; nil: none waits. All wait for equally
-// long, so it is the first whose time is over.
+// oldest returns the request that has waited longest, or nil if the queue is empty. All requests
+// have the same timeout, so this request expires first.
 func (t *fairQueue) oldest() (w *waiter) {
 	for _, f := range t.flows {
 		for _, l := range f.lines {

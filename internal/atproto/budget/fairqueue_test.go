@@ -8,7 +8,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// queue is turns whose requests have names: their account's, with ' for upkeep.
+// queue is a fairQueue that names each request after its account. The name of a prerequisite
+// request ends with an apostrophe.
 type queue struct {
 	fairQueue
 	names map[*waiter]string
@@ -19,7 +20,7 @@ func newQueue() *queue { return &queue{names: map[*waiter]string{}} }
 func (q *queue) add(name string, l queueClass) *waiter {
 	w := q.fairQueue.add(name, l, time.Time{})
 	q.names[w] = name
-	if l == upkeep {
+	if l == prerequisite {
 		q.names[w] += "'"
 	}
 	return w
@@ -37,7 +38,7 @@ func (q *queue) take() string {
 	return q.names[w]
 }
 
-func TestTurnsGoRound(t *testing.T) {
+func TestFlowsAreServedRoundRobin(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		do   func(*queue)
@@ -48,31 +49,31 @@ func TestTurnsGoRound(t *testing.T) {
 			q.addAll("a", bulk, 2)
 			q.addAll("b", bulk, 2)
 		}, "a b a b"},
-		"one that comes late goes next": {func(q *queue) {
+		"a new flow is served next": {func(q *queue) {
 			q.addAll("a", bulk, 5)
 			q.take()
 			q.add("b", bulk)
 		}, "b a a a a"},
-		"one that comes within a round waits for the rest of it": {func(q *queue) {
+		"a flow that joins during a round waits for its end": {func(q *queue) {
 			q.addAll("a", bulk, 3)
 			q.addAll("b", bulk, 3)
 			q.addAll("c", bulk, 3)
 			q.take()
 			q.addAll("d", bulk, 2)
 		}, "b c d a b c d a b c"},
-		"leaving and coming again gains nothing": {func(q *queue) {
+		"leaving and rejoining gives no advantage": {func(q *queue) {
 			q.add("a", bulk)
 			q.addAll("b", bulk, 3)
 			q.addAll("c", bulk, 3)
 			q.take()
 			q.add("a", bulk)
 		}, "b c a b c b c"},
-		"upkeep and the rest of an account take turns": {func(q *queue) {
+		"the two classes of a flow alternate": {func(q *queue) {
 			q.addAll("a", bulk, 4)
-			q.addAll("a", upkeep, 2)
+			q.addAll("a", prerequisite, 2)
 			q.addAll("b", bulk, 2)
 		}, "a b a' b a a' a a"},
-		"a turn that isn't taken is that of the account's next request": {func(q *queue) {
+		"a removed request leaves its turn to the flow's next request": {func(q *queue) {
 			q.add("a", bulk)
 			w := q.add("b", bulk)
 			q.add("b", bulk)
@@ -89,18 +90,20 @@ func TestTurnsGoRound(t *testing.T) {
 				got = append(got, q.take())
 			}
 			if got := strings.Join(got, " "); got != tc.want {
-				t.Errorf("the turns went to\n%s, want\n%s", got, tc.want)
+				t.Errorf("the requests were served in the order\n%s, want\n%s", got, tc.want)
 			}
 			if q.flows != nil || q.now != 0 {
-				t.Errorf("kept although nothing waits: %+v", q.fairQueue)
+				t.Errorf("the empty queue still has state: %+v", q.fairQueue)
 			}
 		})
 	}
 }
 
-// TestTurnsAreFair: whatever comes and goes, of two accounts that wait all the time
-// neither takes two turns more than the other; what is foretold of a request holds; and
-// of those that don't wait only such are known as had a turn in the last round.
+// TestTurnsAreFair checks these invariants under random arrivals and removals:
+//
+//   - The numbers of turns of two busy flows differ by at most one.
+//   - Each request is served at the position that aheadOf predicts.
+//   - An idle flow is kept for at most one round.
 func TestTurnsAreFair(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -115,7 +118,7 @@ func TestTurnsAreFair(t *testing.T) {
 			case 0, 1:
 				ahead := q.ahead(name, l)
 				if w := q.add(name, l); q.aheadOf(w) != ahead {
-					t.Fatalf("%d turns were to be ahead, and %d are", ahead, q.aheadOf(w))
+					t.Fatalf("ahead predicted %d earlier requests, but aheadOf returns %d", ahead, q.aheadOf(w))
 				}
 			case 2:
 				if f := q.flows[name]; f != nil && len(f.lines[l]) > 0 {
@@ -127,25 +130,25 @@ func TestTurnsAreFair(t *testing.T) {
 				had[q.take()]++
 			}
 			if d := had["x"] - had["y"]; d < -1 || d > 1 {
-				t.Fatalf("of two that wait one has taken %d turns more", d)
+				t.Fatalf("two busy flows differ by %d turns, want at most 1", d)
 			}
 			for name, f := range q.flows {
 				if f.waiting() == 0 && f.due > q.now+turn {
-					t.Fatalf("%s will be taken for greedy for longer than a round", name)
+					t.Fatalf("the idle flow %s is due more than one round from now", name)
 				}
 			}
 		}
-		foretold := map[int]*waiter{}
+		predicted := map[int]*waiter{}
 		for w := range q.names {
-			foretold[q.aheadOf(w)] = w
+			predicted[q.aheadOf(w)] = w
 		}
 		for i := range q.waiting {
-			if w := q.pop(); foretold[i] != w {
-				t.Fatalf("turn %d was to be that of %s, and is that of %s", i, q.names[foretold[i]], q.names[w])
+			if w := q.pop(); predicted[i] != w {
+				t.Fatalf("turn %d was predicted for %s, but went to %s", i, q.names[predicted[i]], q.names[w])
 			}
 		}
 		if len(q.flows) > 0 {
-			t.Fatalf("kept although nothing waits: %+v", q.fairQueue)
+			t.Fatalf("the empty queue still has state: %+v", q.fairQueue)
 		}
 	})
 }

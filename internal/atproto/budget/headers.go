@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// RetryAfter reads how long a PDS wants us to wait from Retry-After (seconds or a date) and
-// RateLimit-Reset (the reference PDS: seconds since the epoch; the IETF draft:
-// seconds from now). At least a second, at most a day.
+// RetryAfter returns the delay that a PDS requests, clamped to between one second and one day. It
+// reads the headers Retry-After (seconds or a date) and RateLimit-Reset (a Unix time in the
+// reference PDS, or seconds from now in the IETF draft).
 func RetryAfter(h http.Header, now time.Time) time.Duration {
 	var d time.Duration
 	if t, ok := resetOf(h, now); ok {
@@ -24,7 +24,8 @@ func RetryAfter(h http.Header, now time.Time) time.Duration {
 	return min(max(d, time.Second), 24*time.Hour)
 }
 
-// epochSeconds tells a point in time from a duration in RateLimit-Reset.
+// epochSeconds is the smallest value of RateLimit-Reset that is treated as a Unix time instead of a
+// duration.
 const epochSeconds = 1_000_000_000
 
 // resetOf reads RateLimit-Reset.

@@ -8,8 +8,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 )
 
-// Registry of a process: one Budget for each PDS host, as long as anybody
-// has it. Tenants name the hosts, and may name ever more of them.
+// Registry holds one Budget for each PDS host. It uses weak references, because tenants can
+// configure any number of hosts over time.
 type Registry struct {
 	options Options
 
@@ -17,16 +17,16 @@ type Registry struct {
 	hosts map[string]weak.Pointer[Budget]
 }
 
-// NewRegistry makes a registry whose budgets all have these options.
+// NewRegistry returns a registry whose budgets all use these options.
 func NewRegistry(o Options) *Registry {
 	return &Registry{options: o, hosts: map[string]weak.Pointer[Budget]{}}
 }
 
-// For is the budget of a PDS, the same for every spelling of its URL.
+// For returns the budget of a PDS. Equivalent URLs share a budget.
 func (r *Registry) For(pds string) *Budget {
 	host, err := pdsnet.NormalizeHost(pds)
 	if err != nil {
-		host = pds // a client of it can't be made; it gets a budget all the same
+		host = pds // NewClient rejects this URL later, but the caller still needs a budget
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -39,7 +39,7 @@ func (r *Registry) For(pds string) *Budget {
 	return b
 }
 
-// forget drops the host of a budget that nobody has any more.
+// forget removes the entry of a budget that was garbage collected.
 func (r *Registry) forget(host string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

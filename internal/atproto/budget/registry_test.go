@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// TestBudgetsOfHostsThatNobodyUses: a tenant who names one PDS after the other leaves
-// nothing behind, and a budget that is in use stays the only one of its host.
-func TestBudgetsOfHostsThatNobodyUses(t *testing.T) {
+// TestUnusedBudgetsAreCollected checks that the registry drops unused budgets, and keeps returning
+// the same budget for a host that is in use.
+func TestUnusedBudgetsAreCollected(t *testing.T) {
 	t.Parallel()
 	r := NewRegistry(Options{})
 	used := r.For("https://pds.example.com")
@@ -23,7 +23,7 @@ func TestBudgetsOfHostsThatNobodyUses(t *testing.T) {
 	}
 	for end := time.Now().Add(time.Minute); left() > 1; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("%d hosts are kept", left())
+			t.Fatalf("%d hosts are kept, want 1", left())
 		}
 		runtime.GC()
 	}

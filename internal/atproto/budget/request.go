@@ -2,32 +2,31 @@ package budget
 
 import "context"
 
-// Request is what a Budget minds of a request to its host.
+// Request describes a request to a Budget.
 type Request struct {
 	// Method is the NSID of the XRPC method.
 	Method string
-	// Account is the DID whose request it is, and Tenant who uses the account ("": nobody in
-	// particular): turns go round among these.
+	// Account is the DID for which the request is made, and Tenant optionally names the tenant that
+	// uses the account. They determine the request's flow in the fair queue.
 	Account, Tenant string
-	// Prerequisite: other requests of the account depend on this one.
+	// Prerequisite is true if other requests of the account depend on this one.
 	Prerequisite bool
-	// Write: it changes the account's repository, and costs it points.
+	// Write is true if the request changes the account's repository, which costs write points.
 	Write bool
 }
 
 type housekeepingKey struct{}
 
-// Housekeeping marks the requests that are made with the context as the server's own, which
-// no request of an account waits for: polls, looks at quiet repositories. Of all accounts
-// of a host they take turns as if they were one account's, so that they keep nobody
-// waiting however many there are.
+// Housekeeping returns a context that marks requests as background work, such as polls and checks
+// of idle repositories. All housekeeping requests to a host share one flow in the fair queue, so
+// they cannot starve other requests, however many accounts are polled.
 func Housekeeping(ctx context.Context) context.Context {
 	return context.WithValue(ctx, housekeepingKey{}, true)
 }
 
-// flow of a request is its tenant, or the account where there is none; "" for the server's
-// own. A tenant gets no more turns by naming more accounts: to read one needs no
-// credentials.
+// flow returns the name of the request's flow. It is the tenant, the account if there is no tenant,
+// or "" for housekeeping. Reading an account requires no credentials, so a tenant must not get a
+// larger share by adding accounts.
 func (r Request) flow(ctx context.Context) string {
 	if ctx.Value(housekeepingKey{}) != nil {
 		return ""
@@ -38,10 +37,10 @@ func (r Request) flow(ctx context.Context) string {
 	return "account " + r.Account
 }
 
-// line of a request within its flow.
+// line returns the request's class within its flow.
 func (r Request) line() queueClass {
 	if r.Prerequisite {
-		return upkeep
+		return prerequisite
 	}
 	return bulk
 }

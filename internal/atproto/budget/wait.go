@@ -8,25 +8,26 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// enter takes a turn, where one is free, or a place among those that wait; where its
-// turn would come too late it refuses.
-func (b *Budget) enter(name string, l queueClass) (*waiter, error) {
+// enqueue adds a request to the queue and returns its waiter. It returns nil if the request can be
+// sent immediately, and an error if the wait would exceed maxWait.
+func (b *Budget) enqueue(name string, l queueClass) (*waiter, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := b.clock.Now()
-	b.proceed(now)
-	if b.turns.waiting == 0 && b.limiter.AllowN(now, 1) {
+	b.dispatch(now)
+	if b.queue.waiting == 0 && b.limiter.AllowN(now, 1) {
 		return nil, nil
 	}
-	if wait := b.untilTurn(now, b.turns.ahead(name, l)); wait > b.maxWait {
+	if wait := b.untilTurn(now, b.queue.ahead(name, l)); wait > b.maxWait {
 		return nil, b.refuse(wait, metrics.RefusedRate)
 	}
-	w := b.turns.add(name, l, now.Add(b.maxWait))
+	w := b.queue.add(name, l, now.Add(b.maxWait))
 	b.reserve(now)
 	return w, nil
 }
 
-// reserve takes the next turn from the limiter, whoever will have it. b.mu is held.
+// reserve reserves the limiter's next token for whichever request is served next. The caller must
+// hold b.mu.
 func (b *Budget) reserve(now time.Time) {
 	if b.turn == nil {
 		b.turn = b.limiter.ReserveN(now, 1)
@@ -34,7 +35,8 @@ func (b *Budget) reserve(now time.Time) {
 	}
 }
 
-// untilTurn is how long it is until the turn that has so many before it. b.mu is held.
+// untilTurn returns the expected wait of a request that has the given number of requests before it.
+// The caller must hold b.mu.
 func (b *Budget) untilTurn(now time.Time, before int) time.Duration {
 	later := time.Duration(float64(before) / float64(b.limiter.Limit()) * float64(time.Second))
 	if b.turn != nil {
@@ -45,38 +47,39 @@ func (b *Budget) untilTurn(now time.Time, before int) time.Duration {
 	return r.DelayFrom(now) + later
 }
 
-// proceed gives the turns that are due, and refuses what has waited for too long: others
-// came that have had fewer turns. b.mu is held.
-func (b *Budget) proceed(now time.Time) {
-	for b.turns.waiting > 0 && !now.Before(b.turnAt) {
-		w := b.turns.pop()
+// dispatch releases the requests whose turn has come. It then rejects requests that have timed out,
+// which happens if flows with fewer turns overtook them. The caller must hold b.mu.
+func (b *Budget) dispatch(now time.Time) {
+	for b.queue.waiting > 0 && !now.Before(b.turnAt) {
+		w := b.queue.pop()
 		b.turn = nil
-		if b.turns.waiting > 0 {
+		if b.queue.waiting > 0 {
 			b.reserve(now)
 		}
 		close(w.ended)
 	}
-	for w := b.turns.oldest(); w != nil && !now.Before(w.until); w = b.turns.oldest() {
-		w.err = b.refuse(b.untilTurn(now, b.turns.aheadOf(w)), metrics.RefusedRate)
+	for w := b.queue.oldest(); w != nil && !now.Before(w.until); w = b.queue.oldest() {
+		w.err = b.refuse(b.untilTurn(now, b.queue.aheadOf(w)), metrics.RefusedRate)
 		b.leave(now, w)
 		close(w.ended)
 	}
 }
 
-// leave takes w from those that wait; the last gives the turn back. b.mu is held.
+// leave removes w from the queue, and cancels the reservation if the queue is then empty. The
+// caller must hold b.mu.
 func (b *Budget) leave(now time.Time, w *waiter) {
-	b.turns.remove(w)
-	if b.turns.waiting == 0 {
+	b.queue.remove(w)
+	if b.queue.waiting == 0 {
 		if now.After(b.turnAt) {
-			now = b.turnAt // a turn that is past can't be given back any more
+			now = b.turnAt // CancelAt ignores a reservation whose time has passed
 		}
 		b.turn.CancelAt(now)
 		b.turn = nil
 	}
 }
 
-// wait for the turn of w. One of those that wait leads: it sleeps until something is due,
-// and sees to it for all.
+// wait blocks until w can be sent or is rejected. One waiter at a time is the leader, which runs
+// the timer and dispatches requests for all waiters.
 func (b *Budget) wait(ctx context.Context, w *waiter) error {
 	select {
 	case b.lead <- struct{}{}:
@@ -84,10 +87,10 @@ func (b *Budget) wait(ctx context.Context, w *waiter) error {
 	case <-w.ended:
 		return w.err
 	case <-ctx.Done():
-		return b.giveUp(ctx, w)
+		return b.cancelWait(ctx, w)
 	}
 	for {
-		due, ended := b.due(w)
+		due, ended := b.dispatchDue(w)
 		if ended {
 			return w.err
 		}
@@ -97,27 +100,27 @@ func (b *Budget) wait(ctx context.Context, w *waiter) error {
 		case <-w.ended:
 		case <-ctx.Done():
 			timer.Stop()
-			return b.giveUp(ctx, w)
+			return b.cancelWait(ctx, w)
 		}
 		timer.Stop()
 	}
 }
 
-// due does what is due, and says how long it is until something is again. ended: w has
-// its answer.
-func (b *Budget) due(w *waiter) (in time.Duration, ended bool) {
+// dispatchDue calls dispatch and returns the time until the next turn or timeout. ended is true if
+// w has left the queue.
+func (b *Budget) dispatchDue(w *waiter) (in time.Duration, ended bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := b.clock.Now()
-	b.proceed(now)
+	b.dispatch(now)
 	if w.flow == nil {
 		return 0, true
 	}
-	return min(b.turnAt.Sub(now), b.turns.oldest().until.Sub(now)), false
+	return min(b.turnAt.Sub(now), b.queue.oldest().until.Sub(now)), false
 }
 
-// giveUp ends a wait with its context.
-func (b *Budget) giveUp(ctx context.Context, w *waiter) error {
+// cancelWait removes w from the queue after its context is done.
+func (b *Budget) cancelWait(ctx context.Context, w *waiter) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if w.flow != nil {

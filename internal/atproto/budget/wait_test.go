@@ -13,8 +13,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// emptied is a budget whose burst is used up, with room for as many that wait as go in
-// wait. Its clock stands still.
+// emptied returns a budget whose burst is exhausted, and its fake clock.
 func emptied(o Options) (*Budget, *testclock.FakeClock) {
 	clk := testclock.NewFakeClock(start)
 	o.Clock = clk
@@ -23,11 +22,12 @@ func emptied(o Options) (*Budget, *testclock.FakeClock) {
 	return b, clk
 }
 
-// state of a request that has entered.
+// state dispatches the requests that are due. It then returns "waits" if w is queued, "goes" if w
+// can be sent, and otherwise w's error.
 func (b *Budget) state(w *waiter) string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.proceed(b.clock.Now())
+	b.dispatch(b.clock.Now())
 	switch {
 	case w.flow != nil:
 		return "waits"
@@ -38,38 +38,38 @@ func (b *Budget) state(w *waiter) string {
 	}
 }
 
-// TestAccountThatQueuesMuchWaitsForItselfAlone: one account queues all
-// that fit, 100 requests, and the request of another goes with the next turn.
-func TestAccountThatQueuesMuchWaitsForItselfAlone(t *testing.T) {
+// TestBusyAccountDelaysOnlyItself checks that another account's request is served next, even if one
+// account has filled the queue with 100 requests.
+func TestBusyAccountDelaysOnlyItself(t *testing.T) {
 	t.Parallel()
 	b, clk := emptied(Options{Rate: 10, MaxWait: 10 * time.Second})
 	var greedy []*waiter
 	for range 100 {
-		w, err := b.enter("did:greedy", bulk)
+		w, err := b.enqueue("did:greedy", bulk)
 		if err != nil {
 			t.Fatal(err)
 		}
 		greedy = append(greedy, w)
 	}
-	// There is no room for more of this account, and it is told when there would be.
-	if _, err := b.enter("did:greedy", bulk); retryAfter(err) != 10100*time.Millisecond {
-		t.Errorf("beyond what fits: %v", err)
+	// The account's queue is full, and the error reports when there will be capacity.
+	if _, err := b.enqueue("did:greedy", bulk); retryAfter(err) != 10100*time.Millisecond {
+		t.Errorf("request to a full queue: got %v, want a refusal with a delay of 10.1s", err)
 	}
 	for i := range 3 {
-		clk.Step(100 * time.Millisecond) // one of the account's goes
-		w, err := b.enter(fmt.Sprint("did:small-", i), bulk)
+		clk.Step(100 * time.Millisecond) // one request of the busy account is served
+		w, err := b.enqueue(fmt.Sprint("did:small-", i), bulk)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if got := b.state(w); got != "waits" {
-			t.Fatalf("request %d before its turn: %s", i, got)
+			t.Fatalf("request %d before its turn: got %q, want it to be queued", i, got)
 		}
 		clk.Step(100 * time.Millisecond)
 		if got := b.state(w); got != "goes" {
-			t.Errorf("request %d with the next turn: %s", i, got)
+			t.Errorf("request %d with the next turn: got %q, want it to be served", i, got)
 		}
 	}
-	// Those three turns are missing at the end of whoever queued that far.
+	// The other accounts used three turns, so the busy account's last three requests time out.
 	clk.SetTime(start.Add(10 * time.Second))
 	went := 0
 	for i, w := range greedy {
@@ -77,74 +77,77 @@ func TestAccountThatQueuesMuchWaitsForItselfAlone(t *testing.T) {
 		case got == "goes" && i == went:
 			went++
 		case i < 97 || retryAfter(w.err) != time.Second:
-			t.Errorf("request %d of the account that queues much: %s", i, got)
+			t.Errorf("request %d of the busy account: got %q, want the first 97 served and the rest refused", i, got)
 		}
 	}
 	if went != 97 {
-		t.Errorf("%d went of 100 turns, of which others took 3", went)
+		t.Errorf("%d requests of the busy account were served, want 97", went)
 	}
 }
 
-// TestHousekeepingWaitsAsOne: of however many accounts the server looks after, a tenant
-// waits for one look, and the looks go on beside it.
-func TestHousekeepingWaitsAsOne(t *testing.T) {
+// TestHousekeepingSharesOneFlow checks that the housekeeping requests of all accounts share one
+// flow, which alternates with a tenant's requests.
+func TestHousekeepingSharesOneFlow(t *testing.T) {
 	t.Parallel()
 	b, clk := emptied(Options{Rate: 10, MaxWait: time.Second})
 	ours := Housekeeping(t.Context())
-	var looks, calls []*waiter
+	var polls, calls []*waiter
 	enter := func(ctx context.Context, r Request) *waiter {
-		w, err := b.enter(r.flow(ctx), r.line())
+		w, err := b.enqueue(r.flow(ctx), r.line())
 		if err != nil {
 			t.Fatal(err)
 		}
 		return w
 	}
 	for i := range 5 {
-		looks = append(looks, enter(ours, Request{Account: fmt.Sprint("did:", i), Prerequisite: true}))
+		polls = append(polls, enter(ours, Request{Account: fmt.Sprint("did:", i), Prerequisite: true}))
 	}
 	for range 5 {
 		calls = append(calls, enter(t.Context(), Request{Account: "did:0"}))
 	}
 	for i := range 5 {
 		clk.Step(200 * time.Millisecond)
-		if l, c := b.state(looks[i]), b.state(calls[i]); l != "goes" || c != "goes" {
-			t.Errorf("after %d rounds: look %s, call %s", i+1, l, c)
+		if l, c := b.state(polls[i]), b.state(calls[i]); l != "goes" || c != "goes" {
+			t.Errorf("after %d rounds: poll is %q and call is %q, want both served", i+1, l, c)
 		}
 	}
 }
 
-// TestTenantOfManyAccountsIsOne: a tenant that reads 40 accounts, and queues for each, keeps
-// another waiting for one turn, as does an account that is no tenant's.
-func TestTenantOfManyAccountsIsOne(t *testing.T) {
+// TestTenantsAccountsShareOneFlow checks that a tenant with queued requests for 40 accounts delays
+// other flows by only one turn per round.
+func TestTenantsAccountsShareOneFlow(t *testing.T) {
 	t.Parallel()
 	b, clk := emptied(Options{Rate: 10, MaxWait: 4 * time.Second})
 	for i := range 40 {
-		if _, err := b.enter(Request{Tenant: "many", Account: fmt.Sprint("did:", i)}.flow(t.Context()), bulk); err != nil {
+		if _, err := b.enqueue(Request{Tenant: "many", Account: fmt.Sprint("did:", i)}.flow(t.Context()), bulk); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for i := range 5 {
 		var others []*waiter
 		for _, r := range []Request{{Tenant: "one", Account: "did:0"}, {Account: "did:0"}} {
-			w, err := b.enter(r.flow(t.Context()), bulk)
+			w, err := b.enqueue(r.flow(t.Context()), bulk)
 			if err != nil {
 				t.Fatal(err)
 			}
 			others = append(others, w)
 		}
-		clk.Step(300 * time.Millisecond) // one turn of each
+		clk.Step(300 * time.Millisecond) // one turn for each flow
 		for _, w := range others {
 			if got := b.state(w); got != "goes" {
-				t.Errorf("round %d: %s", i, got)
+				t.Errorf("round %d: got %q, want the request to be served", i, got)
 			}
 		}
 	}
 }
 
-// TestBudgetHoldsItsPromises: however accounts come, wait and give up, no more requests
-// go than the rate allows; none waits for longer than it may; a request of an account
-// that had no turn lately goes when it was foretold; and at the end nothing is kept.
-func TestBudgetHoldsItsPromises(t *testing.T) {
+// TestBudgetInvariants checks these invariants while accounts randomly queue and cancel requests:
+//
+//   - Requests never exceed the rate.
+//   - No request waits longer than MaxWait.
+//   - The request of a new flow is served no later than predicted.
+//   - The idle budget keeps no state.
+func TestBudgetInvariants(t *testing.T) {
 	t.Parallel()
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -155,7 +158,7 @@ func TestBudgetHoldsItsPromises(t *testing.T) {
 			*waiter
 			did   string
 			since time.Time
-			by    time.Time // when it goes at the latest; zero: nothing was promised
+			by    time.Time // the predicted latest time of service, or zero if there is no prediction
 		}
 		var all []*request
 		went := 0
@@ -166,7 +169,7 @@ func TestBudgetHoldsItsPromises(t *testing.T) {
 				switch b.state(r.waiter) {
 				case "waits":
 					if now.Sub(r.since) >= maxWait || (!r.by.IsZero() && now.After(r.by)) {
-						t.Fatalf("%s has waited since %s, at %s, promised for %s", r.did, r.since, now, r.by)
+						t.Fatalf("%s has waited too long: queued at %s, now %s, predicted for %s", r.did, r.since, now, r.by)
 					}
 					continue
 				case "goes":
@@ -180,7 +183,7 @@ func TestBudgetHoldsItsPromises(t *testing.T) {
 				i--
 			}
 			if most := math.Floor(now.Sub(start).Seconds()*perSecond + 0.001); float64(went) > most {
-				t.Fatalf("%d went by %s", went, now)
+				t.Fatalf("%d requests were served by %s, which exceeds the rate", went, now)
 			}
 		}
 		for range rapid.IntRange(1, 120).Draw(t, "steps") {
@@ -190,16 +193,16 @@ func TestBudgetHoldsItsPromises(t *testing.T) {
 				clk.Step(time.Duration(rapid.IntRange(1, 300).Draw(t, "ms")) * time.Millisecond)
 			case 1:
 				if i := rapid.IntRange(0, len(all)).Draw(t, "which"); i < len(all) {
-					if err := b.giveUp(ended, all[i].waiter); err == nil {
-						t.Fatal("a wait that was given up ended well")
+					if err := b.cancelWait(ended, all[i].waiter); err == nil {
+						t.Fatal("a canceled wait returned no error")
 					}
 					all = append(all[:i], all[i+1:]...)
 				}
 			default:
 				now := clk.Now()
-				fresh := b.turns.flows[did] == nil // it neither waits nor had a turn lately
-				before := b.turns.ahead(did, bulk)
-				switch w, err := b.enter(did, bulk); {
+				fresh := b.queue.flows[did] == nil // the flow is not queued and had no recent turn
+				before := b.queue.ahead(did, bulk)
+				switch w, err := b.enqueue(did, bulk); {
 				case err != nil:
 					if retryAfter(err) <= maxWait {
 						t.Fatalf("refused although its turn is in %s", retryAfter(err))
@@ -218,18 +221,18 @@ func TestBudgetHoldsItsPromises(t *testing.T) {
 		}
 		clk.Step(time.Minute)
 		settle()
-		if len(all) > 0 || len(b.turns.flows) > 0 || b.turn != nil {
-			t.Fatalf("kept at the end: %d requests, %+v, %v", len(all), b.turns, b.turn)
+		if len(all) > 0 || len(b.queue.flows) > 0 || b.turn != nil {
+			t.Fatalf("the idle budget still has state: %d requests, %+v, %v", len(all), b.queue, b.turn)
 		}
 	})
 }
 
-// waiting returns once so many requests wait and one of them watches the clock.
+// waiting blocks until n requests are queued and the leader has started its timer.
 func waiting(t *testing.T, b *Budget, clk *testclock.FakeClock, n int) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
 		b.mu.Lock()
-		got := b.turns.waiting
+		got := b.queue.waiting
 		b.mu.Unlock()
 		if got == n && (n == 0 || clk.HasWaiters()) {
 			return
@@ -240,9 +243,9 @@ func waiting(t *testing.T, b *Budget, clk *testclock.FakeClock, n int) {
 	}
 }
 
-// TestOneOfThoseThatWaitLeads: the others sleep until it has something for them, and one
-// of them goes on when it gives up.
-func TestOneOfThoseThatWaitLeads(t *testing.T) {
+// TestOneWaiterLeads checks that only one waiter runs a timer, and that another waiter takes over
+// if the leader is canceled.
+func TestOneWaiterLeads(t *testing.T) {
 	t.Parallel()
 	b, clk := emptied(Options{Rate: 10, Burst: 1, MaxWait: 10 * time.Second})
 	ctx, giveUp := context.WithCancel(t.Context())
@@ -254,7 +257,7 @@ func TestOneOfThoseThatWaitLeads(t *testing.T) {
 			}
 		})
 	}
-	wait(ctx, context.Canceled, &given) // it leads
+	wait(ctx, context.Canceled, &given) // this waiter becomes the leader
 	waiting(t, b, clk, 1)
 	for range 20 {
 		wait(t.Context(), nil, &went)
@@ -262,7 +265,7 @@ func TestOneOfThoseThatWaitLeads(t *testing.T) {
 	}
 	waiting(t, b, clk, 41)
 	if n := clk.Waiters(); n != 1 {
-		t.Errorf("%d of those that wait have a timer", n)
+		t.Errorf("%d waiters have a timer, want 1", n)
 	}
 	giveUp()
 	given.Wait()
@@ -272,36 +275,36 @@ func TestOneOfThoseThatWaitLeads(t *testing.T) {
 	}
 	went.Wait()
 	if b.turn != nil {
-		t.Error("a turn is taken although nothing waits")
+		t.Error("the limiter has a reservation although the queue is empty")
 	}
 }
 
-// TestLastThatGivesUpGivesTheTurnBack: and nothing else than the turns that were taken is
-// missing afterwards.
-func TestLastThatGivesUpGivesTheTurnBack(t *testing.T) {
+// TestCanceledWaitReturnsItsReservation checks that canceled requests neither consume nor create
+// capacity.
+func TestCanceledWaitReturnsItsReservation(t *testing.T) {
 	t.Parallel()
 	b, clk := emptied(Options{Rate: 10, Burst: 1, MaxWait: time.Second})
 	for range 3 {
-		w, err := b.enter("did:a", bulk)
+		w, err := b.enqueue("did:a", bulk)
 		if err != nil {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		if err := b.giveUp(ctx, w); !errors.Is(err, context.Canceled) {
-			t.Errorf("given up: %v", err)
+		if err := b.cancelWait(ctx, w); !errors.Is(err, context.Canceled) {
+			t.Errorf("canceled wait: got %v, want context.Canceled", err)
 		}
 	}
 	clk.Step(100 * time.Millisecond)
-	if w, err := b.enter("did:b", bulk); w != nil || err != nil {
-		t.Errorf("with a turn that nobody took: %v, %v", w, err)
+	if w, err := b.enqueue("did:b", bulk); w != nil || err != nil {
+		t.Errorf("enqueue = %v, %v; want the unused turn immediately", w, err)
 	}
-	if w, err := b.enter("did:b", bulk); w == nil {
+	if w, err := b.enqueue("did:b", bulk); w == nil {
 		t.Errorf("a turn was given twice: %v", err)
 	}
 }
 
-// TestPauseEndsTheWait: those that wait when the PDS says 429 don't ask it.
+// TestPauseEndsTheWait checks that a queued request is rejected if a 429 arrives while it waits.
 func TestPauseEndsTheWait(t *testing.T) {
 	t.Parallel()
 	b, clk := emptied(Options{Rate: 10, Burst: 1})
@@ -311,6 +314,6 @@ func TestPauseEndsTheWait(t *testing.T) {
 	b.Observe(read(), 429, limitHeaders(3000, 0, start.Add(time.Minute)))
 	clk.Step(100 * time.Millisecond)
 	if err := <-done; retryAfter(err) != time.Minute-100*time.Millisecond {
-		t.Errorf("%v", err)
+		t.Errorf("got %v, want a refusal until the limit resets", err)
 	}
 }

@@ -16,19 +16,19 @@ import (
 )
 
 var (
-	// ErrInvalid: the CAR, the commit or the tree is malformed.
+	// ErrInvalid means that the CAR file, the commit or the tree is malformed.
 	ErrInvalid = errors.New("invalid repository data")
-	// ErrMissingBlock: a block that is needed is not in the CAR.
+	// ErrMissingBlock means that the CAR file lacks a required block.
 	ErrMissingBlock = errors.New("missing block")
 )
 
-// Blocks is the content of a CAR, every block checked against its CID.
+// Blocks is the content of a CAR file. Every block has been verified against its CID.
 type Blocks struct {
 	root   cid.Cid
 	blocks map[string][]byte
 }
 
-// Read reads a CAR (version 1) to its end. An error of r comes back as it is.
+// Read reads a whole CAR file (version 1). Errors from r are wrapped in ErrInvalid.
 func Read(r io.Reader) (*Blocks, error) {
 	cr, err := car.NewCarReader(r)
 	if err != nil {
@@ -48,10 +48,10 @@ func Read(r io.Reader) (*Blocks, error) {
 	}
 }
 
-// Root is the CAR's first root: the commit.
+// Root returns the CAR file's first root, which is the commit.
 func (b *Blocks) Root() cid.Cid { return b.root }
 
-// Get is a block's bytes, or ErrMissingBlock.
+// Get returns the bytes of a block, or ErrMissingBlock.
 func (b *Blocks) Get(c cid.Cid) ([]byte, error) {
 	if data, ok := b.blocks[c.KeyString()]; ok {
 		return data, nil

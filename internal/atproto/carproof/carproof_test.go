@@ -39,18 +39,18 @@ func TestWalkVisitsEveryRecordInOrder(t *testing.T) {
 		b := read(t, built.CAR(t, nil))
 		commit, err := b.Commit()
 		if err != nil || commit.Data != built.Data {
-			t.Fatalf("commit: %+v, %v", commit, err)
+			t.Fatalf("Commit = %+v, %v; want the built tree's root", commit, err)
 		}
 		var paths []string
 		err = b.Walk(commit.Data, func(path string, c cid.Cid) error {
 			if c != built.CIDs[path] {
-				t.Errorf("%s: CID %s", path, c)
+				t.Errorf("%s has CID %s, want %s", path, c, built.CIDs[path])
 			}
 			paths = append(paths, path)
 			return nil
 		})
 		if err != nil || !slices.Equal(paths, slices.Sorted(maps.Keys(built.CIDs))) {
-			t.Errorf("%d records: walked %d, %v", n, len(paths), err)
+			t.Errorf("%d records: visited %d with error %v, want all in order", n, len(paths), err)
 		}
 	}
 }
@@ -60,19 +60,19 @@ func TestLookupFindsAndProvesAbsence(t *testing.T) {
 	b := read(t, built.CAR(t, nil))
 	for path, want := range built.CIDs {
 		if got, err := b.Lookup(built.Data, path); err != nil || got == nil || *got != want {
-			t.Fatalf("%s: %v, %v", path, got, err)
+			t.Fatalf("Lookup(%s) = %v, %v; want the record's CID", path, got, err)
 		}
 	}
 	for i := range 500 {
 		path := fmt.Sprintf("a.b.c/r-%05dx", i)
 		if got, err := b.Lookup(built.Data, path); err != nil || got != nil {
-			t.Fatalf("%s: %v, %v", path, got, err)
+			t.Fatalf("Lookup(%s) = %v, %v; want nil", path, got, err)
 		}
 	}
 }
 
-// With any one node missing a lookup finds the right record or says that the
-// proof is incomplete; it never calls a present record absent.
+// TestLookupWithMissingNodes checks that if any node is missing, Lookup returns the correct record
+// or ErrMissingBlock. It must never report an existing record as absent.
 func TestLookupWithMissingNodes(t *testing.T) {
 	built := cartest.Repo{Records: records(60)}.Build(t)
 	isNode := map[cid.Cid]bool{}
@@ -94,14 +94,14 @@ func TestLookupWithMissingNodes(t *testing.T) {
 			case errors.Is(err, ErrMissingBlock):
 				incomplete++
 			case err != nil || got == nil || *got != want:
-				t.Fatalf("%s: %v, %v", path, got, err)
+				t.Fatalf("Lookup(%s) = %v, %v; want the record's CID or ErrMissingBlock", path, got, err)
 			}
 		}
 		if incomplete == 0 {
-			t.Errorf("without node %s nothing is missing", drop)
+			t.Errorf("no lookup returned ErrMissingBlock without node %s", drop)
 		}
 		if err := b.Walk(built.Data, func(string, cid.Cid) error { return nil }); !errors.Is(err, ErrMissingBlock) {
-			t.Errorf("walk without node %s: %v", drop, err)
+			t.Errorf("walk without node %s: got %v, want ErrMissingBlock", drop, err)
 		}
 	}
 }
@@ -116,16 +116,16 @@ func TestReadRefusesForgedAndBrokenCARs(t *testing.T) {
 		"empty": nil, "garbage": []byte("garbage"), "truncated": good[:len(good)-5], "forged": forged.CAR(t, nil),
 	} {
 		if _, err := Read(bytes.NewReader(b)); !errors.Is(err, ErrInvalid) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: got %v, want ErrInvalid", name, err)
 		}
 	}
 	b := read(t, built.CAR(t, func(blk cartest.Block) bool { return blk.CID != built.Root }))
 	if _, err := b.Commit(); !errors.Is(err, ErrMissingBlock) {
-		t.Errorf("no commit: %v", err)
+		t.Errorf("no commit: got %v, want ErrMissingBlock", err)
 	}
 }
 
-// tree is a hand-made malformed tree.
+// tree builds malformed trees.
 type tree struct {
 	t      *testing.T
 	blocks *Blocks
@@ -141,7 +141,7 @@ func (m tree) put(nd mst.NodeData) *cid.Cid {
 	return c
 }
 
-// keyOf finds a key of this height with the prefix.
+// keyOf returns a key with this prefix and this MST height.
 func keyOf(prefix string, height int) []byte {
 	for i := 0; ; i++ {
 		if k := []byte(fmt.Sprintf("a.b.c/%s%d", prefix, i)); mst.HeightForKey(k) == height {
@@ -165,22 +165,22 @@ func TestMalformedTreesAreRefused(t *testing.T) {
 	empty := m.put(mst.NodeData{Entries: []mst.EntryData{}})
 	deep := m.put(mst.NodeData{Left: empty, Entries: []mst.EntryData{}})
 	for name, root := range map[string]*cid.Cid{
-		"unordered":        leaf(b0, a0),
-		"duplicate":        leaf(a0, a0),
-		"mixed heights":    leaf(a0, b1),
-		"no key":           leaf([]byte("nokey")),
-		"long prefix":      m.put(mst.NodeData{Entries: []mst.EntryData{{PrefixLen: 3, KeySuffix: a0, Value: v}}}),
-		"pointer only":     m.put(mst.NodeData{Left: leaf(a0), Entries: []mst.EntryData{}}),
-		"empty below":      m.put(mst.NodeData{Left: empty, Entries: []mst.EntryData{{KeySuffix: b1, Value: v}}}),
-		"empties below":    m.put(mst.NodeData{Left: deep, Entries: []mst.EntryData{{KeySuffix: b1, Value: v}}}),
-		"child at 0":       m.put(mst.NodeData{Left: leaf(a0), Entries: []mst.EntryData{{KeySuffix: b0, Value: v}}}),
-		"skipped height":   m.put(mst.NodeData{Left: leaf(a0), Entries: []mst.EntryData{{KeySuffix: b2, Value: v}}}),
-		"left out of line": m.put(mst.NodeData{Left: leaf(c0), Entries: []mst.EntryData{{KeySuffix: b1, Value: v}}}),
-		"same child twice": m.put(mst.NodeData{Left: leaf(a0), Entries: []mst.EntryData{{KeySuffix: b1, Value: v, Right: leaf(a0)}}}),
+		"unordered":               leaf(b0, a0),
+		"duplicate":               leaf(a0, a0),
+		"mixed heights":           leaf(a0, b1),
+		"no key":                  leaf([]byte("nokey")),
+		"long prefix":             m.put(mst.NodeData{Entries: []mst.EntryData{{PrefixLen: 3, KeySuffix: a0, Value: v}}}),
+		"pointer only":            m.put(mst.NodeData{Left: leaf(a0), Entries: []mst.EntryData{}}),
+		"empty below":             m.put(mst.NodeData{Left: empty, Entries: []mst.EntryData{{KeySuffix: b1, Value: v}}}),
+		"empties below":           m.put(mst.NodeData{Left: deep, Entries: []mst.EntryData{{KeySuffix: b1, Value: v}}}),
+		"child at 0":              m.put(mst.NodeData{Left: leaf(a0), Entries: []mst.EntryData{{KeySuffix: b0, Value: v}}}),
+		"skipped height":          m.put(mst.NodeData{Left: leaf(a0), Entries: []mst.EntryData{{KeySuffix: b2, Value: v}}}),
+		"left child out of order": m.put(mst.NodeData{Left: leaf(c0), Entries: []mst.EntryData{{KeySuffix: b1, Value: v}}}),
+		"same child twice":        m.put(mst.NodeData{Left: leaf(a0), Entries: []mst.EntryData{{KeySuffix: b1, Value: v, Right: leaf(a0)}}}),
 	} {
 		err := m.blocks.Walk(*root, func(string, cid.Cid) error { return nil })
 		if !errors.Is(err, ErrInvalid) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Walk returned %v, want ErrInvalid", name, err)
 		}
 		collection, _, _ := strings.Cut(string(a0), "/")
 		if _, err := m.blocks.Select(*root, []string{collection}); !errors.Is(err, ErrInvalid) {
@@ -188,6 +188,6 @@ func TestMalformedTreesAreRefused(t *testing.T) {
 		}
 	}
 	if _, err := m.blocks.Lookup(*leaf(a0), "nokey"); !errors.Is(err, ErrInvalid) {
-		t.Errorf("lookup of no key: %v", err)
+		t.Errorf("Lookup of an invalid key returned %v, want ErrInvalid", err)
 	}
 }

@@ -51,7 +51,7 @@ func (b *Blocks) Add(other *Blocks) (added int64) {
 	return added
 }
 
-// Subset returns those of the blocks that are present.
+// Subset returns the blocks with the given CIDs, and skips any that are absent.
 func (b *Blocks) Subset(ids iter.Seq[cid.Cid]) *Blocks {
 	subset := NewBlocks()
 	for id := range ids {

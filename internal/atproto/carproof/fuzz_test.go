@@ -10,8 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/internal/cartest"
 )
 
-// FuzzCAR: no CAR makes the reader or the walk panic or run long, and a lookup
-// agrees with the walk.
+// FuzzCAR checks that no CAR file makes Read or Walk panic or hang, and that Lookup and Select
+// agree with Walk.
 func FuzzCAR(f *testing.F) {
 	built := cartest.Repo{Records: records(20)}.Build(f)
 	whole := built.CAR(f, nil)
@@ -36,7 +36,7 @@ func FuzzCAR(f *testing.F) {
 		})
 		for path, c := range seen {
 			if got, err := blocks.Lookup(commit.Data, path); err != nil || got == nil || *got != c {
-				t.Errorf("%s: %v, %v", path, got, err)
+				t.Errorf("Lookup(%s) = %v, %v; want the CID that Walk found", path, got, err)
 			}
 		}
 		for path, c := range seen {
@@ -47,7 +47,7 @@ func FuzzCAR(f *testing.F) {
 		}
 		if err == nil {
 			if err := blocks.CheckPartial(commit.Data); err != nil {
-				t.Errorf("a whole tree is no part of a tree: %v", err)
+				t.Errorf("CheckPartial rejected a complete, valid tree: %v", err)
 			}
 		}
 	})

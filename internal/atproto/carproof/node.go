@@ -15,15 +15,14 @@ type entry struct {
 	right *cid.Cid
 }
 
-// node is a decoded MST node whose keys are valid, rise strictly and are all of
-// one height.
+// node is a decoded MST node. Its keys are valid, strictly increasing and all of the same height.
 type node struct {
 	left    *cid.Cid
 	entries []entry
 	height  int
 }
 
-// anyHeight is for a root, whose height its own keys say.
+// anyHeight is the expected height of a root node, whose keys determine its actual height.
 const anyHeight = -1
 
 // load decodes the node c, whose height must be height unless that is anyHeight.
@@ -62,9 +61,8 @@ func (b *Blocks) load(c cid.Cid, height int) (*node, error) {
 	return n, nil
 }
 
-// check is for the rules that concern the node as a whole: only an empty
-// repository has a node without keys and children, a root has keys of its own,
-// and nothing is below height 0.
+// check validates the node as a whole. Only the root of an empty repository can lack both keys and
+// children, any other root must have keys, and a node at height 0 must have no children.
 func (n *node) check(c cid.Cid, root bool) error {
 	if len(n.entries) == 0 {
 		if (root && n.left == nil) || (!root && n.left != nil && n.height > 0) {
@@ -85,8 +83,8 @@ func (n *node) check(c cid.Cid, root bool) error {
 	return nil
 }
 
-// child is the subtree in which key would be, nil where there is none. found is
-// the key's record when the key is in this very node.
+// child returns the subtree that would contain key, or nil if there is none. If this node contains
+// the key, found is the CID of its record.
 func (n *node) child(key []byte) (child, found *cid.Cid) {
 	child = n.left
 	for i := range n.entries {
@@ -101,7 +99,7 @@ func (n *node) child(key []byte) (child, found *cid.Cid) {
 	return child, nil
 }
 
-// validKey: "collection/rkey", both not empty.
+// validKey reports whether key has the form "collection/rkey" with two non-empty parts.
 func validKey(key []byte) bool {
 	collection, rkey, ok := bytes.Cut(key, []byte("/"))
 	return ok && mst.IsValidKey(key) && len(collection) > 0 && len(rkey) > 0 && !bytes.Contains(rkey, []byte("/"))

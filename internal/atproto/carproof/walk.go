@@ -9,8 +9,9 @@ import (
 	"github.com/ipfs/go-cid"
 )
 
-// Lookup finds the record at path in the tree with this root. nil: the tree
-// proves that there is none. ErrMissingBlock: the CAR proves neither.
+// Lookup returns the CID of the record at path in the tree with this root. It returns nil if the
+// tree proves that the record is absent, and ErrMissingBlock if the CAR file proves neither
+// presence nor absence.
 func (b *Blocks) Lookup(root cid.Cid, path string) (*cid.Cid, error) {
 	key := []byte(path)
 	if !validKey(key) {
@@ -23,8 +24,7 @@ func (b *Blocks) Lookup(root cid.Cid, path string) (*cid.Cid, error) {
 			return nil, fmt.Errorf("proof of %s: %w", path, err)
 		}
 		child, found := n.child(key)
-		// Keys of the wanted height are in nodes of that height alone: below it
-		// there is nothing to find.
+		// A key can only be in a node of its own height, so the search ends at that height.
 		if found != nil || child == nil || n.height <= want {
 			return found, nil
 		}
@@ -32,17 +32,16 @@ func (b *Blocks) Lookup(root cid.Cid, path string) (*cid.Cid, error) {
 	}
 }
 
-// Walk calls f for every record of the tree, in the order of the paths. It fails
-// with ErrMissingBlock at the first node that is not in the CAR. A malformed tree
-// can't make it run long: a node without keys has one child at most, heights
-// fall, and the keys of the others must rise.
+// Walk calls f for every record of the tree, ordered by path. It returns ErrMissingBlock at the
+// first node that is not in the CAR file. A malformed tree cannot cause a long walk, because a node
+// without keys has at most one child, heights must decrease, and keys must increase.
 func (b *Blocks) Walk(root cid.Cid, f func(path string, record cid.Cid) error) error {
 	w := walker{blocks: b, visit: f}
 	return w.walk(root, anyHeight)
 }
 
-// CheckPartial checks what there is of the tree with this root, as the commit of
-// an event holds it: only the nodes that changed.
+// CheckPartial validates the nodes of a tree that are present. A commit event contains only the
+// nodes that changed.
 func (b *Blocks) CheckPartial(root cid.Cid) error {
 	w := walker{blocks: b, partial: true, visit: func(string, cid.Cid) error { return nil }}
 	return w.walk(root, anyHeight)
@@ -51,7 +50,7 @@ func (b *Blocks) CheckPartial(root cid.Cid) error {
 type walker struct {
 	blocks *Blocks
 	visit  func(string, cid.Cid) error
-	// partial skips nodes that are not there.
+	// partial skips missing nodes.
 	partial bool
 	last    []byte
 }
@@ -70,8 +69,8 @@ func (w *walker) walk(c cid.Cid, height int) error {
 		}
 	}
 	for _, e := range n.entries {
-		// Strictly rising over the whole tree: a subtree that is referred to twice
-		// fails at its first key.
+		// Keys must increase across the whole tree, so a subtree that is referenced twice fails at
+		// its first key.
 		if bytes.Compare(e.key, w.last) <= 0 {
 			return fmt.Errorf("%w: node %s: keys out of order", ErrInvalid, c)
 		}

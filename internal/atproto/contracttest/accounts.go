@@ -31,8 +31,8 @@ var accountCases = []testCase{
 		wantRecord(t, c, k, "A")
 		mustPut(t, c, k, "B", atproto.Swap{CID: cidOf(t, "A")})
 	}},
-	// A record that the PDS's admin took down is hidden from reads by name, but it
-	// is in the repository: its proof shows it, and its key can't be used again.
+	// After an admin takes a record down, getRecord no longer returns it. The record remains in the
+	// repository, so its proof contains it and its key cannot be reused.
 	{"TakenDownRecordIsHiddenNotDeleted", func(t *testing.T, e *env) {
 		c, k := e.login(t, bob), key(t)
 		put := mustPut(t, c, k, "A", absent)
@@ -42,7 +42,7 @@ var accountCases = []testCase{
 		wantErr(t, err, atproto.ErrRecordNotFound)
 		rec, at, err := c.ProveRecord(t.Context(), k)
 		if err != nil || rec == nil || rec.CID != put.CID || at != before {
-			t.Errorf("proof of a record that was taken down: %+v at %v, %v", rec, at, err)
+			t.Errorf("proof of a taken-down record = %+v at %v, %v; want the record at the same commit", rec, at, err)
 		}
 		_, err = c.PutRecord(t.Context(), k, value("B"), absent)
 		wantErr(t, err, atproto.ErrInvalidSwap)
@@ -52,7 +52,7 @@ var accountCases = []testCase{
 	}},
 }
 
-// takedownRecord takes a record down, or back up, as the PDS's admin.
+// takedownRecord applies or reverts an admin's takedown of a record.
 func (e *env) takedownRecord(t *testing.T, c *atproto.Client, k atproto.Key, cid string, applied bool) {
 	t.Helper()
 	e.updateStatus(t, applied, map[string]any{
@@ -60,7 +60,7 @@ func (e *env) takedownRecord(t *testing.T, c *atproto.Client, k atproto.Key, cid
 	})
 }
 
-// takedown takes an account down, or back up, as the PDS's admin.
+// takedown applies or reverts an admin's takedown of an account.
 func (e *env) takedown(t *testing.T, name string, applied bool) {
 	t.Helper()
 	e.updateStatus(t, applied, map[string]any{
@@ -80,7 +80,8 @@ func (e *env) updateStatus(t *testing.T, applied bool, subject map[string]any) {
 	}
 }
 
-// wantInactive checks that every call says so; none may look like an absence.
+// wantInactive checks that every call returns ErrRepoInactive instead of reporting a missing
+// record.
 func wantInactive(t *testing.T, c *atproto.Client, k atproto.Key) {
 	t.Helper()
 	_, err := c.LatestCommit(t.Context())

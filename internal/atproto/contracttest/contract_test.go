@@ -15,17 +15,18 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 )
 
-// TestReferencePDS: the PDS that defines the behaviour.
+// TestReferencePDS runs the suite against the reference PDS, which defines the expected behavior.
 func TestReferencePDS(t *testing.T) { Run(t, testpds.StartReference) }
 
-// TestEmbeddedPDS: the one that ships with us.
+// TestEmbeddedPDS runs the suite against package devpds.
 func TestEmbeddedPDS(t *testing.T) { Run(t, testpds.StartDev) }
 
-// TestOtherPDS: one that answers otherwise where the lexicons leave a choice.
+// TestOtherPDS runs the suite against a PDS that differs from the reference PDS wherever the
+// lexicons allow it.
 func TestOtherPDS(t *testing.T) { Run(t, testpds.StartOther) }
 
-// The reference PDS can't be told another time, but its secret is in its data:
-// the token is signed anew with a time that has passed.
+// The reference PDS has no adjustable clock, so this test reads its JWT secret from the data
+// directory and signs a token that has already expired.
 func TestReferencePDSExpiredToken(t *testing.T) {
 	dir := t.TempDir()
 	s := testpds.StartReference(t, testpds.Options{DataDir: dir})
@@ -52,7 +53,7 @@ func TestReferencePDSExpiredToken(t *testing.T) {
 	})
 }
 
-// The embedded PDS has a clock.
+// This test expires a token by advancing the embedded PDS's clock.
 func TestEmbeddedPDSExpiredToken(t *testing.T) {
 	clk := testclock.NewFakeClock(time.Now())
 	p, err := devpds.Open(devpds.Config{Memory: true, Clock: clk})
@@ -68,7 +69,7 @@ func TestEmbeddedPDSExpiredToken(t *testing.T) {
 	for _, a := range p.Accounts() {
 		s.Accounts = append(s.Accounts, testpds.Account{Handle: a.Handle, DID: a.DID, Password: a.Password})
 	}
-	var stepped sync.Map // once for each token: a later one is still good then
+	var stepped sync.Map // advance the clock only once per token, so that the renewed token stays valid
 	ExpiredToken(t, s, func(token string) string {
 		if _, done := stepped.LoadOrStore(token, true); !done {
 			clk.Step(3 * time.Hour)

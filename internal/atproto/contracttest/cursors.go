@@ -13,7 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 )
 
-// outdatedCursorCases want a PDS whose back-fill window is next to nothing.
+// outdatedCursorCases require a PDS with a very short backfill window.
 var outdatedCursorCases = []testCase{
 	{"OutdatedCursorIsAGap", func(t *testing.T, e *env) {
 		c := e.login(t, alice)
@@ -26,18 +26,18 @@ var outdatedCursorCases = []testCase{
 			return e.Kind == events.Gap && strings.HasPrefix(e.Reason, "OutdatedCursor")
 		})
 		waitConnected(t, again)
-		heard(t, c, rec)
+		writeUntilReceived(t, c, rec)
 	}},
 }
 
-// slowConsumerCases want a PDS that keeps few events for a slow consumer.
+// slowConsumerCases require a PDS that buffers only a few events for a slow consumer.
 var slowConsumerCases = []testCase{
-	{"SlowConsumerGetsAGapAndGoesOn", func(t *testing.T, e *env) {
+	{"SlowConsumerGetsAGapAndResumes", func(t *testing.T, e *env) {
 		c := e.login(t, alice)
 		f, err := events.NewFirehose(events.FirehoseOptions{
 			Stream: events.Stream{
 				URL: e.URL, Dialer: pdsnet.NewDialer(true), MinBackoff: time.Millisecond,
-				ReadTimeout: 5 * patience, // for as long as the handler hangs nothing is read
+				ReadTimeout: 5 * waitTimeout, // nothing is read while the handler blocks
 			},
 		})
 		if err != nil {
@@ -54,12 +54,12 @@ var slowConsumerCases = []testCase{
 			}
 		})
 		run(t, f)
-		t.Cleanup(release) // before run's stop, which waits for the handler
+		t.Cleanup(release) // this cleanup must precede run's cleanup, which waits for the handler
 		waitConnected(t, f)
-		heard(t, c, rec)
+		writeUntilReceived(t, c, rec)
 		slow.Store(true)
-		// The handler hangs in the next commit. Fill the way to it, which is a few
-		// megabytes of the kernel's buffers, then the PDS's own.
+		// The handler blocks on the next commit. Write enough to fill the kernel's socket buffers,
+		// which hold a few megabytes, and then the PDS's buffer.
 		big := strings.Repeat("x", 500_000)
 		var last atproto.PutResult
 		for i := range 60 {
@@ -72,7 +72,7 @@ var slowConsumerCases = []testCase{
 		rec.wait(t, "a Gap for the slow consumer", func(e events.Event) bool {
 			return e.Kind == events.Gap && strings.HasPrefix(e.Reason, "ConsumerTooSlow")
 		})
-		// It goes on from its cursor: nothing is lost after all.
+		// The firehose resumes from its cursor, so no event is lost.
 		rec.waitRev(t, last.Commit.Rev)
 	}},
 }

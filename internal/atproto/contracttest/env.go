@@ -16,14 +16,14 @@ import (
 // The accounts of the suite.
 const (
 	alice = "alice" // written to by most cases
-	bob   = "bob"   // the other account
+	bob   = "bob"   // a second account
 	dora  = "dora"  // gets deactivated
 	tom   = "tom"   // gets taken down
 	mary  = "mary"  // has many records
-	fay   = "fay"   // gets deactivated while somebody listens
+	fay   = "fay"   // gets deactivated while a firehose is connected
 )
 
-// collection of the records that the cases write.
+// collection contains the records that the cases write.
 const collection = "computer.socialweb.infra"
 
 // env is a running PDS.
@@ -50,7 +50,7 @@ func newEnv(t *testing.T, s *testpds.Server, names []string) *env {
 	return e
 }
 
-// login is the client of the account; its session lasts for the suite.
+// login returns the account's client. All cases share its session.
 func (e *env) login(t *testing.T, name string) *atproto.Client {
 	t.Helper()
 	if c := e.clients[name]; c != nil {
@@ -61,24 +61,24 @@ func (e *env) login(t *testing.T, name string) *atproto.Client {
 	if err != nil {
 		t.Fatalf("log in: %v", err)
 	}
-	// As the server does before the first write.
+	// The server also probes the PDS before its first write.
 	if ok, err := atproto.ProbeSwap(t.Context(), c, collection); err != nil || !ok {
-		t.Fatalf("probe of the swap: %v, %v", ok, err)
+		t.Fatalf("ProbeSwap = %v, %v; want true", ok, err)
 	}
 	e.clients[name] = c
 	return c
 }
 
 func (e *env) loginOptions() atproto.LoginOptions {
-	return atproto.LoginOptions{HTTP: e.http, PLCURL: e.PLCURL, TrustPDS: e.PLCURL == "", Timeout: patience}
+	return atproto.LoginOptions{HTTP: e.http, PLCURL: e.PLCURL, TrustPDS: e.PLCURL == "", Timeout: waitTimeout}
 }
 
-// config of a client without credentials.
+// config returns the configuration of a client without credentials.
 func (e *env) config(did string) atproto.Config {
-	return atproto.Config{PDS: e.URL, DID: did, HTTP: e.http, PLCURL: e.PLCURL, Timeout: patience}
+	return atproto.Config{PDS: e.URL, DID: did, HTTP: e.http, PLCURL: e.PLCURL, Timeout: waitTimeout}
 }
 
-// session opens a session by hand and gives its access token.
+// session opens a session without the client, and returns its access token.
 func (e *env) session(t *testing.T, name string) string {
 	t.Helper()
 	a := e.accounts[name]
@@ -90,7 +90,7 @@ func (e *env) session(t *testing.T, name string) string {
 	return out.AccessJwt
 }
 
-// post calls a procedure as it stands, past the client, and gives the status.
+// post calls a procedure directly, without the client, and returns the HTTP status.
 func (e *env) post(t *testing.T, method, bearer string, body, out any) int {
 	t.Helper()
 	var r io.Reader
@@ -117,7 +117,7 @@ func (e *env) post(t *testing.T, method, bearer string, body, out any) int {
 	return e.do(t, req, out)
 }
 
-// adminAuth asks post for the admin's credentials.
+// adminAuth is the token value that makes post use the admin's credentials.
 const adminAuth = "admin"
 
 func (e *env) do(t *testing.T, req *http.Request, out any) int {
@@ -139,13 +139,13 @@ func (e *env) do(t *testing.T, req *http.Request, out any) int {
 	return resp.StatusCode
 }
 
-// key is a record of this case alone.
+// key returns a record key that is unique to the current case.
 func key(t *testing.T, suffix ...string) atproto.Key {
 	name := strings.ToLower(t.Name()[strings.LastIndexByte(t.Name(), '/')+1:])
 	return atproto.Key{Collection: collection, RKey: strings.Join(append([]string{name}, suffix...), "-")}
 }
 
-// value is a record with this description.
+// value returns a record with this description.
 func value(description string) map[string]any {
 	return map[string]any{"$type": collection, "description": description, "createdAt": "2026-01-02T03:04:05.000Z"}
 }

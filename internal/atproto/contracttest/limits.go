@@ -10,18 +10,18 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// limitCases want a PDS with rate limits.
+// limitCases require a PDS with rate limits.
 var limitCases = []testCase{
-	{"WritePointsAreTold", func(t *testing.T, e *env) {
+	{"WritePointsAreReported", func(t *testing.T, e *env) {
 		c := e.login(t, alice)
 		mustPut(t, c, key(t), "A", absent)
 		first, ok := c.Budget().WritePoints(c.DID())
 		if !ok || first.Limit <= 0 || first.Left >= first.Limit || !first.Reset.After(time.Now()) {
-			t.Fatalf("points after a put: %+v, %v", first, ok)
+			t.Fatalf("points after a put = %+v, %v; want a partly used limit that resets in the future", first, ok)
 		}
 		mustPut(t, c, key(t), "B", atproto.Swap{Any: true})
 		if second, ok := c.Budget().WritePoints(c.DID()); !ok || second.Left >= first.Left {
-			t.Errorf("points after another put: %+v after %+v", second, first)
+			t.Errorf("points after a second put = %+v, want fewer left than in %+v", second, first)
 		}
 	}},
 	{"TooManyReadsAreLimitedWithAReset", func(t *testing.T, e *env) {
@@ -29,10 +29,10 @@ var limitCases = []testCase{
 		// The limit is 3,000 requests in 5 minutes from one address.
 		err := readUntilRefused(t, c, 4000)
 		if err == nil {
-			t.Fatal("4,000 requests and no limit")
+			t.Fatal("4,000 requests succeeded, want a rate limit error")
 		}
 		if after := atproto.RetryAfter(err); after <= 0 || after > 5*time.Minute {
-			t.Errorf("retry after %s: %v", after, err)
+			t.Errorf("RetryAfter = %s, want between 0 and 5 minutes: %v", after, err)
 		}
 		if c.Budget().PausedUntil().IsZero() {
 			t.Error("the host is not paused")
@@ -42,8 +42,8 @@ var limitCases = []testCase{
 	}},
 }
 
-// readUntilRefused reads, several at a time, until the limit says no; it returns
-// what the limit said.
+// readUntilRefused sends concurrent reads until one is rate limited, and returns that error. It
+// returns nil if all reads succeed.
 func readUntilRefused(t *testing.T, c *atproto.Client, most int) error {
 	t.Helper()
 	var sent atomic.Int64

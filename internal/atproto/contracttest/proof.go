@@ -15,7 +15,7 @@ var proofCases = []testCase{
 		put := mustPut(t, c, k, "A", absent)
 		rec, at, err := c.ProveRecord(t.Context(), k)
 		if err != nil || rec == nil {
-			t.Fatalf("prove: %v, %v", rec, err)
+			t.Fatalf("ProveRecord = %v, %v; want a record", rec, err)
 		}
 		if rec.CID != put.CID || rec.Value["description"] != "A" || at != *put.Commit {
 			t.Errorf("proven %+v at %v, want %s at %v", rec, at, put.CID, put.Commit)
@@ -29,23 +29,23 @@ var proofCases = []testCase{
 		for _, rkey := range []string{k.RKey, "never-1", "zzzz", "-"} {
 			rec, at, err := c.ProveRecord(t.Context(), atproto.Key{Collection: collection, RKey: rkey})
 			if err != nil || rec != nil || at != latest(t, c) {
-				t.Errorf("prove %s: %v at %v, %v", rkey, rec, at, err)
+				t.Errorf("ProveRecord(%s) = %v at %v, %v; want no record at the latest commit", rkey, rec, at, err)
 			}
 		}
 		rec, _, err := c.ProveRecord(t.Context(), atproto.Key{Collection: "computer.socialweb.neverWritten", RKey: "a"})
 		if err != nil || rec != nil {
-			t.Errorf("prove in another collection: %v, %v", rec, err)
+			t.Errorf("ProveRecord in an empty collection = %v, %v; want no record", rec, err)
 		}
 	}},
 	{"ProofOfAbsenceInEmptyRepo", func(t *testing.T, e *env) {
 		c := e.login(t, bob)
 		rec, at, err := c.ProveRecord(t.Context(), key(t))
 		if err != nil || rec != nil || at != latest(t, c) {
-			t.Errorf("prove: %v at %v, %v", rec, at, err)
+			t.Errorf("ProveRecord = %v at %v, %v; want no record at the latest commit", rec, at, err)
 		}
 		records, at, err := c.Export(t.Context(), []string{collection})
 		if err != nil || len(records) != 0 || at != latest(t, c) {
-			t.Errorf("export: %v at %v, %v", records, at, err)
+			t.Errorf("Export = %v at %v, %v; want no records at the latest commit", records, at, err)
 		}
 	}},
 	{"ForeignKeyDoesNotVerify", func(t *testing.T, e *env) {
@@ -62,8 +62,8 @@ var proofCases = []testCase{
 		_, _, err = wrong.Export(t.Context(), []string{collection})
 		wantErr(t, err, atproto.ErrBadData)
 	}},
-	// The reference PDS reads without a snapshot: proofs and exports during
-	// writes are whole, or an error says that they are not.
+	// The reference PDS reads without a snapshot. During concurrent writes, an export must either
+	// be complete or fail with ErrIncomplete.
 	{"ReadsDuringWritesAreWholeOrFail", func(t *testing.T, e *env) {
 		c, reader := e.login(t, alice), e.login(t, alice)
 		const n = 60

@@ -42,7 +42,7 @@ var readCases = []testCase{
 		}
 		wantRecord(t, anonymous, k, "A")
 		if got := latest(t, anonymous); got != latest(t, c) {
-			t.Errorf("latest commit %v", got)
+			t.Errorf("latest commit without a token = %v, want the same as with a token", got)
 		}
 		_, err = anonymous.PutRecord(t.Context(), k, value("B"), atproto.Swap{Any: true})
 		wantErr(t, err, atproto.ErrUnauthorized)
@@ -51,7 +51,7 @@ var readCases = []testCase{
 		c := e.login(t, alice)
 		records, cursor, err := c.ListRecords(t.Context(), "computer.socialweb.neverWritten", "", 10)
 		if err != nil || len(records) != 0 || cursor != "" {
-			t.Errorf("list of an empty collection: %v, cursor %q, %v", records, cursor, err)
+			t.Errorf("list of an empty collection = %v, cursor %q, %v; want no records and no cursor", records, cursor, err)
 		}
 	}},
 	{"PagingGivesEveryRecordOnceDescending", func(t *testing.T, e *env) {
@@ -63,20 +63,20 @@ var readCases = []testCase{
 			want[k.RKey] = mustPut(t, c, k, k.RKey, atproto.Swap{Any: true}).CID
 		}
 		for _, limit := range []int{0, 27} {
-			walk(t, c, limit, want)
+			wantListed(t, c, limit, want)
 		}
-		exported(t, c, want)
+		wantExported(t, c, want)
 	}},
 }
 
-// walk lists the whole collection and compares.
-func walk(t *testing.T, c *atproto.Client, limit int, want map[string]string) {
+// wantListed lists the whole collection and compares it with want.
+func wantListed(t *testing.T, c *atproto.Client, limit int, want map[string]string) {
 	t.Helper()
 	got := map[string]string{}
 	last, cursor := "\xff", ""
 	for pages := 0; ; pages++ {
 		if pages > len(want) {
-			t.Fatal("the walk doesn't end")
+			t.Fatal("the listing has more pages than records")
 		}
 		records, next, err := c.ListRecords(t.Context(), collection, cursor, limit)
 		if err != nil {
@@ -84,7 +84,7 @@ func walk(t *testing.T, c *atproto.Client, limit int, want map[string]string) {
 		}
 		for _, r := range records {
 			if r.RKey >= last {
-				t.Errorf("%s after %s", r.RKey, last)
+				t.Errorf("got %s after %s, want descending order", r.RKey, last)
 			}
 			last = r.RKey
 			got[r.RKey] = r.CID
@@ -104,8 +104,8 @@ func walk(t *testing.T, c *atproto.Client, limit int, want map[string]string) {
 	}
 }
 
-// exported compares an export with what was written.
-func exported(t *testing.T, c *atproto.Client, want map[string]string) {
+// wantExported exports the collection and compares it with want.
+func wantExported(t *testing.T, c *atproto.Client, want map[string]string) {
 	t.Helper()
 	before := latest(t, c)
 	records, at, err := c.Export(t.Context(), []string{collection})

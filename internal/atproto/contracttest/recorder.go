@@ -13,10 +13,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// patience is how long a case waits, for an event or an answer, before it fails.
-const patience = testwait.Patience
+// waitTimeout is how long a case waits for an event or a response.
+const waitTimeout = testwait.Patience
 
-// recorder keeps the events that a handler got.
+// recorder collects the events that a handler receives.
 type recorder struct {
 	mu     sync.Mutex
 	events []events.Event
@@ -41,7 +41,7 @@ func (r *recorder) all() []events.Event {
 	return slices.Clone(r.events)
 }
 
-// commits are the Commit events.
+// commits returns the recorded Commit events.
 func (r *recorder) commits() []events.Event {
 	return slices.DeleteFunc(r.all(), func(e events.Event) bool { return e.Kind != events.Commit })
 }
@@ -49,7 +49,7 @@ func (r *recorder) commits() []events.Event {
 // wait waits for an event that matches and returns the first.
 func (r *recorder) wait(t *testing.T, what string, match func(events.Event) bool) events.Event {
 	t.Helper()
-	deadline := time.After(patience)
+	deadline := time.After(waitTimeout)
 	for {
 		if all := r.all(); slices.ContainsFunc(all, match) {
 			return all[slices.IndexFunc(all, match)]
@@ -101,11 +101,11 @@ func (e *env) firehose(t *testing.T, did string, cursor int64) (*events.Firehose
 	return f, rec, stop
 }
 
-// listening runs a firehose that has received its first commit, so that it has
-// a cursor and knows the repository's rev.
+// listening runs a firehose and waits for its first commit, so that the firehose has a cursor and
+// the repository's rev.
 func (e *env) listening(t *testing.T, c *atproto.Client) (*events.Firehose, *recorder, func()) {
 	t.Helper()
 	f, rec, stop := e.firehose(t, c.DID(), 0)
-	heard(t, c, rec)
+	writeUntilReceived(t, c, rec)
 	return f, rec, stop
 }

@@ -15,9 +15,8 @@ import (
 // Start starts a PDS for the test.
 type Start func(t testing.TB, o testpds.Options) *testpds.Server
 
-// testCase is one promise. Cases of a group share one server and must not
-// disturb each other: each uses records of its own, and an account of its own
-// where it changes the account's state.
+// testCase checks one property. The cases of a group share a server, so each case must use its own
+// records, and its own account if it changes the account's state.
 type testCase struct {
 	name string
 	run  func(t *testing.T, e *env)
@@ -46,7 +45,7 @@ func Run(t *testing.T, start Start) {
 		{
 			name:    "ShortBackfillAndRateLimits",
 			options: testpds.Options{Backfill: time.Millisecond, RateLimits: true},
-			cases:   concat(outdatedCursorCases, limitCases), // the limits last: they stay
+			cases:   concat(outdatedCursorCases, limitCases), // limitCases run last, because they exhaust the rate limit
 		},
 	}
 	for _, g := range groups {

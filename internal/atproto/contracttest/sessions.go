@@ -16,7 +16,7 @@ var sessionCases = []testCase{
 				t.Fatalf("log in as %s: %v", id, err)
 			}
 			if c.DID() != a.DID {
-				t.Errorf("logged in as %s: %s", id, c.DID())
+				t.Errorf("login as %s returned DID %s, want alice's DID", id, c.DID())
 			}
 			if err := c.CheckAuth(t.Context()); err != nil {
 				t.Error(err)

@@ -20,7 +20,7 @@ var streamCases = []testCase{
 		before := latest(t, c)
 		k := key(t)
 		create := mustPut(t, c, k, "A", absent)
-		mustPut(t, b, k, "A", atproto.Swap{Any: true}) // another account's: not ours to hear
+		mustPut(t, b, k, "A", atproto.Swap{Any: true}) // the subscriber must not receive another account's commit
 		if again := mustPut(t, c, k, "A", atproto.Swap{Any: true}); again.Commit != nil && *again.Commit != *create.Commit {
 			t.Fatal("a no-op put made a commit")
 		}
@@ -59,7 +59,7 @@ var streamCases = []testCase{
 		rec.waitRev(t, want[len(want)-1].Rev)
 		wantCommits(t, rec, before.Rev, want)
 	}},
-	{"FutureCursorIsAGapAndStartsAnew", func(t *testing.T, e *env) {
+	{"FutureCursorIsAGapAndRestarts", func(t *testing.T, e *env) {
 		c := e.login(t, alice)
 		f, _, stop := e.listening(t, c)
 		stop()
@@ -71,12 +71,12 @@ var streamCases = []testCase{
 			return e.Kind == events.Gap && strings.HasPrefix(e.Reason, "connected without")
 		})
 		waitConnected(t, again)
-		heard(t, c, rec)
+		writeUntilReceived(t, c, rec)
 		if got := again.Cursor(); got > f.Cursor()+1000 {
 			t.Errorf("the cursor is still %d", got)
 		}
 	}},
-	{"CatchUpDeliversAtOnceAndOnce", func(t *testing.T, e *env) {
+	{"CatchUpDeliversImmediatelyWithoutDuplicates", func(t *testing.T, e *env) {
 		c := e.login(t, alice)
 		f, rec, _ := e.listening(t, c)
 		before := latest(t, c)
@@ -85,7 +85,7 @@ var streamCases = []testCase{
 			k := key(t, fmt.Sprint(i))
 			put := mustPut(t, c, k, "A", absent)
 			want = append(want, events.Event{Rev: put.Commit.Rev, Ops: []events.Op{{Action: "create", Collection: k.Collection, RKey: k.RKey, CID: put.CID}}})
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 			err := f.CatchUp(ctx, c.DID(), put.Commit.Rev)
 			cancel()
 			if err != nil {
@@ -94,7 +94,7 @@ var streamCases = []testCase{
 			wantCommits(t, rec, before.Rev, want)
 		}
 	}},
-	{"FirehoseTellsOfDeactivation", func(t *testing.T, e *env) {
+	{"FirehoseReportsDeactivation", func(t *testing.T, e *env) {
 		c := e.login(t, fay)
 		_, rec, _ := e.listening(t, c)
 		token := e.session(t, fay)
@@ -125,13 +125,13 @@ var streamCases = []testCase{
 		rec.waitRev(t, latest(t, c).Rev)
 		put := mustPut(t, c, key(t), "A", absent)
 		if got := rec.waitRev(t, put.Commit.Rev); got.Kind != events.Gap {
-			t.Errorf("%+v", got)
+			t.Errorf("event = %+v, want a Gap", got)
 		}
 	}},
 }
 
-// wantCommits compares the commits after rev with what was written: each once,
-// in order, each following on the one before, and no Gap among them.
+// wantCommits checks that the commits after since match want. Each must appear once, in order,
+// linked to the previous commit, with no Gap in between.
 func wantCommits(t *testing.T, rec *recorder, since string, want []events.Event) {
 	t.Helper()
 	got := slices.DeleteFunc(rec.commits(), func(e events.Event) bool { return e.Rev <= since })
@@ -146,25 +146,25 @@ func wantCommits(t *testing.T, rec *recorder, since string, want []events.Event)
 	}
 	for _, e := range rec.all() {
 		if e.Kind == events.Gap && e.Rev != "" {
-			t.Errorf("Gap: %+v", e)
+			t.Errorf("unexpected Gap: %+v", e)
 		}
 	}
 }
 
 func waitConnected(t *testing.T, s events.Source) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); !s.Connected(); time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); !s.Connected(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("not connected")
 		}
 	}
 }
 
-// heard writes until what it wrote last is heard. A PDS may take a connection before it
-// listens to its own events, so the first writes may stay unheard.
-func heard(t *testing.T, c *atproto.Client, rec *recorder) {
+// writeUntilReceived writes until the recorder receives the latest write. A PDS can accept a
+// connection before it subscribes to its own events, so the first writes can be missed.
+func writeUntilReceived(t *testing.T, c *atproto.Client, rec *recorder) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); ; {
+	for deadline := time.Now().Add(waitTimeout); ; {
 		put := mustPut(t, c, key(t, "heard"), time.Now().String(), atproto.Swap{Any: true})
 		for range 40 {
 			time.Sleep(50 * time.Millisecond)
@@ -173,7 +173,7 @@ func heard(t *testing.T, c *atproto.Client, rec *recorder) {
 			}
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("nothing is heard: %+v", rec.all())
+			t.Fatalf("no event for any write; got %+v", rec.all())
 		}
 	}
 }

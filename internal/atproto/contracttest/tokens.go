@@ -12,9 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 )
 
-// ExpiredToken checks what the PDS says to a token that has expired, and that
-// the client renews it. expire makes an access token of the PDS expire, or gives
-// one that has.
+// ExpiredToken checks the PDS's response to an expired token, and that the client renews the token.
+// The expire function receives a valid access token and returns an expired one.
 func ExpiredToken(t *testing.T, s *testpds.Server, expire func(token string) string) {
 	t.Helper()
 	e := newEnv(t, s, nil)
@@ -25,15 +24,15 @@ func ExpiredToken(t *testing.T, s *testpds.Server, expire func(token string) str
 		"repo": e.accounts[alice].DID, "collection": k.Collection, "rkey": k.RKey, "record": value("A"),
 	}, &out)
 	if status != http.StatusBadRequest || out.Error != "ExpiredToken" {
-		t.Errorf("put with an expired token: HTTP %d %s", status, out.Error)
+		t.Errorf("put with an expired token: HTTP %d %s, want 400 ExpiredToken", status, out.Error)
 	}
 	_, err := e.withToken(t, alice, expired).PutRecord(t.Context(), k, value("A"), absent)
 	wantErr(t, err, atproto.ErrUnauthorized)
 	e.renewedOnce(t, expire)
 }
 
-// renewedOnce checks that a token that the PDS doesn't take is replaced once for
-// all callers, and that their writes go through.
+// renewedOnce checks that concurrent writers renew a rejected token only once, and that all their
+// writes succeed.
 func (e *env) renewedOnce(t *testing.T, spoil func(token string) string) {
 	t.Helper()
 	a := e.accounts[alice]
@@ -86,7 +85,7 @@ func (f fixedToken) Authorize(_ context.Context, req *http.Request) (uint64, err
 // Renew implements atproto.Auth.
 func (f fixedToken) Renew(context.Context, uint64) error { return nil }
 
-// invalidFirstToken spoils the token of the first generation.
+// invalidFirstToken is an Auth that invalidates the token of its first generation.
 type invalidFirstToken struct {
 	atproto.Auth
 	spoil func(token string) string

@@ -10,7 +10,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/recordcid"
 )
 
-// absent is the swap "the record must not exist".
+// absent is the swap condition that the record must not exist.
 var absent = atproto.Swap{}
 
 var writeCases = []testCase{
@@ -19,13 +19,13 @@ var writeCases = []testCase{
 		before := latest(t, c)
 		put := mustPut(t, c, k, "A", absent)
 		if put.CID != cidOf(t, "A") {
-			t.Errorf("the PDS computes CID %s, we %s", put.CID, cidOf(t, "A"))
+			t.Errorf("the PDS returned CID %s, want %s", put.CID, cidOf(t, "A"))
 		}
 		if put.Commit == nil {
-			t.Fatal("no commit in the answer to a write")
+			t.Fatal("no commit in the response to a write")
 		}
 		if after := latest(t, c); after != *put.Commit || after.Rev <= before.Rev {
-			t.Errorf("latest commit %v after the put's %v, before %v", after, *put.Commit, before)
+			t.Errorf("latest commit = %v, want the put's commit %v, which must be later than %v", after, *put.Commit, before)
 		}
 	}},
 	{"PutNullOnExistingIsInvalidSwap", func(t *testing.T, e *env) {
@@ -42,7 +42,7 @@ var writeCases = []testCase{
 		a := mustPut(t, c, k, "A", absent)
 		b := mustPut(t, c, k, "B", atproto.Swap{CID: a.CID})
 		if b.Commit == nil || b.Commit.Rev <= a.Commit.Rev {
-			t.Errorf("revs %v then %v", a.Commit, b.Commit)
+			t.Errorf("commit %v was followed by %v, want a later rev", a.Commit, b.Commit)
 		}
 		wantRecord(t, c, k, "B")
 	}},
@@ -53,7 +53,7 @@ var writeCases = []testCase{
 		_, err := c.PutRecord(t.Context(), k, value("C"), atproto.Swap{CID: a.CID})
 		wantErr(t, err, atproto.ErrInvalidSwap)
 		if !strings.Contains(err.Error(), b.CID) {
-			t.Errorf("the error doesn't say what the record is now: %v", err)
+			t.Errorf("the error lacks the record's current CID: %v", err)
 		}
 		wantRecord(t, c, k, "B")
 	}},
@@ -70,16 +70,17 @@ var writeCases = []testCase{
 		mustPut(t, c, k, "B", atproto.Swap{Any: true})
 		wantRecord(t, c, k, "B")
 	}},
-	// "200 without commit" means "nothing was written", and the swap isn't checked.
+	// A response without a commit means that nothing was written and the swap was not checked.
 	{"NoOpPutHasNoCommitAndNoSwapCheck", func(t *testing.T, e *env) {
 		c, k := e.login(t, alice), key(t)
 		mustPut(t, c, k, "A", absent)
 		before := latest(t, c)
 		for _, swap := range []atproto.Swap{absent, {CID: cidOf(t, "other")}, {CID: cidOf(t, "A")}, {Any: true}} {
 			put := mustPut(t, c, k, "A", swap)
-			// Who isn't told of commits is told of a later one, where it has to look.
-			if told := !c.SwapMatchesLexicon() && swap != absent; put.Commit != nil != told || put.CID != cidOf(t, "A") {
-				t.Errorf("no-op put with swap %+v: %+v", swap, put)
+			// If the PDS omits commits from its responses, the client reads the record's proof and
+			// returns that commit instead.
+			if wantCommit := !c.SwapMatchesLexicon() && swap != absent; put.Commit != nil != wantCommit || put.CID != cidOf(t, "A") {
+				t.Errorf("no-op put with swap %+v = %+v, want the same CID and no new commit", swap, put)
 			}
 		}
 		wantLatest(t, c, before)
@@ -91,7 +92,7 @@ var writeCases = []testCase{
 		b := mustPut(t, c, k, "B", atproto.Swap{CID: a.CID})
 		again := mustPut(t, c, k, "A", atproto.Swap{CID: b.CID})
 		if again.CID != a.CID || again.Commit == nil || again.Commit.Rev <= b.Commit.Rev {
-			t.Errorf("A again: %+v after %+v", again, b)
+			t.Errorf("second put of A = %+v, want the original CID and a commit after %+v", again, b)
 		}
 		mustPut(t, c, k, "C", atproto.Swap{CID: a.CID})
 		wantRecord(t, c, k, "C")
@@ -101,7 +102,7 @@ var writeCases = []testCase{
 		a := mustPut(t, c, k, "A", absent)
 		commit, err := c.DeleteRecord(t.Context(), k, atproto.Swap{CID: a.CID})
 		if err != nil || commit == nil || commit.Rev <= a.Commit.Rev {
-			t.Fatalf("delete: %v, %v", commit, err)
+			t.Fatalf("DeleteRecord = %v, %v; want a new commit", commit, err)
 		}
 		_, err = c.GetRecord(t.Context(), k)
 		wantErr(t, err, atproto.ErrRecordNotFound)
@@ -121,7 +122,7 @@ var writeCases = []testCase{
 		for _, swap := range []atproto.Swap{{Any: true}, {CID: cidOf(t, "A")}} {
 			commit, err := c.DeleteRecord(t.Context(), k, swap)
 			if err != nil || commit != nil {
-				t.Errorf("delete of an absent record with %+v: %v, %v", swap, commit, err)
+				t.Errorf("delete of an absent record with %+v = %v, %v; want no commit", swap, commit, err)
 			}
 		}
 		wantLatest(t, c, before)
@@ -147,7 +148,7 @@ var writeCases = []testCase{
 			}
 		}
 		if won != 1 {
-			t.Errorf("%d of %d writers with the same swap won", won, writers)
+			t.Errorf("%d of %d writers with the same swap succeeded, want 1", won, writers)
 		}
 	}},
 	{"UnknownFieldsAndNullsAreStoredAsGiven", func(t *testing.T, e *env) {
@@ -170,11 +171,11 @@ var writeCases = []testCase{
 	{"SwapIsHonoured", func(t *testing.T, e *env) {
 		c := e.login(t, alice)
 		if ok, err := atproto.ProbeSwap(t.Context(), c, collection); err != nil || !ok {
-			t.Errorf("probe: %v, %v", ok, err)
+			t.Errorf("ProbeSwap = %v, %v; want true", ok, err)
 		}
 		left, _, err := c.ListRecords(t.Context(), collection, "", 100)
 		if err != nil || slices.ContainsFunc(left, func(r atproto.ListedRecord) bool { return strings.HasPrefix(r.RKey, "swap-probe") }) {
-			t.Errorf("left by the probe: %v, %v", left, err)
+			t.Errorf("records after the probe = %v, %v; want no probe record", left, err)
 		}
 	}},
 	{"TooLargeIsRefused", func(t *testing.T, e *env) {

@@ -11,8 +11,8 @@ import (
 	"github.com/bluesky-social/indigo/atproto/atcrypto"
 )
 
-// account is what is kept of an account. A published one is never changed: the
-// server replaces it.
+// account is the stored state of an account. It is immutable once it is visible, so the server
+// replaces it with a modified copy.
 type account struct {
 	DID, Handle, Email string
 	Password           passwordHash
@@ -20,13 +20,13 @@ type account struct {
 	CreatedAt          time.Time
 	// DeactivatedAt is zero while the account is active.
 	DeactivatedAt time.Time
-	// TakedownRef is "" unless the account is taken down.
+	// TakedownRef is empty unless the account is taken down.
 	TakedownRef string `json:",omitempty"`
-	// SigningKey is the repository's private key, K-256.
+	// SigningKey is the repository's private K-256 key.
 	SigningKey []byte
 }
 
-// appPassword opens sessions that may not manage the account.
+// appPassword is a password whose sessions cannot manage the account.
 type appPassword struct {
 	Name       string
 	Privileged bool
@@ -34,14 +34,15 @@ type appPassword struct {
 	Password   passwordHash
 }
 
-// clone is a copy to change.
+// clone returns a copy that the caller can modify.
 func (a *account) clone() *account {
 	c := *a
 	c.AppPasswords = append([]appPassword(nil), a.AppPasswords...)
 	return &c
 }
 
-// status of com.atproto.sync.subscribeRepos#account: "" while active.
+// status returns the account's status for com.atproto.sync.subscribeRepos#account. It is empty if
+// the account is active.
 func (a *account) status() string {
 	switch {
 	case a == nil:
@@ -55,7 +56,7 @@ func (a *account) status() string {
 	}
 }
 
-// key is the signing key.
+// key parses the account's signing key.
 func (a *account) key() (*atcrypto.PrivateKeyK256, error) {
 	k, err := atcrypto.ParsePrivateBytesK256(a.SigningKey)
 	if err != nil {
@@ -64,20 +65,20 @@ func (a *account) key() (*atcrypto.PrivateKeyK256, error) {
 	return k, nil
 }
 
-// newDID is a DID with the syntax of did:plc, of a new signing key: 24 base32
-// characters of a SHA-256. No public directory knows it; ours serves it.
+// newDID derives a DID from a signing key and a handle. It has the syntax of a did:plc, with 24
+// base32 characters of a SHA-256 hash. Only this server can resolve it.
 func newDID(publicKey, handle string) string {
 	sum := sha256.Sum256([]byte(publicKey + "\x00" + handle))
 	return "did:plc:" + strings.ToLower(base32.StdEncoding.EncodeToString(sum[:])[:24])
 }
 
-// accounts by DID and by handle.
+// accountIndex indexes accounts by DID and by handle.
 type accountIndex struct {
 	byDID    map[string]*account
 	byHandle map[string]*account
 }
 
-// put adds or replaces one.
+// put adds or replaces an account.
 func (x *accountIndex) put(a *account) {
 	if old := x.byDID[a.DID]; old != nil {
 		delete(x.byHandle, old.Handle)
@@ -85,7 +86,8 @@ func (x *accountIndex) put(a *account) {
 	x.byDID[a.DID], x.byHandle[a.Handle] = a, a
 }
 
-// find by handle or DID, whatever its status; nil if there is none.
+// find returns the account with this handle or DID, even if it is inactive. It returns nil if there
+// is none.
 func (x *accountIndex) find(handleOrDID string) *account {
 	if strings.HasPrefix(handleOrDID, "did:") {
 		return x.byDID[handleOrDID]
@@ -93,7 +95,7 @@ func (x *accountIndex) find(handleOrDID string) *account {
 	return x.byHandle[strings.ToLower(handleOrDID)]
 }
 
-// byEmail finds by e-mail address.
+// byEmail returns the account with this email address, or nil.
 func (x *accountIndex) byEmail(email string) *account {
 	for _, a := range x.byDID {
 		if strings.EqualFold(a.Email, email) {
@@ -103,7 +105,7 @@ func (x *accountIndex) byEmail(email string) *account {
 	return nil
 }
 
-// randomText is n characters of [a-z2-7], 5 bits each.
+// randomText returns n random characters from [a-z2-7], with 5 bits of entropy each.
 func randomText(n int) string {
 	b := make([]byte, n)
 	_, _ = rand.Read(b) // never fails

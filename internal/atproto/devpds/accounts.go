@@ -11,21 +11,22 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/devpds/repository"
 )
 
-// findAccount by handle or DID, whatever its status; nil if there is none.
+// findAccount returns the account with this handle or DID, even if it is inactive. It returns nil
+// if there is none.
 func (s *Server) findAccount(handleOrDID string) *account {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.accounts.find(handleOrDID)
 }
 
-// repository of a DID that has an account.
+// repository returns the repository of an account, or nil if the DID is unknown.
 func (s *Server) repository(did string) *repository.Repository {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.repos[did]
 }
 
-// createAccount makes an account with an empty repository.
+// createAccount creates an account with an empty repository.
 func (s *Server) createAccount(ctx context.Context, handle, email, password string) (*account, error) {
 	s.accountMu.Lock()
 	defer s.accountMu.Unlock()
@@ -59,8 +60,9 @@ func (s *Server) createAccount(ctx context.Context, handle, email, password stri
 	return a, s.publishInitial(ctx, r, a)
 }
 
-// nextCreatedAt is now, but at least a millisecond after the newest account, so
-// that listRepos shows accounts in the order of their creation; accountMu is held.
+// nextCreatedAt returns the creation time for a new account. It is at least a millisecond later
+// than that of the newest account, so that listRepos returns accounts in creation order. The caller
+// must hold accountMu.
 func (s *Server) nextCreatedAt() time.Time {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -98,15 +100,15 @@ func (s *Server) publishInitial(ctx context.Context, r *repository.Repository, a
 	})
 }
 
-// updateAccount replaces an account by what edit makes of a copy, and sequences
-// the events that edit returns.
+// updateAccount calls edit on a copy of an account, stores the copy, and publishes the events that
+// edit returns.
 func (s *Server) updateAccount(ctx context.Context, did string, edit func(*account) ([]firehose.Message, error)) (*account, error) {
-	return s.updateAccountAnd(ctx, did, false, edit)
+	return s.updateAccountAndRevoke(ctx, did, false, edit)
 }
 
-// updateAccountAnd also ends the account's sessions, in the same transaction, if
-// revoke is set.
-func (s *Server) updateAccountAnd(ctx context.Context, did string, revoke bool, edit func(*account) ([]firehose.Message, error)) (*account, error) {
+// updateAccountAndRevoke is like updateAccount. If revoke is true, it also revokes the account's
+// sessions in the same transaction.
+func (s *Server) updateAccountAndRevoke(ctx context.Context, did string, revoke bool, edit func(*account) ([]firehose.Message, error)) (*account, error) {
 	s.accountMu.Lock()
 	defer s.accountMu.Unlock()
 	old := s.findAccount(did)
@@ -132,7 +134,6 @@ func (s *Server) updateAccountAnd(ctx context.Context, did string, revoke bool, 
 	})
 }
 
-// setPassword of an account.
 func (s *Server) setPassword(did, password string) (*account, error) {
 	hash, err := hashPassword(password, s.rounds())
 	if err != nil {
@@ -144,7 +145,7 @@ func (s *Server) setPassword(did, password string) (*account, error) {
 	})
 }
 
-// rounds of password hashing.
+// rounds returns the number of PBKDF2 iterations for new password hashes.
 func (s *Server) rounds() int {
 	if s.config.Memory {
 		return roundsMemory
@@ -152,7 +153,7 @@ func (s *Server) rounds() int {
 	return roundsDisk
 }
 
-// tokensOf are the ids of an account's refresh tokens.
+// tokensOf returns the IDs of an account's refresh tokens.
 func (s *Server) tokensOf(did string) []string {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -9,14 +9,14 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/devpds/firehose"
 )
 
-// Subjects of com.atproto.admin.updateSubjectStatus.
+// These are the subject types of com.atproto.admin.updateSubjectStatus.
 const (
 	subjectRepo   = "com.atproto.admin.defs#repoRef"
 	subjectRecord = "com.atproto.repo.strongRef"
 )
 
-// updateSubjectStatus is com.atproto.admin.updateSubjectStatus: takedown of an
-// account or a record, deactivation of an account.
+// updateSubjectStatus serves com.atproto.admin.updateSubjectStatus, which takes down an account or
+// a record, or deactivates an account.
 func (s *Server) updateSubjectStatus(r *request) (any, error) {
 	subject, ok := r.body["subject"].(object)
 	if !ok {
@@ -58,7 +58,8 @@ func (s *Server) updateSubjectStatus(r *request) (any, error) {
 	return out, nil
 }
 
-// setAccountStatus applies what the call names, or announces the status as it is.
+// setAccountStatus applies the requested takedown and deactivation. If the request contains
+// neither, it publishes an event with the current status.
 func (s *Server) setAccountStatus(ctx context.Context, did string, takedown bool, ref string, deactivated, off bool) error {
 	if err := checkDID(did, "$.subject.did"); err != nil {
 		return err
@@ -80,20 +81,21 @@ func (s *Server) setAccountStatus(ctx context.Context, did string, takedown bool
 	return s.publish(ctx, change{}, []firehose.Message{firehose.Account(did, a.status())}, func() {})
 }
 
-// takedownAccount sets or clears ("") the takedown, and ends the sessions.
+// takedownAccount sets the account's takedown reference and revokes its sessions. An empty ref
+// reverts the takedown.
 func (s *Server) takedownAccount(ctx context.Context, did, ref string) error {
-	if s.findAccount(did) == nil { // the reference updates nothing and announces it
+	if s.findAccount(did) == nil { // the reference PDS publishes an event even for an unknown account
 		return s.publish(ctx, change{}, []firehose.Message{firehose.Account(did, "deleted")}, func() {})
 	}
-	_, err := s.updateAccountAnd(ctx, did, true, func(a *account) ([]firehose.Message, error) {
+	_, err := s.updateAccountAndRevoke(ctx, did, true, func(a *account) ([]firehose.Message, error) {
 		a.TakedownRef = ref
 		return []firehose.Message{firehose.Account(did, a.status())}, nil
 	})
 	return err
 }
 
-// takedownRecord hides a record from readers, or shows it again. There is no
-// event, and the repository doesn't change.
+// takedownRecord hides a record from readers, or makes it visible again. It creates no commit and
+// no event.
 func (s *Server) takedownRecord(ctx context.Context, at string, down bool) error {
 	u, err := syntax.ParseATURI(at)
 	if err != nil {
@@ -101,7 +103,7 @@ func (s *Server) takedownRecord(ctx context.Context, at string, down bool) error
 	}
 	repo := s.repository(u.Authority().String())
 	if repo == nil {
-		return internalError() // the reference has no store to open
+		return internalError() // the reference PDS fails to open the missing repository
 	}
 	path := strings.TrimPrefix(u.Path(), "/")
 	repo.Lock()

@@ -6,20 +6,20 @@ import (
 	"strings"
 )
 
-// credentials are who calls.
+// credentials identify the caller of a request.
 type credentials struct {
-	// admin is the server's administrator.
+	// admin is true for the server's administrator.
 	admin bool
-	// did and scope of an access or refresh token, tokenID of a refresh token.
+	// did and scope come from an access or refresh token. Only a refresh token has a tokenID.
 	did, scope, tokenID string
 }
 
-// isUserOrAdmin tells whether the caller may see an inactive repository.
+// isUserOrAdmin reports whether the caller can read the repository even if it is inactive.
 func (c *credentials) isUserOrAdmin(did string) bool {
 	return c != nil && (c.admin || c.did == did)
 }
 
-// authorization splits the Authorization header: type in lower case, and value.
+// authorization splits the Authorization header into its lowercase scheme and its value.
 func authorization(r *http.Request) (kind, value string, err error) {
 	header := r.Header.Get("Authorization")
 	if header == "" {
@@ -36,7 +36,7 @@ func authorization(r *http.Request) (kind, value string, err error) {
 	return "", "", badRequest("InvalidToken", "Unsupported authorization type: %s", kind)
 }
 
-// accessAuth wants an access token with one of the scopes.
+// accessAuth requires an access token with one of the scopes.
 func accessAuth(scopes ...string) func(*Server, *http.Request) (*credentials, error) {
 	return func(s *Server, r *http.Request) (*credentials, error) {
 		kind, token, err := authorization(r)
@@ -56,7 +56,7 @@ func accessAuth(scopes ...string) func(*Server, *http.Request) (*credentials, er
 	}
 }
 
-// refreshAuth wants a refresh token.
+// refreshAuth requires a refresh token.
 func refreshAuth(allowExpired bool) func(*Server, *http.Request) (*credentials, error) {
 	return func(s *Server, r *http.Request) (*credentials, error) {
 		kind, token, err := authorization(r)
@@ -77,7 +77,7 @@ func refreshAuth(allowExpired bool) func(*Server, *http.Request) (*credentials, 
 	}
 }
 
-// adminAuth wants the administrator's password.
+// adminAuth requires the administrator's password.
 func adminAuth(s *Server, r *http.Request) (*credentials, error) {
 	user, password, ok := r.BasicAuth()
 	if !ok || user != "admin" || subtle.ConstantTimeCompare([]byte(password), []byte(s.config.AdminPassword)) != 1 {
@@ -86,7 +86,7 @@ func adminAuth(s *Server, r *http.Request) (*credentials, error) {
 	return &credentials{admin: true}, nil
 }
 
-// optionalAuth takes an access token, the administrator, or nobody.
+// optionalAuth accepts an access token, the administrator's password, or no credentials.
 func optionalAuth(scopes ...string) func(*Server, *http.Request) (*credentials, error) {
 	access := accessAuth(scopes...)
 	return func(s *Server, r *http.Request) (*credentials, error) {

@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// BenchmarkPut measures a put with a swap, and BenchmarkGet a read: by calling
-// the handler, over loopback, and with a disk.
+// BenchmarkPut measures a put with a swap condition.
 func BenchmarkPut(b *testing.B) {
 	each(b, func(b *testing.B, c *caller) {
 		last := c.put("bench", object{"n": -1}).text("cid")
@@ -43,7 +42,8 @@ func BenchmarkProof(b *testing.B) {
 	})
 }
 
-// each runs f with 1,000 records on the kinds of servers.
+// each runs f against three servers with 1,000 records each. The first is called directly, the
+// second over loopback, and the third stores its data on disk.
 func each(b *testing.B, f func(b *testing.B, c *caller)) {
 	for name, config := range map[string]Config{
 		"handler":  {},

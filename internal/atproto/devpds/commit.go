@@ -9,7 +9,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/devpds/repository"
 )
 
-// Limits of a commit, the reference PDS's.
+// A commit has the same limits as in the reference PDS.
 const (
 	maxWrites     = 200
 	maxEventBytes = 2_000_000
@@ -20,18 +20,18 @@ type write struct {
 	// action is create, update or delete.
 	action string
 	path   string
-	// cid and data are the new record's.
+	// cid and data are the CID and the bytes of the new record.
 	cid  cid.Cid
 	data []byte
-	// blob is the CID of a blob that the record refers to, "" for none.
+	// blob is the CID of a blob that the record refers to, if any.
 	blob string
-	// swap is the condition on the record; nil: none. An undefined CID means that
-	// there must be none.
+	// swap is the expected CID of the record. If it is nil, the write is unconditional. An
+	// undefined CID means that the record must not exist.
 	swap *cid.Cid
 }
 
-// commit makes a commit of the writes and publishes it; r is locked. A nil
-// swapCommit is no condition. Nothing has changed when it returns an error.
+// commit applies the writes as one commit and publishes it. If swapCommit is nil, the commit is
+// unconditional. If commit returns an error, nothing has changed. The caller must hold r's lock.
 func (s *Server) commit(ctx context.Context, r *repository.Repository, writes []write, swapCommit *cid.Cid) (*repository.Snapshot, error) {
 	cur := r.Current()
 	if len(writes) > maxWrites {
@@ -47,7 +47,7 @@ func (s *Server) commit(ctx context.Context, r *repository.Repository, writes []
 	if err != nil {
 		return nil, err
 	}
-	for _, w := range writes { // there are no blobs here to refer to
+	for _, w := range writes { // this server stores no blobs, so every reference is invalid
 		if w.blob != "" {
 			return nil, badRequest("BlobNotFound", "Could not find blob: %s", w.blob)
 		}
@@ -63,7 +63,7 @@ func (s *Server) commit(ctx context.Context, r *repository.Repository, writes []
 	return made.Next, nil
 }
 
-// checkSwaps of the single writes, against the records as they are.
+// checkSwaps checks the swap condition of each write against the current records.
 func checkSwaps(cur *repository.Snapshot, writes []write) error {
 	for _, w := range writes {
 		if w.swap == nil {
@@ -77,9 +77,9 @@ func checkSwaps(cur *repository.Snapshot, writes []write) error {
 	return nil
 }
 
-// netOps is what the writes, one after the other, change in the end: one op a
-// path, none that changes nothing. Creating what exists and changing or deleting
-// what doesn't are the reference's internal errors.
+// netOps returns the net effect of applying the writes in order. The result has at most one
+// operation per path, and omits operations that change nothing. As in the reference PDS, creating
+// an existing record, or updating or deleting a missing one, is an internal error.
 func netOps(cur *repository.Snapshot, writes []write) ([]repository.Op, error) {
 	var ops []repository.Op
 	at := map[string]int{} // path → index in ops
@@ -105,7 +105,8 @@ func netOps(cur *repository.Snapshot, writes []write) ([]repository.Op, error) {
 	return kept, nil
 }
 
-// publishCommit tells of a commit that was made, unless its event would be too large.
+// publishCommit persists a commit and publishes its event. It fails if the event would be too
+// large.
 func (s *Server) publishCommit(ctx context.Context, r *repository.Repository, c *repository.Commit) error {
 	size := 0
 	for _, b := range c.Blocks {
@@ -121,7 +122,7 @@ func (s *Server) publishCommit(ctx context.Context, r *repository.Repository, c 
 	return s.publish(ctx, change{repo: &c.Change}, []firehose.Message{message}, func() { r.Accept(c) })
 }
 
-// cidText is a CID for messages: "null" for none.
+// cidText formats a CID for an error message. An undefined CID is "null".
 func cidText(c cid.Cid) string {
 	if !c.Defined() {
 		return "null"

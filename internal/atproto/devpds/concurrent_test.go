@@ -12,8 +12,8 @@ import (
 	"github.com/ipfs/go-cid"
 )
 
-// TestCounters lets many writers count one record up under its swap: none is
-// lost, and a lost race is told.
+// TestCounters checks that no update is lost if concurrent writers increment a record with
+// compare-and-swap, and that a writer that loses a race gets InvalidSwap.
 func TestCounters(t *testing.T) {
 	s, c := memory(t, Config{})
 	c.put("n", object{"n": 0}).want(t, 200, "")
@@ -44,7 +44,8 @@ func TestCounters(t *testing.T) {
 	verifyEvents(t, s, c.did)
 }
 
-// TestExportWhileWriting shows that every export, proof and list is of one state.
+// TestExportWhileWriting checks that exports and lists are consistent snapshots during concurrent
+// writes.
 func TestExportWhileWriting(t *testing.T) {
 	_, c := memory(t, Config{})
 	for i := range 50 {
@@ -55,7 +56,7 @@ func TestExportWhileWriting(t *testing.T) {
 	writer.Add(1)
 	go func() {
 		defer writer.Done()
-		for i := 0; ctx.Err() == nil; i++ { // keeps the number of records
+		for i := 0; ctx.Err() == nil; i++ { // these writes do not change the number of records
 			c.put(fmt.Sprint("r", i%50), object{"n": i})
 			c.post("com.atproto.repo.applyWrites", object{"repo": c.did, "writes": []object{
 				{"$type": applyWritesType + "delete", "collection": collection, "rkey": fmt.Sprint("r", i%50)},
@@ -76,11 +77,11 @@ func TestExportWhileWriting(t *testing.T) {
 			return err
 		})
 		if err != nil || n != 50 || loaded.MST.IsPartial() {
-			t.Fatalf("export of %d records, partial %t: %v", n, loaded.MST.IsPartial(), err)
+			t.Fatalf("export of %d records, partial %t, error %v; want 50 records and a complete tree", n, loaded.MST.IsPartial(), err)
 		}
 		list := c.get("com.atproto.repo.listRecords", "repo", c.did, "collection", collection, "limit", "100")
 		if n := len(list.body["records"].([]any)); n != 50 {
-			t.Fatalf("list of %d records", n)
+			t.Fatalf("listed %d records, want 50", n)
 		}
 	}
 	stop()

@@ -6,77 +6,79 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// Config of a Server. The zero value with Memory set is a useful PDS for a test:
-// account "alice.test", any free port on loopback, no rate limits.
+// Config configures a Server. For a test, it is enough to set Memory. The server then has the
+// account "alice.test", listens on a free loopback port, and has no rate limits.
 type Config struct {
-	// Dir keeps the data: pds.db and one password file an account, all with mode
-	// 0600. It is made if need be. Required unless Memory is set.
+	// Dir is the data directory, which is created if necessary. It contains pds.db and one password
+	// file per account, all with mode 0600. It is required unless Memory is set.
 	Dir string
 	// Memory keeps everything in memory and nothing on disk.
 	Memory bool
-	// ListenAddr is a TCP address to serve on. "" is loopback, at the port that
-	// Dir was served on before if it is free, else at any; "-" serves nothing:
-	// use Handler, and set PublicURL.
+	// ListenAddr is the TCP address to listen on. If it is empty, the server listens on loopback
+	// and reuses its previous port if that port is free. If it is "-", the server does not listen,
+	// and the caller must use Handler and set PublicURL.
 	ListenAddr string
-	// PublicURL is what clients call this server, the endpoint in its DID
-	// documents; "" is http://localhost:PORT of the listener.
+	// PublicURL is the server's URL for clients and in DID documents. It defaults to
+	// http://localhost:PORT, with the listener's port.
 	PublicURL string
-	// Accounts that must exist; made when they don't. None: "alice.test".
+	// Accounts are created if they do not exist. The default is one account, "alice.test".
 	Accounts []AccountConfig
-	// AdminPassword of com.atproto.admin.*; "": a random one, see Server.AdminPassword.
+	// AdminPassword protects the com.atproto.admin methods. If it is empty, a random password is
+	// generated. See Server.AdminPassword.
 	AdminPassword string
-	// Limits of requests; off by default.
+	// Limits configures rate limits, which are disabled by default.
 	Limits Limits
-	// MaxBuffer is how many events a live subscriber may lag before
-	// ConsumerTooSlow; 0 is 500, as the reference PDS has it.
+	// MaxBuffer is the number of events by which a live subscriber can lag before it gets
+	// ConsumerTooSlow. It defaults to 500, as in the reference PDS.
 	MaxBuffer int
-	// Backfill is the age of events that a cursor still gets without
-	// OutdatedCursor; 0 is 24 h.
+	// Backfill is how long events can be replayed. An older cursor gets OutdatedCursor. It defaults
+	// to 24 hours.
 	Backfill time.Duration
-	// AccessTTL and RefreshTTL are the lifetimes of tokens; 0 is 2 h and 90 days.
+	// AccessTTL and RefreshTTL are the lifetimes of tokens. They default to 2 hours and 90 days.
 	AccessTTL, RefreshTTL time.Duration
-	// Clock; nil is the real one. It rules token expiry, rate limits, revs and
-	// the age of events.
+	// Clock is used for token expiry, rate limits, revs and the age of events. It defaults to the
+	// real clock.
 	Clock clock.PassiveClock
 }
 
 // AccountConfig is an account that must exist.
 type AccountConfig struct {
-	// Handle, such as "alice.test".
+	// Handle is the account's handle, such as "alice.test".
 	Handle string
-	// Password; "": the one kept from before, else a random one. It replaces one
-	// that differs.
+	// Password replaces the account's current password. If it is empty, the saved password is kept,
+	// or a random one is generated.
 	Password string
 }
 
-// Account is an account that Config named.
+// Account describes an account that is listed in Config.
 type Account struct {
-	// Handle, DID and Password of the account.
+	// Handle, DID and Password are the account's login details.
 	Handle, DID, Password string
-	// PasswordFile holds the password; "" in memory.
+	// PasswordFile is the file that contains the password. It is empty if Config.Memory is set.
 	PasswordFile string
 }
 
-// Limits are the request limits of the reference PDS: fixed windows that begin
-// with their first request. A zero number is the reference's.
+// Limits configures rate limits like those of the reference PDS. Each limit uses a fixed window
+// that starts with its first request. A field that is zero defaults to the reference PDS's value.
 type Limits struct {
-	// Enabled turns them on.
+	// Enabled enables the rate limits.
 	Enabled bool
-	// WriteHour and WriteDay are write points per account (create 3, put 2,
-	// delete 1; spent even when the swap fails): 5,000 and 35,000.
+	// WriteHour and WriteDay limit the write points per account, and default to 5,000 and 35,000. A
+	// create costs 3 points, a put 2 and a delete 1, even if the swap fails.
 	WriteHour, WriteDay int
-	// PerIP is requests per client address in 5 minutes, getRepo excepted: 3,000.
+	// PerIP limits all requests except getRepo per client address in 5 minutes. It defaults to
+	// 3,000.
 	PerIP int
-	// GetRepo is getRepo requests per client address in 5 minutes: 6,000.
+	// GetRepo limits getRepo requests per client address in 5 minutes. It defaults to 6,000.
 	GetRepo int
-	// LoginDay and LoginFive are createSession calls per identifier and client
-	// address, in a day and in 5 minutes: 300 and 30.
+	// LoginDay and LoginFive limit createSession calls per identifier and client address in a day
+	// and in 5 minutes. They default to 300 and 30.
 	LoginDay, LoginFive int
-	// Signup is createAccount calls per client address in 5 minutes: 100.
+	// Signup limits createAccount calls per client address in 5 minutes. It defaults to 100.
 	Signup int
 }
 
-// or is v, or d where v is zero.
+// or returns v, or d if v is the zero value.
 func or[T comparable](v, d T) T {
 	var zero T
 	if v == zero {

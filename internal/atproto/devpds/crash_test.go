@@ -13,11 +13,12 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/devpds/repository"
 )
 
-// crashDir names the data directory to the crash test's child process.
+// crashDir is the environment variable that passes the data directory to the crash test's child
+// process.
 const crashDir = "DEVPDS_CRASH_DIR"
 
-// runCrashChild is the child: it writes as fast as it can and prints each write
-// that was acknowledged, until it is killed.
+// runCrashChild implements the child process. It writes continuously and prints each acknowledged
+// write until it is killed.
 func runCrashChild() bool {
 	dir := os.Getenv(crashDir)
 	if dir == "" {
@@ -39,7 +40,7 @@ func runCrashChild() bool {
 	}
 }
 
-// childT fails the child process.
+// childT is a testing.TB whose Fatalf exits the child process.
 type childT struct{ testing.TB }
 
 func (*childT) Helper()                  {}
@@ -51,9 +52,8 @@ func (*childT) Fatalf(format string, args ...any) {
 
 var crashAccounts = []AccountConfig{{Handle: "alice.test", Password: "a-password"}}
 
-// TestCrash kills a writing server without warning, several times on the same
-// data, and wants every acknowledged write, a whole repository and an unbroken
-// stream of events each time.
+// TestCrash repeatedly kills a server during writes, and reopens its data. Each time, all
+// acknowledged writes must be present, and the repository and the event stream must be complete.
 func TestCrash(t *testing.T) {
 	dir := t.TempDir()
 	for round := range 4 {
@@ -65,17 +65,17 @@ func TestCrash(t *testing.T) {
 		c := (&caller{t: t, h: s.Handler(), base: s.URL()}).login(s.Accounts()[0])
 		snap := s.repository(c.did).Current()
 		if snap.Rev < acked.rev {
-			t.Errorf("round %d: rev %s, acknowledged was %s", round, snap.Rev, acked.rev)
+			t.Errorf("round %d: rev = %s, want at least the acknowledged %s", round, snap.Rev, acked.rev)
 		}
 		model := map[string]string{}
 		for _, rec := range records(snap) {
 			model[rec.Path] = rec.CID.String()
 		}
-		// One more write may have been made whose acknowledgement was lost.
+		// The child may have committed one more write without printing it.
 		if snap.Rev == acked.rev {
 			for path, id := range acked.records {
 				if model[path] != id {
-					t.Errorf("round %d: %s is %s, acknowledged was %s", round, path, model[path], id)
+					t.Errorf("round %d: %s is %s, want the acknowledged %s", round, path, model[path], id)
 				}
 			}
 		}
@@ -88,7 +88,7 @@ func TestCrash(t *testing.T) {
 	}
 }
 
-// acked is what the child acknowledged.
+// acked contains the writes that the child acknowledged.
 type acked struct {
 	rev     string
 	records map[string]string
@@ -113,7 +113,7 @@ func crashOnce(t *testing.T, dir string, n int) acked {
 	a := acked{records: map[string]string{}}
 	lines := bufio.NewScanner(out)
 	killed := false
-	for lines.Scan() { // to the end: what was printed was acknowledged
+	for lines.Scan() { // read all output, because every printed write was acknowledged
 		f := strings.Fields(lines.Text())
 		switch {
 		case len(f) == 4 && f[0] == "put":
@@ -129,14 +129,14 @@ func crashOnce(t *testing.T, dir string, n int) acked {
 			}
 		}
 	}
-	_ = cmd.Wait() // killed
+	_ = cmd.Wait() // the error reports that the child was killed
 	if !killed {
-		t.Fatal("the child ended by itself")
+		t.Fatal("the child exited before it was killed")
 	}
 	return a
 }
 
-// records of a snapshot.
+// records returns the visible records of a snapshot.
 func records(s *repository.Snapshot) []repository.Record {
 	var out []repository.Record
 	for _, name := range s.Collections() {

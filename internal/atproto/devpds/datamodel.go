@@ -16,7 +16,7 @@ import (
 // maxSafeInteger is the greatest integer that the reference PDS can encode.
 const maxSafeInteger = 1<<53 - 1
 
-// parseJSON decodes a request body, numbers as json.Number.
+// parseJSON decodes a request body. Numbers are decoded as json.Number.
 func parseJSON(body []byte) (any, error) {
 	dec := json.NewDecoder(bytes.NewReader(body))
 	dec.UseNumber()
@@ -33,15 +33,16 @@ func parseJSON(body []byte) (any, error) {
 // decoder turns decoded JSON into the atproto data model
 // (https://atproto.com/specs/data-model) as leniently as the reference PDS.
 type decoder struct {
-	// unencodable is set when there was an integer that a double doesn't hold
-	// exactly: the reference takes it in, and fails when it encodes the record.
+	// unencodable is set if the input has an integer that a float64 cannot represent exactly. The
+	// reference PDS accepts such input, and fails later when it encodes the record.
 	unencodable bool
-	// blobs are the CIDs of blob references, legacyBlobs of those in the old form.
+	// blobs and legacyBlobs are the CIDs of the blob references in the current and the legacy
+	// format.
 	blobs, legacyBlobs []string
 }
 
-// fromJSON converts a value. An object that is no well-formed $link or $bytes
-// stays an object. path is for messages.
+// fromJSON converts a value. An object that is not a well-formed $link or $bytes remains an object.
+// path is used in error messages.
 func (d *decoder) fromJSON(v any, path string) (any, error) {
 	switch v := v.(type) {
 	case json.Number:
@@ -73,7 +74,7 @@ func (d *decoder) fromJSON(v any, path string) (any, error) {
 	}
 }
 
-// noteBlob remembers an object that is a reference to a blob.
+// noteBlob records v's CID if v is a blob reference.
 func (d *decoder) noteBlob(v map[string]any) {
 	mimeType, _ := v["mimeType"].(string)
 	if mimeType == "" {
@@ -92,8 +93,8 @@ func (d *decoder) noteBlob(v map[string]any) {
 	}
 }
 
-// integer is a JSON number as JavaScript sees it: 1.0 and 1e3 are integers. A
-// fraction is refused.
+// integer converts a JSON number as JavaScript does, so 1.0 and 1e3 are integers. It rejects
+// fractions.
 func (d *decoder) integer(n json.Number, path string) (any, error) {
 	f, err := n.Float64()
 	if err != nil || f != math.Trunc(f) {
@@ -106,7 +107,7 @@ func (d *decoder) integer(n json.Number, path string) (any, error) {
 	return int64(f), nil
 }
 
-// linkOrBytes is the value of {"$link": …} and {"$bytes": …}.
+// linkOrBytes decodes an object of the form {"$link": …} or {"$bytes": …}.
 func linkOrBytes(v map[string]any) (any, bool) {
 	if len(v) != 1 {
 		return nil, false

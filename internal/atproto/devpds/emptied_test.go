@@ -8,8 +8,8 @@ import (
 	"github.com/ipfs/go-cid"
 )
 
-// A repository that was emptied and is filled again has the one tree that its
-// records make, whatever the heights of the keys that went and came.
+// TestEmptiedRepository checks that a repository that is emptied and filled again has the canonical
+// tree, whatever the height of the deleted key.
 func TestEmptiedRepository(t *testing.T) {
 	for _, reopened := range []bool{false, true} {
 		dir := t.TempDir()
@@ -52,7 +52,7 @@ func onDisk(t *testing.T, dir string) (*Server, *caller) {
 	return s, (&caller{t: t, h: s.Handler(), base: s.URL()}).login(s.Accounts()[0])
 }
 
-// keyOfHeight finds a record key whose place in the tree has the given height.
+// keyOfHeight returns a record key with the given MST height.
 func keyOfHeight(height int) string {
 	for i := 0; ; i++ {
 		if rkey := fmt.Sprint("r", i); mst.HeightForKey([]byte(pathOf(collection, rkey))) == height {

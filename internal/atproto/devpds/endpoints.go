@@ -1,7 +1,7 @@
 package devpds
 
-// endpoints by method name. It is filled in by init because handlers refer to it
-// through the server.
+// endpoints maps method names to their endpoints. It is set in init to avoid an initialization
+// cycle with the handlers.
 var endpoints map[string]endpoint
 
 func init() {

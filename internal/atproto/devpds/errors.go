@@ -5,8 +5,7 @@ import (
 	"net/http"
 )
 
-// xrpcError is an answer other than success: HTTP status, error name, message.
-// The names and texts are the reference PDS's.
+// xrpcError is an error response. The error names and messages match the reference PDS.
 type xrpcError struct {
 	status        int
 	name, message string
@@ -15,28 +14,28 @@ type xrpcError struct {
 // Error implements error.
 func (e *xrpcError) Error() string { return e.name + ": " + e.message }
 
-// invalidRequest is 400 InvalidRequest.
+// invalidRequest returns a 400 error named InvalidRequest.
 func invalidRequest(format string, args ...any) *xrpcError {
 	return badRequest("InvalidRequest", format, args...)
 }
 
-// badRequest is 400 with a name.
+// badRequest returns a 400 error with the given name.
 func badRequest(name, format string, args ...any) *xrpcError {
 	return &xrpcError{http.StatusBadRequest, name, fmt.Sprintf(format, args...)}
 }
 
-// authRequired is 401; "" is the default name or message.
+// authRequired returns a 401 error. An empty name or message selects the default.
 func authRequired(name, message string) *xrpcError {
 	return &xrpcError{http.StatusUnauthorized, or(name, "AuthenticationRequired"), or(message, "Authentication Required")}
 }
 
-// internalError is the 500 that tells nothing.
+// internalError returns a 500 error without details.
 func internalError() *xrpcError {
 	return &xrpcError{http.StatusInternalServerError, "InternalServerError", "Internal Server Error"}
 }
 
-// invalidSwap is the answer to a swap that isn't met; current is "null" where
-// there is none. what is "Record" or "Commit".
+// invalidSwap returns the error for a failed swap. what is "Record" or "Commit". current is the
+// current CID, or "null" if there is none.
 func invalidSwap(what, current string) *xrpcError {
 	return badRequest("InvalidSwap", "%s was at %s", what, current)
 }

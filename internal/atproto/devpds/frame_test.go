@@ -7,7 +7,7 @@ import (
 	cbg "github.com/whyrusleeping/cbor-gen"
 )
 
-// splitFrame is a message's type ("" of an error) and its body.
+// splitFrame returns the type and the body of a frame. The type of an error frame is empty.
 func splitFrame(t testing.TB, frame []byte) (string, []byte) {
 	t.Helper()
 	r := bytes.NewReader(frame)
@@ -32,7 +32,7 @@ func splitFrame(t testing.TB, frame []byte) (string, []byte) {
 				t.Fatal(err)
 			}
 		default:
-			t.Fatalf("frame header has %q", key)
+			t.Fatalf("frame header has the unexpected key %q", key)
 		}
 	}
 	return kind, frame[len(frame)-r.Len():]

@@ -19,8 +19,8 @@ func TestMain(m *testing.M) {
 	if runCrashChild() {
 		return
 	}
-	slog.SetLogLoggerLevel(slog.LevelWarn) // indigo's verifier tells much
-	// A dependency (go-log) starts it when it is imported, and it never ends.
+	slog.SetLogLoggerLevel(slog.LevelWarn) // indigo's verifier logs verbosely
+	// The dependency go-log starts this goroutine during initialization and never stops it.
 	testleak.Main(m, goleak.IgnoreTopFunction("github.com/ipfs/go-log/writer.(*MirrorWriter).logRoutine"))
 }
 
@@ -29,19 +29,19 @@ const collection = "computer.socialweb.infra"
 // caller sends raw XRPC requests, over HTTP or to a handler.
 type caller struct {
 	t     testing.TB
-	h     http.Handler // nil: over HTTP
+	h     http.Handler // if nil, requests are sent over HTTP
 	base  string
 	token string
 	admin string // administrator's password
 	did   string
 }
 
-// xrpcResponse is what came back.
+// xrpcResponse is the response to a request.
 type xrpcResponse struct {
 	status int
 	header http.Header
 	raw    []byte
-	body   object // nil unless it is JSON
+	body   object // nil unless the response is JSON
 }
 
 func (a xrpcResponse) text(key string) string {
@@ -101,7 +101,7 @@ func (c *caller) do(method, nsid string, query url.Values, body any) xrpcRespons
 			c.t.Fatalf("%s %s: %v", method, nsid, err)
 		}
 	}
-	_ = json.Unmarshal(out.raw, &out.body) // a CAR, or nothing
+	_ = json.Unmarshal(out.raw, &out.body) // this fails for a CAR file or an empty body
 	return out
 }
 
@@ -126,7 +126,7 @@ func pairs(list []string) url.Values {
 	return q
 }
 
-// put writes a record; more are further fields.
+// put writes a record. more contains additional body fields as pairs of name and value.
 func (c *caller) put(rkey string, rec any, more ...any) xrpcResponse {
 	c.t.Helper()
 	body := object{"repo": c.did, "collection": collection, "rkey": rkey, "record": rec}
@@ -162,7 +162,7 @@ func (c *caller) login(a Account) *caller {
 	return &next
 }
 
-// open starts a server that ends with the test.
+// open starts a server that is closed when the test ends.
 func open(t testing.TB, c Config) *Server {
 	t.Helper()
 	s, err := Open(c)
@@ -177,8 +177,8 @@ func open(t testing.TB, c Config) *Server {
 	return s
 }
 
-// memory starts a server in memory, without a listener unless c has one, and a
-// session of its first account.
+// memory starts an in-memory server and logs in to its first account. The server listens only if c
+// has a ListenAddr.
 func memory(t testing.TB, c Config) (*Server, *caller) {
 	t.Helper()
 	c.Memory = true
@@ -189,11 +189,11 @@ func memory(t testing.TB, c Config) (*Server, *caller) {
 	return s, (&caller{t: t, h: s.Handler(), base: s.URL()}).login(s.Accounts()[0])
 }
 
-// want fails unless the answer is as it should be.
+// want fails the test unless the response has this status and this error name.
 func (a xrpcResponse) want(t testing.TB, status int, name string) xrpcResponse {
 	t.Helper()
 	if a.status != status || a.text("error") != name {
-		t.Fatalf("answer %d %s, want %d %q", a.status, a.raw, status, name)
+		t.Fatalf("response = %d %s, want %d %q", a.status, a.raw, status, name)
 	}
 	return a
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/bluesky-social/indigo/atproto/syntax"
 )
 
-// resolveHandle is com.atproto.identity.resolveHandle, of handles here.
+// resolveHandle serves com.atproto.identity.resolveHandle for this server's own accounts.
 func (s *Server) resolveHandle(r *request) (any, error) {
 	handle := strings.ToLower(r.params.Get("handle"))
 	if _, err := syntax.ParseHandle(handle); err != nil {
@@ -23,8 +23,8 @@ func (s *Server) resolveHandle(r *request) (any, error) {
 	return nil, invalidRequest("Unable to resolve handle")
 }
 
-// didDocument of an account (https://atproto.com/specs/did): its signing key and
-// this server.
+// didDocument returns an account's DID document (https://atproto.com/specs/did), which lists its
+// signing key and this server.
 func (s *Server) didDocument(a *account) (object, error) {
 	key, err := a.key()
 	if err != nil {

@@ -8,12 +8,13 @@ import (
 	"github.com/ipfs/go-cid"
 )
 
-// text is a required string of the body.
+// text returns a required string field of the body.
 func (req *request) text(key string) (string, error) {
 	return textField(req.body, key, "$")
 }
 
-// textField is a required string of an object at a place.
+// textField returns a required string field of an object. at is the object's JSON path, for error
+// messages.
 func textField(body object, key, at string) (string, error) {
 	v, ok := body[key]
 	if !ok {
@@ -26,7 +27,7 @@ func textField(body object, key, at string) (string, error) {
 	return s, nil
 }
 
-// optionalText is a string of the body, "" if it is absent.
+// optionalText returns a string field of the body, or "" if the field is absent.
 func (req *request) optionalText(key string) (string, error) {
 	if _, ok := req.body[key]; !ok {
 		return "", nil
@@ -34,7 +35,7 @@ func (req *request) optionalText(key string) (string, error) {
 	return req.text(key)
 }
 
-// flag is an optional boolean of the body; nil: absent.
+// flag returns a boolean field of the body, or nil if the field is absent.
 func (req *request) flag(key string) (*bool, error) {
 	v, ok := req.body[key]
 	if !ok {
@@ -47,8 +48,8 @@ func (req *request) flag(key string) (*bool, error) {
 	return &b, nil
 }
 
-// swapCID is a condition: nil where the key is absent, an undefined CID where it
-// is null and null is allowed.
+// swapCID parses a swap condition. It returns nil if the field is absent, and an undefined CID if
+// the field is null and nullable is true.
 func (req *request) swapCID(key string, nullable bool) (*cid.Cid, error) {
 	v, ok := req.body[key]
 	if !ok {
@@ -65,7 +66,7 @@ func (req *request) swapCID(key string, nullable bool) (*cid.Cid, error) {
 	return &c, err
 }
 
-// checkIdentifier wants a handle or a DID.
+// checkIdentifier checks that s is a handle or a DID.
 func checkIdentifier(s, at string) error {
 	if _, err := syntax.ParseAtIdentifier(s); err != nil {
 		return invalidRequest("Invalid AT identifier (got %q) at %s", s, at)
@@ -73,7 +74,7 @@ func checkIdentifier(s, at string) error {
 	return nil
 }
 
-// checkCollection wants an NSID.
+// checkCollection checks that s is an NSID.
 func checkCollection(s, at string) error {
 	if _, err := syntax.ParseNSID(s); err != nil {
 		return invalidRequest("Invalid NSID (got %q) at %s", s, at)
@@ -81,7 +82,7 @@ func checkCollection(s, at string) error {
 	return nil
 }
 
-// checkRKey wants a record key.
+// checkRKey checks that s is a record key.
 func checkRKey(s, at string) error {
 	if len(s) > 512 {
 		return invalidRequest("string too big (maximum 512, got %d) at %s", len(s), at)
@@ -92,7 +93,7 @@ func checkRKey(s, at string) error {
 	return nil
 }
 
-// recordParams are repo, collection and rkey of a query, checked.
+// recordParams validates and returns the repository, collection and rkey parameters of a query.
 func recordParams(q url.Values, repoKey string) (repo, collection, rkey string, err error) {
 	repo, collection, rkey = q.Get(repoKey), q.Get("collection"), q.Get("rkey")
 	check := checkIdentifier
@@ -108,7 +109,7 @@ func recordParams(q url.Values, repoKey string) (repo, collection, rkey string, 
 	return repo, collection, rkey, checkRKey(rkey, "$.rkey")
 }
 
-// checkDID wants a DID.
+// checkDID checks that s is a DID.
 func checkDID(s, at string) error {
 	if _, err := syntax.ParseDID(s); err != nil {
 		return invalidRequest("Invalid DID (got %q) at %s", s, at)
@@ -116,10 +117,10 @@ func checkDID(s, at string) error {
 	return nil
 }
 
-// limitParam is the limit of a query, 1 to most.
-func limitParam(q url.Values, usual, most int) (int, error) {
+// limitParam returns the limit parameter of a query, which must be between 1 and maxLimit.
+func limitParam(q url.Values, defaultLimit, maxLimit int) (int, error) {
 	if !q.Has("limit") {
-		return usual, nil
+		return defaultLimit, nil
 	}
 	n, err := strconv.Atoi(q.Get("limit"))
 	switch {
@@ -127,13 +128,13 @@ func limitParam(q url.Values, usual, most int) (int, error) {
 		return 0, invalidRequest("Expected integer value type at $.limit")
 	case n < 1:
 		return 0, invalidRequest("integer too small (minimum 1, got %d) at $.limit", n)
-	case n > most:
-		return 0, invalidRequest("integer too big (maximum %d, got %d) at $.limit", most, n)
+	case n > maxLimit:
+		return 0, invalidRequest("integer too big (maximum %d, got %d) at $.limit", maxLimit, n)
 	}
 	return n, nil
 }
 
-// recordFields are collection and rkey of an object, both required.
+// recordFields returns the required fields collection and rkey of an object.
 func recordFields(body object, at string) (collection, rkey string, err error) {
 	if collection, err = textField(body, "collection", at); err != nil {
 		return "", "", err
@@ -147,10 +148,10 @@ func recordFields(body object, at string) (collection, rkey string, err error) {
 	return collection, rkey, checkRKey(rkey, at+".rkey")
 }
 
-// pathOf is the repository path of a record.
+// pathOf returns the path of a record in its repository.
 func pathOf(collection, rkey string) string { return collection + "/" + rkey }
 
-// parseCID of a string that a request holds.
+// parseCID parses a CID from a request. where is its JSON path, for error messages.
 func parseCID(text, where string) (cid.Cid, error) {
 	c, err := cid.Decode(text)
 	if err != nil {

@@ -9,15 +9,15 @@ import (
 	"strings"
 )
 
-// listenAgain listens on the configured address, or on the one of last time, so
-// that what holds our URL (DID documents in caches, an AtprotoRepo's spec.pds)
-// stays right.
-func listenAgain(ctx context.Context, c Config) (net.Listener, error) {
+// listenReusingPort listens on the configured address. If there is none, it tries the address of
+// the previous run, so that the URLs in cached DID documents and in an AtprotoRepo's spec.pds
+// remain valid.
+func listenReusingPort(ctx context.Context, c Config) (net.Listener, error) {
 	if c.ListenAddr != "" || c.Memory {
 		return listenOn(ctx, or(c.ListenAddr, "127.0.0.1:0"))
 	}
 	file := filepath.Join(c.Dir, "address")
-	last, _ := os.ReadFile(file) // none the first time; any trouble means a new port
+	last, _ := os.ReadFile(file) // if the file is missing or unreadable, use a new port
 	ln, err := listenOn(ctx, or(strings.TrimSpace(string(last)), "127.0.0.1:0"))
 	if err != nil {
 		if ln, err = listenOn(ctx, "127.0.0.1:0"); err != nil {

@@ -13,8 +13,8 @@ import (
 	"strings"
 )
 
-// Rounds of PBKDF2-HMAC-SHA-256: many where the hash is kept on disk, one where
-// it never leaves memory, so that fast tests log in fast.
+// These are the iteration counts for PBKDF2-HMAC-SHA-256. A hash that is never written to disk uses
+// one iteration, so that logins in tests are fast.
 const (
 	roundsDisk   = 100_000
 	roundsMemory = 1
@@ -26,7 +26,7 @@ type passwordHash struct {
 	Rounds     int
 }
 
-// hashPassword with a new salt.
+// hashPassword hashes a password with a new salt.
 func hashPassword(password string, rounds int) (passwordHash, error) {
 	h := passwordHash{Salt: make([]byte, 16), Rounds: rounds}
 	_, _ = rand.Read(h.Salt) // never fails
@@ -37,7 +37,7 @@ func hashPassword(password string, rounds int) (passwordHash, error) {
 	return h, nil
 }
 
-// matches tells whether password is the one hashed.
+// matches reports whether password matches the hash.
 func (h passwordHash) matches(password string) bool {
 	if len(h.Hash) == 0 {
 		return false
@@ -46,12 +46,12 @@ func (h passwordHash) matches(password string) bool {
 	return err == nil && subtle.ConstantTimeCompare(got, h.Hash) == 1
 }
 
-// passwordFile is where the password of a configured account is kept.
+// passwordFile returns the path of the file that stores a configured account's password.
 func passwordFile(dir, handle string) string {
 	return filepath.Join(dir, "password-"+handle)
 }
 
-// readPassword reads a password file; "" if there is none.
+// readPassword reads a password file. It returns "" if the file does not exist.
 func readPassword(path string) (string, error) {
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -63,7 +63,7 @@ func readPassword(path string) (string, error) {
 	return strings.TrimSpace(string(b)), nil
 }
 
-// writePassword writes a password file, mode 0600, whole or not at all.
+// writePassword atomically writes a password file with mode 0600.
 func writePassword(path, password string) error {
 	tmp, err := os.CreateTemp(filepath.Dir(path), ".password-*") // mode 0600
 	if err != nil {

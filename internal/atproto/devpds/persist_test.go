@@ -17,11 +17,11 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 )
 
-// TestReopen shows that everything is there again after Close: accounts and
-// their status, keys, sessions, records, events, takedowns, the address.
+// TestReopen checks that accounts and their status, keys, sessions, records, events, takedowns and
+// the listen address survive a restart.
 func TestReopen(t *testing.T) {
 	dir := t.TempDir()
-	free, err := testport.Free() // any other could be somebody else's between the two
+	free, err := testport.Free() // another process could take an ordinary ephemeral port during the restart
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,11 +50,11 @@ func TestReopen(t *testing.T) {
 
 	second := open(t, config)
 	if second.URL() != first.URL() || second.Accounts()[0] != first.Accounts()[0] {
-		t.Errorf("%s %+v, before %s %+v", second.URL(), second.Accounts()[0], first.URL(), first.Accounts()[0])
+		t.Errorf("URL and account after the restart = %s %+v, want %s %+v", second.URL(), second.Accounts()[0], first.URL(), first.Accounts()[0])
 	}
-	c.get("com.atproto.server.getSession").want(t, 200, "") // the old token
+	c.get("com.atproto.server.getSession").want(t, 200, "") // the token from before the restart is still valid
 	if got := c.get("com.atproto.sync.getLatestCommit", "did", c.did).text("rev"); got != rev {
-		t.Errorf("rev %s, before %s", got, rev)
+		t.Errorf("rev after the restart = %s, want %s", got, rev)
 	}
 	c.read("down").want(t, 400, "RecordNotFound")
 	c.get("com.atproto.sync.getLatestCommit", "did", bob.did).want(t, 400, "RepoDeactivated")
@@ -64,7 +64,7 @@ func TestReopen(t *testing.T) {
 	verifyEvents(t, second, c.did)
 }
 
-// TestFileModes shows that nobody else can read what is kept.
+// TestFileModes checks that only the owner can read the data directory.
 func TestFileModes(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "new")
 	s := open(t, Config{Dir: dir})
@@ -77,7 +77,7 @@ func TestFileModes(t *testing.T) {
 			return err
 		}
 		if info.Mode().Perm()&0o077 != 0 {
-			t.Errorf("%s has mode %v", path, info.Mode())
+			t.Errorf("%s has mode %v, want access only for the owner", path, info.Mode())
 		}
 		return nil
 	})
@@ -86,19 +86,19 @@ func TestFileModes(t *testing.T) {
 	}
 	address, err := os.ReadFile(filepath.Join(dir, "address"))
 	if _, port, found := strings.Cut(string(address), ":"); err != nil || !found || s.URL() != "http://localhost:"+strings.TrimSpace(port) {
-		t.Errorf("address kept %q of %s, %v", address, s.URL(), err)
+		t.Errorf("saved address = %q, want the port of %s (error: %v)", address, s.URL(), err)
 	}
 	a := s.Accounts()[0]
 	b, err := os.ReadFile(a.PasswordFile)
 	if err != nil || strings.TrimSpace(string(b)) != a.Password {
-		t.Errorf("password file: %v", err)
+		t.Errorf("the password file does not contain the password (error: %v)", err)
 	}
 	if _, err := Open(Config{Dir: dir}); err == nil {
 		t.Error("the data could be opened twice")
 	}
 }
 
-// TestNewPassword shows that a configured password replaces the one before.
+// TestNewPassword checks that a configured password replaces the previous one.
 func TestNewPassword(t *testing.T) {
 	dir := t.TempDir()
 	for _, password := range []string{"", "one-password", "another-password", ""} {
@@ -111,7 +111,7 @@ func TestNewPassword(t *testing.T) {
 			t.Errorf("password %q, want %q", got, password)
 		}
 		if password == "" && got == "" {
-			t.Error("no password was made")
+			t.Error("no password was generated")
 		}
 		(&caller{t: t, base: s.URL()}).login(s.Accounts()[0])
 		if err := s.Close(); err != nil {
@@ -120,8 +120,8 @@ func TestNewPassword(t *testing.T) {
 	}
 }
 
-// TestIdentityResolves shows that indigo's directory finds handle, key and PDS
-// with this server as its did:plc directory.
+// TestIdentityResolves checks that indigo resolves an account's handle, key and PDS with this
+// server as the did:plc directory.
 func TestIdentityResolves(t *testing.T) {
 	s, _ := memory(t, Config{ListenAddr: "127.0.0.1:0"})
 	a := s.Accounts()[0]
@@ -146,7 +146,7 @@ func TestIdentityResolves(t *testing.T) {
 		t.Errorf("key %v, want %v", pub, want)
 	}
 	if h, err := id.DeclaredHandle(); err != nil || h.String() != a.Handle {
-		t.Errorf("handle %v %v", h, err)
+		t.Errorf("handle = %v, %v; want %s", h, err, a.Handle)
 	}
 }
 
@@ -163,8 +163,8 @@ func (b *brokenStore) apply(c change) error {
 	return b.store.apply(c)
 }
 
-// TestFailedWrite shows that a write that can't be made durable leaves nothing
-// behind: not in what readers see, not in the next commit, not in the events.
+// TestFailedWrite checks that a write that cannot be persisted has no effect on reads, later
+// commits or events.
 func TestFailedWrite(t *testing.T) {
 	s, c := memory(t, Config{})
 	broken := &brokenStore{store: s.store}
@@ -175,7 +175,7 @@ func TestFailedWrite(t *testing.T) {
 	broken.broken = true
 	for range 3 {
 		c.put("lost", object{"x": 1}).want(t, 500, "InternalServerError")
-		c.remove("lost").want(t, 200, "") // it isn't there
+		c.remove("lost").want(t, 200, "") // the record does not exist, so nothing is written
 	}
 	if s.repository(c.did).Current() != before {
 		t.Fatal("a failed write is visible")
@@ -186,8 +186,8 @@ func TestFailedWrite(t *testing.T) {
 	verifyEvents(t, s, c.did)
 }
 
-// TestForgetsOldEvents shows that events older than the window go from the disk,
-// and that a cursor before them is told so.
+// TestForgetsOldEvents checks that events older than the backfill window are deleted from disk, and
+// that an older cursor gets an #info message.
 func TestForgetsOldEvents(t *testing.T) {
 	dir, now := t.TempDir(), newFakeClock()
 	config := Config{Dir: dir, Backfill: time.Hour, Clock: now}
@@ -204,7 +204,7 @@ func TestForgetsOldEvents(t *testing.T) {
 	now.step(2 * time.Hour)
 	s = open(t, config)
 	if events, err := s.store.events(0, 10); err != nil || len(events) != 0 {
-		t.Fatalf("%d events kept, %v", len(events), err)
+		t.Fatalf("%d events are stored (error: %v), want 0", len(events), err)
 	}
 	c = (&caller{t: t, base: s.URL()}).login(s.Accounts()[0])
 	outdated, current := subscribe(t, s, "?cursor=1"), subscribe(t, s, subscribeAt(last))

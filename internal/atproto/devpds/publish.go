@@ -8,8 +8,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/devpds/firehose"
 )
 
-// publish makes a change with its events durable, then visible by calling
-// visible, then tells the subscribers.
+// publish persists a change and its events, calls visible to apply the change in memory, and then
+// notifies the subscribers.
 func (s *Server) publish(ctx context.Context, c change, messages []firehose.Message, visible func()) error {
 	s.publishMu.Lock()
 	defer s.publishMu.Unlock()
@@ -37,7 +37,7 @@ func (s *Server) publish(ctx context.Context, c change, messages []firehose.Mess
 	return nil
 }
 
-// forgetEvery is after how many events the old ones are dropped.
+// forgetEvery is the number of events between two calls of forgetOld.
 const forgetEvery = 1024
 
 // forgetOld drops the events that are older than the back-fill window.

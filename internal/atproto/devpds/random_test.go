@@ -14,9 +14,9 @@ import (
 	"github.com/ipld/go-car"
 )
 
-// TestRandomWrites makes thousands of random commits, verifies every event as
-// indigo does (signature, records, inversion of the MST to prevData), follows
-// the chain of revs, and compares the repository with a model.
+// TestRandomWrites makes thousands of random commits. It verifies each event with indigo
+// (signature, records and MST inversion to prevData), checks the chain of revs, and compares the
+// repository with a model.
 func TestRandomWrites(t *testing.T) {
 	commits := 5000
 	if testing.Short() {
@@ -33,7 +33,7 @@ func TestRandomWrites(t *testing.T) {
 	}
 }
 
-// runRandom makes n random commits and keeps the model.
+// runRandom makes n random commits and updates the model.
 func runRandom(t *testing.T, c *caller, rnd *rand.Rand, model map[string]string, n int) {
 	t.Helper()
 	collections := []string{"computer.socialweb.infra", "computer.socialweb.ephemeralInfra", "a.b.c"}
@@ -58,7 +58,7 @@ func runRandom(t *testing.T, c *caller, rnd *rand.Rand, model map[string]string,
 	}
 }
 
-// randomBatch makes one applyWrites.
+// randomBatch makes one random applyWrites call.
 func randomBatch(t *testing.T, c *caller, rnd *rand.Rand, model map[string]string, pick func() (string, string)) {
 	t.Helper()
 	var writes []object
@@ -114,7 +114,7 @@ func verifyEvents(t *testing.T, s *Server, did string) {
 	count := 0
 	for i, e := range events {
 		if e.Seq != uint64(i)+1 {
-			t.Fatalf("event %d has seq %d", i, e.Seq)
+			t.Fatalf("event %d has seq %d, want consecutive numbers from 1", i, e.Seq)
 		}
 		kind, body := splitFrame(t, e.Frame)
 		if kind != "#commit" {
@@ -139,17 +139,17 @@ func verifyEvents(t *testing.T, s *Server, did string) {
 			t.Fatalf("commit %s: %v", msg.Rev, err)
 		}
 		if commitCID.String() != msg.Commit.String() {
-			t.Fatalf("commit %s is named %s", commitCID, msg.Commit)
+			t.Fatalf("the commit block has CID %s, but the event has %s", commitCID, msg.Commit)
 		}
 		if rev != "" && (msg.Since == nil || *msg.Since != rev || msg.PrevData == nil || msg.PrevData.String() != data.String()) {
 			t.Fatalf("commit %s does not follow %s", msg.Rev, rev)
 		}
 		if msg.Rev <= rev {
-			t.Fatalf("rev %s after %s", msg.Rev, rev)
+			t.Fatalf("rev %s follows %s, want increasing revs", msg.Rev, rev)
 		}
 		rev, data = msg.Rev, commit.Data
 		if root, err := verified.MST.RootCID(); err != nil || *root != data {
-			t.Fatalf("commit %s: root %v %v", msg.Rev, root, err)
+			t.Fatalf("commit %s: tree root = %v, %v; want the commit's data CID", msg.Rev, root, err)
 		}
 		count++
 	}
@@ -158,7 +158,7 @@ func verifyEvents(t *testing.T, s *Server, did string) {
 	}
 }
 
-// verifyExport compares getRepo, sync.getRecord and listRecords with the model.
+// verifyExport compares the result of getRepo with the model.
 func verifyExport(t *testing.T, c *caller, model map[string]string) {
 	t.Helper()
 	r := c.get("com.atproto.sync.getRepo", "did", c.did).want(t, 200, "")
@@ -179,8 +179,8 @@ func verifyExport(t *testing.T, c *caller, model map[string]string) {
 	if len(got) != len(model) {
 		t.Fatalf("%d records exported, want %d", len(got), len(model))
 	}
-	if extra := strayBlocks(r.raw, loaded.MST); extra != 0 {
-		t.Errorf("%d blocks exported that are not of this state", extra)
+	if extra := orphanBlocks(r.raw, loaded.MST); extra != 0 {
+		t.Errorf("%d blocks exported that do not belong to the current commit", extra)
 	}
 	for path, id := range model {
 		if got[path].String() != id {
@@ -192,9 +192,8 @@ func verifyExport(t *testing.T, c *caller, model map[string]string) {
 	}
 }
 
-// strayBlocks counts the blocks of a CAR that are neither commit, nor MST node,
-// nor record.
-func strayBlocks(raw []byte, tree mst.Tree) int {
+// orphanBlocks counts the blocks of a CAR file that are not the commit, an MST node or a record.
+func orphanBlocks(raw []byte, tree mst.Tree) int {
 	known := map[cid.Cid]bool{}
 	var walk func(n *mst.Node)
 	walk = func(n *mst.Node) {
@@ -213,14 +212,14 @@ func strayBlocks(raw []byte, tree mst.Tree) int {
 	if err != nil {
 		return -1
 	}
-	stray := -1 // the commit
+	orphans := -1 // do not count the commit block
 	for {
 		b, err := r.Next()
 		if err != nil {
-			return stray
+			return orphans
 		}
 		if !known[b.Cid()] {
-			stray++
+			orphans++
 		}
 	}
 }

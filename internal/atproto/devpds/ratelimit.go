@@ -10,8 +10,8 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// limiter counts points per key in fixed windows that begin with the first
-// request, as rate-limiter-flexible does it: a refused request spends too.
+// limiter counts points per key in fixed windows that start with the first request. As in the
+// reference PDS's library, rate-limiter-flexible, rejected requests also cost points.
 type limiter struct {
 	points int
 	window time.Duration
@@ -34,21 +34,21 @@ type limitStatus struct {
 	exceeded  bool
 }
 
-// spend takes points of a key.
+// spend charges points to a key.
 func (l *limiter) spend(key string, points int) limitStatus {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.clock.Now()
 	w := l.keys[key]
 	if w == nil || !now.Before(w.ends) {
-		w = &windowState{ends: now.Add(l.window).Round(0)} // a window also ends during sleep
+		w = &windowState{ends: now.Add(l.window).Round(0)} // Round(0) uses the wall clock, so the window also expires while the machine is suspended
 		l.keys[key] = w
 	}
 	w.used += points
 	return limitStatus{l, max(0, l.points-w.used), w.ends, w.used > l.points}
 }
 
-// limiters of the whole server; nil when they are off.
+// limiters contains all limiters of the server. It is nil if rate limits are disabled.
 type limiters struct {
 	writeHour, writeDay, perIP, getRepo, loginDay, loginFive, signup *limiter
 }
@@ -69,15 +69,16 @@ func newLimiters(l Limits, c clock.PassiveClock) *limiters {
 	}
 }
 
-// charge is what one request spends of one limiter.
+// charge is the cost of one request for one limiter.
 type charge struct {
 	limiter *limiter
 	key     string
 	points  int
 }
 
-// spendAll spends every charge, and tells the client of the tightest, or refuses
-// with the first that is exceeded.
+// spendAll applies all charges. If a limit is exceeded, it reports the first such limit in the
+// response headers and returns a 429 error. Otherwise the headers report the limit with the fewest
+// remaining points.
 func spendAll(w http.ResponseWriter, now time.Time, charges []charge) error {
 	var tightest, refused *limitStatus
 	for _, c := range charges {

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// TestLimitWindows shows that points run out, that a refused call spends too, and
-// that a window ends.
+// TestLimitWindows checks that writes fail when the points are exhausted, that rejected calls also
+// cost points, and that the limit resets after its window.
 func TestLimitWindows(t *testing.T) {
 	now := newFakeClock()
 	_, c := memory(t, Config{Clock: now, AccessTTL: 48 * time.Hour, Limits: Limits{Enabled: true, WriteHour: 10, WriteDay: 25}})
@@ -15,26 +15,26 @@ func TestLimitWindows(t *testing.T) {
 	}
 	r := c.put("a", object{"n": 5}).want(t, 429, "RateLimitExceeded")
 	if r.header.Get("Retry-After") != "3600" || r.header.Get("RateLimit-Limit") != "10" || r.header.Get("RateLimit-Remaining") != "0" {
-		t.Errorf("headers %v", r.header)
+		t.Errorf("headers = %v, want Retry-After 3600 and 0 of 10 points remaining", r.header)
 	}
 	c.remove("a").want(t, 429, "RateLimitExceeded")
 	c.read("a").want(t, 200, "")
 
 	now.step(time.Hour)
-	for i := range 5 { // 13 of the day are spent
+	for i := range 5 { // 13 of the 25 daily points are already spent
 		c.put("a", object{"n": -i - 1}).want(t, 200, "")
 	}
 	now.step(time.Hour)
 	c.put("a", object{"n": 1}).want(t, 200, "")
 	r = c.put("a", object{"n": 2}).want(t, 429, "RateLimitExceeded")
 	if r.header.Get("RateLimit-Limit") != "25" {
-		t.Errorf("headers %v", r.header)
+		t.Errorf("headers = %v, want the daily limit of 25", r.header)
 	}
 	now.step(23 * time.Hour)
 	c.put("a", object{"n": 2}).want(t, 200, "")
 }
 
-// TestLimitsPerAccount shows that one account's points are not another's.
+// TestLimitsPerAccount checks that each account has its own write points.
 func TestLimitsPerAccount(t *testing.T) {
 	s, c := memory(t, Config{
 		Accounts: []AccountConfig{{Handle: "alice.test"}, {Handle: "bob.test"}},

@@ -6,11 +6,11 @@ import (
 	"github.com/ipfs/go-cid"
 )
 
-// applyWritesType is what the $types of com.atproto.repo.applyWrites begin with.
+// applyWritesType is the prefix of the $type values in com.atproto.repo.applyWrites.
 const applyWritesType = "com.atproto.repo.applyWrites#"
 
-// writeInput is the body of a call that writes records, checked as its lexicon
-// says. That comes before rate limits: what doesn't pass costs no points.
+// writeInput is the body of a write request, validated against its lexicon. Validation precedes
+// rate limiting, so an invalid request costs no points.
 type writeInput struct {
 	// repo is a handle or a DID.
 	repo string
@@ -21,23 +21,24 @@ type writeInput struct {
 	writes     []inputWrite
 }
 
-// inputWrite is one write of a body.
+// inputWrite is one write in a request body.
 type inputWrite struct {
 	// action is put, create, update or delete.
 	action, collection string
-	// rkey is "" where the server is to choose.
+	// rkey is empty if the server must generate the key.
 	rkey string
 	// value is the record in the data model.
 	value object
 	// blobs and legacyBlobs are the CIDs of the blobs that value refers to.
 	blobs, legacyBlobs []string
-	// unencodable marks an integer that the reference fails on when it encodes.
+	// unencodable is true if value contains an integer that the reference PDS cannot encode.
 	unencodable bool
-	// swap is the condition on the record: nil: none; undefined: must be absent.
+	// swap is the expected CID of the record. If it is nil, the write is unconditional. An
+	// undefined CID means that the record must not exist.
 	swap *cid.Cid
 }
 
-// parseWrites reads what the bodies have in common.
+// parseWrites parses the fields that all write requests have in common.
 func (req *request) parseWrites(writes ...inputWrite) error {
 	in := &writeInput{writes: writes}
 	var err error
@@ -55,7 +56,7 @@ func (req *request) parseWrites(writes ...inputWrite) error {
 	return err
 }
 
-// parsePut is the input of com.atproto.repo.putRecord.
+// parsePut parses the input of com.atproto.repo.putRecord.
 func parsePut(req *request) error {
 	w := inputWrite{action: "put"}
 	var err error
@@ -71,7 +72,7 @@ func parsePut(req *request) error {
 	return req.parseWrites(w)
 }
 
-// parseCreate is the input of com.atproto.repo.createRecord.
+// parseCreate parses the input of com.atproto.repo.createRecord.
 func parseCreate(req *request) error {
 	w := inputWrite{action: "create"}
 	if err := w.parseKey(req.body, "$"); err != nil {
@@ -83,7 +84,7 @@ func parseCreate(req *request) error {
 	return req.parseWrites(w)
 }
 
-// parseDelete is the input of com.atproto.repo.deleteRecord.
+// parseDelete parses the input of com.atproto.repo.deleteRecord.
 func parseDelete(req *request) error {
 	w := inputWrite{action: "delete"}
 	var err error
@@ -96,8 +97,8 @@ func parseDelete(req *request) error {
 	return req.parseWrites(w)
 }
 
-// parseApply is the input of com.atproto.repo.applyWrites. Conditions of single
-// writes are ignored.
+// parseApply parses the input of com.atproto.repo.applyWrites. It ignores swap conditions on
+// individual writes.
 func parseApply(req *request) error {
 	list, ok := req.body["writes"].([]any)
 	if !ok {
@@ -105,7 +106,7 @@ func parseApply(req *request) error {
 	}
 	writes := make([]inputWrite, len(list))
 	for i, v := range list {
-		at, w := place("writes", i), &writes[i]
+		at, w := elementPath("writes", i), &writes[i]
 		body, ok := v.(object)
 		if !ok {
 			return invalidRequest("Expected object value type at %s", at)
@@ -158,7 +159,7 @@ func (w *inputWrite) parseValue(body object, key, at string) error {
 		return err
 	}
 	w.unencodable, w.blobs, w.legacyBlobs = d.unencodable, d.blobs, d.legacyBlobs
-	// {"$link": …} and {"$bytes": …} are no objects either.
+	// {"$link": …} and {"$bytes": …} are decoded to other types, so they are also rejected here.
 	if w.value, ok = v.(object); !ok {
 		return invalidRequest("Expected object value type (got %s) at %s", jsonText(raw), at)
 	}

@@ -6,7 +6,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/devpds/repository"
 )
 
-// actor finds an active account by handle or DID; nil if there is none, or it is
+// actor returns the account with this handle or DID. It returns nil if the account is unknown,
 // deactivated or taken down.
 func (s *Server) actor(handleOrDID string) *account {
 	a := s.findAccount(handleOrDID)
@@ -16,8 +16,8 @@ func (s *Server) actor(handleOrDID string) *account {
 	return a
 }
 
-// getRecord is com.atproto.repo.getRecord. An inactive or unknown repository is
-// InvalidRequest, not RecordNotFound.
+// getRecord serves com.atproto.repo.getRecord. For an inactive or unknown repository, it returns
+// InvalidRequest instead of RecordNotFound.
 func (s *Server) getRecord(r *request) (any, error) {
 	repo, collection, rkey, err := recordParams(r.params, "repo")
 	if err != nil {
@@ -42,8 +42,8 @@ func (s *Server) getRecord(r *request) (any, error) {
 	return recordView(snap, rec)
 }
 
-// listRecords is com.atproto.repo.listRecords: by rkey, descending unless
-// reverse, with a cursor on the last page too.
+// listRecords serves com.atproto.repo.listRecords. Records are sorted by descending rkey unless
+// reverse is set. The last page also has a cursor.
 func (s *Server) listRecords(r *request) (any, error) {
 	q := r.params
 	limit, err := limitParam(q, 50, 100)
@@ -79,7 +79,7 @@ func (s *Server) listRecords(r *request) (any, error) {
 	return out, nil
 }
 
-// describeRepo is com.atproto.repo.describeRepo.
+// describeRepo serves com.atproto.repo.describeRepo.
 func (s *Server) describeRepo(r *request) (any, error) {
 	if err := checkIdentifier(r.params.Get("repo"), "$.repo"); err != nil {
 		return nil, err
@@ -99,7 +99,7 @@ func (s *Server) describeRepo(r *request) (any, error) {
 	return object{"handle": a.Handle, "did": a.DID, "didDoc": doc, "collections": collections, "handleIsCorrect": true}, nil
 }
 
-// recordView is a record as answers show it.
+// recordView returns a record in the format of a response.
 func recordView(snap *repository.Snapshot, rec repository.Record) (any, error) {
 	value, err := snap.JSON(rec)
 	if err != nil {
@@ -108,5 +108,5 @@ func recordView(snap *repository.Snapshot, rec repository.Record) (any, error) {
 	return object{"uri": uri(snap.DID, rec.Path), "cid": rec.CID.String(), "value": value}, nil
 }
 
-// uri of a record.
+// uri returns the AT URI of a record.
 func uri(did, path string) string { return "at://" + did + "/" + path }

@@ -9,8 +9,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/devpds/repository"
 )
 
-// writable finds the account that a call writes to, and checks that the caller
-// may.
+// writable returns the account that a request writes to, if the caller is allowed to write to it.
 func (s *Server) writable(r *request) (*account, error) {
 	a := s.findAccount(r.writes.repo)
 	switch {
@@ -26,7 +25,8 @@ func (s *Server) writable(r *request) (*account, error) {
 	return a, nil
 }
 
-// validationStatus of a record: no lexicon is known here.
+// validationStatus returns the validation status for a response. It is never "valid", because this
+// server has no lexicons.
 func (in *writeInput) validationStatus() string {
 	if in.validate != nil && !*in.validate {
 		return ""
@@ -34,7 +34,7 @@ func (in *writeInput) validationStatus() string {
 	return "unknown"
 }
 
-// prepare makes a write of an input, or refuses its record.
+// prepare validates and encodes the record of an inputWrite.
 func (s *Server) prepare(in *writeInput, iw inputWrite) (write, error) {
 	w := write{action: iw.action, path: pathOf(iw.collection, iw.rkey), swap: iw.swap}
 	if iw.action == "delete" {
@@ -66,15 +66,15 @@ func (s *Server) prepare(in *writeInput, iw inputWrite) (write, error) {
 	return w, err
 }
 
-// singleWrite is the write of a call that has one, with where it goes.
+// singleWrite is the only write of a request, with its account and repository.
 type singleWrite struct {
 	write
 	account *account
 	repo    *repository.Repository
 }
 
-// begin prepares the only write of a call and locks its repository, for the caller to
-// unlock unless there is an error.
+// begin prepares the only write of a request and locks its repository. If it succeeds, the caller
+// must unlock the repository.
 func (s *Server) begin(r *request) (*singleWrite, error) {
 	a, err := s.writable(r)
 	if err != nil {
@@ -89,8 +89,8 @@ func (s *Server) begin(r *request) (*singleWrite, error) {
 	return &singleWrite{w, a, repo}, nil
 }
 
-// putRecord is com.atproto.repo.putRecord. The same content again is answered
-// without commit, and without a look at the swap.
+// putRecord serves com.atproto.repo.putRecord. If the record already has this content, it succeeds
+// without a commit and without checking the swap.
 func (s *Server) putRecord(r *request) (any, error) {
 	w, err := s.begin(r)
 	if err != nil {
@@ -100,7 +100,7 @@ func (s *Server) putRecord(r *request) (any, error) {
 	old, exists := w.repo.Current().Record(w.path)
 	switch {
 	case exists && old.CID.Equals(w.cid):
-		return r.writes.answer(w.account, w.write, nil), nil
+		return r.writes.response(w.account, w.write, nil), nil
 	case exists:
 		w.action = "update"
 	default:
@@ -109,8 +109,8 @@ func (s *Server) putRecord(r *request) (any, error) {
 	return s.finish(r, w)
 }
 
-// createRecord is com.atproto.repo.createRecord. An existing key is an internal
-// error of the reference, and here.
+// createRecord serves com.atproto.repo.createRecord. As in the reference PDS, an existing key
+// causes an internal error.
 func (s *Server) createRecord(r *request) (any, error) {
 	w, err := s.begin(r)
 	if err != nil {
@@ -120,17 +120,17 @@ func (s *Server) createRecord(r *request) (any, error) {
 	return s.finish(r, w)
 }
 
-// finish commits the write of a record and answers.
+// finish commits a single write and returns the response.
 func (s *Server) finish(r *request, w *singleWrite) (any, error) {
 	snap, err := s.commit(r.ctx, w.repo, []write{w.write}, r.writes.swapCommit)
 	if err != nil {
 		return nil, err
 	}
-	return r.writes.answer(w.account, w.write, snap), nil
+	return r.writes.response(w.account, w.write, snap), nil
 }
 
-// deleteRecord is com.atproto.repo.deleteRecord. Nothing to delete is answered
-// without commit, and without a look at the swap.
+// deleteRecord serves com.atproto.repo.deleteRecord. If the record does not exist, it succeeds
+// without a commit and without checking the swap.
 func (s *Server) deleteRecord(r *request) (any, error) {
 	w, err := s.begin(r)
 	if err != nil {
@@ -147,8 +147,8 @@ func (s *Server) deleteRecord(r *request) (any, error) {
 	return object{"commit": commitView(snap)}, nil
 }
 
-// applyWrites is com.atproto.repo.applyWrites: one commit of at most 200 writes,
-// guarded by swapCommit alone.
+// applyWrites serves com.atproto.repo.applyWrites. It applies up to 200 writes as one commit, and
+// supports only swapCommit as a condition.
 func (s *Server) applyWrites(r *request) (any, error) {
 	a, err := s.writable(r)
 	if err != nil {
@@ -166,7 +166,7 @@ func (s *Server) applyWrites(r *request) (any, error) {
 		}
 		result := object{}
 		if w.action != "delete" {
-			result = in.answer(a, w, nil)
+			result = in.response(a, w, nil)
 		}
 		result["$type"] = applyWritesType + w.action + "Result"
 		writes, results = append(writes, w), append(results, result)
@@ -181,7 +181,8 @@ func (s *Server) applyWrites(r *request) (any, error) {
 	return object{"commit": commitView(snap), "results": results}, nil
 }
 
-// applyWritesPoints counts create 3, update 2, delete 1.
+// applyWritesPoints returns the cost of a request: 3 points per create, 2 per update and 1 per
+// delete.
 func applyWritesPoints(r *request) int {
 	points := 0
 	for _, w := range r.writes.writes {
@@ -197,8 +198,9 @@ func applyWritesPoints(r *request) int {
 	return points
 }
 
-// answer about a written record; a nil snapshot: no commit to tell of.
-func (in *writeInput) answer(a *account, w write, snap *repository.Snapshot) object {
+// response returns the response for a written record. If snap is nil, the response contains no
+// commit.
+func (in *writeInput) response(a *account, w write, snap *repository.Snapshot) object {
 	out := object{"uri": uri(a.DID, w.path), "cid": w.cid.String()}
 	if st := in.validationStatus(); st != "" {
 		out["validationStatus"] = st
@@ -209,12 +211,12 @@ func (in *writeInput) answer(a *account, w write, snap *repository.Snapshot) obj
 	return out
 }
 
-// commitView is a commit as answers show it.
+// commitView returns a commit in the format of a response.
 func commitView(snap *repository.Snapshot) object {
 	return object{"cid": snap.Commit.String(), "rev": snap.Rev}
 }
 
-// newRKey is a TID for a record without key, greater than all before.
+// newRKey generates a record key. It is a TID that is greater than all previously generated keys.
 func (s *Server) newRKey() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -222,7 +224,7 @@ func (s *Server) newRKey() string {
 	return s.lastRKey
 }
 
-// jsonText is a decoded value as JSON, for messages.
+// jsonText formats a value as JSON for an error message.
 func jsonText(v any) string {
 	b, err := json.Marshal(v)
 	if err != nil {
@@ -231,5 +233,5 @@ func jsonText(v any) string {
 	return string(b)
 }
 
-// place in a list of the body.
-func place(key string, i int) string { return "$." + key + "[" + strconv.Itoa(i) + "]" }
+// elementPath returns the JSON path of an element of a list in the body.
+func elementPath(key string, i int) string { return "$." + key + "[" + strconv.Itoa(i) + "]" }

@@ -18,8 +18,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/devpds/repository"
 )
 
-// How many events stay in memory: all that a test may want where there is no
-// other store, else a tail.
+// These are the numbers of recent events that stay in memory. A server without a disk store keeps
+// enough for any test. Other servers read older events from disk.
 const (
 	keepMemory = 20_000
 	keepDisk   = 1_000
@@ -34,18 +34,17 @@ type Server struct {
 	log    *firehose.Log
 	limits *limiters
 
-	// mu guards the index of accounts, repositories and tokens; never held while
-	// the store writes.
+	// mu guards accounts, repos and tokens. It is never held during a write to the store.
 	mu       sync.RWMutex
 	accounts accountIndex
 	repos    map[string]*repository.Repository
 	tokens   map[string]refreshToken
 
-	// publishMu is held from the numbering of events until they are published,
-	// so that what becomes visible does so in the order of its seqs. It is taken
-	// last, after a repository's lock or accountMu.
+	// publishMu is held from the assignment of sequence numbers until the events are published, so
+	// that changes become visible in sequence order. Acquire it after a repository's lock or
+	// accountMu.
 	publishMu sync.Mutex
-	// accountMu is held by whoever changes accounts or tokens.
+	// accountMu serializes changes to accounts and tokens.
 	accountMu sync.Mutex
 
 	lastRKey string // guarded by mu
@@ -56,17 +55,16 @@ type Server struct {
 	closeOnce  sync.Once
 	closeErr   error
 
-	// life ends when Close is called.
+	// life is canceled when Close is called.
 	life context.Context
 	end  context.CancelFunc
-	// enterMu makes counting in running and the end of life exclude each other.
+	// enterMu ensures that no request is added to running after life is canceled.
 	enterMu sync.Mutex
 	// running counts requests and goroutines; Close waits for them.
 	running sync.WaitGroup
 }
 
-// Open opens the data, makes the accounts that are missing, and serves until
-// Close.
+// Open loads the data, creates missing accounts, and serves until Close is called.
 func Open(c Config) (*Server, error) {
 	c = c.withDefaults()
 	s := &Server{
@@ -144,7 +142,7 @@ func (s *Server) listen() error {
 	if s.config.ListenAddr == "-" {
 		return nil
 	}
-	ln, err := listenAgain(s.life, s.config)
+	ln, err := listenReusingPort(s.life, s.config)
 	if err != nil {
 		return err
 	}
@@ -166,7 +164,7 @@ func (s *Server) listen() error {
 	return nil
 }
 
-// configure makes the accounts of Config, and settles their passwords.
+// configure creates the accounts in Config and sets their passwords.
 func (s *Server) configure() error {
 	for _, want := range s.config.Accounts {
 		file, password := "", want.Password
@@ -201,17 +199,18 @@ func (s *Server) configure() error {
 	return nil
 }
 
-// URL that clients call, without a slash at the end. It is also the did:plc
-// directory of its accounts: GET URL/DID.
+// URL returns the server's base URL, without a trailing slash. The server is also the did:plc
+// directory for its accounts, at GET URL/DID.
 func (s *Server) URL() string { return s.url }
 
-// Accounts that Config named, in its order.
+// Accounts returns the accounts that are listed in Config, in the same order.
 func (s *Server) Accounts() []Account { return append([]Account(nil), s.configured...) }
 
-// AdminPassword of com.atproto.admin.* with HTTP Basic, user "admin".
+// AdminPassword returns the password for the com.atproto.admin methods, which use HTTP Basic
+// authentication with the user "admin".
 func (s *Server) AdminPassword() string { return s.config.AdminPassword }
 
-// Close stops serving, ends the firehose connections and releases the data.
+// Close stops serving, closes the firehose connections and closes the store.
 func (s *Server) Close() error {
 	s.closeOnce.Do(func() {
 		s.enterMu.Lock()
@@ -227,7 +226,7 @@ func (s *Server) Close() error {
 	return s.closeErr
 }
 
-// enter counts a request, unless the server is closing.
+// enter adds a request to running. It returns false if the server is closing.
 func (s *Server) enter() bool {
 	s.enterMu.Lock()
 	defer s.enterMu.Unlock()

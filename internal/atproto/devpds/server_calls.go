@@ -10,10 +10,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/devpds/firehose"
 )
 
-// handleDomain is the domain of handles here.
+// handleDomain is the suffix of all handles on this server.
 const handleDomain = ".test"
 
-// describeServer is com.atproto.server.describeServer.
+// describeServer serves com.atproto.server.describeServer.
 func (s *Server) describeServer(*request) (any, error) {
 	return object{
 		"did": serviceDID, "availableUserDomains": []string{handleDomain}, "inviteCodeRequired": false,
@@ -21,7 +21,7 @@ func (s *Server) describeServer(*request) (any, error) {
 	}, nil
 }
 
-// serveCreateAccount is com.atproto.server.createAccount.
+// serveCreateAccount serves com.atproto.server.createAccount.
 func (s *Server) serveCreateAccount(r *request) (any, error) {
 	handle, err := r.text("handle")
 	if err != nil {
@@ -65,7 +65,7 @@ func (s *Server) serveCreateAccount(r *request) (any, error) {
 	return object{"handle": a.Handle, "did": a.DID, "didDoc": doc, "accessJwt": pair.access, "refreshJwt": pair.refresh}, nil
 }
 
-// createAppPassword is com.atproto.server.createAppPassword.
+// createAppPassword serves com.atproto.server.createAppPassword.
 func (s *Server) createAppPassword(r *request) (any, error) {
 	name, err := r.text("name")
 	if err != nil {
@@ -88,7 +88,7 @@ func (s *Server) createAppPassword(r *request) (any, error) {
 		}
 		for _, old := range a.AppPasswords {
 			if old.Name == name {
-				return nil, internalError() // the reference's unique key
+				return nil, internalError() // the reference PDS violates a unique constraint here
 			}
 		}
 		a.AppPasswords = append(a.AppPasswords, p)
@@ -100,12 +100,12 @@ func (s *Server) createAppPassword(r *request) (any, error) {
 	return object{"name": name, "password": password, "createdAt": firehose.FormatTime(p.CreatedAt), "privileged": p.Privileged}, nil
 }
 
-// deactivateAccount is com.atproto.server.deactivateAccount.
+// deactivateAccount serves com.atproto.server.deactivateAccount.
 func (s *Server) deactivateAccount(r *request) (any, error) {
 	return nil, s.deactivate(r.ctx, r.auth.did)
 }
 
-// deactivate an account, with an #account event.
+// deactivate deactivates an account and publishes an #account event.
 func (s *Server) deactivate(ctx context.Context, did string) error {
 	_, err := s.updateAccount(ctx, did, func(a *account) ([]firehose.Message, error) {
 		a.DeactivatedAt = s.clock.Now()
@@ -114,18 +114,18 @@ func (s *Server) deactivate(ctx context.Context, did string) error {
 	return renameNotFound(err, "InvalidRequest", "Account not found")
 }
 
-// activateAccount is com.atproto.server.activateAccount.
+// activateAccount serves com.atproto.server.activateAccount.
 func (s *Server) activateAccount(r *request) (any, error) {
 	return nil, s.activate(r.ctx, r.auth.did)
 }
 
-// activate an account, with #account, #identity and #sync events.
+// activate activates an account and publishes #account, #identity and #sync events.
 func (s *Server) activate(ctx context.Context, did string) error {
 	repo := s.repository(did)
 	if repo == nil {
 		return badRequest("AccountNotFound", "user not found")
 	}
-	repo.Lock() // so that the #sync event is the newest commit's
+	repo.Lock() // ensures that the #sync event contains the latest commit
 	defer repo.Unlock()
 	_, err := s.updateAccount(ctx, did, func(a *account) ([]firehose.Message, error) {
 		if a.TakedownRef != "" {
@@ -138,7 +138,8 @@ func (s *Server) activate(ctx context.Context, did string) error {
 	return renameNotFound(err, "AccountNotFound", "user not found")
 }
 
-// renameNotFound gives AccountNotFound the name and text of a call.
+// renameNotFound replaces an AccountNotFound error with the name and message that a specific method
+// uses.
 func renameNotFound(err error, name, text string) error {
 	var x *xrpcError
 	if errors.As(err, &x) && x.name == "AccountNotFound" {

@@ -2,7 +2,7 @@ package devpds
 
 import "strings"
 
-// sessionView is what the session calls answer about an account.
+// sessionView returns the account fields in the responses of the session methods.
 func sessionView(a *account) object {
 	out := object{"did": a.DID, "handle": a.Handle, "emailConfirmed": false, "active": a.status() == ""}
 	if a.Email != "" {
@@ -14,7 +14,7 @@ func sessionView(a *account) object {
 	return out
 }
 
-// parseLogin wants identifier and password.
+// parseLogin checks that the body contains an identifier and a password.
 func parseLogin(r *request) error {
 	if _, err := r.text("identifier"); err != nil {
 		return err
@@ -23,7 +23,7 @@ func parseLogin(r *request) error {
 	return err
 }
 
-// createSession is com.atproto.server.createSession, with the account's password
+// createSession serves com.atproto.server.createSession, with the account's password
 // or an app password.
 func (s *Server) createSession(r *request) (any, error) {
 	identifier, password := r.body["identifier"].(string), r.body["password"].(string)
@@ -67,7 +67,7 @@ func (s *Server) login(identifier string) *account {
 	return s.accounts.find(identifier)
 }
 
-// appPassword that matches, or nil.
+// appPassword returns the app password that matches, or nil.
 func (a *account) appPassword(password string) *appPassword {
 	for i := range a.AppPasswords {
 		if a.AppPasswords[i].Password.matches(password) {
@@ -77,8 +77,7 @@ func (a *account) appPassword(password string) *appPassword {
 	return nil
 }
 
-// openSession issues tokens and keeps the refresh token, except for an account
-// that is taken down.
+// openSession issues tokens. It stores the refresh token unless the account is taken down.
 func (s *Server) openSession(r *request, a *account, scope, app string) (tokenPair, error) {
 	t := refreshToken{ID: newTokenID(), DID: a.DID, AppPassword: app, ExpiresAt: s.clock.Now().Add(s.config.RefreshTTL)}
 	pair, err := s.issue(a.DID, scope, t.ID)
@@ -90,7 +89,7 @@ func (s *Server) openSession(r *request, a *account, scope, app string) (tokenPa
 	return pair, s.changeTokens(r, []refreshToken{t}, nil)
 }
 
-// changeTokens writes and drops refresh tokens; accountMu is held.
+// changeTokens stores and revokes refresh tokens. The caller must hold accountMu.
 func (s *Server) changeTokens(r *request, put []refreshToken, drop []string) error {
 	return s.publish(r.ctx, change{tokens: put, revoked: drop}, nil, func() {
 		s.mu.Lock()
@@ -104,7 +103,7 @@ func (s *Server) changeTokens(r *request, put []refreshToken, drop []string) err
 	})
 }
 
-// token by id.
+// token returns the refresh token with this ID.
 func (s *Server) token(id string) (refreshToken, bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -112,8 +111,8 @@ func (s *Server) token(id string) (refreshToken, bool) {
 	return t, ok
 }
 
-// refreshSession is com.atproto.server.refreshSession. A used token lives on for
-// a grace time and gives the same successor again.
+// refreshSession serves com.atproto.server.refreshSession. A used token remains valid for a grace
+// period, and yields the same successor each time.
 func (s *Server) refreshSession(r *request) (any, error) {
 	a := s.findAccount(r.auth.did)
 	if a == nil {
@@ -149,7 +148,8 @@ func (s *Server) refreshSession(r *request) (any, error) {
 	return out, nil
 }
 
-// scopeOf a session that an app password opened; "" is the account's password.
+// scopeOf returns the scope of a session. app is the name of its app password, or "" for the
+// account's main password.
 func scopeOf(a *account, app string) string {
 	if app == "" {
 		return scopeAccess
@@ -162,7 +162,7 @@ func scopeOf(a *account, app string) string {
 	return scopeAppPass
 }
 
-// expiredTokens of an account, to drop.
+// expiredTokens returns the IDs of an account's expired refresh tokens.
 func (s *Server) expiredTokens(did string) []string {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -175,7 +175,7 @@ func (s *Server) expiredTokens(did string) []string {
 	return ids
 }
 
-// getSession is com.atproto.server.getSession.
+// getSession serves com.atproto.server.getSession.
 func (s *Server) getSession(r *request) (any, error) {
 	a := s.findAccount(r.auth.did)
 	if a == nil || a.TakedownRef != "" {
@@ -184,7 +184,7 @@ func (s *Server) getSession(r *request) (any, error) {
 	return sessionView(a), nil
 }
 
-// deleteSession is com.atproto.server.deleteSession: it revokes the refresh token.
+// deleteSession serves com.atproto.server.deleteSession, which revokes the refresh token.
 func (s *Server) deleteSession(r *request) (any, error) {
 	s.accountMu.Lock()
 	defer s.accountMu.Unlock()

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// TestTokensExpire shows when tokens end, and with which errors.
+// TestTokensExpire checks when tokens expire, and which errors they then cause.
 func TestTokensExpire(t *testing.T) {
 	now := newFakeClock()
 	s, c := memory(t, Config{Clock: now, AccessTTL: time.Minute, RefreshTTL: time.Hour})
@@ -16,13 +16,13 @@ func TestTokensExpire(t *testing.T) {
 	now.step(time.Minute + time.Second)
 	r := c.put("a", object{}).want(t, 400, "ExpiredToken")
 	if r.text("message") != "Token has expired" {
-		t.Errorf("message %q", r.text("message"))
+		t.Errorf("message %q, want Token has expired", r.text("message"))
 	}
 	next := refresh.post("com.atproto.server.refreshSession", nil).want(t, 200, "")
 	c.token = next.text("accessJwt")
 	c.put("a", object{}).want(t, 200, "")
 
-	// The used token gives the same successor for a while.
+	// During the grace period, a used refresh token yields the same successor.
 	again := refresh.post("com.atproto.server.refreshSession", nil).want(t, 200, "")
 	if tokenID(t, s, again) != tokenID(t, s, next) {
 		t.Error("a used refresh token gave another successor")
@@ -34,8 +34,8 @@ func TestTokensExpire(t *testing.T) {
 	refresh.post("com.atproto.server.deleteSession", nil).want(t, 200, "")
 }
 
-// TestRefreshRotates shows that a refresh token has one successor, which works
-// after the grace time, when the first is gone.
+// TestRefreshRotates checks that a used refresh token is revoked after the grace period, and that
+// its successor still works.
 func TestRefreshRotates(t *testing.T) {
 	now := newFakeClock()
 	s, c := memory(t, Config{Clock: now})
@@ -46,7 +46,7 @@ func TestRefreshRotates(t *testing.T) {
 	now.step(refreshGrace + time.Second)
 	r := first.post("com.atproto.server.refreshSession", nil).want(t, 400, "ExpiredToken")
 	if r.text("message") != "Token has been revoked" {
-		t.Errorf("message %q", r.text("message"))
+		t.Errorf("message %q, want Token has been revoked", r.text("message"))
 	}
 	second.post("com.atproto.server.refreshSession", nil).want(t, 200, "")
 	if _, kept := s.token(mustParse(t, s, first.token).ID); kept {
@@ -54,20 +54,20 @@ func TestRefreshRotates(t *testing.T) {
 	}
 }
 
-// TestForeignTokens shows that tokens of another server, of another kind and with
-// a changed body don't pass.
+// TestForeignTokens checks that the server rejects another server's token, a truncated token and an
+// unsigned token.
 func TestForeignTokens(t *testing.T) {
 	other, stranger := memory(t, Config{})
 	_, c := memory(t, Config{})
 	for name, token := range map[string]string{
 		"another server's": stranger.token,
-		"cut":              c.token[:len(c.token)-2],
+		"truncated":        c.token[:len(c.token)-2],
 		"none algorithm":   "eyJhbGciOiJub25lIn0.e30.",
 	} {
 		probe := *c
 		probe.token = token
 		if r := probe.get("com.atproto.server.getSession"); r.status != 400 || r.text("error") != "InvalidToken" {
-			t.Errorf("%s token: %d %s", name, r.status, r.raw)
+			t.Errorf("%s token: got %d %s, want 400 InvalidToken", name, r.status, r.raw)
 		}
 	}
 	if other.AdminPassword() == "" {
@@ -75,7 +75,7 @@ func TestForeignTokens(t *testing.T) {
 	}
 }
 
-// tokenID is the id of the refresh token of an answer.
+// tokenID returns the ID of the refresh token in a response.
 func tokenID(t *testing.T, s *Server, a xrpcResponse) string {
 	t.Helper()
 	return mustParse(t, s, a.text("refreshJwt")).ID

@@ -5,28 +5,29 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/devpds/repository"
 )
 
-// store is what is durable. A change is all or nothing: a reader that saw its
-// effect will see it after a crash too.
+// store persists the server's state. Each change is atomic, and survives a crash once a reader has
+// seen it.
 type store interface {
 	// load reads everything but the events.
 	load() (*saved, error)
 	// apply makes a change durable in one transaction.
 	apply(change) error
-	// events after a seq, in order, at most limit.
+	// events returns up to limit events after a sequence number, in order.
 	events(after uint64, limit int) ([]firehose.Event, error)
-	// close releases it.
+	// close closes the store.
 	close() error
 }
 
-// saved is what load returns.
+// saved is the persisted state that load returns.
 type saved struct {
 	// secret signs session tokens.
 	secret []byte
-	// accounts, tokens and repos, in no order.
+	// accounts, tokens and repos are unordered.
 	accounts []*account
 	tokens   []refreshToken
 	repos    map[string]*repository.Snapshot
-	// lastSeq is the newest event's, forgotten the newest that was dropped.
+	// lastSeq is the sequence number of the newest event, and forgotten is that of the newest
+	// deleted event.
 	lastSeq, forgotten uint64
 }
 
@@ -34,20 +35,20 @@ type saved struct {
 type change struct {
 	// secret, if set, replaces the secret.
 	secret []byte
-	// accounts to write.
+	// accounts are created or replaced.
 	accounts []*account
-	// tokens to write and to drop (by id).
+	// tokens are stored, and the tokens with the IDs in revoked are deleted.
 	tokens  []refreshToken
 	revoked []string
-	// repo to change.
+	// repo, if set, is a change to one repository.
 	repo *repository.Change
-	// events to append; their seqs follow the last one.
+	// events are appended to the log. Their sequence numbers must follow the last stored event.
 	events []firehose.Event
-	// forget drops the events up to this seq.
+	// forget deletes the events up to this sequence number.
 	forget uint64
 }
 
-// memoryStore keeps nothing: the server's own memory is the store.
+// memoryStore persists nothing, so the state exists only in the server's memory.
 type memoryStore struct{ secret []byte }
 
 func (m memoryStore) load() (*saved, error)                      { return &saved{secret: m.secret}, nil }

@@ -39,8 +39,8 @@ const revLen = 13
 // returns.
 type boltStore struct{ db *bbolt.DB }
 
-// openBolt opens dir/pds.db, making it if need be. It fails at once when another
-// process has it open.
+// openBolt opens or creates dir/pds.db. It fails after two seconds if another process has the file
+// open.
 func openBolt(dir string) (*boltStore, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("make data directory: %w", err)
@@ -232,15 +232,15 @@ func (b *boltStore) load() (*saved, error) {
 	return s, nil
 }
 
-// repoKey is a key below a DID.
+// repoKey prefixes a key with a DID.
 func repoKey(did, key string) []byte {
 	return append(append([]byte(did), 0), key...)
 }
 
-// seqKey sorts as its number.
+// seqKey encodes a sequence number so that keys sort numerically.
 func seqKey(seq uint64) []byte { return binary.BigEndian.AppendUint64(nil, seq) }
 
-// keySeq is the number of a seqKey, 0 for none.
+// keySeq decodes a seqKey. It returns 0 for a missing key.
 func keySeq(key []byte) uint64 {
 	if len(key) != 8 {
 		return 0

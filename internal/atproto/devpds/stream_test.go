@@ -13,7 +13,7 @@ import (
 	"github.com/gorilla/websocket"
 )
 
-// fakeClock stands still until it is stepped.
+// fakeClock advances only when step is called.
 type fakeClock struct {
 	mu  sync.Mutex
 	now time.Time
@@ -56,7 +56,8 @@ func subscribe(t *testing.T, s *Server, query string) *subscription {
 	return &subscription{t, conn}
 }
 
-// next message: its type, "" for an error, "closed" at the end.
+// next returns the type and the body of the next message. The type is empty for an error frame, and
+// "closed" after the connection closes.
 func (s *subscription) next() (string, []byte) {
 	s.t.Helper()
 	if err := s.conn.SetReadDeadline(time.Now().Add(2 * time.Minute)); err != nil {
@@ -73,7 +74,7 @@ func (s *subscription) next() (string, []byte) {
 	return splitFrame(s.t, data)
 }
 
-// want the next message to be of a type.
+// want checks the type of the next message and returns its body.
 func (s *subscription) want(kind string) []byte {
 	s.t.Helper()
 	got, body := s.next()
@@ -83,7 +84,7 @@ func (s *subscription) want(kind string) []byte {
 	return body
 }
 
-// commit is the next message, a #commit.
+// commit returns the next message, which must be a #commit.
 func (s *subscription) commit() *comatproto.SyncSubscribeRepos_Commit {
 	s.t.Helper()
 	var m comatproto.SyncSubscribeRepos_Commit
@@ -93,9 +94,9 @@ func (s *subscription) commit() *comatproto.SyncSubscribeRepos_Commit {
 	return &m
 }
 
-// TestLiveAndBackfillMeet subscribes at every cursor while a writer writes; each
-// subscriber gets every event once, in order.
-func TestLiveAndBackfillMeet(t *testing.T) {
+// TestBackfillContinuesWithLiveEvents checks that subscribers that connect with a cursor during
+// concurrent writes receive every event once and in order.
+func TestBackfillContinuesWithLiveEvents(t *testing.T) {
 	for name, config := range map[string]Config{
 		"memory": {Memory: true},
 		"disk":   {Dir: t.TempDir()},
@@ -104,7 +105,7 @@ func TestLiveAndBackfillMeet(t *testing.T) {
 			config.MaxBuffer = 100_000
 			s := open(t, config)
 			if !config.Memory {
-				s.log.Keep(20) // most events leave memory
+				s.log.Keep(20) // most events must be read from disk
 			}
 			c := (&caller{t: t, base: s.URL()}).login(s.Accounts()[0])
 			const commits = 150
@@ -119,7 +120,7 @@ func TestLiveAndBackfillMeet(t *testing.T) {
 			}()
 			var readers sync.WaitGroup
 			for cursor := range uint64(40) {
-				sub := subscribe(t, s, subscribeAt(cursor*3%4)) // the account's own events are 1 to 4
+				sub := subscribe(t, s, subscribeAt(cursor*3%4)) // creating the account caused events 1 to 4
 				readers.Add(1)
 				go func() {
 					defer readers.Done()
@@ -143,8 +144,8 @@ func TestLiveAndBackfillMeet(t *testing.T) {
 	}
 }
 
-// TestSlowSubscriber shows that a subscriber that doesn't read is told so, and
-// hinders nobody.
+// TestSlowSubscriber checks that a subscriber that stops reading gets ConsumerTooSlow and does not
+// block other subscribers.
 func TestSlowSubscriber(t *testing.T) {
 	s, c := memory(t, Config{ListenAddr: "127.0.0.1:0", MaxBuffer: 10})
 	slow, fast := subscribe(t, s, ""), subscribe(t, s, "")
@@ -159,16 +160,17 @@ func TestSlowSubscriber(t *testing.T) {
 			continue
 		}
 		if kind != "" || !bytes.Contains(body, []byte("ConsumerTooSlow")) {
-			t.Fatalf("message %q %s", kind, body)
+			t.Fatalf("message %q %s, want a ConsumerTooSlow error", kind, body)
 		}
 		break
 	}
 	if end := slow.want("closed"); string(end) != "1008 ConsumerTooSlow" {
-		t.Errorf("closed %s", end)
+		t.Errorf("close frame = %s, want 1008 ConsumerTooSlow", end)
 	}
 }
 
-// TestMemoryForgets shows what a cursor gets that is older than what memory keeps.
+// TestMemoryForgets checks that an in-memory server responds to an outdated cursor with an #info
+// message and its oldest remaining event.
 func TestMemoryForgets(t *testing.T) {
 	s, c := memory(t, Config{ListenAddr: "127.0.0.1:0"})
 	s.log.Keep(8)
@@ -179,11 +181,11 @@ func TestMemoryForgets(t *testing.T) {
 	sub.want("#info")
 	last, forgotten, _ := s.log.State()
 	if m := sub.commit(); m.Seq != int64(forgotten)+1 || forgotten == 0 || last-forgotten < 8 {
-		t.Errorf("first event %d after %d were forgotten, of %d", m.Seq, forgotten, last)
+		t.Errorf("first event = %d with %d of %d forgotten, want the oldest of at least 8 remaining events", m.Seq, forgotten, last)
 	}
 }
 
-// TestCloseEndsSubscriptions shows that Close ends them, and waits for that.
+// TestCloseEndsSubscriptions checks that Close closes the subscribers' connections.
 func TestCloseEndsSubscriptions(t *testing.T) {
 	s, _ := memory(t, Config{ListenAddr: "127.0.0.1:0"})
 	sub := subscribe(t, s, "")
@@ -191,12 +193,12 @@ func TestCloseEndsSubscriptions(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, _, err := sub.conn.ReadMessage(); err == nil {
-		t.Error("a message after Close")
+		t.Error("received a message after Close")
 	}
 }
 
-// TestCloseEndsBlockedSubscription shows that Close doesn't wait for a subscriber
-// that doesn't read.
+// TestCloseEndsBlockedSubscription checks that Close does not wait for a subscriber that has
+// stopped reading.
 func TestCloseEndsBlockedSubscription(t *testing.T) {
 	s, c := memory(t, Config{ListenAddr: "127.0.0.1:0", MaxBuffer: 1000})
 	subscribe(t, s, "")

@@ -15,20 +15,20 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/devpds/firehose"
 )
 
-// pageSize is how many events a subscriber takes from the log at once.
+// pageSize is the number of events that a subscriber reads from the log at a time.
 const pageSize = 500
 
-// isUpgrade tells whether the client wants a websocket.
+// isUpgrade reports whether the client requests a WebSocket connection.
 func isUpgrade(r *http.Request) bool { return websocket.IsWebSocketUpgrade(r) }
 
 // subscriber is one connection of com.atproto.sync.subscribeRepos.
 type subscriber struct {
 	server *Server
 	conn   *websocket.Conn
-	// sent is the last seq sent, or the cursor.
+	// sent is the sequence number of the last event that was sent. Initially it is the cursor.
 	sent uint64
-	// live is true once the subscriber had everything: from then on it may lag
-	// by MaxBuffer events only.
+	// live is true once the subscriber has caught up. After that, it can lag by at most MaxBuffer
+	// events.
 	live bool
 }
 
@@ -38,26 +38,26 @@ type streamError struct{ name, text string }
 // Error implements error.
 func (e *streamError) Error() string { return e.name + ": " + e.text }
 
-// closeTimeout is how long the end of a connection may take to be told. It is not what
-// bounds it: the server's end closes every connection.
+// closeTimeout limits the time to send the close frame. It does not delay shutdown, because
+// Server.Close closes every connection.
 const closeTimeout = time.Minute
 
-// subscribeRepos is com.atproto.sync.subscribeRepos. It returns an error only
-// while it can still be answered.
+// subscribeRepos serves com.atproto.sync.subscribeRepos. It returns an error only if an HTTP
+// response can still be written.
 //
-// Where it begins is settled before the client is answered: unlike from the reference
-// PDS, whoever knows that it is connected misses nothing of what comes then.
+// It chooses the starting position before it completes the handshake. Unlike with the reference
+// PDS, a client therefore receives every event that occurs after it has connected.
 func (s *Server) subscribeRepos(w http.ResponseWriter, r *http.Request) error {
 	last, forgotten, _ := s.log.State()
 	upgrader := websocket.Upgrader{CheckOrigin: func(*http.Request) bool { return true }}
 	conn, err := upgrader.Upgrade(w, r, nil)
 	if err != nil {
-		return nil // answered by the upgrader
+		return nil // the upgrader has written the response
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(r.Context()))
 	defer cancel()
 	s.running.Add(1)
-	go func() { // reads control frames, and notices the end
+	go func() { // reads control frames and detects a closed connection
 		defer s.running.Done()
 		defer cancel()
 		for {
@@ -68,7 +68,7 @@ func (s *Server) subscribeRepos(w http.ResponseWriter, r *http.Request) error {
 	}()
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
-	defer context.AfterFunc(s.life, cancel)() //nolint:contextcheck // the server's end counts besides the connection's
+	defer context.AfterFunc(s.life, cancel)() //nolint:contextcheck // closing the server must also cancel the connection
 
 	sub := &subscriber{server: s, conn: conn}
 	if err = sub.begin(last, forgotten, r.URL.Query().Get("cursor"), r.URL.Query().Has("cursor")); err == nil {
@@ -78,7 +78,7 @@ func (s *Server) subscribeRepos(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// finish says why, and closes.
+// finish sends an error frame if err is a streamError, and closes the connection.
 func (sub *subscriber) finish(err error) {
 	var e *streamError
 	code, text := websocket.CloseNormalClosure, ""
@@ -120,7 +120,7 @@ func (sub *subscriber) run(ctx context.Context) error {
 				return tooSlow()
 			}
 			if err := sub.conn.WriteMessage(websocket.BinaryMessage, e.Frame); err != nil {
-				return err // the client is gone
+				return err // the client has disconnected
 			}
 			sub.sent = e.Seq
 		}
@@ -129,8 +129,9 @@ func (sub *subscriber) run(ctx context.Context) error {
 
 func tooSlow() error { return &streamError{"ConsumerTooSlow", "Stream consumer too slow"} }
 
-// begin finds where to start: after the last event, at the cursor, or, with an #info,
-// at the beginning of the back-fill window.
+// begin sets the starting position. Without a cursor, the stream starts after the last event. If
+// the cursor is outdated, begin sends an #info frame and starts at the beginning of the backfill
+// window.
 func (sub *subscriber) begin(last, forgotten uint64, cursor string, hasCursor bool) error {
 	log := sub.server.log
 	if !hasCursor {

@@ -30,7 +30,7 @@ func (s *Server) available(handleOrDID string, auth *credentials) (*account, err
 	return a, nil
 }
 
-// syncTarget is the snapshot of the repository that a query names by did.
+// syncTarget returns the current snapshot of the repository in the query's did parameter.
 func (s *Server) syncTarget(r *request) (*repository.Snapshot, error) {
 	did := r.params.Get("did")
 	if err := checkDID(did, "$.did"); err != nil {
@@ -43,7 +43,7 @@ func (s *Server) syncTarget(r *request) (*repository.Snapshot, error) {
 	return s.repository(a.DID).Current(), nil
 }
 
-// getLatestCommit is com.atproto.sync.getLatestCommit.
+// getLatestCommit serves com.atproto.sync.getLatestCommit.
 func (s *Server) getLatestCommit(r *request) (any, error) {
 	snap, err := s.syncTarget(r)
 	if err != nil {
@@ -52,8 +52,8 @@ func (s *Server) getLatestCommit(r *request) (any, error) {
 	return commitView(snap), nil
 }
 
-// syncGetRecord is com.atproto.sync.getRecord: a CAR with the commit, the MST
-// nodes on the way to the record's place, and the record if it is there.
+// syncGetRecord serves com.atproto.sync.getRecord. It returns a CAR file with the commit, the MST
+// nodes on the path to the record's key, and the record if it exists.
 func (s *Server) syncGetRecord(r *request) (any, error) {
 	_, collection, rkey, err := recordParams(r.params, "did")
 	if err != nil {
@@ -68,12 +68,12 @@ func (s *Server) syncGetRecord(r *request) (any, error) {
 		return nil, err
 	}
 	r.w.Header().Set("Content-Type", carType)
-	_, _ = r.w.Write(car) // the client is gone otherwise
+	_, _ = r.w.Write(car) // an error means that the client has disconnected
 	return handled{}, nil
 }
 
-// getRepo is com.atproto.sync.getRepo: the blocks of one snapshot that came after
-// the rev since, newest first.
+// getRepo serves com.atproto.sync.getRepo. It returns the blocks of the current snapshot that were
+// written after the rev in the "since" parameter, newest first.
 func (s *Server) getRepo(r *request) (any, error) {
 	snap, err := s.syncTarget(r)
 	if err != nil {
@@ -86,7 +86,7 @@ func (s *Server) getRepo(r *request) (any, error) {
 	return handled{}, nil
 }
 
-// getBlocks is com.atproto.sync.getBlocks. It fails if the current snapshot lacks one of the blocks.
+// getBlocks serves com.atproto.sync.getBlocks. It fails if the current snapshot lacks one of the blocks.
 func (s *Server) getBlocks(r *request) (any, error) {
 	snap, err := s.syncTarget(r)
 	if err != nil {
@@ -105,11 +105,11 @@ func (s *Server) getBlocks(r *request) (any, error) {
 		return nil, invalidRequest("Could not find cids: %v", err)
 	}
 	r.w.Header().Set("Content-Type", carType)
-	_, _ = r.w.Write(car) // the client is gone otherwise
+	_, _ = r.w.Write(car) // an error means that the client has disconnected
 	return handled{}, nil
 }
 
-// getRepoStatus is com.atproto.sync.getRepoStatus.
+// getRepoStatus serves com.atproto.sync.getRepoStatus.
 func (s *Server) getRepoStatus(r *request) (any, error) {
 	did := r.params.Get("did")
 	if err := checkDID(did, "$.did"); err != nil {
@@ -128,8 +128,8 @@ func (s *Server) getRepoStatus(r *request) (any, error) {
 	return out, nil
 }
 
-// listRepos is com.atproto.sync.listRepos: every account, the oldest first. The
-// cursor is "milliseconds::DID" of the last one.
+// listRepos serves com.atproto.sync.listRepos. It lists all accounts, oldest first. The cursor has
+// the form "milliseconds::DID" and identifies the last account of the page.
 func (s *Server) listRepos(r *request) (any, error) {
 	limit, err := limitParam(r.params, 500, 1000)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 )
 
-// Scopes of tokens.
+// These are the scopes and the types of tokens.
 const (
 	scopeAccess            = "com.atproto.access"
 	scopeRefresh           = "com.atproto.refresh"
@@ -23,30 +23,30 @@ const (
 	typeRefresh = "refresh+jwt"
 )
 
-// Which scopes an endpoint accepts.
+// These are the sets of scopes that endpoints accept.
 var (
 	accessFull     = []string{scopeAccess}
 	accessStandard = []string{scopeAccess, scopeAppPassPrivileged, scopeAppPass}
 )
 
-// refreshGrace is how long a refresh token that was used is good for the same
-// answer again.
+// refreshGrace is how long a refresh token remains valid after its first use.
 const refreshGrace = 2 * time.Hour
 
 // serviceDID is the audience of the tokens.
 const serviceDID = "did:web:localhost"
 
-// refreshToken is what is kept of a refresh token.
+// refreshToken is the stored state of a refresh token.
 type refreshToken struct {
 	ID, DID string
-	// AppPassword names the password that opened the session; "" is the account's.
+	// AppPassword is the name of the app password that opened the session. It is empty for the
+	// account's main password.
 	AppPassword string `json:",omitempty"`
 	ExpiresAt   time.Time
-	// NextID is the token that replaced it.
+	// NextID is the ID of the token that replaced this one.
 	NextID string `json:",omitempty"`
 }
 
-// claims of a token.
+// claims are the JWT claims of a token.
 type claims struct {
 	Scope string `json:"scope"`
 	// Lxm and Cnf mark service tokens and bound tokens, which are refused.
@@ -55,14 +55,14 @@ type claims struct {
 	jwt.RegisteredClaims
 }
 
-// newTokenID is a random id of a refresh token.
+// newTokenID returns a random ID for a refresh token.
 func newTokenID() string {
 	b := make([]byte, 32)
 	_, _ = rand.Read(b) // never fails
 	return base64.RawStdEncoding.EncodeToString(b)
 }
 
-// signToken makes a token; id is "" for an access token.
+// signToken returns a signed token. id is empty for an access token.
 func (s *Server) signToken(kind, scope, did, id string, ttl time.Duration) (string, error) {
 	now := s.clock.Now()
 	t := jwt.NewWithClaims(jwt.SigningMethodHS256, claims{Scope: scope, RegisteredClaims: jwt.RegisteredClaims{
@@ -77,7 +77,7 @@ func (s *Server) signToken(kind, scope, did, id string, ttl time.Duration) (stri
 	return signed, nil
 }
 
-// parseToken verifies a token of a kind and its scope.
+// parseToken verifies a token, and checks its type and its scope.
 func (s *Server) parseToken(token, kind string, scopes []string, allowExpired bool) (*claims, error) {
 	bad := func(text string) error { return badRequest("InvalidToken", "%s", text) }
 	options := []jwt.ParserOption{
@@ -102,10 +102,10 @@ func (s *Server) parseToken(token, kind string, scopes []string, allowExpired bo
 	return &c, nil
 }
 
-// tokenPair is what a session gets.
+// tokenPair contains the tokens of a session.
 type tokenPair struct{ access, refresh string }
 
-// issue makes a pair; the caller stores the refresh token.
+// issue signs an access token and a refresh token. The caller must store the refresh token.
 func (s *Server) issue(did, scope, refreshID string) (tokenPair, error) {
 	access, err := s.signToken(typeAccess, scope, did, "", s.config.AccessTTL)
 	if err != nil {

@@ -15,13 +15,14 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// Size limits of JSON bodies: of the calls that carry records, and of all others.
+// These constants limit the size of a JSON body, in bytes, for calls that contain records and for
+// all other calls.
 const (
 	recordBodyLimit = 1_000_000
 	otherBodyLimit  = 150 * 1024
 )
 
-// request is an XRPC call on its way to a handler.
+// request is a parsed XRPC call.
 type request struct {
 	ctx    context.Context
 	http   *http.Request
@@ -31,40 +32,41 @@ type request struct {
 	body map[string]any
 	// writes is the body of a call that writes records.
 	writes *writeInput
-	// auth is who calls, as the endpoint asked for it; nil: nobody.
+	// auth is the result of the endpoint's authentication. It is nil for an anonymous call.
 	auth *credentials
 }
 
-// endpoint is one method of the PDS. Its steps run in the reference's order:
-// parameters, authentication, body, rate limit, handler.
+// endpoint describes one XRPC method. A request is processed in the same order as in the reference
+// PDS: parameters, authentication, body, rate limit, handler.
 type endpoint struct {
-	// procedure is POST, otherwise GET.
+	// procedure is true for a POST method, and false for a GET method.
 	procedure bool
-	// input tells that a JSON body is expected; limit is its size, 0 is otherBodyLimit.
+	// input is true if a JSON body is required. limit is the body's maximum size, and defaults to
+	// otherBodyLimit.
 	input bool
 	limit int64
-	// parse checks the body further; nil: the handler does.
+	// parse, if set, validates the body before the request is charged to the rate limits.
 	parse func(*request) error
 	// params names the required query parameters.
 	params []string
-	// auth finds the caller; nil: anybody.
+	// auth authenticates the caller. If it is nil, anyone can call the method.
 	auth func(*Server, *http.Request) (*credentials, error)
-	// charges of the limiters besides the general one; nil: none.
+	// charges, if set, returns the request's costs in addition to the per-address limit.
 	charges func(*Server, *request) []charge
-	// uncounted keeps the call out of the general limit.
+	// uncounted exempts the call from the per-address limit.
 	uncounted bool
-	// handle answers: a value to encode as JSON, nil for an empty body, or
-	// handled where it wrote the answer itself.
+	// handle returns a value to encode as JSON, nil for an empty body, or handled{} if it has
+	// written the response itself.
 	handle func(*Server, *request) (any, error)
 }
 
-// handled is the answer of a handler that wrote to w.
+// handled is the result of a handler that has written the response itself.
 type handled struct{}
 
 // object is a JSON object.
 type object = map[string]any
 
-// Handler serves the PDS: /xrpc/…, and DID documents at /did:plc:….
+// Handler serves XRPC methods at /xrpc/… and DID documents at /did:plc:….
 func (s *Server) Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !s.enter() {
@@ -87,7 +89,7 @@ func (s *Server) Handler() http.Handler {
 	})
 }
 
-// serveXRPC answers one call.
+// serveXRPC runs one call and writes its response.
 func (s *Server) serveXRPC(w http.ResponseWriter, r *http.Request, nsid string) {
 	out, err := s.call(w, r, nsid)
 	if _, done := out.(handled); done && err == nil {
@@ -156,7 +158,7 @@ func (s *Server) call(w http.ResponseWriter, r *http.Request, nsid string) (any,
 	return e.handle(s, req)
 }
 
-// charge spends the request's points, where limits are on.
+// charge applies the request's costs if rate limits are enabled.
 func (s *Server) charge(w http.ResponseWriter, r *http.Request, e *endpoint, req *request) error {
 	if s.limits == nil {
 		return nil
@@ -213,7 +215,7 @@ func (req *request) readBody(e endpoint) error {
 	return nil
 }
 
-// checkParams wants the required parameters.
+// checkParams checks that the required parameters are present.
 func checkParams(nsid string, names []string, q url.Values) error {
 	for _, name := range names {
 		if !q.Has(name) {
@@ -223,7 +225,7 @@ func checkParams(nsid string, names []string, q url.Values) error {
 	return nil
 }
 
-// clientIP is the peer's address.
+// clientIP returns the client's IP address.
 func clientIP(r *http.Request) string {
 	host, _, err := net.SplitHostPort(r.RemoteAddr)
 	if err != nil {
@@ -232,7 +234,7 @@ func clientIP(r *http.Request) string {
 	return host
 }
 
-// writeJSON answers with a JSON body.
+// writeJSON writes a JSON response.
 func writeJSON(w http.ResponseWriter, status int, v any) {
 	var buf bytes.Buffer
 	enc := json.NewEncoder(&buf)
@@ -243,5 +245,5 @@ func writeJSON(w http.ResponseWriter, status int, v any) {
 	}
 	w.Header().Set("Content-Type", "application/json; charset=utf-8")
 	w.WriteHeader(status)
-	_, _ = w.Write(bytes.TrimSuffix(buf.Bytes(), []byte("\n"))) // the client is gone otherwise
+	_, _ = w.Write(bytes.TrimSuffix(buf.Bytes(), []byte("\n"))) // an error means that the client has disconnected
 }

@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// allowancePerAccount is the rate, in bytes per second, at which the allowance grows for each subscribed
-	// account. It is about what polling an account costs, or 2 MB a day.
+	// allowancePerAccount is the rate, in bytes per second, at which the allowance grows for each
+	// subscribed account. It is about 2 MB per day, which is the cost of polling the account
+	// instead.
 	allowancePerAccount = 24
 	// maxAllowance is the initial and the largest allowance, in bytes.
 	maxAllowance = 256 << 10
@@ -22,19 +23,20 @@ const (
 
 	// namespace is the prefix of this project's collections.
 	namespace = "computer.socialweb."
-	// namespaceDiscount divides the cost of other accounts' commits to these collections. Other installations on
-	// the same PDS write in short bursts, which do not justify polling.
+	// The cost of another account's commit to these collections is divided by namespaceDiscount.
+	// Other installations on the same PDS write in short bursts, which do not justify polling.
 	namespaceDiscount = 128
 )
 
-// allowance is a token bucket for the bytes of a firehose that no subscriber wants.
+// allowance is a token bucket that limits the bytes of firehose events that have no subscriber.
 type allowance struct {
 	mu    sync.Mutex // guards the fields below
 	bytes float64
 	at    time.Time
 }
 
-// spend subtracts bytes from the allowance and returns the rest, which is negative if it is used up.
+// spend subtracts bytes from the allowance and returns the balance, which is negative if the
+// allowance is exhausted.
 func (a *Auto) spend(bytes int) int {
 	rate, now, b := float64(allowancePerAccount*max(1, a.hub.count())), a.o.Clock.Now(), &a.allowance
 	b.mu.Lock()

@@ -22,10 +22,10 @@ import (
 const PublicJetstream = "wss://jetstream2.us-east.bsky.network"
 
 const (
-	// firstProbe and lastProbe bound the pause, which doubles, between the checks of whether a busy firehose
-	// has become quiet.
+	// While Auto polls, it periodically probes whether the firehose has become quiet. The interval
+	// starts at firstProbe and doubles up to lastProbe.
 	firstProbe, lastProbe = 5 * time.Minute, 30 * time.Minute
-	// probeDuration is how long a check listens, and probeBytes is how much it may read.
+	// probeDuration is how long a probe listens, and probeBytes is how much it can read.
 	probeDuration, probeBytes = 20 * time.Second, 8 << 10
 )
 
@@ -42,8 +42,9 @@ type AutoOptions struct {
 	DisablePublicJetstream bool
 }
 
-// Auto is the Source that chooses by cost. It reads the firehose until the unwanted events exceed an allowance.
-// It then polls the subscribed repositories, and returns to the firehose when that has become quiet.
+// Auto is a Source that switches between the firehose and polling to limit network traffic. It
+// reads the firehose until events without a subscriber exceed an allowance. It then polls the
+// subscribed repositories until the firehose is quiet again.
 //
 // While it polls, a Jetstream only triggers an early poll. Subscribers therefore get the same verified and
 // complete events if the Jetstream is down, lags or does not carry an account.
@@ -53,12 +54,13 @@ type Auto struct {
 	allowance allowance
 	// public is true if the latest connection to the PDS went to a public address.
 	public atomic.Bool
-	// One of firehose and poller is set while Run runs.
+	// While Run is running, either firehose or poller is set.
 	firehose atomic.Pointer[Firehose]
 	poller   atomic.Pointer[poller]
 
 	mu sync.Mutex // guards active
-	// active has the time at which a change of each subscribed repository was last seen or expected.
+	// active contains the time at which a change of each subscribed repository was last seen or
+	// expected.
 	active map[string]time.Time
 }
 
@@ -157,7 +159,7 @@ func (a *Auto) stream(ctx context.Context) {
 	}
 	a.firehose.Store(f)
 	defer a.firehose.Store(nil)
-	_ = f.Run(ctx) // it returns only nil
+	_ = f.Run(ctx) // Run always returns nil
 }
 
 // poll polls until the firehose is quiet or ctx is canceled.

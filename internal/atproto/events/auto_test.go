@@ -155,7 +155,7 @@ func (e *autoEnv) flood(t *testing.T) {
 	require.Equal(t, events.Gap, e.next(t).Kind)
 }
 
-// catchUp returns the event that brings the subscriber to alice's latest commit.
+// catchUp calls CatchUp for alice's latest commit, and returns the resulting event.
 func (e *autoEnv) catchUp(t *testing.T) events.Event {
 	t.Helper()
 	rev, err := e.alice.Rev(t.Context())
@@ -234,7 +234,7 @@ func TestAutoUsesAJetstream(t *testing.T) {
 		o.Jetstream = strings.Replace(jetstream.URL, "http", "ws", 1)
 	})
 	e.flood(t)
-	for _, rkey := range []string{"first", "second", "third"} { // the clock stands still, so no timer causes a poll
+	for _, rkey := range []string{"first", "second", "third"} { // the fake clock does not advance, so only the Jetstream can trigger a poll
 		e.alice.Put(t, lexicons.MarketRFP, rkey, map[string]any{})
 		require.Equal(t, []string{"create " + rkey}, opsOf(e.next(t)))
 	}

@@ -24,8 +24,8 @@ const (
 	// activeInterval is the time between two polls right after a change. The interval then grows to the time since
 	// the change divided by slowdown.
 	activeInterval, slowdown = 500 * time.Millisecond, 16
-	// idleSpacing and activeSpacing are the average time between two polls on one PDS, at least. Bluesky allows ten
-	// requests a second from one address.
+	// idleSpacing and activeSpacing are the minimum average intervals between two polls on the same
+	// PDS. Bluesky allows ten requests per second from one address.
 	idleSpacing, activeSpacing = 500 * time.Millisecond, 200 * time.Millisecond
 	// triggerBurst is the number of polls that a Jetstream can trigger at once. After that, it triggers at most one in
 	// each activeInterval.
@@ -50,7 +50,7 @@ type poller struct {
 type polledRepo struct {
 	did  string
 	stop func()
-	// triggered holds a token if the next poll must not wait.
+	// triggered is signaled to start the next poll immediately.
 	triggered chan struct{}
 
 	// rev is the rev up to which events have been delivered.
@@ -86,7 +86,7 @@ func (p *poller) run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	if p.jetstream != nil {
-		running.Go(func() { _ = p.jetstream.Run(ctx) }) // it returns only nil
+		running.Go(func() { _ = p.jetstream.Run(ctx) }) // Run always returns nil
 	}
 	for ; ctx.Err() == nil; p.hub.wait(ctx) {
 		dids := p.hub.dids()

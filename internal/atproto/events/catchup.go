@@ -8,15 +8,15 @@ import (
 	"github.com/gorilla/websocket"
 )
 
-// ErrNoCursor: CatchUp has no place in the stream to begin from.
+// ErrNoCursor means that CatchUp has no position in the stream from which to start.
 var ErrNoCursor = errors.New("no cursor yet")
 
-// CatchUp delivers what the PDS has already written of did up to rev, without
-// waiting for its sequencer: an idle reference PDS looks for new events up to a
-// second late, but serves a new connection from its database at once. It opens a
-// second connection from the current cursor and reads it until rev was
-// processed, by either connection, or ctx ends. Events go through the same
-// handlers, in order, and once.
+// CatchUp delivers the events of did up to rev without waiting for the main connection. An idle
+// reference PDS sends new events up to a second late, but serves a new connection from its database
+// immediately.
+//
+// CatchUp therefore opens a second connection at the current cursor, and reads it until either
+// connection has processed rev or ctx is done. Handlers still receive each event once and in order.
 func (f *Firehose) CatchUp(ctx context.Context, did, rev string) error {
 	if f.reached(did, rev) {
 		return nil
@@ -24,7 +24,7 @@ func (f *Firehose) CatchUp(ctx context.Context, did, rev string) error {
 	if f.Cursor() == 0 {
 		return fmt.Errorf("catch up: %w", ErrNoCursor)
 	}
-	// The main connection may bring it first: then reading is over.
+	// Stop reading if the main connection reaches rev first.
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	watched := make(chan struct{})
@@ -45,7 +45,7 @@ func (f *Firehose) CatchUp(ctx context.Context, did, rev string) error {
 			}
 			m, derr := decodeFrame(b)
 			if derr != nil {
-				err = derr // the main connection will meet it and deal with it
+				err = derr // the main connection will receive the same frame and handle the error
 				break
 			}
 			if m.info == nil {
@@ -59,14 +59,14 @@ func (f *Firehose) CatchUp(ctx context.Context, did, rev string) error {
 	return fmt.Errorf("catch up with %s: %w", did, errors.Join(err, ctx.Err()))
 }
 
-// reached tells whether did's events have been processed up to rev.
+// reached reports whether did's events have been processed up to rev.
 func (f *Firehose) reached(did, rev string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.revs[did] >= rev
 }
 
-// watch returns when did's events have been processed up to rev, or ctx ended.
+// watch blocks until did's events have been processed up to rev, or ctx is done.
 func (f *Firehose) watch(ctx context.Context, did, rev string) {
 	for {
 		f.mu.Lock()

@@ -15,7 +15,7 @@ func TestCatchUp(t *testing.T) {
 	go func() { done <- h.CatchUp(context.Background(), testDID, b.Rev) }()
 	second := h.stream.next(t)
 	if second.query != "cursor=5" {
-		t.Errorf("the second connection asks for %q", second.query)
+		t.Errorf("the second connection has the query %q, want cursor=5", second.query)
 	}
 	h.sendCommit(t, second, a)
 	h.sendCommit(t, second, b)
@@ -24,14 +24,14 @@ func TestCatchUp(t *testing.T) {
 	}
 	h.want(t, Commit, a.Rev)
 	h.want(t, Commit, b.Rev)
-	// The main connection brings them later; and whatever follows, once.
+	// The main connection receives the same commits later. Only the new commit is delivered.
 	h.sendCommit(t, main, a)
 	h.sendCommit(t, main, b)
 	d := h.acct.commit(8, "d", "D")
 	h.sendCommit(t, main, d)
 	h.want(t, Commit, d.Rev)
 
-	// The main connection may be first.
+	// CatchUp also returns if the main connection receives the commit first.
 	e := h.acct.commit(9, "e", "E")
 	go func() { done <- h.CatchUp(context.Background(), testDID, e.Rev) }()
 	h.stream.next(t)
@@ -41,11 +41,12 @@ func TestCatchUp(t *testing.T) {
 	}
 	h.want(t, Commit, e.Rev)
 
-	// It ends with its context, and is nothing to do when the rev was seen.
+	// CatchUp fails when its context is done, and returns immediately if the rev was already
+	// processed.
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
 	if err := h.CatchUp(ctx, testDID, "3zzzzzzzzzz22"); err == nil {
-		t.Error("caught up with what never came")
+		t.Error("CatchUp succeeded for a rev that was never sent")
 	}
 	if err := h.CatchUp(ctx, testDID, e.Rev); err != nil {
 		t.Error(err)

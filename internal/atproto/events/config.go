@@ -9,26 +9,25 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 )
 
-// Stream is what the streaming sources have in common. The zero value of every
-// field but the ones named required is useful.
+// Stream contains the options that the streaming sources share. Only URL is required.
 type Stream struct {
-	// URL of the service: the base URL of the PDS for a Firehose, of the Jetstream
-	// for a Jetstream. Required.
+	// URL is the base URL of the PDS or the Jetstream server. It is required.
 	URL string
-	// Collections whose ops are delivered; none: all.
+	// Collections selects the operations to deliver. If it is empty, all operations are delivered.
 	Collections []string
-	// Dialer opens the connection; nil: pdsnet.NewDialer(false), which refuses
-	// private addresses.
+	// Dialer opens the connection. It defaults to pdsnet.NewDialer(false), which rejects private
+	// addresses.
 	Dialer pdsnet.Dialer
-	// Clock for backoff; nil: the real one.
+	// Clock is used for backoff. It defaults to the real clock.
 	Clock clock.WithTicker
-	// PingEvery is how often we ask whether the other side is there; 0: 15 s.
+	// PingEvery is the interval between WebSocket pings. It defaults to 15 seconds.
 	PingEvery time.Duration
-	// ReadTimeout ends a connection on which nothing arrived, not even an answer
-	// to a ping; 0: three times PingEvery.
+	// ReadTimeout closes a connection that has received nothing for this long, not even a pong. It
+	// defaults to three times PingEvery.
 	ReadTimeout time.Duration
-	// MinBackoff and MaxBackoff bound the pause between attempts to connect; 0:
-	// 200 ms and 4 s. What happened while a PDS was away reaches watches that late.
+	// MinBackoff and MaxBackoff bound the delay between connection attempts, and default to 200 ms
+	// and 4 seconds. After a PDS outage, this delay also postpones the delivery of changes to
+	// watches.
 	MinBackoff, MaxBackoff time.Duration
 }
 
@@ -59,8 +58,8 @@ func (s Stream) complete() (Stream, error) {
 	return s, nil
 }
 
-// backoff grows from min to max, with jitter, so that the replicas of a server
-// don't come back to a restarted PDS at the same moment.
+// backoff doubles a delay from min to max. It adds jitter, so that the server's replicas do not
+// reconnect to a restarted PDS at the same time.
 type backoff struct {
 	min, max, next time.Duration
 }

@@ -24,8 +24,8 @@ import (
 const (
 	testDID        = "did:plc:aaaaaaaaaaaaaaaaaaaaaaaa"
 	testCollection = "computer.socialweb.infra"
-	// patience is how long a test waits for what must happen.
-	patience = 2 * time.Minute
+	// waitTimeout is how long a test waits for an expected event.
+	waitTimeout = 2 * time.Minute
 )
 
 // conn is one connection to a fake stream.
@@ -68,14 +68,14 @@ func newFakeStream(t *testing.T) *fakeStream {
 	return f
 }
 
-// next is the next connection.
+// next waits for the next connection.
 func (f *fakeStream) next(t *testing.T) *conn {
 	t.Helper()
 	select {
 	case c := <-f.conns:
 		return c
-	case <-time.After(patience):
-		t.Fatal("nobody connected")
+	case <-time.After(waitTimeout):
+		t.Fatal("timed out waiting for a connection")
 		return nil
 	}
 }
@@ -94,26 +94,26 @@ func (f *fakeStream) stream() Stream {
 	}
 }
 
-// recorder keeps what a handler got.
+// recorder collects the events that a handler receives.
 type recorder struct{ ch chan Event }
 
 func newRecorder() *recorder { return &recorder{ch: make(chan Event, 1000)} }
 
 func (r *recorder) handle(e Event) { r.ch <- e }
 
-// next is the next event.
+// next waits for the next event.
 func (r *recorder) next(t *testing.T) Event {
 	t.Helper()
 	select {
 	case e := <-r.ch:
 		return e
-	case <-time.After(patience):
-		t.Fatal("no event")
+	case <-time.After(waitTimeout):
+		t.Fatal("timed out waiting for an event")
 		return Event{}
 	}
 }
 
-// want checks the next event: its kind and rev.
+// want checks the kind and the rev of the next event.
 func (r *recorder) want(t *testing.T, kind Kind, rev string) Event {
 	t.Helper()
 	e := r.next(t)
@@ -123,8 +123,8 @@ func (r *recorder) want(t *testing.T, kind Kind, rev string) Event {
 	return e
 }
 
-// none checks that nothing more was delivered. It must be called when nothing
-// more can come.
+// none checks that no event is pending. It does not wait, so call it only when no event can be in
+// flight.
 func (r *recorder) none(t *testing.T) {
 	t.Helper()
 	select {
@@ -150,7 +150,7 @@ func start(t *testing.T, s Source) (stop func()) {
 	return stop
 }
 
-// account makes the commits of a repository, as a PDS emits them.
+// account builds the commit events of a repository, as a PDS sends them.
 type account struct {
 	t    testing.TB
 	key  atcrypto.PrivateKey
@@ -183,7 +183,7 @@ func (a *account) build() *cartest.Built {
 	return a.prev
 }
 
-// commit puts (or, with an empty text, deletes) the record rkey.
+// commit returns an event that writes the record rkey, or deletes it if text is empty.
 func (a *account) commit(seq int64, rkey, text string) *comatproto.SyncSubscribeRepos_Commit {
 	a.t.Helper()
 	path := testCollection + "/" + rkey

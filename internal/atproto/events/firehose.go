@@ -15,34 +15,34 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/awake"
 )
 
-// FirehoseOptions of NewFirehose.
+// FirehoseOptions configures NewFirehose.
 type FirehoseOptions struct {
 	Stream
-	// Cursor to begin with, 0: none.
+	// Cursor is the sequence number after which to start. If it is 0, the stream starts with live
+	// events.
 	Cursor int64
 }
 
-// Firehose is the Source over com.atproto.sync.subscribeRepos: one connection
-// for all subscribed repositories of a PDS. It remembers the sequence number of
-// the last event and asks for what came after it when it reconnects.
+// Firehose is a Source that uses com.atproto.sync.subscribeRepos, with one connection for all
+// subscribed repositories of a PDS. After a reconnect, it resumes from the sequence number of the
+// last event.
 type Firehose struct {
-	o          FirehoseOptions
-	hub        *hub
-	complaints throttledLogger
+	o        FirehoseOptions
+	hub      *hub
+	errorLog throttledLogger
 	// meter is called with the size of each frame or refused handshake of the main connection. m is nil if there
 	// is no message.
 	meter func(bytes int, m *message)
-	// heard is when the main connection last received a frame. Only Run uses it.
-	heard time.Time
+	// lastFrameAt is when the main connection last received a frame. Only Run uses it.
+	lastFrameAt time.Time
 
-	// mu serializes the processing of messages, whichever connection they come
-	// from, and guards the fields below.
+	// mu serializes the processing of messages from all connections, and guards the fields below.
 	mu sync.Mutex
-	// cursor is the sequence number of the last message that was processed; 0:
-	// none. A message that is not after it has been seen.
+	// cursor is the sequence number of the last processed message, or 0. Messages up to this number
+	// are duplicates.
 	cursor int64
-	// revs holds the last rev of each subscribed repository since its last Gap; until
-	// the next message also of those whose subscription has ended.
+	// revs contains the last known rev of each subscribed repository. The entry of a canceled
+	// subscription is removed with the next message.
 	revs map[string]string
 	// progress is closed and replaced when a message was processed.
 	progress chan struct{}
@@ -50,7 +50,7 @@ type Firehose struct {
 
 var _ Source = (*Firehose)(nil)
 
-// NewFirehose makes a Firehose; Run starts it.
+// NewFirehose returns a Firehose. Run starts it.
 func NewFirehose(o FirehoseOptions) (*Firehose, error) {
 	s, err := o.complete()
 	if err != nil {
@@ -63,7 +63,7 @@ func NewFirehose(o FirehoseOptions) (*Firehose, error) {
 // firehoseFor returns a Firehose for complete options and existing subscriptions.
 func firehoseFor(o FirehoseOptions, subscriptions *hub) *Firehose {
 	return &Firehose{
-		o: o, hub: subscriptions, meter: func(int, *message) {}, heard: o.Clock.Now(),
+		o: o, hub: subscriptions, meter: func(int, *message) {}, lastFrameAt: o.Clock.Now(),
 		cursor: o.Cursor, revs: map[string]string{}, progress: make(chan struct{}),
 	}
 }
@@ -74,14 +74,14 @@ func (f *Firehose) Subscribe(did string, h Handler) (cancel func()) { return f.h
 // Connected implements Source.
 func (f *Firehose) Connected() bool { return f.hub.isConnected() }
 
-// Cursor is the sequence number of the last message; 0: none yet.
+// Cursor returns the sequence number of the last message, or 0 if there has been none.
 func (f *Firehose) Cursor() int64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.cursor
 }
 
-// Run implements Source. It returns nil when ctx ended.
+// Run implements Source. It returns nil when ctx is done.
 func (f *Firehose) Run(ctx context.Context) error {
 	log := klog.FromContext(ctx).WithValues("firehose", f.o.URL)
 	wait := backoff{min: f.o.MinBackoff, max: f.o.MaxBackoff}
@@ -99,13 +99,13 @@ func (f *Firehose) Run(ctx context.Context) error {
 	return nil
 }
 
-// session connects and processes messages until the connection ends. received
-// tells whether there were any.
+// session connects and processes messages until the connection ends. received is true if any
+// message arrived.
 func (f *Firehose) session(ctx context.Context) (received bool, err error) {
-	if awake.Elapsed(f.heard, f.o.Clock.Now()) > maxReplay {
+	if awake.Elapsed(f.lastFrameAt, f.o.Clock.Now()) > maxReplay {
 		f.forgetCursor()
 	}
-	anew := f.Cursor() == 0
+	noCursor := f.Cursor() == 0
 	k, err := f.connect(ctx)
 	if errors.Is(err, websocket.ErrBadHandshake) {
 		f.meter(handshakeBytes, nil)
@@ -114,9 +114,9 @@ func (f *Firehose) session(ctx context.Context) (received bool, err error) {
 		return false, err
 	}
 	defer k.close()
-	if anew {
-		f.hub.gapAll(reasonAnew)
-		defer f.settle(ctx)()
+	if noCursor {
+		f.hub.gapAll(reasonNoCursor)
+		defer f.scheduleSecondGap(ctx)()
 	}
 	f.hub.setConnected(true)
 	for ctx.Err() == nil {
@@ -124,7 +124,7 @@ func (f *Firehose) session(ctx context.Context) (received bool, err error) {
 		if err != nil {
 			return received, fmt.Errorf("read: %w", err)
 		}
-		f.heard = f.o.Clock.Now()
+		f.lastFrameAt = f.o.Clock.Now()
 		if err := f.receive(ctx, b); err != nil {
 			return received, err
 		}
@@ -133,8 +133,9 @@ func (f *Firehose) session(ctx context.Context) (received bool, err error) {
 	return received, ctx.Err()
 }
 
-// maxReplay is the longest time whose events a new connection requests. After a longer sleep or outage, a resync of
-// the subscribed repositories costs less than the backlog of all accounts.
+// maxReplay is the longest disconnection after which the firehose resumes from its cursor. After a
+// longer sleep or outage, a resync of the subscribed repositories costs less than the backlog of
+// all accounts.
 const maxReplay = 10 * time.Minute
 
 // forgetCursor makes the next connection start with the live events, and therefore with a Gap.
@@ -155,22 +156,21 @@ func (f *Firehose) connect(ctx context.Context) (*socket, error) {
 	return f.o.dial(ctx, path)
 }
 
-const reasonAnew = "connected without a cursor"
+const reasonNoCursor = "connected without a cursor"
 
-// settleAfter is how long after a connection without a cursor a second Gap
-// follows.
-const settleAfter = 2 * time.Second
+// secondGapDelay is the time between a connection without a cursor and its second Gap.
+const secondGapDelay = 2 * time.Second
 
-// settle sends a second Gap some time after a connection without a cursor: the
-// handshake may be over before the PDS listens to its own events, and what falls
-// in between is in no stream. The function that is returned ends the wait.
-func (f *Firehose) settle(ctx context.Context) (stop func()) {
+// scheduleSecondGap sends another Gap shortly after a connection without a cursor. A PDS can
+// complete the handshake before it subscribes to its own events, so events in between are never
+// sent. The returned function cancels the Gap.
+func (f *Firehose) scheduleSecondGap(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		if sleep(ctx, f.o.Clock, settleAfter) {
-			f.hub.gapAll(reasonAnew)
+		if sleep(ctx, f.o.Clock, secondGapDelay) {
+			f.hub.gapAll(reasonNoCursor)
 		}
 	}()
 	return func() {
@@ -189,29 +189,29 @@ func (f *Firehose) receive(ctx context.Context, frame []byte) error {
 		f.streamError(se)
 		return err
 	case err != nil:
-		// What it said is unknown, and whose it was.
-		f.lose("a frame could not be decoded", false)
-		f.complaints.log(ctx, f.o.Clock, err, "Failed to decode a firehose frame", "firehose", f.o.URL)
+		// The frame could have been an event of any repository.
+		f.reportLoss("a frame could not be decoded", false)
+		f.errorLog.log(ctx, f.o.Clock, err, "Failed to decode a firehose frame", "firehose", f.o.URL)
 		return nil
 	}
 	f.process(ctx, m)
 	return nil
 }
 
-// streamError prepares the next connection for what the PDS complained about.
+// streamError handles an error frame, and prepares the state for the next connection.
 func (f *Firehose) streamError(e *streamError) {
 	switch e.Name {
 	case "FutureCursor":
-		// The PDS has fewer events than we saw: its sequence began anew.
-		f.lose("FutureCursor: the PDS has reset its sequence numbers", true)
+		// The cursor is ahead of the PDS's last event, so the PDS has restarted its sequence.
+		f.reportLoss("FutureCursor: the PDS has reset its sequence numbers", true)
 	case "ConsumerTooSlow":
-		f.lose("ConsumerTooSlow", false)
+		f.reportLoss("ConsumerTooSlow", false)
 	}
 }
 
-// lose forgets what the next revs must follow on, and tells everyone. restart
-// forgets the cursor too.
-func (f *Firehose) lose(reason string, restart bool) {
+// reportLoss clears the known revs and sends a Gap to all subscribers. If restart is true, it also
+// clears the cursor.
+func (f *Firehose) reportLoss(reason string, restart bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	clear(f.revs)

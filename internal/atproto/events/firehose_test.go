@@ -20,14 +20,14 @@ type firehose struct {
 	stop   func()
 }
 
-// neverSettlingClock is a clock by which settleAfter never passes: a slow test would be told of a
-// second Gap somewhere.
-type neverSettlingClock struct{ clock.RealClock }
+// noSecondGapClock never fires the timer for secondGapDelay. Otherwise a slow test could receive an
+// unexpected second Gap.
+type noSecondGapClock struct{ clock.RealClock }
 
 // NewTimer implements clock.Clock.
-func (c neverSettlingClock) NewTimer(d time.Duration) clock.Timer {
+func (c noSecondGapClock) NewTimer(d time.Duration) clock.Timer {
 	t := c.RealClock.NewTimer(d)
-	if d == settleAfter {
+	if d == secondGapDelay {
 		t.Stop()
 	}
 	return t
@@ -37,7 +37,7 @@ func newFirehose(t *testing.T, cursor int64, change func(*FirehoseOptions)) *fir
 	t.Helper()
 	h := &firehose{recorder: newRecorder(), stream: newFakeStream(t), acct: newAccount(t)}
 	o := FirehoseOptions{Stream: h.stream.stream(), Cursor: cursor}
-	o.Clock = neverSettlingClock{}
+	o.Clock = noSecondGapClock{}
 	if change != nil {
 		change(&o)
 	}
@@ -60,30 +60,30 @@ func TestFirehoseDelivers(t *testing.T) {
 	h := newFirehose(t, 0, nil)
 	c := h.stream.next(t)
 	if c.query != "" {
-		t.Errorf("the first connection asks for %q", c.query)
+		t.Errorf("the first connection has the query %q, want none", c.query)
 	}
 	h.want(t, Gap, "")
 	a := h.acct.commit(11, "a", "A")
 	h.sendCommit(t, c, a)
 	e := h.want(t, Commit, a.Rev)
 	if len(e.Ops) != 1 || e.Ops[0] != (Op{Action: "create", Collection: testCollection, RKey: "a", CID: a.Ops[0].Cid.String()}) || e.Since != *a.Since {
-		t.Errorf("%+v", e)
+		t.Errorf("event = %+v, want the creation of record a and the previous rev", e)
 	}
 	b := h.acct.commit(12, "a", "B")
 	h.sendCommit(t, c, b)
 	h.want(t, Commit, b.Rev)
-	d := h.acct.commit(15, "a", "") // seq has gaps
+	d := h.acct.commit(15, "a", "") // sequence numbers need not be consecutive
 	h.sendCommit(t, c, d)
 	if e := h.want(t, Commit, d.Rev); e.Ops[0] != (Op{Action: "delete", Collection: testCollection, RKey: "a"}) {
-		t.Errorf("%+v", e)
+		t.Errorf("event = %+v, want the deletion of record a", e)
 	}
-	h.sendCommit(t, c, b) // again
+	h.sendCommit(t, c, b) // duplicates must be ignored
 	h.sendCommit(t, c, d)
 	e1 := h.acct.commit(20, "x", "X")
 	h.sendCommit(t, c, e1)
 	h.want(t, Commit, e1.Rev)
 	if h.Cursor() != 20 {
-		t.Errorf("cursor %d", h.Cursor())
+		t.Errorf("cursor = %d, want 20", h.Cursor())
 	}
 }
 
@@ -97,11 +97,11 @@ func TestFirehoseReconnectsAtItsCursor(t *testing.T) {
 	_ = c.Close()
 	c = h.stream.next(t)
 	if c.query != "cursor=11" {
-		t.Errorf("the second connection asks for %q", c.query)
+		t.Errorf("the second connection has the query %q, want cursor=11", c.query)
 	}
 	b := h.acct.commit(12, "b", "B")
 	h.sendCommit(t, c, b)
-	h.want(t, Commit, b.Rev) // no Gap: nothing was missed
+	h.want(t, Commit, b.Rev) // there is no Gap, because no event was missed
 }
 
 func TestFirehoseStreamErrors(t *testing.T) {
@@ -117,13 +117,13 @@ func TestFirehoseStreamErrors(t *testing.T) {
 			h := newFirehose(t, 5, nil)
 			c := h.stream.next(t)
 			if c.query != "cursor=5" {
-				t.Errorf("the first connection asks for %q", c.query)
+				t.Errorf("the first connection has the query %q, want cursor=5", c.query)
 			}
 			h.want(t, Gap, "")
 			c.send(t, websocket.BinaryMessage, errorFrame(t, name))
 			c = h.stream.next(t)
 			if c.query != tc.query {
-				t.Errorf("the next connection asks for %q", c.query)
+				t.Errorf("the next connection has the query %q, want %q", c.query, tc.query)
 			}
 			for _, reason := range tc.gaps {
 				if e := h.want(t, Gap, ""); !strings.HasPrefix(e.Reason, reason) {
@@ -143,13 +143,13 @@ func TestFirehoseOtherMessages(t *testing.T) {
 	h.want(t, Gap, "")
 	c.send(t, websocket.BinaryMessage, frame(t, "#info", &comatproto.SyncSubscribeRepos_Info{Name: "OutdatedCursor"}))
 	if e := h.want(t, Gap, ""); !strings.HasPrefix(e.Reason, "OutdatedCursor") {
-		t.Errorf("%+v", e)
+		t.Errorf("event = %+v, want the reason OutdatedCursor", e)
 	}
 	c.send(t, websocket.BinaryMessage, frame(t, "#info", &comatproto.SyncSubscribeRepos_Info{Name: "Other"}))
 	status := "takendown"
 	c.send(t, websocket.BinaryMessage, frame(t, "#account", &comatproto.SyncSubscribeRepos_Account{Seq: 6, Did: testDID, Status: &status, Time: "x"}))
 	if e := h.want(t, Account, ""); e.Active || e.Status != "takendown" {
-		t.Errorf("%+v", e)
+		t.Errorf("event = %+v, want a taken-down account", e)
 	}
 	c.send(t, websocket.BinaryMessage, frame(t, "#sync", &comatproto.SyncSubscribeRepos_Sync{Seq: 7, Did: testDID, Rev: "3kzzzzzzzzz22", Time: "x"}))
 	h.want(t, Gap, "3kzzzzzzzzz22")
@@ -157,41 +157,41 @@ func TestFirehoseOtherMessages(t *testing.T) {
 	h.want(t, Identity, "")
 	c.send(t, websocket.BinaryMessage, []byte("garbage"))
 	if e := h.want(t, Gap, ""); !strings.Contains(e.Reason, "decoded") {
-		t.Errorf("%+v", e)
+		t.Errorf("event = %+v, want a Gap for an undecodable frame", e)
 	}
 	if h.Cursor() != 8 {
-		t.Errorf("cursor %d", h.Cursor())
+		t.Errorf("cursor = %d, want 8", h.Cursor())
 	}
 }
 
-// A server that accepts the connection and falls silent is left after the read
-// timeout; one that answers pings is not.
-func TestFirehoseLeavesAHungConnection(t *testing.T) {
+// TestFirehoseClosesAHungConnection checks that the firehose closes a silent connection after the
+// read timeout, and keeps a connection that responds to pings.
+func TestFirehoseClosesAHungConnection(t *testing.T) {
 	h := newFirehose(t, 5, func(o *FirehoseOptions) {
 		o.PingEvery, o.ReadTimeout = 10*time.Millisecond, time.Second
 	})
 	h.want(t, Gap, "")
-	h.stream.next(t) // never reads, so never answers a ping
+	h.stream.next(t) // this connection is never read, so it does not respond to pings
 	a := h.acct.commit(6, "a", "A")
 	var left <-chan struct{}
-	for tries, heard := 0, false; !heard; tries++ {
+	for tries, received := 0, false; !received; tries++ {
 		if tries == 20 {
-			t.Fatal("each connection that answers pings is left")
+			t.Fatal("the firehose closed 20 connections that responded to pings")
 		}
 		c := h.stream.next(t)
-		left = c.answer()
+		left = c.answerPings()
 		select {
-		case <-left: // for a machine that stands still, no answer comes in time
+		case <-left: // an overloaded machine can delay the pong beyond the timeout, so retry
 			continue
 		case <-time.After(1500 * time.Millisecond): // longer than the read timeout
 		}
 		if c.WriteMessage(websocket.BinaryMessage, frame(t, "#commit", a)) != nil {
-			continue // it stood still here
+			continue // the connection timed out before the write
 		}
 		select {
-		case <-left: // or here
+		case <-left: // the connection timed out after the write
 		case e := <-h.ch:
-			if heard = true; e.Kind != Commit || e.Rev != a.Rev {
+			if received = true; e.Kind != Commit || e.Rev != a.Rev {
 				t.Errorf("got %+v, want the commit %s", e, a.Rev)
 			}
 		}
@@ -199,12 +199,12 @@ func TestFirehoseLeavesAHungConnection(t *testing.T) {
 	h.stop()
 	<-left
 	if h.Connected() {
-		t.Error("connected after the end")
+		t.Error("still connected after Run returned")
 	}
 }
 
-// answer answers pings until the source leaves, which closes what it returns.
-func (c *conn) answer() <-chan struct{} {
+// answerPings responds to pings. The returned channel is closed when the client disconnects.
+func (c *conn) answerPings() <-chan struct{} {
 	left := make(chan struct{})
 	go func() {
 		defer close(left)
@@ -217,9 +217,9 @@ func (c *conn) answer() <-chan struct{} {
 	return left
 }
 
-// What is written between the handshake and the moment at which the PDS listens
-// to its own events is in no stream: a second Gap covers it.
-func TestFirehoseSettlesAfterAConnectionWithoutCursor(t *testing.T) {
+// TestSecondGapFollowsAConnectionWithoutCursor checks the second Gap, which covers writes between
+// the handshake and the time at which the PDS subscribes to its own events.
+func TestSecondGapFollowsAConnectionWithoutCursor(t *testing.T) {
 	clk := testclock.NewFakeClock(time.Unix(1_800_000_000, 0))
 	h := newFirehose(t, 0, func(o *FirehoseOptions) { o.Clock = clk })
 	h.stream.next(t)
@@ -227,19 +227,19 @@ func TestFirehoseSettlesAfterAConnectionWithoutCursor(t *testing.T) {
 	for !clk.HasWaiters() {
 		time.Sleep(time.Millisecond)
 	}
-	clk.Step(settleAfter)
+	clk.Step(secondGapDelay)
 	h.want(t, Gap, "")
 }
 
 func TestNewFirehoseRefusesABadURL(t *testing.T) {
 	if _, err := NewFirehose(FirehoseOptions{Stream: Stream{URL: "pds.example"}}); err == nil {
-		t.Error("no error")
+		t.Error("NewFirehose accepted a URL without a scheme")
 	}
 }
 
-// TestFirehoseForgets: of repositories that nobody subscribes to any more nothing is kept,
-// though nothing happens in them.
-func TestFirehoseForgets(t *testing.T) {
+// TestFirehoseDropsUnsubscribedRepositories checks that the firehose drops a repository's rev after
+// its subscription ends, even if the repository has no further events.
+func TestFirehoseDropsUnsubscribedRepositories(t *testing.T) {
 	t.Parallel()
 	f, err := NewFirehose(FirehoseOptions{Stream: Stream{URL: "https://pds.example"}})
 	if err != nil {
@@ -253,11 +253,11 @@ func TestFirehoseForgets(t *testing.T) {
 	sync(1, "did:plc:gone")
 	sync(2, testDID)
 	if len(f.revs) != 2 {
-		t.Fatalf("revs of those that are subscribed to: %v", f.revs)
+		t.Fatalf("revs = %v, want 2 entries", f.revs)
 	}
 	cancel()
 	sync(3, testDID)
 	if len(f.revs) != 1 || f.revs[testDID] != "1" {
-		t.Errorf("after the end of one subscription: %v", f.revs)
+		t.Errorf("revs after a canceled subscription = %v, want only the remaining account", f.revs)
 	}
 }

@@ -21,7 +21,7 @@ const (
 	opError   = -1
 )
 
-// streamError is an error frame; the stream ends with it.
+// streamError is an error frame, which ends the stream.
 type streamError struct {
 	Name    string `cbor:"error"`
 	Message string `cbor:"message"`
@@ -32,15 +32,15 @@ func (e *streamError) Error() string { return fmt.Sprintf("stream error %s: %s",
 
 var errBadFrame = errors.New("frame cannot be decoded")
 
-// message is a decoded frame of subscribeRepos. One field is set, or none where
-// the message is of a type that we don't know or need.
+// message is a decoded frame of subscribeRepos. At most one field other than seq is set, and none
+// for an unknown message type.
 type message struct {
 	seq     int64
 	commit  *comatproto.SyncSubscribeRepos_Commit
 	sync    *comatproto.SyncSubscribeRepos_Sync
 	account *comatproto.SyncSubscribeRepos_Account
 	info    *comatproto.SyncSubscribeRepos_Info
-	// identity is the account (DID) of an #identity.
+	// identity is the DID in an #identity message.
 	identity string
 }
 
@@ -81,7 +81,7 @@ func decodeFrame(b []byte) (*message, error) {
 		m.info = &comatproto.SyncSubscribeRepos_Info{}
 		err = m.info.UnmarshalCBOR(r)
 	default:
-		// Of whatever is new only its place in the stream counts.
+		// For other message types, decode only the sequence number and the DID.
 		var other struct {
 			Seq int64  `cbor:"seq"`
 			DID string `cbor:"did"`

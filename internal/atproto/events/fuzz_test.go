@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// FuzzFrame: no frame makes the firehose panic, and what it delivers is of whom it is said.
+// FuzzFrame checks that no frame makes the firehose panic, and that a subscriber receives only its
+// own account's events.
 func FuzzFrame(f *testing.F) {
 	a := newAccount(f)
 	f.Add(frame(f, "#commit", a.commit(1, "a", "A")))
@@ -20,9 +21,9 @@ func FuzzFrame(f *testing.F) {
 		}
 		fh.Subscribe(testDID, func(e Event) {
 			if e.DID != testDID && e.Kind != Gap || e.Kind == Commit && e.Rev == "" {
-				t.Errorf("%+v", e)
+				t.Errorf("got an event of another account, or a commit without a rev: %+v", e)
 			}
 		})
-		_ = fh.receive(context.Background(), b) // error frames end the stream
+		_ = fh.receive(context.Background(), b) // an error frame returns an error, which is expected
 	})
 }

@@ -10,9 +10,9 @@ import (
 type hub struct {
 	mu   sync.Mutex // guards subs, connected and changed
 	subs map[string][]*subscription
-	// connected: a new subscription gets its Gap at once.
+	// While connected is true, a new subscription receives its first Gap immediately.
 	connected bool
-	// changed is told, without blocking, when the set of DIDs changes.
+	// changed is signaled, without blocking, when the set of DIDs changes.
 	changed chan struct{}
 }
 
@@ -20,18 +20,18 @@ type hub struct {
 type subscription struct {
 	did string
 
-	mu      sync.Mutex // held while h is called: one event at a time
+	mu      sync.Mutex // serializes the calls of h
 	h       Handler
 	ended   bool
-	started bool // its first Gap was delivered
+	started bool // true after the first Gap was delivered
 }
 
 func newHub() *hub {
 	return &hub{subs: map[string][]*subscription{}, changed: make(chan struct{}, 1)}
 }
 
-// subscribe adds a handler. cancel waits for a running call of h, so h must not
-// call it.
+// subscribe adds a handler. The cancel function waits for a running call of h, so h must not call
+// cancel.
 func (u *hub) subscribe(did string, h Handler) (cancel func()) {
 	s := &subscription{did: did, h: h}
 	u.mu.Lock()
@@ -61,7 +61,7 @@ func (u *hub) cancel(s *subscription) {
 	s.ended = true
 }
 
-// notify tells of a change; u.mu is held.
+// notify signals u.changed. The caller must hold u.mu.
 func (u *hub) notify() {
 	select {
 	case u.changed <- struct{}{}:
@@ -69,7 +69,7 @@ func (u *hub) notify() {
 	}
 }
 
-// wait returns when the set of DIDs changed, or ctx ended.
+// wait blocks until the set of DIDs changes or ctx is done.
 func (u *hub) wait(ctx context.Context) {
 	select {
 	case <-u.changed:
@@ -102,22 +102,22 @@ func (s *subscription) deliver(ev Event) {
 	s.h(ev)
 }
 
-// deliver hands ev to the subscribers of its DID, and to those of everybody's.
+// deliver sends ev to the subscribers of its DID and the subscribers of Everybody.
 func (u *hub) deliver(ev Event) {
 	for _, s := range append(u.of(ev.DID), u.of(Everybody)...) {
 		s.deliver(ev)
 	}
 }
 
-// gapAll tells everyone that events may have been missed.
+// gapAll sends a Gap to all subscribers.
 func (u *hub) gapAll(reason string) {
 	for _, s := range u.all() {
 		s.deliver(Event{Kind: Gap, DID: s.did, Reason: reason})
 	}
 }
 
-// setConnected changes the state. Once connected, those who subscribed before
-// get their first Gap.
+// setConnected sets the connection state. If connected is true, it sends the first Gap to the
+// subscribers that have not received one.
 func (u *hub) setConnected(connected bool) {
 	u.mu.Lock()
 	u.connected = connected
@@ -151,7 +151,7 @@ func (u *hub) all() []*subscription {
 	return out
 }
 
-// subscribed tells whether anyone wants did's events.
+// subscribed reports whether did has a subscriber.
 func (u *hub) subscribed(did string) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -165,8 +165,8 @@ func (u *hub) count() int {
 	return len(u.subs)
 }
 
-// dids are those with a subscription, sorted. Of changes that they show nobody is told
-// any more.
+// dids returns the sorted DIDs that have a subscription. It also clears any pending signal on
+// u.changed, because the result includes that change.
 func (u *hub) dids() []string {
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -16,9 +16,9 @@ func TestSubscriptionBeginsWithAGap(t *testing.T) {
 	after.want(t, Gap, "")
 	u.setConnected(false)
 	u.setConnected(true)
-	before.none(t) // reconnecting is no Gap by itself
+	before.none(t) // a reconnect alone does not cause a Gap
 
-	// An event that arrives before the state is known comes after a Gap too.
+	// An event that arrives before setConnected is also preceded by a Gap.
 	early := newRecorder()
 	u.setConnected(false)
 	u.subscribe("did:b", early.handle)
@@ -29,7 +29,7 @@ func TestSubscriptionBeginsWithAGap(t *testing.T) {
 	early.none(t)
 }
 
-func TestEventsReachTheirSubscribersAlone(t *testing.T) {
+func TestEventsReachOnlyTheirSubscribers(t *testing.T) {
 	u := newHub()
 	u.setConnected(true)
 	a1, a2, b := newRecorder(), newRecorder(), newRecorder()
@@ -52,15 +52,15 @@ func TestEventsReachTheirSubscribersAlone(t *testing.T) {
 	a1.want(t, Gap, "")
 	b.want(t, Gap, "")
 	if got := u.dids(); len(got) != 2 || got[0] != "did:a" || got[1] != "did:b" {
-		t.Errorf("%v", got)
+		t.Errorf("dids = %v, want did:a and did:b", got)
 	}
 }
 
-// Who has read the DIDs isn't told of the changes that they show: it would begin anew for
-// nothing.
-func TestChangesAreToldUntilTheyAreSeen(t *testing.T) {
+// TestDIDsClearsTheChangeSignal checks that dids clears the pending change signal. Otherwise a
+// source would reconnect for a change that it has already seen.
+func TestDIDsClearsTheChangeSignal(t *testing.T) {
 	u := newHub()
-	told := func() bool {
+	signaled := func() bool {
 		select {
 		case <-u.changed:
 			return true
@@ -69,16 +69,16 @@ func TestChangesAreToldUntilTheyAreSeen(t *testing.T) {
 		}
 	}
 	cancel := u.subscribe("did:a", func(Event) {})
-	if dids := u.dids(); len(dids) != 1 || told() {
-		t.Errorf("of %v, which were read, there is a change still", dids)
+	if dids := u.dids(); len(dids) != 1 || signaled() {
+		t.Errorf("dids = %v, want one DID and no pending change signal", dids)
 	}
 	cancel()
-	if !told() {
-		t.Error("the end of a subscription is told to nobody")
+	if !signaled() {
+		t.Error("canceling a subscription did not signal a change")
 	}
 }
 
-// After cancel returned the handler is not running and isn't called again.
+// TestCancelWaitsForTheHandler checks that the handler never runs after cancel has returned.
 func TestCancelWaitsForTheHandler(t *testing.T) {
 	u := newHub()
 	u.setConnected(true)
@@ -106,11 +106,11 @@ func TestBackoffGrowsWithinItsBounds(t *testing.T) {
 	b := backoff{min: 100, max: 1000}
 	for i, most := range []int64{150, 300, 600, 1200, 1500, 1500} {
 		if d := int64(b.pause()); d < 50 || d > most {
-			t.Errorf("pause %d is %d, at most %d", i, d, most)
+			t.Errorf("pause %d is %d, want at most %d", i, d, most)
 		}
 	}
 	b.reset()
 	if d := b.pause(); d > 150 {
-		t.Errorf("pause after a reset: %d", d)
+		t.Errorf("pause after a reset = %d, want at most 150", d)
 	}
 }

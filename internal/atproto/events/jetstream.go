@@ -16,39 +16,39 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/awake"
 )
 
-// JetstreamOptions of NewJetstream.
+// JetstreamOptions configures NewJetstream.
 type JetstreamOptions struct {
 	Stream
-	// Overlap is how far before the last event a new connection begins, since
-	// Jetstream's clock is its own; 0: 5 s. Events in the overlap come twice.
+	// Overlap is how long before the last event a new connection resumes, because each Jetstream
+	// server has its own clock. Events in the overlap are delivered twice. It defaults to 5
+	// seconds.
 	Overlap time.Duration
-	// MaxDowntime is how long the source may have been disconnected before its
-	// subscribers get a Gap; 0: 10 min. A Jetstream keeps events for a day or
-	// more.
+	// MaxDowntime is the longest disconnection that does not cause a Gap. It defaults to 10
+	// minutes. A Jetstream keeps events for at least a day.
 	MaxDowntime time.Duration
 	// NoReplay makes every connection start with the live events and a Gap.
 	NoReplay bool
 }
 
-// Jetstream is the Source over a Jetstream server: JSON events, filtered by the
-// server to the subscribed DIDs and collections
-// (https://github.com/bluesky-social/jetstream). It carries no proofs and no
-// previous rev, so its events are hints even more than a firehose's.
+// Jetstream is a Source that reads JSON events from a Jetstream server
+// (https://github.com/bluesky-social/jetstream). The server filters the events by DID and
+// collection. They contain no proofs and no previous rev, so they cannot be verified and a missing
+// event cannot be detected.
 type Jetstream struct {
-	o          JetstreamOptions
-	hub        *hub
-	complaints throttledLogger
+	o        JetstreamOptions
+	hub      *hub
+	errorLog throttledLogger
 
 	mu sync.Mutex // guards the fields below
-	// cursor is the time_us of the last event; 0: none.
+	// cursor is the time_us field of the last event, or 0.
 	cursor int64
-	// last is when we were last connected.
+	// last is when the source was last connected.
 	last time.Time
 }
 
 var _ Source = (*Jetstream)(nil)
 
-// NewJetstream makes a Jetstream; Run starts it. Its URL can also have the scheme ws or wss.
+// NewJetstream returns a Jetstream. Run starts it. The URL can also have the scheme ws or wss.
 func NewJetstream(o JetstreamOptions) (*Jetstream, error) {
 	o.URL = httpScheme(o.URL)
 	s, err := o.complete()
@@ -71,14 +71,14 @@ func (j *Jetstream) Subscribe(did string, h Handler) (cancel func()) { return j.
 // Connected implements Source.
 func (j *Jetstream) Connected() bool { return j.hub.isConnected() }
 
-// Run implements Source. It returns nil when ctx ended.
+// Run implements Source. It returns nil when ctx is done.
 func (j *Jetstream) Run(ctx context.Context) error {
 	log := klog.FromContext(ctx).WithValues("jetstream", j.o.URL)
 	wait := backoff{min: j.o.MinBackoff, max: j.o.MaxBackoff}
 	for ctx.Err() == nil {
 		dids := j.hub.dids()
 		if len(dids) == 0 {
-			// No DIDs would ask for everybody's events.
+			// An empty DID filter would request the events of all accounts.
 			j.hub.wait(ctx)
 			continue
 		}
@@ -89,7 +89,7 @@ func (j *Jetstream) Run(ctx context.Context) error {
 			wait.reset()
 		}
 		if err == nil {
-			continue // other DIDs: connect anew at once
+			continue // the set of DIDs has changed, so reconnect immediately
 		}
 		pause := wait.pause()
 		log.V(2).Info("Jetstream disconnected", "err", err, "retryIn", pause)
@@ -98,11 +98,11 @@ func (j *Jetstream) Run(ctx context.Context) error {
 	return nil
 }
 
-// session reads one connection. It returns nil when the set of DIDs changed and
-// the connection is no longer the right one.
+// session reads one connection. It returns a nil error if the set of DIDs changes, which requires a
+// new connection.
 func (j *Jetstream) session(ctx context.Context, dids []string) (received bool, err error) {
 	if slices.Contains(dids, Everybody) || len(dids) > maxDIDs {
-		dids = nil // no filter: those that nobody wants are left out here
+		dids = nil // request all events, and filter them locally
 	}
 	connected := j.o.Clock.Now()
 	path, missed := j.resume(dids)
@@ -135,7 +135,7 @@ func (j *Jetstream) session(ctx context.Context, dids []string) (received bool, 
 			err = nil
 		}
 		k.close()
-		j.away(connected)
+		j.recordDisconnect(connected)
 	}()
 	if missed {
 		j.hub.gapAll("disconnected for too long")
@@ -151,11 +151,11 @@ func (j *Jetstream) session(ctx context.Context, dids []string) (received bool, 
 	}
 }
 
-// maxDIDsInURL is how many DIDs are named in the URL; more are sent in a message, and Jetstream
-// takes no filter of more than maxDIDs.
+// Up to maxDIDsInURL DIDs are sent in the URL, and a longer list is sent in a message. Jetstream
+// does not accept a filter with more than maxDIDs.
 const maxDIDsInURL, maxDIDs = 100, 10_000
 
-// filter is Jetstream's options_update message, which it waits for after
+// filter returns the options_update message, which Jetstream waits for if the URL contains
 // requireHello.
 func (j *Jetstream) filter(dids []string) any {
 	return map[string]any{"type": "options_update", "payload": map[string]any{
@@ -163,8 +163,8 @@ func (j *Jetstream) filter(dids []string) any {
 	}}
 }
 
-// resume is the request for the next connection; missed tells whether events
-// may have been lost since the last one.
+// resume returns the path and query for the next connection. missed is true if events may have been
+// lost since the previous connection.
 func (j *Jetstream) resume(dids []string) (path string, missed bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -179,16 +179,17 @@ func (j *Jetstream) resume(dids []string) (path string, missed bool) {
 		return "/subscribe?" + q.Encode(), true
 	case j.cursor > 0:
 		q.Set("cursor", strconv.FormatInt(max(1, j.cursor-j.o.Overlap.Microseconds()), 10))
-	case len(dids) == 0: // a Gap makes nobody compare all repositories
+	case len(dids) == 0: // replay recent events, because a subscriber cannot resync all repositories after a Gap
 		q.Set("cursor", strconv.FormatInt(j.o.Clock.Now().Add(-j.o.MaxDowntime).UnixMicro(), 10))
 	}
 	missed = j.cursor == 0 || awake.Elapsed(j.last, j.o.Clock.Now()) > j.o.MaxDowntime
 	return "/subscribe?" + q.Encode(), missed
 }
 
-// away records the end of a connection. Any sleep since it was opened counts as downtime, because the loss
-// of a connection is detected only after the wake-up.
-func (j *Jetstream) away(connected time.Time) {
+// recordDisconnect records the end of a connection. If the machine was suspended since the
+// connection was opened, that time counts as downtime, because a lost connection is detected only
+// after the machine resumes.
+func (j *Jetstream) recordDisconnect(connected time.Time) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	now := j.o.Clock.Now()
@@ -217,7 +218,7 @@ func (j *Jetstream) receive(ctx context.Context, b []byte) {
 	var e jetstreamEvent
 	if err := json.Unmarshal(b, &e); err != nil {
 		j.hub.gapAll("an event could not be decoded")
-		j.complaints.log(ctx, j.o.Clock, err, "Failed to decode a Jetstream event", "jetstream", j.o.URL)
+		j.errorLog.log(ctx, j.o.Clock, err, "Failed to decode a Jetstream event", "jetstream", j.o.URL)
 		return
 	}
 	switch {
@@ -228,7 +229,7 @@ func (j *Jetstream) receive(ctx context.Context, b []byte) {
 		}})
 	case e.Account != nil:
 		j.hub.deliver(Event{Kind: Account, DID: e.DID, Active: e.Account.Active, Status: e.Account.Status})
-		if e.Account.Active { // a PDS follows this with a #sync, which no Jetstream passes on
+		if e.Account.Active { // a PDS then sends a #sync event, which Jetstream does not forward
 			j.hub.deliver(Event{Kind: Gap, DID: e.DID, Reason: "the account was activated, so its repository may have been replaced"})
 		}
 	case e.Kind == "identity":

@@ -41,13 +41,13 @@ func wantQuery(t *testing.T, c *conn, dids []string, cursor string) {
 	t.Helper()
 	q, err := url.ParseQuery(c.query)
 	if err != nil || !slices.Equal(q["wantedDids"], dids) || q.Get("wantedCollections") != testCollection || q.Get("cursor") != cursor {
-		t.Errorf("the connection asks for %v, %v; want %v at %q", q, err, dids, cursor)
+		t.Errorf("the connection has the query %v, %v; want %v at %q", q, err, dids, cursor)
 	}
 }
 
 func TestJetstreamDelivers(t *testing.T) {
 	j, f := newJetstream(t, nil)
-	stop := start(t, j) // waits for a subscription
+	stop := start(t, j) // the source connects only after the first subscription
 	r := newRecorder()
 	j.Subscribe(testDID, r.handle)
 	c := f.next(t)
@@ -55,16 +55,16 @@ func TestJetstreamDelivers(t *testing.T) {
 	r.want(t, Gap, "")
 	c.sendJSON(t, "%s", commitJSON(20_000_000, "1", testCollection))
 	if e := r.want(t, Commit, "1"); len(e.Ops) != 1 || e.Ops[0] != (Op{Action: "create", Collection: testCollection, RKey: "a", CID: "bafy"}) {
-		t.Errorf("%+v", e)
+		t.Errorf("event = %+v, want the creation of record a", e)
 	}
 	c.sendJSON(t, "%s", commitJSON(21_000_000, "2", "other.collection.x"))
 	c.sendJSON(t, `{"did":%q,"time_us":22000000,"kind":"account","account":{"active":false,"status":"takendown"}}`, testDID)
 	if e := r.want(t, Account, ""); e.Active || e.Status != "takendown" {
-		t.Errorf("%+v", e)
+		t.Errorf("event = %+v, want a taken-down account", e)
 	}
 	c.sendJSON(t, `{"did":%q,"time_us":22500000,"kind":"account","account":{"active":true}}`, testDID)
 	if e := r.want(t, Account, ""); !e.Active {
-		t.Errorf("%+v", e)
+		t.Errorf("event = %+v, want an active account", e)
 	}
 	r.want(t, Gap, "")
 	c.sendJSON(t, `{"did":%q,"time_us":23000000,"kind":"identity"}`, testDID)
@@ -72,14 +72,14 @@ func TestJetstreamDelivers(t *testing.T) {
 	c.sendJSON(t, `{"did":`)
 	r.want(t, Gap, "")
 
-	// It comes back a little before the last event, without a Gap.
+	// The source reconnects with a cursor shortly before the last event, and sends no Gap.
 	_ = c.Close()
 	c = f.next(t)
 	wantQuery(t, c, []string{testDID}, "18000000")
 	c.sendJSON(t, "%s", commitJSON(24_000_000, "3", testCollection))
 	r.want(t, Commit, "3")
 
-	// Other DIDs: another filter, and the new one gets its Gap.
+	// A new DID causes a reconnect with a new filter. Only the new subscriber receives a Gap.
 	r2 := newRecorder()
 	cancel := j.Subscribe("did:zzz", r2.handle)
 	c = f.next(t)
@@ -91,7 +91,7 @@ func TestJetstreamDelivers(t *testing.T) {
 	r.none(t)
 }
 
-func TestJetstreamAwayForLongIsAGap(t *testing.T) {
+func TestLongJetstreamOutageIsAGap(t *testing.T) {
 	clk := testclock.NewFakeClock(time.Unix(1_800_000_000, 0))
 	j, f := newJetstream(t, clk)
 	r := newRecorder()
@@ -102,7 +102,7 @@ func TestJetstreamAwayForLongIsAGap(t *testing.T) {
 	c.sendJSON(t, "%s", commitJSON(20_000_000, "1", testCollection))
 	r.want(t, Commit, "1")
 	_ = c.Close()
-	for !clk.HasWaiters() { // the backoff
+	for !clk.HasWaiters() { // wait for the backoff timer
 		time.Sleep(time.Millisecond)
 	}
 	clk.Step(time.Hour)
@@ -123,7 +123,7 @@ func TestJetstreamSleepIsAGap(t *testing.T) {
 	r.want(t, Commit, "1")
 	machine.Sleep(time.Hour)
 	_ = c.Close()
-	for !timers.HasWaiters() { // the backoff
+	for !timers.HasWaiters() { // wait for the backoff timer
 		time.Sleep(time.Millisecond)
 	}
 	timers.Step(time.Minute)
@@ -131,7 +131,8 @@ func TestJetstreamSleepIsAGap(t *testing.T) {
 	r.want(t, Gap, "")
 }
 
-// Many DIDs don't fit in a URL.
+// TestJetstreamSendsALongFilter checks that a filter that is too long for the URL is sent in a
+// message.
 func TestJetstreamSendsALongFilter(t *testing.T) {
 	j, f := newJetstream(t, nil)
 	var dids []string
@@ -142,7 +143,7 @@ func TestJetstreamSendsALongFilter(t *testing.T) {
 	start(t, j)
 	c := f.next(t)
 	if q, err := url.ParseQuery(c.query); err != nil || q.Get("requireHello") != "true" || q["wantedDids"] != nil {
-		t.Errorf("the connection asks for %s", c.query)
+		t.Errorf("the connection has the query %s, want requireHello and no DIDs", c.query)
 	}
 	var got struct {
 		Type    string
@@ -152,12 +153,13 @@ func TestJetstreamSendsALongFilter(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got.Type != "options_update" || !slices.Equal(got.Payload.WantedDids, dids) || !slices.Equal(got.Payload.WantedCollections, []string{testCollection}) {
-		t.Errorf("%+v", got)
+		t.Errorf("message = %+v, want an options_update with all DIDs and the collection", got)
 	}
 }
 
-// More accounts than a filter takes are followed without one.
-func TestJetstreamOfMoreThanAFilterTakes(t *testing.T) {
+// TestJetstreamOmitsAnOversizedFilter checks that the source uses no DID filter if it has more than
+// maxDIDs subscriptions.
+func TestJetstreamOmitsAnOversizedFilter(t *testing.T) {
 	j, f := newJetstream(t, nil)
 	for i := range maxDIDs + 1 {
 		j.Subscribe(fmt.Sprintf("did:plc:%024d", i), func(Event) {})
@@ -165,12 +167,13 @@ func TestJetstreamOfMoreThanAFilterTakes(t *testing.T) {
 	start(t, j)
 	q, err := url.ParseQuery(f.next(t).query)
 	if err != nil || q.Get("requireHello") != "" || q["wantedDids"] != nil || q.Get("wantedCollections") != testCollection {
-		t.Errorf("the connection asks for %v, %v", q, err)
+		t.Errorf("the connection has the query %v, %v; want only a collection filter", q, err)
 	}
 }
 
-// Everybody's events come without a filter of accounts, and from a little before the start.
-func TestJetstreamOfEverybody(t *testing.T) {
+// TestJetstreamSubscribesToEverybody checks that a subscription to Everybody has no DID filter and
+// replays recent events.
+func TestJetstreamSubscribesToEverybody(t *testing.T) {
 	clk := testclock.NewFakeClock(time.Unix(10_000, 0))
 	j, f := newJetstream(t, clk)
 	start(t, j)
@@ -181,6 +184,6 @@ func TestJetstreamOfEverybody(t *testing.T) {
 	r.want(t, Gap, "")
 	c.sendJSON(t, "%s", commitJSON(10_001_000_000, "1", testCollection))
 	if e := r.want(t, Commit, "1"); e.DID != testDID {
-		t.Errorf("whose it is: %+v", e)
+		t.Errorf("event = %+v, want the DID of the commit's account", e)
 	}
 }

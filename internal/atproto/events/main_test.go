@@ -10,6 +10,6 @@ import (
 
 // TestMain checks that no source leaves a goroutine behind.
 func TestMain(m *testing.M) {
-	// A dependency of indigo starts this one when the program starts.
+	// A dependency of indigo starts this goroutine during initialization.
 	testleak.Main(m, goleak.IgnoreTopFunction("github.com/ipfs/go-log/writer.(*MirrorWriter).logRoutine"))
 }

@@ -13,51 +13,51 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// PollOptions of NewPoll.
+// PollOptions configures NewPoll.
 type PollOptions struct {
-	// Latest asks for a repository's latest commit: atproto.LatestCommits. Required.
+	// Latest returns a repository's latest commit. It is required. See atproto.LatestCommits.
 	Latest func(ctx context.Context, did string) (atproto.Commit, error)
-	// Interval between two looks at one repository, ± a tenth; 0: 5 s.
+	// Interval is the time between two polls of a repository, with 10% jitter. It defaults to 5
+	// seconds.
 	Interval time.Duration
-	// Leading tells whether this process is the one of several that asks; the
-	// others stand by and see what it brings in. nil: always.
+	// Leading reports whether this replica is the leader. Only the leader polls, and the other
+	// replicas see the changes that it ingests. If Leading is nil, this replica always polls.
 	Leading func() bool
-	// Clock; nil: the real one.
+	// Clock defaults to the real clock.
 	Clock clock.WithTicker
 }
 
-// Poll is the Source that asks for the latest commit of each repository, where
-// no stream can be had. A rev that moved is a Gap: nothing says what changed.
+// Poll is a Source that periodically reads the latest commit of each repository, for use if no
+// stream is available. It reports a new rev as a Gap, because the rev does not reveal what changed.
 //
-// It looks at several repositories at once. One that takes long to answer, as an
-// account whose PDS accepts requests and hangs, delays its own next look alone.
+// It polls several repositories concurrently, so a repository whose requests hang delays only its
+// own next poll.
 type Poll struct {
 	o   PollOptions
 	hub *hub
 
-	// What follows is Run's alone; so is each account that isn't being looked at.
+	// Only Run accesses the fields below, and the accounts that are not being polled.
 	accounts  map[string]*polled
 	queue     pollQueue
-	held      []*polled // due, and wait until another slow one was looked at
-	looking   int       // how many are being looked at
-	slow      int       // of these, how many took long before
+	held      []*polled // slow repositories that are due and wait for a free slot
+	inFlight  int       // number of polls in progress
+	slow      int       // number of polls of slow repositories in progress
 	in        [pollStates]int
 	connected bool
-	ended     chan *polled // looks that are over
+	ended     chan *polled // receives each account when its poll has finished
 }
 
 const (
-	// lookers is how many repositories are looked at at once at most. Those that took
-	// long when they were looked at last get no more of them than slowLookers: the
-	// others are for those that answer.
-	lookers, slowLookers = 16, 12
-	// lookPatience is how long a look takes at a repository that isn't slow.
-	lookPatience = time.Second
+	// maxPolls limits the number of concurrent polls. Repositories whose last poll was slow can use
+	// only maxSlowPolls of these slots, so that they cannot starve the other repositories.
+	maxPolls, maxSlowPolls = 16, 12
+	// A repository is slow if its last poll took at least slowPollThreshold.
+	slowPollThreshold = time.Second
 )
 
 var _ Source = (*Poll)(nil)
 
-// NewPoll makes a Poll; Run starts it.
+// NewPoll returns a Poll. Run starts it.
 func NewPoll(o PollOptions) (*Poll, error) {
 	if o.Latest == nil {
 		return nil, errors.New("poll: a function that gets the latest commit is required")
@@ -68,41 +68,40 @@ func NewPoll(o PollOptions) (*Poll, error) {
 	if o.Clock == nil {
 		o.Clock = clock.RealClock{}
 	}
-	return &Poll{o: o, hub: newHub(), accounts: map[string]*polled{}, ended: make(chan *polled, lookers)}, nil
+	return &Poll{o: o, hub: newHub(), accounts: map[string]*polled{}, ended: make(chan *polled, maxPolls)}, nil
 }
 
 // Subscribe implements Source.
 func (p *Poll) Subscribe(did string, h Handler) (cancel func()) { return p.hub.subscribe(did, h) }
 
-// Connected implements Source: the last look at one repository at least
-// succeeded.
+// Connected implements Source. It is true if the last poll of at least one repository succeeded.
 func (p *Poll) Connected() bool { return p.hub.isConnected() }
 
-// Run implements Source. It returns nil when ctx ended.
+// Run implements Source. It returns nil when ctx is done.
 func (p *Poll) Run(ctx context.Context) error {
-	p.follow()
+	p.syncSubscriptions()
 	for ctx.Err() == nil {
-		t := p.o.Clock.NewTimer(p.begin(ctx))
+		t := p.o.Clock.NewTimer(p.startDuePolls(ctx))
 		select {
 		case a := <-p.ended:
-			p.end(a)
+			p.finishPoll(a)
 		case <-t.C():
 		case <-p.hub.changed:
-			p.follow()
+			p.syncSubscriptions()
 		case <-ctx.Done():
 		}
 		t.Stop()
 	}
-	for ; p.looking > 0; p.looking-- {
+	for ; p.inFlight > 0; p.inFlight-- {
 		<-p.ended
 	}
 	p.hub.setConnected(false)
 	return nil
 }
 
-// follow takes up the repositories that somebody has subscribed to since, and drops
-// those that nobody subscribes to any more.
-func (p *Poll) follow() {
+// syncSubscriptions adds the repositories that have a new subscription, and removes those that no
+// longer have one.
+func (p *Poll) syncSubscriptions() {
 	subscribed := map[string]bool{}
 	for _, did := range p.hub.dids() {
 		subscribed[did] = true
@@ -118,57 +117,57 @@ func (p *Poll) follow() {
 			p.in[a.state]--
 			a.dropped = true
 			if a.cancel != nil {
-				a.cancel() // what it finds may not come after what another look finds
+				a.cancel() // a late result must not follow the result of a newer subscription
 			}
 			delete(p.accounts, did)
 		}
 	}
 	p.queue.drop()
 	p.held = slices.DeleteFunc(p.held, func(a *polled) bool { return a.dropped })
-	p.tellConnected()
+	p.updateConnected()
 }
 
-// begin looks at the repositories that are due, as many as may be at once, and says
-// when the next one is.
-func (p *Poll) begin(ctx context.Context) time.Duration {
+// startDuePolls starts as many of the due polls as the concurrency limits allow. It returns the
+// time until the next poll is due.
+func (p *Poll) startDuePolls(ctx context.Context) time.Duration {
 	now := p.o.Clock.Now()
-	for p.looking < lookers {
+	for p.inFlight < maxPolls {
 		a := p.next(now)
 		if a == nil {
 			break
 		}
 		if p.o.Leading != nil && !p.o.Leading() {
-			p.again(a, pollGood, p.pause())
+			p.requeue(a, pollGood, p.pause())
 			continue
 		}
-		p.looking++
+		p.inFlight++
 		if a.slow {
 			p.slow++
 		}
-		look, cancel := context.WithCancel(ctx)
+		pollCtx, cancel := context.WithCancel(ctx)
 		a.cancel = cancel
-		go func() { // Run waits for it
-			p.look(look, a)
+		go func() { // Run waits for this goroutine
+			p.pollOnce(pollCtx, a)
 			cancel()
 			p.ended <- a
 		}()
 	}
-	if p.looking == lookers || len(p.queue) == 0 {
-		return p.o.Interval // one that ends, or is subscribed to, is heard of before
+	if p.inFlight == maxPolls || len(p.queue) == 0 {
+		return p.o.Interval // a finished poll or a new subscription interrupts this wait
 	}
 	return max(p.queue[0].due.Sub(now), time.Millisecond)
 }
 
-// next is the repository to be looked at now; nil: there is none.
+// next returns the next repository to poll now, or nil if there is none.
 func (p *Poll) next(now time.Time) *polled {
-	if len(p.held) > 0 && p.slow < slowLookers {
+	if len(p.held) > 0 && p.slow < maxSlowPolls {
 		a := p.held[0]
 		p.held = p.held[1:]
 		return a
 	}
 	for len(p.queue) > 0 && !now.Before(p.queue[0].due) {
 		a := heap.Pop(&p.queue).(*polled)
-		if !a.slow || p.slow < slowLookers {
+		if !a.slow || p.slow < maxSlowPolls {
 			return a
 		}
 		p.held = append(p.held, a)
@@ -176,30 +175,31 @@ func (p *Poll) next(now time.Time) *polled {
 	return nil
 }
 
-// end of a look.
-func (p *Poll) end(a *polled) {
-	p.looking--
+// finishPoll releases the slot of a finished poll and requeues the repository.
+func (p *Poll) finishPoll(a *polled) {
+	p.inFlight--
 	a.cancel = nil
 	if a.slow {
 		p.slow--
 	}
-	a.slow = a.took >= lookPatience
+	a.slow = a.took >= slowPollThreshold
 	if !a.dropped {
-		p.again(a, a.found, a.wait)
+		p.requeue(a, a.found, a.wait)
 	}
 }
 
-// again queues a repository that was looked at for its next look.
-func (p *Poll) again(a *polled, found pollState, wait time.Duration) {
+// requeue records the result of a poll and schedules the repository's next poll.
+func (p *Poll) requeue(a *polled, found pollState, wait time.Duration) {
 	p.in[a.state]--
 	p.in[found]++
 	a.state, a.due = found, p.o.Clock.Now().Add(wait)
 	heap.Push(&p.queue, a)
-	p.tellConnected()
+	p.updateConnected()
 }
 
-// tellConnected tells the hub. What was not looked at yet says nothing.
-func (p *Poll) tellConnected() {
+// updateConnected updates the hub's connection state. It ignores repositories that have not been
+// polled yet.
+func (p *Poll) updateConnected() {
 	was := p.connected
 	switch {
 	case len(p.accounts) == 0 || p.in[pollGood] > 0:
@@ -212,7 +212,7 @@ func (p *Poll) tellConnected() {
 	}
 }
 
-// pause between two looks at one repository.
+// pause returns the poll interval with jitter.
 func (p *Poll) pause() time.Duration {
 	return p.o.Interval - p.o.Interval/10 + rand.N(p.o.Interval/5+1)
 }

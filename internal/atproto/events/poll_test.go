@@ -11,18 +11,18 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// fakeLatest answers with what the test set.
+// fakeLatest returns the revs and errors that the test sets.
 type fakeLatest struct {
 	mu    sync.Mutex
 	revs  map[string]string
 	errs  map[string]error
-	asked map[string]int
+	polls map[string]int
 }
 
 func (f *fakeLatest) latest(_ context.Context, did string) (atproto.Commit, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.asked[did]++
+	f.polls[did]++
 	return atproto.Commit{Rev: f.revs[did]}, f.errs[did]
 }
 
@@ -35,12 +35,12 @@ func (f *fakeLatest) set(did, rev string, err error) {
 func (f *fakeLatest) count(did string) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.asked[did]
+	return f.polls[did]
 }
 
 func newPoll(t *testing.T) (*Poll, *fakeLatest, *testclock.FakeClock) {
 	t.Helper()
-	f := &fakeLatest{revs: map[string]string{}, errs: map[string]error{}, asked: map[string]int{}}
+	f := &fakeLatest{revs: map[string]string{}, errs: map[string]error{}, polls: map[string]int{}}
 	clk := testclock.NewFakeClock(time.Unix(1_800_000_000, 0))
 	p, err := NewPoll(PollOptions{Latest: f.latest, Interval: time.Second, Clock: clk})
 	if err != nil {
@@ -49,15 +49,15 @@ func newPoll(t *testing.T) (*Poll, *fakeLatest, *testclock.FakeClock) {
 	return p, f, clk
 }
 
-// round lets the interval of every repository pass and does one round.
+// round advances the clock past the poll interval and polls every repository once.
 func round(t *testing.T, p *Poll, clk *testclock.FakeClock) {
 	t.Helper()
 	clk.Step(2 * time.Second)
 	p.pass(t.Context())
 }
 
-// until takes the Gap of a rev. Before it only those may come that tell of the connection,
-// which have none.
+// until waits for the Gap with this rev. It skips connection Gaps, which have no rev, and fails on
+// any other event.
 func (r *recorder) until(t *testing.T, rev string) {
 	t.Helper()
 	for {
@@ -70,10 +70,10 @@ func (r *recorder) until(t *testing.T, rev string) {
 	}
 }
 
-// moved is the next event that has a rev, while time passes.
-func (r *recorder) moved(t *testing.T, clk *testclock.FakeClock) Event {
+// nextWithRev advances the clock until an event with a rev arrives, and returns that event.
+func (r *recorder) nextWithRev(t *testing.T, clk *testclock.FakeClock) Event {
 	t.Helper()
-	for end := time.Now().Add(patience); time.Now().Before(end); {
+	for end := time.Now().Add(waitTimeout); time.Now().Before(end); {
 		select {
 		case e := <-r.ch:
 			if e.Rev != "" {
@@ -83,22 +83,22 @@ func (r *recorder) moved(t *testing.T, clk *testclock.FakeClock) Event {
 			clk.Step(time.Second)
 		}
 	}
-	t.Fatal("nothing moved")
+	t.Fatal("timed out waiting for an event with a rev")
 	return Event{}
 }
 
-// pass looks at what is due, and says when the next repository is.
+// pass polls the repositories that are due, and returns the time until the next poll.
 func (p *Poll) pass(ctx context.Context) time.Duration {
-	p.follow()
-	next := p.begin(ctx)
-	for p.looking > 0 {
-		p.end(<-p.ended)
-		next = p.begin(ctx)
+	p.syncSubscriptions()
+	next := p.startDuePolls(ctx)
+	for p.inFlight > 0 {
+		p.finishPoll(<-p.ended)
+		next = p.startDuePolls(ctx)
 	}
 	return next
 }
 
-func TestPollReportsWhatMoved(t *testing.T) {
+func TestPollReportsNewRevs(t *testing.T) {
 	p, f, clk := newPoll(t)
 	a, b := newRecorder(), newRecorder()
 	p.Subscribe("did:a", a.handle)
@@ -106,13 +106,13 @@ func TestPollReportsWhatMoved(t *testing.T) {
 	f.set("did:a", "1", nil)
 	f.set("did:b", "1", nil)
 	if p.Connected() {
-		t.Error("connected before the first look")
+		t.Error("connected before the first poll")
 	}
 	round(t, p, clk)
 	a.until(t, "1")
 	b.until(t, "1")
 	if !p.Connected() {
-		t.Error("not connected after a look")
+		t.Error("not connected after a successful poll")
 	}
 	round(t, p, clk)
 	f.set("did:a", "2", nil)
@@ -124,7 +124,7 @@ func TestPollReportsWhatMoved(t *testing.T) {
 	n := f.count("did:b")
 	round(t, p, clk)
 	if f.count("did:b") != n {
-		t.Error("asks for a repository that nobody subscribes to")
+		t.Error("a repository without a subscription was polled")
 	}
 }
 
@@ -133,12 +133,12 @@ func TestPollKeepsToItsInterval(t *testing.T) {
 	p.Subscribe("did:a", func(Event) {})
 	next := p.pass(t.Context())
 	if next < 900*time.Millisecond || next > 1100*time.Millisecond {
-		t.Errorf("next look in %s", next)
+		t.Errorf("next poll in %s, want 0.9s to 1.1s", next)
 	}
 	clk.Step(next / 2)
 	p.pass(t.Context())
 	if n := f.count("did:a"); n != 1 {
-		t.Errorf("asked %d times", n)
+		t.Errorf("polled %d times, want 1", n)
 	}
 	f.set("did:a", "", &atproto.RateLimitError{RetryAfter: time.Minute})
 	clk.Step(next)
@@ -146,17 +146,17 @@ func TestPollKeepsToItsInterval(t *testing.T) {
 	clk.Step(50 * time.Second)
 	p.pass(t.Context())
 	if n := f.count("did:a"); n != 2 {
-		t.Errorf("asked %d times although limited", n)
+		t.Errorf("polled %d times before the rate limit reset, want 2", n)
 	}
 	clk.Step(20 * time.Second)
 	p.pass(t.Context())
 	if n := f.count("did:a"); n != 3 {
-		t.Errorf("asked %d times after the limit", n)
+		t.Errorf("polled %d times after the rate limit reset, want 3", n)
 	}
 }
 
-// TestPollStandsBy: of several replicas one asks; another that takes over reports
-// what moved meanwhile.
+// TestPollStandsBy checks that only the leader polls, and that a new leader reports the changes
+// that occurred while it was on standby.
 func TestPollStandsBy(t *testing.T) {
 	p, f, clk := newPoll(t)
 	leading := false
@@ -164,19 +164,19 @@ func TestPollStandsBy(t *testing.T) {
 	var got []Event
 	defer p.Subscribe("did:web:a.example", func(e Event) { got = append(got, e) })()
 	f.set("did:web:a.example", "2", nil)
-	round(t, p, clk) // it is connected from here on, which is a gap
+	round(t, p, clk) // the source becomes connected, which sends the first Gap
 	got = nil
 	round(t, p, clk)
 	if n := f.count("did:web:a.example"); n != 0 || len(got) != 0 {
-		t.Fatalf("a replica that stands by asked %d times and reported %v", n, got)
+		t.Fatalf("a standby replica polled %d times and reported %v, want no polls and no events", n, got)
 	}
 	if !p.Connected() {
-		t.Error("standing by isn't being cut off")
+		t.Error("a standby replica is reported as disconnected")
 	}
 	leading = true
 	round(t, p, clk)
 	if len(got) != 1 || got[0].Kind != Gap || got[0].Rev != "2" {
-		t.Errorf("after taking over: %v", got)
+		t.Errorf("events after becoming the leader = %v, want one Gap at rev 2", got)
 	}
 }
 
@@ -188,24 +188,24 @@ func TestPollAccountAndFailures(t *testing.T) {
 	round(t, p, clk)
 	r.want(t, Gap, "")
 	if e := r.want(t, Account, ""); e.Active {
-		t.Errorf("%+v", e)
+		t.Errorf("event = %+v, want an inactive account", e)
 	}
 	round(t, p, clk)
 	f.set("did:a", "1", nil)
 	round(t, p, clk)
 	if e := r.want(t, Account, ""); !e.Active {
-		t.Errorf("%+v", e)
+		t.Errorf("event = %+v, want an active account", e)
 	}
 	r.want(t, Gap, "1")
 	f.set("did:a", "", atproto.ErrUnavailable)
 	round(t, p, clk)
 	if p.Connected() {
-		t.Error("connected while every look fails")
+		t.Error("connected while every poll fails")
 	}
 	f.set("did:a", "1", nil)
 	round(t, p, clk)
 	if !p.Connected() {
-		t.Error("not connected after a look")
+		t.Error("not connected after a successful poll")
 	}
 	r.none(t)
 }
@@ -215,17 +215,17 @@ func TestPollRuns(t *testing.T) {
 	stop := start(t, p)
 	r := newRecorder()
 	f.set("did:a", "1", nil)
-	p.Subscribe("did:a", r.handle) // wakes it
+	p.Subscribe("did:a", r.handle) // a new subscription is polled immediately
 	r.until(t, "1")
 	f.set("did:a", "2", nil)
-	if e := r.moved(t, clk); e.Kind != Gap || e.Rev != "2" {
-		t.Errorf("after another commit: %+v", e)
+	if e := r.nextWithRev(t, clk); e.Kind != Gap || e.Rev != "2" {
+		t.Errorf("event after another commit = %+v, want a Gap at rev 2", e)
 	}
 	stop()
 	if p.Connected() {
-		t.Error("connected after the end")
+		t.Error("still connected after Run returned")
 	}
 	if _, err := NewPoll(PollOptions{}); err == nil {
-		t.Error("a Poll that can't ask")
+		t.Error("NewPoll accepted options without Latest")
 	}
 }

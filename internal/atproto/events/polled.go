@@ -13,40 +13,40 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// polled is a repository that is polled.
+// polled is the polling state of one repository.
 type polled struct {
 	did string
-	// rev and inactive are what was last seen of it.
+	// rev and inactive are the repository's last known state.
 	rev      string
 	inactive bool
-	// state is what its last look came to, and due when it is looked at next.
+	// state is the result of the last poll, and due is the time of the next poll.
 	state pollState
 	due   time.Time
-	// slow tells that its last look took long.
+	// slow is true if the last poll took at least slowPollThreshold.
 	slow bool
-	// cancel ends the look that is under way; nil: there is none.
+	// cancel cancels the poll in progress. It is nil between polls.
 	cancel context.CancelFunc
-	// dropped: nobody subscribes to it any more.
+	// dropped is true if the repository no longer has a subscription.
 	dropped bool
 
-	// found, wait and took are what a look came to, how long to leave the repository
-	// alone afterwards, and how long it took.
+	// pollOnce sets found to its result, wait to the delay before the next poll, and took to its
+	// duration.
 	found      pollState
 	wait, took time.Duration
 }
 
-// pollState is what a look came to.
+// pollState is the result of a poll.
 type pollState int
 
 const (
-	pollOpen pollState = iota // there was none
+	pollPending pollState = iota // not polled yet
 	pollGood
 	pollFailed
 	pollStates
 )
 
-// look asks for a's latest commit, and delivers what it tells.
-func (p *Poll) look(ctx context.Context, a *polled) {
+// pollOnce reads a repository's latest commit, and delivers an event for each change.
+func (p *Poll) pollOnce(ctx context.Context, a *polled) {
 	begin := p.o.Clock.Now()
 	commit, err := p.o.Latest(ctx, a.did)
 	a.took = p.o.Clock.Since(begin)
@@ -76,7 +76,7 @@ func (p *Poll) look(ctx context.Context, a *polled) {
 	}
 }
 
-// pollQueue is a heap of repositories, that which is due first at its top.
+// pollQueue is a min-heap of repositories, ordered by the time of their next poll.
 type pollQueue []*polled
 
 var _ heap.Interface = (*pollQueue)(nil)
@@ -102,7 +102,7 @@ func (q *pollQueue) Pop() any {
 	return a
 }
 
-// drop takes out what was dropped.
+// drop removes the repositories that are marked as dropped.
 func (q *pollQueue) drop() {
 	n := len(*q)
 	*q = slices.DeleteFunc(*q, func(a *polled) bool { return a.dropped })

@@ -12,14 +12,14 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// hanging answers at once, but for accounts whose name says so: those hang until the
-// test lets them go.
+// hanging is a fake PDS. A poll of a DID that contains "hangs" blocks until the test releases it,
+// and other polls return immediately.
 type hanging struct {
-	began chan chan struct{} // looks that hang: closing one lets it go
+	began chan chan struct{} // receives a channel for each blocked poll; closing that channel releases the poll
 
-	mu       sync.Mutex // guards what follows
-	at, most int        // looks under way, and at most
-	asked    map[string]int
+	mu       sync.Mutex // guards the fields below
+	at, most int        // the current and the maximum number of concurrent polls
+	polls    map[string]int
 }
 
 func (h *hanging) note(did string, n int) int {
@@ -27,11 +27,11 @@ func (h *hanging) note(did string, n int) int {
 	defer h.mu.Unlock()
 	h.at += n
 	h.most = max(h.most, h.at)
-	h.asked[did]++
-	return h.asked[did]
+	h.polls[did]++
+	return h.polls[did]
 }
 
-// latest is another rev each time.
+// latest returns a new rev on each call.
 func (h *hanging) latest(ctx context.Context, did string) (atproto.Commit, error) {
 	rev := h.note(did, 1)
 	defer h.note(did, -1)
@@ -49,28 +49,28 @@ func (h *hanging) latest(ctx context.Context, did string) (atproto.Commit, error
 	return atproto.Commit{Rev: fmt.Sprint(rev)}, ctx.Err()
 }
 
-// some are n looks that hang.
-func (h *hanging) some(t *testing.T, n int) (out []chan struct{}) {
+// waitBlocked waits for n blocked polls and returns their channels.
+func (h *hanging) waitBlocked(t *testing.T, n int) (out []chan struct{}) {
 	t.Helper()
 	for len(out) < n {
 		select {
 		case let := <-h.began:
 			out = append(out, let)
-		case <-time.After(patience):
-			t.Fatalf("%d looks have begun, want %d", len(out), n)
+		case <-time.After(waitTimeout):
+			t.Fatalf("%d polls have started, want %d", len(out), n)
 		}
 	}
 	return out
 }
 
-func letGo(looks []chan struct{}) {
-	for _, l := range looks {
+func release(polls []chan struct{}) {
+	for _, l := range polls {
 		close(l)
 	}
 }
 
-// looks returns once the account was looked at so often from now on.
-func (r *recorder) looks(t *testing.T, n int) {
+// waitPolls waits until the recorder's account has been polled n more times.
+func (r *recorder) waitPolls(t *testing.T, n int) {
 	t.Helper()
 	for range len(r.ch) {
 		<-r.ch
@@ -81,17 +81,17 @@ func (r *recorder) looks(t *testing.T, n int) {
 			if e.Rev != "" {
 				n--
 			}
-		case <-time.After(patience):
-			t.Fatal("an account waits for others that hang")
+		case <-time.After(waitTimeout):
+			t.Fatal("a healthy account was not polled while other accounts hung")
 		}
 	}
 }
 
-// hangingPoll runs a poll of accounts of which some hang. It is in a bubble: what answers
-// at once takes no time.
+// hangingPoll starts a Poll for a hanging PDS. Call it in a synctest bubble, where polls that do
+// not block take no time.
 func hangingPoll(t *testing.T) (h *hanging, p *Poll, stop func()) {
 	t.Helper()
-	h = &hanging{began: make(chan chan struct{}), asked: map[string]int{}}
+	h = &hanging{began: make(chan chan struct{}), polls: map[string]int{}}
 	p, err := NewPoll(PollOptions{Latest: h.latest, Interval: time.Second})
 	if err != nil {
 		t.Fatal(err)
@@ -99,55 +99,55 @@ func hangingPoll(t *testing.T) (h *hanging, p *Poll, stop func()) {
 	return h, p, start(t, p)
 }
 
-// TestPollOfAccountsThatHang: they keep no other waiting, neither one whose look goes on
-// for long nor many that did so before; and what they take is bounded.
-func TestPollOfAccountsThatHang(t *testing.T) {
+// TestHangingAccountsDoNotDelayOthers checks that neither one blocked poll nor many slow accounts
+// delay a healthy account, and that the number of concurrent polls is limited.
+func TestHangingAccountsDoNotDelayOthers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		h, p, stop := hangingPoll(t)
 		one, other := newRecorder(), newRecorder()
 		p.Subscribe("did:hangs", one.handle)
-		first := h.some(t, 1)
+		first := h.waitBlocked(t, 1)
 		p.Subscribe("did:other", other.handle)
-		other.looks(t, 5)
-		letGo(first)
+		other.waitPolls(t, 5)
+		release(first)
 		one.until(t, "1")
 
-		// Many that nothing is known of are looked at as others are, each once.
+		// New accounts are not yet known to be slow, so their first polls can use all slots.
 		const batches = 3
-		for i := range batches * lookers {
+		for i := range batches * maxPolls {
 			p.Subscribe(fmt.Sprint("did:hangs-", i), func(Event) {})
 		}
 		for range batches {
-			batch := h.some(t, lookers)
-			time.Sleep(lookPatience)
-			letGo(batch)
+			batch := h.waitBlocked(t, maxPolls)
+			time.Sleep(slowPollThreshold)
+			release(batch)
 		}
-		// They are known for it now, and hold no more places than are theirs.
+		// The accounts are now marked as slow, and use at most maxSlowPolls slots.
 		for range 3 {
-			batch := h.some(t, slowLookers)
-			other.looks(t, 5)
-			time.Sleep(lookPatience)
-			letGo(batch)
+			batch := h.waitBlocked(t, maxSlowPolls)
+			other.waitPolls(t, 5)
+			time.Sleep(slowPollThreshold)
+			release(batch)
 		}
 		stop()
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		if h.most != lookers || h.at != 0 {
-			t.Errorf("%d looks at once, %d left", h.most, h.at)
+		if h.most != maxPolls || h.at != 0 {
+			t.Errorf("got at most %d concurrent polls and %d still running, want %d and 0", h.most, h.at, maxPolls)
 		}
 	})
 }
 
-// TestPollOfAccountsThatAreDropped: a look that hangs ends with the last subscription, and
-// holds no place that others need.
-func TestPollOfAccountsThatAreDropped(t *testing.T) {
+// TestUnsubscribeCancelsAHangingPoll checks that canceling the last subscription cancels a blocked
+// poll and releases its slot.
+func TestUnsubscribeCancelsAHangingPoll(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		h, p, stop := hangingPoll(t)
-		for i := range lookers + 1 { // one more than there are places
+		for i := range maxPolls + 1 { // one more than the number of slots
 			cancel := p.Subscribe(fmt.Sprint("did:hangs-", i), func(Event) {})
-			h.some(t, 1)
+			h.waitBlocked(t, 1)
 			cancel()
 		}
 		stop()

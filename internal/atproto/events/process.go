@@ -9,7 +9,7 @@ import (
 	comatproto "github.com/bluesky-social/indigo/api/atproto"
 )
 
-// process delivers a message unless it has been seen.
+// process delivers a message unless it is a duplicate.
 func (f *Firehose) process(ctx context.Context, m *message) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -49,8 +49,8 @@ func (f *Firehose) process(ctx context.Context, m *message) {
 	f.progress = make(chan struct{})
 }
 
-// commit delivers a commit, or a Gap where it doesn't follow on the last one or
-// can't be believed.
+// commit delivers a commit. It delivers a Gap instead if the commit does not follow the previous
+// rev or fails verification.
 func (f *Firehose) commit(ctx context.Context, c *comatproto.SyncSubscribeRepos_Commit) {
 	did := c.Repo
 	if !f.hub.subscribed(did) {
@@ -59,7 +59,7 @@ func (f *Firehose) commit(ctx context.Context, c *comatproto.SyncSubscribeRepos_
 	}
 	last, known := f.revs[did]
 	if known && c.Rev <= last {
-		return // seen before, on the other connection
+		return // the other connection has already delivered this commit
 	}
 	since := ""
 	if c.Since != nil {
@@ -74,7 +74,7 @@ func (f *Firehose) commit(ctx context.Context, c *comatproto.SyncSubscribeRepos_
 		return
 	}
 	if err := verify(ctx, c); err != nil {
-		f.complaints.log(ctx, f.o.Clock, err, "Failed to verify a commit in the event stream", "firehose", f.o.URL, "did", did, "rev", c.Rev)
+		f.errorLog.log(ctx, f.o.Clock, err, "Failed to verify a commit in the event stream", "firehose", f.o.URL, "did", did, "rev", c.Rev)
 		f.gap(did, c.Rev, "failed to verify a commit")
 		return
 	}
@@ -82,14 +82,13 @@ func (f *Firehose) commit(ctx context.Context, c *comatproto.SyncSubscribeRepos_
 	f.hub.deliver(Event{Kind: Commit, DID: did, Rev: c.Rev, Since: since, Ops: f.ops(c)})
 }
 
-// gap tells did's subscribers to look for themselves. What follows must follow
-// on rev.
+// gap sends a Gap to did's subscribers, and expects the next commit to follow rev.
 func (f *Firehose) gap(did, rev, reason string) {
 	f.revs[did] = rev
 	f.hub.deliver(Event{Kind: Gap, DID: did, Rev: rev, Reason: reason})
 }
 
-// ops are those of the collections subscribed to.
+// ops returns the commit's operations in the configured collections.
 func (f *Firehose) ops(c *comatproto.SyncSubscribeRepos_Commit) []Op {
 	var out []Op
 	for _, op := range c.Ops {

@@ -7,7 +7,7 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// sleep waits; false when ctx ended before.
+// sleep waits for d. It returns false if ctx is done first.
 func sleep(ctx context.Context, clk clock.Clock, d time.Duration) bool {
 	t := clk.NewTimer(d)
 	defer t.Stop()

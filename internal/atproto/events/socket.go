@@ -13,26 +13,26 @@ import (
 // maxFrame bounds one message. The event stream specification allows 5 MB.
 const maxFrame = 6 << 20
 
-// socket is a websocket connection that notices when the other side is gone.
+// socket is a WebSocket connection that uses pings to detect a dead peer.
 type socket struct {
 	conn    *websocket.Conn
 	timeout time.Duration
-	// stop ends the watching of the context and the pings.
+	// stop stops sending pings and watching the context.
 	stop func()
 }
 
-// dial connects. When ctx ends, a blocked read of the socket fails.
+// dial opens a WebSocket connection. A blocked read fails when ctx is done.
 func (s Stream) dial(ctx context.Context, pathAndQuery string) (*socket, error) {
 	d := websocket.Dialer{
 		NetDialContext:   s.Dialer.DialContext,
 		HandshakeTimeout: 10 * time.Second,
 		ReadBufferSize:   64 << 10,
 	}
-	// http to ws, https to wss
+	// Convert http to ws, and https to wss.
 	target := "ws" + strings.TrimPrefix(s.URL, "http") + pathAndQuery
 	conn, resp, err := d.DialContext(ctx, target, http.Header{"User-Agent": {"infra-apiserver"}})
 	if resp != nil {
-		_ = resp.Body.Close() // what the dialer leaves there is in memory
+		_ = resp.Body.Close() // the body is an in-memory buffer, so Close cannot fail
 	}
 	if err != nil {
 		if resp != nil {
@@ -69,8 +69,8 @@ func (s Stream) dial(ctx context.Context, pathAndQuery string) (*socket, error) 
 	return k, nil
 }
 
-// ping keeps asking until ctx ends. A ping that can't be written needs no
-// answer: the read fails too.
+// ping sends pings until ctx is done. It does not report a failed write, because the next read also
+// fails.
 func (k *socket) ping(ctx context.Context, every time.Duration) {
 	t := time.NewTicker(every)
 	defer t.Stop()
@@ -88,7 +88,7 @@ func (k *socket) ping(ctx context.Context, every time.Duration) {
 
 func (k *socket) extend() error { return k.conn.SetReadDeadline(time.Now().Add(k.timeout)) }
 
-// read gives the next message of the wanted type.
+// read returns the next message of the given type.
 func (k *socket) read(kind int) ([]byte, error) {
 	for {
 		got, b, err := k.conn.ReadMessage()

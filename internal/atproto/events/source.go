@@ -3,73 +3,75 @@ package events
 
 import "context"
 
-// Kind of an Event.
+// Kind is the type of an Event.
 type Kind string
 
 const (
-	// Commit: records were written; Ops tells which.
+	// Commit means that records were written. Event.Ops lists them.
 	Commit Kind = "Commit"
-	// Gap: events may have been missed (first connect, reconnect without a usable
-	// cursor, since ≠ the rev before, OutdatedCursor, FutureCursor,
-	// ConsumerTooSlow, a commit that does not verify, a commit too big for its
-	// ops). The receiver must compare the whole repository. Rev may be "".
+	// Gap means that events may have been missed, so the receiver must run a full resync of the
+	// repository. Event.Rev can be empty.
+	//
+	// A Gap follows a connection without a usable cursor, the stream errors OutdatedCursor,
+	// FutureCursor and ConsumerTooSlow, and a commit that does not follow the previous rev, fails
+	// verification or is too big to list its operations.
 	Gap Kind = "Gap"
-	// Account: the account's state changed; Active and Status tell how. It is
-	// never a deletion of records.
+	// Account means that the account's state changed. Event.Active and Event.Status contain the new
+	// state. It never means that records were deleted.
 	Account Kind = "Account"
-	// Identity: the account's DID document may have changed. It may live elsewhere.
+	// Identity means that the account's DID document may have changed, for example because the
+	// account moved to another PDS.
 	Identity Kind = "Identity"
 )
 
 // Op is one record change within a commit.
 type Op struct {
-	// Action is create, update or delete, as the event says.
+	// Action is create, update or delete.
 	Action string
-	// Collection and RKey name the record.
+	// Collection and RKey identify the record.
 	Collection, RKey string
-	// CID after the change, "" for a delete.
+	// CID is the record's CID after the change. It is empty for a delete.
 	CID string
 }
 
-// Event is something that happened in one repository. Events are hints: they
-// may come late, twice or (a commit that was later lost) without truth behind
-// them. The receiver reads the record.
+// Event reports a change in one repository. It is only a hint, so the receiver must read the
+// record. An event can arrive late or twice, or describe a commit that the PDS later lost.
 type Event struct {
 	Kind Kind
-	// DID of the repository.
+	// DID identifies the repository.
 	DID string
-	// Rev after the commit.
+	// Rev is the repository's revision after the commit.
 	Rev string
-	// Since is the rev before the commit, "" where the source doesn't tell.
+	// Since is the revision before the commit. It is empty if the source does not provide it.
 	Since string
-	// Ops of a Commit, only those of the collections subscribed to. It may be
-	// empty: the repository moved in other collections.
+	// Ops contains the operations of a Commit in the subscribed collections. It is empty if the
+	// commit changed only other collections.
 	Ops []Op
-	// Reason says in a few words why this is a Gap.
+	// Reason briefly describes the cause of a Gap.
 	Reason string
-	// Active and Status of an Account event, in the lexicon's terms.
+	// Active and Status are set in an Account event, and have the same meaning as in the lexicon.
 	Active bool
 	Status string
 }
 
-// Handler receives the events of one repository, one at a time and in order; those
-// of different repositories may be called at the same time. It must return soon: it
-// is called on the source's reading goroutine. It must not call the source.
+// Handler receives the events of one repository, one at a time and in order. Handlers of different
+// repositories can run concurrently. A handler runs on the source's reading goroutine, so it must
+// return quickly and must not call the source.
 type Handler func(Event)
 
-// Everybody subscribes to the events of all accounts, at a Jetstream alone.
+// Everybody is a wildcard DID that subscribes to all accounts. Only Jetstream supports it.
 const Everybody = "*"
 
 // Source delivers events of the repositories of one PDS host.
 type Source interface {
-	// Subscribe delivers did's events to h until cancel is called; after cancel
-	// returned h is not called again. A subscription begins with a Gap: at once
-	// while the source is connected, else as soon as it is.
+	// Subscribe delivers did's events to h until cancel is called. After cancel returns, h is not
+	// called again. The first event is a Gap, which is delivered as soon as the source is
+	// connected.
 	Subscribe(did string, h Handler) (cancel func())
-	// Run connects, delivers and reconnects with backoff until ctx ends. It is
-	// called once, and returns nil when ctx ended.
+	// Run connects, delivers events and reconnects with backoff. It returns nil when ctx is done.
+	// Call it only once.
 	Run(ctx context.Context) error
-	// Connected tells whether the source is receiving now; it is the Streaming
-	// condition.
+	// Connected reports whether the source is currently receiving events. It determines the
+	// Streaming condition.
 	Connected() bool
 }

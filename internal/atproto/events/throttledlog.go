@@ -9,15 +9,15 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// complaintEvery is how often what a service sends is complained of.
-const complaintEvery = 10 * time.Second
+// logInterval is the minimum time between two messages of a throttledLogger.
+const logInterval = 10 * time.Second
 
-// throttledLogger log what a service sends that can't be used, once in a while: how much that
-// is, is the word of whoever runs it, and a tenant may.
+// throttledLogger limits the rate of log messages about invalid data from a service. A tenant can
+// operate the service, and could otherwise flood the log.
 type throttledLogger struct {
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	next    time.Time
-	leftOut int // since the last that was logged
+	leftOut int // messages suppressed since the last logged message
 }
 
 func (c *throttledLogger) log(ctx context.Context, now clock.PassiveClock, err error, text string, more ...any) {
@@ -28,5 +28,5 @@ func (c *throttledLogger) log(ctx context.Context, now clock.PassiveClock, err e
 		return
 	}
 	klog.FromContext(ctx).Error(err, text, append(more, "leftOut", c.leftOut)...)
-	c.next, c.leftOut = now.Now().Add(complaintEvery), 0
+	c.next, c.leftOut = now.Now().Add(logInterval), 0
 }

@@ -10,8 +10,7 @@ import (
 	testclock "k8s.io/utils/clock/testing"
 )
 
-// TestFloodOfGarbage: a PDS that sends nothing but garbage, as fast as it can, doesn't
-// fill the log.
+// TestFloodOfGarbage checks that a stream of invalid frames does not flood the log.
 func TestFloodOfGarbage(t *testing.T) {
 	t.Parallel()
 	logger := ktesting.NewLogger(ktesting.NopTL{}, ktesting.NewConfig(ktesting.BufferLogs(true)))
@@ -41,9 +40,9 @@ func TestFloodOfGarbage(t *testing.T) {
 	}
 	flood(2)
 	flood(0)
-	c.Step(complaintEvery)
+	c.Step(logInterval)
 	flood(2)
 	if !strings.Contains(logged.String(), "leftOut=199") {
-		t.Errorf("it isn't told how many were left out: %s", logged)
+		t.Errorf("the log does not contain leftOut=199: %s", logged)
 	}
 }

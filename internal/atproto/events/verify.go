@@ -12,14 +12,16 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/carproof"
 )
 
-// errUnverified: a commit is not what its operations say.
+// errUnverified means that a commit does not match its operations.
 var errUnverified = errors.New("the operations do not match the commit")
 
-// verify checks a #commit message: the blocks match their CIDs, the commit is the
-// message's, the record of each operation is at its place in the new tree, and the
-// operations turn the tree of prevData into it (MST inversion,
-// https://atproto.com/specs/sync), so that none is missing. Whether the account has signed
-// it is of no matter: what is read then is proven.
+// verify checks that a #commit message is consistent and lists all operations:
+//
+//   - The blocks match their CIDs and belong to the message's commit.
+//   - The new tree contains the record of each operation.
+//   - Inverting the operations yields the tree in prevData (https://atproto.com/specs/sync).
+//
+// It does not check the signature, because the receiver reads each record with a proof.
 func verify(ctx context.Context, msg *comatproto.SyncSubscribeRepos_Commit) error {
 	blocks, err := carproof.Read(bytes.NewReader(msg.Blocks))
 	if err != nil {
@@ -32,7 +34,8 @@ func verify(ctx context.Context, msg *comatproto.SyncSubscribeRepos_Commit) erro
 	if blocks.Root().String() != msg.Commit.String() {
 		return fmt.Errorf("%w: the blocks belong to another commit", errUnverified)
 	}
-	// Before indigo loads the tree: a malformed one could grow without end there.
+	// Validate the tree before indigo loads it, because a malformed tree could make indigo use
+	// unbounded memory.
 	if err := blocks.CheckPartial(commit.Data); err != nil {
 		return fmt.Errorf("%w: %w", errUnverified, err)
 	}

@@ -51,9 +51,9 @@ func TestFirehoseGaps(t *testing.T) {
 			tc.spoil(b)
 			h.sendCommit(t, c, b)
 			if e := h.want(t, Gap, b.Rev); !strings.Contains(e.Reason, tc.reason) {
-				t.Errorf("reason %q", e.Reason)
+				t.Errorf("reason = %q, want it to contain %q", e.Reason, tc.reason)
 			}
-			// After a Gap the chain goes on from its rev.
+			// After a Gap, the next commit must follow the Gap's rev.
 			d := h.acct.commit(3, "d", "D")
 			h.sendCommit(t, c, d)
 			h.want(t, Commit, d.Rev)

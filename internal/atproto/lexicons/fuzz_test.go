@@ -8,8 +8,8 @@ import (
 	"github.com/bluesky-social/indigo/atproto/atdata"
 )
 
-// FuzzValidate feeds arbitrary JSON records. Whatever comes: no panic, the same
-// answer twice, and an error that names a field.
+// FuzzValidate checks that Validate never panics, is deterministic, and names a field in every
+// error.
 func FuzzValidate(f *testing.F) {
 	seeds := []map[string]any{infraRecord(), ephemeralRecord()}
 	for _, tc := range invalidCases {
@@ -36,7 +36,7 @@ func FuzzValidate(f *testing.F) {
 		second := Validate(record)
 		if first == nil {
 			if second != nil {
-				t.Fatalf("valid once, then %v", second)
+				t.Fatalf("the first call succeeded, but the second returned %v", second)
 			}
 			return
 		}
@@ -45,7 +45,7 @@ func FuzzValidate(f *testing.F) {
 			t.Fatalf("got %v, want an InvalidError with a field", first)
 		}
 		if second == nil || second.Error() != first.Error() {
-			t.Fatalf("two answers: %v and %v", first, second)
+			t.Fatalf("two calls returned different results: %v and %v", first, second)
 		}
 		if invalid.Field == "(record)" {
 			t.Fatalf("no field was found for %v", first)

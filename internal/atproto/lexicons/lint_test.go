@@ -12,7 +12,7 @@ import (
 	schemas "socialweb.computer/infra-apiserver/lexicons"
 )
 
-// schemaFiles parses every embedded lexicon, by its path.
+// schemaFiles parses the embedded lexicons and returns them by path.
 func schemaFiles(t *testing.T) map[string]*lexicon.SchemaFile {
 	t.Helper()
 	files := map[string]*lexicon.SchemaFile{}
@@ -50,22 +50,22 @@ func TestLexiconsLintClean(t *testing.T) {
 			t.Errorf("lexicon %s is at %s, want %s", sf.ID, path, want)
 		}
 		if _, record := sf.Defs["main"].Inner.(lexicon.SchemaRecord); record != Known(sf.ID) {
-			t.Errorf("lexicon %s: a record %v, known %v", sf.ID, record, Known(sf.ID))
+			t.Errorf("lexicon %s: defines a record = %v, but Known = %v", sf.ID, record, Known(sf.ID))
 		}
 		if err := sf.CheckSchema(); err != nil {
 			t.Errorf("%s: %v", path, err)
 		}
 		for _, issue := range lexlint.LintSchemaFile(sf) {
 			if sf.ID == schemas.Infra && issue.LintName == "large-string" {
-				continue // userData has the limit that the owner of the lexicon publishes
+				continue // the size limit of userData comes from the lexicon's published version
 			}
 			t.Errorf("%s: %s %s: %s", path, issue.LintLevel, issue.LintName, issue.Message)
 		}
 	}
 }
 
-// TestEnumsAreOpen keeps the rule that every enumeration is knownValues, so that
-// a newer client's value doesn't make a record unreadable to indigo.
+// TestEnumsAreOpen checks that every enumeration uses knownValues instead of enum, so that indigo
+// accepts values from newer clients.
 func TestEnumsAreOpen(t *testing.T) {
 	open := 0
 	for path := range schemaFiles(t) {

@@ -9,10 +9,10 @@ import (
 	"github.com/bluesky-social/indigo/atproto/lexicon"
 )
 
-// locate finds the first field, in the order of the names, at which a record
-// breaks its lexicon. indigo's validator decides whether it does; this walk only
-// adds the path, which the validator's error lacks, and asks the same schema
-// nodes about the values. A nil error: nothing found.
+// locate returns the path of the first invalid field of a record, in alphabetical order. indigo's
+// validator decides whether a record is valid, but its error has no path. locate therefore
+// validates each value against the same schema nodes. It returns a nil error if it finds no invalid
+// field.
 func locate(cat lexicon.Catalog, nsid string, record map[string]any) (string, error) {
 	def, err := cat.Resolve(nsid)
 	if err != nil {
@@ -27,12 +27,12 @@ func locate(cat lexicon.Catalog, nsid string, record map[string]any) (string, er
 	return path, err
 }
 
-// walk descends a value along its schema.
+// walk traverses a value together with its schema.
 type walk struct {
 	cat lexicon.Catalog
 }
 
-// value checks one value; base is the NSID that local references start from.
+// value validates one value. Local references are resolved against the NSID base.
 func (w walk) value(base string, def, v any, path string) (string, error) {
 	if v == nil {
 		return path, errors.New("null is not allowed: omit the field")

@@ -12,21 +12,21 @@ import (
 	schemas "socialweb.computer/infra-apiserver/lexicons"
 )
 
-// ErrInvalid is what every error of [Validate] wraps.
+// ErrInvalid means that a record does not match its lexicon. Every error of [Validate] wraps it.
 var ErrInvalid = errors.New("record does not match its lexicon")
 
-// InvalidError says where a record breaks its lexicon. It wraps [ErrInvalid].
+// InvalidError identifies the field at which a record violates its lexicon. It wraps [ErrInvalid].
 type InvalidError struct {
-	// NSID is the lexicon that was applied, "" when the record names none.
+	// NSID is the lexicon that was applied. It is empty if the record has no $type.
 	NSID string
 	// Field is the path of the offending field, for example
 	// "contracts[2].bidderDids[0]".
 	Field string
-	// Reason is the validator's word on the value.
+	// Reason is the validator's error message for the value.
 	Reason string
 }
 
-// Error names the lexicon, the field and the fault.
+// Error returns a message with the lexicon, the field and the reason.
 func (e *InvalidError) Error() string {
 	if e.NSID == "" {
 		return fmt.Sprintf("%v: field %s: %s", ErrInvalid, e.Field, e.Reason)
@@ -34,11 +34,11 @@ func (e *InvalidError) Error() string {
 	return fmt.Sprintf("%v %s: field %s: %s", ErrInvalid, e.NSID, e.Field, e.Reason)
 }
 
-// Unwrap gives [ErrInvalid].
+// Unwrap returns [ErrInvalid].
 func (e *InvalidError) Unwrap() error { return ErrInvalid }
 
-// catalog reads the embedded lexicons once. They are checked by the tests of
-// this package, so that a server never meets a fault here.
+// catalog loads the embedded lexicons once. This package's tests validate them, so loading does not
+// fail in production.
 var catalog = sync.OnceValues(func() (*lexicon.BaseCatalog, error) {
 	cat := lexicon.NewBaseCatalog()
 	if err := cat.LoadEmbedFS(schemas.FS); err != nil {
@@ -47,14 +47,14 @@ var catalog = sync.OnceValues(func() (*lexicon.BaseCatalog, error) {
 	return cat, nil
 })
 
-// Known says whether the project has a lexicon for the collection.
+// Known reports whether the project has a lexicon for the collection.
 func Known(nsid string) bool {
 	return slices.Contains(schemas.Records(), nsid)
 }
 
-// Validate checks a record, in the atproto data model of indigo's atdata
-// (integers are int64), against the lexicon that its $type names. The error is
-// an [*InvalidError] that names the first offending field in a fixed order.
+// Validate checks a record against the lexicon in its $type field. The record must use the types of
+// indigo's package atdata, in which integers are int64. The error is an [*InvalidError] for the
+// first invalid field in a fixed order.
 func Validate(record map[string]any) error {
 	nsid, ok := record["$type"].(string)
 	if !ok {
@@ -81,7 +81,7 @@ func ValidateAs(nsid string, record map[string]any) error {
 	}
 	field, reason := locate(cat, nsid, record)
 	if reason == nil {
-		// The walk found nothing that the validator did: keep its own words.
+		// locate did not find the invalid field, so use the validator's own message.
 		field, reason = "(record)", err
 	}
 	return &InvalidError{NSID: nsid, Field: field, Reason: reason.Error()}

@@ -78,7 +78,7 @@ func TestValidRecords(t *testing.T) {
 	}
 }
 
-// invalidCases break one field each.
+// Each of the invalidCases makes one field invalid.
 var invalidCases = map[string]struct {
 	record func() map[string]any
 	change func(map[string]any)
@@ -142,13 +142,13 @@ func TestInvalidRecords(t *testing.T) {
 				t.Errorf("field %q, want %q (%v)", invalid.Field, tc.field, err)
 			}
 			if invalid.Reason == "" || !strings.Contains(err.Error(), tc.field) {
-				t.Errorf("the text doesn't say what is wrong where: %v", err)
+				t.Errorf("the error lacks the field or the reason: %v", err)
 			}
 		})
 	}
 }
 
-func TestValidateAsWantsItsType(t *testing.T) {
+func TestValidateAsRequiresItsType(t *testing.T) {
 	err := ValidateAs(schemas.EphemeralInfra, infraRecord())
 	var invalid *InvalidError
 	if !errors.As(err, &invalid) || invalid.Field != "$type" {

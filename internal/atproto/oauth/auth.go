@@ -19,9 +19,11 @@ const (
 	// lockTime is how long a refresh blocks other replicas. It covers two requests, and leaves a margin for the
 	// replicas' clocks.
 	lockTime = 3 * time.Minute
-	// graceTime extends an expired lock once. After an outage of the store, its holder may be about to save.
+	// graceTime is a one-time extension of an expired lock. After an outage of the store, the
+	// lock's holder may be about to save new tokens.
 	graceTime = 15 * time.Second
-	// renewTimeout limits waiting for the lock, and saveTimeout the attempts to save the result of a refresh.
+	// renewTimeout limits the wait for the lock. saveTimeout limits the retries to save the result
+	// of a refresh.
 	renewTimeout, saveTimeout = 30 * time.Second, 24 * time.Hour
 	// pollInterval is how often a locked or unavailable store is tried again.
 	pollInterval = 100 * time.Millisecond
@@ -119,7 +121,8 @@ func (a *Auth) Renew(ctx context.Context, generation uint64) error {
 	}
 }
 
-// renew adopts the stored tokens. If they are the refused ones, it refreshes them first.
+// renew adopts the stored tokens. If the PDS has rejected those same tokens, renew refreshes them
+// first.
 func (a *Auth) renew(ctx context.Context, generation uint64) error {
 	a.renewing.Lock()
 	defer a.renewing.Unlock()
@@ -149,7 +152,8 @@ func (a *Auth) renew(ctx context.Context, generation uint64) error {
 	}
 }
 
-// lockIfCurrent returns the stored tokens, and tries to lock them if they are the refused ones.
+// lockIfCurrent returns the stored tokens. If they equal the tokens that the PDS rejected, it also
+// tries to lock them.
 func (a *Auth) lockIfCurrent(ctx context.Context, refused tokens) (stored tokens, locked bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, atproto.DefaultTimeout)
 	defer cancel()
@@ -191,11 +195,12 @@ func (a *Auth) refresh(ctx context.Context, sent tokens) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, atproto.DefaultTimeout)
 	defer cancel()
-	_ = a.vault.replace(ctx, sent, sent) // otherwise the lock expires
+	_ = a.vault.replace(ctx, sent, sent) // if unlocking fails, the lock expires
 	return err
 }
 
-// save writes the result of a refresh. It outlasts an outage of the store, because nothing else has the new tokens.
+// save stores the result of a refresh. It keeps retrying during an outage of the store, because no
+// other copy of the new tokens exists.
 func (a *Auth) save(ctx context.Context, sent, received tokens) error {
 	for deadline, delay := time.Now().Add(saveTimeout), pollInterval; ; delay = min(2*delay, time.Second) {
 		attempt, cancel := context.WithTimeout(ctx, graceTime/3)

@@ -72,7 +72,7 @@ func (p *fakePDS) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// memoryStore has one value. Its next failures calls fail.
+// memoryStore stores a single value. failures is the number of upcoming Swap calls that fail.
 type memoryStore struct {
 	sync.Mutex
 	value    []byte
@@ -177,7 +177,7 @@ func TestExpiredLockLeavesItsHolderTimeToSave(t *testing.T) {
 	require.NoError(t, err)
 	_, err = holder.swap(t.Context(), state{Tokens: w.session.Tokens, LockedUntil: time.Now().Add(-time.Hour)})
 	require.NoError(t, err)
-	w.pds.refreshes = 1 // the holder has spent the stored tokens
+	w.pds.refreshes = 1 // the lock's holder has already used the stored refresh token
 	var other errgroup.Group
 	other.Go(w.replica())
 	testwait.Until(t, "the grace period", func() error {

@@ -47,7 +47,7 @@ func getJSON(ctx context.Context, client *http.Client, address string, out any) 
 	if err != nil {
 		return err
 	}
-	defer response.Body.Close() //nolint:errcheck // only read
+	defer response.Body.Close() //nolint:errcheck // the body was only read
 	if response.StatusCode != http.StatusOK {
 		return fmt.Errorf("%.256q returned HTTP %d", address, response.StatusCode)
 	}

@@ -22,9 +22,11 @@ import (
 )
 
 const (
-	// addressLifetime is how long the reference PDS accepts an authorization address that nobody has opened.
+	// addressLifetime is how long the reference PDS accepts an authorization URL that has not been
+	// opened.
 	addressLifetime = 5 * time.Minute
-	// approvalTimeout is how long the user has to approve a login. The address is replaced once in that time.
+	// approvalTimeout is how long the user has to approve a login. The authorization URL expires
+	// and is replaced once during that time.
 	approvalTimeout = 2 * addressLifetime
 )
 
@@ -136,7 +138,7 @@ func serveCallback(ctx context.Context, callbacks chan<- callback) (address stri
 		case <-r.Context().Done():
 		}
 	})}
-	go server.Serve(listener) //nolint:errcheck // it ends with Close
+	go server.Serve(listener) //nolint:errcheck // Serve returns when stop closes the server
 	return "http://" + listener.Addr().String() + "/callback", func() { _ = server.Close() }, nil
 }
 
@@ -157,8 +159,9 @@ func readCallbacks(ctx context.Context, in io.Reader, callbacks chan<- callback)
 	}
 }
 
-// awaitCode starts a request, and another one when the first one's address has expired. It returns the request that
-// the user approves, and its authorization code. A page that is already open outlives its address.
+// awaitCode starts an authorization request, and starts a second one when the URL of the first
+// expires. It returns the request that the user approves, and its authorization code. The first
+// request can still succeed, because a page that is already open remains valid.
 func awaitCode(ctx context.Context, start func(instruction string) (*indigo.AuthRequestData, error), expired <-chan time.Time,
 	callbacks <-chan callback, out io.Writer,
 ) (*indigo.AuthRequestData, string, error) {

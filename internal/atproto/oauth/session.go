@@ -13,16 +13,18 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 )
 
-// How long the reference PDS keeps a session, however often it is refreshed. The protocol does not report it.
+// These are the maximum lifetimes of a session in the reference PDS, regardless of refreshes. The
+// protocol does not report them.
 const (
 	publicLifetime       = 14 * 24 * time.Hour
 	confidentialLifetime = 730 * 24 * time.Hour
 )
 
-// errInvalidSession does not quote the session, which is secret.
+// errInvalidSession has a fixed message, because the session is secret.
 var errInvalidSession = errors.New("not a valid OAuth session: log in again to replace it")
 
-// Session is the result of a login. It contains private keys, and prints only as its account.
+// Session is the result of a login. It contains private keys, so formatting it prints only the
+// account.
 type Session struct {
 	// DID is the account, and PDS the only server that receives its tokens.
 	DID string `json:"did"`
@@ -37,7 +39,8 @@ type Session struct {
 	ClientKey string `json:"clientKey,omitempty"`
 	// DPoPKey is the private key to which the tokens are bound.
 	DPoPKey string `json:"dpopKey"`
-	// Tokens are the first tokens. After a refresh, only the Store has valid ones.
+	// Tokens are the tokens from the login. After the first refresh, only the Store contains valid
+	// tokens.
 	Tokens tokens `json:"tokens"`
 }
 

@@ -12,8 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/publicaddr"
 )
 
-// ErrAddressRefused: the PDS's address is private or loopback and that is not
-// allowed.
+// ErrAddressRefused means that the PDS has a private or loopback address, and such addresses are
+// not allowed.
 var ErrAddressRefused = errors.New("address refused")
 
 // Dialer opens TCP connections to PDSes.
@@ -22,10 +22,9 @@ type Dialer interface {
 	DialContext(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// NewDialer makes a dialer. Unless allowPrivate, it connects to public unicast
-// addresses alone: PDS hosts come from tenants, and a name may resolve to
-// anything. The check is made on the very address that is dialled, after
-// resolution, so a name that resolves differently the second time gains nothing.
+// NewDialer returns a dialer. Unless allowPrivate is true, it connects only to public unicast
+// addresses, because tenants choose the PDS hosts and a name can resolve to any address. It checks
+// the resolved address that it actually dials, which prevents DNS rebinding.
 func NewDialer(allowPrivate bool) Dialer {
 	d := &net.Dialer{Timeout: 5 * time.Second, KeepAlive: 30 * time.Second}
 	if !allowPrivate {
@@ -34,7 +33,7 @@ func NewDialer(allowPrivate bool) Dialer {
 	return d
 }
 
-// refusePrivate is a net.Dialer.Control: address is the resolved IP and port.
+// refusePrivate implements net.Dialer.Control, which receives the resolved IP address and port.
 func refusePrivate(_, address string, _ syscall.RawConn) error {
 	ap, err := netip.ParseAddrPort(address)
 	if err != nil {

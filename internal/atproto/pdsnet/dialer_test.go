@@ -12,8 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 )
 
-// The check is made on the address that is dialled, so neither a name nor an odd
-// spelling gets around it.
+// TestPrivateAddressesAreRefused checks that neither a host name nor an unusual spelling of an
+// address bypasses the dialer's check.
 func TestPrivateAddressesAreRefused(t *testing.T) {
 	var reached bool
 	s := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { reached = true }))
@@ -30,7 +30,7 @@ func TestPrivateAddressesAreRefused(t *testing.T) {
 		_, read := c.LatestCommit(t.Context())
 		for _, err := range []error{written, read} {
 			if !errors.Is(err, pdsnet.ErrAddressRefused) || !errors.Is(err, atproto.ErrUnavailable) {
-				t.Errorf("%s: %v", host, err)
+				t.Errorf("%s: got %v, want ErrAddressRefused and ErrUnavailable", host, err)
 			}
 		}
 		h.CloseIdleConnections()
@@ -42,14 +42,14 @@ func TestPrivateAddressesAreRefused(t *testing.T) {
 	defer h.CloseIdleConnections()
 	resp, err := h.Get(s.URL)
 	if err != nil || !reached {
-		t.Fatalf("allowed, but: %v", err)
+		t.Fatalf("with private addresses allowed: got %v, want the request to reach the server", err)
 	}
 	_ = resp.Body.Close()
 }
 
 const testDID = "did:plc:test"
 
-// token is an Auth whose requests go out at once.
+// token is an Auth with a fixed token, so it requires no login.
 type token struct{}
 
 func (token) Authorize(_ context.Context, req *http.Request) (uint64, error) {

@@ -1,4 +1,4 @@
 package pdsnet
 
-// MaxConns is how many connections a host gets at once.
+// MaxConns is the maximum number of concurrent connections to a host.
 const MaxConns = maxConns

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// NormalizeHost checks a PDS URL and brings it to the form that budgets, event
-// sources and messages use as a key: scheme and host in lower case, no path.
+// NormalizeHost validates a PDS URL and returns its scheme and host in lowercase, without a path.
+// Budgets, event sources and messages identify a PDS by this form.
 func NormalizeHost(raw string) (string, error) {
 	u, err := url.Parse(raw)
 	if err != nil {

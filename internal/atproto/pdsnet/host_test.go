@@ -15,7 +15,7 @@ func TestNormalizeHost(t *testing.T) {
 	} {
 		got, err := pdsnet.NormalizeHost(raw)
 		if got != want || (err == nil) != (want != "") {
-			t.Errorf("%q: %q, %v", raw, got, err)
+			t.Errorf("NormalizeHost(%q) = %q, %v; want %q", raw, got, err, want)
 		}
 		if err != nil && strings.Contains(err.Error(), "u:p@") {
 			t.Errorf("the error shows a password: %v", err)

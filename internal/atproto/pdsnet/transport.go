@@ -5,21 +5,19 @@ import (
 	"time"
 )
 
-// idleTimeout is shorter than that of the servers and proxies that PDSes stand
-// behind (60 s and more; the reference PDS 90 s). Else they close a connection at
-// the moment at which a write is sent on it, and its outcome is unknown for
-// nothing.
+// idleTimeout is shorter than the idle timeouts of common proxies (60 seconds or more) and the
+// reference PDS (90 seconds). Otherwise the server could close a connection just as a write is
+// sent, which would make the write's outcome unknown.
 const idleTimeout = 45 * time.Second
 
-// maxConns is how many connections a PDS host gets at once, for all accounts: after a
-// start, and when an event stream is lost, thousands of repositories are asked for at
-// the same time. It is more than the requests that one workspace may have under way.
+// maxConns limits the concurrent connections to one PDS host for all accounts. After a start or a
+// lost event stream, thousands of repositories are read at the same time. The limit exceeds the
+// number of concurrent requests that one workspace can make.
 const maxConns = 256
 
-// NewTransport makes the HTTP transport for PDSes: connections are kept and
-// reused, every phase is bounded, and, unless allowPrivate, private addresses
-// are refused (NewDialer). It uses no proxy: behind one the address check would
-// see the proxy's address alone.
+// NewTransport returns the HTTP transport for PDSes. It reuses connections and sets timeouts for
+// establishing them. Unless allowPrivate is true, it rejects private addresses (see NewDialer). It
+// uses no proxy, because the address check would then see only the proxy's address.
 func NewTransport(allowPrivate bool) *http.Transport {
 	return &http.Transport{
 		DialContext:            NewDialer(allowPrivate).DialContext,
@@ -34,13 +32,13 @@ func NewTransport(allowPrivate bool) *http.Transport {
 	}
 }
 
-// NewHTTPClient is an HTTP client over NewTransport that follows no redirect: a
-// PDS has one base URL, and a redirected write could be sent twice or elsewhere.
-// Timeouts are set for each call by its context.
+// NewHTTPClient returns an HTTP client that uses NewTransport. It does not follow redirects,
+// because a redirected write could be sent twice or to another host. It has no timeout, so set one
+// on each request's context.
 func NewHTTPClient(allowPrivate bool) *http.Client {
 	return &http.Client{Transport: NewTransport(allowPrivate), CheckRedirect: NoRedirect}
 }
 
-// NoRedirect is the http.Client.CheckRedirect of clients that follow none: the redirect is
-// their answer.
+// NoRedirect is an http.Client.CheckRedirect function that returns a redirect to the caller instead
+// of following it.
 func NoRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }

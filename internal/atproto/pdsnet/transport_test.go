@@ -15,8 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/pdsnet"
 )
 
-// However many requests are sent at once, a host gets a bounded number of
-// connections, and all are answered.
+// TestConnectionsAreBounded checks that concurrent requests use at most MaxConns connections to a
+// host, and that all of them complete.
 func TestConnectionsAreBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -41,7 +41,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 				return resp.Body.Close()
 			})
 		}
-		synctest.Wait() // until none gets on without an answer
+		synctest.Wait() // wait until all requests are blocked
 		require.EqualValues(t, pdsnet.MaxConns, dialed.Load())
 		require.EqualValues(t, pdsnet.MaxConns, served.Load())
 		close(answer)
@@ -50,8 +50,8 @@ func TestConnectionsAreBounded(t *testing.T) {
 	})
 }
 
-// One call after the other is made on one connection. It is in a bubble, for a connection
-// that isn't free 50 ms after its answer is given up.
+// TestConnectionsAreReused checks that sequential calls share one connection. It runs in a synctest
+// bubble, because net/http discards a connection that is not idle within 50 ms of its response.
 func TestConnectionsAreReused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -69,8 +69,8 @@ func TestConnectionsAreReused(t *testing.T) {
 	})
 }
 
-// piped is a client on our transport whose connections all go to a handler in the same
-// bubble; dialed counts them.
+// piped returns a client with the production transport whose connections are in-memory pipes to
+// handler. dialed counts the connections.
 func piped(t *testing.T, handler http.HandlerFunc) (client *http.Client, dialed *atomic.Int64) {
 	t.Helper()
 	l, dialed := pipes{make(chan net.Conn), make(chan struct{})}, &atomic.Int64{}

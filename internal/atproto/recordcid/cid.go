@@ -9,8 +9,8 @@ import (
 	"github.com/multiformats/go-multihash"
 )
 
-// Of is the CID (v1, dag-cbor, sha-256, base32) of a record in the atproto data
-// model, as https://atproto.com/specs/data-model defines it.
+// Of returns the CID (v1, dag-cbor, sha-256, base32) of a record in the atproto data model
+// (https://atproto.com/specs/data-model).
 func Of(value map[string]any) (string, error) {
 	b, err := atdata.MarshalCBOR(value)
 	if err != nil {
@@ -19,7 +19,7 @@ func Of(value map[string]any) (string, error) {
 	return OfBytes(b)
 }
 
-// OfBytes is the CID of a record's DRISL (deterministic DAG-CBOR) bytes.
+// OfBytes returns the CID of a record's DRISL (deterministic DAG-CBOR) bytes.
 func OfBytes(b []byte) (string, error) {
 	c, err := cid.NewPrefixV1(cid.DagCBOR, multihash.SHA2_256).Sum(b)
 	if err != nil {

@@ -6,12 +6,12 @@ import (
 	"github.com/bluesky-social/indigo/atproto/atdata"
 )
 
-// The CIDs of the first two are from the data model's specification and from
-// the reference PDS; the others say what must not matter, and what must.
+// TestOf checks the known CID of the empty map. It also checks that the order of map keys does not
+// affect a CID, and that a null does.
 func TestOf(t *testing.T) {
 	empty, err := Of(map[string]any{})
 	if err != nil || empty != "bafyreigbtj4x7ip5legnfznufuopl4sg4knzc2cof6duas4b3q2fy6swua" {
-		t.Errorf("the empty map: %s, %v", empty, err)
+		t.Errorf("CID of the empty map = %s, %v; want its well-known CID", empty, err)
 	}
 	a := map[string]any{"$type": "a.b.c", "list": []any{int64(1), nil, true}, "bb": "x", "c": "y"}
 	first, err := Of(a)
@@ -20,7 +20,7 @@ func TestOf(t *testing.T) {
 	}
 	for range 50 { // map order doesn't matter
 		if again, err := Of(a); err != nil || again != first {
-			t.Fatalf("%s, %v, before %s", again, err, first)
+			t.Fatalf("CID = %s, %v; want %s as in the first call", again, err, first)
 		}
 	}
 	parsed, err := atdata.UnmarshalJSON([]byte(`{"c":"y","list":[1,null,true],"$type":"a.b.c","bb":"x"}`))
@@ -32,7 +32,7 @@ func TestOf(t *testing.T) {
 	}
 	a["list"] = []any{int64(1), true}
 	if other, err := Of(a); err != nil || other == first {
-		t.Errorf("a null is lost: %s, %v", other, err)
+		t.Errorf("CID without the null = %s, %v; want a different CID", other, err)
 	}
 }
 
@@ -45,6 +45,6 @@ func TestOfBytesIsOfTheEncoding(t *testing.T) {
 	want, err1 := Of(v)
 	got, err2 := OfBytes(b)
 	if err1 != nil || err2 != nil || got != want {
-		t.Errorf("%s, %s, %v, %v", got, want, err1, err2)
+		t.Errorf("OfBytes = %s, want %s (errors: %v, %v)", got, want, err1, err2)
 	}
 }

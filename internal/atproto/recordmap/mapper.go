@@ -32,7 +32,7 @@ type Mapper interface {
 	// what the kind's strategy does on creation.
 	FirstSight(obj runtime.Object, s Sight)
 
-	// Binding returns the record that obj asks for. The zero value means no record.
+	// Binding returns the record to which obj's spec binds it. The zero value means no record.
 	Binding(obj runtime.Object) Binding
 	// SetBinding sets the binding of obj.
 	SetBinding(obj runtime.Object, b Binding)
@@ -62,8 +62,8 @@ type Binding struct {
 type Sight struct {
 	// Record is the source of the object. It is nil if the object is created through the API.
 	Record map[string]any
-	// Ours is true if the record was served before and its views were lost. This server then
-	// published the record's status, so the status is restored.
+	// Ours is true if this server served the record before its views were lost. The status in the
+	// record then came from this server, and is restored.
 	Ours bool
 	// Now is the time of the observation.
 	Now time.Time
@@ -73,8 +73,8 @@ type Sight struct {
 	// Late is true if the object already exists and its record was invalid until now. Values that
 	// were computed from an earlier valid record are kept.
 	Late bool
-	// AbsentAt is set if the record appeared by itself. Nothing that the store knows about
-	// earlier objects with the same record key is newer than this revision.
+	// AbsentAt is set if the record was created outside this server. All stored information about
+	// earlier objects with the same record key predates this revision.
 	AbsentAt *string
 }
 

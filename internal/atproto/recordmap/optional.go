@@ -13,7 +13,7 @@ type Indexed interface {
 
 // Releaser is a Mapper whose declarations can release guests.
 type Releaser interface {
-	// Releases reports whether the update asks for the release of a guest. Such an update may
+	// Releases reports whether the update requests the release of a guest. Such an update may
 	// spend the account's reserved write points.
 	Releases(old, updated runtime.Object) bool
 }
@@ -24,7 +24,8 @@ type Transitioner interface {
 	InTransition(obj runtime.Object) bool
 }
 
-// Concluder is a Mapper whose records must not report guests that have ended when they are detached.
+// Concluder is a Mapper that updates an object's status before its record is detached, so that the
+// record does not keep listing guests that have ended.
 type Concluder interface {
 	// Conclude gives obj the status that its detached record keeps. It reports whether that status
 	// may contain the end of a guest, and must therefore be published first.

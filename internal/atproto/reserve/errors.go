@@ -8,7 +8,8 @@ import (
 )
 
 // RefusedError is the error for a write that would spend reserved points. It matches
-// atproto.ErrRateLimited. Its message is constant within a window, so it can go in a condition.
+// atproto.ErrRateLimited. Its message does not change within a rate limit window, so it is suitable
+// for a condition.
 type RefusedError struct {
 	atproto.RateLimitError
 	// Reset is when the PDS grants new points.

@@ -20,8 +20,8 @@ type Guard struct {
 	repo   atproto.Repo
 	budget *budget.Budget
 	clock  clock.PassiveClock
-	// turn serializes all but essential writes, so that each is decided on the response to the
-	// previous one.
+	// turn is a lock that serializes all writes except Essential ones, so that each decision uses
+	// the points from the previous response.
 	turn chan struct{}
 
 	mu sync.Mutex // guards the scans and their contents
@@ -29,7 +29,8 @@ type Guard struct {
 	last, next *scan
 }
 
-// NewGuard returns a Guard for a repository whose responses b observes.
+// NewGuard returns a Guard for a repository. b must be the budget that the repository's client
+// uses.
 func NewGuard(repo atproto.Repo, b *budget.Budget, c clock.PassiveClock) *Guard {
 	return &Guard{repo: repo, budget: b, clock: c, turn: make(chan struct{}, 1)}
 }
@@ -70,7 +71,7 @@ func (g *Guard) admit(ctx context.Context, w Write) error {
 	points, known := g.budget.WritePoints(g.repo.DID())
 	window := Window{points.Limit, points.Left}
 	if !known || window.leaves(reservedPoints{window.Limit, window.Limit}, w) {
-		return nil // only a write's response reports the points
+		return nil // the points are unknown until a write's response reports them, or there are enough
 	}
 	if !window.leaves(reservedPoints{}, w) {
 		return g.refuse(points, w)
@@ -89,16 +90,18 @@ func (g *Guard) admit(ctx context.Context, w Write) error {
 	return nil
 }
 
-// refuse asks for a retry before the reset, because finished deals can free reserved points.
+// refuse returns a RefusedError. Its retry delay can end before the limit resets, because finished
+// deals can free reserved points.
 func (g *Guard) refuse(points budget.WritePoints, w Write) error {
 	wait := max(time.Second, min(points.Reset.Sub(g.clock.Now()), scanLifetime))
 	if w.Priority == Progress {
-		wait = time.Second // releases that are in flight free the points that it needs
+		wait = time.Second // releases in flight will soon free the required points
 	}
 	return &RefusedError{atproto.RateLimitError{Host: g.repo.Host(), RetryAfter: wait, Local: true}, points.Reset}
 }
 
-// sent updates the ledgers. If the outcome is unknown, a new request is assumed to exist.
+// sent updates the ledgers after a write. If the outcome of an rfp or a bid is unknown, it assumes
+// that the record was written.
 func (g *Guard) sent(w Write, err error) {
 	if err != nil && (w.Priority != Request || !errors.Is(err, atproto.ErrUnknownOutcome)) {
 		return

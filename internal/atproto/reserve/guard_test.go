@@ -20,7 +20,8 @@ import (
 
 type value = map[string]any
 
-// account is a repository with several limits, of which it reports only the tightest.
+// account is a fake repository with several rate limits. It reports only the limit with the fewest
+// remaining points.
 type account struct {
 	atproto.Repo
 	t       *testing.T
@@ -88,7 +89,8 @@ func bidderWrites(n int) []Write {
 	return []Write{put(lexicons.MarketBid, n, value{}), receipt("claimed"), receipt("held"), receipt("released")}
 }
 
-// Every deal that starts also finishes, across two replicas, restarts and competing writes.
+// TestStartedDealsFinish checks that every deal that starts has enough points to finish, despite
+// two replicas, restarts and competing writes.
 func TestStartedDealsFinish(t *testing.T) {
 	for side, writes := range map[string]func(int) []Write{"requester": requesterWrites, "bidder": bidderWrites} {
 		for _, windows := range [][]Window{{{5000, 400}, {35000, 9000}}, {{5000, 5000}, {35000, 400}}, {{3000, 380}, {5000, 400}}} {
@@ -103,7 +105,7 @@ func TestStartedDealsFinish(t *testing.T) {
 					_ = a.write(replicas[n%2], Write{Value: value{}, Priority: Background})
 				}
 				if len(started) < 30 || len(started) == 60 {
-					t.Fatalf("%d deals started", len(started))
+					t.Fatalf("%d deals started, want 30 to 59", len(started))
 				}
 				for step := 1; step < 4; step++ {
 					replicas[step%2] = a.replica()
@@ -125,7 +127,8 @@ func TestStartedDealsFinish(t *testing.T) {
 	}
 }
 
-// A scan that spans several writes completes, and the reset lets a large fleet write again.
+// TestLargeFleet checks that a scan can span several writes, and that an account with many guests
+// can write again after the limit resets.
 func TestLargeFleet(t *testing.T) {
 	a := newAccount(t, Window{5000, 3000})
 	for n := range 2000 {
@@ -152,7 +155,7 @@ func TestDeletionIsRetriedSoonAfterARelease(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := a.write(g, deletion); atproto.RetryAfter(err) != time.Second {
-		t.Errorf("before the release: %v, retry after %s", err, atproto.RetryAfter(err))
+		t.Errorf("before the release: got %v with a delay of %s, want a delay of 1s", err, atproto.RetryAfter(err))
 	}
 	if err := errors.Join(a.write(g, writes[3]), a.write(g, deletion)); err != nil {
 		t.Errorf("after the release: %v", err)

@@ -8,7 +8,8 @@ import (
 // collections are the collections that a Ledger is built from.
 var collections = []string{lexicons.MarketRFP, lexicons.MarketBid, lexicons.MarketAward, lexicons.MarketReceipt}
 
-// Ledger tracks the writes that an account's deals still need. The zero value is empty.
+// Ledger tracks the writes that an account's deals still require. A deal is an rfp with its award,
+// or a bid with its receipt. The zero value is an empty ledger.
 type Ledger struct {
 	deals map[dealKey]deal
 	total reservedPoints
@@ -22,7 +23,7 @@ type dealKey struct {
 
 type deal struct {
 	published bool  // the rfp or bid exists
-	stage     stage // of the award or receipt
+	stage     stage // the stage of the award or receipt
 }
 
 type stage int
@@ -35,18 +36,19 @@ const (
 	finished
 )
 
-// reservedPoints is the points needed to release all guests, and to fulfil and release all open requests.
+// reservedPoints contains the points that are required to release all guests, and to fulfill and
+// then release all open requests.
 type reservedPoints struct{ guests, requests int }
 
 func (d deal) owed() reservedPoints {
 	switch {
-	case d.stage == awarded: // the edit or deletion of the deployment, and the release
+	case d.stage == awarded: // two puts remain: the edit or deletion of the deployment, and the release
 		return reservedPoints{guests: 2 * putCost}
-	case d.stage == claimed: // the held receipt and the final receipt
+	case d.stage == claimed: // two puts remain: the held receipt and the final receipt
 		return reservedPoints{guests: 2 * putCost}
 	case d.stage == held:
 		return reservedPoints{guests: putCost}
-	case d.stage == undecided && d.published: // the award or claim, and then as above
+	case d.stage == undecided && d.published: // three puts remain: the award or the claim, and the two puts above
 		return reservedPoints{requests: 3 * putCost}
 	}
 	return reservedPoints{}

@@ -14,7 +14,7 @@ import (
 type Priority int
 
 const (
-	// Background is a published status, or garbage collection.
+	// Background is the priority of status publishing and garbage collection.
 	Background Priority = iota
 	// Request starts a deal: an rfp or a bid.
 	Request
@@ -26,11 +26,12 @@ const (
 	Essential
 )
 
-// Costs in the points of the reference PDS.
+// These constants are measured in the write points of the reference PDS.
 const (
 	putCost, deleteCost = 2, 1
-	// margin covers heartbeats, lost swaps, and the one write that a server sends after a start
-	// or a pause before it knows how many points are left. Guests and open requests each get one.
+	// margin covers heartbeats, failed swaps, and the first write after a start or a pause, when
+	// the remaining points are unknown. The reserves for guests and for open requests each include
+	// one margin.
 	margin = 20
 	// requestHeadroom and backgroundHeadroom are the points that these priorities leave for
 	// higher ones.
@@ -70,9 +71,9 @@ func MarketWrite(key atproto.Key, value map[string]any) Write {
 	return w
 }
 
-// Window is the limit that the PDS reported last. A PDS reports the limit with the least left,
-// whether that is the hourly, the daily or the per-address limit. Left is therefore a lower
-// bound for all of them.
+// Window is the rate limit that the PDS last reported. A PDS reports whichever of its hourly, daily
+// and per-address limits has the fewest remaining points. Left is therefore a lower bound for all
+// of them.
 type Window struct{ Limit, Left int }
 
 // Allow reports whether a write leaves the points that higher priorities need.
@@ -83,8 +84,9 @@ func Allow(window Window, l *Ledger, w Write) bool {
 	return window.leaves(l.owedAfter(w), w)
 }
 
-// leaves caps the reserve below the limit. Otherwise an account with more guests than one window
-// can release could never write again.
+// leaves reports whether enough points remain after w for the reserve o. It caps the reserve below
+// the limit, because an account with more guests than one window can release could otherwise never
+// write again.
 func (window Window) leaves(o reservedPoints, w Write) bool {
 	percent := func(n int) int { return window.Limit * n / 100 }
 	guests := min(o.guests+min(margin, percent(5)), percent(80))

@@ -16,11 +16,11 @@ const (
 	pageSize     = 100
 	// pagesPerWrite is how many pages one write waits for. Later writes continue a longer scan.
 	pagesPerWrite = 16
-	// pausePerPage delays the next scan for each further page, so that scanning a long history
-	// uses about 5% of the reference PDS's request limit.
+	// pausePerPage delays the next scan for each page beyond pagesPerWrite, so that scanning a long
+	// history uses about 5% of the reference PDS's request limit.
 	pausePerPage = 2 * time.Second
-	// owedPerPoint is the most that a spent point adds to the reserve: an rfp costs one put and
-	// commits the account to three more.
+	// owedPerPoint is the maximum increase of the reserve for each spent point. An rfp costs one
+	// put and requires three more.
 	owedPerPoint = 3
 )
 
@@ -49,7 +49,7 @@ func (s *scan) outdated(points budget.WritePoints, w Write, now time.Time) bool 
 	return worst < points.Left && !Allow(Window{points.Limit, worst}, &s.ledger, w)
 }
 
-// refresh starts or continues a scan if one is needed. The caller holds the turn.
+// refresh starts or continues a scan if one is needed. The caller must hold g.turn.
 func (g *Guard) refresh(ctx context.Context, points budget.WritePoints, w Write) error {
 	g.mu.Lock()
 	if g.next == nil && (g.last == nil || g.last.outdated(points, w, g.clock.Now())) {

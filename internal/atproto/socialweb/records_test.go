@@ -32,8 +32,8 @@ const ephemeralJSON = `{
   "status": {"phase": "ending", "expiresAt": "2026-11-30T03:02:00Z"}
 }`
 
-// sameBytes checks that the typed record, read from JSON, has the very DAG-CBOR
-// bytes, and so the CID, that the untyped record has.
+// sameBytes checks that the typed and the untyped form of a JSON record have the same DAG-CBOR
+// bytes, and therefore the same CID.
 func sameBytes(t *testing.T, raw string, typed any, encode func(*bytes.Buffer) error) {
 	t.Helper()
 	if err := json.Unmarshal([]byte(raw), typed); err != nil {

@@ -7,47 +7,49 @@ import (
 
 // Event is one message of the firehose.
 type Event struct {
-	// Seq is its number.
+	// Seq is the event's sequence number.
 	Seq uint64
-	// At is when it was sequenced.
+	// At is the time at which the event was appended.
 	At time.Time
-	// Frame is the whole message, header and body.
+	// Frame is the encoded message, including its header.
 	Frame []byte
 }
 
-// Log is the sequence of events. The newest are in memory, the rest in a
-// store, those beyond the limits of both are forgotten.
+// Log is the sequence of events. It keeps the newest events in memory and reads older events from
+// an optional store. An event that is in neither is called forgotten.
 type Log struct {
-	// stored reads events after a seq, in order, at most limit; nil: there is no store.
+	// stored reads up to limit events after a sequence number from the store, in order. It is nil
+	// if there is no store.
 	stored func(after uint64, limit int) ([]Event, error)
 
-	mu sync.Mutex // guards what follows
+	mu sync.Mutex // guards the fields below
 	// keep is how many events stay in memory.
 	keep int
-	// tail holds the newest events, seqs without gaps up to last.
+	// tail contains the newest events. Their sequence numbers are consecutive and end with last.
 	tail []Event
 	last uint64
-	// forgotten is the newest seq that can't be had any more.
+	// forgotten is the sequence number of the newest event that is no longer available.
 	forgotten uint64
 	// changed is closed by the next append.
 	changed chan struct{}
 }
 
-// NewLog continues a sequence whose newest event is last, and of which those up to forgotten can't
-// be had any more. stored reads those that are in a store, after a seq, in order, at most limit; nil:
-// there is none. Keep says how many are in memory.
+// NewLog returns a log whose newest event has the sequence number last. Events up to forgotten are
+// no longer available. stored reads up to limit events after a sequence number from the store, and
+// is nil if there is no store. Call Keep to set the number of events in memory.
 func NewLog(last, forgotten uint64, stored func(after uint64, limit int) ([]Event, error)) *Log {
 	return &Log{stored: stored, last: last, forgotten: forgotten, changed: make(chan struct{})}
 }
 
-// Keep sets how many of the events to come stay in memory.
+// Keep sets how many of the newest events stay in memory.
 func (l *Log) Keep(n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.keep = n
 }
 
-// Append publishes events that are durable already. Their seqs follow the last.
+// Append publishes events that have already been persisted. Their sequence numbers must follow the
+// last event.
 func (l *Log) Append(events []Event) {
 	if len(events) == 0 {
 		return
@@ -56,7 +58,7 @@ func (l *Log) Append(events []Event) {
 	defer l.mu.Unlock()
 	l.tail = append(l.tail, events...)
 	l.last = events[len(events)-1].Seq
-	if over := len(l.tail) - l.keep; over > l.keep/4 { // not one by one
+	if over := len(l.tail) - l.keep; over > l.keep/4 { // trim in batches, to avoid a copy on each append
 		if l.stored == nil {
 			l.forgotten = l.tail[over-1].Seq
 		}
@@ -66,22 +68,22 @@ func (l *Log) Append(events []Event) {
 	l.changed = make(chan struct{})
 }
 
-// State is the newest seq, the newest forgotten one, and a channel that closes
-// when there is something newer.
+// State returns the sequence numbers of the newest event and the newest forgotten event, and a
+// channel that the next Append closes.
 func (l *Log) State() (last, forgotten uint64, changed <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.last, l.forgotten, l.changed
 }
 
-// After returns events after a seq, at most limit.
+// After returns up to limit events after a sequence number.
 func (l *Log) After(seq uint64, limit int) ([]Event, error) {
 	l.mu.Lock()
 	if len(l.tail) > 0 && seq+1 >= l.tail[0].Seq {
 		from := min(int(seq+1-l.tail[0].Seq), len(l.tail))
 		out := l.tail[from:min(from+limit, len(l.tail))]
 		l.mu.Unlock()
-		return out, nil // the tail is only ever appended to or replaced
+		return out, nil // sharing is safe, because elements of tail are never modified
 	}
 	l.mu.Unlock()
 	if l.stored == nil {
@@ -90,7 +92,7 @@ func (l *Log) After(seq uint64, limit int) ([]Event, error) {
 	return l.stored(seq, limit)
 }
 
-// FirstSince is the oldest event after a seq that is not before t.
+// FirstSince returns the oldest event after seq whose time is not before t.
 func (l *Log) FirstSince(seq uint64, t time.Time) (Event, bool, error) {
 	for {
 		events, err := l.After(seq, 500)
@@ -106,7 +108,7 @@ func (l *Log) FirstSince(seq uint64, t time.Time) (Event, bool, error) {
 	}
 }
 
-// Forget notes that events up to seq are gone from the store.
+// Forget records that the events up to seq were deleted from the store.
 func (l *Log) Forget(seq uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

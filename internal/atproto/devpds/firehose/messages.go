@@ -14,17 +14,18 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/devpds/repository"
 )
 
-// Message is an event before it has its place: it gives the frame for a seq
-// and a time.
+// Message is an event that has no sequence number yet. It returns the event's frame for a sequence
+// number and a time.
 type Message func(seq int64, at string) ([]byte, error)
 
-// timeFormat of events: RFC 3339 with milliseconds.
+// timeFormat is RFC 3339 with milliseconds.
 const timeFormat = "2006-01-02T15:04:05.000Z"
 
-// FormatTime writes a time as events and answers have it.
+// FormatTime formats a time for events and responses.
 func FormatTime(t time.Time) string { return t.UTC().Format(timeFormat) }
 
-// frame of com.atproto.sync.subscribeRepos: header and body, both DAG-CBOR.
+// frame encodes a frame of com.atproto.sync.subscribeRepos, which is a header and a body in
+// DAG-CBOR.
 func frame(kind string, body cbg.CBORMarshaler) ([]byte, error) {
 	var buf bytes.Buffer
 	w := cbg.NewCborWriter(&buf)
@@ -76,7 +77,7 @@ func writeText(w *cbg.CborWriter, s string) error {
 	return nil
 }
 
-// ErrorFrame is the last frame of a connection that fails.
+// ErrorFrame encodes an error, which is the last frame of a connection.
 func ErrorFrame(name, text string) ([]byte, error) {
 	var buf bytes.Buffer
 	w := cbg.NewCborWriter(&buf)
@@ -94,12 +95,12 @@ func ErrorFrame(name, text string) ([]byte, error) {
 	return buf.Bytes(), nil
 }
 
-// InfoFrame is an #info message.
+// InfoFrame encodes an #info message.
 func InfoFrame(name, text string) ([]byte, error) {
 	return frame("#info", &comatproto.SyncSubscribeRepos_Info{Name: name, Message: &text})
 }
 
-// Commit is the #commit event of a commit.
+// Commit returns the #commit event for a commit.
 func Commit(c *repository.Commit) (Message, error) {
 	car, err := c.CAR()
 	if err != nil {
@@ -123,7 +124,7 @@ func Commit(c *repository.Commit) (Message, error) {
 	}, nil
 }
 
-// link is a CID as a field, nil for none.
+// link converts a CID to a link field. It returns nil for an undefined CID.
 func link(c cid.Cid) *lexutil.LexLink {
 	if !c.Defined() {
 		return nil
@@ -132,14 +133,14 @@ func link(c cid.Cid) *lexutil.LexLink {
 	return &l
 }
 
-// Identity is an #identity event.
+// Identity returns an #identity event.
 func Identity(did, handle string) Message {
 	return func(seq int64, at string) ([]byte, error) {
 		return frame("#identity", &comatproto.SyncSubscribeRepos_Identity{Did: did, Handle: &handle, Seq: seq, Time: at})
 	}
 }
 
-// Account is an #account event; status is "" while the account is active.
+// Account returns an #account event. status is empty if the account is active.
 func Account(did, status string) Message {
 	return func(seq int64, at string) ([]byte, error) {
 		evt := comatproto.SyncSubscribeRepos_Account{Did: did, Active: status == "", Seq: seq, Time: at}
@@ -150,7 +151,7 @@ func Account(did, status string) Message {
 	}
 }
 
-// Sync is a #sync event: the commit alone.
+// Sync returns a #sync event, which contains only the commit block.
 func Sync(s *repository.Snapshot) (Message, error) {
 	if _, err := syntax.ParseTID(s.Rev); err != nil {
 		return nil, fmt.Errorf("rev of %s: %w", s.DID, err)

@@ -29,7 +29,7 @@ func (c *carWriter) put(id cid.Cid, data []byte) error {
 	return nil
 }
 
-// carFile is a CAR of some blocks.
+// carFile encodes blocks as a CAR file.
 func carFile(root cid.Cid, blocks []CARBlock) ([]byte, error) {
 	var buf bytes.Buffer
 	w, err := newCAR(&buf, root)
@@ -44,7 +44,7 @@ func carFile(root cid.Cid, blocks []CARBlock) ([]byte, error) {
 	return buf.Bytes(), nil
 }
 
-// Blocks returns a CAR v1 file without a root that contains the blocks. It fails if one is missing.
+// Blocks returns a rootless CAR v1 file with the given blocks. It fails if a block is missing.
 func (s *Snapshot) Blocks(ids []cid.Cid) ([]byte, error) {
 	var buf bytes.Buffer
 	if err := car.WriteHeader(&car.CarHeader{Roots: []cid.Cid{}, Version: 1}, &buf); err != nil {
@@ -63,16 +63,16 @@ func (s *Snapshot) Blocks(ids []cid.Cid) ([]byte, error) {
 
 // CARBlock is a block of a CAR file.
 type CARBlock struct {
-	// CID of Data.
+	// CID is the content hash of Data.
 	CID cid.Cid
-	// Data is the block.
+	// Data is the content of the block.
 	Data []byte
 }
 
-// CAR is the blocks of the commit as a CAR v1 file.
+// CAR returns the commit's blocks as a CAR v1 file.
 func (c *Commit) CAR() ([]byte, error) { return carFile(c.Next.Commit, c.Blocks) }
 
-// CommitCAR is the commit block alone, as a CAR v1 file.
+// CommitCAR returns a CAR v1 file that contains only the commit block.
 func (s *Snapshot) CommitCAR() ([]byte, error) {
 	return carFile(s.Commit, []CARBlock{{s.Commit, s.bytes(s.Commit)}})
 }

@@ -11,37 +11,38 @@ import (
 	"github.com/ipfs/go-cid"
 )
 
-// Commit is a change of a repository that was made and isn't accepted yet.
+// Commit is a prepared change to a repository. It is not visible until it is passed to Accept.
 type Commit struct {
-	// Prev and Next are the states before and after.
+	// Prev and Next are the snapshots before and after the commit.
 	Prev, Next *Snapshot
-	// Change is the same for what is durable.
+	// Change describes the commit for the persistent store.
 	Change Change
-	// Ops are what it does to records.
+	// Ops are the changes to records.
 	Ops []Op
-	// Blocks show what it does: the commit, the nodes on the way to its records, and these.
+	// Blocks prove the change. They are the commit block, the MST nodes on the paths to the changed
+	// records, and the new records.
 	Blocks []CARBlock
-	// refs is by how much the number of paths of each record CID changes.
+	// refs contains the change in the reference count of each record CID.
 	refs map[string]int
 }
 
-// Change is what a commit, or a takedown, does to what is durable of a repository.
+// Change describes what the persistent store must write for a commit or a takedown.
 type Change struct {
-	// DID of the repository.
+	// DID identifies the repository.
 	DID string
-	// Commit and Rev are the new root; undefined: the one before.
+	// Commit and Rev identify the new head. If Commit is undefined, the head does not change.
 	Commit cid.Cid
 	Rev    string
-	// Put and Drop are blocks.
+	// Put and Drop are the blocks to write and to delete.
 	Put  []Block
 	Drop []cid.Cid
-	// Records to write, and paths to remove.
+	// Records are the records to write, and Removed are the paths to delete.
 	Records []Record
 	Removed []string
 }
 
-// Commit applies ops to the tree and signs what comes of it; none make a commit all the same. It
-// is for the caller to Accept or to Discard. After an error there is nothing to discard.
+// Commit applies ops to the tree and signs the result. It creates a commit even if ops is empty. If
+// it succeeds, the caller must call Accept or Discard.
 func (r *Repository) Commit(ctx context.Context, now time.Time, ops []Op) (*Commit, error) {
 	if err := r.load(ctx); err != nil {
 		return nil, err
@@ -111,7 +112,7 @@ func (r *Repository) build(now time.Time, ops []Op) (*Commit, error) {
 	return &Commit{Prev: cur, Next: d.next, Change: d.change, Ops: ops, Blocks: blocks, refs: refs}, nil
 }
 
-// apply ops to the tree.
+// apply applies ops to the tree.
 func (r *Repository) apply(ops []Op) error {
 	for _, o := range ops {
 		var value *cid.Cid
@@ -121,8 +122,8 @@ func (r *Repository) apply(ops []Op) error {
 		if _, err := repo.ApplyOp(r.tree, o.Path, value); err != nil {
 			return fmt.Errorf("change MST: %w", err)
 		}
-		// indigo leaves an emptied tree with the height of its last key, and what is
-		// put into it then lies below a root without keys: no canonical tree.
+		// When its last key is deleted, indigo's tree keeps the height of that key. A later insert
+		// would then create a root without keys, which is not canonical.
 		if r.tree.IsEmpty() {
 			*r.tree = mst.NewEmptyTree()
 		}
@@ -130,7 +131,7 @@ func (r *Repository) apply(ops []Op) error {
 	return nil
 }
 
-// sign makes the commit object.
+// sign signs a commit block, and returns its CID and its bytes.
 func (r *Repository) sign(root cid.Cid, rev string) (cid.Cid, []byte, error) {
 	c := repo.Commit{DID: r.did, Version: repo.ATPROTO_REPO_VERSION, Data: root, Rev: rev}
 	if err := c.Sign(r.key); err != nil {
@@ -144,8 +145,8 @@ func (r *Repository) sign(root cid.Cid, rev string) (cid.Cid, []byte, error) {
 	return id, buf.Bytes(), err
 }
 
-// Takedown hides a record from readers, or shows it again. There is no commit of it, and nil
-// where it is so already or there is no record.
+// Takedown prepares a change that hides a record from readers or makes it visible again. It creates
+// no signed commit. It returns nil if the record does not exist or is already in that state.
 func (r *Repository) Takedown(path string, down bool) *Commit {
 	cur := r.cur.Load()
 	rec, ok := cur.Record(path)

@@ -2,20 +2,20 @@ package repository
 
 import "github.com/ipfs/go-cid"
 
-// draft is the next snapshot in the making, with the same change for the store.
+// draft builds the next snapshot, and records the same changes for the store.
 type draft struct {
 	next   *Snapshot
 	change Change
 }
 
-// newDraft begins from cur.
+// newDraft returns a draft that starts as a copy of cur.
 func newDraft(cur *Snapshot, rev string) *draft {
 	d := &draft{next: cur.fork(), change: Change{DID: cur.DID}}
 	d.next.Rev = rev
 	return d
 }
 
-// put adds a block; one that is there keeps its rev.
+// put adds a block. An existing block keeps its rev.
 func (d *draft) put(c cid.Cid, data []byte) {
 	if d.next.has(c) {
 		return
@@ -31,9 +31,9 @@ func (d *draft) drop(c cid.Cid) {
 	d.change.Drop = append(d.change.Drop, c)
 }
 
-// records applies ops to the index and to the records' blocks. It returns by how
-// much each record CID's number of paths changes; refs are the numbers before.
-// A record's block goes with its last path.
+// records applies ops to the record index and the record blocks. refs counts the paths that refer
+// to each record CID, and the result is the change in those counts. A block is deleted when no path
+// refers to it.
 func (d *draft) records(ops []Op, refs map[string]int) map[string]int {
 	delta := make(map[string]int, 2*len(ops))
 	for _, o := range ops {

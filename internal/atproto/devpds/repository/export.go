@@ -9,8 +9,8 @@ import (
 	"github.com/ipfs/go-cid"
 )
 
-// Proof is a CAR v1 file that shows what is at a path, or that nothing is: the commit, the MST
-// nodes on the way to the record's place, and the record if it is there.
+// Proof returns a CAR v1 file that proves the presence or absence of a record. It contains the
+// commit, the MST nodes on the path to the record's key, and the record if it exists.
 func (s *Snapshot) Proof(path string) ([]byte, error) {
 	out := []CARBlock{{s.Commit, s.bytes(s.Commit)}}
 	key := []byte(path)
@@ -46,7 +46,8 @@ func (s *Snapshot) Proof(path string) ([]byte, error) {
 	}
 }
 
-// Export writes a CAR v1 file of the blocks that came after the rev since, newest first; "": all.
+// Export writes a CAR v1 file with the blocks that were added after the rev since, newest first. If
+// since is empty, it writes all blocks.
 func (s *Snapshot) Export(w io.Writer, since string) error {
 	var list []Block
 	s.blocks.Ascend(func(b Block) bool {

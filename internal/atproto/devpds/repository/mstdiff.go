@@ -8,9 +8,9 @@ import (
 	"github.com/ipfs/go-cid"
 )
 
-// dirtyNodes collects the nodes that the writes since the last RootCID changed,
-// or marked as needed to prove them. It must be called before RootCID, which
-// clears the marks; a clean node has no dirty nodes below.
+// dirtyNodes returns the nodes that changed since the last call of RootCID, or that are required to
+// prove those changes. Call it before RootCID, which clears the dirty flags. A clean node has no
+// dirty descendants.
 func dirtyNodes(n *mst.Node, into []*mst.Node) []*mst.Node {
 	if n == nil || !n.Dirty {
 		return into
@@ -22,7 +22,7 @@ func dirtyNodes(n *mst.Node, into []*mst.Node) []*mst.Node {
 	return into
 }
 
-// children of an encoded MST node.
+// children returns the CIDs of the children of an encoded MST node.
 func children(data []byte) ([]cid.Cid, error) {
 	nd, err := mst.NodeDataFromCBOR(bytes.NewReader(data))
 	if err != nil {
@@ -40,13 +40,11 @@ func children(data []byte) ([]cid.Cid, error) {
 	return out, nil
 }
 
-// treeDiff compares the tree at the new root with the old one, whose nodes old
-// has. fresh holds the new tree's nodes that may be new. added are nodes of the
-// new tree alone, removed of the old tree alone.
+// treeDiff returns the nodes that exist only in the new tree (added) and only in the old tree
+// (removed). root is the new tree's root, and fresh contains those of its nodes that may be new.
 //
-// It relies on a node occurring at most once in a tree: the new tree is walked
-// down to the nodes that the old one has too, the old tree down to those same
-// nodes.
+// A node occurs at most once in a tree. treeDiff therefore walks the new tree until it reaches
+// nodes that both trees share, and then walks the old tree until it reaches the same nodes.
 func treeDiff(old *Snapshot, root cid.Cid, fresh map[string][]byte) (added, removed []cid.Cid, err error) {
 	shared := map[string]bool{}
 	var walkNew func(c cid.Cid) error

@@ -12,10 +12,10 @@ import (
 	"github.com/multiformats/go-multihash"
 )
 
-// JSON is the value of one of the snapshot's records, as JSON.
+// JSON returns the value of one of the snapshot's records as JSON.
 func (s *Snapshot) JSON(r Record) (json.RawMessage, error) { return r.json.value(s.bytes(r.CID)) }
 
-// Encode is a record's DRISL bytes and their CID.
+// Encode returns a record's DRISL (deterministic DAG-CBOR) bytes and their CID.
 func Encode(value map[string]any) ([]byte, cid.Cid, error) {
 	data, err := atdata.MarshalCBOR(value)
 	if err != nil {
@@ -25,7 +25,7 @@ func Encode(value map[string]any) ([]byte, cid.Cid, error) {
 	return data, c, err
 }
 
-// hashBlock is a block's CID: v1, dag-cbor, sha-256.
+// hashBlock returns a block's CID (v1, dag-cbor, sha-256).
 func hashBlock(data []byte) (cid.Cid, error) {
 	c, err := cid.NewPrefixV1(cid.DagCBOR, multihash.SHA2_256).Sum(data)
 	if err != nil {
@@ -34,14 +34,14 @@ func hashBlock(data []byte) (cid.Cid, error) {
 	return c, nil
 }
 
-// lazyJSON is a record's value as JSON, made once.
+// lazyJSON caches the JSON form of a record, which is computed on first use.
 type lazyJSON struct {
 	once sync.Once
 	data json.RawMessage
 	err  error
 }
 
-// value of the record whose block is data.
+// value returns the JSON form of the record block data.
 func (l *lazyJSON) value(data []byte) (json.RawMessage, error) {
 	l.once.Do(func() {
 		var raw map[string]any
@@ -54,7 +54,7 @@ func (l *lazyJSON) value(data []byte) (json.RawMessage, error) {
 	return l.data, l.err
 }
 
-// toJSON turns decoded CBOR into what json.Marshal writes as the data model's JSON.
+// toJSON converts links and bytes in decoded CBOR to their JSON form in the atproto data model.
 func toJSON(v any) any {
 	switch v := v.(type) {
 	case cid.Cid:

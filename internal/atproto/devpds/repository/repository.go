@@ -13,23 +13,24 @@ import (
 	"github.com/ipfs/go-cid"
 )
 
-// Repository is one account's repository. Readers ask for Current and go on without
-// locks; a writer holds Lock from Commit, or Takedown, until Accept or Discard.
+// Repository is one account's repository. Readers call Current and require no lock. A writer must
+// hold the lock from Commit or Takedown until Accept or Discard.
 type Repository struct {
 	did     string
 	key     *atcrypto.PrivateKeyK256
 	clockID uint
 	cur     atomic.Pointer[Snapshot]
 
-	mu sync.Mutex // guards what follows
-	// tree is the MST of cur, whole in memory; nil: to be read from cur's blocks
-	// (at the start, and after a write that failed half-way).
+	mu sync.Mutex // guards the fields below
+	// tree is the complete MST of cur. It is nil at startup and after a failed write, and is then
+	// loaded from cur's blocks.
 	tree *mst.Tree
-	// refs counts the paths of each record CID, by KeyString.
+	// refs counts the paths that refer to each record CID. Its keys are the CIDs' KeyStrings.
 	refs map[string]int
 }
 
-// New continues from a snapshot. key signs the commits; clockID goes into their revs.
+// New returns a repository whose current state is s. key signs the commits, and clockID is part of
+// their revs.
 func New(key *atcrypto.PrivateKeyK256, s *Snapshot, clockID uint) (*Repository, error) {
 	r := &Repository{did: s.DID, key: key, clockID: clockID}
 	if s.Commit.Defined() {
@@ -43,16 +44,16 @@ func New(key *atcrypto.PrivateKeyK256, s *Snapshot, clockID uint) (*Repository, 
 	return r, nil
 }
 
-// Current is the newest state that was accepted.
+// Current returns the latest accepted snapshot.
 func (r *Repository) Current() *Snapshot { return r.cur.Load() }
 
-// Lock makes the caller the one that writes.
+// Lock acquires the write lock.
 func (r *Repository) Lock() { r.mu.Lock() }
 
-// Unlock lets the next one write.
+// Unlock releases the write lock.
 func (r *Repository) Unlock() { r.mu.Unlock() }
 
-// Accept makes the state after a commit the current one.
+// Accept makes a commit's snapshot the current one.
 func (r *Repository) Accept(c *Commit) {
 	for k, n := range c.refs {
 		r.refs[k] += n
@@ -63,10 +64,10 @@ func (r *Repository) Accept(c *Commit) {
 	r.cur.Store(c.Next)
 }
 
-// Discard forgets a commit that isn't accepted.
-func (r *Repository) Discard() { r.tree = nil } // it has changed: read it again
+// Discard abandons a commit that was not accepted.
+func (r *Repository) Discard() { r.tree = nil } // the commit modified the tree, so it must be reloaded
 
-// load makes tree and refs ready; mu is held.
+// load builds tree and refs if necessary. The caller must hold r.mu.
 func (r *Repository) load(ctx context.Context) error {
 	if r.tree != nil {
 		return nil
@@ -97,13 +98,14 @@ func (r *Repository) load(ctx context.Context) error {
 type Op struct {
 	// Path is "collection/rkey".
 	Path string
-	// Value is the record after, Prev before; undefined: none.
+	// Value and Prev are the record's CIDs after and before the commit. Each is undefined if the
+	// record does not exist at that point.
 	Value, Prev cid.Cid
 	// Data are the bytes of Value.
 	Data []byte
 }
 
-// Action as the firehose names it.
+// Action returns the operation's name in the firehose: create, update or delete.
 func (o Op) Action() string {
 	switch {
 	case !o.Value.Defined():

@@ -10,16 +10,16 @@ import (
 	"k8s.io/utils/third_party/forked/golang/btree"
 )
 
-// btreeDegree of the snapshots' trees.
+// btreeDegree is the degree of a snapshot's B-trees.
 const btreeDegree = 32
 
-// Block is a block of a repository with the rev of the commit that brought it.
+// Block is one block of a repository.
 type Block struct {
 	// Key is the CID's KeyString.
 	Key string
-	// Rev of the commit.
+	// Rev is the rev of the commit that added the block.
 	Rev string
-	// Data is what the CID is of.
+	// Data is the content of the block.
 	Data []byte
 }
 
@@ -27,32 +27,32 @@ type Block struct {
 type Record struct {
 	// Path is "collection/rkey".
 	Path string
-	// CID of its block.
+	// CID identifies the record's block.
 	CID cid.Cid
 	// Takedown hides the record from readers, not from writers.
 	Takedown bool
-	// json is its value as JSON, filled in when first asked for.
+	// json caches the record's JSON form.
 	json *lazyJSON
 }
 
-// Snapshot is one state of a repository. It is never changed once published, so
-// readers need no lock; the trees of the next one share its nodes.
+// Snapshot is one state of a repository. It is immutable once it is published, so readers require
+// no lock. Successive snapshots share the unchanged nodes of their B-trees.
 type Snapshot struct {
-	// DID of the repository.
+	// DID identifies the repository.
 	DID string
-	// Commit is the CID of the commit block, Data that of the MST root; undefined: there
-	// is no commit yet.
+	// Commit is the CID of the commit block, and Data is the CID of the MST root. Both are
+	// undefined before the first commit.
 	Commit, Data cid.Cid
-	// Rev of the commit, a TID.
+	// Rev is the commit's revision, a TID.
 	Rev string
-	// records by path.
+	// records is ordered by path.
 	records *btree.BTree[Record]
-	// blocks by CID: the commit, the MST nodes and the records, nothing else.
-	// Membership tells whether a node belongs to the current tree.
+	// blocks is ordered by CID. It contains exactly the current commit, MST nodes and records, so a
+	// node belongs to the current tree if it is in blocks.
 	blocks *btree.BTree[Block]
 }
 
-// NewSnapshot is a repository without commit.
+// NewSnapshot returns an empty snapshot without a commit.
 func NewSnapshot(did string) *Snapshot {
 	return &Snapshot{
 		DID:     did,
@@ -61,39 +61,39 @@ func NewSnapshot(did string) *Snapshot {
 	}
 }
 
-// AddBlock and AddRecord are for whoever loads a snapshot, before it is used.
+// AddBlock adds a block to a snapshot that is being loaded and is not yet in use.
 func (s *Snapshot) AddBlock(b Block) { s.blocks.ReplaceOrInsert(b) }
 
-// AddRecord is like AddBlock.
+// AddRecord adds a record to a snapshot that is being loaded and is not yet in use.
 func (s *Snapshot) AddRecord(path string, id cid.Cid, takedown bool) {
 	s.records.ReplaceOrInsert(Record{Path: path, CID: id, Takedown: takedown, json: &lazyJSON{}})
 }
 
-// fork is a copy to write to. Only the writer calls it.
+// fork returns a copy that can be modified. The caller must hold the write lock.
 func (s *Snapshot) fork() *Snapshot {
 	next := *s
 	next.records, next.blocks = s.records.Clone(), s.blocks.Clone()
 	return &next
 }
 
-// Record at a path, also one that was taken down.
+// Record returns the record at a path, even if it was taken down.
 func (s *Snapshot) Record(path string) (Record, bool) {
 	return s.records.Get(Record{Path: path})
 }
 
-// Visible is a record that readers see.
+// Visible returns the record at a path, unless it was taken down.
 func (s *Snapshot) Visible(path string) (Record, bool) {
 	r, ok := s.Record(path)
 	return r, ok && !r.Takedown
 }
 
-// bytes of a block, nil if it isn't there.
+// bytes returns the content of a block, or nil if the block does not exist.
 func (s *Snapshot) bytes(c cid.Cid) []byte {
 	b, _ := s.blocks.Get(Block{Key: c.KeyString()})
 	return b.Data
 }
 
-// has tells whether the block is there.
+// has reports whether the snapshot contains a block.
 func (s *Snapshot) has(c cid.Cid) bool { return s.blocks.Has(Block{Key: c.KeyString()}) }
 
 // Get implements mst.MSTBlockSource.
@@ -105,8 +105,8 @@ func (s *Snapshot) Get(_ context.Context, c cid.Cid) (blocks.Block, error) {
 	return blocks.NewBlockWithCid(b, c)
 }
 
-// List calls f for the records of a collection that readers see, in rkey order
-// (bytewise), until it returns false. It begins after cursor unless that is "".
+// List calls f for each visible record of a collection in bytewise rkey order, until f returns
+// false. If cursor is not empty, List starts after that rkey.
 func (s *Snapshot) List(collection, cursor string, ascending bool, f func(Record) bool) {
 	prefix := collection + "/"
 	visit := func(r Record) bool {
@@ -133,7 +133,7 @@ func (s *Snapshot) List(collection, cursor string, ascending bool, f func(Record
 	}
 }
 
-// Collections that have records, ascending.
+// Collections returns the sorted names of the collections that contain records.
 func (s *Snapshot) Collections() []string {
 	var names []string
 	s.records.Ascend(func(r Record) bool {

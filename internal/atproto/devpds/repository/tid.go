@@ -6,8 +6,8 @@ import (
 	"github.com/bluesky-social/indigo/atproto/syntax"
 )
 
-// NextTID is a TID of now that is greater than prev, also where the clock stands
-// still or went back: revs rise strictly within a repository.
+// NextTID returns a TID for the current time. It is greater than prev even if the clock has stopped
+// or moved backward, because a repository's revs must strictly increase.
 func NextTID(now time.Time, clockID uint, prev string) string {
 	micros := now.UTC().UnixMicro()
 	if prev != "" {

@@ -20,27 +20,27 @@ import (
 
 // Repo is a repository at one commit.
 type Repo struct {
-	// DID of the account; "" is "did:plc:test".
+	// DID identifies the account. It defaults to "did:plc:test".
 	DID string
-	// Key signs the commit; nil: a new one.
+	// Key signs the commit. If it is nil, a new key is generated.
 	Key atcrypto.PrivateKey
-	// Rev of the commit; "": some TID.
+	// Rev is the commit's revision. It defaults to a fixed TID.
 	Rev string
-	// Records by path, in the data model.
+	// Records maps paths to values in the atproto data model.
 	Records map[string]map[string]any
-	// Raw are records by path whose bytes are given.
+	// Raw maps paths to records that are already encoded.
 	Raw map[string][]byte
 }
 
-// Built is the repository's blocks.
+// Built contains the blocks of a Repo.
 type Built struct {
-	// Root is the commit's CID, Data the tree's root.
+	// Root is the CID of the commit, and Data is the CID of the tree's root.
 	Root, Data cid.Cid
 	// Public verifies the commit.
 	Public atcrypto.PublicKey
-	// CIDs of the records by path.
+	// CIDs maps the path of each record to its CID.
 	CIDs map[string]cid.Cid
-	// Blocks in the order in which CAR writes them: the commit first.
+	// Blocks lists the blocks in the order of the CAR file, starting with the commit.
 	Blocks []Block
 }
 
@@ -50,7 +50,7 @@ type Block struct {
 	Data []byte
 }
 
-// Build makes the blocks.
+// Build encodes and signs the repository.
 func (r Repo) Build(t testing.TB) *Built {
 	t.Helper()
 	if r.DID == "" {
@@ -115,7 +115,8 @@ func (b *Built) add(t testing.TB, data []byte) cid.Cid {
 	return c
 }
 
-// CAR is the blocks that keep says (nil: all) as a CAR file.
+// CAR returns a CAR file with the blocks for which keep returns true. If keep is nil, it contains
+// all blocks.
 func (b *Built) CAR(t testing.TB, keep func(Block) bool) []byte {
 	t.Helper()
 	var buf bytes.Buffer
@@ -128,7 +129,7 @@ func (b *Built) CAR(t testing.TB, keep func(Block) bool) []byte {
 	return buf.Bytes()
 }
 
-// Sum is the CID of a dag-cbor block.
+// Sum returns the CID of a dag-cbor block.
 func Sum(t testing.TB, data []byte) cid.Cid {
 	t.Helper()
 	c, err := cid.NewPrefixV1(cid.DagCBOR, multihash.SHA2_256).Sum(data)
@@ -136,7 +137,7 @@ func Sum(t testing.TB, data []byte) cid.Cid {
 	return c
 }
 
-// Float is a record that is no atproto data: it holds a float.
+// Float returns a record that violates the atproto data model because it contains a float.
 func Float(t testing.TB) []byte {
 	t.Helper()
 	b, err := cbor.DumpObject(map[string]any{"$type": "a.b.c", "x": 1.5})
@@ -144,7 +145,7 @@ func Float(t testing.TB) []byte {
 	return b
 }
 
-// TID makes the nth of a rising series of revs.
+// TID returns the nth rev of an increasing series.
 func TID(n int64) string { return syntax.NewTID(1_700_000_000_000_000+n, 0).String() }
 
 // Path joins a collection and a record key.
