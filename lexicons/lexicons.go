@@ -4,41 +4,42 @@ package lexicons
 
 import "embed"
 
-// NSIDs of the record collections.
+// These are the NSIDs of the record collections.
 const (
 	// Infra is the collection of the kind Infra.
 	Infra = "computer.socialweb.infra"
 	// EphemeralInfra is the collection of the kind EphemeralInfra.
 	EphemeralInfra = "computer.socialweb.ephemeralInfra"
 
-	// Market is what the collections of the market begin with.
+	// Market is the common prefix of the market's collections.
 	Market = "computer.socialweb.market."
-	// MarketOffering says what a bidder has on offer.
+	// MarketOffering records describe what a bidder offers.
 	MarketOffering = Market + "offering"
-	// MarketRFP asks for a guest.
+	// MarketRFP records request a guest.
 	MarketRFP = Market + "rfp"
-	// MarketBid offers the guest that an rfp asks for.
+	// MarketBid records offer a guest in response to an rfp.
 	MarketBid = Market + "bid"
-	// MarketAward takes a bid, and gives the guest back.
+	// MarketAward records accept a bid, and later release the guest.
 	MarketAward = Market + "award"
-	// MarketReceipt confirms an award, and tells what became of the guest.
+	// MarketReceipt records confirm an award and report the guest's state.
 	MarketReceipt = Market + "receipt"
-	// MarketRequester is the sign of life of who holds guests.
+	// MarketRequester records are the heartbeats of an account that rents guests.
 	MarketRequester = Market + "requester"
-	// MarketExecutor names the installation that requests guests for an account's records.
+	// MarketExecutor records name the installation that requests guests for an account's
+	// deployments.
 	MarketExecutor = Market + "executor"
 
 	// Probe is the collection of the temporary records that test a PDS's support for swapRecord. It has no lexicon.
 	Probe = "computer.socialweb.probe"
 )
 
-// Records are the NSIDs of all record collections.
+// Records returns the NSIDs of all record collections.
 func Records() []string {
 	return []string{Infra, EphemeralInfra, MarketOffering, MarketRFP, MarketBid, MarketAward, MarketReceipt, MarketRequester, MarketExecutor}
 }
 
-// FS holds the lexicon of each collection at its NSID's path, for example
-// computer/socialweb/infra.json, and those that they refer to.
+// FS contains the lexicon of each collection at the path of its NSID, such as
+// computer/socialweb/infra.json. It also contains the lexicons that they refer to.
 //
 //go:embed computer com
 var FS embed.FS

@@ -15,7 +15,7 @@ import (
 // migrationCheckInterval is how often a followed account's DID is resolved again, in case it has moved without an event.
 const migrationCheckInterval = time.Hour
 
-// An outage is reported when a source was disconnected at outageChecks consecutive checks.
+// An outage is reported if a source is disconnected during outageChecks consecutive checks.
 const connectionCheckInterval, outageChecks = 10 * time.Second, 3
 
 // followedCollections are the collections whose changes Follow reports.

@@ -48,7 +48,7 @@ func TestFollowPollsABusyPDS(t *testing.T) {
 	alice, stranger := pds.Clients()["alice"], pds.Clients()["stranger"]
 	keys, clock := followAlice(t, pds, pdsnet.NewDialer(true))
 	nextKey(t, keys, func() {})
-	nextKey(t, keys, func() { stranger.Post(t, 200) }) // the change of the source
+	nextKey(t, keys, func() { stranger.Post(t, 200) }) // the switch to polling sends a Gap
 
 	alice.Post(t, 10)
 	want := atproto.Key{Collection: lexicons.MarketRFP, RKey: "a"}
@@ -59,7 +59,7 @@ func TestFollowPollsABusyPDS(t *testing.T) {
 }
 
 func TestFollowReportsAnOutage(t *testing.T) {
-	keys, clock := followAlice(t, testpds.StartDev(t, testpds.Options{}), pdsnet.NewDialer(false)) // it refuses loopback
+	keys, clock := followAlice(t, testpds.StartDev(t, testpds.Options{}), pdsnet.NewDialer(false)) // this dialer rejects loopback addresses
 	if got := nextKey(t, keys, func() { clock.Step(10 * time.Second) }); got != (atproto.Key{}) {
 		t.Errorf("got %v, want the empty key", got)
 	}

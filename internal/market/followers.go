@@ -25,7 +25,7 @@ type Followers[K comparable] struct {
 }
 
 type followed[K comparable] struct {
-	by   map[K]string // the record key that each waits for
+	by   map[K]string // the record key that each follower waits for
 	stop context.CancelFunc
 	// expected is signaled when a key starts to wait for a record.
 	expected chan struct{}
@@ -33,13 +33,13 @@ type followed[K comparable] struct {
 	unusedSince time.Time
 }
 
-// keepFollowing is how long an account stays subscribed after its last key has left. The next request
-// usually goes to the same bidder, and then does not wait for a new stream.
+// keepFollowing is how long an account stays subscribed after no key follows it. The next request
+// usually involves the same bidder, and can then reuse the stream.
 const keepFollowing = 10 * time.Minute
 
 // NewFollowers returns an empty set of subscriptions. The callback must not block.
-func NewFollowers[K comparable](n *Network, wake func(K)) *Followers[K] {
-	return &Followers[K]{network: n, enqueue: wake, accounts: map[string]*followed[K]{}, follows: map[K][]string{}}
+func NewFollowers[K comparable](n *Network, enqueue func(K)) *Followers[K] {
+	return &Followers[K]{network: n, enqueue: enqueue, accounts: map[string]*followed[K]{}, follows: map[K][]string{}}
 }
 
 // Run follows the accounts until ctx is canceled, and waits for the subscriptions to stop.
@@ -131,7 +131,7 @@ func (f *Followers[K]) startLocked(did string, a *followed[K]) {
 	}
 	ctx, stop := context.WithCancel(f.base)
 	a.stop = stop
-	wakeLocked := func(changed atproto.Key) {
+	enqueueLocked := func(changed atproto.Key) {
 		for k, rkey := range a.by {
 			if changed.RKey == "" || changed.RKey == rkey {
 				f.enqueue(k)
@@ -147,14 +147,14 @@ func (f *Followers[K]) startLocked(did string, a *followed[K]) {
 				if by != "" {
 					f.announced.add(by, changed.RKey)
 				}
-				wakeLocked(changed)
+				enqueueLocked(changed)
 			}, lexicons.MarketBid)
 			return
 		}
 		f.network.follow(ctx, did, a.expected, func(changed atproto.Key) {
 			f.mu.Lock()
 			defer f.mu.Unlock()
-			wakeLocked(changed)
+			enqueueLocked(changed)
 		})
 	})
 }

@@ -13,7 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// A new subscription begins with a gap, which enqueues every key of the account. A kept one does not.
+// TestSubscriptionOutlivesItsLastKey checks that an unused subscription is reused for a while. A
+// new subscription would start with a Gap, which enqueues every key of the account.
 func TestSubscriptionOutlivesItsLastKey(t *testing.T) {
 	n, alice, _, clock := onePDS(t)
 	enqueued := make(chan string, 100)

@@ -43,9 +43,9 @@ func (n *Network) FollowEverybody(ctx context.Context, notify func(did string, k
 }
 
 const (
-	// keysAnnounced limits the stored record keys, and eachAnnounced limits the accounts per key, because
-	// any account can write such records.
-	keysAnnounced, eachAnnounced = 4096, 64
+	// maxAnnouncedKeys limits the stored record keys, and maxAccountsPerKey limits the accounts for
+	// each key, because any account can write such records.
+	maxAnnouncedKeys, maxAccountsPerKey = 4096, 64
 )
 
 // announced stores which accounts have written each recent record key.
@@ -56,14 +56,14 @@ type announced struct {
 
 func (a *announced) add(did, rkey string) {
 	was, known := a.by[rkey]
-	if len(was) == eachAnnounced || slices.Contains(was, did) {
+	if len(was) == maxAccountsPerKey || slices.Contains(was, did) {
 		return
 	}
 	if !known {
 		if a.by == nil {
 			a.by = map[string][]string{}
 		}
-		if len(a.latest) == keysAnnounced {
+		if len(a.latest) == maxAnnouncedKeys {
 			delete(a.by, a.latest[0])
 			a.latest = a.latest[1:]
 		}

@@ -15,8 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// Who bids without being named is heard of by a Jetstream, and whoever waits for that bid
-// is woken.
+// TestEverybodysBids checks that a Jetstream reveals a bid from an unlisted account, and that the
+// key that waits for the bid is enqueued.
 func TestEverybodysBids(t *testing.T) {
 	const bidder = "did:plc:aaaaaaaaaaaaaaaaaaaaaaaa"
 	jetstream := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -33,23 +33,23 @@ func TestEverybodysBids(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		_, _, _ = c.ReadMessage() // until the other side ends
+		_, _, _ = c.ReadMessage() // wait until the client disconnects
 	}))
 	defer jetstream.Close()
 	n := market.NewNetwork(market.NetworkConfig{Dialer: pdsnet.NewDialer(true), Jetstream: jetstream.URL})
-	woken := make(chan string, 10)
-	f := market.NewFollowers(n, func(k string) { woken <- k })
+	enqueued := make(chan string, 10)
+	f := market.NewFollowers(n, func(k string) { enqueued <- k })
 	f.Follow("contract", "ours", []string{market.Everybody})
 	ctx, end := context.WithCancel(t.Context())
 	ended := make(chan struct{})
 	go func() { defer close(ended); f.Run(ctx) }()
 	defer func() { end(); <-ended }()
-	for range 2 { // it may have missed some, and there is one
-		if k := <-woken; k != "contract" {
-			t.Errorf("%s is woken", k)
+	for range 2 { // once for the initial Gap, and once for the bid
+		if k := <-enqueued; k != "contract" {
+			t.Errorf("enqueued %q, want contract", k)
 		}
 	}
 	if found := f.Announced("ours"); !slices.Equal(found, []string{bidder}) {
-		t.Errorf("who has bid: %v", found)
+		t.Errorf("Announced = %v, want the bidder's DID", found)
 	}
 }

@@ -9,8 +9,8 @@ import (
 // FeatureKeep in an offering means that the bidder keeps the disks of ended guests, and can undelete them.
 const FeatureKeep = "keep"
 
-// KeptUntil returns until when the bidder of a final receipt keeps the disk. It returns the zero time if the
-// receipt makes no such promise.
+// KeptUntil returns the time until which the bidder keeps the disk, according to a final receipt.
+// It returns the zero time if the receipt does not contain that time.
 func KeptUntil(r *socialweb.MarketReceipt) time.Time {
 	if !IsFinal(r.State) || r.KeptUntil == nil || r.Disk == nil {
 		return time.Time{}

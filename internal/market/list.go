@@ -9,7 +9,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// Limits of one listing. Another account's PDS can return pages forever.
+// These constants limit one listing, because another account's PDS can return pages forever.
 const (
 	listPageSize = 100
 	maxListPages = 500
@@ -44,7 +44,7 @@ func ListLimited(ctx context.Context, c *atproto.Client, collection string) (rec
 			return records, true, nil
 		}
 		if len(records) == before {
-			break // the PDS repeats itself
+			break // the page contained no new records
 		}
 	}
 	return records, false, nil

@@ -25,8 +25,9 @@ const (
 	// minBackoff and maxBackoff limit how long calls to an account fail fast after its PDS was
 	// unavailable. A PDS that hangs would otherwise delay other requests.
 	minBackoff, maxBackoff = time.Second, time.Minute
-	// maxConcurrentReads and eachTimeout limit ReadEach, whose result is useful even without the slow accounts.
-	maxConcurrentReads, eachTimeout = 16, 2 * time.Second
+	// maxConcurrentReads and readEachTimeout limit ReadEach, whose result is useful even without
+	// the slow accounts.
+	maxConcurrentReads, readEachTimeout = 16, 2 * time.Second
 )
 
 // NetworkConfig configures a Network.
@@ -35,7 +36,7 @@ type NetworkConfig struct {
 	Identities atproto.IdentitySource
 	// Keys finds signing keys.
 	Keys atproto.KeyResolver
-	// HTTP and Dialer reach the PDSes; they decide which addresses are allowed.
+	// HTTP and Dialer connect to the PDSes, and decide which addresses are allowed.
 	HTTP   *http.Client
 	Dialer pdsnet.Dialer
 	// Jetstream is the URL of an event stream for all accounts. If it is empty, only listed accounts can
@@ -115,7 +116,7 @@ func (n *Network) read(ctx context.Context, did string, key atproto.Key, fresh b
 // ReadEach reads a record from several accounts concurrently. The result omits accounts that did not
 // respond. A nil record is proven to be absent.
 func (n *Network) ReadEach(ctx context.Context, dids []string, key atproto.Key) map[string]*atproto.Record {
-	ctx, cancel := context.WithTimeout(ctx, eachTimeout)
+	ctx, cancel := context.WithTimeout(ctx, readEachTimeout)
 	defer cancel()
 	var mu sync.Mutex // guards found
 	found := make(map[string]*atproto.Record, len(dids))
@@ -161,7 +162,7 @@ func (n *Network) recordResult(ctx context.Context, did string, begun time.Time,
 	switch {
 	case p == nil:
 	case errors.Is(err, atproto.ErrRepoNotFound), errors.Is(err, atproto.ErrRepoInactive):
-		delete(n.accounts, did) // it may have moved
+		delete(n.accounts, did) // the account may have moved
 	case err == nil:
 		p.lastErr, p.wait = nil, 0
 	case begun.Before(p.lastEvent): // the PDS has recovered since the call began

@@ -20,7 +20,7 @@ import (
 	"socialweb.computer/infra-apiserver/lexicons"
 )
 
-// home is where all accounts live, as their DID documents say.
+// home is an IdentitySource that resolves all accounts at one test PDS.
 type home struct {
 	pds atomic.Pointer[testpds.Server]
 }
@@ -29,7 +29,7 @@ func (h *home) Resolve(ctx context.Context, did string) (*identity.Identity, err
 	return (&atproto.DIDResolver{PLCURL: h.pds.Load().PLCURL, HTTP: http.DefaultClient}).Resolve(ctx, did)
 }
 
-// counted are the requests that were sent.
+// counted is a transport that counts requests and can simulate an outage.
 type counted struct {
 	sent atomic.Int32
 	down atomic.Bool
@@ -42,7 +42,7 @@ func (c *counted) RoundTrip(r *http.Request) (*http.Response, error) {
 	return http.DefaultTransport.RoundTrip(r)
 }
 
-// onePDS is a network of one, with an account, whose clock stands still.
+// onePDS returns a Network with a fake clock, and an account on an embedded PDS.
 func onePDS(t *testing.T) (n *market.Network, alice *testpds.Client, sent *counted, clock *testingclock.FakeClock) {
 	t.Helper()
 	pds := testpds.StartDev(t, testpds.Options{})
@@ -60,17 +60,18 @@ func TestNetwork(t *testing.T) {
 	cid := alice.Put(t, key.Collection, key.RKey, map[string]any{"$type": key.Collection, "refreshedAt": "2026-12-01T00:00:00Z", "termSeconds": 604800})
 
 	if r, err := n.Read(t.Context(), alice.DID, key); err != nil || r == nil || r.CID != cid {
-		t.Errorf("read: %v, %v", r, err)
+		t.Errorf("Read = %v, %v; want the record", r, err)
 	}
 	other := atproto.Key{Collection: key.Collection, RKey: "other"}
 	if r, err := n.Read(t.Context(), alice.DID, other); err != nil || r != nil {
-		t.Errorf("what isn't there: %v, %v", r, err)
+		t.Errorf("Read of a missing record = %v, %v; want nil", r, err)
 	}
 	if all, err := n.List(t.Context(), alice.DID, key.Collection); err != nil || len(all) != 1 || all["holder"].CID != cid {
-		t.Errorf("list: %v, %v", all, err)
+		t.Errorf("List = %v, %v; want only the written record", all, err)
 	}
 
-	// Read reuses a recent proof, but not an absence. ReadFresh always calls the PDS.
+	// Read reuses a recent proof of a record, but not a proof of absence. ReadFresh always calls
+	// the PDS.
 	for i, read := range []func() (*atproto.Record, error){
 		func() (*atproto.Record, error) { return n.Read(t.Context(), alice.DID, key) },
 		func() (*atproto.Record, error) { return n.Read(t.Context(), alice.DID, other) },
@@ -78,58 +79,59 @@ func TestNetwork(t *testing.T) {
 	} {
 		before := sent.sent.Load()
 		if _, err := read(); err != nil || (sent.sent.Load() == before) != (i == 0) {
-			t.Errorf("read %d: %v, after %d requests", i, err, sent.sent.Load()-before)
+			t.Errorf("read %d: got %v after %d requests, want only read 0 to use the cache", i, err, sent.sent.Load()-before)
 		}
 	}
 	clock.Step(time.Minute)
 
-	// Who doesn't answer is in no answer, and isn't asked again for a while.
+	// ReadEach omits an unavailable account, and later reads fail without a request during the
+	// backoff.
 	sent.down.Store(true)
 	if each := n.ReadEach(t.Context(), []string{alice.DID}, key); len(each) > 0 {
-		t.Errorf("a PDS that is away: %v", each)
+		t.Errorf("ReadEach during an outage = %v, want no results", each)
 	}
 	before := sent.sent.Load()
 	if _, err := n.ReadFresh(t.Context(), alice.DID, key); !errors.Is(err, atproto.ErrUnavailable) || sent.sent.Load() != before {
-		t.Errorf("%v, after %d requests", err, sent.sent.Load()-before)
+		t.Errorf("got %v after %d requests, want ErrUnavailable without a request", err, sent.sent.Load()-before)
 	}
 	sent.down.Store(false)
 	clock.Step(time.Minute)
 	if each := n.ReadEach(t.Context(), []string{alice.DID, "did:plc:aaaaaaaaaaaaaaaaaaaaaaaa"}, key); len(each) != 1 || each[alice.DID].CID != cid {
-		t.Errorf("a PDS that is back: %v", each)
+		t.Errorf("ReadEach after the outage = %v, want only alice's record", each)
 	}
 }
 
-// What happens in an account is told once. Whoever reads it then gets the record, however
-// lately its PDS was away.
+// TestReadAfterAnOutage checks that a read after an event succeeds even if the PDS was recently
+// unavailable. An event is delivered only once, so it must clear the backoff.
 func TestReadAfterAnOutage(t *testing.T) {
 	n, alice, sent, _ := onePDS(t)
 	ctx, end := context.WithCancel(t.Context())
-	told, ended := make(chan struct{}, 100), make(chan struct{})
+	notified, ended := make(chan struct{}, 100), make(chan struct{})
 	go func() {
 		defer close(ended)
-		n.Follow(ctx, alice.DID, func(atproto.Key) { told <- struct{}{} })
+		n.Follow(ctx, alice.DID, func(atproto.Key) { notified <- struct{}{} })
 	}()
 	defer n.Wait()
 	defer func() { end(); <-ended }()
-	<-told // it is connected
+	<-notified // the first notification means that the stream is connected
 	key := atproto.Key{Collection: lexicons.MarketRequester, RKey: "holder"}
 	sent.down.Store(true)
 	if each := n.ReadEach(t.Context(), []string{alice.DID}, key); len(each) > 0 {
-		t.Errorf("a PDS that is away: %v", each)
+		t.Errorf("ReadEach during an outage = %v, want no results", each)
 	}
 	sent.down.Store(false)
 	term := 604800
-	testwait.Until(t, "a record that was told of", func() error { // the first may come before the PDS listens to itself
+	testwait.Until(t, "a read after an event", func() error { // the first write can precede the PDS's subscription to its own events
 		term++
 		cid := alice.Put(t, key.Collection, key.RKey, map[string]any{"refreshedAt": "2026-12-01T00:00:00Z", "termSeconds": term})
 		select {
-		case <-told:
+		case <-notified:
 		case <-time.After(100 * time.Millisecond):
-			return errors.New("nothing was told")
+			return errors.New("no event arrived")
 		}
 		r, err := n.Read(t.Context(), alice.DID, key)
 		if err == nil && (r == nil || r.CID != cid) {
-			err = fmt.Errorf("read: %v", r)
+			err = fmt.Errorf("Read = %v, want the latest record", r)
 		}
 		return err
 	})

@@ -50,7 +50,7 @@ type ownKey struct {
 type cacheEntry struct {
 	record  *atproto.Record // nil if the record did not exist
 	at      time.Time
-	listing int64 // how many listings preceded it
+	listing int64 // the account's number of listings when the entry was cached
 }
 
 // Of wraps own with the cache. account is any name that uniquely identifies the account.
@@ -102,7 +102,7 @@ func (r *CachedRecords) Put(ctx context.Context, key atproto.Key, value map[stri
 	return nil
 }
 
-// List implements Own. It also forgets the account's remembered records, because a listing can
+// List implements Own. It also invalidates the account's cached records, because a listing can
 // reveal a rollback.
 func (r *CachedRecords) List(ctx context.Context, collection string) (map[string]*atproto.Record, error) {
 	defer r.listings.Add(1)

@@ -8,10 +8,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/hosting/v1alpha1"
 )
 
-// Placeholder returns a ManagedDeployment that the hosting controller fills in from the
-// provider's ledger. It never creates a guest: it is paused, so that this also holds for a
-// controller that does not know the annotation. Its workload has the minimum size because a quota
-// refuses a workload without one.
+// Placeholder returns a ManagedDeployment that the hosting controller fills in from the provider's
+// ledger. It must never create a guest, so it is paused in case the controller does not support the
+// rebuild annotation. Its workload has the minimum size, because a quota rejects a workload without
+// a size.
 func Placeholder(name, identity, tenant, provider, region string) *v1alpha1.ManagedDeployment {
 	return &v1alpha1.ManagedDeployment{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{v1alpha1.AnnotationRebuild: v1alpha1.RebuildAndResume}},
@@ -24,7 +24,8 @@ func Placeholder(name, identity, tenant, provider, region string) *v1alpha1.Mana
 	}
 }
 
-// Annotations of a ManagedDeployment of the market. They suffice to write its receipt again.
+// These annotations are set on a ManagedDeployment that the bidder creates. They contain the
+// references that are required to write its receipt again.
 const (
 	AnnotationRFP    = "hosting.socialweb.computer/rfp"
 	AnnotationRFPCID = "hosting.socialweb.computer/rfp-cid"

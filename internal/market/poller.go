@@ -6,13 +6,14 @@ import (
 	"time"
 )
 
-// Schedule lists the times at which to poll for the answer to a record. The unit is the time that writing
-// the record took, because the other side needs a known number of similar calls to answer.
+// Schedule lists the times at which to poll for another account's response to a record. The times
+// are multiples of the duration of the record's write, because the other account makes a known
+// number of similar calls before it responds.
 type Schedule []int
 
-// The schedules of the protocol's three waits.
+// These are the schedules for the three waits in the market protocol.
 var (
-	// AwaitBid covers the second by which the bidder may learn of the rfp late.
+	// AwaitBid allows for a delay of up to one second before the bidder receives the rfp.
 	AwaitBid = Schedule{2, 3, 4, 5, 6, 7, 9, 11, 14}
 	// AwaitAward starts after the requester has read the bid, checked the executor claim and written the award.
 	AwaitAward = Schedule{3, 4, 5, 7}
@@ -24,14 +25,14 @@ var (
 const (
 	// minPollUnit and maxPollUnit limit the unit of a Schedule.
 	minPollUnit, maxPollUnit = 70 * time.Millisecond, 250 * time.Millisecond
-	// maxPolled is the number of simultaneous waits above which none is polled. That many requests keep the
-	// event streams busy.
+	// maxPolled is the maximum number of simultaneous waits for which polling is used. With more
+	// waits, the event streams are busy and deliver events without delay.
 	maxPolled = 4
 )
 
-// Poller decides when to read a record that another account is about to write. An idle reference PDS
-// announces a commit up to a second late, whereas a read sees it at once. The zero value is ready to use,
-// and a nil Poller never polls.
+// Poller decides when to read a record that another account is about to write. An idle reference
+// PDS sends the event for a commit up to a second late, whereas a read returns the commit
+// immediately. The zero value is ready to use, and a nil Poller never polls.
 type Poller[K comparable] struct {
 	mu    sync.Mutex // guards waits
 	waits map[K]wait
@@ -53,7 +54,8 @@ func (w wait) next(now time.Time) time.Time {
 	return time.Time{}
 }
 
-// Start begins a wait for the answer to a record whose write lasted from begun until now.
+// Start begins to wait for the response to a record. The record's write lasted from begun until
+// now.
 func (p *Poller[K]) Start(k K, schedule Schedule, begun, now time.Time) {
 	if p == nil {
 		return

@@ -10,7 +10,7 @@ import (
 // FeaturePower in an offering means that the bidder applies the power requests of awards.
 const FeaturePower = "power"
 
-// Values of stop.cause in a receipt.
+// These are the values of stop.cause in a receipt.
 const (
 	StoppedByRequester = "requester"
 	StoppedByGuest     = "guest"

@@ -27,13 +27,13 @@ func TestReadPrice(t *testing.T) {
 		p, err := market.ReadPrice(&socialweb.MarketBid_Price{Amount: c.amount, Currency: c.currency, Per: c.per})
 		switch {
 		case c.fails != "" && (err == nil || !strings.HasPrefix(err.Error(), c.fails) || len(err.Error()) > 200):
-			t.Errorf("%.20s %s/%s: %v, want a short word on its %s", c.amount, c.currency, c.per, err, c.fails)
+			t.Errorf("%.20s %s/%s: %v, want a short error about the field %s", c.amount, c.currency, c.per, err, c.fails)
 		case c.fails == "" && (err != nil || p.String() != c.want):
 			t.Errorf("%s %s/%s: %s, %v, want %s", c.amount, c.currency, c.per, p, err, c.want)
 		}
 	}
 	if p, err := market.ReadPrice(nil); err != nil || p.String() != "0" {
-		t.Errorf("no price: %s, %v", p, err)
+		t.Errorf("ReadPrice(nil) = %s, %v; want 0", p, err)
 	}
 }
 
@@ -48,7 +48,7 @@ func TestPriceExceeds(t *testing.T) {
 		{"0.01 USD/hour", "1 EUR/hour", "its price is in USD, but the price limit is in EUR"},
 	} {
 		if got := parse(t, c.price).Exceeds(parse(t, c.limit)); got != c.want {
-			t.Errorf("%s, and %s is allowed: %q, want %q", c.price, c.limit, got, c.want)
+			t.Errorf("price %s with limit %s: got %q, want %q", c.price, c.limit, got, c.want)
 		}
 	}
 }
@@ -62,10 +62,10 @@ func parse(t *testing.T, s string) market.Price {
 	return p
 }
 
-func TestParsePriceSaysHow(t *testing.T) {
+func TestParsePriceErrorShowsAnExample(t *testing.T) {
 	for _, s := range []string{"5", "5 EUR", "EUR 5/hour", "5 EUR/hours"} {
 		if _, err := market.ParsePrice(s); err == nil || !strings.Contains(err.Error(), `write it like "0.05 EUR/hour", or 0`) {
-			t.Errorf("%q: %v", s, err)
+			t.Errorf("ParsePrice(%q) returned %v, want an error with an example", s, err)
 		}
 	}
 }

@@ -13,7 +13,8 @@ import (
 )
 
 const (
-	// proofTTL is how long a proven record is reused. It covers the second by which an idle PDS delays an event.
+	// proofTTL is how long a proven record is reused. It is longer than the one second by which an
+	// idle PDS delays an event.
 	proofTTL = 3 * time.Second
 	// maxProofs limits the size of the cache.
 	maxProofs = 1024
@@ -25,7 +26,7 @@ const (
 type proofCache struct {
 	mu      sync.Mutex // guards the entries and gaps
 	entries *lru.Cache // ownKey → *proof
-	// gaps counts the times at which events of any account may have been missed.
+	// gaps counts how often events of any account may have been missed.
 	gaps int64
 }
 
@@ -53,7 +54,7 @@ func (c *proofCache) get(did string, key atproto.Key, now time.Time) *atproto.Re
 	return nil
 }
 
-// begin is called before a read. Call done with its result.
+// begin adds an entry before a read. The caller must pass the read's result to done.
 func (c *proofCache) begin(did string, key atproto.Key, now time.Time) (done func(record *atproto.Record, rev string)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -61,7 +62,7 @@ func (c *proofCache) begin(did string, key atproto.Key, now time.Time) (done fun
 	c.entries.Add(ownKey{did, key}, p)
 	return func(record *atproto.Record, rev string) {
 		if record == nil || key.Collection == lexicons.MarketReceipt && record.Value["state"] == ReceiptClaimed {
-			return // a Poller waits for these to change
+			return // do not cache an absent record or a claimed receipt, because a Poller waits for them to change
 		}
 		c.mu.Lock()
 		defer c.mu.Unlock()

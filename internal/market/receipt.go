@@ -1,6 +1,6 @@
 package market
 
-// States of a receipt.
+// These are the states of a receipt.
 const (
 	// ReceiptClaimed means that an installation has claimed the award and is creating the guest.
 	ReceiptClaimed = "claimed"

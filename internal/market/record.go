@@ -56,7 +56,7 @@ func BidKey(rfpURI string) string {
 	return hex.EncodeToString(sum[:16])
 }
 
-// Typed is a generated record.
+// Typed is a record type that is generated from a lexicon.
 type Typed interface {
 	MarshalCBOR(w io.Writer) error
 	UnmarshalCBOR(r io.Reader) error

@@ -14,20 +14,21 @@ func TestURIs(t *testing.T) {
 	key := atproto.Key{Collection: lexicons.MarketRFP, RKey: "x-1"}
 	uri := market.URI("did:web:alice.test", key)
 	if did, back := market.SplitURI(uri); did != "did:web:alice.test" || back != key {
-		t.Errorf("%s: %s %v", uri, did, back)
+		t.Errorf("SplitURI(%s) = %s, %v; want the original DID and key", uri, did, back)
 	}
-	// What others wrote may be no such uri: it is of nobody then.
+	// Other accounts can write malformed URIs, for which the DID is empty.
 	for _, bad := range []string{"", "at://", "at://alice.test/a/b", "https://did:web:x/a/b", "at://did:web:x/a", "at://did:web:x/a/b/c"} {
 		if did, key := market.SplitURI(bad); did != "" {
-			t.Errorf("%q is of %s: %v", bad, did, key)
+			t.Errorf("SplitURI(%q) = %s, %v; want an empty DID", bad, did, key)
 		}
 	}
 }
 
-// Other programs find a bid and its receipt by this key, which the lexicon defines.
+// TestBidKey checks the key that the lexicon defines, because other implementations use it to find
+// a bid and its receipt.
 func TestBidKey(t *testing.T) {
 	if got := market.BidKey("at://did:web:alice.test/computer.socialweb.market.rfp/x-1"); got != "5df3d760f32d310f8c97b9357f94cd77" {
-		t.Errorf("BidKey = %s", got)
+		t.Errorf("BidKey = %s, want the key that the lexicon defines", got)
 	}
 }
 
@@ -40,7 +41,7 @@ func TestEncodeDecode(t *testing.T) {
 	}
 	out, err := market.Decode[socialweb.MarketBid](lexicons.MarketBid, &atproto.Record{CID: cid, Value: value})
 	if err != nil || out.Rfp == nil || !market.Same(out.Rfp, ref) || !reflect.DeepEqual(out.Price, in.Price) {
-		t.Errorf("%+v, %v", out, err)
+		t.Errorf("Decode = %+v, %v; want the encoded bid", out, err)
 	}
 	for name, change := range map[string]func(map[string]any){
 		"of another type": func(v map[string]any) { v["$type"] = lexicons.MarketRFP },
@@ -50,7 +51,7 @@ func TestEncodeDecode(t *testing.T) {
 		value, cid, _ := market.Encode(in)
 		change(value)
 		if out, err := market.Decode[socialweb.MarketBid](lexicons.MarketBid, &atproto.Record{CID: cid, Value: value}); err == nil {
-			t.Errorf("a bid %s is read as %+v", name, out)
+			t.Errorf("a bid %s was decoded as %+v, want an error", name, out)
 		}
 	}
 }
@@ -69,7 +70,7 @@ func TestSame(t *testing.T) {
 		{nil, nil, false},
 	} {
 		if got := market.Same(c.a, c.b); got != c.want {
-			t.Errorf("Same(%v, %v) = %t", c.a, c.b, got)
+			t.Errorf("Same(%v, %v) = %t, want %t", c.a, c.b, got, c.want)
 		}
 	}
 }

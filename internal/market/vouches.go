@@ -17,8 +17,8 @@ const (
 	// Vouched is the entry in a list of bidders or requesters that admits the accounts for which the
 	// installation's own account has vouched.
 	Vouched = "vouched"
-	// VouchCollection contains Tangled's vouches. The record key is the subject's DID, and the field kind
-	// is either vouch or denounce.
+	// VouchCollection is the collection in which the Git forge Tangled stores vouches. The record
+	// key is the subject's DID, and the field "kind" is either "vouch" or "denounce".
 	VouchCollection = "sh.tangled.graph.vouch"
 
 	// maxVouches limits the admitted accounts, because each can require a connection to another PDS.
