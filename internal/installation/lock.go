@@ -36,7 +36,7 @@ func AcquireLock(dir string) (*Lock, error) {
 		if b, rerr := os.ReadFile(path); rerr == nil && len(b) > 0 {
 			holder = "process " + strings.TrimSpace(string(b))
 		}
-		return nil, fmt.Errorf("%w: %s is held by %s; stop it or choose another data directory", ErrLocked, dir, holder)
+		return nil, fmt.Errorf("%w: %s is held by %s; stop it or choose another --data-dir", ErrLocked, dir, holder)
 	}
 	// Only the message above uses the process ID, so a full disk is no reason to fail.
 	if err := f.Truncate(0); err == nil {

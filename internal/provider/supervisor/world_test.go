@@ -43,7 +43,7 @@ func (w world) provider(change ...func(*Config)) *Provider {
 	for _, f := range change {
 		f(&c)
 	}
-	p, err := New(NewSandbox(w.agent, ref.Tenant, "did:web:b.example.com"), c)
+	p, err := New(NewSandbox(c.Agent, ref.Tenant, "did:web:b.example.com"), c)
 	if err != nil {
 		w.Fatal(err)
 	}
