@@ -16,13 +16,13 @@ import (
 	"k8s.io/apimachinery/pkg/util/yaml"
 )
 
-// Files of this directory, by their paths below it.
+// Files contains the manifests in this directory, by relative path.
 //
 //go:embed *.yaml apiresourceschemas/*.yaml examples/*.yaml
 var Files embed.FS
 
-// provider is every manifest of the provider workspace, in an order in which each
-// finds what it refers to.
+// provider lists the manifests of the provider workspace. Each manifest comes after those that it
+// refers to.
 var provider = []string{
 	"infraendpointslice-crd.yaml", "infraendpointslice.yaml", "cachedresource.yaml",
 	"apiresourceschemas/*.yaml",
@@ -30,8 +30,8 @@ var provider = []string{
 	"apiexport.yaml", "workspacetype.yaml",
 }
 
-// Provider are the objects of the provider workspace, in the order in which they are to
-// be applied: each comes after what it refers to. The caller may change them.
+// Provider returns the objects of the provider workspace in the order in which they must be
+// applied. Each object comes after the objects that it refers to. The caller may modify them.
 func Provider() ([]*unstructured.Unstructured, error) {
 	var out []*unstructured.Unstructured
 	for _, pattern := range provider {
@@ -50,7 +50,7 @@ func Provider() ([]*unstructured.Unstructured, error) {
 	return out, nil
 }
 
-// Objects of one file, in its order.
+// Objects returns the objects in the named file, in order.
 func Objects(name string) ([]*unstructured.Unstructured, error) {
 	content, err := Files.ReadFile(path.Clean(name))
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/export"
 )
 
-// ListBound asks all shards once which workspaces bind the export. missing says why there may
-// be others; nil: these are all that are shown now.
+// ListBound queries every shard once for the workspaces that bind the export. If missing is not
+// nil, it explains why the result may be incomplete.
 func ListBound(ctx context.Context, e *export.Client) (workspaces map[string]bool, missing error) {
 	shown, missing := New(Config{Export: e}).list(ctx)
 	workspaces = map[string]bool{}
@@ -20,8 +20,8 @@ func ListBound(ctx context.Context, e *export.Client) (workspaces map[string]boo
 	return workspaces, missing
 }
 
-// list asks all shards which workspaces bind the export, and returns the URL that has
-// shown each. missing says why there may be others; nil: these are all.
+// list queries every shard for the workspaces that bind the export, and maps each workspace to the
+// URL that listed it. If missing is not nil, it explains why the result may be incomplete.
 func (w *Watcher) list(ctx context.Context) (shown map[string]string, missing error) {
 	shown = map[string]string{}
 	var urls []string
@@ -30,7 +30,7 @@ func (w *Watcher) list(ctx context.Context) (shown map[string]string, missing er
 		urls, err = slices.Clone(slice.URLs), slice.Incomplete
 	}
 	errs := []error{err}
-	for _, u := range w.remembered() {
+	for _, u := range w.lastSeenURLs() {
 		if !slices.Contains(urls, u) {
 			urls = append(urls, u)
 		}
@@ -42,15 +42,15 @@ func (w *Watcher) list(ctx context.Context) (shown map[string]string, missing er
 		}
 	}
 	for u, err := range failed {
-		if slice != nil && !slices.Contains(slice.URLs, u) && !w.waitsFor(u, shown) {
-			continue // what was last seen there is elsewhere now
+		if slice != nil && !slices.Contains(slice.URLs, u) && !w.hasMissingWorkspace(u, shown) {
+			continue // Every workspace that was last seen on this removed shard has moved to another shard.
 		}
 		errs = append(errs, err)
 	}
 	return shown, errors.Join(errs...)
 }
 
-// listAt adds what one shard shows.
+// listAt adds the workspaces of the shard at URL u to shown.
 func (w *Watcher) listAt(ctx context.Context, u string, shown map[string]string) error {
 	all, err := w.Export.BindingsIn(ctx, u, export.AllWorkspaces)
 	for i := range all {
@@ -63,8 +63,8 @@ func (w *Watcher) listAt(ctx context.Context, u string, shown map[string]string)
 	return err
 }
 
-// remembered are the URLs that have shown a workspace last.
-func (w *Watcher) remembered() []string {
+// lastSeenURLs returns the shard URLs at which the bound workspaces were last seen.
+func (w *Watcher) lastSeenURLs() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var out []string
@@ -77,8 +77,9 @@ func (w *Watcher) remembered() []string {
 	return out
 }
 
-// waitsFor tells whether a workspace was last seen at a URL and is shown nowhere now.
-func (w *Watcher) waitsFor(u string, shown map[string]string) bool {
+// hasMissingWorkspace reports whether a workspace that was last seen at URL u is missing from
+// shown.
+func (w *Watcher) hasMissingWorkspace(u string, shown map[string]string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for ws, s := range w.known {

@@ -12,56 +12,56 @@ import (
 )
 
 const (
-	// Every is the time from one round to the next.
+	// Every is the interval between polls.
 	Every = time.Minute
-	// GracePeriod is how long a workspace has not been shown before it is gone.
+	// GracePeriod is how long a workspace must be missing from the polls before it counts as gone.
 	GracePeriod = 5 * time.Minute
 )
 
-// State of a workspace.
+// State describes whether a workspace binds the export.
 type State int
 
 const (
-	// Unknown: nothing was concluded yet.
+	// Unknown means that the Watcher has not determined the state yet.
 	Unknown State = iota
-	// Bound: it binds the export.
+	// Bound means that the workspace binds the export.
 	Bound
-	// Gone: it doesn't any more, or isn't there.
+	// Gone means that the workspace no longer binds the export or does not exist.
 	Gone
 )
 
-// Config of a Watcher.
+// Config configures a Watcher.
 type Config struct {
-	// Export whose bindings are looked at.
+	// Export is the client of the APIExport whose bindings are polled.
 	Export *export.Client
-	// Clock of the rounds.
+	// Clock schedules the polls.
 	Clock clock.WithTicker
-	// Workspaces are those that it matters of whether they are gone: they have objects
-	// here. It is asked at the begin of each round.
+	// Workspaces returns the workspaces that have objects on this server. Only these workspaces can
+	// be reported as gone. It is called at the start of each poll.
 	Workspaces func() []string
-	// Changed is told of each workspace whose state has changed, after each round. It must
-	// return at once.
+	// Changed is called after each poll for every workspace whose state changed. It must not block.
 	Changed func(workspace string)
-	// Observe is told the outcome of each round: how many workspaces bind the export and
-	// how many of Workspaces are gone, as far as is known then, and whether the round was
-	// complete. nil: nobody is.
+	// Observe, if set, is called after each poll. It receives the number of workspaces that are
+	// known to bind the export, the number of Workspaces that are known to be gone, and whether the
+	// poll was complete.
 	Observe func(bound, gone int, complete bool)
 }
 
-// Watcher looks for workspaces that have gone. It is safe for concurrent use.
+// Watcher detects workspaces that were deleted or no longer bind the export. It is safe for
+// concurrent use.
 type Watcher struct {
 	Config
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards known
 	known map[string]*observation
 }
 
-// observation is what is known of a workspace.
+// observation records what the polls have found for one workspace.
 type observation struct {
-	// at is the URL that showed it last; "": none ever did.
+	// at is the shard URL that last listed the workspace. It is empty if no shard has listed it.
 	at string
-	// absent is when the first complete round ended that hasn't shown it since; zero: the
-	// last that could have has.
+	// absent is the end time of the first complete poll that missed the workspace since it was last
+	// listed. It is zero if there has been no such poll.
 	absent time.Time
 	gone   bool
 }
@@ -78,17 +78,17 @@ func (s *observation) state() State {
 	return Unknown
 }
 
-// New makes a Watcher. Run starts it.
+// New returns a Watcher. Call Run to start it.
 func New(c Config) *Watcher { return &Watcher{Config: c, known: map[string]*observation{}} }
 
-// State of a workspace, as far as is known.
+// State returns the last known state of a workspace.
 func (w *Watcher) State(workspace string) State {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.known[workspace].state()
 }
 
-// Run looks every minute until ctx ends.
+// Run polls every minute until ctx is canceled.
 func (w *Watcher) Run(ctx context.Context) {
 	ctx = klog.NewContext(ctx, klog.FromContext(ctx).WithValues("apiExport", w.Export.Export()))
 	ticker := w.Clock.NewTicker(Every)
@@ -103,7 +103,7 @@ func (w *Watcher) Run(ctx context.Context) {
 	}
 }
 
-// Poll is one round.
+// Poll lists the bindings once and updates the state of each workspace.
 func (w *Watcher) Poll(ctx context.Context) {
 	of := w.Workspaces()
 	begin := w.Clock.Now()
@@ -115,14 +115,14 @@ func (w *Watcher) Poll(ctx context.Context) {
 		klog.FromContext(ctx).Info("Failed to list all workspaces that bind the export, will retry; no further workspaces are "+
 			"marked as gone until then", "err", missing)
 	}
-	changed := w.conclude(ctx, of, shown, begin, missing == nil)
+	changed := w.recordPoll(ctx, of, shown, begin, missing == nil)
 	for _, ws := range changed {
 		w.Changed(ws)
 	}
 }
 
-// conclude notes what a round has shown and returns whose state that changes.
-func (w *Watcher) conclude(ctx context.Context, of []string, shown map[string]string, begin time.Time, complete bool) (changed []string) {
+// recordPoll stores the result of a poll and returns the workspaces whose state changed.
+func (w *Watcher) recordPoll(ctx context.Context, of []string, shown map[string]string, begin time.Time, complete bool) (changed []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	before := map[string]State{}
@@ -132,9 +132,9 @@ func (w *Watcher) conclude(ctx context.Context, of []string, shown map[string]st
 	for ws, at := range shown {
 		w.known[ws] = &observation{at: at}
 	}
-	matters := map[string]bool{}
+	hasObjects := map[string]bool{}
 	for _, ws := range of {
-		matters[ws] = true
+		hasObjects[ws] = true
 		if w.known[ws] == nil {
 			w.known[ws] = &observation{}
 		}
@@ -143,8 +143,8 @@ func (w *Watcher) conclude(ctx context.Context, of []string, shown map[string]st
 	for ws, s := range w.known {
 		if complete && shown[ws] == "" {
 			s.miss(begin, w.Clock.Now())
-			if !matters[ws] {
-				delete(w.known, ws) // nobody asks
+			if !hasObjects[ws] {
+				delete(w.known, ws) // The workspace has no objects, so its state is not needed.
 				continue
 			}
 		}
@@ -156,7 +156,7 @@ func (w *Watcher) conclude(ctx context.Context, of []string, shown map[string]st
 			}
 		}
 		switch {
-		case is == Gone && matters[ws]:
+		case is == Gone && hasObjects[ws]:
 			gone++
 		case is == Bound:
 			bound++
@@ -168,7 +168,7 @@ func (w *Watcher) conclude(ctx context.Context, of []string, shown map[string]st
 	return changed
 }
 
-// miss notes that a complete round, which took from begin to end, hasn't shown it.
+// miss records that the workspace was missing from a complete poll that ran from begin to end.
 func (s *observation) miss(begin, end time.Time) {
 	switch {
 	case s.absent.IsZero():

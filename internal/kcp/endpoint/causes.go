@@ -5,25 +5,26 @@ package endpoint
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// Causes of a refusal.
+// These causes explain why the shard endpoint rejected a request.
 const (
-	// CauseShardsOnly: the path is one of the door, and there is no certificate of an
-	// authority of shards. Everybody may be told it.
+	// CauseShardsOnly means that the path belongs to the shard endpoint, but the client has no
+	// certificate from the shard CA. Any client can receive this cause.
 	CauseShardsOnly metav1.CauseType = "ShardCertificateRequired"
-	// CauseName: an authority of shards has signed the certificate, and its name isn't one
-	// of those that are let in. It is told to the certificate's owner alone, as the next.
+	// CauseName means that the shard CA signed the client's certificate, but the certificate's name
+	// is not allowed. Only clients with a certificate from the shard CA receive this cause or
+	// CauseElsewhere.
 	CauseName metav1.CauseType = "ShardNameNotAllowed"
-	// CauseElsewhere: the certificate is one of a shard that is let in, and the path isn't
-	// one of the door.
+	// CauseElsewhere means that the client is an allowed shard, but the path is outside the shard
+	// endpoint.
 	CauseElsewhere metav1.CauseType = "NotTheDoor"
 )
 
-// Details of a refusal with a cause.
+// Details returns status details that contain the cause.
 func Details(cause metav1.CauseType) *metav1.StatusDetails {
 	return &metav1.StatusDetails{Causes: []metav1.StatusCause{{Type: cause}}}
 }
 
-// Cause of a refusal; "": it has none of these.
+// Cause returns the first of this package's causes in s, or "" if s contains none of them.
 func Cause(s *metav1.Status) metav1.CauseType {
 	if s == nil || s.Details == nil {
 		return ""

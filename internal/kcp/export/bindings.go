@@ -9,15 +9,15 @@ import (
 	apisv1alpha2 "github.com/kcp-dev/sdk/apis/apis/v1alpha2"
 )
 
-// pageSize is how many APIBindings are asked for at once. One is a few KiB.
+// pageSize is the number of APIBindings per list request. Each APIBinding is a few KiB.
 const pageSize = 250
 
-// AllWorkspaces is the workspace that shows all that are on a shard.
+// AllWorkspaces is the wildcard that selects every workspace on a shard.
 const AllWorkspaces = "*"
 
-// BindingsIn lists the APIBindings of the export which a virtual workspace shows in one
-// workspace, or in AllWorkspaces. kcp refuses (403) a single workspace that has none. It
-// is the whole list or an error.
+// BindingsIn lists the export's APIBindings in one workspace, or in AllWorkspaces, through the
+// virtual workspace at the URL view. kcp returns 403 for a single workspace that has no binding.
+// BindingsIn never returns a partial list.
 func (c *Client) BindingsIn(ctx context.Context, view, workspace string) ([]apisv1alpha2.APIBinding, error) {
 	at := view + "/clusters/" + workspace + "/apis/" + apisv1alpha2.SchemeGroupVersion.String() + "/apibindings"
 	query := url.Values{"limit": {strconv.Itoa(pageSize)}}
@@ -43,8 +43,8 @@ func (c *Client) BindingsIn(ctx context.Context, view, workspace string) ([]apis
 	}
 }
 
-// binds tells whether an APIBinding is of the export. An export that claims apibindings
-// is shown those of others too.
+// binds reports whether b refers to this export. If an export has a permission claim on
+// apibindings, kcp also lists the bindings of other exports.
 func (c *Client) binds(b *apisv1alpha2.APIBinding, provider string) bool {
 	ref := b.Spec.Reference.Export
 	if ref == nil || ref.Name != c.export {

@@ -11,21 +11,22 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-// DefaultExport is the name of the APIExport where nobody says otherwise.
+// DefaultExport is the default name of the APIExport.
 const DefaultExport = "computecontracts"
 
-// Client of one APIExport, for all shards over the same connections. It is safe for
+// Client reads one APIExport. It uses one connection pool for all shards, and is safe for
 // concurrent use.
 type Client struct {
 	export string
-	// host is the URL of the workspace that has the export, without a slash at its end.
+	// host is the URL of the workspace that contains the export, without a trailing slash.
 	host string
-	// provider reaches that workspace, views the virtual workspaces.
+	// provider is the client for the export's workspace, and views is the client for the virtual
+	// workspaces.
 	provider, views *http.Client
 }
 
-// New makes a client of the APIExport of a name in the workspace that the config leads
-// to. It asks nothing yet. What is an error is an error of the config.
+// New returns a client for the named APIExport in the workspace that config points to. It sends no
+// request, so an error means that the config or the name is invalid.
 func New(config *rest.Config, export string) (*Client, error) {
 	if msgs := validation.IsDNS1123Subdomain(export); len(msgs) > 0 {
 		return nil, fmt.Errorf("APIExport %q: %s", export, msgs[0])
@@ -42,15 +43,15 @@ func New(config *rest.Config, export string) (*Client, error) {
 		c.views = c.provider
 		return c, nil
 	}
-	// The name is that of the config's own server. A shard has another.
+	// ServerName applies only to the server in the config. Shards have their own names.
 	config = rest.CopyConfig(config)
 	config.ServerName = ""
 	c.views, err = clientOf(config)
 	return c, err
 }
 
-// Load is New with a kubeconfig file whose current context is the workspace that has
-// the export.
+// Load calls New with a kubeconfig file. The file's current context must point to the workspace
+// that contains the export.
 func Load(kubeconfig, export string) (*Client, error) {
 	config, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
 	if err != nil {
@@ -59,17 +60,17 @@ func Load(kubeconfig, export string) (*Client, error) {
 	return New(config, export)
 }
 
-// Export is the name of the APIExport.
+// Export returns the name of the APIExport.
 func (c *Client) Export() string { return c.export }
 
-// CloseIdle ends the connections that nobody uses.
+// CloseIdle closes the idle connections.
 func (c *Client) CloseIdle() {
 	c.provider.CloseIdleConnections()
 	c.views.CloseIdleConnections()
 }
 
-// clientOf a config. It follows no redirect: what it sends is for the server that it
-// was told of alone.
+// clientOf returns an HTTP client for config. The client does not follow redirects, so that it
+// sends its credentials only to the requested server.
 func clientOf(config *rest.Config) (*http.Client, error) {
 	config = rest.CopyConfig(config)
 	if config.UserAgent == "" {

@@ -19,18 +19,18 @@ import (
 )
 
 const (
-	// requestTimeout bounds one request. A page of APIBindings takes far less.
+	// requestTimeout limits one request. Listing a page of APIBindings takes far less time.
 	requestTimeout = 15 * time.Second
-	// maxAnswer bounds what is read of one answer, in bytes. etcd takes objects of 1.5 MiB
-	// at most, and a list comes in pages.
-	maxAnswer = 32 << 20
-	// maxStatus bounds what is read of a refusal, in bytes.
+	// maxResponse is the size limit for a response, in bytes. etcd limits an object to 1.5 MiB, and
+	// lists are paginated.
+	maxResponse = 32 << 20
+	// maxStatus is the size limit for an error response, in bytes.
 	maxStatus = 64 << 10
 )
 
-// Get reads JSON below the address of a virtual workspace. What the server refuses is
-// an error of the API machinery; only one that the server itself wrote lacks the cause
-// UnexpectedServerResponse. No error holds anything of an answer that isn't a refusal.
+// Get decodes the JSON at a URL in a virtual workspace. If the server rejects the request, Get
+// returns a Kubernetes API error, which has the cause UnexpectedServerResponse unless the response
+// was a valid Status. Errors never contain any part of a successful response.
 func (c *Client) Get(ctx context.Context, at string, into any) error {
 	return get(ctx, c.views, at, into)
 }
@@ -39,7 +39,7 @@ func get(ctx context.Context, client *http.Client, at string, into any) error {
 	return call(ctx, client, http.MethodGet, at, nil, into)
 }
 
-// call a server. A patch is merged.
+// call sends a request and decodes the JSON response. It sends patch as a JSON merge patch.
 func call(ctx context.Context, client *http.Client, method, at string, patch []byte, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -55,30 +55,30 @@ func call(ctx context.Context, client *http.Client, method, at string, patch []b
 	if err != nil {
 		var u *url.Error
 		if errors.As(err, &u) {
-			err = u.Err // it repeats the address
+			err = u.Err // The url.Error would repeat the address.
 		}
 		return fmt.Errorf("%s: %w", req.URL.Host, err)
 	}
-	defer resp.Body.Close() //nolint:errcheck // it was read
+	defer resp.Body.Close() //nolint:errcheck // the body is only read
 	if resp.StatusCode != http.StatusOK {
-		return refusal(method, resp)
+		return responseError(method, resp)
 	}
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer+1))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse+1))
 	if err != nil {
 		return fmt.Errorf("%s: reading the response: %w", req.URL.Host, err)
 	}
-	if len(body) > maxAnswer {
-		return fmt.Errorf("%s: the response is larger than %d bytes", req.URL.Host, maxAnswer)
+	if len(body) > maxResponse {
+		return fmt.Errorf("%s: the response is larger than %d bytes", req.URL.Host, maxResponse)
 	}
 	if json.Unmarshal(body, into) != nil {
-		// What the decoder complains of may be secret.
+		// The decoder's error can quote secret content, so it is omitted.
 		return fmt.Errorf("%s: the response is not the expected JSON", req.URL.Host)
 	}
 	return nil
 }
 
-// refusal is the error of an answer that isn't 200.
-func refusal(method string, resp *http.Response) error {
+// responseError converts a response with a status other than 200 into an error.
+func responseError(method string, resp *http.Response) error {
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxStatus))
 	var status metav1.Status
 	if err == nil && json.Unmarshal(body, &status) == nil && status.Kind == "Status" && int(status.Code) == resp.StatusCode && status.Status == metav1.StatusFailure {

@@ -13,16 +13,16 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// Slice is what the APIExportEndpointSlice named like the export tells.
+// Slice summarizes the APIExportEndpointSlice that has the same name as the export.
 type Slice struct {
-	// URLs of the virtual workspaces, without a slash at their end. A shard on which no
-	// workspace binds the export has none.
+	// URLs are the addresses of the virtual workspaces, without trailing slashes. A shard has a URL
+	// only if one of its workspaces binds the export.
 	URLs []string
-	// Incomplete says why there may be more of them; nil: these are all.
+	// Incomplete explains why URLs may be incomplete. It is nil if the list is complete.
 	Incomplete error
 }
 
-// Slice reads the addresses. An address that can't be used is an error.
+// Slice reads the export's APIExportEndpointSlice. It returns an error if any URL is invalid.
 func (c *Client) Slice(ctx context.Context) (*Slice, error) {
 	var s apisv1alpha1.APIExportEndpointSlice
 	at := c.host + "/apis/" + apisv1alpha1.SchemeGroupVersion.String() + "/apiexportendpointslices/" + c.export
@@ -38,7 +38,7 @@ func (c *Client) Slice(ctx context.Context) (*Slice, error) {
 		return nil, fmt.Errorf("APIExportEndpointSlice %s refers to the APIExport %q: it must refer to the APIExport with the "+
 			"same name as the slice", c.export, s.Spec.APIExport.Name)
 	}
-	out := &Slice{Incomplete: settled(&s)}
+	out := &Slice{Incomplete: checkComplete(&s)}
 	for _, e := range s.Status.APIExportEndpoints {
 		u, err := url.Parse(e.URL)
 		if err != nil || u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "" || u.Fragment != "" {
@@ -49,9 +49,10 @@ func (c *Client) Slice(ctx context.Context) (*Slice, error) {
 	return out, nil
 }
 
-// settled tells why kcp hasn't yet said all endpoints, or has taken them away: the
-// export or the partition is gone, or can't be read.
-func settled(s *apisv1alpha1.APIExportEndpointSlice) error {
+// checkComplete returns an error if the slice's endpoints may be incomplete. That is the case
+// before kcp has reconciled the slice, and when the export or the partition is missing or
+// unreadable.
+func checkComplete(s *apisv1alpha1.APIExportEndpointSlice) error {
 	valid := false
 	for _, c := range s.Status.Conditions {
 		if c.Status != corev1.ConditionTrue {
@@ -65,8 +66,8 @@ func settled(s *apisv1alpha1.APIExportEndpointSlice) error {
 	return nil
 }
 
-// Provider is the workspace that has the export, as the address of a virtual workspace
-// names it; "": it doesn't.
+// Provider extracts the name of the export's workspace from a virtual workspace URL. It returns ""
+// if the URL does not end with the export's name.
 func (c *Client) Provider(view string) string {
 	if before, ok := strings.CutSuffix(view, "/"+c.export); ok {
 		return before[strings.LastIndexByte(before, '/')+1:]

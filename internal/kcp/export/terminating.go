@@ -13,19 +13,20 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// ClusterAnnotation names the workspace on every object of a kcp.
+// ClusterAnnotation is the annotation in which kcp records each object's workspace.
 const ClusterAnnotation = "kcp.io/cluster"
 
-// workspaceType is what matters here of a WorkspaceType.
+// workspaceType contains the fields of a WorkspaceType that this package uses.
 type workspaceType struct {
 	Status struct {
-		// VirtualWorkspaces by shard: those of type terminating show the workspaces that are
-		// being deleted, and end in the name of the type's terminator.
+		// VirtualWorkspaces has entries for each shard. An entry of type "terminating" lists the
+		// workspaces that are being deleted, and its URL ends with the name of the WorkspaceType's
+		// terminator.
 		VirtualWorkspaces []struct{ URL, Type string }
 	}
 }
 
-// logicalCluster is what a workspace is to its shard.
+// logicalCluster is the object that represents a workspace on its shard.
 type logicalCluster struct {
 	metav1.ObjectMeta `json:"metadata"`
 
@@ -34,7 +35,7 @@ type logicalCluster struct {
 	} `json:"status"`
 }
 
-// Terminating is a workspace that is being deleted, and waits for whoever has its type.
+// Terminating is a workspace whose deletion is blocked by the terminator of its WorkspaceType.
 type Terminating struct {
 	// Workspace is the name of its logical cluster.
 	Workspace string
@@ -43,8 +44,9 @@ type Terminating struct {
 	view, terminator string
 }
 
-// Terminating lists the workspaces that are being deleted and are of the WorkspaceType named
-// like the export; none where there is no such type. With an error these may not be all.
+// Terminating lists the workspaces that are being deleted and whose WorkspaceType has the same name
+// as the export. The list is empty if that type does not exist. If there is an error, the list may
+// be incomplete.
 func (c *Client) Terminating(ctx context.Context) ([]Terminating, error) {
 	var of workspaceType
 	if err := get(ctx, c.provider, c.host+"/apis/tenancy.kcp.io/v1alpha1/workspacetypes/"+c.export, &of); err != nil {
@@ -81,7 +83,8 @@ func (c *Client) Terminating(ctx context.Context) ([]Terminating, error) {
 	return out, errors.Join(errs...)
 }
 
-// Terminated lets kcp delete a workspace, as far as its type is concerned.
+// Terminated removes this WorkspaceType's terminator from a workspace, so that kcp can continue the
+// deletion.
 func (c *Client) Terminated(ctx context.Context, t *Terminating) error {
 	left := slices.DeleteFunc(slices.Clone(t.object.Status.Terminators), func(name string) bool { return name == t.terminator })
 	patch, err := json.Marshal(map[string]any{

@@ -12,7 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// resources that workspaces have.
+// These are the resources that a release deletes from a workspace.
 const (
 	infras      = "infras"
 	ephemerals  = "ephemeralinfras"
@@ -22,19 +22,20 @@ const (
 	repos       = "atprotorepos"
 )
 
-// Resources are all, in the order of their columns.
+// Resources lists all resources that a release deletes, in the order of their table columns.
 var Resources = []string{infras, ephemerals, collections, ephemeralCs, contracts, repos}
 
-// telling are those that say that their workspace is gone: the controller says it of
-// deployments and ComputeContracts, the server of what leads to repositories, if it asks
-// the kcp.
-var telling = []string{infras, ephemerals, collections, ephemeralCs, contracts, repos}
+// withBoundCondition lists the resources that can have the WorkspaceBound condition. The controller
+// sets it on deployments and ComputeContracts. The server sets it on AtprotoRepos and collections,
+// if the server is configured to poll kcp.
+var withBoundCondition = []string{infras, ephemerals, collections, ephemeralCs, contracts, repos}
 
-// objects of a workspace by resource.
+// objects holds a workspace's objects by resource.
 type objects map[string][]item
 
-// read all objects of a workspace, as they are now: the AtprotoRepos tell which version
-// that is, for etcd alone has them. A server that doesn't serve ComputeContracts has none.
+// read returns the current objects of a workspace. It lists the AtprotoRepos first, because they
+// are stored only in etcd, and uses that resourceVersion for the other lists. If the server does
+// not serve ComputeContracts, the result contains none.
 func (s *Server) read(ctx context.Context, workspace string) (objects, error) {
 	out := objects{}
 	all, now, err := s.list(ctx, workspace, repos, "")
@@ -67,7 +68,7 @@ func (o objects) each(f func(resource string, i *item), of ...string) {
 	}
 }
 
-// count of the objects of resources.
+// count returns the total number of objects of the given resources.
 func (o objects) count(of ...string) (n int) {
 	for _, r := range of {
 		n += len(o[r])
@@ -75,7 +76,7 @@ func (o objects) count(of ...string) (n int) {
 	return n
 }
 
-// String counts by kind.
+// String returns the number of objects of each resource.
 func (o objects) String() string {
 	var parts []string
 	for _, r := range Resources {
@@ -89,10 +90,11 @@ func (o objects) String() string {
 	return strings.Join(parts, ", ")
 }
 
-// title of an object, as kubectl names it.
+// title returns an object's name in kubectl's kind/name format.
 func title(resource string, o *item) string { return strings.TrimSuffix(resource, "s") + "/" + o.Name }
 
-// bound is what is said of the workspace; "": nothing.
+// bound returns the status of an object's WorkspaceBound condition, or "" if it has no such
+// condition.
 func bound(o *item) metav1.ConditionStatus {
 	if c := meta.FindStatusCondition(o.Status.Conditions, v1alpha1.ConditionWorkspaceBound); c != nil {
 		return c.Status

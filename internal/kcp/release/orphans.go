@@ -15,8 +15,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// OrphanPolicy says what a release does with guests that have no ComputeContract. After a takeover,
-// another installation may still use them, so releasing a workspace is not an instruction to end them.
+// OrphanPolicy determines what a release does with guests that have no ComputeContract. After a
+// takeover, another installation may still use these guests, so releasing a workspace does not end
+// them by default.
 type OrphanPolicy string
 
 const (
@@ -34,11 +35,11 @@ var ErrOrphans = errors.New("the account still rents guests that have no Compute
 // recheckSteps is how many steps a waiting release skips before it reads an account's awards again.
 const recheckSteps = 60
 
-// blockage is the reason for which an AtprotoRepo must stay.
+// blockage records the orphans that prevent the deletion of an AtprotoRepo.
 type blockage struct {
 	orphans string // describes the guests
-	report  string // is the AtprotoRepo's own report when they were listed
-	steps   int    // counts the steps since then
+	report  string // is the message of the Orphans condition when the guests were listed
+	steps   int    // counts the steps since the guests were listed
 }
 
 // hasAccount reports whether the workspace can rent guests with an AtprotoRepo.
@@ -58,8 +59,9 @@ func hasGuest(c v1alpha1.ContractStatus) bool {
 	return c.Phase == v1alpha1.ContractPhaseRequesting || c.Phase == v1alpha1.ContractPhaseDeployed || c.Phase == v1alpha1.ContractPhaseReleasing
 }
 
-// showsUnmanagedGuest reports whether a deployment only shows guests that it does not manage. It is
-// deleted after the decision about orphans, so that its record can still report their end.
+// showsUnmanagedGuest reports whether a deployment only shows guests that it does not manage. Such
+// a deployment is deleted after the OrphanPolicy is applied, so that its record can still report
+// that the guests ended.
 func showsUnmanagedGuest(o *item) bool {
 	return o.DeletionTimestamp == nil && o.Spec.Record != nil && len(o.Status.Requests) == 0 && slices.ContainsFunc(o.Status.Contracts, hasGuest)
 }
@@ -81,19 +83,20 @@ func (r *run) settleOrphans(ctx context.Context, repo *item) (empty bool, err er
 	}
 	delete(r.blocked, repo.Name)
 	awards, others, err := r.listGuests(ctx, repo)
-	orphans := some(awards)
+	orphans := abbreviate(awards)
 	if apierrors.IsTooManyRequests(err) || ctx.Err() != nil {
 		return false, err
 	}
 	if err != nil {
-		// The PDS or the credentials may be gone for good, so the AtprotoRepo's last report decides.
-		r.say(name, "cannot be checked for orphans: "+err.Error())
+		// The PDS or the credentials may be permanently lost, so fall back to the AtprotoRepo's
+		// Orphans condition.
+		r.printOnce(name, "cannot be checked for orphans: "+err.Error())
 		orphans = report
 	}
 	switch {
 	case orphans == "":
 	case leave:
-		r.say(name, "these guests stay rented, and this workspace no longer sends their heartbeat: "+orphans)
+		r.printOnce(name, "these guests stay rented, and this workspace no longer sends their heartbeat: "+orphans)
 	case r.Orphans == OrphansRelease && err != nil:
 		return false, err
 	case r.Orphans == OrphansRelease:
@@ -124,7 +127,7 @@ func (r *run) listGuests(ctx context.Context, repo *item) (awards []string, othe
 		}
 	}
 	if others = len(guests) - len(awards); others > 0 {
-		r.say(title(repos, repo), fmt.Sprintf("%d guest(s) of another installation stay rented", others))
+		r.printOnce(title(repos, repo), fmt.Sprintf("%d guest(s) of another installation stay rented", others))
 	}
 	return awards, others, err
 }
@@ -138,12 +141,13 @@ func (r *run) releaseOrphans(ctx context.Context, repo *item, awards []string) e
 		if err := (recovery.Client{API: c}).Release(ctx, repo.Name, award); err != nil {
 			return err
 		}
-		r.say(title(repos, repo), "released the orphan "+award)
+		r.printOnce(title(repos, repo), "released the orphan "+award)
 	}
 	return nil
 }
 
-// block tells the tenant in the AtprotoRepo's condition InUse why the release waits, and returns ErrOrphans.
+// block sets the AtprotoRepo's InUse condition to explain why the release is waiting, and returns
+// ErrOrphans.
 func (r *run) block(ctx context.Context, repo *item, b *blockage) error {
 	conditions := slices.Clone(repo.Status.Conditions)
 	changed := meta.SetStatusCondition(&conditions, metav1.Condition{
@@ -154,16 +158,16 @@ func (r *run) block(ctx context.Context, repo *item, b *blockage) error {
 	})
 	if changed && repo.DeletionTimestamp == nil { // The server maintains the condition during a deletion.
 		change := map[string]any{"status": map[string]any{"conditions": conditions}}
-		if err := again(r.Server.patch(ctx, r.Workspace, repos, repo, change, "status")); err != nil {
-			r.say(title(repos, repo), "cannot report its orphans to the tenant: "+err.Error())
+		if err := ignoreStale(r.Server.patch(ctx, r.Workspace, repos, repo, change, "status")); err != nil {
+			r.printOnce(title(repos, repo), "cannot report its orphans to the tenant: "+err.Error())
 		}
 	}
 	return fmt.Errorf("%w (%s); after a takeover, another installation may still use them: run `infra-apiserver kcp release %s --force` "+
 		"with --orphans=release to end them, or with --orphans=leave to leave them rented", ErrOrphans, b.orphans, r.Workspace)
 }
 
-// finish settles the orphans of each account. It then deletes the deployments that showed them, and
-// finally the AtprotoRepos.
+// finish applies the OrphanPolicy to each account. It then deletes the deployments that showed the
+// orphans, and finally the AtprotoRepos.
 func (r *run) finish(ctx context.Context, has objects) error {
 	var errs []error
 	empty := map[string]bool{}
@@ -173,7 +177,7 @@ func (r *run) finish(ctx context.Context, has objects) error {
 		}
 		var err error
 		if empty[repo.Name], err = r.settleOrphans(ctx, repo); err != nil {
-			r.say(title(resource, repo), "is kept: "+err.Error())
+			r.printOnce(title(resource, repo), "is kept: "+err.Error())
 			errs = append(errs, fmt.Errorf("%s: %w", title(resource, repo), err))
 		}
 	}, repos)
@@ -183,13 +187,13 @@ func (r *run) finish(ctx context.Context, has objects) error {
 		errs = r.all(ctx, has, func(ctx context.Context, resource string, o *item) error {
 			if empty[o.Spec.Record.RepoRef.Name] && r.mayDelete(o) {
 				if err := r.markReleased(ctx, resource, o); err != nil {
-					return again(err)
+					return ignoreStale(err)
 				}
 			}
-			return r.deployment(ctx, resource, o)
+			return r.deleteDeployment(ctx, resource, o)
 		}, []string{infras, ephemerals})
 	default:
-		errs = r.all(ctx, has, r.last, []string{repos})
+		errs = r.all(ctx, has, r.deleteRepo, []string{repos})
 	}
 	return errors.Join(errs...)
 }

@@ -44,14 +44,14 @@ func TestWhoSays(t *testing.T) {
 		"back":                                    {objects{ephemerals: {says(there)}}, true, true},
 	} {
 		r := &run{}
-		if err := r.refuse(c.has); (err != nil) != c.refused || err != nil && !errors.Is(err, ErrNotGone) {
+		if err := r.checkGone(c.has); (err != nil) != c.refused || err != nil && !errors.Is(err, ErrNotGone) {
 			t.Errorf("%s: %v", name, err)
 		}
-		if err := r.cameBack(c.has); (err != nil) != c.back || err != nil && !errors.Is(err, ErrNotGone) {
+		if err := r.checkStillGone(c.has); (err != nil) != c.back || err != nil && !errors.Is(err, ErrNotGone) {
 			t.Errorf("%s, under way: %v", name, err)
 		}
 		r.Force = true
-		if err := errors.Join(r.refuse(c.has), r.cameBack(c.has)); err != nil {
+		if err := errors.Join(r.checkGone(c.has), r.checkStillGone(c.has)); err != nil {
 			t.Errorf("%s, by force: %v", name, err)
 		}
 	}

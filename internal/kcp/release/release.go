@@ -16,41 +16,42 @@ import (
 )
 
 const (
-	// DefaultTimeout is how long a release waits for what it has asked for.
+	// DefaultTimeout is the default time limit for a release.
 	DefaultTimeout = 10 * time.Minute
-	// defaultPoll is the time between two looks.
+	// defaultPoll is the default interval between two steps of a release.
 	defaultPoll = time.Second
-	// shownNames is how many objects a message names.
+	// shownNames is the maximum number of object names in a message.
 	shownNames = 5
 )
 
-// Options of a release.
+// Options configures a release.
 type Options struct {
-	// Server that has the workspace.
+	// Server is the server that stores the workspace's objects.
 	Server *Server
-	// Workspace to release.
+	// Workspace is the name of the workspace to release.
 	Workspace string
-	// Force releases one that isn't told to be gone.
+	// Force releases the workspace even if it is not marked as gone.
 	Force bool
-	// Orphans says what happens to guests that have no ComputeContract. Empty means OrphansWait.
+	// Orphans determines what happens to guests that have no ComputeContract. The default is
+	// OrphansWait.
 	Orphans OrphanPolicy
 	// SkipPublish deletes deployments even if their records cannot be updated to report the release.
 	SkipPublish bool
-	// DryRun tells what would be done, and does nothing.
+	// DryRun prints the planned changes without making them.
 	DryRun bool
-	// Timeout of it all; 0: DefaultTimeout.
+	// Timeout limits the whole release. The default is DefaultTimeout.
 	Timeout time.Duration
-	// Poll is the time between two looks; 0: a second.
+	// Poll is the interval between two steps. The default is one second.
 	Poll time.Duration
-	// Out is told what is done.
+	// Out receives the progress messages.
 	Out io.Writer
 }
 
-// ErrNotGone: nothing, or not everything, says that the workspace is gone.
+// ErrNotGone means that the workspace's objects do not all report that the workspace is gone.
 var ErrNotGone = errors.New("the workspace is not marked as gone")
 
-// Run releases a workspace, and returns nil once it has no objects left. What it couldn't
-// end in time is an error that names what is left; called again it goes on.
+// Run releases a workspace, and returns nil once the workspace has no objects. After a timeout, the
+// error names the remaining objects. Calling Run again resumes the release.
 func Run(ctx context.Context, o Options) error {
 	if o.Timeout == 0 {
 		o.Timeout = DefaultTimeout
@@ -73,7 +74,7 @@ func Run(ctx context.Context, o Options) error {
 	if has.count(Resources...) == 0 {
 		return nil
 	}
-	if err := r.refuse(has); err != nil {
+	if err := r.checkGone(has); err != nil {
 		return err
 	}
 	if o.DryRun {
@@ -83,7 +84,7 @@ func Run(ctx context.Context, o Options) error {
 	return r.loop(ctx)
 }
 
-// checkName refuses what isn't one workspace.
+// checkName returns an error unless ws is the name of a single kcp workspace.
 func checkName(ws string) error {
 	switch {
 	case ws == defaultWorkspace:
@@ -94,61 +95,62 @@ func checkName(ws string) error {
 	return nil
 }
 
-// refuse tells why the workspace is not to be released.
-func (r *run) refuse(has objects) error {
+// checkGone returns an error if the workspace is not marked as gone and Force is not set.
+func (r *run) checkGone(has objects) error {
 	if r.Force {
 		return nil
 	}
-	var not []string
-	said := false
+	var unmarked []string
+	marked := false
 	has.each(func(resource string, o *item) {
 		is := bound(o)
-		said = said || is == metav1.ConditionFalse
-		// Of what leads to repositories only the server may say it, and needn't; nor need it
-		// be said of a ComputeContract, which may be served elsewhere.
+		marked = marked || is == metav1.ConditionFalse
+		// Only deployments must have the condition. The server does not always set it on
+		// AtprotoRepos and collections, and ComputeContracts may be served by another server.
 		deploys := resource == infras || resource == ephemerals
 		if o.DeletionTimestamp == nil && is != metav1.ConditionFalse && (deploys || is == metav1.ConditionTrue) {
-			not = append(not, title(resource, o))
+			unmarked = append(unmarked, title(resource, o))
 		}
-	}, telling...)
+	}, withBoundCondition...)
 	switch {
-	case len(not) > 0:
+	case len(unmarked) > 0:
 		return fmt.Errorf("%w: condition %s is not False on %s; the server sets it on AtprotoRepos and collections, and the "+
 			"controller on other objects (run them with --workspaces and --kcp-kubeconfig); use --force to release it anyway",
-			ErrNotGone, v1alpha1.ConditionWorkspaceBound, some(not))
-	case !said && has.count(infras, ephemerals) == 0 && !r.begun(has):
+			ErrNotGone, v1alpha1.ConditionWorkspaceBound, abbreviate(unmarked))
+	case !marked && has.count(infras, ephemerals) == 0 && !r.begun(has):
 		return fmt.Errorf("%w: it has no objects that report its binding; use --force to release it anyway", ErrNotGone)
 	}
 	return nil
 }
 
-// begun tells whether a release was interrupted: an AtprotoRepo says so.
+// begun reports whether an earlier release was interrupted, which leaves an annotation on the
+// AtprotoRepos.
 func (r *run) begun(has objects) bool {
 	return slices.ContainsFunc(has[repos], func(o item) bool { return o.Annotations[v1alpha1.AnnotationReleasing] != "" })
 }
 
-// plan prints what would be done.
+// plan prints the changes that a release would make.
 func (r *run) plan(has objects) {
 	has.each(func(resource string, o *item) {
 		switch {
 		case resource == repos && reportedOrphans(o) != "":
-			r.say(title(resource, o), fmt.Sprintf("has orphans, to which --orphans=%s would apply: %s", cmp.Or(r.Orphans, OrphansWait), reportedOrphans(o)))
+			r.printOnce(title(resource, o), fmt.Sprintf("has orphans, to which --orphans=%s would apply: %s", cmp.Or(r.Orphans, OrphansWait), reportedOrphans(o)))
 		case resource == repos:
-			r.say(title(resource, o), "would be deleted last, once nothing is bound to it")
+			r.printOnce(title(resource, o), "would be deleted last, once nothing is bound to it")
 		case resource == collections || resource == ephemeralCs:
-			r.say(title(resource, o), "would be deleted before its objects")
+			r.printOnce(title(resource, o), "would be deleted before its objects")
 		case resource == contracts && v1alpha1.ControllerOf(o) != nil:
 		case resource == contracts:
-			r.say(title(resource, o), "would be released and deleted")
+			r.printOnce(title(resource, o), "would be released and deleted")
 		case uri(o) != "":
-			r.say(title(resource, o), "would release its contracts and be deleted; its record "+uri(o)+" is kept")
+			r.printOnce(title(resource, o), "would release its contracts and be deleted; its record "+uri(o)+" is kept")
 		default:
-			r.say(title(resource, o), "would release its contracts and be deleted")
+			r.printOnce(title(resource, o), "would release its contracts and be deleted")
 		}
 	}, collections, ephemeralCs, infras, ephemerals, contracts, repos)
 }
 
-// uri of the record; "": it has none.
+// uri returns the URI of an object's record, or "" if it has no record.
 func uri(o *item) string {
 	if o.Status.Record == nil {
 		return ""
@@ -156,8 +158,8 @@ func uri(o *item) string {
 	return o.Status.Record.URI
 }
 
-// some names of many.
-func some(names []string) string {
+// abbreviate joins the first shownNames names and appends the number of omitted names.
+func abbreviate(names []string) string {
 	if n := len(names) - shownNames; n > 0 {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:shownNames], ", "), n)
 	}

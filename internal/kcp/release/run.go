@@ -17,25 +17,25 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// run is a release under way.
+// run holds the state of one release.
 type run struct {
 	Options
 
-	waiting string               // what was last said to be waited for
+	waiting string               // the last "waiting for" message that was printed
 	blocked map[string]*blockage // by the name of the AtprotoRepo
 
-	mu   sync.Mutex      // guards Out, and what follows
-	told map[string]bool // what was said already
+	mu      sync.Mutex      // guards Out and printed
+	printed map[string]bool // the messages that were already printed
 }
 
 func newRun(o Options) *run {
-	return &run{Options: o, blocked: map[string]*blockage{}, told: map[string]bool{}}
+	return &run{Options: o, blocked: map[string]*blockage{}, printed: map[string]bool{}}
 }
 
-// atOnce is how many objects are changed at once.
-const atOnce = 8
+// concurrency is the number of objects that are changed in parallel.
+const concurrency = 8
 
-// loop takes what is there one step on until nothing is, or the time is over.
+// loop runs steps until the workspace has no objects or the timeout expires.
 func (r *run) loop(ctx context.Context) error {
 	limit, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
@@ -51,15 +51,15 @@ func (r *run) loop(ctx context.Context) error {
 				return nil
 			}
 			left = names(has)
-			if back := r.cameBack(has); back != nil {
+			if back := r.checkStillGone(has); back != nil {
 				return back
 			}
 			if err = r.step(limit, has); errors.Is(err, ErrOrphans) {
 				return err
 			}
-			r.wait(has)
+			r.printWaiting(has)
 		} else if limit.Err() == nil {
-			r.say("workspace "+r.Workspace, "will be checked again: "+err.Error())
+			r.printOnce("workspace "+r.Workspace, "will be checked again: "+err.Error())
 		}
 		if limit.Err() == nil {
 			last = err
@@ -72,14 +72,14 @@ func (r *run) loop(ctx context.Context) error {
 	}
 }
 
-// stopped is the error of a release that has not come to its end.
+// stopped returns the error for a release that timed out or was interrupted.
 func (r *run) stopped(ctx context.Context, left []string, last error) error {
 	why := "not released within " + r.Timeout.String()
 	if ctx.Err() != nil {
 		why = "interrupted"
 	}
 	if len(left) > 0 {
-		why += "; remaining: " + some(left)
+		why += "; remaining: " + abbreviate(left)
 	}
 	if r.waiting != "" {
 		why += "; " + r.waiting
@@ -88,22 +88,23 @@ func (r *run) stopped(ctx context.Context, left []string, last error) error {
 	return errors.Join(err, last)
 }
 
-// cameBack stops where the workspace is told to be there again. What only appeared is
-// waited for: the controller hasn't looked at it yet.
-func (r *run) cameBack(has objects) error {
+// checkStillGone returns an error if an object reports that the workspace is bound again. It
+// ignores new objects without the condition, which the controller has not reconciled yet.
+func (r *run) checkStillGone(has objects) error {
 	var back []string
 	has.each(func(resource string, o *item) {
 		if bound(o) == metav1.ConditionTrue && o.DeletionTimestamp == nil {
 			back = append(back, title(resource, o))
 		}
-	}, telling...)
+	}, withBoundCondition...)
 	if r.Force || len(back) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w anymore: %s. The release has stopped; deletions that already started will complete", ErrNotGone, some(back))
+	return fmt.Errorf("%w anymore: %s. The release has stopped; deletions that already started will complete", ErrNotGone, abbreviate(back))
 }
 
-// step does what is due. One that fails holds no other up, but for what comes after all.
+// step runs the next step of the release. A failure on one object does not block the other objects,
+// but it does block the later steps.
 func (r *run) step(ctx context.Context, has objects) error {
 	var errs []error
 	do := func(f func(context.Context, string, *item) error, of ...string) {
@@ -113,33 +114,33 @@ func (r *run) step(ctx context.Context, has objects) error {
 	for _, resource := range []string{infras, ephemerals} {
 		managed[resource] = slices.DeleteFunc(slices.Clone(has[resource]), func(o item) bool { return showsUnmanagedGuest(&o) })
 	}
-	do(r.quiet, repos)
+	do(r.markReleasing, repos)
 	switch {
 	case len(errs) > 0:
 	case has.count(collections, ephemeralCs) > 0:
-		do(r.orphan, collections, ephemeralCs)
+		do(r.deleteCollection, collections, ephemeralCs)
 	case managed.count(infras, ephemerals, contracts) > 0:
-		errs = r.all(ctx, managed, r.deployment, []string{infras, ephemerals})
-		do(r.contract, contracts)
+		errs = r.all(ctx, managed, r.deleteDeployment, []string{infras, ephemerals})
+		do(r.deleteContract, contracts)
 	default:
 		return r.finish(ctx, has)
 	}
 	return errors.Join(errs...)
 }
 
-// all does something with all objects of resources, some at once: each may wait for a PDS
-// that is away.
+// all calls f for every object of the given resources. The calls run in parallel, because each can
+// block on an unavailable PDS.
 func (r *run) all(ctx context.Context, has objects, f func(context.Context, string, *item) error, of []string) []error {
 	var errs []error
 	var group errgroup.Group
-	group.SetLimit(atOnce)
+	group.SetLimit(concurrency)
 	has.each(func(resource string, o *item) {
 		group.Go(func() error {
 			err := f(ctx, resource, o)
 			if err == nil || ctx.Err() != nil {
 				return nil
 			}
-			r.say(title(resource, o), "will be retried: "+err.Error())
+			r.printOnce(title(resource, o), "will be retried: "+err.Error())
 			r.mu.Lock()
 			defer r.mu.Unlock()
 			errs = append(errs, fmt.Errorf("%s: %w", title(resource, o), err))
@@ -150,10 +151,10 @@ func (r *run) all(ctx context.Context, has objects, f func(context.Context, stri
 	return errs
 }
 
-// quiet lets no record of a repository appear by itself any more, lets what is there be
-// deleted without its PDS, which may be gone for good, and notes that the workspace is
-// being released.
-func (r *run) quiet(ctx context.Context, resource string, o *item) error {
+// markReleasing prepares an AtprotoRepo for the release. It stops the automatic import of records
+// and adds the releasing annotation. It also allows stale reads, so that objects can be deleted
+// even if the PDS is permanently unavailable.
+func (r *run) markReleasing(ctx context.Context, resource string, o *item) error {
 	if o.DeletionTimestamp != nil || o.Annotations[v1alpha1.AnnotationReleasing] != "" && !o.Spec.Default && o.Spec.StaleReads == v1alpha1.StaleReadsAllow {
 		return nil
 	}
@@ -162,22 +163,22 @@ func (r *run) quiet(ctx context.Context, resource string, o *item) error {
 		"spec":     map[string]any{"default": false, "staleReads": v1alpha1.StaleReadsAllow},
 	}
 	if err := r.Server.patch(ctx, r.Workspace, resource, o, change); err != nil {
-		return again(err)
+		return ignoreStale(err)
 	}
-	r.say(title(resource, o), "no longer imports records automatically, and allows stale reads")
+	r.printOnce(title(resource, o), "no longer imports records automatically, and allows stale reads")
 	return nil
 }
 
-// orphan deletes a collection. Its objects stay: deleting them is ours, for their records
-// have to stay.
-func (r *run) orphan(ctx context.Context, resource string, o *item) error {
+// deleteCollection deletes a collection and orphans its objects. The release deletes those objects
+// itself, because it must retain their records.
+func (r *run) deleteCollection(ctx context.Context, resource string, o *item) error {
 	if o.DeletionTimestamp != nil {
 		return nil
 	}
 	if err := r.Server.remove(ctx, r.Workspace, resource, o, metav1.DeletePropagationOrphan); err != nil {
-		return again(err)
+		return ignoreStale(err)
 	}
-	r.say(title(resource, o), "deleted; its objects are kept for now")
+	r.printOnce(title(resource, o), "deleted; its objects are kept for now")
 	return nil
 }
 
@@ -192,83 +193,86 @@ func awaitsPublication(o *item) bool {
 	return o.DeletionTimestamp != nil && o.Spec.Record != nil && len(o.Status.Requests) == 0 && !slices.ContainsFunc(o.Status.Contracts, hasGuest)
 }
 
-// deployment retains the record and deletes the object, provided that it still does.
-func (r *run) deployment(ctx context.Context, resource string, o *item) error {
+// deleteDeployment sets a deployment's deletion policy to Retain and deletes the deployment. The
+// deletion has a precondition, so it fails if the policy has changed again.
+func (r *run) deleteDeployment(ctx context.Context, resource string, o *item) error {
 	if !r.mayDelete(o) {
 		return nil
 	}
 	if r.SkipPublish && o.Spec.Record != nil && (o.DeletionTimestamp == nil && len(o.Status.Requests) == 0 || awaitsPublication(o)) {
 		at := uri(o)
 		if err := r.Server.patch(ctx, r.Workspace, resource, o, map[string]any{"spec": map[string]any{"record": nil}}); err != nil {
-			return again(err)
+			return ignoreStale(err)
 		}
-		r.say(title(resource, o), "its record "+at+" is kept, and its status may be outdated")
+		r.printOnce(title(resource, o), "its record "+at+" is kept, and its status may be outdated")
 	}
 	if o.Spec.Record != nil && o.Spec.Record.DeletionPolicy != v1alpha1.DeletionRetain {
 		change := map[string]any{"spec": map[string]any{"record": map[string]any{"deletionPolicy": v1alpha1.DeletionRetain}}}
 		if err := r.Server.patch(ctx, r.Workspace, resource, o, change); err != nil {
-			return again(err)
+			return ignoreStale(err)
 		}
 	}
 	if o.DeletionTimestamp != nil {
 		return nil
 	}
 	if err := r.Server.remove(ctx, r.Workspace, resource, o, metav1.DeletePropagationBackground); err != nil {
-		return again(err)
+		return ignoreStale(err)
 	}
 	what := "marked for deletion once its contracts are released"
 	if at := uri(o); at != "" {
 		what += "; its record " + at + " is kept"
 	}
-	r.say(title(resource, o), what)
+	r.printOnce(title(resource, o), what)
 	return nil
 }
 
-// contract deletes one that no deployment owns. The controller releases it first.
-func (r *run) contract(ctx context.Context, resource string, o *item) error {
+// deleteContract deletes a ComputeContract that has no owner. The controller releases its guest
+// first.
+func (r *run) deleteContract(ctx context.Context, resource string, o *item) error {
 	if o.DeletionTimestamp != nil || v1alpha1.ControllerOf(o) != nil {
 		return nil
 	}
 	if err := r.Server.remove(ctx, r.Workspace, resource, o, metav1.DeletePropagationBackground); err != nil {
-		return again(err)
+		return ignoreStale(err)
 	}
-	r.say(title(resource, o), "marked for deletion once it is released")
+	r.printOnce(title(resource, o), "marked for deletion once it is released")
 	return nil
 }
 
-// last deletes an AtprotoRepo. The server lets it go only once nothing is bound to it.
-func (r *run) last(ctx context.Context, resource string, o *item) error {
+// deleteRepo deletes an AtprotoRepo. The server completes the deletion once no object is bound to
+// the AtprotoRepo.
+func (r *run) deleteRepo(ctx context.Context, resource string, o *item) error {
 	if o.DeletionTimestamp != nil {
 		return nil
 	}
 	if err := r.Server.remove(ctx, r.Workspace, resource, o, metav1.DeletePropagationBackground); err != nil {
-		return again(err)
+		return ignoreStale(err)
 	}
-	r.say(title(resource, o), "deleted")
+	r.printOnce(title(resource, o), "deleted")
 	return nil
 }
 
-// again is nil where the next look tells: it is gone, or has changed.
-func again(err error) error {
+// ignoreStale ignores NotFound and Conflict errors, because the next step reads the object again.
+func ignoreStale(err error) error {
 	if apierrors.IsNotFound(err) || apierrors.IsConflict(err) {
 		return nil
 	}
 	return err
 }
 
-// say something of an object, once.
-func (r *run) say(what, text string) {
+// printOnce prints a message about an object, unless the same message was already printed.
+func (r *run) printOnce(what, text string) {
 	line := what + ": " + text
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.told[line] {
-		r.told[line] = true
+	if !r.printed[line] {
+		r.printed[line] = true
 		fmt.Fprintln(r.Out, line)
 	}
 }
 
-// wait says what is waited for, where that has changed.
-func (r *run) wait(has objects) {
+// printWaiting prints the objects that the release is waiting for, if they have changed.
+func (r *run) printWaiting(has objects) {
 	var on []string
 	has.each(func(resource string, o *item) {
 		switch {
@@ -282,7 +286,7 @@ func (r *run) wait(has objects) {
 	}, infras, ephemerals, contracts)
 	text := ""
 	if len(on) > 0 {
-		text = "waiting for " + some(on)
+		text = "waiting for " + abbreviate(on)
 	}
 	if text != r.waiting && text != "" {
 		fmt.Fprintln(r.Out, text)
@@ -290,7 +294,7 @@ func (r *run) wait(has objects) {
 	r.waiting = text
 }
 
-// names of all objects.
+// names returns the kind/name of every object.
 func names(has objects) []string {
 	var out []string
 	has.each(func(resource string, o *item) { out = append(out, title(resource, o)) }, Resources...)

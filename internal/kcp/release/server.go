@@ -17,22 +17,22 @@ import (
 )
 
 const (
-	// allWorkspaces is the workspace that lists them all.
+	// allWorkspaces is the wildcard that selects every workspace.
 	allWorkspaces = "*"
-	// defaultWorkspace is the server's own.
+	// defaultWorkspace is the server's own workspace, which kcp does not manage.
 	defaultWorkspace = "default"
-	// fieldManager of what is changed.
+	// fieldManager is the field manager for the patches of a release.
 	fieldManager = "infra-apiserver-kcp-release"
 )
 
-// item is an object of any kind, as far as it matters here.
+// item contains the fields that a release uses, for objects of every kind.
 type item struct {
 	metav1.ObjectMeta `json:"metadata"`
 
 	Spec struct {
 		Record  *v1alpha1.RecordBinding `json:"record"`
 		Default bool                    `json:"default"`
-		// StaleReads of an AtprotoRepo.
+		// StaleReads is set only on an AtprotoRepo.
 		StaleReads     v1alpha1.StaleReadsPolicy      `json:"staleReads"`
 		Access         v1alpha1.RepoAccess            `json:"access"`
 		CredentialsRef *v1alpha1.CredentialsReference `json:"credentialsRef"`
@@ -46,16 +46,16 @@ type item struct {
 	} `json:"status"`
 }
 
-// Server is an infra-apiserver, reached past any aggregator.
+// Server is a client that connects to infra-apiserver directly, not through an aggregator.
 type Server struct {
 	config *rest.Config
 	http   *http.Client
 }
 
-// NewServer makes a client. It asks nothing yet.
+// NewServer returns a client for config. It sends no request.
 func NewServer(config *rest.Config) (*Server, error) {
 	config = rest.AddUserAgent(rest.CopyConfig(config), "kcp-release")
-	config.QPS = -1 // one command, which waits for each answer
+	config.QPS = -1 // Client-side rate limiting is unnecessary, because the release waits for each response.
 	config.WarningHandlerWithContext = rest.NoWarnings{}
 	client, err := rest.HTTPClientFor(config)
 	if err != nil {
@@ -64,7 +64,7 @@ func NewServer(config *rest.Config) (*Server, error) {
 	return &Server{config: config, http: client}, nil
 }
 
-// in is the client of a workspace.
+// in returns a client for one workspace.
 func (s *Server) in(workspace string) (rest.Interface, error) {
 	config := rest.CopyConfig(s.config)
 	config.Host += "/clusters/" + workspace
@@ -75,9 +75,10 @@ func (s *Server) in(workspace string) (rest.Interface, error) {
 	return c.RESTClient(), nil
 }
 
-// list what a workspace has of a resource, at a version of etcd at least, and returns the
-// version that it was at. With a version the server answers from its cache, and a PDS that
-// is away doesn't matter; "": as it is now, for a resource that no PDS has.
+// list returns a workspace's objects of one resource, and the list's resourceVersion. If version is
+// set, the server responds from its cache with a list that is at least that recent, even during a
+// PDS outage. An empty version requests a consistent read, and is only for resources that are not
+// stored in a PDS.
 func (s *Server) list(ctx context.Context, workspace, resource, version string) (items []item, at string, err error) {
 	c, err := s.in(workspace)
 	if err != nil {
@@ -87,7 +88,7 @@ func (s *Server) list(ctx context.Context, workspace, resource, version string) 
 	if version != "" {
 		get = get.Param("resourceVersion", version).Param("resourceVersionMatch", string(metav1.ResourceVersionMatchNotOlderThan))
 	}
-	body, err := answer(get.Do(ctx))
+	body, err := responseBody(get.Do(ctx))
 	if err != nil {
 		return nil, "", hint(fmt.Errorf("listing %s of workspace %s: %w", resource, workspace, err))
 	}
@@ -102,7 +103,8 @@ func (s *Server) list(ctx context.Context, workspace, resource, version string) 
 	return all.Items, all.Metadata.ResourceVersion, nil
 }
 
-// patch an object, provided that it is as it was read; it is what came of it then.
+// patch applies a merge patch if the object has not changed since it was read. It updates o with
+// the result.
 func (s *Server) patch(ctx context.Context, workspace, resource string, o *item, change map[string]any, subresource ...string) error {
 	c, err := s.in(workspace)
 	if err != nil {
@@ -118,7 +120,7 @@ func (s *Server) patch(ctx context.Context, workspace, resource string, o *item,
 	if err != nil {
 		return fmt.Errorf("patch: %w", err)
 	}
-	body, err := answer(c.Patch(types.MergePatchType).Resource(resource).Name(o.Name).SubResource(subresource...).
+	body, err := responseBody(c.Patch(types.MergePatchType).Resource(resource).Name(o.Name).SubResource(subresource...).
 		Param("fieldManager", fieldManager).Body(data).Do(ctx))
 	if err != nil {
 		return err
@@ -131,7 +133,7 @@ func (s *Server) patch(ctx context.Context, workspace, resource string, o *item,
 	return nil
 }
 
-// remove an object, provided that it is as it was read.
+// remove deletes an object if it has not changed since it was read.
 func (s *Server) remove(ctx context.Context, workspace, resource string, o *item, propagation metav1.DeletionPropagation) error {
 	c, err := s.in(workspace)
 	if err != nil {
@@ -149,15 +151,15 @@ func (s *Server) remove(ctx context.Context, workspace, resource string, o *item
 	return c.Delete().Resource(resource).Name(o.Name).Body(data).Do(ctx).Error()
 }
 
-// answer is the body, or the error in the server's words.
-func answer(r rest.Result) ([]byte, error) {
+// responseBody returns the body of a response, or an error with the server's message.
+func responseBody(r rest.Result) ([]byte, error) {
 	if err := r.Error(); err != nil {
 		return nil, err
 	}
 	return r.Raw()
 }
 
-// hint says how to mend what a kubeconfig lacks.
+// hint adds a remedy to errors that are caused by the wrong kubeconfig or missing permissions.
 func hint(err error) error {
 	switch {
 	case apierrors.IsNotFound(err):

@@ -12,29 +12,30 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/export"
 )
 
-// idle is the time between two looks for workspaces that are being deleted, while there are none.
-const idle = 10 * time.Second
+// idlePoll is the polling interval while no workspace is being deleted.
+const idlePoll = 10 * time.Second
 
-// Terminator releases each workspace that is being deleted, and lets kcp go on then. It is
-// asked for workspaces of the WorkspaceType named like the export alone: see export.Client.
+// Terminator releases each workspace that is being deleted, and then allows kcp to complete the
+// deletion. It handles only workspaces whose WorkspaceType has the same name as the export. See
+// export.Client.
 type Terminator struct {
-	// Export whose objects the workspaces have.
+	// Export is the client of the APIExport that the workspaces bind.
 	Export *export.Client
-	// Server that has them.
+	// Server is the server that stores the workspaces' objects.
 	Server *Server
-	// Clock of the looks.
+	// Clock schedules the polls.
 	Clock clock.Clock
 
-	runs map[string]*run // by workspace
-	said string          // the error that was told last
+	runs      map[string]*run // by workspace
+	lastError string          // the last error that was logged
 }
 
-// Run works until ctx ends.
+// Run releases workspaces until ctx is canceled.
 func (t *Terminator) Run(ctx context.Context) {
 	t.runs = map[string]*run{}
 	for {
-		pause := idle
-		if t.look(ctx); len(t.runs) > 0 {
+		pause := idlePoll
+		if t.poll(ctx); len(t.runs) > 0 {
 			pause = defaultPoll
 		}
 		select {
@@ -45,72 +46,72 @@ func (t *Terminator) Run(ctx context.Context) {
 	}
 }
 
-// look takes all that are being deleted one step on.
-func (t *Terminator) look(ctx context.Context) {
+// poll runs one release step for every workspace that is being deleted.
+func (t *Terminator) poll(ctx context.Context) {
 	all, err := t.Export.Terminating(ctx)
-	t.tell(ctx, err)
-	are := map[string]*run{}
+	t.logError(ctx, err)
+	current := map[string]*run{}
 	var group errgroup.Group
-	group.SetLimit(atOnce)
+	group.SetLimit(concurrency)
 	for i := range all {
 		ws := all[i].Workspace
 		r := t.runs[ws]
 		if r == nil {
 			log := klog.FromContext(ctx).WithValues("workspace", ws)
-			r = newRun(Options{Server: t.Server, Workspace: ws, Force: true, Out: &lines{log: log}})
+			r = newRun(Options{Server: t.Server, Workspace: ws, Force: true, Out: &logWriter{log: log}})
 		}
-		are[ws] = r
+		current[ws] = r
 		group.Go(func() error {
-			if r.once(ctx) {
+			if r.stepOnce(ctx) {
 				if err := t.Export.Terminated(ctx, &all[i]); err != nil {
-					r.say("workspace "+ws, "will be retried: "+err.Error())
+					r.printOnce("workspace "+ws, "will be retried: "+err.Error())
 				}
 			}
 			return nil
 		})
 	}
 	_ = group.Wait() // its functions return nil
-	t.runs = are
+	t.runs = current
 }
 
-// tell an error, the same once.
-func (t *Terminator) tell(ctx context.Context, err error) {
+// logError logs err unless it repeats the previous error.
+func (t *Terminator) logError(ctx context.Context, err error) {
 	switch {
 	case ctx.Err() != nil:
 	case err == nil:
-		t.said = ""
-	case err.Error() != t.said:
-		t.said = err.Error()
+		t.lastError = ""
+	case err.Error() != t.lastError:
+		t.lastError = err.Error()
 		klog.FromContext(ctx).Error(err, "Failed to list all workspaces that are being deleted, will retry; their deletion is delayed")
 	}
 }
 
-// once takes a workspace one step on, and tells whether it has nothing any more.
-func (r *run) once(ctx context.Context) bool {
+// stepOnce runs one release step, and reports whether the workspace has no objects left.
+func (r *run) stepOnce(ctx context.Context) bool {
 	if err := checkName(r.Workspace); err != nil {
-		r.say("workspace "+r.Workspace, err.Error())
+		r.printOnce("workspace "+r.Workspace, err.Error())
 		return false
 	}
 	has, err := r.Server.read(ctx, r.Workspace)
 	switch {
 	case ctx.Err() != nil:
 	case err != nil:
-		r.say("workspace "+r.Workspace, "will be checked again: "+err.Error())
+		r.printOnce("workspace "+r.Workspace, "will be checked again: "+err.Error())
 	case has.count(Resources...) == 0:
-		r.say("workspace "+r.Workspace, "is released")
+		r.printOnce("workspace "+r.Workspace, "is released")
 		return true
 	default:
-		_ = r.step(ctx, has) // it has said what failed
-		r.wait(has)
+		_ = r.step(ctx, has) // step has already printed its errors.
+		r.printWaiting(has)
 	}
 	return false
 }
 
-// lines are logged.
-type lines struct{ log klog.Logger }
+// logWriter writes the progress messages of a release to the log.
+type logWriter struct{ log klog.Logger }
 
 // Write implements io.Writer. It is called with whole lines.
-func (l *lines) Write(p []byte) (int, error) {
+func (l *logWriter) Write(p []byte) (int, error) {
 	l.log.Info("Releasing a workspace that is being deleted", "step", strings.TrimSpace(string(p)))
 	return len(p), nil
 }

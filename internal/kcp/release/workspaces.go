@@ -10,23 +10,24 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/export"
 )
 
-// Workspace is what a server has of one.
+// Workspace summarizes the objects that a server stores for one workspace.
 type Workspace struct {
-	// Name of it.
+	// Name is the name of the workspace.
 	Name string
-	// Telling are its Infras and EphemeralInfras, and those of its other objects that speak
-	// of the workspace. Flagged say that it is gone.
+	// Telling counts the Infras and EphemeralInfras, and all other objects that have a
+	// WorkspaceBound condition. Flagged counts the objects on which that condition is False.
 	Telling, Flagged int
-	// Objects that it has, by resource.
+	// Objects is the number of objects of each resource.
 	Objects map[string]int
 	// Orphans are the names of the AtprotoRepos that report orphans.
 	Orphans []string
 }
 
-// Gone tells whether everything that could say so says that it is gone.
+// Gone reports whether the workspace has objects that can report its binding, and all of them
+// report that it is gone.
 func (w *Workspace) Gone() bool { return w.Telling > 0 && w.Flagged == w.Telling }
 
-// Workspaces are all that have objects, by name.
+// Workspaces returns every workspace that has objects, sorted by name.
 func (s *Server) Workspaces(ctx context.Context) ([]Workspace, error) {
 	all, err := s.read(ctx, allWorkspaces)
 	if err != nil {

@@ -11,14 +11,16 @@ import (
 // identityHash is the field of an APIExport's virtual storage that kcp v0.32 requires and v0.33 rejects.
 const identityHash = "identityHash"
 
-// adapt changes the manifests, which are written for kcp v0.32, to match what the server supports. It
-// returns the objects to apply. Development builds have no version, so it does not use the version.
+// adapt changes the manifests, which are written for kcp v0.32, to match what the server supports.
+// It returns the objects to apply. It detects features instead of comparing versions, because
+// development builds of kcp have no version.
 func (w *workspace) adapt(ctx context.Context, objects []*unstructured.Unstructured) ([]*unstructured.Unstructured, error) {
 	if err := w.nameKinds(objects); err != nil {
 		return nil, err
 	}
 	export, cached := ofKind(objects, "APIExport"), ofKind(objects, kindCached, kindClusterCached)
-	// The release that removed the field also creates a ClusterCachedResource for each APIExport.
+	// The kcp release that removed identityHash also creates a ClusterCachedResource for each
+	// APIExport.
 	automatic := w.rejectsIdentityHash(ctx, export)
 	if automatic {
 		if err := removeIdentityHash(export); err != nil {

@@ -14,7 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// outcome of an apply.
+// outcome describes the effect of applying an object.
 type outcome string
 
 const (
@@ -23,7 +23,8 @@ const (
 	unchanged  outcome = "unchanged"
 )
 
-// apply an object on the server. A dry run says what would become of it.
+// apply applies an object with server-side apply. In a dry run, it returns the outcome that a real
+// apply would have.
 func (w *workspace) apply(ctx context.Context, obj *unstructured.Unstructured, dryRun, force bool) (outcome, error) {
 	client, err := w.at(obj)
 	if err != nil {
@@ -55,8 +56,9 @@ func (w *workspace) apply(ctx context.Context, obj *unstructured.Unstructured, d
 	}
 }
 
-// content of an object that an apply may have changed. kcp writes the rest at any time:
-// annotations, and the status but of what has one in its manifest.
+// content returns the parts of an object that are compared to detect whether an apply changed it.
+// It omits the fields that kcp can write at any time: the annotations, and the status unless the
+// manifest contains one.
 func content(u, manifest *unstructured.Unstructured) map[string]any {
 	c := u.DeepCopy()
 	c.SetManagedFields(nil)
@@ -69,7 +71,7 @@ func content(u, manifest *unstructured.Unstructured) map[string]any {
 	return c.Object
 }
 
-// label of an object, as kubectl prints it.
+// label returns an object's kind and name in kubectl's format.
 func label(obj *unstructured.Unstructured) string {
 	gk := obj.GroupVersionKind().GroupKind()
 	name := strings.ToLower(gk.Kind)
@@ -79,12 +81,12 @@ func label(obj *unstructured.Unstructured) string {
 	return name + "/" + obj.GetName()
 }
 
-// rehearse applies nothing, and finds what an apply would be refused for.
-func (w *workspace) rehearse(ctx context.Context, obj *unstructured.Unstructured, force bool) *Finding {
+// checkApply applies an object as a dry run, and returns a Finding if kcp rejects it.
+func (w *workspace) checkApply(ctx context.Context, obj *unstructured.Unstructured, force bool) *Finding {
 	_, err := w.apply(ctx, obj, true, force)
 	var status apierrors.APIStatus
 	switch {
-	case err == nil || isUndefined(obj, err):
+	case err == nil || isCRDMissing(obj, err):
 		return nil
 	case apierrors.IsConflict(err) && errors.As(err, &status):
 		return &Finding{
@@ -101,8 +103,8 @@ func (w *workspace) rehearse(ctx context.Context, obj *unstructured.Unstructured
 	}
 }
 
-// isUndefined: an object wasn't found because its definition isn't there yet, which is
-// applied before it.
-func isUndefined(obj *unstructured.Unstructured, err error) bool {
+// isCRDMissing reports whether an apply failed only because the object's CustomResourceDefinition
+// does not exist yet. A real run applies the definition first.
+func isCRDMissing(obj *unstructured.Unstructured, err error) bool {
 	return apierrors.IsNotFound(err) && obj.GetKind() == "InfraEndpointSlice"
 }

@@ -14,15 +14,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// page of a list.
-const page = 500
+// pageSize is the number of objects per list request.
+const pageSize = 500
 
-// errNoEndpoints: an export has no virtual workspaces. A shard on which nobody binds it
-// has none.
+// errNoEndpoints means that an export has no virtual workspace URLs. A shard publishes a URL only
+// if one of its workspaces binds the export.
 var errNoEndpoints = errors.New("its APIExportEndpointSlice has no URLs")
 
-// count what lives behind an export: the workspaces that bind it, and their objects of
-// our group, by resource. It reads the export's virtual workspaces, one for each URL.
+// count returns the number of workspaces that bind an export, and the number of their objects in
+// this API group by resource. It reads each of the export's virtual workspaces.
 func (w *workspace) count(ctx context.Context, e *apisv1alpha2.APIExport) (workspaces int, objects map[string]int, err error) {
 	var slice apisv1alpha1.APIExportEndpointSlice
 	exists, err := w.get(ctx, exportSlices, e.Name, &slice)
@@ -57,11 +57,11 @@ func (w *workspace) count(ctx context.Context, e *apisv1alpha2.APIExport) (works
 	return workspaces, objects, nil
 }
 
-// countAll objects of a resource, page by page.
+// countAll counts the objects of a resource with a paginated list.
 func countAll(ctx context.Context, client dynamic.Interface, gvr schema.GroupVersionResource) (int, error) {
 	n := 0
 	for next := ""; ; {
-		list, err := client.Resource(gvr).List(ctx, metav1.ListOptions{Limit: page, Continue: next})
+		list, err := client.Resource(gvr).List(ctx, metav1.ListOptions{Limit: pageSize, Continue: next})
 		if err != nil {
 			return 0, fmt.Errorf("%s of all workspaces: %w", gvr.Resource, err)
 		}

@@ -76,15 +76,15 @@ func virtual(t *testing.T, forbid *atomic.Bool) *workspace {
 func TestBound(t *testing.T) {
 	var forbid atomic.Bool
 	w, e := virtual(t, &forbid), ourExport(t)
-	if got := w.bound(t.Context(), e); got != "2 workspaces bind it, with 3 infras" {
+	if got := w.describeUsage(t.Context(), e); got != "2 workspaces bind it, with 3 infras" {
 		t.Error(got)
 	}
 	forbid.Store(true)
-	if got := w.bound(t.Context(), e); !strings.HasPrefix(got, "failed to list its bindings and objects (apibindings of all workspaces: ") {
+	if got := w.describeUsage(t.Context(), e); !strings.HasPrefix(got, "failed to list its bindings and objects (apibindings of all workspaces: ") {
 		t.Error(got)
 	}
 	e.Name = "other"
-	if got := w.bound(t.Context(), e); got != "failed to list its bindings and objects (its APIExportEndpointSlice has no URLs)" {
+	if got := w.describeUsage(t.Context(), e); got != "failed to list its bindings and objects (its APIExportEndpointSlice has no URLs)" {
 		t.Error(got)
 	}
 }

@@ -13,37 +13,37 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// checkEndpoints refuses to lead shards away from where tenants have objects: another
-// server would show them none. Where the server that is there doesn't answer, nobody can
-// tell, and nothing is lost either.
+// checkEndpoints reports a fault if the new URLs would direct shards away from a server on which
+// tenants have objects, because the tenants would no longer see those objects. If the current
+// server does not respond, the check is inconclusive and does not block the change.
 func (o *Options) checkEndpoints(ctx context.Context, w *workspace, manifest *unstructured.Unstructured, r *Report) error {
-	left, err := w.leaves(ctx, manifest, o.URLs)
+	left, err := w.removedURLs(ctx, manifest, o.URLs)
 	if err != nil || len(left) == 0 || o.Force {
 		return err
 	}
 	var e apisv1alpha2.APIExport
 	if exists, err := w.get(ctx, apiExports, o.Export, &e); err != nil || !exists {
-		return err // nobody is bound
+		return err // Without an export, no workspace can be bound.
 	}
 	const remedy = "if this is the same server at a new URL, rerun with --force-conflicts; otherwise also pass the existing URL"
 	leads := fmt.Sprintf("%s directs shards to %s, which is not listed in --url", label(manifest), strings.Join(left, ", "))
 	workspaces, objects, err := w.count(ctx, &e)
-	some := 0
+	total := 0
 	for _, n := range objects {
-		some += n
+		total += n
 	}
 	switch {
 	case errors.Is(err, errNoEndpoints): // no shard has a workspace that binds it
 	case err != nil:
 		r.unknown(Finding{fmt.Sprintf("%s; cannot determine whether tenants have objects there: %v", leads, err), remedy})
-	case some > 0:
-		r.fault(Finding{fmt.Sprintf("%s; %s", leads, inWords(workspaces, objects)), remedy})
+	case total > 0:
+		r.fault(Finding{fmt.Sprintf("%s; %s", leads, formatUsage(workspaces, objects)), remedy})
 	}
 	return nil
 }
 
-// leaves are the URLs of an InfraEndpointSlice that are not among others.
-func (w *workspace) leaves(ctx context.Context, manifest *unstructured.Unstructured, urls []string) ([]string, error) {
+// removedURLs returns the URLs of the existing InfraEndpointSlice that are not in urls.
+func (w *workspace) removedURLs(ctx context.Context, manifest *unstructured.Unstructured, urls []string) ([]string, error) {
 	client, err := w.at(manifest)
 	if err != nil {
 		return nil, err

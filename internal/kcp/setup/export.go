@@ -14,8 +14,9 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// checkExport refuses to touch an export of our name that serves our kinds from
-// elsewhere, or isn't ours. Whoever is bound would lose sight of his objects.
+// checkExport reports faults if an APIExport with the same name already exists and either serves
+// these kinds from other storage or belongs to another provider. Overwriting that export would hide
+// the objects of the workspaces that bind it.
 func (w *workspace) checkExport(ctx context.Context, manifest *unstructured.Unstructured) ([]Finding, error) {
 	var want, have apisv1alpha2.APIExport
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(manifest.Object, &want); err != nil {
@@ -27,7 +28,7 @@ func (w *workspace) checkExport(ctx context.Context, manifest *unstructured.Unst
 	}
 	faults := conflicts(&have, &want)
 	if len(faults) > 0 {
-		seen := w.bound(ctx, &have)
+		seen := w.describeUsage(ctx, &have)
 		for i := range faults {
 			faults[i].Fault += "; " + seen
 		}
@@ -35,7 +36,7 @@ func (w *workspace) checkExport(ctx context.Context, manifest *unstructured.Unst
 	return faults, nil
 }
 
-// conflicts between the export that is there and the one that is to be.
+// conflicts returns the incompatibilities between the existing export and the desired export.
 func conflicts(have, want *apisv1alpha2.APIExport) []Finding {
 	wanted := map[string]*apisv1alpha2.ResourceSchemaStorageVirtual{}
 	group := want.Spec.Resources[0].Group
@@ -79,27 +80,28 @@ func conflicts(have, want *apisv1alpha2.APIExport) []Finding {
 	return out
 }
 
-// reference of a virtual storage, in words.
+// reference formats the endpoint slice reference of a virtual storage.
 func reference(v *apisv1alpha2.ResourceSchemaStorageVirtual) string {
 	return fmt.Sprintf("%s.%s %s", v.Reference.Kind, ptr.Deref(v.Reference.APIGroup, ""), v.Reference.Name)
 }
 
-// managed tells whether an earlier Init applied the export.
+// managed reports whether an earlier Init applied the export.
 func managed(e *apisv1alpha2.APIExport) bool {
 	return slices.ContainsFunc(e.ManagedFields, func(m metav1.ManagedFieldsEntry) bool { return m.Manager == FieldManager })
 }
 
-// bound tells in words what lives behind an export, as far as that can be seen.
-func (w *workspace) bound(ctx context.Context, e *apisv1alpha2.APIExport) string {
+// describeUsage describes the workspaces that bind an export and their objects, or the error from
+// listing them.
+func (w *workspace) describeUsage(ctx context.Context, e *apisv1alpha2.APIExport) string {
 	workspaces, objects, err := w.count(ctx, e)
 	if err != nil {
 		return fmt.Sprintf("failed to list its bindings and objects (%v)", err)
 	}
-	return inWords(workspaces, objects)
+	return formatUsage(workspaces, objects)
 }
 
-// inWords says how many workspaces bind an export, and what they have.
-func inWords(workspaces int, objects map[string]int) string {
+// formatUsage formats the number of workspaces that bind an export and the number of their objects.
+func formatUsage(workspaces int, objects map[string]int) string {
 	var kinds []string
 	for _, name := range slices.Sorted(maps.Keys(objects)) {
 		if objects[name] > 0 {

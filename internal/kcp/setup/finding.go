@@ -1,18 +1,18 @@
 package setup
 
-// Finding is something that keeps kcp from serving our kinds.
+// Finding is a problem that prevents kcp from serving this API.
 type Finding struct {
-	// Fault says what is missing or in the way, in one line.
+	// Fault describes the problem in one line.
 	Fault string
-	// Remedy says how to mend it.
+	// Remedy describes how to fix the problem.
 	Remedy string
 }
 
-// Report of an Init.
+// Report is the result of Init.
 type Report struct {
-	// Faults, each of which keeps tenants from our kinds.
+	// Faults are the problems that prevent tenants from using this API.
 	Faults []Finding
-	// Unknown is what could not be looked at: it may be as it must.
+	// Unknown lists the checks that were inconclusive. They do not necessarily indicate a problem.
 	Unknown []Finding
 }
 

@@ -9,16 +9,16 @@ import (
 )
 
 var (
-	// ErrRefused: there are faults, and nothing was written.
+	// ErrRefused means that the checks found faults, so nothing was written.
 	ErrRefused = errors.New("nothing was written")
-	// ErrNotReady: everything was applied, and there are faults.
+	// ErrNotReady means that all manifests were applied, but the export is not usable yet.
 	ErrNotReady = errors.New("all manifests were applied, but tenants cannot use the export yet")
 )
 
-// Init sets up the provider workspace. Before it writes anything it looks at all that
-// could be looked at, and refuses where there are faults; then it applies one object
-// after the other, and waits until kcp has acted on them. What others added to its
-// objects stays. Its errors are ErrRefused, ErrNotReady, and what keeps it from looking.
+// Init sets up the provider workspace. It first runs all checks, and returns ErrRefused without
+// writing if they find a fault. It then applies the objects in order and waits for kcp to reconcile
+// them, returning ErrNotReady after a timeout. Fields that other managers added to the objects are
+// preserved. Any other error means that the options are invalid or a request failed.
 func Init(ctx context.Context, o Options) (*Report, error) {
 	r := &Report{}
 	if err := o.Validate(); err != nil {
@@ -42,7 +42,7 @@ func Init(ctx context.Context, o Options) (*Report, error) {
 	if err != nil {
 		return r, err
 	}
-	if err := o.look(ctx, w, applied, r); err != nil {
+	if err := o.preflight(ctx, w, applied, r); err != nil {
 		return r, err
 	}
 	if len(r.Faults) > 0 {
@@ -52,8 +52,8 @@ func Init(ctx context.Context, o Options) (*Report, error) {
 		return r, err
 	}
 	cached, slice := ofKind(objects, kindCached, kindClusterCached), ofKind(objects, "InfraEndpointSlice")
-	for _, ask := range []check{w.cached(cached, slice.GetName()), w.exported(o.Export)} {
-		f, err := await(ctx, o.Timeout, ask)
+	for _, ready := range []check{w.cached(cached, slice.GetName()), w.exported(o.Export)} {
+		f, err := await(ctx, o.Timeout, ready)
 		if err != nil {
 			return r, err
 		}
@@ -67,8 +67,8 @@ func Init(ctx context.Context, o Options) (*Report, error) {
 	return r, nil
 }
 
-// look at everything, and write nothing.
-func (o *Options) look(ctx context.Context, w *workspace, objects []*unstructured.Unstructured, r *Report) error {
+// preflight runs all checks without writing anything.
+func (o *Options) preflight(ctx context.Context, w *workspace, objects []*unstructured.Unstructured, r *Report) error {
 	for _, obj := range objects {
 		switch obj.GetKind() {
 		case "APIExport":
@@ -83,21 +83,21 @@ func (o *Options) look(ctx context.Context, w *workspace, objects []*unstructure
 		}
 	}
 	w.checkShards(ctx, o.URLs, r)
-	if err := o.checkDoor(ctx, r); err != nil {
+	if err := o.checkShardEndpoint(ctx, r); err != nil {
 		return err
 	}
 	if len(r.Faults) > 0 {
-		return nil // what an apply would be refused for follows from that
+		return nil // Errors from the dry run would only be consequences of these faults.
 	}
 	for _, obj := range objects {
-		if f := w.rehearse(ctx, obj, o.Force); f != nil {
+		if f := w.checkApply(ctx, obj, o.Force); f != nil {
 			r.fault(*f)
 		}
 	}
 	return nil
 }
 
-// write, or tell what would be written.
+// write applies the objects and prints the outcome for each. In a dry run, it changes nothing.
 func (o *Options) write(ctx context.Context, w *workspace, objects []*unstructured.Unstructured) error {
 	suffix := ""
 	if o.DryRun {
@@ -105,7 +105,7 @@ func (o *Options) write(ctx context.Context, w *workspace, objects []*unstructur
 	}
 	for _, obj := range objects {
 		out, err := w.apply(ctx, obj, o.DryRun, o.Force)
-		if o.DryRun && isUndefined(obj, err) {
+		if o.DryRun && isCRDMissing(obj, err) {
 			out, err = created, nil
 		}
 		if err != nil {

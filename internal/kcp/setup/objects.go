@@ -9,8 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/artifacts/kcp"
 )
 
-// objects of the provider workspace, in the order in which they are applied, with the
-// export's name and the URLs of the options in place.
+// objects returns the objects of the provider workspace in the order in which they are applied. It
+// fills in the export's name and the URLs from the options.
 func (o *Options) objects() ([]*unstructured.Unstructured, error) {
 	objects, err := kcp.Provider()
 	if err != nil {
@@ -21,7 +21,7 @@ func (o *Options) objects() ([]*unstructured.Unstructured, error) {
 		case "InfraEndpointSlice":
 			err = o.endpoints(obj)
 		case "ClusterRole", "ClusterRoleBinding":
-			err = o.rights(obj)
+			err = o.renameRBAC(obj)
 		case "APIExport", "WorkspaceType":
 			obj.SetName(o.Export)
 		}
@@ -40,8 +40,9 @@ func (o *Options) endpoints(obj *unstructured.Unstructured) error {
 	return unstructured.SetNestedSlice(obj.Object, endpoints, "status", "endpoints")
 }
 
-// rights are of one export: its name is in theirs, and in the rules.
-func (o *Options) rights(obj *unstructured.Unstructured) error {
+// renameRBAC puts the export's name into the name, role reference and rules of a ClusterRole or
+// ClusterRoleBinding.
+func (o *Options) renameRBAC(obj *unstructured.Unstructured) error {
 	obj.SetName(o.renamed(obj.GetName()))
 	if obj.GetKind() == "ClusterRoleBinding" {
 		role, _, err := unstructured.NestedString(obj.Object, "roleRef", "name")

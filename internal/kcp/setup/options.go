@@ -15,40 +15,42 @@ import (
 )
 
 const (
-	// DefaultExport is the name of the APIExport.
+	// DefaultExport is the default name of the APIExport.
 	DefaultExport = "computecontracts"
-	// DefaultTimeout bounds how long kcp may take to act on what was applied.
+	// DefaultTimeout is the default time to wait for kcp to reconcile the applied objects.
 	DefaultTimeout = time.Minute
-	// FieldManager owns what Init applies.
+	// FieldManager is the field manager with which Init applies objects.
 	FieldManager = "infra-apiserver-kcp"
 )
 
-// Options of Init.
+// Options configures Init.
 type Options struct {
-	// Config reaches the provider workspace: its URL ends with /clusters/<workspace>.
+	// Config is the client config of the provider workspace. Its URL ends with
+	// /clusters/<workspace>.
 	Config *rest.Config
-	// URLs of our server's door, as shards reach it: one, or one for each URL of virtual
-	// workspaces where the shards have several.
+	// URLs are the addresses at which shards reach this server's shard endpoint. There must be one
+	// for each distinct virtual workspace URL of the shards.
 	URLs []string
-	// CABundle sign our server's certificate, in PEM. Empty: those of Config.
+	// CABundle contains the PEM certificates that verify this server's certificate. If it is empty,
+	// the CAs in Config are used.
 	CABundle []byte
-	// ShardCertificate is what a shard shows at our server's door. Nil: the door isn't
-	// tried as a shard.
+	// ShardCertificate is the client certificate that a shard presents to the shard endpoint. If it
+	// is nil, Init does not check that the endpoint accepts shards.
 	ShardCertificate *tls.Certificate
 	// Export is the name of the APIExport.
 	Export string
-	// DryRun: nothing is written, and what would be is told.
+	// DryRun prints the planned changes without making them.
 	DryRun bool
-	// Force takes over fields that somebody else manages, and leads shards elsewhere though
-	// tenants have objects.
+	// Force takes over fields that other managers own, and allows changing the URLs even if tenants
+	// have objects.
 	Force bool
-	// Timeout bounds how long kcp may take to act on what was applied.
+	// Timeout is how long Init waits for kcp to reconcile the applied objects.
 	Timeout time.Duration
-	// Out gets a line for each object.
+	// Out receives one line for each object.
 	Out io.Writer
 }
 
-// Validate says what of the options can't be.
+// Validate returns an error that lists every invalid option.
 func (o *Options) Validate() error {
 	var errs []error
 	if len(o.URLs) == 0 {
@@ -72,12 +74,12 @@ func (o *Options) Validate() error {
 	return errors.Join(errs...)
 }
 
-// validateURL: a shard appends /clusters/<workspace>/… to it as it stands.
+// validateURL checks that a shard can append /clusters/<workspace>/… to the URL.
 func validateURL(text string) error {
 	u, err := url.Parse(text)
 	switch {
 	case err != nil:
-		return errors.New("not a valid URL") // which the error would repeat
+		return errors.New("not a valid URL") // The parser's error would repeat the URL.
 	case u.Scheme != "https" || u.Host == "":
 		return errors.New("it must begin with https:// and a host")
 	case u.User != nil || u.RawQuery != "" || u.ForceQuery || strings.Contains(text, "#"):

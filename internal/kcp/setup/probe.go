@@ -11,22 +11,22 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// groupPath is where our kinds are, below a workspace.
+// groupPath is the path of this API group within a workspace.
 var groupPath = "/apis/" + v1alpha1.SchemeGroupVersion.String()
 
-// longestAnswer is how many bytes of an answer are read.
-const longestAnswer = 1 << 20
+// maxResponse is the number of bytes that are read from a response.
+const maxResponse = 1 << 20
 
-// probeResponse is an answer.
+// probeResponse summarizes the response to a probe.
 type probeResponse struct {
 	code    int
 	status  string
-	failure *metav1.Status // nil: it is no API status
-	kinds   bool           // it is the discovery of our kinds
+	failure *metav1.Status // nil unless the body is a Status
+	kinds   bool           // true if the body is this API's discovery document
 }
 
-// ask a URL, which is sent as it is written.
-func ask(ctx context.Context, client *http.Client, url string) (*probeResponse, error) {
+// probe sends a GET request to the URL without normalizing its path.
+func probe(ctx context.Context, client *http.Client, url string) (*probeResponse, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 	if err != nil {
 		return nil, err
@@ -36,8 +36,8 @@ func ask(ctx context.Context, client *http.Client, url string) (*probeResponse, 
 	if err != nil {
 		return nil, err
 	}
-	defer resp.Body.Close() //nolint:errcheck // it was read
-	body, err := io.ReadAll(io.LimitReader(resp.Body, longestAnswer))
+	defer resp.Body.Close() //nolint:errcheck // the body is only read
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse))
 	if err != nil {
 		return nil, err
 	}

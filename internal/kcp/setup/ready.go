@@ -17,24 +17,24 @@ import (
 )
 
 const (
-	// poll is how often kcp is asked how far it is.
+	// poll is the interval between readiness checks.
 	poll = time.Second
-	// establishTimeout bounds how long a definition takes to be one. Nothing goes on
-	// without it.
+	// establishTimeout is how long Init waits for a CustomResourceDefinition to be established.
+	// Init fails after this timeout.
 	establishTimeout = time.Minute
 )
 
-// check asks once; nil: it is as it must be.
+// check tests a condition once. It returns a nil Finding if the condition is met.
 type check func(context.Context) (*Finding, error)
 
-// await asks until it is as it must be, and returns what is missing still when the time
-// is over. It asks once at least. An error is one that lasts until then.
-func await(ctx context.Context, timeout time.Duration, ask check) (*Finding, error) {
+// await runs a check at least once, and repeats it until it passes. After the timeout, await
+// returns the Finding or error from the last attempt.
+func await(ctx context.Context, timeout time.Duration, ready check) (*Finding, error) {
 	over, next := time.NewTimer(timeout), time.NewTicker(poll)
 	defer over.Stop()
 	defer next.Stop()
 	for {
-		f, err := ask(ctx)
+		f, err := ready(ctx)
 		if err == nil && f == nil {
 			return nil, nil
 		}
@@ -48,8 +48,8 @@ func await(ctx context.Context, timeout time.Duration, ask check) (*Finding, err
 	}
 }
 
-// established: objects of a definition can be written. Its condition says so a moment
-// before, so the objects are asked for.
+// established checks that the resource of a CustomResourceDefinition is served. It lists the
+// resource, because the Established condition becomes true slightly earlier.
 func (w *workspace) established(name string) check {
 	return func(ctx context.Context) (*Finding, error) {
 		var crd apiextensionsv1.CustomResourceDefinition
@@ -70,7 +70,7 @@ func (w *workspace) established(name string) check {
 }
 
 func cachedFault(what string, s *cachev1alpha1.CachedResourceStatus) *Finding {
-	missing := lacking(s.Conditions, cachev1alpha1.CachedResourceValid, cachev1alpha1.CachedResourceIdentityValid, cachev1alpha1.ReplicationStarted)
+	missing := unmetConditions(s.Conditions, cachev1alpha1.CachedResourceValid, cachev1alpha1.CachedResourceIdentityValid, cachev1alpha1.ReplicationStarted)
 	switch {
 	case len(s.Conditions) == 0:
 		return &Finding{
@@ -86,7 +86,7 @@ func cachedFault(what string, s *cachev1alpha1.CachedResourceStatus) *Finding {
 	return nil
 }
 
-// exported: the export can be bound.
+// exported checks that workspaces can bind the export.
 func (w *workspace) exported(name string) check {
 	return func(ctx context.Context) (*Finding, error) {
 		var e apisv1alpha2.APIExport
@@ -98,7 +98,7 @@ func (w *workspace) exported(name string) check {
 }
 
 func exportFault(what string, s *apisv1alpha2.APIExportStatus) *Finding {
-	missing := lacking(s.Conditions, apisv1alpha2.APIExportIdentityValid)
+	missing := unmetConditions(s.Conditions, apisv1alpha2.APIExportIdentityValid)
 	switch {
 	case len(s.Conditions) == 0:
 		return &Finding{what + " is not being reconciled", "check that this workspace's shard is running, and read its log"}
@@ -109,8 +109,8 @@ func exportFault(what string, s *apisv1alpha2.APIExportStatus) *Finding {
 	return nil
 }
 
-// lacking are the conditions of these types that aren't True, in words.
-func lacking(have conditionsv1alpha1.Conditions, types ...conditionsv1alpha1.ConditionType) []string {
+// unmetConditions describes each of the given condition types that is not True.
+func unmetConditions(have conditionsv1alpha1.Conditions, types ...conditionsv1alpha1.ConditionType) []string {
 	var out []string
 	for _, t := range types {
 		found := conditionsv1alpha1.Condition{Type: t, Status: corev1.ConditionUnknown}

@@ -8,17 +8,17 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 )
 
-// minVersion of kcp: the first whose shards read an endpoint slice of any kind, and
-// authenticate by their certificate alone.
+// minVersion is the first kcp version whose shards read endpoint slices of any kind and
+// authenticate only with their client certificate.
 var minVersion = version.MustParseGeneric("0.32.0")
 
-// flagGate is what each shard needs.
+// flagGate is the flag that every shard requires.
 const flagGate = "--feature-gates=CacheAPIs=true"
 
-// kcpVersion is in what /version tells, beside Kubernetes' own: v1.36.0+kcp-v0.32.3.
+// kcpVersion matches kcp's version in the /version response, as in v1.36.0+kcp-v0.32.3.
 var kcpVersion = regexp.MustCompile(`\+kcp-v(\d+\.\d+\.\d+)`)
 
-// checkServed looks whether this is a workspace of a kcp that can do it.
+// checkServed checks that the config points to a workspace of a supported kcp version.
 func (w *workspace) checkServed() ([]Finding, error) {
 	for _, gvr := range apiVersions {
 		ok, err := w.serves(gvr)
@@ -53,8 +53,8 @@ func (w *workspace) checkServed() ([]Finding, error) {
 	return out, nil
 }
 
-// cachedKind is what this kcp calls a CachedResource; "": it has none. The newer kind comes
-// first, because an upgraded kcp may still serve the older one.
+// cachedKind returns this kcp's name for the CachedResource kind, or "" if it serves neither name.
+// The newer name is tried first, because an upgraded kcp may still serve the older one.
 func (w *workspace) cachedKind() (string, error) {
 	for _, kind := range []string{kindClusterCached, kindCached} {
 		if ok, err := w.serves(cachedResources.GroupVersion().WithResource(resources[kind])); ok || err != nil {
@@ -64,7 +64,7 @@ func (w *workspace) cachedKind() (string, error) {
 	return "", nil
 }
 
-// nameKinds as this kcp does.
+// nameKinds changes the kind of each CachedResource to the name that this kcp uses.
 func (w *workspace) nameKinds(objects []*unstructured.Unstructured) error {
 	for _, obj := range objects {
 		if obj.GetKind() != kindCached {
@@ -81,9 +81,9 @@ func (w *workspace) nameKinds(objects []*unstructured.Unstructured) error {
 	return nil
 }
 
-// checkVersion finds a kcp that is too old. Builds without a version are not judged.
-func checkVersion(told string) *Finding {
-	m := kcpVersion.FindStringSubmatch(told)
+// checkVersion returns a Finding if kcp is too old. It accepts builds that have no version.
+func checkVersion(gitVersion string) *Finding {
+	m := kcpVersion.FindStringSubmatch(gitVersion)
 	if m == nil {
 		return nil
 	}

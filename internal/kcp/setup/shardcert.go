@@ -11,8 +11,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/endpoint"
 )
 
-// checkShardCertificate calls our door as a shard does at a discovery, where it has the
-// certificate of one. Where it hasn't, it says so: nothing else shows that shards come in.
+// checkShardCertificate sends a shard's discovery request to the shard endpoint. Without a shard
+// certificate, it reports the check as inconclusive, because no other check proves that shards are
+// accepted.
 func (o *Options) checkShardCertificate(ctx context.Context, r *Report) error {
 	if o.ShardCertificate == nil {
 		r.unknown(Finding{
@@ -22,13 +23,13 @@ func (o *Options) checkShardCertificate(ctx context.Context, r *Report) error {
 		})
 		return nil
 	}
-	client, err := o.caller(o.ShardCertificate)
+	client, err := o.probeClient(o.ShardCertificate)
 	if err != nil {
 		return err
 	}
 	defer client.CloseIdleConnections()
 	for _, u := range o.URLs {
-		a, err := ask(ctx, client, u+"/clusters/%2A"+groupPath)
+		a, err := probe(ctx, client, u+"/clusters/%2A"+groupPath)
 		switch {
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -46,7 +47,8 @@ func (o *Options) checkShardCertificate(ctx context.Context, r *Report) error {
 	return nil
 }
 
-// shardFault says what is wrong with an answer to a shard; nil: nothing.
+// shardFault diagnoses the response to a shard's discovery request. It returns nil if the response
+// is correct.
 func (o *Options) shardFault(base string, a *probeResponse) *Finding {
 	name, issuer := subject(o.ShardCertificate)
 	names := fmt.Sprintf("--kcp-shard-allowed-names that match %q", name)
@@ -88,7 +90,7 @@ func (o *Options) shardFault(base string, a *probeResponse) *Finding {
 	return nil
 }
 
-// subject of a certificate, and who signed it.
+// subject returns the common names of a certificate's subject and issuer.
 func subject(c *tls.Certificate) (name, issuer string) {
 	leaf, err := x509.ParseCertificate(c.Certificate[0])
 	if err != nil {

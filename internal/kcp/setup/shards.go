@@ -13,15 +13,15 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// shard is how one of kcp's shards picks our URL.
+// shard contains the prefix by which a kcp shard selects one of this server's URLs.
 type shard struct {
-	// name of the shard, or whatever told its prefix.
+	// name identifies the shard in messages.
 	name string
-	// prefix is its URL of virtual workspaces.
+	// prefix is the shard's virtual workspace URL.
 	prefix string
 }
 
-// checkShards looks whether each shard finds exactly one URL of ours.
+// checkShards checks that exactly one of the URLs matches each shard.
 func (w *workspace) checkShards(ctx context.Context, urls []string, r *Report) {
 	found, err := w.shards(ctx)
 	if err != nil || len(found) == 0 {
@@ -38,8 +38,8 @@ func (w *workspace) checkShards(ctx context.Context, urls []string, r *Report) {
 	r.fault(match(found, urls)...)
 }
 
-// match urls with shards as a shard does it: it takes the one that begins with its
-// prefix, character by character.
+// match returns a Finding for each shard that does not match exactly one URL. Like a shard, it uses
+// a plain string prefix comparison.
 func match(found []shard, urls []string) []Finding {
 	var out []Finding
 	for _, s := range found {
@@ -67,8 +67,8 @@ func match(found []shard, urls []string) []Finding {
 	return out
 }
 
-// shards with their prefixes: from the root workspace, or else from where the virtual
-// workspaces of this workspace's exports are.
+// shards lists the shards in the root workspace. If that fails, it derives their prefixes from the
+// APIExportEndpointSlices in the provider workspace.
 func (w *workspace) shards(ctx context.Context) ([]shard, error) {
 	root, err := w.root()
 	if err != nil {
@@ -88,10 +88,10 @@ func (w *workspace) shards(ctx context.Context) ([]shard, error) {
 func shardsOf(items []unstructured.Unstructured) []shard {
 	var out []shard
 	for _, item := range items {
-		spec, _, _ := unstructured.NestedStringMap(item.Object, "spec") // of strings alone; without them there is none
+		spec, _, _ := unstructured.NestedStringMap(item.Object, "spec") // spec is nil unless all of its values are strings.
 		prefix := spec["virtualWorkspaceURL"]
 		if prefix == "" {
-			prefix = spec["baseURL"] // as kcp defaults it
+			prefix = spec["baseURL"] // This is kcp's default.
 		}
 		if prefix != "" {
 			out = append(out, shard{"the shard " + item.GetName(), prefix})
@@ -100,7 +100,8 @@ func shardsOf(items []unstructured.Unstructured) []shard {
 	return out
 }
 
-// prefixesOf the URLs <prefix>/services/apiexport/<cluster>/<export>, each once.
+// prefixesOf returns the distinct prefixes of URLs that have the form
+// <prefix>/services/apiexport/<cluster>/<export>.
 func prefixesOf(items []unstructured.Unstructured) ([]shard, error) {
 	var out []shard
 	for _, item := range items {

@@ -17,46 +17,46 @@ import (
 )
 
 const (
-	// probeWorkspace is no workspace of anybody's: nothing is to be seen there.
+	// probeWorkspace is a workspace name that no tenant uses, so a probe cannot read any objects.
 	probeWorkspace = "kcp-init-probe"
-	// probeTimeout bounds a call that a stranger makes.
+	// probeTimeout limits each probe request.
 	probeTimeout = 15 * time.Second
 )
 
-// CheckShardEndpoint looks at URLs alone, as Init does it. It asks no kcp.
+// CheckShardEndpoint runs only Init's checks of the URLs. It does not contact kcp.
 func CheckShardEndpoint(ctx context.Context, o Options) (*Report, error) {
 	r := &Report{}
-	return r, o.checkDoor(ctx, r)
+	return r, o.checkShardEndpoint(ctx, r)
 }
 
-// checkDoor calls our door, as nobody and as a shard.
-func (o *Options) checkDoor(ctx context.Context, r *Report) error {
-	if err := o.checkStrangers(ctx, r); err != nil {
+// checkShardEndpoint probes the shard endpoint, first without credentials and then as a shard.
+func (o *Options) checkShardEndpoint(ctx context.Context, r *Report) error {
+	if err := o.checkAnonymous(ctx, r); err != nil {
 		return err
 	}
 	return o.checkShardCertificate(ctx, r)
 }
 
-// checkStrangers calls our door as nobody. It has to be there, with a certificate that
-// the shards believe, and to refuse in its own words: another server that refuses is no
-// door.
-func (o *Options) checkStrangers(ctx context.Context, r *Report) error {
-	client, err := o.caller(nil)
+// checkAnonymous probes the shard endpoint without credentials. The endpoint must be reachable,
+// present a trusted certificate, and reject the request with this server's own cause. A generic
+// rejection could come from any server.
+func (o *Options) checkAnonymous(ctx context.Context, r *Report) error {
+	client, err := o.probeClient(nil)
 	if err != nil {
 		return err
 	}
 	defer client.CloseIdleConnections()
 	for _, u := range o.URLs {
-		if err := o.askAsStranger(ctx, client, u, r); err != nil {
+		if err := o.probeAnonymously(ctx, client, u, r); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// caller of our door, with a certificate or without any identity. It believes the
-// authorities alone.
-func (o *Options) caller(shows *tls.Certificate) (*http.Client, error) {
+// probeClient returns a client that presents clientCert, or no credentials if clientCert is nil. It
+// trusts CABundle, or the CAs in Config if CABundle is empty.
+func (o *Options) probeClient(clientCert *tls.Certificate) (*http.Client, error) {
 	pem := o.CABundle
 	if len(pem) == 0 {
 		files := rest.CopyConfig(o.Config)
@@ -66,8 +66,8 @@ func (o *Options) caller(shows *tls.Certificate) (*http.Client, error) {
 		pem = files.CAData
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
-	if shows != nil {
-		config.Certificates = []tls.Certificate{*shows}
+	if clientCert != nil {
+		config.Certificates = []tls.Certificate{*clientCert}
 	}
 	if len(pem) > 0 {
 		config.RootCAs = x509.NewCertPool()
@@ -79,23 +79,24 @@ func (o *Options) caller(shows *tls.Certificate) (*http.Client, error) {
 		Timeout:   probeTimeout,
 		Transport: &http.Transport{TLSClientConfig: config, Proxy: http.ProxyFromEnvironment},
 		CheckRedirect: func(*http.Request, []*http.Request) error {
-			return http.ErrUseLastResponse // where it leads isn't our door
+			return http.ErrUseLastResponse // The target of a redirect is not the shard endpoint.
 		},
 	}, nil
 }
 
-// askAsStranger asks one URL. An error is none of the server's.
-func (o *Options) askAsStranger(ctx context.Context, client *http.Client, base string, r *Report) error {
-	a, err := ask(ctx, client, base+"/clusters/"+probeWorkspace+groupPath)
+// probeAnonymously probes one URL and adds its findings to r. It returns an error only if ctx is
+// done.
+func (o *Options) probeAnonymously(ctx context.Context, client *http.Client, base string, r *Report) error {
+	a, err := probe(ctx, client, base+"/clusters/"+probeWorkspace+groupPath)
 	if err != nil {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		if wantsCertificate(err) {
-			o.notSeen(r, base, "clients without a certificate get no response")
+			o.reportUnidentified(r, base, "clients without a certificate get no response")
 			return nil
 		}
-		r.unknown(*unreachable(base, err)) // the shards may reach it where this program doesn't
+		r.unknown(*unreachable(base, err)) // The shards may be able to reach a URL that this program cannot.
 		return nil
 	}
 	switch {
@@ -109,21 +110,22 @@ func (o *Options) askAsStranger(ctx context.Context, client *http.Client, base s
 			fmt.Sprintf("%s responds to an unauthenticated request with %s, but this server would return 401 or 403", base, a.status),
 			"route the URL to this server with the path unchanged, and serve with --kcp-shard-client-ca-file and " + flagPrefix(base),
 		})
-	case endpoint.Cause(a.failure) == endpoint.CauseShardsOnly: // it is our door, and refuses
+	case endpoint.Cause(a.failure) == endpoint.CauseShardsOnly: // The shard endpoint correctly rejected the request.
 	case pathOf(base) != "" && a.failure != nil && strings.Contains(a.failure.Message, fmt.Sprintf("path %q", pathOf(base)+"/clusters/"+probeWorkspace+groupPath)):
 		r.fault(Finding{
 			base + " points to a Kubernetes API server that has no shard endpoint there: its RBAC treats the URL as an ordinary path",
 			"if it is this server, serve with --kcp-shard-client-ca-file and " + flagPrefix(base) + ", or use the server's current prefix in --url; if it is kcp, route the path to this server",
 		})
 	default:
-		o.notSeen(r, base, "unauthenticated requests are correctly rejected, but the response does not identify this server: "+a.status)
+		o.reportUnidentified(r, base, "unauthenticated requests are correctly rejected, but the response does not identify this server: "+a.status)
 	}
 	return nil
 }
 
-// notSeen notes that a stranger can't see our door. With a shard's certificate it is tried
-// anyway.
-func (o *Options) notSeen(r *Report, base, why string) {
+// reportUnidentified records that an anonymous probe could not identify the shard endpoint. It
+// records nothing if there is a shard certificate, because the next check then gives a definite
+// result.
+func (o *Options) reportUnidentified(r *Report, base, why string) {
 	if o.ShardCertificate == nil {
 		r.unknown(Finding{
 			fmt.Sprintf("cannot determine whether this server's shard endpoint is at %s: %s", base, why),
@@ -133,7 +135,7 @@ func (o *Options) notSeen(r *Report, base, why string) {
 	}
 }
 
-// pathOf a URL; "": it has none.
+// pathOf returns the path of a URL, or "" if it has none.
 func pathOf(base string) string {
 	u, err := url.Parse(base)
 	if err != nil {
@@ -142,15 +144,17 @@ func pathOf(base string) string {
 	return u.EscapedPath()
 }
 
-// flagPrefix is how this server has its door at a URL, if nothing before it changes paths.
+// flagPrefix returns the flag that serves the shard endpoint at base, assuming that no proxy
+// rewrites the path.
 func flagPrefix(base string) string { return fmt.Sprintf("--kcp-path-prefix=%q", pathOf(base)) }
 
-// wantsCertificate tells whether there was no answer for want of a certificate.
+// wantsCertificate reports whether the TLS handshake failed because the server requires a client
+// certificate.
 func wantsCertificate(err error) bool {
 	return strings.Contains(err.Error(), "tls: certificate required") || strings.Contains(err.Error(), "tls: bad certificate")
 }
 
-// unreachable tells why there was no answer.
+// unreachable diagnoses a probe that got no response.
 func unreachable(base string, err error) *Finding {
 	var unknown x509.UnknownAuthorityError
 	var hostname x509.HostnameError

@@ -107,7 +107,7 @@ func TestStrangers(t *testing.T) {
 	expect(t, "nobody there", &Options{URLs: []string{"https://127.0.0.1:1/services/infra"}, CABundle: other, Config: &rest.Config{}}, "", "is unreachable")
 
 	r := &Report{}
-	if err := (&Options{CABundle: []byte("nonsense"), Config: &rest.Config{}}).checkStrangers(t.Context(), r); err == nil {
+	if err := (&Options{CABundle: []byte("nonsense"), Config: &rest.Config{}}).checkAnonymous(t.Context(), r); err == nil {
 		t.Error("nonsense is an authority")
 	}
 }
@@ -116,7 +116,7 @@ func TestStrangers(t *testing.T) {
 func expect(t *testing.T, name string, o *Options, fault, unknown string) {
 	t.Helper()
 	r := &Report{}
-	if err := o.checkStrangers(t.Context(), r); err != nil {
+	if err := o.checkAnonymous(t.Context(), r); err != nil {
 		t.Errorf("%s: %v", name, err)
 	}
 	for part, found := range map[string][]Finding{"fault " + fault: r.Faults, "unknown " + unknown: r.Unknown} {

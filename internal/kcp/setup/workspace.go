@@ -18,7 +18,7 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// Resources of kcp's own, in a workspace.
+// These are the kcp resources that Init uses.
 var (
 	apiExports         = schema.GroupVersionResource{Group: "apis.kcp.io", Version: "v1alpha2", Resource: "apiexports"}
 	apiBindings        = schema.GroupVersionResource{Group: "apis.kcp.io", Version: "v1alpha2", Resource: "apibindings"}
@@ -29,16 +29,17 @@ var (
 	crds               = schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"}
 )
 
-// apiVersions are what every workspace of a fitting kcp serves.
+// apiVersions are the resources that every workspace of a supported kcp version serves.
 var apiVersions = []schema.GroupVersionResource{apiResourceSchemas, apiExports}
 
-// Kinds of what brings an object to every shard: that of kcp v0.32, and that of later ones.
+// These kinds replicate an object to every shard. kcp v0.32 uses the first name, and later versions
+// use the second.
 const (
 	kindCached        = "CachedResource"
 	kindClusterCached = "ClusterCachedResource"
 )
 
-// resources that the manifests have objects of.
+// resources maps each kind in the manifests to its resource.
 var resources = map[string]string{
 	"CustomResourceDefinition": crds.Resource, "InfraEndpointSlice": "infraendpointslices",
 	kindCached: cachedResources.Resource, kindClusterCached: "clustercachedresources", "APIResourceSchema": apiResourceSchemas.Resource, "APIExport": apiExports.Resource,
@@ -46,10 +47,10 @@ var resources = map[string]string{
 	"WorkspaceType": "workspacetypes",
 }
 
-// callTimeout bounds each call.
+// callTimeout limits each request.
 const callTimeout = 30 * time.Second
 
-// workspace is the provider's.
+// workspace is a client for the provider workspace.
 type workspace struct {
 	config    *rest.Config
 	dynamic   dynamic.Interface
@@ -58,7 +59,7 @@ type workspace struct {
 
 func newWorkspace(config *rest.Config) (*workspace, error) {
 	config = rest.CopyConfig(config)
-	config.QPS, config.Burst = 50, 100 // a person waits for it
+	config.QPS, config.Burst = 50, 100 // The command is interactive, so avoid client-side throttling.
 	config.Timeout = callTimeout
 	w := &workspace{config: config}
 	var err error
@@ -69,7 +70,7 @@ func newWorkspace(config *rest.Config) (*workspace, error) {
 	return w, err
 }
 
-// at is a client of the objects beside one of them.
+// at returns the client for an object's resource and namespace.
 func (w *workspace) at(obj *unstructured.Unstructured) (dynamic.ResourceInterface, error) {
 	gvk := obj.GroupVersionKind()
 	resource, ok := resources[gvk.Kind]
@@ -83,7 +84,8 @@ func (w *workspace) at(obj *unstructured.Unstructured) (dynamic.ResourceInterfac
 	return client, nil
 }
 
-// get the object of a name into one of a type; false: there is none.
+// get reads the named object and converts it to the type of into. It returns false if the object
+// does not exist.
 func (w *workspace) get(ctx context.Context, gvr schema.GroupVersionResource, name string, into any) (bool, error) {
 	u, err := w.dynamic.Resource(gvr).Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
@@ -98,7 +100,7 @@ func (w *workspace) get(ctx context.Context, gvr schema.GroupVersionResource, na
 	return true, nil
 }
 
-// serves tells whether a resource is served, by discovery.
+// serves uses discovery to report whether a resource is served.
 func (w *workspace) serves(gvr schema.GroupVersionResource) (bool, error) {
 	list, err := w.discovery.ServerResourcesForGroupVersion(gvr.GroupVersion().String())
 	if apierrors.IsNotFound(err) {
@@ -113,13 +115,13 @@ func (w *workspace) serves(gvr schema.GroupVersionResource) (bool, error) {
 // clusterPath is the part of a URL's path that names a workspace.
 var clusterPath = regexp.MustCompile(`/clusters/[^/]+/?$`)
 
-// root is a client of the root workspace, which is where the shards are told.
+// root returns a client for the root workspace, which contains the Shard objects.
 func (w *workspace) root() (dynamic.Interface, error) {
 	u, err := w.rootURL()
 	if err != nil {
 		return nil, err
 	}
-	return w.elsewhere(u)
+	return w.clientFor(u)
 }
 
 func (w *workspace) rootURL() (*url.URL, error) {
@@ -131,13 +133,13 @@ func (w *workspace) rootURL() (*url.URL, error) {
 	return u, nil
 }
 
-// wildcard is a client of all workspaces behind a virtual workspace.
+// wildcard returns a client that reads all workspaces through a virtual workspace.
 func (w *workspace) wildcard(virtual string) (dynamic.Interface, error) {
 	u, err := wildcardURL(virtual)
 	if err != nil {
 		return nil, err
 	}
-	return w.elsewhere(u)
+	return w.clientFor(u)
 }
 
 func wildcardURL(virtual string) (*url.URL, error) {
@@ -148,8 +150,8 @@ func wildcardURL(virtual string) (*url.URL, error) {
 	return u.JoinPath("clusters", "*"), nil
 }
 
-// elsewhere is a client with the same identity for another URL of this kcp.
-func (w *workspace) elsewhere(u *url.URL) (dynamic.Interface, error) {
+// clientFor returns a client with the same credentials for another URL of this kcp.
+func (w *workspace) clientFor(u *url.URL) (dynamic.Interface, error) {
 	config := rest.CopyConfig(w.config)
 	config.Host = u.String()
 	return dynamic.NewForConfig(config)

@@ -8,32 +8,31 @@ import (
 )
 
 const (
-	// Default is the one workspace of a plain server.
+	// Default is the only workspace of a server that runs without kcp.
 	Default = "default"
-	// All is the wildcard of kcp's /clusters/* paths. Its reads don't ask the
-	// repositories: it is for the controller and the shard alone.
+	// All is the wildcard in kcp's /clusters/* paths. Only the controller and the shards use it,
+	// and its reads do not contact any PDS.
 	All = "*"
-	// Annotation names the workspace on every object, as kcp's clients
-	// expect it. It is immutable.
+	// Annotation records the workspace on every object, as kcp's clients expect. It is immutable.
 	Annotation = "kcp.io/cluster"
 )
 
 var validName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 
-// Valid tells whether name can be a workspace (a kcp logical cluster
-// name: a DNS-1123 label). It is the only gate between a URL and an etcd key.
+// Valid reports whether name is a valid workspace name. Like a kcp logical cluster name, it must be
+// a DNS-1123 label. This is the only validation before a name from a URL becomes part of an etcd
+// key.
 func Valid(name string) bool { return validName.MatchString(name) }
 
 type contextKey struct{}
 
-// With returns a context whose storage calls are of workspace ws.
+// With returns a context that directs storage calls to workspace ws.
 func With(ctx context.Context, ws string) context.Context {
 	return context.WithValue(ctx, contextKey{}, ws)
 }
 
-// From is the workspace of the request. ok is false where there is no
-// request: internal callers (statistics, the consistency checker), which read
-// etcd alone.
+// From returns the workspace of the request. ok is false for internal callers that have no request,
+// such as the statistics and the consistency checker. Those callers read only etcd.
 func From(ctx context.Context) (ws string, ok bool) {
 	ws, ok = ctx.Value(contextKey{}).(string)
 	return ws, ok

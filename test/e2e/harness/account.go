@@ -6,13 +6,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testpds"
 )
 
-// Account is an account of the PDS, with a plain client that goes past the proxy.
+// Account is a plain client for one PDS account. It bypasses the fault proxy.
 type Account = testpds.Client
 
-// Record is a record as the PDS tells it.
+// Record is a record as the PDS returns it.
 type Record = testpds.Record
 
-// Account returns the account in Options.Accounts that has the name.
+// Account returns the named account from Options.Accounts.
 func (p *Plane) Account(t testing.TB, name string) *testpds.Client {
 	t.Helper()
 	a := p.accounts[name]

@@ -15,17 +15,19 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Policy is a ValidatingAdmissionPolicy that is asked of some objects.
+// Policy describes a ValidatingAdmissionPolicy and the objects that it applies to.
 type Policy struct {
 	Name     string
 	Selector *metav1.LabelSelector
 	Rule     admissionregistrationv1.RuleWithOperations
-	// Allows is the CEL of what passes; Message is what is said of the rest.
+	// Allows is the CEL expression that a request must satisfy. Message is the error for requests
+	// that do not.
 	Allows, Message string
 }
 
-// Deny makes a policy and binds it. It isn't in force yet: each replica learns of it by a
-// watch of its own. end, or the test's end, takes it away.
+// Deny creates a policy and its binding. It does not wait for the policy to take effect, which
+// happens separately on each replica. The binding is deleted when end is called or the test
+// finishes.
 func (p *Plane) Deny(t testing.TB, policy Policy) (end func()) {
 	t.Helper()
 	api, meta := p.Admin().Core.AdmissionregistrationV1(), metav1.ObjectMeta{Name: policy.Name}
@@ -64,8 +66,8 @@ func (p *Plane) Deny(t testing.TB, policy Policy) (end func()) {
 	return end
 }
 
-// DenyContractsOf makes a policy that denies the ComputeContracts of an Infra, and returns
-// once it is in force on every replica.
+// DenyContractsOf creates a policy that denies the ComputeContracts of an Infra, and waits until
+// every replica enforces it.
 func (p *Plane) DenyContractsOf(t testing.TB, infra, message string) (end func()) {
 	t.Helper()
 	labels := map[string]string{v1alpha1.LabelKind: "Infra", v1alpha1.LabelName: infra}
@@ -84,7 +86,7 @@ func (p *Plane) DenyContractsOf(t testing.TB, infra, message string) (end func()
 		Eventually(t, func(ctx context.Context) error {
 			_, err := contracts.Create(ctx, try, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 			if err == nil || !strings.Contains(err.Error(), message) {
-				return fmt.Errorf("%s: a ComputeContract that is to be denied: %w", r.Name, err)
+				return fmt.Errorf("%s: creating a ComputeContract returned %w, want a denial by the policy", r.Name, err)
 			}
 			return nil
 		})
@@ -92,16 +94,16 @@ func (p *Plane) DenyContractsOf(t testing.TB, infra, message string) (end func()
 	return end
 }
 
-// QuotaInForce waits until kube-apiserver enforces a ResourceQuota whose status says so,
-// and in whose namespace no Secret may be: it follows them by a watch of its own, and what
-// is created before is counted by nobody.
+// QuotaInForce waits until kube-apiserver enforces a ResourceQuota that allows no Secrets in the
+// namespace. The quota's status must already be set. kube-apiserver learns of quotas through a
+// watch, and does not count objects that are created before then.
 func (p *Plane) QuotaInForce(t testing.TB, namespace string) {
 	t.Helper()
 	try := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "one-too-many"}}
 	Eventually(t, func(ctx context.Context) error {
 		_, err := p.clients.Core.CoreV1().Secrets(namespace).Create(ctx, try, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 		if err == nil || !strings.Contains(err.Error(), "exceeded quota") {
-			return fmt.Errorf("a Secret that is to exceed the quota of %s: %w", namespace, err)
+			return fmt.Errorf("creating a Secret in %s returned %w, want a quota error", namespace, err)
 		}
 		return nil
 	})

@@ -12,23 +12,22 @@ import (
 	"k8s.io/apimachinery/pkg/watch"
 )
 
-// Watch begins to watch objects of a kind, as the typed clients do it.
+// Watch is the signature of a typed client's Watch method.
 type Watch func(context.Context, metav1.ListOptions) (watch.Interface, error)
 
-// errAwaited is why Await has to go on.
-var errAwaited = errors.New("it isn't there yet")
+// errAwaited is the error that Await reports if it never sees the object.
+var errAwaited = errors.New("the object does not exist yet")
 
-// Await watches an object of a name until ask has no objection, and returns it. It
-// costs the server one watch, and no PDS a question. The test fails where that takes
-// longer than a start may.
-func Await[T any](t testing.TB, begin Watch, name string, ask func(T) error) T {
+// Await watches the named object until check returns nil, and returns the object. It uses a single
+// watch and causes no PDS requests. The test fails after startTimeout.
+func Await[T any](t testing.TB, begin Watch, name string, check func(T) error) T {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), startTimeout)
 	defer cancel()
 	last := errAwaited
 	for {
 		found, err := awaitOnce(ctx, begin, name, func(o T) bool {
-			last = ask(o)
+			last = check(o)
 			return last == nil
 		})
 		if found != nil {
@@ -37,7 +36,7 @@ func Await[T any](t testing.TB, begin Watch, name string, ask func(T) error) T {
 		if ctx.Err() != nil {
 			t.Fatalf("%s: %v (%v)", name, last, err)
 		}
-		if err != nil { // the server, or the right to watch, may be on its way
+		if err != nil { // The server may be starting, or the permission to watch may not have propagated yet.
 			last = Explain(err)
 		}
 		select {
@@ -47,7 +46,8 @@ func Await[T any](t testing.TB, begin Watch, name string, ask func(T) error) T {
 	}
 }
 
-// awaitOnce reads one watch; nil: it ended before, perhaps without an error.
+// awaitOnce reads one watch until an object matches. It returns a nil object, possibly without an
+// error, if the watch ends first.
 func awaitOnce[T any](ctx context.Context, begin Watch, name string, is func(T) bool) (*T, error) {
 	w, err := begin(ctx, metav1.ListOptions{
 		FieldSelector: fields.OneTermEqualSelector("metadata.name", name).String(), ResourceVersion: "0",
@@ -62,7 +62,7 @@ func awaitOnce[T any](ctx context.Context, begin Watch, name string, is func(T) 
 			return nil, ctx.Err()
 		case e, ok := <-w.ResultChan():
 			if !ok {
-				return nil, nil //nolint:nilnil // it ended, and another begins
+				return nil, nil //nolint:nilnil // the caller starts a new watch
 			}
 			if e.Type == watch.Deleted || e.Type == watch.Bookmark {
 				continue

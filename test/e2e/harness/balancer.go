@@ -7,14 +7,14 @@ import (
 	"sync"
 )
 
-// Balancer is the Service's address. As kube-proxy does, it gives each new
-// connection to one of the ready replicas, in turns, and leaves it there until one
-// of the two ends it. Without a ready replica it resets connections.
+// Balancer listens on the Service's address. Like kube-proxy, it forwards each new connection to
+// the next ready replica, and never moves an established connection. It resets new connections if
+// no replica is ready.
 type Balancer struct {
 	listener net.Listener
 	wg       sync.WaitGroup
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	ready map[string]bool
 	order []string
 	next  int
@@ -32,14 +32,14 @@ func newBalancer(addr string, backends []string) (*Balancer, error) {
 	return b, nil
 }
 
-// Connections is how many connections a replica's address was given so far.
+// Connections returns the number of connections that were forwarded to the replica at addr.
 func (b *Balancer) Connections(addr string) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.total[addr]
 }
 
-// set makes a replica get new connections, or none. It says whether that is a change.
+// set marks a replica as ready or not ready, and reports whether its state changed.
 func (b *Balancer) set(addr string, ready bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -54,7 +54,7 @@ func (b *Balancer) isReady(addr string) bool {
 	return b.ready[addr]
 }
 
-// close ends it with every connection.
+// close stops the balancer and resets all connections.
 func (b *Balancer) close() {
 	_ = b.listener.Close()
 	b.mu.Lock()
@@ -69,14 +69,14 @@ func (b *Balancer) close() {
 func (b *Balancer) accept() {
 	for {
 		down, err := b.listener.Accept()
-		if err != nil { // closed
+		if err != nil { // The listener was closed.
 			return
 		}
 		b.wg.Go(func() { b.serve(down) })
 	}
 }
 
-// pick is the next ready replica; "": there is none.
+// pick returns the address of the next ready replica, or "" if no replica is ready.
 func (b *Balancer) pick() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -105,8 +105,8 @@ func (b *Balancer) serve(down net.Conn) {
 	b.track(up, down)
 	defer b.forget(up, down)
 	var one sync.WaitGroup
-	one.Go(func() { pass(up, down) })
-	pass(down, up)
+	one.Go(func() { forward(up, down) })
+	forward(down, up)
 	one.Wait()
 }
 
@@ -115,7 +115,7 @@ func (b *Balancer) track(conns ...net.Conn) {
 	defer b.mu.Unlock()
 	for _, c := range conns {
 		b.conns[c] = struct{}{}
-		if b.order == nil { // closed meanwhile
+		if b.order == nil { // The balancer was closed while this connection was being set up.
 			reset(c)
 		}
 	}
@@ -130,15 +130,16 @@ func (b *Balancer) forget(conns ...net.Conn) {
 	}
 }
 
-// pass copies one direction to its end, and passes the end on: a reset as a reset.
-func pass(to, from net.Conn) {
+// forward copies one direction of a connection. It propagates EOF as a half-close and an error as a
+// reset.
+func forward(to, from net.Conn) {
 	if _, err := io.Copy(to, from); err != nil {
 		reset(to)
 		reset(from)
 		return
 	}
 	if t, ok := to.(*net.TCPConn); ok {
-		_ = t.CloseWrite() // the other side may have left
+		_ = t.CloseWrite() // The peer may have disconnected already.
 	}
 }
 

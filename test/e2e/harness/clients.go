@@ -17,17 +17,17 @@ import (
 	hosting "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned"
 )
 
-// Clients of one config.
+// Clients holds the clients for one config.
 type Clients struct {
-	// Infra are ours, Hosting those of who hosts guests, Core those of Kubernetes' own
-	// kinds, Dynamic of any.
+	// Infra is the client for the main API group, and Hosting for the hosting group. Core is the
+	// client for built-in Kubernetes kinds, and Dynamic works with any kind.
 	Infra   versioned.Interface
 	Hosting hosting.Interface
 	Core    kubernetes.Interface
 	Dynamic dynamic.Interface
 }
 
-// NewClients makes the clients of a config.
+// NewClients returns the clients for a config.
 func NewClients(t testing.TB, c *rest.Config) *Clients {
 	t.Helper()
 	clients, err := newClients(c)
@@ -53,18 +53,18 @@ func newClients(c *rest.Config) (*Clients, error) {
 	return &out, err
 }
 
-// URL of kube-apiserver.
+// URL returns the URL of kube-apiserver.
 func (p *Plane) URL() string { return "https://" + p.net.addr(apiServerHost, apiServerPort) }
 
-// Config of the admin (system:masters), through the aggregator. Clients of it have
-// no limit of their own.
+// Config returns the config of the admin (system:masters). Its requests go through the aggregator,
+// without client-side rate limiting.
 func (p *Plane) Config() *rest.Config { return p.config(p.admin) }
 
-// Anonymous is a config without an identity.
+// Anonymous returns a config without credentials.
 func (p *Plane) Anonymous() *rest.Config { return p.config(Pair{}) }
 
-// ConfigFor is the config of a user with groups, who has a client certificate of
-// the cluster.
+// ConfigFor returns a config with a client certificate from the cluster CA for the given user and
+// groups.
 func (p *Plane) ConfigFor(t testing.TB, user string, groups ...string) *rest.Config {
 	t.Helper()
 	pair, err := p.pki.cluster.Client(user, groups...)
@@ -74,7 +74,7 @@ func (p *Plane) ConfigFor(t testing.TB, user string, groups ...string) *rest.Con
 	return p.config(pair)
 }
 
-// ConfigWith is a config with any client certificate.
+// ConfigWith returns a config that uses the given client certificate.
 func (p *Plane) ConfigWith(client Pair) *rest.Config { return p.config(client) }
 
 func (p *Plane) config(client Pair) *rest.Config {
@@ -85,11 +85,11 @@ func (p *Plane) config(client Pair) *rest.Config {
 	}
 }
 
-// Admin are the admin's clients through the aggregator.
+// Admin returns the admin's clients, whose requests go through the aggregator.
 func (p *Plane) Admin() *Clients { return p.clients }
 
-// FrontProxy issues a certificate of the front proxy's CA for a name. Only
-// kube-apiserver has a right one, "front-proxy-client".
+// FrontProxy issues a client certificate from the front proxy CA. The only allowed name is
+// "front-proxy-client", which kube-apiserver uses.
 func (p *Plane) FrontProxy(t testing.TB, name string) Pair {
 	t.Helper()
 	pair, err := p.pki.frontProxy.Client(name)
@@ -99,26 +99,26 @@ func (p *Plane) FrontProxy(t testing.TB, name string) Pair {
 	return pair
 }
 
-// ServingAuthority signs what the replicas serve with; the APIService has it as its
-// caBundle.
+// ServingAuthority returns the CA that signs the replicas' serving certificate. It is the
+// APIService's caBundle.
 func (p *Plane) ServingAuthority() *Authority { return p.pki.serving }
 
-// FrontProxyAuthority signs the client certificate of kube-apiserver.
+// FrontProxyAuthority returns the CA that signs kube-apiserver's client certificate.
 func (p *Plane) FrontProxyAuthority() *Authority { return p.pki.frontProxy }
 
-// Kubectl is the real kubectl, as the admin.
+// Kubectl returns a runner for the real kubectl with the admin's credentials.
 func (p *Plane) Kubectl(t testing.TB) *testkubectl.Kubectl {
 	t.Helper()
 	return testkubectl.New(t, p.file("admin.kubeconfig"))
 }
 
-// KubectlAs is the real kubectl of a user with groups.
+// KubectlAs returns a runner for the real kubectl with the given user and groups.
 func (p *Plane) KubectlAs(t testing.TB, user string, groups ...string) *testkubectl.Kubectl {
 	t.Helper()
 	return testkubectl.New(t, p.Kubeconfig(t, p.ConfigFor(t, user, groups...)))
 }
 
-// Kubeconfig writes a config to a file of the test.
+// Kubeconfig writes a config to a temporary file and returns the file's path.
 func (p *Plane) Kubeconfig(t testing.TB, c *rest.Config) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "kubeconfig")

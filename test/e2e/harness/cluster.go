@@ -15,19 +15,20 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testhttp"
 )
 
-// controllers are those that meet our kinds, and those that RBAC and admission need.
+// controllers lists the kube-controller-manager controllers that act on this API's kinds, or that
+// RBAC and admission require.
 const controllers = "garbage-collector-controller,namespace-controller,resourcequota-controller," +
 	"clusterrole-aggregation-controller,validatingadmissionpolicy-status-controller,serviceaccount-controller"
 
-// startEtcd starts the etcd that kube-apiserver and our replicas share. Nobody
-// expects it to survive a power failure.
+// startEtcd starts the etcd that kube-apiserver and the replicas share. It disables fsync, because
+// the data is temporary.
 func (p *Plane) startEtcd(ctx context.Context) error {
 	client := "http://" + p.net.addr(etcdHost, etcdPort)
 	peer := "http://" + p.net.addr(etcdHost, etcdPeerPort)
 	var err error
 	p.Etcd, err = p.start("etcd", "etcd",
 		"--name=e2e", "--data-dir="+p.file("etcd"), "--unsafe-no-fsync", "--log-level=warn",
-		"--watch-progress-notify-interval=5s", // bookmarks of a quiet kind need it
+		"--watch-progress-notify-interval=5s", // Idle watches require this for bookmarks.
 		"--listen-client-urls="+client, "--advertise-client-urls="+client,
 		"--listen-peer-urls="+peer, "--initial-advertise-peer-urls="+peer, "--initial-cluster=e2e="+peer)
 	if err != nil {
@@ -38,8 +39,8 @@ func (p *Plane) startEtcd(ctx context.Context) error {
 	})
 }
 
-// startAPIServer starts kube-apiserver, with its own identity for calls to
-// aggregated servers.
+// startAPIServer starts kube-apiserver with a client certificate for its requests to aggregated
+// servers.
 func (p *Plane) startAPIServer(ctx context.Context) error {
 	versioned, err := p.versionedFlags(ctx)
 	if err != nil {
@@ -90,8 +91,8 @@ func (p *Plane) versionedFlags(ctx context.Context) ([]string, error) {
 	return flags, nil
 }
 
-// startControllerManager starts it once our kinds are in discovery: it looks for new
-// ones every 30 s alone.
+// startControllerManager starts kube-controller-manager. Call it after this API appears in
+// discovery, because the controllers refresh discovery only every 30 s.
 func (p *Plane) startControllerManager(ctx context.Context) error {
 	kubeconfig := p.file("kcm.kubeconfig")
 	var err error
@@ -122,7 +123,7 @@ func (p *Plane) expand(flags []string) []string {
 	return out
 }
 
-// getOK is a GET that must be answered with 200.
+// getOK sends a GET request and returns an error unless the status is 200.
 func getOK(ctx context.Context, client *http.Client, url string) error {
 	_, err := testhttp.GetOK(ctx, client, url)
 	return err

@@ -14,29 +14,29 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// ControllerAccount is the service account of controllers.
+// ControllerAccount is the service account that the controllers run as.
 const ControllerAccount = "infra-controller"
 
-// restartAfter is how long a controller that has ended by itself stays away.
+// restartAfter is the delay before a controller that has exited is restarted.
 const restartAfter = time.Second
 
-// Controller is one infra-controller of the plane. When it ends by itself it is started
-// again, as a pod is. One test at a time may kill it.
+// Controller is one infra-controller process. Like a pod, it is restarted when it exits. Only one
+// test at a time may kill it.
 type Controller struct {
-	// Name is infra-controller-0, …-1: that of its log too.
+	// Name is the name of the controller and of its log, such as infra-controller-0.
 	Name string
 
 	plane *Plane
-	flags *[]string // a pointer: the type was released as one that can be compared
+	flags *[]string // a pointer keeps Controller comparable, as it was in earlier releases
 
-	mu      sync.Mutex // guards what follows
-	process *Process   // nil: it isn't there
-	mark    int        // where its log stood when it was started
-	down    bool       // it was killed, and stays away
+	mu      sync.Mutex // guards the fields below
+	process *Process   // nil while the controller is not running
+	mark    int        // the length of the log when the process started
+	down    bool       // true between Kill and Start
 }
 
-// controllerFlags are what a pod of the Deployment has, with a Lease that is free sooner
-// when its holder is killed. The last of several of a name counts.
+// controllerFlags returns the flags of the controller's Deployment, with a shorter Lease for faster
+// failover. Flags in more override the defaults.
 func (p *Plane) controllerFlags(kubeconfig string, more []string) []string {
 	return append([]string{
 		"--kubeconfig=" + kubeconfig, "--leader-elect-resource-namespace=" + Namespace,
@@ -44,16 +44,17 @@ func (p *Plane) controllerFlags(kubeconfig string, more []string) []string {
 	}, p.expand(more)...)
 }
 
-// NewController starts one beside Controllers, which is another installation by its
-// kubeconfig and flags. It stays until the plane ends; nobody waits until it leads.
+// NewController starts an additional controller, which can act as another installation through its
+// kubeconfig and flags. The controller runs until the control plane stops. NewController does not
+// wait for leader election.
 func (p *Plane) NewController(name, kubeconfig string, flags ...string) *Controller {
 	c := &Controller{Name: name, plane: p, flags: new(p.controllerFlags(kubeconfig, flags))}
-	p.loops.Go(func() { c.keep(p.running) })
+	p.loops.Go(func() { c.supervise(p.running) })
 	return c
 }
 
-// AccountKubeconfig writes one with a token of a service account in Namespace, as a pod
-// has, and returns its path.
+// AccountKubeconfig writes a kubeconfig with the token of a service account in Namespace, and
+// returns its path.
 func (p *Plane) AccountKubeconfig(t testing.TB, account string) string {
 	t.Helper()
 	file := p.file(account + ".kubeconfig")
@@ -69,8 +70,8 @@ func (p *Plane) AccountKubeconfig(t testing.TB, account string) string {
 	return file
 }
 
-// startControllers makes their account's kubeconfig, by way of ControllerLane, and
-// starts them. Nobody waits until one leads.
+// startControllers starts the controllers with a kubeconfig that connects through ControllerLane.
+// It does not wait for leader election.
 func (p *Plane) startControllers(ctx context.Context) error {
 	if p.options.Controllers == 0 {
 		return nil
@@ -95,7 +96,7 @@ func (p *Plane) startControllers(ctx context.Context) error {
 	return nil
 }
 
-// token writes one of a service account to a file, and returns its path.
+// token writes a service account's token to a file and returns the file's path.
 func (p *Plane) token(ctx context.Context, account string) (string, error) {
 	day := int64(24 * 60 * 60)
 	token, err := p.clients.Core.CoreV1().ServiceAccounts(Namespace).CreateToken(ctx, account,
@@ -107,13 +108,13 @@ func (p *Plane) token(ctx context.Context, account string) (string, error) {
 	return file, os.WriteFile(file, []byte(token.Status.Token), 0o600)
 }
 
-// keep is the kubelet: it starts what has ended.
-func (c *Controller) keep(ctx context.Context) {
+// supervise restarts the controller whenever it exits, as a kubelet would.
+func (c *Controller) supervise(ctx context.Context) {
 	var ended time.Time
 	tick := time.NewTicker(poll)
 	defer tick.Stop()
 	for {
-		if err := c.look(&ended); err != nil {
+		if err := c.ensureRunning(&ended); err != nil {
 			fmt.Fprintf(os.Stderr, "%s: %v\n", c.Name, err)
 			return
 		}
@@ -125,8 +126,8 @@ func (c *Controller) keep(ctx context.Context) {
 	}
 }
 
-// look starts it where it should be there and isn't.
-func (c *Controller) look(ended *time.Time) error {
+// ensureRunning starts the controller if it should be running and is not.
+func (c *Controller) ensureRunning(ended *time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.process != nil {
@@ -149,7 +150,7 @@ func (c *Controller) look(ended *time.Time) error {
 	return err
 }
 
-// Kill ends it without warning. It stays away until Start.
+// Kill sends SIGKILL to the controller. It is not restarted until Start is called.
 func (c *Controller) Kill(t testing.TB) {
 	t.Helper()
 	c.mu.Lock()
@@ -160,7 +161,7 @@ func (c *Controller) Kill(t testing.TB) {
 	}
 }
 
-// Start lets it come back.
+// Start allows a killed controller to restart.
 func (c *Controller) Start(t testing.TB) {
 	t.Helper()
 	c.mu.Lock()
@@ -168,8 +169,8 @@ func (c *Controller) Start(t testing.TB) {
 	c.down = false
 }
 
-// leads says whether it is there and has won the election since it was started: who
-// loses it ends.
+// leads reports whether the controller is running and has acquired the Lease since it started. A
+// controller that loses the Lease exits.
 func (c *Controller) leads(t testing.TB) bool {
 	t.Helper()
 	c.mu.Lock()
@@ -185,7 +186,7 @@ func (c *Controller) leads(t testing.TB) bool {
 	}
 }
 
-// Leader waits for the controller that acts.
+// Leader waits until a controller is the leader, and returns it.
 func (p *Plane) Leader(t testing.TB) *Controller {
 	t.Helper()
 	var leader *Controller
@@ -196,7 +197,7 @@ func (p *Plane) Leader(t testing.TB) *Controller {
 				return nil
 			}
 		}
-		return errors.New("no controller leads")
+		return errors.New("no controller is the leader")
 	})
 	return leader
 }

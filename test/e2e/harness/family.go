@@ -21,10 +21,10 @@ import (
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
 
-// Family is an Infra that owns an Infra and a ConfigMap, for tests of what the garbage
-// collector does to them. All go with the test.
+// Family is a fixture for garbage collection tests. It consists of an Infra that owns another Infra
+// and a ConfigMap. All three are deleted when the test ends.
 type Family struct {
-	// Name of the owner, and of the ConfigMap.
+	// Name is the name of the owner and of the ConfigMap.
 	Name string
 	// Ref refers to the owner.
 	Ref metav1.OwnerReference
@@ -33,25 +33,25 @@ type Family struct {
 	child, configMap types.UID
 }
 
-// holder is a finalizer that keeps a dependent.
-const holder = "e2e.test/hold"
+// holdFinalizer blocks the deletion of a dependent.
+const holdFinalizer = "e2e.test/hold"
 
-// Family makes one.
+// Family creates an owner and both of its dependents.
 func (p *Plane) Family(t testing.TB) *Family {
 	t.Helper()
 	f := p.FamilyNamed(Name(t))
 	f.NewOwner(t)
 	f.NewDependents(t, f.Ref)
 	if p.ControllerManager != nil {
-		f.collectorKnows(t)
+		f.awaitCollector(t)
 	}
 	return f
 }
 
-// collectorKnows waits until the garbage collector has seen both dependents. It has a watch
-// for each resource: a deletion of the owner that comes before one of them is carried out
-// without that one, by a collector that is as it should be.
-func (f *Family) collectorKnows(t testing.TB) {
+// awaitCollector waits until the garbage collector has seen both dependents. The collector has a
+// separate watch for each resource. If it sees the owner's deletion before it sees a dependent, it
+// completes the deletion without that dependent.
+func (f *Family) awaitCollector(t testing.TB) {
 	t.Helper()
 	p := f.plane
 	c := rest.CopyConfig(p.Config())
@@ -71,23 +71,23 @@ func (f *Family) collectorKnows(t testing.TB) {
 	})
 }
 
-// FamilyNamed is one of which nothing has been made.
+// FamilyNamed returns a Family without creating any of its objects.
 func (p *Plane) FamilyNamed(name string) *Family { return &Family{Name: name, plane: p} }
 
-// Infras is the client of them.
+// Infras returns the admin's client for Infras.
 func (f *Family) Infras() typed.InfraInterface {
 	return f.plane.Admin().Infra.SocialwebV1alpha1().Infras()
 }
 
-// ConfigMaps is the client of those in the family's namespace.
+// ConfigMaps returns the admin's client for ConfigMaps in the family's namespace.
 func (f *Family) ConfigMaps() corev1client.ConfigMapInterface {
 	return f.plane.Admin().Core.CoreV1().ConfigMaps(metav1.NamespaceDefault)
 }
 
-// Child is the Infra that is owned.
+// Child returns the name of the dependent Infra.
 func (f *Family) Child() string { return f.Name + "-child" }
 
-// NewOwner makes the owner.
+// NewOwner creates the owner.
 func (f *Family) NewOwner(t testing.TB) {
 	t.Helper()
 	o, err := f.Infras().Create(t.Context(), NewInfra(f.Name), metav1.CreateOptions{})
@@ -100,7 +100,7 @@ func (f *Family) NewOwner(t testing.TB) {
 	}
 }
 
-// NewInfra makes the Infra that is owned.
+// NewInfra creates the dependent Infra.
 func (f *Family) NewInfra(t testing.TB, ref metav1.OwnerReference) {
 	t.Helper()
 	child := NewInfra(f.Child())
@@ -113,7 +113,7 @@ func (f *Family) NewInfra(t testing.TB, ref metav1.OwnerReference) {
 	t.Cleanup(func() { f.plane.RemoveInfra(t, f.Child()) })
 }
 
-// NewDependents makes both dependents, of any owner.
+// NewDependents creates both dependents with the given owner reference.
 func (f *Family) NewDependents(t testing.TB, ref metav1.OwnerReference) {
 	t.Helper()
 	f.NewInfra(t, ref)
@@ -139,7 +139,7 @@ func (f *Family) Remove(t testing.TB, how metav1.DeletionPropagation) {
 	}
 }
 
-// DeleteRecord deletes the record of an Infra, past the server.
+// DeleteRecord deletes an Infra's record directly in the PDS.
 func (f *Family) DeleteRecord(t testing.TB, rkey string) {
 	t.Helper()
 	if _, err := f.plane.Repo.DeleteRecord(t.Context(), atproto.Key{Collection: InfraCollection, RKey: rkey}, atproto.Swap{Any: true}); err != nil {
@@ -147,13 +147,13 @@ func (f *Family) DeleteRecord(t testing.TB, rkey string) {
 	}
 }
 
-// Hold keeps the ConfigMap from going, until Release.
+// Hold adds a finalizer that blocks the deletion of the ConfigMap until Release is called.
 func (f *Family) Hold(t testing.TB) {
 	t.Helper()
-	f.finalizers(t, fmt.Sprintf("[%q]", holder))
+	f.finalizers(t, fmt.Sprintf("[%q]", holdFinalizer))
 }
 
-// Release lets go of what Hold keeps.
+// Release removes the finalizer that Hold added.
 func (f *Family) Release(t testing.TB) {
 	t.Helper()
 	f.finalizers(t, "null")
@@ -167,7 +167,7 @@ func (f *Family) finalizers(t testing.TB, list string) {
 	}
 }
 
-// Gone waits until both dependents are.
+// Gone waits until both dependents are deleted.
 func (f *Family) Gone(t testing.TB) {
 	t.Helper()
 	Eventually(t, func(ctx context.Context) error {
@@ -175,29 +175,29 @@ func (f *Family) Gone(t testing.TB) {
 	})
 }
 
-// OwnerErr is what a GET of the owner says.
+// OwnerErr gets the owner and returns the request's error.
 func (f *Family) OwnerErr(ctx context.Context) error {
 	_, err := f.Infras().Get(ctx, f.Name, metav1.GetOptions{})
 	return err
 }
 
-// InfraErr is what a GET of the Infra that is owned says.
+// InfraErr gets the dependent Infra and returns the request's error.
 func (f *Family) InfraErr(ctx context.Context) error {
 	_, err := f.Infras().Get(ctx, f.Child(), metav1.GetOptions{})
 	return err
 }
 
-// ConfigMapErr is what a GET of the ConfigMap says.
+// ConfigMapErr gets the ConfigMap and returns the request's error.
 func (f *Family) ConfigMapErr(ctx context.Context) error {
 	_, err := f.ConfigMaps().Get(ctx, f.Name, metav1.GetOptions{})
 	return err
 }
 
-// IsGone makes an error of a GET that found something.
+// IsGone takes the error of a GET request, and returns nil only if it is NotFound.
 func IsGone(err error) error {
 	switch {
 	case err == nil:
-		return errors.New("it is still there")
+		return errors.New("the object still exists")
 	case apierrors.IsNotFound(err):
 		return nil
 	default:

@@ -16,26 +16,26 @@ import (
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
 
-// Fulfiller plays one: it moves ComputeContracts on, through the API, as a user who
-// may read them and write their statuses, and nothing else. What it is told to do it
-// does once, and waits for what has to be before.
+// Fulfiller simulates the controller that fulfills ComputeContracts. Its user may only read
+// ComputeContracts and update their status. Each phase change waits for the preceding phase and
+// then updates the status once.
 type Fulfiller struct {
-	// Contracts is its client.
+	// Contracts is the client with the fulfiller's permissions.
 	Contracts typed.ComputeContractInterface
 }
 
-// Winner is the bidder of contracts that are Held, Receipt and ReceiptCID the record
-// by which it confirms them.
+// Winner is the winning bidder of every Held contract. Receipt and ReceiptCID identify that
+// bidder's receipt record.
 const (
 	Winner     = "did:plc:ewvi7nxzyoun6zhxrhs64oiz"
 	Receipt    = "at://" + Winner + "/computer.socialweb.market.receipt/3k2a"
 	ReceiptCID = "bafyreidfayvfuwqa7qlnopdjiqrxzs6blmoeu4rujcjtnci5beludirz2a"
 )
 
-// fulfillers is the name of their user and role.
+// fulfillers is the name of the user and the ClusterRole of every Fulfiller.
 const fulfillers = "e2e-fulfiller"
 
-// Fulfiller is one more of them; they are all the same user.
+// Fulfiller returns a new Fulfiller. All Fulfillers share one user.
 func (p *Plane) Fulfiller(t testing.TB) *Fulfiller {
 	t.Helper()
 	rbac := p.clients.Core.RbacV1()
@@ -60,37 +60,37 @@ func (p *Plane) Fulfiller(t testing.TB) *Fulfiller {
 	return &Fulfiller{NewClients(t, p.ConfigFor(t, fulfillers)).Infra.SocialwebV1alpha1().ComputeContracts()}
 }
 
-// Claim takes a contract on, once it is Pending.
+// Claim moves a contract from Pending to Requesting.
 func (f *Fulfiller) Claim(t testing.TB, name string) {
 	t.Helper()
 	f.move(t, name, v1alpha1.ComputeRequesting, v1alpha1.ComputePending)
 }
 
-// Hold says that a bidder holds a contract that it has claimed.
+// Hold moves a contract from Requesting to Held.
 func (f *Fulfiller) Hold(t testing.TB, name string) {
 	t.Helper()
 	f.move(t, name, v1alpha1.ComputeHeld, v1alpha1.ComputeRequesting)
 }
 
-// Release gives back what it has begun to.
+// Release moves a contract from Releasing to Released.
 func (f *Fulfiller) Release(t testing.TB, name string) {
 	t.Helper()
 	f.move(t, name, v1alpha1.ComputeReleased, v1alpha1.ComputeReleasing)
 }
 
-// Releasing begins to give a Held contract back, once it is asked to.
+// Releasing waits until spec.release is set, and then moves the contract from Held to Releasing.
 func (f *Fulfiller) Releasing(t testing.TB, name string) {
 	t.Helper()
 	f.Await(t, name, func(c *v1alpha1.ComputeContract) error {
 		if !c.Spec.Release {
-			return fmt.Errorf("nobody has asked for the release of %s", name)
+			return fmt.Errorf("spec.release of %s is false, want true", name)
 		}
 		return nil
 	})
 	f.move(t, name, v1alpha1.ComputeReleasing, v1alpha1.ComputeHeld)
 }
 
-// Fail says that a contract failed.
+// Fail sets a contract's phase to Failed.
 func (f *Fulfiller) Fail(t testing.TB, name, message string) {
 	t.Helper()
 	f.write(t, name, func(c *v1alpha1.ComputeContract) error {
@@ -99,18 +99,18 @@ func (f *Fulfiller) Fail(t testing.TB, name, message string) {
 	})
 }
 
-// Await waits until a ComputeContract is there and ask has no objection.
-func (f *Fulfiller) Await(t testing.TB, name string, ask func(*v1alpha1.ComputeContract) error) *v1alpha1.ComputeContract {
+// Await waits until the ComputeContract exists and check returns nil.
+func (f *Fulfiller) Await(t testing.TB, name string, check func(*v1alpha1.ComputeContract) error) *v1alpha1.ComputeContract {
 	t.Helper()
-	return Await(t, f.Contracts.Watch, name, ask)
+	return Await(t, f.Contracts.Watch, name, check)
 }
 
-// move to a phase from another, for which it waits.
+// move waits until a contract is in phase from, and then moves it to the new phase.
 func (f *Fulfiller) move(t testing.TB, name string, to, from v1alpha1.ComputeContractPhase) {
 	t.Helper()
 	f.write(t, name, func(c *v1alpha1.ComputeContract) error {
 		if c.Status.Phase != from {
-			return fmt.Errorf("it is %s, not %s", c.Status.Phase, from)
+			return fmt.Errorf("phase = %s, want %s", c.Status.Phase, from)
 		}
 		if c.Status.Phase = to; to == v1alpha1.ComputeHeld {
 			hold(c)
@@ -119,24 +119,25 @@ func (f *Fulfiller) move(t testing.TB, name string, to, from v1alpha1.ComputeCon
 	})
 }
 
-// write changes a status as soon as it can be, with the resourceVersion that was read.
+// write waits until change succeeds on the contract, and then updates the status. It retries on
+// conflicts.
 func (f *Fulfiller) write(t testing.TB, name string, change func(*v1alpha1.ComputeContract) error) {
 	t.Helper()
 	for {
 		c := f.Await(t, name, func(c *v1alpha1.ComputeContract) error { return change(c.DeepCopy()) })
-		_ = change(c) // it had no objection
+		_ = change(c) // Await has already checked that change succeeds.
 		_, err := f.Contracts.UpdateStatus(t.Context(), c, metav1.UpdateOptions{})
 		if err == nil {
 			return
 		}
-		if !apierrors.IsConflict(err) && !apierrors.IsForbidden(err) { // the role may be new
+		if !apierrors.IsConflict(err) && !apierrors.IsForbidden(err) { // A new role may not have propagated yet.
 			t.Fatalf("%s: %v", name, Explain(err))
 		}
 	}
 }
 
-// Serve fulfils every contract of a deployment by itself, until the test ends: it claims
-// and holds what is Pending, and gives back what is to be released.
+// Serve fulfills every contract of a deployment in the background until the test ends. It moves
+// Pending contracts to Held, and moves contracts with spec.release to Released.
 func (f *Fulfiller) Serve(t testing.TB, deployment string) {
 	t.Helper()
 	ctx, end := context.WithCancel(context.WithoutCancel(t.Context()))
@@ -157,7 +158,8 @@ func (f *Fulfiller) Serve(t testing.TB, deployment string) {
 	})
 }
 
-// serve reads one watch. What could not be written, its next event tells again.
+// serve handles the events of one watch. An update that conflicts is retried on the contract's next
+// event.
 func (f *Fulfiller) serve(ctx context.Context, selector string) {
 	w, err := f.Contracts.Watch(ctx, metav1.ListOptions{LabelSelector: selector, ResourceVersion: "0"})
 	if err != nil {
@@ -183,7 +185,8 @@ func (f *Fulfiller) serve(ctx context.Context, selector string) {
 	}
 }
 
-// next takes a contract one step on, where it is the fulfiller's turn.
+// next advances a contract by one phase if the fulfiller is responsible for that step, and reports
+// whether it did.
 func next(c *v1alpha1.ComputeContract) bool {
 	switch s := &c.Status; {
 	case s.Phase == v1alpha1.ComputePending && !c.Spec.Release:

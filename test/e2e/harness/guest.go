@@ -20,44 +20,46 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testhttp"
 )
 
-// guestHost is where the addresses of guests begin.
+// guestHost is the first host number of the addresses for Guest servers.
 const guestHost = 100
 
 var guests atomic.Int32
 
-// Guest is an infra-apiserver beside the plane's replicas: its address, its part of
-// etcd, its identity and its rights are its own, and no Service leads to it. So a
-// test may do to it what it likes.
+// Guest is an additional infra-apiserver process, not a rented machine. It has its own address and
+// etcd prefix, can have its own service account, and is not behind the Service. A test can
+// therefore disrupt it without affecting other tests.
 type Guest struct {
-	// Name is that of its log too.
+	// Name is the name of the server and of its log.
 	Name string
 	// Addr is its address, HOST:PORT.
 	Addr string
-	// Process of the guest.
+	// Process is the server's process.
 	Process *Process
-	// MayFail says that a test ends it in another way than by SIGTERM, once.
+	// MayFail allows the server to exit with an error. Set it if the test stops the server in any
+	// way other than a single SIGTERM.
 	MayFail bool
 
 	probe *http.Client
 }
 
-// GuestOptions say in what a guest is not as a replica.
+// GuestOptions describes how a Guest differs from a replica.
 type GuestOptions struct {
-	// Account is its service account in Namespace; "": the replicas'.
+	// Account is the service account in Namespace that the server runs as. The default is the
+	// replicas' account.
 	Account string
-	// Etcd and KubeAPIServer are what the guest takes for them, as URLs.
+	// Etcd and KubeAPIServer override the URLs of etcd and kube-apiserver.
 	Etcd, KubeAPIServer string
-	// Prefix in etcd; "": one of its own.
+	// Prefix is the etcd prefix. The default is a unique prefix.
 	Prefix string
-	// Flags follow on the command line. Without --tls-cert-file or
-	// --serving-cert-secret among them, it serves with the replicas' certificate.
+	// Flags are appended to the command line.
 	Flags []string
-	// OwnCertificate says that Flags say what it serves with.
+	// OwnCertificate omits the flags for the replicas' serving certificate. Set it if Flags
+	// contains --tls-cert-file or --serving-cert-secret.
 	OwnCertificate bool
 }
 
-// Guest starts one and waits for nothing. At the test's end it is told to end, and
-// has to do so cleanly.
+// Guest starts an additional server without waiting for it to become ready. When the test ends, the
+// server receives SIGTERM and must exit cleanly.
 func (p *Plane) Guest(t testing.TB, o GuestOptions) *Guest {
 	t.Helper()
 	n := int(guests.Add(1))
@@ -94,11 +96,10 @@ func (p *Plane) Guest(t testing.TB, o GuestOptions) *Guest {
 	return g
 }
 
-// EtcdURL is where etcd is.
+// EtcdURL returns etcd's client URL.
 func (p *Plane) EtcdURL() string { return "http://" + p.net.addr(etcdHost, etcdPort) }
 
-// Server runs a command of infra-apiserver to its end, with the admin's kubeconfig in
-// the environment, and returns what it printed.
+// Server runs an infra-apiserver command with the admin's kubeconfig, and returns its output.
 func (p *Plane) Server(t testing.TB, args ...string) (string, error) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), p.binary("infra-apiserver"), append(args, "--kubeconfig="+p.file("admin.kubeconfig"))...)
@@ -106,13 +107,13 @@ func (p *Plane) Server(t testing.TB, args ...string) (string, error) {
 	return string(out), err
 }
 
-// Shell runs a line as a person would who has kubectl and is the admin.
+// Shell runs a bash command with kubectl in PATH and the admin's kubeconfig.
 func (p *Plane) Shell(t testing.TB, line string) {
 	t.Helper()
 	p.ShellIn(t, t.TempDir(), line)
 }
 
-// ShellIn is Shell in a directory.
+// ShellIn is like Shell, but runs the command in dir.
 func (p *Plane) ShellIn(t testing.TB, dir, line string) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "bash", "-euc", line)
@@ -123,12 +124,12 @@ func (p *Plane) ShellIn(t testing.TB, dir, line string) {
 	}
 }
 
-// Manifest is the path of a file below the project's artifacts/deploy.
+// Manifest returns the path of a file in artifacts/deploy.
 func (p *Plane) Manifest(name string) string {
 	return filepath.Join(p.root, "artifacts", "deploy", filepath.FromSlash(name))
 }
 
-// ServiceAccount makes one in Namespace. It has no rights but what everybody has.
+// ServiceAccount creates a service account in Namespace without granting it any permissions.
 func (p *Plane) ServiceAccount(t testing.TB, name string) {
 	t.Helper()
 	accounts := p.clients.Core.CoreV1().ServiceAccounts(Namespace)
@@ -166,14 +167,14 @@ func (p *Plane) accountKubeconfig(t testing.TB, o GuestOptions) string {
 	return p.Kubeconfig(t, c)
 }
 
-// Get asks a path of the guest without saying who asks. An error means that nobody
-// answered.
+// Get sends an anonymous GET request to the server. An error means that there was no response.
 func (g *Guest) Get(ctx context.Context, path string) (status int, body string, err error) {
 	a, err := testhttp.Get(ctx, g.probe, "https://"+g.Addr+path)
 	return a.Status, string(a.Body), err
 }
 
-// Ready returns nil when the guest says that it is, and else what it says.
+// Ready returns nil if the server is ready. Otherwise, the error contains the /readyz response or
+// the reason for the failure.
 func (g *Guest) Ready(ctx context.Context) error {
 	select {
 	case <-g.Process.Done():
@@ -187,8 +188,7 @@ func (g *Guest) Ready(ctx context.Context) error {
 	return err
 }
 
-// Direct is a config of the same user that goes to the guest. It doesn't look at the
-// guest's certificate.
+// Direct returns a copy of c that connects to this server without verifying its certificate.
 func (g *Guest) Direct(c *rest.Config) *rest.Config {
 	c = rest.CopyConfig(c)
 	c.Host = "https://" + g.Addr
@@ -196,13 +196,13 @@ func (g *Guest) Direct(c *rest.Config) *rest.Config {
 	return c
 }
 
-// Certificate is what the guest serves to a new connection now.
+// Certificate returns the certificate that the server presents to a new connection.
 func (g *Guest) Certificate(ctx context.Context) (*x509.Certificate, error) {
 	d := tls.Dialer{Config: &tls.Config{InsecureSkipVerify: true, ServerName: ServerName}}
 	conn, err := d.DialContext(ctx, "tcp4", g.Addr)
 	if err != nil {
 		return nil, err
 	}
-	defer conn.Close() //nolint:errcheck // the handshake was all
+	defer conn.Close() //nolint:errcheck // only the handshake is needed
 	return conn.(*tls.Conn).ConnectionState().PeerCertificates[0], nil
 }

@@ -10,20 +10,20 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 )
 
-// Lane is an address of loopback that leads somewhere, or nowhere: a connection that
-// a test can cut, and nobody else's.
+// Lane is a TCP proxy on loopback. A test can cut it to simulate an outage for only the clients
+// that use it.
 type Lane struct {
-	// Addr is where it begins, HOST:PORT.
+	// Addr is the address that the proxy listens on, as HOST:PORT.
 	Addr   string
 	target string
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	l     net.Listener
 	conns []net.Conn
 }
 
-// NewLane picks an address that leads nowhere yet, and once it is open to the host of
-// a URL. It is cut at the test's end.
+// NewLane returns a proxy to the host of a URL. The proxy refuses connections until Open is called,
+// and is cut when the test ends.
 func NewLane(t testing.TB, url string) *Lane {
 	t.Helper()
 	addr, err := testport.Free()
@@ -39,7 +39,7 @@ func newLane(addr, url string) *Lane {
 	return &Lane{Addr: addr, target: url[strings.LastIndex(url, "/")+1:]}
 }
 
-// Open lets connections through, if it doesn't already.
+// Open starts accepting connections. It does nothing if the lane is already open.
 func (n *Lane) Open(t testing.TB) {
 	t.Helper()
 	if err := n.open(); err != nil {
@@ -62,7 +62,7 @@ func (n *Lane) open() error {
 	return nil
 }
 
-// accept ends when the lane is cut.
+// accept forwards connections until the lane is cut.
 func (n *Lane) accept(l net.Listener) {
 	for {
 		in, err := l.Accept()
@@ -75,7 +75,7 @@ func (n *Lane) accept(l net.Listener) {
 			continue
 		}
 		n.mu.Lock()
-		if n.l != l { // cut meanwhile
+		if n.l != l { // The lane was cut while this connection was being set up.
 			_, _ = in.Close(), out.Close()
 			n.mu.Unlock()
 			return
@@ -84,14 +84,14 @@ func (n *Lane) accept(l net.Listener) {
 		n.mu.Unlock()
 		for _, pair := range [][2]net.Conn{{in, out}, {out, in}} {
 			go func() {
-				_, _ = io.Copy(pair[0], pair[1]) // its end is all that counts
+				_, _ = io.Copy(pair[0], pair[1]) // The connection is closed after EOF and errors alike.
 				_ = pair[0].Close()
 			}()
 		}
 	}
 }
 
-// Cut ends every connection, and there are no new ones until it is open again.
+// Cut closes all connections, and refuses new ones until Open is called.
 func (n *Lane) Cut() {
 	n.mu.Lock()
 	defer n.mu.Unlock()

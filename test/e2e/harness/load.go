@@ -23,33 +23,35 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// LoadOptions say how much a Load is.
+// LoadOptions sets the size of a load test.
 type LoadOptions struct {
-	// Objects that are written to in turns, and Watches, each of one of them.
+	// Objects is the number of objects, which are written in rotation. Watches is the number of
+	// watches, each on a single object.
 	Objects, Watches int
-	// Writes of metadata altogether, Rate of them a second; 0: as fast as they go.
+	// Writes is the total number of metadata writes. Rate is the number of writes per second, or 0
+	// for no limit.
 	Writes int
 	Rate   int
-	// Payload of each object, in bytes.
+	// Payload is the size of each object's payload annotation, in bytes.
 	Payload int
 }
 
-// LoadFigures are what a Load took.
+// LoadFigures contains the measurements of a load test.
 type LoadFigures struct {
-	// Took is how long the writes did.
+	// Took is the total duration of the writes.
 	Took time.Duration
-	// Write is from a write's request to its answer, Event from there to its event at
-	// one of the watches. Both are sorted.
+	// Write contains the latencies of the writes. Event contains the times from the start of a
+	// write until a watch received its event. Both are sorted.
 	Write, Event []time.Duration
-	// Slow is how many events the watch got that never read, until it was closed.
+	// Slow is the number of events that the stalled watch received before the server closed it.
 	Slow int
-	// Opened is the growth of the memory until all watches were open, Third from there
-	// until a third of the writes were made, End from there to the end of the writes,
-	// when all watches are open still. Total is the memory at the end.
+	// Opened, Third and End are the memory growth in three phases: opening the watches, the first
+	// third of the writes, and the remaining writes. Total is the memory after the last write,
+	// while all watches are still open.
 	Opened, Third, End, Total PlaneMemory
 }
 
-// Percentile of sorted durations.
+// Percentile returns the p-th percentile of sorted durations, rounded to milliseconds.
 func Percentile(sorted []time.Duration, p int) time.Duration {
 	if len(sorted) == 0 {
 		return 0
@@ -57,27 +59,27 @@ func Percentile(sorted []time.Duration, p int) time.Duration {
 	return sorted[(len(sorted)-1)*p/100].Round(time.Millisecond)
 }
 
-// String is a line of a table.
+// String formats the measurements as a table row.
 func (f *LoadFigures) String() string {
 	return fmt.Sprintf("writes %d in %s, p50 %s p99 %s | events %d, p50 %s p99 %s max %s | the slow watch got %d | memory: %s; %s; %s",
 		len(f.Write), f.Took.Round(time.Millisecond), Percentile(f.Write, 50), Percentile(f.Write, 99),
 		len(f.Event), Percentile(f.Event, 50), Percentile(f.Event, 99), Percentile(f.Event, 100), f.Slow, f.Opened, f.Third, f.End)
 }
 
-// load is one Load at work.
+// load holds the state of one load test.
 type load struct {
 	*Plane
 	o     LoadOptions
 	names []string
 
 	mu      sync.Mutex
-	sent    map[int]time.Time // by number of the write
+	sent    map[int]time.Time // the start time of each write, by sequence number
 	figures LoadFigures
 }
 
-// Load writes to objects while others watch them through the aggregator, and one
-// watch of them all never reads. Every watch but that one must get every write, and
-// that one all up to where it is closed.
+// Load writes to objects while clients watch them through the aggregator. One additional watch
+// covers all objects and is stalled, because its client does not read. The normal watches must
+// receive every write. The stalled watch must receive every write until the server closes it.
 func (p *Plane) Load(t testing.TB, o LoadOptions) *LoadFigures {
 	t.Helper()
 	l := &load{Plane: p, o: o, sent: map[int]time.Time{}}
@@ -93,8 +95,8 @@ func (p *Plane) Load(t testing.TB, o LoadOptions) *LoadFigures {
 		t.Fatal(Explain(err))
 	}
 	closed := p.Memory(t)
-	slow := l.slow(t, label, list.ResourceVersion)
-	defer slow.Close() //nolint:errcheck // it was read
+	stalled := l.openStalledWatch(t, label, list.ResourceVersion)
+	defer stalled.Close() //nolint:errcheck // the connection is only read
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var watches, ready, got sync.WaitGroup
@@ -115,13 +117,14 @@ func (p *Plane) Load(t testing.TB, o LoadOptions) *LoadFigures {
 	watches.Wait()
 	l.figures.Opened, l.figures.Third, l.figures.End = opened.Minus(closed), third.Minus(opened), end.Minus(third)
 	l.figures.Total = end
-	l.figures.Slow = l.drain(t, slow)
+	l.figures.Slow = l.drain(t, stalled)
 	slices.Sort(l.figures.Write)
 	slices.Sort(l.figures.Event)
 	return &l.figures
 }
 
-// write makes the writes from one number to another; each object gets its own in order.
+// write performs the writes with sequence numbers in [from, to). The writes to each object are
+// sequential.
 func (l *load) write(t testing.TB, from, to int) {
 	t.Helper()
 	infras := l.clients.Infra.SocialwebV1alpha1().Infras()
@@ -153,8 +156,8 @@ func (l *load) write(t testing.TB, from, to int) {
 	l.figures.Took += time.Since(begin)
 }
 
-// watch is a watch of one object. It calls ready when it is open, and got when it got
-// the last write; it stays open until over is closed.
+// watch watches one object. It calls ready when the watch is open, and got after the last write has
+// arrived. The watch stays open until over is closed.
 func (l *load) watch(ctx context.Context, t testing.TB, object int, rv string, ready, got func(), over <-chan struct{}) {
 	ready = sync.OnceFunc(ready)
 	defer ready()
@@ -178,7 +181,7 @@ func (l *load) watch(ctx context.Context, t testing.TB, object int, rv string, r
 		t.Error(err)
 		return
 	}
-	defer resp.Body.Close() //nolint:errcheck // it was read
+	defer resp.Body.Close() //nolint:errcheck // the body is only read
 	want := object
 	for lines := bufio.NewReaderSize(resp.Body, 1<<16); want < l.o.Writes; {
 		line, err := lines.ReadBytes('\n')
@@ -188,8 +191,8 @@ func (l *load) watch(ctx context.Context, t testing.TB, object int, rv string, r
 			}
 			return
 		}
-		n, ok := number(line)
-		if !ok { // the status was published meanwhile
+		n, ok := sequenceNumber(line)
+		if !ok { // This event is a status update, not one of the writes.
 			continue
 		}
 		switch {
@@ -199,7 +202,7 @@ func (l *load) watch(ctx context.Context, t testing.TB, object int, rv string, r
 			l.mu.Unlock()
 			want += l.o.Objects
 		case n > want:
-			t.Errorf("a watch of %s got write %d in place of %d", l.names[object], n, want)
+			t.Errorf("a watch of %s got write %d, want write %d", l.names[object], n, want)
 			return
 		}
 	}
@@ -207,8 +210,8 @@ func (l *load) watch(ctx context.Context, t testing.TB, object int, rv string, r
 	<-over
 }
 
-// number of the write that an event is of.
-func number(line []byte) (int, bool) {
+// sequenceNumber extracts the sequence number of a write from a watch event.
+func sequenceNumber(line []byte) (int, bool) {
 	_, rest, ok := bytes.Cut(line, []byte(`"n":"`))
 	if !ok {
 		return 0, false
@@ -218,8 +221,8 @@ func number(line []byte) (int, bool) {
 	return n, err == nil
 }
 
-// slow opens a watch of all objects at the first replica, and reads nothing.
-func (l *load) slow(t testing.TB, label, rv string) *tls.Conn {
+// openStalledWatch opens a watch on all objects at the first replica, and does not read from it.
+func (l *load) openStalledWatch(t testing.TB, label, rv string) *tls.Conn {
 	t.Helper()
 	c, err := rest.TLSConfigFor(l.Replicas[0].Direct(l.Config()))
 	if err != nil {
@@ -240,7 +243,7 @@ func (l *load) slow(t testing.TB, label, rv string) *tls.Conn {
 	return conn
 }
 
-// drain reads at last what the slow watch got, to its end, and counts it.
+// drain reads the stalled watch to its end and returns the number of events.
 func (l *load) drain(t testing.TB, conn *tls.Conn) (events int) {
 	t.Helper()
 	if c, ok := conn.NetConn().(*net.TCPConn); ok {
@@ -250,9 +253,9 @@ func (l *load) drain(t testing.TB, conn *tls.Conn) (events int) {
 	next := make([]int, l.o.Objects)
 	for lines := bufio.NewReader(conn); ; {
 		line, err := lines.ReadBytes('\n')
-		if n, ok := number(line); ok && err == nil {
+		if n, ok := sequenceNumber(line); ok && err == nil {
 			if at := n / l.o.Objects; at > next[n%l.o.Objects] {
-				t.Errorf("the slow watch has write %d of an object and not %d before", at, next[n%l.o.Objects])
+				t.Errorf("the slow watch got write %d of an object, want write %d first", at, next[n%l.o.Objects])
 			} else if at == next[n%l.o.Objects] {
 				next[n%l.o.Objects]++
 				events++

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Main is the TestMain of a package of cases: it starts a plane, runs the tests
-// with it and ends everything. When a test fails, the logs stay.
+// Main implements TestMain. It starts a control plane, runs the tests and stops the control plane.
+// It keeps the logs if a test fails.
 func Main(m *testing.M, plane **Plane, o Options) {
 	flag.Parse()
 	if flag.Lookup("test.list").Value.String() != "" {
@@ -27,10 +27,10 @@ func Main(m *testing.M, plane **Plane, o Options) {
 	os.Exit(p.finish(m.Run()))
 }
 
-// finish ends the plane and returns the exit code.
+// finish stops the control plane and returns the exit code.
 func (p *Plane) finish(code int) int {
 	if err := p.Stop(); err != nil {
-		fmt.Fprintf(os.Stderr, "the control plane did not end well: %v\n", err)
+		fmt.Fprintf(os.Stderr, "the control plane did not stop cleanly: %v\n", err)
 		code = 1
 	}
 	if code != 0 {

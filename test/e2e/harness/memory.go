@@ -9,7 +9,7 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// RSS is how much memory a process has, in bytes.
+// RSS returns the resident memory of the process, in bytes.
 func (p *Process) RSS(t testing.TB) int64 {
 	t.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID()))
@@ -24,41 +24,40 @@ func (p *Process) RSS(t testing.TB) int64 {
 	return kib << 10
 }
 
-// Memory of a server, in bytes.
+// Memory is the memory use of a server, in bytes.
 type Memory struct {
-	// Resident is what the machine has given it, with room for garbage and with what it
-	// has not given back.
+	// Resident is the resident set size. It includes garbage and memory that Go has not returned to
+	// the operating system.
 	Resident int64
-	// Live is what is on its heap after a collection, and its stacks.
+	// Live is the size of the heap and the stacks after a garbage collection.
 	Live int64
 }
 
-// PlaneMemory is that of both replicas together, and of kube-apiserver.
+// PlaneMemory is the combined memory use of the replicas, and the memory use of kube-apiserver.
 type PlaneMemory struct {
 	Replicas, APIServer Memory
-	// History is how many changes of infras the watch caches of the replicas keep at
-	// most, for watches that begin in the past: those of 75 seconds, and up to twice as
-	// many.
+	// History is the total capacity of the replicas' watch caches for Infras, in events. Each cache
+	// holds the events of the last 75 seconds, and can be up to twice that size.
 	History int64
 }
 
-// Minus is the growth since an earlier time.
+// Minus returns the growth since the earlier measurement o.
 func (m PlaneMemory) Minus(o PlaneMemory) PlaneMemory {
 	minus := func(a, b Memory) Memory { return Memory{a.Resident - b.Resident, a.Live - b.Live} }
 	return PlaneMemory{minus(m.Replicas, o.Replicas), minus(m.APIServer, o.APIServer), m.History - o.History}
 }
 
-// String is a cell of a table.
+// String formats the measurement as a table cell.
 func (m PlaneMemory) String() string {
 	return fmt.Sprintf("replicas %s, kube-apiserver %s, history %+d", m.Replicas, m.APIServer, m.History)
 }
 
-// String is a growth.
+// String formats the values as signed differences in MiB.
 func (m Memory) String() string {
 	return fmt.Sprintf("%+.1f MiB live, %+.1f MiB resident", float64(m.Live)/(1<<20), float64(m.Resident)/(1<<20))
 }
 
-// Memory of the servers, after a collection of the garbage.
+// Memory forces a garbage collection in each server and measures its memory use.
 func (p *Plane) Memory(t testing.TB) (m PlaneMemory) {
 	t.Helper()
 	for _, r := range p.Replicas {
@@ -71,7 +70,7 @@ func (p *Plane) Memory(t testing.TB) (m PlaneMemory) {
 	return m
 }
 
-// memory of one server, and its metrics then.
+// memory returns one server's memory use and the text of its metrics.
 func (p *Plane) memory(t testing.TB, c *rest.Config, process *Process) (m Memory, text string) {
 	t.Helper()
 	if _, err := get(t.Context(), c, "/debug/pprof/heap?gc=1"); err != nil {

@@ -12,7 +12,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testhttp"
 )
 
-// Metrics is what a replica's /metrics says, in Prometheus' text format.
+// Metrics returns a replica's metrics in the Prometheus text format.
 func (p *Plane) Metrics(ctx context.Context, r *Replica) (string, error) {
 	text, err := get(ctx, r.Direct(p.Config()), "/metrics")
 	if err != nil {
@@ -21,7 +21,7 @@ func (p *Plane) Metrics(ctx context.Context, r *Replica) (string, error) {
 	return text, err
 }
 
-// get reads a path of a server. What is there must be answered with 200.
+// get returns the body at a path of a server. Any status other than 200 is an error.
 func get(ctx context.Context, c *rest.Config, path string) (string, error) {
 	a, err := Get(ctx, c, path)
 	if err == nil {
@@ -33,8 +33,8 @@ func get(ctx context.Context, c *rest.Config, path string) (string, error) {
 	return string(a.Body), err
 }
 
-// Get asks a server for a path, as whoever c is and on a connection of its own. An error
-// means that nobody answered.
+// Get sends a GET request with the credentials in c, and closes idle connections afterwards. An
+// error means that there was no response.
 func Get(ctx context.Context, c *rest.Config, path string) (testhttp.Answer, error) {
 	client, err := rest.HTTPClientFor(c)
 	if err != nil {
@@ -44,8 +44,8 @@ func Get(ctx context.Context, c *rest.Config, path string) (testhttp.Answer, err
 	return testhttp.Get(ctx, client, c.Host+path)
 }
 
-// Metric is the sum of a metric's samples whose labels include all of those given, as
-// `name="value"`.
+// Metric returns the sum of a metric's samples that have all of the given labels. Each label has
+// the form `name="value"`.
 func Metric(text, name string, labels ...string) float64 {
 	sum := 0.0
 lines:

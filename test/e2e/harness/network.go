@@ -9,12 +9,12 @@ import (
 	"strconv"
 )
 
-// network is a /24 of loopback that only this plane uses, so that its ports can be
-// fixed: nobody else listens there, nor does the kernel take them for outgoing
-// connections. It is also the range of the cluster's Services.
+// network is a /24 loopback range that only this control plane uses. Its ports can be fixed,
+// because no other process listens on these addresses and the kernel does not use them for outgoing
+// connections. It is also the cluster's Service range.
 type network struct{ a, b byte }
 
-// Hosts of the network, and the ports on them.
+// These are the host numbers and ports of the components.
 const (
 	etcdHost, etcdPort, etcdPeerPort             = 2, 2379, 2380
 	apiServerHost, apiServerPort                 = 3, 6443
@@ -24,8 +24,8 @@ const (
 	replicaHost, replicaPort                     = 20, 8443
 )
 
-// newNetwork picks one that nobody has claimed, and claims it, by a UDP port, until the
-// claim is closed.
+// newNetwork picks an unused network and reserves it by binding a UDP port. Closing the returned
+// Closer releases the network.
 func newNetwork() (network, io.Closer, error) {
 	for range 100 {
 		n := network{byte(64 + rand.IntN(63)), byte(rand.IntN(256))}
@@ -35,7 +35,7 @@ func newNetwork() (network, io.Closer, error) {
 			continue
 		}
 		l, err := net.Listen("tcp4", address)
-		if err != nil { // a server of another kind
+		if err != nil { // An unrelated server uses this address.
 			_ = claim.Close()
 			continue
 		}

@@ -14,7 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Name is one that no other test uses: after the test's own, as far as it fits.
+// Name returns a unique object name that starts with the test's name, truncated if necessary.
 func Name(t testing.TB) string {
 	t.Helper()
 	base := strings.Map(func(r rune) rune {
@@ -28,7 +28,7 @@ func Name(t testing.TB) string {
 	return strings.Trim(base[:min(len(base), 40)], "-") + "-" + rand.String(5)
 }
 
-// NewInfra is an Infra of a name with one contract, not yet created.
+// NewInfra returns an Infra with one contract. It does not create the object.
 func NewInfra(name string) *v1alpha1.Infra {
 	return &v1alpha1.Infra{
 		TypeMeta:   metav1.TypeMeta{APIVersion: v1alpha1.SchemeGroupVersion.String(), Kind: "Infra"},
@@ -37,8 +37,8 @@ func NewInfra(name string) *v1alpha1.Infra {
 	}
 }
 
-// Infra creates an Infra with a name of its own, which it returns. It is deleted at
-// the test's end.
+// Infra creates an Infra with a unique name and returns the name. The Infra is deleted when the
+// test ends.
 func (p *Plane) Infra(t testing.TB, change ...func(*v1alpha1.Infra)) string {
 	t.Helper()
 	o := NewInfra(Name(t))
@@ -52,7 +52,7 @@ func (p *Plane) Infra(t testing.TB, change ...func(*v1alpha1.Infra)) string {
 	return o.Name
 }
 
-// RemoveInfra deletes an Infra if it is there. It is for cleanups.
+// RemoveInfra deletes an Infra if it exists. It is safe to call from t.Cleanup.
 func (p *Plane) RemoveInfra(t testing.TB, name string) {
 	t.Helper()
 	err := p.clients.Infra.SocialwebV1alpha1().Infras().Delete(context.WithoutCancel(t.Context()), name, metav1.DeleteOptions{})
@@ -61,30 +61,29 @@ func (p *Plane) RemoveInfra(t testing.TB, name string) {
 	}
 }
 
-// Eventually asks until there is no error; the test fails where that takes longer
-// than a start may.
-func Eventually(t testing.TB, ask func(context.Context) error) {
+// Eventually calls check until it returns nil. The test fails after startTimeout.
+func Eventually(t testing.TB, check func(context.Context) error) {
 	t.Helper()
-	if err := eventually(t.Context(), ask); err != nil {
+	if err := eventually(t.Context(), check); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// Poll is Eventually for who may not end the test. The error is the last that ask
-// returned, or ctx's.
-func Poll(ctx context.Context, ask func(context.Context) error) error {
-	return eventually(ctx, ask)
+// Poll is like Eventually, but returns an error instead of failing the test. The error is the last
+// one from check, or the context's error.
+func Poll(ctx context.Context, check func(context.Context) error) error {
+	return eventually(ctx, check)
 }
 
-// Available waits until the APIService's condition Available is as wanted, and where it is
-// to be, until requests through the aggregator come to us and discovery has our kinds.
+// Available waits until the APIService's Available condition equals want. If want is true, it also
+// waits until the aggregator forwards requests and lists this API in discovery.
 func (p *Plane) Available(t testing.TB, want bool) {
 	t.Helper()
 	Eventually(t, func(ctx context.Context) error { return p.availableIs(ctx, want) })
 }
 
-// Explain is an error with what the server said about its causes: what comes from
-// the aggregator itself is no Status, and client-go hides its text there.
+// Explain appends the causes of an API error to its message. The aggregator's own errors are not
+// Status objects, and client-go puts their text only in the causes.
 func Explain(err error) error {
 	var status apierrors.APIStatus
 	if !errors.As(err, &status) || status.Status().Details == nil {

@@ -2,58 +2,60 @@ package harness
 
 import "time"
 
-// Options of a plane. The zero value is two replicas and the flags of production,
-// as far as loopback allows.
+// Options configures a control plane. The zero value starts two replicas with production flags,
+// except where loopback addresses require others.
 type Options struct {
-	// Replicas of infra-apiserver; 0: two.
+	// Replicas is the number of infra-apiserver processes. The default is two.
 	Replicas int
-	// Accounts of the PDS beside "alice", whose the default AtprotoRepo is.
+	// Accounts are additional PDS accounts. The account "alice" always exists and belongs to the
+	// default AtprotoRepo.
 	Accounts []string
-	// Peers are the accounts of a second reference PDS, which has the same did:plc
-	// directory; none: there is no such PDS.
+	// Peers are the accounts of a second reference PDS that shares the did:plc directory. If Peers
+	// is empty, the second PDS is not started.
 	Peers []string
-	// Hosting registers the API group of those who host guests as well.
+	// Hosting also registers the hosting API group.
 	Hosting bool
-	// Controllers is how many there are of infra-controller, of which one leads.
+	// Controllers is the number of infra-controller processes. They elect one leader.
 	Controllers int
-	// APIServerFlags, ControllerManagerFlags, ReplicaFlags and ControllerFlags follow
-	// ours on the command lines. "{dir}" in them is the plane's directory.
+	// APIServerFlags, ControllerManagerFlags, ReplicaFlags and ControllerFlags are appended to the
+	// default flags. "{dir}" is replaced with the control plane's directory.
 	APIServerFlags, ControllerManagerFlags, ReplicaFlags, ControllerFlags []string
-	// Files are written to the plane's directory before anything starts: what the
-	// flags name. The key is the path below it.
+	// Files maps relative paths to contents. The files are written to the control plane's directory
+	// before any process starts, so that flags can refer to them.
 	Files map[string]string
-	// NoControllerManager leaves it out.
+	// NoControllerManager disables kube-controller-manager.
 	NoControllerManager bool
-	// AtEnd ends what the controllers have left, once they have ended; nil: nothing is left.
+	// AtEnd, if set, is called after the controllers have stopped, to clean up anything that they
+	// left running.
 	AtEnd func(*Plane) error
-	// NoRepo leaves out the AtprotoRepo "default": objects are private then.
+	// NoRepo omits the default AtprotoRepo, so that objects have no records.
 	NoRepo bool
-	// EndpointDelay is how long new connections still go to a replica that was told
-	// to end: what a cluster takes to tell its nodes.
+	// EndpointDelay is how long a replica still receives new connections after SIGTERM. It
+	// simulates the time that a cluster needs to propagate an endpoint change.
 	EndpointDelay time.Duration
 }
 
 const (
-	// Namespace, in which the server runs.
+	// Namespace is the namespace in which the server runs.
 	Namespace = "infra-system"
-	// ServiceName of its Service.
+	// ServiceName is the name of the server's Service.
 	ServiceName = "infra-apiserver"
-	// ServiceAccount that it runs as.
+	// ServiceAccount is the service account that the server runs as.
 	ServiceAccount = "infra-apiserver"
 	// CredentialsNamespace holds the credentials of accounts.
 	CredentialsNamespace = "infra-credentials"
-	// RepoName is the default AtprotoRepo, and the name of its credentials.
+	// RepoName is the name of the default AtprotoRepo and of its credentials.
 	RepoName = "default"
 
 	// ownerName is the account of the default AtprotoRepo.
 	ownerName = "alice"
 
-	// startTimeout bounds the start of each part, on a machine that does much else.
-	// A start takes seconds.
+	// startTimeout limits the startup of each component. A normal start takes seconds, but the
+	// machine may be heavily loaded.
 	startTimeout = 3 * time.Minute
-	// stopTimeout is what a process gets between SIGTERM and SIGKILL: the
-	// terminationGracePeriodSeconds of the Deployment.
+	// stopTimeout is the time between SIGTERM and SIGKILL. It equals the Deployment's
+	// terminationGracePeriodSeconds.
 	stopTimeout = 90 * time.Second
-	// poll is how often a starting part is asked.
+	// poll is the interval between checks while waiting for a condition.
 	poll = 50 * time.Millisecond
 )

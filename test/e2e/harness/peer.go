@@ -12,8 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// startPeer starts the PDS of Options.Peers beside the first one, whose options it gives the
-// port of the directory that they share. The first has to be there for await to return.
+// startPeer starts the PDS for Options.Peers in the background, and sets the port of the shared
+// did:plc directory in first. await returns only after the first PDS has started.
 func (p *Plane) startPeer(first *testpds.Options) (await func() error, err error) {
 	if len(p.options.Peers) == 0 {
 		return func() error { return nil }, nil
@@ -25,7 +25,7 @@ func (p *Plane) startPeer(first *testpds.Options) (await func() error, err error
 	if err != nil {
 		return nil, err
 	}
-	address, err := testport.Free() // a PDS wants to be at 127.0.0.1 itself
+	address, err := testport.Free() // The reference PDS requires the address 127.0.0.1.
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func (p *Plane) startPeer(first *testpds.Options) (await func() error, err error
 
 func (p *Plane) peerURL() string { return "http://" + p.PeerLane.Addr }
 
-// AtPeer is for NewRepo: the account is one of Options.Peers.
+// AtPeer returns a NewRepo option for an account in Options.Peers.
 func (p *Plane) AtPeer(t testing.TB) func(*v1alpha1.AtprotoRepo) {
 	t.Helper()
 	return func(r *v1alpha1.AtprotoRepo) { r.Spec.PDS = p.peerURL() }

@@ -18,7 +18,7 @@ import (
 	"k8s.io/client-go/util/keyutil"
 )
 
-// Authority is a certificate authority of the plane.
+// Authority is a certificate authority for tests.
 type Authority struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
@@ -29,7 +29,7 @@ type Authority struct {
 // Pair is a certificate with its key, as PEM.
 type Pair struct{ Cert, Key []byte }
 
-// NewAuthority makes one that signs itself.
+// NewAuthority returns a self-signed certificate authority.
 func NewAuthority(name string) (*Authority, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -55,7 +55,7 @@ func (a *Authority) Client(user string, groups ...string) (Pair, error) {
 	})
 }
 
-// Serving issues a certificate for names, which may be addresses.
+// Serving issues a serving certificate for the given DNS names or IP addresses.
 func (a *Authority) Serving(names ...string) (Pair, error) {
 	template := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: names[0]},
@@ -102,8 +102,8 @@ func sign(template, parent *x509.Certificate, key, signer *ecdsa.PrivateKey) (*x
 	return x509.ParseCertificate(der)
 }
 
-// pki is what the programs of the plane authenticate with. CAs are apart: none of
-// them vouches for what another signs.
+// pki contains the control plane's certificate authorities. They are independent, so a certificate
+// from one is not valid for another.
 type pki struct {
 	cluster, frontProxy, serving *Authority
 }
@@ -141,7 +141,7 @@ func (p *pki) write(dir string, n network) error {
 		}
 		files[name+".crt"], files[name+".key"] = pair.Cert, pair.Key
 	}
-	// Any certificate's key will do for service account tokens.
+	// Service account tokens can be signed with any key pair.
 	accounts, err := p.cluster.Client("service-accounts")
 	if err != nil {
 		return err

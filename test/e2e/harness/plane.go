@@ -24,46 +24,47 @@ import (
 
 // Plane is a running control plane.
 type Plane struct {
-	// Etcd, APIServer and ControllerManager are its processes.
+	// Etcd, APIServer and ControllerManager are the Kubernetes processes.
 	Etcd, APIServer, ControllerManager *Process
-	// Replicas of infra-apiserver.
+	// Replicas are the infra-apiserver processes.
 	Replicas []*Replica
-	// Balancer is in front of them.
+	// Balancer distributes connections to the replicas.
 	Balancer *Balancer
-	// Controllers of the plane, and the way by which all of them reach kube-apiserver.
+	// Controllers are the infra-controller processes. They all connect to kube-apiserver through
+	// ControllerLane.
 	Controllers    []*Controller
 	ControllerLane *Lane
-	// PDS is the reference PDS, and Proxy what the server takes for it.
+	// PDS is the reference PDS. The server connects to it through Proxy, which injects faults.
 	PDS   *testpds.Server
 	Proxy *testproxy.Proxy
-	// PeerPDS is the second PDS, of Options.Peers, and PeerLane the way to it that the DID
-	// documents of its accounts name.
+	// PeerPDS is the second PDS, which hosts Options.Peers. The DID documents of its accounts point
+	// to PeerLane.
 	PeerPDS  *testpds.Server
 	PeerLane *Lane
-	// Repo is the account's repository, past the server and the proxy.
+	// Repo is a client for the default account's repository. It bypasses the server and the proxy.
 	Repo *atproto.Client
 
-	database   *testpostgres.Server // of the replicas; nil: they share kube-apiserver's etcd
+	database   *testpostgres.Server // the replicas' store, or nil if they share kube-apiserver's etcd
 	options    Options
 	accounts   map[string]*Account
 	dir        string
-	root       string // of the module
+	root       string // the module's root directory
 	net        network
-	claim      io.Closer // of net; nil: there is none yet
+	claim      io.Closer // the reservation of net, or nil before it is reserved
 	pki        *pki
 	admin      Pair
-	frontProxy Pair // kube-apiserver's, for calls to us
+	frontProxy Pair // kube-apiserver's client certificate for requests to the replicas
 	clients    *Clients
 	slice      slice
 	spawner    *spawner
 	started    []*Process
 	mu         sync.Mutex // guards started
 	loops      sync.WaitGroup
-	running    context.Context //nolint:containedctx // of the loops: it ends with the plane
+	running    context.Context //nolint:containedctx // the context of the background loops, which Stop cancels
 	end        context.CancelFunc
 }
 
-// Start starts a plane. What it started before an error has ended when it returns.
+// Start starts a control plane. If it fails, it stops all components before it returns.
 func Start(ctx context.Context, o Options) (_ *Plane, err error) {
 	if o.Replicas == 0 {
 		o.Replicas = 2
@@ -117,7 +118,7 @@ func Start(ctx context.Context, o Options) (_ *Plane, err error) {
 	return p, g.Wait()
 }
 
-// prepare makes the directory with everything that the programs read.
+// prepare creates the directory with all files that the processes read.
 func (p *Plane) prepare() error {
 	var err error
 	if p.root, err = testkubectl.ModuleRoot(); err != nil {
@@ -158,7 +159,7 @@ func (p *Plane) prepare() error {
 	return p.identities()
 }
 
-// identities makes the kubeconfigs, and the admin's clients.
+// identities writes the kubeconfigs and creates the admin's clients.
 func (p *Plane) identities() error {
 	for name, user := range map[string]*Pair{"admin": &p.admin, "front-proxy": &p.frontProxy, "kcm": {}} {
 		var err error
@@ -203,7 +204,7 @@ func (p *Plane) startPDS() error {
 // owner is the account of the default AtprotoRepo.
 func (p *Plane) owner() *Account { return p.accounts[ownerName] }
 
-// startReplicas starts them with the balancer in front.
+// startReplicas starts the replicas and their balancer.
 func (p *Plane) startReplicas(ctx context.Context) error {
 	probe, err := rest.HTTPClientFor(&rest.Config{TLSClientConfig: rest.TLSClientConfig{CAData: p.pki.serving.PEM, ServerName: ServerName}})
 	if err != nil {
@@ -241,8 +242,8 @@ func (p *Plane) startReplicas(ctx context.Context) error {
 	return g.Wait()
 }
 
-// Stop ends everything, at once: how a replica ends in good order, Replica.Stop
-// tests. An error says what did not end.
+// Stop kills all processes immediately, and returns any cleanup errors. Use Replica.Stop to test a
+// graceful shutdown.
 func (p *Plane) Stop() error {
 	var errs []error
 	p.end()
@@ -283,11 +284,11 @@ func (p *Plane) Stop() error {
 	return errors.Join(errs...)
 }
 
-// Dir of the plane, with the logs.
+// Dir returns the control plane's directory, which contains the logs.
 func (p *Plane) Dir() string { return p.dir }
 
-// file below the plane's directory.
+// file returns the path of a file in the control plane's directory.
 func (p *Plane) file(name string) string { return filepath.Join(p.dir, name) }
 
-// pem is a file of the PKI.
+// pem returns the path of a certificate or key file.
 func (p *Plane) pem(name string) string { return filepath.Join(p.dir, "pki", name) }

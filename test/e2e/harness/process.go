@@ -15,15 +15,15 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 )
 
-// spawner starts processes that don't outlive the test binary: the kernel kills
-// them when the thread that started them ends. So all are started by one goroutine
-// that keeps its thread until close.
+// spawner starts processes that cannot outlive the test binary. The kernel kills a process when the
+// thread that started it exits, so one goroutine starts all processes and stays locked to its
+// thread until close.
 type spawner struct{ work chan func() }
 
 func newSpawner() *spawner {
 	s := &spawner{make(chan func())}
 	go func() {
-		runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine
+		runtime.LockOSThread() // The thread is never unlocked, so it exits with the goroutine.
 		for f := range s.work {
 			f()
 		}
@@ -33,26 +33,26 @@ func newSpawner() *spawner {
 
 func (s *spawner) close() { close(s.work) }
 
-// Process is one running program of the plane. A goroutine reaps it.
+// Process is a child process of the control plane. A goroutine waits for it to exit.
 type Process struct {
 	name, log string
 	cmd       *exec.Cmd
-	done      chan struct{} // closed once it ended; err is set then
+	done      chan struct{} // closed after the process has exited and err is set
 	err       error
 }
 
-// start runs a program; what it prints is appended to its log.
+// start starts a program and appends its output to the log file.
 func (s *spawner) start(name, log, binary string, args []string) (*Process, error) {
 	out, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	defer out.Close() //nolint:errcheck // the process has its own
+	defer out.Close() //nolint:errcheck // the child has its own descriptor
 	p := &Process{name: name, log: log, cmd: exec.Command(binary, args...), done: make(chan struct{})}
 	p.cmd.Stdout, p.cmd.Stderr = out, out
 	p.cmd.Dir = filepath.Dir(log)
-	// A group of its own: a signal from the terminal is for the test, and whatever
-	// it forks ends with it.
+	// A separate process group keeps terminal signals away from the process, and allows killing its
+	// children with it.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	started := make(chan error)
 	s.work <- func() { started <- p.cmd.Start() }
@@ -66,43 +66,43 @@ func (s *spawner) start(name, log, binary string, args []string) (*Process, erro
 	return p, nil
 }
 
-// PID of the process.
+// PID returns the process ID.
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 
-// Done is closed once the process has ended.
+// Done returns a channel that is closed when the process has exited.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
-// Err says how it ended, once Done is closed: nil with exit code 0.
+// Err waits for the process to exit, and returns nil if the exit code is 0.
 func (p *Process) Err() error {
 	<-p.done
 	return p.err
 }
 
-// ended is how it ended, as an error in any case.
-func (p *Process) ended() error {
+// exitError describes the exit status as an error, even if the exit code is 0.
+func (p *Process) exitError() error {
 	if p.err == nil {
 		return errors.New("exit status 0")
 	}
 	return p.err
 }
 
-// Signal sends a signal to it; what has ended gets none.
+// Signal sends a signal to the process. It does nothing if the process has exited.
 func (p *Process) Signal(s syscall.Signal) { _ = p.cmd.Process.Signal(s) }
 
-// kill ends it with its group, at once.
+// kill sends SIGKILL to the process group and waits for the process to exit.
 func (p *Process) kill() {
-	_ = syscall.Kill(-p.PID(), syscall.SIGKILL) // it may have ended
+	_ = syscall.Kill(-p.PID(), syscall.SIGKILL) // The process may have exited already.
 	<-p.done
 }
 
-// stop ends it in good order; an error says that it had to be killed.
+// stop shuts the process down with SIGTERM. It returns an error if the process had to be killed.
 func (p *Process) stop() error {
 	p.Signal(syscall.SIGTERM)
 	return p.awaitEnd()
 }
 
-// awaitEnd waits for the end of what was told to end. (A second signal would end it
-// without order.)
+// awaitEnd waits for a process that has received SIGTERM to exit. It sends no second SIGTERM,
+// because that would abort the graceful shutdown.
 func (p *Process) awaitEnd() error {
 	select {
 	case <-p.done:
@@ -113,15 +113,15 @@ func (p *Process) awaitEnd() error {
 	}
 }
 
-// await asks until it is ready, and says how things stand where it doesn't become
-// so, or ends.
-func (p *Process) await(ctx context.Context, ask func(context.Context) error) error {
+// await calls check until it returns nil. If the process exits or the wait times out, the error
+// includes the end of the process's log.
+func (p *Process) await(ctx context.Context, check func(context.Context) error) error {
 	err := eventually(ctx, func(ctx context.Context) error {
 		select {
 		case <-p.done:
-			return fatal{fmt.Errorf("it ended: %w", p.ended())}
+			return fatal{fmt.Errorf("the process exited: %w", p.exitError())}
 		default:
-			return ask(ctx)
+			return check(ctx)
 		}
 	})
 	if err != nil {
@@ -130,20 +130,20 @@ func (p *Process) await(ctx context.Context, ask func(context.Context) error) er
 	return nil
 }
 
-// fatal is an error that no waiting mends.
+// fatal wraps an error that makes eventually stop retrying.
 type fatal struct{ error }
 
-// eventually asks until there is no error, for as long as a start may take.
-func eventually(ctx context.Context, ask func(context.Context) error) error {
+// eventually calls check until it returns nil or startTimeout expires.
+func eventually(ctx context.Context, check func(context.Context) error) error {
 	var last error
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	err := wait.PollUntilContextCancel(ctx, poll, true, func(ctx context.Context) (bool, error) {
-		err := ask(ctx)
+		err := check(ctx)
 		if f := (fatal{}); errors.As(err, &f) {
 			return false, f.error
 		}
-		if err == nil || ctx.Err() == nil { // what a cut request says is nothing new
+		if err == nil || ctx.Err() == nil { // Keep the previous error if the timeout canceled this request.
 			last = err
 		}
 		return err == nil, nil
@@ -154,7 +154,7 @@ func eventually(ctx context.Context, ask func(context.Context) error) error {
 	return err
 }
 
-// tail is the last lines of a file, for a person.
+// tail returns the last lines of a file for use in an error message.
 func tail(file string, lines int) string {
 	b, err := os.ReadFile(file)
 	if err != nil {

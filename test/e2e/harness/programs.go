@@ -7,8 +7,7 @@ import (
 	"testing"
 )
 
-// Run starts a program of bin/ and kills it at the test's end. What it prints is in
-// Log(name).
+// Run starts a program from bin/ and kills it when the test ends. Log(name) returns its output.
 func (p *Plane) Run(t testing.TB, name, program string, args ...string) *Process {
 	t.Helper()
 	proc, err := p.start(name, program, args...)
@@ -19,7 +18,7 @@ func (p *Plane) Run(t testing.TB, name, program string, args ...string) *Process
 	return proc
 }
 
-// start a program of bin/, which the plane ends if nobody does before.
+// start starts a program from bin/. Stop kills it if it is still running.
 func (p *Plane) start(name, binary string, args ...string) (*Process, error) {
 	proc, err := p.spawner.start(name, p.file(name+".log"), p.binary(binary), args)
 	if err == nil {
@@ -41,9 +40,8 @@ func (p *Plane) binary(name string) string {
 	return filepath.Join(p.root, "bin", name)
 }
 
-// Log is what a process has printed: "etcd", "kube-apiserver",
-// "kube-controller-manager", or a Replica's name; of a replica that was started
-// again, everything.
+// Log returns the output of a process, including the output from before any restart. The name is
+// "etcd", "kube-apiserver", "kube-controller-manager" or the name of a Replica.
 func (p *Plane) Log(t testing.TB, name string) string {
 	t.Helper()
 	b, err := os.ReadFile(p.file(name + ".log"))
@@ -53,13 +51,13 @@ func (p *Plane) Log(t testing.TB, name string) string {
 	return string(b)
 }
 
-// Mark is where a log stands now; LogSince reads on from there.
+// Mark returns the current length of a log, for use with LogSince.
 func (p *Plane) Mark(t testing.TB, name string) int {
 	t.Helper()
 	return len(p.Log(t, name))
 }
 
-// LogSince are the lines of a log after a mark.
+// LogSince returns the lines that were logged after a mark.
 func (p *Plane) LogSince(t testing.TB, name string, mark int) []string {
 	t.Helper()
 	return strings.Split(strings.TrimSpace(p.Log(t, name)[mark:]), "\n")

@@ -9,16 +9,16 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Collections of our kinds, in repositories.
+// These are the atproto collections that store deployments.
 const (
 	InfraCollection          = "computer.socialweb.infra"
 	EphemeralInfraCollection = "computer.socialweb.ephemeralInfra"
 )
 
-// maxWrites is how many writes the PDS takes at once.
+// maxWrites is the PDS's limit on the number of writes in one applyWrites call.
 const maxWrites = 200
 
-// CreateRecords makes records past the server, many at once: value gives each by its
+// CreateRecords creates records directly in the PDS, in batches. value returns the record for each
 // key.
 func (p *Plane) CreateRecords(t testing.TB, collection string, rkeys []string, value func(rkey string) map[string]any) {
 	t.Helper()
@@ -31,7 +31,7 @@ func (p *Plane) CreateRecords(t testing.TB, collection string, rkeys []string, v
 	}
 }
 
-// DeleteRecords deletes records past the server, many at once.
+// DeleteRecords deletes records directly in the PDS, in batches.
 func (p *Plane) DeleteRecords(t testing.TB, collection string, rkeys []string) {
 	t.Helper()
 	if err := p.deleteRecords(context.WithoutCancel(t.Context()), collection, rkeys); err != nil {
@@ -60,11 +60,11 @@ func (p *Plane) applyWrites(ctx context.Context, rkeys []string, write func(rkey
 	return nil
 }
 
-// Empty deletes every object but the default AtprotoRepo. It is for cleanups of
-// cases that have the plane for themselves.
+// Empty deletes all deployments and all AtprotoRepos except the default one. Use it only to clean
+// up after tests that do not run in parallel.
 func (p *Plane) Empty(t testing.TB) {
 	t.Helper()
-	// What is in flight, or not yet known, is refused for a moment.
+	// Deletions can fail briefly while writes are in flight or records are not ingested yet.
 	if err := eventually(context.WithoutCancel(t.Context()), p.empty); err != nil {
 		t.Error(Explain(err))
 	}
@@ -73,7 +73,7 @@ func (p *Plane) Empty(t testing.TB) {
 func (p *Plane) empty(ctx context.Context) error {
 	client := p.clients.Infra.SocialwebV1alpha1()
 	for _, collection := range []string{InfraCollection, EphemeralInfraCollection} {
-		for { // pages of what is there
+		for { // Delete one page at a time.
 			records, _, err := p.Repo.ListRecords(ctx, collection, "", 100)
 			if err != nil {
 				return err
@@ -90,7 +90,7 @@ func (p *Plane) empty(ctx context.Context) error {
 			}
 		}
 	}
-	// What is left has no record, or a finalizer.
+	// The remaining objects either have no record or have a finalizer.
 	infras, err := client.Infras().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return err

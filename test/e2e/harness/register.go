@@ -27,27 +27,27 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// ServerName is what the replicas' certificate is for: the aggregator asks for it,
-// whatever address it dials.
+// ServerName is the name in the replicas' serving certificate. The aggregator verifies this name
+// regardless of the address that it dials.
 const ServerName = ServiceName + "." + Namespace + ".svc"
 
-// APIServices is their resource.
+// APIServices is the resource of APIService objects.
 var APIServices = schema.GroupVersionResource{Group: "apiregistration.k8s.io", Version: "v1", Resource: "apiservices"}
 
-// APIServiceName is that of ours.
+// APIServiceName is the name of this server's APIService.
 const APIServiceName = "v1alpha1.socialweb.computer"
 
 //go:embed service.yaml
 var serviceManifest string
 
-// accountManifests are those of a deployment, below deployBase: replicas and controllers
-// have the rights that it gives, and no other.
+// accountManifests are the production manifests in deployBase that define the service accounts. The
+// replicas and controllers have only the permissions that these manifests grant.
 var accountManifests = []string{"namespace.yaml", "namespaces.yaml", "serviceaccount.yaml", "rbac.yaml", "roles.yaml", "controller-rbac.yaml"}
 
 const deployBase = "artifacts/deploy/base"
 
-// account makes what the replicas are to the cluster: a ServiceAccount with its
-// rights, and a kubeconfig with a token of it, as a pod has.
+// account creates the replicas' ServiceAccount and permissions, and writes a kubeconfig with its
+// token.
 func (p *Plane) account(ctx context.Context) error {
 	var args []string
 	for _, name := range accountManifests {
@@ -65,8 +65,8 @@ func (p *Plane) account(ctx context.Context) error {
 	return writeKubeconfig(p.file("replica.kubeconfig"), c)
 }
 
-// register makes Service, EndpointSlice and APIService, and waits until the
-// aggregator serves it.
+// register creates the Service, EndpointSlice and APIService, and waits until the aggregator serves
+// the API.
 func (p *Plane) register(ctx context.Context) error {
 	manifest, err := p.service()
 	if err != nil {
@@ -79,8 +79,8 @@ func (p *Plane) register(ctx context.Context) error {
 	return eventually(ctx, func(ctx context.Context) error { return p.availableIs(ctx, true) })
 }
 
-// availableIs says whether the APIService's condition Available is as wanted, and where it
-// is, whether everything in kube-apiserver has followed it.
+// availableIs returns nil if the APIService's Available condition equals want. If want is true,
+// kube-apiserver must also serve the API.
 func (p *Plane) availableIs(ctx context.Context, want bool) error {
 	got, message, err := p.available(ctx)
 	if err == nil && got != want {
@@ -92,9 +92,8 @@ func (p *Plane) availableIs(ctx context.Context, want bool) error {
 	return p.served(ctx)
 }
 
-// served says whether the aggregator passes requests on to us, and whether the cluster's
-// discovery has our kinds as we have them: both learn of the condition later than who
-// reads it, each by itself.
+// served returns nil if the aggregator forwards requests to the replicas and aggregated discovery
+// is current for this API. Each of these can lag behind the Available condition.
 func (p *Plane) served(ctx context.Context) error {
 	client, err := rest.HTTPClientFor(p.Config())
 	if err != nil {
@@ -123,10 +122,10 @@ func (p *Plane) served(ctx context.Context) error {
 			}
 		}
 	}
-	return errors.New("discovery has not our group as it is")
+	return errors.New("the API group is missing or stale in discovery")
 }
 
-// available reads the APIService's condition Available.
+// available reads the APIService's Available condition.
 func (p *Plane) available(ctx context.Context) (available bool, message string, err error) {
 	o, err := p.clients.Dynamic.Resource(APIServices).Get(ctx, APIServiceName, metav1.GetOptions{})
 	if err != nil {
@@ -141,7 +140,7 @@ func (p *Plane) available(ctx context.Context) (available bool, message string, 
 	return false, "no condition", err
 }
 
-// service is the manifest of Service, EndpointSlice and APIService.
+// service returns the manifest of the Service, EndpointSlice and APIService.
 func (p *Plane) service() (io.Reader, error) {
 	t, err := template.New("").Parse(serviceManifest)
 	if err != nil {
@@ -166,21 +165,21 @@ func (p *Plane) apply(ctx context.Context, stdin io.Reader, args ...string) erro
 	return nil
 }
 
-// endpoints of the slice, as kube-controller-manager would make them of pods. Their
-// addresses are never dialled: the aggregator dials the Service's.
+// endpoints returns the EndpointSlice entries that kube-controller-manager would create for pods.
+// The aggregator dials the Service's address, so their addresses are never used.
 func (p *Plane) endpoints() []discoveryv1.Endpoint {
 	out := make([]discoveryv1.Endpoint, len(p.Replicas))
 	for i, r := range p.Replicas {
 		ready := p.Balancer.isReady(r.Addr)
 		out[i] = discoveryv1.Endpoint{
-			Addresses:  []string{fmt.Sprintf("192.0.2.%d", replicaHost+i)}, // for documentation: a slice may not name loopback
+			Addresses:  []string{fmt.Sprintf("192.0.2.%d", replicaHost+i)}, // An EndpointSlice cannot contain loopback addresses, so use a documentation range.
 			Conditions: discoveryv1.EndpointConditions{Ready: &ready, Serving: &ready},
 		}
 	}
 	return out
 }
 
-// writeSlice tells the cluster which replicas are ready.
+// writeSlice updates the EndpointSlice with the readiness of each replica.
 func (p *Plane) writeSlice(ctx context.Context) error {
 	endpoints := p.endpoints()
 	patch, err := json.Marshal(map[string]any{"endpoints": endpoints})

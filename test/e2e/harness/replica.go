@@ -12,10 +12,10 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// Replica is one infra-apiserver of the plane, at an address of its own. It may be
-// stopped and started by one test at a time.
+// Replica is one infra-apiserver process with its own address. Only one test at a time may stop and
+// start it.
 type Replica struct {
-	// Name is infra-apiserver-0, …-1: that of its log too.
+	// Name is the name of the replica and of its log, such as infra-apiserver-0.
 	Name string
 	// Addr is its own address, HOST:PORT.
 	Addr string
@@ -25,11 +25,11 @@ type Replica struct {
 	probe *http.Client
 
 	mu      sync.Mutex
-	process *Process // nil: it was never started
-	ending  bool     // it was told to end
+	process *Process // nil until the first start
+	ending  bool     // true after Stop or Kill
 }
 
-// replicaFlags are what a pod of the Deployment has.
+// replicaFlags returns flags that correspond to those of the server's Deployment.
 func (p *Plane) replicaFlags(r *Replica) []string {
 	flags := []string{
 		"serve", p.store(),
@@ -37,13 +37,13 @@ func (p *Plane) replicaFlags(r *Replica) []string {
 		"--bind-address=" + p.net.host(replicaHost+r.index), fmt.Sprintf("--secure-port=%d", replicaPort),
 		"--tls-cert-file=" + p.pem("serving.crt"), "--tls-private-key-file=" + p.pem("serving.key"),
 		"--credentials-namespace=" + CredentialsNamespace, "--plc-url=" + p.PDS.PLCURL,
-		// Everything is on loopback, and the PDS is the test's own.
+		// The PDS runs on loopback and serves only the tests.
 		"--allow-private-addresses", "--pds-look-rate=10",
 	}
 	return append(flags, p.expand(p.options.ReplicaFlags)...)
 }
 
-// store is the flag that says what has the replicas' objects.
+// store returns the flag that selects the replicas' store.
 func (p *Plane) store() string {
 	if p.database != nil {
 		return "--database=" + p.database.DSN()
@@ -51,14 +51,14 @@ func (p *Plane) store() string {
 	return "--etcd-servers=" + p.EtcdURL()
 }
 
-// Process of the replica, running or not.
+// Process returns the replica's most recent process, which may have exited.
 func (r *Replica) Process() *Process {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.process
 }
 
-// Direct is a config of the same user that goes straight to the replica's port.
+// Direct returns a copy of c that connects to the replica directly, bypassing the aggregator.
 func (r *Replica) Direct(c *rest.Config) *rest.Config {
 	c = rest.CopyConfig(c)
 	c.Host = "https://" + r.Addr
@@ -67,8 +67,8 @@ func (r *Replica) Direct(c *rest.Config) *rest.Config {
 	return c
 }
 
-// Start starts it, with further flags for this time, and waits until the Service
-// has it.
+// Start starts the replica and waits until it is a ready endpoint of the Service. The extra flags
+// apply only to this run.
 func (r *Replica) Start(t testing.TB, flags ...string) {
 	t.Helper()
 	if err := r.start(t.Context(), flags...); err != nil {
@@ -76,7 +76,7 @@ func (r *Replica) Start(t testing.TB, flags ...string) {
 	}
 }
 
-// Launch starts it and waits for nothing.
+// Launch starts the replica without waiting for it to become ready.
 func (r *Replica) Launch(t testing.TB, flags ...string) *Process {
 	t.Helper()
 	p, err := r.launch(flags...)
@@ -86,8 +86,9 @@ func (r *Replica) Launch(t testing.TB, flags ...string) *Process {
 	return p
 }
 
-// Stop ends it as a cluster ends a pod: SIGTERM, and no new connections from
-// Options.EndpointDelay later on. It waits for the end, which must be clean.
+// Stop terminates the replica like a pod. It sends SIGTERM, removes the replica from the Service
+// after Options.EndpointDelay, and waits for the process to exit. The test fails unless the exit is
+// clean.
 func (r *Replica) Stop(t testing.TB) {
 	t.Helper()
 	if err := r.stop(); err != nil {
@@ -95,7 +96,7 @@ func (r *Replica) Stop(t testing.TB) {
 	}
 }
 
-// Kill ends it without warning.
+// Kill sends SIGKILL to the replica.
 func (r *Replica) Kill(t testing.TB) {
 	t.Helper()
 	p := r.Process()
@@ -126,13 +127,13 @@ func (r *Replica) start(ctx context.Context, flags ...string) error {
 		if !r.plane.Balancer.isReady(r.Addr) {
 			return getOK(ctx, r.probe, "https://"+r.Addr+"/readyz?verbose")
 		}
-		return r.knows(ctx)
+		return r.checkAuthentication(ctx)
 	})
 }
 
-// knows says whether it takes the cluster's users, and those that the aggregator
-// names, for who they are.
-func (r *Replica) knows(ctx context.Context) error {
+// checkAuthentication returns nil if the replica accepts both the cluster's client certificates and
+// the aggregator's identity headers.
+func (r *Replica) checkAuthentication(ctx context.Context) error {
 	aggregator := r.Direct(r.plane.config(r.plane.frontProxy))
 	aggregator.Wrap(func(next http.RoundTripper) http.RoundTripper {
 		return asAdmin{next}
@@ -149,7 +150,7 @@ func (r *Replica) knows(ctx context.Context) error {
 	return nil
 }
 
-// asAdmin adds the headers by which the aggregator names a user.
+// asAdmin adds the headers with which the aggregator identifies the admin.
 type asAdmin struct{ next http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.
@@ -180,7 +181,7 @@ func (r *Replica) stop() error {
 	return nil
 }
 
-// leave takes it out of the Service for good.
+// leave removes the replica from the Service until its next start.
 func (r *Replica) leave() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -188,21 +189,21 @@ func (r *Replica) leave() {
 	r.plane.ready(r, false, nil)
 }
 
-// unreadyAfter is how many probes in a row have to fail, over how long a time, and
-// probeTimeout how long one may take: as the Deployment has it, whose probes are 3 s
-// apart. etcd may well be slow for a while on a busy machine.
+// These values match the Deployment's readiness probe, which runs every 3 s. A replica becomes
+// unready after unreadyAfter consecutive failures that span at least unreadyOver. This tolerates an
+// etcd that is briefly slow on a busy machine.
 const (
 	unreadyAfter = 3
 	unreadyOver  = (unreadyAfter - 1) * 3 * time.Second
 	probeTimeout = 5 * time.Second
 )
 
-// watchReadiness is the kubelet: it asks the replica whether it is ready, and tells
-// the Service. A replica that has ended is out at once.
+// watchReadiness probes the replica and updates the Service, as a kubelet would. A replica that has
+// exited becomes unready immediately.
 func (r *Replica) watchReadiness(ctx context.Context) {
 	tick := time.NewTicker(poll)
 	defer tick.Stop()
-	var first time.Time // of those that failed
+	var first time.Time // the time of the first consecutive failure
 	for failed := 0; ; {
 		select {
 		case <-ctx.Done():
@@ -223,8 +224,8 @@ func (r *Replica) watchReadiness(ctx context.Context) {
 	}
 }
 
-// probed says whether it runs, and what it says against its being ready.
-func (r *Replica) probed(ctx context.Context) (up bool, objection error) {
+// probed reports whether the replica is running, and returns the error from its readiness probe.
+func (r *Replica) probed(ctx context.Context) (up bool, probeErr error) {
 	p := r.Process()
 	if p == nil {
 		return false, nil
@@ -234,14 +235,14 @@ func (r *Replica) probed(ctx context.Context) (up bool, objection error) {
 	answered := make(chan struct{})
 	go func() {
 		defer close(answered)
-		objection = getOK(ctx, r.probe, "https://"+r.Addr+"/readyz")
+		probeErr = getOK(ctx, r.probe, "https://"+r.Addr+"/readyz")
 	}()
 	select {
 	case <-p.Done():
 		cancel()
-		<-answered // its goroutine has ended
+		<-answered // Wait for the probe's goroutine to finish.
 		return false, p.Err()
 	case <-answered:
-		return true, objection
+		return true, probeErr
 	}
 }

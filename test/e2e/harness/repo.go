@@ -15,8 +15,7 @@ import (
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
 
-// repo makes the default AtprotoRepo with its credentials, and waits until it can be
-// read.
+// repo creates the default AtprotoRepo and its credentials, and waits until Infras can be listed.
 func (p *Plane) repo(ctx context.Context) error {
 	if err := p.newRepo(ctx, RepoName, p.owner(), func(r *v1alpha1.AtprotoRepo) { r.Spec.Default = true }); err != nil {
 		return err
@@ -27,8 +26,9 @@ func (p *Plane) repo(ctx context.Context) error {
 	})
 }
 
-// NewRepo makes an AtprotoRepo of an account with its credentials, and waits until it
-// is ready. It goes with the plane. The PDS is what change names, else the proxy.
+// NewRepo creates an AtprotoRepo and credentials for an account, and waits until the AtprotoRepo is
+// ready. It exists until the control plane stops. Its PDS is the fault proxy unless change sets
+// another URL.
 func (p *Plane) NewRepo(t testing.TB, name string, a *testpds.Client, change ...func(*v1alpha1.AtprotoRepo)) {
 	t.Helper()
 	if err := p.newRepo(t.Context(), name, a, change...); err != nil {
@@ -79,7 +79,7 @@ func (p *Plane) newRepo(ctx context.Context, name string, a *Account, change ...
 	return p.granted(ctx, name, repo.Spec.Access)
 }
 
-// Granted waits until every replica grants an access to an AtprotoRepo's account.
+// Granted waits until every replica enforces the given access level for an AtprotoRepo.
 func (p *Plane) Granted(t testing.TB, name string, access v1alpha1.RepoAccess) {
 	t.Helper()
 	if err := p.granted(t.Context(), name, access); err != nil {
@@ -87,8 +87,8 @@ func (p *Plane) Granted(t testing.TB, name string, access v1alpha1.RepoAccess) {
 	}
 }
 
-// granted asks the replicas: an AtprotoRepo's status is the word of one of them, and each
-// follows it by itself.
+// granted checks each replica directly. Only one replica writes the AtprotoRepo's status, and the
+// others may apply a change later.
 func (p *Plane) granted(ctx context.Context, name string, access v1alpha1.RepoAccess) error {
 	for _, r := range p.Replicas {
 		c, err := newClients(r.Direct(p.Config()))
@@ -101,7 +101,7 @@ func (p *Plane) granted(ctx context.Context, name string, access v1alpha1.RepoAc
 				return err
 			}
 			if refusal := fmt.Sprintf("%q is %s:", name, access); !apierrors.IsForbidden(err) || !strings.Contains(err.Error(), refusal) {
-				return fmt.Errorf("no refusal with %s: %v", refusal, err) //nolint:errorlint // there may be none
+				return fmt.Errorf("want a Forbidden error containing %s, got %v", refusal, err) //nolint:errorlint // err may be nil
 			}
 			return nil
 		}); err != nil {
@@ -111,7 +111,7 @@ func (p *Plane) granted(ctx context.Context, name string, access v1alpha1.RepoAc
 	return nil
 }
 
-// tryRepo makes an Infra with a record in the account of an AtprotoRepo, and deletes it.
+// tryRepo creates an Infra with a record in an AtprotoRepo's account, and then deletes it.
 func tryRepo(ctx context.Context, infras typed.InfraInterface, repo string) error {
 	o := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{GenerateName: "try-"}}
 	o.Spec.Record = &v1alpha1.RecordBinding{RepoRef: v1alpha1.RepoReference{Name: repo}}

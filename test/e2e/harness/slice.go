@@ -13,11 +13,11 @@ import (
 	applycorev1 "k8s.io/client-go/applyconfigurations/core/v1"
 )
 
-// slice keeps the EndpointSlice up with the replicas. kube-apiserver may be away
-// meanwhile: what could not be written is written later.
+// slice tracks whether the EndpointSlice needs an update. If kube-apiserver is unavailable, the
+// update is retried later.
 type slice struct {
 	mu     sync.Mutex
-	wanted bool // the object is there
+	wanted bool // true once the EndpointSlice exists
 	dirty  bool
 }
 
@@ -43,16 +43,16 @@ func (s *slice) take() bool {
 	return take
 }
 
-// ready tells the Service whether a replica takes connections; service.log says why
-// not.
-func (p *Plane) ready(r *Replica, ready bool, objection error) {
+// ready sets whether a replica receives new connections, and logs each change with its reason to
+// service.log.
+func (p *Plane) ready(r *Replica, ready bool, reason error) {
 	if !p.Balancer.set(r.Addr, ready) {
 		return
 	}
 	p.slice.change()
 	log, err := os.OpenFile(p.file("service.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err == nil {
-		_, err = fmt.Fprintf(log, "%s %s ready=%t %v\n", time.Now().Format(time.RFC3339Nano), r.Name, ready, objection)
+		_, err = fmt.Fprintf(log, "%s %s ready=%t %v\n", time.Now().Format(time.RFC3339Nano), r.Name, ready, reason)
 		err = errors.Join(err, log.Close())
 	}
 	if err != nil {
@@ -60,7 +60,7 @@ func (p *Plane) ready(r *Replica, ready bool, objection error) {
 	}
 }
 
-// syncSlice writes the slice when it has changed.
+// syncSlice updates the EndpointSlice if the readiness of a replica has changed.
 func (p *Plane) syncSlice(ctx context.Context) {
 	if p.slice.take() && p.writeSlice(ctx) != nil {
 		p.slice.change()
