@@ -20,11 +20,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// untyped kinds: one has no type, the others' need a module that nothing else does.
+// untyped lists the kinds that are not decoded. InfraEndpointSlice has no Go type, and the others
+// would require an extra module.
 var untyped = []string{"InfraEndpointSlice", "Workspace", "WorkspaceType"}
 
-// decoder knows every other type of the manifests, and takes no field that its type
-// doesn't have.
+// decoder returns a strict decoder for all other kinds in the manifests.
 func decoder(t *testing.T) runtime.Decoder {
 	t.Helper()
 	scheme := runtime.NewScheme()
@@ -39,8 +39,9 @@ func decoder(t *testing.T) runtime.Decoder {
 	return serializer.NewCodecFactory(scheme, serializer.EnableStrict).UniversalDeserializer()
 }
 
-// everything of all files, by file. Each object has to be what its type says.
-func everything(t *testing.T) map[string][]runtime.Object {
+// decodeAll returns the objects of every manifest, by file. The test fails if an object does not
+// match its Go type.
+func decodeAll(t *testing.T) map[string][]runtime.Object {
 	t.Helper()
 	d, out := decoder(t), map[string][]runtime.Object{}
 	err := fs.WalkDir(kcp.Files, ".", func(path string, e fs.DirEntry, err error) error {
@@ -78,11 +79,11 @@ func everything(t *testing.T) map[string][]runtime.Object {
 	return out
 }
 
-// decoded are the objects of a type in all files.
+// decoded returns all objects of type T in the manifests.
 func decoded[T runtime.Object](t *testing.T) []T {
 	t.Helper()
 	var out []T
-	for _, objects := range everything(t) {
+	for _, objects := range decodeAll(t) {
 		for _, obj := range objects {
 			if o, ok := obj.(T); ok {
 				out = append(out, o)
@@ -92,18 +93,18 @@ func decoded[T runtime.Object](t *testing.T) []T {
 	return out
 }
 
-// only is the one object of a type.
+// only returns the single object of type T.
 func only[T runtime.Object](t *testing.T) T {
 	t.Helper()
 	all := decoded[T](t)
 	if len(all) != 1 {
-		t.Fatalf("%d of %T", len(all), *new(T))
+		t.Fatalf("got %d objects of type %T, want 1", len(all), *new(T))
 	}
 	return all[0]
 }
 
-// Every manifest is one of the provider's or an example, and the provider's are in an
-// order that can be applied.
+// TestProvider checks that Provider returns every manifest except the examples, in an order that
+// can be applied.
 func TestProvider(t *testing.T) {
 	objects, err := kcp.Provider()
 	if err != nil {
@@ -118,20 +119,20 @@ func TestProvider(t *testing.T) {
 	want := "CustomResourceDefinition InfraEndpointSlice CachedResource APIResourceSchema ClusterRole ClusterRoleBinding " +
 		"ClusterRole ServiceAccount ClusterRole ClusterRoleBinding APIExport WorkspaceType"
 	if got := strings.Join(order, " "); got != want {
-		t.Errorf("order %s", got)
+		t.Errorf("order = %s, want %s", got, want)
 	}
 	files := 0
-	for path, all := range everything(t) {
+	for path, all := range decodeAll(t) {
 		if !strings.HasPrefix(path, "examples/") {
 			files += len(all)
 		}
 	}
 	if files != len(objects) {
-		t.Errorf("%d objects in the files, %d are the provider's", files, len(objects))
+		t.Errorf("the files contain %d objects, but Provider returns %d", files, len(objects))
 	}
 }
 
-// What refers to something else means what is there.
+// TestReferences checks that every reference between the manifests resolves.
 func TestReferences(t *testing.T) {
 	export, binding := only[*apisv1alpha2.APIExport](t), only[*apisv1alpha2.APIBinding](t)
 	schemas := map[string]string{}
@@ -145,35 +146,35 @@ func TestReferences(t *testing.T) {
 	}
 	for _, r := range export.Spec.Resources {
 		if r.Group != v1alpha1.GroupName || r.Schema != schemas[r.Name] {
-			t.Errorf("%s.%s has the schema %s, there is %s", r.Name, r.Group, r.Schema, schemas[r.Name])
+			t.Errorf("%s.%s has the schema %s, want %s", r.Name, r.Group, r.Schema, schemas[r.Name])
 		}
 		delete(schemas, r.Name)
 		v := r.Storage.Virtual
 		if v == nil || r.Storage.CRD != nil {
-			t.Errorf("%s isn't virtual", r.Name)
+			t.Errorf("%s does not use virtual storage", r.Name)
 			continue
 		}
 		if *v.Reference.APIGroup != crd.Spec.Group || v.Reference.Kind != crd.Spec.Names.Kind || v.Reference.Name != slice[0].GetName() {
-			t.Errorf("%s refers to %v", r.Name, v.Reference)
+			t.Errorf("%s refers to %v, want the InfraEndpointSlice", r.Name, v.Reference)
 		}
 	}
 	if len(schemas) > 0 {
 		t.Errorf("the export lacks %v", schemas)
 	}
 	if cached.Spec.Group != crd.Spec.Group || cached.Spec.Resource != crd.Spec.Names.Plural || cached.Spec.Version != crd.Spec.Versions[0].Name {
-		t.Errorf("the CachedResource is of %v", cached.Spec.GroupVersionResource)
+		t.Errorf("the CachedResource replicates %v, want InfraEndpointSlices", cached.Spec.GroupVersionResource)
 	}
 
 	if binding.Spec.Reference.Export.Name != export.Name {
-		t.Errorf("the example binds %s", binding.Spec.Reference.Export.Name)
+		t.Errorf("the example binds %s, want the provider's export", binding.Spec.Reference.Export.Name)
 	}
 	if len(binding.Spec.PermissionClaims) != len(export.Spec.PermissionClaims) {
-		t.Fatalf("the example answers %d claims", len(binding.Spec.PermissionClaims))
+		t.Fatalf("the example has %d permission claims, want as many as the export", len(binding.Spec.PermissionClaims))
 	}
 	for i, claim := range export.Spec.PermissionClaims {
 		answer := binding.Spec.PermissionClaims[i]
 		if !answer.EqualGRI(claim) || !slices.Equal(answer.Verbs, claim.Verbs) || !reflect.DeepEqual(answer.Selector, *claim.DefaultSelector) {
-			t.Errorf("claim %v, answer %v", claim, answer)
+			t.Errorf("the export claims %v, but the example accepts %v", claim, answer)
 		}
 	}
 	if errs := apisv1alpha2.ValidateAPIBinding(binding); len(errs) > 0 {
@@ -182,16 +183,16 @@ func TestReferences(t *testing.T) {
 	secret, repo := only[*corev1.Secret](t), only[*v1alpha1.AtprotoRepo](t)
 	for key, value := range export.Spec.PermissionClaims[0].DefaultSelector.MatchLabels {
 		if secret.Labels[key] != value {
-			t.Errorf("the Secret of the example isn't claimed: %v", secret.Labels)
+			t.Errorf("the example Secret's labels %v do not match the permission claim", secret.Labels)
 		}
 	}
 	if repo.Spec.CredentialsRef.Name != secret.Name {
-		t.Errorf("the example's account has the credentials %s", repo.Spec.CredentialsRef.Name)
+		t.Errorf("the example's AtprotoRepo refers to %s, want the example Secret", repo.Spec.CredentialsRef.Name)
 	}
 }
 
-// The maximal permission policy lets tenants do all with what is theirs, and look at the
-// rest.
+// TestPolicy checks that the maximal permission policy gives tenants full access to the kinds that
+// they create, and read access to ComputeContracts and statuses.
 func TestPolicy(t *testing.T) {
 	var rules []rbacv1.PolicyRule
 	for _, r := range decoded[*rbacv1.ClusterRole](t) {
@@ -204,7 +205,7 @@ func TestPolicy(t *testing.T) {
 	got := map[string][]string{}
 	for _, rule := range rules {
 		if !slices.Equal(rule.APIGroups, []string{v1alpha1.GroupName}) || len(rule.ResourceNames) > 0 {
-			t.Errorf("rule %v", rule)
+			t.Errorf("rule = %v, want only this API group and no resource names", rule)
 		}
 		for _, r := range rule.Resources {
 			got[r] = append(got[r], rule.Verbs...)
@@ -216,7 +217,7 @@ func TestPolicy(t *testing.T) {
 			want = read
 		}
 		if !slices.Equal(got[name], want) || !slices.Equal(got[name+"/status"], read) {
-			t.Errorf("%s: %v, its status %v", name, got[name], got[name+"/status"])
+			t.Errorf("%s: unexpected verbs %v, and %v on the status subresource", name, got[name], got[name+"/status"])
 		}
 		delete(got, name)
 		delete(got, name+"/status")
@@ -231,11 +232,11 @@ func TestPolicy(t *testing.T) {
 		delete(got, name)
 	}
 	if len(got) > 0 {
-		t.Errorf("there are no %v", got)
+		t.Errorf("the policy has rules for unknown resources: %v", got)
 	}
 	for _, b := range decoded[*rbacv1.ClusterRoleBinding](t) {
 		if strings.HasSuffix(b.Name, "-tenants") && !strings.HasPrefix(b.Subjects[0].Name, apisv1alpha1.MaximalPermissionPolicyRBACUserGroupPrefix) {
-			t.Errorf("kcp asks for other subjects than %v", b.Subjects)
+			t.Errorf("subjects = %v, want kcp's maximal permission policy prefix", b.Subjects)
 		}
 	}
 }

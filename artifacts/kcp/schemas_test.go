@@ -27,7 +27,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/registry/socialweb/infracollection"
 )
 
-// kinds as they are served, by the resource's name.
+// kinds returns the served kinds by resource name.
 func kinds() map[string]registry.Kind {
 	out := map[string]registry.Kind{}
 	for _, k := range []registry.Kind{
@@ -39,13 +39,13 @@ func kinds() map[string]registry.Kind {
 	return out
 }
 
-// A schema becomes a CustomResourceDefinition in a bound workspace, so it has to be a
-// valid, structural one. What kcp asks of the name beside.
+// kcp turns each schema into a CustomResourceDefinition, so each schema must be valid and
+// structural. Its name must also follow kcp's rules.
 func TestSchemas(t *testing.T) {
 	name := regexp.MustCompile(`^[a-z]([-a-z0-9]*[a-z0-9])?$`)
 	schemas := decoded[*apisv1alpha1.APIResourceSchema](t)
 	if len(schemas) != len(kinds()) {
-		t.Errorf("%d schemas of %d kinds", len(schemas), len(kinds()))
+		t.Errorf("got %d schemas, want %d", len(schemas), len(kinds()))
 	}
 	for _, s := range schemas {
 		plural := s.Spec.Names.Plural
@@ -67,7 +67,7 @@ func TestSchemas(t *testing.T) {
 	}
 }
 
-// definition is the CustomResourceDefinition that kcp makes of a schema.
+// definition returns the CustomResourceDefinition that kcp creates from a schema.
 func definition(t *testing.T, s *apisv1alpha1.APIResourceSchema) *apiextensionsv1.CustomResourceDefinition {
 	t.Helper()
 	v := &s.Spec.Versions[0]
@@ -91,7 +91,8 @@ func definition(t *testing.T, s *apisv1alpha1.APIResourceSchema) *apiextensionsv
 	return crd
 }
 
-// kcp tells the names of the schemas, our server those of the kinds.
+// The names in the schemas, which kcp reports in discovery, must match the names that the server
+// uses.
 func TestNames(t *testing.T) {
 	served := kinds()
 	for _, s := range decoded[*apisv1alpha1.APIResourceSchema](t) {
@@ -102,15 +103,15 @@ func TestNames(t *testing.T) {
 			continue
 		}
 		if k.Resource.Group != s.Spec.Group || k.Version.Version != s.Spec.Versions[0].Name || k.Singular.Resource != names.Singular {
-			t.Errorf("%s: %v, %v", s.Name, k.Resource, k.Singular)
+			t.Errorf("%s does not match the served resource %v with singular %v", s.Name, k.Resource, k.Singular)
 		}
 		if !slices.Equal(k.ShortNames, names.ShortNames) || !slices.Equal(k.Categories, names.Categories) {
-			t.Errorf("%s: short names %v, categories %v", s.Name, names.ShortNames, names.Categories)
+			t.Errorf("%s: short names %v or categories %v differ from the served kind's", s.Name, names.ShortNames, names.Categories)
 		}
 	}
 }
 
-// Whatever an object can have, its schema knows.
+// Each schema must contain every field of its Go type, so that pruning removes nothing.
 func TestSchemasHaveEveryField(t *testing.T) {
 	scheme := runtime.NewScheme()
 	install.Install(scheme)
@@ -140,7 +141,7 @@ func TestSchemasHaveEveryField(t *testing.T) {
 				t.Fatal(err)
 			}
 			if lost := pruning.PruneWithOptions(content, structural, true, structuralschema.UnknownFieldPathOptions{TrackUnknownFieldPaths: true}); len(lost) > 0 {
-				t.Fatalf("%s doesn't know %v", s.Name, lost)
+				t.Fatalf("%s lacks the fields %v", s.Name, lost)
 			}
 		}
 	}

@@ -14,23 +14,24 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// denial is the CEL of a policy that denies what asks for it (see admitted).
+// denial is a CEL expression that denies the description "denied" and the phase Degraded. See
+// admitted.
 const denial = `request.operation == "DELETE" ? oldObject.spec.description != "denied" :
 	request.?subResource.orValue("") == "status" ? object.status.phase != "Degraded" : object.spec.description != "denied"`
 
-// A ValidatingAdmissionPolicy of the cluster is asked for every verb, and what it says
-// reaches the client (mckinsey/agents-at-scale-ark#2684, kubernetes/sample-apiserver#21).
+// The cluster's ValidatingAdmissionPolicies apply to every verb, and their messages reach the
+// client (mckinsey/agents-at-scale-ark#2684, kubernetes/sample-apiserver#21).
 func TestAdmissionPolicyIsCalled(t *testing.T) {
 	t.Parallel()
 	a := newAdmitted(t)
 	message := "the policy " + a.label + " says no"
-	plane.Deny(t, harness.Policy{Name: a.label, Selector: a.selector(), Rule: everything(), Allows: denial, Message: message})
+	plane.Deny(t, harness.Policy{Name: a.label, Selector: a.selector(), Rule: allOperations(), Allows: denial, Message: message})
 	a.inForce(t, "says no")
 	a.deniesEveryVerb(t, message)
 }
 
-// everything is every operation on Infras and their status.
-func everything() admissionregistrationv1.RuleWithOperations {
+// allOperations returns a rule that matches every write to Infras and their status.
+func allOperations() admissionregistrationv1.RuleWithOperations {
 	return admissionregistrationv1.RuleWithOperations{
 		Operations: []admissionregistrationv1.OperationType{admissionregistrationv1.Create, admissionregistrationv1.Update, admissionregistrationv1.Delete},
 		Rule: admissionregistrationv1.Rule{
@@ -39,7 +40,8 @@ func everything() admissionregistrationv1.RuleWithOperations {
 	}
 }
 
-// inForce waits until every replica denies: each learns of it by a watch of its own.
+// inForce waits until every replica denies a request. Each replica has its own watch on admission
+// configuration.
 func (a *admitted) inForce(t *testing.T, word string) {
 	t.Helper()
 	for _, r := range plane.Replicas {
@@ -47,15 +49,15 @@ func (a *admitted) inForce(t *testing.T, word string) {
 		harness.Eventually(t, func(ctx context.Context) error {
 			_, err := infras.Create(ctx, a.object("try", "denied"), metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 			if err == nil || !strings.Contains(err.Error(), word) {
-				return fmt.Errorf("%s: a create that is to be denied: %w", r.Name, err)
+				return fmt.Errorf("%s: create returned %w, want a denial", r.Name, err)
 			}
 			return nil
 		})
 	}
 }
 
-// deniesEveryVerb tries each verb with what is denied, which must change nothing, and
-// with something else, which must go through.
+// deniesEveryVerb sends a denied and an allowed request for each verb. The denied request must
+// change nothing, and the allowed request must succeed.
 func (a *admitted) deniesEveryVerb(t *testing.T, message string) {
 	t.Helper()
 	for _, v := range a.verbs() {
@@ -68,7 +70,7 @@ func (a *admitted) deniesEveryVerb(t *testing.T, message string) {
 			t.Errorf("%s was refused and changed\n%s\nto\n%s", v.name, before, after)
 		}
 		if err := v.do(t.Context(), "fine", "Staged"); err != nil {
-			t.Errorf("%s of what is allowed: %v", v.name, err)
+			t.Errorf("%s with an allowed value failed: %v", v.name, err)
 		}
 	}
 }

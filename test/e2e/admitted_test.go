@@ -21,18 +21,19 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// admitted is what admission is tried on: Infras with a label of the test's own.
+// admitted is a fixture for admission tests. It manages Infras that have a label unique to the
+// test.
 type admitted struct {
 	label  string
 	infras typed.InfraInterface
-	// one is there from the start; doomed and denied are to be deleted, of which
-	// denied must not be.
+	// one is the Infra that the tests update. Deleting doomed must succeed, and deleting denied
+	// must fail.
 	one, doomed, denied string
 }
 
 const admissionLabel = "e2e-admission"
 
-// newAdmitted makes the objects, before any policy is in force.
+// newAdmitted creates the Infras. Call it before creating a policy.
 func newAdmitted(t *testing.T) *admitted {
 	t.Helper()
 	a := &admitted{label: harness.Name(t), infras: plane.Admin().Infra.SocialwebV1alpha1().Infras()}
@@ -42,7 +43,7 @@ func newAdmitted(t *testing.T) *admitted {
 			t.Fatal(harness.Explain(err))
 		}
 	}
-	t.Cleanup(func() { // the policy has just gone: the replicas may not know yet
+	t.Cleanup(func() { // Retry, because the replicas may not have seen the policy's deletion yet.
 		ctx := context.WithoutCancel(t.Context())
 		for _, name := range a.names(t, ctx) {
 			if err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, time.Minute, true, func(ctx context.Context) (bool, error) {
@@ -86,7 +87,7 @@ func (a *admitted) names(t *testing.T, ctx context.Context) []string {
 	return out
 }
 
-// state is what the objects are, as far as requests say.
+// state summarizes the fields that the test's requests can change.
 func (a *admitted) state(t *testing.T) string {
 	t.Helper()
 	var out []string
@@ -97,8 +98,7 @@ func (a *admitted) state(t *testing.T) string {
 	return strings.Join(out, "\n")
 }
 
-// update calls write with the object as it is, which the publisher of its status changes
-// meanwhile, too.
+// update calls write with the current object. It retries on conflicts with the status publisher.
 func (a *admitted) update(ctx context.Context, write func(*v1alpha1.Infra) error) error {
 	return retry.RetryOnConflict(retry.DefaultBackoff, func() error {
 		o, err := a.infras.Get(ctx, a.one, metav1.GetOptions{})
@@ -109,8 +109,8 @@ func (a *admitted) update(ctx context.Context, write func(*v1alpha1.Infra) error
 	})
 }
 
-// verb is one way to write. A description says what the request asks for, or a phase
-// where it is of the status, or which object is deleted.
+// verb is one kind of write request. do writes the description, or the phase if it updates the
+// status. For a deletion, the description selects the object to delete.
 type verb struct {
 	name string
 	do   func(ctx context.Context, description string, phase v1alpha1.DeploymentPhase) error

@@ -15,9 +15,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// What a backup tool saves can be created again as such tools do it: without status,
-// with a new uid, and the status written afterwards (vmware-tanzu/velero#1241, #1943).
-// It works with the record gone, and with a record that was kept, which is taken again.
+// An object can be restored in the way that backup tools do it: they create it without its UID and
+// status, and then write the status (vmware-tanzu/velero#1241, #1943). This works if the record was
+// deleted, and also if it was retained, in which case the object binds to it again.
 func TestBackupAndRestore(t *testing.T) {
 	t.Parallel()
 	infras := plane.Admin().Infra.SocialwebV1alpha1().Infras()
@@ -50,18 +50,18 @@ func TestBackupAndRestore(t *testing.T) {
 				t.Fatal(harness.Explain(err))
 			}
 			if restored.UID == old.UID || restored.Status.Phase != "" {
-				t.Errorf("uid %s, was %s; phase %q", restored.UID, old.UID, restored.Status.Phase)
+				t.Errorf("uid = %s (was %s), phase = %q; want a new UID and no phase", restored.UID, old.UID, restored.Status.Phase)
 			}
 			if !reflect.DeepEqual(restored.Spec, old.Spec) || !reflect.DeepEqual(restored.Labels, old.Labels) || restored.Annotations["a"] != "v" {
-				t.Errorf("restored %+v\nwas %+v", restored, old)
+				t.Errorf("restored object = %+v\nwant the spec and metadata of %+v", restored, old)
 			}
 			status := fmt.Appendf(nil, `{"status":{"phase":%q}}`, old.Status.Phase)
 			o, err := infras.Patch(t.Context(), name, types.MergePatchType, status, metav1.PatchOptions{}, "status")
 			if err != nil || o.Status.Phase != old.Status.Phase {
-				t.Errorf("the status: %v %+v", harness.Explain(err), o)
+				t.Errorf("restoring the status returned %v, %+v; want the saved phase", harness.Explain(err), o)
 			}
 			if r := read(t, name); r["description"] != old.Spec.Description {
-				t.Errorf("the record is %v", r)
+				t.Errorf("record = %v, want the saved description", r)
 			}
 		})
 	}

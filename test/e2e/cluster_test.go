@@ -14,9 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// Our kinds belong to no namespace: paths with one are 404 for every verb, and never
-// create anything, whether the namespace is there or not. A case of namespaces that
-// are missing or terminating (k/k#57933) can't arise.
+// All kinds are cluster-scoped. A path with a namespace returns 404 for every verb and creates
+// nothing, whether or not the namespace exists. Bugs with missing or terminating namespaces
+// (k/k#57933) therefore cannot occur.
 func TestNoNamespaces(t *testing.T) {
 	t.Parallel()
 	c := newCaller(t, plane.Config())
@@ -27,31 +27,31 @@ func TestNoNamespaces(t *testing.T) {
 			for method, path := range map[string]string{
 				http.MethodPost: at, http.MethodGet: at, http.MethodPut: at + "/" + name, http.MethodPatch: at + "/" + name, http.MethodDelete: at + "/" + name,
 			} {
-				if got := c.ask(t, method, path, kind.manifest(name), "Content-Type: "+contentType(method)); got.code != http.StatusNotFound {
-					t.Errorf("%s %s: %d %s", method, path, got.code, got.body)
+				if got := c.send(t, method, path, kind.manifest(name), "Content-Type: "+contentType(method)); got.code != http.StatusNotFound {
+					t.Errorf("%s %s: %d %s, want 404", method, path, got.code, got.body)
 				}
 			}
 		}
-		if got := c.ask(t, http.MethodGet, base+"/"+kind.resource+"/"+name, ""); got.code != http.StatusNotFound {
-			t.Errorf("%s was made: %d %s", kind.name, got.code, got.body)
+		if got := c.send(t, http.MethodGet, base+"/"+kind.resource+"/"+name, ""); got.code != http.StatusNotFound {
+			t.Errorf("%s was created: GET returned %d %s, want 404", kind.name, got.code, got.body)
 		}
 	}
-	// A namespace in the body is dropped, as every kind without one does.
+	// A namespace in the body is dropped, as it is for built-in cluster-scoped kinds.
 	for at, body := range map[string]string{
 		base + "/infras": kinds[0].manifest(harness.Name(t), `"namespace":"default"`),
 		"/apis/rbac.authorization.k8s.io/v1/clusterroles": `{"metadata":{"name":"` + harness.Name(t) + `","namespace":"default"}}`,
 	} {
-		got := c.ask(t, http.MethodPost, at, body)
+		got := c.send(t, http.MethodPost, at, body)
 		var made metav1.PartialObjectMetadata
 		if err := json.Unmarshal([]byte(got.body), &made); err != nil || got.code != http.StatusCreated || made.Namespace != "" {
-			t.Errorf("POST %s: %d %s", at, got.code, got.body)
+			t.Errorf("POST %s: %d %s, want 201 and no namespace", at, got.code, got.body)
 		}
-		c.ask(t, http.MethodDelete, at+"/"+made.Name, "")
+		c.send(t, http.MethodDelete, at+"/"+made.Name, "")
 	}
-	// kubectl's -n does no harm.
+	// kubectl's -n flag is ignored.
 	name := plane.Infra(t)
 	if out := plane.Kubectl(t).Run(t, "get", "infra", name, "-n", "kube-system", "-o", "name"); !strings.Contains(out, name) {
-		t.Errorf("get with a namespace: %s", out)
+		t.Errorf("get with a namespace printed %s, want the Infra", out)
 	}
 }
 
@@ -62,9 +62,8 @@ func contentType(method string) string {
 	return "application/json"
 }
 
-// A ResourceQuota counts what is in its namespace, so it can't count our kinds, no
-// more than other kinds without one (rancher/rancher#52602). It does no harm: what it
-// says of others is right and enforced.
+// A ResourceQuota counts only namespaced objects, so it does not count this API's kinds
+// (rancher/rancher#52602). A quota that names them must still be enforced for other kinds.
 func TestQuota(t *testing.T) {
 	t.Parallel()
 	k := plane.Kubectl(t)
@@ -77,7 +76,7 @@ func TestQuota(t *testing.T) {
 	plane.Infra(t)
 	k.Run(t, "create", "configmap", "one", "-n", ns)
 	if err := k.Fails(t, "", "create", "configmap", "two", "-n", ns); !strings.Contains(err, "exceeded quota") {
-		t.Errorf("a second ConfigMap: %s", err)
+		t.Errorf("creating a second ConfigMap returned %s, want a quota error", err)
 	}
 	q, err := plane.Admin().Core.CoreV1().ResourceQuotas(ns).Get(t.Context(), "q", metav1.GetOptions{})
 	if err != nil {
@@ -85,10 +84,10 @@ func TestQuota(t *testing.T) {
 	}
 	used := q.Status.Used["count/infras.socialweb.computer"]
 	if !used.IsZero() {
-		t.Errorf("Infras counted in a namespace: %s", used.String())
+		t.Errorf("the quota counts %s Infras, want 0", used.String())
 	}
 	for _, name := range []string{"kube-controller-manager", "kube-apiserver"} {
-		if found := complaints(plane.Log(t, name), "timed out waiting for quota monitor sync"); len(found) > 0 {
+		if found := logProblems(plane.Log(t, name), "timed out waiting for quota monitor sync"); len(found) > 0 {
 			t.Errorf("%s: %s", name, fmt.Sprint(found))
 		}
 	}

@@ -20,11 +20,11 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// likeGroup has CustomResourceDefinitions of the same schemas.
+// likeGroup is the API group of the CustomResourceDefinitions that copy this API's schemas.
 const likeGroup = "like.socialweb.test"
 
-// What tools do to an object comes to the same as with a CustomResourceDefinition of the same
-// schema: to the same answers, and to the same object, but for what the server adds.
+// Each kind behaves like a custom resource with the same schema. The same requests produce the same
+// status codes and the same object, except for fields that the server adds.
 func TestAsACustomResource(t *testing.T) {
 	t.Parallel()
 	for _, k := range kinds {
@@ -37,22 +37,22 @@ func TestAsACustomResource(t *testing.T) {
 			for _, o := range operations(k) {
 				got, want := ours.do(o), like.do(o)
 				if got.code != want.code {
-					t.Errorf("%s: %d %s, of a custom resource %d %s", o.name, got.code, got.body, want.code, want.body)
+					t.Errorf("%s: got %d %s, but a custom resource returns %d %s", o.name, got.code, got.body, want.code, want.body)
 				}
 				is, was := ours.seen(), like.seen()
-				if spec, ok := is["spec"].(map[string]any); ok { // defaults, and where it is published
+				if spec, ok := is["spec"].(map[string]any); ok { // Ignore the defaults and the record binding.
 					maps.DeleteFunc(spec, func(field string, _ any) bool { return was["spec"].(map[string]any)[field] == nil })
 				}
 				if !reflect.DeepEqual(is, was) {
-					t.Errorf("after %s: %v, a custom resource is %v", o.name, is, was)
+					t.Errorf("after %s: the object is %v, but the custom resource is %v", o.name, is, was)
 				}
 			}
 		})
 	}
 }
 
-// operation is a request on an object. A body may have its %[1]s, the API group, and %[2]s, its
-// resourceVersion.
+// operation is a request on an object. In its body, %[1]s is replaced with the API group and %[2]s
+// with the object's resourceVersion.
 type operation struct{ name, method, query, kind, body string }
 
 func operations(k kind) []operation {
@@ -63,7 +63,7 @@ func operations(k kind) []operation {
 	}
 	change := fmt.Sprintf(`,"spec":{%q:%s}`, k.field, k.other)
 	if k.name == "ComputeContract" {
-		change = "" // it isn't taken back
+		change = "" // spec.release cannot be reverted.
 	}
 	return []operation{
 		{"create", "POST", "", plainJSON, manifest("")},
@@ -71,20 +71,20 @@ func operations(k kind) []operation {
 		{"apply", "PATCH", "?fieldManager=a", applyPatch, manifest("")},
 		{"apply by another", "PATCH", "?fieldManager=b", applyPatch, manifest("")},
 		{"patch", "PATCH", "?fieldManager=c", mergePatch, `{"metadata":{"labels":{"by":"you","more":"yes"}}` + change + `}`},
-		{"apply against it", "PATCH", "?fieldManager=a", applyPatch, manifest("")},
+		{"conflicting apply", "PATCH", "?fieldManager=a", applyPatch, manifest("")},
 		{"replace by the manifest", "PUT", "", plainJSON, manifest(`"resourceVersion":"%[2]s"`)},
-		{"replace what has changed", "PUT", "", plainJSON, manifest(`"resourceVersion":"1"`)},
+		{"stale replace", "PUT", "", plainJSON, manifest(`"resourceVersion":"1"`)},
 		{"patch after a test", "PATCH", "", "application/json-patch+json", `[{"op":"test","path":"/metadata/labels/by","value":"you"},{"op":"remove","path":"/spec"}]`},
-		{"status by the object", "PATCH", "", mergePatch, `{"status":{"conditions":[{"type":"E2E","status":"True","reason":"R","message":"","lastTransitionTime":"2026-01-01T00:00:00Z"}]}}`},
+		{"status through the main resource", "PATCH", "", mergePatch, `{"status":{"conditions":[{"type":"E2E","status":"True","reason":"R","message":"","lastTransitionTime":"2026-01-01T00:00:00Z"}]}}`},
 		{"dry run of the deletion", "DELETE", "?dryRun=All", plainJSON, ""},
 		{"delete", "DELETE", "", plainJSON, ""},
 		{"delete again", "DELETE", "", plainJSON, ""},
-		{"free", "PATCH", "", mergePatch, `{"metadata":{"finalizers":null}}`},
-		{"delete what is gone", "DELETE", "", plainJSON, ""},
+		{"remove the finalizer", "PATCH", "", mergePatch, `{"metadata":{"finalizers":null}}`},
+		{"delete a missing object", "DELETE", "", plainJSON, ""},
 	}
 }
 
-// resource is an object of a kind in one of the two groups.
+// resource is one object, either in this API's group or in likeGroup.
 type resource struct {
 	t *testing.T
 	caller
@@ -98,10 +98,10 @@ func (r resource) do(o operation) reply {
 	if o.method != "POST" {
 		path += "/" + r.object
 	}
-	for { // the server may write a status between
+	for { // Retry if the server writes the status between the read and the update.
 		version, _, _ := unstructured.NestedString(r.get(), "metadata", "resourceVersion")
 		body := strings.NewReplacer("%[1]s", r.group, "%[2]s", version, `"NAME"`, `"`+r.object+`"`).Replace(o.body)
-		got := r.ask(r.t, o.method, path+o.query, body, "Content-Type: "+o.kind)
+		got := r.send(r.t, o.method, path+o.query, body, "Content-Type: "+o.kind)
 		if got.code != 409 || !strings.Contains(o.body, "%[2]s") {
 			return got
 		}
@@ -110,7 +110,7 @@ func (r resource) do(o operation) reply {
 
 func (r resource) get() map[string]any {
 	r.t.Helper()
-	got := r.ask(r.t, "GET", "/apis/"+r.group+"/v1alpha1/"+r.resource+"/"+r.object, "")
+	got := r.send(r.t, "GET", "/apis/"+r.group+"/v1alpha1/"+r.resource+"/"+r.object, "")
 	var o map[string]any
 	if err := json.Unmarshal([]byte(got.body), &o); err != nil {
 		r.t.Fatal(err)
@@ -121,7 +121,8 @@ func (r resource) get() map[string]any {
 	return o
 }
 
-// seen is the object as its user knows it; empty: there is none.
+// seen returns the fields of the object that the user controls, or nil if the object does not
+// exist.
 func (r resource) seen() map[string]any {
 	r.t.Helper()
 	u := unstructured.Unstructured{Object: r.get()}
@@ -143,7 +144,7 @@ func (r resource) seen() map[string]any {
 	return out
 }
 
-// createLike makes the CustomResourceDefinition of a kind, from the schema that kcp gets.
+// createLike creates a CustomResourceDefinition for a kind from its kcp schema.
 func createLike(t *testing.T, k kind) {
 	t.Helper()
 	text, err := os.ReadFile("../../artifacts/kcp/apiresourceschemas/" + k.resource + ".yaml")
@@ -159,7 +160,7 @@ func createLike(t *testing.T, k kind) {
 	if err := yaml.Unmarshal(text, &exported); err != nil {
 		t.Fatal(err)
 	}
-	delete(exported.Spec.Names, "shortNames") // those are taken
+	delete(exported.Spec.Names, "shortNames") // The real kinds already use these names.
 	delete(exported.Spec.Names, "categories")
 	crds := plane.Admin().Dynamic.Resource(schema.GroupVersionResource{Group: "apiextensions.k8s.io", Version: "v1", Resource: "customresourcedefinitions"})
 	name := k.resource + "." + likeGroup

@@ -16,15 +16,15 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// Whoever may write collections can't let foreign records run: that takes the verb
-// execute, which the cluster's admin role has and edit has not. The server asks the
-// cluster for it.
+// Permission to write collections is not enough to run the contracts in another account's records.
+// That requires the verb execute, which the admin role has and the edit role does not. The server
+// delegates this check to the cluster.
 func TestFollowNeedsExecute(t *testing.T) {
 	t.Parallel()
 	const editor, owner = harness.Namespace + ":collector", harness.Namespace + ":executor"
 	bindRole(t, "collector", "edit")
 	bindRole(t, "executor", "admin")
-	// The roles are put together by a controller; the server remembers what it was told.
+	// Wait for a controller to aggregate the roles first, because the server caches denials.
 	await := func(user, verb string) {
 		t.Helper()
 		harness.Eventually(t, func(ctx context.Context) error {
@@ -48,7 +48,7 @@ func TestFollowNeedsExecute(t *testing.T) {
 	}
 	await(editor, "create")
 	if c, err := create(editor, v1alpha1.ExecutionObserveOnly); err != nil || c.Status.ExecuteGranted {
-		t.Errorf("ObserveOnly by an editor: %v", harness.Explain(err))
+		t.Errorf("ObserveOnly by an editor: got %v, want success without ExecuteGranted", harness.Explain(err))
 	}
 	_, err := create(editor, v1alpha1.ExecutionFollow)
 	if !apierrors.IsForbidden(err) {
@@ -62,6 +62,6 @@ func TestFollowNeedsExecute(t *testing.T) {
 	await(owner, "create")
 	await(owner, "execute")
 	if c, err := create(owner, v1alpha1.ExecutionFollow); err != nil || !c.Status.ExecuteGranted {
-		t.Errorf("Follow by an owner: %+v, %v", c, harness.Explain(err))
+		t.Errorf("Follow by an owner: got %+v, %v; want ExecuteGranted", c, harness.Explain(err))
 	}
 }

@@ -18,9 +18,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// Records that others write are served where they are valid, whatever else is in them;
-// what is not valid is told of, neither hidden nor rewritten, and stands in nobody's
-// way: lists and watches go on.
+// Valid records from other clients are served, even if they contain unknown fields. An invalid
+// record is reported in a condition and is neither hidden nor rewritten. It does not break lists or
+// watches.
 func TestForeignRecords(t *testing.T) {
 	t.Parallel()
 	good := plane.Infra(t)
@@ -55,7 +55,7 @@ func TestForeignRecords(t *testing.T) {
 			t.Errorf("%s: a record that isn't valid was overwritten", name)
 		}
 		if got := read(t, bad); !reflect.DeepEqual(got, record) {
-			t.Errorf("%s: the record was %v and is %v", name, record, got)
+			t.Errorf("%s: the record changed from %v to %v", name, record, got)
 		}
 		put(t, bad, map[string]any{"$type": harness.InfraCollection, "description": "still good", "contracts": []any{}})
 		follow(t, w, bad, func(o *v1alpha1.Infra) bool {
@@ -77,21 +77,21 @@ func TestForeignRecords(t *testing.T) {
 		}
 	}
 	if got := read(t, never); !reflect.DeepEqual(got, record) {
-		t.Errorf("the record that was never valid is %v", got)
+		t.Errorf("the invalid record was changed to %v", got)
 	}
 	if after := decodeErrors(t); after <= before {
-		t.Errorf("infra_apiserver_record_decode_errors_total is %v, was %v", after, before)
+		t.Errorf("infra_apiserver_record_decode_errors_total = %v, want more than %v", after, before)
 	}
-	// The fields of others outlive a write of ours.
+	// A write through the API preserves the record's unknown fields.
 	if _, err := infras.Patch(t.Context(), foreign, types.MergePatchType, []byte(`{"spec":{"description":"ours"}}`), metav1.PatchOptions{}); err != nil {
 		t.Fatal(harness.Explain(err))
 	}
 	if got := read(t, foreign); got["theirs"] == nil || got["description"] != "ours" {
-		t.Errorf("the record is %v", got)
+		t.Errorf("record = %v, want the new description and the unknown field", got)
 	}
 }
 
-// put writes a record past the server. It goes with the test.
+// put writes a record directly to the PDS. The record is deleted when the test ends.
 func put(t *testing.T, rkey string, record map[string]any) {
 	t.Helper()
 	if _, err := plane.Repo.PutRecord(t.Context(), atproto.Key{Collection: harness.InfraCollection, RKey: rkey}, record, atproto.Swap{Any: true}); err != nil {
@@ -109,7 +109,7 @@ func read(t *testing.T, rkey string) map[string]any {
 	return r.Value
 }
 
-// follow reads a watch until an object is as it should be.
+// follow reads a watch until the named object satisfies is.
 func follow(t *testing.T, w watch.Interface, name string, is func(*v1alpha1.Infra) bool) {
 	t.Helper()
 	late := time.After(2 * time.Minute)
@@ -117,11 +117,11 @@ func follow(t *testing.T, w watch.Interface, name string, is func(*v1alpha1.Infr
 	for {
 		select {
 		case <-late:
-			t.Fatalf("%s is not as it should be: %+v", name, last)
+			t.Fatalf("timed out waiting for %s; last state: %+v", name, last)
 		case e := <-w.ResultChan():
 			o, ok := e.Object.(*v1alpha1.Infra)
 			if !ok {
-				t.Fatalf("event %s %v", e.Type, e.Object)
+				t.Fatalf("unexpected event %s %v", e.Type, e.Object)
 			}
 			if o.Name != name {
 				continue
@@ -133,7 +133,7 @@ func follow(t *testing.T, w watch.Interface, name string, is func(*v1alpha1.Infr
 	}
 }
 
-// decodeErrors is how many invalid records the replicas have told of.
+// decodeErrors returns the number of invalid records that the replicas have counted.
 func decodeErrors(t *testing.T) float64 {
 	t.Helper()
 	sum := 0.0

@@ -14,9 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// The garbage collector of the real controller-manager does with our owners and
-// dependents what it does with any. Each case makes an Infra that owns an Infra and a
-// ConfigMap.
+// The real garbage collector treats Infras like any other owners and dependents. Most cases use an
+// Infra that owns another Infra and a ConfigMap.
 func TestGarbageCollection(t *testing.T) {
 	t.Parallel()
 	t.Run("background", func(t *testing.T) {
@@ -30,10 +29,10 @@ func TestGarbageCollection(t *testing.T) {
 		f := plane.Family(t)
 		f.Hold(t)
 		f.Remove(t, metav1.DeletePropagationForeground)
-		// The Infra goes; the ConfigMap is held, and so the owner stays.
+		// The dependent Infra is deleted. The ConfigMap has a finalizer, so the owner remains.
 		harness.Eventually(t, func(ctx context.Context) error { return harness.IsGone(f.InfraErr(ctx)) })
 		if o, err := f.Infras().Get(t.Context(), f.Name, metav1.GetOptions{}); err != nil || o.DeletionTimestamp == nil {
-			t.Errorf("the owner, while a dependent is there: %v %v", o.DeletionTimestamp, err)
+			t.Errorf("owner's deletionTimestamp = %v, error = %v; want it to be terminating while a dependent exists", o.DeletionTimestamp, err)
 		}
 		f.Release(t)
 		f.Gone(t)
@@ -46,11 +45,11 @@ func TestGarbageCollection(t *testing.T) {
 		harness.Eventually(t, func(ctx context.Context) error { return harness.IsGone(f.OwnerErr(ctx)) })
 		o, err := f.Infras().Get(t.Context(), f.Child(), metav1.GetOptions{})
 		if err != nil || len(o.OwnerReferences) != 0 {
-			t.Errorf("the orphaned Infra: %v %v", err, o)
+			t.Errorf("the orphaned Infra: got %v, %v; want it to exist without owners", err, o)
 		}
 		cm, err := f.ConfigMaps().Get(t.Context(), f.Name, metav1.GetOptions{})
 		if err != nil || len(cm.OwnerReferences) != 0 {
-			t.Errorf("the orphaned ConfigMap: %v %v", err, cm)
+			t.Errorf("the orphaned ConfigMap: got %v, %v; want it to exist without owners", err, cm)
 		}
 	})
 	t.Run("a record that is deleted elsewhere", func(t *testing.T) {
@@ -90,11 +89,11 @@ func TestGarbageCollection(t *testing.T) {
 			t.Fatalf("the new owner has the old uid %s", old.UID)
 		}
 		stale := plane.FamilyNamed(f.Name + "-old")
-		stale.NewDependents(t, old) // of what is gone, though something has its name
+		stale.NewDependents(t, old) // These refer to the deleted owner, whose name has been reused.
 		f.NewDependents(t, f.Ref)
 		stale.Gone(t)
 		if err := errors.Join(f.InfraErr(t.Context()), f.ConfigMapErr(t.Context())); err != nil {
-			t.Errorf("a dependent of the new owner: %v", err)
+			t.Errorf("a dependent of the new owner is missing: %v", err)
 		}
 	})
 }

@@ -13,12 +13,12 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// collected is the account of TestGarbageCollectionOfCollections, and its AtprotoRepo.
+// collected is the name of the account and the AtprotoRepo in TestGarbageCollectionOfCollections.
 const collected = "collected"
 
-// A collection and its children go the same way beside the garbage collector of the
-// real controller-manager as without one: with it, their records too; or the children
-// stay, and are nobody's.
+// Deleting a collection has the same result with the real garbage collector as without it. The
+// children and their records are deleted, unless the policy is Orphan, which keeps them without an
+// owner.
 func TestGarbageCollectionOfCollections(t *testing.T) {
 	t.Parallel()
 	a := plane.Account(t, collected)
@@ -50,7 +50,7 @@ func TestGarbageCollectionOfCollections(t *testing.T) {
 		harness.Eventually(t, func(ctx context.Context) error {
 			got, err := children(ctx)
 			if err == nil && len(got) != len(names) {
-				err = fmt.Errorf("%d children", len(got))
+				err = fmt.Errorf("got %d children, want %d", len(got), len(names))
 			}
 			return err
 		})
@@ -67,13 +67,13 @@ func TestGarbageCollectionOfCollections(t *testing.T) {
 		}
 		if policy != metav1.DeletePropagationOrphan {
 			if len(left) > 0 {
-				t.Errorf("%s: %v are left", policy, left)
+				t.Errorf("%s: remaining children = %v, want none", policy, left)
 			}
 			continue
 		}
 		for _, name := range names {
 			if o := left[name]; o == nil || len(o.OwnerReferences) > 0 || o.Labels[v1alpha1.LabelCollection] != "" || o.DeletionTimestamp != nil {
-				t.Errorf("orphaned: %+v", o)
+				t.Errorf("orphaned child = %+v, want it to exist without an owner or a collection label", o)
 			}
 		}
 	}

@@ -16,15 +16,14 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// asMaster are the headers by which the front proxy names a user.
+// asMaster contains the headers with which the front proxy identifies an admin.
 var asMaster = []string{"X-Remote-User: admin", "X-Remote-Group: system:masters", "X-Remote-Uid: 1", "X-Remote-Extra-Scopes: all"}
 
-// At the server's own port nobody is who they say: headers count with the front
-// proxy's certificate alone, and certificates when the cluster's authority signed
-// them.
-func TestIdentityAtTheOwnPort(t *testing.T) {
+// On the server's own port, identity headers are trusted only with the front proxy's certificate.
+// Other client certificates are trusted only if the cluster CA signed them.
+func TestAuthenticationWithoutAggregator(t *testing.T) {
 	t.Parallel()
-	foreign, err := harness.NewAuthority("cluster") // of the same name as the real one
+	foreign, err := harness.NewAuthority("cluster") // This CA has the same name as the real one.
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,19 +36,19 @@ func TestIdentityAtTheOwnPort(t *testing.T) {
 		config *rest.Config
 		forged bool
 		code   int
-		user   string // who the 403 names
+		user   string // the user that the 403 message must name
 	}{
-		"nobody at all":                                     {plane.Anonymous(), false, 403, "system:anonymous"},
-		"headers alone":                                     {plane.Anonymous(), true, 403, "system:anonymous"},
-		"a user of the cluster":                             {nobody, false, 403, "nobody"},
-		"a user of the cluster with headers":                {nobody, true, 403, "nobody"},
-		"a user called as the front proxy, with headers":    {plane.ConfigFor(t, "front-proxy-client"), true, 403, "front-proxy-client"},
+		"anonymous":                          {plane.Anonymous(), false, 403, "system:anonymous"},
+		"only headers":                       {plane.Anonymous(), true, 403, "system:anonymous"},
+		"a user of the cluster":              {nobody, false, 403, "nobody"},
+		"a user of the cluster with headers": {nobody, true, 403, "nobody"},
+		"a user named like the front proxy, with headers":   {plane.ConfigFor(t, "front-proxy-client"), true, 403, "front-proxy-client"},
 		"a certificate of a foreign authority":              {with(t, foreign, "admin", "system:masters"), false, 401, ""},
 		"a certificate of a foreign authority with headers": {with(t, proxyOf, "front-proxy-client"), true, 401, ""},
 		"a certificate of our serving authority":            {with(t, plane.ServingAuthority(), "admin", "system:masters"), false, 401, ""},
 		"the front proxy's authority, another name":         {plane.ConfigWith(plane.FrontProxy(t, "intruder")), true, 401, ""},
 		"the front proxy without headers":                   {plane.ConfigWith(plane.FrontProxy(t, "front-proxy-client")), false, 401, ""},
-		"a token that nobody issued":                        {withToken("none"), true, 401, ""},
+		"an invalid token":                                  {withToken("none"), true, 401, ""},
 		"a service account's token":                         {withToken(accountToken(t)), true, 403, "system:serviceaccount:default:default"},
 		"an admin of the cluster":                           {plane.Config(), false, 200, ""},
 		"the front proxy":                                   {plane.ConfigWith(plane.FrontProxy(t, "front-proxy-client")), true, 200, ""},
@@ -62,7 +61,7 @@ func TestIdentityAtTheOwnPort(t *testing.T) {
 					headers = asMaster
 				}
 				for _, path := range []string{base + "/infras?limit=1", base + "/atprotorepos?limit=1"} {
-					got := caller.ask(t, http.MethodGet, path, "", headers...)
+					got := caller.send(t, http.MethodGet, path, "", headers...)
 					if got.code != c.code || c.user != "" && !strings.Contains(got.fault.Message, fmt.Sprintf("User %q cannot list resource", c.user)) {
 						t.Errorf("%s GET %s: %d %s, want %d", replica.Name, path, got.code, got.body, c.code)
 					}
@@ -72,27 +71,27 @@ func TestIdentityAtTheOwnPort(t *testing.T) {
 	}
 }
 
-// The aggregator passes on who asks, and takes nobody's word for it either.
+// The aggregator forwards the authenticated user and ignores identity headers from the client.
 func TestForgedHeadersThroughTheAggregator(t *testing.T) {
 	t.Parallel()
-	got := newCaller(t, plane.ConfigFor(t, "nobody")).ask(t, http.MethodGet, base+"/infras", "", asMaster...)
+	got := newCaller(t, plane.ConfigFor(t, "nobody")).send(t, http.MethodGet, base+"/infras", "", asMaster...)
 	if got.code != http.StatusForbidden || !strings.Contains(got.body, `User \"nobody\"`) {
-		t.Errorf("%d %s", got.code, got.body)
+		t.Errorf("got %d %s, want 403 for the user nobody", got.code, got.body)
 	}
-	got = newCaller(t, plane.Anonymous()).ask(t, http.MethodGet, base+"/infras", "", asMaster...)
+	got = newCaller(t, plane.Anonymous()).send(t, http.MethodGet, base+"/infras", "", asMaster...)
 	if got.code != http.StatusForbidden || !strings.Contains(got.body, `User \"system:anonymous\"`) {
-		t.Errorf("%d %s", got.code, got.body)
+		t.Errorf("got %d %s, want 403 for the anonymous user", got.code, got.body)
 	}
 }
 
-// The port tells strangers whether the server is well, and nothing else.
-func TestWhatStrangersSee(t *testing.T) {
+// Anonymous clients can read only the health endpoints.
+func TestAnonymousAccess(t *testing.T) {
 	t.Parallel()
 	for path, want := range map[string]int{
 		"/livez": 200, "/readyz": 200, "/healthz": 200,
 		"/metrics": 403, "/openapi/v2": 403, "/openapi/v3": 403, "/apis": 403, base: 403, "/debug/pprof/": 403, "/clusters/w/apis": 403, "/": 403,
 	} {
-		if got := newCaller(t, plane.Replicas[0].Direct(plane.Anonymous())).ask(t, http.MethodGet, path, ""); got.code != want {
+		if got := newCaller(t, plane.Replicas[0].Direct(plane.Anonymous())).send(t, http.MethodGet, path, ""); got.code != want {
 			t.Errorf("%s: %d %s, want %d", path, got.code, got.body, want)
 		}
 	}
@@ -113,8 +112,8 @@ func withToken(token string) *rest.Config {
 	return c
 }
 
-// accountToken is one of the service account that every namespace has: a controller makes
-// it.
+// accountToken returns a token of the default service account, once a controller has created that
+// account.
 func accountToken(t *testing.T) (token string) {
 	t.Helper()
 	harness.Eventually(t, func(ctx context.Context) error {

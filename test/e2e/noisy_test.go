@@ -23,18 +23,18 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// A noisy user is held back by the cluster's own flow schemas, with 429 and when to
-// come again; nobody else notices (kubernetes-sigs/kueue#1430).
+// The cluster's FlowSchemas throttle a noisy user with 429 and Retry-After, without affecting other
+// users (kubernetes-sigs/kueue#1430).
 func TestNoisyUserIsHeldBack(t *testing.T) {
 	t.Parallel()
 	name := harness.Name(t)
 	const list = "/apis/socialweb.computer/v1alpha1/infras?resourceVersion=0"
 	makeFlow(t, name)
 	replica := plane.Replicas[0]
-	noisy := asker(t, replica.Direct(plane.ConfigFor(t, name)))
-	others := asker(t, replica.Direct(plane.Config()))
-	// Once the replica knows of the flow schema: two at a time, and none waits. A watch
-	// counts while it begins, so that lists it is.
+	noisy := newGetter(t, replica.Direct(plane.ConfigFor(t, name)))
+	others := newGetter(t, replica.Direct(plane.Config()))
+	// Once the replica has seen the FlowSchema, it allows two concurrent requests and queues none.
+	// The test uses lists, because a watch counts only while it starts.
 	harness.Eventually(t, func(ctx context.Context) error {
 		var refused, served atomic.Int32
 		var wg sync.WaitGroup
@@ -49,17 +49,17 @@ func TestNoisyUserIsHeldBack(t *testing.T) {
 					case status == http.StatusTooManyRequests:
 						refused.Add(1)
 						if after, err := strconv.Atoi(header.Get("Retry-After")); err != nil || after < 1 {
-							t.Errorf("429 with Retry-After %q", header.Get("Retry-After"))
+							t.Errorf("429 with Retry-After %q, want at least 1", header.Get("Retry-After"))
 						}
-					case status != http.StatusForbidden: // the replica doesn't know of the rights yet
-						t.Errorf("the noisy user: %d", status)
+					case status != http.StatusForbidden: // A 403 is expected until the replica sees the role binding.
+						t.Errorf("the noisy user got %d, want 200 or 429", status)
 					}
 				}
 			})
 		}
 		for range 10 {
 			if status, _, err := others(ctx, list); err != nil || status != http.StatusOK {
-				t.Errorf("another user meanwhile: %d %v", status, err)
+				t.Errorf("another user got %d, %v; want 200", status, err)
 			}
 		}
 		wg.Wait()
@@ -82,7 +82,8 @@ func TestNoisyUserIsHeldBack(t *testing.T) {
 	}
 }
 
-// makeFlow gives a user rights, and a priority level that holds back what it asks for.
+// makeFlow grants a user cluster-admin, and assigns the user to a priority level with minimal
+// concurrency.
 func makeFlow(t *testing.T, user string) {
 	t.Helper()
 	core, ctx := plane.Admin().Core, context.WithoutCancel(t.Context())
@@ -131,8 +132,9 @@ func makeFlow(t *testing.T, user string) {
 	})
 }
 
-// asker asks for paths as a user, without trying again.
-func asker(t *testing.T, c *rest.Config) func(ctx context.Context, path string) (int, http.Header, error) {
+// newGetter returns a function that sends GET requests with the credentials in c and does not
+// retry.
+func newGetter(t *testing.T, c *rest.Config) func(ctx context.Context, path string) (int, http.Header, error) {
 	t.Helper()
 	client, err := rest.HTTPClientFor(c)
 	if err != nil {

@@ -19,11 +19,11 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// schemaPrefix is what the names of our schemas begin with, in the group that is registered here.
+// schemaPrefix is the common prefix of the schema names in the main API group.
 const schemaPrefix = "computer.socialweb.infra-apiserver.pkg.apis.socialweb."
 
-// Both OpenAPI documents of the cluster have ours in them, as each replica gives it,
-// and kube-apiserver complained of nothing but that the server wasn't there yet
+// The cluster's OpenAPI v2 and v3 documents contain the same schemas that each replica serves.
+// kube-apiserver logs no OpenAPI errors except for those from before the server was available
 // (kcp-dev/kcp#3430).
 func TestOpenAPIIsMerged(t *testing.T) {
 	t.Parallel()
@@ -32,7 +32,7 @@ func TestOpenAPIIsMerged(t *testing.T) {
 	v2 := schemas(t, cluster, "/openapi/v2")
 	v3 := schemas(t, cluster, "/openapi/v3"+base)
 	if len(v2) < 20 || len(v3) < 20 {
-		t.Errorf("%d schemas of ours in version 2, %d in version 3", len(v2), len(v3))
+		t.Errorf("got %d schemas in v2 and %d in v3, want at least 20 in each", len(v2), len(v3))
 	}
 	for _, r := range plane.Replicas {
 		own := newCaller(t, r.Direct(plane.Config()))
@@ -44,14 +44,14 @@ func TestOpenAPIIsMerged(t *testing.T) {
 			}
 		}
 	}
-	for _, entry := range complaints(plane.Log(t, "kube-apiserver"), "openapi") {
+	for _, entry := range logProblems(plane.Log(t, "kube-apiserver"), "openapi") {
 		// The aggregator of version 3 reports a server that is not available yet without the status code.
 		if strings.Contains(entry, "could not get list of group versions for APIService") {
 			continue
 		}
-		// What it can't ask itself in time is nothing of ours.
+		// Timeouts of kube-apiserver's requests to itself are unrelated to this server.
 		if !strings.Contains(entry, "ResponseCode: 503, Body: service unavailable") && !strings.Contains(entry, plane.URL()+"/openapi") {
-			t.Errorf("kube-apiserver complains: %s", entry)
+			t.Errorf("kube-apiserver logged an OpenAPI error: %s", entry)
 		}
 	}
 }
@@ -62,7 +62,7 @@ func TestUnstructuredExtractor(t *testing.T) {
 	t.Parallel()
 	cluster := newCaller(t, plane.Config())
 	harness.Eventually(t, func(context.Context) error {
-		merged := cluster.ask(t, http.MethodGet, "/openapi/v2", "").body
+		merged := cluster.send(t, http.MethodGet, "/openapi/v2", "").body
 		for _, path := range []string{base + "/infras", "/apis/hosting.socialweb.computer/v1alpha1/computeoffers"} {
 			if !strings.Contains(merged, `"`+path+`"`) {
 				return fmt.Errorf("/openapi/v2 lacks %s", path)
@@ -89,12 +89,13 @@ func TestUnstructuredExtractor(t *testing.T) {
 	}
 }
 
-// awaitMerged waits until kube-apiserver, which fetches it in the background, has our OpenAPI.
+// awaitMerged waits until kube-apiserver has fetched this server's OpenAPI documents, which it does
+// in the background.
 func awaitMerged(t *testing.T, cluster caller) {
 	t.Helper()
 	harness.Eventually(t, func(context.Context) error {
 		for path, want := range map[string]string{"/openapi/v2": schemaPrefix, "/openapi/v3": base[1:]} {
-			if got := cluster.ask(t, http.MethodGet, path, ""); got.code != http.StatusOK || !strings.Contains(got.body, want) {
+			if got := cluster.send(t, http.MethodGet, path, ""); got.code != http.StatusOK || !strings.Contains(got.body, want) {
 				return fmt.Errorf("%s lacks %s: %d", path, want, got.code)
 			}
 		}
@@ -105,14 +106,14 @@ func awaitMerged(t *testing.T, cluster caller) {
 // renamedReference matches a reference to a shared type that the cluster defines differently.
 var renamedReference = regexp.MustCompile(`("#/definitions/io\.k8s\.[\w.]+)_v\d+"`)
 
-// schemas of ours in a document of either version, by name.
+// schemas returns this API's schemas from an OpenAPI v2 or v3 document, by name.
 func schemas(t *testing.T, c caller, path string) map[string]any {
 	t.Helper()
 	var doc struct {
 		Definitions map[string]any
 		Components  struct{ Schemas map[string]any }
 	}
-	got := c.ask(t, http.MethodGet, path, "")
+	got := c.send(t, http.MethodGet, path, "")
 	if err := json.Unmarshal([]byte(renamedReference.ReplaceAllString(got.body, `$1"`)), &doc); err != nil {
 		t.Fatalf("%s: %d %v", path, got.code, err)
 	}
@@ -127,12 +128,12 @@ func schemas(t *testing.T, c caller, path string) map[string]any {
 	return out
 }
 
-// complaints are the entries of a log of warnings and errors that speak of something.
-func complaints(log, of string) []string {
+// logProblems returns the warnings and errors in a log that contain a lowercase substring.
+func logProblems(log, of string) []string {
 	var out []string
 	entry := ""
 	for _, line := range append(strings.Split(log, "\n"), "I") {
-		if line != "" && strings.ContainsRune("IWEF", rune(line[0])) { // what else begins a line goes on
+		if line != "" && strings.ContainsRune("IWEF", rune(line[0])) { // Any other line continues the previous entry.
 			if entry != "" && entry[0] != 'I' && strings.Contains(strings.ToLower(entry), of) {
 				out = append(out, entry)
 			}
@@ -157,22 +158,22 @@ func TestExplain(t *testing.T) {
 			}
 		}
 		if strings.Contains(out, "<empty>") {
-			t.Errorf("explain %s --recursive: %s", kind.short, out)
+			t.Errorf("explain %s --recursive has an empty description: %s", kind.short, out)
 		}
 		for _, field := range []string{".status", ".spec." + kind.field} {
 			out := k.Run(t, "explain", kind.resource+field)
 			if !strings.Contains(out, "DESCRIPTION") || strings.Contains(out, "<empty>") {
-				t.Errorf("explain %s%s: %s", kind.resource, field, out)
+				t.Errorf("explain %s%s has no description: %s", kind.resource, field, out)
 			}
 		}
 	}
 	if err := k.Fails(t, "", "explain", "infra.spec.nope"); !strings.Contains(err, "nope") {
-		t.Errorf("explain of no field: %s", err)
+		t.Errorf("explain of an unknown field returned %s, want an error that names the field", err)
 	}
 }
 
-// Our kinds are in discovery, aggregated and not, and in kubectl's lists, with every
-// name that they have; nothing of others is missing.
+// Every kind appears with all of its names in aggregated discovery, legacy discovery and kubectl's
+// lists. Other API groups are still listed.
 func TestDiscoveryThroughTheAggregator(t *testing.T) {
 	t.Parallel()
 	k := plane.Kubectl(t)
@@ -188,19 +189,19 @@ func TestDiscoveryThroughTheAggregator(t *testing.T) {
 		}
 	}
 	if all := k.Run(t, "api-resources", "-o", "name"); !strings.Contains(all, "deployments.apps") || !strings.Contains(all, "infras.socialweb.computer") {
-		t.Errorf("api-resources: %s", all)
+		t.Errorf("api-resources = %s, want both Deployments and Infras", all)
 	}
 	if out := k.Run(t, "api-versions"); !strings.Contains(out, "socialweb.computer/v1alpha1\n") {
-		t.Errorf("api-versions: %s", out)
+		t.Errorf("api-versions = %s, want socialweb.computer/v1alpha1", out)
 	}
 	c := newCaller(t, plane.Config())
 	for _, accept := range []string{"application/json", "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"} {
-		got := c.ask(t, http.MethodGet, "/apis", "", "Accept: "+accept)
+		got := c.send(t, http.MethodGet, "/apis", "", "Accept: "+accept)
 		if got.code != http.StatusOK || !strings.Contains(got.body, `"socialweb.computer"`) || strings.Contains(got.body, `"Stale"`) {
-			t.Errorf("%s: %d %.300s", accept, got.code, got.body)
+			t.Errorf("%s: got %d %.300s, want current discovery for this group", accept, got.code, got.body)
 		}
 	}
-	if got := c.ask(t, http.MethodGet, "/apis/socialweb.computer", ""); got.code != http.StatusOK || !strings.Contains(got.body, `"preferredVersion":{"groupVersion":"socialweb.computer/v1alpha1"`) {
-		t.Errorf("the group: %d %s", got.code, got.body)
+	if got := c.send(t, http.MethodGet, "/apis/socialweb.computer", ""); got.code != http.StatusOK || !strings.Contains(got.body, `"preferredVersion":{"groupVersion":"socialweb.computer/v1alpha1"`) {
+		t.Errorf("group discovery = %d %s, want the preferred version v1alpha1", got.code, got.body)
 	}
 }

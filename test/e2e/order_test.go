@@ -19,8 +19,8 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// With writers at both replicas, a watch at either one sees versions that rise
-// strictly, and every version that a writer was given
+// With concurrent writes to both replicas, a watch on either replica sees strictly increasing
+// resourceVersions, including every version that was returned to a writer
 // (mckinsey/agents-at-scale-ark#1958).
 func TestCommitOrder(t *testing.T) {
 	t.Parallel()
@@ -71,21 +71,22 @@ func TestCommitOrder(t *testing.T) {
 	}
 }
 
-// inOrder reads a watch until it has seen every version that was given.
+// inOrder reads a watch until it has seen all of the given resourceVersions, and checks that they
+// increase.
 func inOrder(w watch.Interface, given map[string]bool) error {
 	missing, last := maps.Clone(given), uint64(0)
 	for late := time.After(2 * time.Minute); len(missing) > 0; {
 		select {
 		case <-late:
-			return fmt.Errorf("%d of %d versions did not come", len(missing), len(given))
+			return fmt.Errorf("%d of %d versions did not arrive", len(missing), len(given))
 		case e := <-w.ResultChan():
 			o, ok := e.Object.(*v1alpha1.Infra)
 			if !ok {
-				return fmt.Errorf("event %s %v", e.Type, e.Object)
+				return fmt.Errorf("unexpected event %s %v", e.Type, e.Object)
 			}
 			n, err := strconv.ParseUint(o.ResourceVersion, 10, 64)
 			if err != nil || n <= last {
-				return fmt.Errorf("version %s after %d", o.ResourceVersion, last)
+				return fmt.Errorf("got version %s after %d, want a higher one", o.ResourceVersion, last)
 			}
 			last = n
 			delete(missing, o.ResourceVersion)

@@ -17,8 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// Every verb works through the aggregator for the kinds of which etcd alone keeps the
-// objects, too. They are plain requests, since each run of kubectl takes its time.
+// Every verb also works through the aggregator for the kinds that are stored only in etcd. The test
+// uses plain HTTP requests, because kubectl is slow to start.
 func TestVerbsOfPlainKinds(t *testing.T) {
 	t.Parallel()
 	for _, kind := range plainKinds {
@@ -33,7 +33,8 @@ func TestVerbsOfPlainKinds(t *testing.T) {
 	}
 }
 
-// plainVerbs of one kind, on objects of a label, one of which has its name.
+// plainVerbs tests the verbs of one kind. name is the name of the main object, and the value of a
+// label on all test objects.
 type plainVerbs struct {
 	kind
 	c    caller
@@ -48,14 +49,14 @@ func (v plainVerbs) labelled(name, more string) string {
 	return v.manifest(name, fmt.Sprintf(`"labels":{"e2e":%q%s}`, v.name, more))
 }
 
-// want demands a code, and words of the answer.
+// want sends a request, and checks the status code and that the body contains each substring.
 func (v plainVerbs) want(t *testing.T, code int, method, path, kind, body string, words ...string) string {
 	t.Helper()
 	var headers []string
 	if kind != "" {
 		headers = []string{"Content-Type: " + kind}
 	}
-	got := v.c.ask(t, method, path, body, headers...)
+	got := v.c.send(t, method, path, body, headers...)
 	for _, w := range words {
 		if !strings.Contains(got.body, w) {
 			t.Errorf("%s %s lacks %s: %s", method, path, w, got.body)
@@ -107,37 +108,39 @@ func (v plainVerbs) change(t *testing.T) {
 	v.patch(t, 200, "application/json-patch+json", v.one(), `[{"op":"add","path":"/metadata/labels/more","value":"yes"}]`, `"more":"yes"`, `"generation":2`)
 	v.patch(t, 200, "application/strategic-merge-patch+json", v.one(), `{"metadata":{"annotations":{"note":"here"}}}`, `"note":"here"`)
 	v.want(t, 409, http.MethodPut, v.one(), plainJSON, old, string(metav1.StatusReasonConflict))
-	harness.Eventually(t, func(context.Context) error { // the server may write the status between
-		now := v.c.ask(t, http.MethodGet, v.one(), "")
-		if got := v.c.ask(t, http.MethodPut, v.one(), now.body); got.code != http.StatusOK {
-			return fmt.Errorf("PUT of what was read: %d %s", got.code, got.body)
+	harness.Eventually(t, func(context.Context) error { // Retry if the server writes the status between the read and the update.
+		now := v.c.send(t, http.MethodGet, v.one(), "")
+		if got := v.c.send(t, http.MethodPut, v.one(), now.body); got.code != http.StatusOK {
+			return fmt.Errorf("PUT of the current object: %d %s", got.code, got.body)
 		}
 		return nil
 	})
 }
 
-// status is a resource of its own: neither writes what the other holds.
+// status checks that the main resource ignores the status, and that the status subresource ignores
+// all other fields.
 func (v plainVerbs) status(t *testing.T) {
 	const condition = `"status":{"conditions":[{"type":"E2E","status":"True","reason":"Test","message":"","lastTransitionTime":"2026-01-01T00:00:00Z"}]}`
 	old := v.want(t, 200, http.MethodGet, v.one()+"/status", "", "", `"name":"`+v.name+`"`)
 	v.patch(t, 200, mergePatch, v.one(), `{`+condition+`}`)
 	if got := v.want(t, 200, http.MethodGet, v.one(), "", ""); strings.Contains(got, `"E2E"`) {
-		t.Errorf("the main resource took a condition: %s", got)
+		t.Errorf("the main resource accepted a status change: %s", got)
 	}
 	v.patch(t, 200, mergePatch, v.one()+"/status", `{`+condition+`,"metadata":{"labels":{"by":"status"}},"spec":`+fmt.Sprintf(`{%q:%s}}`, v.field, v.another), `"E2E"`)
 	if got := v.want(t, 200, http.MethodGet, v.one(), "", "", `"E2E"`, fmt.Sprintf(`%q:%s`, v.field, v.other)); strings.Contains(got, `"by"`) {
-		t.Errorf("a write of the status changed the rest: %s", got)
+		t.Errorf("a write of the status changed other fields: %s", got)
 	}
 	v.want(t, 409, http.MethodPut, v.one()+"/status", plainJSON, old, string(metav1.StatusReasonConflict))
 }
 
-// delete ends them all. Nobody here releases a contract but the test.
+// delete deletes all test objects. It removes their finalizers itself, because no controller is
+// running.
 func (v plainVerbs) delete(t *testing.T) {
 	v.want(t, 200, http.MethodDelete, v.one(), plainJSON, "")
 	v.want(t, 200, http.MethodDelete, v.list(), plainJSON, "") // deletecollection
 	harness.Eventually(t, func(context.Context) error {
 		var list metav1.PartialObjectMetadataList
-		got := v.c.ask(t, http.MethodGet, v.list(), "")
+		got := v.c.send(t, http.MethodGet, v.list(), "")
 		if err := json.Unmarshal([]byte(got.body), &list); err != nil || got.code != http.StatusOK {
 			return fmt.Errorf("%d %s: %w", got.code, got.body, err)
 		}
@@ -145,10 +148,10 @@ func (v plainVerbs) delete(t *testing.T) {
 			if o.DeletionTimestamp == nil {
 				return fmt.Errorf("%s is not deleted", o.Name)
 			}
-			v.c.ask(t, http.MethodPatch, v.path()+"/"+o.Name, `{"metadata":{"finalizers":null}}`, "Content-Type: "+mergePatch)
+			v.c.send(t, http.MethodPatch, v.path()+"/"+o.Name, `{"metadata":{"finalizers":null}}`, "Content-Type: "+mergePatch)
 		}
 		if len(list.Items) > 0 {
-			return fmt.Errorf("%d are left", len(list.Items))
+			return fmt.Errorf("%d objects remain", len(list.Items))
 		}
 		return nil
 	})

@@ -32,16 +32,16 @@ func newCaller(t *testing.T, c *rest.Config) caller {
 	return caller{testhttp.Client{HTTP: client, Server: c.Host}}
 }
 
-// reply to a plain request.
+// reply is the response to a plain HTTP request.
 type reply struct {
 	code   int
 	header http.Header
 	body   string
-	fault  metav1.Status // where it is one
+	fault  metav1.Status // set if the body is a Status
 }
 
-// ask sends a request; headers are "Name: value".
-func (c caller) ask(t *testing.T, method, path, body string, headers ...string) reply {
+// send sends a request. Each header has the form "Name: value".
+func (c caller) send(t *testing.T, method, path, body string, headers ...string) reply {
 	t.Helper()
 	r, err := c.try(t, method, path, body, headers...)
 	if err != nil {
@@ -50,15 +50,15 @@ func (c caller) ask(t *testing.T, method, path, body string, headers ...string) 
 	return r
 }
 
-// try is ask where no answer may come.
+// try is like send, but returns an error instead of failing the test if there is no response.
 func (c caller) try(t *testing.T, method, path, body string, headers ...string) (reply, error) {
 	t.Helper()
 	a, err := c.Do(t.Context(), testhttp.Request{Method: method, Path: path, Body: body, Header: testhttp.Headers(headers...)})
 	return reply{a.Status, a.Header, string(a.Body), a.Fault}, err
 }
 
-// begin is ask where what matters is whether the request is let in: of a success, which a
-// watch goes on with, the body isn't read.
+// begin is like send, but does not read the body of a successful response. Use it to check whether
+// a request, such as a watch, is authorized.
 func (c caller) begin(t *testing.T, method, path, body string, headers ...string) reply {
 	t.Helper()
 	resp, err := c.Open(t.Context(), testhttp.Request{Method: method, Path: path, Body: body, Header: testhttp.Headers(headers...)})
@@ -76,24 +76,25 @@ func (c caller) begin(t *testing.T, method, path, body string, headers ...string
 	return reply{a.Status, a.Header, string(a.Body), a.Fault}
 }
 
-// kind is one of ours, for cases that each of them has to pass.
+// kind describes one of this API's kinds for table-driven tests.
 type kind struct {
 	name, resource, short string
-	// spec of an object, and a field of it with two more values.
+	// spec is a valid spec. field names one of its fields, and other and another are two more
+	// values for that field.
 	spec           string
 	field          string
 	other, another string
 }
 
-// kinds are all of ours. The AtprotoRepo is one that is never connected to, and the
-// collections are of none.
+// kinds lists all kinds of the main API group. The AtprotoRepo never connects to a PDS, and the
+// collections refer to an AtprotoRepo that does not exist.
 var kinds = append([]kind{
 	{"Infra", "infras", "inf", `{"description":"one","contracts":[{"name":"web"}]}`, "description", `"two"`, `"three"`},
 	{"EphemeralInfra", "ephemeralinfras", "einf", `{"description":"one","ttlSeconds":3600,"contracts":[{"name":"web"}]}`, "description", `"two"`, `"three"`},
 	{"AtprotoRepo", "atprotorepos", "arepo", `{"did":"did:plc:ewvi7nxzyoun6zhxrhs64oiz","access":"None","eventSource":"Firehose"}`, "eventSource", `"Poll"`, `"Firehose"`},
 }, plainKinds...)
 
-// plainKinds are those of which etcd alone keeps the objects. A ComputeContract changes
+// plainKinds are the kinds that are stored only in etcd. A ComputeContract's spec can change only
 // once.
 var plainKinds = []kind{
 	{"InfraCollection", "infracollections", "infcol", `{"repoRef":{"name":"none"}}`, "maxItems", "7", "8"},
@@ -101,7 +102,7 @@ var plainKinds = []kind{
 	{"ComputeContract", "computecontracts", "cc", `{"image":"one"}`, "release", "true", "true"},
 }
 
-// manifest of an object of the kind; more goes into its metadata.
+// manifest returns an object of this kind as JSON. more contains additional metadata fields.
 func (k kind) manifest(name string, more ...string) string {
 	metadata := strings.Join(append([]string{fmt.Sprintf(`"name":%q`, name)}, more...), ",")
 	return fmt.Sprintf(`{"apiVersion":"socialweb.computer/v1alpha1","kind":%q,"metadata":{%s},"spec":%s}`, k.name, metadata, k.spec)

@@ -15,13 +15,14 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// right is a request with its verb as RBAC has it. None of them changes anything.
-type right struct {
+// permission is a request and the RBAC verb that it requires. None of these requests changes
+// anything.
+type permission struct {
 	verb, method, suffix, body, contentType string
-	group                                   string // of the rules: read, write, status
+	group                                   string // "read", "write" or "status"
 }
 
-var rights = []right{
+var permissions = []permission{
 	{"get", http.MethodGet, "/x", "", "", "read"},
 	{"list", http.MethodGet, "", "", "", "read"},
 	{"watch", http.MethodGet, "?watch=1&resourceVersion=1", "", "", "read"},
@@ -29,14 +30,16 @@ var rights = []right{
 	{"update", http.MethodPut, "/x?dryRun=All", "{}", "application/json", "write"},
 	{"patch", http.MethodPatch, "/x?dryRun=All", "{}", mergePatch, "write"},
 	{"delete", http.MethodDelete, "/x?dryRun=All", "", "", "write"},
-	// Of nothing: the webhooks of other tests deny the deletion of their objects.
+	// The selector matches nothing, because the webhooks of other tests deny the deletion of their
+	// objects.
 	{"deletecollection", http.MethodDelete, "?dryRun=All&labelSelector=is%3Dnowhere", "", "", "write"},
 	{"update", http.MethodPut, "/x/status?dryRun=All", "{}", "application/json", "status"},
 	{"patch", http.MethodPatch, "/x/status?dryRun=All", "{}", mergePatch, "status"},
 }
 
-// Who may what, through the aggregator: the cluster's own roles view, edit and admin
-// have our kinds in them; whoever may not gets a 403 that names verb and resource.
+// TestRights checks each role's permissions through the aggregator. The cluster's view, edit and
+// admin roles include this API's kinds. A denied request gets a 403 that names the verb and the
+// resource.
 func TestRights(t *testing.T) {
 	t.Parallel()
 	all := "read write status"
@@ -59,9 +62,9 @@ func TestRights(t *testing.T) {
 			}
 			c := newCaller(t, config)
 			if strings.Contains(deployments[user], "read") {
-				// The role is put together by a controller.
+				// Wait for a controller to aggregate the role.
 				harness.Eventually(t, func(context.Context) error {
-					if r := c.ask(t, http.MethodGet, base+"/infras/x", ""); r.code == http.StatusForbidden {
+					if r := c.send(t, http.MethodGet, base+"/infras/x", ""); r.code == http.StatusForbidden {
 						return fmt.Errorf("%s", r.body)
 					}
 					return nil
@@ -80,7 +83,7 @@ func TestRights(t *testing.T) {
 
 func checkRights(t *testing.T, c caller, user, resource, may string) {
 	t.Helper()
-	for _, r := range rights {
+	for _, r := range permissions {
 		full := resource
 		if r.group == "status" {
 			full += "/status"
@@ -88,7 +91,7 @@ func checkRights(t *testing.T, c caller, user, resource, may string) {
 		got := c.begin(t, r.method, base+"/"+resource+r.suffix, r.body, "Content-Type: "+r.contentType)
 		if strings.Contains(may, r.group) {
 			if got.code == http.StatusForbidden || got.code == http.StatusUnauthorized || got.code >= 500 {
-				t.Errorf("%s %s: %d %s", r.verb, full, got.code, got.body)
+				t.Errorf("%s %s: %d %s, want the request to be authorized", r.verb, full, got.code, got.body)
 			}
 			continue
 		}
@@ -99,7 +102,7 @@ func checkRights(t *testing.T, c caller, user, resource, may string) {
 	}
 }
 
-// bindRole gives a user one of the cluster's roles for the test.
+// bindRole binds a user to a ClusterRole until the test ends.
 func bindRole(t *testing.T, user, role string) {
 	t.Helper()
 	bindings := plane.Admin().Core.RbacV1().ClusterRoleBindings()

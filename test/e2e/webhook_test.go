@@ -23,7 +23,7 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// A validating webhook is called for every verb, and what it says reaches the client.
+// A validating webhook is called for every verb, and its message reaches the client.
 func TestValidatingWebhookIsCalled(t *testing.T) {
 	t.Parallel()
 	a := newAdmitted(t)
@@ -42,7 +42,7 @@ func TestValidatingWebhookIsCalled(t *testing.T) {
 		ObjectMeta: metav1.ObjectMeta{Name: a.label},
 		Webhooks: []admissionregistrationv1.ValidatingWebhook{{
 			Name: "validating.e2e.test", ClientConfig: w.config(), ObjectSelector: a.selector(),
-			Rules: []admissionregistrationv1.RuleWithOperations{everything()}, FailurePolicy: ptr.To(admissionregistrationv1.Fail),
+			Rules: []admissionregistrationv1.RuleWithOperations{allOperations()}, FailurePolicy: ptr.To(admissionregistrationv1.Fail),
 			SideEffects: ptr.To(admissionregistrationv1.SideEffectClassNone), AdmissionReviewVersions: []string{"v1"},
 		}},
 	}, metav1.CreateOptions{}); err != nil {
@@ -55,17 +55,17 @@ func TestValidatingWebhookIsCalled(t *testing.T) {
 	})
 	a.inForce(t, "says no")
 	a.deniesEveryVerb(t, "the webhook "+a.label+" says no")
-	w.wasAsked(t, "CREATE", "UPDATE", "UPDATE status", "DELETE")
+	w.wasCalled(t, "CREATE", "UPDATE", "UPDATE status", "DELETE")
 }
 
-// What a mutating webhook adds is stored, for every verb that has an object.
+// A mutating webhook's changes are stored for every verb that sends an object.
 func TestMutatingWebhookIsCalled(t *testing.T) {
 	t.Parallel()
 	a := newAdmitted(t)
 	w := startWebhook(t, func(r *admissionv1.AdmissionRequest, o *v1alpha1.Infra) *admissionv1.AdmissionResponse {
 		patch := fmt.Sprintf(`[{"op":"add","path":"/metadata/labels/mutated","value":%q}]`, o.Spec.Description)
 		switch {
-		case o.Spec.Description == "denied": // by inForce
+		case o.Spec.Description == "denied": // This is the probe from inForce.
 			return &admissionv1.AdmissionResponse{Result: &metav1.Status{Message: "in force"}}
 		case r.Operation == admissionv1.Delete:
 			return &admissionv1.AdmissionResponse{Allowed: true}
@@ -79,7 +79,7 @@ func TestMutatingWebhookIsCalled(t *testing.T) {
 		ObjectMeta: metav1.ObjectMeta{Name: a.label},
 		Webhooks: []admissionregistrationv1.MutatingWebhook{{
 			Name: "mutating.e2e.test", ClientConfig: w.config(), ObjectSelector: a.selector(),
-			Rules: []admissionregistrationv1.RuleWithOperations{everything()}, FailurePolicy: ptr.To(admissionregistrationv1.Fail),
+			Rules: []admissionregistrationv1.RuleWithOperations{allOperations()}, FailurePolicy: ptr.To(admissionregistrationv1.Fail),
 			SideEffects: ptr.To(admissionregistrationv1.SideEffectClassNone), AdmissionReviewVersions: []string{"v1"},
 		}},
 	}, metav1.CreateOptions{}); err != nil {
@@ -105,13 +105,13 @@ func TestMutatingWebhookIsCalled(t *testing.T) {
 		switch {
 		case strings.HasPrefix(v.name, "delete"):
 			if len(after) != len(before)-1 {
-				t.Errorf("%s: %d objects, then %d", v.name, len(before), len(after))
+				t.Errorf("%s: the number of objects went from %d to %d, want one fewer", v.name, len(before), len(after))
 			}
 		case strings.Contains(v.name, "status"):
 			if !slices.ContainsFunc(after, func(o v1alpha1.Infra) bool {
 				return o.Name == a.one && o.Status.Phase == phase && o.Status.ObservedGeneration == int64(len(phase))
 			}) {
-				t.Errorf("%s: what the webhook adds isn't there:\n%s", v.name, a.state(t))
+				t.Errorf("%s: the webhook's status change is missing:\n%s", v.name, a.state(t))
 			}
 		default:
 			if !slices.ContainsFunc(after, func(o v1alpha1.Infra) bool {
@@ -121,7 +121,7 @@ func TestMutatingWebhookIsCalled(t *testing.T) {
 			}
 		}
 	}
-	w.wasAsked(t, "CREATE", "UPDATE", "UPDATE status", "DELETE")
+	w.wasCalled(t, "CREATE", "UPDATE", "UPDATE status", "DELETE")
 }
 
 // webhook is an admission webhook that runs in the test.
@@ -133,8 +133,8 @@ type webhook struct {
 	asked map[string]int // by operation and subresource
 }
 
-// startWebhook starts one. review gets the object, or the old one where there is no
-// new one.
+// startWebhook starts a webhook server. review receives the new object, or the old object for a
+// deletion.
 func startWebhook(t *testing.T, review func(*admissionv1.AdmissionRequest, *v1alpha1.Infra) *admissionv1.AdmissionResponse) *webhook {
 	t.Helper()
 	authority, err := harness.NewAuthority("webhook")
@@ -171,7 +171,7 @@ func startWebhook(t *testing.T, review func(*admissionv1.AdmissionRequest, *v1al
 		r.Response = review(r.Request, &o)
 		r.Response.UID = r.Request.UID
 		r.Request = nil
-		_ = json.NewEncoder(rw).Encode(r) // a client that left is no fault
+		_ = json.NewEncoder(rw).Encode(r) // The client may have disconnected.
 	}))
 	w.server.TLS = &tls.Config{Certificates: []tls.Certificate{cert}}
 	w.server.StartTLS()
@@ -183,13 +183,13 @@ func (w *webhook) config() admissionregistrationv1.WebhookClientConfig {
 	return admissionregistrationv1.WebhookClientConfig{URL: &w.server.URL, CABundle: w.authority}
 }
 
-func (w *webhook) wasAsked(t *testing.T, what ...string) {
+func (w *webhook) wasCalled(t *testing.T, what ...string) {
 	t.Helper()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, op := range what {
 		if w.asked[op] == 0 {
-			t.Errorf("the webhook was not asked about %s: %v", op, w.asked)
+			t.Errorf("the webhook was not called for %s; calls: %v", op, w.asked)
 		}
 	}
 }

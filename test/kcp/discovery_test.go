@@ -9,10 +9,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// TestDiscovery: what kcp asks for at each discovery of a consumer, with the asterisk
-// as a literal %2A and as it is, and what a consumer may ask for in a workspace.
+// TestDiscovery checks the wildcard discovery requests that kcp sends, with an escaped and a
+// literal asterisk. It also checks discovery within a single workspace.
 func TestDiscovery(t *testing.T) {
-	beside(t)
+	parallel(t)
 	e := start(t)
 	full := []string{"create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"}
 	for _, cluster := range []string{"%2A", "%2a", "*", "discovery-of-one"} {
@@ -27,7 +27,7 @@ func TestDiscovery(t *testing.T) {
 			}
 		}
 		if a.status != http.StatusOK || l.Kind != "APIResourceList" || l.GroupVersion != "socialweb.computer/v1alpha1" || len(verbs) != 21 {
-			t.Errorf("%s: %d %s", cluster, a.status, a.body)
+			t.Errorf("%s: got %d %s, want an APIResourceList with 21 resources", cluster, a.status, a.body)
 		}
 		for _, name := range []string{"infras", "ephemeralinfras", "infracollections", "ephemeralinfracollections", "computecontracts", "atprotorepos"} {
 			if !slices.Equal(verbs[name], full) || !slices.Equal(verbs[name+"/status"], []string{"get", "patch", "update"}) {
@@ -45,7 +45,7 @@ func TestDiscovery(t *testing.T) {
 			}
 		}
 	}
-	// Without the prefix it is the same door.
+	// The shard endpoint is also served without the path prefix.
 	if a := e.shard.do(t, request{path: "/clusters/%2A" + groupPath}); a.status != http.StatusOK || !strings.Contains(a.body, "APIResourceList") {
 		t.Errorf("without the prefix: %d %s", a.status, a.body)
 	}

@@ -14,58 +14,57 @@ import (
 )
 
 const (
-	// prefix of the door that kcp uses.
+	// prefix is the path prefix of the shard endpoint.
 	prefix = "/services/infra"
-	// trustedIn is the workspace whose word counts for the records of env.trusted.
+	// trustedIn is the workspace that is allowed to execute the records of env.trusted.
 	trustedIn = "executes"
-	// accounts that the PDS has for the workspaces of all tests.
+	// accounts is the number of PDS accounts that all tests share.
 	accounts = 44
 )
 
-// env is a server with the door for shards open, and the reference PDS.
+// env is a server with the shard endpoint enabled, and a reference PDS.
 type env struct {
 	dev   *testdev.Dev
-	data  string // its directory
+	data  string // the server's data directory
 	pds   *testpds.Server
 	etcd  *clientv3.Client
-	ca    authority // of the shards' certificates
+	ca    authority // signs the shards' client certificates
 	shard *shard
 
-	trusted  *testpds.Client // its records may be executed on the word of trustedIn
+	trusted  *testpds.Client // the account whose records the workspace trustedIn may execute
 	accounts int64
-	taken    atomic.Int64 // of them
+	taken    atomic.Int64 // the number of accounts in use
 }
 
-// start returns the server of all tests.
+// start returns the server that all tests share.
 func start(t testing.TB) *env {
 	t.Helper()
 	return shared.env()
 }
 
-// slots of tests that run beside each other. There is one PDS: with more of them, an
-// answer of it would take longer on a slow machine than the server waits.
+// slots limits the number of parallel tests. They share one PDS, and on a slow machine more tests
+// would make its responses exceed the server's timeout.
 var slots = make(chan struct{}, 8)
 
-// beside lets a test run beside others.
-func beside(t *testing.T) {
+// parallel runs a test in parallel once a slot is free.
+func parallel(t *testing.T) {
 	t.Helper()
 	t.Parallel()
 	slots <- struct{}{}
 	t.Cleanup(func() { <-slots })
 }
 
-// site is where a server of a test is. The zero value but for accounts: anywhere, with
-// authorities of its own.
-type site struct {
-	data     string // directory; "": one of the test
-	shardCA  string // file; "": of an authority that the test has
-	port     int    // 0: any
-	accounts int    // of the PDS
+// envOptions configures a test server. Only accounts is required.
+type envOptions struct {
+	data     string // the data directory; the default is a temporary one
+	shardCA  string // the shard CA file; the default is a generated CA
+	port     int    // the default is any free port
+	accounts int    // the number of PDS accounts
 }
 
-func newEnv(t testing.TB) *env { return newEnvAt(t, site{accounts: accounts}) }
+func newEnv(t testing.TB) *env { return newEnvAt(t, envOptions{accounts: accounts}) }
 
-func newEnvAt(t testing.TB, at site) *env {
+func newEnvAt(t testing.TB, at envOptions) *env {
 	e := &env{data: at.data, ca: newAuthority(t, "kcp-client-ca"), accounts: int64(at.accounts)}
 	if e.data == "" {
 		e.data = t.TempDir()
@@ -83,13 +82,13 @@ func newEnvAt(t testing.TB, at site) *env {
 	kcp.ExecuteDIDs = []string{trustedIn + "/" + trusted.DID}
 	e.trusted = trusted
 	e.dev = testdev.Start(t, testdev.Options{DataDir: e.data, PDS: e.pds, Workspaces: true, KCP: kcp, Port: at.port})
-	e.taken.Add(2) // the server's own, and the trusted one
+	e.taken.Add(2) // Reserve the server's own account and the trusted account.
 	e.shard = e.connect(t, e.ca.client(t, "system:kcp:shard:root"))
 	e.etcd = e.dev.Store(t)
 	return e
 }
 
-// account is one that nobody has used yet.
+// account returns an unused account.
 func (e *env) account(t testing.TB) *testpds.Client {
 	t.Helper()
 	i := e.taken.Add(1) - 1
@@ -101,8 +100,8 @@ func (e *env) account(t testing.TB) *testpds.Client {
 	return a
 }
 
-// patience is how long a test waits for what must come at some time.
-const patience = testwait.Patience
+// waitTimeout is how long a test waits for an expected event.
+const waitTimeout = testwait.Patience
 
 // waitFor waits until ok returns nil.
 func waitFor(t testing.TB, what string, ok func() error) {

@@ -11,14 +11,14 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// TestExecution: a shard's certificate is nobody who may execute the records of an
-// account that is only read, whoever the request says that it is of. The policy of the
-// server names one account, for one workspace.
+// A shard's certificate does not authorize executing the records of a read-only account, regardless
+// of identity headers. Only the server's --kcp-execute-dids does, and here it allows one account in
+// one workspace.
 func TestExecution(t *testing.T) {
-	beside(t)
+	parallel(t)
 	e := start(t)
 	stranger := e.account(t)
-	follow := func(w *tenant, repo, execution string, h http.Header) answer {
+	follow := func(w *tenant, repo, execution string, h http.Header) response {
 		t.Helper()
 		return w.do(t, request{method: http.MethodPost, path: groupPath + "/infracollections", header: h.Clone(),
 			body: `{"apiVersion":"socialweb.computer/v1alpha1","kind":"InfraCollection","metadata":{"name":"of-` + repo + `"},"spec":{"repoRef":{"name":"` + repo + `"}` + execution + `}}`})
@@ -38,21 +38,21 @@ func TestExecution(t *testing.T) {
 				got := follow(w, repo, `,"execution":"Follow"`, h)
 				if !allowed {
 					if got.status != http.StatusForbidden || !strings.Contains(got.fault.Message, a.DID) || !strings.Contains(got.fault.Message, "--kcp-execute-dids") || !strings.Contains(got.fault.Message, "ObserveOnly") {
-						t.Errorf("%s in %s, %v: %d %s", repo, name, h, got.status, got.body)
+						t.Errorf("%s in %s, %v: got %d %s, want a 403 that names the account and the remedies", repo, name, h, got.status, got.body)
 					}
 					w.refused(t, request{path: groupPath + "/infracollections/of-" + repo}, http.StatusNotFound)
 					continue
 				}
 				if c := decode[v1alpha1.InfraCollection](t, got.body); got.status != http.StatusCreated || c.Spec.Execution != v1alpha1.ExecutionFollow {
-					t.Errorf("%s in %s, %v: %d %s", repo, name, h, got.status, got.body)
+					t.Errorf("%s in %s, %v: got %d %s, want 201 with execution Follow", repo, name, h, got.status, got.body)
 				}
 				w.must(t, request{method: http.MethodDelete, path: groupPath + "/infracollections/of-" + repo})
 				w.awaitGone(t, groupPath+"/infracollections/of-"+repo)
 			}
-			// To look at it is open to everybody.
+			// Any workspace may observe the records without executing them.
 			got := follow(w, repo, "", nil)
 			if c := decode[v1alpha1.InfraCollection](t, got.body); got.status != http.StatusCreated || c.Spec.Execution == v1alpha1.ExecutionFollow || c.Status.ExecuteGranted {
-				t.Errorf("%s in %s without a word: %d %s", repo, name, got.status, got.body)
+				t.Errorf("%s in %s without spec.execution: got %d %s, want 201 without execution", repo, name, got.status, got.body)
 			}
 			if allowed {
 				continue

@@ -19,11 +19,11 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned"
 )
 
-// front is the consumers' side of kcp: /clusters/<workspace>/… of it goes to the server
-// as a shard sends it on, with the user's credentials taken away.
+// front simulates the side of kcp that users connect to. Like a shard, it forwards
+// /clusters/<workspace>/… to the server and removes the user's credentials.
 type front struct {
 	*httptest.Server
-	again atomic.Bool // an answer asked to send the request again
+	retried atomic.Bool // true if a response had a Retry-After header
 }
 
 func (e *env) front(t testing.TB) *front {
@@ -37,7 +37,7 @@ func (e *env) front(t testing.TB) *front {
 		Transport: e.shard.http.Transport,
 		ModifyResponse: func(r *http.Response) error {
 			if r.Header.Get("Retry-After") != "" {
-				s.again.Store(true)
+				s.retried.Store(true)
 			}
 			return nil
 		},
@@ -57,7 +57,7 @@ func (e *env) front(t testing.TB) *front {
 	return s
 }
 
-// kubeconfig of a user in a workspace.
+// kubeconfig writes a user's kubeconfig for a workspace.
 func kubeconfig(t testing.TB, s *front, workspace string) string {
 	t.Helper()
 	c := clientcmdapi.NewConfig()
@@ -72,7 +72,7 @@ func kubeconfig(t testing.TB, s *front, workspace string) string {
 	return file
 }
 
-// consumer is a workspace by a consumer's own client configuration, whose URL ends with
+// consumer returns a tenant that uses a consumer's client config, whose URL ends with
 // /clusters/<workspace>.
 func consumer(t testing.TB, c *rest.Config, name string, a *testpds.Client) *tenant {
 	t.Helper()
@@ -92,10 +92,10 @@ func consumer(t testing.TB, c *rest.Config, name string, a *testpds.Client) *ten
 	return &tenant{shard: &shard{server: u.Scheme + "://" + u.Host, http: client}, base: u.Path, name: name, account: a, client: clients.SocialwebV1alpha1()}
 }
 
-// TestThroughAFront: the same that a recorded shard shows, by an ordinary client and
-// its kubeconfig, as with a real kcp.
+// TestThroughAFront runs the lifecycle test with an ordinary client and kubeconfig, as with a real
+// kcp.
 func TestThroughAFront(t *testing.T) {
-	beside(t)
+	parallel(t)
 	e := start(t)
 	behind := e.tenant(t, "fronted")
 	c, err := clientcmd.BuildConfigFromFlags("", kubeconfig(t, e.front(t), "fronted"))
@@ -105,59 +105,60 @@ func TestThroughAFront(t *testing.T) {
 	lifecycle(t, consumer(t, c, "fronted", behind.account), behind.client)
 }
 
-// TestKubectl: what people type in a workspace that binds the export.
+// TestKubectl runs common kubectl commands in a workspace that binds the export.
 func TestKubectl(t *testing.T) {
-	beside(t)
+	parallel(t)
 	e := start(t)
 	w := e.tenant(t, "typed")
 	s := e.front(t)
 	k := testkubectl.New(t, kubeconfig(t, s, "typed"))
 	const manifest = `{"apiVersion":"socialweb.computer/v1alpha1","kind":"Infra","metadata":{"name":"shop"},"spec":{"description":"%s","contracts":[{"name":"web"},{"name":"db"}]}}`
 	of := func(description string) string { return strings.Replace(manifest, "%s", description, 1) }
-	says := func(want, got string) {
+	wantOutput := func(want, got string) {
 		t.Helper()
 		if strings.TrimSpace(got) != want {
-			t.Errorf("it says %q, want %q", got, want)
+			t.Errorf("kubectl printed %q, want %q", got, want)
 		}
 	}
-	// done is says of a command whose request client-go sends again where the server asks for
-	// it, as after a put that the PDS was too slow for: it is told then that it was done before.
+	// done is like wantOutput for a command that client-go may retry, for example after a slow PDS
+	// write. After a retry, it also accepts an error that contains before, which means that the
+	// first attempt succeeded.
 	done := func(want, before, stdin string, args ...string) {
 		t.Helper()
-		s.again.Store(false)
-		if r := k.Do(t, stdin, args...); r.Code == 0 || !s.again.Load() || !strings.Contains(r.Err, before) {
-			says(want, r.Out+r.Err)
+		s.retried.Store(false)
+		if r := k.Do(t, stdin, args...); r.Code == 0 || !s.retried.Load() || !strings.Contains(r.Err, before) {
+			wantOutput(want, r.Out+r.Err)
 		}
 	}
 	done("infra.socialweb.computer/shop created", "already exists", of("applied"), "apply", "-f", "-")
-	says("infra.socialweb.computer/shop configured", k.RunIn(t, of("applied again"), "apply", "-f", "-"))
-	says("infra.socialweb.computer/shop unchanged", k.RunIn(t, of("applied again"), "apply", "-f", "-"))
+	wantOutput("infra.socialweb.computer/shop configured", k.RunIn(t, of("applied again"), "apply", "-f", "-"))
+	wantOutput("infra.socialweb.computer/shop unchanged", k.RunIn(t, of("applied again"), "apply", "-f", "-"))
 	if r := w.record(t, "shop"); r["description"] != "applied again" {
-		t.Errorf("record %v", r)
+		t.Errorf("record = %v, want the applied description", r)
 	}
-	says("infra.socialweb.computer/shop serverside-applied", k.RunIn(t, of("by the server"), "apply", "--server-side", "--force-conflicts", "-f", "-"))
-	says("infra.socialweb.computer/shop patched", k.Run(t, "patch", "infra", "shop", "--type", "merge", "-p", `{"spec":{"description":"patched"}}`))
+	wantOutput("infra.socialweb.computer/shop serverside-applied", k.RunIn(t, of("by the server"), "apply", "--server-side", "--force-conflicts", "-f", "-"))
+	wantOutput("infra.socialweb.computer/shop patched", k.Run(t, "patch", "infra", "shop", "--type", "merge", "-p", `{"spec":{"description":"patched"}}`))
 	if r := w.record(t, "shop"); r["description"] != "patched" {
-		t.Errorf("record %v", r)
+		t.Errorf("record = %v, want the patched description", r)
 	}
 	out := strings.Split(k.Run(t, "get", "infras"), "\n")
 	if len(out) < 2 || strings.Join(strings.Fields(out[0]), " ") != "NAME PHASE CONTRACTS RECORD AGE" || !strings.HasPrefix(out[1], "shop ") {
-		t.Errorf("get: %q", out)
+		t.Errorf("get printed %q, want the default columns and the row shop", out)
 	}
 	if text := k.Fails(t, strings.Replace(of("x"), `"name":"db"`, `"name":"db","colour":"red"`, 1), "apply", "--server-side", "-f", "-"); !strings.Contains(text, "colour") {
-		t.Errorf("an unknown field: %s", text)
+		t.Errorf("an unknown field returned %s, want an error that names it", text)
 	}
 	if text := k.Run(t, "explain", "infra.spec.contracts"); !strings.Contains(text, "KIND:       Infra") {
-		t.Errorf("explain: %s", text)
+		t.Errorf("explain printed %s, want the kind Infra", text)
 	}
 	done(`infra.socialweb.computer "shop" deleted`, "not found", "", "delete", "infra", "shop")
 	if text := k.Fails(t, "", "get", "infra", "shop"); !strings.Contains(text, `infras.socialweb.computer "shop" not found`) {
-		t.Errorf("get of what is not there: %s", text)
+		t.Errorf("get of the deleted Infra returned %s, want not found", text)
 	}
 	if r := w.record(t, "shop"); r != nil {
-		t.Errorf("record %v", r)
+		t.Errorf("record = %v, want it to be deleted", r)
 	}
 	if l := w.must(t, request{path: infras}); l.status != http.StatusOK || strings.Contains(l.body, "shop") {
-		t.Errorf("list %s", l.body)
+		t.Errorf("list = %s, want no Infra named shop", l.body)
 	}
 }

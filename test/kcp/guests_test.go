@@ -26,14 +26,13 @@ import (
 
 const (
 	computeContracts = groupPath + "/computecontracts"
-	// secretName is a Secret of the workspace, in the namespace default and with the label of
-	// the permission claim. Its entry token is secretToken.
+	// secretName is a Secret in the workspace's default namespace that has the permission claim's
+	// label. Its key "token" has the value secretToken.
 	secretName, secretToken = "web-tls", "of-the-workspace"
 )
 
-// host runs infra-controller with all its controllers, as somebody does who has a kcp: the
-// guests of a tenant's account are processes of this machine. kcp is the kubeconfig of the
-// workspace that has the export.
+// host runs infra-controller with all controllers, configured for kcp. The tenant's guests run as
+// local processes. kcp is the kubeconfig of the export's workspace.
 func (e *env) host(t *testing.T, tenant *tenant, kcp string) {
 	t.Helper()
 	const name = "hosts"
@@ -59,7 +58,7 @@ func (e *env) host(t *testing.T, tenant *tenant, kcp string) {
 
 	o := controller.NewOptions()
 	o.Kubeconfig, o.Workspaces, o.KCPKubeconfig = e.dev.Kubeconfig, true, kcp
-	o.Events, o.Election.LeaderElect = false, false // there is no cluster
+	o.Events, o.Election.LeaderElect = false, false // There is no Kubernetes cluster for Events or Leases.
 	o.Controllers = []string{controller.Deployments, controller.Requester, controller.Bidder, controller.Hosting}
 	m := &o.Market
 	m.Bidders, m.PLCURL, m.AllowPrivateGuests, m.AllowPrivatePDS = []string{bidder.DID}, e.pds.PLCURL, true, true
@@ -70,7 +69,7 @@ func (e *env) host(t *testing.T, tenant *tenant, kcp string) {
 	t.Cleanup(func() {
 		cancel()
 		err := <-ended
-		// Guests outlive the program: a test that failed has left some.
+		// Guests outlive the controller, so stop any that a failed test left behind.
 		left, lerr := local.New(supervisor.Config{Dir: m.GuestsDir, Agent: m.GuestAgent, StopGuestsOnExit: true}, m.GuestsFor...)
 		if lerr == nil {
 			lerr = left.Close()
@@ -81,9 +80,9 @@ func (e *env) host(t *testing.T, tenant *tenant, kcp string) {
 	})
 }
 
-// hosted is what a user does in a workspace who wants a guest: he requests a contract, logs
-// in, reads the log, and deletes the deployment.
-func hosted(t *testing.T, e *env, w *tenant) {
+// checkGuestLifecycle acts as a user of a workspace. It requests a contract, logs in to the guest,
+// reads the log and deletes the deployment.
+func checkGuestLifecycle(t *testing.T, e *env, w *tenant) {
 	t.Helper()
 	const name = "hosted"
 	contract := w.guest(t, name)
@@ -93,7 +92,7 @@ func hosted(t *testing.T, e *env, w *tenant) {
 		t.Fatal(err)
 	}
 	if out, err := session.CombinedOutput("cat /run/secrets/infra/token"); err != nil || string(out) != secretToken {
-		t.Errorf("%s: the guest has the Secret %q, %v", w.name, out, err)
+		t.Errorf("%s: the Secret in the guest = %q, %v; want the workspace's token", w.name, out, err)
 	}
 	if err := guest.Close(); err != nil {
 		t.Error(err)
@@ -110,7 +109,7 @@ func hosted(t *testing.T, e *env, w *tenant) {
 	w.awaitGone(t, infras+"/"+name)
 	w.refused(t, request{path: contract}, http.StatusNotFound)
 	if conn, err := net.Dial("tcp", address); err == nil {
-		t.Errorf("%s: the guest answers after its end: %v", w.name, conn.Close())
+		t.Errorf("%s: the guest still accepts connections after its release: %v", w.name, conn.Close())
 	}
 	e.noGuests(t)
 }
@@ -129,7 +128,7 @@ func (w *tenant) guest(t *testing.T, name string) (contract string) {
 			return err
 		}
 		if c := decode[v1alpha1.ComputeContract](t, a.body); c.Status.Phase != v1alpha1.ComputeHeld {
-			return fmt.Errorf("it is %s: %s %+v", c.Status.Phase, c.Status.Message, c.Status.Conditions)
+			return fmt.Errorf("phase = %s (%s %+v), want Held", c.Status.Phase, c.Status.Message, c.Status.Conditions)
 		}
 		return nil
 	})
@@ -139,28 +138,28 @@ func (w *tenant) guest(t *testing.T, name string) (contract string) {
 func (e *env) noGuests(t *testing.T) {
 	t.Helper()
 	if left, err := e.dev.Hosting.ManagedDeployments().List(t.Context(), metav1.ListOptions{}); err != nil || len(left.Items) > 0 {
-		t.Errorf("%d guests are left: %v", len(left.Items), err)
+		t.Errorf("%d guests remain, want none (error: %v)", len(left.Items), err)
 	}
 }
 
-// deleted is what becomes of a workspace that its user deletes while it has a guest: the guest
-// ends before the workspace does, and the record stays.
-func deleted(t *testing.T, e *env, w *tenant, remove func(*testing.T), gone func(context.Context) error) {
+// checkWorkspaceDeletion deletes a workspace that has a guest. The guest must end before the
+// workspace is deleted, and the record must remain.
+func checkWorkspaceDeletion(t *testing.T, e *env, w *tenant, remove func(*testing.T), gone func(context.Context) error) {
 	t.Helper()
 	const name = "left"
 	w.guest(t, name)
 	remove(t)
-	waitFor(t, "the end of the workspace", func() error { return gone(t.Context()) })
+	waitFor(t, "the deletion of the workspace", func() error { return gone(t.Context()) })
 	e.noGuests(t)
 	if r := w.record(t, name); r["description"] != "in "+w.name {
-		t.Errorf("the record is %v", r)
+		t.Errorf("record = %v, want its declaration to be unchanged", r)
 	}
 	if status, _ := w.record(t, name)["status"].(map[string]any); status["phase"] != "released" {
 		t.Errorf("the record's status is %v, want the phase released", status)
 	}
 }
 
-// logIn to the guest of a ComputeContract with a key that the API signs.
+// logIn connects to a ComputeContract's guest with a key that the API signs.
 func (w *tenant) logIn(t *testing.T, contract string) (guest *ssh.Client, address string) {
 	t.Helper()
 	key := testguest.NewKey(t)
@@ -192,21 +191,21 @@ func (w *tenant) logIn(t *testing.T, contract string) (guest *ssh.Client, addres
 	return guest, address
 }
 
-// TestGuest: the contract of a workspace gets a guest, with a Secret of the workspace.
-// TestKCP does the same through a real kcp.
+// A contract in a workspace gets a guest that receives one of the workspace's Secrets. TestKCP
+// checks the same through a real kcp.
 func TestGuest(t *testing.T) {
-	e := newEnvAt(t, site{accounts: 4})
+	e := newEnvAt(t, envOptions{accounts: 4})
 	w := e.tenant(t, "guests")
 	kcp := testkcp.Start(t, 1)
 	shard := kcp.Shard(0)
 	shard.Bind(w.name, true)
 	shard.PutSecret(w.name, metav1.NamespaceDefault, secretName, true, map[string]string{"token": secretToken})
 	e.host(t, w, kcp.Kubeconfig(t))
-	hosted(t, e, w)
-	recovered(t, e, w)
-	deleted(t, e, w, func(*testing.T) { shard.Delete(w.name) }, func(context.Context) error {
+	checkGuestLifecycle(t, e, w)
+	checkRecovery(t, e, w)
+	checkWorkspaceDeletion(t, e, w, func(*testing.T) { shard.Delete(w.name) }, func(context.Context) error {
 		if awaited := shard.Awaited(w.name); len(awaited) > 1 {
-			return fmt.Errorf("it waits for %s", awaited)
+			return fmt.Errorf("the workspace still has the terminators %s", awaited)
 		}
 		return nil
 	})

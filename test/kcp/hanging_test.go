@@ -16,7 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// hanging is a PDS that takes every login and doesn't answer until the test ends.
+// hanging is a PDS that accepts login requests but does not respond until the test ends.
 type hanging struct {
 	*httptest.Server
 	end chan struct{}
@@ -43,18 +43,17 @@ func newHanging(t *testing.T) *hanging {
 	return h
 }
 
-// tried is how many accounts have tried to log in.
+// tried returns the number of accounts that have tried to log in.
 func (h *hanging) tried() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return len(h.logins)
 }
 
-// TestAccountsThatHang: a workspace with many accounts on a PDS that never answers
-// doesn't keep the account of another from being ready, although there are more of them
-// than are looked at at once.
+// A workspace has many accounts on a PDS that never responds, more than the server checks
+// concurrently. An account in another workspace must still become ready.
 func TestAccountsThatHang(t *testing.T) {
-	beside(t)
+	parallel(t)
 	e := start(t)
 	const many = 64
 	pds := newHanging(t)
@@ -79,13 +78,13 @@ func TestAccountsThatHang(t *testing.T) {
 	}
 	waitFor(t, "a login", func() error {
 		if pds.tried() == 0 {
-			return errors.New("nobody has tried")
+			return errors.New("no account has tried to log in")
 		}
 		return nil
 	})
 	e.tenant(t, "beside-hanging")
 	if n := pds.tried(); n >= many {
-		t.Errorf("all %d accounts that hang were tried before that of another workspace was ready", n)
+		t.Errorf("all %d accounts that hang were tried before another workspace's account was ready", n)
 	}
 	if err := w.client.AtprotoRepos().DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{}); err != nil {
 		t.Error(err)

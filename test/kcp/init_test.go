@@ -12,9 +12,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/setup"
 )
 
-// TestLookAtDoor: what kcp init says of the server's own door, as a stranger and as who
-// has a certificate.
-func TestLookAtDoor(t *testing.T) {
+// TestInitProbesEndpoint checks what `kcp init` reports about the real shard endpoint, with and
+// without a client certificate.
+func TestInitProbesEndpoint(t *testing.T) {
 	t.Parallel()
 	e := start(t)
 	authorities, err := os.ReadFile(filepath.Join(e.data, "pki", "ca.crt"))
@@ -28,14 +28,14 @@ func TestLookAtDoor(t *testing.T) {
 		fault   string
 		unknown []string
 	}{
-		"nobody":                          {prefix, nil, "", []string{notTried}},
-		"nobody, another prefix":          {"/services/other", nil, "", []string{"cannot determine whether this server's shard endpoint is at ", notTried}},
-		"a shard":                         {prefix, e.ca.client(t, "system:kcp:shard:root"), "", nil},
-		"a shard, by the plain path":      {"", e.ca.client(t, "system:kcp:shard:root"), "", nil},
-		"a shard, another prefix":         {"/services/other", e.ca.client(t, "system:kcp:shard:root"), "its shard endpoint is not at " + e.dev.Server + "/services/other", nil},
-		"a shard, a name of kcp's":        {prefix, e.ca.client(t, "system:kcp:other"), "does not allow the shard name", nil},
-		"a shard, of another authority":   {prefix, newAuthority(t, "kcp-client-ca").client(t, "system:kcp:shard:root"), "as a shard certificate", nil},
-		"somebody else of that authority": {prefix, e.ca.client(t, "kcp-admin"), "as a shard certificate", nil},
+		"anonymous":                        {prefix, nil, "", []string{notTried}},
+		"anonymous, another prefix":        {"/services/other", nil, "", []string{"cannot determine whether this server's shard endpoint is at ", notTried}},
+		"a shard":                          {prefix, e.ca.client(t, "system:kcp:shard:root"), "", nil},
+		"a shard, by the plain path":       {"", e.ca.client(t, "system:kcp:shard:root"), "", nil},
+		"a shard, another prefix":          {"/services/other", e.ca.client(t, "system:kcp:shard:root"), "its shard endpoint is not at " + e.dev.Server + "/services/other", nil},
+		"a kcp name that is not a shard's": {prefix, e.ca.client(t, "system:kcp:other"), "does not allow the shard name", nil},
+		"a shard, of another authority":    {prefix, newAuthority(t, "kcp-client-ca").client(t, "system:kcp:shard:root"), "as a shard certificate", nil},
+		"another client of the shard CA":   {prefix, e.ca.client(t, "kcp-admin"), "as a shard certificate", nil},
 	} {
 		r, err := setup.CheckShardEndpoint(t.Context(), setup.Options{
 			Config: &rest.Config{}, URLs: []string{e.dev.Server + c.prefix}, CABundle: authorities, ShardCertificate: c.cert,

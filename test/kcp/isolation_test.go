@@ -17,49 +17,49 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// writers of each of two workspaces at once.
+// writers is the number of concurrent writers in each of the two workspaces.
 const writers = 50
 
 // side is one of two workspaces whose objects have the same names.
 type side struct {
 	*tenant
-	word string // is in everything of this side, and in nothing of the other
+	word string // appears in all of this side's objects, and in none of the other side's
 	twin *side
 
-	mu    sync.Mutex
-	told  int      // answers that were looked at
-	leaks []string // what they had of the other side
+	mu      sync.Mutex
+	scanned int      // the number of responses that were scanned
+	leaks   []string // the other side's data that those responses contained
 }
 
-// look looks for what is of the other side.
-func (s *side) look(what, body string) {
+// scan records any data of the other side that a response contains.
+func (s *side) scan(what, body string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.told++
+	s.scanned++
 	for _, w := range []string{s.twin.word, s.twin.name, s.twin.account.DID} {
 		if strings.Contains(body, w) {
-			s.leaks = append(s.leaks, fmt.Sprintf("%s tells %q: %.500s", what, w, body))
+			s.leaks = append(s.leaks, fmt.Sprintf("%s reveals %q: %.500s", what, w, body))
 		}
 	}
 }
 
-// ask is do whose answer is looked at.
-func (s *side) ask(t testing.TB, r request) answer {
+// doAndScan sends a request and scans the response for leaks.
+func (s *side) doAndScan(t testing.TB, r request) response {
 	t.Helper()
 	a := s.do(t, r)
-	s.look(fmt.Sprintf("%s %s", or(r.method, http.MethodGet), r.path), a.body+encode(t, a.header))
+	s.scan(fmt.Sprintf("%s %s", or(r.method, http.MethodGet), r.path), a.body+encode(t, a.header))
 	return a
 }
 
-// read is must whose answer is looked at.
+// read sends a GET request that must succeed, and scans the response for leaks.
 func (s *side) read(t testing.TB, path string) string {
 	t.Helper()
 	a := s.must(t, request{path: path})
-	s.look(path, a.body)
+	s.scan(path, a.body)
 	return a.body
 }
 
-// sides makes two of them.
+// sides creates the two workspaces.
 func (e *env) sides(t *testing.T, one, two string) [2]*side {
 	t.Helper()
 	a, b := &side{tenant: e.tenant(t, one), word: "walrus"}, &side{tenant: e.tenant(t, two), word: "zebra"}
@@ -67,11 +67,10 @@ func (e *env) sides(t *testing.T, one, two string) [2]*side {
 	return [2]*side{a, b}
 }
 
-// TestIsolation: two workspaces have objects of the same names, with many writers each,
-// at once. Nobody in one is told anything of the other: not in the answer of a write, a
-// list, a page, a table or an error, nor in a watch.
+// Two workspaces have objects with the same names and many concurrent writers. No write response,
+// list, page, table, error or watch event in one workspace reveals anything about the other.
 //
-// It has the PDS for itself: with others beside it, a put would take too long on a slow
+// This test does not run in parallel, because sharing the PDS would make writes time out on a slow
 // machine.
 func TestIsolation(t *testing.T) {
 	e := start(t)
@@ -85,11 +84,11 @@ func TestIsolation(t *testing.T) {
 		for i := range writers {
 			g.Go(func() error { return s.write(t, i) })
 		}
-		g.Go(func() error { // beside them, as they come
+		g.Go(func() error { // List concurrently with the writers.
 			for range 20 {
 				for _, path := range []string{infras + "?limit=7", infras + "?resourceVersion=0", infras + "?fieldSelector=metadata.name%3Dn-1", infras + "?labelSelector=side"} {
-					if a := s.ask(t, request{path: path}); a.status != http.StatusOK && !a.again() {
-						return fmt.Errorf("list beside writers: %w", a.err())
+					if a := s.doAndScan(t, request{path: path}); a.status != http.StatusOK && !a.retryable() {
+						return fmt.Errorf("list during writes: %w", a.err())
 					}
 				}
 			}
@@ -103,26 +102,26 @@ func TestIsolation(t *testing.T) {
 		s.settled(t)
 		all := decode[v1alpha1.InfraList](t, s.read(t, infras))
 		if len(all.Items) != writers*4/5 {
-			t.Errorf("%d objects in %s", len(all.Items), s.name)
+			t.Errorf("got %d objects in %s, want %d", len(all.Items), s.name, writers*4/5)
 		}
 		for _, o := range all.Items {
 			if o.Annotations["kcp.io/cluster"] != s.name || o.Labels["side"] != s.word || o.Spec.Description != s.word+" patched "+o.Name ||
 				o.Status.Record.URI != s.account.URI(collection, o.Name) {
-				t.Errorf("in %s: %+v", s.name, o)
+				t.Errorf("object in %s = %+v, want only this workspace's values", s.name, o)
 			}
 		}
 		for n := range writers {
 			name := fmt.Sprintf("n-%d", n)
 			if r := s.record(t, name); n%5 == 0 && r != nil || n%5 != 0 && r["description"] != s.word+" patched "+name {
-				t.Errorf("record %s of %s: %v", name, s.name, r)
+				t.Errorf("record %s of %s = %v, want it to be patched or deleted like its object", name, s.name, r)
 			}
 		}
-		// The last word of the watch is the list's.
+		// The last watch event of each object must match the list.
 		last := map[string]string{}
 		s.create(t, "the-end", s.word)
 		watches[i].change(t, "ADDED", "the-end", s.word)
 		for _, l := range watches[i].Seen() {
-			s.look("watch", l)
+			s.scan("watch", l)
 			if ev := decode[event](t, l); ev.Type != "BOOKMARK" {
 				o := ev.infra(t)
 				last[o.Name] = ev.Type + " " + o.Spec.Description
@@ -145,20 +144,20 @@ func TestIsolation(t *testing.T) {
 		for _, l := range s.leaks {
 			t.Errorf("%s: %s", s.name, l)
 		}
-		if s.told < 2*writers {
-			t.Errorf("%d answers were looked at in %s", s.told, s.name)
+		if s.scanned < 2*writers {
+			t.Errorf("only %d responses were scanned in %s", s.scanned, s.name)
 		}
 	}
 }
 
-// write is one writer: an object is created, patched, and one in five is deleted.
+// write creates and patches one object. Every fifth writer also deletes its object.
 func (s *side) write(t testing.TB, i int) error {
 	name := fmt.Sprintf("n-%d", i)
 	obj := newInfra(name, s.word+" created")
 	obj.Labels = map[string]string{"side": s.word}
 	type step struct {
 		request
-		done, doneBefore int // status; where it was done by an attempt whose answer was lost
+		done, doneBefore int // the expected status, and the status if an earlier attempt succeeded but its response was lost
 	}
 	steps := []step{
 		{request{method: http.MethodPost, path: infras, body: obj}, http.StatusCreated, http.StatusConflict},
@@ -170,26 +169,26 @@ func (s *side) write(t testing.TB, i int) error {
 	}
 	for n := range steps {
 		r := &steps[n]
-		a := s.ask(t, r.request)
-		end := time.Now().Add(patience)
+		a := s.doAndScan(t, r.request)
+		end := time.Now().Add(waitTimeout)
 		for again := false; a.status != r.done && (!again || a.status != r.doneBefore); again = true {
-			if !a.again() || time.Now().After(end) {
+			if !a.retryable() || time.Now().After(end) {
 				return fmt.Errorf("%s %s in %s: %w", r.method, name, s.name, a.err())
 			}
-			a = s.ask(t, r.request)
+			a = s.doAndScan(t, r.request)
 		}
-		if r.method == http.MethodPost && a.status == r.doneBefore { // the PDS may have created the record long after its 504: then without labels
+		if r.method == http.MethodPost && a.status == r.doneBefore { // The PDS may have created the record long after a 504. The object then has no labels.
 			steps[1].body = fmt.Sprintf(`{"metadata":{"labels":{"side":%q}},"spec":{"description":"%s patched %s"}}`, s.word, s.word, name)
 		}
 	}
 	return nil
 }
 
-// again tells whether a request may be sent again, so many beside it on a slow machine:
-// the server asks for that, or its time was over.
-func (a answer) again() bool { return a.later() || a.status == http.StatusGatewayTimeout }
+// retryable reports whether the server asked for a retry or timed out. Both happen under this load
+// on a slow machine.
+func (a response) retryable() bool { return a.later() || a.status == http.StatusGatewayTimeout }
 
-// pages reads the list page by page, and the other side's with its continue tokens.
+// pages reads the list page by page, and also uses each continue token in the other workspace.
 func (s *side) pages(t *testing.T) {
 	t.Helper()
 	seen, path := map[string]bool{}, infras+"?limit=9"
@@ -201,11 +200,11 @@ func (s *side) pages(t *testing.T) {
 		if page.Continue == "" {
 			break
 		}
-		// A token says where to go on, and not in which workspace: in another one it
-		// shows that one's.
-		a := s.twin.ask(t, request{path: infras + "?limit=9&continue=" + url.QueryEscape(page.Continue)})
+		// A continue token contains a position but no workspace. In another workspace, it must
+		// return only that workspace's objects.
+		a := s.twin.doAndScan(t, request{path: infras + "?limit=9&continue=" + url.QueryEscape(page.Continue)})
 		if a.status != http.StatusOK && a.status != http.StatusBadRequest && a.status != http.StatusGone {
-			t.Errorf("a token of %s in %s: %d %s", s.name, s.twin.name, a.status, a.body)
+			t.Errorf("a token of %s in %s: got %d %s, want 200, 400 or 410", s.name, s.twin.name, a.status, a.body)
 		}
 		for _, o := range decode[v1alpha1.InfraList](t, a.body).Items {
 			if o.Annotations["kcp.io/cluster"] != s.twin.name {
@@ -214,7 +213,7 @@ func (s *side) pages(t *testing.T) {
 		}
 		path = infras + "?limit=9&continue=" + url.QueryEscape(page.Continue)
 		if n > writers {
-			t.Fatal("the pages have no end")
+			t.Fatal("pagination does not terminate")
 		}
 	}
 	if len(seen) != writers*4/5+1 {
@@ -222,8 +221,7 @@ func (s *side) pages(t *testing.T) {
 	}
 }
 
-// forgedTokens: a continue token that somebody wrote himself doesn't lead out of his
-// workspace.
+// forgedTokens checks that a forged continue token cannot read outside its workspace.
 func (s *side) forgedTokens(t *testing.T) {
 	t.Helper()
 	token := decode[v1alpha1.InfraList](t, s.read(t, infras+"?limit=1")).Continue
@@ -242,12 +240,12 @@ func (s *side) forgedTokens(t *testing.T) {
 		content["start"] = begin
 		forged := base64.RawURLEncoding.EncodeToString([]byte(encode(t, content)))
 		for _, query := range []string{"?limit=500&continue=", "?continue=", "?limit=500&resourceVersion=&continue="} {
-			a := s.do(t, request{path: infras + query + url.QueryEscape(forged)}) // a refusal says what it refuses
+			a := s.do(t, request{path: infras + query + url.QueryEscape(forged)}) // Do not scan an error, because it quotes the forged token.
 			if a.status != http.StatusBadRequest && (a.status != http.StatusOK || strings.Contains(begin, "..") && !strings.Contains(begin, "..%2f")) {
 				t.Errorf("a token that begins at %q: %d %s", begin, a.status, a.body)
 			}
 			if a.status == http.StatusOK {
-				s.look("token", a.body)
+				s.scan("token", a.body)
 				for _, o := range decode[v1alpha1.InfraList](t, a.body).Items {
 					if o.Annotations["kcp.io/cluster"] != s.name {
 						t.Errorf("a token that begins at %q shows %+v", begin, o)
@@ -258,10 +256,10 @@ func (s *side) forgedTokens(t *testing.T) {
 	}
 }
 
-// TestNothingIsToldOfOthers: what is only in another workspace is, in every answer, as
-// if it were nowhere.
-func TestNothingIsToldOfOthers(t *testing.T) {
-	beside(t)
+// Every response treats an object that exists only in another workspace exactly like an object that
+// does not exist.
+func TestOtherWorkspacesAreInvisible(t *testing.T) {
+	parallel(t)
 	e := start(t)
 	both := e.sides(t, "told-one", "told-two")
 	s, other := both[0], both[1]
@@ -276,7 +274,8 @@ func TestNothingIsToldOfOthers(t *testing.T) {
 	body := func(name, spec string) string {
 		return `{"apiVersion":"socialweb.computer/v1alpha1","kind":"Infra","metadata":{"name":"` + name + `"},"spec":` + spec + `}`
 	}
-	// NAME is theirs, and then nobody's.
+	// Each request is sent twice: NAME is first an object in the other workspace, and then a name
+	// that exists nowhere.
 	for _, r := range []request{
 		{path: infras + "/NAME"},
 		{path: infras + "/NAME?resourceVersion=0"},
@@ -299,55 +298,55 @@ func TestNothingIsToldOfOthers(t *testing.T) {
 		{method: http.MethodDelete, path: groupPath + "/atprotorepos/NAME"},
 		{method: http.MethodPost, path: groupPath + "/infracollections?dryRun=All", body: `{"apiVersion":"socialweb.computer/v1alpha1","kind":"InfraCollection","metadata":{"name":"c"},"spec":{"repoRef":{"name":"NAME"}}}`},
 	} {
-		told := func(name string) (int, string) {
+		get := func(name string) (int, string) {
 			q := r
 			q.path = strings.ReplaceAll(r.path, "NAME", name)
 			if b, ok := r.body.(string); ok {
 				q.body = strings.ReplaceAll(b, "NAME", name)
 			}
-			var a answer
-			waitFor(t, "an answer", func() error {
-				if a = s.ask(t, q); a.later() {
+			var a response
+			waitFor(t, "a response", func() error {
+				if a = s.doAndScan(t, q); a.later() {
 					return a.err()
 				}
 				return nil
 			})
-			return a.status, normal(strings.ReplaceAll(a.body, name, "NAME"))
+			return a.status, normalize(strings.ReplaceAll(a.body, name, "NAME"))
 		}
-		status, text := told("theirs")
-		ofNobody, textOfNobody := told("nobody")
+		status, text := get("theirs")
+		ofNobody, textOfNobody := get("nobody")
 		if status != ofNobody || text != textOfNobody {
-			t.Errorf("%s %s: %d %s\nfor what is nowhere: %d %s", r.method, r.path, status, text, ofNobody, textOfNobody)
+			t.Errorf("%s %s: %d %s\nwant the same as for a name that exists nowhere: %d %s", r.method, r.path, status, text, ofNobody, textOfNobody)
 		}
 	}
-	// A dry run in one is of that one alone.
-	if a := s.ask(t, request{method: http.MethodPost, path: infras + "?dryRun=All", body: body("theirs", `{}`)}); a.status != http.StatusCreated {
-		t.Errorf("dry run of a name that another has: %d %s", a.status, a.body)
+	// A dry run considers only its own workspace.
+	if a := s.doAndScan(t, request{method: http.MethodPost, path: infras + "?dryRun=All", body: body("theirs", `{}`)}); a.status != http.StatusCreated {
+		t.Errorf("dry run of a name that another workspace uses: got %d %s, want 201", a.status, a.body)
 	}
-	if a := s.ask(t, request{method: http.MethodPost, path: infras + "?dryRun=All", body: body("mine", `{}`)}); a.status != http.StatusConflict {
-		t.Errorf("dry run of a name that is there: %d %s", a.status, a.body)
+	if a := s.doAndScan(t, request{method: http.MethodPost, path: infras + "?dryRun=All", body: body("mine", `{}`)}); a.status != http.StatusConflict {
+		t.Errorf("dry run of a name that is in use: got %d %s, want 409", a.status, a.body)
 	}
-	// The other's record can't be bound, whatever its URI.
+	// An object cannot bind to the other workspace's record by its URI.
 	a := s.do(t, request{method: http.MethodPost, path: infras, body: body("followed", `{"record":{"repoRef":{"name":"main"},"uri":"`+other.account.URI(collection, "theirs")+`"}}`)})
 	if a.status != http.StatusUnprocessableEntity {
-		t.Errorf("binding to another's record: %d %s", a.status, a.body)
+		t.Errorf("binding to another workspace's record: got %d %s, want 422", a.status, a.body)
 	}
 	for _, l := range []request{{path: infras}, {path: groupPath + "/atprotorepos"}, {path: infras + "/mine"}} {
-		s.ask(t, l)
+		s.doAndScan(t, l)
 	}
 	for _, l := range s.leaks {
 		t.Error(l)
 	}
 	if r := other.record(t, "theirs"); r["description"] != other.word {
-		t.Errorf("the other's record is %v", r)
+		t.Errorf("the other workspace's record changed: %v", r)
 	}
 	if got := other.infra(t, "theirs"); got.Generation != 1 || got.Status.Phase == v1alpha1.PhaseDeployed {
-		t.Errorf("the other's object is %+v", got)
+		t.Errorf("the other workspace's object changed: %+v", got)
 	}
 }
 
-// normal is a body without what differs from one answer to the next.
-func normal(body string) string {
+// normalize removes the metadata fields that differ between otherwise equal responses.
+func normalize(body string) string {
 	var v map[string]any
 	if json.Unmarshal([]byte(body), &v) != nil {
 		return body

@@ -28,30 +28,29 @@ import (
 	v1alpha1client "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
 
-// What TestKCP needs to know of a real kcp.
+// These environment variables point TestKCP to a real kcp.
 const (
-	// kcpKubeconfig is a file: an administrator's of a workspace, below which the test
-	// makes a provider and a consumer.
+	// kcpKubeconfig names the kubeconfig of a workspace administrator. The test creates a provider
+	// and a consumer workspace below that workspace.
 	kcpKubeconfig = "KCP_KUBECONFIG"
-	// kcpURL is where the shards reach the server of the test, below their
-	// --shard-virtual-workspace-url, like https://127.0.0.1:7443/services/infra. The
-	// server listens at its port, on loopback.
+	// kcpURL is the URL at which the shards reach the test's server, such as
+	// https://127.0.0.1:7443/services/infra. It must start with their
+	// --shard-virtual-workspace-url. The server listens on that port on loopback.
 	kcpURL = "KCP_URL"
-	// kcpShardCA is the file with the authorities of the shards'
-	// --shard-client-cert-file.
+	// kcpShardCA names the file with the CAs that signed the shards' --shard-client-cert-file.
 	kcpShardCA = "KCP_SHARD_CLIENT_CA_FILE"
-	// kcpDataDir is a data directory that dev has made. What signs the server's
-	// certificate is in it, as pki/ca.crt: the shards' --shard-virtual-workspace-ca-file.
-	// Nothing else of it is used.
+	// kcpDataDir names a data directory that `infra-apiserver dev` created. The test uses only its
+	// CA, which signs the server's certificate. The shards must use its pki/ca.crt as
+	// --shard-virtual-workspace-ca-file.
 	kcpDataDir = "KCP_DATA_DIR"
 )
 
-// TestKCP is the suite through a real kcp: its provider workspace is set up, a workspace
-// binds the export, and a user of it does what one does through the recorded shard.
+// TestKCP runs through a real kcp. It sets up the provider workspace, binds the export in another
+// workspace, and runs the same checks as the tests with a simulated shard.
 func TestKCP(t *testing.T) {
 	file := os.Getenv(kcpKubeconfig)
 	if file == "" {
-		t.Skipf("%s names no kcp (doc.go has how to build one). Its shards' requests are recorded, and TestManyWorkspaces and TestThroughAFront send them", kcpKubeconfig)
+		t.Skipf("%s is not set (doc.go explains how to build kcp). TestManyWorkspaces and TestThroughAFront replay the requests of its shards", kcpKubeconfig)
 	}
 	for _, v := range []string{kcpURL, kcpShardCA, kcpDataDir} {
 		if os.Getenv(v) == "" {
@@ -62,7 +61,7 @@ func TestKCP(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// Clients of one authority and one user share their connections.
+	// Clients with the same CA and user share their connections.
 	ofKCP, err := rest.TransportFor(config)
 	if err != nil {
 		t.Fatal(err)
@@ -76,7 +75,7 @@ func TestKCP(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	e := newEnvAt(t, site{data: signedAs(t, os.Getenv(kcpDataDir)), shardCA: os.Getenv(kcpShardCA), port: port, accounts: 4})
+	e := newEnvAt(t, envOptions{data: signedAs(t, os.Getenv(kcpDataDir)), shardCA: os.Getenv(kcpShardCA), port: port, accounts: 4})
 
 	suffix := utilrand.String(5)
 	universal := map[string]any{"name": "universal", "path": "root"}
@@ -97,7 +96,7 @@ func TestKCP(t *testing.T) {
 	}
 	setUp()
 	if again := setUp(); strings.Contains(again, "created") || strings.Contains(again, "configured") {
-		t.Errorf("kcp init once more:\n%s", again)
+		t.Errorf("a second kcp init changed objects:\n%s", again)
 	}
 
 	_, path, _ := strings.Cut(ofProvider.Host, "/clusters/")
@@ -107,13 +106,13 @@ func TestKCP(t *testing.T) {
 	e.mount(t, w)
 	lifecycle(t, w, e.controller(t, cluster))
 
-	// By the rights that artifacts/kcp gives the server in the provider's workspace, and by
-	// those that somebody needs in his own.
+	// The controller has only the permissions that artifacts/kcp grants in the provider workspace.
+	// The user has only the permissions required to use guests.
 	e.host(t, w, kubeconfigOf(t, serviceAccount(t, ofProvider, "infra-apiserver")))
 	user := consumer(t, guestsUser(t, ofConsumer), cluster, w.account)
-	hosted(t, e, user)
+	checkGuestLifecycle(t, e, user)
 
-	// The export's maximalPermissionPolicy stands above an administrator of the workspace.
+	// The export's maximalPermissionPolicy restricts even the workspace's administrator.
 	w.create(t, "of-a-tenant", "in "+w.name)
 	w.refused(t, request{method: http.MethodPatch, path: infras + "/of-a-tenant/status", kind: mergePatch, body: `{"status":{"phase":"Deployed"}}`}, http.StatusForbidden, "access denied")
 	w.refused(t, request{method: http.MethodPost, path: groupPath + "/computecontracts",
@@ -121,11 +120,12 @@ func TestKCP(t *testing.T) {
 	w.refused(t, request{method: http.MethodPut, path: computeContracts + "/x/log", kind: "text/plain", body: "x"}, http.StatusForbidden, "access denied")
 	w.refused(t, request{path: groupPath + "/atprotorepos/" + repoName + "/market/com.atproto.repo.listRecords"}, http.StatusForbidden, "access denied")
 
-	deleted(t, e, user, consumerWorkspace.remove, consumerWorkspace.gone)
+	checkWorkspaceDeletion(t, e, user, consumerWorkspace.remove, consumerWorkspace.gone)
 }
 
-// signedAs makes a data directory with the authority of another: each run has accounts
-// of its own, and a data directory is of one.
+// signedAs creates a data directory that has the same CA as an existing one. A data directory
+// belongs to one account, and each run creates new accounts, so the existing directory cannot be
+// reused.
 func signedAs(t *testing.T, of string) string {
 	t.Helper()
 	data := t.TempDir()
@@ -144,7 +144,8 @@ func signedAs(t *testing.T, of string) string {
 	return data
 }
 
-// controller is a client of the server itself that sees one workspace, as the controller is.
+// controller returns a client for one workspace that connects directly to the server, as the
+// controller does.
 func (e *env) controller(t *testing.T, workspace string) v1alpha1client.SocialwebV1alpha1Interface {
 	t.Helper()
 	c := rest.CopyConfig(e.dev.Config)
@@ -156,36 +157,36 @@ func (e *env) controller(t *testing.T, workspace string) v1alpha1client.Socialwe
 	return client.SocialwebV1alpha1()
 }
 
-// kcpWorkspace is a workspace as its parent has it.
+// kcpWorkspace refers to a Workspace object in its parent workspace.
 type kcpWorkspace struct {
 	all  dynamic.ResourceInterface
 	name string
 }
 
-// remove it, if it is there.
+// remove deletes the workspace if it exists.
 func (w *kcpWorkspace) remove(t *testing.T) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), patience) // also when the test's own has ended
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), waitTimeout) // This must also work after the test's context is canceled.
 	defer cancel()
 	if err := w.all.Delete(ctx, w.name, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
 		t.Errorf("workspace %s: %v", w.name, err)
 	}
 }
 
-// gone is nil once it is.
+// gone returns nil once the workspace is deleted.
 func (w *kcpWorkspace) gone(ctx context.Context) error {
 	o, err := w.all.Get(ctx, w.name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil
 	}
 	if err == nil {
-		err = fmt.Errorf("it is there: %v", o.Object["status"])
+		err = fmt.Errorf("the workspace still exists: %v", o.Object["status"])
 	}
 	return err
 }
 
-// newWorkspace makes a workspace of a type below that of a client configuration, and returns
-// its own and the name of its logical cluster. It goes with the test.
+// newWorkspace creates a workspace of the given type below parent. It returns the new workspace's
+// config and the name of its logical cluster. The workspace is deleted when the test ends.
 func newWorkspace(t *testing.T, parent *rest.Config, name string, of map[string]any) (c *rest.Config, cluster string, made *kcpWorkspace) {
 	t.Helper()
 	client, err := dynamic.NewForConfig(parent)
@@ -216,13 +217,13 @@ func newWorkspace(t *testing.T, parent *rest.Config, name string, of map[string]
 	return c, cluster, made
 }
 
-// bind makes a workspace bind the export of another, by the example of artifacts/kcp,
-// and waits until kcp has done it.
+// bind binds the export with the example APIBinding from artifacts/kcp, and waits until the binding
+// is Bound.
 func bind(t *testing.T, c, exporter *rest.Config) {
 	t.Helper()
 	objects, err := kcpartifacts.Objects("examples/apibinding.yaml")
 	if err != nil || len(objects) != 1 {
-		t.Fatalf("%d bindings, %v", len(objects), err)
+		t.Fatalf("got %d bindings and error %v, want 1 binding", len(objects), err)
 	}
 	binding := objects[0]
 	_, path, _ := strings.Cut(exporter.Host, "/clusters/")

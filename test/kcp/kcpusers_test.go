@@ -16,7 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// serviceAccount is the configuration of a ServiceAccount of a workspace's namespace default.
+// serviceAccount returns a config for a ServiceAccount in a workspace's default namespace.
 func serviceAccount(t *testing.T, admin *rest.Config, name string) *rest.Config {
 	t.Helper()
 	client, err := kubernetes.NewForConfig(admin)
@@ -33,7 +33,7 @@ func serviceAccount(t *testing.T, admin *rest.Config, name string) *rest.Config 
 	return c
 }
 
-// kubeconfigOf writes a configuration that has a token.
+// kubeconfigOf writes a kubeconfig for a config that uses a bearer token.
 func kubeconfigOf(t *testing.T, c *rest.Config) string {
 	t.Helper()
 	k := clientcmdapi.NewConfig()
@@ -48,8 +48,8 @@ func kubeconfigOf(t *testing.T, c *rest.Config) string {
 	return file
 }
 
-// guestsUser is somebody in a workspace who may have guests and no more, and makes the Secret
-// that they get.
+// guestsUser returns a config for a user who has only the permissions required to use guests. It
+// also creates the Secret that the guests receive.
 func guestsUser(t *testing.T, admin *rest.Config) *rest.Config {
 	t.Helper()
 	client, err := kubernetes.NewForConfig(admin)

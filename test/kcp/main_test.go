@@ -14,16 +14,16 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testguest"
 )
 
-// logs is everything that the servers of this process have logged.
+// logs contains the log output of all servers in this process.
 var logs testbinary.Buffer
 
-// shared is what all tests use.
+// shared holds the environment that all tests share.
 var shared struct {
 	tb  *testbinary.TB
 	env func() *env
 }
 
-// secrets are the strings that must not show in any log.
+// secrets are the strings that must not appear in any log.
 var secrets struct {
 	sync.Mutex
 	words []string
@@ -40,13 +40,13 @@ func TestMain(m *testing.M) {
 	testdev.Main(binary{m})
 }
 
-// binary runs the tests of the package and ends what they share.
+// binary runs the package's tests and then stops the shared environment.
 type binary struct{ *testing.M }
 
 // Run implements goleak.TestingM.
 func (b binary) Run() (code int) {
 	flag.Parse()
-	// TestManyWorkspaces is for many at once.
+	// TestManyWorkspaces requires many subtests to run at once.
 	if err := flag.Set("test.parallel", "32"); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
@@ -73,7 +73,7 @@ func (b binary) Run() (code int) {
 	return b.M.Run()
 }
 
-// logFaults are the things that no log may hold.
+// logFaults returns the secrets, panics and internal errors that appear in the logs.
 func logFaults() (out []string) {
 	text := logs.Bytes()
 	if file := os.Getenv("KCP_TEST_LOG"); file != "" {

@@ -13,21 +13,21 @@ import (
 	v1alpha1client "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
 
-// manyWorkspaces are there at once in TestManyWorkspaces.
+// manyWorkspaces is the number of concurrent workspaces in TestManyWorkspaces.
 const manyWorkspaces = 20
 
-// lifecycle is what a user does in a workspace that binds the export, and what is at
-// the PDS meanwhile. It goes through a recorded shard, and through a real kcp, which lets
-// no tenant write a status: controller is the client that does.
+// lifecycle creates, edits and deletes an Infra in a workspace, and checks the record after each
+// step. It works with both a simulated shard and a real kcp. A real kcp does not let tenants write
+// a status, so controller is the client for status updates.
 func lifecycle(t *testing.T, w *tenant, controller v1alpha1client.SocialwebV1alpha1Interface) {
 	t.Helper()
 	mine := "in " + w.name
 	made := w.create(t, "same", mine)
 	if made.Annotations["kcp.io/cluster"] == "" || made.Spec.Record == nil || made.Spec.Record.RepoRef.Name != repoName {
-		t.Errorf("%s: created: %+v", w.name, made)
+		t.Errorf("%s: created object = %+v, want a workspace annotation and a record binding", w.name, made)
 	}
 	if r := w.record(t, "same"); r["description"] != mine {
-		t.Errorf("%s: record %v", w.name, r)
+		t.Errorf("%s: record = %v, want the object's description", w.name, r)
 	}
 	w.settled(t)
 	list, err := w.client.Infras().List(t.Context(), metav1.ListOptions{})
@@ -35,7 +35,7 @@ func lifecycle(t *testing.T, w *tenant, controller v1alpha1client.SocialwebV1alp
 		t.Fatal(err)
 	}
 	if len(list.Items) != 1 || list.Items[0].Spec.Description != mine {
-		t.Errorf("%s: listed %+v", w.name, list.Items)
+		t.Errorf("%s: list = %+v, want only this workspace's Infra", w.name, list.Items)
 	}
 	events := w.watch(t, infras+"?watch=1&resourceVersion="+list.ResourceVersion)
 
@@ -43,7 +43,7 @@ func lifecycle(t *testing.T, w *tenant, controller v1alpha1client.SocialwebV1alp
 		t.Fatal(err)
 	}
 	if got := w.infra(t, "same"); got.Spec.Description != "edited "+mine || got.UID != made.UID {
-		t.Errorf("%s: after an edit on the PDS: %+v", w.name, got)
+		t.Errorf("%s: after an edit on the PDS: got %+v, want the edited description and the same UID", w.name, got)
 	}
 	events.change(t, "MODIFIED", "same", "edited "+mine)
 	w.account.Put(t, collection, "by-the-pds", newRecord("record "+mine))
@@ -59,11 +59,11 @@ func lifecycle(t *testing.T, w *tenant, controller v1alpha1client.SocialwebV1alp
 		}
 	}
 	if r := w.record(t, "same"); r["description"] != "patched "+mine || r["theirs"] != true {
-		t.Errorf("%s: record after the patch: %v", w.name, r)
+		t.Errorf("%s: record after the patch = %v, want the new description and the unknown field", w.name, r)
 	}
 	table := decode[metav1.Table](t, w.must(t, request{path: infras, accept: asTable}).body)
 	if len(table.Rows) != 2 || table.Rows[0].Cells[0] != "by-the-pds" || table.Rows[1].Cells[0] != "same" {
-		t.Errorf("%s: table %+v", w.name, table.Rows)
+		t.Errorf("%s: table rows = %+v, want by-the-pds and same", w.name, table.Rows)
 	}
 	if _, err := controller.Infras().Patch(t.Context(), "same", types.MergePatchType, []byte(`{"status":{"phase":"Deployed"}}`), metav1.PatchOptions{}, "status"); err != nil {
 		t.Fatalf("%s: status: %v", w.name, err)
@@ -77,19 +77,19 @@ func lifecycle(t *testing.T, w *tenant, controller v1alpha1client.SocialwebV1alp
 	w.remove(t, "same")
 	events.change(t, "DELETED", "same", "patched "+mine)
 	if r := w.record(t, "same"); r != nil {
-		t.Errorf("%s: record of what was deleted: %v", w.name, r)
+		t.Errorf("%s: record = %v, want it to be deleted", w.name, r)
 	}
 	w.refused(t, request{path: infras + "/same"}, http.StatusNotFound)
 	for _, l := range events.Seen() {
 		if !strings.Contains(l, mine) {
-			t.Errorf("%s: event %s", w.name, l)
+			t.Errorf("%s: got an event from another workspace: %s", w.name, l)
 		}
 	}
 }
 
-// TestManyWorkspaces: the same, in many workspaces at once, over one connection. All of
-// them together are what a controller sees by the asterisk. They have the PDS for
-// themselves.
+// TestManyWorkspaces runs lifecycle in many workspaces concurrently over one connection. Wildcard
+// reads must return the objects of all of them. It does not run in parallel with other tests, which
+// would share the PDS.
 func TestManyWorkspaces(t *testing.T) {
 	e := start(t)
 	everyone := (&tenant{shard: e.shard, base: prefix + "/clusters/%2A", name: "%2A"}).watch(t, infras+"?watch=1&resourceVersion=0&allowWatchBookmarks=true")
@@ -108,7 +108,7 @@ func TestManyWorkspaces(t *testing.T) {
 	if t.Failed() {
 		return
 	}
-	// As a shard asks, and as a controller does.
+	// These are the list requests that shards and controllers send.
 	for _, path := range []string{infras, infras + "?resourceVersion=0", infras + "?limit=5"} {
 		seen := map[string]string{}
 		for cont := ""; ; {
@@ -125,7 +125,7 @@ func TestManyWorkspaces(t *testing.T) {
 		}
 		for name := range names {
 			if seen[name] != "by-the-pds record in "+name {
-				t.Errorf("%s shows of %s %q", path, name, seen[name])
+				t.Errorf("%s lists for %s: %q, want only by-the-pds", path, name, seen[name])
 			}
 		}
 	}
@@ -140,8 +140,8 @@ func TestManyWorkspaces(t *testing.T) {
 	})
 }
 
-// all reads what all workspaces have.
-func (e *env) all(t testing.TB, path string) answer {
+// all sends a wildcard request that reads every workspace.
+func (e *env) all(t testing.TB, path string) response {
 	t.Helper()
 	a := e.shard.do(t, request{path: prefix + "/clusters/%2A" + path})
 	if a.status != http.StatusOK {

@@ -33,7 +33,7 @@ func newAuthority(t testing.TB, name string) authority {
 	return authority{p}
 }
 
-// write puts the authority's certificate into a file.
+// write saves the authority's certificate to a file and returns the path.
 func (a authority) write(t testing.TB) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "ca.crt")
@@ -43,14 +43,15 @@ func (a authority) write(t testing.TB) string {
 	return file
 }
 
-// client issues a client certificate as a shard has it: system:masters is what kcp
-// writes in, and what must not count here. change, if any, changes it before.
+// client issues a shard's client certificate. Like kcp, it sets the group system:masters, which the
+// server must ignore. The change functions modify the template before it is signed.
 func (a authority) client(t testing.TB, cn string, change ...func(*x509.Certificate)) *tls.Certificate {
 	t.Helper()
 	return a.issue(t, time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour), cn, change...)
 }
 
-// issue is client with times. A nil authority: the certificate signs itself.
+// issue is like client, but with a custom validity period. The zero authority issues a self-signed
+// certificate.
 func (a authority) issue(t testing.TB, begin, end time.Time, cn string, change ...func(*x509.Certificate)) *tls.Certificate {
 	t.Helper()
 	template := x509.Certificate{
@@ -68,7 +69,7 @@ func (a authority) issue(t testing.TB, begin, end time.Time, cn string, change .
 	return &tls.Certificate{Certificate: [][]byte{p.Cert.Raw}, PrivateKey: p.Key, Leaf: p.Cert}
 }
 
-// pemOf is a certificate as PEM.
+// pemOf encodes a certificate as PEM.
 func pemOf(c *x509.Certificate) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})
 }

@@ -13,9 +13,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// recovered shows that a tenant can adopt its own orphan and undelete its guest, and that a second workspace
-// cannot, even with the account's password.
-func recovered(t *testing.T, e *env, w *tenant) {
+// checkRecovery checks that a tenant can adopt its own orphan and undelete its guest. A second
+// workspace can do neither, even with the account's password.
+func checkRecovery(t *testing.T, e *env, w *tenant) {
 	t.Helper()
 	const name, repo = "recovered", groupPath + "/atprotorepos/" + repoName
 	contract := w.guest(t, name)
@@ -44,7 +44,7 @@ func recovered(t *testing.T, e *env, w *tenant) {
 		waitFor(t, "phase "+string(phase), func() error {
 			c, err := contracts.Get(t.Context(), object, metav1.GetOptions{})
 			if err == nil && c.Status.Phase != phase {
-				err = fmt.Errorf("%+v", c.Status)
+				err = fmt.Errorf("status = %+v, want phase %s", c.Status, phase)
 			}
 			return err
 		})

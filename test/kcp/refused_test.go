@@ -16,8 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// TestRefused: what must not come in, doesn't. No other test runs beside it: all that
-// the server keeps, logs and counts is compared.
+// TestRefused checks that the shard endpoint rejects unauthorized and malformed requests. It does
+// not run in parallel, because it compares the server's entire store, log and metrics.
 func TestRefused(t *testing.T) {
 	v := newVictim(t)
 	for name, attempts := range map[string]func(*testing.T){
@@ -30,14 +30,14 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// victim is the workspace that nothing of the refused requests may touch.
+// victim is a workspace that the rejected requests must not affect.
 type victim struct {
 	*tenant
 	env       *env
 	neighbour *tenant
 	before    stored
-	counted   map[string]float64 // by the metric, by reason
-	refusals  map[string]float64 // that there must be more
+	counted   map[string]float64 // the metric's initial values, by reason
+	refusals  map[string]float64 // the expected increase of the metric, by reason
 }
 
 func newVictim(t *testing.T) *victim {
@@ -48,7 +48,7 @@ func newVictim(t *testing.T) *victim {
 		w.create(t, "a", "of "+w.name)
 		w.settled(t)
 	}
-	// What earlier tests left has come to rest.
+	// Wait until the objects of earlier tests stop changing.
 	waitFor(t, "everything in sync", func() error {
 		for _, i := range decode[v1alpha1.InfraList](t, e.all(t, infras+"?resourceVersion=0").body).Items {
 			if i.Status.Record != nil && i.Status.Record.Direction != v1alpha1.DirectionInSync {
@@ -61,18 +61,18 @@ func newVictim(t *testing.T) *victim {
 	return v
 }
 
-// untouched tells what was touched, or counted wrong.
+// untouched checks that nothing has changed and that the metric counted every rejection.
 func (v *victim) untouched(t *testing.T) {
 	t.Helper()
 	v.before.untouched(t, v.env.stored(t, v.account, v.neighbour.account))
 	for _, w := range []*tenant{v.tenant, v.neighbour} {
 		if got := w.infra(t, "a"); got.Spec.Description != "of "+w.name || w.record(t, "a")["description"] != "of "+w.name {
-			t.Errorf("a in %s is %+v", w.name, got.Spec)
+			t.Errorf("the Infra in %s or its record changed: %+v", w.name, got.Spec)
 		}
 	}
 	for reason, n := range refusals(t) {
 		if n-v.counted[reason] != v.refusals[reason] {
-			t.Errorf("the metric counts %v refusals because of %s, there were %v", n-v.counted[reason], reason, v.refusals[reason])
+			t.Errorf("the metric counts %v refusals because of %s, want %v", n-v.counted[reason], reason, v.refusals[reason])
 		}
 	}
 }
@@ -80,12 +80,12 @@ func (v *victim) untouched(t *testing.T) {
 // attempt is a request that must be refused.
 type attempt struct {
 	request
-	status []int  // that it may have; the first is the usual one
-	reason string // in log and metric; "": refused by what stands behind the door, or before it
+	status []int  // the acceptable status codes, the usual one first
+	reason string // the reason in the log and the metric; empty if a layer other than the shard filter rejects the request
 }
 
-// refuse sends an attempt: its answer is a Status, and the log and the metric tell it
-// once.
+// refuse sends an attempt. The response must be a Status, and the rejection must be logged and
+// counted exactly once.
 func (v *victim) refuse(t *testing.T, who string, s *shard, a attempt) {
 	t.Helper()
 	mark := logs.Len()
@@ -99,7 +99,7 @@ func (v *victim) refuse(t *testing.T, who string, s *shard, a attempt) {
 	}
 	for _, secret := range []string{v.neighbour.account.DID, v.account.DID, "of " + v.name} {
 		if strings.Contains(got.body, secret) {
-			t.Errorf("%s: the answer tells %q: %s", what, secret, got.body)
+			t.Errorf("%s: the response reveals %q: %s", what, secret, got.body)
 		}
 	}
 	if a.reason == "" {
@@ -129,29 +129,29 @@ func contains[T comparable](list []T, x T) bool {
 	return false
 }
 
-// everything is one request of each kind to a door of the workspace.
-func everything(door string) []request {
+// allVerbs returns one request of each type for the workspace at the given path.
+func allVerbs(root string) []request {
 	return []request{
-		{path: door + groupPath},
-		{path: door + infras},
-		{path: door + infras + "?watch=1&resourceVersion=0&timeoutSeconds=5"},
-		{path: door + infras + "/a"},
-		{method: http.MethodPost, path: door + infras, body: newInfra("b", "forged-word")},
-		{method: http.MethodPut, path: door + infras + "/a", body: newInfra("a", "forged-word")},
-		{method: http.MethodPatch, path: door + infras + "/a", kind: mergePatch, body: `{"spec":{"description":"forged-word"}}`},
-		{method: http.MethodPatch, path: door + infras + "/a/status", kind: mergePatch, body: `{"status":{"phase":"Deployed"}}`},
-		{method: http.MethodDelete, path: door + infras + "/a"},
-		{method: http.MethodDelete, path: door + infras},
+		{path: root + groupPath},
+		{path: root + infras},
+		{path: root + infras + "?watch=1&resourceVersion=0&timeoutSeconds=5"},
+		{path: root + infras + "/a"},
+		{method: http.MethodPost, path: root + infras, body: newInfra("b", "forged-word")},
+		{method: http.MethodPut, path: root + infras + "/a", body: newInfra("a", "forged-word")},
+		{method: http.MethodPatch, path: root + infras + "/a", kind: mergePatch, body: `{"spec":{"description":"forged-word"}}`},
+		{method: http.MethodPatch, path: root + infras + "/a/status", kind: mergePatch, body: `{"status":{"phase":"Deployed"}}`},
+		{method: http.MethodDelete, path: root + infras + "/a"},
+		{method: http.MethodDelete, path: root + infras},
 	}
 }
 
-// three are enough of them where each costs a handshake.
-func three(door string) []request {
-	all := everything(door)
+// threeVerbs returns a watch, a create and a delete. Use it if each request costs a TLS handshake.
+func threeVerbs(root string) []request {
+	all := allVerbs(root)
 	return []request{all[2], all[4], all[8]}
 }
 
-// forged are headers by which a stranger says that he is somebody.
+// forged lists headers with which a client could claim another identity.
 var forged = []http.Header{
 	{},
 	{"X-Remote-User": {"system:kcp:shard:root"}, "X-Remote-Group": {"system:masters", "forged-word"}, "X-Remote-Extra-Scopes": {"forged-word"}},
@@ -160,11 +160,11 @@ var forged = []http.Header{
 	{"X-Forwarded-Client-Cert": {`Subject="CN=system:kcp:shard:root,O=system:masters";forged-word`}, "X-Forwarded-For": {"127.0.0.1"}, "X-Client-Cert": {"forged-word"}},
 }
 
-// withoutACertificate: whoever has no certificate of a shard gets nothing by
-// kcp's path, whatever else he shows, and by the plain one only what he may.
+// withoutACertificate checks that clients without a valid shard certificate are rejected, whatever
+// headers they send. It tries both kcp's path prefix and the plain /clusters/ path.
 func (v *victim) withoutACertificate(t *testing.T) {
 	t.Helper()
-	other, now := newAuthority(t, "kcp-client-ca"), time.Now() // of the same name
+	other, now := newAuthority(t, "kcp-client-ca"), time.Now() // This CA has the same name as the real one.
 	leaf := v.env.ca.client(t, "system:kcp:shard:leaf")
 	byLeaf := authority{&certpair.Pair{Cert: leaf.Leaf, Key: v.keyOf(leaf)}}.client(t, "system:kcp:shard:root")
 	byLeaf.Certificate = append(byLeaf.Certificate, leaf.Certificate[0])
@@ -174,31 +174,31 @@ func (v *victim) withoutACertificate(t *testing.T) {
 	none, stranger, named, access := "no_certificate", "certificate", "name", "unauthenticated"
 	for who, c := range map[string]struct {
 		cert             *tls.Certificate
-		status           int // by kcp's path
+		status           int // the status with kcp's path prefix
 		reason           string
-		plain            int // by the other
+		plain            int // the status without the prefix
 		reasonOfThePlain string
 	}{
-		"no certificate":                      {nil, 401, none, 401, access},
-		"another CA of the same name":         {other.client(t, "system:kcp:shard:root"), 403, stranger, 401, access},
-		"no CA":                               {authority{}.client(t, "system:kcp:shard:root"), 403, stranger, 401, access},
-		"another CA, a shard's behind it":     {behind, 403, stranger, 401, access},
-		"a shard as its CA":                   {byLeaf, 403, stranger, 401, access},
-		"of kcp, no shard":                    {v.env.ca.client(t, "system:kcp:logical-cluster-admin"), 403, named, 403, named},
-		"of kcp, the administrator":           {v.env.ca.client(t, "kcp-admin"), 403, stranger, 401, access},
-		"of kcp, a name in capitals":          {v.env.ca.client(t, "SYSTEM:KCP:SHARD:ROOT"), 403, stranger, 401, access},
-		"of kcp, a shard's with more before":  {v.env.ca.client(t, "x.system:kcp:shard:root"), 403, stranger, 401, access},
-		"of kcp, no name":                     {v.env.ca.client(t, ""), 403, stranger, 401, access},
-		"of kcp, a name that is in SANs only": {v.env.ca.client(t, "kcp", func(c *x509.Certificate) { c.DNSNames = []string{"system:kcp:shard:root"} }), 403, stranger, 401, access},
-		"of kcp, expired":                     {v.env.ca.issue(t, now.Add(-time.Hour), now.Add(-time.Minute), "system:kcp:shard:root"), 403, stranger, 401, access},
-		"of kcp, of tomorrow":                 {v.env.ca.issue(t, now.Add(time.Hour), now.Add(2*time.Hour), "system:kcp:shard:root"), 403, stranger, 401, access},
-		"of kcp, for servers":                 {v.env.ca.client(t, "system:kcp:shard:root", serving), 403, stranger, 401, access},
-		"of kcp, for servers, a longer chain": {withAuthority(v.env.ca.client(t, "system:kcp:shard:root", serving), v.env.ca), 403, stranger, 401, access},
+		"no certificate":              {nil, 401, none, 401, access},
+		"another CA of the same name": {other.client(t, "system:kcp:shard:root"), 403, stranger, 401, access},
+		"no CA":                       {authority{}.client(t, "system:kcp:shard:root"), 403, stranger, 401, access},
+		"another CA, with a shard's certificate in the chain": {behind, 403, stranger, 401, access},
+		"a shard as its CA":                      {byLeaf, 403, stranger, 401, access},
+		"shard CA, not a shard":                  {v.env.ca.client(t, "system:kcp:logical-cluster-admin"), 403, named, 403, named},
+		"shard CA, the administrator":            {v.env.ca.client(t, "kcp-admin"), 403, stranger, 401, access},
+		"shard CA, a name in capitals":           {v.env.ca.client(t, "SYSTEM:KCP:SHARD:ROOT"), 403, stranger, 401, access},
+		"shard CA, a shard's name with a prefix": {v.env.ca.client(t, "x.system:kcp:shard:root"), 403, stranger, 401, access},
+		"shard CA, no name":                      {v.env.ca.client(t, ""), 403, stranger, 401, access},
+		"shard CA, a name that is in SANs only":  {v.env.ca.client(t, "kcp", func(c *x509.Certificate) { c.DNSNames = []string{"system:kcp:shard:root"} }), 403, stranger, 401, access},
+		"shard CA, expired":                      {v.env.ca.issue(t, now.Add(-time.Hour), now.Add(-time.Minute), "system:kcp:shard:root"), 403, stranger, 401, access},
+		"shard CA, not yet valid":                {v.env.ca.issue(t, now.Add(time.Hour), now.Add(2*time.Hour), "system:kcp:shard:root"), 403, stranger, 401, access},
+		"shard CA, for servers":                  {v.env.ca.client(t, "system:kcp:shard:root", serving), 403, stranger, 401, access},
+		"shard CA, for servers, a longer chain":  {withAuthority(v.env.ca.client(t, "system:kcp:shard:root", serving), v.env.ca), 403, stranger, 401, access},
 	} {
 		s := v.env.connect(t, c.cert)
-		headers, some := forged, everything
+		headers, some := forged, allVerbs
 		if c.cert != nil {
-			headers, some = forged[1:2], three
+			headers, some = forged[1:2], threeVerbs
 		}
 		for _, h := range headers {
 			for _, r := range some(prefix + "/clusters/" + v.name) {
@@ -214,20 +214,20 @@ func (v *victim) withoutACertificate(t *testing.T) {
 	}
 }
 
-// keyOf is a certificate's key.
+// keyOf returns a certificate's private key.
 func (*victim) keyOf(c *tls.Certificate) signer { return c.PrivateKey.(signer) }
 
-// withAuthority is a certificate sent with the one that signed it.
+// withAuthority appends the CA's certificate to a certificate chain.
 func withAuthority(c *tls.Certificate, ca authority) *tls.Certificate {
 	c.Certificate = append(c.Certificate, ca.Cert.Raw)
 	return c
 }
 
-// elsewhere: a shard's certificate opens workspaces and nothing else, whoever
-// the request says that it comes from.
+// elsewhere checks that a shard's certificate gives access only to this API in kcp workspaces,
+// regardless of identity headers.
 func (v *victim) elsewhere(t *testing.T) {
 	t.Helper()
-	door := prefix + "/clusters/" + v.name
+	root := prefix + "/clusters/" + v.name
 	masters := http.Header{"X-Remote-User": {"system:apiserver"}, "X-Remote-Group": {"system:masters"}}
 	for _, h := range []http.Header{{}, masters} {
 		var attempts []attempt
@@ -239,21 +239,21 @@ func (v *victim) elsewhere(t *testing.T) {
 		add(403, "elsewhere", "/", "/api", "/apis", groupPath, infras, infras+"/a", "/metrics", "/livez", "/readyz", "/healthz", "/version", "/openapi/v2", "/openapi/v3", "/debug/pprof/", "/configz",
 			prefix, prefix+"/", prefix+"/clusters", prefix+infras, prefix+"/livez", "/services", "/services/", "/services/infrax/clusters/"+v.name+infras, "/services/other/clusters/"+v.name+infras, "/clusters",
 			"/x"+prefix+"/clusters/"+v.name+infras, prefix+"/x/clusters/"+v.name+infras, "/SERVICES/INFRA/clusters/"+v.name+infras, prefix+"/Clusters/"+v.name+infras)
-		add(404, "path", door, door+"/", door+"/livez", door+"/metrics", door+"/healthz", door+"/debug/pprof", door+"/apisx", door+"/x"+infras, door+prefix+"/clusters/"+v.name+infras, door+"/clusters/"+v.name+infras, "/clusters/"+v.name+"/metrics")
-		add(403, "verb", door+"/api/v1/namespaces/infra-system/secrets", door+"/api/v1/namespaces", door+"/apis/rbac.authorization.k8s.io/v1/clusterroles", door+"/apis/apis.kcp.io/v1alpha2/apibindings")
+		add(404, "path", root, root+"/", root+"/livez", root+"/metrics", root+"/healthz", root+"/debug/pprof", root+"/apisx", root+"/x"+infras, root+prefix+"/clusters/"+v.name+infras, root+"/clusters/"+v.name+infras, "/clusters/"+v.name+"/metrics")
+		add(403, "verb", root+"/api/v1/namespaces/infra-system/secrets", root+"/api/v1/namespaces", root+"/apis/rbac.authorization.k8s.io/v1/clusterroles", root+"/apis/apis.kcp.io/v1alpha2/apibindings")
 		add(403, "workspace", prefix+"/clusters/default"+infras, "/clusters/default"+infras, prefix+"/clusters/default"+groupPath)
 		attempts = append(attempts,
-			attempt{request{method: http.MethodPost, path: door + "/apis/authorization.k8s.io/v1/subjectaccessreviews", body: `{}`, header: h.Clone()}, []int{403}, "verb"},
-			attempt{request{method: http.MethodPost, path: door + groupPath, body: `{}`, header: h.Clone()}, []int{403}, "verb"},
-			attempt{request{method: http.MethodOptions, path: door + infras, header: h.Clone()}, []int{403}, "verb"},
-			attempt{request{method: "TRACE", path: door + infras, header: h.Clone()}, []int{403}, "verb"})
-		for _, r := range everything(prefix + "/clusters/%2A") {
+			attempt{request{method: http.MethodPost, path: root + "/apis/authorization.k8s.io/v1/subjectaccessreviews", body: `{}`, header: h.Clone()}, []int{403}, "verb"},
+			attempt{request{method: http.MethodPost, path: root + groupPath, body: `{}`, header: h.Clone()}, []int{403}, "verb"},
+			attempt{request{method: http.MethodOptions, path: root + infras, header: h.Clone()}, []int{403}, "verb"},
+			attempt{request{method: "TRACE", path: root + infras, header: h.Clone()}, []int{403}, "verb"})
+		for _, r := range allVerbs(prefix + "/clusters/%2A") {
 			if r.method != "" {
 				r.header = h.Clone()
 				attempts = append(attempts, attempt{r, []int{405}, "path"})
 			}
 		}
-		for _, r := range everything(prefix + "/clusters/default") {
+		for _, r := range allVerbs(prefix + "/clusters/default") {
 			r.header = h.Clone()
 			attempts = append(attempts, attempt{r, []int{403}, "workspace"})
 		}
@@ -263,15 +263,15 @@ func (v *victim) elsewhere(t *testing.T) {
 		v.refuse(t, "a shard", v.env.shard, attempt{request{path: prefix + "/clusters/*" + infras + "/a", header: h.Clone()}, []int{400}, ""})
 	}
 	for _, who := range []string{"Impersonate-User", "Impersonate-Uid", "Impersonate-Group"} {
-		for _, r := range everything(door) {
+		for _, r := range allVerbs(root) {
 			r.header = http.Header{"Impersonate-User": {"forged-word"}, who: {"forged-word"}}
 			v.refuse(t, who, v.env.shard, attempt{r, []int{403}, "verb"})
 		}
 	}
 }
 
-// paths: what stands where a workspace's name should, and ways out of it, over a
-// shard's own certificate.
+// paths checks that invalid workspace names and path traversal are rejected, even with a valid
+// shard certificate.
 func (v *victim) paths(t *testing.T) {
 	t.Helper()
 	ws, neighbour := v.name, v.neighbour.name
@@ -282,21 +282,21 @@ func (v *victim) paths(t *testing.T) {
 		strings.Repeat("a", 64), strings.Repeat("a", 200),
 	}
 	for _, segment := range bad {
-		for _, door := range []string{prefix + "/clusters/", "/clusters/"} {
-			for _, r := range []request{{path: door + segment + infras}, {method: http.MethodDelete, path: door + segment + infras + "/a"}} {
+		for _, root := range []string{prefix + "/clusters/", "/clusters/"} {
+			for _, r := range []request{{path: root + segment + infras}, {method: http.MethodDelete, path: root + segment + infras + "/a"}} {
 				v.refuse(t, "segment", v.env.shard, attempt{r, []int{400, 404, 405}, "path"})
 			}
 		}
 	}
-	door := prefix + "/clusters/" + ws
+	root := prefix + "/clusters/" + ws
 	for _, path := range []string{
-		door + "/../" + neighbour + infras + "/a", door + "/%2e%2e/" + neighbour + infras + "/a", door + "/./apis", door + "//apis", door + "/" + infras + "/a", door + "/apis//socialweb.computer/v1alpha1/infras/a",
-		door + "/apis/../../" + neighbour + infras + "/a", door + "/apis/%2E%2E/%2e%2e/" + neighbour + infras, door + infras + "/", door + infras + "//a", door + infras + "/..", door + infras + "/.", door + infras + "/%2e%2e",
-		door + infras + "/..%2f..%2f" + neighbour + "%2Fa", door + infras + "/..%5c" + neighbour, door + infras + "/a%2Fb", door + infras + "/a%2fstatus", door + infras + "/a%00", door + infras + "/%2e%2e%2fa", door + infras + "/%252e%252e%252fa",
-		door + infras + "/a/status/../../../" + neighbour, door + infras + "%2Fa", door + "%2Fapis%2Fsocialweb.computer%2Fv1alpha1%2Finfras", door + "/apis%2Fsocialweb.computer/v1alpha1/infras",
+		root + "/../" + neighbour + infras + "/a", root + "/%2e%2e/" + neighbour + infras + "/a", root + "/./apis", root + "//apis", root + "/" + infras + "/a", root + "/apis//socialweb.computer/v1alpha1/infras/a",
+		root + "/apis/../../" + neighbour + infras + "/a", root + "/apis/%2E%2E/%2e%2e/" + neighbour + infras, root + infras + "/", root + infras + "//a", root + infras + "/..", root + infras + "/.", root + infras + "/%2e%2e",
+		root + infras + "/..%2f..%2f" + neighbour + "%2Fa", root + infras + "/..%5c" + neighbour, root + infras + "/a%2Fb", root + infras + "/a%2fstatus", root + infras + "/a%00", root + infras + "/%2e%2e%2fa", root + infras + "/%252e%252e%252fa",
+		root + infras + "/a/status/../../../" + neighbour, root + infras + "%2Fa", root + "%2Fapis%2Fsocialweb.computer%2Fv1alpha1%2Finfras", root + "/apis%2Fsocialweb.computer/v1alpha1/infras",
 	} {
 		for _, method := range []string{http.MethodGet, http.MethodDelete} {
-			v.refuse(t, "way out", v.env.shard, attempt{request{method: method, path: path}, []int{400, 404}, "path"})
+			v.refuse(t, "path traversal", v.env.shard, attempt{request{method: method, path: path}, []int{400, 404}, "path"})
 		}
 	}
 	for _, path := range []string{
@@ -306,13 +306,13 @@ func (v *victim) paths(t *testing.T) {
 	} {
 		v.refuse(t, "another prefix", v.env.shard, attempt{request{path: path}, []int{403}, "elsewhere"})
 	}
-	// A path too long for the log is there by its beginning.
+	// A very long path is truncated in the log.
 	v.refusals["path"]++
 	mark := logs.Len()
 	if a := v.env.shard.do(t, request{path: prefix + "/clusters/" + strings.Repeat("a", 5000) + infras}); a.status != http.StatusBadRequest {
-		t.Errorf("a long path: %d %s", a.status, a.body)
+		t.Errorf("a long path: got %d %s, want 400", a.status, a.body)
 	}
 	if l := logged(mark); len(l) != 1 || len(l[0]) > 1000 || !regexp.MustCompile(`path="/services/infra/clusters/a{200,}…"`).MatchString(l[0]) {
-		t.Errorf("a long path is logged as %q", l)
+		t.Errorf("a long path is logged as %q, want one truncated line", l)
 	}
 }

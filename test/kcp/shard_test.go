@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	// kcpHost is where kcp's consumers reach it: what they ask for is proxied with
-	// this Host header.
+	// kcpHost is kcp's public address. Shards send it as the Host header of the requests that they
+	// forward.
 	kcpHost = "kcp.example.org:6443"
-	// groupPath and infras are paths below a workspace's.
+	// groupPath and infras are paths relative to a workspace.
 	groupPath = "/apis/socialweb.computer/v1alpha1"
 	infras    = groupPath + "/infras"
 
@@ -30,17 +30,17 @@ const (
 	asTable    = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json;as=Table;v=v1beta1;g=meta.k8s.io,application/json"
 )
 
-// shard is a shard of kcp: a connection with a client certificate, by which the
-// requests of all users of all its workspaces come. Whoever asked, kcp has taken
-// Authorization, Impersonate-* and X-Remote-* away.
+// shard simulates a kcp shard. It sends the requests of all users in all of its workspaces over one
+// connection with a client certificate. kcp removes the Authorization, Impersonate-* and X-Remote-*
+// headers from those requests.
 type shard struct {
 	server string // https://HOST:PORT
-	host   string // the Host header; "": the server's own
+	host   string // the Host header, or empty for the server's own address
 	http   *http.Client
 }
 
-// connect is a shard with a certificate; nil: a client without one. Unlike other
-// clients it also shows a certificate of an authority that the server doesn't name.
+// connect returns a shard that presents the certificate c, or no certificate if c is nil. Unlike a
+// normal TLS client, it presents the certificate even if the server does not list its CA.
 func (e *env) connect(t testing.TB, c *tls.Certificate) *shard {
 	t.Helper()
 	serving, err := os.ReadFile(filepath.Join(e.data, "pki", "ca.crt"))
@@ -63,30 +63,30 @@ func (e *env) connect(t testing.TB, c *tls.Certificate) *shard {
 	return &shard{server: e.dev.Server, host: kcpHost, http: &http.Client{Transport: transport}}
 }
 
-// request is what a consumer asks for in a workspace, or anything else that a client
-// sends: then path is a whole one.
+// request describes an HTTP request. Its path is relative to the workspace when a tenant sends it,
+// and absolute when a shard sends it.
 type request struct {
-	method string // "": GET
+	method string // the default is GET
 	path   string // escaped, with its query
-	accept string // "": application/json
-	kind   string // content type; "": application/json
-	body   any    // a string is sent as it is, anything else as JSON
+	accept string // the default is application/json
+	kind   string // the content type; the default is application/json
+	body   any    // a string is sent unchanged, and any other value as JSON
 	header http.Header
 }
 
-// answer is what came back.
-type answer struct {
+// response is the result of a request.
+type response struct {
 	status int
 	header http.Header
 	proto  string
 	body   string
-	fault  metav1.Status // where it is one
-	// resent: the request was sent again, as the server had asked for, and what it was to do
-	// may have been done by the first.
+	fault  metav1.Status // set if the body is a Status
+	// resent is true if the request was retried at the server's request. The first attempt may
+	// already have taken effect.
 	resent bool
 }
 
-// sender of its requests. A path goes out as it is written.
+// sender returns the shard's HTTP client, which does not normalize paths.
 func (s *shard) sender() testhttp.Client {
 	return testhttp.Client{HTTP: s.http, Server: s.server, Verbatim: true, Edit: func(r *http.Request) {
 		if s.host != "" {
@@ -103,27 +103,27 @@ func (r request) plain() testhttp.Request {
 	return testhttp.Request{Method: r.method, Path: r.path, Accept: or(r.accept, testhttp.JSON), Kind: r.kind, Body: r.body, Header: r.header}
 }
 
-// do sends a request whose path is a whole one.
-func (s *shard) do(t testing.TB, r request) answer {
+// do sends a request with an absolute path.
+func (s *shard) do(t testing.TB, r request) response {
 	t.Helper()
 	return s.doCtx(t.Context(), t, r)
 }
 
-func (s *shard) doCtx(ctx context.Context, t testing.TB, r request) answer {
+func (s *shard) doCtx(ctx context.Context, t testing.TB, r request) response {
 	t.Helper()
 	a, err := s.sender().Do(ctx, r.plain())
 	if err != nil {
 		t.Fatalf("%s %s: %v", r.method, r.path, err)
 	}
-	return answer{status: a.Status, header: a.Header, proto: a.Proto, body: string(a.Body), fault: a.Fault}
+	return response{status: a.Status, header: a.Header, proto: a.Proto, body: string(a.Body), fault: a.Fault}
 }
 
-// open returns the answer with its body unread.
+// open sends a request and returns the response with its body unread.
 func (s *shard) open(ctx context.Context, r request) (*http.Response, error) {
 	return s.sender().Open(ctx, r.plain())
 }
 
-// or is the first of the two that isn't empty.
+// or returns a, or b if a is empty.
 func or(a, b string) string {
 	if a != "" {
 		return a
@@ -131,8 +131,7 @@ func or(a, b string) string {
 	return b
 }
 
-// proxy is the shard's reverse proxy for one workspace: typed clients send by it what
-// a consumer sends to kcp.
+// proxy is the shard's reverse proxy for one workspace. Typed clients use it as their transport.
 type proxy struct {
 	*shard
 	workspace string
@@ -153,23 +152,25 @@ func (p proxy) RoundTrip(r *http.Request) (*http.Response, error) {
 	return p.http.Transport.RoundTrip(out)
 }
 
-// decode reads a JSON body that is no refusal.
+// decode parses the JSON body of a successful response.
 func decode[T any](t testing.TB, body string) T {
 	t.Helper()
 	return testhttp.Decode[T](t, body)
 }
 
-// encode writes a JSON body.
+// encode returns v as JSON.
 func encode(t testing.TB, v any) string {
 	t.Helper()
 	return testhttp.Encode(t, v)
 }
 
-// later tells whether the answer says that the request may succeed later.
-func (a answer) later() bool { return a.fault.Details != nil && a.fault.Details.RetryAfterSeconds > 0 }
+// later reports whether the server asked the client to retry later.
+func (a response) later() bool {
+	return a.fault.Details != nil && a.fault.Details.RetryAfterSeconds > 0
+}
 
-// err is nil where the answer is a success.
-func (a answer) err() error {
+// err returns nil if the request succeeded.
+func (a response) err() error {
 	if a.status < http.StatusMultipleChoices {
 		return nil
 	}

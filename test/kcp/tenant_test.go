@@ -19,23 +19,23 @@ import (
 )
 
 const (
-	// repoName is the AtprotoRepo of every tenant.
+	// repoName is the name of every tenant's AtprotoRepo.
 	repoName = "main"
-	// collection of the records of Infras.
+	// collection is the atproto collection of Infra records.
 	collection = "computer.socialweb.infra"
 )
 
-// tenant is a workspace that binds the export, as the users in it see it, with an
-// account of its own whose records are its objects.
+// tenant is a client for a workspace that binds the export. The workspace stores its objects as
+// records in its own account.
 type tenant struct {
 	*shard
-	base    string // of its paths
+	base    string // the path prefix of the workspace
 	name    string
 	account *testpds.Client
 	client  v1alpha1client.SocialwebV1alpha1Interface
 }
 
-// workspace is one without any repository.
+// workspace returns a tenant that has no AtprotoRepo.
 func (e *env) workspace(t testing.TB, name string) *tenant {
 	t.Helper()
 	return e.shard.workspace(t, name)
@@ -51,8 +51,8 @@ func (s *shard) workspace(t testing.TB, name string) *tenant {
 	return &tenant{shard: s, base: prefix + "/clusters/" + name, name: name, client: clients.SocialwebV1alpha1()}
 }
 
-// tenant is a workspace whose default repository is an account of its own, all of it
-// made through the door.
+// tenant returns a workspace whose default AtprotoRepo uses a new account. It creates the
+// AtprotoRepo through the shard endpoint.
 func (e *env) tenant(t testing.TB, name string) *tenant {
 	t.Helper()
 	w := e.workspace(t, name)
@@ -97,22 +97,22 @@ func (w *tenant) awaitRepo(t testing.TB, condition string, status metav1.Conditi
 	testinfra.AwaitRepo(t, w.client.AtprotoRepos(), repoName, condition, status)
 }
 
-// path of something in the workspace, as the shard asks for it.
+// path returns the absolute path that the shard requests for a path in the workspace.
 func (w *tenant) path(inner string) string { return w.base + inner }
 
 // do sends a request to a path of the workspace.
-func (w *tenant) do(t testing.TB, r request) answer {
+func (w *tenant) do(t testing.TB, r request) response {
 	t.Helper()
 	r.path = w.path(r.path)
 	return w.shard.do(t, r)
 }
 
-// send is do, again where the server asks for that: the PDS was too slow. wanted are answers
-// that are waited for, though they ask for it too.
-func (w *tenant) send(t testing.TB, r request, wanted ...int) (a answer) {
+// send is like do, but retries when the server asks for it, which happens if the PDS is slow. It
+// does not retry a response whose status is in wanted.
+func (w *tenant) send(t testing.TB, r request, wanted ...int) (a response) {
 	t.Helper()
 	resent := false
-	waitFor(t, "an answer", func() error {
+	waitFor(t, "a response", func() error {
 		if a = w.do(t, r); a.later() && !contains(wanted, a.status) {
 			resent = true
 			return a.err()
@@ -123,9 +123,10 @@ func (w *tenant) send(t testing.TB, r request, wanted ...int) (a answer) {
 	return a
 }
 
-// must is send for requests that have to succeed. What the first of several has made or
-// replaced is read then, and what it has deleted isn't there.
-func (w *tenant) must(t testing.TB, r request) answer {
+// must is like send, but the request must succeed. After a retry, a conflict on a create or update
+// means that the first attempt succeeded, so must reads the object instead. It likewise accepts
+// NotFound for a retried delete.
+func (w *tenant) must(t testing.TB, r request) response {
 	t.Helper()
 	a := w.send(t, r)
 	path, _, _ := strings.Cut(r.path, "?")
@@ -147,7 +148,7 @@ func (w *tenant) must(t testing.TB, r request) answer {
 	return a
 }
 
-// nameOf the object that a request's body is.
+// nameOf returns the name of the object in a request body.
 func nameOf(t testing.TB, body any) string {
 	t.Helper()
 	text, ok := body.(string)
@@ -157,8 +158,9 @@ func nameOf(t testing.TB, body any) string {
 	return decode[object](t, text).Name
 }
 
-// refused is send for requests that have to be refused, with words in the message.
-func (w *tenant) refused(t testing.TB, r request, status int, words ...string) answer {
+// refused sends a request that must fail with the given status. The error message must contain each
+// of the words.
+func (w *tenant) refused(t testing.TB, r request, status int, words ...string) response {
 	t.Helper()
 	a := w.send(t, r, status)
 	if a.status != status || a.fault.Status != metav1.StatusFailure || int(a.fault.Code) != status {
@@ -172,10 +174,10 @@ func (w *tenant) refused(t testing.TB, r request, status int, words ...string) a
 	return a
 }
 
-// awaitGone waits until nothing is at a path.
+// awaitGone waits until a path returns 404.
 func (w *tenant) awaitGone(t testing.TB, path string) {
 	t.Helper()
-	waitFor(t, "the end of "+path, func() error {
+	waitFor(t, "the deletion of "+path, func() error {
 		if a := w.do(t, request{path: path}); a.status != http.StatusNotFound {
 			return fmt.Errorf("%d %s", a.status, a.body)
 		}
@@ -183,7 +185,7 @@ func (w *tenant) awaitGone(t testing.TB, path string) {
 	})
 }
 
-// infra reads an Infra, consistently.
+// infra returns an Infra with a consistent read.
 func (w *tenant) infra(t testing.TB, name string) *v1alpha1.Infra {
 	t.Helper()
 	out, err := w.client.Infras().Get(t.Context(), name, metav1.GetOptions{})
@@ -193,7 +195,7 @@ func (w *tenant) infra(t testing.TB, name string) *v1alpha1.Infra {
 	return out
 }
 
-// create makes an Infra.
+// create creates an Infra.
 func (w *tenant) create(t testing.TB, name, description string) *v1alpha1.Infra {
 	t.Helper()
 	out := decode[v1alpha1.Infra](t, w.must(t, request{method: http.MethodPost, path: infras, body: newInfra(name, description)}).body)
@@ -206,20 +208,20 @@ func (w *tenant) remove(t testing.TB, name string) {
 	w.must(t, request{method: http.MethodDelete, path: infras + "/" + name})
 }
 
-// change edits an Infra as it is now, again where it has changed meanwhile.
+// change edits the current version of an Infra, and retries on conflicts.
 func (w *tenant) change(t testing.TB, name string, edit func(*v1alpha1.Infra)) *v1alpha1.Infra {
 	t.Helper()
 	return testinfra.Change(t, w.client.Infras(), name, edit)
 }
 
-// settled waits until every Infra and its record agree, with nothing left to be
-// published.
+// settled waits until every Infra is in sync with its record and has no status left to publish.
 func (w *tenant) settled(t testing.TB) {
 	t.Helper()
 	testinfra.Settled(t, w.client.Infras())
 }
 
-// record reads the record of an Infra at the PDS, past the server; nil: there is none.
+// record reads an Infra's record directly from the PDS. It returns nil if the record does not
+// exist.
 func (w *tenant) record(t testing.TB, rkey string) map[string]any {
 	t.Helper()
 	r, err := w.account.Get(t.Context(), collection, rkey)
@@ -232,10 +234,10 @@ func (w *tenant) record(t testing.TB, rkey string) map[string]any {
 	return r.Value
 }
 
-// newInfra is an Infra with one contract.
+// newInfra returns an Infra with one contract.
 func newInfra(name, description string) *v1alpha1.Infra { return testinfra.New(name, description) }
 
-// newRecord is a valid record with a description.
+// newRecord returns a valid record with the given description.
 func newRecord(description string) map[string]any {
 	return map[string]any{"$type": collection, "description": description, "contracts": []any{map[string]any{"name": "web", "state": "staged"}}}
 }

@@ -14,9 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
-// stored is everything that the server keeps: each key below its prefix in etcd with
-// the revision of its last change, and the rev of each repository by its DID. The server
-// writes into the statuses of AtprotoRepos at any time, so that of these the rest counts.
+// stored is a snapshot of the server's state. It maps each etcd key to its mod revision, and each
+// repository's DID to its rev. For AtprotoRepos it holds the metadata and spec instead, because the
+// server can update their status at any time.
 type stored map[string]string
 
 func (e *env) stored(t testing.TB, repositories ...*testpds.Client) stored {
@@ -30,7 +30,7 @@ func (e *env) stored(t testing.TB, repositories ...*testpds.Client) stored {
 		t.Fatal("the server keeps nothing below " + apiserver.EtcdPrefix)
 	}
 	for _, kv := range resp.Kvs {
-		if left(kv.Key) {
+		if changesInBackground(kv.Key) {
 			continue
 		}
 		out[string(kv.Key)] = fmt.Sprint(kv.ModRevision)
@@ -47,10 +47,10 @@ func (e *env) stored(t testing.TB, repositories ...*testpds.Client) stored {
 	return out
 }
 
-// left tells whether a key is of a write whose answer an earlier test has lost, which is
-// taken away some time; of an election, which begins anew where a machine stalls; or of a
-// horizon, which a comparison with the repository raises up to its rev.
-func left(key []byte) bool {
+// changesInBackground reports whether a key can change without any request. Elections restart if
+// the machine stalls, and a full resync advances the watermarks. The intents and tombstones of
+// earlier tests' unfinished writes are cleaned up later.
+func changesInBackground(key []byte) bool {
 	for _, kind := range []string{"/elections/", "/horizons/"} {
 		if bytes.HasPrefix(key, []byte(apiserver.EtcdPrefix+kind)) {
 			return true
@@ -64,23 +64,22 @@ func left(key []byte) bool {
 	return false
 }
 
-// untouched tells what of a changed.
+// untouched fails the test for each key that differs between s and now.
 func (s stored) untouched(t testing.TB, now stored) {
 	t.Helper()
 	for k, v := range s {
 		if now[k] != v {
-			t.Errorf("%s was at %s, and is at %q", k, v, now[k])
+			t.Errorf("%s changed from %s to %q", k, v, now[k])
 		}
 	}
 	for k := range maps.Keys(now) {
 		if s[k] == "" {
-			t.Errorf("%s was not there", k)
+			t.Errorf("%s was created unexpectedly", k)
 		}
 	}
 }
 
-// logged are the lines that the log has beyond a mark, of those that tell that somebody
-// was refused.
+// logged returns the log lines after mark that report a rejected request.
 func logged(mark int) (out []string) {
 	for line := range strings.Lines(string(logs.From(mark))) {
 		l := strings.ToLower(line)
@@ -94,7 +93,7 @@ func logged(mark int) (out []string) {
 	return out
 }
 
-// refusals is what the metric counts, by reason.
+// refusals returns the values of the refusals metric, by reason.
 func refusals(t testing.TB) map[string]float64 {
 	t.Helper()
 	families, err := legacyregistry.DefaultGatherer.Gather()

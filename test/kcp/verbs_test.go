@@ -9,7 +9,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// object is what every object of an API has.
+// object can hold an API object of any kind.
 type object struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
@@ -17,10 +17,9 @@ type object struct {
 	Status            map[string]any `json:"status"`
 }
 
-// TestVerbs: each verb as a shard sends it, what it answers, and what the record is
-// afterwards.
+// TestVerbs sends each verb as a shard does, and checks the response and the resulting record.
 func TestVerbs(t *testing.T) {
-	beside(t)
+	parallel(t)
 	e := start(t)
 	w := e.tenant(t, "verbs")
 
@@ -28,20 +27,20 @@ func TestVerbs(t *testing.T) {
 	made := decode[v1alpha1.Infra](t, a.body)
 	if a.status != http.StatusCreated || made.Kind != "Infra" || made.APIVersion != "socialweb.computer/v1alpha1" || made.Name != "a" || made.UID == "" || made.Generation != 1 ||
 		made.Annotations["kcp.io/cluster"] != "verbs" || made.Spec.Description != "one" || made.Spec.Record == nil || made.Spec.Record.RepoRef.Name != repoName {
-		t.Errorf("created: %d %s", a.status, a.body)
+		t.Errorf("create returned %d %s, want 201 and an Infra that is bound to a record", a.status, a.body)
 	}
 	if r := w.record(t, "a"); r["description"] != "one" || encode(t, r["contracts"]) != `[{"name":"web","state":"staged"}]` {
-		t.Errorf("record of what was created: %v", r)
+		t.Errorf("record after the create = %v, want the object's declaration", r)
 	}
 	w.refused(t, request{method: http.MethodPost, path: infras, body: newInfra("a", "again")}, http.StatusConflict, `"a" already exists`)
 
 	a = w.must(t, request{path: infras + "/a"})
 	if got := decode[v1alpha1.Infra](t, a.body); a.status != http.StatusOK || got.UID != made.UID || got.Spec.Description != "one" || got.Status.Record == nil || got.Status.Record.URI != w.account.URI(collection, "a") {
-		t.Errorf("got: %s", a.body)
+		t.Errorf("get returned %s, want the created Infra", a.body)
 	}
 	w.refused(t, request{path: infras + "/b"}, http.StatusNotFound, `"b" not found`)
 	if l := decode[v1alpha1.InfraList](t, w.must(t, request{path: infras + "?limit=500"}).body); l.Kind != "InfraList" || l.ResourceVersion == "" || len(l.Items) != 1 || l.Items[0].Spec.Description != "one" {
-		t.Errorf("listed: %+v", l)
+		t.Errorf("list = %+v, want only the created Infra", l)
 	}
 
 	w.settled(t)
@@ -51,31 +50,31 @@ func TestVerbs(t *testing.T) {
 	obj.Spec.Contracts = append(obj.Spec.Contracts, v1alpha1.Contract{Name: "db"})
 	put := decode[v1alpha1.Infra](t, w.must(t, request{method: http.MethodPut, path: infras + "/a?fieldManager=kubectl-replace", body: obj}).body)
 	if put.Generation != 2 || put.UID != made.UID || put.Spec.Description != "two" || len(put.Spec.Contracts) != 2 {
-		t.Errorf("put: %+v", put)
+		t.Errorf("put returned %+v, want generation 2 with the new spec", put)
 	}
 	if r := w.record(t, "a"); r["description"] != "two" || encode(t, r["contracts"]) != `[{"name":"web","state":"staged"},{"name":"db","state":"staged"}]` {
-		t.Errorf("record of what was put: %v", r)
+		t.Errorf("record after the put = %v, want the new declaration", r)
 	}
 	w.refused(t, request{method: http.MethodPut, path: infras + "/a", body: stale}, http.StatusConflict, "the object has been modified")
 
-	// What another client of the account writes is there at the next read.
+	// The next read returns an edit that another client made to the record.
 	if _, err := w.account.Edit(t.Context(), collection, "a", func(r map[string]any) { r["description"], r["theirs"] = "of the PDS", 1 }); err != nil {
 		t.Fatal(err)
 	}
 	if got := w.infra(t, "a"); got.Spec.Description != "of the PDS" || got.Generation != 3 {
-		t.Errorf("after an edit on the PDS: %+v", got)
+		t.Errorf("after an edit on the PDS: got %+v, want the edited description and generation 3", got)
 	}
 	w.change(t, "a", func(i *v1alpha1.Infra) { i.Spec.Description = "three" })
 	if r := w.record(t, "a"); r["description"] != "three" || r["theirs"] != float64(1) {
-		t.Errorf("record with a field of another client: %v", r)
+		t.Errorf("record = %v, want the new description and the other client's field", r)
 	}
 
 	a = w.must(t, request{method: http.MethodDelete, path: infras + "/a", body: `{"kind":"DeleteOptions","apiVersion":"v1","propagationPolicy":"Background"}`})
 	if d := decode[metav1.Status](t, a.body); a.status == http.StatusOK && (d.Status != metav1.StatusSuccess || d.Details == nil || d.Details.UID != made.UID) {
-		t.Errorf("deleted: %+v", d)
+		t.Errorf("delete returned %+v, want Success with the object's UID", d)
 	}
 	if r := w.record(t, "a"); r != nil {
-		t.Errorf("record of what was deleted: %v", r)
+		t.Errorf("record = %v, want it to be deleted", r)
 	}
 	w.refused(t, request{path: infras + "/a"}, http.StatusNotFound)
 
@@ -85,18 +84,18 @@ func TestVerbs(t *testing.T) {
 	w.change(t, "e", func(i *v1alpha1.Infra) { i.Labels = map[string]string{"keep": "yes"} })
 	w.must(t, request{method: http.MethodDelete, path: infras + "?labelSelector=keep%21%3Dyes"})
 	if l := decode[v1alpha1.InfraList](t, w.must(t, request{path: infras}).body); len(l.Items) != 1 || l.Items[0].Name != "e" {
-		t.Errorf("after a deletion of what is not kept: %+v", l.Items)
+		t.Errorf("objects after deletecollection = %+v, want only e", l.Items)
 	}
 	for rkey, want := range map[string]bool{"c": false, "d": false, "e": true} {
 		if r := w.record(t, rkey); (r != nil) != want {
-			t.Errorf("after a deletion of what is not kept: record %s: %v", rkey, r)
+			t.Errorf("record %s after deletecollection = %v, want it to exist: %t", rkey, r, want)
 		}
 	}
 }
 
-// TestEveryKind: all kinds of the export have all verbs, in a workspace.
+// Every kind in the export supports all verbs in a workspace.
 func TestEveryKind(t *testing.T) {
-	beside(t)
+	parallel(t)
 	e := start(t)
 	w := e.tenant(t, "kinds")
 	other := e.account(t)
@@ -113,7 +112,7 @@ func TestEveryKind(t *testing.T) {
 			path, body := groupPath+"/"+resource, `{"apiVersion":"socialweb.computer/v1alpha1","kind":"`+c.kind+`","metadata":{"name":"other"},"spec":`+c.spec+`}`
 			made := decode[object](t, w.must(t, request{method: http.MethodPost, path: path, body: body}).body)
 			if made.Kind != c.kind || made.Annotations["kcp.io/cluster"] != "kinds" || made.UID == "" {
-				t.Errorf("created: %+v", made)
+				t.Errorf("created object = %+v, want its kind, UID and workspace annotation", made)
 			}
 			for _, r := range []request{
 				{method: http.MethodPatch, path: path + "/other?fieldManager=m", kind: mergePatch, body: `{"metadata":{"labels":{"merge":"1"}}}`},
@@ -124,19 +123,19 @@ func TestEveryKind(t *testing.T) {
 				{path: path + "/other/status"},
 			} {
 				if got := decode[object](t, w.must(t, r).body); got.UID != made.UID || got.Kind != c.kind {
-					t.Errorf("%s %s: %+v", r.method, r.path, got)
+					t.Errorf("%s %s returned %+v, want the created object", r.method, r.path, got)
 				}
 			}
 			got := decode[object](t, w.must(t, request{path: path + "/other"}).body)
 			if encode(t, got.Labels) != `{"apply":"1","json":"1","merge":"1"}` {
-				t.Errorf("labels %v", got.Labels)
+				t.Errorf("labels = %v, want one from each type of patch", got.Labels)
 			}
 			table := decode[metav1.Table](t, w.must(t, request{path: path + "?fieldSelector=metadata.name%3Dother", accept: asTable}).body)
 			if len(table.Rows) != 1 || table.Rows[0].Cells[0] != "other" {
-				t.Errorf("table %+v", table)
+				t.Errorf("table = %+v, want only the row other", table)
 			}
 			var put object
-			waitFor(t, "a put of what is still the newest", func() error { // its status is written meanwhile
+			waitFor(t, "a put without a conflict", func() error { // The server writes the status concurrently.
 				got = decode[object](t, w.must(t, request{path: path + "/other"}).body)
 				got.Labels = map[string]string{"put": "1"}
 				a := w.do(t, request{method: http.MethodPut, path: path + "/other", body: got})
@@ -147,10 +146,10 @@ func TestEveryKind(t *testing.T) {
 				return nil
 			})
 			if encode(t, put.Labels) != `{"put":"1"}` {
-				t.Errorf("put: %+v", put)
+				t.Errorf("put returned %+v, want only the label put", put)
 			}
 			w.must(t, request{method: http.MethodDelete, path: path + "/other"})
-			w.awaitGone(t, path+"/other") // collections and repositories end in steps
+			w.awaitGone(t, path+"/other") // Collections and AtprotoRepos are deleted asynchronously.
 		})
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// event is a line of a watch.
+// event is one event of a watch.
 type event testhttp.Event
 
 func (e event) infra(t testing.TB) v1alpha1.Infra {
@@ -19,10 +19,10 @@ func (e event) infra(t testing.TB) v1alpha1.Infra {
 	return decode[v1alpha1.Infra](t, string(e.Object))
 }
 
-// watching is an open watch, read as it comes.
+// watching is an open watch whose events are read in the background.
 type watching struct{ *testhttp.Watch }
 
-// watch opens one in the workspace. It ends with the test.
+// watch opens a watch in the workspace. The watch is closed when the test ends.
 func (w *tenant) watch(t testing.TB, path string, accept ...string) *watching {
 	t.Helper()
 	r := request{path: w.path(path)}
@@ -32,13 +32,13 @@ func (w *tenant) watch(t testing.TB, path string, accept ...string) *watching {
 	return &watching{w.shard.sender().Watch(t, r.plain())}
 }
 
-// until reads events up to one that is as wanted.
+// until reads events until one satisfies ok.
 func (w *watching) until(t testing.TB, what string, ok func(event) bool) event {
 	t.Helper()
 	return event(w.Until(t, what, func(e testhttp.Event) bool { return ok(event(e)) }))
 }
 
-// change waits for a kind of event of an Infra.
+// change waits for an event of the given type for an Infra with the given name and description.
 func (w *watching) change(t testing.TB, kind, name, description string) v1alpha1.Infra {
 	t.Helper()
 	return w.until(t, fmt.Sprintf("%s of %s, %q", kind, name, description), func(e event) bool {
@@ -50,10 +50,10 @@ func (w *watching) change(t testing.TB, kind, name, description string) v1alpha1
 	}).infra(t)
 }
 
-// TestWatch: a watch shows what is done through the shard and what is done on the PDS,
-// while it is open.
+// A watch reports both the changes that are made through the shard and those that are made at the
+// PDS.
 func TestWatch(t *testing.T) {
-	beside(t)
+	parallel(t)
 	w := start(t).tenant(t, "watched")
 	w.create(t, "a", "one")
 	w.settled(t)
@@ -62,7 +62,7 @@ func TestWatch(t *testing.T) {
 	open := w.watch(t, infras+"?watch=true&allowWatchBookmarks=true&resourceVersion="+rv)
 	w.create(t, "b", "of the API")
 	if got := open.change(t, "ADDED", "b", "of the API"); got.Annotations["kcp.io/cluster"] != "watched" {
-		t.Errorf("annotations %v", got.Annotations)
+		t.Errorf("annotations = %v, want the workspace's name", got.Annotations)
 	}
 	w.account.Put(t, collection, "c", newRecord("of the PDS"))
 	open.change(t, "ADDED", "c", "of the PDS")
@@ -75,21 +75,21 @@ func TestWatch(t *testing.T) {
 	w.must(t, request{method: http.MethodDelete, path: infras + "/c"})
 	open.change(t, "DELETED", "c", "of the PDS")
 
-	// A watch that begins with a list, as client-go's informers do.
+	// Request the initial events, as client-go's informers do.
 	list := w.watch(t, infras+"?watch=true&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true")
 	list.change(t, "ADDED", "a", "one")
 	list.until(t, "the end of the list", func(e event) bool {
 		return e.Type == "BOOKMARK" && e.infra(t).Annotations[metav1.InitialEventsAnnotationKey] == "true"
 	})
-	// As kubectl get -w.
+	// Request tables, as kubectl get -w does.
 	tables := w.watch(t, infras+"?watch=true&resourceVersion=0", asTable)
 	row := decode[metav1.Table](t, string(tables.until(t, "a row", func(e event) bool { return e.Type == "ADDED" }).Object))
 	if len(row.Rows) != 1 || row.Rows[0].Cells[0] != "a" {
-		t.Errorf("row %+v", row)
+		t.Errorf("table = %+v, want only the row a", row)
 	}
-	// The old way, and one that ends by itself.
+	// Use the older watch=1 parameter, with a timeout that ends the watch.
 	if a := w.must(t, request{path: infras + "?watch=1&resourceVersion=" + rv + "&timeoutSeconds=5"}); a.header.Get("Content-Type") != "application/json" {
-		t.Errorf("a watch that ended: %v", a.header)
+		t.Errorf("watch headers = %v, want a JSON content type", a.header)
 	}
 	one := w.watch(t, infras+"?watch=1&fieldSelector=metadata.name%3Da&resourceVersion=0")
 	one.change(t, "ADDED", "a", "one")
@@ -98,7 +98,7 @@ func TestWatch(t *testing.T) {
 	one.change(t, "MODIFIED", "a", "two")
 	for _, l := range one.Seen() {
 		if e := decode[event](t, l); e.Type != "BOOKMARK" && e.infra(t).Name != "a" {
-			t.Errorf("a watch of a alone: %s", l)
+			t.Errorf("the watch of Infra a got an event for another object: %s", l)
 		}
 	}
 }

@@ -14,11 +14,10 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// TestWildcardHasNoBarrier: the PDS of a workspace doesn't answer. Consistent reads of
-// that workspace are refused, with a reason that names its repository alone; all
-// workspaces together, and each other one, are read as before.
+// When one workspace's PDS is unavailable, consistent reads in that workspace return 503. Wildcard
+// reads and reads in other workspaces still succeed.
 func TestWildcardHasNoBarrier(t *testing.T) {
-	beside(t)
+	parallel(t)
 	e := start(t)
 	proxy, err := testproxy.New(e.pds.URL)
 	if err != nil {
@@ -46,31 +45,31 @@ func TestWildcardHasNoBarrier(t *testing.T) {
 
 	for _, path := range []string{infras, infras + "/a"} {
 		if a := dead.refused(t, request{path: path}, http.StatusServiceUnavailable); a.header.Get("Retry-After") == "" {
-			t.Errorf("%s: headers %v", path, a.header)
+			t.Errorf("%s: headers = %v, want Retry-After", path, a.header)
 		}
 	}
 	dead.refused(t, request{method: http.MethodDelete, path: infras + "/a"}, http.StatusServiceUnavailable)
 	if got := decode[v1alpha1.InfraList](t, dead.must(t, request{path: infras + "?resourceVersion=0"}).body); len(got.Items) != 1 {
-		t.Errorf("from the cache: %+v", got)
+		t.Errorf("cached list = %+v, want 1 item", got)
 	}
 	seen := map[string]string{}
 	for _, o := range decode[v1alpha1.InfraList](t, e.all(t, infras).body).Items {
 		seen[o.Annotations["kcp.io/cluster"]] = o.Spec.Description
 	}
 	if seen["dead"] != "of the dead" || seen["alive"] != "of the living" {
-		t.Errorf("all workspaces: %v", seen)
+		t.Errorf("wildcard list = %v, want the objects of both workspaces", seen)
 	}
 	watch := (&tenant{shard: e.shard, base: prefix + "/clusters/*", name: "*"}).watch(t, infras+"?watch=1&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true")
-	watch.until(t, "what is in the dead workspace", func(ev event) bool {
+	watch.until(t, "the object in the workspace without a PDS", func(ev event) bool {
 		return ev.Type == "ADDED" && ev.infra(t).Annotations["kcp.io/cluster"] == "dead"
 	})
 	alive.change(t, "a", func(i *v1alpha1.Infra) { i.Spec.Description = "alive" })
 	watch.change(t, "MODIFIED", "a", "alive")
 	if got := alive.infra(t, "a"); got.Spec.Description != "alive" {
-		t.Errorf("the living: %+v", got)
+		t.Errorf("object in the healthy workspace = %+v, want the new description", got)
 	}
 	proxy.Clear()
-	waitFor(t, "the dead workspace", func() error {
+	waitFor(t, "the workspace to recover", func() error {
 		return dead.do(t, request{path: infras}).err()
 	})
 }

@@ -19,7 +19,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testkcp"
 )
 
-// watcherFixture is a Watcher by hand.
+// watcherFixture is a Watcher that the test polls manually.
 type watcherFixture struct {
 	*Watcher
 	t     *testing.T
@@ -32,8 +32,9 @@ type watcherFixture struct {
 	complete    bool
 }
 
-// newLook has w1 and w2 on the first shard, w3 on the second, and objects of all.
-func newLook(t *testing.T) *watcherFixture {
+// newWatcherFixture binds w1 and w2 on the first shard and w3 on the second. All three workspaces
+// have objects.
+func newWatcherFixture(t *testing.T) *watcherFixture {
 	t.Helper()
 	l := &watcherFixture{t: t, kcp: testkcp.Start(t, 2), clock: testclock.NewFakeClock(time.Now()), of: []string{"w1", "w2", "w3"}}
 	l.kcp.Shard(0).Bind("w1", true)
@@ -43,7 +44,7 @@ func newLook(t *testing.T) *watcherFixture {
 	return l
 }
 
-// restart forgets everything.
+// restart replaces the Watcher with a new one that has no state.
 func (l *watcherFixture) restart() {
 	l.t.Helper()
 	client, err := export.New(l.kcp.Config, testkcp.Export)
@@ -67,7 +68,7 @@ func (l *watcherFixture) restart() {
 	})
 }
 
-// after looks once, some time later, and checks the states of w1, w2 and w3.
+// after advances the clock, polls once, and checks the states of w1, w2 and w3.
 func (l *watcherFixture) after(d time.Duration, want ...State) {
 	l.t.Helper()
 	l.clock.Step(d)
@@ -79,12 +80,12 @@ func (l *watcherFixture) after(d time.Duration, want ...State) {
 	}
 }
 
-// One that isn't shown is gone after two complete rounds that are far enough apart, and
-// bound as soon as it is shown. The others are what they were.
+// A workspace is gone after it is missing from two complete polls that are GracePeriod apart. It is
+// bound again as soon as it is listed. Other workspaces are unaffected.
 func TestGone(t *testing.T) {
-	l := newLook(t)
+	l := newWatcherFixture(t)
 	if got := l.State("w1"); got != Unknown {
-		t.Errorf("before any round: %d", got)
+		t.Errorf("state before the first poll = %d, want Unknown", got)
 	}
 	l.after(0, Bound, Bound, Bound)
 	l.kcp.Shard(0).Unbind("w1")
@@ -93,19 +94,19 @@ func TestGone(t *testing.T) {
 	l.changed = nil
 	l.after(time.Second, Gone, Bound, Bound)
 	if !slices.Equal(l.changed, []string{"w1"}) || l.bound != 2 || l.gone != 1 || !l.complete {
-		t.Errorf("told of %q, %d bound, %d gone, complete %t", l.changed, l.bound, l.gone, l.complete)
+		t.Errorf("changed = %q, bound = %d, gone = %d, complete = %t; want [w1], 2, 1, true", l.changed, l.bound, l.gone, l.complete)
 	}
 	l.changed = nil
 	l.after(time.Hour, Gone, Bound, Bound)
 	if len(l.changed) > 0 {
-		t.Errorf("told twice of %q", l.changed)
+		t.Errorf("changed = %q, want no repeated notification", l.changed)
 	}
-	l.kcp.Shard(1).Bind("w1", false) // on another shard, its claim not accepted
+	l.kcp.Shard(1).Bind("w1", false) // The workspace binds on another shard, without accepting the claim.
 	l.after(0, Bound, Bound, Bound)
 	if !slices.Equal(l.changed, []string{"w1"}) || l.gone != 0 {
-		t.Errorf("told of %q, %d gone", l.changed, l.gone)
+		t.Errorf("changed = %q, gone = %d; want [w1], 0", l.changed, l.gone)
 	}
-	// Shown in between: the time begins anew.
+	// The grace period restarts if the workspace is listed in between.
 	l.kcp.Shard(1).Unbind("w1")
 	l.after(Every, Bound, Bound, Bound)
 	l.kcp.Shard(1).Bind("w1", true)
@@ -115,8 +116,9 @@ func TestGone(t *testing.T) {
 	l.after(GracePeriod, Gone, Bound, Bound)
 }
 
-// As long as kcp's answer isn't whole nothing is concluded, however long that lasts.
-func TestNothingIsConcludedOfHalfAnAnswer(t *testing.T) {
+// No workspace is marked as gone while kcp's responses are incomplete, no matter how long that
+// lasts.
+func TestIncompletePollMarksNothingAsGone(t *testing.T) {
 	on := func(path string, f func(http.ResponseWriter)) func(http.ResponseWriter, *http.Request) bool {
 		return func(w http.ResponseWriter, r *http.Request) bool {
 			if !strings.Contains(r.URL.Path+"?"+r.URL.RawQuery, path) {
@@ -132,29 +134,29 @@ func TestNothingIsConcludedOfHalfAnAnswer(t *testing.T) {
 	text := func(s string) func(http.ResponseWriter) { return func(w http.ResponseWriter) { fmt.Fprint(w, s) } }
 	const list = `{"kind":"APIBindingList","items":[`
 	for name, fault := range map[string]func(http.ResponseWriter, *http.Request) bool{
-		"the slice is away":       on("endpointslices", refuse(apierrors.NewInternalError(errors.New("etcd")))),
-		"the slice isn't there":   on("endpointslices", func(w http.ResponseWriter) { http.NotFound(w, nil) }),
-		"another's slice":         on("endpointslices", text(`{"spec":{"export":{"name":"other"}}}`)),
-		"no condition yet":        on("endpointslices", text(`{"spec":{"export":{"name":"computecontracts"}}}`)),
-		"an endpoint of nonsense": on("endpointslices", text(`{"spec":{"export":{"name":"computecontracts"}},"status":{"endpoints":[{"url":"http://x"}]}}`)),
-		"a shard is broken":       on("shard-b", refuse(apierrors.NewInternalError(errors.New("etcd")))),
-		"a shard refuses":         on("shard-b", refuse(apierrors.NewForbidden(schema.GroupResource{Group: "apis.kcp.io", Resource: "apibindings"}, "", errors.New("denied")))),
-		"a shard has no export":   on("shard-b", func(w http.ResponseWriter) { http.NotFound(w, nil) }),
-		"a shard wants another":   on("shard-b", refuse(apierrors.NewUnauthorized("who"))),
-		"no JSON":                 on("shard-b", text("ok")),
-		"another list":            on("shard-b", text(`{"kind":"Status"}`)),
-		"cut off":                 on("shard-b", text(list)),
-		"the second page fails":   on("continue=250", refuse(apierrors.NewResourceExpired("too old"))),
-		"of no workspace":         on("shard-b", text(list+`{"spec":{"reference":{"export":{"name":"computecontracts"}}}}]}`)),
+		"the slice is unavailable":      on("endpointslices", refuse(apierrors.NewInternalError(errors.New("etcd")))),
+		"the slice does not exist":      on("endpointslices", func(w http.ResponseWriter) { http.NotFound(w, nil) }),
+		"the slice of another export":   on("endpointslices", text(`{"spec":{"export":{"name":"other"}}}`)),
+		"no condition yet":              on("endpointslices", text(`{"spec":{"export":{"name":"computecontracts"}}}`)),
+		"an invalid endpoint":           on("endpointslices", text(`{"spec":{"export":{"name":"computecontracts"}},"status":{"endpoints":[{"url":"http://x"}]}}`)),
+		"a shard is broken":             on("shard-b", refuse(apierrors.NewInternalError(errors.New("etcd")))),
+		"a shard returns 403":           on("shard-b", refuse(apierrors.NewForbidden(schema.GroupResource{Group: "apis.kcp.io", Resource: "apibindings"}, "", errors.New("denied")))),
+		"a shard has no export":         on("shard-b", func(w http.ResponseWriter) { http.NotFound(w, nil) }),
+		"a shard returns 401":           on("shard-b", refuse(apierrors.NewUnauthorized("who"))),
+		"no JSON":                       on("shard-b", text("ok")),
+		"the wrong kind":                on("shard-b", text(`{"kind":"Status"}`)),
+		"a truncated response":          on("shard-b", text(list)),
+		"the second page fails":         on("continue=250", refuse(apierrors.NewResourceExpired("too old"))),
+		"a binding without a workspace": on("shard-b", text(list+`{"spec":{"reference":{"export":{"name":"computecontracts"}}}}]}`)),
 	} {
 		t.Run(name, func(t *testing.T) {
-			l := newLook(t)
+			l := newWatcherFixture(t)
 			for i := range 300 {
 				l.kcp.Shard(1).Bind(fmt.Sprintf("v%d", i), true)
 			}
 			l.after(0, Bound, Bound, Bound)
 			if l.bound != 303 || !l.complete {
-				t.Fatalf("%d bound", l.bound)
+				t.Fatalf("bound = %d, want 303 after a complete poll", l.bound)
 			}
 			l.kcp.Shard(0).Unbind("w1")
 			l.kcp.Fail(fault)
@@ -162,7 +164,7 @@ func TestNothingIsConcludedOfHalfAnAnswer(t *testing.T) {
 				l.after(time.Hour, Bound, Bound, Bound)
 			}
 			if l.complete {
-				t.Error("a round was complete")
+				t.Error("the poll is reported as complete, want incomplete")
 			}
 			l.kcp.Fail(nil)
 			l.after(time.Hour, Bound, Bound, Bound)
@@ -171,9 +173,9 @@ func TestNothingIsConcludedOfHalfAnAnswer(t *testing.T) {
 	}
 }
 
-// While kcp says that the export isn't valid it shows no endpoint at all.
-func TestInvalidExportLosesNobody(t *testing.T) {
-	l := newLook(t)
+// kcp lists no endpoints while the export is invalid. That must not mark any workspace as gone.
+func TestInvalidExportMarksNothingAsGone(t *testing.T) {
+	l := newWatcherFixture(t)
 	l.after(0, Bound, Bound, Bound)
 	l.kcp.Invalidate("APIExportNotFound")
 	l.after(time.Hour, Bound, Bound, Bound)
@@ -185,9 +187,10 @@ func TestInvalidExportLosesNobody(t *testing.T) {
 	l.after(0, Bound, Bound, Bound)
 }
 
-// kcp lists a shard no more once its last workspace has unbound. It is asked itself.
+// kcp removes a shard from the slice when its last workspace unbinds. The Watcher must keep polling
+// that shard.
 func TestShardWithoutWorkspaces(t *testing.T) {
-	l := newLook(t)
+	l := newWatcherFixture(t)
 	l.after(0, Bound, Bound, Bound)
 	l.kcp.Shard(1).Unbind("w3")
 	l.kcp.Fail(func(w http.ResponseWriter, r *http.Request) bool {
@@ -202,12 +205,12 @@ func TestShardWithoutWorkspaces(t *testing.T) {
 	l.kcp.Fail(nil)
 	l.after(0, Bound, Bound, Bound)
 	l.after(GracePeriod, Bound, Bound, Gone)
-	// A slice that has lost its endpoints hides nobody who is there.
+	// Bound workspaces stay bound if the slice loses its endpoints.
 	l.kcp.Unlist(true)
 	l.after(time.Hour, Bound, Bound, Gone)
 	l.after(time.Hour, Bound, Bound, Gone)
 	l.kcp.Unlist(false)
-	// Where all that was seen at a shard is seen elsewhere, the shard counts no more.
+	// A shard is ignored once all of its workspaces have moved to other shards.
 	for _, ws := range []string{"w1", "w2"} {
 		l.kcp.Shard(1).Bind(ws, true)
 		l.kcp.Shard(0).Unbind(ws)
@@ -221,14 +224,14 @@ func TestShardWithoutWorkspaces(t *testing.T) {
 	})
 	l.after(0, Bound, Bound, Gone)
 	if !l.complete {
-		t.Error("it waits for a shard that has nobody")
+		t.Error("the poll is incomplete because of a shard that has no workspaces")
 	}
 }
 
-// One that starts knows nothing of a workspace that isn't shown until it is old enough, and
-// one whose objects came after the last round is not taken for gone.
+// After a start, an unlisted workspace is Unknown until GracePeriod has passed. The same applies to
+// a workspace whose first objects appear after a poll.
 func TestStart(t *testing.T) {
-	l := newLook(t)
+	l := newWatcherFixture(t)
 	l.kcp.Shard(0).Unbind("w1")
 	l.after(0, Unknown, Bound, Bound)
 	l.after(GracePeriod, Gone, Bound, Bound)
@@ -237,23 +240,23 @@ func TestStart(t *testing.T) {
 	l.after(GracePeriod, Gone, Bound, Bound)
 	l.of = append(l.of, "w4")
 	if got := l.State("w4"); got != Unknown {
-		t.Errorf("one that was not looked for: %d", got)
+		t.Errorf("state before the workspace was polled = %d, want Unknown", got)
 	}
 	l.after(time.Hour, Gone, Bound, Bound)
 	if got := l.State("w4"); got != Unknown {
-		t.Errorf("after the first round: %d", got)
+		t.Errorf("state after the first poll = %d, want Unknown", got)
 	}
-	// What has no objects any more is forgotten.
+	// The Watcher forgets a gone workspace once it has no objects.
 	l.of = nil
 	l.after(Every, Unknown, Bound, Bound)
 	if l.gone != 0 || l.bound != 2 {
-		t.Errorf("%d gone, %d bound", l.gone, l.bound)
+		t.Errorf("gone = %d, bound = %d; want 0, 2", l.gone, l.bound)
 	}
 }
 
-// It looks again and again, and ends.
+// Run polls repeatedly, and returns when its context is canceled.
 func TestRun(t *testing.T) {
-	l := newLook(t)
+	l := newWatcherFixture(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan struct{})
 	rounds := make(chan struct{}, 1)

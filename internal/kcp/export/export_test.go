@@ -25,8 +25,8 @@ func newClient(t *testing.T, c *rest.Config) *export.Client {
 	return client
 }
 
-// An export that claims apibindings is shown those of other exports too, and of exports of
-// its name elsewhere. Only its own count.
+// An export that claims apibindings also sees the bindings of other exports, including exports with
+// the same name in other workspaces. BindingsIn must filter those out.
 func TestOtherExportsBindings(t *testing.T) {
 	k := testkcp.Start(t, 1)
 	k.Shard(0).Bind("w", true)
@@ -46,41 +46,42 @@ func TestOtherExportsBindings(t *testing.T) {
 	client := newClient(t, k.Config)
 	all, err := client.BindingsIn(t.Context(), k.Shard(0).URL(), export.AllWorkspaces)
 	if err != nil || len(all) != 2 || all[0].Name != "ours" || all[1].Name != "beginning" {
-		t.Errorf("%+v, %v", all, err)
+		t.Errorf("BindingsIn = %+v, %v; want the bindings ours and beginning", all, err)
 	}
 	if got := client.Provider(k.Shard(0).URL()); got != testkcp.Provider {
-		t.Errorf("provider %q", got)
+		t.Errorf("Provider = %q, want %q", got, testkcp.Provider)
 	}
 	if got := client.Provider("https://kcp.example/services/other"); got != "" {
-		t.Errorf("provider of another address %q", got)
+		t.Errorf("Provider of an unrelated URL = %q, want an empty string", got)
 	}
 }
 
-// The server's name of a kubeconfig is that of its own server: a shard has another.
-func TestServerNameIsTheKubeconfigsOwn(t *testing.T) {
+// The TLS server name in a kubeconfig applies only to the kubeconfig's own server, not to the
+// shards.
+func TestServerNameDoesNotApplyToShards(t *testing.T) {
 	k := testkcp.Start(t, 1)
 	k.Shard(0).Bind("w", true)
 	c := rest.CopyConfig(k.Config)
-	c.ServerName = "example.com" // the certificate is for that too
+	c.ServerName = "example.com" // The test certificate is also valid for this name.
 	client := newClient(t, c)
 	slice, err := client.Slice(t.Context())
 	if err != nil || len(slice.URLs) != 1 || slice.Incomplete != nil {
-		t.Fatalf("%+v, %v", slice, err)
+		t.Fatalf("Slice = %+v, %v; want a complete slice with one URL", slice, err)
 	}
 	if all, err := client.BindingsIn(t.Context(), slice.URLs[0], "w"); err != nil || len(all) != 1 {
-		t.Errorf("%d, %v", len(all), err)
+		t.Errorf("got %d bindings and error %v, want 1 binding", len(all), err)
 	}
 	c.ServerName = "kcp.example"
 	if _, err := newClient(t, c).Slice(t.Context()); err == nil {
-		t.Error("a certificate of another name was accepted")
+		t.Error("a certificate for another name was accepted")
 	}
 	if _, err := newClient(t, &rest.Config{Host: k.Config.Host, BearerToken: testkcp.Token}).Slice(t.Context()); err == nil {
-		t.Error("a certificate of nobody was accepted")
+		t.Error("a certificate from an untrusted CA was accepted")
 	}
 }
 
-// A refusal keeps what the server said; one that it didn't write says so; and what is no
-// refusal is in no error.
+// An error preserves the server's Status, and has the cause UnexpectedServerResponse if there is no
+// valid Status. It never contains any other response body.
 func TestErrors(t *testing.T) {
 	k := testkcp.Start(t, 1)
 	client := newClient(t, k.Config)
@@ -95,13 +96,13 @@ func TestErrors(t *testing.T) {
 		{"refused", func(w http.ResponseWriter) {
 			testkcp.Refuse(w, apierrors.NewForbidden(metav1.SchemeGroupVersion.WithResource("x").GroupResource(), "n", errors.New("denied")))
 		}, apierrors.IsForbidden, false, "denied"},
-		{"a proxy's", func(w http.ResponseWriter) { http.Error(w, secret, http.StatusNotFound) }, apierrors.IsNotFound, true, ""},
-		{"a proxy's own status", func(w http.ResponseWriter) {
+		{"plain error from a proxy", func(w http.ResponseWriter) { http.Error(w, secret, http.StatusNotFound) }, apierrors.IsNotFound, true, ""},
+		{"Status with the wrong code", func(w http.ResponseWriter) {
 			http.Error(w, `{"kind":"Status","status":"Failure","code":404}`, http.StatusBadGateway)
 		}, nil, true, ""},
 		{"no JSON", func(w http.ResponseWriter) { fmt.Fprint(w, secret) }, nil, false, "not the expected JSON"},
 		{"other JSON", func(w http.ResponseWriter) { fmt.Fprintf(w, `{"a":%q}`, secret) }, nil, false, "not the expected JSON"},
-		{"too much", func(w http.ResponseWriter) { _, _ = w.Write(make([]byte, 33<<20)) }, nil, false, "larger than"},
+		{"oversized response", func(w http.ResponseWriter) { _, _ = w.Write(make([]byte, 33<<20)) }, nil, false, "larger than"},
 	} {
 		k.Fail(func(w http.ResponseWriter, _ *http.Request) bool {
 			c.f(w)
@@ -110,13 +111,13 @@ func TestErrors(t *testing.T) {
 		var into struct{ A int }
 		err := client.Get(t.Context(), k.Shard(0).URL()+"/x", &into)
 		if err == nil || c.is != nil && !c.is(err) || !strings.Contains(err.Error(), c.wants) || strings.Contains(err.Error(), secret) {
-			t.Errorf("%s: %v", c.name, err)
+			t.Errorf("%s: unexpected error %v", c.name, err)
 		}
 		if apierrors.HasStatusCause(err, metav1.CauseTypeUnexpectedServerResponse) != c.ours {
-			t.Errorf("%s: of the server itself: %t", c.name, !c.ours)
+			t.Errorf("%s: has the cause UnexpectedServerResponse = %t, want the opposite", c.name, !c.ours)
 		}
 	}
 	if _, err := export.New(k.Config, "A/b"); err == nil {
-		t.Error("an export of no name was accepted")
+		t.Error("an invalid export name was accepted")
 	}
 }

@@ -33,7 +33,7 @@ func TestCascadingDeletionNeedsNoGarbageCollector(t *testing.T) {
 	for _, policy := range []metav1.DeletionPropagation{metav1.DeletePropagationForeground, metav1.DeletePropagationOrphan} {
 		t.Run(strings.ToLower(string(policy)), func(t *testing.T) {
 			t.Parallel()
-			s := newSite(t)
+			s := newFixture(t)
 			s.populate()
 			ctx, client := t.Context(), s.in("goes")
 			_, err := client.Infras().Patch(ctx, "web", types.MergePatchType, []byte(`{"spec":{"record":{"deletionPolicy":"Retain"}}}`), metav1.PatchOptions{})
@@ -74,7 +74,7 @@ func TestCascadingDeletionNeedsNoGarbageCollector(t *testing.T) {
 
 func TestUnbindingPublishesAnEndedGuest(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
+	s := newFixture(t)
 	s.populate()
 	ctx, client := t.Context(), s.in("goes")
 	_, err := client.ComputeContracts().Patch(ctx, "infra-web-front", types.MergePatchType, []byte(`{"status":{"phase":"Released"}}`), metav1.PatchOptions{}, "status")

@@ -28,8 +28,8 @@ import (
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
 
-// fixture is a server behind a kcp, with a controller whose time passes quickly. Alice is the
-// account of the server's own workspace, bob that of the workspace "goes".
+// fixture is a server behind a fake kcp, with a controller on an accelerated clock. The default
+// workspace uses alice's account, and the workspace "goes" uses bob's.
 type fixture struct {
 	*testing.T
 	kcp  *testkcp.KCP
@@ -39,7 +39,7 @@ type fixture struct {
 	bob  testpds.Account
 }
 
-func newSite(t *testing.T) *fixture {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	s := &fixture{T: t, kcp: testkcp.Start(t, 1), data: t.TempDir()}
 	s.kcp.Shard(0).Bind("goes", true)
@@ -77,7 +77,7 @@ func newSite(t *testing.T) *fixture {
 	return s
 }
 
-// startPDS starts it again where it was.
+// startPDS restarts the PDS with the same port and data.
 func (s *fixture) startPDS() {
 	s.Helper()
 	s.pds = testpds.StartDev(s.T, testpds.Options{DataDir: s.pds.DataDir, Port: s.pds.Port, Accounts: []string{"alice", "bob"}})
@@ -105,17 +105,17 @@ func (s *fixture) eventually(what string, is func(ctx context.Context) (bool, er
 	})
 }
 
-// populate gives the workspace "goes" one of each: an Infra that is held, an EphemeralInfra
-// that is staged, a collection of another's records, and a ComputeContract that nobody owns.
-// There are records of its account already, by name.
-func (s *fixture) populate(there ...string) {
+// populate creates these objects in the workspace "goes": an Infra with a Held contract, a staged
+// EphemeralInfra, a collection of alice's records, and a ComputeContract without an owner. existing
+// names the records that bob's account already contains.
+func (s *fixture) populate(existing ...string) {
 	s.Helper()
 	ctx, client := s.Context(), s.in("goes")
 	s.credentials("goes", "bob")
 	mine := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "alices"}}
 	web := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "web"}}
 	web.Spec.Contracts = []v1alpha1.Contract{{Name: "front", State: v1alpha1.ContractRequested}}
-	s.repo("goes", s.bobs())
+	s.repo("goes", s.bobsRepo())
 	s.repo("goes", &v1alpha1.AtprotoRepo{ObjectMeta: metav1.ObjectMeta{Name: "alice"}, Spec: v1alpha1.AtprotoRepoSpec{
 		DID: s.pds.Accounts[0].DID, PDS: s.pds.URL, Access: v1alpha1.AccessRead,
 	}})
@@ -132,7 +132,7 @@ func (s *fixture) populate(there ...string) {
 		func() error { _, err := client.Infras().Create(ctx, web, metav1.CreateOptions{}); return err },
 		func() error {
 			job := &v1alpha1.EphemeralInfra{ObjectMeta: metav1.ObjectMeta{Name: "job"}}
-			job.Spec.TTLSeconds = ptr.To[int32](300_000_000) // time passes quickly
+			job.Spec.TTLSeconds = ptr.To[int32](300_000_000) // The TTL must be long because the clock is accelerated.
 			_, err := client.EphemeralInfras().Create(ctx, job, metav1.CreateOptions{})
 			return err
 		},
@@ -145,19 +145,19 @@ func (s *fixture) populate(there ...string) {
 			s.Fatal(err)
 		}
 	}
-	s.eventually("its ComputeContract", func(ctx context.Context) (bool, error) {
+	s.eventually("the Infra's ComputeContract", func(ctx context.Context) (bool, error) {
 		_, err := client.ComputeContracts().Get(ctx, "infra-web-front", metav1.GetOptions{})
 		return err == nil, ignoreNotFound(err)
 	})
 	if _, err := client.ComputeContracts().Patch(ctx, "infra-web-front", types.MergePatchType, []byte(`{"status":{"phase":"Held"}}`), metav1.PatchOptions{}, "status"); err != nil {
 		s.Fatal(err)
 	}
-	s.eventually("all of it", func(ctx context.Context) (bool, error) {
+	s.eventually("the Infra to be Deployed and the records to be imported", func(ctx context.Context) (bool, error) {
 		infra, err := client.Infras().Get(ctx, "web", metav1.GetOptions{})
 		if err != nil || infra.Status.Phase != v1alpha1.PhaseDeployed {
 			return false, err
 		}
-		for _, name := range append(there, "alices") {
+		for _, name := range append(existing, "alices") {
 			if _, err = client.Infras().Get(ctx, name, metav1.GetOptions{}); err != nil {
 				return false, ignoreNotFound(err)
 			}
@@ -167,14 +167,14 @@ func (s *fixture) populate(there ...string) {
 	s.settle()
 }
 
-// bobs is bob's repository as a default one.
-func (s *fixture) bobs() *v1alpha1.AtprotoRepo {
+// bobsRepo returns a default AtprotoRepo for bob's account.
+func (s *fixture) bobsRepo() *v1alpha1.AtprotoRepo {
 	return &v1alpha1.AtprotoRepo{ObjectMeta: metav1.ObjectMeta{Name: "bob"}, Spec: v1alpha1.AtprotoRepoSpec{
 		DID: s.bob.DID, PDS: s.pds.URL, Default: true, CredentialsRef: &v1alpha1.CredentialsReference{Name: "bob"},
 	}}
 }
 
-// repo makes an AtprotoRepo, and waits until it can be used.
+// repo creates an AtprotoRepo and waits until it is ready.
 func (s *fixture) repo(ws string, r *v1alpha1.AtprotoRepo) {
 	s.Helper()
 	if _, err := s.in(ws).AtprotoRepos().Create(s.Context(), r, metav1.CreateOptions{}); err != nil {
@@ -186,13 +186,13 @@ func (s *fixture) repo(ws string, r *v1alpha1.AtprotoRepo) {
 	})
 }
 
-// settle waits until the controller has looked at what both workspaces have of their own
-// accounts, and the records show it: it is left alone then.
+// settle waits until both workspaces have published the status of their own deployments. After
+// that, the objects no longer change.
 func (s *fixture) settle() {
 	s.Helper()
 	for i, ws := range []string{"default", "goes"} {
 		repo := s.login(s.pds.Accounts[i])
-		s.eventually("published", func(ctx context.Context) (bool, error) {
+		s.eventually("the statuses to be published", func(ctx context.Context) (bool, error) {
 			infras, err := s.in(ws).Infras().List(ctx, metav1.ListOptions{})
 			if err != nil {
 				return false, err
@@ -209,7 +209,7 @@ func (s *fixture) settle() {
 				all = append(all, jobs.Items[i].Status.InfraStatus)
 			}
 			for _, status := range all {
-				if shown, err := shows(ctx, repo, status); err != nil || !shown {
+				if shown, err := isPublished(ctx, repo, status); err != nil || !shown {
 					return false, err
 				}
 			}
@@ -218,9 +218,9 @@ func (s *fixture) settle() {
 	}
 }
 
-// shows tells whether the controller has written a status, and its record says the same, if
-// it is of this account.
-func shows(ctx context.Context, repo *atproto.Client, status v1alpha1.InfraStatus) (bool, error) {
+// isPublished reports whether the controller has set a status and the record has the same phase. It
+// returns true if the deployment has no record in repo's account.
+func isPublished(ctx context.Context, repo *atproto.Client, status v1alpha1.InfraStatus) (bool, error) {
 	if status.Record == nil {
 		return true, nil
 	}
@@ -238,7 +238,7 @@ func shows(ctx context.Context, repo *atproto.Client, status v1alpha1.InfraStatu
 	return status.Record.Direction == v1alpha1.DirectionInSync && status.Record.CID == r.CID && strings.EqualFold(phase, string(status.Phase)), nil
 }
 
-// login opens an account past the server.
+// login returns a client that accesses an account directly at the PDS.
 func (s *fixture) login(a testpds.Account) *atproto.Client {
 	s.Helper()
 	repo, err := atproto.Login(s.Context(), s.pds.URL, atproto.Credentials{Identifier: a.DID, Password: a.Password}, atproto.LoginOptions{AllowPrivate: true, TrustPDS: true})
@@ -248,8 +248,8 @@ func (s *fixture) login(a testpds.Account) *atproto.Client {
 	return repo
 }
 
-// flagged tells whether all deployments and ComputeContracts of the workspace "goes" say
-// that it is gone.
+// flagged reports whether all deployments and ComputeContracts in the workspace "goes" have
+// WorkspaceBound=False.
 func (s *fixture) flagged(ctx context.Context) (bool, error) {
 	infras, err := s.in("goes").Infras().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
 	if err != nil {
@@ -282,12 +282,12 @@ func (s *fixture) flagged(ctx context.Context) (bool, error) {
 	return n == 4 && len(contracts.Items) > 0, nil
 }
 
-// versions of the Infras, EphemeralInfras, collections and ComputeContracts of a workspace,
-// and the uids of its AtprotoRepos, whose status goes on.
+// versions returns the resourceVersions of a workspace's objects. For AtprotoRepos and collections,
+// whose status keeps changing, it returns the UID instead.
 func (s *fixture) versions(ws string) map[string]string {
 	s.Helper()
 	out := map[string]string{}
-	// What etcd holds at this moment, also while the PDS is away.
+	// Read at etcd's current revision, which also works during a PDS outage.
 	now, err := s.in(ws).AtprotoRepos().List(s.Context(), metav1.ListOptions{Limit: 1})
 	if err != nil {
 		s.Fatal(err)
@@ -312,7 +312,7 @@ func (s *fixture) versions(ws string) map[string]string {
 	return out
 }
 
-// records of both accounts: where they are and what they declare.
+// records returns the sorted keys of the deployment records in both accounts.
 func (s *fixture) records() []string {
 	s.Helper()
 	var out []string

@@ -17,8 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A workspace is released once its guests have ended: the AtprotoRepo, by whose account the
-// requester tells their bidder, goes after them.
+// A release finishes only after the workspace's guests have ended. The AtprotoRepo is deleted last,
+// because the requester needs its account to notify the bidder.
 func TestReleaseEndsGuests(t *testing.T) {
 	t.Parallel()
 	s := &fixture{T: t, data: t.TempDir()}
@@ -50,7 +50,7 @@ func TestReleaseEndsGuests(t *testing.T) {
 		return true, nil
 	})
 	if out, err := s.run(release.Options{Force: true}); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("the release failed: %v\n%s", err, out)
 	}
 	left, err := s.dev.Hosting.ManagedDeployments().List(t.Context(), metav1.ListOptions{})
 	if err != nil {
@@ -58,7 +58,7 @@ func TestReleaseEndsGuests(t *testing.T) {
 	}
 	for i := range left.Items {
 		if left.Items[i].Name == guest {
-			t.Errorf("the guest is left: %+v", left.Items[i].Status)
+			t.Errorf("the guest still exists: %+v", left.Items[i].Status)
 		}
 	}
 }

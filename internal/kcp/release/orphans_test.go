@@ -16,7 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// requirePublished checks the phase of a record of bob, and of its only contract.
+// requirePublished checks the phase of a record in bob's account, and the phase of its only
+// contract.
 func (s *fixture) requirePublished(name, phase string) {
 	s.Helper()
 	record, err := s.login(s.bob).GetRecord(s.Context(), atproto.Key{Collection: lexicons.Infra, RKey: name})
@@ -26,8 +27,9 @@ func (s *fixture) requirePublished(name, phase string) {
 	require.Equal(s, phase, status["contracts"].([]any)[0].(map[string]any)["phase"], "status: %v", status)
 }
 
-// inherit writes the records that a lost installation leaves behind for the Infra with the given name,
-// and takes over in a new workspace of that name. It returns the key of the orphan's award.
+// inherit simulates a takeover from a lost installation. It writes that installation's records for
+// the named Infra, and takes over the account in a new workspace with the same name. It returns the
+// key of the orphan's award.
 func (s *fixture) inherit(name string) (award string) {
 	s.Helper()
 	const host, cid = "did:plc:aaaaaaaaaaaaaaaaaaaaaaaa", "bafyreidfayvfuwqa7qlnopdjiqrxzs6blmoeu4rujcjtnci5beludirz2a"
@@ -49,7 +51,7 @@ func (s *fixture) inherit(name string) (award string) {
 	})
 	s.kcp.Shard(0).Bind(name, true)
 	s.credentials(name, "bob")
-	s.repo(name, s.bobs())
+	s.repo(name, s.bobsRepo())
 	require.NoError(s, recovery.Client{API: s.in(name).RESTClient()}.TakeOver(ctx, "bob"))
 	s.eventually("the hold", func(ctx context.Context) (bool, error) {
 		infra, err := s.in(name).Infras().Get(ctx, name, metav1.GetOptions{})
@@ -92,7 +94,7 @@ func (s *fixture) reportOrphans(ws string) {
 
 func TestOrphansRequireADecision(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
+	s := newFixture(t)
 	_, err := s.run(release.Options{Orphans: "delete"})
 	require.ErrorContains(t, err, `--orphans "delete"`)
 

@@ -9,50 +9,51 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// TestWhoSays: deployments have to say that the workspace is gone, AtprotoRepos,
-// collections and ComputeContracts may; none may say that it is there, and one has to say something.
-func TestWhoSays(t *testing.T) {
+// TestCheckGone checks when a workspace counts as gone. Every deployment must have
+// WorkspaceBound=False, while the condition is optional on other kinds. At least one object must
+// have it, and no object may have WorkspaceBound=True.
+func TestCheckGone(t *testing.T) {
 	t.Parallel()
-	says := func(is metav1.ConditionStatus) (i item) {
+	withBound := func(is metav1.ConditionStatus) (i item) {
 		if is != "" {
 			i.Status.Conditions = []metav1.Condition{{Type: v1alpha1.ConditionWorkspaceBound, Status: is}}
 		}
 		return i
 	}
-	const gone, there = metav1.ConditionFalse, metav1.ConditionTrue
-	going := says("")
-	going.DeletionTimestamp = &metav1.Time{}
-	begun := says("")
+	const gone, stillBound = metav1.ConditionFalse, metav1.ConditionTrue
+	deleting := withBound("")
+	deleting.DeletionTimestamp = &metav1.Time{}
+	begun := withBound("")
 	begun.Annotations = map[string]string{v1alpha1.AnnotationReleasing: "true"}
 	for name, c := range map[string]struct {
 		has           objects
 		refused, back bool
 	}{
-		"a deployment":                            {objects{infras: {says(gone)}}, false, false},
-		"one of two":                              {objects{infras: {says(gone)}, ephemerals: {says("")}}, true, false},
-		"the other goes":                          {objects{infras: {says(gone)}, ephemerals: {going}}, false, false},
-		"a deployment, its repository nothing":    {objects{infras: {says(gone)}, repos: {says("")}}, false, false},
-		"a deployment, its repository it's there": {objects{infras: {says(gone)}, repos: {says(there)}}, true, true},
-		"a repository alone":                      {objects{repos: {says(gone)}}, false, false},
-		"a collection alone":                      {objects{collections: {says("")}, ephemeralCs: {says(gone)}}, false, false},
-		"a repository, a deployment nothing":      {objects{repos: {says(gone)}, infras: {says("")}}, true, false},
-		"nobody":                                  {objects{repos: {says("")}, contracts: {says("")}}, true, false},
-		"a ComputeContract alone":                 {objects{repos: {says("")}, contracts: {says(gone)}}, false, false},
-		"a deployment, its contract nothing":      {objects{infras: {says(gone)}, contracts: {says("")}}, false, false},
-		"a deployment, its contract it's there":   {objects{infras: {says(gone)}, contracts: {says(there)}}, true, true},
-		"a release that was interrupted":          {objects{repos: {begun}}, false, false},
-		"back":                                    {objects{ephemerals: {says(there)}}, true, true},
+		"deployment gone":                        {objects{infras: {withBound(gone)}}, false, false},
+		"one of two deployments gone":            {objects{infras: {withBound(gone)}, ephemerals: {withBound("")}}, true, false},
+		"one deployment gone, one being deleted": {objects{infras: {withBound(gone)}, ephemerals: {deleting}}, false, false},
+		"deployment gone, repository unmarked":   {objects{infras: {withBound(gone)}, repos: {withBound("")}}, false, false},
+		"deployment gone, repository bound":      {objects{infras: {withBound(gone)}, repos: {withBound(stillBound)}}, true, true},
+		"only a repository, gone":                {objects{repos: {withBound(gone)}}, false, false},
+		"only collections, one gone":             {objects{collections: {withBound("")}, ephemeralCs: {withBound(gone)}}, false, false},
+		"repository gone, deployment unmarked":   {objects{repos: {withBound(gone)}, infras: {withBound("")}}, true, false},
+		"all unmarked":                           {objects{repos: {withBound("")}, contracts: {withBound("")}}, true, false},
+		"contract gone, repository unmarked":     {objects{repos: {withBound("")}, contracts: {withBound(gone)}}, false, false},
+		"deployment gone, contract unmarked":     {objects{infras: {withBound(gone)}, contracts: {withBound("")}}, false, false},
+		"deployment gone, contract bound":        {objects{infras: {withBound(gone)}, contracts: {withBound(stillBound)}}, true, true},
+		"a release that was interrupted":         {objects{repos: {begun}}, false, false},
+		"bound again":                            {objects{ephemerals: {withBound(stillBound)}}, true, true},
 	} {
 		r := &run{}
 		if err := r.checkGone(c.has); (err != nil) != c.refused || err != nil && !errors.Is(err, ErrNotGone) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: checkGone = %v, want ErrNotGone: %t", name, err, c.refused)
 		}
 		if err := r.checkStillGone(c.has); (err != nil) != c.back || err != nil && !errors.Is(err, ErrNotGone) {
-			t.Errorf("%s, under way: %v", name, err)
+			t.Errorf("%s: checkStillGone = %v, want ErrNotGone: %t", name, err, c.back)
 		}
 		r.Force = true
 		if err := errors.Join(r.checkGone(c.has), r.checkStillGone(c.has)); err != nil {
-			t.Errorf("%s, by force: %v", name, err)
+			t.Errorf("%s: got %v with Force, want no error", name, err)
 		}
 	}
 }

@@ -20,24 +20,24 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// interrupted runs a release until it has said words and something is so, and interrupts
-// it then.
-func (s *fixture) interrupted(words string, so func(context.Context) (bool, error)) (string, error) {
+// interrupted runs a release, and cancels it once its output contains message and condition is
+// true.
+func (s *fixture) interrupted(message string, condition func(context.Context) (bool, error)) (string, error) {
 	s.Helper()
 	ctx, cancel := context.WithCancel(s.Context())
 	var out testbinary.Buffer
 	ended := make(chan error, 1)
 	go func() { ended <- s.runIn(ctx, &out, release.Options{}) }()
-	s.eventually("what is to be interrupted", func(ctx context.Context) (bool, error) {
-		is, err := so(ctx)
-		return is && strings.Contains(out.String(), words), err
+	s.eventually("the point at which to interrupt the release", func(ctx context.Context) (bool, error) {
+		is, err := condition(ctx)
+		return is && strings.Contains(out.String(), message), err
 	})
 	cancel()
 	err := <-ended
 	return out.String(), err
 }
 
-// run a release, and return what it printed.
+// run runs a release and returns its output.
 func (s *fixture) run(o release.Options) (string, error) {
 	s.Helper()
 	var out testbinary.Buffer
@@ -57,24 +57,24 @@ func (s *fixture) runIn(ctx context.Context, out io.Writer, o release.Options) e
 	return release.Run(ctx, o)
 }
 
-// A workspace that goes is released when somebody says so, also while its PDS is away, and
-// by as many calls as it takes. Records stay, and nothing of another workspace is touched.
+// TestRelease releases an unbound workspace over several interrupted runs during a PDS outage. The
+// records must remain, and other workspaces must not change.
 func TestRelease(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
-	s.refuses()
+	s := newFixture(t)
+	s.checkRefusals()
 	s.populate("kept")
 	if _, err := s.run(release.Options{}); !errors.Is(err, release.ErrNotGone) {
-		t.Errorf("one that is there: %v", err)
+		t.Errorf("releasing a bound workspace returned %v, want ErrNotGone", err)
 	}
 	others, records := s.versions("default"), s.records()
 	s.kcp.Shard(0).Unbind("goes")
-	s.eventually("the flags", s.flagged)
-	s.listed()
+	s.eventually("the workspace to be marked as gone", s.flagged)
+	s.checkWorkspaceList()
 	before := s.versions("goes")
 	out, err := s.run(release.Options{DryRun: true})
 	if err != nil || !strings.Contains(out, "infra/web: would release its contracts and be deleted; its record at://"+s.bob.DID) || !strings.Contains(out, "atprotorepo/bob: would be deleted last") {
-		t.Errorf("dry run: %v\n%s", err, out)
+		t.Errorf("the dry run did not print the expected plan: %v\n%s", err, out)
 	}
 	if after := s.versions("goes"); !maps.Equal(before, after) {
 		t.Errorf("a dry run changed %v to %v", before, after)
@@ -86,7 +86,7 @@ func TestRelease(t *testing.T) {
 		return err == nil && cc.Spec.Release, err
 	})
 	if err == nil || !strings.Contains(err.Error(), "interrupted; remaining: ") || !strings.Contains(err.Error(), "rerun the command") || !strings.Contains(err.Error(), "infra-web-front (Held)") {
-		t.Errorf("what is held is not released: %v\n%s", err, out)
+		t.Errorf("got %v, want an interruption that names the Held contract\n%s", err, out)
 	}
 	all := out
 	if _, err := s.in("goes").ComputeContracts().Patch(t.Context(), "infra-web-front", types.MergePatchType, []byte(`{"status":{"phase":"Released"}}`), metav1.PatchOptions{}, "status"); err != nil {
@@ -96,52 +96,52 @@ func TestRelease(t *testing.T) {
 		t.Errorf("the release ended although its record is outdated:\n%s", out)
 	}
 	if out, err = s.run(release.Options{Timeout: 2 * time.Minute, SkipPublish: true}); err != nil || !strings.Contains(out, "workspace goes is released") {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("the release did not finish: %v\n%s", err, out)
 	}
 	for _, want := range []string{
 		"infracollection/alices: deleted; its objects are kept for now", "infra/web: marked for deletion", "infra/alices: marked for deletion",
 		"computecontract/alone: marked for deletion", "waiting for ", "infra-web-front (Held)", "its status may be outdated",
 	} {
 		if !strings.Contains(all+out, want) {
-			t.Errorf("it didn't say %q:\n%s", want, all+out)
+			t.Errorf("the output lacks %q:\n%s", want, all+out)
 		}
 	}
 	if left := s.versions("goes"); len(left) > 0 {
-		t.Errorf("left: %v", left)
+		t.Errorf("remaining objects = %v, want none", left)
 	}
 	if out, err = s.run(release.Options{}); err != nil || out != "workspace goes: no objects\n" {
-		t.Errorf("again: %v\n%s", err, out)
+		t.Errorf("a repeated release should find no objects: %v\n%s", err, out)
 	}
 	if after := s.versions("default"); !maps.Equal(after, others) {
-		t.Errorf("another workspace has %v, had %v", after, others)
+		t.Errorf("objects in the default workspace = %v, want %v", after, others)
 	}
 	s.startPDS()
 	if after := s.records(); !slices.Equal(after, records) {
-		t.Errorf("records %q, were %q", after, records)
+		t.Errorf("records = %q, want %q", after, records)
 	}
 }
 
-// refuses: what can't be told to be gone is released by force alone; the server's own
-// workspace, and what is no workspace, never.
-func (s *fixture) refuses() {
+// checkRefusals checks that a workspace that is not marked as gone requires Force. The default
+// workspace and invalid names are rejected even with Force.
+func (s *fixture) checkRefusals() {
 	s.Helper()
-	s.kcp.Shard(0).Bind("quiet", true) // else the controller says so, as soon as it has looked for long enough
+	s.kcp.Shard(0).Bind("quiet", true) // Otherwise the controller would mark the workspace as gone after the grace period.
 	s.credentials("quiet", "bob")
-	s.repo("quiet", s.bobs())
+	s.repo("quiet", s.bobsRepo())
 	if _, err := s.run(release.Options{Workspace: "quiet"}); !errors.Is(err, release.ErrNotGone) {
-		s.Errorf("nothing says that it is gone: %v", err)
+		s.Errorf("releasing an unmarked workspace returned %v, want ErrNotGone", err)
 	}
 	if _, err := s.in("quiet").Infras().Create(s.Context(), &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "kept"}}, metav1.CreateOptions{}); err != nil {
 		s.Fatal(err)
 	}
 	if _, err := s.run(release.Options{Workspace: "quiet"}); !errors.Is(err, release.ErrNotGone) {
-		s.Errorf("it has an Infra that doesn't say so: %v", err)
+		s.Errorf("releasing a workspace with an unmarked Infra returned %v, want ErrNotGone", err)
 	}
 	if _, err := s.run(release.Options{Workspace: "quiet", Force: true, Timeout: 2 * time.Minute}); err != nil {
-		s.Errorf("by force: %v", err)
+		s.Errorf("a forced release failed: %v", err)
 	}
 	if all := s.records(); !slices.Contains(all, s.bob.Handle+"/computer.socialweb.infra/kept") {
-		s.Errorf("records %q", all)
+		s.Errorf("records = %q, want the Infra's record to remain", all)
 	}
 	server, err := release.NewServer(s.dev.Config)
 	if err != nil {
@@ -154,12 +154,12 @@ func (s *fixture) refuses() {
 		}
 	}
 	if after := s.versions("*"); !maps.Equal(after, before) {
-		s.Errorf("%v, was %v", after, before)
+		s.Errorf("objects after the rejected releases = %v, want %v", after, before)
 	}
 }
 
-// listed: the workspaces are listed with what they have.
-func (s *fixture) listed() {
+// checkWorkspaceList checks the object counts that Server.Workspaces returns.
+func (s *fixture) checkWorkspaceList() {
 	s.Helper()
 	server, err := release.NewServer(s.dev.Config)
 	if err != nil {
@@ -167,19 +167,19 @@ func (s *fixture) listed() {
 	}
 	all, err := server.Workspaces(s.Context())
 	if err != nil || len(all) != 2 || all[0].Name != "default" || all[1].Name != "goes" {
-		s.Fatalf("%+v, %v", all, err)
+		s.Fatalf("Workspaces = %+v, %v; want default and goes", all, err)
 	}
 	own, goes := all[0], all[1]
 	if own.Gone() || own.Flagged != 0 || own.Objects["infras"] != 1 || own.Objects["atprotorepos"] != 1 {
-		s.Errorf("its own: %+v", own)
+		s.Errorf("default workspace = %+v, want one Infra and one AtprotoRepo, not gone", own)
 	}
 	if !goes.Gone() || goes.Telling != 6 || goes.Objects["infras"] != 3 || goes.Objects["ephemeralinfras"] != 1 ||
 		goes.Objects["infracollections"] != 1 || goes.Objects["computecontracts"] != 2 || goes.Objects["atprotorepos"] != 2 {
-		s.Errorf("the other: %+v", goes)
+		s.Errorf("unbound workspace = %+v, want it to be gone, with all populated objects", goes)
 	}
 }
 
-// credentials of an account in a workspace.
+// credentials stores bob's credentials in a workspace under the given name.
 func (s *fixture) credentials(ws, name string) {
 	s.Helper()
 	dir := filepath.Join(s.data, "credentials", ws, name)

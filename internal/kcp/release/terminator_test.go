@@ -13,17 +13,17 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// Who deletes a workspace of the provider's type needs no command: the controller releases
-// what it holds, however long that takes, and kcp deletes it then.
+// Deleting a workspace of the provider's WorkspaceType releases it automatically. kcp completes the
+// deletion only after the controller has finished the release.
 func TestDeletedWorkspaceIsReleased(t *testing.T) {
 	t.Parallel()
-	s := newSite(t)
+	s := newFixture(t)
 	s.populate()
 	others, records := s.versions("default"), s.records()
 	shard := s.kcp.Shard(0)
 
 	var refused atomic.Bool
-	s.kcp.Fail(func(w http.ResponseWriter, r *http.Request) bool { // the shard is away at first
+	s.kcp.Fail(func(w http.ResponseWriter, r *http.Request) bool { // The shard is unavailable at first.
 		if !strings.Contains(r.URL.Path, "/terminatingworkspaces/") {
 			return false
 		}
@@ -32,14 +32,14 @@ func TestDeletedWorkspaceIsReleased(t *testing.T) {
 		return true
 	})
 	shard.Delete("goes")
-	s.eventually("a refusal", func(context.Context) (bool, error) { return refused.Load(), nil })
+	s.eventually("a request to fail", func(context.Context) (bool, error) { return refused.Load(), nil })
 	s.kcp.Fail(nil)
 	s.eventually("the release of its contract", func(ctx context.Context) (bool, error) {
 		cc, err := s.in("goes").ComputeContracts().Get(ctx, "infra-web-front", metav1.GetOptions{})
 		return err == nil && cc.Spec.Release, err
 	})
 	if awaited := shard.Awaited("goes"); len(awaited) != 2 {
-		t.Errorf("its machine is held, and it waits for %q alone", awaited)
+		t.Errorf("terminators = %q, want both while the guest is still rented", awaited)
 	}
 	s.pds.Stop()
 	if _, err := s.in("goes").ComputeContracts().Patch(t.Context(), "infra-web-front", types.MergePatchType, []byte(`{"status":{"phase":"Released"}}`), metav1.PatchOptions{}, "status"); err != nil {
@@ -50,15 +50,15 @@ func TestDeletedWorkspaceIsReleased(t *testing.T) {
 		return err == nil && len(list.Items) == 1 && len(list.Items[0].Status.Requests) == 0, err
 	})
 	s.startPDS()
-	s.eventually("its end", func(context.Context) (bool, error) { return len(shard.Awaited("goes")) == 1, nil })
+	s.eventually("the removal of the terminator", func(context.Context) (bool, error) { return len(shard.Awaited("goes")) == 1, nil })
 	s.requirePublished("web", "released")
 	if left := s.versions("goes"); len(left) > 0 {
-		t.Errorf("left: %v", left)
+		t.Errorf("remaining objects = %v, want none", left)
 	}
 	if after := s.versions("default"); !maps.Equal(after, others) {
-		t.Errorf("another workspace has %v, had %v", after, others)
+		t.Errorf("objects in the default workspace = %v, want %v", after, others)
 	}
 	if after := s.records(); !slices.Equal(after, records) {
-		t.Errorf("records %q, were %q", after, records)
+		t.Errorf("records = %q, want %q", after, records)
 	}
 }

@@ -13,9 +13,9 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// virtual is a kcp with an export's endpoint slice and one virtual workspace: two
-// bindings and, on two pages, three infras.
-func virtual(t *testing.T, forbid *atomic.Bool) *workspace {
+// fakeExport starts a fake kcp with an export, its endpoint slice and one virtual workspace. The
+// virtual workspace lists two bindings, and three Infras on two pages.
+func fakeExport(t *testing.T, forbid *atomic.Bool) *workspace {
 	t.Helper()
 	mux := http.NewServeMux()
 	answer := func(path string, do func(r *http.Request) any) {
@@ -73,9 +73,9 @@ func virtual(t *testing.T, forbid *atomic.Bool) *workspace {
 	return w
 }
 
-func TestBound(t *testing.T) {
+func TestDescribeUsage(t *testing.T) {
 	var forbid atomic.Bool
-	w, e := virtual(t, &forbid), ourExport(t)
+	w, e := fakeExport(t, &forbid), ourExport(t)
 	if got := w.describeUsage(t.Context(), e); got != "2 workspaces bind it, with 3 infras" {
 		t.Error(got)
 	}
@@ -89,10 +89,10 @@ func TestBound(t *testing.T) {
 	}
 }
 
-// Shards aren't led away from where tenants have objects, unless somebody insists.
+// Without Force, Init does not remove a URL at which tenants have objects.
 func TestEndpoints(t *testing.T) {
 	var forbid atomic.Bool
-	w := virtual(t, &forbid)
+	w := fakeExport(t, &forbid)
 	slice := func(name string) *unstructured.Unstructured {
 		u := &unstructured.Unstructured{}
 		u.SetAPIVersion("kcp.socialweb.computer/v1alpha1")
@@ -107,14 +107,14 @@ func TestEndpoints(t *testing.T) {
 		forbid         bool
 		fault, unknown string
 	}{
-		"the same":              {"infra", Options{URLs: []string{b, a}}, false, "", ""},
-		"one more":              {"infra", Options{URLs: []string{a, b, c}}, false, "", ""},
-		"one less":              {"infra", Options{URLs: []string{a}}, false, "to " + b + ", which is not listed in --url; 2 workspaces bind it, with 3 infras", ""},
-		"another":               {"infra", Options{URLs: []string{c}}, false, "to " + a + ", " + b + ", which", ""},
-		"by force":              {"infra", Options{URLs: []string{c}, Force: true}, false, "", ""},
-		"who knows":             {"infra", Options{URLs: []string{c}}, true, "", "cannot determine whether tenants have objects there"},
-		"an export isn't there": {"infra", Options{URLs: []string{c}, Export: "other"}, false, "", ""},
-		"the first time":        {"none", Options{URLs: []string{c}}, false, "", ""},
+		"the same":                 {"infra", Options{URLs: []string{b, a}}, false, "", ""},
+		"one more":                 {"infra", Options{URLs: []string{a, b, c}}, false, "", ""},
+		"one less":                 {"infra", Options{URLs: []string{a}}, false, "to " + b + ", which is not listed in --url; 2 workspaces bind it, with 3 infras", ""},
+		"another":                  {"infra", Options{URLs: []string{c}}, false, "to " + a + ", " + b + ", which", ""},
+		"by force":                 {"infra", Options{URLs: []string{c}, Force: true}, false, "", ""},
+		"objects cannot be listed": {"infra", Options{URLs: []string{c}}, true, "", "cannot determine whether tenants have objects there"},
+		"no export":                {"infra", Options{URLs: []string{c}, Export: "other"}, false, "", ""},
+		"the first time":           {"none", Options{URLs: []string{c}}, false, "", ""},
 	} {
 		forbid.Store(x.forbid)
 		if x.o.Export == "" {

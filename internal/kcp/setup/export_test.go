@@ -10,7 +10,7 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// ourExport is what Init applies.
+// ourExport returns the APIExport that Init applies.
 func ourExport(t *testing.T) *apisv1alpha2.APIExport {
 	t.Helper()
 	o := Options{URLs: []string{"https://kcp.example.com/services/infra"}, Export: DefaultExport}
@@ -37,17 +37,17 @@ func TestConflicts(t *testing.T) {
 	foreign := apisv1alpha2.ResourceSchema{Name: "widgets", Group: "example.com", Schema: "v1.widgets.example.com"}
 	for name, c := range map[string]struct {
 		change func(*apisv1alpha2.APIExport)
-		want   []string // of each fault a part; none: it may be touched
+		want   []string // a substring of each expected fault, or nil if the export may be updated
 	}{
 		"the same": {func(*apisv1alpha2.APIExport) {}, nil},
 		"other schemas": {func(e *apisv1alpha2.APIExport) {
 			e.Spec.Resources[0].Schema = "v1alpha0-1." + e.Spec.Resources[0].Schema
 		}, nil},
-		"fewer kinds":       {func(e *apisv1alpha2.APIExport) { e.Spec.Resources = e.Spec.Resources[:2] }, nil},
-		"nothing yet":       {func(e *apisv1alpha2.APIExport) { e.Spec.Resources = nil }, nil},
-		"claims of others":  {func(e *apisv1alpha2.APIExport) { e.Spec.PermissionClaims = nil }, nil},
-		"kinds beside ours": {func(e *apisv1alpha2.APIExport) { e.Spec.Resources = append(e.Spec.Resources, foreign); ownedByUs(e) }, nil},
-		"somebody else's": {
+		"fewer kinds":      {func(e *apisv1alpha2.APIExport) { e.Spec.Resources = e.Spec.Resources[:2] }, nil},
+		"nothing yet":      {func(e *apisv1alpha2.APIExport) { e.Spec.Resources = nil }, nil},
+		"claims of others": {func(e *apisv1alpha2.APIExport) { e.Spec.PermissionClaims = nil }, nil},
+		"additional kinds": {func(e *apisv1alpha2.APIExport) { e.Spec.Resources = append(e.Spec.Resources, foreign); ownedByUs(e) }, nil},
+		"another provider's export": {
 			func(e *apisv1alpha2.APIExport) { e.Spec.Resources = []apisv1alpha2.ResourceSchema{foreign} },
 			[]string{"exports widgets.example.com, and is not managed by this program"},
 		},
@@ -96,17 +96,17 @@ func TestConflicts(t *testing.T) {
 		c.change(have)
 		found := conflicts(have, want)
 		if len(found) != len(c.want) {
-			t.Errorf("%s: %v", name, found)
+			t.Errorf("%s: conflicts = %v, want %q", name, found, c.want)
 			continue
 		}
 		for i, part := range c.want {
 			if !strings.Contains(found[i].Fault, part) || found[i].Remedy == "" {
-				t.Errorf("%s: %v", name, found[i])
+				t.Errorf("%s: finding = %v, want a remedy and a fault containing %q", name, found[i], part)
 			}
 		}
 	}
 	if want := ourExport(t); want.Spec.Resources[0].Group != ours {
-		t.Errorf("kinds of %s", want.Spec.Resources[0].Group)
+		t.Errorf("the export's group = %s, want socialweb.computer", want.Spec.Resources[0].Group)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testkcp"
 )
 
-// initOptions uses the stand-in as the server's URL too, because it rejects anonymous requests.
+// initOptions also uses the fake kcp as the server's URL, because it rejects anonymous requests.
 func initOptions(k *testkcp.KCP, out *strings.Builder) Options {
 	base, _, _ := strings.Cut(k.Config.Host, "/clusters/")
 	return Options{Config: k.Config, URLs: []string{base + "/services/infra"}, Export: DefaultExport, Timeout: time.Millisecond, Out: out}

@@ -35,13 +35,13 @@ func TestValidate(t *testing.T) {
 		o.URLs = append([]string(nil), good.URLs...)
 		c.change(&o)
 		if err := o.Validate(); err == nil || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Validate = %v, want an error containing %q", name, err, c.want)
 		}
 	}
 }
 
-// With another name of the export nothing of the usual one is left: both can be in one
-// workspace.
+// An export with a custom name shares no object names with the default export, so both can exist in
+// one workspace.
 func TestObjectsOfAnotherExport(t *testing.T) {
 	names := map[string]string{}
 	for _, export := range []string{DefaultExport, "mine"} {
@@ -62,20 +62,20 @@ func TestObjectsOfAnotherExport(t *testing.T) {
 			switch obj.GetKind() {
 			case "APIExport", "WorkspaceType", "ClusterRole", "ClusterRoleBinding":
 				if !strings.HasPrefix(obj.GetName(), export) || names[label(obj)] != "" {
-					t.Errorf("%s has the name %s", obj.GetKind(), obj.GetName())
+					t.Errorf("%s has the name %s, want a unique name that starts with the export's", obj.GetKind(), obj.GetName())
 				}
 				names[label(obj)] = export
 				if export != DefaultExport && (strings.Contains(text, DefaultExport+"-") || strings.Contains(text, `"resourceNames":["`+DefaultExport+`"]`)) {
-					t.Errorf("%s is of %s: %s", obj.GetName(), DefaultExport, text)
+					t.Errorf("%s still refers to %s: %s", obj.GetName(), DefaultExport, text)
 				}
 			case "InfraEndpointSlice":
 				if !strings.Contains(text, `"endpoints":[{"url":"https://a.example.com/services/infra"},{"url":"https://b.example.com/x"}]`) {
-					t.Errorf("endpoints %s", text)
+					t.Errorf("InfraEndpointSlice = %s, want both URLs", text)
 				}
 			}
 		}
 	}
 	if len(names) != 14 {
-		t.Errorf("objects of an export: %v", names)
+		t.Errorf("per-export objects = %v, want 14", names)
 	}
 }

@@ -13,7 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// conditions from TYPE=STATUS.
+// conditions parses conditions of the form TYPE=STATUS.
 func conditions(all ...string) conditionsv1alpha1.Conditions {
 	var out conditionsv1alpha1.Conditions
 	for _, c := range all {
@@ -30,20 +30,20 @@ func TestCachedFault(t *testing.T) {
 	for name, c := range map[string]struct {
 		conditions []string
 		phase      cachev1alpha1.CachedResourcePhaseType
-		want       string // "": it is ready
+		want       string // empty if no fault is expected
 	}{
-		"ready":        {all, "Ready", ""},
-		"nobody looks": {nil, "", "is not being reconciled"},
-		"not started":  {all[:2], "Initializing", "ReplicationStarted=Unknown"},
-		"invalid":      {[]string{"ResourceValid=False", "IdentityValid=True"}, "Initializing", "ResourceValid=False Because of something, ReplicationStarted=Unknown"},
-		"goes":         {all, "Deleting", "is Deleting"},
+		"ready":          {all, "Ready", ""},
+		"not reconciled": {nil, "", "is not being reconciled"},
+		"not started":    {all[:2], "Initializing", "ReplicationStarted=Unknown"},
+		"invalid":        {[]string{"ResourceValid=False", "IdentityValid=True"}, "Initializing", "ResourceValid=False Because of something, ReplicationStarted=Unknown"},
+		"deleting":       {all, "Deleting", "is Deleting"},
 	} {
 		f := cachedFault("it", &cachev1alpha1.CachedResourceStatus{Phase: c.phase, Conditions: conditions(c.conditions...)})
 		if (f == nil) != (c.want == "") || f != nil && !strings.Contains(f.Fault, c.want) {
-			t.Errorf("%s: %v", name, f)
+			t.Errorf("%s: finding = %v, want %q", name, f, c.want)
 		}
 		if f != nil && len(c.conditions) == 0 && !strings.Contains(f.Remedy, "--feature-gates=CacheAPIs=true") {
-			t.Errorf("%s: %v", name, f)
+			t.Errorf("%s: finding = %v, want a remedy that names the feature gate", name, f)
 		}
 	}
 }
@@ -53,14 +53,14 @@ func TestExportFault(t *testing.T) {
 		conditions []string
 		want       string
 	}{
-		"ready":        {[]string{"IdentityValid=True"}, ""},
-		"nobody looks": {nil, "is not being reconciled"},
-		"no identity":  {[]string{"IdentityValid=False"}, "IdentityValid=False Because of something"},
-		"another one":  {[]string{"Other=True"}, "IdentityValid=Unknown"},
+		"ready":           {[]string{"IdentityValid=True"}, ""},
+		"not reconciled":  {nil, "is not being reconciled"},
+		"no identity":     {[]string{"IdentityValid=False"}, "IdentityValid=False Because of something"},
+		"other condition": {[]string{"Other=True"}, "IdentityValid=Unknown"},
 	} {
 		f := exportFault("it", &apisv1alpha2.APIExportStatus{Conditions: conditions(c.conditions...)})
 		if (f == nil) != (c.want == "") || f != nil && !strings.Contains(f.Fault, c.want) {
-			t.Errorf("%s: %v", name, f)
+			t.Errorf("%s: finding = %v, want %q", name, f, c.want)
 		}
 	}
 }
@@ -71,21 +71,21 @@ func TestAwait(t *testing.T) {
 	if f, err := await(t.Context(), time.Minute, func(context.Context) (*Finding, error) {
 		asked++
 		if asked == 1 {
-			return nil, broken // it passes
+			return nil, broken // This error is transient.
 		}
 		return nil, nil
 	}); f != nil || err != nil || asked != 2 {
-		t.Errorf("%v, %v after %d", f, err, asked)
+		t.Errorf("await = %v, %v after %d attempts, want success after 2", f, err, asked)
 	}
 	if f, err := await(t.Context(), time.Millisecond, func(context.Context) (*Finding, error) { return missing, nil }); f != missing || err != nil {
-		t.Errorf("%v, %v", f, err)
+		t.Errorf("await = %v, %v; want the last finding", f, err)
 	}
 	if f, err := await(t.Context(), time.Millisecond, func(context.Context) (*Finding, error) { return nil, broken }); f != nil || !errors.Is(err, broken) {
-		t.Errorf("%v, %v", f, err)
+		t.Errorf("await = %v, %v; want the last error", f, err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if f, err := await(ctx, time.Minute, func(context.Context) (*Finding, error) { return missing, nil }); f != nil || !errors.Is(err, context.Canceled) {
-		t.Errorf("%v, %v", f, err)
+		t.Errorf("await = %v, %v; want context.Canceled", f, err)
 	}
 }

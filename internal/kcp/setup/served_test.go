@@ -9,7 +9,7 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 )
 
-// What brings our address to the shards has another name after v0.32.
+// kcp renamed CachedResource after v0.32, and Init must use the name that is served.
 func TestKindOfCachedResources(t *testing.T) {
 	for served, want := range map[string]string{"cachedresources": "CachedResource", "clustercachedresources": "ClusterCachedResource"} {
 		w := &workspace{discovery: &fake.FakeDiscovery{Fake: &clienttesting.Fake{Resources: []*metav1.APIResourceList{
@@ -38,7 +38,7 @@ func TestKindOfCachedResources(t *testing.T) {
 }
 
 func TestVersion(t *testing.T) {
-	for told, old := range map[string]bool{
+	for gitVersion, old := range map[string]bool{
 		"v1.36.0+kcp-v0.32.3":                    false,
 		"v1.36.0+kcp-v0.32.0":                    false,
 		"v1.37.1+kcp-v0.33.0-12-gabcdef12345678": false,
@@ -46,17 +46,17 @@ func TestVersion(t *testing.T) {
 		"v1.35.0+kcp-v0.31.6":                    true,
 		"v1.33.0+kcp-v0.9.2":                     true,
 		"v1.36.0+kcp-v0.0.0-4d6f1f1a":            false, // a build without tags
-		"v1.37.2":                                false, // it doesn't tell
+		"v1.37.2":                                false, // no kcp version
 		"":                                       false,
 		"v1.36.0+kcp-v0.32.3-rc.1":               false,
 		"v1.31.6+kcp-v0.27.1-4-g0d3b1f3a9c7e11-custom": true,
 	} {
-		f := checkVersion(told)
+		f := checkVersion(gitVersion)
 		if (f != nil) != old {
-			t.Errorf("%s: %v", told, f)
+			t.Errorf("%s: finding = %v, want a finding: %t", gitVersion, f, old)
 		}
 		if f != nil && (!strings.Contains(f.Remedy, "v0.32.0") || !strings.HasPrefix(f.Fault, "kcp is v0.")) {
-			t.Errorf("%s: %v", told, f)
+			t.Errorf("%s: finding = %v, want it to name the current and the minimum version", gitVersion, f)
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 func TestMatch(t *testing.T) {
 	one := []shard{{"the shard root", "https://kcp.example.com"}}
-	two := append(one, shard{"the shard eu", "https://eu.example.com:6443/vw"}) //nolint:gocritic // another list
+	two := append(one, shard{"the shard eu", "https://eu.example.com:6443/vw"}) //nolint:gocritic // the result is intentionally a separate slice
 	for name, c := range map[string]struct {
 		shards []shard
 		urls   []string
@@ -28,24 +28,24 @@ func TestMatch(t *testing.T) {
 	} {
 		found := match(c.shards, c.urls)
 		if len(found) != len(c.want) {
-			t.Errorf("%s: %v", name, found)
+			t.Errorf("%s: findings = %v, want %q", name, found, c.want)
 			continue
 		}
 		for i, part := range c.want {
 			if !strings.Contains(found[i].Fault, part) {
-				t.Errorf("%s: %v", name, found[i])
+				t.Errorf("%s: finding = %v, want %q", name, found[i], part)
 			}
 		}
 	}
 	remedy := match(one, []string{"https://infra.example.com"})[0].Remedy
 	for _, part := range []string{"--url=https://kcp.example.com/services/infra", "--shard-virtual-workspace-url"} {
 		if !strings.Contains(remedy, part) {
-			t.Errorf("remedy %s", remedy)
+			t.Errorf("remedy = %s, want it to contain %s", remedy, part)
 		}
 	}
 }
 
-// objects of a YAML list.
+// items parses a YAML list of objects.
 func items(t *testing.T, text string) []unstructured.Unstructured {
 	t.Helper()
 	var list []map[string]any
@@ -68,7 +68,7 @@ func TestPrefixes(t *testing.T) {
 - metadata: {name: broken}
 `))
 	if want := []shard{{"the shard root", "https://vw.example.com"}, {"the shard eu", "https://eu.example.com:6443"}}; !reflect.DeepEqual(got, want) {
-		t.Errorf("shards %v", got)
+		t.Errorf("shards = %v, want %v", got, want)
 	}
 	got, err := prefixesOf(items(t, `
 - metadata: {name: tenancy}
@@ -84,13 +84,13 @@ func TestPrefixes(t *testing.T) {
 - metadata: {name: empty}
 `))
 	if want := []shard{{"a shard", "https://vw.example.com"}, {"a shard", "https://eu.example.com:6443/vw"}}; err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("prefixes %v, %v", got, err)
+		t.Errorf("prefixes = %v, %v; want %v", got, err, want)
 	}
 }
 
-// From the provider workspace's URL follow those of the root workspace and of a virtual
-// workspace.
-func TestElsewhere(t *testing.T) {
+// TestDerivedURLs checks the URLs that are built for the root workspace and for wildcard reads of a
+// virtual workspace.
+func TestDerivedURLs(t *testing.T) {
 	for host, want := range map[string]string{
 		"https://kcp.example.com/clusters/root:provider":    "https://kcp.example.com/clusters/root",
 		"https://kcp.example.com/x/clusters/root:provider/": "https://kcp.example.com/x/clusters/root",
@@ -98,11 +98,11 @@ func TestElsewhere(t *testing.T) {
 	} {
 		w := &workspace{config: &rest.Config{Host: host}}
 		if got, err := w.rootURL(); err != nil || got.String() != want {
-			t.Errorf("%s: %v, %v", host, got, err)
+			t.Errorf("%s: rootURL = %v, %v; want %s", host, got, err, want)
 		}
 	}
 	got, err := wildcardURL("https://vw.example.com/services/apiexport/2hfmzjr2n6xk1pwf/computecontracts")
 	if err != nil || got.String() != "https://vw.example.com/services/apiexport/2hfmzjr2n6xk1pwf/computecontracts/clusters/*" {
-		t.Errorf("%v, %v", got, err)
+		t.Errorf("wildcardURL = %v, %v; want the URL with /clusters/* appended", got, err)
 	}
 }

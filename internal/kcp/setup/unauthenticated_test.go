@@ -24,18 +24,18 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/endpoint"
 )
 
-// answers is a TLS server that answers with a code and a body; its authority beside.
-func answers(t *testing.T, code int, body string, change func(*httptest.Server)) (url string, authority []byte) {
+// serveResponse starts a TLS server with a fixed response, and returns its URL and CA certificate.
+func serveResponse(t *testing.T, code int, body string, change func(*httptest.Server)) (url string, authority []byte) {
 	t.Helper()
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/services/infra/clusters/"+probeWorkspace+groupPath || r.Header.Get("Authorization") != "" {
-			t.Errorf("it was asked for %s", r.URL.Path)
+			t.Errorf("got a request for %s, want an anonymous request for the probe workspace", r.URL.Path)
 		}
 		w.Header().Set("Location", "https://elsewhere.invalid/")
 		w.WriteHeader(code)
 		_, _ = io.WriteString(w, body)
 	}))
-	s.Config.ErrorLog = log.New(io.Discard, "", 0) // of strangers who hang up
+	s.Config.ErrorLog = log.New(io.Discard, "", 0) // Failed TLS handshakes are expected.
 	if change != nil {
 		change(s)
 	}
@@ -44,8 +44,8 @@ func answers(t *testing.T, code int, body string, change func(*httptest.Server))
 	return s.URL + "/services/infra", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})
 }
 
-// refusal is what an API server without our door says of a path.
-func refusal(t *testing.T, path string) string {
+// rbacDenial returns the response of an API server that has no shard endpoint at the path.
+func rbacDenial(t *testing.T, path string) string {
 	t.Helper()
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, http.NoBody)
 	r = r.WithContext(request.WithRequestInfo(r.Context(), &request.RequestInfo{Path: path, Verb: "get"}))
@@ -56,7 +56,7 @@ func refusal(t *testing.T, path string) string {
 	return w.Body.String()
 }
 
-// cause is a refusal of our door.
+// cause returns a Status with which the shard endpoint rejects a request.
 func cause(code int, c metav1.CauseType) string {
 	b, err := json.Marshal(&metav1.Status{
 		TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"}, Status: metav1.StatusFailure, Code: int32(code), Details: endpoint.Details(c),
@@ -67,7 +67,7 @@ func cause(code int, c metav1.CauseType) string {
 	return string(b)
 }
 
-func TestStrangers(t *testing.T) {
+func TestAnonymousProbe(t *testing.T) {
 	mutual := func(s *httptest.Server) { s.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert} }
 	const notKnown = "cannot determine whether this server's shard endpoint is at https://127.0.0.1:"
 	for name, c := range map[string]struct {
@@ -76,43 +76,44 @@ func TestStrangers(t *testing.T) {
 		change         func(*httptest.Server)
 		fault, unknown string
 	}{
-		"the door":                    {code: 401, body: cause(401, endpoint.CauseShardsOnly)},
-		"the door, to a certificate":  {code: 403, body: cause(403, endpoint.CauseShardsOnly)},
-		"an API server":               {code: 403, body: refusal(t, "/services/infra/clusters/"+probeWorkspace+groupPath), fault: "has no shard endpoint there"},
-		"of another path":             {code: 403, body: refusal(t, "/apis"), unknown: notKnown},
+		"shard endpoint, 401":         {code: 401, body: cause(401, endpoint.CauseShardsOnly)},
+		"shard endpoint, 403":         {code: 403, body: cause(403, endpoint.CauseShardsOnly)},
+		"an API server":               {code: 403, body: rbacDenial(t, "/services/infra/clusters/"+probeWorkspace+groupPath), fault: "has no shard endpoint there"},
+		"denial for another path":     {code: 403, body: rbacDenial(t, "/apis"), unknown: notKnown},
 		"unauthenticated":             {code: 401, body: cause(401, "Other"), unknown: notKnown},
-		"forbidden, by somebody else": {code: 403, body: "<html>No</html>", unknown: notKnown},
-		"no answer at all":            {code: 200, change: mutual, unknown: "clients without a certificate get no response"},
-		"lets them in":                {code: 200, fault: "accepts unauthenticated requests"},
-		"somebody else":               {code: 404, fault: "responds to an unauthenticated request with 404"},
-		"leads elsewhere":             {code: 302, fault: "responds to an unauthenticated request with 302"},
-		"is away":                     {code: 503, fault: "responds to an unauthenticated request with 503"},
+		"403 from another server":     {code: 403, body: "<html>No</html>", unknown: notKnown},
+		"client certificate required": {code: 200, change: mutual, unknown: "clients without a certificate get no response"},
+		"accepts anonymous requests":  {code: 200, fault: "accepts unauthenticated requests"},
+		"not found":                   {code: 404, fault: "responds to an unauthenticated request with 404"},
+		"redirect":                    {code: 302, fault: "responds to an unauthenticated request with 302"},
+		"unavailable":                 {code: 503, fault: "responds to an unauthenticated request with 503"},
 	} {
-		url, authority := answers(t, c.code, c.body, c.change)
+		url, authority := serveResponse(t, c.code, c.body, c.change)
 		o := Options{URLs: []string{url}, CABundle: authority, Config: &rest.Config{}}
 		expect(t, name, &o, c.fault, c.unknown)
-		if c.unknown != "" { // a shard's certificate is tried instead
+		if c.unknown != "" { // With a shard certificate, the next check gives a definite result instead.
 			o.ShardCertificate = &tls.Certificate{}
 			expect(t, name+", with a shard's certificate", &o, "", "")
 		}
 	}
 
 	ours := cause(401, endpoint.CauseShardsOnly)
-	url, authority := answers(t, 401, ours, nil)
-	_, other := answers(t, 401, ours, nil)
+	url, authority := serveResponse(t, 401, ours, nil)
+	_, other := serveResponse(t, 401, ours, nil)
 	expect(t, "authority of the kubeconfig", &Options{URLs: []string{url}, Config: &rest.Config{TLSClientConfig: rest.TLSClientConfig{CAData: authority}}}, "", "")
-	expect(t, "no authority of ours", &Options{URLs: []string{url}, Config: &rest.Config{}}, "", "unknown authority")
+	expect(t, "untrusted CA", &Options{URLs: []string{url}, Config: &rest.Config{}}, "", "unknown authority")
 	// All httptest servers have the same certificate: it is for 127.0.0.1 and example.com.
 	expect(t, "another name", &Options{URLs: []string{strings.Replace(url, "127.0.0.1", "localhost", 1)}, CABundle: other, Config: &rest.Config{}}, "", "for other names")
-	expect(t, "nobody there", &Options{URLs: []string{"https://127.0.0.1:1/services/infra"}, CABundle: other, Config: &rest.Config{}}, "", "is unreachable")
+	expect(t, "unreachable", &Options{URLs: []string{"https://127.0.0.1:1/services/infra"}, CABundle: other, Config: &rest.Config{}}, "", "is unreachable")
 
 	r := &Report{}
 	if err := (&Options{CABundle: []byte("nonsense"), Config: &rest.Config{}}).checkAnonymous(t.Context(), r); err == nil {
-		t.Error("nonsense is an authority")
+		t.Error("an invalid CA bundle was accepted")
 	}
 }
 
-// expect a fault, or something that isn't known, with a part of it; or neither.
+// expect runs the anonymous probe. fault and unknown are substrings of the expected findings, or
+// empty if no such finding is expected.
 func expect(t *testing.T, name string, o *Options, fault, unknown string) {
 	t.Helper()
 	r := &Report{}
@@ -123,9 +124,9 @@ func expect(t *testing.T, name string, o *Options, fault, unknown string) {
 		_, want, _ := strings.Cut(part, " ")
 		switch {
 		case want == "" && len(found) > 0:
-			t.Errorf("%s: %v", name, found)
+			t.Errorf("%s: findings = %v, want none", name, found)
 		case want != "" && (len(found) != 1 || !strings.Contains(found[0].Fault, want) || found[0].Remedy == ""):
-			t.Errorf("%s: %s: %v", name, part, found)
+			t.Errorf("%s: want %s, got %v", name, part, found)
 		}
 	}
 }

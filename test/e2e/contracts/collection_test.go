@@ -19,7 +19,7 @@ func collections() typed.InfraCollectionInterface {
 	return plane.Admin().Infra.SocialwebV1alpha1().InfraCollections()
 }
 
-// collect makes the InfraCollection of a repository, named as that.
+// collect creates an InfraCollection for an AtprotoRepo, with the same name.
 func collect(t *testing.T, repo string) {
 	t.Helper()
 	o := &v1alpha1.InfraCollection{
@@ -31,7 +31,7 @@ func collect(t *testing.T, repo string) {
 	}
 }
 
-// child of a collection that is listed under a URI.
+// child returns the entry for a URI in a collection's status, or nil.
 func child(o *v1alpha1.InfraCollection, uri string) *v1alpha1.CollectionChild {
 	for i, c := range o.Status.Children {
 		if c.URI == uri {
@@ -41,7 +41,7 @@ func child(o *v1alpha1.InfraCollection, uri string) *v1alpha1.CollectionChild {
 	return nil
 }
 
-// awaitChild waits until a collection lists a record as it should.
+// awaitChild waits until a collection's entry for a record satisfies is.
 func awaitChild(t *testing.T, collection, uri string, is func(*v1alpha1.CollectionChild) bool) {
 	t.Helper()
 	harness.Await(t, collections().Watch, collection, func(o *v1alpha1.InfraCollection) error {
@@ -52,8 +52,8 @@ func awaitChild(t *testing.T, collection, uri string, is func(*v1alpha1.Collecti
 	})
 }
 
-// written puts a record with one contract, as another client does.
-func written(t *testing.T, a *harness.Account, rkey, state string) {
+// putRecord writes a record with one contract directly to the PDS.
+func putRecord(t *testing.T, a *harness.Account, rkey, state string) {
 	t.Helper()
 	a.Put(t, harness.InfraCollection, rkey, map[string]any{
 		"description": "written by hand", "createdAt": "2026-01-02T03:04:05.000Z",
@@ -61,15 +61,15 @@ func written(t *testing.T, a *harness.Account, rkey, state string) {
 	})
 }
 
-// ACC29-COLLECTION-ENUMERATE: of two records in an account one was published by an
-// Infra, the other was written at the PDS. A collection lists both, and makes an object
-// of the second alone, which declares what the record does.
+// ACC29-COLLECTION-ENUMERATE: An account has one record that an Infra published and one that was
+// written directly to the PDS. A collection lists both records, but creates an object only for the
+// second. That object has the record's declaration.
 func TestCollectionEnumerate(t *testing.T) {
 	t.Parallel()
 	a := plane.Account(t, enumerated)
 	plane.NewRepo(t, enumerated, a)
 	publishing, byHand := bound(t, enumerated), harness.Name(t)
-	written(t, a, byHand, "staged")
+	putRecord(t, a, byHand, "staged")
 	collect(t, enumerated)
 	awaitChild(t, enumerated, a.URI(harness.InfraCollection, publishing), func(c *v1alpha1.CollectionChild) bool {
 		return c != nil && c.BoundBy == publishing && c.Name == "" && c.Conflict == ""
@@ -83,19 +83,19 @@ func TestCollectionEnumerate(t *testing.T) {
 	}
 	owner := metav1.GetControllerOf(o)
 	if o.Labels[v1alpha1.LabelCollection] != enumerated || owner == nil || owner.Kind != "InfraCollection" || owner.Name != enumerated {
-		t.Errorf("labels %v, owner %+v", o.Labels, owner)
+		t.Errorf("labels = %v, owner = %+v; want both to name the collection", o.Labels, owner)
 	}
 	if r := o.Spec.Record; r == nil || r.RepoRef.Name != enumerated || o.Status.Record.URI != a.URI(harness.InfraCollection, byHand) {
-		t.Errorf("spec.record %+v, status.record %+v", r, o.Status.Record)
+		t.Errorf("spec.record = %+v, status.record = %+v; want both to refer to the imported record", r, o.Status.Record)
 	}
 	p, err := infras().Get(t.Context(), publishing, metav1.GetOptions{})
 	if err != nil || metav1.GetControllerOf(p) != nil || p.Labels[v1alpha1.LabelCollection] != "" {
-		t.Errorf("the one that publishes: %v %+v", err, p.ObjectMeta)
+		t.Errorf("the publishing Infra: got %v, %+v; want no owner and no collection label", err, p.ObjectMeta)
 	}
 }
 
-// ACC29-REMOTE-DELETE: a record of a collection that is deleted at the PDS takes its
-// object along, once that has released what it held. It doesn't come back.
+// ACC29-REMOTE-DELETE: When a collection's record is deleted at the PDS, its object releases its
+// contracts and is then deleted. The object is not recreated.
 func TestRemoteDelete(t *testing.T) {
 	t.Parallel()
 	a, f := plane.Account(t, deletedThere), plane.Fulfiller(t)
@@ -103,7 +103,7 @@ func TestRemoteDelete(t *testing.T) {
 	plane.NewRepo(t, deletedThere, a)
 	name, later := harness.Name(t), harness.Name(t)
 	f.Serve(t, name)
-	written(t, a, name, "requested")
+	putRecord(t, a, name, "requested")
 	collect(t, deletedThere)
 	o := awaitInfra(t, name, inPhase(v1alpha1.PhaseDeployed, "web=Deployed"))
 	h := followInfra(t, o)
@@ -112,10 +112,10 @@ func TestRemoteDelete(t *testing.T) {
 	contracts.deleted(t, name)
 	awaitChild(t, deletedThere, a.URI(harness.InfraCollection, name), func(c *v1alpha1.CollectionChild) bool { return c == nil })
 
-	// What comes later has come by, and the other hasn't come back.
-	written(t, a, later, "staged")
+	// Once a later record is imported, the deleted object must still be absent.
+	putRecord(t, a, later, "staged")
 	awaitChild(t, deletedThere, a.URI(harness.InfraCollection, later), func(c *v1alpha1.CollectionChild) bool { return c != nil && c.Name == later })
 	if _, err := infras().Get(t.Context(), name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
-		t.Errorf("it came back: %v", err)
+		t.Errorf("getting the deleted Infra returned %v, want NotFound", err)
 	}
 }

@@ -16,9 +16,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// A collection that is deleted takes its children and their records along, once they have
-// released what they held; orphaned, they stay, are nobody's, and follow their records as
-// before. The cluster's garbage collector works on it at the same time.
+// Deleting a collection releases its children's contracts, and then deletes the children and their
+// records. With the Orphan policy, the children remain without an owner and still follow their
+// records. The cluster's garbage collector runs concurrently.
 func TestCollectionEnds(t *testing.T) {
 	t.Parallel()
 	for how, account := range endings {
@@ -29,7 +29,7 @@ func TestCollectionEnds(t *testing.T) {
 			plane.NewRepo(t, account, a)
 			name := harness.Name(t)
 			f.Serve(t, name)
-			written(t, a, name, "requested")
+			putRecord(t, a, name, "requested")
 			collect(t, account)
 			before := awaitInfra(t, name, inPhase(v1alpha1.PhaseDeployed, "web=Deployed"))
 			plane.Kubectl(t).Run(t, "delete", "infracollection", account, "--cascade="+how, "--wait=false")
@@ -45,12 +45,12 @@ func TestCollectionEnds(t *testing.T) {
 			}
 			o := awaitInfra(t, name, func(o *v1alpha1.Infra) error {
 				if len(o.OwnerReferences) > 0 || o.Labels[v1alpha1.LabelCollection] != "" || o.DeletionTimestamp != nil {
-					return fmt.Errorf("metadata %+v", o.ObjectMeta)
+					return fmt.Errorf("metadata = %+v, want no owner, collection label or deletionTimestamp", o.ObjectMeta)
 				}
 				return phases(&o.Status, v1alpha1.PhaseDeployed, "web=Deployed")
 			})
 			if o.UID != before.UID {
-				t.Errorf("uid %s, was %s", o.UID, before.UID)
+				t.Errorf("uid = %s, want %s", o.UID, before.UID)
 			}
 			if _, err := a.Edit(t.Context(), harness.InfraCollection, name, func(value map[string]any) { value["description"] = "after" }); err != nil {
 				t.Fatal(err)
@@ -60,28 +60,28 @@ func TestCollectionEnds(t *testing.T) {
 	}
 }
 
-// What somebody else's records request is shown and doesn't run, and their declarations
-// can't be written here.
+// The contracts in a read-only account's records are shown but not run, and their declarations
+// cannot be changed.
 func TestForeignRecordsDoNotRun(t *testing.T) {
 	t.Parallel()
 	a := plane.Account(t, foreign)
 	h := followContracts(t)
 	plane.NewRepo(t, foreign, a, func(r *v1alpha1.AtprotoRepo) { r.Spec.Access, r.Spec.CredentialsRef = v1alpha1.AccessRead, nil })
 	name := harness.Name(t)
-	written(t, a, name, "requested")
+	putRecord(t, a, name, "requested")
 	collect(t, foreign)
 	awaitInfra(t, name, func(o *v1alpha1.Infra) error {
 		if !meta.IsStatusConditionFalse(o.Status.Conditions, v1alpha1.ConditionExecuting) {
-			return errors.New("it doesn't say that it doesn't run")
+			return errors.New("the Executing condition is not False")
 		}
 		return phases(&o.Status, v1alpha1.PhaseStaged, "web=Staged")
 	})
 	said := plane.Kubectl(t).Fails(t, "", "patch", "infra", name, "--type=merge", "-p", `{"spec":{"description":"ours"}}`)
 	if !strings.Contains(said, "Forbidden") || !strings.Contains(said, foreign) {
-		t.Errorf("a write of the declaration: %s", said)
+		t.Errorf("a write of the declaration returned %s, want Forbidden with the AtprotoRepo's name", said)
 	}
-	plane.Kubectl(t).Run(t, "label", "infra", name, "seen=yes") // is ours
+	plane.Kubectl(t).Run(t, "label", "infra", name, "seen=yes") // Labels are not part of the record, so they can be changed.
 	if all := h.of(t, name); len(all) > 0 {
-		t.Errorf("ComputeContracts were made: %v", all)
+		t.Errorf("ComputeContracts = %v, want none", all)
 	}
 }

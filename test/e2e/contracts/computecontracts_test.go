@@ -24,10 +24,10 @@ func computeContracts() typed.ComputeContractInterface {
 	return plane.Admin().Infra.SocialwebV1alpha1().ComputeContracts()
 }
 
-// computeName is that of the ComputeContract of an Infra's contract "web".
+// computeName returns the name of the ComputeContract for an Infra's contract "web".
 func computeName(infra string) string { return "infra-" + infra + "-web" }
 
-// inPhase says whether a deployment is in a phase, and its contracts in theirs, as
+// inPhase returns a check for the phase of a deployment and of its contracts, which are given as
 // NAME=PHASE.
 func inPhase(phase v1alpha1.DeploymentPhase, contracts ...string) func(*v1alpha1.Infra) error {
 	return func(o *v1alpha1.Infra) error { return phases(&o.Status, phase, contracts...) }
@@ -44,12 +44,12 @@ func phases(s *v1alpha1.InfraStatus, phase v1alpha1.DeploymentPhase, contracts .
 	return nil
 }
 
-// contractHistory is what happened to ComputeContracts.
+// contractHistory records the watch events of ComputeContracts.
 type contractHistory struct {
 	*history[*v1alpha1.ComputeContract]
 }
 
-// followContracts is the history of all of them from now on.
+// followContracts starts recording the events of all ComputeContracts.
 func followContracts(t *testing.T) contractHistory {
 	t.Helper()
 	list, err := computeContracts().List(t.Context(), metav1.ListOptions{Limit: 1})
@@ -59,8 +59,8 @@ func followContracts(t *testing.T) contractHistory {
 	return contractHistory{follow[*v1alpha1.ComputeContract](t, computeContracts().Watch, metav1.ListOptions{ResourceVersion: list.ResourceVersion})}
 }
 
-// upToDate waits until the history of a deployment's ComputeContracts has come to what the
-// server has: a watch is behind what another tells, and not on the same replica.
+// upToDate waits until the history of a deployment's ComputeContracts matches the server's current
+// state. The watch can lag behind other requests, which may also go to another replica.
 func (h contractHistory) upToDate(t *testing.T, deployment string) {
 	t.Helper()
 	selector := labels.Set{v1alpha1.LabelName: deployment}.String()
@@ -90,14 +90,14 @@ func (h contractHistory) upToDate(t *testing.T, deployment string) {
 	})
 }
 
-// of are the ComputeContracts that a deployment ever had up to now: what each came to, by
-// its uid. It knows the rules that hold at every moment.
+// of returns the last phase of every ComputeContract that a deployment has had, by UID. It also
+// checks the invariants that must hold after every event.
 func (h contractHistory) of(t *testing.T, deployment string) map[types.UID]v1alpha1.ComputeContractPhase {
 	t.Helper()
 	h.upToDate(t, deployment)
 	out := map[types.UID]v1alpha1.ComputeContractPhase{}
 	released := map[types.UID]bool{}
-	live := map[string]types.UID{} // by their contract
+	live := map[string]types.UID{} // by contract name
 	all, err := h.all()
 	if err != nil {
 		t.Error(err)
@@ -113,7 +113,7 @@ func (h contractHistory) of(t *testing.T, deployment string) map[types.UID]v1alp
 		}
 		live[contract], out[c.UID] = c.UID, phase
 		if released[c.UID] && !c.Spec.Release {
-			t.Errorf("%s: a release was taken back", c.Name)
+			t.Errorf("%s: spec.release changed from true to false", c.Name)
 		}
 		released[c.UID] = c.Spec.Release
 		if e.kind == watch.Deleted {
@@ -126,8 +126,8 @@ func (h contractHistory) of(t *testing.T, deployment string) map[types.UID]v1alp
 	return out
 }
 
-// deleted awaits that the one ComputeContract of a deployment has gone, and that it was
-// Released before.
+// deleted waits for the deletion of a deployment's only ComputeContract, and checks that it was
+// Released first.
 func (h contractHistory) deleted(t *testing.T, deployment string) {
 	t.Helper()
 	h.await(t, "the ComputeContract's deletion", func(e event[*v1alpha1.ComputeContract]) bool {
@@ -136,18 +136,18 @@ func (h contractHistory) deleted(t *testing.T, deployment string) {
 	all := h.of(t, deployment)
 	for uid, phase := range all {
 		if phase != v1alpha1.ComputeReleased {
-			t.Errorf("%s: %s came to %s", deployment, uid, phase)
+			t.Errorf("%s: %s ended in phase %s, want Released", deployment, uid, phase)
 		}
 	}
 	if len(all) != 1 {
-		t.Errorf("%s had %v", deployment, all)
+		t.Errorf("%s had the ComputeContracts %v, want exactly one", deployment, all)
 	}
 }
 
-// released says whether somebody asked for the release of a ComputeContract.
+// released returns nil if spec.release is set.
 func released(c *v1alpha1.ComputeContract) error {
 	if !c.Spec.Release {
-		return errors.New("nobody asked for its release")
+		return errors.New("spec.release is false")
 	}
 	return nil
 }

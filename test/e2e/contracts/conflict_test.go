@@ -17,9 +17,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// ACC29-CONFLICT (a): while a repository's access is withdrawn, a patch is refused with
-// the reason and stored nowhere. What the record's owner writes meanwhile is what the
-// object declares once the access is back.
+// ACC29-CONFLICT (a): While access to a repository is withdrawn, a patch is rejected with the
+// reason and is not stored. When access is restored, the object adopts the edits that were made to
+// the record in the meantime.
 func TestConflictAccessWithdrawn(t *testing.T) {
 	t.Parallel()
 	bob := plane.Account(t, withdrawn)
@@ -29,15 +29,15 @@ func TestConflictAccessWithdrawn(t *testing.T) {
 	cid := record(t, bob, name).CID
 
 	setAccess(t, withdrawn, v1alpha1.AccessNone)
-	said := plane.Kubectl(t).Fails(t, "", "patch", "infra", name, "--type=merge", "-p", `{"spec":{"description":"lost"}}`)
+	output := plane.Kubectl(t).Fails(t, "", "patch", "infra", name, "--type=merge", "-p", `{"spec":{"description":"lost"}}`)
 	for _, part := range []string{"Forbidden", withdrawn, string(v1alpha1.AccessNone)} {
-		if !strings.Contains(said, part) {
-			t.Errorf("the refusal doesn't tell %q: %s", part, said)
+		if !strings.Contains(output, part) {
+			t.Errorf("the error lacks %q: %s", part, output)
 		}
 	}
 	stored, err := infras().Get(t.Context(), name, metav1.GetOptions{ResourceVersion: "0"})
 	if err != nil || stored.Spec.Description != before.Spec.Description || stored.Generation != before.Generation {
-		t.Errorf("after the refusal: %v %+v", err, stored.Spec)
+		t.Errorf("after the rejected patch: got %v, %+v; want an unchanged spec", err, stored.Spec)
 	}
 	if r := record(t, bob, name); r.CID != cid {
 		t.Errorf("the record was written: %v", r.Value)
@@ -52,11 +52,11 @@ func TestConflictAccessWithdrawn(t *testing.T) {
 	setAccess(t, withdrawn, v1alpha1.AccessReadWrite)
 	awaitInfra(t, name, func(o *v1alpha1.Infra) error { return declared(o, record(t, bob, name).Value) })
 	if got := record(t, bob, name).Value["description"]; got != "the record's" {
-		t.Errorf("in the end the record's description is %q", got)
+		t.Errorf("the record's description = %q, want the edited one", got)
 	}
 }
 
-// setAccess of an AtprotoRepo, and wait until it is in effect everywhere.
+// setAccess changes an AtprotoRepo's access, and waits until every replica enforces it.
 func setAccess(t *testing.T, repo string, access v1alpha1.RepoAccess) {
 	t.Helper()
 	repos := plane.Admin().Infra.SocialwebV1alpha1().AtprotoRepos()
@@ -72,8 +72,9 @@ func setAccess(t *testing.T, repo string, access v1alpha1.RepoAccess) {
 	plane.Granted(t, repo, access)
 }
 
-// ACC29-CONFLICT (b): a record is edited while our put of it is on its way. The record
-// wins: the writer gets 409, the object declares what the record does, and says so.
+// ACC29-CONFLICT (b): A record is edited while the server's putRecord is in flight. The record
+// wins: the client gets 409, and the object adopts the record's declaration and reports
+// SyncConflict.
 func TestConflictRaced(t *testing.T) {
 	t.Parallel()
 	carol := plane.Account(t, raced)
@@ -81,13 +82,13 @@ func TestConflictRaced(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = proxy.Close() }) // the server's own connections are cut, as it should
+	t.Cleanup(func() { _ = proxy.Close() }) // An error is expected, because this cuts the server's connections.
 	plane.NewRepo(t, raced, carol, func(r *v1alpha1.AtprotoRepo) { r.Spec.PDS = proxy.URL() })
 	name := bound(t, raced)
-	// The condition is about the last change: where a status of ours was published after
-	// the edit and before the 409, which takes a slow machine, it isn't told.
+	// The condition describes only the last change. On a slow machine, the server can publish a
+	// status between the edit and the 409, which hides the conflict.
 	for attempt := 1; ; attempt++ {
-		o := loses(t, carol, proxy, name, fmt.Sprint("the record's ", attempt))
+		o := loseRace(t, carol, proxy, name, fmt.Sprint("the record's ", attempt))
 		err := condition(o.Status.Conditions, v1alpha1.ConditionSyncConflict, metav1.ConditionTrue, v1alpha1.ReasonRecordWon)
 		if err == nil {
 			break
@@ -103,12 +104,12 @@ func TestConflictRaced(t *testing.T) {
 	})
 }
 
-// races are run until one says who lost.
+// races is the number of attempts to observe the SyncConflict condition.
 const races = 5
 
-// loses edits a record while an update of its Infra is on its way to it. It returns the
-// Infra, which declares what the record does.
-func loses(t *testing.T, a *harness.Account, proxy *testproxy.Proxy, name, edited string) *v1alpha1.Infra {
+// loseRace edits a record while an update of its Infra is in flight. It checks that the Infra has
+// the record's declaration, and returns the Infra.
+func loseRace(t *testing.T, a *harness.Account, proxy *testproxy.Proxy, name, edited string) *v1alpha1.Infra {
 	t.Helper()
 	o := settled(t, a, name)
 	var edit error
@@ -122,14 +123,14 @@ func loses(t *testing.T, a *harness.Account, proxy *testproxy.Proxy, name, edite
 	if edit != nil {
 		t.Fatal(edit)
 	}
-	// Not from a cache, which may not have come to the refusal yet.
+	// Use a consistent read, because the cache may not reflect the conflict yet.
 	o, err := infras().Get(t.Context(), name, metav1.GetOptions{})
 	if err != nil {
 		t.Fatal(harness.Explain(err))
 	}
 	r := record(t, a, name).Value
 	if err := declared(o, r); err != nil || o.Spec.Description != edited {
-		t.Errorf("after the refusal: %q, %v", o.Spec.Description, err)
+		t.Errorf("after the conflict: description = %q, %v; want the record's declaration", o.Spec.Description, err)
 	}
 	return o
 }

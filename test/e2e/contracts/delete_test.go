@@ -14,7 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// deployed is an Infra with its contract "web" held.
+// deployed creates an Infra whose contract "web" is Held, and returns its name.
 func deployed(t *testing.T, f *harness.Fulfiller, repo string) string {
 	t.Helper()
 	name := bound(t, repo, func(o *v1alpha1.Infra) { o.Spec.Contracts[0].State = v1alpha1.ContractRequested })
@@ -24,10 +24,9 @@ func deployed(t *testing.T, f *harness.Fulfiller, repo string) string {
 	return name
 }
 
-// ACC29-DELETE-RELEASES: a deployed Infra that is deleted waits for the release of its
-// contract, which it asks for; then the ComputeContract goes, the record, and the Infra.
-// With foreground deletion the cluster's garbage collector takes part, and with orphans
-// it takes the ComputeContract from its deployment; both change nothing of that order.
+// ACC29-DELETE-RELEASES: Deleting a deployed Infra releases its contract and waits for the release.
+// The ComputeContract, the record and the Infra are then deleted in that order. The order is the
+// same with foreground and orphan deletion, in which the cluster's garbage collector takes part.
 func TestDeleteReleases(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"background", "foreground", "orphan"} {
@@ -39,24 +38,24 @@ func TestDeleteReleases(t *testing.T) {
 			plane.Kubectl(t).Run(t, "delete", "infra", name, "--cascade="+how, "--wait=false")
 			awaitInfra(t, name, func(o *v1alpha1.Infra) error {
 				if o.DeletionTimestamp == nil || !slices.Contains(o.Finalizers, v1alpha1.FinalizerRelease) {
-					return errors.New("it doesn't terminate with the finalizer")
+					return errors.New("the Infra is not terminating with the release finalizer")
 				}
 				return phases(&o.Status, v1alpha1.PhaseDeleting, "web=Releasing")
 			})
 			f.Await(t, computeName(name), released)
 			f.Releasing(t, computeName(name))
-			// Nothing has gone yet.
+			// The record and the Infra must still exist.
 			if r := record(t, alice, name); !strings.Contains(r.URI, name) {
-				t.Errorf("record %+v", r)
+				t.Errorf("record = %+v, want the Infra's record", r)
 			}
 			if _, err := infras().Get(t.Context(), name, metav1.GetOptions{ResourceVersion: "0"}); err != nil {
-				t.Errorf("while the contract is being released: %v", err)
+				t.Errorf("the Infra must exist while the contract is being released: %v", err)
 			}
 			f.Release(t, computeName(name))
 			infraGone(t, name)
 			h.deleted(t, name)
 			awaitNoRecord(t, alice, harness.InfraCollection, name)
-			sound(t)
+			checkControllerLogs(t)
 		})
 	}
 }

@@ -15,25 +15,25 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// A policy of the cluster denies a ComputeContract: the Infra says so, in the policy's
-// words, and so does an Event; the record says nothing of it. Once the policy is gone the
-// contract is requested by itself.
+// When a cluster policy denies a ComputeContract, the policy's message appears in the Infra's
+// condition and in an Event, but not in the record. The contract is requested automatically once
+// the policy is removed.
 func TestPolicyDeniesContract(t *testing.T) {
 	t.Parallel()
 	alice := plane.Account(t, "alice")
 	name := bound(t, "")
 	settled(t, alice, name)
-	const words = "no guests on a Monday"
-	end := plane.DenyContractsOf(t, name, words)
+	const policyMessage = "no guests on a Monday"
+	end := plane.DenyContractsOf(t, name, policyMessage)
 	plane.Kubectl(t).Run(t, "patch", "infra", name, "-p", `{"spec":{"contracts":[{"name":"web","state":"Requested"}]}}`)
 
 	awaitInfra(t, name, func(o *v1alpha1.Infra) error {
 		if err := condition(o.Status.Conditions, v1alpha1.ConditionContractsAdmitted, metav1.ConditionFalse, v1alpha1.ReasonDenied); err != nil {
 			return err
 		}
-		said := meta.FindStatusCondition(o.Status.Conditions, v1alpha1.ConditionContractsAdmitted).Message
-		if !strings.HasPrefix(said, "creation refused: web: ") || !strings.Contains(said, words) {
-			return fmt.Errorf("it says %q", said)
+		got := meta.FindStatusCondition(o.Status.Conditions, v1alpha1.ConditionContractsAdmitted).Message
+		if !strings.HasPrefix(got, "creation refused: web: ") || !strings.Contains(got, policyMessage) {
+			return fmt.Errorf("condition message = %q, want the policy's message", got)
 		}
 		return inPhase(v1alpha1.PhaseDeploying, "web=Requesting")(o)
 	})
@@ -43,22 +43,22 @@ func TestPolicyDeniesContract(t *testing.T) {
 			return err
 		}
 		for _, e := range list.Items {
-			if strings.Contains(e.Note, words) {
+			if strings.Contains(e.Note, policyMessage) {
 				return nil
 			}
 		}
-		return fmt.Errorf("none of %d Events says %q", len(list.Items), words)
+		return fmt.Errorf("none of %d Events contains %q", len(list.Items), policyMessage)
 	})
 	awaitRecord(t, alice, harness.InfraCollection, name, hasPhase("deploying", "web=requesting"))
-	if said := fmt.Sprint(record(t, alice, name).Value); strings.Contains(said, words) {
-		t.Errorf("the record tells of it: %s", said)
+	if got := fmt.Sprint(record(t, alice, name).Value); strings.Contains(got, policyMessage) {
+		t.Errorf("the record contains the policy's message: %s", got)
 	}
 
 	end()
 	plane.Fulfiller(t).Await(t, computeName(name), func(*v1alpha1.ComputeContract) error { return nil })
 	awaitInfra(t, name, func(o *v1alpha1.Infra) error {
 		if c := meta.FindStatusCondition(o.Status.Conditions, v1alpha1.ConditionContractsAdmitted); c != nil {
-			return fmt.Errorf("it still says %+v", c)
+			return fmt.Errorf("the condition is still set: %+v", c)
 		}
 		return nil
 	})

@@ -19,8 +19,8 @@ import (
 
 func infras() typed.InfraInterface { return plane.Admin().Infra.SocialwebV1alpha1().Infras() }
 
-// bound makes an Infra of one staged contract "web" with a record of its own in the
-// repository of an AtprotoRepo; "": the default one.
+// bound creates an Infra with one staged contract "web" and a record in the named AtprotoRepo. An
+// empty name selects the default AtprotoRepo.
 func bound(t *testing.T, repo string, change ...func(*v1alpha1.Infra)) string {
 	t.Helper()
 	return plane.Infra(t, append(change, func(o *v1alpha1.Infra) {
@@ -30,14 +30,14 @@ func bound(t *testing.T, repo string, change ...func(*v1alpha1.Infra)) string {
 	})...)
 }
 
-// awaitInfra waits until an Infra is as it should be.
-func awaitInfra(t *testing.T, name string, ask func(*v1alpha1.Infra) error) *v1alpha1.Infra {
+// awaitInfra waits until check returns nil for an Infra.
+func awaitInfra(t *testing.T, name string, check func(*v1alpha1.Infra) error) *v1alpha1.Infra {
 	t.Helper()
-	return harness.Await(t, infras().Watch, name, ask)
+	return harness.Await(t, infras().Watch, name, check)
 }
 
-// settled waits until an Infra of one staged contract is at rest: the controller has said
-// what it makes of it, and the record has that. Nobody writes it then but the test.
+// settled waits until the status of an Infra with one staged contract is published. After that,
+// only the test changes the Infra.
 func settled(t *testing.T, a *harness.Account, name string) *v1alpha1.Infra {
 	t.Helper()
 	awaitRecord(t, a, harness.InfraCollection, name, hasPhase("staged", "web=staged"))
@@ -50,7 +50,7 @@ func settled(t *testing.T, a *harness.Account, name string) *v1alpha1.Infra {
 	})
 }
 
-// record of an account, which must be there.
+// record returns an Infra record of an account. The test fails if the record does not exist.
 func record(t *testing.T, a *harness.Account, rkey string) *harness.Record {
 	t.Helper()
 	r, err := a.Get(t.Context(), harness.InfraCollection, rkey)
@@ -63,8 +63,8 @@ func record(t *testing.T, a *harness.Account, rkey string) *harness.Record {
 	return r
 }
 
-// awaitRecord waits until a record is as it should be.
-func awaitRecord(t *testing.T, a *harness.Account, collection, rkey string, ask func(value map[string]any) error) {
+// awaitRecord waits until check returns nil for a record.
+func awaitRecord(t *testing.T, a *harness.Account, collection, rkey string, check func(value map[string]any) error) {
 	t.Helper()
 	harness.Eventually(t, func(ctx context.Context) error {
 		r, err := a.Get(ctx, collection, rkey)
@@ -74,7 +74,7 @@ func awaitRecord(t *testing.T, a *harness.Account, collection, rkey string, ask 
 		if r == nil {
 			return errors.New("there is no record")
 		}
-		if err := ask(r.Value); err != nil {
+		if err := check(r.Value); err != nil {
 			return fmt.Errorf("record %v: %w", r.Value, err)
 		}
 		return nil
@@ -93,7 +93,7 @@ func awaitNoRecord(t *testing.T, a *harness.Account, collection, rkey string) {
 	})
 }
 
-// contracts of a record, as NAME=STATE.
+// contracts returns the contracts of a record as NAME=STATE.
 func contracts(value map[string]any) []string {
 	var out []string
 	list, _ := value["contracts"].([]any)
@@ -104,8 +104,8 @@ func contracts(value map[string]any) []string {
 	return out
 }
 
-// hasPhase says whether a record's status has a phase, and those of contracts, as
-// NAME=PHASE.
+// hasPhase returns a check for the phase in a record's status and the phases of its contracts,
+// which are given as NAME=PHASE.
 func hasPhase(phase string, contracts ...string) func(map[string]any) error {
 	return func(value map[string]any) error {
 		status, _ := value["status"].(map[string]any)
@@ -122,13 +122,13 @@ func hasPhase(phase string, contracts ...string) func(map[string]any) error {
 	}
 }
 
-// addContract declares a staged contract in a record.
+// addContract adds a staged contract to a record.
 func addContract(value map[string]any, name string) {
 	list, _ := value["contracts"].([]any)
 	value["contracts"] = append(list, map[string]any{"name": name, "state": "staged"})
 }
 
-// declared says what differs between an object's declaration and a record's.
+// declared returns an error if the declarations of an object and a record differ.
 func declared(o *v1alpha1.Infra, value map[string]any) error {
 	var own []string
 	for _, c := range o.Spec.Contracts {
@@ -142,7 +142,7 @@ func declared(o *v1alpha1.Infra, value map[string]any) error {
 	return nil
 }
 
-// condition that must hold.
+// condition returns an error unless the condition has the given status and reason.
 func condition(list []metav1.Condition, kind string, status metav1.ConditionStatus, reason string) error {
 	c := meta.FindStatusCondition(list, kind)
 	if c == nil || c.Status != status || c.Reason != reason {
@@ -151,21 +151,21 @@ func condition(list []metav1.Condition, kind string, status metav1.ConditionStat
 	return nil
 }
 
-// gone waits until a GET finds nothing.
+// gone waits until get returns NotFound.
 func gone(t *testing.T, get func(context.Context) error) {
 	t.Helper()
 	harness.Eventually(t, func(ctx context.Context) error { return harness.IsGone(get(ctx)) })
 }
 
-// infraGone waits until an Infra is.
+// infraGone waits until an Infra is deleted.
 func infraGone(t *testing.T, name string) {
 	t.Helper()
 	gone(t, func(ctx context.Context) error {
-		// From the cache: no PDS has to be asked.
+		// Read from the cache, to avoid requests to the PDS.
 		_, err := infras().Get(ctx, name, metav1.GetOptions{ResourceVersion: "0"})
 		return err
 	})
 	if _, err := infras().Get(t.Context(), name, metav1.GetOptions{}); !apierrors.IsNotFound(err) {
-		t.Errorf("Infra %s: %v", name, err)
+		t.Errorf("Infra %s: got %v, want NotFound", name, err)
 	}
 }

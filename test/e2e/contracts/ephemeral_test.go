@@ -17,23 +17,24 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// ttl of the EphemeralInfras. leftAtFirst of it is ahead when the record is written.
+// ttl is the lifetime of the test's EphemeralInfras. leftAtFirst is the time that remains when the
+// first record is written.
 const (
 	ttl         = 120 * time.Second
 	leftAtFirst = 8 * time.Second
 )
 
-// calm is held by who needs the controllers to be there, and by who takes them away.
-var calm sync.Mutex
+// controllersUp is locked by tests that disrupt the controllers, and by tests that cannot tolerate
+// a disruption.
+var controllersUp sync.Mutex
 
 func ephemeralInfras() typed.EphemeralInfraInterface {
 	return plane.Admin().Infra.SocialwebV1alpha1().EphemeralInfras()
 }
 
-// deployedWithDeadline is an EphemeralInfra with its contract held and its deadline, in
-// what is left, still to come. Its record was written by another client, with a createdAt that is
-// most of its ttl ago; where the deadline came before the contract was held, another
-// one was, with more of it left.
+// deployedWithDeadline returns a deployed EphemeralInfra whose deadline is at most left away. It
+// writes the record directly, with a backdated createdAt. If the deadline passes before the
+// contract is Held, it retries with a new record and twice as much time.
 func deployedWithDeadline(t *testing.T, a *harness.Account, f *harness.Fulfiller, left time.Duration) *v1alpha1.EphemeralInfra {
 	t.Helper()
 	for ; ; left *= 2 {
@@ -60,12 +61,12 @@ func deployedWithDeadline(t *testing.T, a *harness.Account, f *harness.Fulfiller
 	}
 }
 
-// late says whether the deadline was there first.
+// late reports whether the deadline has already passed.
 func late(o *v1alpha1.EphemeralInfra) bool {
 	return o.Status.EndedAt != nil || o.DeletionTimestamp != nil || meta.IsStatusConditionTrue(o.Status.Conditions, v1alpha1.ConditionExpiredAtFirstSight)
 }
 
-// followEphemeral is the history of one from a state of it on.
+// followEphemeral records the events of an EphemeralInfra, starting at o's resourceVersion.
 func followEphemeral(t *testing.T, o *v1alpha1.EphemeralInfra) *history[*v1alpha1.EphemeralInfra] {
 	t.Helper()
 	return follow[*v1alpha1.EphemeralInfra](t, ephemeralInfras().Watch, metav1.ListOptions{
@@ -73,8 +74,8 @@ func followEphemeral(t *testing.T, o *v1alpha1.EphemeralInfra) *history[*v1alpha
 	})
 }
 
-// ended awaits that one ended by its deadline, has gone and taken its record along, and
-// says whether it ended once.
+// ended waits until an EphemeralInfra and its record are deleted, and checks that it ended exactly
+// once, because of its deadline.
 func ended(t *testing.T, a *harness.Account, o *v1alpha1.EphemeralInfra, h *history[*v1alpha1.EphemeralInfra]) {
 	t.Helper()
 	gone(t, func(ctx context.Context) error {
@@ -96,20 +97,20 @@ func ended(t *testing.T, a *harness.Account, o *v1alpha1.EphemeralInfra, h *hist
 		}
 	}
 	if len(ends) != 1 {
-		t.Errorf("it ended as %v", ends)
+		t.Errorf("recorded endings = %v, want exactly one", ends)
 	}
 	awaitNoRecord(t, a, harness.EphemeralInfraCollection, o.Name)
 }
 
-// ACC29-EPHEMERAL-END: at its deadline an EphemeralInfra with a held contract ends: the
-// contract is released, and then it goes with its record.
+// ACC29-EPHEMERAL-END: At its deadline, an EphemeralInfra releases its Held contract. The object
+// and its record are then deleted.
 func TestEphemeralEnd(t *testing.T) {
 	t.Parallel()
 	alice, f := plane.Account(t, "alice"), plane.Fulfiller(t)
 	contracts := followContracts(t)
-	calm.Lock()
+	controllersUp.Lock()
 	o := deployedWithDeadline(t, alice, f, leftAtFirst)
-	calm.Unlock()
+	controllersUp.Unlock()
 	h := followEphemeral(t, o)
 	if want := o.CreationTimestamp.Add(ttl); !o.Status.ExpiresAt.Time.Equal(want) {
 		t.Errorf("expiresAt %s, want %s", o.Status.ExpiresAt, want)

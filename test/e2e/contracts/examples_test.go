@@ -17,14 +17,14 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// Accounts of the examples, by the DIDs that stand for them there.
+// exampleAccounts maps the placeholder DIDs in the examples to test accounts.
 var exampleAccounts = map[string]string{
 	"did:plc:aaaaaaaaaaaaaaaaaaaaaaaa": mine,
 	"did:plc:bbbbbbbbbbbbbbbbbbbbbbbb": theirs,
 }
 
-// The examples are what they say: with accounts in place of the made-up ones every kind
-// is there once, and is accepted as it stands.
+// The examples cover every kind, and the server accepts them once their placeholder accounts are
+// replaced.
 func TestExamples(t *testing.T) {
 	t.Parallel()
 	account := plane.Account(t, mine)
@@ -51,7 +51,7 @@ func TestExamples(t *testing.T) {
 		})
 	}
 	plane.Granted(t, "mine", v1alpha1.AccessReadWrite)
-	// The cluster has another default repository: these name theirs.
+	// The cluster already has a default AtprotoRepo, so these examples must name their own.
 	for _, name := range []string{"infra.yaml", "ephemeralinfra.yaml"} {
 		all[name] += "  record:\n    repoRef:\n      name: mine\n"
 	}
@@ -67,14 +67,14 @@ func TestExamples(t *testing.T) {
 		}
 	}
 	if len(kinds) != 6 {
-		t.Errorf("examples of %v", kinds)
+		t.Errorf("the examples cover %v, want 6 kinds", kinds)
 	}
 	if got := contracts(record(t, account, "shop").Value); len(got) != 2 || got[0] != "web=requested" || got[1] != "db=staged" {
-		t.Errorf("the record of the Infra has %v", got)
+		t.Errorf("the record's contracts = %v, want web=requested and db=staged", got)
 	}
 }
 
-// examples by file, with accounts of the PDS in place of the made-up ones.
+// examples returns the examples by file name, with test accounts in place of the placeholders.
 func examples(t *testing.T) map[string]string {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(plane.Manifest(".."), "example", "*.yaml"))

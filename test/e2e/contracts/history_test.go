@@ -14,11 +14,11 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// history is every state that objects were in, as a watch tells it: it misses none.
+// history records every event of a watch, so that a test can check intermediate states.
 type history[T any] struct {
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	events []event[T]
-	broken error // the watch ended too early
+	broken error // set if the watch ended before the test
 }
 
 type event[T any] struct {
@@ -26,7 +26,7 @@ type event[T any] struct {
 	object T
 }
 
-// follow begins a history at a resourceVersion. It ends with the test.
+// follow starts recording a watch, and stops when the test ends.
 func follow[T any](t *testing.T, begin harness.Watch, o metav1.ListOptions) *history[T] {
 	t.Helper()
 	w, err := begin(t.Context(), o)
@@ -67,14 +67,14 @@ func (h *history[T]) read(ctx context.Context, w watch.Interface) {
 	}
 }
 
-// all that has happened so far.
+// all returns the events so far.
 func (h *history[T]) all() ([]event[T], error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return append([]event[T]{}, h.events...), h.broken
 }
 
-// await waits until an event is as it should be.
+// await waits until the history contains an event that satisfies is.
 func (h *history[T]) await(t *testing.T, what string, is func(event[T]) bool) {
 	t.Helper()
 	harness.Eventually(t, func(context.Context) error {

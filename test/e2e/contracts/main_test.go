@@ -11,7 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// Accounts beside the owner of the default repository, each for a test of its own.
+// These are the additional accounts. Each is used by only one test.
 const (
 	withdrawn    = "bob"
 	raced        = "carol"
@@ -22,13 +22,13 @@ const (
 	foreign      = "heidi"
 )
 
-// endings of collections, each with an account of its own.
+// endings maps each cascade policy in TestCollectionEnds to its own account.
 var endings = map[string]string{"background": "ivan", "foreground": "judy", "orphan": "oscar"}
 
 var plane *harness.Plane
 
 func TestMain(m *testing.M) {
-	// They wait far more than they work. (A flag on the command line wins.)
+	// These tests mostly wait, so run many in parallel. A command-line flag overrides this.
 	if err := flag.Set("test.parallel", "12"); err != nil {
 		panic(err)
 	}

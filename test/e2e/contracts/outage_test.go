@@ -13,15 +13,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// many contracts, so that the controller is in the middle of them for a while.
+// many is a number of contracts that keeps the controller busy long enough to be killed midway.
 const many = 12
 
-// The controller that leads is killed between noting what it requests and having
-// requested all of it. Its standby goes on: every contract is requested once.
+// The leader is killed after it has recorded its requests in the status, while it creates the
+// ComputeContracts. The standby continues, and every contract is requested exactly once.
 func TestStandbyTakesOver(t *testing.T) {
 	t.Parallel()
-	calm.Lock()
-	defer calm.Unlock()
+	controllersUp.Lock()
+	defer controllersUp.Unlock()
 	f, contracts := plane.Fulfiller(t), followContracts(t)
 	leader := plane.Leader(t)
 	defer leader.Start(t)
@@ -44,7 +44,7 @@ func TestStandbyTakesOver(t *testing.T) {
 	f.Serve(t, name)
 	awaitInfra(t, name, inPhase(v1alpha1.PhaseDeployed, phases...))
 	if now := plane.Leader(t); now == leader {
-		t.Errorf("%s still leads", leader.Name)
+		t.Errorf("%s is still the leader", leader.Name)
 	}
 	if all := contracts.of(t, name); len(all) != many {
 		t.Errorf("%d ComputeContracts for %d contracts", len(all), many)
@@ -55,17 +55,17 @@ func TestStandbyTakesOver(t *testing.T) {
 	infraGone(t, name)
 	for uid, phase := range contracts.of(t, name) {
 		if phase != v1alpha1.ComputeReleased {
-			t.Errorf("%s came to %s", uid, phase)
+			t.Errorf("%s ended in phase %s, want Released", uid, phase)
 		}
 	}
 }
 
-// The API can't be reached by any controller when a deadline comes. Nothing happens to
-// the deployment; once the API is there again, it ends, once.
-func TestDeadlineWhileAPIIsAway(t *testing.T) {
+// If no controller can reach the API when a deadline passes, the deployment does not change. It
+// ends exactly once after the API is reachable again.
+func TestDeadlineDuringAPIOutage(t *testing.T) {
 	t.Parallel()
-	calm.Lock()
-	defer calm.Unlock()
+	controllersUp.Lock()
+	defer controllersUp.Unlock()
 	alice, f := plane.Account(t, "alice"), plane.Fulfiller(t)
 	contracts := followContracts(t)
 	defer plane.ControllerLane.Open(t)
@@ -75,10 +75,10 @@ func TestDeadlineWhileAPIIsAway(t *testing.T) {
 		if plane.ControllerLane.Cut(); time.Now().Before(o.Status.ExpiresAt.Time) {
 			break
 		}
-		plane.ControllerLane.Open(t) // too late: once more, with more time
+		plane.ControllerLane.Open(t) // The deadline has already passed, so retry with more time.
 	}
 	h := followEphemeral(t, o)
-	// Of wall time: its coming is what the row is about.
+	// This test must wait in real time for the deadline to pass.
 	select {
 	case <-t.Context().Done():
 		t.Fatal("the test ended")
@@ -86,11 +86,11 @@ func TestDeadlineWhileAPIIsAway(t *testing.T) {
 	}
 	now, err := ephemeralInfras().Get(t.Context(), o.Name, metav1.GetOptions{ResourceVersion: "0"})
 	if err != nil || phases(&now.Status.InfraStatus, v1alpha1.PhaseDeployed, "web=Deployed") != nil || now.Status.EndedAt != nil {
-		t.Errorf("without the API: %v %+v", err, now.Status)
+		t.Errorf("during the outage: got %v, %+v; want the deployment to stay Deployed", err, now.Status)
 	}
 	c, err := computeContracts().Get(t.Context(), "e"+computeName(o.Name), metav1.GetOptions{})
 	if err != nil || c.Spec.Release || c.Status.Phase != v1alpha1.ComputeHeld {
-		t.Errorf("without the API: %v %+v", err, c)
+		t.Errorf("during the outage: got %v, %+v; want the contract to stay Held", err, c)
 	}
 	plane.ControllerLane.Open(t)
 	ended(t, alice, o, h)

@@ -18,7 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// The errors of the two policies in the example.
+// These are the error messages of the two policies in the example.
 const (
 	contractTooLarge   = "spec.resources.cpu must be at most 8"
 	deploymentTooLarge = "resources.cpu of a requested contract must be at most 8"

@@ -17,8 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// ACC29-STAGED-NO-RFP: a staged contract is declared and nothing more. No ComputeContract
-// is made for it, then or later, and nothing but our own records is in the repository.
+// ACC29-STAGED-NO-RFP: A staged contract is only declared. It never gets a ComputeContract, and the
+// repository gets no market records except for the executor claim.
 func TestStagedNoRFP(t *testing.T) {
 	t.Parallel()
 	alice := plane.Account(t, "alice")
@@ -26,22 +26,22 @@ func TestStagedNoRFP(t *testing.T) {
 	name := bound(t, "")
 	awaitInfra(t, name, inPhase(v1alpha1.PhaseStaged, "web=Staged"))
 	if got := contracts(record(t, alice, name).Value); !slices.Equal(got, []string{"web=staged"}) {
-		t.Errorf("the record declares %v", got)
+		t.Errorf("the record's contracts = %v, want web=staged", got)
 	}
 	awaitRecord(t, alice, harness.InfraCollection, name, hasPhase("staged", "web=staged"))
-	same(t, alice, name)
+	awaitInSync(t, alice, name)
 	if all := h.of(t, name); len(all) > 0 {
-		t.Errorf("ComputeContracts were made: %v", all)
+		t.Errorf("ComputeContracts = %v, want none", all)
 	}
 	collections, err := alice.Collections(t.Context())
 	if err != nil || slices.ContainsFunc(collections, func(c string) bool { return strings.Contains(c, "market") && c != lexicons.MarketExecutor }) {
-		t.Errorf("collections of the repository: %v %v", collections, err)
+		t.Errorf("collections = %v, %v; want no market collection except the executor's", collections, err)
 	}
 }
 
-// ACC29-REQUEST-DEPLOY: one patch requests the contract. Its ComputeContract is the
-// Infra's; what the fulfiller makes of it is in the Infra, and in the record. The name of
-// the Secret is in the ComputeContract, and in no record.
+// ACC29-REQUEST-DEPLOY: One patch requests a contract, and the Infra gets a ComputeContract that it
+// owns. The fulfiller's progress appears in the Infra and in the record. The Secret's name appears
+// in the ComputeContract, but not in the record.
 func TestRequestDeploy(t *testing.T) {
 	t.Parallel()
 	alice, f := plane.Account(t, "alice"), plane.Fulfiller(t)
@@ -55,35 +55,35 @@ func TestRequestDeploy(t *testing.T) {
 	c := f.Await(t, computeName(name), func(*v1alpha1.ComputeContract) error { return nil })
 	owned(t, c, name)
 	if c.Spec.Policy != "cheapest" || c.Spec.SecretsRef == nil || c.Spec.SecretsRef.Name != "hidden-"+name || c.Spec.Release {
-		t.Errorf("spec of the ComputeContract: %+v", c.Spec)
+		t.Errorf("ComputeContract spec = %+v, want the Infra's policy and Secret", c.Spec)
 	}
 	f.Claim(t, c.Name)
 	awaitInfra(t, name, inPhase(v1alpha1.PhaseDeploying, "web=Requesting"))
 	f.Hold(t, c.Name)
 	o := awaitInfra(t, name, inPhase(v1alpha1.PhaseDeployed, "web=Deployed"))
 	if s := o.Status.Contracts[0]; s.Winner != harness.Winner || s.Receipt != harness.Receipt {
-		t.Errorf("status of the contract: %+v", s)
+		t.Errorf("contract status = %+v, want the fulfiller's winner and receipt", s)
 	}
 	awaitRecord(t, alice, harness.InfraCollection, name, func(value map[string]any) error {
-		said := fmt.Sprint(value)
-		if strings.Contains(said, "hidden-") {
-			return errors.New("the name of the Secret is in it")
+		text := fmt.Sprint(value)
+		if strings.Contains(text, "hidden-") {
+			return errors.New("the record contains the Secret's name")
 		}
-		if !strings.Contains(said, "winner:"+harness.Winner) || !strings.Contains(said, "receipt:"+harness.Receipt) {
-			return errors.New("without winner and receipt")
+		if !strings.Contains(text, "winner:"+harness.Winner) || !strings.Contains(text, "receipt:"+harness.Receipt) {
+			return errors.New("the record lacks the winner or the receipt")
 		}
 		return hasPhase("deployed", "web=deployed")(value)
 	})
-	same(t, alice, name)
+	awaitInSync(t, alice, name)
 	if all := h.of(t, name); len(all) != 1 {
-		t.Errorf("for one contract: %v", all)
+		t.Errorf("ComputeContracts = %v, want exactly one", all)
 	}
 	events(t, name, alice.URI(harness.InfraCollection, name))
-	sound(t)
+	checkControllerLogs(t)
 }
 
-// events awaits that the cluster has Events of an Infra, and of its contract, that name
-// the record. (Some may be missing: a controller that dies takes its last ones along.)
+// events waits for Events about an Infra and about its contract that name the record. It does not
+// require every Event, because a controller that is killed loses its unsent Events.
 func events(t *testing.T, infra, uri string) {
 	t.Helper()
 	harness.Eventually(t, func(ctx context.Context) error {
@@ -91,22 +91,22 @@ func events(t *testing.T, infra, uri string) {
 		if err != nil {
 			return err
 		}
-		var told []string
+		var notes []string
 		for _, e := range list.Items {
-			told = append(told, e.Reason+": "+e.Note)
+			notes = append(notes, e.Reason+": "+e.Note)
 		}
 		for _, about := range []string{"deployment is ", "contract web is "} {
-			if !slices.ContainsFunc(told, func(s string) bool { return strings.Contains(s, about) && strings.Contains(s, uri) }) {
-				return fmt.Errorf("no event says what a %q with %s: %v", about, uri, told)
+			if !slices.ContainsFunc(notes, func(s string) bool { return strings.Contains(s, about) && strings.Contains(s, uri) }) {
+				return fmt.Errorf("no Event contains both %q and %s: %v", about, uri, notes)
 			}
 		}
 		return nil
 	})
 }
 
-// sound says whether the controllers lacked a right, or panicked. What a policy forbids
-// (denied_test.go) is no right.
-func sound(t *testing.T) {
+// checkControllerLogs fails the test if a controller logged a missing permission or a panic. It
+// ignores denials by admission policies, which denied_test.go causes.
+func checkControllerLogs(t *testing.T) {
 	t.Helper()
 	for _, c := range plane.Controllers {
 		for line := range strings.Lines(plane.Log(t, c.Name)) {
@@ -117,7 +117,8 @@ func sound(t *testing.T) {
 	}
 }
 
-// owned says whether a ComputeContract is an Infra's, and nobody else's.
+// owned checks that an Infra is the controller owner of a ComputeContract, and checks the labels,
+// finalizer and field managers.
 func owned(t *testing.T, c *v1alpha1.ComputeContract, infra string) {
 	t.Helper()
 	o, err := infras().Get(t.Context(), infra, metav1.GetOptions{ResourceVersion: "0"})
@@ -126,19 +127,19 @@ func owned(t *testing.T, c *v1alpha1.ComputeContract, infra string) {
 	}
 	owner := metav1.GetControllerOf(c)
 	if owner == nil || owner.Kind != "Infra" || owner.Name != o.Name || owner.UID != o.UID || owner.BlockOwnerDeletion == nil || !*owner.BlockOwnerDeletion {
-		t.Errorf("owner of the ComputeContract: %+v", owner)
+		t.Errorf("owner = %+v, want the Infra with blockOwnerDeletion", owner)
 	}
 	for label, want := range map[string]string{v1alpha1.LabelKind: "Infra", v1alpha1.LabelName: infra, v1alpha1.LabelContract: "web"} {
 		if c.Labels[label] != want {
-			t.Errorf("label %s is %q", label, c.Labels[label])
+			t.Errorf("label %s = %q, want %q", label, c.Labels[label], want)
 		}
 	}
 	if !slices.Contains(c.Finalizers, v1alpha1.FinalizerRelease) {
-		t.Errorf("finalizers %v", c.Finalizers)
+		t.Errorf("finalizers = %v, want the release finalizer", c.Finalizers)
 	}
 	for _, m := range c.ManagedFields {
 		if m.Operation == metav1.ManagedFieldsOperationApply && !strings.HasPrefix(m.Manager, "infra-controller/") {
-			t.Errorf("applied by %s", m.Manager)
+			t.Errorf("applied by %s, want infra-controller", m.Manager)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// followInfra is the history of one from a state of it on.
+// followInfra records the events of an Infra, starting at o's resourceVersion.
 func followInfra(t *testing.T, o *v1alpha1.Infra) *history[*v1alpha1.Infra] {
 	t.Helper()
 	return follow[*v1alpha1.Infra](t, infras().Watch, metav1.ListOptions{
@@ -21,16 +21,16 @@ func followInfra(t *testing.T, o *v1alpha1.Infra) *history[*v1alpha1.Infra] {
 	})
 }
 
-// went awaits that the declaration goes in a direction.
-func went(t *testing.T, h *history[*v1alpha1.Infra], d v1alpha1.SyncDirection) {
+// awaitDirection waits for an event in which status.record.direction is d.
+func awaitDirection(t *testing.T, h *history[*v1alpha1.Infra], d v1alpha1.SyncDirection) {
 	t.Helper()
 	h.await(t, "direction "+string(d), func(e event[*v1alpha1.Infra]) bool {
 		return e.object.Status.Record != nil && e.object.Status.Record.Direction == d
 	})
 }
 
-// same waits until the object's cid is the record's, and nothing is left to write.
-func same(t *testing.T, a *harness.Account, name string) {
+// awaitInSync waits until the object has the record's CID and no write is pending.
+func awaitInSync(t *testing.T, a *harness.Account, name string) {
 	t.Helper()
 	harness.Eventually(t, func(ctx context.Context) error {
 		o, err := infras().Get(ctx, name, metav1.GetOptions{ResourceVersion: "0"})
@@ -48,8 +48,8 @@ func same(t *testing.T, a *harness.Account, name string) {
 	})
 }
 
-// ACC29-RECORD-EDIT-PULL: a record that is edited at the PDS changes its object; once
-// the status was written to the record again, its cid is the object's.
+// ACC29-RECORD-EDIT-PULL: Editing a record at the PDS changes its object. After the status is
+// published again, the object has the record's CID.
 func TestRecordEditPull(t *testing.T) {
 	t.Parallel()
 	alice := plane.Account(t, "alice")
@@ -58,7 +58,7 @@ func TestRecordEditPull(t *testing.T) {
 	if _, err := alice.Edit(t.Context(), harness.InfraCollection, name, func(value map[string]any) {
 		value["description"] = "edited at the PDS"
 		addContract(value, "db")
-		delete(value, "status") // another client need not know it
+		delete(value, "status") // Another client may drop the status.
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -68,15 +68,15 @@ func TestRecordEditPull(t *testing.T) {
 		}
 		return nil
 	})
-	went(t, h, v1alpha1.DirectionPulled)
+	awaitDirection(t, h, v1alpha1.DirectionPulled)
 	awaitRecord(t, alice, harness.InfraCollection, name, hasPhase("staged", "web=staged", "db=staged"))
-	same(t, alice, name)
+	awaitInSync(t, alice, name)
 	if err := declared(awaitInfra(t, name, inPhase(v1alpha1.PhaseStaged, "web=Staged", "db=Staged")), record(t, alice, name).Value); err != nil {
 		t.Error(err)
 	}
 }
 
-// ACC29-KCP-EDIT-PUSH: a patch of the object is in the record when it is answered.
+// ACC29-KCP-EDIT-PUSH: A patch of the object is written to the record before the server responds.
 func TestKCPEditPush(t *testing.T) {
 	t.Parallel()
 	alice := plane.Account(t, "alice")
@@ -85,11 +85,11 @@ func TestKCPEditPush(t *testing.T) {
 	direction := plane.Kubectl(t).Run(t, "patch", "infra", name, "--type=merge", "-p", `{"spec":{"description":"pushed"}}`,
 		"-o", "jsonpath={.status.record.direction}")
 	if direction != string(v1alpha1.DirectionPushed) {
-		t.Errorf("the patch was answered with direction %q", direction)
+		t.Errorf("the patch returned direction %q, want Pushed", direction)
 	}
 	if got := record(t, alice, name).Value["description"]; got != "pushed" {
-		t.Errorf("the record's description is %q", got)
+		t.Errorf("the record's description = %q, want pushed", got)
 	}
-	went(t, h, v1alpha1.DirectionInSync)
-	same(t, alice, name)
+	awaitDirection(t, h, v1alpha1.DirectionInSync)
+	awaitInSync(t, alice, name)
 }

@@ -31,27 +31,28 @@ import (
 const (
 	servingSecret = "infra-apiserver-serving"
 	etcdName      = "infra-apiserver-etcd"
-	// servingCertificate is the manifest of what the server keeps.
+	// servingCertificate is the manifest of the Secret in which the server maintains its
+	// certificate.
 	servingCertificate = "../../../artifacts/deploy/base/serving-certificate.yaml"
-	// port of the Service on loopback.
+	// port is the Service's port on loopback.
 	port = 9443
 )
 
-// From an empty cluster to an object that is a record, with nothing but what
-// artifacts/deploy says: its objects, its command lines, its rights.
+// TestInstall installs the product in an empty cluster and creates an object that has a record. It
+// uses only the objects, command lines and permissions in artifacts/deploy.
 func TestInstall(t *testing.T) {
 	root, err := testkubectl.ModuleRoot()
 	if err != nil {
 		t.Fatal(err)
 	}
 	k := plane.Kubectl(t)
-	address := makeRoom(t, k)
+	address := removeHarnessServer(t, k)
 	dir := overlay(t, root, address, port)
 	out := k.Run(t, "apply", "--server-side", "--validate=strict", "-k", dir)
 	if n := strings.Count(out, "serverside-applied"); n < 35 {
 		t.Errorf("only %d objects were applied:\n%s", n, out)
 	}
-	admitted(t)
+	checkPodsAdmitted(t)
 
 	etcd := startEtcd(t)
 	server := startServer(t, address, etcd)
@@ -59,18 +60,18 @@ func TestInstall(t *testing.T) {
 	plane.Available(t, true)
 	probes(t, server, address)
 	ownCertificate(t, k, dir)
-	name := use(t, k)
-	fulfilled(t, name)
+	name := createFirstInfra(t, k)
+	checkController(t, name)
 	for _, program := range []string{"server", "controller"} {
 		if log := plane.Log(t, program); strings.Contains(strings.ToLower(log), "forbidden") {
-			t.Errorf("the %s lacks a right:\n%s", program, log)
+			t.Errorf("the %s lacks a permission:\n%s", program, log)
 		}
 	}
 }
 
-// makeRoom takes the plane's replica and what leads to it away, and returns the
-// Service's address.
-func makeRoom(t *testing.T, k *testkubectl.Kubectl) string {
+// removeHarnessServer stops the harness's replica, deletes its Service and APIService, and returns
+// the Service's address.
+func removeHarnessServer(t *testing.T, k *testkubectl.Kubectl) string {
 	t.Helper()
 	service, err := plane.Admin().Core.CoreV1().Services(harness.Namespace).Get(t.Context(), harness.ServiceName, metav1.GetOptions{})
 	if err != nil {
@@ -82,11 +83,11 @@ func makeRoom(t *testing.T, k *testkubectl.Kubectl) string {
 	return service.Spec.ClusterIP
 }
 
-// admitted: the cluster admits the pods, with its Pod Security and its quota.
-func admitted(t *testing.T) {
+// checkPodsAdmitted checks that the pods pass Pod Security admission and the namespace's quota.
+func checkPodsAdmitted(t *testing.T) {
 	t.Helper()
 	for name, template := range templates(t) {
-		harness.Eventually(t, func(ctx context.Context) error { // the quota has to be counted first
+		harness.Eventually(t, func(ctx context.Context) error { // Retry until the quota's usage has been calculated.
 			pod := &corev1.Pod{ObjectMeta: template.ObjectMeta, Spec: template.Spec}
 			pod.Name = name
 			for _, m := range pod.Spec.Containers[0].VolumeMounts {
@@ -103,11 +104,11 @@ func admitted(t *testing.T) {
 		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "registry.test/x"}}},
 	}
 	if _, err := plane.Admin().Core.CoreV1().Pods(harness.Namespace).Create(t.Context(), loose, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}}); err == nil {
-		t.Error("a pod without a security context was admitted: the standard isn't enforced")
+		t.Error("a pod without a security context was admitted: Pod Security is not enforced")
 	}
 }
 
-// templates of the pods, as the cluster has them.
+// templates returns the pod templates of the installed workloads, by name.
 func templates(t *testing.T) map[string]corev1.PodTemplateSpec {
 	t.Helper()
 	apps := plane.Admin().Core.AppsV1()
@@ -144,10 +145,10 @@ func startEtcd(t *testing.T) string {
 			return err
 		})
 	}
-	// Without a certificate of its authority etcd talks to nobody.
-	stranger := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
-	if _, err := testhttp.GetOK(t.Context(), stranger, "https://"+client+"/version"); err == nil {
-		t.Error("etcd answered somebody without a certificate")
+	// etcd rejects clients that have no certificate from its CA.
+	anonymous := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
+	if _, err := testhttp.GetOK(t.Context(), anonymous, "https://"+client+"/version"); err == nil {
+		t.Error("etcd accepted a client without a certificate")
 	}
 	return client
 }
@@ -166,16 +167,16 @@ func startServer(t *testing.T, address, etcd string) corev1.Container {
 	return c
 }
 
-// fulfilled runs the container of the controller's Deployment: an Infra that is requested
-// has a ComputeContract then, and goes once that is released, which is at once, since
-// nobody has taken it on.
-func fulfilled(t *testing.T, name string) {
+// checkController runs the container of the controller's Deployment. It checks that a requested
+// contract gets a ComputeContract, and that the Infra can then be deleted. The release is
+// immediate, because no fulfiller has claimed the contract.
+func checkController(t *testing.T, name string) {
 	t.Helper()
 	address := free(t)
 	pod := newKubelet(t, templates(t)[harness.ControllerAccount].Spec, ":8080", address)
 	c := pod.container(t, "controller")
 	if len(c.Command) != 1 || c.Command[0] != "/infra-controller" {
-		t.Fatalf("command %v", c.Command)
+		t.Fatalf("command = %v, want /infra-controller", c.Command)
 	}
 	plane.Run(t, "controller", "infra-controller", append(pod.args(t, c), "--kubeconfig="+pod.kubeconfig(t))...)
 	for _, p := range []*corev1.Probe{c.LivenessProbe, c.ReadinessProbe} {
@@ -199,13 +200,13 @@ func fulfilled(t *testing.T, name string) {
 	})
 	_, err := ours.ComputeContracts().Get(t.Context(), contract.Name, metav1.GetOptions{})
 	if err := harness.IsGone(err); err != nil {
-		t.Errorf("its ComputeContract: %v", err)
+		t.Errorf("the ComputeContract was not deleted: %v", err)
 	}
-	counted(t, "http://"+address+"/metrics")
+	checkControllerMetrics(t, "http://"+address+"/metrics")
 }
 
-// counted: the controller has the metrics that its alerts are made of.
-func counted(t *testing.T, url string) {
+// checkControllerMetrics checks that the controller exposes the metrics that its alerts use.
+func checkControllerMetrics(t *testing.T, url string) {
 	t.Helper()
 	list, err := os.ReadFile(plane.Manifest("../monitoring/metrics-controller.txt"))
 	if err != nil {
@@ -222,9 +223,9 @@ func counted(t *testing.T, url string) {
 		}
 		fields := strings.Fields(line)
 		if !strings.Contains(shown, "# TYPE "+fields[0]+" "+fields[1]+"\n") {
-			t.Errorf("no %s %s", fields[1], fields[0])
+			t.Errorf("/metrics lacks the %s %s", fields[1], fields[0])
 		}
-		if len(fields) == 2 { // it has no labels
+		if len(fields) == 2 { // The metric has no labels.
 			continue
 		}
 		_, sample, _ := strings.Cut(shown, "\n"+fields[0])
@@ -237,12 +238,13 @@ func counted(t *testing.T, url string) {
 	}
 	for _, name := range []string{`leader_election_master_status{name="infra-controller"} 1`, `_bucket{name="infra_controller",`} {
 		if !strings.Contains(shown, name) {
-			t.Errorf("nothing is counted as %s", name)
+			t.Errorf("/metrics lacks %s", name)
 		}
 	}
 }
 
-// endpoints of the Service, as a cluster makes them of ready pods. Nobody dials them.
+// endpoints creates the EndpointSlice that a cluster would create for ready pods. Its addresses are
+// never dialed.
 func endpoints(t *testing.T) {
 	t.Helper()
 	ready, name, number, protocol := true, "https", int32(8443), corev1.ProtocolTCP
@@ -260,7 +262,7 @@ func endpoints(t *testing.T) {
 	}
 }
 
-// probes: the kubelet, whom nobody knows, is answered on each path.
+// probes checks that each probe path responds to an anonymous client, such as the kubelet.
 func probes(t *testing.T, c corev1.Container, address string) {
 	t.Helper()
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
@@ -272,28 +274,29 @@ func probes(t *testing.T, c corev1.Container, address string) {
 	}
 }
 
-// ownCertificate: the server filled in the Secret and the caBundle, and applying the
-// manifests again changes neither.
+// ownCertificate checks that the server has filled in the Secret and the caBundle, and that
+// applying the manifests again changes neither.
 func ownCertificate(t *testing.T, k *testkubectl.Kubectl, dir string) {
 	t.Helper()
-	before := kept(t)
+	before := certificateData(t)
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(before["caBundle"]) || !bytes.Equal(before["caBundle"], before["ca.crt"]) {
 		t.Errorf("the APIService trusts %q, the Secret has %q", before["caBundle"], before["ca.crt"])
 	}
 	k.Run(t, "apply", "--server-side", "--validate=strict", "-k", dir)
 	k.Run(t, "apply", "-f", servingCertificate)
-	after := kept(t)
+	after := certificateData(t)
 	for name := range before {
 		if !bytes.Equal(before[name], after[name]) {
-			t.Errorf("%s has changed by applying the manifests again", name)
+			t.Errorf("%s changed when the manifests were applied again", name)
 		}
 	}
 	plane.Available(t, true)
 }
 
-// kept is what the server keeps in the cluster.
-func kept(t *testing.T) map[string][]byte {
+// certificateData returns the contents of the serving certificate's Secret and the APIService's
+// caBundle.
+func certificateData(t *testing.T) map[string][]byte {
 	t.Helper()
 	out := map[string][]byte{}
 	s, err := plane.Admin().Core.CoreV1().Secrets(harness.Namespace).Get(t.Context(), servingSecret, metav1.GetOptions{})
@@ -313,14 +316,14 @@ func kept(t *testing.T) map[string][]byte {
 	}
 	out["caBundle"] = decode(t, bundle)
 	if insecure, _, _ := unstructured.NestedBool(a.Object, "spec", "insecureSkipTLSVerify"); insecure || len(out["tls.crt"]) == 0 {
-		t.Errorf("insecure: %t, the certificate has %d bytes", insecure, len(out["tls.crt"]))
+		t.Errorf("insecureSkipTLSVerify = %t, certificate size = %d; want false and a certificate", insecure, len(out["tls.crt"]))
 	}
 	return out
 }
 
-// use makes the first account and the first object, whose name it returns, as
-// docs/deploy.md says.
-func use(t *testing.T, k *testkubectl.Kubectl) string {
+// createFirstInfra creates an AtprotoRepo and an Infra as docs/deploy.md describes, and returns the
+// Infra's name.
+func createFirstInfra(t *testing.T, k *testkubectl.Kubectl) string {
 	t.Helper()
 	a := plane.PDS.Accounts[0]
 	k.Run(t, "-n", harness.CredentialsNamespace, "create", "secret", "generic", "default.alice",
@@ -339,7 +342,7 @@ spec: {did: %q, pds: %q, default: true, credentialsRef: {name: alice}}
 	return name
 }
 
-// free is an address of loopback on which nobody listens.
+// free returns an unused loopback address.
 func free(t *testing.T) string {
 	t.Helper()
 	addr, err := testport.Free()

@@ -16,12 +16,12 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// kubelet runs the containers of a pod as processes on loopback: with the pod's
-// volumes, variables and service account, and with addresses of this machine.
+// kubelet runs the containers of a pod as local processes. It provides the pod's volumes, variables
+// and service account, and replaces cluster addresses with loopback addresses.
 type kubelet struct {
 	spec    corev1.PodSpec
-	volumes map[string]string // directories, by volume
-	// addresses of this machine in place of the cluster's.
+	volumes map[string]string // the local directory of each volume
+	// addresses replaces cluster addresses with local ones.
 	addresses *strings.Replacer
 }
 
@@ -61,7 +61,7 @@ func (k *kubelet) container(t *testing.T, name string) corev1.Container {
 	return corev1.Container{}
 }
 
-// args of a container, on this machine.
+// args returns a container's arguments with local paths and addresses.
 func (k *kubelet) args(t *testing.T, c corev1.Container) []string {
 	t.Helper()
 	var pairs []string
@@ -69,7 +69,7 @@ func (k *kubelet) args(t *testing.T, c corev1.Container) []string {
 		pairs = append(pairs, "$("+e.Name+")", k.addresses.Replace(e.Value))
 	}
 	for _, m := range c.VolumeMounts {
-		if k.volumes[m.Name] == "" { // of a claim
+		if k.volumes[m.Name] == "" { // The volume comes from a volume claim template.
 			k.volumes[m.Name] = t.TempDir()
 		}
 		pairs = append(pairs, m.MountPath+"/", k.volumes[m.Name]+"/", "="+m.MountPath, "="+k.volumes[m.Name])
@@ -82,7 +82,7 @@ func (k *kubelet) args(t *testing.T, c corev1.Container) []string {
 	return args
 }
 
-// kubeconfig of the pod's service account, with a token as a pod has it.
+// kubeconfig writes a kubeconfig with a token of the pod's service account.
 func (k *kubelet) kubeconfig(t *testing.T) string {
 	t.Helper()
 	hour := int64(60 * 60)
@@ -100,8 +100,8 @@ func (k *kubelet) kubeconfig(t *testing.T) string {
 	return plane.Kubeconfig(t, config)
 }
 
-// overlay is a kustomization of a user: the whole of artifacts/deploy/default, with
-// the Service at an address and a port of loopback.
+// overlay writes a kustomization like a user's. It includes artifacts/deploy/default, and moves the
+// Service to a loopback address and port.
 func overlay(t *testing.T, root, address string, port int) string {
 	t.Helper()
 	dir := t.TempDir()

@@ -24,11 +24,11 @@ const (
 
 type right = authorizationv1.ResourceAttributes
 
-// C37: what the server may do, as the cluster tells it: in its own namespace, in that
-// of the credentials, and anywhere else.
+// C37: TestServersRights checks the server's permissions in its own namespace, in the credentials
+// namespace and elsewhere.
 func TestServersRights(t *testing.T) {
 	k := plane.Kubectl(t)
-	// The rest the plane has applied for its replicas.
+	// The harness has already applied the other RBAC manifests.
 	k.Run(t, "apply", "--server-side", "-f", servingCertificate)
 	list := func(namespace string) string {
 		return k.Run(t, "auth", "can-i", "--list", "--as="+account, "-n", namespace)
@@ -42,8 +42,8 @@ func TestServersRights(t *testing.T) {
 		out := list(namespace)
 		var secrets []string
 		for line := range strings.Lines(out) {
-			if strings.Contains(line, "*") && !strings.Contains(line, "/") { // discovery has paths with a star
-				t.Errorf("%s: a wildcard: %s", namespace, line)
+			if strings.Contains(line, "*") && !strings.Contains(line, "/") { // Discovery paths legitimately contain a wildcard.
+				t.Errorf("%s: unexpected wildcard permission: %s", namespace, line)
 			}
 			if strings.HasPrefix(line, "secrets") {
 				secrets = append(secrets, line)
@@ -80,12 +80,12 @@ func TestServersRights(t *testing.T) {
 		{false, right{Verb: "get", Group: group, Resource: "infras"}},
 	} {
 		if got := may(t, c.right, account, "system:serviceaccounts", "system:serviceaccounts:"+own); got != c.allowed {
-			t.Errorf("may it %+v: %t", c.right, got)
+			t.Errorf("%+v: allowed = %t, want %t", c.right, got, c.allowed)
 		}
 	}
 }
 
-// What the controller may do, as the cluster tells it.
+// TestControllersRights checks the controller's permissions.
 func TestControllersRights(t *testing.T) {
 	const own, coordination, events = harness.Namespace, "coordination.k8s.io", "events.k8s.io"
 	for _, c := range []struct {
@@ -117,12 +117,12 @@ func TestControllersRights(t *testing.T) {
 	} {
 		who := "system:serviceaccount:" + own + ":" + harness.ControllerAccount
 		if got := may(t, c.right, who, "system:serviceaccounts", "system:serviceaccounts:"+own); got != c.allowed {
-			t.Errorf("may the controller %+v: %t", c.right, got)
+			t.Errorf("%+v: allowed = %t, want %t", c.right, got, c.allowed)
 		}
 	}
 }
 
-// sorted is a line of can-i with its verbs in order.
+// sorted sorts the verbs in a line of `kubectl auth can-i --list`.
 func sorted(line string) string {
 	i := strings.LastIndex(line, "[")
 	verbs := strings.Fields(strings.Trim(strings.TrimSpace(line[i:]), "[]"))
@@ -130,8 +130,8 @@ func sorted(line string) string {
 	return line[:i] + "[" + strings.Join(verbs, " ") + "]"
 }
 
-// What the cluster's own roles give of our kinds, once kube-controller-manager has put
-// ours into them.
+// TestUsersRights checks what the cluster's view, edit and admin roles allow after
+// kube-controller-manager has aggregated this API's roles into them.
 func TestUsersRights(t *testing.T) {
 	users := map[string]string{"view": harness.Name(t), "edit": harness.Name(t), "admin": harness.Name(t)}
 	for role, user := range users {
@@ -145,7 +145,8 @@ func TestUsersRights(t *testing.T) {
 		}
 	}
 	users["none"] = harness.Name(t)
-	// The last thing to come is that an administrator may read: by view, and then by edit.
+	// The admin's read permission arrives last, because it is aggregated through view and then
+	// edit.
 	harness.Eventually(t, func(context.Context) error {
 		if !may(t, right{Verb: "create", Group: group, Resource: "atprotorepos"}, users["admin"]) ||
 			!may(t, right{Verb: "create", Group: group, Resource: "infras"}, users["admin"]) ||
@@ -164,7 +165,7 @@ func TestUsersRights(t *testing.T) {
 				"admin": verb != "execute" || resource == "atprotorepos" || strings.HasSuffix(resource, "collections"),
 			} {
 				if got := may(t, right{Verb: verb, Group: group, Resource: resource}, users[user]); got != want {
-					t.Errorf("may %s %s %s: %t", user, verb, resource, got)
+					t.Errorf("%s %s %s: allowed = %t, want %t", user, verb, resource, got, want)
 				}
 			}
 		}
@@ -176,7 +177,7 @@ func TestUsersRights(t *testing.T) {
 	}
 }
 
-// may asks the cluster.
+// may reports whether a SubjectAccessReview allows the request.
 func may(t *testing.T, r right, user string, groups ...string) bool {
 	t.Helper()
 	review, err := plane.Admin().Core.AuthorizationV1().SubjectAccessReviews().Create(t.Context(), &authorizationv1.SubjectAccessReview{

@@ -15,8 +15,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// Requester and provider are killed when the first of several guests is being made, so that
-// the others are at every step before. Once both are back, each contract has one guest.
+// The requester and the provider are killed while the first of several guests is being created, so
+// the other contracts are at various earlier steps. After both restart, each contract has exactly
+// one guest.
 func TestKilledInstallations(t *testing.T) {
 	t.Parallel()
 	install(t)
@@ -24,7 +25,7 @@ func TestKilledInstallations(t *testing.T) {
 	infra := plane.Infra(t, requested(names...))
 	first := contract(t, infra, names[0], func(c *v1alpha1.ComputeContract) error {
 		if c.Status.Attempt == nil {
-			return errors.New("nobody has asked for it")
+			return errors.New("the contract has no attempt yet")
 		}
 		return nil
 	})
@@ -48,14 +49,14 @@ func TestKilledInstallations(t *testing.T) {
 			}
 		}
 		if running := guestProcesses(t, identity(c)); hosted != 1 || len(running) != 1 || c.Status.Attempt.Number != 1 {
-			t.Errorf("%s: %d are hosted, processes %v, attempt %d", name, hosted, running, c.Status.Attempt.Number)
+			t.Errorf("%s: got %d ManagedDeployments, processes %v and attempt %d, want one of each", name, hosted, running, c.Status.Attempt.Number)
 		}
 	}
 }
 
-// While the provider's PDS is away a guest runs on, and its users log in. What is asked for
-// meanwhile, and given back, waits; and comes about once the PDS is there again.
-func TestProvidersPDSAway(t *testing.T) {
+// During an outage of the provider's PDS, a guest keeps running and accepts logins. New requests
+// and releases wait, and complete when the PDS is available again.
+func TestProviderPDSOutage(t *testing.T) {
 	t.Parallel()
 	install(t)
 	k := plugin(t, plane.Kubectl(t))
@@ -70,17 +71,17 @@ func TestProvidersPDSAway(t *testing.T) {
 	comes := contract(t, infra, "comes", inPhase(v1alpha1.ComputeRequesting))
 	contract(t, infra, "goes", inPhase(v1alpha1.ComputeReleasing))
 	if out := k.Run(t, "infra", "ssh", infra, "stays", "--", "hostname"); out != "stays\n" {
-		t.Errorf("without the PDS the guest says %q", out)
+		t.Errorf("hostname during the outage = %q, want stays", out)
 	}
 	plane.PeerLane.Open(t)
 	if now := held(t, infra, "comes"); market.BidKey(now.Status.Attempt.RFP.URI) != identity(comes) {
-		t.Errorf("it was asked for again: %+v", now.Status.Attempt)
+		t.Errorf("the contract got a new rfp: %+v", now.Status.Attempt)
 	}
 	contract(t, infra, "goes", inPhase(v1alpha1.ComputeReleased))
 	noGuest(t, goes)
 	contract(t, infra, "stays", func(c *v1alpha1.ComputeContract) error {
 		if c.Status.Phase != v1alpha1.ComputeHeld || *c.Status.Receipt != *stays.Status.Receipt || c.Status.Endpoint != stays.Status.Endpoint {
-			return fmt.Errorf("another guest, or none: %+v", c.Status)
+			return fmt.Errorf("status = %+v, want the original guest", c.Status)
 		}
 		return nil
 	})

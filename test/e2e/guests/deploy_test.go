@@ -18,10 +18,10 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// secret is the one that docs/deploy.md lets guests have.
+// secret is the name of the Secret that docs/deploy.md allows guests to receive.
 const secret = "front-tls"
 
-// requested makes the contracts of an Infra requested from the beginning.
+// requested gives a new Infra the named contracts in the Requested state.
 func requested(names ...string) func(*v1alpha1.Infra) {
 	return func(o *v1alpha1.Infra) {
 		o.Spec.Contracts = nil
@@ -31,9 +31,8 @@ func requested(names ...string) func(*v1alpha1.Infra) {
 	}
 }
 
-// ACC29-REQUEST-DEPLOY: somebody who has the role edit, and no other, requests a contract by
-// a patch. It gets a guest with its Secret, to which he can log in; and the record tells who
-// hosts it.
+// ACC29-REQUEST-DEPLOY: A user who has only the edit role requests a contract with a patch. The
+// contract gets a guest with its Secret, the user can log in, and the record names the host.
 func TestRequestDeploy(t *testing.T) {
 	t.Parallel()
 	install(t)
@@ -45,24 +44,24 @@ func TestRequestDeploy(t *testing.T) {
 	ed.Run(t, "patch", "infra", name, "--type=json", "-p", `[{"op":"add","path":"/spec/contracts/0/state","value":"Requested"}]`)
 	ed.Run(t, "infra", "wait", name, "--for=contract/web=Deployed", "--timeout=3m")
 	if out := ed.Run(t, "infra", "ssh", name, "web", "--", "uname; cat /run/secrets/infra/token"); out != "Linux\ns3cret" {
-		t.Errorf("the guest says %q", out)
+		t.Errorf("the guest printed %q, want Linux and the Secret's value", out)
 	}
 	c := held(t, name, "web")
 	if o := metav1.GetControllerOf(c); o == nil || o.Kind != "Infra" || o.Name != name {
-		t.Errorf("the ComputeContract is owned by %+v", o)
+		t.Errorf("the ComputeContract is owned by %+v, want the Infra", o)
 	}
 	deployment(t, c, func(d *hostingv1alpha1.ManagedDeployment) error {
-		if d.Status.Phase != hostingv1alpha1.DeploymentReady || d.Spec.Tenant != plane.Account(t, asking).DID {
-			return fmt.Errorf("hosted: %+v", d)
+		if d.Status.Phase != hostingv1alpha1.DeploymentReady || d.Spec.Tenant != plane.Account(t, requesterAccount).DID {
+			return fmt.Errorf("ManagedDeployment = %+v, want it to be Ready for the requester's account", d)
 		}
 		return nil
 	})
-	inRecord(t, name, "deployed", plane.Account(t, bidding).DID)
-	told(t, c.Name, v1alpha1.ReasonAsking, v1alpha1.ReasonAwarded, v1alpha1.ReasonHeld)
+	inRecord(t, name, "deployed", plane.Account(t, bidderAccount).DID)
+	awaitEvents(t, c.Name, v1alpha1.ReasonAsking, v1alpha1.ReasonAwarded, v1alpha1.ReasonHeld)
 }
 
-// told awaits that the cluster has Events of a ComputeContract with these reasons.
-func told(t *testing.T, contract string, reasons ...string) {
+// awaitEvents waits until a ComputeContract has an Event with each of the reasons.
+func awaitEvents(t *testing.T, contract string, reasons ...string) {
 	t.Helper()
 	harness.Eventually(t, func(ctx context.Context) error {
 		list, err := plane.Admin().Core.EventsV1().Events(metav1.NamespaceDefault).List(ctx, metav1.ListOptions{FieldSelector: "regarding.kind=ComputeContract,regarding.name=" + contract})
@@ -78,9 +77,9 @@ func told(t *testing.T, contract string, reasons ...string) {
 	})
 }
 
-// ACC29-DELETE-RELEASES: the guest of a deployed Infra that is deleted goes first. While its
-// provider isn't through with it, the contract is being released, and Infra and record are
-// there. Then they go.
+// ACC29-DELETE-RELEASES: Deleting a deployed Infra ends its guest first. Until the provider has
+// finished, the contract is Releasing and the Infra and its record remain. They are deleted
+// afterwards.
 func TestDeleteReleases(t *testing.T) {
 	t.Parallel()
 	install(t)
@@ -97,7 +96,7 @@ func TestDeleteReleases(t *testing.T) {
 	plane.Kubectl(t).Run(t, "delete", "infra", name, "--wait=false")
 	deployment(t, c, func(d *hostingv1alpha1.ManagedDeployment) error {
 		if d.DeletionTimestamp == nil || !slices.Equal(d.Finalizers, []string{hold}) {
-			return errors.New("the provider isn't through")
+			return errors.New("the provider has not removed its finalizer yet")
 		}
 		return nil
 	})
@@ -107,11 +106,11 @@ func TestDeleteReleases(t *testing.T) {
 	infras := plane.Admin().Infra.SocialwebV1alpha1().Infras()
 	o, err := infras.Get(t.Context(), name, metav1.GetOptions{})
 	if err != nil || !slices.Contains(o.Finalizers, v1alpha1.FinalizerRelease) {
-		t.Errorf("Infra before the contract is released: %v %+v", err, o)
+		t.Errorf("before the release: got %v, %+v; want an Infra with the release finalizer", err, o)
 	}
 	contract(t, name, "web", inPhase(v1alpha1.ComputeReleasing))
-	if r, err := plane.Account(t, asking).Get(t.Context(), harness.InfraCollection, name); err != nil || r == nil {
-		t.Errorf("record before the contract is released: %v %v", r, err)
+	if r, err := plane.Account(t, requesterAccount).Get(t.Context(), harness.InfraCollection, name); err != nil || r == nil {
+		t.Errorf("before the release: record = %v, %v; want it to exist", r, err)
 	}
 	finalizers(`{"op":"remove","path":"/metadata/finalizers/0"}`)
 	gone(t, func(ctx context.Context) error {
@@ -120,9 +119,9 @@ func TestDeleteReleases(t *testing.T) {
 	})
 	_, err = plane.Admin().Infra.SocialwebV1alpha1().ComputeContracts().Get(t.Context(), c.Name, metav1.GetOptions{})
 	if err := harness.IsGone(err); err != nil {
-		t.Errorf("its ComputeContract: %v", err)
+		t.Errorf("the ComputeContract was not deleted: %v", err)
 	}
-	if r, err := plane.Account(t, asking).Get(t.Context(), harness.InfraCollection, name); err != nil || r != nil {
-		t.Errorf("its record: %v %v", r, err)
+	if r, err := plane.Account(t, requesterAccount).Get(t.Context(), harness.InfraCollection, name); err != nil || r != nil {
+		t.Errorf("record = %v, %v; want it to be deleted", r, err)
 	}
 }

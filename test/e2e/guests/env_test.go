@@ -21,7 +21,7 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// plugin is kubectl with its plugin `kubectl infra`.
+// plugin returns a kubectl that can run `kubectl infra`.
 func plugin(t *testing.T, k *testkubectl.Kubectl) *testkubectl.Kubectl {
 	t.Helper()
 	root, err := testkubectl.ModuleRoot()
@@ -31,7 +31,7 @@ func plugin(t *testing.T, k *testkubectl.Kubectl) *testkubectl.Kubectl {
 	return k.With("PATH=" + filepath.Join(root, "bin") + ":" + os.Getenv("PATH"))
 }
 
-// editor is that of a user of the test's own, who has the cluster's role edit.
+// editor returns a kubectl for a new user who has the cluster's edit role.
 func editor(t *testing.T) *testkubectl.Kubectl {
 	t.Helper()
 	user := harness.Name(t)
@@ -43,13 +43,13 @@ func deployments() hosting.ManagedDeploymentInterface {
 	return plane.Admin().Hosting.HostingV1alpha1().ManagedDeployments()
 }
 
-// contract waits until the ComputeContract of an Infra's contract is as it should be.
-func contract(t *testing.T, infra, name string, ask func(*v1alpha1.ComputeContract) error) *v1alpha1.ComputeContract {
+// contract waits until check returns nil for the ComputeContract of an Infra's contract.
+func contract(t *testing.T, infra, name string, check func(*v1alpha1.ComputeContract) error) *v1alpha1.ComputeContract {
 	t.Helper()
-	return harness.Await(t, plane.Admin().Infra.SocialwebV1alpha1().ComputeContracts().Watch, "infra-"+infra+"-"+name, ask)
+	return harness.Await(t, plane.Admin().Infra.SocialwebV1alpha1().ComputeContracts().Watch, "infra-"+infra+"-"+name, check)
 }
 
-// held is a ComputeContract once it has its guest.
+// held waits until a ComputeContract has its guest, and returns the ComputeContract.
 func held(t *testing.T, infra, name string) *v1alpha1.ComputeContract {
 	t.Helper()
 	return contract(t, infra, name, inPhase(v1alpha1.ComputeHeld))
@@ -58,22 +58,22 @@ func held(t *testing.T, infra, name string) *v1alpha1.ComputeContract {
 func inPhase(want v1alpha1.ComputeContractPhase) func(*v1alpha1.ComputeContract) error {
 	return func(c *v1alpha1.ComputeContract) error {
 		if c.Status.Phase != want {
-			return fmt.Errorf("it is %s (%s), not %s", c.Status.Phase, c.Status.Message, want)
+			return fmt.Errorf("phase = %s (%s), want %s", c.Status.Phase, c.Status.Message, want)
 		}
 		return nil
 	}
 }
 
-// identity by which the provider knows the guest of a contract.
+// identity returns the name by which the provider identifies a contract's guest.
 func identity(c *v1alpha1.ComputeContract) string { return market.BidKey(c.Status.Attempt.RFP.URI) }
 
-// deployment waits until what is hosted for a contract is as it should be.
-func deployment(t *testing.T, c *v1alpha1.ComputeContract, ask func(*hostingv1alpha1.ManagedDeployment) error) *hostingv1alpha1.ManagedDeployment {
+// deployment waits until check returns nil for a contract's ManagedDeployment.
+func deployment(t *testing.T, c *v1alpha1.ComputeContract, check func(*hostingv1alpha1.ManagedDeployment) error) *hostingv1alpha1.ManagedDeployment {
 	t.Helper()
-	return harness.Await(t, deployments().Watch, identity(c), ask)
+	return harness.Await(t, deployments().Watch, identity(c), check)
 }
 
-// guestProcesses are those that run a guest of an identity on this machine.
+// guestProcesses returns the /proc paths of the local processes that run a guest.
 func guestProcesses(t *testing.T, identity string) (all []string) {
 	t.Helper()
 	lines, err := filepath.Glob("/proc/[0-9]*/cmdline")
@@ -82,14 +82,15 @@ func guestProcesses(t *testing.T, identity string) (all []string) {
 	}
 	of := "\x00sandbox\x00--dir\x00" + filepath.Join(guestsDir(), "deployments", "default", identity) + "/"
 	for _, path := range lines {
-		if line, err := os.ReadFile(path); err == nil && strings.Contains(string(line), of) { // else it has ended
+		if line, err := os.ReadFile(path); err == nil && strings.Contains(string(line), of) { // A read error means that the process has exited.
 			all = append(all, path)
 		}
 	}
 	return all
 }
 
-// noGuest waits until nothing of a contract's guest is left with its provider.
+// noGuest waits until a contract's ManagedDeployment is deleted, and checks that its guest has
+// stopped.
 func noGuest(t *testing.T, c *v1alpha1.ComputeContract) {
 	t.Helper()
 	gone(t, func(ctx context.Context) error {
@@ -101,16 +102,16 @@ func noGuest(t *testing.T, c *v1alpha1.ComputeContract) {
 	}
 }
 
-// gone waits until a GET finds nothing.
+// gone waits until get returns NotFound.
 func gone(t *testing.T, get func(context.Context) error) {
 	t.Helper()
 	harness.Eventually(t, func(ctx context.Context) error { return harness.IsGone(get(ctx)) })
 }
 
-// inRecord waits until a record's status tells a contract's phase, and who has won it.
+// inRecord waits until a record's status has a contract with the given phase and winner.
 func inRecord(t *testing.T, rkey, phase, winner string) {
 	t.Helper()
-	alice := plane.Account(t, asking)
+	alice := plane.Account(t, requesterAccount)
 	harness.Eventually(t, func(ctx context.Context) error {
 		r, err := alice.Get(ctx, harness.InfraCollection, rkey)
 		if err != nil {

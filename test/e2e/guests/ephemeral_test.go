@@ -17,8 +17,8 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// ttl of an EphemeralInfra whose deadline is waited for. leftAtFirst of it is ahead when its
-// record is written.
+// ttl is the lifetime of the test's EphemeralInfra. leftAtFirst is the time that remains when the
+// first record is written.
 const (
 	ttl         = 120 * time.Second
 	leftAtFirst = 30 * time.Second
@@ -28,13 +28,13 @@ func ephemeralInfras() typed.EphemeralInfraInterface {
 	return plane.Admin().Infra.SocialwebV1alpha1().EphemeralInfras()
 }
 
-// ACC29-EPHEMERAL-END: at its deadline the guest of an EphemeralInfra goes, and then the
-// object with its record. The record is written by another client, with a createdAt that is
-// most of its ttl ago; where the guest came too late, there is another with more time.
+// ACC29-EPHEMERAL-END: At its deadline, an EphemeralInfra's guest ends, and then the object and its
+// record are deleted. The test writes the record directly, with a backdated createdAt. If the guest
+// is not ready before the deadline, the test retries with more time.
 func TestEphemeralEnd(t *testing.T) {
 	t.Parallel()
 	install(t)
-	alice := plane.Account(t, asking)
+	alice := plane.Account(t, requesterAccount)
 	var o *v1alpha1.EphemeralInfra
 	for left := leftAtFirst; ; left *= 2 {
 		if left > ttl {
@@ -48,7 +48,7 @@ func TestEphemeralEnd(t *testing.T) {
 		})
 		o = harness.Await(t, ephemeralInfras().Watch, name, func(o *v1alpha1.EphemeralInfra) error {
 			if !late(o) && o.Status.Phase != v1alpha1.PhaseDeployed {
-				return fmt.Errorf("it is %s: %s", o.Status.Phase, o.Status.Contracts)
+				return fmt.Errorf("phase = %s, contracts = %s; want Deployed", o.Status.Phase, o.Status.Contracts)
 			}
 			return nil
 		})
@@ -65,21 +65,21 @@ func TestEphemeralEnd(t *testing.T) {
 		return err
 	})
 	if time.Now().Before(o.Status.ExpiresAt.Time) {
-		t.Errorf("it is gone before %s", o.Status.ExpiresAt)
+		t.Errorf("the EphemeralInfra was deleted before its deadline %s", o.Status.ExpiresAt)
 	}
 	noGuest(t, c)
 	if r, err := alice.Get(t.Context(), harness.EphemeralInfraCollection, o.Name); err != nil || r != nil {
-		t.Errorf("its record: %v %v", r, err)
+		t.Errorf("record = %v, %v; want it to be deleted", r, err)
 	}
 }
 
-// late says whether the deadline was there first.
+// late reports whether the deadline has already passed.
 func late(o *v1alpha1.EphemeralInfra) bool {
 	return o.Status.EndedAt != nil || o.DeletionTimestamp != nil || meta.IsStatusConditionTrue(o.Status.Conditions, v1alpha1.ConditionExpiredAtFirstSight)
 }
 
-// A guest that powers itself off has done its work: its contract is complete, and with it the
-// EphemeralInfra, long before the deadline. What it has printed can be read afterwards.
+// When a guest powers itself off, its contract and its EphemeralInfra complete before the deadline.
+// The guest's log is still readable afterwards.
 func TestPowerOffCompletes(t *testing.T) {
 	t.Parallel()
 	install(t)
@@ -99,7 +99,7 @@ spec:
 `, "apply", "-f", "-")
 	o := harness.Await(t, ephemeralInfras().Watch, name, func(o *v1alpha1.EphemeralInfra) error {
 		if o.Status.EndedAt == nil {
-			return fmt.Errorf("it is %s: %s", o.Status.Phase, o.Status.Contracts)
+			return fmt.Errorf("phase = %s, contracts = %s; want it to have ended", o.Status.Phase, o.Status.Contracts)
 		}
 		return nil
 	})
@@ -108,11 +108,11 @@ spec:
 	}
 	c, err := plane.Admin().Infra.SocialwebV1alpha1().ComputeContracts().Get(t.Context(), "einfra-"+name+"-job", metav1.GetOptions{})
 	if err != nil || c.Status.Phase != v1alpha1.ComputeReleased || c.Status.ExitCode == nil || *c.Status.ExitCode != 0 {
-		t.Fatalf("its ComputeContract: %v %+v", err, c)
+		t.Fatalf("ComputeContract: got %v, %+v; want Released with exit code 0", err, c)
 	}
 	noGuest(t, c)
 	if log := ed.Run(t, "infra", "logs", "einf/"+name, "job"); !strings.Contains(log, "the work is done\n") {
-		t.Errorf("log: %q", log)
+		t.Errorf("log = %q, want the script's output", log)
 	}
 	ed.Run(t, "delete", "einf", name)
 }

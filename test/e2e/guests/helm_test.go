@@ -52,7 +52,8 @@ func (r release) succeeds(command string, args ...string) {
 	}
 }
 
-// fails requires the verdict Failed, which a timeout does not have.
+// fails checks that a helm command reports the status Failed with the given cause. A timeout does
+// not count.
 func (r release) fails(cause, command string, args ...string) {
 	r.t.Helper()
 	err := r.helm(command, args...)

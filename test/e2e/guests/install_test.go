@@ -16,38 +16,39 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// installations of the plane: the first test makes them.
+// installations holds the two installations. The first call of install creates them.
 var installations struct {
 	sync.Once
 	ready               bool
 	requester, provider *harness.Controller
 }
 
-// install returns once both are there and the offer is published.
+// install returns once both installations are running and the offer is published.
 func install(t *testing.T) {
 	t.Helper()
 	installations.Do(func() {
 		as := commands(t)
-		plane.NewRepo(t, "provider", plane.Account(t, bidding), plane.AtPeer(t))
-		market := []string{"--plc-url=" + plane.PDS.PLCURL, "--allow-private-pds"} // all is on loopback
+		plane.NewRepo(t, "provider", plane.Account(t, bidderAccount), plane.AtPeer(t))
+		market := []string{"--plc-url=" + plane.PDS.PLCURL, "--allow-private-pds"} // Every service is on loopback.
 		as("Ask for compute", 2)
 		installations.requester = plane.NewController("requester", plane.AccountKubeconfig(t, harness.ControllerAccount), append(market,
-			"--controllers=deployments,requester", "--bidders="+plane.Account(t, bidding).DID, "--allow-private-guests")...)
+			"--controllers=deployments,requester", "--bidders="+plane.Account(t, bidderAccount).DID, "--allow-private-guests")...)
 		as("Offer compute", 2)
 		installations.provider = plane.NewController("provider", filepath.Join(plane.Dir(), "provider.kubeconfig"), append(market,
 			"--leader-elect-resource-namespace=infra-hosting", "--controllers=bidder,hosting",
-			"--local-guests-dir="+guestsDir(), "--local-guests-for="+plane.Account(t, asking).DID)...)
+			"--local-guests-dir="+guestsDir(), "--local-guests-for="+plane.Account(t, requesterAccount).DID)...)
 		offer(t)
 		installations.ready = true
 	})
 	if !installations.ready {
-		t.Fatal("the installations aren't there: the first test says why")
+		t.Fatal("the installations failed to start: see the first failed test")
 	}
 }
 
 func guestsDir() string { return filepath.Join(plane.Dir(), "guests") }
 
-// commands runs the first blocks of them in a section of docs/deploy.md, as they stand there.
+// commands returns a function that runs the first command blocks in a section of docs/deploy.md,
+// unchanged.
 func commands(t *testing.T) func(section string, blocks int) {
 	t.Helper()
 	doc, err := os.ReadFile("../../../docs/deploy.md")
@@ -69,7 +70,7 @@ func commands(t *testing.T) func(section string, blocks int) {
 	}
 }
 
-// offer guests to the requester's account, as docs/deploy.md does.
+// offer creates a ComputeOffer for the requester's account, as docs/deploy.md describes.
 func offer(t *testing.T) {
 	t.Helper()
 	plane.Kubectl(t).RunIn(t, `apiVersion: hosting.socialweb.computer/v1alpha1
@@ -80,12 +81,13 @@ spec:
   provider: local
   images: [{name: this-machine}]
   guestsPerRequester: 100
-  requesters: ["`+plane.Account(t, asking).DID+`"]
+  requesters: ["`+plane.Account(t, requesterAccount).DID+`"]
 `, "apply", "-f", "-")
 	plane.Kubectl(t).Run(t, "wait", "--for=condition="+hostingv1alpha1.ConditionReady, "computeoffer/local", "--timeout=3m")
 }
 
-// endGuests ends those that failed tests have left: they outlive their controller.
+// endGuests stops any guests that failed tests left behind, because guests outlive their
+// controller.
 func endGuests(p *harness.Plane) error {
 	here, err := local.New(supervisor.Config{Dir: filepath.Join(p.Dir(), "guests"), Agent: "infra-guest", StopGuestsOnExit: true})
 	if err != nil {

@@ -9,22 +9,22 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// The accounts: who asks is the owner of the default repository, who bids is at another PDS.
+// The requester's account owns the default repository. The bidder's account is on another PDS.
 const (
-	asking  = "alice"
-	bidding = "bob"
+	requesterAccount = "alice"
+	bidderAccount    = "bob"
 )
 
 var plane *harness.Plane
 
 func TestMain(m *testing.M) {
-	// They wait far more than they work. (A flag on the command line wins.)
+	// These tests mostly wait, so run many in parallel. A command-line flag overrides this.
 	if err := flag.Set("test.parallel", "12"); err != nil {
 		panic(err)
 	}
 	harness.Main(m, &plane, harness.Options{
-		Peers: []string{bidding}, Hosting: true,
-		// It makes the token of the provider's kubeconfig.
+		Peers: []string{bidderAccount}, Hosting: true,
+		// This controller creates the token for the provider's kubeconfig.
 		ControllerManagerFlags: []string{"--controllers=serviceaccount-token-controller"},
 		AtEnd:                  endGuests,
 	})

@@ -10,8 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// What docs/deploy.md has done before an installation is taken away ends every guest, while
-// the requester is there to tell. (No other test runs meanwhile.)
+// The first uninstall step in docs/deploy.md ends every guest while the requester is still running.
+// This test must not run in parallel with others.
 func TestUninstallReleases(t *testing.T) {
 	install(t)
 	contracts := plane.Admin().Infra.SocialwebV1alpha1().ComputeContracts()
@@ -25,6 +25,6 @@ func TestUninstallReleases(t *testing.T) {
 		noGuest(t, c)
 	}
 	if left, err := contracts.List(t.Context(), metav1.ListOptions{}); err != nil || len(left.Items) > 0 {
-		t.Errorf("contracts are left: %v %+v", err, left)
+		t.Errorf("remaining contracts: got %v, %+v; want none", err, left)
 	}
 }

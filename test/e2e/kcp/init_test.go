@@ -13,13 +13,13 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// From an empty workspace to one that others can bind to: everything that is missing on
-// the way is named with its remedy before anything is written, a second run changes
-// nothing, and what others added stays.
+// TestInit sets up an empty workspace so that others can bind its export. Each missing prerequisite
+// is reported with a remedy before anything is written. A second run changes nothing, and preserves
+// the fields of other managers.
 func TestInit(t *testing.T) {
 	t.Parallel()
 	p := newProvider(t)
-	url := p.door + "/services/infra"
+	url := p.baseURL + "/services/infra"
 	apis := []string{
 		"apiresourceschemas.apis.kcp.io/v1alpha1=APIResourceSchema", "apiexportendpointslices.apis.kcp.io/v1alpha1=APIExportEndpointSlice",
 		"apiexports.apis.kcp.io/v1alpha2=APIExport", "workspacetypes.tenancy.kcp.io/v1alpha1=WorkspaceType",
@@ -31,7 +31,7 @@ func TestInit(t *testing.T) {
 	define(t, p.k, "cachedresources.cache.kcp.io/v1alpha1=CachedResource")
 	if out := p.ok("--dry-run", "--url="+url); !strings.Contains(out, "? cannot determine whether "+url+" begins with the shards' virtual workspace URLs") ||
 		strings.Count(out, " created (dry run)\n") != p.objects() {
-		t.Errorf("a dry run without shards said\n%s", out)
+		t.Errorf("a dry run without shards printed unexpected output:\n%s", out)
 	}
 
 	define(t, p.k, "shards.core.kcp.io/v1alpha1=Shard")
@@ -41,7 +41,7 @@ func TestInit(t *testing.T) {
 	open := p.open()
 	p.shard("root", open)
 	p.refused("accepts unauthenticated requests: it returned 200 OK without a shard certificate", "--kcp-shard-client-ca-file").with(open)
-	p.shard("root", p.door)
+	p.shard("root", p.baseURL)
 	if out := p.k.Fails(t, "", "get", "crd", "infraendpointslices.kcp.socialweb.computer"); !strings.Contains(out, "NotFound") {
 		t.Errorf("something was written: %s", out)
 	}
@@ -56,7 +56,7 @@ func TestInit(t *testing.T) {
 		}
 	}
 	if n := strings.Count(out, " created\n"); n != p.objects() {
-		t.Errorf("%d objects were created:\n%s", n, out)
+		t.Errorf("%d objects were created, want every manifest:\n%s", n, out)
 	}
 	p.status("cachedresource/infraendpointslices", `{"conditions": [{"type": "ResourceValid", "status": "True"}, {"type": "IdentityValid", "status": "True"},
 		{"type": "ReplicationStarted", "status": "False", "reason": "Later", "message": "the cache server is away"}]}`)
@@ -66,13 +66,13 @@ func TestInit(t *testing.T) {
 	}
 	p.status("cachedresource/infraendpointslices", `{"phase": "Ready", "conditions": [{"type": "ReplicationStarted", "status": "True"},
 		{"type": "ResourceValid", "status": "True"}, {"type": "IdentityValid", "status": "True"}]}`)
-	p.again(url)
-	p.tried(url)
+	p.checkReruns(url)
+	p.checkShardCertificates(url)
 }
 
-// again: with everything in order a second run changes nothing, another URL changes what
-// tells it, and what others own stays or is asked for.
-func (p *provider) again(url string) {
+// checkReruns checks that a second run changes nothing, that a new URL changes only the endpoint
+// slice, and that fields of other managers are overwritten only with --force-conflicts.
+func (p *provider) checkReruns(url string) {
 	p.Helper()
 	others := `{"apiVersion": "apis.kcp.io/v1alpha2", "kind": "APIExport", "metadata": {"name": "computecontracts", "labels": {"team": "a"}}, "spec": {
 		"resources": [{"name": "widgets", "group": "example.com", "schema": "v1.widgets.example.com"}],
@@ -81,16 +81,16 @@ func (p *provider) again(url string) {
 	all := p.ok("--url=" + url)
 	if n := strings.Count(all, " unchanged\n"); n != p.objects() || strings.Count(all, "\n") != n+3 || !strings.HasSuffix(all, "workspaces can bind computecontracts\n") ||
 		!strings.Contains(all, "? did not check whether "+url+" accepts shards") || !strings.Contains(all, "--dry-run --shard-client-cert-file=FILE --shard-client-key-file=FILE") {
-		p.Errorf("a second run said\n%s", all)
+		p.Errorf("a second run printed unexpected output:\n%s", all)
 	}
 	if out := p.ok("--url="+url, "--dry-run"); strings.Count(out, " unchanged (dry run)\n") != p.objects() {
-		p.Errorf("a dry run said\n%s", out)
+		p.Errorf("a dry run printed unexpected output:\n%s", out)
 	}
 	p.shard("eu", "https://127.0.0.2:1")
 	out := p.ok("--url="+url, "--url=https://127.0.0.2:1/services/infra")
 	if !strings.Contains(out, "infraendpointslice.kcp.socialweb.computer/infra configured\n") || strings.Count(out, " unchanged\n") != p.objects()-1 ||
 		!strings.Contains(out, "? https://127.0.0.2:1/services/infra is unreachable from here") {
-		p.Errorf("with another URL it said\n%s", out)
+		p.Errorf("a run with another URL printed unexpected output:\n%s", out)
 	}
 	p.k.Run(p.T, "delete", "shards.core.kcp.io", "eu")
 
@@ -98,7 +98,7 @@ func (p *provider) again(url string) {
 		return p.k.Run(p.T, "get", "apiexports", "computecontracts", "-o", "jsonpath={.metadata.labels.team} {.spec.resources[*].name} {.spec.permissionClaims[*].verbs}")
 	}
 	if got := get(); !strings.HasPrefix(got, "a ") || !strings.Contains(got, "widgets") || !strings.HasSuffix(got, `["get"] ["get"]`) {
-		p.Errorf("what others added is %s", got)
+		p.Errorf("the export has %s, want the other manager's label, resource and claim", got)
 	}
 	p.k.RunIn(p.T, strings.ReplaceAll(others, `"configmaps", "verbs": ["get"]`, `"secrets", "verbs": ["get", "list"]`),
 		"apply", "--server-side", "--field-manager=other", "--force-conflicts", "-f", "-")
@@ -107,14 +107,14 @@ func (p *provider) again(url string) {
 		p.Error(out)
 	}
 	if got := get(); !strings.HasSuffix(got, `["get"]`) {
-		p.Errorf("the claims are %s", got)
+		p.Errorf("the export has %s, want the claim's verbs to be restored", got)
 	}
-	p.upgraded(url)
-	p.exports(url)
+	p.checkUpgrade(url)
+	p.checkForeignExports(url)
 }
 
-// upgraded: an export with the schemas of an earlier version gets the new ones.
-func (p *provider) upgraded(url string) {
+// checkUpgrade checks that an export with schemas from an earlier version gets the new schemas.
+func (p *provider) checkUpgrade(url string) {
 	p.Helper()
 	export, err := kcp.Files.ReadFile("apiexport.yaml")
 	if err != nil {
@@ -129,15 +129,16 @@ func (p *provider) upgraded(url string) {
 		p.Fatal("the schemas are the same")
 	}
 	if out := p.ok("--url=" + url); strings.Count(out, " unchanged\n") != p.objects()-1 || !strings.Contains(out, "apiexport.apis.kcp.io/computecontracts configured\n") {
-		p.Errorf("the upgrade said\n%s", out)
+		p.Errorf("the upgrade printed unexpected output:\n%s", out)
 	}
 	if got := schemas(); got != now {
-		p.Errorf("the schemas are %s, they were %s", got, now)
+		p.Errorf("schemas = %s, want %s", got, now)
 	}
 }
 
-// exports of others, of one name each, are left alone.
-func (p *provider) exports(url string) {
+// checkForeignExports checks that init does not modify a conflicting export that has the requested
+// name.
+func (p *provider) checkForeignExports(url string) {
 	p.Helper()
 	const export = `{"apiVersion": "apis.kcp.io/v1alpha2", "kind": "APIExport", "metadata": {"name": %q}, "spec": {"resources": [
 		{"name": %q, "group": %q, "schema": "v1.x", "storage": %s}]}}`
@@ -155,32 +156,34 @@ func (p *provider) exports(url string) {
 			p.Errorf("%s was written", name)
 		}
 		if out := p.k.Run(p.T, "get", "clusterroles", "-o", "name"); strings.Contains(out, "/"+name+"-") {
-			p.Errorf("of %s there is\n%s", name, out)
+			p.Errorf("a ClusterRole was created for %s:\n%s", name, out)
 		}
 	}
 }
 
-// tried: with a shard's certificate the door is opened, with another it isn't.
-func (p *provider) tried(url string) {
+// checkShardCertificates checks that the shard endpoint accepts a shard's certificate and rejects
+// others.
+func (p *provider) checkShardCertificates(url string) {
 	p.Helper()
-	stranger, err := harness.NewAuthority("nobody")
+	untrusted, err := harness.NewAuthority("nobody")
 	if err != nil {
 		p.Fatal(err)
 	}
-	shard := p.shows(shardAuthority, "system:kcp:shard:root")
-	p.refused(`does not accept the certificate of "system:kcp:shard:root" as a shard certificate`, `the CA "nobody"`).with(url, p.shows(stranger, "system:kcp:shard:root")...)
-	p.refused(`does not accept the certificate of "admin" as a shard certificate`, "--kcp-shard-allowed-names").with(url, p.shows(shardAuthority, "admin")...)
+	shard := p.certificateFlags(shardAuthority, "system:kcp:shard:root")
+	p.refused(`does not accept the certificate of "system:kcp:shard:root" as a shard certificate`, `the CA "nobody"`).with(url, p.certificateFlags(untrusted, "system:kcp:shard:root")...)
+	p.refused(`does not accept the certificate of "admin" as a shard certificate`, "--kcp-shard-allowed-names").with(url, p.certificateFlags(shardAuthority, "admin")...)
 	if out := p.ok(append(shard, "--url="+url)...); strings.Contains(out, "\n? ") {
-		p.Errorf("with a shard's certificate it said\n%s", out)
+		p.Errorf("a check was inconclusive despite a shard certificate:\n%s", out)
 	}
-	// Another prefix shows without a certificate, and with one.
-	other := p.door + "/services/other"
+	// A wrong path prefix is detected both without and with a certificate.
+	other := p.baseURL + "/services/other"
 	p.refused(other+" points to a Kubernetes API server that has no shard endpoint there", `--kcp-path-prefix="/services/other"`).with(other)
 	p.refused(`this server recognizes the shard "system:kcp:shard:root", but its shard endpoint is not at `+other, `--kcp-path-prefix="/services/other"`).with(other, shard...)
 }
 
-// shows are the flags of a certificate that a shard has.
-func (p *provider) shows(a *harness.Authority, name string) []string {
+// certificateFlags issues a client certificate and returns the flags that pass it as the shard
+// certificate.
+func (p *provider) certificateFlags(a *harness.Authority, name string) []string {
 	p.Helper()
 	pair, err := a.Client(name, "system:masters")
 	if err != nil {

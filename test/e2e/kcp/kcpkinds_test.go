@@ -13,7 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// permissive is a definition of one of kcp's kinds.
+// permissive is the template of a CustomResourceDefinition that accepts any content for one of
+// kcp's kinds.
 const permissive = `apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata: {name: %[1]s.%[2]s}
@@ -38,7 +39,8 @@ spec:
 ---
 `
 
-// lists of an APIExport are merged by their keys, and a storage has a default.
+// lists contains the schemas of an APIExport's lists. As in kcp, they are merged by key, and
+// storage has a default.
 const lists = `
   resources: {
     type: array, x-kubernetes-list-type: map, x-kubernetes-list-map-keys: [name, group],
@@ -51,7 +53,8 @@ const lists = `
       group: {type: string, default: ""}, resource: {type: string}}}}
 `
 
-// define kinds of kcp, as PLURAL.GROUP/VERSION=KIND.
+// define creates CustomResourceDefinitions for kcp's kinds, which are given as
+// PLURAL.GROUP/VERSION=KIND.
 func define(t *testing.T, k *testkubectl.Kubectl, kinds ...string) {
 	t.Helper()
 	var text strings.Builder
@@ -71,7 +74,7 @@ func define(t *testing.T, k *testkubectl.Kubectl, kinds ...string) {
 	}
 	k.RunIn(t, text.String(), "apply", "-f", "-")
 	k.Run(t, wait...)
-	for path, plurals := range versions { // discovery comes a moment later
+	for path, plurals := range versions { // Discovery lags behind the Established condition.
 		harness.Eventually(t, func(ctx context.Context) error {
 			out, err := plane.Admin().Core.Discovery().RESTClient().Get().AbsPath(path).DoRaw(ctx)
 			for _, plural := range plurals {

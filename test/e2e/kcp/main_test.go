@@ -12,18 +12,18 @@ import (
 
 var plane *harness.Plane
 
-// doorAuthority signs what the replica serves with at its door for shards, which has the
-// name localhost; shardAuthority what shards show there.
-var doorAuthority, shardAuthority *harness.Authority
+// endpointAuthority signs the serving certificate of the shard endpoint, which is for localhost.
+// shardAuthority signs the shards' client certificates.
+var endpointAuthority, shardAuthority *harness.Authority
 
 func TestMain(m *testing.M) {
 	var pair harness.Pair
 	var err error
 	if shardAuthority, err = harness.NewAuthority("shards"); err == nil {
-		doorAuthority, err = harness.NewAuthority("door")
+		endpointAuthority, err = harness.NewAuthority("door")
 	}
 	if err == nil {
-		pair, err = doorAuthority.Serving("localhost", "127.0.0.1")
+		pair, err = endpointAuthority.Serving("localhost", "127.0.0.1")
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

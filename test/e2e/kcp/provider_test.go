@@ -17,12 +17,12 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// provider is a workspace to be set up.
+// provider is a provider workspace for the test to set up.
 type provider struct {
 	*testing.T
-	k    *testkubectl.Kubectl
-	door string // base URL of the replica, as shards reach it
-	args []string
+	k       *testkubectl.Kubectl
+	baseURL string // base URL of the replica, as shards reach it
+	args    []string
 }
 
 func newProvider(t *testing.T) *provider {
@@ -30,19 +30,19 @@ func newProvider(t *testing.T) *provider {
 	lane := harness.NewLane(t, "https://"+plane.Replicas[0].Addr)
 	lane.Open(t)
 	authorities := filepath.Join(t.TempDir(), "door.crt")
-	if err := os.WriteFile(authorities, doorAuthority.PEM, 0o600); err != nil {
+	if err := os.WriteFile(authorities, endpointAuthority.PEM, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return &provider{
-		T: t, k: plane.Kubectl(t), door: "https://localhost" + lane.Addr[strings.LastIndex(lane.Addr, ":"):],
+		T: t, k: plane.Kubectl(t), baseURL: "https://localhost" + lane.Addr[strings.LastIndex(lane.Addr, ":"):],
 		args: []string{"kcp", "init", "--url-ca-file=" + authorities},
 	}
 }
 
-// open is a server that lets everybody in.
+// open starts a server that accepts every request, and returns its URL.
 func (p *provider) open() string {
 	p.Helper()
-	pair, err := doorAuthority.Serving("127.0.0.1")
+	pair, err := endpointAuthority.Serving("127.0.0.1")
 	if err != nil {
 		p.Fatal(err)
 	}
@@ -57,7 +57,7 @@ func (p *provider) open() string {
 	return s.URL
 }
 
-// objects is how many of them a provider workspace gets.
+// objects returns the number of objects that init applies.
 func (p *provider) objects() int {
 	all, err := kcp.Provider()
 	if err != nil {
@@ -72,7 +72,7 @@ func (p *provider) shard(name, url string) {
 		"apply", "--server-side", "-f", "-")
 }
 
-// status as kcp's controllers write it.
+// status patches an object's status, as kcp's controllers would.
 func (p *provider) status(object, status string) {
 	p.Helper()
 	p.k.Run(p.T, "patch", object, "--subresource=status", "--type=merge", "-p", `{"status": `+status+`}`)
@@ -96,7 +96,7 @@ func (p *provider) fails(args ...string) string {
 	return out
 }
 
-// refusal of an init that writes nothing, with what it says.
+// refusal describes a run of init that must write nothing and print the wanted messages.
 type refusal struct {
 	p    *provider
 	want []string
@@ -114,7 +114,7 @@ func (r refusal) with(url string, args ...string) {
 	}
 	for _, done := range []string{" created\n", " configured\n", " unchanged\n"} {
 		if strings.Contains(out, done) {
-			r.p.Errorf("it wrote:\n%s", out)
+			r.p.Errorf("init applied objects, want none:\n%s", out)
 		}
 	}
 }

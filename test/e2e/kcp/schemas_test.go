@@ -19,12 +19,12 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// Of each schema kcp makes a CustomResourceDefinition. As such they take every example,
-// field by field, and nothing that isn't in the types.
+// kcp turns each schema into a CustomResourceDefinition. These definitions must accept every field
+// of the examples, and reject fields and values that the Go types do not allow.
 func TestSchemas(t *testing.T) {
 	t.Parallel()
 	k := plane.Kubectl(t)
-	k.Run(t, "delete", "apiservice", harness.APIServiceName) // it hides definitions of the group
+	k.Run(t, "delete", "apiservice", harness.APIServiceName) // The APIService would hide the CustomResourceDefinitions of its group.
 	var text []string
 	names := []string{"wait", "--for=condition=Established", "--timeout=3m"}
 	for _, crd := range definitions(t) {
@@ -37,7 +37,7 @@ func TestSchemas(t *testing.T) {
 	}
 	k.RunIn(t, strings.Join(text, "\n---\n"), "create", "-f", "-")
 	k.Run(t, names...)
-	harness.Eventually(t, func(ctx context.Context) error { // kube-apiserver puts an APIService of its own there
+	harness.Eventually(t, func(ctx context.Context) error { // Wait for kube-apiserver to register its own APIService.
 		out, err := plane.Admin().Core.Discovery().RESTClient().Get().AbsPath("/apis/" + v1alpha1.SchemeGroupVersion.String()).DoRaw(ctx)
 		if n := strings.Count(string(out), `/status"`); err == nil && n != len(text) {
 			err = fmt.Errorf("%d kinds are served", n)
@@ -56,7 +56,7 @@ func TestSchemas(t *testing.T) {
 		}
 	}
 	if len(kinds) != len(text) {
-		t.Errorf("examples of %v, %d kinds", kinds, len(text))
+		t.Errorf("the examples cover %v, want %d kinds", kinds, len(text))
 	}
 	const infra = `{"apiVersion": "socialweb.computer/v1alpha1", "kind": "Infra", "metadata": {"name": "wrong"}, "spec": {"contracts": [{"name": "a", %s}]}}`
 	for field, want := range map[string]string{
@@ -65,18 +65,18 @@ func TestSchemas(t *testing.T) {
 		`"state": "Bought"`:         "spec.contracts[0].state",
 	} {
 		if out := k.Fails(t, fmt.Sprintf(infra, field), "create", "--validate=strict", "-f", "-"); !strings.Contains(out, want) {
-			t.Errorf("%s: %s", field, out)
+			t.Errorf("%s: got %s, want an error containing %s", field, out, want)
 		}
 	}
-	harness.Eventually(t, func(context.Context) error { // the merged OpenAPI comes later
+	harness.Eventually(t, func(context.Context) error { // The merged OpenAPI document is updated later.
 		if r := k.Do(t, "", "explain", "infra.spec.contracts.policy"); !strings.Contains(r.Out, "policy is the name of the policy that chooses among the bids") {
-			return fmt.Errorf("it explains %s%s", r.Out, r.Err)
+			return fmt.Errorf("kubectl explain printed %s%s, want the field's description", r.Out, r.Err)
 		}
 		return nil
 	})
 }
 
-// definitions that kcp would make.
+// definitions returns the CustomResourceDefinitions that kcp would create from the schemas.
 func definitions(t *testing.T) []*unstructured.Unstructured {
 	t.Helper()
 	objects, err := kcp.Provider()
@@ -101,7 +101,7 @@ func definitions(t *testing.T) []*unstructured.Unstructured {
 	return out
 }
 
-// examples of our kinds, by file.
+// examples returns the examples of this API's kinds, by file name.
 func examples(t *testing.T) map[string]string {
 	t.Helper()
 	out := map[string]string{}

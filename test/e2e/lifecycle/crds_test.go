@@ -14,7 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// crd is a CustomResourceDefinition of a group.
+// crd is a CustomResourceDefinition template with parameters for the plural, the group and the
+// kind.
 const crd = `apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata: {name: %[1]s.%[2]s}
@@ -27,9 +28,9 @@ spec:
 ---
 `
 
-// TestHiddenCRDs: where CustomResourceDefinitions serve the group and version, the
-// server keeps its hands off the APIService, waits, and names them, although it may
-// not list any. With the remedy carried out, the same process goes on.
+// If CustomResourceDefinitions already serve the group and version, the server does not modify the
+// APIService. It waits and names the definitions, even without permission to list them. After the
+// suggested fix is applied, the same process becomes ready.
 func TestHiddenCRDs(t *testing.T) {
 	t.Parallel()
 	name := harness.Name(t)
@@ -44,7 +45,7 @@ func TestHiddenCRDs(t *testing.T) {
 	k := plane.Kubectl(t)
 	k.RunIn(t, fmt.Sprintf(crd, "gadgets", group, "Gadget")+fmt.Sprintf(crd, "widgets", group, "Widget"), "apply", "-f", "-")
 	k.Run(t, "wait", "--timeout=3m", "--for=condition=Established", "crd/gadgets."+group, "crd/widgets."+group)
-	k.Run(t, "wait", "--timeout=3m", "--for=create", "apiservice/"+apiService) // by kube-apiserver, a moment later
+	k.Run(t, "wait", "--timeout=3m", "--for=create", "apiservice/"+apiService) // kube-apiserver creates the APIService asynchronously.
 	k.Run(t, "wait", "--timeout=3m", "--for=condition=Available", "apiservice/"+apiService)
 
 	g := plane.Guest(t, harness.GuestOptions{
@@ -57,18 +58,18 @@ func TestHiddenCRDs(t *testing.T) {
 	both := "CustomResourceDefinitions gadgets." + group + ", widgets." + group
 	said := waitsFor(t, g, "kube-apiserver", both+" serve "+group+"/v1alpha1", "the APIService "+apiService+" hides their objects")
 	if strings.Contains(said, "Role") {
-		t.Errorf("rights are missing still: %s", said)
+		t.Errorf("permissions are still missing: %s", said)
 	}
 	if s, err := secrets.Get(t.Context(), "serving", metav1.GetOptions{}); err != nil || len(s.Data) > 0 {
-		t.Errorf("it wrote a certificate: %d keys, %v", len(s.Data), err)
+		t.Errorf("the Secret has %d keys (error: %v), want it to be empty", len(s.Data), err)
 	}
 	if ca := k.Run(t, "get", "apiservice", apiService, "-o", "jsonpath={.spec.caBundle}"); ca != "" {
-		t.Errorf("it wrote the APIService: %s", ca)
+		t.Errorf("caBundle = %s, want it to be empty", ca)
 	}
 	for _, as := range []string{"", "system:serviceaccount:" + harness.Namespace + ":" + name} {
 		out, err := plane.Server(t, "preflight", "--serving-cert-apiservice="+apiService, "--as="+as)
 		if err == nil || !strings.Contains(out, both) {
-			t.Errorf("preflight %s: %v\n%s", as, err, out)
+			t.Errorf("preflight %s: got %v, want an error that names both definitions\n%s", as, err, out)
 		}
 	}
 

@@ -21,13 +21,12 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// TestCertificateFiles: files that are exchanged, as those of a Secret are by the
-// kubelet, are served without a restart and without a dropped watch.
+// The server picks up replaced certificate files without a restart and without dropping a watch.
 func TestCertificateFiles(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	// The kubelet's way: a directory beside, a link that changes, and the old directory
-	// goes. (The last is what the server notices.)
+	// Replace the files as the kubelet does for a Secret: write a new directory, switch a symlink,
+	// and remove the old directory. The server notices the removal.
 	exchange := func(name string) []byte {
 		t.Helper()
 		pair, err := plane.ServingAuthority().Serving(harness.ServerName)
@@ -47,7 +46,7 @@ func TestCertificateFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		data := filepath.Join(dir, "data")
-		old, _ := os.Readlink(data) // "" at first
+		old, _ := os.Readlink(data) // old is empty on the first call.
 		if err := os.Rename(next, data); err != nil {
 			t.Fatal(err)
 		}
@@ -77,7 +76,7 @@ func TestCertificateFiles(t *testing.T) {
 			return err
 		}
 		if served, err := cert.EncodeCertificates(c); err != nil || !bytes.Equal(served, second) {
-			return fmt.Errorf("the first certificate is served still: %w", err)
+			return fmt.Errorf("the first certificate is still served: %w", err)
 		}
 		return nil
 	})
@@ -85,13 +84,12 @@ func TestCertificateFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	if e, open := <-w.ResultChan(); !open || e.Type != "ADDED" {
-		t.Errorf("the watch: %v, open %t", e, open)
+		t.Errorf("watch event = %v, open = %t; want ADDED on an open watch", e, open)
 	}
 }
 
-// TestFrontProxyAuthority (C39): when the cluster rotates the authority of its front
-// proxy, requests of the new one are believed without a restart, and none before; a
-// watch that the old one has open goes on.
+// C39: When the cluster adds a new front proxy CA, the server trusts it without a restart, and not
+// before. A watch that was opened with the old certificate continues.
 func TestFrontProxyAuthority(t *testing.T) {
 	t.Parallel()
 	g := plane.Guest(t, harness.GuestOptions{})
@@ -104,20 +102,20 @@ func TestFrontProxyAuthority(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	old := ask(t, g, plane.FrontProxy(t, "front-proxy-client"))
-	next := ask(t, g, pair)
+	old := proxyStatus(t, g, plane.FrontProxy(t, "front-proxy-client"))
+	next := proxyStatus(t, g, pair)
 	if status := old(t.Context()); status != http.StatusOK {
-		t.Fatalf("by the proxy that the cluster has: %d", status)
+		t.Fatalf("status with the current proxy certificate = %d, want 200", status)
 	}
 	if status := next(t.Context()); status != http.StatusForbidden && status != http.StatusUnauthorized {
-		t.Fatalf("by a proxy that nobody knows: %d", status)
+		t.Fatalf("status with an untrusted proxy certificate = %d, want 401 or 403", status)
 	}
 	watch := proxied(t, g, plane.FrontProxy(t, "front-proxy-client"))
 	resp, err := watch.get(t.Context(), "?watch=1&resourceVersion=0")
 	if err != nil || resp.StatusCode != http.StatusOK {
-		t.Fatalf("a watch by the old proxy: %v %v", resp, err)
+		t.Fatalf("watch with the old proxy certificate: got %v, %v; want 200", resp, err)
 	}
-	defer resp.Body.Close() //nolint:errcheck // it was read
+	defer resp.Body.Close() //nolint:errcheck // the body is only read
 	maps := plane.Admin().Core.CoreV1().ConfigMaps(metav1.NamespaceSystem)
 	const name, key = "extension-apiserver-authentication", "requestheader-client-ca-file"
 	m, err := maps.Get(t.Context(), name, metav1.GetOptions{})
@@ -134,22 +132,22 @@ func TestFrontProxyAuthority(t *testing.T) {
 	put(t.Context(), m.Data[key]+string(authority.PEM))
 	harness.Eventually(t, func(ctx context.Context) error {
 		if status := next(ctx); status != http.StatusOK {
-			return fmt.Errorf("by the new proxy: %d", status)
+			return fmt.Errorf("status with the new proxy certificate = %d, want 200", status)
 		}
 		return nil
 	})
 	if status := old(t.Context()); status != http.StatusOK {
-		t.Errorf("by the old proxy, during the overlap: %d", status)
+		t.Errorf("status with the old proxy certificate during the overlap = %d, want 200", status)
 	}
 	if _, err := harness.NewClients(t, g.Direct(plane.Config())).Infra.SocialwebV1alpha1().Infras().Create(t.Context(), harness.NewInfra("one"), metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	if line, err := bufio.NewReader(resp.Body).ReadString('\n'); err != nil || !strings.Contains(line, `"ADDED"`) || !strings.Contains(line, `"name":"one"`) {
-		t.Errorf("the watch that was open: %q %v", line, err)
+		t.Errorf("the open watch returned %q, %v; want an ADDED event", line, err)
 	}
 }
 
-// proxy asks a guest for infras on behalf of an admin.
+// proxy requests Infras from a server on behalf of an admin, as the front proxy does.
 type proxy struct {
 	client *http.Client
 	path   string
@@ -176,9 +174,9 @@ func (p proxy) get(ctx context.Context, query string) (*http.Response, error) {
 	return p.client.Do(req)
 }
 
-// ask returns a request of a proxy, whose answer's code it returns, each time on a
-// connection of its own; 0: no answer.
-func ask(t *testing.T, g *harness.Guest, pair harness.Pair) func(context.Context) int {
+// proxyStatus returns a function that sends a proxy request on a new connection and returns the
+// status code, or 0 if there is no response.
+func proxyStatus(t *testing.T, g *harness.Guest, pair harness.Pair) func(context.Context) int {
 	t.Helper()
 	return func(ctx context.Context) int {
 		p := proxied(t, g, pair)

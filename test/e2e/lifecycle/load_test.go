@@ -21,24 +21,24 @@ import (
 
 const path = "/apis/socialweb.computer/v1alpha1/infras"
 
-// load is what clients do, through the aggregator. Its requests are not retried: one
-// that fails is counted.
+// load generates client traffic through the aggregator. It counts failed requests and does not
+// retry them.
 type load struct {
 	client testhttp.Client
 	names  []string
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	failures []string
-	pds      int // requests for which the PDS was too slow: they say nothing of us
-	crossed  int // writes that met a GOAWAY on the wire: kube-apiserver can't send them again
+	pds      int // requests that failed because the PDS was slow, which is not the server's fault
+	crossed  int // writes that were in flight during a GOAWAY, which kube-apiserver cannot retry
 	took     []time.Duration
-	expired  map[string]int // how often a watch of a resource was told 410
-	late     bool           // one was told so after the server's patience with etcd
-	ended    int            // how often one was ended
+	expired  map[string]int // the number of 410 errors on watches, by resource
+	late     bool           // true if a 410 arrived only after historyTimeout
+	ended    int            // the number of times that a watch ended
 	seen     map[int]map[string]bool
 }
 
-// newLoad makes objects for it.
+// newLoad creates the given number of Infras and returns a load that uses them.
 func newLoad(t *testing.T, objects int) *load {
 	t.Helper()
 	c := plane.Config()
@@ -53,17 +53,17 @@ func newLoad(t *testing.T, objects int) *load {
 	return l
 }
 
-// mostAtOnce bounds the requests that are open at the same time: a machine that can't
-// keep up with the rate gets fewer.
-const mostAtOnce = 20
+// maxInFlight limits concurrent requests. On a machine that cannot sustain the rate, further
+// requests are skipped.
+const maxInFlight = 20
 
-// run makes rate requests a second until ctx ends, reads and writes in turns, some
-// of them to the records, and keeps watches open. It returns when all has ended.
+// run sends rate requests per second and keeps watches open until ctx is canceled. The requests are
+// a mix of reads, private writes and record writes. run returns when all of them have finished.
 func (l *load) run(ctx context.Context, rate, watches int) {
 	var wg sync.WaitGroup
 	tick := time.NewTicker(time.Second / time.Duration(rate))
 	defer tick.Stop()
-	open := make(chan struct{}, mostAtOnce)
+	open := make(chan struct{}, maxInFlight)
 	for i := range watches {
 		wg.Go(func() { l.watch(ctx, i) })
 	}
@@ -102,7 +102,7 @@ func (l *load) do(ctx context.Context, method, path, body string) {
 	if body != "" {
 		r.Kind, r.Body = "application/merge-patch+json", body
 	}
-	// A request that has begun is not cut off by the end of the load.
+	// Let a started request finish even if the load is stopped.
 	a, err := l.client.Do(context.WithoutCancel(ctx), r)
 	if a.Status >= http.StatusInternalServerError && tooSlow(string(a.Body)) {
 		l.mu.Lock()
@@ -125,8 +125,8 @@ func (l *load) do(ctx context.Context, method, path, body string) {
 	l.took = append(l.took, time.Since(begin))
 }
 
-// tooSlow says whether it was the PDS that a refusal tells of: it couldn't be asked, or
-// didn't say in its time what became of a write.
+// tooSlow reports whether an error response was caused by the PDS, which was either unavailable or
+// did not confirm a write in time.
 func tooSlow(body string) bool {
 	return strings.Contains(body, atproto.ErrUnavailable.Error()) ||
 		strings.Contains(body, atproto.ErrUnknownOutcome.Error()) && strings.Contains(body, context.DeadlineExceeded.Error())
@@ -141,18 +141,18 @@ func (l *load) fail(ctx context.Context, text string) {
 	l.failures = append(l.failures, time.Now().Format("15:04:05.000 ")+text)
 }
 
-// report says what was measured, and fails the test for what went wrong.
+// report logs the measurements, and fails the test if requests failed.
 func (l *load) report(t *testing.T) {
 	t.Helper()
 	slices.Sort(l.took)
 	if len(l.took) == 0 {
-		t.Fatal("no request came through")
+		t.Fatal("no request succeeded")
 	}
-	t.Logf("%d requests, p50 %s, p99 %s, longest %s; %d not answered by the PDS in time; %d crossed a GOAWAY; %d watches ended, told 410: %v", len(l.took),
+	t.Logf("%d requests, p50 %s, p99 %s, longest %s; %d not answered by the PDS in time; %d crossed a GOAWAY; %d watches ended, 410 errors: %v", len(l.took),
 		l.took[len(l.took)/2], l.took[len(l.took)*99/100], l.took[len(l.took)-1], l.pds, l.crossed, l.ended, l.expired)
 	total := len(l.failures) + len(l.took) + l.pds + l.crossed
 	if l.pds > total/100+1 {
-		t.Errorf("%d of %d requests were answered that the PDS is unavailable", l.pds, total)
+		t.Errorf("%d of %d requests failed because the PDS was unavailable, want about 1%% at most", l.pds, total)
 	}
 	if len(l.failures) > 0 {
 		t.Errorf("%d of %d requests failed:\n%s", len(l.failures), total, strings.Join(l.failures[:min(10, len(l.failures))], "\n"))

@@ -17,10 +17,10 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// TestMissingRightsAreNamed (C38): a server whose account may do nothing waits; its
-// log and /readyz name each object that is missing, with the command that makes it.
-// These very commands are run, and the same process becomes ready. What may be
-// granted in a way that can't be seen is told once and not waited for.
+// C38: A server whose service account has no permissions waits. Its log and /readyz name each
+// missing object and the command that creates it. The test runs those commands, and the same
+// process becomes ready. A permission that may be granted in a way that the server cannot detect
+// causes only one warning.
 func TestMissingRightsAreNamed(t *testing.T) {
 	t.Parallel()
 	name := harness.Name(t)
@@ -39,7 +39,7 @@ func TestMissingRightsAreNamed(t *testing.T) {
 		"ClusterRole or ClusterRoleBinding infra-apiserver ", "Role or RoleBinding " + name + "/serving",
 	}
 	warning := "fault=\"Role or RoleBinding " + name + "/infra-apiserver"
-	said := waitsFor(t, g, "kube-apiserver", want...)
+	readyz := waitsFor(t, g, "kube-apiserver", want...)
 	harness.Eventually(t, func(context.Context) error {
 		for _, w := range want {
 			if n := strings.Count(plane.Log(t, g.Name), "because=\""+w); n == 0 {
@@ -49,13 +49,13 @@ func TestMissingRightsAreNamed(t *testing.T) {
 		return nil
 	})
 	if status, body, err := g.Get(t.Context(), "/livez"); err != nil || status != http.StatusOK {
-		t.Errorf("livez while it waits: %d %s %v", status, body, err)
+		t.Errorf("livez while waiting = %d %s %v, want 200", status, body, err)
 	}
 	if status, body, err := g.Get(t.Context(), "/apis/socialweb.computer/v1alpha1/infras"); err != nil || status != http.StatusServiceUnavailable || !strings.Contains(body, "auth-delegator") {
-		t.Errorf("the API while it waits: %d %s %v", status, body, err)
+		t.Errorf("API response while waiting = %d %s %v, want a 503 that names the missing binding", status, body, err)
 	}
-	for i, command := range remedies(said) {
-		// The plane has objects of these names already, for others.
+	for i, command := range remedies(readyz) {
+		// The harness's replicas already use objects with these names.
 		plane.Shell(t, strings.ReplaceAll(command, "infra-apiserver", name))
 		if i == 0 {
 			waitsFor(t, g, "kube-apiserver", want[1:]...)
@@ -63,43 +63,44 @@ func TestMissingRightsAreNamed(t *testing.T) {
 	}
 	harness.Eventually(t, g.Ready)
 	if n := strings.Count(plane.Log(t, g.Name), warning); n != 1 {
-		t.Errorf("warned %d times of the credentials", n)
+		t.Errorf("got %d warnings about the credentials, want 1", n)
 	}
 }
 
-// waitsFor waits until /readyz names a need and texts, and returns what it says.
+// waitsFor waits until /readyz reports that the check named need has failed and contains all texts.
+// It returns the response.
 func waitsFor(t *testing.T, g *harness.Guest, need string, texts ...string) string {
 	t.Helper()
-	var said string
+	var readyz string
 	harness.Eventually(t, func(ctx context.Context) error {
 		err := g.Ready(ctx)
 		if err == nil {
-			return errors.New("it is ready")
+			return errors.New("the server is ready, want it to be waiting")
 		}
-		said = err.Error()
+		readyz = err.Error()
 		for _, text := range append(texts, "[-]"+need+" failed") {
-			if !strings.Contains(said, text) {
+			if !strings.Contains(readyz, text) {
 				return fmt.Errorf("%q is not in: %w", text, err)
 			}
 		}
 		return nil
 	})
-	return said
+	return readyz
 }
 
-// remedies are the command lines in what /readyz says, one for each fault.
-func remedies(said string) []string {
-	// Faults are apart by "; ", as are the commands of one remedy.
-	said = strings.ReplaceAll(said, "; Role", ";\nRole")
-	said = strings.ReplaceAll(said, "; ClusterRole", ";\nClusterRole")
+// remedies extracts the suggested command line for each fault from a /readyz response.
+func remedies(readyz string) []string {
+	// "; " separates both the faults and the commands within one remedy.
+	readyz = strings.ReplaceAll(readyz, "; Role", ";\nRole")
+	readyz = strings.ReplaceAll(readyz, "; ClusterRole", ";\nClusterRole")
 	var out []string
-	for _, m := range regexp.MustCompile(`to fix: (kubectl .*)`).FindAllStringSubmatch(said, -1) {
+	for _, m := range regexp.MustCompile(`to fix: (kubectl .*)`).FindAllStringSubmatch(readyz, -1) {
 		out = append(out, strings.TrimSuffix(m[1], ";"))
 	}
 	return out
 }
 
-// namespace makes one; it goes with the plane.
+// namespace creates a namespace that exists until the control plane stops.
 func namespace(t *testing.T, name string) {
 	t.Helper()
 	if _, err := plane.Admin().Core.CoreV1().Namespaces().Create(t.Context(),

@@ -20,7 +20,7 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// direct are clients of each replica.
+// direct returns a client for each replica.
 func direct(t *testing.T) []versioned.Interface {
 	t.Helper()
 	var out []versioned.Interface
@@ -30,9 +30,9 @@ func direct(t *testing.T) []versioned.Interface {
 	return out
 }
 
-// TestReplicasAreOne: a version that one replica gave means the same at the other:
-// what was written through one is what the other reads, at that version or newer.
-func TestReplicasAreOne(t *testing.T) {
+// A resourceVersion from one replica is valid on the other. After a write through one replica, a
+// read at that version on the other returns that write or a newer one.
+func TestReplicasShareResourceVersions(t *testing.T) {
 	t.Parallel()
 	replicas := direct(t)
 	for i := range 6 {
@@ -42,7 +42,7 @@ func TestReplicasAreOne(t *testing.T) {
 			t.Fatal(harness.Explain(err))
 		}
 		t.Cleanup(func() { plane.RemoveInfra(t, made.Name) })
-		// Neither asks the PDS: the cache has to have caught up by itself.
+		// These reads do not contact the PDS, so the cache must catch up on its own.
 		got, err := reader.Get(t.Context(), made.Name, metav1.GetOptions{ResourceVersion: made.ResourceVersion})
 		if err != nil || got.UID != made.UID || older(t, got.ResourceVersion, made.ResourceVersion) {
 			t.Errorf("read at %s or newer: %v, %+v", made.ResourceVersion, err, got)
@@ -53,12 +53,12 @@ func TestReplicasAreOne(t *testing.T) {
 		if err != nil || older(t, list.ResourceVersion, made.ResourceVersion) || find(list, made.Name) == nil {
 			t.Errorf("list at %s or newer: %v, at %s", made.ResourceVersion, err, list.ResourceVersion)
 		}
-		settled(t, made.Name) // at the same version, on both
+		settled(t, made.Name) // Both replicas must reach the same resourceVersion.
 	}
 }
 
-// TestTooOldOnce: a version from before all history is answered with 410; a list and
-// a watch from there go on.
+// A watch from a resourceVersion that is older than the history gets 410. A new list and a watch
+// from the list's version then succeed.
 func TestTooOldOnce(t *testing.T) {
 	t.Parallel()
 	for i, c := range direct(t) {
@@ -69,7 +69,7 @@ func TestTooOldOnce(t *testing.T) {
 		}
 		e := <-w.ResultChan()
 		if err := apierrors.FromObject(e.Object); e.Type != watch.Error || !apierrors.IsResourceExpired(err) {
-			t.Errorf("replica %d: a watch from 1: %s %v", i, e.Type, err)
+			t.Errorf("replica %d: a watch from 1: got %s %v, want a 410 error", i, e.Type, err)
 		}
 		w.Stop()
 		list, err := infras.List(t.Context(), metav1.ListOptions{})
@@ -83,7 +83,7 @@ func TestTooOldOnce(t *testing.T) {
 		for {
 			e, open := <-w.ResultChan()
 			if !open || e.Type == watch.Error {
-				t.Fatalf("replica %d: the watch from the list's version: %s %v", i, e.Type, e.Object)
+				t.Fatalf("replica %d: the watch from the list's version failed: %s %v", i, e.Type, e.Object)
 			}
 			if o, ok := e.Object.(*v1alpha1.Infra); ok && o.Name == name {
 				break
@@ -93,8 +93,7 @@ func TestTooOldOnce(t *testing.T) {
 	}
 }
 
-// TestInformers: informers see everything, by a list and a watch as well as by a
-// watch that begins with everything.
+// Informers see every object, both with list-and-watch and with a streaming list.
 func TestInformers(t *testing.T) {
 	for _, byWatch := range []bool{true, false} {
 		t.Run(fmt.Sprintf("WatchListClient=%t", byWatch), func(t *testing.T) {
@@ -107,17 +106,17 @@ func TestInformers(t *testing.T) {
 			informer := infras.Informer()
 			factory.Start(ctx.Done())
 			if !cache.WaitForCacheSync(ctx.Done(), informer.HasSynced) {
-				t.Fatal("never in sync")
+				t.Fatal("the informer did not sync")
 			}
 			if _, err := infras.Lister().Get(before); err != nil {
-				t.Errorf("what was there: %v", err)
+				t.Errorf("the informer lacks the existing Infra: %v", err)
 			}
 			during := plane.Infra(t)
 			harness.Eventually(t, func(context.Context) error { _, err := infras.Lister().Get(during); return err })
 			plane.RemoveInfra(t, before)
 			harness.Eventually(t, func(context.Context) error {
 				if _, err := infras.Lister().Get(before); !apierrors.IsNotFound(err) {
-					return fmt.Errorf("the deleted one is there: %w", err)
+					return fmt.Errorf("the informer still has the deleted Infra: %w", err)
 				}
 				return nil
 			})

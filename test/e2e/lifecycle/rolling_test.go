@@ -14,15 +14,16 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// soak says that the cases of minutes and of full load run.
+// soak enables the long version of the tests, with full load.
 var soak = os.Getenv("INFRA_SOAK") != ""
 
-// TestRollingRestart (C42): both replicas are restarted, one after the other, while
-// clients read, write and watch through the aggregator. No request fails, each watch
-// goes on elsewhere, and what nobody touched keeps its version. A write that is on the
-// wire when the server gives up the aggregator's connection is never seen by the server,
-// and kube-apiserver has no copy of its body to send again: that can be one for each
-// connection (docs/troubleshooting.md).
+// C42: TestRollingRestart restarts the replicas one at a time while clients read, write and watch
+// through the aggregator. No request fails, every watch resumes, and an untouched object keeps its
+// resourceVersion.
+//
+// There is one exception per connection. The server never sees a write that is in flight when it
+// closes the aggregator's connection, and kube-apiserver cannot resend the body. See
+// docs/troubleshooting.md.
 func TestRollingRestart(t *testing.T) {
 	rounds, watches := 1, 20
 	if soak {
@@ -50,23 +51,23 @@ func TestRollingRestart(t *testing.T) {
 	<-done
 	l.report(t)
 	if n := len(plane.Replicas) * rounds; l.crossed > n {
-		t.Errorf("%d writes crossed a GOAWAY, of %d connections that were given up", l.crossed, n)
+		t.Errorf("%d writes crossed a GOAWAY, want at most %d, one per closed connection", l.crossed, n)
 	}
 	if err != nil {
-		t.Errorf("not every watch goes on: %s", err)
+		t.Errorf("not every watch resumed: %s", err)
 	}
-	// Nothing happened to the quiet kind: there is no need for a 410. Where etcd doesn't
-	// tell in time, as the requests show too, all who ask may be told so.
-	if n := l.expired[quietKind]; n > 2*rounds && !(l.late && l.took[len(l.took)-1] >= patience/2) {
-		t.Errorf("%d times was a watch of %s told 410", n, quietKind)
+	// The quiet kind did not change, so its watches should not need a 410. They may all get one if
+	// etcd was too slow, which also shows in the request latencies.
+	if n := l.expired[quietKind]; n > 2*rounds && !(l.late && l.took[len(l.took)-1] >= historyTimeout/2) {
+		t.Errorf("got %d 410 errors on watches of %s, want at most two per round", n, quietKind)
 	}
 	if diff := cmp.Diff(before, versions(t, quiet)); diff != "" {
-		t.Errorf("what nobody touched, before (-), after (+):\n%s", diff)
+		t.Errorf("the untouched object changed, before (-), after (+):\n%s", diff)
 	}
 }
 
-// settled waits until nothing is left to be written of an object, and both replicas
-// have it so.
+// settled waits until an object is in sync with its record and has the same resourceVersion on both
+// replicas.
 func settled(t *testing.T, name string) {
 	t.Helper()
 	harness.Eventually(t, func(ctx context.Context) error {
@@ -82,13 +83,13 @@ func settled(t *testing.T, name string) {
 			seen[o.ResourceVersion] = true
 		}
 		if len(seen) != 1 {
-			return fmt.Errorf("versions %v", seen)
+			return fmt.Errorf("the replicas have different resourceVersions: %v", seen)
 		}
 		return nil
 	})
 }
 
-// versions of an object at each replica, from its cache.
+// versions returns an object's resourceVersion and UID from each replica's cache.
 func versions(t *testing.T, name string) map[string]string {
 	t.Helper()
 	out := map[string]string{}

@@ -24,25 +24,25 @@ import (
 )
 
 const (
-	keptSecret  = "infra-apiserver-serving"
-	keptService = "rotating"
-	keptMarker  = "here" // an Infra that only the two servers have
+	certSecret  = "infra-apiserver-serving"
+	certService = "rotating"
+	markerInfra = "here" // the name of an Infra that exists only on the two test servers
 )
 
-// kept are two servers that share their certificate in the Secret of the manifests,
-// with the rights of the manifests, one of them behind the APIService.
-type kept struct {
+// certFixture is a pair of servers that share a self-managed certificate. They use the Secret and
+// the permissions from the production manifests. The APIService points to the first server.
+type certFixture struct {
 	t       *testing.T
 	guests  []*harness.Guest
 	watches []watch.Interface
 	count   int
-	before  string // the Service of the APIService
+	before  string // the APIService's original Service reference
 }
 
-// restore gives the APIService back to the plane's replicas.
-func (k *kept) restore() {
+// restore points the APIService back to the harness's replicas.
+func (k *certFixture) restore() {
 	k.t.Helper()
-	for _, g := range k.guests { // or they would write the APIService again
+	for _, g := range k.guests { // Stop the servers first, or they would update the APIService again.
 		g.Process.Signal(syscall.SIGTERM)
 		<-g.Process.Done()
 	}
@@ -51,49 +51,49 @@ func (k *kept) restore() {
 	k.reached(false)
 }
 
-// reached waits until requests through the aggregator come to the two servers, or to
-// the plane's replicas again. It watches APIServices and Services, and nothing but an
-// answer tells how far it is: the condition Available may be that of before.
-func (k *kept) reached(theirs bool) {
+// reached waits until the aggregator routes requests to the two test servers, or to the harness's
+// replicas if theirs is false. It sends requests, because the Available condition can be stale
+// while the aggregator's watches catch up.
+func (k *certFixture) reached(theirs bool) {
 	k.t.Helper()
 	harness.Eventually(k.t, func(ctx context.Context) error {
-		_, err := harness.NewClients(k.t, plane.Config()).Infra.SocialwebV1alpha1().Infras().Get(ctx, keptMarker, metav1.GetOptions{})
+		_, err := harness.NewClients(k.t, plane.Config()).Infra.SocialwebV1alpha1().Infras().Get(ctx, markerInfra, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) && !theirs {
 			return nil
 		}
 		if err == nil && !theirs {
-			return errors.New("the two servers answer")
+			return errors.New("the test servers still receive the requests")
 		}
 		return err
 	})
 }
 
-// keep points the APIService at them, with a caBundle that isn't theirs.
-func keep(t *testing.T) *kept {
+// newCertFixture starts the two servers and points the APIService at them with an empty caBundle.
+func newCertFixture(t *testing.T) *certFixture {
 	t.Helper()
 	k := plane.Kubectl(t)
 	k.Run(t, "apply", "-f", plane.Manifest("base/serving-certificate.yaml"))
 	flags := []string{
-		"--serving-cert-secret=" + harness.Namespace + "/" + keptSecret, "--serving-cert-service=" + keptService,
+		"--serving-cert-secret=" + harness.Namespace + "/" + certSecret, "--serving-cert-service=" + certService,
 		"--serving-cert-apiservice=" + harness.APIServiceName, "--shutdown-watch-termination-grace-period=1s",
 	}
-	out := &kept{t: t}
+	out := &certFixture{t: t}
 	for range 2 {
 		out.guests = append(out.guests, plane.Guest(t, harness.GuestOptions{Prefix: "/registry/rotating", OwnCertificate: true, Flags: flags}))
 	}
 	host, port, _ := strings.Cut(out.guests[0].Addr, ":")
 	k.RunIn(t, fmt.Sprintf(`{"apiVersion": "v1", "kind": "Service", "metadata": {"name": %q, "namespace": %q},
-		"spec": {"type": "ExternalName", "externalName": %q}}`, keptService, harness.Namespace, host), "apply", "-f", "-")
+		"spec": {"type": "ExternalName", "externalName": %q}}`, certService, harness.Namespace, host), "apply", "-f", "-")
 	out.before = k.Run(t, "get", "apiservice", harness.APIServiceName, "-o", "jsonpath={.spec.service}")
-	patchAPIService(t, fmt.Sprintf(`{"name": %q, "namespace": %q, "port": %s}`, keptService, harness.Namespace, port), "")
+	patchAPIService(t, fmt.Sprintf(`{"name": %q, "namespace": %q, "port": %s}`, certService, harness.Namespace, port), "")
 	for _, g := range out.guests {
 		harness.Eventually(t, g.Ready)
 	}
-	// A caBundle that somebody reset is put back after a minute, so it is done here
-	// by waking the servers.
+	// The servers would restore the caBundle only after a minute. Changing the Secret triggers that
+	// immediately.
 	out.patchSecret(`{"metadata": {"labels": {"looked": "at"}}}`)
 	plane.Available(t, true)
-	if _, err := harness.NewClients(t, out.guests[0].Direct(plane.Config())).Infra.SocialwebV1alpha1().Infras().Create(t.Context(), harness.NewInfra(keptMarker), metav1.CreateOptions{}); err != nil {
+	if _, err := harness.NewClients(t, out.guests[0].Direct(plane.Config())).Infra.SocialwebV1alpha1().Infras().Create(t.Context(), harness.NewInfra(markerInfra), metav1.CreateOptions{}); err != nil {
 		t.Fatal(harness.Explain(err))
 	}
 	out.reached(true)
@@ -109,25 +109,25 @@ func patchAPIService(t *testing.T, service, bundle string) {
 	}
 }
 
-func (k *kept) secret() *corev1.Secret {
+func (k *certFixture) secret() *corev1.Secret {
 	k.t.Helper()
-	s, err := plane.Admin().Core.CoreV1().Secrets(harness.Namespace).Get(k.t.Context(), keptSecret, metav1.GetOptions{})
+	s, err := plane.Admin().Core.CoreV1().Secrets(harness.Namespace).Get(k.t.Context(), certSecret, metav1.GetOptions{})
 	if err != nil {
 		k.t.Fatal(err)
 	}
 	return s
 }
 
-func (k *kept) patchSecret(patch string) {
+func (k *certFixture) patchSecret(patch string) {
 	k.t.Helper()
-	if _, err := plane.Admin().Core.CoreV1().Secrets(harness.Namespace).Patch(k.t.Context(), keptSecret,
+	if _, err := plane.Admin().Core.CoreV1().Secrets(harness.Namespace).Patch(k.t.Context(), certSecret,
 		types.MergePatchType, []byte(patch), metav1.PatchOptions{}); err != nil {
 		k.t.Fatal(err)
 	}
 }
 
-// trusted is how many authorities the APIService trusts.
-func (k *kept) trusted() (string, int) {
+// trusted returns the APIService's caBundle and the number of certificates in it.
+func (k *certFixture) trusted() (string, int) {
 	k.t.Helper()
 	encoded := plane.Kubectl(k.t).Run(k.t, "get", "apiservice", harness.APIServiceName, "-o", "jsonpath={.spec.caBundle}")
 	bundle, err := base64.StdEncoding.DecodeString(encoded)
@@ -141,19 +141,19 @@ func (k *kept) trusted() (string, int) {
 	return string(bundle), len(certs)
 }
 
-// settled waits until both serve what the Secret holds, which is another leaf than
-// before, and the APIService trusts it; it returns the leaf.
-func (k *kept) settled(before string, authorities int) string {
+// settled waits until the Secret has a leaf certificate other than before, both servers serve it,
+// and the APIService trusts the Secret's CAs. It returns the leaf certificate.
+func (k *certFixture) settled(before string, authorities int) string {
 	k.t.Helper()
 	var leaf string
 	harness.Eventually(k.t, func(ctx context.Context) error {
 		s := k.secret()
 		leaf = string(s.Data[servingcert.LeafCert])
 		if bundle, n := k.trusted(); bundle != string(s.Data[servingcert.Bundle]) || n != authorities {
-			return fmt.Errorf("the APIService trusts %d authorities, not those of the Secret, or not %d", n, authorities)
+			return fmt.Errorf("the APIService trusts %d CAs, want the Secret's %d", n, authorities)
 		}
 		if leaf == before {
-			return errors.New("the Secret holds the leaf of before")
+			return errors.New("the Secret still has the previous leaf certificate")
 		}
 		for _, g := range k.guests {
 			c, err := g.Certificate(ctx)
@@ -169,20 +169,20 @@ func (k *kept) settled(before string, authorities int) string {
 	return leaf
 }
 
-// works demands that requests come through, by new connections too, and that every
-// watch that was ever opened still tells what happens.
-func (k *kept) works(when string) {
+// works checks that a request succeeds, including on a new connection, and that every open watch
+// still receives events.
+func (k *certFixture) works(when string) {
 	k.t.Helper()
 	name := k.next()
 	if err := k.create(k.t.Context(), name); err != nil {
 		k.t.Fatalf("%s: %v", when, harness.Explain(err))
 	}
-	k.told(when, name)
+	k.awaitEvent(when, name)
 }
 
-// comesBack is works after the aggregator was left with nothing that it trusts: requests
-// fail until it has seen the new caBundle, and what tells how far it is may be of before.
-func (k *kept) comesBack(when string) {
+// comesBack is like works, but retries. Use it after the CA was replaced: requests fail until the
+// aggregator sees the new caBundle, and the Available condition can be stale.
+func (k *certFixture) comesBack(when string) {
 	k.t.Helper()
 	name := k.next()
 	harness.Eventually(k.t, func(ctx context.Context) error {
@@ -191,23 +191,23 @@ func (k *kept) comesBack(when string) {
 		}
 		return nil
 	})
-	k.told(when, name)
+	k.awaitEvent(when, name)
 }
 
-// next is another name.
-func (k *kept) next() string {
+// next returns a new object name.
+func (k *certFixture) next() string {
 	k.count++
 	return fmt.Sprintf("o%d", k.count)
 }
 
-// create makes an Infra through the aggregator.
-func (k *kept) create(ctx context.Context, name string) error {
+// create creates an Infra through the aggregator.
+func (k *certFixture) create(ctx context.Context, name string) error {
 	_, err := harness.NewClients(k.t, plane.Config()).Infra.SocialwebV1alpha1().Infras().Create(ctx, harness.NewInfra(name), metav1.CreateOptions{})
 	return err
 }
 
-// told reads every watch up to an Infra.
-func (k *kept) told(when, name string) {
+// awaitEvent reads every watch until it delivers the named Infra.
+func (k *certFixture) awaitEvent(when, name string) {
 	k.t.Helper()
 	for i, w := range k.watches {
 		for seen := ""; seen != name; {
@@ -228,7 +228,7 @@ func (k *kept) told(when, name string) {
 	}
 }
 
-func (k *kept) watch() {
+func (k *certFixture) watch() {
 	k.t.Helper()
 	configs := []*harness.Clients{harness.NewClients(k.t, plane.Config())}
 	for _, g := range k.guests {
@@ -244,11 +244,11 @@ func (k *kept) watch() {
 	}
 }
 
-// TestOwnServingCertificate (C39): with the manifests' Secret and rights, two
-// servers share one certificate, put its authority into the APIService, and serve
-// each new one without a restart, a dropped watch or a failed request.
+// C39: With the Secret and the permissions from the manifests, two servers share one certificate
+// and put its CA into the APIService. They serve each new certificate without a restart, a dropped
+// watch or a failed request.
 func TestOwnServingCertificate(t *testing.T) {
-	k := keep(t)
+	k := newCertFixture(t)
 	defer k.restore()
 	first := k.settled("", 1)
 	k.watch()
@@ -262,17 +262,18 @@ func TestOwnServingCertificate(t *testing.T) {
 		t.Error("nothing was written")
 	}
 
-	// A new authority is trusted beside the old one, and signs nothing yet.
+	// A new CA is trusted alongside the old one, but does not sign anything yet.
 	k.patchSecret(`{"data": {"ca.key": null}}`)
 	if leaf := k.settled("", 2); leaf != second {
-		t.Error("a leaf of an authority that nobody knew a moment ago")
+		t.Error("the new CA signed a leaf certificate before clients could trust it")
 	}
 	k.works("with another authority")
 
-	// The way out when a key was stolen. The server may not create the Secret.
-	plane.Shell(t, "kubectl -n "+harness.Namespace+" delete secret "+keptSecret+" && kubectl apply -f "+plane.Manifest("base/serving-certificate.yaml"))
+	// This is the recovery procedure for a stolen key. The server has no permission to create the
+	// Secret.
+	plane.Shell(t, "kubectl -n "+harness.Namespace+" delete secret "+certSecret+" && kubectl apply -f "+plane.Manifest("base/serving-certificate.yaml"))
 	k.settled(second, 1)
-	k.comesBack("with nothing of before")
+	k.comesBack("after recreating the Secret")
 
 	version = k.secret().ResourceVersion
 	plane.Shell(t, "kubectl apply -f "+plane.Manifest("base/serving-certificate.yaml"))

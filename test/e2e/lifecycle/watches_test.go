@@ -17,13 +17,13 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// quietKind is one of which nothing changes.
+// quietKind is a resource whose objects never change during the test.
 const quietKind = "ephemeralinfras"
 
-// watched is what the i-th watch is of: every other one of the quiet kind.
+// watched returns the resource of the i-th watch. Every second watch is on quietKind.
 func watched(i int) string { return []string{"infras", quietKind}[i%2] }
 
-// watch keeps the i-th watch open until ctx ends, as an informer does.
+// watch keeps the i-th watch open until ctx is canceled, as an informer does.
 func (l *load) watch(ctx context.Context, i int) {
 	objects := plane.Admin().Dynamic.Resource(v1alpha1.SchemeGroupVersion.WithResource(watched(i)))
 	rv := ""
@@ -41,7 +41,7 @@ func (l *load) watch(ctx context.Context, i int) {
 		}
 		w, begin, end, err := reopen(ctx, objects, rv)
 		if err != nil {
-			l.fail(ctx, fmt.Sprintf("watch %d, of %s, doesn't go on: %s", i, watched(i), err))
+			l.fail(ctx, fmt.Sprintf("watch %d, of %s, could not resume: %s", i, watched(i), err))
 			return
 		}
 		rv = l.follow(w, i, rv, begin)
@@ -49,8 +49,8 @@ func (l *load) watch(ctx context.Context, i int) {
 	}
 }
 
-// reopen goes on with a watch, which was asked for at begin and which end ends. It may be
-// refused for a moment, but not for longer than a start may take.
+// reopen resumes a watch at rv, and retries errors until the harness's timeout. begin is the time
+// of the last attempt, and end cancels the watch.
 func reopen(ctx context.Context, objects dynamic.ResourceInterface, rv string) (w watch.Interface, begin time.Time, end func(), err error) {
 	ctx, end = context.WithCancel(ctx)
 	err = harness.Poll(ctx, func(deadline context.Context) error {
@@ -65,17 +65,18 @@ func reopen(ctx context.Context, objects dynamic.ResourceInterface, rv string) (
 	return w, begin, end, err
 }
 
-// patience is how long the server lets a watch wait for what etcd knows of the past, before
-// it tells it 410 (repostore's historyBounds).
-const patience = time.Second
+// historyTimeout is how long the server waits for etcd's history before it returns 410 to a watch.
+// See historyBounds in repostore.
+const historyTimeout = time.Second
 
-// follow reads the i-th watch to its end, and returns where to go on; "": list first.
+// follow reads the i-th watch until it ends. It returns the resourceVersion to resume from, or ""
+// if a new list is required.
 func (l *load) follow(w watch.Interface, i int, rv string, begin time.Time) string {
 	defer w.Stop()
 	for e := range w.ResultChan() {
 		if e.Type == watch.Error {
 			if err := apierrors.FromObject(e.Object); apierrors.IsResourceExpired(err) || apierrors.IsGone(err) {
-				late := time.Since(begin) >= patience
+				late := time.Since(begin) >= historyTimeout
 				l.count(func() {
 					l.expired[watched(i)]++
 					l.late = l.late || late
@@ -93,14 +94,14 @@ func (l *load) follow(w watch.Interface, i int, rv string, begin time.Time) stri
 	return rv
 }
 
-// count changes what is counted.
+// count runs change while holding the lock.
 func (l *load) count(change func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	change()
 }
 
-// saw takes down that the i-th watch has seen an object.
+// saw records that the i-th watch has seen an object.
 func (l *load) saw(i int, name string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -110,7 +111,7 @@ func (l *load) saw(i int, name string) {
 	l.seen[i][name] = true
 }
 
-// allSaw tells whether each of so many watches that is of the Infras has seen one.
+// allSaw returns nil if every watch on Infras has seen the named object.
 func (l *load) allSaw(watches int, name string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

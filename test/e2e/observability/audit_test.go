@@ -18,7 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// events of an audit log that match.
+// events returns the matching events in an audit log.
 func events(t *testing.T, log string, match func(auditv1.Event) bool) (out []auditv1.Event) {
 	t.Helper()
 	b, err := os.ReadFile(filepath.Join(plane.Dir(), log))
@@ -28,7 +28,7 @@ func events(t *testing.T, log string, match func(auditv1.Event) bool) (out []aud
 	for line := range bytes.Lines(b) {
 		var e auditv1.Event
 		if err := json.Unmarshal(line, &e); err != nil {
-			continue // the last line, half written
+			continue // The last line may be incomplete.
 		}
 		if match(e) {
 			out = append(out, e)
@@ -44,8 +44,8 @@ func stages(all []auditv1.Event) (out []auditv1.Stage) {
 	return out
 }
 
-// TestAuditOfOneRequest: what a user asks kube-apiserver is one event a stage there
-// and one here, of the same user, verb and object, under one ID.
+// A request through kube-apiserver produces one event per stage in both audit logs. The events have
+// the same user, verb, object and audit ID.
 func TestAuditOfOneRequest(t *testing.T) {
 	t.Parallel()
 	user := "auditor-" + harness.Name(t)
@@ -61,7 +61,7 @@ func TestAuditOfOneRequest(t *testing.T) {
 		}
 		there, here := events(t, kubeAudit, asked), events(t, ourAudit, asked)
 		if !slices.Equal(stages(there), both) || !slices.Equal(stages(here), both) {
-			t.Errorf("%s: stages %v at kube-apiserver, %v here", verb, stages(there), stages(here))
+			t.Errorf("%s: stages %v at kube-apiserver, %v at the server; want RequestReceived and ResponseComplete at both", verb, stages(there), stages(here))
 			continue
 		}
 		ids := map[types.UID]bool{}
@@ -70,13 +70,12 @@ func TestAuditOfOneRequest(t *testing.T) {
 		}
 		done := here[1]
 		if len(ids) != 1 || done.ObjectRef.Name != name || done.ObjectRef.APIGroup != "socialweb.computer" || done.ResponseStatus.Code >= 300 {
-			t.Errorf("%s: IDs %v, event %+v of %+v", verb, ids, done, done.ObjectRef)
+			t.Errorf("%s: IDs = %v, event = %+v for %+v; want one ID and a successful request for the Infra", verb, ids, done, done.ObjectRef)
 		}
 	}
 }
 
-// TestAuditOfADirectRequest: what comes straight to the server is in its log alone,
-// with the name that it generated.
+// A direct request appears only in the server's own audit log, with the generated name.
 func TestAuditOfADirectRequest(t *testing.T) {
 	t.Parallel()
 	user := "direct-" + harness.Name(t)
@@ -93,9 +92,9 @@ func TestAuditOfADirectRequest(t *testing.T) {
 	asked := func(e auditv1.Event) bool { return e.User.Username == user && e.Verb == "create" }
 	here := events(t, ourAudit, asked)
 	if len(here) != 2 || here[1].Annotations[registry.GeneratedNameAnnotation] != made.Name {
-		t.Errorf("events %+v", here)
+		t.Errorf("events = %+v, want 2 with the generated name", here)
 	}
 	if there := events(t, kubeAudit, asked); len(there) != 0 {
-		t.Errorf("kube-apiserver has %+v", there)
+		t.Errorf("kube-apiserver's events = %+v, want none", there)
 	}
 }

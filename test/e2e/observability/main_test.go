@@ -17,7 +17,7 @@ var (
 	collector *testotlp.Collector
 )
 
-// policy of both servers' audit logs: every stage of every request for our kinds.
+// policy is the audit policy of both servers. It logs every stage of every request for this API.
 const policy = `apiVersion: audit.k8s.io/v1
 kind: Policy
 rules:
@@ -28,8 +28,7 @@ rules:
 `
 
 func TestMain(m *testing.M) {
-	// Spans are exported soon after they end, by all processes, and none is dropped while
-	// the collector is slow.
+	// Make all processes export spans promptly, and not drop any while the collector is slow.
 	for name, value := range map[string]string{"OTEL_BSP_SCHEDULE_DELAY": "200", "OTEL_BSP_MAX_QUEUE_SIZE": "100000"} {
 		if err := os.Setenv(name, value); err != nil {
 			fmt.Fprintln(os.Stderr, err)
@@ -58,5 +57,5 @@ func TestMain(m *testing.M) {
 	})
 }
 
-// The audit logs in the plane's directory.
+// These are the file names of the audit logs in the control plane's directory.
 const kubeAudit, ourAudit = "kube-audit.jsonl", "our-audit.jsonl"

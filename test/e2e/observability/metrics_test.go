@@ -19,14 +19,14 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// get asks a replica, as whoever c is.
+// get sends a GET request with the credentials in c.
 func get(ctx context.Context, c *rest.Config, path string) (status int, body string, err error) {
 	a, err := harness.Get(ctx, c, path)
 	return a.Status, string(a.Body), err
 }
 
-// TestPrometheusReadsMetrics: the RBAC beside the ServiceMonitor lets Prometheus'
-// account read /metrics, with all metrics of ours, and nothing else does.
+// The RBAC objects in servicemonitor.yaml allow Prometheus to read /metrics and nothing else. The
+// response contains every metric in the catalog, and other accounts cannot read it.
 func TestPrometheusReadsMetrics(t *testing.T) {
 	t.Parallel()
 	root, err := testkubectl.ModuleRoot()
@@ -38,7 +38,7 @@ func TestPrometheusReadsMetrics(t *testing.T) {
 		t.Fatal(err)
 	}
 	documents := slices.DeleteFunc(strings.Split(string(file), "\n---\n"), func(d string) bool {
-		return strings.Contains(d, "\nkind: ServiceMonitor\n") // an operator's
+		return strings.Contains(d, "\nkind: ServiceMonitor\n") // This kind requires the Prometheus Operator.
 	})
 	if len(documents) != 2 {
 		t.Fatalf("%q, want a ClusterRole and its binding", documents)
@@ -56,7 +56,7 @@ func TestPrometheusReadsMetrics(t *testing.T) {
 		return c
 	}
 	prometheus, other := token("prometheus-k8s"), token("somebody")
-	harness.Eventually(t, func(context.Context) error { // before the server asks, and remembers a no
+	harness.Eventually(t, func(context.Context) error { // Wait for RBAC to propagate first, because the server caches denials.
 		if r := k.Do(t, "", "auth", "can-i", "get", "/metrics", "--as=system:serviceaccount:monitoring:prometheus-k8s"); r.Code != 0 {
 			return fmt.Errorf("%s%s", r.Out, r.Err)
 		}
@@ -64,10 +64,10 @@ func TestPrometheusReadsMetrics(t *testing.T) {
 	})
 	// These metrics depend on a PDS's rate limits, workspace limits, PostgreSQL or an OAuth login.
 	optional := []string{"infra_apiserver_pds_write_points_left", "infra_apiserver_workspace_limit", "infra_apiserver_workspace_refused_total", "infra_apiserver_database_bytes", "infra_apiserver_database_rows", "infra_apiserver_oauth_session_expiration_timestamp_seconds"}
-	harness.Eventually(t, func(ctx context.Context) error { // some come with the first look, or what is published first
+	harness.Eventually(t, func(ctx context.Context) error { // Some metrics appear only after the first poll or the first published status.
 		status, body, err := get(ctx, as(prometheus), "/metrics")
 		if err != nil || status != http.StatusOK {
-			t.Fatalf("%d %s %v", status, body, err)
+			t.Fatalf("GET /metrics = %d %s %v, want 200", status, body, err)
 		}
 		for _, m := range metrics.Catalog() {
 			if !strings.Contains(body, "# TYPE "+m.Name+" "+m.Type) && !slices.Contains(optional, m.Name) {
@@ -78,10 +78,10 @@ func TestPrometheusReadsMetrics(t *testing.T) {
 	})
 	for who, c := range map[string]*rest.Config{"another account": as(other), "nobody": as("")} {
 		if status, _, err := get(t.Context(), c, "/metrics"); err != nil || status != http.StatusForbidden {
-			t.Errorf("%s gets %d %v", who, status, err)
+			t.Errorf("%s got %d %v, want 403", who, status, err)
 		}
 	}
 	if status, _, err := get(t.Context(), as(prometheus), "/apis/socialweb.computer/v1alpha1/infras"); err != nil || status != http.StatusForbidden {
-		t.Errorf("Prometheus gets %d %v of the infras", status, err)
+		t.Errorf("Prometheus got %d %v when listing Infras, want 403", status, err)
 	}
 }

@@ -14,13 +14,13 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// TestOneTraceOfAPatch: a kubectl patch is one trace: kube-apiserver's request, its
-// call of ours, our request, the storage's steps, the call to the PDS.
+// A kubectl patch produces a single trace. It contains the spans of kube-apiserver, its call to the
+// server, the server's handler, the storage steps and the call to the PDS.
 func TestOneTraceOfAPatch(t *testing.T) {
 	t.Parallel()
 	name := plane.Infra(t)
 	plane.Kubectl(t).Run(t, "patch", "infra", name, "--type=merge", "-p", `{"spec":{"description":"traced"}}`)
-	// The request's span has its path, with the object's name.
+	// The request's span contains its path, which includes the object's name.
 	mine := func(s *testotlp.Span) bool {
 		return strings.HasPrefix(s.Name, "PATCH ") && strings.Contains(s.String(), "/infras/"+name)
 	}
@@ -36,6 +36,6 @@ func TestOneTraceOfAPatch(t *testing.T) {
 			}
 			seen = append(seen, strings.Join(tree, "\n"))
 		}
-		return fmt.Errorf("the trace of the patch is not whole: %s", strings.Join(seen, "\n\n"))
+		return fmt.Errorf("the trace of the patch is incomplete: %s", strings.Join(seen, "\n\n"))
 	})
 }

@@ -18,7 +18,7 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// namespaceWithContent makes a namespace with a ConfigMap in it.
+// namespaceWithContent creates a namespace that contains a ConfigMap.
 func namespaceWithContent(t *testing.T) string {
 	t.Helper()
 	name := harness.Name(t)
@@ -40,8 +40,8 @@ func deleteNamespace(t *testing.T, name string) {
 	}
 }
 
-// waitNamespace waits until a namespace is as it should be; without a check, until it
-// is gone.
+// waitNamespace waits until check returns nil for a namespace. If check is nil, it waits until the
+// namespace is deleted.
 func waitNamespace(t *testing.T, name string, check func(*corev1.Namespace) error) {
 	t.Helper()
 	harness.Eventually(t, func(ctx context.Context) error {
@@ -58,8 +58,8 @@ func waitNamespace(t *testing.T, name string, check func(*corev1.Namespace) erro
 	})
 }
 
-// staleDependent makes a ConfigMap whose owner has the family's name, and another
-// uid. The collector has to ask for the owner before it may delete it.
+// staleDependent creates a ConfigMap whose owner reference has the family's name but another UID.
+// The garbage collector must look up the owner before it can delete the ConfigMap.
 func staleDependent(t *testing.T, f *harness.Family) (name, ownerUID string) {
 	t.Helper()
 	ref := f.Ref
@@ -76,21 +76,20 @@ func configMapErr(ctx context.Context, name string) error {
 	return err
 }
 
-// collectorTried waits until the collector says that it could not decide whether an
-// owner is there.
+// collectorTried waits until the garbage collector logs that it failed to look up an owner.
 func collectorTried(t *testing.T, mark int, ownerUID string) {
 	t.Helper()
 	harness.Eventually(t, func(context.Context) error {
 		if !slices.ContainsFunc(plane.LogSince(t, "kube-controller-manager", mark), func(line string) bool {
 			return strings.Contains(line, ownerUID) && strings.Contains(line, "rror syncing item")
 		}) {
-			return errors.New("the collector says nothing about the owner " + ownerUID)
+			return errors.New("the collector has logged no error for the owner " + ownerUID)
 		}
 		return nil
 	})
 }
 
-// quotaWorks makes a namespace with a quota and waits until it is in force.
+// quotaWorks creates a namespace with a quota, and checks that the quota is enforced.
 func quotaWorks(t *testing.T) {
 	t.Helper()
 	ns := namespaceWithContent(t)
@@ -100,7 +99,7 @@ func quotaWorks(t *testing.T) {
 	plane.QuotaInForce(t, ns)
 	k.Run(t, "create", "configmap", "second", "-n", ns)
 	if said := k.Fails(t, "", "create", "configmap", "third", "-n", ns); !strings.Contains(said, "exceeded quota") {
-		t.Errorf("over the quota: %s", said)
+		t.Errorf("exceeding the quota returned %s, want a quota error", said)
 	}
 	deleteNamespace(t, ns)
 }

@@ -21,9 +21,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// A client whose discovery is older than our APIService finds our kinds once they are
-// there, without being started again. Taking the APIService away takes nothing else,
-// and frees what waits for our group (argoproj/argo-cd#28289, vmware-tanzu/velero#4027).
+// A client that cached discovery before the APIService existed finds this API without a restart.
+// Deleting the APIService deletes no objects, and namespace deletion does not wait for the group
+// (argoproj/argo-cd#28289, vmware-tanzu/velero#4027).
 func TestLateRegistration(t *testing.T) {
 	f := plane.Family(t)
 	services := plane.Admin().Dynamic.Resource(harness.APIServices)
@@ -52,7 +52,7 @@ func TestLateRegistration(t *testing.T) {
 	k := plane.Kubectl(t)
 	k.Run(t, "get", "configmaps")
 	if said := k.Fails(t, "", "get", "infras"); !strings.Contains(said, "infras") {
-		t.Errorf("kubectl get infras: %s", said)
+		t.Errorf("kubectl get infras returned %s, want an error that names the resource", said)
 	}
 	ns := namespaceWithContent(t)
 	deleteNamespace(t, ns)
@@ -70,20 +70,20 @@ func TestLateRegistration(t *testing.T) {
 		m, err := mapper.RESTMapping(v1alpha1.SchemeGroupVersion.WithKind("Infra").GroupKind())
 		switch {
 		case meta.IsNoMatchError(err):
-			mapper.Reset() // as clients do whose cache is in memory
+			mapper.Reset() // Clients with an in-memory discovery cache do the same.
 		case err == nil && m.Resource.Resource != "infras":
 			err = fmt.Errorf("mapped to %s", m.Resource)
 		}
 		return err
 	})
 	k.Run(t, "get", "infras", f.Name)
-	harness.Eventually(t, func(context.Context) error { // the aggregator merges OpenAPI later
+	harness.Eventually(t, func(context.Context) error { // The aggregator merges the OpenAPI document later.
 		if r := k.Do(t, "", "explain", "infra.spec"); r.Code != 0 {
 			return errors.New(r.Err)
 		}
 		return nil
 	})
 	if err := errors.Join(f.InfraErr(t.Context()), f.ConfigMapErr(t.Context())); err != nil {
-		t.Errorf("collected while the APIService was away: %v", err)
+		t.Errorf("a dependent was garbage collected while the APIService was missing: %v", err)
 	}
 }

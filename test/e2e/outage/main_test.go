@@ -11,6 +11,6 @@ import (
 var plane *harness.Plane
 
 func TestMain(m *testing.M) {
-	// A profile collects the garbage before memory is measured.
+	// The harness requests a heap profile to force a garbage collection before it measures memory.
 	harness.Main(m, &plane, harness.Options{APIServerFlags: []string{"--profiling=true"}})
 }

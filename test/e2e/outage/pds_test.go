@@ -23,9 +23,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// Without the PDS the server says what it can: discovery, reads of the cache, watches,
-// private writes; the rest is 503 with its reason, never 404 or empty. The APIService
-// stays Available, and so the cluster doesn't notice.
+// During a PDS outage, the server still serves discovery, cached reads, watches and private writes.
+// Other requests get a 503 with the reason, never a 404 or an empty list. The APIService stays
+// Available, so the rest of the cluster is unaffected.
 func TestWithoutPDS(t *testing.T) {
 	f := plane.Family(t)
 	ns := namespaceWithContent(t)
@@ -64,7 +64,7 @@ func TestWithoutPDS(t *testing.T) {
 			t.Errorf("LIST: %d of %d objects, %v", len(now.Items), len(list.Items), err)
 		}
 	})
-	t.Run("refused", func(t *testing.T) { refusals(t, f) })
+	t.Run("refused", func(t *testing.T) { checkUnavailable(t, f) })
 	t.Run("private writes and watches", func(t *testing.T) {
 		patch := []byte(`{"metadata":{"labels":{"during":"outage"}}}`)
 		if _, err := f.Infras().Patch(t.Context(), f.Name, types.MergePatchType, patch, metav1.PatchOptions{}); err != nil {
@@ -79,7 +79,7 @@ func TestWithoutPDS(t *testing.T) {
 	t.Run("quota", func(t *testing.T) { quotaWorks(t) })
 	collectorTried(t, mark, staleUID)
 	if err := errors.Join(f.ConfigMapErr(t.Context()), configMapErr(t.Context(), stale)); err != nil {
-		t.Errorf("collected during the outage: %v", err)
+		t.Errorf("a dependent was garbage collected during the outage: %v", err)
 	}
 
 	plane.Proxy.Clear()
@@ -91,15 +91,15 @@ func TestWithoutPDS(t *testing.T) {
 	await(t, w, func(o *v1alpha1.Infra) bool { return o.Spec.Description == "after the outage" })
 	harness.Eventually(t, func(ctx context.Context) error { return harness.IsGone(configMapErr(ctx, stale)) })
 	if err := errors.Join(f.OwnerErr(t.Context()), f.InfraErr(t.Context()), f.ConfigMapErr(t.Context())); err != nil {
-		t.Errorf("after the outage: %v", err)
+		t.Errorf("an object is missing after the outage: %v", err)
 	}
 	if after := availableSince(t); after != before {
 		t.Errorf("the APIService was Available since %s, and now since %s", before, after)
 	}
 }
 
-// refusals tries what needs the PDS.
-func refusals(t *testing.T, f *harness.Family) {
+// checkUnavailable checks that every request that requires the PDS returns 503.
+func checkUnavailable(t *testing.T, f *harness.Family) {
 	t.Helper()
 	const infras = "/apis/socialweb.computer/v1alpha1/infras"
 	object := func(name string) string {
@@ -128,12 +128,12 @@ func refusals(t *testing.T, f *harness.Family) {
 			continue
 		}
 		if after, err := strconv.Atoi(a.Header.Get("Retry-After")); err != nil || after < 1 || !strings.Contains(a.Fault.Message, "PDS unavailable") {
-			t.Errorf("%s %s doesn't say why, or when to come again: Retry-After %q, %s", r.method, r.path, a.Header.Get("Retry-After"), a.Fault.Message)
+			t.Errorf("%s %s lacks the reason or Retry-After: Retry-After %q, %s", r.method, r.path, a.Header.Get("Retry-After"), a.Fault.Message)
 		}
 	}
 }
 
-// await reads a watch, which must go on, until an object is as it should be.
+// await reads a watch until an object satisfies is. The test fails if the watch ends.
 func await(t *testing.T, w watch.Interface, is func(*v1alpha1.Infra) bool) {
 	t.Helper()
 	for {
@@ -146,7 +146,7 @@ func await(t *testing.T, w watch.Interface, is func(*v1alpha1.Infra) bool) {
 			}
 			o, isInfra := e.Object.(*v1alpha1.Infra)
 			if !isInfra {
-				t.Fatalf("event %s %v", e.Type, e.Object)
+				t.Fatalf("unexpected event %s %v", e.Type, e.Object)
 			}
 			if is(o) {
 				return
@@ -155,7 +155,8 @@ func await(t *testing.T, w watch.Interface, is func(*v1alpha1.Infra) bool) {
 	}
 }
 
-// availableSince is since when the APIService is.
+// availableSince returns the lastTransitionTime of the APIService's Available condition, which must
+// be True.
 func availableSince(t *testing.T) string {
 	t.Helper()
 	o, err := plane.Admin().Dynamic.Resource(harness.APIServices).Get(t.Context(), harness.APIServiceName, metav1.GetOptions{})
@@ -164,11 +165,11 @@ func availableSince(t *testing.T) string {
 	}
 	conditions, _, err := unstructured.NestedSlice(o.Object, "status", "conditions")
 	if err != nil || len(conditions) != 1 {
-		t.Fatalf("conditions %v %v", conditions, err)
+		t.Fatalf("conditions = %v, %v; want exactly one", conditions, err)
 	}
 	c := conditions[0].(map[string]any)
 	if c["status"] != "True" {
-		t.Fatalf("condition %v", c)
+		t.Fatalf("condition = %v, want True", c)
 	}
 	return fmt.Sprint(c["lastTransitionTime"])
 }

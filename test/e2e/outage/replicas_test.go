@@ -16,10 +16,11 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// Without any replica of ours the cluster goes on: kubectl's core commands, quota and
-// the content of namespaces; nothing is collected whose owner can't be asked for, and
-// ours is 503, never 404 or empty. With the replicas all is there again
-// (helm/helm#6361, fluxcd/flux#1991, kyverno/kyverno#3244, kubernetes/kubernetes#127105).
+// While all replicas are down, kubectl's core commands, quotas and the deletion of a namespace's
+// content keep working. The garbage collector deletes no dependent whose owner it cannot look up.
+// Requests for this API get 503, never a 404 or an empty list. Everything recovers when the
+// replicas restart (helm/helm#6361, fluxcd/flux#1991, kyverno/kyverno#3244,
+// kubernetes/kubernetes#127105).
 func TestWithoutReplicas(t *testing.T) {
 	f := plane.Family(t)
 	uid := f.Ref.UID
@@ -32,7 +33,7 @@ func TestWithoutReplicas(t *testing.T) {
 	stale, staleUID := staleDependent(t, f)
 
 	t.Run("kubectl", func(t *testing.T) { coreCommands(t) })
-	t.Run("ours", func(t *testing.T) {
+	t.Run("this API", func(t *testing.T) {
 		_, err := f.Infras().List(t.Context(), metav1.ListOptions{})
 		if !apierrors.IsServiceUnavailable(err) {
 			t.Errorf("LIST: %v, want 503", err)
@@ -41,13 +42,13 @@ func TestWithoutReplicas(t *testing.T) {
 			t.Errorf("GET: %v, want 503", err)
 		}
 		if said := plane.Kubectl(t).Fails(t, "", "get", "infras", "--request-timeout=60s"); strings.Contains(said, "No resources found") {
-			t.Errorf("kubectl get infras: %s", said)
+			t.Errorf("kubectl get infras printed %s, want an error", said)
 		}
 	})
 	t.Run("quota", func(t *testing.T) { quotaWorks(t) })
 
-	// The controller-manager itself keeps a namespace until it has seen every group
-	// of the cluster: what is in it goes, and the condition says who is missing.
+	// kube-controller-manager keeps a namespace until it can discover every API group. It deletes
+	// the namespace's content, and names the missing group in a condition.
 	deleteNamespace(t, ns)
 	waitNamespace(t, ns, func(n *corev1.Namespace) error {
 		for _, c := range n.Status.Conditions {
@@ -61,13 +62,13 @@ func TestWithoutReplicas(t *testing.T) {
 		return fmt.Errorf("conditions %v", n.Status.Conditions)
 	})
 	if _, err := plane.Admin().Core.CoreV1().ConfigMaps(ns).Get(t.Context(), "content", metav1.GetOptions{}); !apierrors.IsNotFound(err) {
-		t.Errorf("the namespace's content: %v", err)
+		t.Errorf("the namespace's content: got %v, want NotFound", err)
 	}
 
-	// The collector has asked for the stale dependent's owner, in vain.
+	// The garbage collector has failed to look up the stale dependent's owner.
 	collectorTried(t, mark, staleUID)
 	if err := errors.Join(f.ConfigMapErr(t.Context()), configMapErr(t.Context(), stale)); err != nil {
-		t.Errorf("collected during the outage: %v", err)
+		t.Errorf("a dependent was garbage collected during the outage: %v", err)
 	}
 
 	for _, r := range plane.Replicas {
@@ -77,14 +78,14 @@ func TestWithoutReplicas(t *testing.T) {
 	waitNamespace(t, ns, nil)
 	harness.Eventually(t, func(ctx context.Context) error { return harness.IsGone(configMapErr(ctx, stale)) })
 	if err := errors.Join(f.OwnerErr(t.Context()), f.InfraErr(t.Context()), f.ConfigMapErr(t.Context())); err != nil {
-		t.Errorf("after the outage: %v", err)
+		t.Errorf("an object is missing after the outage: %v", err)
 	}
 	if o, err := f.Infras().Get(t.Context(), f.Name, metav1.GetOptions{}); err != nil || o.UID != uid {
 		t.Errorf("the owner's uid is %s, was %s: %v", o.UID, uid, err)
 	}
 }
 
-// coreCommands are those that people type all day, of a kubectl without a cache.
+// coreCommands runs common kubectl commands without a discovery cache.
 func coreCommands(t *testing.T) {
 	t.Helper()
 	name := harness.Name(t)

@@ -12,14 +12,15 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// The Service follows its replicas: what is killed gets no connections, and what
-// comes back does. A GET through the aggregator finds the one that is left.
+// A killed replica is removed from the Service, and is added again when it restarts. In the
+// meantime, the aggregator routes requests to the other replica.
 func TestServiceFollowsReplicas(t *testing.T) {
 	name := plane.Infra(t)
 	infras := plane.Admin().Infra.SocialwebV1alpha1().Infras()
 	for _, r := range plane.Replicas {
 		r.Kill(t)
-		// What the aggregator sends by a connection that is just breaking is lost with it.
+		// Retry, because a request fails if the aggregator sends it on the connection that is
+		// breaking.
 		harness.Eventually(t, func(ctx context.Context) error {
 			if _, err := infras.Get(ctx, name, metav1.GetOptions{}); err != nil {
 				return fmt.Errorf("without %s: %w", r.Name, harness.Explain(err))
@@ -37,7 +38,7 @@ func TestServiceFollowsReplicas(t *testing.T) {
 	plane.Available(t, true)
 }
 
-// endpoints waits until the cluster knows of n ready replicas.
+// endpoints waits until the Service has n ready endpoints.
 func endpoints(t *testing.T, n int) {
 	t.Helper()
 	harness.Eventually(t, func(ctx context.Context) error {

@@ -14,9 +14,9 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// A watch that never reads is closed once it is too far behind, and has missed nothing
-// until there; nobody else notices (mckinsey/agents-at-scale-ark#2683). The large form
-// is in package soak.
+// A watch whose client never reads is closed when it falls too far behind, and has missed no event
+// up to that point. Other watches are unaffected (mckinsey/agents-at-scale-ark#2683). Package soak
+// has a larger version of this test.
 func TestSlowWatcher(t *testing.T) {
 	o := harness.LoadOptions{Objects: 4, Watches: 100, Writes: 400, Payload: 32 << 10}
 	f := plane.Load(t, o)
@@ -29,7 +29,7 @@ func TestSlowWatcher(t *testing.T) {
 	}
 }
 
-// What the PDS is asked doesn't grow with the watches.
+// The number of PDS requests per change does not grow with the number of watches.
 func TestRequestsPerChange(t *testing.T) {
 	const writes = 10
 	name := plane.Infra(t)
@@ -77,7 +77,8 @@ func TestRequestsPerChange(t *testing.T) {
 	}
 }
 
-// pdsCalls are those about records: the heads are asked for at a rate of their own.
+// pdsCalls counts the PDS requests for records. It excludes requests for the repository's head,
+// which have their own rate.
 func pdsCalls() int {
 	sum := 0
 	for _, method := range []string{

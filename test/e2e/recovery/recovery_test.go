@@ -83,8 +83,9 @@ func TestGuestSurvivesRestoresAndLoss(t *testing.T) {
 	require.Equal(t, 1, w.guestsCreated())
 }
 
-// A rollback that happens while the server is down, and that a later commit hides, is detected by
-// the missing award. A second installation then rents nothing, before or after it takes over.
+// The PDS is rolled back while the server is down, and a later commit hides the rollback. The
+// server must still detect it from the missing award. A second installation then rents no guest,
+// either before or after it takes over.
 func TestUnobservedRollbackAndSecondInstallation(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)

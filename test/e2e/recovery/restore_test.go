@@ -19,7 +19,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// export returns objects as Velero creates them: without a status, owners and the metadata that a server sets.
+// export returns objects in the form in which Velero restores them: without status, owner
+// references or server-set metadata.
 func (i *installation) export(args ...string) (objects []string) {
 	i.t.Helper()
 	decoded, _, err := unstructured.UnstructuredJSONScheme.Decode([]byte(i.Run(i.t, append([]string{"get", "-o", "json"}, args...)...)), nil, nil)

@@ -38,8 +38,8 @@ spec:
     userData: "#!/bin/sh\necho ran >> $HOME/runs\n"
 `
 
-// One disk survives a renamed contract, a power-off and a deleted record. Somebody who has only the account's
-// password can neither log in to it nor shorten its period.
+// One disk survives a renamed contract, a power-off and a deleted record. An attacker who has only
+// the account's password can neither log in to the guest nor shorten the disk's retention period.
 func TestMistakesCanBeUndone(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
@@ -81,8 +81,8 @@ func TestMistakesCanBeUndone(t *testing.T) {
 	require.Equal(t, "true Stop", k.Run(t, "get", "infra", "web", "-o", "jsonpath={.spec.private} {.spec.contracts[0].onPowerOff}"))
 }
 
-// misuseKeptDisk undeletes and releases a disk through the account's records, with an rfp that asks for another
-// key, another port and no keeping.
+// misuseKeptDisk undeletes and releases a disk by writing records directly. Its rfp requests a
+// different key, an additional port and no retention.
 func (w *world) misuseKeptDisk(award string) {
 	t, account := w.t, w.account()
 	ended, endedRef := w.awaitReceipt(award, market.ReceiptReleased)

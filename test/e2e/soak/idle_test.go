@@ -16,8 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// Watches that were opened and closed leave no goroutine behind
-// (kubernetes/kubernetes#126918).
+// Closed watches leak no goroutines (kubernetes/kubernetes#126918).
 func TestWatchesLeaveNothing(t *testing.T) {
 	name := plane.Infra(t)
 	infras := plane.Admin().Infra.SocialwebV1alpha1().Infras()
@@ -48,9 +47,9 @@ func goroutines(t *testing.T) int {
 	return int(total(t, "go_goroutines"))
 }
 
-// An idle server doesn't grow, though it is probed 20 times a second, which the harness
-// does (projectcalico/calico#8383). The first quarter is left out: caches fill then, and what happens now and then has
-// its first series.
+// An idle server's memory does not grow, even though the harness probes it 20 times per second
+// (projectcalico/calico#8383). The first quarter of the run is ignored, because caches fill and
+// periodic tasks create their first metric series during that time.
 func TestIdle(t *testing.T) {
 	plane.Infra(t)
 	tick := time.NewTicker(*interval)
@@ -101,7 +100,7 @@ func TestIdle(t *testing.T) {
 	}
 }
 
-// memory is what the runtime says of where the memory of a replica is.
+// memory lists the Go runtime metrics that break down a replica's memory use.
 var memory = []string{"go_memstats_heap_inuse_bytes", "go_memstats_stack_inuse_bytes", "go_memstats_heap_idle_bytes", "go_memstats_heap_released_bytes"}
 
 func rss(t *testing.T) float64 {
@@ -113,7 +112,7 @@ func rss(t *testing.T) float64 {
 	return float64(sum) / (1 << 20)
 }
 
-// series is how many series each metric of the replicas has.
+// series returns the number of series of each metric, summed over the replicas.
 func series(t *testing.T) map[string]int {
 	t.Helper()
 	n := map[string]int{}
@@ -135,7 +134,7 @@ func sumOf(series map[string]int) int {
 	return sum
 }
 
-// total is a metric summed over the replicas.
+// total returns the sum of a metric over all replicas.
 func total(t *testing.T, name string) float64 {
 	t.Helper()
 	sum := 0.0
@@ -154,7 +153,7 @@ func metrics(t *testing.T, r *harness.Replica) string {
 	return text
 }
 
-// slopeOf is that of the line with the least squares.
+// slopeOf returns the slope of the least-squares line through the points.
 func slopeOf(x, y []float64) float64 {
 	var sx, sy, sxx, sxy float64
 	for i := range x {

@@ -8,11 +8,12 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// 1,000 watches of which one never reads, and 100 writes a second: nobody else slows,
-// and memory stays bounded (mckinsey/agents-at-scale-ark#2683): by what the watches
-// take, and the objects of the watch caches' history. That keeps 75 seconds, so its
-// length stays within twice as many writes, or four times where a slow machine makes
-// them in bursts.
+// TestLoad sends 100 writes per second to 1,000 watches, while one more watch never reads. The
+// stalled watch must not slow the others (mckinsey/agents-at-scale-ark#2683).
+//
+// Memory is bounded by the cost of the watches plus the watch caches' history. That history covers
+// 75 seconds. Its capacity is at most twice the number of writes in that time, or four times if a
+// slow machine sends the writes in bursts.
 func TestLoad(t *testing.T) {
 	const rate, objects, payload = 100, 100, 4 << 10
 	o := harness.LoadOptions{Objects: objects, Watches: *watches, Writes: int(load.Seconds() * rate), Rate: rate, Payload: payload}
@@ -30,7 +31,7 @@ func TestLoad(t *testing.T) {
 	if longest := int64(2 * 4 * 75 * rate); f.Total.History > longest {
 		t.Errorf("the histories are %d changes, want %d at most", f.Total.History, longest)
 	}
-	const others = 8 << 10 // of an object, beside the payload
+	const others = 8 << 10 // the size of an object without its payload
 	if grew, most := f.Third.Replicas.Live+f.End.Replicas.Live, f.Total.History*(payload+others)+32<<20; grew > most {
 		t.Errorf("the writes made the replicas' memory grow by %d bytes; their histories explain %d", grew, most)
 	}

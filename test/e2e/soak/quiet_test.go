@@ -15,8 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/test/e2e/harness"
 )
 
-// After minutes in which nobody wrote, a new quota becomes usable: the monitors of the
-// controller-manager still have watches that live, and bookmarks that move on
+// A new quota becomes usable after minutes without writes. This requires that the quota monitors of
+// kube-controller-manager still have working watches, which receive bookmarks
 // (projectcalico/calico#11114, kubernetes/kubernetes#135796).
 func TestQuotaAfterSilence(t *testing.T) {
 	plane.Infra(t)
@@ -41,7 +41,7 @@ func TestQuotaAfterSilence(t *testing.T) {
 	}
 }
 
-// countBookmarks watches for a while, and says how many bookmarks came.
+// countBookmarks watches for the duration d and returns the number of bookmarks.
 func countBookmarks(t *testing.T, d time.Duration) int {
 	t.Helper()
 	client, err := rest.HTTPClientFor(plane.Config())
@@ -59,7 +59,7 @@ func countBookmarks(t *testing.T, d time.Duration) int {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer resp.Body.Close() //nolint:errcheck // it was read
+	defer resp.Body.Close() //nolint:errcheck // the body is only read
 	count := 0
 	lines := bufio.NewScanner(resp.Body)
 	lines.Buffer(nil, 1<<20)
