@@ -1,6 +1,7 @@
 package atproto
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -25,27 +26,35 @@ func (c *Client) GetRecord(ctx context.Context, key Key) (*Record, error) {
 	if err := checkKey(key); err != nil {
 		return nil, err
 	}
+	rec, err := c.getJSON(ctx, key)
+	// Older PDSes return errNotLocated for a missing record, so the proof decides.
+	if errors.Is(err, errNotLocated) || errors.Is(err, errInexact) {
+		return c.getProven(ctx, key)
+	}
+	return rec, err
+}
+
+// errInexact means that a record's JSON does not match its CID.
+var errInexact = fmt.Errorf("%w: the record does not match its CID", ErrBadData)
+
+// getJSON calls com.atproto.repo.getRecord. It returns errNotLocated only if the repository is active.
+func (c *Client) getJSON(ctx context.Context, key Key) (*Record, error) {
 	var out recordOutput
 	err := c.rpc.call(ctx, &call{
 		method: "com.atproto.repo.getRecord",
 		params: url.Values{"repo": {c.cfg.DID}, "collection": {key.Collection}, "rkey": {key.RKey}},
 		did:    c.cfg.DID, out: &out,
 	})
-	switch {
-	case errors.Is(err, errNotLocated):
-		// The repository may be inactive. If it is active, the proof shows whether the record
-		// exists, because older PDSes also return this error for a missing record.
-		if err := c.checkRepoStatus(ctx); err != nil {
-			return nil, fmt.Errorf("%s: %w", key.Path(), err)
-		}
-		return c.getProven(ctx, key)
-	case err != nil:
+	if errors.Is(err, errNotLocated) {
+		err = cmp.Or(c.checkRepoStatus(ctx), err)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("%s: %w", key.Path(), err)
 	}
 	if rec, ok := decodeJSON(out); ok {
 		return rec, nil
 	}
-	return c.getProven(ctx, key)
+	return nil, fmt.Errorf("%s: %w", key.Path(), errInexact)
 }
 
 // getProven implements GetRecord with ProveRecord.

@@ -52,8 +52,8 @@ func (c *Client) proveMissing(ctx context.Context, key Key) (*Record, Commit, er
 	if err != nil {
 		return nil, Commit{}, fmt.Errorf("prove %s: %w", key.Path(), err)
 	}
-	switch rec, err := c.GetRecord(ctx, key); {
-	case errors.Is(err, ErrRecordNotFound):
+	switch rec, err := c.getJSON(ctx, key); {
+	case errors.Is(err, ErrRecordNotFound), errors.Is(err, errNotLocated):
 		return nil, at, nil
 	case err != nil:
 		return nil, Commit{}, fmt.Errorf("prove %s: %w", key.Path(), err)

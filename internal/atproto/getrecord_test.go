@@ -1,0 +1,44 @@
+package atproto
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"path"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// TestGetRecordWithoutAProofTerminates uses a PDS that answers every request for a proof with RecordNotFound.
+func TestGetRecordWithoutAProofTerminates(t *testing.T) {
+	for name, c := range map[string]struct {
+		status int
+		record any
+		want   error
+	}{
+		"record not located": {http.StatusBadRequest, xrpcError("InvalidRequest", "Could not locate record"), ErrRecordNotFound},
+		"wrong CID":          {http.StatusOK, map[string]any{"cid": someCID, "value": testValue("other")}, ErrBadData},
+	} {
+		t.Run(name, func(t *testing.T) {
+			requests := 0
+			transport := roundTrip(func(r *http.Request) (*http.Response, error) {
+				requests++
+				require.Less(t, requests, 10, "GetRecord keeps sending requests")
+				w := httptest.NewRecorder()
+				switch path.Base(r.URL.Path) {
+				case "com.atproto.repo.getRecord":
+					reply(w, c.status, c.record)
+				case "com.atproto.sync.getRecord":
+					reply(w, http.StatusBadRequest, xrpcError("RecordNotFound", ""))
+				default:
+					reply(w, http.StatusOK, map[string]any{"cid": someCID, "rev": "3kabcdefghi22"})
+				}
+				return w.Result(), nil
+			})
+			client, err := NewClient(Config{PDS: "https://pds.example", DID: testDID, HTTP: &http.Client{Transport: transport}, Keys: noKeys{}})
+			require.NoError(t, err)
+			_, err = client.GetRecord(t.Context(), testKey)
+			require.ErrorIs(t, err, c.want)
+		})
+	}
+}
