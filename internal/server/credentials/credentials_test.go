@@ -20,7 +20,7 @@ import (
 
 const secretWord = "hunter2-hunter2"
 
-// Both providers follow the same rules.
+// The Directory and Secrets providers behave the same way.
 func TestProviders(t *testing.T) {
 	entries := map[string]map[string]string{
 		"w1/alice":   {IdentifierKey: "alice.test\n", PasswordKey: secretWord + "\n"},
@@ -39,13 +39,13 @@ func TestProviders(t *testing.T) {
 				t.Errorf("identifier %q, password right: %t, error %v", c.Identifier, c.Password == secretWord, err)
 			}
 			if s := fmt.Sprintf("%v %+v %#v %s", c, c, c, c); strings.Contains(s, secretWord) {
-				t.Error("they print with the password")
+				t.Error("formatted credentials contain the password")
 			}
 			if c, err := p.Get(t.Context(), "w1", "pinned"); err != nil || c.PDS != "https://pds.example" {
-				t.Errorf("with a PDS: %q, %v", c.PDS, err)
+				t.Errorf("PDS = %q, %v; want https://pds.example", c.PDS, err)
 			}
 			if c, err := p.Get(t.Context(), "w1", "a.b"); err != nil || c.Identifier != "ab.test" {
-				t.Errorf("a name with a dot: %q, %v", c.Identifier, err)
+				t.Errorf("identifier for a name with a dot = %q, %v; want ab.test", c.Identifier, err)
 			}
 			for _, id := range [][2]string{{"w1", "bob"}, {"w2", "alice"}, {"w3", "alice"}, {"w1", "nobody"}} {
 				if _, err := p.Get(t.Context(), id[0], id[1]); !errors.Is(err, ErrNotFound) {
@@ -63,17 +63,18 @@ func TestProviders(t *testing.T) {
 				if err == nil {
 					t.Errorf("%s was accepted", n)
 				} else if strings.Contains(err.Error(), secretWord) {
-					t.Errorf("%s: the error holds the password", n)
+					t.Errorf("%s: the error contains the password", n)
 				}
 			}
 		})
 	}
 	if _, err := (None{}).Get(t.Context(), "w1", "alice"); !errors.Is(err, ErrNotFound) {
-		t.Errorf("None: %v", err)
+		t.Errorf("None.Get = %v, want ErrNotFound", err)
 	}
 }
 
-// What the API of the host cluster refuses is not an answer to a client of ours.
+// An error from the host cluster's API becomes ErrUnavailable, so that its status code does not
+// reach this server's clients.
 func TestSecretsUnavailable(t *testing.T) {
 	client := fake.NewClientset()
 	client.PrependReactor("get", "secrets", func(clienttesting.Action) (bool, runtime.Object, error) {
@@ -82,13 +83,13 @@ func TestSecretsUnavailable(t *testing.T) {
 	_, err := NewSecrets(client.CoreV1().Secrets("ns")).Get(t.Context(), "w1", "alice")
 	var status apierrors.APIStatus
 	if !errors.Is(err, ErrUnavailable) || errors.As(err, &status) || !strings.Contains(err.Error(), "RBAC") {
-		t.Errorf("%v", err)
+		t.Errorf("Get = %v, want ErrUnavailable with the cause's message but not its status", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	client.PrependReactor("get", "secrets", func(clienttesting.Action) (bool, runtime.Object, error) { return true, nil, ctx.Err() })
 	if _, err := NewSecrets(client.CoreV1().Secrets("ns")).Get(ctx, "w1", "alice"); !errors.Is(err, context.Canceled) {
-		t.Errorf("a caller that has gone: %v", err)
+		t.Errorf("Get with a canceled context = %v, want context.Canceled", err)
 	}
 }
 

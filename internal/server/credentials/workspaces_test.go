@@ -19,8 +19,8 @@ import (
 
 var alice = map[string]string{IdentifierKey: "alice.test\n", PasswordKey: secretWord}
 
-// inKCP are credentials of a kcp of two shards, with workspace w1 on the first and w2 on
-// the second.
+// inKCP starts a fake kcp with two shards. Workspace w1 is on the first shard and w2 is on the
+// second, and both contain credentials.
 func inKCP(t *testing.T) (*testkcp.KCP, *Workspaces, *testclock.FakeClock) {
 	t.Helper()
 	k := testkcp.Start(t, 2)
@@ -37,7 +37,7 @@ func inKCP(t *testing.T) (*testkcp.KCP, *Workspaces, *testclock.FakeClock) {
 	return k, NewWorkspaces(client, "infra", clock), clock
 }
 
-// secretsAsked are the shards that were asked for a Secret since.
+// secretsAsked returns one letter for the shard of each Secret request since the previous call.
 func secretsAsked(k *testkcp.KCP) string {
 	var out strings.Builder
 	for _, p := range k.Requests() {
@@ -48,35 +48,35 @@ func secretsAsked(k *testkcp.KCP) string {
 	return out.String()
 }
 
-// A Secret is found on whatever shard the workspace is, which is remembered.
+// A Secret is found on whichever shard has its workspace, and that shard is cached.
 func TestWorkspacesFindTheirShard(t *testing.T) {
 	k, w, clock := inKCP(t)
 	get := func(ws, shards string) {
 		t.Helper()
 		c, err := w.Get(t.Context(), ws, "alice")
 		if err != nil || c.Identifier != "alice.test" || c.Password != secretWord {
-			t.Errorf("%s: identifier %q, error %v", ws, c.Identifier, err)
+			t.Errorf("%s: Get = %q, %v; want alice's credentials", ws, c.Identifier, err)
 		}
 		if got := secretsAsked(k); got != shards {
-			t.Errorf("%s: asked the shards %q, want %q", ws, got, shards)
+			t.Errorf("%s: queried shards %q, want %q", ws, got, shards)
 		}
 	}
 	get("w2", "ab")
 	get("w2", "b")
 	get("w1", "a")
-	// It is on another shard now.
+	// Move the workspace to the other shard.
 	k.Shard(1).Unbind("w2")
 	k.Shard(0).Bind("w2", true)
 	k.Shard(0).PutSecret("w2", "infra", "alice", true, alice)
 	get("w2", "ba")
 	get("w2", "a")
-	// A shard that has got its first workspace is known at once.
+	// A shard that receives its first workspace is discovered immediately.
 	clock.Step(shardURLsTTL)
 	get("w1", "a")
 	k.Shard(1).Bind("w3", true)
 	k.Shard(1).PutSecret("w3", "infra", "alice", true, alice)
 	get("w3", "ab")
-	// What is known counts while the provider's workspace is away.
+	// The cached URLs remain in use while the APIExport's workspace is unavailable.
 	clock.Step(2 * shardURLsTTL)
 	k.Fail(func(rw http.ResponseWriter, r *http.Request) bool {
 		if !strings.Contains(r.URL.Path, "apiexportendpointslices") {
@@ -88,8 +88,8 @@ func TestWorkspacesFindTheirShard(t *testing.T) {
 	get("w3", "b")
 }
 
-// Only the word of the workspace itself is ErrNotFound, and whatever else goes wrong is
-// neither that nor an answer of kcp's to a client of ours. No error holds a secret.
+// Get returns ErrNotFound only if the workspace reports that the Secret is missing. No other
+// failure exposes kcp's status code to this server's clients, and no error contains a secret.
 func TestWorkspacesErrors(t *testing.T) {
 	k, w, _ := inKCP(t)
 	k.Shard(0).PutSecret("w1", "infra", "hidden", false, alice)
@@ -140,26 +140,26 @@ func TestWorkspacesErrors(t *testing.T) {
 		k.Fail(c.fault)
 		_, err := w.Get(t.Context(), c.ws, c.secret)
 		if err == nil || (c.want != nil && !errors.Is(err, c.want)) || errors.Is(err, ErrNotFound) != errors.Is(c.want, ErrNotFound) || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: %v", c.name, err)
+			t.Errorf("%s: Get = %v, want %v containing %q", c.name, err, c.want, c.says)
 			continue
 		}
 		if api := repostore.ToAPIError(err, schema.GroupResource{Resource: "infras"}, "web"); !errors.Is(c.want, ErrNotFound) && !apierrors.IsServiceUnavailable(api) {
-			t.Errorf("%s: a client of ours is told %v", c.name, api)
+			t.Errorf("%s: API error = %v, want ServiceUnavailable", c.name, api)
 		}
 		var status apierrors.APIStatus
 		if errors.As(err, &status) {
-			t.Errorf("%s: a client of ours would be told what kcp said: %v", c.name, err)
+			t.Errorf("%s: the error wraps kcp's API status: %v", c.name, err)
 		}
 		if strings.Contains(err.Error(), secretWord) || strings.Contains(err.Error(), testkcp.Token) {
-			t.Errorf("%s: the error holds a secret", c.name)
+			t.Errorf("%s: the error contains a secret", c.name)
 		}
 	}
 	k.Fail(nil)
 	k.ClaimSecrets(false)
 	if _, err := w.Get(t.Context(), "w1", "alice"); !errors.Is(err, ErrUnavailable) {
-		t.Errorf("an export without the claim: %v", err)
+		t.Errorf("Get for an export without the claim = %v, want ErrUnavailable", err)
 	}
-	// None of these is even asked for.
+	// Invalid names are rejected without a request to kcp.
 	k.Requests()
 	for _, id := range [][2]string{{"w1", "../infra/alice"}, {"w1/../w2", "alice"}, {"*", "alice"}, {"", "alice"}, {"w1", ""}, {"w1", "a/b"}} {
 		if _, err := w.Get(t.Context(), id[0], id[1]); err == nil {
@@ -167,18 +167,18 @@ func TestWorkspacesErrors(t *testing.T) {
 		}
 	}
 	if got := k.Requests(); len(got) > 0 {
-		t.Errorf("asked for %q", got)
+		t.Errorf("requests = %q, want none", got)
 	}
 }
 
-// The server's own workspace never asks kcp, and no other asks its provider.
+// The server's own workspace uses the Own provider, and all other workspaces use kcp.
 func TestSplit(t *testing.T) {
 	k, w, _ := inKCP(t)
 	s := Split{Default: "w1", Own: None{}, Others: w}
 	if _, err := s.Get(t.Context(), "w1", "alice"); !errors.Is(err, ErrNotFound) || len(k.Requests()) > 0 {
-		t.Errorf("its own: %v", err)
+		t.Errorf("Get in the default workspace = %v, want ErrNotFound without a request to kcp", err)
 	}
 	if _, err := s.Get(t.Context(), "w2", "alice"); err != nil {
-		t.Errorf("another's: %v", err)
+		t.Errorf("Get in another workspace = %v, want success", err)
 	}
 }

@@ -17,9 +17,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// Whoever a certificate of the shards' authority makes a master isn't one here. A proxy
-// of that authority may bring masters, and another authority may make them.
-func TestMastersOfShardsAuthority(t *testing.T) {
+// A certificate from the shard CA cannot grant system:masters. A front proxy with a certificate
+// from that CA can still forward members of the group, and other CAs can grant it.
+func TestShardCACannotGrantMasters(t *testing.T) {
 	ca, other := newAuthority(t, "kcp"), newAuthority(t, "other")
 	plain := func(c *x509.Certificate) { c.Subject.Organization = nil }
 	master := authenticator.RequestFunc(func(*http.Request) (*authenticator.Response, bool, error) {
@@ -33,49 +33,48 @@ func TestMastersOfShardsAuthority(t *testing.T) {
 		inner  authenticator.Request
 		reason metrics.RejectionReason
 	}{
-		"a master":                       {certificate(t, ca, "kcp-admin", nil), master, metrics.RejectedName},
-		"a shard that isn't named":       {certificate(t, ca, "shard-a", nil), master, metrics.RejectedName},
-		"a master by a proxy":            {certificate(t, ca, "proxy", plain), master, ""},
-		"a master who is somebody here":  {certificate(t, ca, "kcp-admin", nil), somebody, ""},
-		"a master of another authority":  {certificate(t, other, "admin", nil), master, ""},
-		"somebody of the same authority": {certificate(t, ca, "alice", plain), somebody, ""},
+		"a master":                            {certificate(t, ca, "kcp-admin", nil), master, metrics.RejectedName},
+		"a shard that isn't named":            {certificate(t, ca, "shard-a", nil), master, metrics.RejectedName},
+		"a master by a proxy":                 {certificate(t, ca, "proxy", plain), master, ""},
+		"a master mapped to an ordinary user": {certificate(t, ca, "kcp-admin", nil), somebody, ""},
+		"a master of another authority":       {certificate(t, other, "admin", nil), master, ""},
+		"an ordinary user of the same CA":     {certificate(t, ca, "alice", plain), somebody, ""},
 	} {
 		for _, path := range []string{infras, "/clusters/w1" + infras} {
 			r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, nil)
 			r.TLS = over(c.cert)
 			_, log := send(t, handler{http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if resp, ok, err := (Authenticator{c.inner}).AuthenticateRequest(r); ok != (c.reason == "") || (resp != nil) != ok || err != nil {
-					t.Errorf("%s: %v, %t, %v", name, resp, ok, err)
+					t.Errorf("%s: AuthenticateRequest = %v, %t, %v; want ok=%t", name, resp, ok, err, c.reason == "")
 				} else if !ok {
-					w.WriteHeader(http.StatusUnauthorized) // as the stock handler would
+					w.WriteHeader(http.StatusUnauthorized) // The upstream handler would respond this way.
 					_, _ = w.Write([]byte(`{"kind":"Status"}`))
 				}
-			}), Codecs, believing(ca)}, r, c.reason)
+			}), Codecs, shardsTrusting(ca)}, r, c.reason)
 			if c.reason != "" && !strings.Contains(log, ShardNamesFlag) {
-				t.Errorf("%s: the log doesn't say what to do: %s", name, log)
+				t.Errorf("%s: the log does not name the flag for shard names: %s", name, log)
 			}
 		}
 	}
 }
 
-// The audit log has the workspace, which the path behind the door lacks.
+// The audit event records the workspace, which is removed from the request path.
 func TestAuditHasTheWorkspace(t *testing.T) {
-	for door, want := range map[string]string{"": "", "w1": "w1", "*": "*"} {
+	for workspace, want := range map[string]string{"": "", "w1": "w1", "*": "*"} {
 		ctx := audit.WithAuditContext(t.Context())
-		if door != "" {
-			ctx = withEntry(ctx, &entry{workspace: door, shard: shardName, user: &user.DefaultInfo{Name: "a"}})
+		if workspace != "" {
+			ctx = withEntry(ctx, &entry{workspace: workspace, shard: shardName, user: &user.DefaultInfo{Name: "a"}})
 		}
 		inner := authenticator.RequestFunc(func(*http.Request) (*authenticator.Response, bool, error) { return nil, false, nil })
 		_, _, _ = Authenticator{inner}.AuthenticateRequest(httptest.NewRequestWithContext(ctx, http.MethodGet, "/apis", nil))
 		if got, _ := audit.AuditContextFrom(ctx).GetEventAnnotation("socialweb.computer/workspace"); got != want {
-			t.Errorf("%q, want %q", got, want)
+			t.Errorf("workspace annotation = %q, want %q", got, want)
 		}
 	}
 }
 
-// Whom the inner authenticator doesn't know is refused at the door, and noted there
-// once, with the reason.
-func TestStrangersAtTheDoor(t *testing.T) {
+// An authentication failure on a workspace path is rejected and logged with its reason.
+func TestUnauthenticatedRequestsAreLogged(t *testing.T) {
 	alice := &authenticator.Response{User: &user.DefaultInfo{Name: "alice"}}
 	for name, c := range map[string]struct {
 		resp *authenticator.Response
@@ -89,7 +88,7 @@ func TestStrangersAtTheDoor(t *testing.T) {
 		r := httptest.NewRequestWithContext(withEntry(ctx, e), http.MethodGet, "/apis", nil)
 		resp, ok, err := Authenticator{inner}.AuthenticateRequest(r)
 		if resp != c.resp || ok != (c.resp != nil) || err != nil {
-			t.Errorf("%s: %v, %t, %v", name, resp, ok, err)
+			t.Errorf("%s: AuthenticateRequest = %v, %t, %v; want the inner result without an error", name, resp, ok, err)
 		}
 		var want []string
 		if c.resp == nil {
@@ -101,10 +100,10 @@ func TestStrangersAtTheDoor(t *testing.T) {
 		if missing := lacks(log.String(), want); len(missing) > 0 || len(want) == 0 && log.Len() > 0 {
 			t.Errorf("%s: the log lacks %q: %s", name, missing, log)
 		}
-		// By the other door it is the inner one's alone.
+		// Without a workspace path, the inner authenticator's result is returned unchanged.
 		r = httptest.NewRequestWithContext(ctx, http.MethodGet, "/apis", nil)
 		if _, ok, err := (Authenticator{inner}).AuthenticateRequest(r); ok != (c.resp != nil) || !errors.Is(err, c.err) {
-			t.Errorf("%s, by the other door: %t, %v", name, ok, err)
+			t.Errorf("%s without a workspace path: got %t, %v; want the inner result", name, ok, err)
 		}
 	}
 }

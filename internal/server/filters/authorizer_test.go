@@ -14,7 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// rule allows verbs on paths to everybody, and all resources.
+// rule is an authorizer that allows all resource requests, and one verb on one path.
 type rule struct {
 	verb, path string
 	err        error
@@ -40,36 +40,36 @@ func (r rule) EvaluateConditions(context.Context, authorizer.ConditionsAwareDeci
 	return authorizer.DecisionNoOpinion, "", errors.New("no conditions")
 }
 
-// decided asks both ways, which must agree.
+// decided calls both authorization methods, and checks that they agree.
 func decided(t *testing.T, ctx context.Context, a Authorizer, attrs authorizer.Attributes) (authorizer.Decision, string, error) {
 	t.Helper()
 	got, reason, err := a.Authorize(ctx, attrs)
 	d := a.ConditionsAwareAuthorize(ctx, attrs)
 	if d.IsAllow() != (got == authorizer.DecisionAllow) || d.IsDeny() != (got == authorizer.DecisionDeny) || d.IsNoOpinion() != (got == authorizer.DecisionNoOpinion) {
-		t.Errorf("%v, with conditions %v", got, d)
+		t.Errorf("Authorize = %v but ConditionsAwareAuthorize = %v", got, d)
 	}
 	return got, reason, err
 }
 
-// Who comes by the path of a workspace needs the verb access on it.
+// A user of a workspace path needs the verb access on that path.
 func TestAccess(t *testing.T) {
-	away := errors.New("away")
+	outage := errors.New("away")
 	for name, c := range map[string]struct {
 		workspace string
 		rule      rule
 		want      authorizer.Decision
 	}{
-		"it":                      {"w1", rule{"access", "/clusters/w1", nil}, authorizer.DecisionAllow},
-		"another":                 {"w1", rule{"access", "/clusters/w2", nil}, authorizer.DecisionDeny},
-		"one that begins with it": {"w1", rule{"access", "/clusters/w11", nil}, authorizer.DecisionDeny},
-		"all":                     {"w1", rule{"access", "/clusters/*", nil}, authorizer.DecisionAllow},
-		"all together":            {"*", rule{"access", "/clusters/*", nil}, authorizer.DecisionAllow},
-		"one, all together":       {"*", rule{"access", "/clusters/w1", nil}, authorizer.DecisionDeny},
-		"another verb":            {"w1", rule{"get", "/clusters/w1", nil}, authorizer.DecisionDeny},
-		"nothing":                 {"w1", rule{}, authorizer.DecisionDeny},
-		"no answer":               {"w1", rule{err: away}, authorizer.DecisionNoOpinion},
-		"the default one":         {"default", rule{"access", "/clusters/default", nil}, authorizer.DecisionAllow},
-		"the default one, else":   {"default", rule{"access", "/clusters/w1", nil}, authorizer.DecisionDeny},
+		"same workspace":                {"w1", rule{"access", "/clusters/w1", nil}, authorizer.DecisionAllow},
+		"another":                       {"w1", rule{"access", "/clusters/w2", nil}, authorizer.DecisionDeny},
+		"name with the same prefix":     {"w1", rule{"access", "/clusters/w11", nil}, authorizer.DecisionDeny},
+		"all":                           {"w1", rule{"access", "/clusters/*", nil}, authorizer.DecisionAllow},
+		"wildcard request":              {"*", rule{"access", "/clusters/*", nil}, authorizer.DecisionAllow},
+		"wildcard request, one allowed": {"*", rule{"access", "/clusters/w1", nil}, authorizer.DecisionDeny},
+		"another verb":                  {"w1", rule{"get", "/clusters/w1", nil}, authorizer.DecisionDeny},
+		"nothing":                       {"w1", rule{}, authorizer.DecisionDeny},
+		"authorizer error":              {"w1", rule{err: outage}, authorizer.DecisionNoOpinion},
+		"default allowed":               {"default", rule{"access", "/clusters/default", nil}, authorizer.DecisionAllow},
+		"default not allowed":           {"default", rule{"access", "/clusters/w1", nil}, authorizer.DecisionDeny},
 	} {
 		ctx, log := logged(t.Context())
 		info := &request.RequestInfo{IsResourceRequest: true, Verb: "list", APIGroup: group, Resource: "infras"}
@@ -78,7 +78,7 @@ func TestAccess(t *testing.T) {
 		before := refusals(t)
 		got, reason, err := decided(t, ctx, Authorizer{c.rule, true}, attrs)
 		if got != c.want || !errors.Is(err, c.rule.err) {
-			t.Errorf("%s: %v, %v", name, got, err)
+			t.Errorf("%s: Authorize = %v, %v; want %v, %v", name, got, err, c.want, c.rule.err)
 		}
 		n := 0
 		if c.want == authorizer.DecisionDeny {
@@ -88,12 +88,12 @@ func TestAccess(t *testing.T) {
 			}
 		}
 		if lines := strings.Count(log.String(), "\n"); lines != n || refusals(t)[string(metrics.RejectedAccess)]-before[string(metrics.RejectedAccess)] != n {
-			t.Errorf("%s: logged %s", name, log)
+			t.Errorf("%s: want %d rejections logged and counted, got log %s", name, n, log)
 		}
 	}
 }
 
-// What comes from a shard needs nobody's leave, where kcp sends such requests.
+// A shard's request needs no further authorization if it is a kind of request that kcp sends.
 func TestRequestsOfShards(t *testing.T) {
 	inner := authorizerfactory.NewAlwaysDenyAuthorizer()
 	resource := func(verb, g, r string) authorizer.AttributesRecord {
@@ -139,26 +139,27 @@ func TestRequestsOfShards(t *testing.T) {
 			ctx = request.WithRequestInfo(withEntry(ctx, &entry{workspace: ws, shard: shardName, requestLogInfo: &requestLogInfo{cn: shardName}}), info)
 			got, _, err := decided(t, ctx, Authorizer{inner, true}, c.attrs)
 			if (got == authorizer.DecisionAllow) != want || (got == authorizer.DecisionDeny) != !want || err != nil {
-				t.Errorf("%s in %s: %v, %v", name, ws, got, err)
+				t.Errorf("%s in %s: Authorize = %v, %v; want allowed=%t", name, ws, got, err, want)
 			}
 			if lines := strings.Count(log.String(), `reason="verb"`); (lines == 1) != !want || lines > 1 {
-				t.Errorf("%s in %s: logged %s", name, ws, log)
+				t.Errorf("%s in %s: want one log line for a denial and none otherwise, got %s", name, ws, log)
 			}
 		}
 	}
 }
 
-// To look whether a user might do something else is no refusal; to impersonate is.
-func TestQuestionsAreNoRefusals(t *testing.T) {
+// A denied permission check is not logged as a rejection, unless it is for the request itself or
+// for impersonation.
+func TestPermissionChecksAreNotLoggedAsRejections(t *testing.T) {
 	for verb, want := range map[string]int{"list": 1, "get": 0, "impersonate": 1, "impersonate:user-info": 1} {
 		ctx, log := logged(t.Context())
 		ctx = request.WithRequestInfo(withEntry(ctx, &entry{workspace: "w1", shard: shardName, requestLogInfo: &requestLogInfo{}}), &request.RequestInfo{IsResourceRequest: true, Verb: "list", APIGroup: "apps", Resource: "deployments"})
 		attrs := authorizer.AttributesRecord{Verb: verb, ResourceRequest: true, APIGroup: "apps", Resource: "deployments"}
 		if got, _, _ := decided(t, ctx, Authorizer{authorizerfactory.NewAlwaysAllowAuthorizer(), true}, attrs); got != authorizer.DecisionDeny {
-			t.Errorf("%s: %v", verb, got)
+			t.Errorf("%s: decision = %v, want Deny", verb, got)
 		}
 		if lines := strings.Count(log.String(), "\n"); lines != want {
-			t.Errorf("%s: logged %s", verb, log)
+			t.Errorf("%s: want %d log lines, got %s", verb, want, log)
 		}
 	}
 }

@@ -15,14 +15,14 @@ import (
 )
 
 var (
-	doorPath = regexp.MustCompile(`^(/services/infra)?/clusters/([^/]*)(/.*)$`)
-	label    = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?$`)
+	workspacePath = regexp.MustCompile(`^(/services/infra)?/clusters/([^/]*)(/.*)$`)
+	label         = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?$`)
 )
 
-// FuzzDoors: whatever comes through is in exactly the workspace that its one cluster
-// segment names, and its path behind the door is plain: no dot or empty segments, none
-// that is several once it is decoded again. Whatever came by no door is in the default
-// workspace, with its path as it was, and isn't a shard's.
+// FuzzDoors checks that an admitted request is in exactly the workspace that its path names. Its
+// inner path must have no dot segments or empty segments, and must not change if it is decoded
+// again. A request without a workspace path must be in the default workspace, keep its path, and
+// not come from a shard.
 func FuzzDoors(f *testing.F) {
 	for _, p := range []string{
 		"/services/infra/clusters/w1/apis/socialweb.computer/v1alpha1/infras/a/status?watch=1", "/clusters/w1/apis", "/clusters/%2A/apis", "/clusters/*/openapi/v3",
@@ -35,9 +35,9 @@ func FuzzDoors(f *testing.F) {
 		f.Add(p, false)
 	}
 	ca := newAuthority(f, "kcp")
-	shard, door := over(certificate(f, ca, shardName, nil)), believing(ca)
+	shard, shards := over(certificate(f, ca, shardName, nil)), shardsTrusting(ca)
 	f.Fuzz(func(t *testing.T, target string, asShard bool) {
-		u, err := url.ParseRequestURI(target) // as the server of HTTP reads it
+		u, err := url.ParseRequestURI(target) // The HTTP server parses the target this way.
 		if err != nil {
 			return
 		}
@@ -49,45 +49,45 @@ func FuzzDoors(f *testing.F) {
 		var came *http.Request
 		w := httptest.NewRecorder()
 		ctx, lines := logged(t.Context())
-		handler{http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { came = r }), Codecs, door}.ServeHTTP(w, r.WithContext(ctx))
+		handler{http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { came = r }), Codecs, shards}.ServeHTTP(w, r.WithContext(ctx))
 		if came == nil {
 			if w.Code < 400 || strings.Count(lines.String(), "\n") != 1 {
-				t.Fatalf("%q: answered %d, logged %s", sent, w.Code, lines)
+				t.Fatalf("%q: status = %d, log = %s; want an error status and one log line", sent, w.Code, lines)
 			}
 			return
 		}
 		ws, ok := workspaces.From(came.Context())
 		if !ok {
-			t.Fatalf("%q: in no workspace", sent)
+			t.Fatalf("%q: the context has no workspace", sent)
 		}
 		if entryFrom(came.Context()) == nil {
-			if asShard || ws != workspaces.Default || came.URL.EscapedPath() != sent || doorPath.MatchString(sent) {
-				t.Fatalf("%q: came to %q in %s, shard: %t", sent, came.URL, ws, asShard)
+			if asShard || ws != workspaces.Default || came.URL.EscapedPath() != sent || workspacePath.MatchString(sent) {
+				t.Fatalf("%q: got URL %q in workspace %s with shard=%t, want an unchanged path in the default workspace and no shard", sent, came.URL, ws, asShard)
 			}
 			return
 		}
-		inDoor(came.Context(), t, sent, ws, came.URL, asShard)
+		checkWorkspaceRequest(came.Context(), t, sent, ws, came.URL, asShard)
 	})
 }
 
-func inDoor(ctx context.Context, t *testing.T, sent, ws string, inner *url.URL, asShard bool) {
+func checkWorkspaceRequest(ctx context.Context, t *testing.T, sent, ws string, inner *url.URL, asShard bool) {
 	t.Helper()
-	parts := doorPath.FindStringSubmatch(sent)
+	parts := workspacePath.FindStringSubmatch(sent)
 	if parts == nil {
-		t.Fatalf("%q: no path of a workspace, in %s", sent, ws)
+		t.Fatalf("%q: not a workspace path, but admitted to workspace %s", sent, ws)
 	}
 	if name, err := url.PathUnescape(parts[2]); err != nil || name != ws || ws != "*" && (!label.MatchString(ws) || len(ws) > 63) {
-		t.Fatalf("%q: in %q, %v", sent, ws, err)
+		t.Fatalf("%q: workspace = %q, %v; want the valid name from the path", sent, ws, err)
 	}
 	if e := entryFrom(ctx); (e.shard != "") != asShard || !asShard && parts[1] != "" || asShard && ws == workspaces.Default || e.workspace != ws {
-		t.Fatalf("%q: %+v, a shard: %t", sent, e, asShard)
+		t.Fatalf("%q: entry %+v does not match the request (shard=%t)", sent, e, asShard)
 	}
 	again, err := url.PathUnescape(inner.Path)
 	if inner.EscapedPath() != parts[3] || err != nil || again != inner.Path || path.Clean(inner.Path) != inner.Path ||
 		strings.Count(inner.Path, "/") != strings.Count(parts[3], "/") || strings.ContainsAny(inner.Path, "\\\x00\r\n") {
-		t.Fatalf("%q: path %q", sent, inner.Path)
+		t.Fatalf("%q: inner path = %q, want the clean remainder of the path", sent, inner.Path)
 	}
 	if segments := strings.Split(inner.Path, "/")[1:]; slices.Contains(segments, "") || !slices.Contains([]string{"api", "apis", "openapi", "version"}, segments[0]) {
-		t.Fatalf("%q: segments %q", sent, segments)
+		t.Fatalf("%q: segments = %q, want an API path without empty segments", sent, segments)
 	}
 }

@@ -13,13 +13,14 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 )
 
-// seen is what came through to the inner handler.
+// seen describes the request that reached the inner handler.
 type seen struct {
 	workspace, path, escaped, query string
-	door                            bool
+	inWorkspace                     bool
 }
 
-// through sends a request to the workspace handler; nil: it was answered there.
+// through sends a request to the workspace handler. It returns nil if the request did not reach the
+// inner handler.
 func through(t *testing.T, method, target string) (*seen, *httptest.ResponseRecorder) {
 	t.Helper()
 	var got *seen
@@ -48,14 +49,14 @@ func TestWorkspaceOfAPath(t *testing.T) {
 	} {
 		got, w := through(t, http.MethodGet, target)
 		if got == nil {
-			t.Errorf("%s: answered %d %s", target, w.Code, w.Body)
+			t.Errorf("%s: rejected with %d %s, want it admitted", target, w.Code, w.Body)
 		} else if *got != want {
 			t.Errorf("%s: %+v, want %+v", target, *got, want)
 		}
 	}
 }
 
-func TestPathsThatAreNoWorkspaces(t *testing.T) {
+func TestInvalidWorkspacePaths(t *testing.T) {
 	for target, code := range map[string]int{
 		"/clusters/":                                     http.StatusBadRequest,
 		"/clusters//apis":                                http.StatusBadRequest,
@@ -77,12 +78,12 @@ func TestPathsThatAreNoWorkspaces(t *testing.T) {
 		"/clusters/w2/apisx":                             http.StatusNotFound,
 	} {
 		if got, w := through(t, http.MethodGet, target); got != nil || w.Code != code {
-			t.Errorf("%s: through as %+v, answered %d, want %d", target, got, w.Code, code)
+			t.Errorf("%s: inner request = %+v, status = %d, want %d", target, got, w.Code, code)
 		}
 	}
 	for _, method := range []string{http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete} {
 		if got, w := through(t, method, "/clusters/*/apis/socialweb.computer/v1alpha1/infras"); got != nil || w.Code != http.StatusMethodNotAllowed {
-			t.Errorf("%s in all workspaces: through as %+v, answered %d", method, got, w.Code)
+			t.Errorf("%s in all workspaces: inner request = %+v, status = %d, want 405", method, got, w.Code)
 		}
 		if got, _ := through(t, method, "/clusters/w2/apis/socialweb.computer/v1alpha1/infras"); got == nil {
 			t.Errorf("%s in one workspace was refused", method)
@@ -90,28 +91,28 @@ func TestPathsThatAreNoWorkspaces(t *testing.T) {
 	}
 }
 
-// The door is the server's own unless it is opened; it opens nothing that the
-// inner authorizer refuses.
-func TestDoor(t *testing.T) {
+// Only the server itself may use workspace paths unless they are open. Opening them grants nothing
+// that the inner authorizer denies.
+func TestWorkspacePathsAreClosedByDefault(t *testing.T) {
 	server := &user.DefaultInfo{Name: user.APIServerUser, Groups: []string{user.SystemPrivilegedGroup}}
 	for name, c := range map[string]struct {
-		open, came bool
-		who        user.Info
-		inner      authorizer.Authorizer
-		want       authorizer.Decision
+		open, inWorkspace bool
+		who               user.Info
+		inner             authorizer.Authorizer
+		want              authorizer.Decision
 	}{
-		"shut, the other door":         {false, false, &user.DefaultInfo{Name: "alice"}, authorizerfactory.NewAlwaysAllowAuthorizer(), authorizer.DecisionAllow},
-		"shut":                         {false, true, &user.DefaultInfo{Name: "alice"}, authorizerfactory.NewAlwaysAllowAuthorizer(), authorizer.DecisionDeny},
-		"shut, an admin":               {false, true, &user.DefaultInfo{Name: "a", Groups: server.Groups}, authorizerfactory.NewAlwaysAllowAuthorizer(), authorizer.DecisionDeny},
-		"shut, the name alone":         {false, true, &user.DefaultInfo{Name: server.Name}, authorizerfactory.NewAlwaysAllowAuthorizer(), authorizer.DecisionDeny},
-		"shut, nobody":                 {false, true, nil, authorizerfactory.NewAlwaysAllowAuthorizer(), authorizer.DecisionDeny},
-		"shut, the server":             {false, true, server, authorizerfactory.NewAlwaysAllowAuthorizer(), authorizer.DecisionAllow},
-		"open":                         {true, true, &user.DefaultInfo{Name: "alice"}, authorizerfactory.NewAlwaysAllowAuthorizer(), authorizer.DecisionAllow},
-		"open, refused within":         {true, true, &user.DefaultInfo{Name: "alice"}, authorizerfactory.NewAlwaysDenyAuthorizer(), authorizer.DecisionDeny},
-		"shut, the server, no opinion": {false, true, server, authorizerfactory.NewAlwaysDenyAuthorizer(), authorizer.DecisionNoOpinion},
+		"closed, no workspace path":      {false, false, &user.DefaultInfo{Name: "alice"}, authorizerfactory.NewAlwaysAllowAuthorizer(), authorizer.DecisionAllow},
+		"closed":                         {false, true, &user.DefaultInfo{Name: "alice"}, authorizerfactory.NewAlwaysAllowAuthorizer(), authorizer.DecisionDeny},
+		"closed, an admin":               {false, true, &user.DefaultInfo{Name: "a", Groups: server.Groups}, authorizerfactory.NewAlwaysAllowAuthorizer(), authorizer.DecisionDeny},
+		"closed, only the server's name": {false, true, &user.DefaultInfo{Name: server.Name}, authorizerfactory.NewAlwaysAllowAuthorizer(), authorizer.DecisionDeny},
+		"closed, no user":                {false, true, nil, authorizerfactory.NewAlwaysAllowAuthorizer(), authorizer.DecisionDeny},
+		"closed, the server":             {false, true, server, authorizerfactory.NewAlwaysAllowAuthorizer(), authorizer.DecisionAllow},
+		"open":                           {true, true, &user.DefaultInfo{Name: "alice"}, authorizerfactory.NewAlwaysAllowAuthorizer(), authorizer.DecisionAllow},
+		"open, inner denial":             {true, true, &user.DefaultInfo{Name: "alice"}, authorizerfactory.NewAlwaysDenyAuthorizer(), authorizer.DecisionDeny},
+		"closed, the server, no opinion": {false, true, server, authorizerfactory.NewAlwaysDenyAuthorizer(), authorizer.DecisionNoOpinion},
 	} {
 		ctx := t.Context()
-		if c.came {
+		if c.inWorkspace {
 			ctx = withEntry(ctx, &entry{workspace: "w2", requestLogInfo: &requestLogInfo{}})
 		}
 		attrs := authorizer.AttributesRecord{User: c.who, Verb: "list"}
@@ -120,7 +121,7 @@ func TestDoor(t *testing.T) {
 			t.Errorf("%s: %v, %v, want %v", name, got, err, c.want)
 		}
 		if d := a.ConditionsAwareAuthorize(ctx, attrs); d.IsAllow() != (c.want == authorizer.DecisionAllow) || d.IsDeny() != (c.want == authorizer.DecisionDeny) {
-			t.Errorf("%s, with conditions: %v", name, d)
+			t.Errorf("%s: ConditionsAwareAuthorize = %v, want %v", name, d, c.want)
 		}
 	}
 }

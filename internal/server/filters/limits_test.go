@@ -14,21 +14,21 @@ import (
 	testclock "k8s.io/utils/clock/testing"
 )
 
-// limitedDoor is what requests of kcp come through before they are served by next.
-type limitedDoor struct {
+// limitedHandler is a handler behind the limits for kcp's requests.
+type limitedHandler struct {
 	*testing.T
 	limits *Limits
 	http.Handler
 }
 
-func newLimitedDoor(t *testing.T, o LimitConfig, c *testclock.FakeClock, next http.HandlerFunc) *limitedDoor {
+func newLimitedHandler(t *testing.T, o LimitConfig, c *testclock.FakeClock, next http.HandlerFunc) *limitedHandler {
 	l := NewLimits(o, c)
 	resolver := &genericapirequest.RequestInfoFactory{APIPrefixes: sets.NewString("api", "apis"), GrouplessAPIPrefixes: sets.NewString("api")}
-	return &limitedDoor{t, l, l.Handler(next, resolver, Codecs)}
+	return &limitedHandler{t, l, l.Handler(next, resolver, Codecs)}
 }
 
-// send sends a request of a workspace; shard "": by its plain path.
-func (d *limitedDoor) send(method, path, workspace, shard string) *httptest.ResponseRecorder {
+// send sends a request in a workspace. If shard is empty, the request does not come from a shard.
+func (d *limitedHandler) send(method, path, workspace, shard string) *httptest.ResponseRecorder {
 	d.Helper()
 	w := httptest.NewRecorder()
 	r := httptest.NewRequestWithContext(d.Context(), method, path, http.NoBody)
@@ -41,89 +41,88 @@ func (d *limitedDoor) send(method, path, workspace, shard string) *httptest.Resp
 
 func ok(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusOK) }
 
-// tooMany checks an answer that refuses, and returns when to come again.
+// tooMany checks that a response is a 429 for workspace one, and returns its Retry-After header.
 func tooMany(t *testing.T, what string, w *httptest.ResponseRecorder) string {
 	t.Helper()
 	var s metav1.Status
 	if err := json.Unmarshal(w.Body.Bytes(), &s); err != nil || w.Code != http.StatusTooManyRequests || s.Kind != "Status" ||
 		s.Reason != metav1.StatusReasonTooManyRequests || !strings.Contains(s.Message, "workspace one ") || strings.Contains(s.Message, "two") {
-		t.Errorf("%s: %d %s", what, w.Code, w.Body)
+		t.Errorf("%s: response = %d %s, want a 429 that names only workspace one", what, w.Code, w.Body)
 	}
 	return w.Header().Get("Retry-After")
 }
 
-// TestWriteRate: a workspace has a burst of writes and then so many a second; reads
-// and others' writes don't count.
+// TestWriteRate checks that a workspace gets a burst of writes and then a fixed rate. Reads and
+// other workspaces' writes do not count.
 func TestWriteRate(t *testing.T) {
 	t.Parallel()
 	clock := testclock.NewFakeClock(time.Now())
-	d := newLimitedDoor(t, LimitConfig{WriteRate: 8}, clock, ok)
+	d := newLimitedHandler(t, LimitConfig{WriteRate: 8}, clock, ok)
 	for range 16 {
 		if w := d.send(http.MethodPost, infras, "one", shardName); w.Code != http.StatusOK {
-			t.Fatalf("within the burst: %d", w.Code)
+			t.Fatalf("status within the burst = %d, want 200", w.Code)
 		}
 	}
 	for _, method := range []string{http.MethodPost, http.MethodPut, http.MethodPatch, http.MethodDelete} {
 		if after := tooMany(t, method, d.send(method, infras+"/a", "one", shardName)); after != "1" {
-			t.Errorf("%s: Retry-After %q", method, after)
+			t.Errorf("%s: Retry-After = %q, want 1", method, after)
 		}
 	}
-	// What a deletion has in its body outweighs its query.
+	// A DELETE counts even with dryRun in its query, because its body can override the query.
 	tooMany(t, "a deletion that says it is a dry run", d.send(http.MethodDelete, infras+"/a?dryRun=All", "one", shardName))
 	for name, w := range map[string]*httptest.ResponseRecorder{
 		"a read":            d.send(http.MethodGet, infras, "one", shardName),
 		"a dry run":         d.send(http.MethodPost, infras+"?dryRun=All", "one", shardName),
 		"another workspace": d.send(http.MethodPost, infras, "two", shardName),
 		"by the plain path": d.send(http.MethodPost, infras, "one", ""),
-		"without a door":    d.send(http.MethodPost, infras, "", ""),
+		"no workspace path": d.send(http.MethodPost, infras, "", ""),
 		"discovery":         d.send(http.MethodPost, "/apis", "one", shardName),
 	} {
 		if w.Code != http.StatusOK {
-			t.Errorf("%s: %d %s", name, w.Code, w.Body)
+			t.Errorf("%s: response = %d %s, want 200", name, w.Code, w.Body)
 		}
 	}
 	clock.Step(time.Second / 4)
 	for range 2 {
 		if w := d.send(http.MethodPost, infras, "one", shardName); w.Code != http.StatusOK {
-			t.Errorf("a quarter of a second later: %d", w.Code)
+			t.Errorf("status a quarter of a second later = %d, want 200", w.Code)
 		}
 	}
 	tooMany(t, "both are used", d.send(http.MethodPost, infras, "one", shardName))
 	clock.Step(sweepEvery)
 	d.send(http.MethodPost, infras, "two", shardName)
 	if n := len(d.limits.buckets); n != 1 {
-		t.Errorf("%d buckets are kept", n)
+		t.Errorf("%d buckets remain after the sweep, want 1", n)
 	}
 }
 
-// TestSlowWriteRate: the burst is ten where the rate is small, and a refused write
-// doesn't put off the next.
+// TestSlowWriteRate checks that the minimum burst is ten, and that a rejected write does not delay
+// the next one.
 func TestSlowWriteRate(t *testing.T) {
 	t.Parallel()
 	clock := testclock.NewFakeClock(time.Now())
-	d := newLimitedDoor(t, LimitConfig{WriteRate: 0.1}, clock, ok)
+	d := newLimitedHandler(t, LimitConfig{WriteRate: 0.1}, clock, ok)
 	for range 10 {
 		d.send(http.MethodPost, infras, "one", shardName)
 	}
 	for range 5 {
 		if after := tooMany(t, "again", d.send(http.MethodPost, infras, "one", shardName)); after != "10" {
-			t.Errorf("Retry-After %q", after)
+			t.Errorf("Retry-After = %q, want 10", after)
 		}
 	}
 	clock.Step(10 * time.Second)
 	if w := d.send(http.MethodPost, infras, "one", shardName); w.Code != http.StatusOK {
-		t.Errorf("when it was told to: %d", w.Code)
+		t.Errorf("status after Retry-After has passed = %d, want 200", w.Code)
 	}
 }
 
-// TestAtOnce: of a workspace's requests so many are at work at once, and so many
-// watches; those of the other sort, other workspaces and all of them together aren't held
-// back.
-func TestAtOnce(t *testing.T) {
+// TestConcurrencyLimits checks that a workspace's requests and watches have separate limits, which
+// do not affect other workspaces or wildcard requests.
+func TestConcurrencyLimits(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		o           LimitConfig
-		query, free string // of those that are bounded, and of those that aren't
+		query, free string // queries for the limited and the unlimited class of request
 	}{
 		"requests": {LimitConfig{MaxInflight: 2}, "", "?watch=1"},
 		"watches":  {LimitConfig{MaxWatches: 2}, "?watch=1", ""},
@@ -131,7 +130,7 @@ func TestAtOnce(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			arrived, release := make(chan struct{}), make(chan struct{})
-			d := newLimitedDoor(t, c.o, testclock.NewFakeClock(time.Now()), func(w http.ResponseWriter, r *http.Request) {
+			d := newLimitedHandler(t, c.o, testclock.NewFakeClock(time.Now()), func(w http.ResponseWriter, r *http.Request) {
 				if r.URL.Query().Has("limit") {
 					arrived <- struct{}{}
 					<-release
@@ -145,38 +144,38 @@ func TestAtOnce(t *testing.T) {
 				<-arrived
 			}
 			if after := tooMany(t, "a third", d.send(http.MethodGet, infras+c.query, "one", shardName)); after != "1" {
-				t.Errorf("Retry-After %q", after)
+				t.Errorf("Retry-After = %q, want 1", after)
 			}
 			for name, w := range map[string]*httptest.ResponseRecorder{
-				"another sort":      d.send(http.MethodGet, infras+c.free, "one", shardName),
+				"another class":     d.send(http.MethodGet, infras+c.free, "one", shardName),
 				"another workspace": d.send(http.MethodGet, infras+c.query, "two", shardName),
 				"all workspaces":    d.send(http.MethodGet, infras+c.query, "*", shardName),
 				"by the plain path": d.send(http.MethodGet, infras+c.query, "one", ""),
 			} {
 				if w.Code != http.StatusOK {
-					t.Errorf("%s: %d %s", name, w.Code, w.Body)
+					t.Errorf("%s: response = %d %s, want 200", name, w.Code, w.Body)
 				}
 			}
 			close(release)
 			for range 2 {
 				if code := <-done; code != http.StatusOK {
-					t.Errorf("%d", code)
+					t.Errorf("status = %d, want 200", code)
 				}
 			}
 			if w := d.send(http.MethodGet, infras+c.query, "one", shardName); w.Code != http.StatusOK || len(d.limits.inflight.counts)+len(d.limits.watches.counts) != 0 {
-				t.Errorf("afterwards: %d, %v, %v", w.Code, d.limits.inflight.counts, d.limits.watches.counts)
+				t.Errorf("after the requests finished: status = %d, counts = %v, %v; want 200 and no counts", w.Code, d.limits.inflight.counts, d.limits.watches.counts)
 			}
 		})
 	}
 }
 
-// TestShare: workspaces whose requests wait don't take all that the server does at once: each
-// is held to its share, and one that has less is let in.
+// TestShare checks that workspaces with slow requests cannot use all of the server's concurrency.
+// Each is limited to its share, and a workspace below its share is admitted.
 func TestShare(t *testing.T) {
 	t.Parallel()
 	const reads, writes, evil = 40, 20, 5
 	arrived, release := make(chan struct{}), make(chan struct{})
-	d := newLimitedDoor(t, LimitConfig{MaxInflight: reads}, testclock.NewFakeClock(time.Now()), func(w http.ResponseWriter, r *http.Request) {
+	d := newLimitedHandler(t, LimitConfig{MaxInflight: reads}, testclock.NewFakeClock(time.Now()), func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Has("limit") {
 			arrived <- struct{}{}
 			<-release
@@ -187,7 +186,7 @@ func TestShare(t *testing.T) {
 	for method, shared := range map[string]int{http.MethodGet: reads / 2, http.MethodPost: writes / 2} {
 		held := 0
 		done := make(chan int, reads)
-		for range reads { // each wants more than there is, all at the same pace
+		for range reads { // The workspaces take turns, and each sends more than the server allows.
 			for n := range evil {
 				go func() { done <- d.send(method, infras+"?limit=1", "one"+string(rune('a'+n)), shardName).Code }()
 				select {
@@ -195,33 +194,33 @@ func TestShare(t *testing.T) {
 					held++
 				case code := <-done:
 					if code != http.StatusTooManyRequests {
-						t.Fatalf("%s: %d", method, code)
+						t.Fatalf("%s: status = %d, want 429", method, code)
 					}
 				}
 			}
 		}
 		if held != shared {
-			t.Errorf("%s: %d are held of %d", method, held, shared)
+			t.Errorf("%s: %d requests are in flight, want %d", method, held, shared)
 		}
 		if w := d.send(method, infras, "other", shardName); w.Code != http.StatusOK {
-			t.Errorf("%s: another workspace: %d %s", method, w.Code, w.Body)
+			t.Errorf("%s: response for another workspace = %d %s, want 200", method, w.Code, w.Body)
 		}
 		for range held {
 			release <- struct{}{}
 			if code := <-done; code != http.StatusOK {
-				t.Errorf("%s: %d", method, code)
+				t.Errorf("%s: status = %d, want 200", method, code)
 			}
 		}
 		if l := d.limits; l.inflight.total+l.reads.total+l.writes.total+len(l.reads.counts)+len(l.writes.counts) != 0 {
-			t.Errorf("afterwards: %+v, %+v, %+v", l.inflight, l.reads, l.writes)
+			t.Errorf("counts after all requests finished = %+v, %+v, %+v; want zero", l.inflight, l.reads, l.writes)
 		}
 	}
 }
 
-// TestNoDoorLimits: without options nothing is held back.
-func TestNoDoorLimits(t *testing.T) {
+// TestNoLimitsByDefault checks that an empty LimitConfig rejects nothing.
+func TestNoLimitsByDefault(t *testing.T) {
 	t.Parallel()
-	d := newLimitedDoor(t, LimitConfig{}, testclock.NewFakeClock(time.Now()), ok)
+	d := newLimitedHandler(t, LimitConfig{}, testclock.NewFakeClock(time.Now()), ok)
 	for range 100 {
 		if w := d.send(http.MethodPost, infras, "one", shardName); w.Code != http.StatusOK {
 			t.Fatal(w.Code)

@@ -14,7 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/server/startup"
 )
 
-// The prefix is as the options have it; plain paths are served beside it.
+// The configured path prefix is recognized, and so are workspace paths without it.
 func TestPathPrefix(t *testing.T) {
 	for prefix, c := range map[string]struct{ own, other string }{
 		kcpPrefix: {kcpPrefix + "/clusters/w1", "/services/other/clusters/w1"},
@@ -23,28 +23,28 @@ func TestPathPrefix(t *testing.T) {
 	} {
 		d := &Shards{prefix: prefix + ClustersPrefix}
 		if rest, atPrefix, ok := d.cut(c.own); rest != "w1" || !ok || atPrefix != (prefix != "") {
-			t.Errorf("%q: %s, %t, %t", prefix, rest, atPrefix, ok)
+			t.Errorf("prefix %q: cut = %s, %t, %t; want workspace w1 at that prefix", prefix, rest, atPrefix, ok)
 		}
 		if rest, atPrefix, ok := d.cut("/clusters/w1"); rest != "w1" || !ok || atPrefix {
-			t.Errorf("%q, plain: %s, %t, %t", prefix, rest, atPrefix, ok)
+			t.Errorf("prefix %q: cut of a plain path = %s, %t, %t; want w1, false, true", prefix, rest, atPrefix, ok)
 		}
 		if rest, _, ok := d.cut(c.other); ok {
-			t.Errorf("%q, another: %s", prefix, rest)
+			t.Errorf("prefix %q: cut of another prefix = %s, want no match", prefix, rest)
 		}
 	}
 }
 
-// A server that authenticates nobody can't tell shards from others.
-func TestDoorNeedsAuthentication(t *testing.T) {
+// OpenToShards fails if the server has no authenticator.
+func TestOpenToShardsRequiresAuthenticator(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "ca.crt")
 	writeAuthorities(t, file, newAuthority(t, "kcp"))
 	if d, err := OpenToShards(genericapiserver.NewConfig(Codecs), file, shardNames, kcpPrefix); !errors.Is(err, ErrNoAuthenticator) || d != nil {
-		t.Errorf("%v, %v", d, err)
+		t.Errorf("OpenToShards = %v, %v; want ErrNoAuthenticator", d, err)
 	}
 }
 
-// While the server waits for what it needs it answers probes, and nothing to shards.
-func TestShutWhileStarting(t *testing.T) {
+// While the server waits for its dependencies, shards get 503 with Retry-After.
+func TestShardsGet503DuringStartup(t *testing.T) {
 	ca := newAuthority(t, "kcp")
 	h := startup.NewGate(clock.RealClock{}).Handler(Codecs)
 	for _, path := range []string{kcpPrefix + "/clusters/w1" + infras, "/clusters/w1" + infras, "/clusters/%2A/apis"} {
@@ -53,7 +53,7 @@ func TestShutWhileStarting(t *testing.T) {
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, r)
 		if w.Code != http.StatusServiceUnavailable || w.Header().Get("Retry-After") == "" {
-			t.Errorf("%s: %d %v", path, w.Code, w.Header())
+			t.Errorf("%s: response = %d %v, want 503 with Retry-After", path, w.Code, w.Header())
 		}
 	}
 }
@@ -65,7 +65,7 @@ func TestExecutePolicy(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
-		workspace, did string // workspace "": by neither door
+		workspace, did string // An empty workspace means that no workspace path is used.
 		may, asked     bool
 	}{
 		{"w1", anywhere, true, true}, {"w2", anywhere, true, true}, {"w1", inOne, true, true}, {"w2", inOne, false, true},
@@ -77,10 +77,10 @@ func TestExecutePolicy(t *testing.T) {
 			ctx = withEntry(ctx, &entry{workspace: c.workspace})
 		}
 		if may, asked := p.Ask(ctx, c.did); may != c.may || asked != c.asked {
-			t.Errorf("%q in %q: %t, %t", c.did, c.workspace, may, asked)
+			t.Errorf("%q in %q: Ask = %t, %t; want %t, %t", c.did, c.workspace, may, asked, c.may, c.asked)
 		}
 	}
 	if may, asked := ExecutePolicy(nil).Ask(withEntry(t.Context(), &entry{workspace: "w1"}), anywhere); may || !asked {
-		t.Errorf("without entries: %t, %t", may, asked)
+		t.Errorf("Ask with an empty policy = %t, %t; want false, true", may, asked)
 	}
 }

@@ -32,14 +32,14 @@ const (
 
 var shardNames = []string{"system:kcp:shard:*"}
 
-// Codecs know a Status.
+// Codecs can encode a Status.
 var Codecs = func() serializer.CodecFactory {
 	scheme := runtime.NewScheme()
 	metav1.AddToGroupVersion(scheme, schema.GroupVersion{Version: "v1"})
 	return serializer.NewCodecFactory(scheme)
 }()
 
-// certificate signs one; ca nil: itself.
+// certificate returns a client certificate that is signed by ca, or self-signed if ca is nil.
 func certificate(t testing.TB, ca *certpair.Pair, cn string, change func(*x509.Certificate)) *certpair.Pair {
 	t.Helper()
 	return certificateFor(t, ca, cn, time.Now().Add(-time.Hour), time.Now().Add(time.Hour), change)
@@ -71,8 +71,8 @@ func newAuthority(t testing.TB, name string) *certpair.Pair {
 	return certificate(t, nil, name, asAuthority)
 }
 
-// believing is a door for the shards of these authorities.
-func believing(cas ...*certpair.Pair) *Shards {
+// shardsTrusting returns Shards that accept certificates from the given CAs.
+func shardsTrusting(cas ...*certpair.Pair) *Shards {
 	o := x509.VerifyOptions{Roots: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
 	for _, ca := range cas {
 		o.Roots.AddCert(ca.Cert)
@@ -80,8 +80,7 @@ func believing(cas ...*certpair.Pair) *Shards {
 	return &Shards{prefix: kcpPrefix + ClustersPrefix, names: shardNames, authorities: func() (x509.VerifyOptions, bool) { return o, true }}
 }
 
-// over is the state of a connection with these client certificates, the client's own
-// first.
+// over returns the state of a TLS connection with the given client certificate chain, leaf first.
 func over(chain ...*certpair.Pair) *tls.ConnectionState {
 	s := &tls.ConnectionState{}
 	for _, p := range chain {
@@ -90,13 +89,13 @@ func over(chain ...*certpair.Pair) *tls.ConnectionState {
 	return s
 }
 
-// logged is a context whose log the test reads.
+// logged returns a context that logs to the returned buffer.
 func logged(ctx context.Context) (context.Context, *bytes.Buffer) {
 	var b bytes.Buffer
 	return klog.NewContext(ctx, textlogger.NewLogger(textlogger.NewConfig(textlogger.Output(&b)))), &b
 }
 
-// refusals are how many were counted, by reason.
+// refusals returns the current values of the rejection metric, by reason.
 func refusals(t testing.TB) map[string]int {
 	t.Helper()
 	metrics.Register()
@@ -116,8 +115,9 @@ func refusals(t testing.TB) map[string]int {
 	return out
 }
 
-// send gives a request to h, and demands that it is refused for reason, with one line
-// in the log and one in the metric; "": that it isn't. It returns answer and log.
+// send passes a request to h, and returns the response and the log. It checks that the request is
+// rejected for reason, and is logged and counted once. If reason is empty, it checks that no
+// rejection is recorded.
 func send(t *testing.T, h http.Handler, r *http.Request, reason metrics.RejectionReason) (*httptest.ResponseRecorder, string) {
 	t.Helper()
 	before := refusals(t)

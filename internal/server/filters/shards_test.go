@@ -14,7 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/telemetry/metrics"
 )
 
-// Who is let in, by which path.
+// A client's certificate determines whether it is a shard, and which paths it may use.
 func TestWhoIsAShard(t *testing.T) {
 	ca, other := newAuthority(t, "kcp"), newAuthority(t, "kcp")
 	now := time.Now()
@@ -23,35 +23,36 @@ func TestWhoIsAShard(t *testing.T) {
 	throughMiddle := certificate(t, middle, shardName, nil)
 	server := func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} }
 	middleForServers := certificate(t, ca, "kcp servers", func(c *x509.Certificate) { asAuthority(c); server(c) })
-	// What the paths kcp's own, plain and other answer; "": let through.
+	// answers contains the rejection reasons for kcp's path prefix, for a plain workspace path and
+	// for any other path. An empty reason means that the request is admitted.
 	type answers struct{ own, plain, other metrics.RejectionReason }
 	stranger := answers{metrics.RejectedCertificate, "", ""}
 	for name, c := range map[string]struct {
 		tls  *tls.ConnectionState
 		want answers
 	}{
-		"a shard":                          {over(shard), answers{"", "", metrics.RejectedElsewhere}},
-		"of another name that matches":     {over(certificate(t, ca, "system:kcp:shard:b", nil)), answers{"", "", metrics.RejectedElsewhere}},
-		"by a middle":                      {over(throughMiddle, middle), answers{"", "", metrics.RejectedElsewhere}},
-		"with what leads nowhere":          {over(shard, other), answers{"", "", metrics.RejectedElsewhere}},
-		"by a middle that isn't sent":      {over(throughMiddle), stranger},
-		"by a middle for servers":          {over(certificate(t, middleForServers, shardName, nil), middleForServers), stranger},
-		"signed by a shard":                {over(certificate(t, shard, shardName, nil), shard), stranger},
-		"the shard's is second":            {over(certificate(t, other, shardName, nil), shard), stranger},
-		"no TLS":                           {nil, answers{metrics.RejectedNoCertificate, "", ""}},
-		"no certificate":                   {over(), answers{metrics.RejectedNoCertificate, "", ""}},
-		"another authority":                {over(certificate(t, other, shardName, nil)), stranger},
-		"signed by itself":                 {over(certificate(t, nil, shardName, nil)), stranger},
-		"expired":                          {over(certificateFor(t, ca, shardName, now.Add(-time.Hour), now.Add(-time.Second), nil)), stranger},
-		"not valid yet":                    {over(certificateFor(t, ca, shardName, now.Add(time.Hour), now.Add(2*time.Hour), nil)), stranger},
-		"for servers":                      {over(certificate(t, ca, shardName, server)), stranger},
-		"for nothing in particular":        {over(certificate(t, ca, shardName, func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageCodeSigning} })), stranger},
-		"another name":                     {over(certificate(t, ca, "alice", nil)), stranger},
-		"the name within another":          {over(certificate(t, ca, "x"+shardName, nil)), stranger},
-		"no name":                          {over(certificate(t, ca, "", nil)), stranger},
-		"the name as a host":               {over(certificate(t, ca, "alice", func(c *x509.Certificate) { c.DNSNames = []string{shardName} })), stranger},
-		"a name of kcp's, not let in":      {over(certificate(t, ca, "system:kcp:front-proxy", nil)), answers{metrics.RejectedName, metrics.RejectedName, metrics.RejectedName}},
-		"a name of kcp's, other authority": {over(certificate(t, other, "system:kcp:front-proxy", nil)), stranger},
+		"a shard":                      {over(shard), answers{"", "", metrics.RejectedElsewhere}},
+		"of another name that matches": {over(certificate(t, ca, "system:kcp:shard:b", nil)), answers{"", "", metrics.RejectedElsewhere}},
+		"through an intermediate":      {over(throughMiddle, middle), answers{"", "", metrics.RejectedElsewhere}},
+		"with an unrelated chain":      {over(shard, other), answers{"", "", metrics.RejectedElsewhere}},
+		"missing intermediate":         {over(throughMiddle), stranger},
+		"server-only intermediate":     {over(certificate(t, middleForServers, shardName, nil), middleForServers), stranger},
+		"signed by a shard":            {over(certificate(t, shard, shardName, nil), shard), stranger},
+		"the shard's is second":        {over(certificate(t, other, shardName, nil), shard), stranger},
+		"no TLS":                       {nil, answers{metrics.RejectedNoCertificate, "", ""}},
+		"no certificate":               {over(), answers{metrics.RejectedNoCertificate, "", ""}},
+		"another authority":            {over(certificate(t, other, shardName, nil)), stranger},
+		"signed by itself":             {over(certificate(t, nil, shardName, nil)), stranger},
+		"expired":                      {over(certificateFor(t, ca, shardName, now.Add(-time.Hour), now.Add(-time.Second), nil)), stranger},
+		"not valid yet":                {over(certificateFor(t, ca, shardName, now.Add(time.Hour), now.Add(2*time.Hour), nil)), stranger},
+		"for servers":                  {over(certificate(t, ca, shardName, server)), stranger},
+		"for code signing":             {over(certificate(t, ca, shardName, func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageCodeSigning} })), stranger},
+		"another name":                 {over(certificate(t, ca, "alice", nil)), stranger},
+		"the name within another":      {over(certificate(t, ca, "x"+shardName, nil)), stranger},
+		"no name":                      {over(certificate(t, ca, "", nil)), stranger},
+		"the name as a host":           {over(certificate(t, ca, "alice", func(c *x509.Certificate) { c.DNSNames = []string{shardName} })), stranger},
+		"disallowed kcp name":          {over(certificate(t, ca, "system:kcp:front-proxy", nil)), answers{metrics.RejectedName, metrics.RejectedName, metrics.RejectedName}},
+		"kcp name from another CA":     {over(certificate(t, other, "system:kcp:front-proxy", nil)), stranger},
 	} {
 		for path, want := range map[string]metrics.RejectionReason{
 			kcpPrefix + "/clusters/w1" + infras: c.want.own, kcpPrefix + "/clusters/%2A" + infras: c.want.own, kcpPrefix + "/clusters/": map[bool]metrics.RejectionReason{true: metrics.RejectedPath, false: c.want.own}[c.want.own == ""],
@@ -64,9 +65,9 @@ func TestWhoIsAShard(t *testing.T) {
 			r.TLS = c.tls
 			t.Run(name+" "+path, func(t *testing.T) {
 				var came *http.Request
-				w, log := send(t, handler{http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { came = r }), Codecs, believing(ca)}, r, want)
+				w, log := send(t, handler{http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { came = r }), Codecs, shardsTrusting(ca)}, r, want)
 				if (came != nil) != (want == "") {
-					t.Fatalf("through: %t, answered %d", came != nil, w.Code)
+					t.Fatalf("admitted = %t with status %d, want %t", came != nil, w.Code, want == "")
 				}
 				code := map[metrics.RejectionReason]int{"": 200, metrics.RejectedNoCertificate: 401, metrics.RejectedPath: 400}[want]
 				if code == 0 {
@@ -82,38 +83,38 @@ func TestWhoIsAShard(t *testing.T) {
 					return
 				}
 				e, shard := entryFrom(came.Context()), c.want.own == ""
-				switch _, _, atDoor := believing(ca).cut(path); {
-				case !atDoor && (e != nil || came.URL.Path != r.URL.Path):
-					t.Errorf("came in by a door, to %s", came.URL.Path)
-				case atDoor && (e == nil || (e.shard != "") != shard || came.URL.Path != infras):
-					t.Errorf("entry %+v, path %s", e, came.URL.Path)
+				switch _, _, inWorkspace := shardsTrusting(ca).cut(path); {
+				case !inWorkspace && (e != nil || came.URL.Path != r.URL.Path):
+					t.Errorf("treated as a workspace path, with inner path %s", came.URL.Path)
+				case inWorkspace && (e == nil || (e.shard != "") != shard || came.URL.Path != infras):
+					t.Errorf("entry = %+v, path = %s; want a matching entry and the inner path", e, came.URL.Path)
 				}
 			})
 		}
 	}
 }
 
-// Without authorities there is no door for shards, and no path of theirs.
-func TestShutToShards(t *testing.T) {
+// Without a shard CA, no client is treated as a shard.
+func TestNoShardsWithoutCA(t *testing.T) {
 	ca := newAuthority(t, "kcp")
 	for _, path := range []string{kcpPrefix + "/clusters/w1" + infras, infras, "/clusters/w1" + infras} {
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, path, nil)
 		r.TLS = over(certificate(t, ca, shardName, nil))
 		send(t, handler{http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 			if e := entryFrom(r.Context()); e != nil && e.shard != "" {
-				t.Errorf("%s: came in as a shard", path)
+				t.Errorf("%s: the client was treated as a shard", path)
 			}
 		}), Codecs, nil}, r, "")
 	}
-	// Nor where the authorities could not be read.
-	d := believing(ca)
+	// Shards are also rejected if the CA file could not be loaded.
+	d := shardsTrusting(ca)
 	d.authorities = func() (x509.VerifyOptions, bool) { return x509.VerifyOptions{}, false }
 	r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, kcpPrefix+"/clusters/w1"+infras, nil)
 	r.TLS = over(certificate(t, ca, shardName, nil))
 	send(t, handler{http.NotFoundHandler(), Codecs, d}, r, metrics.RejectedCertificate)
 }
 
-// What a shard can't ask for in its workspaces, and what it can.
+// A shard's request is admitted only if it has a valid workspace and a clean API path.
 func TestPathsOfShards(t *testing.T) {
 	ca := newAuthority(t, "kcp")
 	shard := certificate(t, ca, shardName, nil)
@@ -168,7 +169,7 @@ func TestPathsOfShards(t *testing.T) {
 		} {
 			r := httptest.NewRequestWithContext(t.Context(), c.method, prefix+c.path, nil)
 			r.TLS, r.Host = over(shard), "kcp.example.com"
-			w, _ := send(t, handler{http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), Codecs, believing(ca)}, r, c.reason)
+			w, _ := send(t, handler{http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), Codecs, shardsTrusting(ca)}, r, c.reason)
 			if w.Code != c.code {
 				t.Errorf("%s %s: %d, want %d", c.method, prefix+c.path, w.Code, c.code)
 			}
@@ -176,7 +177,7 @@ func TestPathsOfShards(t *testing.T) {
 	}
 }
 
-// The log has what a stranger wrote, but not much of it, and no line of its own.
+// The log of a rejection truncates untrusted input, stays on one line and contains no headers.
 func TestLogOfRefusals(t *testing.T) {
 	name := "x" + strings.Repeat("n", 400)
 	stranger := certificate(t, nil, name+"\nE1130 forged", nil)
@@ -185,30 +186,30 @@ func TestLogOfRefusals(t *testing.T) {
 	for _, h := range []string{"Authorization", "X-Remote-User", "X-Other"} {
 		r.Header.Set(h, "secret-"+h)
 	}
-	w, log := send(t, handler{http.NotFoundHandler(), Codecs, believing(newAuthority(t, "kcp"))}, r, metrics.RejectedCertificate)
+	w, log := send(t, handler{http.NotFoundHandler(), Codecs, shardsTrusting(newAuthority(t, "kcp"))}, r, metrics.RejectedCertificate)
 	if strings.Contains(log, "secret-") || strings.Contains(w.Body.String(), "secret-") {
-		t.Errorf("tells a header: %s", log)
+		t.Errorf("the log or the response contains a header value: %s", log)
 	}
 	if len(log) > 1500 || strings.Count(log, "\n") != 1 || !strings.Contains(log, `remote="192.0.2.1:1234"`) {
-		t.Errorf("%d bytes: %s", len(log), log)
+		t.Errorf("log has %d bytes, want one line of at most 1500 with the remote address: %s", len(log), log)
 	}
 }
 
-// HTTP/2: a stranger's connection ends with the refusal, a shard's goes on.
-func TestConnectionsOfStrangers(t *testing.T) {
+// In HTTP/2, a rejection closes the connection of an unknown client but not that of a shard.
+func TestRejectionClosesUnknownConnections(t *testing.T) {
 	ca := newAuthority(t, "kcp")
 	for chain, want := range map[*certpair.Pair]string{certificate(t, nil, shardName, nil): "close", certificate(t, ca, shardName, nil): ""} {
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, kcpPrefix+"/clusters/w1/nothing", nil)
 		r.TLS, r.ProtoMajor = over(chain), 2
 		w := httptest.NewRecorder()
-		handler{http.NotFoundHandler(), Codecs, believing(ca)}.ServeHTTP(w, r)
+		handler{http.NotFoundHandler(), Codecs, shardsTrusting(ca)}.ServeHTTP(w, r)
 		if got := w.Header().Get("Connection"); got != want {
 			t.Errorf("Connection: %q, want %q", got, want)
 		}
 	}
 }
 
-// All of the door that the storage sees is the workspace.
+// The context of a shard's request contains the workspace from its path.
 func TestWorkspaceOfShards(t *testing.T) {
 	ca := newAuthority(t, "kcp")
 	for path, want := range map[string]string{"/clusters/w1": "w1", "/clusters/%2A": "*", "/clusters/w-2": "w-2"} {
@@ -217,8 +218,8 @@ func TestWorkspaceOfShards(t *testing.T) {
 		send(t, handler{http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 			ws, ok := workspaces.From(r.Context())
 			if e := entryFrom(r.Context()); ws != want || !ok || e == nil || e.workspace != want || e.shard != shardName {
-				t.Errorf("%s: %q, %+v", path, ws, e)
+				t.Errorf("%s: workspace = %q, entry = %+v; want %q", path, ws, e, want)
 			}
-		}), Codecs, believing(ca)}, r, "")
+		}), Codecs, shardsTrusting(ca)}, r, "")
 	}
 }

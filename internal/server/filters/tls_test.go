@@ -28,16 +28,16 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testhttp"
 )
 
-// site is a server with the filters of the real one that matter at its doors. It
-// answers with the user, the group masters among them, and the workspace.
+// site is a TLS server with the real authentication and authorization filters. It responds with the
+// user's name, the workspace and the user's groups.
 type site struct {
 	*httptest.Server
 	ca  *dynamiccertificates.DynamicFileCAContent
 	log testbinary.Buffer
 }
 
-// newSite has the authorities of shards in a file, which are those of all clients too.
-// Admins and masters may do everything.
+// newSite starts a site that trusts one CA file for both shards and ordinary clients. The groups
+// admins and system:masters may do everything.
 func newSite(t *testing.T, ca *certpair.Pair) *site {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "ca.crt")
@@ -49,7 +49,7 @@ func newSite(t *testing.T, ca *certpair.Pair) *site {
 		t.Fatal(err)
 	}
 	c.Authentication.Authenticator = x509request.NewDynamic(content.VerifyOptions, x509request.CommonNameUserConversion)
-	door, err := OpenToShards(&c.Config, file, shardNames, kcpPrefix)
+	shards, err := OpenToShards(&c.Config, file, shardNames, kcpPrefix)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +67,7 @@ func newSite(t *testing.T, ca *certpair.Pair) *site {
 	h = impersonation.WithImpersonation(h, authz, Codecs)
 	h = filters.WithAuthentication(h, Authenticator{c.Authentication.Authenticator}, filters.Unauthorized(Codecs), nil, nil)
 	h = filters.WithRequestInfo(h, &request.RequestInfoFactory{APIPrefixes: sets.NewString("api", "apis"), GrouplessAPIPrefixes: sets.NewString("api")})
-	d := handler{h, Codecs, door}
+	d := handler{h, Codecs, shards}
 	logger := textlogger.NewLogger(textlogger.NewConfig(textlogger.Output(&s.log)))
 	s.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		d.ServeHTTP(w, r.WithContext(klog.NewContext(r.Context(), logger)))
@@ -94,7 +94,7 @@ func writeAuthorities(t *testing.T, file string, cas ...*certpair.Pair) {
 	}
 }
 
-// as is a client with a certificate; nil: without.
+// as returns a client that presents the certificate p, or none if p is nil.
 func (s *site) as(t *testing.T, p *certpair.Pair) *http.Client {
 	t.Helper()
 	transport := s.Client().Transport.(*http.Transport).Clone()
@@ -109,7 +109,7 @@ func (s *site) as(t *testing.T, p *certpair.Pair) *http.Client {
 	return &http.Client{Transport: transport}
 }
 
-// got is an answer.
+// got describes a response.
 type got struct {
 	code   int
 	body   string
@@ -127,21 +127,21 @@ func (s *site) get(t *testing.T, c *http.Client, path string, headers ...string)
 		t.Fatal(err)
 	}
 	if a.Proto != "HTTP/2.0" {
-		t.Errorf("%s: %s", path, a.Proto)
+		t.Errorf("%s: protocol = %s, want HTTP/2.0", path, a.Proto)
 	}
 	g.code, g.body, g.log = a.Status, string(a.Body), s.log.Take()
 	if g.code >= 400 {
 		if int(a.Fault.Code) != g.code || strings.Count(g.log, "Rejected a request in the workspace filter") != 1 {
-			t.Errorf("%s: %d %s, logged %s", path, g.code, g.body, g.log)
+			t.Errorf("%s: response = %d %s, log = %s; want a matching Status and one log line", path, g.code, g.body, g.log)
 		}
 	} else if g.log != "" {
-		t.Errorf("%s: logged %s", path, g.log)
+		t.Errorf("%s: log = %s, want none", path, g.log)
 	}
 	return g
 }
 
-// A shard is never a user, and its masters are nobody's, where the authority is that of
-// all clients too; other clients of it are what they always are.
+// If shards and ordinary clients share a CA, a shard's certificate never identifies a user and no
+// certificate grants system:masters. Other clients work as usual.
 func TestOneAuthorityForAll(t *testing.T) {
 	ca := newAuthority(t, "everybody's")
 	s := newSite(t, ca)
@@ -187,7 +187,7 @@ func TestOneAuthorityForAll(t *testing.T) {
 	}
 }
 
-// The authorities of the moment count, for each request of a connection that lasts.
+// A change to the CA file applies to the next request, even on an existing connection.
 func TestAuthoritiesChange(t *testing.T) {
 	old, next := newAuthority(t, "old"), newAuthority(t, "next")
 	s := newSite(t, old)
@@ -207,13 +207,13 @@ func TestAuthoritiesChange(t *testing.T) {
 			t.Fatal(err)
 		}
 		if g := s.get(t, before, path); g.code != step.before || g.reused != (len(step.authorities) > 1 || step.before == 403) {
-			t.Errorf("%d authorities, the old shard: %+v", len(step.authorities), g)
+			t.Errorf("%d authorities, old shard: response = %+v, want %d on the same connection", len(step.authorities), g, step.before)
 		}
 		if g := s.get(t, after, path); g.code != step.after {
-			t.Errorf("%d authorities, the new shard: %+v", len(step.authorities), g)
+			t.Errorf("%d authorities, new shard: response = %+v, want %d", len(step.authorities), g, step.after)
 		}
 	}
-	// A file without any leaves those that were read last.
+	// If the file contains no certificates, the previous CAs remain in use.
 	if err := os.WriteFile(file, []byte("nothing"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -221,6 +221,6 @@ func TestAuthoritiesChange(t *testing.T) {
 		t.Error("a file without authorities was read")
 	}
 	if g := s.get(t, after, path); g.code != 200 {
-		t.Errorf("%+v", g)
+		t.Errorf("response = %+v, want 200", g)
 	}
 }

@@ -26,7 +26,7 @@ func deleted(workspace string, finalizers ...string) *metav1.PartialObjectMetada
 	}}
 }
 
-func TestRemovesOnlyWhatNobodyElseHandles(t *testing.T) {
+func TestRemovesOnlyUnhandledFinalizers(t *testing.T) {
 	live := deleted("tenant", "orphan")
 	live.DeletionTimestamp = nil
 	for name, c := range map[string]struct {

@@ -1,8 +1,8 @@
 // Package guestwarning produces the API warnings for writes that end guests. Each warning names the
-// contract, says what happens to the disk, and gives the command that undoes the write.
+// contract, states what happens to the disk, and gives the command that undoes the write.
 //
 // The warnings predict what the controllers in internal/controller/infra will do. They never make a
-// write fail: if a related object cannot be read, the warning is based on the written object alone.
+// write fail: if a related object cannot be read, the warning is based only on the written object.
 package guestwarning
 
 import (

@@ -16,9 +16,9 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 )
 
-// A control plane that answers only once maxConcurrentReviews reviews wait isn't waited for
-// for ever, and never has more to answer.
-func TestReviewsAreAtOnce(t *testing.T) {
+// Exactly maxConcurrentReviews access reviews run in parallel. The fake control plane responds only
+// once that many are waiting.
+func TestReviewsRunConcurrently(t *testing.T) {
 	var mu sync.Mutex // guards waiting and most
 	var waiting, most int
 	full := make(chan struct{})
@@ -59,19 +59,19 @@ func TestReviewsAreAtOnce(t *testing.T) {
 	mu.Lock()
 	defer mu.Unlock()
 	if len(r.Findings) > 0 || most != maxConcurrentReviews {
-		t.Errorf("%d at once, %v", most, r.Findings)
+		t.Errorf("%d concurrent reviews with findings %v, want %d and none", most, r.Findings, maxConcurrentReviews)
 	}
 }
 
-// A review that fails is an error of the look, whatever the others say.
+// One failed access review fails the whole check.
 func TestReviewThatFails(t *testing.T) {
 	c, broken := newCluster(t), errors.New("connection reset")
 	reviews := 0
 	c.client.PrependReactor("create", "selfsubjectaccessreviews", func(clienttesting.Action) (bool, runtime.Object, error) {
-		reviews++ // the fake answers one at a time
+		reviews++ // The fake client serializes its reactors.
 		return reviews == 5, nil, broken
 	})
 	if r, err := (checker{Config: everything, client: c.client, self: c.client, objects: c.objects}).run(t.Context()); !errors.Is(err, broken) {
-		t.Errorf("%v, %v", r, err)
+		t.Errorf("run = %v, %v; want the review's error", r, err)
 	}
 }

@@ -26,17 +26,17 @@ const (
 	apiService = "v1alpha1.socialweb.computer"
 )
 
-// everything that a server can need.
+// everything enables all checks.
 var everything = Config{
 	APIServices: []string{apiService}, AuthenticationLookup: true, TokenReviews: true, AccessReviews: true, Admission: true, PriorityAndFairness: true,
 	ServingSecret: Name{"ns", "serving"}, PatchAPIServices: true, CredentialsNamespace: "creds",
 }
 
-// cluster is a fake one that serves what it is told.
+// cluster is a fake cluster with configurable APIs and permissions.
 type cluster struct {
 	client    *fake.Clientset
 	objects   *dynamicfake.FakeDynamicClient
-	forbidden []string // beginnings of rights, in words
+	forbidden []string // prefixes of the descriptions of denied permissions
 }
 
 func newCluster(t *testing.T, objects ...runtime.Object) *cluster {
@@ -63,7 +63,7 @@ func newCluster(t *testing.T, objects ...runtime.Object) *cluster {
 	return c
 }
 
-// serve makes a group's version part of the cluster.
+// serve adds a group version to the cluster's discovery.
 func (c *cluster) serve(group string, names ...string) {
 	version := "v1"
 	if group == "socialweb.computer" {
@@ -77,7 +77,7 @@ func (c *cluster) serve(group string, names ...string) {
 	c.client.Resources = append(c.client.Resources, list)
 }
 
-func (c *cluster) look(t *testing.T, config Config) *Report {
+func (c *cluster) check(t *testing.T, config Config) *Report {
 	t.Helper()
 	r, err := checker{Config: config, client: c.client, self: c.client, objects: c.objects}.run(t.Context())
 	if err != nil {
@@ -92,18 +92,18 @@ func object(apiVersion, kind, name string, labels map[string]string, spec map[st
 	return u
 }
 
-func TestNothingInTheWay(t *testing.T) {
-	r := newCluster(t).look(t, everything)
+func TestHealthyCluster(t *testing.T) {
+	r := newCluster(t).check(t, everything)
 	if len(r.Findings)+len(r.Warnings) > 0 || len(r.Host.UnsupportedPlugins()) > 0 || !r.Host.FlowControl {
-		t.Errorf("%+v", r)
+		t.Errorf("report = %+v, want no problems and all APIs served", r)
 	}
 	if diff := cmp.Diff([]string{"A", "B"}, r.Authorities); diff != "" {
 		t.Error(diff)
 	}
 }
 
-// Each right that is missing is told by the object that would give it, with the
-// account and the command.
+// Each missing permission is reported with the RBAC object that should grant it, the account and
+// the command that fixes it.
 func TestMissingRights(t *testing.T) {
 	for forbidden, want := range map[string][2]string{
 		"get configmaps": {
@@ -118,32 +118,34 @@ func TestMissingRights(t *testing.T) {
 	} {
 		c := newCluster(t)
 		c.forbidden = []string{forbidden}
-		r := c.look(t, everything)
+		r := c.check(t, everything)
 		if len(r.Findings) != 1 || !strings.Contains(r.Findings[0].Fault, want[0]) || !strings.Contains(r.Findings[0].Remedy, want[1]) {
-			t.Errorf("%s: %v", forbidden, r.Findings)
+			t.Errorf("%s: findings = %v, want one containing %q", forbidden, r.Findings, want)
 		}
-		if r := c.look(t, Config{}); len(r.Findings) > 0 {
-			t.Errorf("%s, and nothing is needed: %v", forbidden, r.Findings)
+		if r := c.check(t, Config{}); len(r.Findings) > 0 {
+			t.Errorf("%s: findings with no checks enabled = %v, want none", forbidden, r.Findings)
 		}
 	}
 }
 
-// A Role that names each Secret is enough, and can't be seen: the server is warned.
+// A missing permission to get all credential Secrets is only a warning, because a Role that names
+// each Secret is sufficient but cannot be detected.
 func TestCredentialsByNameAreEnough(t *testing.T) {
 	c := newCluster(t)
 	c.forbidden = []string{"get secrets in creds"}
-	r := c.look(t, everything)
+	r := c.check(t, everything)
 	if len(r.Findings) != 0 || len(r.Warnings) != 1 ||
 		!strings.Contains(r.Warnings[0].Fault, "Role or RoleBinding creds/infra-apiserver is missing or insufficient, unless a Role names each Secret that is used: "+account) ||
 		!strings.Contains(r.Warnings[0].Remedy, "kubectl -n creds create role infra-apiserver --verb=get --resource=secrets") {
-		t.Errorf("%+v", r)
+		t.Errorf("report = %+v, want only a warning about the Role", r)
 	}
 	if len(r.Authorities) == 0 {
-		t.Error("the warning kept it from looking on")
+		t.Error("the warning stopped the remaining checks")
 	}
 }
 
-// What the server does as another identity isn't asked of this one.
+// Permission to create reviews is checked only for the reviews that the server sends with this
+// client.
 func TestReviewsOfAnotherIdentity(t *testing.T) {
 	c := newCluster(t)
 	c.forbidden = []string{"create "}
@@ -157,22 +159,22 @@ func TestReviewsOfAnotherIdentity(t *testing.T) {
 	} {
 		config := everything
 		config.TokenReviews, config.AccessReviews = want.tokens, want.access
-		r := c.look(t, config)
+		r := c.check(t, config)
 		if want.fault == "" && len(r.Findings) > 0 || want.fault != "" && (len(r.Findings) != 1 || !strings.HasSuffix(r.Findings[0].Fault, want.fault)) {
-			t.Errorf("%+v: %v", want, r.Findings)
+			t.Errorf("%+v: findings = %v, want only that fault", want, r.Findings)
 		}
 	}
 }
 
-// What the cluster lacks is left out, and needs no rights.
+// APIs that the cluster does not serve are reported as unsupported, and need no permissions.
 func TestOldCluster(t *testing.T) {
 	c := newCluster(t)
 	c.client.Resources = nil
 	c.serve(admissionGroup, "mutatingwebhookconfigurations", "validatingwebhookconfigurations", "validatingadmissionpolicies", "validatingadmissionpolicybindings")
 	c.forbidden = []string{"list mutatingadmissionpolic", "list flowschemas"}
-	r := c.look(t, everything)
+	r := c.check(t, everything)
 	if diff := cmp.Diff([]string{"MutatingAdmissionPolicy"}, r.Host.UnsupportedPlugins()); diff != "" || r.Host.FlowControl || len(r.Findings) > 0 {
-		t.Errorf("%s, flow control %t, %v", diff, r.Host.FlowControl, r.Findings)
+		t.Errorf("plug-ins diff: %s; FlowControl = %t, findings = %v; want false and none", diff, r.Host.FlowControl, r.Findings)
 	}
 }
 
@@ -187,18 +189,19 @@ func TestFrontProxy(t *testing.T) {
 	if _, err := maps.Update(t.Context(), m, metav1.UpdateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	if r := c.look(t, everything); len(r.Findings) != 1 || !strings.Contains(r.Findings[0].Fault, "without aggregation") {
-		t.Errorf("%v", r.Findings)
+	if r := c.check(t, everything); len(r.Findings) != 1 || !strings.Contains(r.Findings[0].Fault, "without aggregation") {
+		t.Errorf("findings = %v, want one about aggregation", r.Findings)
 	}
 	if err := maps.Delete(t.Context(), m.Name, metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	if r := c.look(t, everything); len(r.Findings) != 1 || !strings.Contains(r.Findings[0].Fault, "doesn't exist") {
-		t.Errorf("%v", r.Findings)
+	if r := c.check(t, everything); len(r.Findings) != 1 || !strings.Contains(r.Findings[0].Fault, "doesn't exist") {
+		t.Errorf("findings = %v, want one about the missing ConfigMap", r.Findings)
 	}
 }
 
-// CRDs in the way are named, by whoever may list them and by whoever may not.
+// Conflicting CRDs are reported by name. Without permission to list CRDs, they are found through
+// discovery.
 func TestCRDs(t *testing.T) {
 	version := func(name string, served bool) any { return map[string]any{"name": name, "served": served} }
 	crdOf := func(plural, group string, versions ...any) runtime.Object {
@@ -218,10 +221,10 @@ func TestCRDs(t *testing.T) {
 	}{
 		{"none", harmless, true, nil, nil},
 		{"before it is registered", append([]runtime.Object{hides}, harmless...), true, []string{"infras.socialweb.computer"}, nil},
-		{"theirs", []runtime.Object{theirs, hides}, true, []string{"infras.socialweb.computer"}, nil},
-		{"theirs, by discovery", []runtime.Object{theirs, hides}, false, []string{"gadgets.socialweb.computer, infras.socialweb.computer"}, nil},
-		{"behind ours", []runtime.Object{ours, hides}, true, nil, []string{"infras.socialweb.computer"}},
-		{"behind ours, unseen", []runtime.Object{ours, hides}, false, nil, nil},
+		{"served by CRDs", []runtime.Object{theirs, hides}, true, []string{"infras.socialweb.computer"}, nil},
+		{"served by CRDs, found by discovery", []runtime.Object{theirs, hides}, false, []string{"gadgets.socialweb.computer, infras.socialweb.computer"}, nil},
+		{"hidden by the Service", []runtime.Object{ours, hides}, true, nil, []string{"infras.socialweb.computer"}},
+		{"hidden, and listing is forbidden", []runtime.Object{ours, hides}, false, nil, nil},
 	} {
 		cl := newCluster(t, c.objects...)
 		cl.serve("socialweb.computer", "infras", "infras/status", "gadgets")
@@ -230,7 +233,7 @@ func TestCRDs(t *testing.T) {
 				return true, nil, apierrors.NewForbidden(crds.GroupResource(), "", errors.New("no"))
 			})
 		}
-		r := cl.look(t, everything)
+		r := cl.check(t, everything)
 		for _, x := range []struct {
 			got  []Finding
 			want []string
@@ -242,7 +245,7 @@ func TestCRDs(t *testing.T) {
 	}
 }
 
-// A cluster that can't be asked is an error, not a finding.
+// An unreachable cluster causes an error instead of a finding.
 func TestUnreachable(t *testing.T) {
 	for _, c := range []struct {
 		err          error

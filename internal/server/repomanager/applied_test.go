@@ -14,14 +14,14 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A spec whose event source can't be had is told by the conditions of its own
-// generation, whether or not an earlier spec was applied; what was mounted stays.
+// If a spec's event source cannot be created, the conditions for that generation report the error.
+// A repository that was mounted for an earlier spec stays mounted.
 func TestSpecThatCantBeApplied(t *testing.T) {
 	const did, pds = "did:plc:alicealicealicealicealic", "https://pds.example"
 	boom := errors.New("no Jetstream anywhere")
 	for name, before := range map[string]v1alpha1.EventSourceType{"from the start": "", "after another": v1alpha1.EventSourceFirehose} {
 		t.Run(name, func(t *testing.T) {
-			hub := &scribe{}
+			hub := &recordingHub{}
 			m := New(Config{
 				Hub: hub, Identities: &plc{pds: map[string]string{did: pds}}, Leading: func() bool { return false },
 				Budgets: budget.NewRegistry(budget.Options{}),
@@ -53,20 +53,20 @@ func TestSpecThatCantBeApplied(t *testing.T) {
 			}
 			st, err := reconcile(v1alpha1.EventSourceJetstream)
 			if !errors.Is(err, boom) {
-				t.Errorf("reconciled: %v", err)
+				t.Errorf("reconcile = %v, want the event source's error", err)
 			}
 			for kind, reason := range map[string]string{v1alpha1.ConditionReady: "NotApplied", v1alpha1.ConditionStreaming: "NotConfigured"} {
 				c := meta.FindStatusCondition(st.Conditions, kind)
 				if c == nil || c.Status != metav1.ConditionFalse || c.Reason != reason || c.ObservedGeneration != obj.Generation || !strings.Contains(c.Message, boom.Error()) {
-					t.Errorf("%s: %+v", kind, c)
+					t.Errorf("%s = %+v, want False with reason %s for the current generation", kind, c, reason)
 				}
 			}
 			if slices.Contains(hub.notes, "remove a") {
-				t.Errorf("what was mounted: %q", hub.notes)
+				t.Errorf("hub calls = %q, want no unmount", hub.notes)
 			}
 			st, err = reconcile(v1alpha1.EventSourceFirehose)
 			if c := meta.FindStatusCondition(st.Conditions, v1alpha1.ConditionReady); err != nil || c.Reason == "NotApplied" {
-				t.Errorf("once it can be: %v, %+v", err, c)
+				t.Errorf("with a valid source: error = %v, Ready = %+v; want the spec applied", err, c)
 			}
 		})
 	}

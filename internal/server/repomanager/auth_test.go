@@ -11,7 +11,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/server/credentials"
 )
 
-// provider answers with what the test sets.
+// provider returns the password that the test sets.
 type provider struct {
 	mu       sync.Mutex
 	password string
@@ -34,7 +34,7 @@ func (p *provider) Get(context.Context, string, string) (credentials.Credentials
 	return credentials.Credentials{Credentials: atproto.Credentials{Identifier: "a", Password: p.password}}, nil
 }
 
-// session is the Auth of one password: the PDS accepts "right" alone.
+// session is a fake Auth that succeeds only with the password "right".
 type session struct {
 	password string
 	renewed  uint64
@@ -73,16 +73,16 @@ func authorize(t *testing.T, r *rotatingAuth) (uint64, error) {
 	return r.Authorize(t.Context(), req)
 }
 
-// Credentials that appear or change are taken without a restart.
+// New or changed credentials are used without a restart.
 func TestCredentialsRotate(t *testing.T) {
 	p := &provider{}
 	r := newRotating(p)
 	if _, err := authorize(t, r); !errors.Is(err, atproto.ErrUnauthorized) || !errors.Is(err, credentials.ErrNotFound) {
-		t.Errorf("without credentials: %v", err)
+		t.Errorf("error without credentials = %v, want ErrUnauthorized and ErrNotFound", err)
 	}
 	p.set("wrong")
 	if _, err := authorize(t, r); !errors.Is(err, atproto.ErrUnauthorized) {
-		t.Errorf("with wrong ones: %v", err)
+		t.Errorf("error with a wrong password = %v, want ErrUnauthorized", err)
 	}
 	p.set("right")
 	first, err := authorize(t, r)
@@ -91,20 +91,20 @@ func TestCredentialsRotate(t *testing.T) {
 	}
 	asked := p.asked
 	if again, err := authorize(t, r); err != nil || again != first || p.asked != asked {
-		t.Errorf("again: generation %d after %d, %v, the provider was asked %d times", again, first, err, p.asked-asked)
+		t.Errorf("second call: generation %d after %d, error %v, %d provider calls; want no change", again, first, err, p.asked-asked)
 	}
-	// The token ran out: a renewal in the same session.
+	// An expired token is renewed within the same session.
 	if err := r.Renew(t.Context(), first); err != nil {
 		t.Error(err)
 	}
 	second, err := authorize(t, r)
 	if err != nil || second == first {
-		t.Errorf("after a renewal: generation %d, %v", second, err)
+		t.Errorf("after a renewal: generation = %d, %v; want a new generation", second, err)
 	}
 }
 
-// A renewal that an older session's caller asks for does nothing: it was replaced.
-func TestGenerationsOfSessionsNeverMeet(t *testing.T) {
+// A renewal for a generation from an earlier session has no effect.
+func TestSessionGenerationsDoNotCollide(t *testing.T) {
 	p := &provider{password: "right"}
 	r := newRotating(p)
 	old, err := authorize(t, r)
@@ -119,7 +119,7 @@ func TestGenerationsOfSessionsNeverMeet(t *testing.T) {
 	}
 	now, err := authorize(t, r)
 	if err != nil || now == old {
-		t.Fatalf("generation %d after %d, %v", now, old, err)
+		t.Fatalf("generation = %d after %d, %v; want a new generation", now, old, err)
 	}
 	if err := r.Renew(t.Context(), old); err != nil {
 		t.Error(err)

@@ -22,15 +22,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/fake"
 )
 
-// collector is a hub that notes what it is told of collections, and has members.
-type collector struct {
-	scribe
+// collectionHub is a fake hub that records calls about collections and returns fixed members.
+type collectionHub struct {
+	recordingHub
 	members repostore.Members
 	closing error
 	reads   int
 }
 
-func (c *collector) SetCollection(_, repo, _ string, col *repostore.Collection) {
+func (c *collectionHub) SetCollection(_, repo, _ string, col *repostore.Collection) {
 	note := "none of " + repo
 	if col != nil {
 		note = col.Owner.Name + " of " + repo
@@ -38,25 +38,26 @@ func (c *collector) SetCollection(_, repo, _ string, col *repostore.Collection) 
 	c.notes = append(c.notes, note)
 }
 
-func (c *collector) CloseCollection(context.Context, string, string, types.UID) error {
+func (c *collectionHub) CloseCollection(context.Context, string, string, types.UID) error {
 	c.notes = append(c.notes, "close")
 	return c.closing
 }
 
-func (c *collector) RepoState(_, _ string) (repostore.RepoState, bool) {
+func (c *collectionHub) RepoState(_, _ string) (repostore.RepoState, bool) {
 	return repostore.RepoState{IngestedRev: "3k"}, true
 }
 
-func (c *collector) MembersMark(_, _, _ string) (repostore.MembersMark, bool) {
+func (c *collectionHub) MembersMark(_, _, _ string) (repostore.MembersMark, bool) {
 	return repostore.MembersMark{}, true
 }
 
-func (c *collector) Members(context.Context, string, string, string) (repostore.Members, bool, error) {
+func (c *collectionHub) Members(context.Context, string, string, string) (repostore.Members, bool, error) {
 	c.reads++
 	return c.members, true, nil
 }
 
-// aCollection is an InfraCollection of AtprotoRepo a with a child, owned and labelled.
+// aCollection returns an InfraCollection for AtprotoRepo a, and a child that has its owner
+// reference and label.
 func aCollection(name string) (*v1alpha1.InfraCollection, *v1alpha1.Infra) {
 	c := &v1alpha1.InfraCollection{ObjectMeta: metav1.ObjectMeta{
 		Name: name, UID: types.UID("uid-" + name), Generation: 1, Finalizers: []string{v1alpha1.FinalizerChildren},
@@ -70,8 +71,9 @@ func aCollection(name string) (*v1alpha1.InfraCollection, *v1alpha1.Infra) {
 	return c, child
 }
 
-// ending is a manager whose mirror has what the API has.
-func ending(t *testing.T, hub *collector, clk *testclock.FakeClock, c *v1alpha1.InfraCollection, more ...*v1alpha1.Infra) (*Manager, *fake.Clientset) {
+// newCollectionManager returns a manager whose caches match a fake API that contains the given
+// objects.
+func newCollectionManager(t *testing.T, hub *collectionHub, clk *testclock.FakeClock, c *v1alpha1.InfraCollection, more ...*v1alpha1.Infra) (*Manager, *fake.Clientset) {
 	t.Helper()
 	client := fake.NewClientset(c.DeepCopy(), named("ws", "a"))
 	for _, o := range more {
@@ -91,8 +93,9 @@ func ending(t *testing.T, hub *collector, clk *testclock.FakeClock, c *v1alpha1.
 	return m, client
 }
 
-// again reconciles what the API has now.
-func again(t *testing.T, m *Manager, client versioned.Interface, name string, change ...func(*v1alpha1.InfraCollection)) (*v1alpha1.InfraCollection, error) {
+// reconcileLatest applies the changes to the collection in the API, reconciles it, and returns the
+// result.
+func reconcileLatest(t *testing.T, m *Manager, client versioned.Interface, name string, change ...func(*v1alpha1.InfraCollection)) (*v1alpha1.InfraCollection, error) {
 	t.Helper()
 	get := func() *v1alpha1.InfraCollection {
 		c, err := client.SocialwebV1alpha1().InfraCollections().Get(t.Context(), name, metav1.GetOptions{})
@@ -120,113 +123,113 @@ func deleted(finalizers ...string) func(*v1alpha1.InfraCollection) {
 	}
 }
 
-// A deletion that orphans is known as one before a child is touched, and stays one
-// when a garbage collector was quicker and has taken its finalizer away.
+// An orphan deletion is recorded before any child is changed. It still orphans the children after a
+// garbage collector has removed the orphan finalizer.
 func TestOrphaningIsRemembered(t *testing.T) {
-	hub := &collector{}
+	hub := &collectionHub{}
 	c, child := aCollection("col")
-	m, client := ending(t, hub, testclock.NewFakeClock(time.Unix(3000, 0)), c, child)
-	now, err := again(t, m, client, "col", deleted(metav1.FinalizerOrphanDependents))
+	m, client := newCollectionManager(t, hub, testclock.NewFakeClock(time.Unix(3000, 0)), c, child)
+	now, err := reconcileLatest(t, m, client, "col", deleted(metav1.FinalizerOrphanDependents))
 	if err != nil || !infraCollections.of(now).orphaning() {
-		t.Fatalf("%+v, %v", now, err)
+		t.Fatalf("collection = %+v, %v; want reason Orphaning", now, err)
 	}
 	infras := client.SocialwebV1alpha1().Infras()
 	if o, err := infras.Get(t.Context(), "child", metav1.GetOptions{}); err != nil || len(o.OwnerReferences) != 2 {
-		t.Errorf("touched already: %+v, %v", o, err)
+		t.Errorf("child = %+v, %v; want it unchanged", o, err)
 	}
 	if last := hub.notes[len(hub.notes)-1]; last != "close" || !slices.Contains(hub.notes, "none of a") {
-		t.Errorf("%q", hub.notes)
+		t.Errorf("hub calls = %q, want the collection unregistered and then closed", hub.notes)
 	}
-	if _, err := again(t, m, client, "col", deleted()); err != nil { // the garbage collector's
+	if _, err := reconcileLatest(t, m, client, "col", deleted()); err != nil { // The garbage collector has removed its finalizer.
 		t.Fatal(err)
 	}
 	o, err := infras.Get(t.Context(), "child", metav1.GetOptions{})
 	if err != nil || len(o.OwnerReferences) != 1 || o.OwnerReferences[0].UID != "other" || len(o.Labels) != 1 {
-		t.Fatalf("%+v, %v", o, err)
+		t.Fatalf("child = %+v, %v; want only the unrelated owner and label", o, err)
 	}
-	if now, err := again(t, m, client, "col"); err != nil || len(now.Finalizers) > 0 {
-		t.Errorf("%+v, %v", now, err)
+	if now, err := reconcileLatest(t, m, client, "col"); err != nil || len(now.Finalizers) > 0 {
+		t.Errorf("collection = %+v, %v; want no finalizers", now, err)
 	}
 }
 
-// A garbage collector that has orphaned the children before the deletion was seen leaves
-// their label, which goes with the collection; nothing else happens to them.
+// If a garbage collector orphans the children before the manager sees the deletion, the manager
+// only removes their collection label.
 func TestOrphanedBeforeItWasSeen(t *testing.T) {
 	c, child := aCollection("col")
 	child.OwnerReferences = child.OwnerReferences[1:]
-	m, client := ending(t, &collector{}, testclock.NewFakeClock(time.Unix(3000, 0)), c, child)
-	now, err := again(t, m, client, "col", deleted())
+	m, client := newCollectionManager(t, &collectionHub{}, testclock.NewFakeClock(time.Unix(3000, 0)), c, child)
+	now, err := reconcileLatest(t, m, client, "col", deleted())
 	for i := 0; i < 3 && err == nil && len(now.Finalizers) > 0; i++ {
-		now, err = again(t, m, client, "col")
+		now, err = reconcileLatest(t, m, client, "col")
 	}
 	if err != nil || len(now.Finalizers) > 0 {
-		t.Fatalf("%+v, %v", now, err)
+		t.Fatalf("collection = %+v, %v; want no finalizers", now, err)
 	}
 	o, err := client.SocialwebV1alpha1().Infras().Get(t.Context(), "child", metav1.GetOptions{})
 	if err != nil || o.DeletionTimestamp != nil || len(o.OwnerReferences) != 1 || o.Labels[v1alpha1.LabelCollection] != "" || o.Labels["l"] != "v" {
-		t.Errorf("%+v, %v", o, err)
+		t.Errorf("child = %+v, %v; want only the collection label removed", o, err)
 	}
 }
 
-// A deletion waits for the children, says for which, and takes every finalizer away
-// that nobody else may: foregroundDeletion too.
+// A deletion waits for the children and lists them in the status. It then removes the collection's
+// finalizers, including foregroundDeletion.
 func TestChildrenAreWaitedFor(t *testing.T) {
-	hub := &collector{}
+	hub := &collectionHub{}
 	c, child := aCollection("col")
 	held := metav1.NewTime(time.Unix(2000, 0))
 	child.DeletionTimestamp, child.Finalizers = &held, []string{"hold"}
-	m, client := ending(t, hub, testclock.NewFakeClock(time.Unix(3000, 0)), c, child)
-	now, err := again(t, m, client, "col", deleted(metav1.FinalizerDeleteDependents))
+	m, client := newCollectionManager(t, hub, testclock.NewFakeClock(time.Unix(3000, 0)), c, child)
+	now, err := reconcileLatest(t, m, client, "col", deleted(metav1.FinalizerDeleteDependents))
 	ready := meta.FindStatusCondition(now.Status.Conditions, v1alpha1.ConditionReady)
 	if err != nil || len(now.Finalizers) != 2 || ready == nil || ready.Reason != v1alpha1.ReasonDeleting || ready.Message != "waiting for infra/child" {
-		t.Fatalf("%+v, %v", now, err)
+		t.Fatalf("collection = %+v, %v; want it to wait for infra/child", now, err)
 	}
 	if err := client.Tracker().Delete(v1alpha1.SchemeGroupVersion.WithResource("infras"), "", "child"); err != nil {
 		t.Fatal(err)
 	}
-	if now, err := again(t, m, client, "col"); err != nil || len(now.Finalizers) > 0 {
-		t.Errorf("%+v, %v", now, err)
+	if now, err := reconcileLatest(t, m, client, "col"); err != nil || len(now.Finalizers) > 0 {
+		t.Errorf("collection = %+v, %v; want no finalizers", now, err)
 	}
 }
 
-// Whoever begins to lead takes a deletion up that another has begun.
-func TestDeletionIsTakenUp(t *testing.T) {
+// A new leader continues a deletion that another replica started.
+func TestNewLeaderContinuesDeletion(t *testing.T) {
 	clk := testclock.NewFakeClock(time.Unix(3000, 0))
 	c, child := aCollection("col")
 	deleted()(c)
-	m, client := ending(t, &collector{}, clk, c, child)
+	m, client := newCollectionManager(t, &collectionHub{}, clk, c, child)
 	if late := m.staleCollections(); len(late) != 1 {
-		t.Errorf("%v", late)
+		t.Errorf("stale collections = %v, want the terminating one", late)
 	}
-	if _, err := again(t, m, client, "col"); err != nil {
+	if _, err := reconcileLatest(t, m, client, "col"); err != nil {
 		t.Fatal(err)
 	}
 	if late := m.staleCollections(); len(late) != 0 {
-		t.Errorf("%v", late)
+		t.Errorf("stale collections after a reconcile = %v, want none", late)
 	}
 	clk.Step(stalledDeletionAge)
 	if late := m.staleCollections(); len(late) != 1 {
-		t.Errorf("%v", late)
+		t.Errorf("stale collections after stalledDeletionAge = %v, want the terminating one", late)
 	}
 }
 
-// Nothing is looked for before the collection is closed.
+// No child is deleted until the collection has been closed.
 func TestCollectionThatCantBeClosed(t *testing.T) {
-	hub := &collector{closing: errors.New("etcd is away")}
+	hub := &collectionHub{closing: errors.New("etcd is unavailable")}
 	c, child := aCollection("col")
-	m, client := ending(t, hub, testclock.NewFakeClock(time.Unix(3000, 0)), c, child)
-	if now, err := again(t, m, client, "col", deleted()); !errors.Is(err, hub.closing) || len(now.Finalizers) != 1 {
-		t.Errorf("%+v, %v", now, err)
+	m, client := newCollectionManager(t, hub, testclock.NewFakeClock(time.Unix(3000, 0)), c, child)
+	if now, err := reconcileLatest(t, m, client, "col", deleted()); !errors.Is(err, hub.closing) || len(now.Finalizers) != 1 {
+		t.Errorf("collection = %+v, %v; want the finalizer kept and the hub's error", now, err)
 	}
 	if _, err := client.SocialwebV1alpha1().Infras().Get(t.Context(), "child", metav1.GetOptions{}); apierrors.IsNotFound(err) {
-		t.Error("its child is gone")
+		t.Error("the child was deleted before the collection was closed")
 	}
 }
 
-// The more children there are, the longer it takes until others are written: all go to each
-// watcher again.
+// The delay between status writes grows with the number of children, because each write sends all
+// of them to every watcher.
 func TestStatusOfALargeCollection(t *testing.T) {
-	hub := &collector{members: repostore.Members{Compared: true}}
+	hub := &collectionHub{members: repostore.Members{Compared: true}}
 	add := func(n int) {
 		for range n {
 			name := fmt.Sprintf("c%d", len(hub.members.Items))
@@ -235,81 +238,82 @@ func TestStatusOfALargeCollection(t *testing.T) {
 	}
 	clk := testclock.NewFakeClock(time.Unix(3000, 0))
 	c, _ := aCollection("col")
-	m, client := ending(t, hub, clk, c)
+	m, client := newCollectionManager(t, hub, clk, c)
 	add(1000)
 	for i, step := range []struct {
 		later time.Duration
 		want  int
 	}{{0, 1000}, {900 * time.Millisecond, 1000}, {200 * time.Millisecond, 1002}} {
 		clk.Step(step.later)
-		now, err := again(t, m, client, "col")
+		now, err := reconcileLatest(t, m, client, "col")
 		if err != nil {
 			t.Fatal(err)
 		}
 		if got := len(now.Status.Children); got != step.want {
-			t.Errorf("look %d: %d children, want %d", i, got, step.want)
+			t.Errorf("reconcile %d: %d children, want %d", i, got, step.want)
 		}
 		add(1)
 	}
 }
 
-// Who is a child is written at once; what a child is, and words, every ten seconds.
-func TestStatusOfACollectionIsWrittenSeldom(t *testing.T) {
-	hub := &collector{members: repostore.Members{Compared: true, Items: []repostore.Member{{URI: "at://d/c/one", Name: "one", CID: "a", Child: true}}}}
+// A membership change is written promptly. Changes to only CIDs or messages are written every ten
+// seconds.
+func TestCollectionStatusIsThrottled(t *testing.T) {
+	hub := &collectionHub{members: repostore.Members{Compared: true, Items: []repostore.Member{{URI: "at://d/c/one", Name: "one", CID: "a", Child: true}}}}
 	clk := testclock.NewFakeClock(time.Unix(3000, 0))
 	c, _ := aCollection("col")
-	m, client := ending(t, hub, clk, c)
+	m, client := newCollectionManager(t, hub, clk, c)
 	cid := func() string {
-		now, err := again(t, m, client, "col")
+		now, err := reconcileLatest(t, m, client, "col")
 		if err != nil {
 			t.Fatal(err)
 		}
 		return now.Status.Children[0].CID
 	}
 	if got := cid(); got != "a" {
-		t.Fatalf("at first: %q", got)
+		t.Fatalf("initial CID = %q, want a", got)
 	}
 	if late := m.staleCollections(); len(late) > 0 {
-		t.Errorf("%v is outrun", late)
+		t.Errorf("stale collections = %v, want none", late)
 	}
 	hub.members.Items[0].CID = "b"
 	if got := cid(); got != "a" {
-		t.Errorf("at once: %q", got)
+		t.Errorf("CID right after a change = %q, want a", got)
 	}
 	clk.Step(2 * childPause)
 	hub.members.Items = append(hub.members.Items, repostore.Member{URI: "at://d/c/two", Name: "two", Child: false})
 	if got := cid(); got != "b" {
-		t.Errorf("with another child: %q", got)
+		t.Errorf("CID after adding a member = %q, want b", got)
 	}
 	clk.Step(2 * childPause)
 	hub.members.Items[0].CID = "c"
 	hub.members.Beyond = 3
 	if got := cid(); got != "c" {
-		t.Errorf("with condition Truncated: %q", got)
+		t.Errorf("CID after truncation = %q, want c", got)
 	}
 	hub.members.Items[0].CID, hub.members.Beyond = "d", 4
 	clk.Step(revEvery)
 	if got := cid(); got != "d" {
-		t.Errorf("after ten seconds: %q", got)
+		t.Errorf("CID after ten seconds = %q, want d", got)
 	}
 }
 
-// Of two collections the first has the seat; of two of one second the one that has it
-// already; and it keeps it until it is gone.
-func TestSeat(t *testing.T) {
-	hub := &collector{}
+// If two collections were created in the same second, the one that already holds the slot keeps it.
+// A terminating collection holds its slot until it is gone.
+func TestSlotHolder(t *testing.T) {
+	hub := &collectionHub{}
 	c, _ := aCollection("z")
-	m, _ := ending(t, hub, testclock.NewFakeClock(time.Unix(3000, 0)), c)
+	m, _ := newCollectionManager(t, hub, testclock.NewFakeClock(time.Unix(3000, 0)), c)
 	has := func(want string) {
 		t.Helper()
 		if last := hub.notes[len(hub.notes)-1]; last != want+" of a" {
-			t.Errorf("%q, want %s", last, want)
+			t.Errorf("last hub call = %q, want holder %s", last, want)
 		}
 	}
 	has("z")
 	other, _ := aCollection("a")
 	m.collections.put(infraCollections.of(other))
-	has("a") // by uid: nobody had it
+	has("a") // Neither status shows the slot yet, so the lower UID wins.
 	m.collections.remove(infraCollections.of(other))
 	has("z")
 	c = c.DeepCopy()
@@ -318,7 +322,7 @@ func TestSeat(t *testing.T) {
 	m.collections.put(infraCollections.of(other))
 	has("z")
 	if r := m.readinessOf(infraCollections.of(other)); r.reason != v1alpha1.ReasonAlreadyCollected {
-		t.Errorf("%+v", r)
+		t.Errorf("readiness = %+v, want AlreadyCollected", r)
 	}
 	c = c.DeepCopy()
 	deleted()(c)
@@ -328,7 +332,7 @@ func TestSeat(t *testing.T) {
 	has("a")
 	select {
 	case <-m.collections.listed:
-		t.Error("the other kind was not listed")
+		t.Error("listed was closed before both kinds were listed")
 	default:
 	}
 	m.collections.replace(ephemeralInfraCollections, nil)

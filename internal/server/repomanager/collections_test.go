@@ -18,8 +18,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// elsewhere writes to an account past the server.
-func (w *world) elsewhere(t *testing.T, a testpds.Account) *atproto.Client {
+// directClient returns a client that writes to an account's PDS without going through the server.
+func (w *world) directClient(t *testing.T, a testpds.Account) *atproto.Client {
 	t.Helper()
 	c, err := atproto.Login(t.Context(), w.pds.URL, atproto.Credentials{Identifier: a.DID, Password: a.Password},
 		atproto.LoginOptions{AllowPrivate: true, TrustPDS: true})
@@ -53,7 +53,7 @@ func (w *world) collect(t *testing.T, name, repo string, change ...func(*v1alpha
 	return c
 }
 
-// eventually polls until f answers "".
+// eventually polls until f returns an empty string.
 func eventually(t *testing.T, f func() string) {
 	t.Helper()
 	var last string
@@ -66,8 +66,9 @@ func eventually(t *testing.T, f func() string) {
 	t.Fatal(last)
 }
 
-// shows waits for a collection's children, as name, or boundBy!, or rkey? for a
-// conflict, and its conditions as type=reason.
+// shows waits until a collection has the given children and conditions. A child is written as
+// "name", a record that another object binds as "name!", and a name conflict as "rkey?". A
+// condition is written as "type=reason".
 func (w *world) shows(t *testing.T, name string, children []string, reasons ...string) *v1alpha1.InfraCollection {
 	t.Helper()
 	var c *v1alpha1.InfraCollection
@@ -108,7 +109,7 @@ func (w *world) gone(t *testing.T, name string) {
 		if apierrors.IsNotFound(err) {
 			return ""
 		}
-		return fmt.Sprintf("the collection stays: %+v, %v", c, err)
+		return fmt.Sprintf("the collection still exists: %+v, %v", c, err)
 	})
 }
 
@@ -119,7 +120,7 @@ func (w *world) remove(t *testing.T, name string, policy metav1.DeletionPropagat
 	}
 }
 
-// infras are those that the API serves now, by name.
+// infras returns the Infras that the API currently serves, by name.
 func (w *world) infras(t *testing.T) map[string]*v1alpha1.Infra {
 	t.Helper()
 	list, err := w.Client.SocialwebV1alpha1().Infras().List(t.Context(), metav1.ListOptions{})
@@ -133,12 +134,12 @@ func (w *world) infras(t *testing.T) map[string]*v1alpha1.Infra {
 	return out
 }
 
-// A collection of a repository that is only read: it begins when the AtprotoRepo is
-// there, is the only one, bounds what comes, and takes the views away with it and no
-// record.
+// A collection of a read-only repository starts serving once its AtprotoRepo exists, enforces
+// maxItems, and excludes a second collection. Deleting it deletes its children but not their
+// records.
 func TestCollectionOfAReadRepo(t *testing.T) {
 	w := start(t)
-	bob := w.elsewhere(t, w.pds.Accounts[1])
+	bob := w.directClient(t, w.pds.Accounts[1])
 	for _, rkey := range []string{"one", "two", "three"} {
 		put(t, bob, rkey)
 	}
@@ -147,49 +148,49 @@ func TestCollectionOfAReadRepo(t *testing.T) {
 	w.create(t, "bob", v1alpha1.AtprotoRepoSpec{DID: w.pds.Accounts[1].DID, Access: v1alpha1.AccessRead})
 	c := w.shows(t, "bobs", []string{"one", "three"}, "Ready=Serving", "Truncated=MaxItems")
 	if c.Status.Items != 2 || c.Status.ObservedGeneration != c.Generation || c.Status.Children[0].CID == "" {
-		t.Errorf("%+v", c.Status)
+		t.Errorf("status = %+v, want 2 items with CIDs at the current generation", c.Status)
 	}
 	one := w.infras(t)["one"]
 	if owner := metav1.GetControllerOf(one); owner == nil || owner.UID != c.UID || *owner.BlockOwnerDeletion || one.Labels[v1alpha1.LabelCollection] != "bobs" || one.Spec.Record.RepoRef.Name != "bob" {
-		t.Errorf("%+v", one)
+		t.Errorf("child = %+v, want it owned and labeled by the collection", one)
 	}
 	w.collect(t, "late", "bob")
 	w.shows(t, "late", nil, "Ready=AlreadyCollected")
 	api := w.Client.SocialwebV1alpha1()
 	if err := api.Infras().Delete(t.Context(), "one", metav1.DeleteOptions{}); !apierrors.IsForbidden(err) || !strings.Contains(err.Error(), `InfraCollection "bobs"`) {
-		t.Errorf("deletion of a child: %v", err)
+		t.Errorf("deleting a child = %v, want Forbidden naming the collection", err)
 	}
 	if err := w.repos.Delete(t.Context(), "bob", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	r := w.until(t, "bob", has(v1alpha1.ConditionInUse, metav1.ConditionTrue, "Bound"))
 	if m := meta.FindStatusCondition(r.Status.Conditions, v1alpha1.ConditionInUse).Message; !strings.Contains(m, "infracollection/bobs") || !strings.Contains(m, "infra/one") {
-		t.Errorf("users %q", m)
+		t.Errorf("InUse message = %q, want the collection and its child", m)
 	}
 	w.remove(t, "late", metav1.DeletePropagationBackground)
 	w.gone(t, "late")
 	w.remove(t, "bobs", metav1.DeletePropagationForeground)
 	w.gone(t, "bobs")
 	if left := w.infras(t); len(left) > 0 {
-		t.Errorf("left: %v", left)
+		t.Errorf("remaining Infras = %v, want none", left)
 	}
 	if rec, err := bob.GetRecord(t.Context(), infraKey("one")); err != nil || rec == nil {
 		t.Errorf("the record is gone: %v", err)
 	}
 	eventually(t, func() string {
 		if _, err := w.repos.Get(t.Context(), "bob", metav1.GetOptions{}); !apierrors.IsNotFound(err) {
-			return fmt.Sprintf("the AtprotoRepo stays: %v", err)
+			return fmt.Sprintf("the AtprotoRepo still exists: %v", err)
 		}
 		return ""
 	})
 }
 
-// A collection of a repository that can be written takes the records with it, or
-// leaves its children where they are; also where it is the default's.
+// Deleting a collection of a writable repository also deletes its children's records, unless the
+// children are orphaned.
 func TestCollectionOfAWrittenRepo(t *testing.T) {
 	w := start(t)
 	account := w.pds.Accounts[1]
-	bob := w.elsewhere(t, account)
+	bob := w.directClient(t, account)
 	put(t, bob, "one")
 	put(t, bob, "mine")
 	w.create(t, "bob", v1alpha1.AtprotoRepoSpec{DID: account.DID, CredentialsRef: w.credentials(t, "bob", account.DID, account.Password)})
@@ -217,7 +218,7 @@ func TestCollectionOfAWrittenRepo(t *testing.T) {
 	w.gone(t, "bobs")
 	orphan := w.infras(t)["one"]
 	if orphan == nil || orphan.UID != one.UID || len(orphan.OwnerReferences) != 0 || orphan.Labels[v1alpha1.LabelCollection] != "" || orphan.Spec.Record == nil {
-		t.Fatalf("orphaned: %+v", orphan)
+		t.Fatalf("orphan = %+v, want the same object without the owner and label", orphan)
 	}
 	put(t, bob, "three")
 	w.collect(t, "again", "bob")
@@ -226,15 +227,15 @@ func TestCollectionOfAWrittenRepo(t *testing.T) {
 	w.gone(t, "again")
 	left := w.infras(t)
 	if len(left) != 3 || left["three"] != nil {
-		t.Errorf("left: %v", left)
+		t.Errorf("remaining Infras = %v, want only the 3 that are not children", left)
 	}
 	if rec, err := bob.GetRecord(t.Context(), infraKey("three")); err == nil {
-		t.Errorf("its record is left: %v", rec)
+		t.Errorf("the child's record still exists: %v", rec)
 	}
 }
 
-// The collection of a default repository that is only read orphans its children: the
-// records appear without it too.
+// Deleting a collection of a read-only default repository orphans its children, because their
+// records appear as objects without the collection too.
 func TestCollectionOfAReadDefaultRepo(t *testing.T) {
 	w := start(t)
 	eventually(t, func() string {
@@ -258,6 +259,6 @@ func TestCollectionOfAReadDefaultRepo(t *testing.T) {
 	w.remove(t, "all", metav1.DeletePropagationBackground)
 	w.gone(t, "all")
 	if later := w.infras(t)["later"]; later == nil || len(later.OwnerReferences) > 0 || later.Labels[v1alpha1.LabelCollection] != "" {
-		t.Errorf("%+v", later)
+		t.Errorf("child = %+v, want it orphaned", later)
 	}
 }

@@ -13,52 +13,52 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// scribe is a hub that notes what it is told of repositories.
-type scribe struct {
+// recordingHub is a fake hub that records calls about repositories.
+type recordingHub struct {
 	Hub
 	notes []string
 }
 
-func (s *scribe) SetRepo(r repostore.MountedRepo)                         { s.notes = append(s.notes, "set "+r.Name) }
-func (s *scribe) RemoveRepo(_, name string)                               { s.notes = append(s.notes, "remove "+name) }
-func (s *scribe) ExpectDefault(_, _ string, _ bool)                       {}
-func (s *scribe) SetMountsLoaded()                                        { s.notes = append(s.notes, "loaded") }
-func (s *scribe) RepoState(_, _ string) (st repostore.RepoState, ok bool) { return st, false }
-func (s *scribe) ExpectRepo(r repostore.ExpectedRepo) {
+func (s *recordingHub) SetRepo(r repostore.MountedRepo)                         { s.notes = append(s.notes, "set "+r.Name) }
+func (s *recordingHub) RemoveRepo(_, name string)                               { s.notes = append(s.notes, "remove "+name) }
+func (s *recordingHub) ExpectDefault(_, _ string, _ bool)                       {}
+func (s *recordingHub) SetMountsLoaded()                                        { s.notes = append(s.notes, "loaded") }
+func (s *recordingHub) RepoState(_, _ string) (st repostore.RepoState, ok bool) { return st, false }
+func (s *recordingHub) ExpectRepo(r repostore.ExpectedRepo) {
 	s.notes = append(s.notes, strings.Join([]string{"expect", r.Name, r.DID, map[bool]string{true: "served ", false: ""}[r.Served] + r.Reason}, " "))
 }
 
-// What can't be mounted holds its place before the server takes the mounts for
-// loaded, says why, and gives the place up when it is mounted or gone.
-func TestPlacesOfReposThatCantBeMounted(t *testing.T) {
+// A repository that cannot be mounted gets a placeholder with the reason before the mounts are
+// reported as loaded. The placeholder is removed when the repository is mounted or deleted.
+func TestPlaceholdersForUnmountableRepos(t *testing.T) {
 	const did = "did:plc:alicealicealicealicealic"
 	boom := errors.New("no such source")
 	for name, c := range map[string]struct {
 		change func(*v1alpha1.AtprotoRepo)
 		ids    *plc
 		source error
-		want   string // "": nothing is held
+		want   string // empty if no placeholder is expected
 	}{
 		"no event source": {
 			change: func(o *v1alpha1.AtprotoRepo) { o.Status.DID, o.Status.PDS = did, "https://pds.example" },
 			ids:    &plc{pds: map[string]string{did: "https://pds.example"}}, source: boom, want: boom.Error(),
 		},
-		"the directory is away": {ids: &plc{away: atproto.ErrUnavailable}, want: atproto.ErrUnavailable.Error()},
+		"the directory is unavailable": {ids: &plc{outage: atproto.ErrUnavailable}, want: atproto.ErrUnavailable.Error()},
 		"served before": {
 			change: func(o *v1alpha1.AtprotoRepo) { o.Spec.Default, o.Status.IngestedRev = true, "3kxyz" },
 			ids:    &plc{}, want: "served ",
 		},
 		"a handle that was never resolved": {
 			change: func(o *v1alpha1.AtprotoRepo) { o.Spec.DID, o.Spec.Handle = "", "typo.test" },
-			ids:    &plc{away: atproto.ErrUnavailable},
+			ids:    &plc{outage: atproto.ErrUnavailable},
 		},
 		"no access": {
 			change: func(o *v1alpha1.AtprotoRepo) { o.Spec.Access = v1alpha1.AccessNone },
-			ids:    &plc{away: atproto.ErrUnavailable},
+			ids:    &plc{outage: atproto.ErrUnavailable},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			hub := &scribe{}
+			hub := &recordingHub{}
 			m := New(Config{
 				Hub: hub, Identities: c.ids, Leading: func() bool { return false }, Budgets: budget.NewRegistry(budget.Options{}),
 			})
@@ -80,28 +80,28 @@ func TestPlacesOfReposThatCantBeMounted(t *testing.T) {
 			first := slices.IndexFunc(hub.notes, func(s string) bool { return strings.HasPrefix(s, "expect a "+did) })
 			if c.want == "" {
 				if first >= 0 {
-					t.Errorf("%q", hub.notes)
+					t.Errorf("hub calls = %q, want no placeholder", hub.notes)
 				}
 				return
 			}
 			if err == nil || first < 0 || first > slices.Index(hub.notes, "loaded") {
-				t.Errorf("%v, %q", err, hub.notes)
+				t.Errorf("reconcile = %v, hub calls = %q; want an error and a placeholder before loaded", err, hub.notes)
 			}
 			if last := hub.notes[len(hub.notes)-1]; !strings.Contains(last, c.want) {
-				t.Errorf("%q, want %q in it", last, c.want)
+				t.Errorf("last hub call = %q, want it to contain %q", last, c.want)
 			}
 			hub.notes = nil
-			c.ids.away, c.ids.pds = nil, map[string]string{did: "https://pds.example"}
+			c.ids.outage, c.ids.pds = nil, map[string]string{did: "https://pds.example"}
 			m.sources = newSources(nil)
 			if _, err := m.reconcile(t.Context(), k); err != nil || hub.notes[len(hub.notes)-1] != "set a" {
-				t.Errorf("once it can be: %v, %q", err, hub.notes)
+				t.Errorf("after recovery: reconcile = %v, hub calls = %q; want a mount", err, hub.notes)
 			}
 			hub.notes = nil
 			if err := m.mirror.Delete(obj); err != nil {
 				t.Fatal(err)
 			}
 			if _, err := m.reconcile(t.Context(), k); err != nil || !slices.Equal(hub.notes, []string{"remove a"}) {
-				t.Errorf("once it is gone: %v, %q", err, hub.notes)
+				t.Errorf("after deletion: reconcile = %v, hub calls = %q; want a removal", err, hub.notes)
 			}
 		})
 	}

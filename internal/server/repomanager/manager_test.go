@@ -26,8 +26,7 @@ import (
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
 
-// world is a server on a PDS with three accounts; the first is the default
-// AtprotoRepo's.
+// world is a server and a PDS with three accounts. The default AtprotoRepo uses the first account.
 type world struct {
 	*testdev.Dev
 	pds   *testpds.Server
@@ -50,8 +49,7 @@ func (w *world) create(t *testing.T, name string, spec v1alpha1.AtprotoRepoSpec)
 	}
 }
 
-// credentials leaves credentials where the server looks for them, with the PDS
-// that they may be used at, if there is one.
+// credentials writes credentials to the server's credentials directory, optionally pinned to a PDS.
 func (w *world) credentials(t *testing.T, name, identifier, password string, pds ...string) *v1alpha1.CredentialsReference {
 	t.Helper()
 	dir := filepath.Join(w.dir, "credentials", "default", name)
@@ -66,7 +64,7 @@ func (w *world) credentials(t *testing.T, name, identifier, password string, pds
 	return &v1alpha1.CredentialsReference{Name: name}
 }
 
-// until polls an AtprotoRepo until ok is content.
+// until polls an AtprotoRepo until ok returns true.
 func (w *world) until(t *testing.T, name string, ok func(*v1alpha1.AtprotoRepo) bool) *v1alpha1.AtprotoRepo {
 	t.Helper()
 	var r *v1alpha1.AtprotoRepo
@@ -76,14 +74,14 @@ func (w *world) until(t *testing.T, name string, ok func(*v1alpha1.AtprotoRepo) 
 			return err.Error()
 		}
 		if !ok(r) {
-			return fmt.Sprintf("%s stays at %+v", name, r.Status)
+			return fmt.Sprintf("%s did not reach the expected state: %+v", name, r.Status)
 		}
 		return ""
 	})
 	return r
 }
 
-// has waits for a condition's status and reason.
+// has returns a predicate that matches a condition's status and reason at the current generation.
 func has(kind string, status metav1.ConditionStatus, reason string) func(*v1alpha1.AtprotoRepo) bool {
 	return func(r *v1alpha1.AtprotoRepo) bool {
 		c := meta.FindStatusCondition(r.Status.Conditions, kind)
@@ -91,7 +89,7 @@ func has(kind string, status metav1.ConditionStatus, reason string) func(*v1alph
 	}
 }
 
-// What an AtprotoRepo may do follows from its credentials, whenever they come.
+// An AtprotoRepo's access follows changes to its credentials.
 func TestAccessFollowsCredentials(t *testing.T) {
 	w := start(t)
 	bob := w.pds.Accounts[1]
@@ -99,10 +97,10 @@ func TestAccessFollowsCredentials(t *testing.T) {
 	w.create(t, "bob", spec)
 	r := w.until(t, "bob", has(v1alpha1.ConditionReady, metav1.ConditionFalse, "NotAuthorized"))
 	if r.Status.Access != v1alpha1.AccessRead || !has(v1alpha1.ConditionAuthorized, metav1.ConditionFalse, "NoCredentials")(r) {
-		t.Errorf("without credentials: %+v", r.Status)
+		t.Errorf("status without credentials = %+v, want Read access and NoCredentials", r.Status)
 	}
 	if r.Status.PDS != w.pds.URL || r.Status.Handle != bob.Handle || r.Status.DID != bob.DID {
-		t.Errorf("resolved to %+v", r.Status)
+		t.Errorf("status = %+v, want bob's DID, handle and PDS", r.Status)
 	}
 	set := func(change func(*v1alpha1.AtprotoRepoSpec)) {
 		t.Helper()
@@ -123,7 +121,7 @@ func TestAccessFollowsCredentials(t *testing.T) {
 	set(func(s *v1alpha1.AtprotoRepoSpec) { s.Access = v1alpha1.AccessRead })
 	r = w.until(t, "bob", has(v1alpha1.ConditionReady, metav1.ConditionTrue, "Serving"))
 	if meta.FindStatusCondition(r.Status.Conditions, v1alpha1.ConditionAuthorized) != nil {
-		t.Errorf("a repository that is read only needs authorization: %+v", r.Status)
+		t.Errorf("status = %+v, want no Authorized condition with Read access", r.Status)
 	}
 	ready := func(r *v1alpha1.AtprotoRepo) string {
 		return meta.FindStatusCondition(r.Status.Conditions, v1alpha1.ConditionReady).Message
@@ -132,7 +130,7 @@ func TestAccessFollowsCredentials(t *testing.T) {
 	set(func(s *v1alpha1.AtprotoRepoSpec) { s.Handle = alice })
 	r = w.until(t, "bob", func(r *v1alpha1.AtprotoRepo) bool { return strings.Contains(ready(r), "spec.handle is "+alice) })
 	if !has(v1alpha1.ConditionReady, metav1.ConditionTrue, "Serving")(r) || !strings.Contains(ready(r), bob.DID+" names "+bob.Handle) || r.Status.DID != bob.DID {
-		t.Errorf("with another's handle: %+v", r.Status)
+		t.Errorf("status with a wrong handle = %+v, want Ready with a message about the mismatch", r.Status)
 	}
 	set(func(s *v1alpha1.AtprotoRepoSpec) { s.Handle = bob.Handle })
 	w.until(t, "bob", func(r *v1alpha1.AtprotoRepo) bool { return ready(r) == "" })
@@ -141,21 +139,20 @@ func TestAccessFollowsCredentials(t *testing.T) {
 	})
 	r = w.until(t, "bob", has(v1alpha1.ConditionAuthorized, metav1.ConditionFalse, "Refused"))
 	if strings.Contains(fmt.Sprint(r.Status), "wrong") {
-		t.Error("the status holds the password")
+		t.Error("the status contains the password")
 	}
 	w.credentials(t, "bob", bob.DID, bob.Password)
 	r = w.until(t, "bob", has(v1alpha1.ConditionReady, metav1.ConditionTrue, "Serving"))
 	if r.Status.Access != v1alpha1.AccessReadWrite || !has(v1alpha1.ConditionSwapSupported, metav1.ConditionTrue, "Honoured")(r) {
-		t.Errorf("with credentials: %+v", r.Status)
+		t.Errorf("status with credentials = %+v, want ReadWrite access and SwapSupported", r.Status)
 	}
 	set(func(s *v1alpha1.AtprotoRepoSpec) { s.CredentialsRef.Name = "default" })
-	w.until(t, "bob", has(v1alpha1.ConditionAuthorized, metav1.ConditionFalse, "Refused")) // alice's
+	w.until(t, "bob", has(v1alpha1.ConditionAuthorized, metav1.ConditionFalse, "Refused")) // These credentials belong to alice.
 	set(func(s *v1alpha1.AtprotoRepoSpec) { s.Access = v1alpha1.AccessNone })
 	w.until(t, "bob", has(v1alpha1.ConditionReady, metav1.ConditionFalse, "AccessWithdrawn"))
 }
 
-// A PDS that ignores swapRecord is never written to, and nothing of the probe
-// stays behind.
+// A PDS that ignores swapRecord is mounted read-only, and the probe leaves no record behind.
 func TestPDSThatIgnoresTheSwap(t *testing.T) {
 	w := start(t)
 	carol := w.pds.Accounts[2]
@@ -163,7 +160,7 @@ func TestPDSThatIgnoresTheSwap(t *testing.T) {
 	w.create(t, "carol", v1alpha1.AtprotoRepoSpec{DID: carol.DID, PDS: deaf, CredentialsRef: w.credentials(t, "carol", carol.DID, carol.Password, deaf)})
 	r := w.until(t, "carol", has(v1alpha1.ConditionReady, metav1.ConditionFalse, "SwapNotSupported"))
 	if r.Status.Access != v1alpha1.AccessRead {
-		t.Errorf("access %s", r.Status.Access)
+		t.Errorf("access = %s, want Read", r.Status.Access)
 	}
 	client, err := atproto.Login(t.Context(), w.pds.URL, atproto.Credentials{Identifier: carol.DID, Password: carol.Password},
 		atproto.LoginOptions{AllowPrivate: true, TrustPDS: true})
@@ -171,16 +168,16 @@ func TestPDSThatIgnoresTheSwap(t *testing.T) {
 		t.Fatal(err)
 	}
 	if left, _, err := client.ListRecords(t.Context(), "computer.socialweb.probe", "", 10); err != nil || len(left) != 0 {
-		t.Errorf("left behind: %v, %v", left, err)
+		t.Errorf("probe records = %v, %v; want none", left, err)
 	}
 	infra := &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "x"}}
 	infra.Spec.Record = &v1alpha1.RecordBinding{RepoRef: v1alpha1.RepoReference{Name: "carol"}}
 	if _, err := w.Client.SocialwebV1alpha1().Infras().Create(t.Context(), infra, metav1.CreateOptions{}); !apierrors.IsForbidden(err) {
-		t.Errorf("a creation in it: %v", err)
+		t.Errorf("Create = %v, want Forbidden", err)
 	}
 }
 
-// ignoringSwap is a PDS before pds that forgets every swapRecord.
+// ignoringSwap starts a proxy for pds that removes swapRecord from every put.
 func ignoringSwap(t *testing.T, pds string) string {
 	t.Helper()
 	target, err := url.Parse(pds)
@@ -209,7 +206,7 @@ func ignoringSwap(t *testing.T, pds string) string {
 	return s.URL
 }
 
-// An AtprotoRepo stays while objects are bound to it, and says which.
+// A deleted AtprotoRepo remains while objects are bound to it, and its status lists them.
 func TestAtprotoRepoInUse(t *testing.T) {
 	w := start(t)
 	infras := w.Client.SocialwebV1alpha1().Infras()
@@ -223,14 +220,14 @@ func TestAtprotoRepoInUse(t *testing.T) {
 	}
 	r := w.until(t, "default", has(v1alpha1.ConditionInUse, metav1.ConditionTrue, "Bound"))
 	if c := meta.FindStatusCondition(r.Status.Conditions, v1alpha1.ConditionInUse); c.Message != "infra/one, infra/two" {
-		t.Errorf("users: %q", c.Message)
+		t.Errorf("InUse message = %q, want both Infras", c.Message)
 	}
-	// It serves as before.
+	// Existing objects are still served.
 	if _, err := infras.Get(t.Context(), "one", metav1.GetOptions{}); err != nil {
 		t.Error(err)
 	}
 	if _, err := infras.Create(t.Context(), &v1alpha1.Infra{ObjectMeta: metav1.ObjectMeta{Name: "three"}}, metav1.CreateOptions{}); !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), "being deleted") {
-		t.Errorf("another creation in it: %v", err)
+		t.Errorf("Create in a terminating repository = %v, want Invalid", err)
 	}
 	for _, name := range []string{"one", "two"} {
 		if err := infras.Delete(t.Context(), name, metav1.DeleteOptions{}); err != nil {
@@ -244,16 +241,17 @@ func TestAtprotoRepoInUse(t *testing.T) {
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
-	t.Error("it stays without users")
+	t.Error("the AtprotoRepo still exists after its objects were deleted")
 }
 
-// An account that can't be found is told, and keeps nobody else from being served.
+// An account that cannot be resolved is reported in the status, and does not block reads in its
+// workspace.
 func TestAccountThatCantBeFound(t *testing.T) {
 	w := start(t)
 	w.create(t, "lost", v1alpha1.AtprotoRepoSpec{DID: "did:plc:ewvi7nxzyoun6zhxrhs64oiz"})
 	w.until(t, "lost", has(v1alpha1.ConditionReachable, metav1.ConditionFalse, "NotResolved"))
 	if _, err := w.Client.SocialwebV1alpha1().Infras().List(t.Context(), metav1.ListOptions{}); err != nil {
-		t.Errorf("the workspace's objects: %v", err)
+		t.Errorf("List = %v, want success", err)
 	}
 	if err := w.repos.Delete(t.Context(), "lost", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
@@ -264,5 +262,5 @@ func TestAccountThatCantBeFound(t *testing.T) {
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
-	t.Error("it can't be deleted")
+	t.Error("the AtprotoRepo still exists after its deletion")
 }

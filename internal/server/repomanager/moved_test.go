@@ -24,7 +24,7 @@ func (f *failing) RepoState(string, string) (repostore.RepoState, bool) {
 	return repostore.RepoState{Err: f.err}, true
 }
 
-// directory knows one PDS for every account, and counts how often it was asked.
+// directory resolves every account to one PDS, and counts its calls.
 type directory struct {
 	Identities
 	pds   string
@@ -39,8 +39,8 @@ func (d *directory) Resolve(_ context.Context, did string) (*identity.Identity, 
 	}, nil
 }
 
-// An account that moved to another PDS is followed once the old one fails: its
-// DID document is read again, once in a while, and not while all is well.
+// When an account's PDS fails, the manager reads the DID document again and follows the account to
+// its new PDS. It does not read the document early while the PDS works.
 func TestAccountThatMoved(t *testing.T) {
 	clk := clocktesting.NewFakeClock(time.Unix(1_800_000_000, 0))
 	hub, dir := &failing{}, &directory{pds: "https://old.example"}
@@ -49,23 +49,23 @@ func TestAccountThatMoved(t *testing.T) {
 	k, obj := key{"ws", "a"}, named("ws", "a")
 	obj.Spec.DID = "did:plc:alicealicealicealicealic"
 	r := m.repoFor(k)
-	look := func(wantPDS string, wantAsked int) {
+	check := func(wantPDS string, wantAsked int) {
 		t.Helper()
 		if err := m.resolveOnce(t.Context(), k, r, obj); err != nil {
 			t.Fatal(err)
 		}
 		if r.conn.pds != wantPDS || dir.asked != wantAsked {
-			t.Errorf("at %s after %d questions; want %s after %d", r.conn.pds, dir.asked, wantPDS, wantAsked)
+			t.Errorf("PDS = %s after %d lookups; want %s after %d", r.conn.pds, dir.asked, wantPDS, wantAsked)
 		}
 	}
-	look("https://old.example", 1)
+	check("https://old.example", 1)
 	dir.pds = "https://new.example"
 	clk.Step(2 * resolveEvery)
-	look("https://old.example", 1)
+	check("https://old.example", 1)
 	hub.err = atproto.ErrRepoInactive
-	look("https://new.example", 2)
-	look("https://new.example", 2)
+	check("https://new.example", 2)
+	check("https://new.example", 2)
 	clk.Step(2 * resolveEvery)
 	obj.Spec.PDS = "https://new.example"
-	look("https://new.example", 2)
+	check("https://new.example", 2)
 }

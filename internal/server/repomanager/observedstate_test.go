@@ -10,9 +10,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A status is made anew after anything of which it is made has changed, and always
-// while something fails or lags.
-func TestSight(t *testing.T) {
+// A status is recomputed after any of its inputs changes, and always while the repository is
+// failing or lagging.
+func TestSnapshotDetectsChanges(t *testing.T) {
 	t.Parallel()
 	obj := &v1alpha1.AtprotoRepo{}
 	settled := repostore.RepoState{Rev: "2", IngestedRev: "2", CaughtUp: true, Reachable: true, Streaming: true}
@@ -25,7 +25,7 @@ func TestSight(t *testing.T) {
 	for name, change := range map[string]func(*repostore.RepoState){
 		"rev":     func(s *repostore.RepoState) { s.Rev, s.IngestedRev = "3", "3" },
 		"source":  func(s *repostore.RepoState) { s.Streaming = false },
-		"room":    func(s *repostore.RepoState) { s.Beyond = 1 },
+		"quota":   func(s *repostore.RepoState) { s.Beyond = 1 },
 		"lag":     func(s *repostore.RepoState) { s.Rev, s.CaughtUp = "3", false },
 		"failure": func(s *repostore.RepoState) { s.Err = errors.New("away") },
 		"unmount": func(s *repostore.RepoState) { *s = repostore.RepoState{} },
@@ -38,14 +38,14 @@ func TestSight(t *testing.T) {
 	_, known = r.snapshot(obj.DeepCopy(), settled, workspacePresent)
 	require.False(t, known, "another object")
 	_, known = r.snapshot(obj, settled, workspaceGone)
-	require.False(t, known, "the workspace goes")
+	require.False(t, known, "the workspace is gone")
 	r.reconciled()
 	_, known = r.snapshot(obj, settled, workspacePresent)
-	require.False(t, known, "a turn of the worker")
+	require.False(t, known, "after a reconcile")
 
 	failing := repostore.RepoState{Err: errors.New("away")}
 	seen, _ = r.snapshot(obj, failing, workspacePresent)
 	r.markShown(seen)
 	_, known = r.snapshot(obj, failing, workspacePresent)
-	require.False(t, known, "what fails is never settled")
+	require.False(t, known, "a failing repository is always recomputed")
 }

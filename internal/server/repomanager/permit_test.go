@@ -27,16 +27,16 @@ const (
 	password = "app-pass-word"
 )
 
-// listener is a PDS of every account, which keeps what it is told.
+// listener is a fake PDS that records all requests.
 type listener struct {
 	*httptest.Server
-	mu   sync.Mutex // guards what follows
-	told []string
-	// revoked: every token is refused.
+	mu       sync.Mutex // guards the fields below
+	requests []string
+	// revoked makes the PDS reject every token.
 	revoked bool
 }
 
-// listen starts a PDS whose sessions are of did.
+// listen starts a fake PDS that issues sessions for did.
 func listen(t *testing.T, did string) *listener {
 	t.Helper()
 	l := &listener{}
@@ -46,7 +46,7 @@ func listen(t *testing.T, did string) *listener {
 			t.Error(err)
 		}
 		l.mu.Lock()
-		l.told = append(l.told, r.URL.Path+" "+string(b))
+		l.requests = append(l.requests, r.URL.Path+" "+string(b))
 		refuse := l.revoked && r.Header.Get("Authorization") != ""
 		l.mu.Unlock()
 		w.Header().Set("Content-Type", "application/json")
@@ -63,11 +63,11 @@ func listen(t *testing.T, did string) *listener {
 	return l
 }
 
-// logins counts the passwords that it was sent.
+// logins returns the number of requests that contained the password.
 func (l *listener) logins() (n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, s := range l.told {
+	for _, s := range l.requests {
 		if strings.Contains(s, password) {
 			n++
 		}
@@ -75,18 +75,18 @@ func (l *listener) logins() (n int) {
 	return n
 }
 
-// plc knows accounts by DID and handle; away: it answers nothing.
+// plc is a fake directory that resolves DIDs and handles. If outage is set, every call returns it.
 type plc struct {
-	pds     map[string]string // by DID
-	handles map[string]string // to DIDs
-	away    error
+	pds     map[string]string // PDS by DID
+	handles map[string]string // DID by handle
+	outage  error
 }
 
 func (d *plc) Resolve(_ context.Context, did string) (*identity.Identity, error) {
 	pds, ok := d.pds[did]
 	switch {
-	case d.away != nil:
-		return nil, d.away
+	case d.outage != nil:
+		return nil, d.outage
 	case !ok:
 		return nil, atproto.ErrRepoNotFound
 	}
@@ -97,8 +97,8 @@ func (d *plc) Resolve(_ context.Context, did string) (*identity.Identity, error)
 }
 
 func (d *plc) ResolveHandle(ctx context.Context, handle string) (*identity.Identity, error) {
-	if d.away != nil {
-		return nil, d.away
+	if d.outage != nil {
+		return nil, d.outage
 	}
 	return d.Resolve(ctx, d.handles[handle])
 }
@@ -114,7 +114,7 @@ func holds(identifier, pds string) *vault {
 	return &vault{credentials.Credentials{Credentials: atproto.Credentials{Identifier: identifier, Password: password}, PDS: pds}}
 }
 
-// dial makes the connection of an AtprotoRepo that names the credentials of v.
+// dial creates the connection for an AtprotoRepo that uses the credentials from v.
 func dial(t *testing.T, ids Identities, v credentials.Provider, did, pds string) *connection {
 	t.Helper()
 	m := New(Config{
@@ -130,37 +130,37 @@ func dial(t *testing.T, ids Identities, v credentials.Provider, did, pds string)
 	return conn
 }
 
-// Who may write AtprotoRepos can't have the password of others' credentials sent
-// elsewhere than its owner meant.
-func TestPasswordGoesToItsOwnersPDSAlone(t *testing.T) {
+// The author of an AtprotoRepo cannot make the server send a password to a PDS that the
+// credentials' owner has not chosen.
+func TestPasswordIsSentOnlyToOwnersPDS(t *testing.T) {
 	honest, evil := listen(t, victim), listen(t, victim)
 	proxy := listen(t, victim)
 	docs := map[string]string{victim: honest.URL + "/", thief: evil.URL}
 	handles := map[string]string{"victim.test": victim, "lost.test": "did:plc:lostlostlostlostlostlost"}
-	up, away := &plc{pds: docs, handles: handles}, &plc{away: atproto.ErrUnavailable}
+	up, outage := &plc{pds: docs, handles: handles}, &plc{outage: atproto.ErrUnavailable}
 	for name, c := range map[string]struct {
 		ids             *plc
 		identifier, pin string
 		did, pds        string
-		want            error  // nil: a login at pds
-		says            string // in the error
+		want            error  // If want is nil, a login at pds is expected.
+		says            string // substring of the error
 	}{
-		"at the DID document's PDS":             {ids: up, identifier: victim, did: victim, pds: honest.URL},
-		"by handle":                             {ids: up, identifier: "victim.test", did: victim, pds: honest.URL},
-		"at another that the owner names":       {ids: up, identifier: victim, pin: proxy.URL, did: victim, pds: proxy.URL},
-		"by handle, at another":                 {ids: up, identifier: "victim.test", pin: proxy.URL, did: victim, pds: proxy.URL},
-		"pinned, without a directory":           {ids: away, identifier: victim, pin: proxy.URL, did: victim, pds: proxy.URL},
-		"another PDS":                           {up, victim, "", victim, evil.URL, atproto.ErrUnauthorized, "spec.pds"},
-		"another PDS, by handle":                {up, "victim.test", "", victim, evil.URL, atproto.ErrUnauthorized, "spec.pds"},
-		"another PDS than the owner names":      {up, victim, proxy.URL, victim, evil.URL, atproto.ErrUnauthorized, "spec.pds"},
-		"the document's, and the owner says no": {up, victim, proxy.URL, victim, honest.URL, atproto.ErrUnauthorized, `key "pds"`},
-		"another account":                       {up, victim, "", thief, evil.URL, atproto.ErrUnauthorized, "spec.credentialsRef"},
-		"another account, by handle":            {up, "victim.test", "", thief, evil.URL, atproto.ErrUnauthorized, "spec.did"},
-		"another account, at the owner's PDS":   {up, victim, proxy.URL, thief, proxy.URL, atproto.ErrUnauthorized, "spec.did"},
-		"the directory is away":                 {away, victim, "", victim, honest.URL, atproto.ErrUnavailable, "DID document"},
-		"handles can't be resolved":             {away, "victim.test", proxy.URL, victim, proxy.URL, atproto.ErrUnavailable, "handle"},
-		"no such account":                       {up, "lost.test", "", victim, evil.URL, atproto.ErrUnauthorized, `key "identifier"`},
-		"no such document":                      {&plc{}, victim, "", victim, evil.URL, atproto.ErrUnauthorized, `key "pds"`},
+		"at the DID document's PDS":                 {ids: up, identifier: victim, did: victim, pds: honest.URL},
+		"by handle":                                 {ids: up, identifier: "victim.test", did: victim, pds: honest.URL},
+		"at another that the owner names":           {ids: up, identifier: victim, pin: proxy.URL, did: victim, pds: proxy.URL},
+		"by handle, at another":                     {ids: up, identifier: "victim.test", pin: proxy.URL, did: victim, pds: proxy.URL},
+		"pinned, without a directory":               {ids: outage, identifier: victim, pin: proxy.URL, did: victim, pds: proxy.URL},
+		"another PDS":                               {up, victim, "", victim, evil.URL, atproto.ErrUnauthorized, "spec.pds"},
+		"another PDS, by handle":                    {up, "victim.test", "", victim, evil.URL, atproto.ErrUnauthorized, "spec.pds"},
+		"another PDS than the owner names":          {up, victim, proxy.URL, victim, evil.URL, atproto.ErrUnauthorized, "spec.pds"},
+		"the document's PDS, but another is pinned": {up, victim, proxy.URL, victim, honest.URL, atproto.ErrUnauthorized, `key "pds"`},
+		"another account":                           {up, victim, "", thief, evil.URL, atproto.ErrUnauthorized, "spec.credentialsRef"},
+		"another account, by handle":                {up, "victim.test", "", thief, evil.URL, atproto.ErrUnauthorized, "spec.did"},
+		"another account, at the owner's PDS":       {up, victim, proxy.URL, thief, proxy.URL, atproto.ErrUnauthorized, "spec.did"},
+		"the directory is unavailable":              {outage, victim, "", victim, honest.URL, atproto.ErrUnavailable, "DID document"},
+		"handles can't be resolved":                 {outage, "victim.test", proxy.URL, victim, proxy.URL, atproto.ErrUnavailable, "handle"},
+		"no such account":                           {up, "lost.test", "", victim, evil.URL, atproto.ErrUnauthorized, `key "identifier"`},
+		"no such document":                          {&plc{}, victim, "", victim, evil.URL, atproto.ErrUnauthorized, `key "pds"`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			before := map[*listener]int{honest: honest.logins(), evil: evil.logins(), proxy: proxy.logins()}
@@ -183,34 +183,33 @@ func TestPasswordGoesToItsOwnersPDSAlone(t *testing.T) {
 	}
 	evil.mu.Lock()
 	defer evil.mu.Unlock()
-	if len(evil.told) != 0 {
-		t.Errorf("the thief was told %q", evil.told)
+	if len(evil.requests) != 0 {
+		t.Errorf("the unauthorized PDS received %q, want no requests", evil.requests)
 	}
 }
 
-// What the owner of credentials changes counts from the next login on, without a
-// restart.
+// A change to the credentials applies from the next login, without a restart.
 func TestPermitChanges(t *testing.T) {
 	proxy := listen(t, victim)
 	docs, v := &plc{pds: map[string]string{victim: "https://pds.example"}}, holds(victim, "")
 	conn := dial(t, docs, v, victim, proxy.URL)
 	if err := conn.client.CheckAuth(t.Context()); !errors.Is(err, atproto.ErrUnauthorized) || proxy.logins() != 0 {
-		t.Errorf("before: %v, %d logins", err, proxy.logins())
+		t.Errorf("unpinned PDS: error = %v with %d logins, want ErrUnauthorized and none", err, proxy.logins())
 	}
-	// Also when the directory is what stands in the way.
-	docs.away = atproto.ErrUnavailable
+	// The password is not sent while the directory is unavailable either.
+	docs.outage = atproto.ErrUnavailable
 	if err := conn.client.CheckAuth(t.Context()); !errors.Is(err, atproto.ErrUnavailable) || proxy.logins() != 0 {
-		t.Errorf("without a directory: %v, %d logins", err, proxy.logins())
+		t.Errorf("without a directory: error = %v with %d logins, want ErrUnavailable and none", err, proxy.logins())
 	}
 	v.PDS = proxy.URL
 	if err := conn.client.CheckAuth(t.Context()); err != nil || proxy.logins() != 1 {
-		t.Errorf("permitted: %v, %d logins", err, proxy.logins())
+		t.Errorf("permitted: error = %v with %d logins, want one successful login", err, proxy.logins())
 	}
 	v.PDS = "https://pds.example"
 	proxy.mu.Lock()
 	proxy.revoked = true
 	proxy.mu.Unlock()
 	if err := conn.client.CheckAuth(t.Context()); !errors.Is(err, atproto.ErrUnauthorized) || proxy.logins() != 1 {
-		t.Errorf("withdrawn: %v, %d logins", err, proxy.logins())
+		t.Errorf("withdrawn: error = %v with %d logins, want ErrUnauthorized and no new login", err, proxy.logins())
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// runner is a source that tells when it runs and when it ended.
+// runner is a fake source that signals when it starts and stops.
 type runner struct {
 	events.Source
 	began, ended chan struct{}
@@ -40,20 +40,20 @@ func TestSourcesAreShared(t *testing.T) {
 		t.Fatalf("a second holder got another source (%v)", err)
 	}
 	if _, _, err := s.hold(SourceKey{Type: v1alpha1.EventSourcePoll, PDS: "https://a"}); err != nil || len(made) != 2 {
-		t.Fatalf("%d sources for two types (%v)", len(made), err)
+		t.Fatalf("got %d sources for two types (%v), want 2", len(made), err)
 	}
 	<-made[0].began
 	releaseOne()
-	releaseOne() // counts once
+	releaseOne() // A second call has no effect.
 	select {
 	case <-made[0].ended:
-		t.Fatal("it ended while somebody held it")
+		t.Fatal("the source stopped while it was still held")
 	default:
 	}
 	releaseTwo()
 	<-made[0].ended
 	if _, _, err := s.hold(k); err != nil || len(made) != 3 {
-		t.Errorf("held again: %d sources (%v)", len(made), err)
+		t.Errorf("got %d sources after holding a stopped one (%v), want 3", len(made), err)
 	}
 	cancel()
 	s.wait()
@@ -61,7 +61,7 @@ func TestSourcesAreShared(t *testing.T) {
 		select {
 		case <-r.ended:
 		default:
-			t.Errorf("source %d runs on", i)
+			t.Errorf("source %d is still running", i)
 		}
 	}
 }
@@ -71,13 +71,13 @@ func TestSourcesThatCantBeMade(t *testing.T) {
 	s := newSources(func(SourceKey) (events.Source, error) { return nil, boom })
 	s.start(t.Context())
 	if _, _, err := s.hold(SourceKey{}); !errors.Is(err, boom) {
-		t.Errorf("error %v", err)
+		t.Errorf("hold = %v, want the constructor's error", err)
 	}
 	none := newSources(nil)
 	none.start(t.Context())
 	src, release, err := none.hold(SourceKey{})
 	if src != nil || err != nil {
-		t.Errorf("source %v, error %v", src, err)
+		t.Errorf("hold = %v, %v; want nil, nil", src, err)
 	}
 	release()
 }
@@ -90,13 +90,13 @@ func TestEventSourcesOfAllTypes(t *testing.T) {
 		{Type: v1alpha1.EventSourceJetstream, PDS: "https://a", Jetstream: "ws://other"},
 	} {
 		if s, err := newSource(k); s == nil || err != nil {
-			t.Errorf("%+v: %v, %v", k, s, err)
+			t.Errorf("%+v: got %v, %v; want a source", k, s, err)
 		}
 	}
 	if _, err := NewEventSources(EventOptions{})(SourceKey{Type: v1alpha1.EventSourceJetstream, PDS: "https://a"}); err == nil {
-		t.Error("a Jetstream without an address was made")
+		t.Error("a Jetstream without an address was accepted")
 	}
 	if _, err := newSource(SourceKey{Type: "Carrier pigeon", PDS: "https://a"}); err == nil {
-		t.Error("an unknown type was made")
+		t.Error("an unknown type was accepted")
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// An AtprotoRepo says how many of its records its workspace has no room for, and that
-// there are none any more; one that never had any doesn't speak of it.
+// The Truncated condition reports how many records exceed the workspace's quota, and becomes False
+// when none do. It is absent if the repository has never been truncated.
 func TestAtprotoRepoInAFullWorkspace(t *testing.T) {
 	t.Parallel()
 	var list []metav1.Condition
@@ -22,12 +22,12 @@ func TestAtprotoRepoInAFullWorkspace(t *testing.T) {
 		what    string
 		state   repostore.RepoState
 		mounted bool
-		status  metav1.ConditionStatus // "": there is no such condition
+		status  metav1.ConditionStatus // empty if the condition must be absent
 		reason  string
 	}{
-		{"it never had any", repostore.RepoState{IngestedRev: "r1"}, true, "", ""},
+		{"never truncated", repostore.RepoState{IngestedRev: "r1"}, true, "", ""},
 		{"three", repostore.RepoState{IngestedRev: "r1", Beyond: 3}, true, metav1.ConditionTrue, v1alpha1.ReasonWorkspaceFull},
-		{"a new start knows nothing yet", repostore.RepoState{}, true, metav1.ConditionTrue, v1alpha1.ReasonWorkspaceFull},
+		{"after a restart", repostore.RepoState{}, true, metav1.ConditionTrue, v1alpha1.ReasonWorkspaceFull},
 		{"none any more", repostore.RepoState{IngestedRev: "r2"}, true, metav1.ConditionFalse, v1alpha1.ReasonAllServed},
 		{"it isn't mounted", repostore.RepoState{}, false, "", ""},
 	} {
@@ -35,11 +35,11 @@ func TestAtprotoRepoInAFullWorkspace(t *testing.T) {
 		got := meta.FindStatusCondition(list, v1alpha1.ConditionTruncated)
 		switch {
 		case step.status == "" && got != nil:
-			t.Errorf("%s: %+v", step.what, got)
+			t.Errorf("%s: condition = %+v, want none", step.what, got)
 		case step.status != "" && (got == nil || got.Status != step.status || got.Reason != step.reason):
-			t.Errorf("%s: %+v", step.what, got)
+			t.Errorf("%s: condition = %+v, want %s with reason %s", step.what, got, step.status, step.reason)
 		case step.status == metav1.ConditionTrue && !strings.Contains(got.Message, "3 more records are not served"):
-			t.Errorf("%s: %s", step.what, got.Message)
+			t.Errorf("%s: message = %s, want it to count 3 records", step.what, got.Message)
 		}
 	}
 }

@@ -18,9 +18,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/fake"
 )
 
-// closer is a hub that notes in which order it is asked.
+// closer is a fake hub that records the order of its calls.
 type closer struct {
-	scribe
+	recordingHub
 	writing bool
 	closing error
 }
@@ -35,10 +35,10 @@ func (c *closer) Writing(context.Context, string, string) (bool, error) {
 	return c.writing, nil
 }
 
-// A deleted AtprotoRepo is closed before its users are looked for, and goes only
-// once there is neither a user nor a write in flight.
+// A deleted AtprotoRepo is closed before its users are listed. Its finalizer is removed only when
+// it has no users and no write is in flight.
 func TestTermination(t *testing.T) {
-	boom := errors.New("etcd is away")
+	boom := errors.New("etcd is unavailable")
 	order := []string{"close ws/a u", "writing", "list infras"}
 	for name, c := range map[string]struct {
 		hub   closer
@@ -78,11 +78,11 @@ func TestTermination(t *testing.T) {
 				t.Fatal(err)
 			}
 			if !slices.Equal(c.hub.notes, c.asked) {
-				t.Errorf("asked %q, want %q", c.hub.notes, c.asked)
+				t.Errorf("calls = %q, want %q", c.hub.notes, c.asked)
 			}
 			left, err := client.SocialwebV1alpha1().AtprotoRepos().Get(t.Context(), "a", metav1.GetOptions{})
 			if gone := apierrors.IsNotFound(err) || err == nil && len(left.Finalizers) == 0; gone != c.gone {
-				t.Errorf("gone %t: %+v, %v", gone, left, err)
+				t.Errorf("gone = %t, want %t: %+v, %v", gone, c.gone, left, err)
 			}
 		})
 	}

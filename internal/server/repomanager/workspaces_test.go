@@ -11,8 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// What is said of a workspace stays while nobody knows, and of one that never went nothing
-// is said.
+// The WorkspaceBound condition is unchanged while the workspace's state is unknown. It is absent if
+// the workspace has never been gone.
 func TestWorkspaceBound(t *testing.T) {
 	t.Parallel()
 	is := bindings.Unknown
@@ -23,7 +23,7 @@ func TestWorkspaceBound(t *testing.T) {
 		t.Helper()
 		got := meta.FindStatusCondition(list, v1alpha1.ConditionWorkspaceBound)
 		if (want == "") != (got == nil) || want != "" && got.Status != want {
-			t.Errorf("%+v, want %q", got, want)
+			t.Errorf("condition = %+v, want %q", got, want)
 		}
 	}
 	for _, step := range []struct {
@@ -42,11 +42,11 @@ func TestWorkspaceBound(t *testing.T) {
 		c.workspaceBound(m.presenceOf("one"))
 		check(step.want)
 	}
-	c.workspaceBound(m.presenceOf("default")) // which no kcp can take away
+	c.workspaceBound(m.presenceOf("default")) // kcp cannot remove the default workspace.
 	check("")
 	is = bindings.Gone
 	c.workspaceBound(m.presenceOf("one"))
 	m.Workspace = nil
-	c.workspaceBound(m.presenceOf("one")) // nobody looks any more
+	c.workspaceBound(m.presenceOf("one")) // Workspaces are no longer tracked.
 	check("")
 }

@@ -9,9 +9,9 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// A connection that is made while the port is handed over is answered here once, and
-// the next request comes by another: over HTTP/1 and HTTP/2, on every path.
-func TestAnswersEndTheirConnections(t *testing.T) {
+// Every response closes its connection, in HTTP/1 and HTTP/2, so that no client stays on this
+// handler after the port is handed over.
+func TestResponsesCloseConnections(t *testing.T) {
 	for _, http2 := range []bool{false, true} {
 		server := httptest.NewUnstartedServer(NewGate(clock.RealClock{}).Handler(codecs()))
 		server.EnableHTTP2 = http2
@@ -34,11 +34,11 @@ func TestAnswersEndTheirConnections(t *testing.T) {
 			}
 			_ = resp.Body.Close()
 			if (resp.ProtoMajor == 2) != http2 {
-				t.Fatalf("%s by %s", path, resp.Proto)
+				t.Fatalf("%s: protocol = %s, want HTTP/2 %t", path, resp.Proto, http2)
 			}
 		}
 		if len(remotes) != len(paths) {
-			t.Errorf("HTTP/2 %t: %d requests by %d connections", http2, len(paths), len(remotes))
+			t.Errorf("HTTP/2 %t: %d requests used %d connections, want one each", http2, len(paths), len(remotes))
 		}
 	}
 }

@@ -38,8 +38,8 @@ func (t *borrowedListener) Accept() (net.Conn, error) {
 	if err == nil {
 		return conn, nil // If the listener was closed meanwhile, the next call reports it.
 	}
-	if errIfClosed := t.errIfClosed(); errIfClosed != nil {
-		return nil, errIfClosed
+	if closedErr := t.errIfClosed(); closedErr != nil {
+		return nil, closedErr
 	}
 	return nil, err
 }

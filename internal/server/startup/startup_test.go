@@ -35,7 +35,7 @@ func codecs() serializer.CodecFactory {
 	return serializer.NewCodecFactory(scheme)
 }
 
-// waiting runs a gate with a clock that the test moves.
+// waiting runs a gate with a fake clock.
 type waiting struct {
 	gate  *Gate
 	clock *testingclock.FakeClock
@@ -58,12 +58,12 @@ func wait(t *testing.T, needs ...Dependency) *waiting {
 	return w
 }
 
-// round lets the gate look once more.
+// round waits for the gate to finish a round of checks, and then advances the clock by d.
 func (w *waiting) round(t *testing.T, d time.Duration) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); !w.clock.HasWaiters(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatal("the gate doesn't wait")
+			t.Fatal("timed out waiting for the gate to start its timer")
 		}
 	}
 	w.clock.Step(d)
@@ -89,7 +89,7 @@ func TestGate(t *testing.T) {
 	code, body := w.ask(t, "/readyz")
 	want := "[-]etcd failed: it can't be reached\n[-]rights failed: lacks this; lacks that\nreadyz check failed\n\n"
 	if code != http.StatusInternalServerError || body != want {
-		t.Errorf("readyz: %d %q", code, body)
+		t.Errorf("readyz = %d %q, want 500 %q", code, body, want)
 	}
 	for path, want := range map[string]string{
 		"/livez": "ok", "/livez?exclude=etcd": "ok", "/livez/etcd": "ok", "/healthz": "etcd failed", "/readyz?verbose": "rights failed",
@@ -97,20 +97,20 @@ func TestGate(t *testing.T) {
 	} {
 		code, body := w.ask(t, path)
 		if !strings.Contains(body, want) || strings.Contains(body, "10.0.0.1") {
-			t.Errorf("%s: %d %q", path, code, body)
+			t.Errorf("%s = %d %q, want it to contain %q and no address", path, code, body, want)
 		}
 	}
 	set(&first, errors.New("dial tcp 10.0.0.1: refused"))
 	w.round(t, longestPause)
 	w.round(t, 0)
 	if _, body := w.ask(t, "/readyz"); !strings.Contains(body, "[-]etcd failed: not ready; see the log for details") {
-		t.Errorf("readyz: %q", body)
+		t.Errorf("readyz = %q, want the generic message for a private error", body)
 	}
 	set(&first, nil)
 	w.round(t, longestPause)
 	w.round(t, 0)
 	if _, body := w.ask(t, "/readyz"); strings.Contains(body, "etcd") || !strings.Contains(body, "rights") {
-		t.Errorf("readyz: %q", body)
+		t.Errorf("readyz = %q, want only rights to be missing", body)
 	}
 	set(&second, nil)
 	w.round(t, longestPause)
@@ -119,9 +119,8 @@ func TestGate(t *testing.T) {
 	}
 }
 
-// The reason is logged once, and again after ever longer times; another reason at
-// once.
-func TestGateRemindsSeldom(t *testing.T) {
+// An unchanged error is logged again at increasing intervals. A new error is logged immediately.
+func TestGateThrottlesLogging(t *testing.T) {
 	var text atomic.Value
 	text.Store("first")
 	w := wait(t, Dependency{"it", func(context.Context) error { return errors.New(text.Load().(string)) }})
@@ -136,7 +135,7 @@ func TestGateRemindsSeldom(t *testing.T) {
 	for range 12 {
 		w.round(t, longestPause)
 	}
-	logged(3) // after 10 and 30 seconds of 60
+	logged(3) // Within 60 seconds, reminders are logged after 10 and 30 seconds.
 	text.Store("second")
 	w.round(t, longestPause)
 	logged(4)
@@ -145,7 +144,7 @@ func TestGateRemindsSeldom(t *testing.T) {
 	}
 	w.round(t, 0)
 	if n := strings.Count(w.log.String(), "Waiting"); n < 20 || n > 40 {
-		t.Errorf("logged %d times in two hours", n)
+		t.Errorf("logged %d times in two hours, want 20 to 40", n)
 	}
 }
 
@@ -161,17 +160,18 @@ func TestGateEndsWithItsContext(t *testing.T) {
 	}
 }
 
-// cut tells whether net/http has cut a request that came while it shut down, or a
-// connection on which none had come for five seconds.
-func cut(err error) bool {
+// closedByShutdown reports whether err is from net/http closing a connection during shutdown. That
+// happens to requests that arrive during shutdown, and to connections that have sent nothing for
+// five seconds.
+func closedByShutdown(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) ||
 		err != nil && strings.Contains(err.Error(), "server closed idle connection")
 }
 
-// TestPortChangesHands: while one server takes over from the other, nobody is
-// refused, and the port closes with the last.
-func TestPortChangesHands(t *testing.T) {
-	l, err := testport.Listen() // nobody else is there when it is closed
+// TestPortHandover checks that no connection is refused while one server replaces another, and that
+// the port closes with the last server.
+func TestPortHandover(t *testing.T) {
+	l, err := testport.Listen() // No other process takes this port after it is closed.
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -202,7 +202,7 @@ func TestPortChangesHands(t *testing.T) {
 			client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 			for ctx.Err() == nil {
 				resp, err := client.Get("http://" + l.Addr().String())
-				if cut(err) {
+				if closedByShutdown(err) {
 					continue
 				}
 				if err != nil {
@@ -221,7 +221,7 @@ func TestPortChangesHands(t *testing.T) {
 				return
 			}
 			if time.Now().After(end) {
-				t.Fatalf("nobody saw %q", text)
+				t.Fatalf("no client received %q", text)
 			}
 		}
 	}
@@ -238,6 +238,6 @@ func TestPortChangesHands(t *testing.T) {
 	askers.Wait()
 	stop()
 	if _, err := net.Dial("tcp", l.Addr().String()); err == nil {
-		t.Error("the port is open after the last server's end")
+		t.Error("the port is still open after the last server stopped")
 	}
 }

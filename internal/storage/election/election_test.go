@@ -13,14 +13,14 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// Told to end while etcd is away, a process ends all the same.
+// A canceled election returns even while etcd is unavailable.
 func TestElectionEndsWithoutEtcd(t *testing.T) {
 	t.Parallel()
 	etcd, err := clientv3.New(clientv3.Config{Endpoints: []string{"unix://" + filepath.Join(t.TempDir(), "nobody")}, Logger: zap.NewNop()})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer etcd.Close() //nolint:errcheck // there was nobody
+	defer etcd.Close() //nolint:errcheck // it never connected
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	ended := make(chan error, 1)
@@ -30,9 +30,9 @@ func TestElectionEndsWithoutEtcd(t *testing.T) {
 	select {
 	case err := <-ended:
 		if err == nil {
-			t.Error("it was elected by nobody")
+			t.Error("elected returned nil without etcd, want an error")
 		}
 	case <-time.After(testwait.Patience):
-		t.Error("it goes on")
+		t.Error("elected did not return after its context was canceled")
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testpostgres"
 )
 
-// Addresses that psql logs in with work here too, and the errors of the server quote no password.
+// Addresses that work with psql also work here, and the server's errors never quote a password.
 func TestAddressesOfPsql(t *testing.T) {
 	db := testpostgres.New(t)
 	cert, key, err := certutil.GenerateSelfSignedCertKey("localhost", nil, nil)
@@ -73,7 +73,7 @@ func TestAddressFileEncodings(t *testing.T) {
 			t.Fatal(err)
 		}
 		if config, err := pgetcd.Parse(file); err != nil || config.Host != "db.example.com" || config.Password != "ä b" {
-			t.Errorf("%v: %+v, %v", e, config, err)
+			t.Errorf("%v: Parse = %+v, %v; want the file's host and password", e, config, err)
 		}
 	}
 }

@@ -16,25 +16,25 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testpostgres"
 )
 
-// TestPooler: one in transaction mode is refused by name, one in session mode is as good as
-// PostgreSQL itself.
+// TestPooler checks that a connection pooler is rejected in transaction mode and works in session
+// mode.
 func TestPooler(t *testing.T) {
 	store := newStore(t)
 	store.Database = database(t).Pooler(t, "transaction")
-	wantError(t, "a look", pgetcd.Check(t.Context(), store), pgetcd.ErrPooler)
+	wantError(t, "Check", pgetcd.Check(t.Context(), store), pgetcd.ErrPooler)
 	_, err := pgetcd.Start(t.Context(), store)
-	wantError(t, "a start", err, pgetcd.ErrPooler)
+	wantError(t, "Start", err, pgetcd.ErrPooler)
 	store.Database = database(t).Pooler(t, "session")
 	c := client(t, start(t, store))
 	put(t, c, "a", "1")
 	if got := value(t, c, "a"); got != "1" {
-		t.Errorf("by a pool in session mode a is %q", got)
+		t.Errorf("value through a session pooler = %q, want 1", got)
 	}
 }
 
-// TestLeastRights: a role that may read and write the tables is enough, over TLS with a verified
-// certificate. Its password, in a file, may change while the server runs. Before somebody has made
-// the tables the error says what to do.
+// TestLeastRights checks that a role needs only read and write access to the tables, over verified
+// TLS. The role's password file can change while the server runs. Until the tables exist, Check and
+// Start return ErrRights.
 func TestLeastRights(t *testing.T) {
 	db := testpostgres.New(t)
 	cert, key, err := certutil.GenerateSelfSignedCertKey("localhost", []net.IP{net.IPv4(127, 0, 0, 1)}, nil)
@@ -59,9 +59,9 @@ func TestLeastRights(t *testing.T) {
 	db.Exec(t, "CREATE ROLE server LOGIN")
 	setPassword("first", "first")
 	store := pgetcd.Config{Database: file}
-	wantError(t, "a look before there are tables", pgetcd.Check(t.Context(), store), pgetcd.ErrRights)
+	wantError(t, "Check without tables", pgetcd.Check(t.Context(), store), pgetcd.ErrRights)
 	_, err = pgetcd.Start(t.Context(), store)
-	wantError(t, "a start before there are tables", err, pgetcd.ErrRights)
+	wantError(t, "Start without tables", err, pgetcd.ErrRights)
 
 	if err := pgetcd.Migrate(t.Context(), pgetcd.Config{Database: db.DSN()}); err != nil {
 		t.Fatal(err)
@@ -73,11 +73,11 @@ func TestLeastRights(t *testing.T) {
 	db.Exec(t, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'server'")
 	put(t, c, "a", "2")
 	if got := value(t, c, "a"); got != "2" {
-		t.Errorf("a is %q", got)
+		t.Errorf("value = %q, want 2", got)
 	}
 }
 
-// TestAddresses as people have them. No error tells a password.
+// TestAddresses checks common address formats and mistakes. No error may contain the password.
 func TestAddresses(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "address")
 	for name, c := range map[string]struct{ address, want string }{
@@ -117,11 +117,11 @@ func TestAddresses(t *testing.T) {
 			for _, address := range []string{c.address, file} {
 				got := pgetcd.Location(address)
 				if _, err := pgetcd.Parse(address); err != nil {
-					wantError(t, "the error", err, pgetcd.ErrAddress)
+					wantError(t, "Parse", err, pgetcd.ErrAddress)
 					got = err.Error()
 				}
 				if !strings.Contains(got, c.want) || strings.Contains(got, "s3cret") {
-					t.Errorf("%s, want %s", got, c.want)
+					t.Errorf("got %s, want %s without the password", got, c.want)
 				}
 			}
 		})

@@ -13,13 +13,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testetcd"
 )
 
-// TestCopy of an etcd: every key has its value, versions and revisions, and later revisions are
-// higher than what the etcd has given out. What can't be copied whole isn't copied.
+// TestCopy checks that a copy from etcd preserves values, versions and revisions, and that later
+// revisions are higher than etcd's. A failed copy leaves the store empty.
 func TestCopy(t *testing.T) {
 	etcd, store := connect(t, testetcd.Embedded(t)), newStore(t)
 	const keys = 1200 // more than a page
 	for i := range keys / 100 {
-		var ops []clientv3.Op // one revision for all
+		var ops []clientv3.Op // These keys share one revision.
 		for j := range 100 {
 			ops = append(ops, clientv3.OpPut(fmt.Sprintf("/copy/%d/%d", i, j), fmt.Sprint(i, j)))
 		}
@@ -31,24 +31,24 @@ func TestCopy(t *testing.T) {
 	lease := must[*clientv3.LeaseGrantResponse](t)(etcd.Grant(t.Context(), hour)).ID
 	must[*clientv3.PutResponse](t)(etcd.Put(t.Context(), "/copy/9/of-a-server", "", clientv3.WithLease(lease)))
 	_, err := pgetcd.Copy(t.Context(), etcd, "/copy/", store)
-	wantError(t, "while a server uses it", err, pgetcd.ErrInUse)
+	wantError(t, "Copy with a leased key", err, pgetcd.ErrInUse)
 	must[*clientv3.LeaseRevokeResponse](t)(etcd.Revoke(t.Context(), lease))
 	_, err = pgetcd.Copy(t.Context(), etcd, "/registry/", store)
-	wantError(t, "by a wrong prefix", err, pgetcd.ErrNothing)
+	wantError(t, "Copy with a wrong prefix", err, pgetcd.ErrNothing)
 
 	if n, err := pgetcd.Copy(t.Context(), etcd, "/copy/", store); err != nil || n != keys {
-		t.Fatalf("%d keys, %v", n, err)
+		t.Fatalf("Copy = %d, %v; want %d keys", n, err, keys)
 	}
 	_, err = pgetcd.Copy(t.Context(), etcd, "/copy/", store)
-	wantError(t, "again", err, pgetcd.ErrNotEmpty)
+	wantError(t, "second Copy", err, pgetcd.ErrNotEmpty)
 	seen := put(t, etcd, "/elsewhere", "")
 	c := client(t, start(t, store))
 	was := must[*clientv3.GetResponse](t)(etcd.Get(t.Context(), "/copy/", clientv3.WithPrefix()))
 	is := must[*clientv3.GetResponse](t)(c.Get(t.Context(), "", clientv3.WithPrefix()))
 	if a, b := textOf(t, (*pb.RangeResponse)(was)), textOf(t, (*pb.RangeResponse)(is)); a != b {
-		t.Errorf("it has %d keys of %d, or others", len(is.Kvs), len(was.Kvs))
+		t.Errorf("the copy (%d keys) differs from etcd (%d keys)", len(is.Kvs), len(was.Kvs))
 	}
 	if revision := put(t, c, "/copy/next", ""); revision <= seen {
-		t.Errorf("revision %d after %d", revision, seen)
+		t.Errorf("revision = %d, want more than etcd's %d", revision, seen)
 	}
 }

@@ -20,8 +20,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// writers put values to keys of their own until stop, one after the other, and remember what was
-// acknowledged.
+// writers is a group of goroutines that each write to their own key until stop is set, and record
+// the acknowledged writes.
 type writers struct {
 	running sync.WaitGroup
 	stop    atomic.Bool
@@ -36,7 +36,7 @@ func startWriters(t *testing.T, clients ...*clientv3.Client) *writers {
 		w.running.Go(func() {
 			for i := 0; !w.stop.Load(); i++ {
 				key, value := fmt.Sprint("/w/", n), fmt.Sprint(i)
-				// An error leaves open whether it was written: the next value is another one.
+				// A failed write may still take effect, so the next write uses a different value.
 				if r, err := c.Put(t.Context(), key, value); err == nil {
 					w.acked.Store(r.Header.Revision, key+"="+value)
 					w.count.Add(1)
@@ -47,7 +47,7 @@ func startWriters(t *testing.T, clients ...*clientv3.Client) *writers {
 	return w
 }
 
-// more waits until that many more were acknowledged.
+// more waits until n more writes have been acknowledged.
 func (w *writers) more(t *testing.T, n int64) {
 	t.Helper()
 	want := w.count.Load() + n
@@ -59,8 +59,8 @@ func (w *writers) more(t *testing.T, n int64) {
 	})
 }
 
-// check ends the writers, and looks for all that was acknowledged in what a watch from the
-// beginning on has seen.
+// check stops the writers, and checks that a watch from the first revision has seen every
+// acknowledged write.
 func (w *writers) check(t *testing.T, c *clientv3.Client, seen clientv3.WatchChan) {
 	t.Helper()
 	w.stop.Store(true)
@@ -74,7 +74,7 @@ func (w *writers) check(t *testing.T, c *clientv3.Client, seen clientv3.WatchCha
 		}
 		for _, e := range r.Events {
 			if e.Kv.ModRevision <= revision {
-				t.Errorf("revision %d after %d", e.Kv.ModRevision, revision)
+				t.Errorf("revision %d follows %d, want increasing revisions", e.Kv.ModRevision, revision)
 			}
 			revision = e.Kv.ModRevision
 			events[revision] = string(e.Kv.Key) + "=" + string(e.Kv.Value)
@@ -92,13 +92,13 @@ func (w *writers) check(t *testing.T, c *clientv3.Client, seen clientv3.WatchCha
 	}
 }
 
-// watchAll from the beginning on.
+// watchAll watches the writers' keys from the first revision.
 func watchAll(t *testing.T, c *clientv3.Client) clientv3.WatchChan {
 	return c.Watch(clientv3.WithRequireLeader(t.Context()), "/w/", clientv3.WithPrefix(), clientv3.WithRev(1))
 }
 
-// TestCrashes: PostgreSQL is killed again and again below two servers that are written to. Nothing
-// that was acknowledged is lost, and each watch sees all in one order.
+// TestCrashes repeatedly kills PostgreSQL while two servers are writing. It checks that no
+// acknowledged write is lost, and that each watch sees all writes in order.
 func TestCrashes(t *testing.T) {
 	const between = 200
 	db := testpostgres.New(t)
@@ -119,29 +119,30 @@ func TestCrashes(t *testing.T) {
 	}
 }
 
-// addressFile has the name of a database, as DNS has it of a managed one.
+// addressFile is a file that contains a database's address. Rewriting it simulates the DNS change
+// of a managed database's failover.
 type addressFile string
 
 func newAddress(t *testing.T, db *testpostgres.Server) addressFile {
 	f := addressFile(filepath.Join(t.TempDir(), "address"))
-	f.lead(t, db)
+	f.pointTo(t, db)
 	return f
 }
 
-func (f addressFile) lead(t *testing.T, to *testpostgres.Server) {
+func (f addressFile) pointTo(t *testing.T, to *testpostgres.Server) {
 	t.Helper()
-	f.leadAs(t, to, "postgres")
+	f.pointToAs(t, to, "postgres")
 }
 
-func (f addressFile) leadAs(t *testing.T, to *testpostgres.Server, user string) {
+func (f addressFile) pointToAs(t *testing.T, to *testpostgres.Server, user string) {
 	t.Helper()
 	if err := os.WriteFile(string(f), []byte(to.DSN()+" user="+user+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// TestFailover: the primary is gone, and a standby that had to confirm each commit takes its place
-// behind the same name. Everything that was acknowledged is there, and every watch goes on.
+// TestFailover replaces the primary with a synchronous standby at the same address. It checks that
+// all acknowledged writes survive and that watches continue.
 func TestFailover(t *testing.T) {
 	primary := testpostgres.New(t)
 	address := newAddress(t, primary)
@@ -153,13 +154,14 @@ func TestFailover(t *testing.T) {
 	standby.Promote(t)
 	standby.Exec(t, "ALTER SYSTEM RESET synchronous_standby_names")
 	standby.Exec(t, "SELECT pg_reload_conf()")
-	address.lead(t, standby)
+	address.pointTo(t, standby)
 	w.more(t, 200)
 	w.check(t, c, seen)
 }
 
-// TestLossyFailover: the standby lacked the last commits. The server says which revision is missing
-// and ends, no other one starts, and after the loss was accepted no revision comes again.
+// TestLossyFailover promotes a standby that lacks the last commits. The server must report the
+// missing revision and stop, and no other server may start. After the loss is accepted, no revision
+// may be reused.
 func TestLossyFailover(t *testing.T) {
 	primary := testpostgres.New(t)
 	address := newAddress(t, primary)
@@ -176,39 +178,39 @@ func TestLossyFailover(t *testing.T) {
 		t.Fatal(err)
 	}
 	standby.Promote(t)
-	address.lead(t, standby)
+	address.pointTo(t, standby)
 
 	<-s.Failed()
 	want := fmt.Sprintf("revision %d is missing", last)
 	if why := s.UnusableReason(); why == nil || !strings.Contains(why.Error(), want) {
-		t.Errorf("it ended: %v", why)
+		t.Errorf("UnusableReason = %v, want %q", why, want)
 	}
 	if _, err := c.Get(t.Context(), "kept"); err == nil || !strings.Contains(err.Error(), want) {
-		t.Errorf("a read: %v", err)
+		t.Errorf("Get = %v, want %q", err, want)
 	}
-	testwait.Until(t, "the others are told", func() error {
+	testwait.Until(t, "the store is marked as lost", func() error {
 		another, err := pgetcd.Start(t.Context(), store)
 		if err == nil {
 			another.Close()
-			return errors.New("one started")
+			return errors.New("another server started")
 		}
-		wantError(t, "a start", err, pgetcd.ErrLost)
+		wantError(t, "Start", err, pgetcd.ErrLost)
 		return nil
 	})
 	standby.Exec(t, "UPDATE infra.store SET missing = NULL")
 	again := client(t, start(t, store))
 	if revision := put(t, again, "next", "1"); revision <= last {
-		t.Errorf("revision %d comes again after %d", revision, last)
+		t.Errorf("revision = %d, want more than the lost revision %d", revision, last)
 	}
 	if value(t, again, "kept") != "1" || value(t, again, "lost") != "" {
-		t.Error("it has something else than the standby had")
+		t.Error("the store differs from the standby's data")
 	}
 }
 
-// caughtUp waits until the standby has all that the primary has.
+// caughtUp waits until the standby has replayed the primary's whole WAL.
 func caughtUp(t *testing.T, primary *testpostgres.Server) {
 	t.Helper()
-	testwait.Until(t, "the standby has it", func() error {
+	testwait.Until(t, "the standby has caught up", func() error {
 		var has bool
 		primary.Get(t, "SELECT coalesce(bool_and(replay_lsn >= pg_current_wal_lsn()), false) FROM pg_stat_replication", &has)
 		if !has {

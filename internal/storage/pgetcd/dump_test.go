@@ -16,8 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// TestDumpUnderLoad: a pg_dump while much is written has the store at one revision: all that was
-// acknowledged before, and of what came later a part without gaps.
+// TestDumpUnderLoad checks that a pg_dump during heavy writes is a consistent snapshot at one
+// revision, which includes every write that was acknowledged earlier.
 func TestDumpUnderLoad(t *testing.T) {
 	db := testpostgres.New(t)
 	c := client(t, start(t, pgetcd.Config{Database: db.DSN()}))
@@ -30,9 +30,10 @@ func TestDumpUnderLoad(t *testing.T) {
 	w.running.Wait()
 	restored := client(t, start(t, pgetcd.Config{Database: saved.DSN()}))
 	if got := value(t, restored, "before"); got != "1" {
-		t.Errorf("what was written before is %q", got)
+		t.Errorf("value written before the dump = %q, want 1", got)
 	}
-	// Its own start leapt, so what it was saved at is the highest revision of a key.
+	// The restored server skipped revisions at startup, so the dump's revision is the highest
+	// revision of any key.
 	all := must[*clientv3.GetResponse](t)(restored.Get(t.Context(), "", clientv3.WithPrefix()))
 	at := before
 	for _, kv := range all.Kvs {
@@ -40,13 +41,13 @@ func TestDumpUnderLoad(t *testing.T) {
 	}
 	then := must[*clientv3.GetResponse](t)(c.Get(t.Context(), "", clientv3.WithPrefix(), clientv3.WithRev(at)))
 	if fmt.Sprint(all.Kvs) != fmt.Sprint(then.Kvs) {
-		t.Errorf("saved were %v, at revision %d there were %v", all.Kvs, at, then.Kvs)
+		t.Errorf("the dump contains %v, want the state at revision %d: %v", all.Kvs, at, then.Kvs)
 	}
 }
 
-// TestRestoredBelowAServer: a backup that is restored while a server runs lacks what came after it. The
-// server takes no half of it for the whole, and says what is missing.
-func TestRestoredBelowAServer(t *testing.T) {
+// TestRestoreUnderRunningServer checks that a running server reports data loss when an older backup
+// is restored, and does not accept a partially restored store.
+func TestRestoreUnderRunningServer(t *testing.T) {
 	db := testpostgres.New(t)
 	s := start(t, pgetcd.Config{Database: db.DSN()})
 	c := client(t, s)
@@ -56,24 +57,24 @@ func TestRestoredBelowAServer(t *testing.T) {
 	db.Exec(t, "DROP SCHEMA infra CASCADE")
 	db.Restore(t, dump)
 	<-s.Failed()
-	wantError(t, "it ended", s.UnusableReason(), pgetcd.ErrLost)
-	testwait.Until(t, "the others are told", func() error {
+	wantError(t, "UnusableReason", s.UnusableReason(), pgetcd.ErrLost)
+	testwait.Until(t, "the store is marked as lost", func() error {
 		var missing bool
 		if db.Get(t, "SELECT missing IS NOT NULL FROM infra.store", &missing); !missing {
-			return errors.New("they aren't")
+			return errors.New("store.missing is NULL")
 		}
 		return nil
 	})
 }
 
-// TestBigValues: those that etcd takes are taken, and are there after a start.
+// TestBigValues checks that values up to etcd's size limit are accepted and survive a restart.
 func TestBigValues(t *testing.T) {
 	store, biggest := newStore(t), strings.Repeat("x", 3<<19-100)
 	s := start(t, store)
 	put(t, dial(t, s), "big", biggest)
 	_, err := client(t, s).Put(t.Context(), "bigger", biggest+biggest[:200])
-	wantError(t, "a bigger one", err, rpctypes.ErrRequestTooLarge)
+	wantError(t, "Put above the limit", err, rpctypes.ErrRequestTooLarge)
 	if got := value(t, dial(t, start(t, store)), "big"); got != biggest {
-		t.Errorf("%d bytes came back of %d", len(got), len(biggest))
+		t.Errorf("read %d bytes, want the %d that were written", len(got), len(biggest))
 	}
 }

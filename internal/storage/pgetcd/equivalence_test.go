@@ -15,11 +15,11 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testetcd"
 )
 
-// requests makes random ones for a few keys below a prefix.
+// requests generates random requests for a few keys below a prefix.
 type requests struct {
 	*rand.Rand
 	prefix   string
-	revision int64 // of the last answer
+	revision int64 // revision of the last response
 	leases   []int64
 }
 
@@ -27,7 +27,8 @@ func (r *requests) one(of int) bool { return r.IntN(of) == 0 }
 
 func (r *requests) key() []byte { return []byte(r.prefix + string(rune('a'+r.IntN(6)))) }
 
-// keys are one, those of the prefix, some, or all from one on.
+// keys returns a random range: a single key, the whole prefix, a bounded range or an unbounded
+// range.
 func (r *requests) keys() (key, end []byte) {
 	switch r.IntN(4) {
 	case 0:
@@ -71,8 +72,8 @@ func (r *requests) put() *pb.PutRequest {
 	return q
 }
 
-// delete in a transaction never goes from a key on: etcd overlooks that such a one overlaps with
-// puts, which is refused here.
+// delete returns a random deletion. Within a transaction the range is always bounded, because etcd
+// fails to detect that an unbounded range overlaps a put, and pgetcd rejects the overlap.
 func (r *requests) delete(nested bool) *pb.DeleteRangeRequest {
 	q := &pb.DeleteRangeRequest{PrevKv: true}
 	if q.Key, q.RangeEnd = r.keys(); nested && len(q.RangeEnd) == 1 {
@@ -126,7 +127,7 @@ func (r *requests) op(depth int) *pb.RequestOp {
 	return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: r.get()}}
 }
 
-// next is a call, for any server.
+// next returns a random call that can be sent to either server.
 func (r *requests) next(t *testing.T) func(c *clientv3.Client) (proto.Message, error) {
 	kv := clientv3.RetryKVClient
 	ctx := t.Context()
@@ -153,8 +154,8 @@ func (r *requests) next(t *testing.T) func(c *clientv3.Client) (proto.Message, e
 	return func(c *clientv3.Client) (proto.Message, error) { return kv(c).Range(ctx, q) }
 }
 
-// TestSameAsEtcd gives the same random requests to an etcd and to a server: all answers, errors and
-// events are the same, up to what names the server.
+// TestSameAsEtcd sends the same random requests to etcd and to pgetcd. It checks that all
+// responses, errors and events are equal, apart from the servers' IDs.
 func TestSameAsEtcd(t *testing.T) {
 	const seeds, steps = 4, 700
 	clients := [2]*clientv3.Client{connect(t, testetcd.Embedded(t)), dial(t, start(t, newStore(t)))}
@@ -170,20 +171,20 @@ func TestSameAsEtcd(t *testing.T) {
 		}
 		for step := range steps {
 			call := r.next(t)
-			var said [2]string
+			var responses [2]string
 			for i, c := range clients {
 				resp, err := call(c)
 				if err != nil {
-					said[i] = err.Error()
+					responses[i] = err.Error()
 					continue
 				}
 				if h := resp.(interface{ GetHeader() *pb.ResponseHeader }).GetHeader(); h.Revision > 0 {
 					r.revision = h.Revision
 				}
-				said[i] = fmt.Sprint(r.revision, " ", textOf(t, resp))
+				responses[i] = fmt.Sprint(r.revision, " ", textOf(t, resp))
 			}
-			if said[0] != said[1] {
-				t.Fatalf("seed %d, step %d\netcd: %s\nours: %s", seed, step, said[0], said[1])
+			if responses[0] != responses[1] {
+				t.Fatalf("seed %d, step %d\netcd: %s\npgetcd: %s", seed, step, responses[0], responses[1])
 			}
 		}
 		var seen [2][]string
@@ -191,12 +192,12 @@ func TestSameAsEtcd(t *testing.T) {
 			seen[i] = eventsOf(t, c, r.prefix, first)
 		}
 		if fmt.Sprintf("%q", seen[0]) != fmt.Sprintf("%q", seen[1]) || len(seen[0]) == 0 {
-			t.Fatalf("seed %d, events\netcd: %q\nours: %q", seed, seen[0], seen[1])
+			t.Fatalf("seed %d, events\netcd: %q\npgetcd: %q", seed, seen[0], seen[1])
 		}
 	}
 }
 
-// sameRevision brings both to one.
+// sameRevision advances both servers to the same revision, and returns it.
 func sameRevision(t *testing.T, clients [2]*clientv3.Client) int64 {
 	t.Helper()
 	var revisions [2]int64
@@ -211,7 +212,8 @@ func sameRevision(t *testing.T, clients [2]*clientv3.Client) int64 {
 	return revisions[0]
 }
 
-// eventsOf a prefix since a revision, or since the compaction, as text.
+// eventsOf returns a prefix's events as text, starting at a revision or at the last compaction if
+// that is later.
 func eventsOf(t *testing.T, c *clientv3.Client, prefix string, from int64) (seen []string) {
 	t.Helper()
 	last := put(t, c, prefix+"end", "")
@@ -234,25 +236,25 @@ func eventsOf(t *testing.T, c *clientv3.Client, prefix string, from int64) (seen
 	}
 }
 
-// textOf a message without its headers.
+// textOf returns a message as text, without its headers.
 func textOf(t *testing.T, m proto.Message) string {
 	t.Helper()
-	anonymous(m.ProtoReflect())
+	clearHeaders(m.ProtoReflect())
 	data := must[[]byte](t)(proto.MarshalOptions{Deterministic: true}.Marshal(m))
 	return fmt.Sprintf("%q", data)
 }
 
-func anonymous(m protoreflect.Message) {
+func clearHeaders(m protoreflect.Message) {
 	m.Range(func(f protoreflect.FieldDescriptor, v protoreflect.Value) bool {
 		switch {
 		case f.Name() == "header":
 			m.Clear(f)
 		case f.IsList() && f.Message() != nil:
 			for i := range v.List().Len() {
-				anonymous(v.List().Get(i).Message())
+				clearHeaders(v.List().Get(i).Message())
 			}
 		case f.Message() != nil && !f.IsMap():
-			anonymous(v.Message())
+			clearHeaders(v.Message())
 		}
 		return true
 	})

@@ -16,17 +16,17 @@ func (s *Server) ConnectedFor(d time.Duration) {
 	s.since.Store(&began)
 }
 
-// MaxHistory is how many bytes of past versions a server keeps, about.
+// MaxHistory is the approximate number of bytes of history that a server keeps.
 const MaxHistory = maxHistory
 
-// Leap is over how many revisions a start goes.
+// RevisionGap is the number of revisions that each start skips.
 const RevisionGap = revisionGap
 
-// Formats is how many formats of the store this program knows.
+// Formats is the newest store format that this program supports.
 var Formats = len(steps)
 
-// Expired are the leases that the server would end.
+// Expired returns the leases that the server would revoke now.
 func (s *Server) Expired(ctx context.Context) ([]int64, error) { return s.expired(ctx) }
 
-// Lock is the number of the store's advisory lock.
+// Lock returns the key of the store's advisory lock.
 func (c Config) Lock() int64 { return c.lock() }

@@ -16,7 +16,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// A connection that goes silent while it holds a lock does not stop another server for long.
+// An unresponsive connection that holds a lock does not block another server for long.
 func TestSilentConnection(t *testing.T) {
 	t.Parallel()
 	const parse, query, endOfRequest = 'P', 'Q', 'S'
@@ -35,7 +35,7 @@ func TestSilentConnection(t *testing.T) {
 	type scenario struct {
 		text string
 		kind byte
-		do   func(context.Context, *clientv3.Client) error // nil: the first migration
+		do   func(context.Context, *clientv3.Client) error // If do is nil, the initial migration is interrupted.
 	}
 	concurrently(t, map[string]scenario{
 		"write, between requests":      {"INSERT INTO log", parse, write},
@@ -98,7 +98,7 @@ func TestNamedCauses(t *testing.T) {
 		db.Exec(t, "CREATE ROLE server LOGIN; GRANT CREATE ON DATABASE postgres TO server")
 		c := dial(t, start(t, pgetcd.Config{Database: db.DSN() + " user=server"}))
 		put(t, c, "a", "1")
-		testwait.Until(t, "a write fails", func() error { // a connection that was just being opened can escape
+		testwait.Until(t, "a write fails", func() error { // A connection that was being opened can miss the change.
 			db.Exec(t, sql[0])
 			_, err := c.Put(t.Context(), "a", "2")
 			if err == nil {
@@ -126,7 +126,7 @@ func TestCompactionInBatches(t *testing.T) {
 	c := client(t, start(t, store))
 	db.Exec(t, onLog("DELETE", "IF OLD.revision = 3456 THEN PERFORM pg_cancel_backend(pg_backend_pid()), pg_sleep(60); END IF"))
 	if _, err := c.Compact(t.Context(), 5000); err == nil || !strings.Contains(err.Error(), "canceled the statement") {
-		t.Errorf("the compaction: %v", err)
+		t.Errorf("Compact = %v, want an error about the canceled statement", err)
 	}
 	var oldest int
 	if db.Get(t, "SELECT min(revision) FROM infra.log", &oldest); oldest != 3456 {
@@ -138,6 +138,6 @@ func TestCompactionInBatches(t *testing.T) {
 		t.Errorf("the oldest revision is %d, want 5000", oldest)
 	}
 	if got := value(t, client(t, start(t, store)), "a"); got != "v" {
-		t.Errorf("the key is %q", got)
+		t.Errorf("value = %q, want v", got)
 	}
 }

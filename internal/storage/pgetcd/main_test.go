@@ -22,7 +22,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// shared is the PostgreSQL of the tests that don't stop theirs.
+// shared is the PostgreSQL server for tests that do not need to stop their database.
 var shared struct {
 	once sync.Once
 	db   *testpostgres.Server
@@ -54,13 +54,13 @@ func database(t testing.TB) *testpostgres.Server {
 
 var schemas atomic.Int64
 
-// newStore is an empty one in the shared database.
+// newStore returns the configuration of an empty store in the shared database.
 func newStore(t testing.TB) pgetcd.Config {
 	t.Helper()
 	return pgetcd.Config{Database: database(t).DSN(), Schema: fmt.Sprint("s", schemas.Add(1)), Progress: time.Second}
 }
 
-// start a server, which ends with the test.
+// start starts a server that is closed when the test ends.
 func start(t testing.TB, c pgetcd.Config) *pgetcd.Server {
 	t.Helper()
 	s, err := pgetcd.Start(t.Context(), c)
@@ -71,14 +71,14 @@ func start(t testing.TB, c pgetcd.Config) *pgetcd.Server {
 	return s
 }
 
-// client in this process. It is closed before the server.
+// client returns an in-process client, which is closed before the server.
 func client(t testing.TB, s *pgetcd.Server) *clientv3.Client {
 	c := s.Client()
-	t.Cleanup(func() { _ = c.Close() }) // it only cancels contexts
+	t.Cleanup(func() { _ = c.Close() }) // Close only cancels contexts.
 	return c
 }
 
-// dial the server by gRPC.
+// dial connects to the server over gRPC.
 func dial(t testing.TB, s *pgetcd.Server) *clientv3.Client {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -95,11 +95,11 @@ func connect(t testing.TB, endpoint string) *clientv3.Client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = c.Close() }) // whatever it was about to say
+	t.Cleanup(func() { _ = c.Close() }) // An error from Close does not affect the test.
 	return c
 }
 
-// must is for calls that fail only where the test can't go on.
+// must returns a function that passes a value through, and fails the test on an error.
 func must[T any](t testing.TB) func(T, error) T {
 	return func(v T, err error) T {
 		t.Helper()
@@ -115,7 +115,7 @@ func put(t testing.TB, c *clientv3.Client, key, value string) int64 {
 	return must[*clientv3.PutResponse](t)(c.Put(t.Context(), key, value)).Header.Revision
 }
 
-// value of a key; "" where it isn't there.
+// value returns a key's value, or an empty string if the key does not exist.
 func value(t testing.TB, c *clientv3.Client, key string) string {
 	t.Helper()
 	r := must[*clientv3.GetResponse](t)(c.Get(t.Context(), key))

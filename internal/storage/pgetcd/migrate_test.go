@@ -14,8 +14,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// Eight make the tables at once, after one that is killed half-way. They are made once, and no
-// lock is left.
+// Eight migrations wait for one that is killed halfway. The tables are created once, and no lock
+// remains.
 func TestConcurrentMigrationsRunOnce(t *testing.T) {
 	store := newStore(t)
 	killed := must[*pgx.Conn](t)(pgx.Connect(t.Context(), store.Database))
@@ -47,12 +47,12 @@ func TestConcurrentMigrationsRunOnce(t *testing.T) {
 	var format, rows, locks int
 	database(t).Get(t, "SELECT max(format), count(*), (SELECT count(*) FROM pg_locks WHERE locktype = 'advisory') FROM "+store.Schema+".store", &format, &rows, &locks)
 	if format != pgetcd.Formats || rows != 1 || locks != 0 {
-		t.Errorf("format %d, %d rows, %d locks", format, rows, locks)
+		t.Errorf("format %d, %d rows, %d locks; want the current format, 1 row and no locks", format, rows, locks)
 	}
 }
 
-// A store that a newer version has changed is refused in words, by a server that runs, too, and
-// nothing in it is changed.
+// A store that a newer version has migrated is rejected with ErrFormat, even by a running server,
+// and is left unchanged.
 func TestNewerSchemaIsRefused(t *testing.T) {
 	store := newStore(t)
 	s := start(t, store)
@@ -63,16 +63,16 @@ func TestNewerSchemaIsRefused(t *testing.T) {
 	const all = "SELECT md5(string_agg(l::text, '' ORDER BY revision, part)) FROM %s.log l"
 	database(t).Get(t, fmt.Sprintf(all, store.Schema), &before)
 	if _, err := c.Put(t.Context(), "a", "2"); err == nil || !strings.Contains(err.Error(), pgetcd.ErrFormat.Error()) {
-		t.Errorf("a write: %v", err)
+		t.Errorf("Put = %v, want ErrFormat", err)
 	}
 	<-s.Failed()
 	if _, err := c.Get(t.Context(), "a"); err == nil || !strings.Contains(err.Error(), pgetcd.ErrFormat.Error()) {
-		t.Errorf("a read: %v", err)
+		t.Errorf("Get = %v, want ErrFormat", err)
 	}
 	_, err := pgetcd.Start(t.Context(), store)
-	wantError(t, "a start", err, pgetcd.ErrFormat)
-	wantError(t, "a migration", pgetcd.Migrate(t.Context(), store), pgetcd.ErrFormat)
-	wantError(t, "a look", pgetcd.Check(t.Context(), store), pgetcd.ErrFormat)
+	wantError(t, "Start", err, pgetcd.ErrFormat)
+	wantError(t, "Migrate", pgetcd.Migrate(t.Context(), store), pgetcd.ErrFormat)
+	wantError(t, "Check", pgetcd.Check(t.Context(), store), pgetcd.ErrFormat)
 	if database(t).Get(t, fmt.Sprintf(all, store.Schema), &after); before != after {
 		t.Error("the log was changed")
 	}

@@ -16,7 +16,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// concurrently runs subtests that mostly wait for timeouts all at once, whatever the number of cores.
+// concurrently runs all subtests at once, regardless of the number of cores. It suits subtests that
+// mostly wait for timeouts.
 func concurrently[T any](t *testing.T, cases map[string]T, run func(*testing.T, T)) {
 	var running sync.WaitGroup
 	for name, c := range cases {
@@ -38,8 +39,9 @@ func awaitSQL(t *testing.T, db *testpostgres.Server, condition string) {
 
 const waitingForStandby = " FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
 
-// A write that the standby lacks is not acknowledged, and no replica shows it or builds on it, however
-// PostgreSQL's wait ends. The key stands for a fencing token: a lost value would be issued twice.
+// A write that has not reached the standby is not acknowledged, and no replica exposes or depends
+// on it, however PostgreSQL's wait ends. The key represents a fencing token, which would be issued
+// twice if its value were lost.
 func TestUnreplicatedWrite(t *testing.T) {
 	t.Parallel()
 	type scenario struct {
@@ -58,7 +60,7 @@ func TestUnreplicatedWrite(t *testing.T) {
 		primary.Exec(t, "CREATE ROLE server LOGIN; GRANT CREATE ON DATABASE postgres TO server")
 		standby := primary.Standby(t, true)
 		address := newAddress(t, primary)
-		address.leadAs(t, primary, "server")
+		address.pointToAs(t, primary, "server")
 		store := pgetcd.Config{Database: string(address)}
 		replicas := []*clientv3.Client{client(t, start(t, store)), client(t, start(t, store))}
 		revision := put(t, replicas[0], "token", "replicated")
@@ -138,13 +140,13 @@ func TestUnreplicatedWrite(t *testing.T) {
 			awaitSQL(t, primary, "EXISTS (SELECT FROM pg_stat_replication WHERE sync_state = 'sync')")
 		} else {
 			standby.Promote(t)
-			address.leadAs(t, standby, "server")
+			address.pointToAs(t, standby, "server")
 			want = "next"
 		}
 		put(t, replicas[1], "token", "next")
 		for i, r := range replicas {
 			if got := value(t, r, "token"); got != "next" {
-				t.Errorf("replica %d reads %q", i, got)
+				t.Errorf("replica %d reads %q, want next", i, got)
 			}
 			if got := <-watches[i]; len(got.Events) == 0 || string(got.Events[0].Kv.Value) != want {
 				t.Errorf("the watch of replica %d begins with %v, want %q", i, got.Events, want)

@@ -15,8 +15,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
 )
 
-// TestTwoServers write the same keys at once. Each key is created once, what one has acknowledged
-// the other one reads, and both tell the same history.
+// TestTwoServers writes the same keys through two servers concurrently. It checks that each key is
+// created once, that each server reads the other's acknowledged writes, and that both report the
+// same history.
 func TestTwoServers(t *testing.T) {
 	const keys, writers = 100, 8
 	store := newStore(t)
@@ -50,7 +51,7 @@ func TestTwoServers(t *testing.T) {
 	}
 	writing.Wait()
 	if created.Load() != keys {
-		t.Errorf("%d creations of %d keys", created.Load(), keys)
+		t.Errorf("%d creates succeeded, want %d", created.Load(), keys)
 	}
 	var histories [2][]string
 	for i, c := range clients {
@@ -62,8 +63,9 @@ func TestTwoServers(t *testing.T) {
 	}
 }
 
-// TestStartAgain: everything is there, and revisions have leapt over those that may be missing.
-func TestStartAgain(t *testing.T) {
+// TestRestart checks that data and history survive a restart, and that the restart skips revisions
+// that may have been lost.
+func TestRestart(t *testing.T) {
 	store := newStore(t)
 	first, err := pgetcd.Start(t.Context(), store)
 	if err != nil {
@@ -77,18 +79,19 @@ func TestStartAgain(t *testing.T) {
 	c := client(t, start(t, store))
 	r := must[*clientv3.GetResponse](t)(c.Get(t.Context(), "", clientv3.WithPrefix()))
 	if len(r.Kvs) != 1 || string(r.Kvs[0].Value) != "1" || r.Kvs[0].ModRevision != revision {
-		t.Errorf("is %v", r.Kvs)
+		t.Errorf("keys = %v, want only a at its original revision", r.Kvs)
 	}
 	if r.Header.Revision <= pgetcd.RevisionGap {
-		t.Errorf("revision %d after a start", r.Header.Revision)
+		t.Errorf("revision after a restart = %d, want more than RevisionGap", r.Header.Revision)
 	}
 	resp := <-c.Watch(t.Context(), "", clientv3.WithPrefix(), clientv3.WithRev(revision+1))
 	if len(resp.Events) != 2 {
-		t.Errorf("events of before: %+v", resp)
+		t.Errorf("watch response = %+v, want the 2 events from before the restart", resp)
 	}
 }
 
-// TestCompaction leaves in the database what is there, and the history since.
+// TestCompaction checks that a compaction leaves only the current version of each key in the
+// database.
 func TestCompaction(t *testing.T) {
 	store := newStore(t)
 	c := client(t, start(t, store))
@@ -101,15 +104,15 @@ func TestCompaction(t *testing.T) {
 	var rows int
 	database(t).Get(t, "SELECT count(*) FROM "+store.Schema+".log", &rows)
 	if rows != 4 {
-		t.Errorf("%d rows for 4 keys", rows)
+		t.Errorf("the log has %d rows, want 4", rows)
 	}
 	if got := value(t, client(t, start(t, store)), "k/1"); got != "last" {
-		t.Errorf("read from the log: %q", got)
+		t.Errorf("value on a new server = %q, want last", got)
 	}
 }
 
-// TestCutOffOverACompaction: a server that doesn't reach the database for a while, in which history was
-// compacted, has everything afterwards. Its watches are told that they have missed something.
+// TestCutOffOverACompaction disconnects a server while the history is compacted. Afterward, the
+// server must have the current state, and its watches must fail as compacted.
 func TestCutOffOverACompaction(t *testing.T) {
 	store, db := newStore(t), database(t)
 	one := client(t, start(t, store))
@@ -129,12 +132,12 @@ func TestCutOffOverACompaction(t *testing.T) {
 	must[*clientv3.CompactResponse](t)(one.Compact(t.Context(), put(t, one, "a", "after")))
 	db.Exec(t, "ALTER ROLE other LOGIN")
 	if got := value(t, other, "a"); got != "after" {
-		t.Errorf("it reads %q", got)
+		t.Errorf("value = %q, want after", got)
 	}
 	if got := value(t, other, "deleted"); got != "" {
 		t.Errorf("a deleted key is still %q", got)
 	}
 	if r := <-watch; r.CompactRevision == 0 {
-		t.Errorf("its watch is told %+v", r)
+		t.Errorf("watch response = %+v, want a compaction error", r)
 	}
 }

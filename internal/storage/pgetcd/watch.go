@@ -195,11 +195,11 @@ func (w *watch) events(all []event, first int64) (out []*mvccpb.Event) {
 		if w.without[kind] || !w.keys.has(e.item.key) {
 			continue
 		}
-		v := &mvccpb.Event{Type: kind, Kv: e.item.message()}
+		converted := &mvccpb.Event{Type: kind, Kv: e.item.message()}
 		if w.previous && e.item.revision > first {
-			v.PrevKv = e.previous.message()
+			converted.PrevKv = e.previous.message()
 		}
-		out = append(out, v)
+		out = append(out, converted)
 	}
 	return out
 }

@@ -14,7 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
 )
 
-// TestWatchOptions: what the differential test doesn't use.
+// TestWatchOptions checks the watch options that TestSameAsEtcd does not use.
 func TestWatchOptions(t *testing.T) {
 	s := start(t, newStore(t))
 	for name, c := range map[string]*clientv3.Client{"by gRPC": dial(t, s), "in process": client(t, s)} {
@@ -24,7 +24,7 @@ func TestWatchOptions(t *testing.T) {
 			puts := c.Watch(t.Context(), prefix, clientv3.WithPrefix(), clientv3.WithRev(first), clientv3.WithFilterDelete())
 			deletions := c.Watch(t.Context(), prefix, clientv3.WithPrefix(), clientv3.WithFilterPut(), clientv3.WithProgressNotify())
 			fromNow := c.Watch(t.Context(), prefix, clientv3.WithPrefix(), clientv3.WithCreatedNotify())
-			<-fromNow // it is there
+			<-fromNow // Wait until the watch is created.
 			if err := c.RequestProgress(t.Context()); err != nil {
 				t.Fatal(err)
 			}
@@ -48,7 +48,7 @@ func TestWatchOptions(t *testing.T) {
 					t.Errorf("%s: %s, want %s", what, got, w.want)
 				}
 			}
-			// Nothing happens to it any more, and it is told how far it is.
+			// An idle watch receives progress notifications.
 			for resp := range deletions {
 				if resp.IsProgressNotify() && resp.Header.Revision >= last {
 					break
@@ -58,8 +58,8 @@ func TestWatchOptions(t *testing.T) {
 	}
 }
 
-// TestWatchesComeAndGo on one stream, while much happens: client and server send to each other at once,
-// and neither waits for the other for ever.
+// TestWatchesComeAndGo creates and cancels many watches on one busy stream. It checks that the
+// client and the server do not deadlock when they send to each other at the same time.
 func TestWatchesComeAndGo(t *testing.T) {
 	const callers, each = 16, 40
 	c := client(t, start(t, newStore(t)))
@@ -83,8 +83,8 @@ func TestWatchesComeAndGo(t *testing.T) {
 	calling.Wait()
 }
 
-// TestLongHistory: what is kept of the past is bounded. Who goes back further is told that it was
-// compacted, and the present is whole.
+// TestLongHistory checks that the history in memory is bounded. Older revisions fail as compacted,
+// and the current state is complete.
 func TestLongHistory(t *testing.T) {
 	s := start(t, newStore(t))
 	c, big := client(t, s), strings.Repeat("x", 1<<20)
@@ -94,12 +94,12 @@ func TestLongHistory(t *testing.T) {
 	}
 	resp := <-c.Watch(t.Context(), "a", clientv3.WithRev(first))
 	if resp.CompactRevision <= first {
-		t.Errorf("a watch from the beginning on: %+v", resp)
+		t.Errorf("watch from the first revision = %+v, want a compaction error", resp)
 	}
 	if _, err := c.Get(t.Context(), "a", clientv3.WithRev(first)); err == nil {
-		t.Error("a read of the beginning got an answer")
+		t.Error("Get at the first revision succeeded, want an error")
 	}
 	if got := value(t, c, "a"); got != "1" {
-		t.Errorf("a is %q", got)
+		t.Errorf("value = %q, want 1", got)
 	}
 }

@@ -8,13 +8,13 @@ import (
 	testclock "k8s.io/utils/clock/testing"
 )
 
-// TestGrowthOfWhatIsNotSeen: an object that the tracker has not seen yet, or not as it
-// is now, grows from what this process has made of it.
-func TestGrowthOfWhatIsNotSeen(t *testing.T) {
+// TestGrowthOfUnobservedObject checks that growth is measured from this process's last write, even
+// if the tracker has not observed that write.
+func TestGrowthOfUnobservedObject(t *testing.T) {
 	t.Parallel()
 	clock := testclock.NewFakeClock(time.Now())
 	w := newWorld(t, Limits{Bytes: 1500}, clock)
-	w.start()() // it has counted, and follows no more
+	w.start()() // Count once, and then stop watching.
 	const key = "/infras/one/a"
 	r, err := w.Create(t.Context(), key, 1000)
 	if err != nil {
@@ -32,7 +32,7 @@ func TestGrowthOfWhatIsNotSeen(t *testing.T) {
 		case err := <-errs:
 			var e *ExceededError
 			if !errors.As(err, &e) || e.Used != 1000 || e.Requested != 1000 {
-				t.Errorf("%v", err)
+				t.Errorf("Grow = %v, want an ExceededError with 1000 bytes used and 1000 requested", err)
 			}
 			return
 		case <-time.After(time.Millisecond):
@@ -41,8 +41,8 @@ func TestGrowthOfWhatIsNotSeen(t *testing.T) {
 	}
 }
 
-// TestShrunkMeanwhile: what this process has made smaller since is seen before a growth
-// is refused.
+// TestShrunkMeanwhile checks that the tracker observes this process's earlier shrinking of an
+// object before it rejects growth.
 func TestShrunkMeanwhile(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Limits{Bytes: 1500}, nil)
@@ -58,9 +58,9 @@ func TestShrunkMeanwhile(t *testing.T) {
 	}
 }
 
-// TestUnknownOfWorkspaceThatWent: of a workspace whose last write came to nothing
-// nothing is kept.
-func TestUnknownOfWorkspaceThatWent(t *testing.T) {
+// TestExpiredReservationsReleaseAccount checks that a workspace's account is discarded once its
+// writes with unknown outcomes expire.
+func TestExpiredReservationsReleaseAccount(t *testing.T) {
 	t.Parallel()
 	clock := testclock.NewFakeClock(time.Now())
 	w := newWorld(t, Limits{Objects: 2}, clock)
@@ -74,5 +74,5 @@ func TestUnknownOfWorkspaceThatWent(t *testing.T) {
 	}
 	clock.Step(unknownTerm + time.Second)
 	w.put("/views/infras/two/a", 1)
-	w.until("nothing of one", func() bool { return w.accounts["two"] != nil && w.accounts["one"] == nil })
+	w.until("the account of workspace one is discarded", func() bool { return w.accounts["two"] != nil && w.accounts["one"] == nil })
 }

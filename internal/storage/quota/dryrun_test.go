@@ -5,9 +5,8 @@ import (
 	"testing"
 )
 
-// TestRehearsal: a write that isn't going to be made is refused as it would be, and takes
-// no room from those that are.
-func TestRehearsal(t *testing.T) {
+// TestDryRun checks that a dry run is rejected like the real write, and reserves no quota.
+func TestDryRun(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Limits{Objects: 2, Bytes: 100}, nil)
 	w.put("/views/infras/one/a", 60)
@@ -20,24 +19,24 @@ func TestRehearsal(t *testing.T) {
 			t.Errorf("%s: %v, want %q", what, err, limit)
 		}
 	}
-	for range 3 { // none of them takes anything
+	for range 3 { // Repeating the checks shows that they reserve nothing.
 		exceeds("one that fits", w.MayCreate(ctx, "/infras/one/b", 40), "")
 		exceeds("one that is too large", w.MayCreate(ctx, "/infras/one/b", 41), Bytes)
 		exceeds("growth that fits", w.MayGrow(ctx, "/infras/one/a", 40), "")
 		exceeds("too much growth", w.MayGrow(ctx, "/infras/one/a", 41), Bytes)
-		exceeds("one that is there", w.MayCreate(ctx, "/infras/one/a", 1000), "")
+		exceeds("an existing object", w.MayCreate(ctx, "/infras/one/a", 1000), "")
 		exceeds("the workspace without limits", w.MayCreate(ctx, "/infras/default/a", 1000), "")
 		exceeds("an unknown key", w.MayCreate(ctx, "/others/one/a", 1000), "")
 	}
 	if w.MayCreate(ctx, "/infras/two/a", 10) != nil || w.accounts["two"] != nil {
-		t.Error("a workspace of which only was spoken is remembered")
+		t.Error("a dry run in a new workspace failed or left an account behind")
 	}
 	w.has("one", 1, 60)
 	r, err := w.Create(ctx, "/infras/one/b", 10)
 	if err != nil {
 		t.Fatal(err)
 	}
-	exceeds("beside one under way", w.MayCreate(ctx, "/infras/one/c", 1), Objects)
+	exceeds("with a pending create", w.MayCreate(ctx, "/infras/one/c", 1), Objects)
 	r.Done(0)
-	exceeds("after it", w.MayCreate(ctx, "/infras/one/c", 1), "")
+	exceeds("after the pending create failed", w.MayCreate(ctx, "/infras/one/c", 1), "")
 }

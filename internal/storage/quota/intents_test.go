@@ -5,9 +5,8 @@ import (
 	"testing"
 )
 
-// What a write leaves in etcd whose PDS doesn't answer counts: an open intent as the
-// object that it may become, once beside that and beside the write's own reservation;
-// a dropped one as bytes, until it goes.
+// An open intent counts as the object that it may become, and not in addition to that object or to
+// the write's reservation. The tombstone of a dropped intent counts as bytes until it is deleted.
 func TestIntents(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Limits{Objects: 4, Bytes: 1000}, nil)
@@ -24,17 +23,17 @@ func TestIntents(t *testing.T) {
 	}
 	w.put("/intents/infras/one/new", 50)
 	w.has("one", 2, 150)
-	r.Done(0) // its term is over
+	r.Done(0) // The write has timed out, but its intent remains.
 	w.has("one", 2, 150)
 	w.put("/intents/infras/one/newer", 50)
 	w.put("/intents/infras/one/newest", 50)
 	w.has("one", 4, 250)
 	var exceeded *ExceededError
 	if _, err := w.Create(t.Context(), "/infras/one/other", 1); !errors.As(err, &exceeded) || exceeded.Limit != Objects || exceeded.Used != 4 {
-		t.Errorf("a creation beside open intents: %v", err)
+		t.Errorf("Create with open intents = %v, want the object limit exceeded with 4 used", err)
 	}
-	if r, err := w.Create(t.Context(), "/infras/one/newest", 50); err != nil { // what its own intent has room for
-		t.Errorf("a creation that is tried again: %v", err)
+	if r, err := w.Create(t.Context(), "/infras/one/newest", 50); err != nil { // The object's own intent already holds the quota.
+		t.Errorf("retried Create = %v, want success", err)
 	} else {
 		r.Done(0)
 	}
@@ -47,12 +46,12 @@ func TestIntents(t *testing.T) {
 	w.put("/tombstones/infras/one/newer/2", 300)
 	w.has("one", 3, 895)
 	if _, err := w.Create(t.Context(), "/infras/one/other", 200); !errors.As(err, &exceeded) || exceeded.Limit != Bytes || exceeded.Used != 895 {
-		t.Errorf("a creation beside what dropped intents leave: %v", err)
+		t.Errorf("Create with tombstones = %v, want the byte limit exceeded with 895 used", err)
 	}
 	stop()
 	w.remove("/tombstones/infras/one/newer/1")
 	w.remove("/intents/infras/one/newest")
-	w.start() // what went while nobody looked
+	w.start() // The tracker finds the deletions that it missed.
 	w.has("one", 2, 445)
 	for _, key := range []string{"/tombstones/infras/one/newer/2", "/views/infras/one/a", "/views/infras/one/new"} {
 		w.remove(key)

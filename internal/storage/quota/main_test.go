@@ -26,7 +26,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// world is a tracker over a prefix in etcd.
+// world is a tracker with its own prefix in etcd.
 type world struct {
 	testing.TB
 	*Tracker
@@ -35,33 +35,33 @@ type world struct {
 
 var worlds atomic.Int64
 
-// patientClock is the real one, on which no write gives up before the tracker has seen
-// what it waits for: how long a write waits at most isn't for a busy machine to test.
-type patientClock struct{ clock.RealClock }
+// longTimerClock is a real clock whose timers all last testTimeout, so that writes do not time out
+// on a busy machine.
+type longTimerClock struct{ clock.RealClock }
 
 // NewTimer implements clock.Clock.
-func (c patientClock) NewTimer(time.Duration) clock.Timer { return c.RealClock.NewTimer(patience) }
+func (c longTimerClock) NewTimer(time.Duration) clock.Timer { return c.RealClock.NewTimer(testTimeout) }
 
-// newWorld makes a tracker that doesn't run yet, of the resources infras (views) and
-// atprotorepos (plain). Without a clock it has a patientClock.
+// newWorld creates a tracker for infras, which have views, and atprotorepos, which do not. It does
+// not start the tracker. The clock defaults to a longTimerClock.
 func newWorld(t testing.TB, l Limits, c clock.WithTicker) *world {
 	t.Helper()
 	w := &world{TB: t, prefix: fmt.Sprintf("/test-%d", worlds.Add(1))}
-	w.again(l, c)
+	w.resetTracker(l, c)
 	return w
 }
 
-// again makes another tracker of the same prefix.
-func (w *world) again(l Limits, c clock.WithTicker) {
+// resetTracker replaces the tracker with a new one for the same prefix.
+func (w *world) resetTracker(l Limits, c clock.WithTicker) {
 	if c == nil {
-		c = patientClock{}
+		c = longTimerClock{}
 	}
 	w.Tracker = New(Config{Etcd: testetcd.Client(w), Prefix: w.prefix, Views: []string{"infras"}, Limits: l, Exempt: "default", Clock: c})
 	w.Add("atprotorepos")
-	w.Add("infras") // known already
+	w.Add("infras") // Adding a resource again has no effect.
 }
 
-// start runs it until stop or the end of the test, and waits until it has counted.
+// start runs the tracker until stop is called or the test ends, and waits for the initial count.
 func (w *world) start() (stop func()) {
 	w.Helper()
 	ctx, cancel := contextOf(w.TB)
@@ -81,15 +81,15 @@ func (w *world) start() (stop func()) {
 	return stop
 }
 
-// patience is for a machine that does everything at once.
-const patience = time.Minute
+// testTimeout is long enough for a heavily loaded machine.
+const testTimeout = time.Minute
 
-// until waits until ok, which is called under the lock.
+// until waits until ok returns true. It calls ok with the lock held.
 func (w *world) until(what string, ok func() bool) {
 	w.Helper()
 	ctx, cancel := contextOf(w.TB)
 	defer cancel()
-	timer := time.AfterFunc(patience, cancel)
+	timer := time.AfterFunc(testTimeout, cancel)
 	defer timer.Stop()
 	if _, err := w.await(ctx, 0, ok); err != nil {
 		w.Fatalf("%s: %v", what, err)
@@ -115,7 +115,7 @@ func (w *world) remove(key string) (revision int64) {
 	return resp.Header.Revision
 }
 
-// has waits until the workspace has this much.
+// has waits until the workspace has the given usage.
 func (w *world) has(workspace string, objects int, bytes int64) {
 	w.Helper()
 	var n int

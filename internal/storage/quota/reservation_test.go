@@ -14,7 +14,7 @@ import (
 	testclock "k8s.io/utils/clock/testing"
 )
 
-// heap is how many bytes are in use.
+// heap returns the number of heap bytes in use.
 func heap() float64 {
 	var m runtime.MemStats
 	runtime.GC()
@@ -23,8 +23,8 @@ func heap() float64 {
 	return float64(m.HeapAlloc)
 }
 
-// TestBoundIsExact: of many that create at once, as many succeed as there is room for,
-// however far the tracker is behind.
+// TestBoundIsExact checks that concurrent creates fill the quota exactly, however far the tracker
+// lags.
 func TestBoundIsExact(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Limits{Objects: 10}, nil)
@@ -51,31 +51,31 @@ func TestBoundIsExact(t *testing.T) {
 	}
 	wg.Wait()
 	if made.Load() != 9 || refused.Load() != 41 {
-		t.Errorf("%d were made, %d refused", made.Load(), refused.Load())
+		t.Errorf("%d creates succeeded and %d were rejected, want 9 and 41", made.Load(), refused.Load())
 	}
 	w.has("one", 10, 91)
 	w.until("no reservation left", func() bool { return len(w.accounts["one"].pending) == 0 })
 	if _, err := w.Create(t.Context(), "/infras/two/a", 10); err != nil {
-		t.Errorf("in another workspace: %v", err)
+		t.Errorf("Create in another workspace = %v, want success", err)
 	}
 	if r, err := w.Create(t.Context(), "/infras/default/a", 10); r != nil || err != nil {
-		t.Errorf("in the one without limits: %v, %v", r, err)
+		t.Errorf("Create in the exempt workspace = %v, %v; want nil, nil", r, err)
 	}
-	// One that is there needs no room: the storage says that it is there.
+	// An existing object needs no quota, because the storage rejects the create.
 	if r, err := w.Create(t.Context(), "/atprotorepos/one/main", 10); err != nil {
-		t.Errorf("one that is there: %v", err)
+		t.Errorf("Create of an existing object = %v, want success", err)
 	} else {
 		r.Done(0)
 	}
 	_, err := w.Create(t.Context(), "/atprotorepos/one/more", 10)
 	want := "exceeded quota: workspace one, requested: objects=1, used: objects=10, limited: objects=10"
 	if err == nil || err.Error() != want {
-		t.Errorf("%v", err)
+		t.Errorf("Create = %v, want %q", err, want)
 	}
 }
 
-// TestDeletedIsFree: what this process has deleted is free for its next creation,
-// though the tracker is behind.
+// TestDeletedIsFree checks that a deletion frees quota for this process's next create, even if the
+// tracker lags.
 func TestDeletedIsFree(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Limits{Objects: 1}, nil)
@@ -93,9 +93,9 @@ func TestDeletedIsFree(t *testing.T) {
 	w.has("one", 1, 1)
 }
 
-// TestEndsOfReservations: a failed write frees its room, one whose outcome is unknown
-// keeps it for a while, and several of one object take it once.
-func TestEndsOfReservations(t *testing.T) {
+// TestReservationOutcomes checks that a failed write releases its quota, that a write with an
+// unknown outcome holds it for a while, and that several writes of one object count once.
+func TestReservationOutcomes(t *testing.T) {
 	t.Parallel()
 	clock := testclock.NewFakeClock(time.Now())
 	w := newWorld(t, Limits{Objects: 2}, clock)
@@ -112,12 +112,12 @@ func TestEndsOfReservations(t *testing.T) {
 		t.Helper()
 		r, err := w.Create(t.Context(), "/infras/one/probe", 1)
 		if (err != nil) != want {
-			t.Errorf("%s: %v", when, err)
+			t.Errorf("%s: Create = %v, want rejected=%t", when, err, want)
 		}
 		r.Done(0)
 	}
 	a, b := take("/infras/one/a"), take("/infras/one/b")
-	full("two on their way", true)
+	full("two pending", true)
 	a.Done(0)
 	full("one has failed", false)
 	b.Unknown()
@@ -126,22 +126,22 @@ func TestEndsOfReservations(t *testing.T) {
 	again.Done(0)
 	full("one unknown, one", true)
 	clock.Step(unknownTerm + time.Second)
-	full("the unknown one was given up", false)
+	full("the unknown one has expired", false)
 	a.Done(w.put("/views/infras/one/a", 3))
 	w.has("one", 1, 3)
-	w.put("/views/infras/one/b", 3) // it stood after all
+	w.put("/views/infras/one/b", 3) // The unknown write was committed after all.
 	w.has("one", 2, 6)
-	full("full of what is there", true)
+	full("two stored", true)
 }
 
-// TestBytes: what makes objects larger is bounded, what doesn't isn't.
+// TestBytes checks that the byte quota limits only writes that make objects larger.
 func TestBytes(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Limits{Bytes: 3 << 10}, nil)
 	w.put("/views/infras/one/a", 1<<10)
 	w.start()
 	if !w.LimitsBytes("one") || w.LimitsBytes("default") || New(Config{Limits: Limits{Objects: 1}}).LimitsBytes("one") {
-		t.Error("who is limited")
+		t.Error("LimitsBytes must be true only for a non-exempt workspace with a byte limit")
 	}
 	create := func(size int) error {
 		r, err := w.Create(t.Context(), "/infras/one/b", size)
@@ -155,35 +155,36 @@ func TestBytes(t *testing.T) {
 	}
 	var e *ExceededError
 	if err := create(2<<10 + 1); !errors.As(err, &e) || *e != (ExceededError{"one", Bytes, 2<<10 + 1, 1 << 10, 3 << 10}) {
-		t.Errorf("%+v", err)
+		t.Errorf("Create = %+v, want the byte limit exceeded by one", err)
 	}
 	if err := errors.Join(create(2<<10), grow(2<<10), grow(-1), grow(0)); err != nil {
 		t.Error(err)
 	}
 	if err := grow(2<<10 + 1); !errors.As(err, &e) || e.Requested != 2<<10+1 {
-		t.Errorf("%+v", err)
+		t.Errorf("Grow = %+v, want the byte limit exceeded by one", err)
 	}
-	// Full beyond the bound, by writes that aren't refused.
+	// Exceed the quota with a write that bypasses it.
 	w.put("/views/infras/one/a", 4<<10)
 	w.has("one", 1, 4<<10)
 	if err := grow(1); err == nil {
-		t.Error("it grows")
+		t.Error("Grow succeeded above the quota, want an error")
 	}
 	if err := errors.Join(grow(-5), grow(0)); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestNotReady: before the first count writes wait, and are then told to try again.
+// TestNotReady checks that writes wait for the initial count, and fail with ErrNotReady if it takes
+// too long.
 func TestNotReady(t *testing.T) {
 	t.Parallel()
 	clock := testclock.NewFakeClock(time.Now())
 	w := newWorld(t, Limits{Objects: 2}, clock)
 	if err := w.Ready(); !errors.Is(err, ErrNotReady) {
-		t.Errorf("ready: %v", err)
+		t.Errorf("Ready = %v, want ErrNotReady", err)
 	}
 	if err := newWorld(t, Limits{}, clock).Ready(); err != nil {
-		t.Errorf("without limits: %v", err)
+		t.Errorf("Ready without limits = %v, want nil", err)
 	}
 	errs := make(chan error, 1)
 	go func() {
@@ -195,18 +196,18 @@ func TestNotReady(t *testing.T) {
 	}
 	clock.Step(readyWait)
 	if err := <-errs; !errors.Is(err, ErrNotReady) {
-		t.Errorf("%v", err)
+		t.Errorf("Create = %v, want ErrNotReady", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := w.Create(ctx, "/infras/one/a", 1); !errors.Is(err, context.Canceled) {
-		t.Errorf("%v", err)
+		t.Errorf("Create = %v, want context.Canceled", err)
 	}
 	if _, _, _, err := w.Free(ctx, "one"); !errors.Is(err, context.Canceled) {
-		t.Errorf("%v", err)
+		t.Errorf("Free = %v, want context.Canceled", err)
 	}
 	if _, _, err := w.Take(ctx, "/infras/one/a", 1); !errors.Is(err, context.Canceled) {
-		t.Errorf("%v", err)
+		t.Errorf("Take = %v, want context.Canceled", err)
 	}
 	go func() {
 		_, err := w.Create(t.Context(), "/infras/one/a", 1)
@@ -214,12 +215,12 @@ func TestNotReady(t *testing.T) {
 	}()
 	w.start()
 	if err := errors.Join(<-errs, w.Ready()); err != nil {
-		t.Errorf("%v", err)
+		t.Errorf("error after the initial count = %v, want none", err)
 	}
 }
 
-// TestRoomOfIngest: an ingest and requests share the room.
-func TestRoomOfIngest(t *testing.T) {
+// TestIngestSharesQuota checks that ingests and API requests share one quota.
+func TestIngestSharesQuota(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Limits{Objects: 4, Bytes: 1000}, nil)
 	w.put("/views/infras/one/a", 700)
@@ -227,7 +228,7 @@ func TestRoomOfIngest(t *testing.T) {
 	free := func(objects int, bytes int64) {
 		t.Helper()
 		if n, b, limited, err := w.Free(t.Context(), "one"); n != objects || b != bytes || !limited || err != nil {
-			t.Errorf("%d of %d bytes free, %v, want %d, %d", n, b, err, objects, bytes)
+			t.Errorf("Free = %d objects, %d bytes, %v; want %d, %d", n, b, err, objects, bytes)
 		}
 	}
 	free(3, 300)
@@ -236,7 +237,7 @@ func TestRoomOfIngest(t *testing.T) {
 		t.Fatal(err)
 	}
 	free(2, 200)
-	// The record of an object that is being created shares its room.
+	// Ingesting the record of a pending create needs no additional quota.
 	done, ok, err := w.Take(t.Context(), "/infras/one/b", 100)
 	if !ok || err != nil {
 		t.Fatal(err)
@@ -244,7 +245,7 @@ func TestRoomOfIngest(t *testing.T) {
 	free(2, 200)
 	done(0)
 	if _, ok, err := w.Take(t.Context(), "/infras/one/large", 201); ok || err != nil {
-		t.Errorf("%v %v", ok, err)
+		t.Errorf("Take above the quota = %v, %v; want false, nil", ok, err)
 	}
 	free(2, 200)
 	r.Done(0)
@@ -257,13 +258,13 @@ func TestRoomOfIngest(t *testing.T) {
 	w.has("one", 2, 901)
 	free(2, 99)
 	if _, _, limited, err := w.Free(t.Context(), "default"); limited || err != nil {
-		t.Errorf("the default workspace: %v %v", limited, err)
+		t.Errorf("Free in the exempt workspace = %v, %v; want no limit", limited, err)
 	}
 	if n, b, _, _ := w.Free(t.Context(), "new"); n != 4 || b != 1000 {
-		t.Errorf("a new one: %d, %d", n, b)
+		t.Errorf("Free in a new workspace = %d, %d; want 4, 1000", n, b)
 	}
 	if done, ok, err := w.Take(t.Context(), "/others/one/a", 9999); !ok || err != nil {
-		t.Error("what isn't counted has no room")
+		t.Error("Take failed for an untracked resource")
 	} else {
 		done(1)
 	}
@@ -271,7 +272,7 @@ func TestRoomOfIngest(t *testing.T) {
 	w.put("/views/infras/one/e", 1)
 	w.has("one", 4, 903)
 	if _, ok, _ := w.Take(t.Context(), "/infras/one/f", 1); ok {
-		t.Error("there is room for a fifth")
+		t.Error("Take succeeded for a fifth object, want it rejected")
 	}
 	if e := (&ExceededError{Workspace: "x", Limit: Bytes}).Error(); !strings.Contains(e, "workspace x") {
 		t.Error(e)

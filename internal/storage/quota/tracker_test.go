@@ -14,8 +14,8 @@ func contextOf(t testing.TB) (context.Context, context.CancelFunc) {
 	return context.WithCancel(context.WithoutCancel(t.Context()))
 }
 
-// TestCounts: objects are counted wherever they lie, and nothing else is; what changed
-// while nobody looked is seen again.
+// TestCounts checks that objects are counted under every tracked prefix and that other keys are
+// not. A restarted tracker finds the changes that it missed.
 func TestCounts(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Limits{}, nil)
@@ -40,18 +40,18 @@ func TestCounts(t *testing.T) {
 	w.remove("/views/infras/three/a")
 	w.put("/atprotorepos/one/a", 2)
 	w.put("/atprotorepos/four/a", 4)
-	w.start() // from what it knows, as after a compaction
+	w.start() // The tracker lists again with its old counts, as after a compaction.
 	w.has("one", 2, 52)
 	w.has("three", 0, 0)
 	w.has("four", 1, 4)
 	w.until("no account without objects", func() bool { return len(w.accounts) == 2 })
 	if got := fmt.Sprint(len(w.observe())); got != "2" {
-		t.Errorf("%s workspaces are told", got)
+		t.Errorf("observe returned %s workspaces, want 2", got)
 	}
 }
 
-// TestCompacted: a watch that has missed something makes the tracker read again. It runs
-// alone: what it compacts is the history of all.
+// TestCompacted checks that the tracker lists again after its watch fails as compacted. It does not
+// run in parallel, because it compacts the history of all tests.
 func TestCompacted(t *testing.T) {
 	w := newWorld(t, Limits{}, nil)
 	p := w.places[0]
@@ -66,13 +66,13 @@ func TestCompacted(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := w.watch(t.Context(), p, old); err == nil {
-		t.Fatal("a watch from a revision that is compacted goes on")
+		t.Fatal("watch from a compacted revision returned nil, want an error")
 	}
 	w.start()
 	w.has("one", 1, 1)
 }
 
-// TestManyPages: more objects than one answer of etcd has are counted, each once.
+// TestManyPages checks that a paginated list counts each object once.
 func TestManyPages(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Limits{}, nil)
@@ -85,8 +85,7 @@ func TestManyPages(t *testing.T) {
 	}
 }
 
-// BenchmarkTracker10000 is what it takes to begin with 10,000 objects of 2 KiB in 1,000
-// workspaces.
+// BenchmarkTracker10000 measures the initial count of 10,000 objects of 2 KiB in 1,000 workspaces.
 func BenchmarkTracker10000(b *testing.B) {
 	w := newWorld(b, Limits{}, nil)
 	for i := range 10_000 {
@@ -97,7 +96,7 @@ func BenchmarkTracker10000(b *testing.B) {
 	for range b.N {
 		w.Tracker = nil
 		before := heap()
-		w.again(Limits{Objects: 1}, nil)
+		w.resetTracker(Limits{Objects: 1}, nil)
 		if _, err := w.list(b.Context(), w.places[0]); err != nil {
 			b.Fatal(err)
 		}
@@ -105,6 +104,6 @@ func BenchmarkTracker10000(b *testing.B) {
 	}
 	b.ReportMetric(kept/10_000, "B-heap/object")
 	if objects, _ := w.accounts["workspace-7"].used(w.clock.Now()); objects != 10 {
-		b.Errorf("%d objects", objects)
+		b.Errorf("got %d objects, want 10", objects)
 	}
 }

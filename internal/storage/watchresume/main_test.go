@@ -13,12 +13,12 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testleak"
 )
 
-// patience is for a machine that does everything at once.
-const patience = time.Minute
+// testTimeout is long enough for a heavily loaded machine.
+const testTimeout = time.Minute
 
 var roots atomic.Int64
 
-// newRoot is where the keys of a test lie.
+// newRoot returns a unique key prefix for a test.
 func newRoot() string { return fmt.Sprintf("/test-%d", roots.Add(1)) }
 
 func TestMain(m *testing.M) {

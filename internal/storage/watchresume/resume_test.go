@@ -17,15 +17,15 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testetcd"
 )
 
-// young is a cache that began at a revision.
-type young struct {
+// fakeCache is a watch cache whose history starts at the revision begin.
+type fakeCache struct {
 	storage.Interface
 	begin int64
 	asked []string
-	fill  int // events that each watch has at once
+	fill  int // number of events that each watch delivers immediately
 }
 
-func (y *young) Watch(_ context.Context, _ string, opts storage.ListOptions) (watch.Interface, error) {
+func (y *fakeCache) Watch(_ context.Context, _ string, opts storage.ListOptions) (watch.Interface, error) {
 	y.asked = append(y.asked, opts.ResourceVersion)
 	w := watch.NewFakeWithChanSize(10, false)
 	if rv, _ := strconv.ParseInt(opts.ResourceVersion, 10, 64); rv < y.begin {
@@ -50,17 +50,17 @@ func touch(t *testing.T, etcd *clientv3.Client, key string) int64 {
 	return r.Header.Revision
 }
 
-// A client whose version is older than the cache goes on where nothing happened in
-// between, and is told so where something did.
+// A watch from before the cache's start resumes if the resource has not changed since, and
+// otherwise fails as expired.
 func TestResumingWatches(t *testing.T) {
 	etcd, root := testetcd.Client(t), newRoot()
 	prefix := root + "/resource/"
 	first := touch(t, etcd, prefix+"one/a")
 	old := touch(t, etcd, root+"/elsewhere")
 	begin := touch(t, etcd, root+"/elsewhere")
-	touch(t, etcd, prefix+"one/a") // the cache has it
-	cache := &young{begin: begin}
-	r := &Storage{cache, patientHistory(etcd, prefix)}
+	touch(t, etcd, prefix+"one/a") // This change is within the cache's history.
+	cache := &fakeCache{begin: begin}
+	r := &Storage{cache, slowHistory(etcd, prefix)}
 	open := func(rv int64) (refused bool) {
 		t.Helper()
 		cache.asked = nil
@@ -70,29 +70,29 @@ func TestResumingWatches(t *testing.T) {
 		}
 		defer got.Stop()
 		if rv >= cache.begin || len(cache.asked) == 2 {
-			return false // it goes on, or begins again where the cache does
+			return false // The watch was accepted, or was restarted at the cache's start.
 		}
-		select { // the event comes by a goroutine
+		select { // A goroutine delivers the event.
 		case e := <-got.ResultChan():
 			err := apierrors.FromObject(e.Object)
 			if e.Type != watch.Error || !apierrors.IsResourceExpired(err) {
-				t.Errorf("from %d: %s %v", rv, e.Type, err)
+				t.Errorf("watch from %d: got %s %v, want an Expired error", rv, e.Type, err)
 			}
-		case <-time.After(patience):
-			t.Fatalf("from %d: nothing is told", rv)
+		case <-time.After(testTimeout):
+			t.Fatalf("watch from %d: no event arrived", rv)
 		}
 		return true
 	}
 	if open(begin) || len(cache.asked) != 1 {
-		t.Errorf("from the cache's begin: asked for %v", cache.asked)
+		t.Errorf("watch from the cache's start requested revisions %v, want one request", cache.asked)
 	}
 	for _, rv := range []int64{first, old} {
 		if open(rv) || len(cache.asked) != 2 || cache.asked[1] != strconv.FormatInt(begin, 10) {
-			t.Errorf("from %d, before a quiet time: asked for %v", rv, cache.asked)
+			t.Errorf("watch from %d requested revisions %v, want a retry at the cache's start", rv, cache.asked)
 		}
 	}
 	if from := r.history.from; from != first {
-		t.Errorf("known to be quiet from %d, want %d", from, first)
+		t.Errorf("cached range starts at %d, want %d", from, first)
 	}
 	deleted, err := etcd.Delete(t.Context(), prefix+"one/a")
 	if err != nil {
@@ -100,23 +100,23 @@ func TestResumingWatches(t *testing.T) {
 	}
 	cache.begin = deleted.Header.Revision
 	if !open(begin) {
-		t.Error("from before a deletion: not refused")
+		t.Error("a watch from before the deletion was resumed, want it rejected")
 	}
 	if open(deleted.Header.Revision) {
-		t.Error("refused after it")
+		t.Error("a watch from the deletion's revision was rejected")
 	}
 	if _, err := etcd.Compact(t.Context(), deleted.Header.Revision); err != nil {
 		t.Fatal(err)
 	}
 	cache.begin = touch(t, etcd, root+"/elsewhere")
 	if !open(deleted.Header.Revision - 1) {
-		t.Error("from before history: not refused")
+		t.Error("a watch from a compacted revision was resumed, want it rejected")
 	}
 }
 
-// What was taken from a watch to look at it isn't lost.
+// The event that peek reads from a watch is still delivered.
 func TestResumingKeepsEvents(t *testing.T) {
-	cache := &young{fill: 3}
+	cache := &fakeCache{fill: 3}
 	r := &Storage{Interface: cache}
 	w, err := r.Watch(t.Context(), "/resource", storage.ListOptions{ResourceVersion: "7"})
 	if err != nil {
@@ -124,12 +124,12 @@ func TestResumingKeepsEvents(t *testing.T) {
 	}
 	for i := range 3 {
 		if e := <-w.ResultChan(); e.Type != watch.Added || e.Object.(*example.Pod).Name != fmt.Sprint("o", i) {
-			t.Errorf("event %d: %v", i, e)
+			t.Errorf("event %d = %v, want the next added object", i, e)
 		}
 	}
 	w.Stop()
 	w.Stop()
 	if e, open := <-w.ResultChan(); open {
-		t.Errorf("after the end: %v", e)
+		t.Errorf("got %v after Stop, want a closed channel", e)
 	}
 }

@@ -8,11 +8,11 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write docs/metrics.md again")
+var update = flag.Bool("update", false, "regenerate docs/metrics.md")
 
 const docs = "../../../docs/metrics.md"
 
-// table is what docs/metrics.md has between its marks.
+// table returns the generated table of docs/metrics.md.
 func table() string {
 	var b strings.Builder
 	b.WriteString("| name | type | labels | meaning |\n|---|---|---|---|\n")
@@ -26,7 +26,8 @@ func table() string {
 	return b.String()
 }
 
-// TestDocs: docs/metrics.md describes every metric, and no other. -update writes it.
+// TestDocs checks that docs/metrics.md lists exactly the registered metrics. The flag -update
+// regenerates it.
 func TestDocs(t *testing.T) {
 	const begin, end = "<!-- metrics: written by go test ./internal/telemetry/metrics -update -->\n", "<!-- end -->\n"
 	b, err := os.ReadFile(docs)
@@ -36,13 +37,13 @@ func TestDocs(t *testing.T) {
 	before, rest, ok := strings.Cut(string(b), begin)
 	old, after, ok2 := strings.Cut(rest, end)
 	if !ok || !ok2 {
-		t.Fatalf("%s lacks its marks", docs)
+		t.Fatalf("%s lacks the markers around the generated table", docs)
 	}
 	if *update {
 		if err := os.WriteFile(docs, []byte(before+begin+table()+end+after), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	} else if old != table() {
-		t.Errorf("%s is not what the metrics are: go test ./internal/telemetry/metrics -update", docs)
+		t.Errorf("%s is out of date: run go test ./internal/telemetry/metrics -update", docs)
 	}
 }

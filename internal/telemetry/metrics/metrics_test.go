@@ -12,7 +12,7 @@ import (
 	"k8s.io/component-base/metrics/testutil"
 )
 
-// gathered is what /metrics would show of a metric of ours.
+// gathered returns a metric's current series, each as its label values followed by its value.
 func gathered(t *testing.T, name string) (out []string) {
 	t.Helper()
 	families, err := legacyregistry.DefaultGatherer.Gather()
@@ -35,7 +35,7 @@ func gathered(t *testing.T, name string) (out []string) {
 	return out
 }
 
-// TestNames: every metric has a name and a help in the form that the field expects.
+// TestNames checks that every metric's name and help text follow the Prometheus conventions.
 func TestNames(t *testing.T) {
 	Register()
 	w := httptest.NewRecorder()
@@ -51,13 +51,13 @@ func TestNames(t *testing.T) {
 	}
 	for _, e := range Catalog() {
 		if !strings.HasPrefix(e.Name, "infra_apiserver_") || !strings.HasSuffix(e.Help, ".") || e.Type == "" {
-			t.Errorf("%+v", e)
+			t.Errorf("entry = %+v, want the common prefix, a type, and help that ends with a period", e)
 		}
 	}
 }
 
-// TestSeriesOfRepositories: a repository's series are there while it is, and go
-// with it; one that two sources tell of has one series, with the worse state.
+// TestSeriesOfRepositories checks that a repository has series only while it is mounted. A
+// repository that two sources report has one series with the worst values.
 func TestSeriesOfRepositories(t *testing.T) {
 	Register()
 	repos := []Repository{
@@ -90,16 +90,16 @@ func TestSeriesOfRepositories(t *testing.T) {
 	endTwin()
 	repos = repos[:1]
 	if got := fmt.Sprint(gathered(t, "repository_reachable")); got != "[a/w 1]" {
-		t.Errorf("after b was unmounted: %s", got)
+		t.Errorf("series after b was unmounted = %s, want only a", got)
 	}
 	end()
 	if got := gathered(t, "repository_reachable"); len(got) != 0 {
-		t.Errorf("after the source ended: %v", got)
+		t.Errorf("series after the source was removed = %v, want none", got)
 	}
 }
 
-// TestBound: the repositories beyond the bound share one series, with the worst
-// state among them.
+// TestBound checks that the repositories beyond MaxRepositories share one series with their worst
+// values.
 func TestBound(t *testing.T) {
 	var all []Repository
 	for i := range MaxRepositories + 3 {
@@ -108,22 +108,21 @@ func TestBound(t *testing.T) {
 	out, n := bounded(append(all, all...))
 	last := out[len(out)-1]
 	if n != MaxRepositories+3 || len(out) != MaxRepositories+1 || last.Workspace != Others || last.Name != Others || last.Reachable || last.Lag != MaxRepositories+2 {
-		t.Errorf("%d repositories, %d series, last %+v", n, len(out), last)
+		t.Errorf("%d repositories, %d series, last %+v; want the excess merged into Others", n, len(out), last)
 	}
 	if first := out[0]; first.Workspace != "w0000" || !first.Reachable {
-		t.Errorf("first %+v", first)
+		t.Errorf("first series = %+v, want reachable w0000", first)
 	}
 }
 
-// TestLabelsAreBounded: what a PDS answers and what a gap's reason says can't make
-// ever more series.
+// TestLabelsAreBounded checks that HTTP statuses and resync reasons map to a fixed set of labels.
 func TestLabelsAreBounded(t *testing.T) {
 	codes := map[string]bool{}
 	for status := -1; status < 2000; status++ {
 		codes[code(status)] = true
 	}
 	if len(codes) != len(distinctStatuses)+6 {
-		t.Errorf("codes %v", codes)
+		t.Errorf("codes = %v, want only the distinct statuses, five classes and noResponse", codes)
 	}
 	for status, want := range map[int]string{0: noResponse, 200: "200", 204: "2xx", 418: "4xx", 429: "429", 599: "5xx", 600: noResponse} {
 		if got := code(status); got != want {
@@ -157,7 +156,7 @@ func TestLabelsAreBounded(t *testing.T) {
 	}
 }
 
-// TestCertificate: of several certificates the first to end is told.
+// TestCertificate checks that the earliest expiry of several certificates is reported.
 func TestCertificate(t *testing.T) {
 	Register()
 	early, late := time.Unix(1000, 0), time.Unix(2000, 0)
@@ -165,6 +164,6 @@ func TestCertificate(t *testing.T) {
 		t.Cleanup(AddCertificate(func() time.Time { return at }))
 	}
 	if got := fmt.Sprint(gathered(t, "serving_certificate_expiration_timestamp_seconds")); got != "[ 1000]" {
-		t.Errorf("certificate %s", got)
+		t.Errorf("expiry = %s, want [ 1000]", got)
 	}
 }

@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// TestSeriesOfWorkspaces: what a workspace has is told while it has something; its
-// counters go a while after.
+// TestSeriesOfWorkspaces checks that a workspace's usage is reported, and that it keeps its series
+// for a while after its objects are gone.
 func TestSeriesOfWorkspaces(t *testing.T) {
 	Register()
 	const ws = "of-this-test"
-	told := []Workspace{{ws, 3, 300}}
-	end := AddWorkspaces(func() []Workspace { return told })
+	usage := []Workspace{{ws, 3, 300}}
+	end := AddWorkspaces(func() []Workspace { return usage })
 	defer end()
 	defer AddWorkspaces(func() []Workspace { return []Workspace{{ws, 2, 400}} })()
 	defer AddWorkspaceLimits(10, 0)()
@@ -31,23 +31,23 @@ func TestSeriesOfWorkspaces(t *testing.T) {
 		}
 	}
 	if got := fmt.Sprint(gathered(t, "workspace_limit")); got != "[bytes 7000 objects 5]" {
-		t.Errorf("limits %s", got)
+		t.Errorf("limits = %s, want 7000 bytes and 5 objects", got)
 	}
-	told = nil
+	usage = nil
 	if gone := workspaceSeries.evict(map[string]bool{}, time.Now().Add(workspaceIdle/2)); slices.Contains(gone, ws) {
-		t.Error("the seat was given away at once")
+		t.Error("workspace evicted before its idle timeout")
 	}
 }
 
-// TestWorkspacesBeyondTheBound: those that come late share a series, until a seat is
-// free; nobody who is there loses its own.
+// TestWorkspacesBeyondTheBound checks that workspaces beyond the limit share a series until one is
+// freed, and that an existing workspace keeps its own.
 func TestWorkspacesBeyondTheBound(t *testing.T) {
 	t.Parallel()
 	s, now := seriesAllocator{limit: 2}, time.Now()
 	take := func(ws, want string, at time.Time) {
 		t.Helper()
 		if got := s.take(ws, at); got != want {
-			t.Errorf("%s gets %s", ws, got)
+			t.Errorf("label of %s = %s, want %s", ws, got, want)
 		}
 	}
 	take("a", "a", now)
@@ -55,15 +55,16 @@ func TestWorkspacesBeyondTheBound(t *testing.T) {
 	take("c", Others, now)
 	later := now.Add(workspaceIdle + time.Second)
 	if gone := s.evict(map[string]bool{"a": true}, later); fmt.Sprint(gone) != "[b]" {
-		t.Errorf("gone: %s", gone)
+		t.Errorf("evicted = %s, want [b]", gone)
 	}
 	take("c", "c", later)
 	take("b", Others, later)
 	take("a", "a", later)
 }
 
-// TestSeriesOfAWorkspaceEnd: a scrape takes the counters of those that are gone away.
-func TestSeriesOfAWorkspaceEnd(t *testing.T) {
+// TestDeletedWorkspaceLosesSeries checks that a scrape removes the counters of idle workspaces that
+// no longer exist.
+func TestDeletedWorkspaceLosesSeries(t *testing.T) {
 	Register()
 	const ws = "gone-with-this-test"
 	WorkspaceWrite(ws)

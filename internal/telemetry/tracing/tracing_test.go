@@ -13,13 +13,13 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// recorder is a provider whose spans are kept.
+// recorder returns a provider and the recorder of its spans.
 func recorder(sampler sdktrace.Sampler) (*sdktrace.TracerProvider, *tracetest.SpanRecorder) {
 	r := tracetest.NewSpanRecorder()
 	return sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(r), sdktrace.WithSampler(sdktrace.ParentBased(sampler))), r
 }
 
-// TestChild: a child is below the span of its context, and is of the same provider.
+// TestChild checks that a child span uses the parent and the provider from its context.
 func TestChild(t *testing.T) {
 	p, r := recorder(sdktrace.AlwaysSample())
 	ctx, root := Start(t.Context(), p, "root", attribute.String("a", "b"))
@@ -31,24 +31,24 @@ func TestChild(t *testing.T) {
 	root.End("")
 	spans := r.Ended()
 	if len(spans) != 3 {
-		t.Fatalf("%d spans", len(spans))
+		t.Fatalf("got %d spans, want 3", len(spans))
 	}
 	g, c, top := spans[0], spans[1], spans[2]
 	if g.Parent().SpanID() != c.SpanContext().SpanID() || c.Parent().SpanID() != top.SpanContext().SpanID() || top.Parent().IsValid() ||
 		c.SpanKind() != trace.SpanKindClient {
-		t.Errorf("spans %v, %v, %v", g.Parent(), c.Parent(), top.Parent())
+		t.Errorf("parents = %v, %v, %v; want a chain from the grandchild to the root", g.Parent(), c.Parent(), top.Parent())
 	}
 	if got := fmt.Sprint(c.Attributes()); !strings.Contains(got, "status") || !strings.Contains(got, "Unavailable") || c.Status().Description != "Unavailable" {
-		t.Errorf("child with %s, %+v", got, c.Status())
+		t.Errorf("child has attributes %s and status %+v, want its attribute and the error kind", got, c.Status())
 	}
 	if top.Status().Description != "" || len(top.Events()) != 0 {
-		t.Errorf("root with %+v", top.Status())
+		t.Errorf("root status = %+v, want no error", top.Status())
 	}
 }
 
-// TestNobodyRecords: without a recorded parent there is no child, without a provider
-// no trace, and a trace that was not sampled isn't begun anew below its request.
-func TestNobodyRecords(t *testing.T) {
+// TestUnrecordedSpans checks that nothing is recorded without a parent or a provider, and that an
+// unsampled request does not start a new trace.
+func TestUnrecordedSpans(t *testing.T) {
 	p, r := recorder(sdktrace.NeverSample())
 	unsampled, root := p.Tracer("test").Start(t.Context(), "request")
 	always, kept := recorder(sdktrace.AlwaysSample())
@@ -61,16 +61,16 @@ func TestNobodyRecords(t *testing.T) {
 		span.Set(attribute.String("a", "b"))
 		span.End("Error")
 		if span.span != nil || trace.SpanFromContext(ctx).IsRecording() {
-			t.Errorf("%s: it is recorded", name)
+			t.Errorf("%s: the span is recorded, want it dropped", name)
 		}
 	}
 	root.End()
 	if n := len(r.Ended()) + len(kept.Ended()); n != 0 {
-		t.Errorf("%d spans", n)
+		t.Errorf("got %d spans, want none", n)
 	}
 }
 
-// TestKind: of an error its kind is told and not its text.
+// TestKind checks that Kind returns the kind of an error and never its message.
 func TestKind(t *testing.T) {
 	for want, err := range map[string]error{
 		"":                 nil,

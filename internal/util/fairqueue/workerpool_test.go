@@ -19,19 +19,19 @@ func TestMain(m *testing.M) { testleak.Main(m) }
 
 const workers = 3
 
-// bench is a crew whose items of workspace "slow" hang until they are let go.
+// bench is a worker pool in which the items of workspace "slow" block until unblock is closed.
 type bench struct {
 	*WorkerPool[string]
-	let  chan struct{}
-	done chan string // items of other workspaces
+	unblock chan struct{}
+	done    chan string // receives the finished items of other workspaces
 
-	mu         sync.Mutex // guards what follows
-	slow, most int        // at work now, and at most
+	mu         sync.Mutex // guards the fields below
+	slow, most int        // current and maximum number of running slow items
 	ended      map[string]int
 }
 
 func start(t *testing.T) *bench {
-	b := &bench{let: make(chan struct{}), done: make(chan string, 100), ended: map[string]int{}}
+	b := &bench{unblock: make(chan struct{}), done: make(chan string, 100), ended: map[string]int{}}
 	b.WorkerPool = &WorkerPool[string]{
 		Queue:     workqueue.NewTyped[string](),
 		Workspace: func(k string) string { ws, _, _ := strings.Cut(k, "/"); return ws },
@@ -52,7 +52,7 @@ func (b *bench) do(_ context.Context, k string) {
 		return
 	}
 	b.note(1, "")
-	<-b.let
+	<-b.unblock
 	b.note(-1, k)
 }
 
@@ -78,18 +78,18 @@ func (b *bench) await(t *testing.T, k string) {
 	}
 }
 
-func TestWorkspaceThatHangsHoldsUpItselfAlone(t *testing.T) {
+func TestSlowWorkspaceDoesNotBlockOthers(t *testing.T) {
 	b := start(t)
 	items := 20 * workers
-	for range 2 { // an item that waits already waits once
+	for range 2 { // Adding an item that is already waiting does not duplicate it.
 		for i := range items {
 			b.Queue.Add(fmt.Sprintf("slow/%d", i))
 		}
 		b.Queue.Add("other/x")
 		b.await(t, "other/x")
 	}
-	// A worker goes on after its patience, whether the item's own goroutine has run or not.
-	testwait.Until(t, "as many at work as there are workers", func() error {
+	// A worker detaches after DetachAfter, even if the item's goroutine has not started yet.
+	testwait.Until(t, "the slow workspace runs one item per worker", func() error {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		if b.slow < workers {
@@ -97,8 +97,8 @@ func TestWorkspaceThatHangsHoldsUpItselfAlone(t *testing.T) {
 		}
 		return nil
 	})
-	close(b.let)
-	testwait.Until(t, "all that waited", func() error {
+	close(b.unblock)
+	testwait.Until(t, "all waiting items have finished", func() error {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		if len(b.ended) < items {
@@ -115,7 +115,7 @@ func TestWorkspaceThatHangsHoldsUpItselfAlone(t *testing.T) {
 	}
 }
 
-func TestNoItemIsWorkedAtTwiceAtOnce(t *testing.T) {
+func TestItemNeverRunsConcurrently(t *testing.T) {
 	b := start(t)
 	b.Queue.Add("slow/x")
 	b.Queue.Add("other/x")
@@ -125,11 +125,11 @@ func TestNoItemIsWorkedAtTwiceAtOnce(t *testing.T) {
 		b.Queue.Add(fmt.Sprintf("other/%d", i))
 		b.await(t, fmt.Sprintf("other/%d", i))
 	}
-	close(b.let)
+	close(b.unblock)
 	b.Queue.ShutDownWithDrain()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.most != 1 {
-		t.Errorf("%d at once", b.most)
+		t.Errorf("the item ran %d times concurrently, want 1", b.most)
 	}
 }

@@ -33,8 +33,8 @@ func leaf(t *testing.T, ca *Pair, end time.Time) *Pair {
 	return sign(t, ca, end, x509.Certificate{DNSNames: []string{"localhost"}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}})
 }
 
-// TestSign: a verifier that trusts the authority accepts the leaf, within its time
-// and for its names alone.
+// TestSign checks that a client that trusts the CA accepts the leaf, but only during its validity
+// period and for its names.
 func TestSign(t *testing.T) {
 	ca, other := authority(t, "ca"), authority(t, "ca")
 	p := leaf(t, ca, end.Add(-time.Minute))
@@ -51,31 +51,31 @@ func TestSign(t *testing.T) {
 	strangers.AddCert(other.Cert)
 	for name, err := range map[string]error{
 		"another name":        verify("example.com", begin, roots),
-		"before its time":     verify("localhost", begin.Add(-time.Second), roots),
-		"after its time":      verify("localhost", end, roots),
+		"before NotBefore":    verify("localhost", begin.Add(-time.Second), roots),
+		"after NotAfter":      verify("localhost", end, roots),
 		"another authority":   verify("localhost", begin, strangers),
 		"no authority at all": verify("localhost", begin, x509.NewCertPool()),
 	} {
 		if err == nil {
-			t.Errorf("%s is accepted", name)
+			t.Errorf("%s: verification succeeded, want an error", name)
 		}
 	}
 	if !p.SignedBy(ca.Cert) || p.SignedBy(other.Cert) || !ca.SignedBy(ca.Cert) || p.SignedBy(p.Cert) {
-		t.Error("SignedBy takes one authority for the other")
+		t.Error("SignedBy must be true for the issuing CA and false for any other certificate")
 	}
 	if again := leaf(t, ca, end); again.Cert.SerialNumber.Cmp(p.Cert.SerialNumber) == 0 || samePublic(again.Key.Public(), p.Key.Public()) {
 		t.Error("two certificates have the same serial number or key")
 	}
 }
 
-// TestALeafEndsWithItsAuthority: what is valid longer is no good to anybody.
-func TestALeafEndsWithItsAuthority(t *testing.T) {
+func TestLeafExpiresWithItsCA(t *testing.T) {
 	if p := leaf(t, authority(t, "ca"), end.Add(time.Hour)); !p.Cert.NotAfter.Equal(end) || !p.Cert.NotBefore.Equal(begin) {
-		t.Errorf("valid from %s to %s", p.Cert.NotBefore, p.Cert.NotAfter)
+		t.Errorf("leaf is valid from %s to %s, want the CA's validity period", p.Cert.NotBefore, p.Cert.NotAfter)
 	}
 }
 
-// TestParse reads back what Encode wrote, and nothing that isn't whole.
+// TestParse checks that Parse reads the output of Encode, and rejects incomplete or mismatched
+// pairs.
 func TestParse(t *testing.T) {
 	ca := authority(t, "ca")
 	p, other := leaf(t, ca, end), leaf(t, ca, end)
@@ -90,20 +90,20 @@ func TestParse(t *testing.T) {
 	bundle := append(append([]byte{}, certPEM...), otherCert...)
 	for name, certs := range map[string][]byte{"one": certPEM, "the first of two": bundle} {
 		if got := Parse(certs, keyPEM); got == nil || !got.Cert.Equal(p.Cert) || !samePublic(got.Key.Public(), p.Key.Public()) {
-			t.Errorf("%s: %v", name, got)
+			t.Errorf("%s: Parse = %v, want the encoded pair", name, got)
 		}
 	}
 	for name, got := range map[string]*Pair{
-		"another's key":      Parse(certPEM, otherKey),
-		"the second's key":   Parse(bundle, otherKey),
-		"no key":             Parse(certPEM, nil),
-		"no certificate":     Parse(nil, keyPEM),
-		"half a key":         Parse(certPEM, keyPEM[:len(keyPEM)/2]),
-		"half of it":         Parse(certPEM[:len(certPEM)/2], keyPEM),
-		"a public key alone": Parse(certPEM, certPEM),
+		"mismatched key":                Parse(certPEM, otherKey),
+		"key of the second certificate": Parse(bundle, otherKey),
+		"no key":                        Parse(certPEM, nil),
+		"no certificate":                Parse(nil, keyPEM),
+		"half a key":                    Parse(certPEM, keyPEM[:len(keyPEM)/2]),
+		"half a certificate":            Parse(certPEM[:len(certPEM)/2], keyPEM),
+		"certificate as the key":        Parse(certPEM, certPEM),
 	} {
 		if got != nil {
-			t.Errorf("%s is read as a pair", name)
+			t.Errorf("%s: Parse returned a pair, want nil", name)
 		}
 	}
 }

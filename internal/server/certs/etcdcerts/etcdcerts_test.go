@@ -29,7 +29,7 @@ import (
 
 func TestMain(m *testing.M) { testleak.Main(m) }
 
-// setup is a cluster with the two empty Secrets.
+// setup returns options for a fake cluster that contains the two empty Secrets.
 func setup(t *testing.T) (Options, *fake.Clientset, *clocktesting.FakePassiveClock) {
 	t.Helper()
 	client := fake.NewClientset()
@@ -63,8 +63,9 @@ func updates(client *fake.Clientset) (n int) {
 	return n
 }
 
-// With what it wrote the two sides accept each other, and nobody else.
-func TestBothSidesAgree(t *testing.T) {
+// etcd and the API server accept each other's generated certificates. A wrong host name or a
+// missing client certificate is rejected.
+func TestMutualTLS(t *testing.T) {
 	o, client, _ := setup(t)
 	if err := Run(t.Context(), o); err != nil {
 		t.Fatal(err)
@@ -89,7 +90,7 @@ func TestBothSidesAgree(t *testing.T) {
 
 	shown := data(t, client, "client")
 	if got := slices.Sorted(maps.Keys(shown)); !slices.Equal(got, []string{"ca.crt", "tls.crt", "tls.key"}) {
-		t.Errorf("the API server reads %v", got)
+		t.Errorf("client Secret has keys %v, want ca.crt, tls.crt and tls.key", got)
 	}
 	mine, err := tls.X509KeyPair(shown["tls.crt"], shown["tls.key"])
 	if err != nil {
@@ -104,7 +105,7 @@ func TestBothSidesAgree(t *testing.T) {
 		"short name":        {[]tls.Certificate{mine}, "etcd", true},
 		"in the pod":        {[]tls.Certificate{own}, "127.0.0.1", true},
 		"another name":      {[]tls.Certificate{mine}, "other", false},
-		"nobody":            {nil, "etcd.ns.svc", false},
+		"no certificate":    {nil, "etcd.ns.svc", false},
 	} {
 		transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, Certificates: c.certs, ServerName: c.name, MinVersion: tls.VersionTLS12}}
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL, http.NoBody)
@@ -116,30 +117,29 @@ func TestBothSidesAgree(t *testing.T) {
 			_ = resp.Body.Close()
 		}
 		if (err == nil) != c.ok {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: error = %v, want success %t", name, err, c.ok)
 		}
 		transport.CloseIdleConnections()
 	}
 	if st, err := os.Stat(filepath.Join(o.Dir, "tls.key")); err != nil || st.Mode().Perm() != 0o600 {
-		t.Errorf("the key's file: %v, %v", st, err)
+		t.Errorf("key file = %v, %v; want mode 0600", st, err)
 	}
 }
 
-// What is good stays; what is missing, broken or near its end is made anew, and no
-// more than that.
-func TestWhatIsMadeAnew(t *testing.T) {
+// Ensure replaces only the certificates that are missing, invalid or about to expire.
+func TestEnsureRegeneratesOnlyInvalidCertificates(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		change func(o *Options, server, client map[string][]byte)
 		later  time.Duration
-		want   []string // what has changed
+		want   []string // certificates that are replaced
 	}{
 		{"nothing", nil, 0, nil},
 		{"years later", nil, lifetime - renewal - time.Hour, nil},
-		{"near the end", nil, lifetime - renewal + time.Hour, []string{"ca", "server", "client"}},
+		{"about to expire", nil, lifetime - renewal + time.Hour, []string{"ca", "server", "client"}},
 		{"the client's key lost", func(_ *Options, _, client map[string][]byte) { delete(client, "tls.key") }, 0, []string{"client"}},
-		{"the client of another authority", func(_ *Options, server, client map[string][]byte) { maps.Copy(client, alien(server)) }, 0, []string{"client"}},
-		{"the server's broken", func(_ *Options, server, _ map[string][]byte) { server["tls.crt"] = []byte("x") }, 0, []string{"server"}},
+		{"the client of another authority", func(_ *Options, server, client map[string][]byte) { maps.Copy(client, foreignClientFiles(server)) }, 0, []string{"client"}},
+		{"invalid server certificate", func(_ *Options, server, _ map[string][]byte) { server["tls.crt"] = []byte("x") }, 0, []string{"server"}},
 		{"another name", func(o *Options, _, _ map[string][]byte) { o.Names = []string{"new"} }, 0, []string{"server"}},
 		{"the authority's key lost", func(_ *Options, server, _ map[string][]byte) { delete(server, "ca.key") }, 0, []string{"ca", "server", "client"}},
 		{"a key of another kind", func(_ *Options, server, _ map[string][]byte) { server["ca.key"] = server["tls.key"] }, 0, []string{"ca", "server", "client"}},
@@ -182,14 +182,14 @@ func TestWhatIsMadeAnew(t *testing.T) {
 				t.Errorf("changed: %v, want %v", got, c.want)
 			}
 			if c.change == nil && c.want == nil && updates(client) != writes {
-				t.Error("a Secret was written for nothing")
+				t.Error("a Secret was updated although nothing changed")
 			}
 		})
 	}
 }
 
-// alien is a client certificate of another authority.
-func alien(map[string][]byte) map[string][]byte {
+// foreignClientFiles returns a client certificate that is signed by a different CA.
+func foreignClientFiles(map[string][]byte) map[string][]byte {
 	ca, err := newAuthority(time.Now())
 	if err != nil {
 		panic(err)
@@ -205,7 +205,7 @@ func alien(map[string][]byte) map[string][]byte {
 	return files
 }
 
-// Somebody who writes in between doesn't stop it.
+// Ensure retries after an update conflict.
 func TestConflict(t *testing.T) {
 	o, client, _ := setup(t)
 	lost := 0
@@ -216,11 +216,11 @@ func TestConflict(t *testing.T) {
 		return true, nil, apierrors.NewConflict(corev1.Resource("secrets"), "server", errors.New("changed"))
 	})
 	if _, err := Ensure(t.Context(), o); err != nil || lost < 3 {
-		t.Errorf("error %v after %d", err, lost)
+		t.Errorf("Ensure = %v after %d updates, want success after two conflicts", err, lost)
 	}
 }
 
-// A cluster that has nothing yet is waited for, and no longer than ctx.
+// Run retries while the cluster denies access, until its context is canceled.
 func TestRunWaits(t *testing.T) {
 	o, client, _ := setup(t)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -232,12 +232,12 @@ func TestRunWaits(t *testing.T) {
 		return true, nil, apierrors.NewForbidden(corev1.Resource("secrets"), "server", errors.New("no"))
 	})
 	if err := Run(ctx, o); !errors.Is(err, context.Canceled) || tries < 2 {
-		t.Errorf("%v after %d tries", err, tries)
+		t.Errorf("Run = %v after %d attempts, want context.Canceled after at least 2", err, tries)
 	}
 	o.Dir = filepath.Join(o.Dir, "missing")
 	client.ReactionChain = client.ReactionChain[1:]
 	if err := Run(t.Context(), o); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("a directory that isn't there: %v", err)
+		t.Errorf("Run with a missing directory = %v, want ErrNotExist", err)
 	}
 }
 
@@ -245,7 +245,7 @@ func TestValidate(t *testing.T) {
 	err := Options{}.Validate()
 	for _, flag := range []string{"--namespace", "--server-secret", "--client-secret", "--names", "--dir"} {
 		if err == nil || !strings.Contains(err.Error(), flag) {
-			t.Errorf("%v lacks %s", err, flag)
+			t.Errorf("Validate = %v, want it to mention %s", err, flag)
 		}
 	}
 	o, _, _ := setup(t)
@@ -254,6 +254,6 @@ func TestValidate(t *testing.T) {
 	}
 	o.ClientSecret = o.ServerSecret
 	if err := o.Validate(); err == nil {
-		t.Error("one Secret for both was accepted")
+		t.Error("Validate accepted the same Secret for the server and the client")
 	}
 }

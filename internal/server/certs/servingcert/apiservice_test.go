@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Each group has an APIService of its own, and all trust the same authorities.
+// The same CA bundle is written to the APIService of each group.
 func TestEachGroupTrustsTheCertificate(t *testing.T) {
 	other := newAPIService(nil)
 	other.SetName("v1alpha1.hosting.socialweb.computer")
@@ -14,7 +14,7 @@ func TestEachGroupTrustsTheCertificate(t *testing.T) {
 	for _, want := range [][]string{{apiService, other.GetName()}, nil} {
 		now, err := r.get(t.Context())
 		if err != nil || len(now) != 2 {
-			t.Fatalf("%+v, %v", now, err)
+			t.Fatalf("get = %+v, %v; want 2 APIServices", now, err)
 		}
 		changed, err := r.put(t.Context(), now, []byte("authorities"))
 		if err != nil || !slices.Equal(changed, want) {

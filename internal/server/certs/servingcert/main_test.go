@@ -9,14 +9,14 @@ import (
 
 func TestMain(m *testing.M) { testleak.Main(m) }
 
-// epoch is when the tests begin.
+// epoch is the initial time of the tests' clocks.
 var epoch = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 
 const day = 24 * time.Hour
 
 var names = []string{"infra-apiserver.infra.svc", "infra-apiserver.infra.svc.cluster.local"}
 
-// mustPlan plans, and fails the test where that fails.
+// mustPlan calls plan, and fails the test on an error.
 func mustPlan(t *testing.T, s state, now time.Time, names []string, published bool) (state, []change) {
 	t.Helper()
 	next, changes, err := s.plan(now, names, published)
@@ -26,12 +26,12 @@ func mustPlan(t *testing.T, s state, now time.Time, names []string, published bo
 	return next, changes
 }
 
-// fresh is the state that a plan makes of nothing.
+// fresh returns the state that is planned for an empty Secret.
 func fresh(t *testing.T, now time.Time) state {
 	t.Helper()
 	s, changes := mustPlan(t, state{}, now, names, false)
 	if len(changes) != 2 || len(s.trusted) != 1 || s.leaf == nil {
-		t.Fatalf("of nothing: %v, %d authorities", changes, len(s.trusted))
+		t.Fatalf("plan for an empty Secret = %v with %d CAs, want one new CA and a leaf", changes, len(s.trusted))
 	}
 	return s
 }

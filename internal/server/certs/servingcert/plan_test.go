@@ -21,11 +21,11 @@ func TestPlan(t *testing.T) {
 		published bool
 		want      []change
 	}{
-		{"at once", 0, true, nil},
+		{"immediately", 0, true, nil},
 		{"before anything is due", leafLifetime - leafRenewal - time.Hour, true, nil},
 		{"the leaf is due", leafLifetime - leafRenewal + time.Hour, true, []change{issuedLeaf}},
-		{"due, and nobody knows the authority yet", leafLifetime - leafRenewal + time.Hour, false, nil},
-		{"expired, and nobody knows the authority yet", leafLifetime + time.Hour, false, []change{issuedLeaf}},
+		{"due, and the CA is not published", leafLifetime - leafRenewal + time.Hour, false, nil},
+		{"expired, and the CA is not published", leafLifetime + time.Hour, false, []change{issuedLeaf}},
 		{"by a clock that is behind", -time.Minute, true, nil},
 		{"a year later", 365 * day, true, []change{issuedLeaf}},
 		{"the authority is due", authorityLifetime - authorityRenewal + time.Hour, true, []change{addedAuthority, issuedLeaf}},
@@ -41,38 +41,37 @@ func TestPlan(t *testing.T) {
 	}
 }
 
-// A good leaf moves to a new authority only after that was trusted for a while.
+// A valid leaf is reissued by a new CA only after that CA has been trusted for the overlap period.
 func TestAuthorityOverlaps(t *testing.T) {
 	s := fresh(t, epoch)
 	now := epoch.Add(authorityLifetime - authorityRenewal - day)
-	s, _ = mustPlan(t, s, now, names, true) // a fresh leaf
+	s, _ = mustPlan(t, s, now, names, true) // This renews the leaf.
 	old := s.leaf
 	now = now.Add(day + time.Hour)
 	s, changes := mustPlan(t, s, now, names, true)
 	if diff := cmp.Diff([]change{addedAuthority}, changes); diff != "" || len(s.trusted) != 2 || s.leaf != old {
-		t.Fatalf("%s, %d authorities", diff, len(s.trusted))
+		t.Fatalf("got %d CAs, want 2 and an unchanged leaf; changes diff: %s", len(s.trusted), diff)
 	}
 	for _, published := range []bool{true, false} {
 		if _, changes := mustPlan(t, s, now.Add(overlap-time.Second), names, published); len(changes) > 0 {
-			t.Errorf("too early: %v", changes)
+			t.Errorf("changes during the overlap = %v, want none", changes)
 		}
 	}
 	if _, changes := mustPlan(t, s, now.Add(day), names, false); len(changes) > 0 {
-		t.Errorf("though nobody knows the authority: %v", changes)
+		t.Errorf("changes before the CA is published = %v, want none", changes)
 	}
 	moved, changes := mustPlan(t, s, now.Add(overlap+time.Second), names, true)
 	if diff := cmp.Diff([]change{issuedLeaf}, changes); diff != "" || !moved.leaf.SignedBy(s.signer.Cert) || len(moved.trusted) != 2 {
-		t.Errorf("%s, %d authorities", diff, len(moved.trusted))
+		t.Errorf("got %d CAs, want 2 and a leaf from the new CA; changes diff: %s", len(moved.trusted), diff)
 	}
 	if err := verify(moved, old, now.Add(overlap+time.Second)); err != nil {
-		t.Errorf("a replica that is late: %v", err)
+		t.Errorf("the old leaf is no longer trusted: %v", err)
 	}
 }
 
-// TestNobodyLosesTrust goes through twenty years, in steps of random length: no
-// leaf that hasn't expired ever lacks an authority in the bundle, and never is
-// there nothing to serve.
-func TestNobodyLosesTrust(t *testing.T) {
+// TestLeavesStayTrusted simulates twenty years in random steps. It checks that the bundle contains
+// the CA of every unexpired leaf, and that there is always a leaf to serve.
+func TestLeavesStayTrusted(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	random := rand.New(rand.NewPCG(seed, 0))
@@ -80,7 +79,7 @@ func TestNobodyLosesTrust(t *testing.T) {
 	leaves, authorities := []*certpair.Pair{s.leaf}, 1
 	for now.Before(epoch.Add(20 * 365 * day)) {
 		now = now.Add(time.Duration(random.Int64N(int64(40 * day))))
-		for range random.IntN(3) + 1 { // looks, minutes apart
+		for range random.IntN(3) + 1 { // Reconcile several times, a few minutes apart.
 			next, changes := mustPlan(t, s, now, names, random.IntN(4) > 0)
 			if slices.Contains(changes, addedAuthority) {
 				authorities++
@@ -89,8 +88,8 @@ func TestNobodyLosesTrust(t *testing.T) {
 				leaves = append(leaves, next.leaf)
 			}
 			s = next
-			if !canServe(s.leaf, now, names) { // until the next look it may expire
-				t.Fatalf("%s: nothing to serve", now)
+			if !canServe(s.leaf, now, names) { // Check now, because the leaf may expire before the next reconcile.
+				t.Fatalf("%s: no valid leaf to serve", now)
 			}
 			now = now.Add(overlap)
 		}
@@ -102,12 +101,12 @@ func TestNobodyLosesTrust(t *testing.T) {
 		}
 	}
 	if authorities < 10 || authorities > 20 {
-		t.Errorf("%d authorities in twenty years", authorities)
+		t.Errorf("%d CAs in twenty years, want 10 to 20", authorities)
 	}
 }
 
-// Names are added to a good leaf, so that replicas with different flags don't take
-// turns; the next renewal drops what nobody asks for.
+// New names are added to those of a valid leaf, so that replicas with different flags do not
+// overwrite each other. The next renewal drops the names that are no longer configured.
 func TestNames(t *testing.T) {
 	s := fresh(t, epoch)
 	other := []string{"other.infra.svc"}
@@ -116,10 +115,10 @@ func TestNames(t *testing.T) {
 		t.Fatal(diff)
 	}
 	if !canServe(both.leaf, epoch.Add(time.Hour), append(other, names...)) {
-		t.Errorf("names %v", both.leaf.Cert.DNSNames)
+		t.Errorf("DNS names = %v, want the names of both replicas", both.leaf.Cert.DNSNames)
 	}
 	if _, changes := mustPlan(t, both, epoch.Add(2*time.Hour), names, true); len(changes) > 0 {
-		t.Errorf("the first replica again: %v", changes)
+		t.Errorf("changes by the first replica = %v, want none", changes)
 	}
 	renewed, _ := mustPlan(t, both, epoch.Add(leafLifetime-leafRenewal+2*time.Hour), other, true)
 	if diff := cmp.Diff(other, renewed.leaf.Cert.DNSNames); diff != "" {
@@ -127,14 +126,14 @@ func TestNames(t *testing.T) {
 	}
 }
 
-// What is broken is made anew, and what is trusted stays so.
+// Invalid entries in the Secret are regenerated, and trusted CAs stay in the bundle.
 func TestBrokenSecret(t *testing.T) {
 	good := &corev1.Secret{Data: map[string][]byte{"theirs": []byte("x")}}
 	if err := fresh(t, epoch).encodeInto(good); err != nil {
 		t.Fatal(err)
 	}
 	if _, changes := mustPlan(t, decode(good), epoch, names, true); len(changes) > 0 || string(good.Data["theirs"]) != "x" {
-		t.Fatalf("a good one: %v", changes)
+		t.Fatalf("changes to a valid Secret = %v, want none and other keys preserved", changes)
 	}
 	stranger := &corev1.Secret{}
 	if err := fresh(t, epoch).encodeInto(stranger); err != nil {
@@ -149,9 +148,9 @@ func TestBrokenSecret(t *testing.T) {
 	}{
 		{"no leaf", LeafCert, nil, []change{issuedLeaf}, 1},
 		{"half a leaf", LeafCert, good.Data[LeafCert][:40], []change{issuedLeaf}, 1},
-		{"another's leaf key", LeafKey, stranger.Data[LeafKey], []change{issuedLeaf}, 1},
+		{"mismatched leaf key", LeafKey, stranger.Data[LeafKey], []change{issuedLeaf}, 1},
 		{"no authority key", AuthorityKey, nil, []change{addedAuthority}, 2},
-		{"another's authority key", AuthorityKey, stranger.Data[AuthorityKey], []change{addedAuthority}, 2},
+		{"mismatched authority key", AuthorityKey, stranger.Data[AuthorityKey], []change{addedAuthority}, 2},
 		{"no authority", Bundle, nil, []change{addedAuthority, issuedLeaf}, 1},
 		{"another authority", Bundle, stranger.Data[Bundle], []change{addedAuthority, issuedLeaf}, 2},
 	} {
@@ -159,7 +158,7 @@ func TestBrokenSecret(t *testing.T) {
 		secret.Data[c.key] = c.value
 		next, changes := mustPlan(t, decode(secret), epoch, names, true)
 		if diff := cmp.Diff(c.want, changes); diff != "" || len(next.trusted) != c.authorities {
-			t.Errorf("%s: %s, %d authorities", c.name, diff, len(next.trusted))
+			t.Errorf("%s: got %d CAs, want %d; changes diff: %s", c.name, len(next.trusted), c.authorities, diff)
 		}
 		if err := verify(next, next.leaf, epoch); err != nil {
 			t.Errorf("%s: %v", c.name, err)
@@ -171,11 +170,11 @@ func TestBrokenSecret(t *testing.T) {
 		s, _ = mustPlan(t, s, epoch, names, true)
 	}
 	if len(s.trusted) != maxTrusted {
-		t.Errorf("%d authorities", len(s.trusted))
+		t.Errorf("got %d CAs, want %d", len(s.trusted), maxTrusted)
 	}
 }
 
-// verify tells whether a client that trusts the bundle of s accepts leaf.
+// verify returns an error unless a client that trusts the bundle of s accepts leaf.
 func verify(s state, leaf *certpair.Pair, now time.Time) error {
 	roots := x509.NewCertPool()
 	for _, ca := range s.trusted {

@@ -29,14 +29,14 @@ import (
 
 const apiService = "v1alpha1.socialweb.computer"
 
-// cluster is a fake one with an APIService, in which a write loses to a faster one.
+// cluster is a fake cluster that enforces resourceVersion conflicts on Secrets.
 type cluster struct {
 	client  *fake.Clientset
 	dynamic *dynamicfake.FakeDynamicClient
 	clock   *testingclock.FakeClock
 	patches atomic.Int64
-	watched chan struct{} // closed once somebody watches Secrets
-	mu      sync.Mutex    // guards writes, one at a time
+	watched chan struct{} // closed once a watch on Secrets has started
+	mu      sync.Mutex    // serializes writes
 	version int
 }
 
@@ -54,7 +54,7 @@ func newCluster(t *testing.T, apiServices ...runtime.Object) *cluster {
 		if _, updating := action.(clienttesting.UpdateActionImpl); updating {
 			now, err := c.client.Tracker().Get(action.GetResource(), secret.Namespace, secret.Name)
 			if err == nil && now.(*corev1.Secret).ResourceVersion != secret.ResourceVersion {
-				return true, nil, apierrors.NewConflict(action.GetResource().GroupResource(), secret.Name, errors.New("others were faster"))
+				return true, nil, apierrors.NewConflict(action.GetResource().GroupResource(), secret.Name, errors.New("the object has been modified"))
 			}
 		}
 		c.version++
@@ -82,9 +82,9 @@ func newCluster(t *testing.T, apiServices ...runtime.Object) *cluster {
 	return c
 }
 
-// known waits until the Secret is watched, and lets whoever watches know it: unlike a
-// server, the fake tells nothing of what happened between a list and the watch after it.
-func (c *cluster) known(t *testing.T) {
+// syncWatch waits for the watch on the Secret, and then updates the Secret so that the informer
+// sees it. Unlike a real server, the fake loses events between a list and the following watch.
+func (c *cluster) syncWatch(t *testing.T) {
 	t.Helper()
 	<-c.watched
 	s := c.secret(t).DeepCopy()
@@ -94,7 +94,8 @@ func (c *cluster) known(t *testing.T) {
 	}
 }
 
-// newAPIService is one of a Service, unless its labels say that it is of CRDs.
+// newAPIService returns an APIService that refers to a Service. Labels can mark it as belonging to
+// CRDs.
 func newAPIService(labels map[string]string) *unstructured.Unstructured {
 	u := &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService",
@@ -105,7 +106,7 @@ func newAPIService(labels map[string]string) *unstructured.Unstructured {
 	return u
 }
 
-// replica runs a Rotator until the test, or the returned function, ends it.
+// replica runs a Rotator until stop is called or the test ends.
 func (c *cluster) replica(t *testing.T) (r *Rotator, stop func()) {
 	t.Helper()
 	r, err := New(Config{
@@ -146,7 +147,7 @@ func (c *cluster) bundle(t *testing.T) string {
 	return string(b)
 }
 
-// settled waits until every replica serves what the Secret holds, differs from
+// settled waits until every replica serves the Secret's certificate, that certificate differs from
 // before, and the APIService trusts it.
 func (c *cluster) settled(t *testing.T, before string, replicas ...*Rotator) (served string) {
 	t.Helper()
@@ -157,8 +158,8 @@ func (c *cluster) settled(t *testing.T, before string, replicas ...*Rotator) (se
 	return served
 }
 
-// renewed lets d go by, and then time, until it is settled: a replica that was looking
-// just then looks again a while later.
+// renewed advances the clock by d, and keeps advancing it until the replicas have settled. A
+// replica that was reconciling during the first step needs its next timer to fire.
 func (c *cluster) renewed(t *testing.T, before string, d time.Duration, replicas ...*Rotator) (served string) {
 	t.Helper()
 	c.pass(t, d, len(replicas))
@@ -171,7 +172,7 @@ func (c *cluster) renewed(t *testing.T, before string, d time.Duration, replicas
 	return served
 }
 
-// served is what settled waits for; false: not yet.
+// served returns the Secret's certificate, and whether the conditions of settled are met.
 func (c *cluster) served(t *testing.T, before string, replicas []*Rotator) (string, bool) {
 	t.Helper()
 	s, err := c.client.CoreV1().Secrets("infra").Get(t.Context(), "serving", metav1.GetOptions{})
@@ -189,20 +190,20 @@ func eventually(t *testing.T, ok func() bool) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); !ok(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatal("it didn't come")
+			t.Fatal("timed out waiting for the condition")
 		}
 	}
 }
 
-// pass lets time go by, for loops that wait.
+// pass advances the clock by d once the given number of timers are waiting.
 func (c *cluster) pass(t *testing.T, d time.Duration, waiting int) {
 	t.Helper()
 	eventually(t, func() bool { return c.clock.Waiters() >= waiting })
 	c.clock.Step(d)
 }
 
-// Replicas that start at once share one certificate, and one renews it for all; the
-// APIService is written only when it differs.
+// Replicas that start together share one certificate, and one of them renews it for all. The
+// APIService is patched only when its bundle changes.
 func TestReplicasShareOneSecret(t *testing.T) {
 	c := newCluster(t, newAPIService(nil))
 	var replicas []*Rotator
@@ -212,7 +213,7 @@ func TestReplicasShareOneSecret(t *testing.T) {
 	}
 	first := c.settled(t, "", replicas...)
 	if n := c.patches.Load(); n < 1 || n > 3 {
-		t.Errorf("the APIService was written %d times", n)
+		t.Errorf("the APIService was patched %d times, want 1 to 3", n)
 	}
 	n := c.patches.Load()
 	second := c.renewed(t, first, leafLifetime-leafRenewal+day, replicas...)
@@ -221,13 +222,12 @@ func TestReplicasShareOneSecret(t *testing.T) {
 	}
 	third := c.renewed(t, second, authorityLifetime, replicas...)
 	if len(decode(c.secret(t)).trusted) != 1 || third == first {
-		t.Error("an authority that expired is trusted")
+		t.Error("the expired CA is still trusted, or its leaf is still served")
 	}
 }
 
-// A bundle that somebody reset comes back, and so does a Secret that somebody
-// deleted, with another authority.
-func TestPutBack(t *testing.T) {
+// A caBundle that was reset is restored. A deleted Secret is recreated with a new CA.
+func TestBundleAndSecretAreRestored(t *testing.T) {
 	c := newCluster(t, newAPIService(nil))
 	r, _ := c.replica(t)
 	first := c.settled(t, "", r)
@@ -236,15 +236,15 @@ func TestPutBack(t *testing.T) {
 	}
 	c.pass(t, resyncInterval, 1)
 	c.settled(t, "", r)
-	c.known(t)
+	c.syncWatch(t)
 	if err := c.client.CoreV1().Secrets("infra").Delete(t.Context(), "serving", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	c.settled(t, first, r) // woken by the watch
+	c.settled(t, first, r) // The watch triggers this reconcile.
 }
 
-// While the APIService can't be written, nobody serves what nobody trusts, but
-// where there is nothing else.
+// While the APIService cannot be patched, a replica switches to an untrusted certificate only if it
+// has no other.
 func TestTrustComesFirst(t *testing.T) {
 	c := newCluster(t, newAPIService(nil))
 	var forbidden atomic.Bool
@@ -258,21 +258,21 @@ func TestTrustComesFirst(t *testing.T) {
 	first := c.settled(t, "", r)
 	forbidden.Store(true)
 	stop()
-	// Another replica lost the Secret and could not tell whom to trust either.
+	// Deleting the Secret forces a new CA, which cannot be published.
 	if err := c.client.CoreV1().Secrets("infra").Delete(t.Context(), "serving", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	r.ready.Store(new(error))
 	if err := r.reconcile(t.Context()); !apierrors.IsForbidden(err) {
-		t.Errorf("looked: %v", err)
+		t.Errorf("reconcile = %v, want Forbidden", err)
 	}
 	if cert, _ := r.CurrentCertKeyContent(); string(cert) != first {
-		t.Error("serves what nobody trusts")
+		t.Error("the replica switched to an untrusted certificate")
 	}
 	late, _ := c.replica(t)
 	eventually(t, func() bool { return late.Ready() == nil })
 	if cert, _ := late.CurrentCertKeyContent(); !bytes.Equal(cert, c.secret(t).Data[LeafCert]) {
-		t.Error("a replica that had nothing doesn't serve what there is")
+		t.Error("a new replica does not serve the Secret's certificate")
 	}
 	forbidden.Store(false)
 	if err := r.reconcile(t.Context()); err != nil {
@@ -281,11 +281,11 @@ func TestTrustComesFirst(t *testing.T) {
 	c.settled(t, first, r, late)
 }
 
-// What is of CRDs isn't touched; without an APIService there is nothing to write.
-func TestOthersAPIService(t *testing.T) {
+// The Rotator patches nothing if the APIService belongs to CRDs or does not exist.
+func TestForeignAPIServiceIsNotPatched(t *testing.T) {
 	for name, objects := range map[string][]runtime.Object{
-		"of CRDs": {newAPIService(map[string]string{automanaged: "true"})},
-		"none":    nil,
+		"served by CRDs": {newAPIService(map[string]string{automanaged: "true"})},
+		"none":           nil,
 	} {
 		c := newCluster(t, objects...)
 		r, stop := c.replica(t)
@@ -293,12 +293,13 @@ func TestOthersAPIService(t *testing.T) {
 		stop()
 		err := r.reconcile(t.Context())
 		if crds := len(objects) > 0; errors.Is(err, errServedByCRDs) != crds || (err != nil) != crds || c.patches.Load() != 0 {
-			t.Errorf("%s: %v, %d patches", name, err, c.patches.Load())
+			t.Errorf("%s: reconcile = %v with %d patches, want no patches and an error only for CRDs", name, err, c.patches.Load())
 		}
 	}
 }
 
-// Until the Secret can be read there is something to serve, and Ready says why.
+// Until the Secret can be read, the Rotator serves a temporary certificate and Ready returns the
+// read error.
 func TestBeforeTheClusterAnswers(t *testing.T) {
 	c := newCluster(t, newAPIService(nil))
 	var down atomic.Bool
@@ -308,7 +309,7 @@ func TestBeforeTheClusterAnswers(t *testing.T) {
 	})
 	r, _ := c.replica(t)
 	if cert, key := r.CurrentCertKeyContent(); certpair.Parse(cert, key) == nil || r.Ready() == nil {
-		t.Errorf("nothing to serve, or ready: %v", r.Ready())
+		t.Errorf("Ready = %v, want an error and a temporary certificate", r.Ready())
 	}
 	eventually(t, func() bool { return r.Ready().Error() == "secret infra/serving: connection refused" })
 	down.Store(false)

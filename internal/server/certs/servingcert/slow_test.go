@@ -14,9 +14,9 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 )
 
-// A replica that another overtakes between any two of its reads doesn't put old
-// authorities back into the caBundle, and trusts the new ones after one look.
-func TestSlowReplicaPutsNothingBack(t *testing.T) {
+// If another replica rotates the CA between any two reads of a slow replica, the slow replica does
+// not restore the old CAs. After one reconcile, the caBundle contains the new CAs.
+func TestSlowReplicaDoesNotRestoreOldCAs(t *testing.T) {
 	old := fresh(t, epoch)
 	lost := old
 	lost.signer = nil
@@ -30,7 +30,7 @@ func TestSlowReplicaPutsNothingBack(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		// Somebody reset the bundle: the slow replica has something to write.
+		// Start with an empty caBundle, so that the slow replica has to patch it.
 		secret, service := stored(t, old, "1"), newAPIService(nil)
 		service.SetResourceVersion("1")
 		if err := c.client.Tracker().Add(secret); err != nil {
@@ -54,7 +54,7 @@ func TestSlowReplicaPutsNothingBack(t *testing.T) {
 				return true, nil, err
 			}
 			if patch.GetResourceVersion() != service.GetResourceVersion() {
-				return true, nil, apierrors.NewConflict(APIServices.GroupResource(), apiService, errors.New("others were faster"))
+				return true, nil, apierrors.NewConflict(APIServices.GroupResource(), apiService, errors.New("the object has been modified"))
 			}
 			service = service.DeepCopy()
 			service.SetResourceVersion("3")
@@ -69,12 +69,12 @@ func TestSlowReplicaPutsNothingBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		if c.bundle(t) != string(want) {
-			t.Errorf("overtaken after read %d: the old authorities are back", overtaken)
+			t.Errorf("overtaken after read %d: the caBundle does not contain the new CAs", overtaken)
 		}
 	}
 }
 
-// stored is a Secret that holds s.
+// stored returns a Secret that contains s.
 func stored(t *testing.T, s state, version string) *corev1.Secret {
 	t.Helper()
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "infra", Name: "serving", ResourceVersion: version}, Type: corev1.SecretTypeTLS}
@@ -84,7 +84,7 @@ func stored(t *testing.T, s state, version string) *corev1.Secret {
 	return secret
 }
 
-// trusting is an APIService that trusts the authorities of s.
+// trusting returns an APIService that trusts the CAs of s.
 func trusting(t *testing.T, s state, version string) *unstructured.Unstructured {
 	t.Helper()
 	bundle, err := s.bundle()
