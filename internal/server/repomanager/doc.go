@@ -9,7 +9,7 @@
 //   - resolve.go, connect.go, auth.go, sources.go: connecting to an account
 //   - permit.go: restricting where a password is sent
 //   - status.go: conditions, and throttling of status updates
-//   - use.go: deletion protection for an AtprotoRepo that is in use
+//   - inuse.go: deletion protection for an AtprotoRepo that is in use
 //   - collectionkind.go, collectionmirror.go, collections.go: collections, and which one serves a
 //     repository's records
 //   - collectionstatus.go, collectiondelete.go: collection status and deletion
