@@ -50,7 +50,7 @@ echo '127.0.0.1 localhost' >root/etc/hosts
 echo LANG=C.UTF-8 >root/etc/locale.conf
 truncate -s 0 root/etc/{resolv.conf,machine-id,apt/sources.list}
 rm -f root/etc/ssh/ssh_host_*
-# An emulated machine takes long to generate RSA keys. ifupdown is installed, but only tests start it.
+# Generating RSA keys is slow on an emulated machine. ifupdown is installed, but only tests start it.
 cat >root/etc/cloud/cloud.cfg.d/99-test.cfg <<'END'
 datasource_list: [NoCloud, None]
 ssh_genkeytypes: [ed25519]

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Fails if a module that the gate builds uses another version of a dependency than the main module.
-# One different library below Kubernetes makes Go compile all of Kubernetes a second time.
+# Fails if a module that the gate builds and the main module require different versions of a dependency.
+# A different version of one library that Kubernetes imports makes Go compile all of Kubernetes a second time.
 #
 # The other modules are exempt. hack/tools and hack/nfpm do not import Kubernetes, and Prometheus, containerd
-# and KubeVirt each require their own versions of it and of the libraries below it.
+# and KubeVirt each require their own versions of Kubernetes and of its dependencies.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 

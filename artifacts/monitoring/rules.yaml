@@ -1,5 +1,5 @@
-# Alert rules for Prometheus. prometheusrule.yaml holds the same for the Prometheus
-# Operator and is written from this file: cd hack/monitoring && go test ./... -update
+# Alert rules for Prometheus. prometheusrule.yaml contains the same rules for the Prometheus
+# Operator. To regenerate it from this file, run: cd hack/monitoring && go test ./... -update
 groups:
 - name: infra-apiserver
   rules:

@@ -10,8 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/socialweb"
 )
 
-// maxRecord bounds a string and a byte string in a record, in bytes: no PDS takes
-// a larger record.
+// maxRecord is the maximum size in bytes of a string or a byte string in a record. No PDS accepts a
+// larger record.
 const maxRecord = 1_000_000
 
 func main() {

@@ -13,7 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/hack/deploy/image"
 )
 
-// buildImage builds the programs for each platform and the image of them.
+// buildImage builds the binaries for each platform, and the image that contains them.
 func buildImage(ctx context.Context, args []string) error {
 	flags := flag.NewFlagSet("deploy image", flag.ContinueOnError)
 	module := flags.String("module", ".", "directory of the server's module")
@@ -36,13 +36,13 @@ func buildImage(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.RemoveAll(dir) }() // what is left harms nobody
+	defer func() { _ = os.RemoveAll(dir) }() // leftover files are harmless
 	for arch := range strings.SplitSeq(*architectures, ",") {
 		fmt.Fprintf(os.Stderr, "building for linux/%s; the first build also compiles all dependencies\n", arch)
 		o.Programs[arch] = filepath.Join(dir, arch)
-		// No path of this machine is in a program, so that any machine builds the
-		// same ones.
-		//nolint:gosec // the flags are those of whoever builds
+		// -trimpath removes local paths from the binaries, so that every machine builds identical
+		// ones.
+		//nolint:gosec // the user who runs the build supplies the flags
 		cmd := exec.CommandContext(ctx, "go", append([]string{"build", "-trimpath", "-buildvcs=false", "-ldflags", *ldflags, "-o", o.Programs[arch] + "/"}, packages()...)...)
 		cmd.Dir, cmd.Stdout, cmd.Stderr = *module, os.Stdout, os.Stderr
 		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH="+arch, "GOAMD64=v1", "GOARM64=v8.0", "GOFLAGS=")
@@ -53,7 +53,7 @@ func buildImage(ctx context.Context, args []string) error {
 	return write(*out, o)
 }
 
-// write the image to a directory, and say what it is.
+// write writes the image to a directory, and prints its name and digest.
 func write(out string, o image.Options) error {
 	digest, err := image.Write(out, o)
 	if err != nil {
@@ -63,7 +63,7 @@ func write(out string, o image.Options) error {
 	return nil
 }
 
-// packages of the image's programs.
+// packages returns the Go packages of the image's programs.
 func packages() []string {
 	out := make([]string, len(image.Programs))
 	for i, name := range image.Programs {

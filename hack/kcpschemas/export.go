@@ -12,16 +12,16 @@ const exportComment = `# A workspace binds this export to use the kinds. kcp doe
 # forwards each request to the server that the InfraEndpointSlice names.
 `
 
-// apiExport of all kinds.
+// apiExport returns the APIExport that lists all kinds.
 func apiExport(schemas []*apisv1alpha1.APIResourceSchema) *apisv1alpha2.APIExport {
 	e := &apisv1alpha2.APIExport{
 		TypeMeta:   metav1.TypeMeta{APIVersion: apisv1alpha2.SchemeGroupVersion.String(), Kind: "APIExport"},
 		ObjectMeta: metav1.ObjectMeta{Name: "computecontracts", Labels: labels()},
 		Spec: apisv1alpha2.APIExportSpec{
-			// What tenants may do is in maximal-permission-policy.yaml.
+			// maximal-permission-policy.yaml defines what tenants may do.
 			MaximalPermissionPolicy: &apisv1alpha2.MaximalPermissionPolicy{Local: &apisv1alpha2.LocalAPIExportPolicy{}},
-			// Credentials of the accounts of a workspace. It accepts the claim for those
-			// of its Secrets that it labels.
+			// The server reads account credentials from a workspace's Secrets. The workspace
+			// accepts this claim only for the Secrets that have the label.
 			PermissionClaims: []apisv1alpha2.PermissionClaim{{
 				GroupResource: apisv1alpha2.GroupResource{Resource: "secrets"},
 				Verbs:         []string{"get"},

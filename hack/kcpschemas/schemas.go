@@ -24,14 +24,14 @@ import (
 
 const refPrefix = "#/definitions/"
 
-// shortNames by kind. A kind without one is an error: it was forgotten here.
+// shortNames maps each kind to its short name. Generation fails for a kind that is missing here.
 var shortNames = map[string]string{
 	"AtprotoRepo": v1alpha1.ShortNameAtprotoRepo, "ComputeContract": v1alpha1.ShortNameComputeContract,
 	"Infra": v1alpha1.ShortNameInfra, "EphemeralInfra": v1alpha1.ShortNameEphemeralInfra,
 	"InfraCollection": v1alpha1.ShortNameInfraCollection, "EphemeralInfraCollection": v1alpha1.ShortNameEphemeralInfraCollection,
 }
 
-// generate is every file, by its path below artifacts/kcp.
+// generate returns the content of every generated file by its path below artifacts/kcp.
 func generate() (map[string][]byte, error) {
 	schemas, err := apiResourceSchemas()
 	if err != nil {
@@ -47,7 +47,7 @@ func generate() (map[string][]byte, error) {
 	return files, err
 }
 
-// file is an object as YAML, without the empty status and the time that it never had.
+// file returns an object as YAML, without its empty status and creation timestamp.
 func file(comment string, obj runtime.Object) ([]byte, error) {
 	content, err := runtime.DefaultUnstructuredConverter.ToUnstructured(obj)
 	if err != nil {
@@ -62,8 +62,8 @@ func file(comment string, obj runtime.Object) ([]byte, error) {
 	return append([]byte(header+comment), text...), err
 }
 
-// completeClaims names the core group where a claim is of it: the group is a key of the
-// claims, and an apply needs every key.
+// completeClaims sets the group to "" in permission claims for the core group. The group is a merge
+// key of the list of claims, and server-side apply requires every key.
 func completeClaims(content map[string]any) error {
 	claims, found, err := unstructured.NestedSlice(content, "spec", "permissionClaims")
 	if err != nil || !found {
@@ -77,7 +77,7 @@ func completeClaims(content map[string]any) error {
 	return unstructured.SetNestedSlice(content, claims, "spec", "permissionClaims")
 }
 
-// apiResourceSchemas of all kinds, in the order of their names.
+// apiResourceSchemas returns the schemas of all kinds, sorted by name.
 func apiResourceSchemas() ([]*apisv1alpha1.APIResourceSchema, error) {
 	scheme := runtime.NewScheme()
 	if err := v1alpha1.AddToScheme(scheme); err != nil {
@@ -87,7 +87,7 @@ func apiResourceSchemas() ([]*apisv1alpha1.APIResourceSchema, error) {
 	var out []*apisv1alpha1.APIResourceSchema
 	known := scheme.KnownTypes(v1alpha1.SchemeGroupVersion)
 	for kind, typ := range known {
-		if _, ok := known[kind+"List"]; !ok { // a list, options, or what a subresource takes
+		if _, ok := known[kind+"List"]; !ok { // Skip lists, options and the request types of subresources.
 			continue
 		}
 		obj := reflect.New(typ).Interface()
@@ -107,8 +107,8 @@ func apiResourceSchemas() ([]*apisv1alpha1.APIResourceSchema, error) {
 	return out, nil
 }
 
-// apiResourceSchema of a kind. Its spec can't be changed in a workspace, so a digest
-// of it is in the name: what differs is another object.
+// apiResourceSchema returns the schema of a kind. The spec of an APIResourceSchema is immutable, so
+// the name contains a digest of the spec, and a changed spec becomes a new object.
 func apiResourceSchema(d definitions, kind, model string) (*apisv1alpha1.APIResourceSchema, error) {
 	short, ok := shortNames[kind]
 	if !ok {
@@ -148,7 +148,7 @@ func apiResourceSchema(d definitions, kind, model string) (*apisv1alpha1.APIReso
 	return s, nil
 }
 
-// labels of all that is ours in the provider workspace.
+// labels returns the labels of all objects that this project creates in the provider workspace.
 func labels() map[string]string {
 	return map[string]string{"app.kubernetes.io/name": "infra-apiserver"}
 }

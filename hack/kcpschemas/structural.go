@@ -15,11 +15,11 @@ import (
 	"k8s.io/kube-openapi/pkg/validation/spec"
 )
 
-// kept are the extensions that a structural schema knows. The others tell strategic
-// merge patches and clients what no custom resource has.
+// kept lists the extensions that a structural schema supports. The other extensions, such as those
+// for strategic merge patches, do not apply to custom resources.
 var kept = []string{"x-kubernetes-list-type", "x-kubernetes-list-map-keys", "x-kubernetes-map-type"}
 
-// quantityPattern is what a resource.Quantity looks like as a string.
+// quantityPattern matches the string form of a resource.Quantity.
 const quantityPattern = `^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$`
 
 var objectMeta = metav1.ObjectMeta{}.OpenAPIModelName()
@@ -27,7 +27,7 @@ var objectMeta = metav1.ObjectMeta{}.OpenAPIModelName()
 // definitions are the OpenAPI definitions of the types, by model name.
 type definitions map[string]common.OpenAPIDefinition
 
-// structural is the schema of a model with all that it refers to in place.
+// structural returns the schema of a model with all references inlined.
 func (d definitions) structural(model string) (*apiextensionsv1.JSONSchemaProps, error) {
 	switch model {
 	case objectMeta: // apiextensions fills it in
@@ -49,13 +49,13 @@ func (d definitions) structural(model string) (*apiextensionsv1.JSONSchemaProps,
 	return out, nil
 }
 
-// convert one schema. Whatever it has that would be lost is an error.
+// convert converts one schema. It returns an error if the conversion would lose a field.
 func (d definitions) convert(in *spec.Schema) (*apiextensionsv1.JSONSchemaProps, error) {
 	out := &apiextensionsv1.JSONSchemaProps{}
 	if ref := strings.TrimPrefix(in.Ref.String(), refPrefix); ref != "" {
 		var err error
 		if out, err = d.structural(ref); err != nil || ref == objectMeta {
-			return out, err // which nothing may be added to, not even a description
+			return out, err // The schema of ObjectMeta must not have anything else, not even a description.
 		}
 	}
 	if in.Description != "" {
@@ -73,7 +73,7 @@ func (d definitions) convert(in *spec.Schema) (*apiextensionsv1.JSONSchemaProps,
 	return out, unknown(in)
 }
 
-// shape of a schema: its type and what is inside.
+// shape converts a schema's type, required fields, enum, properties, items and map values.
 func (d definitions) shape(in *spec.Schema, out *apiextensionsv1.JSONSchemaProps) error {
 	if len(in.Type) > 1 {
 		return fmt.Errorf("types %v", in.Type)
@@ -119,7 +119,7 @@ func (d definitions) shape(in *spec.Schema, out *apiextensionsv1.JSONSchemaProps
 	return nil
 }
 
-// extensions that a structural schema has fields for.
+// extensions copies the extensions that a structural schema supports.
 func extensions(in spec.Extensions, out *apiextensionsv1.JSONSchemaProps) error {
 	known := map[string]any{}
 	for _, name := range kept {
@@ -134,9 +134,9 @@ func extensions(in spec.Extensions, out *apiextensionsv1.JSONSchemaProps) error 
 	return json.Unmarshal(raw, out)
 }
 
-// setDefault keeps a default that the type's author wrote. The generator of the
-// definitions gives every field without a pointer the zero value, which says nothing,
-// and which a schema with required fields would refuse.
+// setDefault copies a default that the type's author specified. It skips zero values, which the
+// OpenAPI generator sets as the default of every non-pointer field. Such a default is meaningless,
+// and invalid for a schema with required fields.
 func setDefault(value any, out *apiextensionsv1.JSONSchemaProps) error {
 	if value == nil || reflect.ValueOf(value).IsZero() {
 		return nil
@@ -152,7 +152,7 @@ func setDefault(value any, out *apiextensionsv1.JSONSchemaProps) error {
 	return nil
 }
 
-// unknown is an error where a schema has what convert doesn't look at.
+// unknown returns an error if a schema has fields that convert does not handle.
 func unknown(in *spec.Schema) error {
 	rest := *in
 	rest.Ref = spec.Ref{}

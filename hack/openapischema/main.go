@@ -31,8 +31,8 @@ func main() {
 	}
 }
 
-// schemaOf is the definition's OpenAPI v2 schema: some types carry one beside
-// that of v3.
+// schemaOf returns the OpenAPI v2 schema of a definition. Some types have a v2 schema in addition
+// to their v3 schema.
 func schemaOf(def common.OpenAPIDefinition) spec.Schema {
 	if v2, ok := def.Schema.Extensions[common.ExtensionV2Schema].(spec.Schema); ok {
 		return v2

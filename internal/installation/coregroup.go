@@ -8,9 +8,9 @@ import (
 	genericapiserver "k8s.io/apiserver/pkg/server"
 )
 
-// serveCoreGroup tells that there is a core group, v1, which has nothing but the kind List. A file of several
-// objects, as `kubectl get -o yaml` writes it, is a List of that group, and kubectl applies none
-// whose group it doesn't find. In a cluster kube-apiserver has it.
+// serveCoreGroup serves discovery for a core group, v1, that contains only the kind List. The
+// output of `kubectl get -o yaml` for several objects is a v1 List, and kubectl refuses to apply it
+// unless discovery lists that group. In a cluster, kube-apiserver serves the group.
 func serveCoreGroup(s *genericapiserver.GenericAPIServer) {
 	for path, answer := range map[string]any{
 		"/api": &metav1.APIVersions{TypeMeta: metav1.TypeMeta{Kind: "APIVersions"}, Versions: []string{"v1"}},

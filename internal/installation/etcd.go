@@ -15,15 +15,15 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// maxSocketPath is what fits into sockaddr_un on every system we run on, with
-// room for etcd's own suffixes.
+// maxSocketPath is the longest socket path that fits into sockaddr_un on every supported system,
+// including the suffixes that etcd adds.
 const maxSocketPath = 90
 
-// Etcd is a running single-member etcd that listens on unix sockets alone, so
-// that only this user can reach it.
+// Etcd is a running single-member etcd. It listens only on Unix sockets, so that only the current
+// user can reach it.
 type Etcd struct {
 	server *embed.Etcd
-	// socketDir is removed at Close where it lies outside the data directory.
+	// socketDir is set if the sockets are outside the data directory. Close removes it.
 	socketDir string
 	endpoint  string
 }
@@ -77,16 +77,16 @@ func etcdConfig(dir string, client, peer url.URL) *embed.Config {
 	cfg.ListenPeerUrls = []url.URL{peer}
 	cfg.AdvertisePeerUrls = []url.URL{peer}
 	cfg.InitialCluster = cfg.InitialClusterFromName(cfg.Name)
-	// The only member elects itself: a short term makes the start fast and can
-	// cost nothing.
+	// A short election timeout speeds up the start. It is safe because there is only one member.
 	cfg.TickMs, cfg.ElectionMs = 10, 100
-	// Bookmarks of a resource that nobody writes to follow what etcd tells about
-	// its revision.
+	// Watch bookmarks for a resource without writes advance only when etcd sends a progress
+	// notification.
 	cfg.WatchProgressNotifyInterval = 5 * time.Second
 	return cfg
 }
 
-// Endpoint is what --etcd-servers takes: unix:///…/client.sock. "": there is no etcd.
+// Endpoint returns the address for --etcd-servers, such as unix:///…/client.sock. It returns "" if
+// e is nil.
 func (e *Etcd) Endpoint() string {
 	if e == nil {
 		return ""
@@ -94,11 +94,10 @@ func (e *Etcd) Endpoint() string {
 	return e.endpoint
 }
 
-// Client makes a client that calls the server in this process. It is closed
-// before the server is.
+// Client returns an in-process client. The caller must close it before closing the server.
 func (e *Etcd) Client() *clientv3.Client { return v3client.New(e.server.Server) }
 
-// Close ends the server and waits for it. It may be called more than once.
+// Close stops the server and waits until it has stopped. It may be called more than once.
 func (e *Etcd) Close() error {
 	if e == nil {
 		return nil

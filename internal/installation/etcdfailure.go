@@ -18,7 +18,7 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// maxEtcdLog is the size in bytes at which etcd.log starts over.
+// maxEtcdLog is the size in bytes at which etcd.log is truncated.
 const maxEtcdLog = 8 << 20
 
 // EtcdDatabase returns the path of the database file of the etcd in dir.

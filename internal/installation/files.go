@@ -12,8 +12,9 @@ import (
 	"socialweb.computer/infra-apiserver/internal/util/atomicfile"
 )
 
-// WritePrivate atomically writes a file that only this user can read, and creates its directory. It leaves such a
-// file alone if the content is the same, so that a start requires no free space.
+// WritePrivate atomically writes a file that only the current user can read, and creates its
+// directory. It skips the write if the file already has that mode and content, so that starting
+// requires no free disk space.
 func WritePrivate(path string, content []byte) error {
 	if info, err := os.Lstat(path); err == nil && info.Mode() == 0o600 {
 		if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, content) {

@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-// Listen takes a port on 127.0.0.1. flag names what to change where the port is
-// taken.
+// Listen opens a port on 127.0.0.1. flag is the name of the setting that selects the port, for
+// error messages.
 func Listen(ctx context.Context, port int, flag string) (net.Listener, error) {
 	var lc net.ListenConfig
 	l, err := lc.Listen(ctx, "tcp4", net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))

@@ -9,15 +9,15 @@ import (
 	"syscall"
 )
 
-// ErrLocked: another process uses the data directory.
+// ErrLocked means that another process uses the data directory.
 var ErrLocked = errors.New("data directory is in use")
 
-// Lock is an exclusive hold on a data directory. The kernel drops it when the
-// process ends, however it ends.
+// Lock is an exclusive lock on a data directory. The kernel releases it when the process exits,
+// even after a crash.
 type Lock struct{ file *os.File }
 
-// AcquireLock takes the data directory, which it creates. ErrLocked tells whose
-// it is.
+// AcquireLock creates and locks the data directory. If the directory is already locked, the error
+// wraps ErrLocked and names the process that holds the lock.
 func AcquireLock(dir string) (*Lock, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("data directory: %w", err)
@@ -45,7 +45,7 @@ func AcquireLock(dir string) (*Lock, error) {
 	return &Lock{file: f}, nil
 }
 
-// Release gives the data directory back.
+// Release unlocks the data directory.
 func (l *Lock) Release() error {
 	if err := l.file.Close(); err != nil {
 		return fmt.Errorf("releasing the data directory: %w", err)

@@ -37,7 +37,7 @@ func waitForOffer(ctx context.Context, server *rest.Config, offer string) (probl
 		if ready == nil || ready.ObservedGeneration != o.Generation {
 			return false, nil
 		}
-		// Waiting does not repair the host.
+		// Stop waiting if the provider is not ready, because that requires a repair of the host.
 		faulty = ready.Status == metav1.ConditionFalse && meta.IsStatusConditionFalse(o.Status.Conditions, hostingv1alpha1.ConditionProviderReady)
 		return ready.Status == metav1.ConditionTrue || faulty, nil
 	})

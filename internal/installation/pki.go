@@ -19,11 +19,11 @@ var (
 	certEnd   = time.Date(9999, time.December, 31, 23, 59, 59, 0, time.UTC)
 )
 
-// PKI names the files of dev's certificate authority and of what it signed. The
-// keys are readable by this user alone.
+// PKI contains the paths of the installation's CA certificate and of the certificates that the CA
+// signed. Only the current user can read the keys.
 type PKI struct {
-	// CACert is trusted by both sides: it signed the server's certificate and
-	// the clients'.
+	// CACert is the CA that signed the server and client certificates. Both the server and its
+	// clients trust it.
 	CACert string
 	// ServerCert and ServerKey serve 127.0.0.1, ::1 and localhost.
 	ServerCert, ServerKey string
@@ -89,16 +89,16 @@ func ensurePair(certFile, keyFile string, ca *certpair.Pair, template x509.Certi
 	if err != nil {
 		return nil, fmt.Errorf("certificate %s: %w", certFile, err)
 	}
-	// The key first: a crash between the two leaves a certificate that doesn't
-	// fit its key, which the next start makes anew.
+	// Write the key first. A crash between the two writes leaves a certificate that does not match
+	// its key, and the next start recreates the pair.
 	if err := WritePrivate(keyFile, keyPEM); err != nil {
 		return nil, err
 	}
 	return p, WritePrivate(certFile, certPEM)
 }
 
-// loadPair reads a pair; nil where a file is missing, unreadable or doesn't fit the
-// other.
+// loadPair reads a certificate and its key. It returns nil if a file is missing or unreadable, or
+// if the two do not match.
 func loadPair(certFile, keyFile string) *certpair.Pair {
 	certPEM, err := os.ReadFile(certFile)
 	if err != nil {
@@ -111,7 +111,7 @@ func loadPair(certFile, keyFile string) *certpair.Pair {
 	return certpair.Parse(certPEM, keyPEM)
 }
 
-// signedBy tells whether ca signed p, or p itself where ca is nil.
+// signedBy reports whether ca signed p. If ca is nil, it reports whether p is self-signed.
 func signedBy(p, ca *certpair.Pair) bool {
 	if ca == nil {
 		ca = p

@@ -20,13 +20,13 @@ import (
 const (
 	// RepoName is the name of the account's AtprotoRepo, and of its credentials.
 	RepoName = "default"
-	// settleTimeout is how long a start waits for the AtprotoRepo: a PDS that
-	// doesn't answer must not keep the server from starting.
+	// settleTimeout limits how long startup waits for the AtprotoRepo or the offer, because an
+	// unresponsive PDS must not prevent the server from starting.
 	settleTimeout = 10 * time.Second
 )
 
-// conflicts are retried for some seconds: the server writes the AtprotoRepo's status
-// meanwhile.
+// conflicts is the backoff for updates of the AtprotoRepo. It retries for a few seconds, because
+// the server writes the object's status at the same time.
 var conflicts = wait.Backoff{Steps: 9, Duration: 10 * time.Millisecond, Factor: 2, Jitter: 0.2}
 
 // ReplaceFirehose changes the event source Firehose, which was the default of earlier releases, to Auto.
@@ -67,8 +67,8 @@ func EnsureRepo(ctx context.Context, server *rest.Config, name string, spec v1al
 	})
 }
 
-// waitForRepo waits until the AtprotoRepo is ready and its objects can be read, and says how it stands when it
-// isn't in time.
+// waitForRepo waits until the AtprotoRepo is ready and its objects can be read. It returns a
+// description of the state, which includes the reason if the wait timed out.
 func waitForRepo(ctx context.Context, c *rest.Config) (string, error) {
 	client, err := versioned.NewForConfig(c)
 	if err != nil {
@@ -91,7 +91,7 @@ func waitForRepo(ctx context.Context, c *rest.Config) (string, error) {
 		if ready.Status != metav1.ConditionTrue {
 			return false, nil
 		}
-		// The status may be of an earlier start. A consistent read tells how it is.
+		// The status may be left over from an earlier start, so confirm it with a consistent read.
 		last = "NotReachable"
 		err = infras.Get().Resource("infras").Param("limit", "1").MaxRetries(0).Do(ctx).Error()
 		if apierrors.IsServiceUnavailable(err) || apierrors.IsTimeout(err) || apierrors.IsServerTimeout(err) || apierrors.IsTooManyRequests(err) {

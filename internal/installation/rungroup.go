@@ -41,8 +41,8 @@ func (g *runGroup) start(ctx context.Context, name string, run func(context.Cont
 	})
 }
 
-// stop stops the components in the reverse order. It returns their errors together with the caller's error, which
-// it omits if that is only the cancellation that a failed component has caused.
+// stop stops the components in reverse order, and returns their errors together with cause. It
+// omits cause if cause is only the context cancellation that a failed component triggered.
 func (g *runGroup) stop(cause error) error {
 	g.cancel()
 	var failures error

@@ -25,15 +25,13 @@ import (
 )
 
 const (
-	// drainTimeout is how long requests that are being answered may take after
-	// the server was told to end.
+	// drainTimeout is how long requests in flight may continue after shutdown begins.
 	drainTimeout = 2 * time.Second
-	// readyPoll is how often a starting server is asked whether it is ready.
+	// readyPoll is the interval between readiness checks during startup.
 	readyPoll = 20 * time.Millisecond
 )
 
-// healthPaths are open to everybody who reaches the port: they say nothing but
-// ok or not.
+// healthPaths require no authentication, because they reveal only whether the server is healthy.
 var healthPaths = []string{"/livez", "/readyz", "/healthz"}
 
 // newServer creates an API server that uses the installation's store and certificates, and no host cluster.
@@ -49,7 +47,7 @@ func (in *Installation) newServer(pki PKI, components *Components) (*infraserver
 	r.SecureServing.BindPort = l.Addr().(*net.TCPAddr).Port
 	r.SecureServing.ServerCert.CertKey.CertFile = pki.ServerCert
 	r.SecureServing.ServerCert.CertKey.KeyFile = pki.ServerKey
-	// These ask the host cluster, and dev has none.
+	// These options depend on a host cluster, which this server does not have.
 	r.Authentication, r.Authorization, r.CoreAPI, r.Admission = nil, nil, nil, nil
 	r.Features.EnablePriorityAndFairness = false
 	so.Repos.CredentialsDir = CredentialsDir(in.config.DataDir)
@@ -75,8 +73,8 @@ func (in *Installation) newServer(pki PKI, components *Components) (*infraserver
 	return s, nil
 }
 
-// authenticateBy lets in who has a certificate of our own authority, and lets
-// system:masters do everything.
+// authenticateBy authenticates clients by certificates that the installation's CA signed, and
+// authorizes the group system:masters for all requests.
 func authenticateBy(pki PKI, c *genericapiserver.Config) error {
 	ca, err := dynamiccertificates.NewDynamicCAContentFromFile("client-ca", pki.CACert)
 	if err != nil {
@@ -134,7 +132,7 @@ func getReady(ctx context.Context, client *http.Client, host string) error {
 	if err != nil {
 		return err
 	}
-	defer resp.Body.Close() //nolint:errcheck // only its status counts
+	defer resp.Body.Close() //nolint:errcheck // only the status code is used
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("readyz: %s", resp.Status)
 	}

@@ -9,21 +9,20 @@ import (
 	"k8s.io/utils/clock"
 )
 
-// Steps prints what a start does and how long each part of it took.
+// Steps prints each startup step and its duration.
 type Steps struct {
 	out   io.Writer
 	clock clock.PassiveClock
 	begin time.Time
 }
 
-// NewSteps begins to count now.
+// NewSteps returns a Steps that measures the total time from now.
 func NewSteps(out io.Writer, clk clock.PassiveClock) *Steps {
 	return &Steps{out: out, clock: clk, begin: clk.Now()}
 }
 
-// Do runs one step and prints its name, its time, and what it says about its
-// result. An error ends the start, so it carries the step's name and is not
-// printed here.
+// Do runs one step and prints its name, its duration and the detail that f returns. An error aborts
+// the startup, so Do returns it with the step's name instead of printing it.
 func (s *Steps) Do(ctx context.Context, name string, f func(context.Context) (string, error)) error {
 	start := s.clock.Now()
 	detail, err := f(ctx)
@@ -34,10 +33,10 @@ func (s *Steps) Do(ctx context.Context, name string, f func(context.Context) (st
 	return nil
 }
 
-// Done prints the time of the whole start.
+// Done prints the total startup time.
 func (s *Steps) Done(detail string) { s.print("ready", s.clock.Since(s.begin), detail) }
 
 func (s *Steps) print(name string, d time.Duration, detail string) {
-	// A console that is gone must not end the server.
+	// A closed console must not stop the server.
 	_, _ = fmt.Fprintf(s.out, "%-20s %6d ms  %s\n", name, d.Milliseconds(), detail)
 }

@@ -48,7 +48,7 @@ spec:
   variables:
   - name: before
     expression: "oldObject == null ? [] : oldObject.spec.?contracts.orValue([])"
-  # The contracts that become Requested or change their size. This exempts releases.
+  # Select only the contracts that become Requested or change their size, so that releases are exempt.
   - name: requests
     expression: >-
       object.spec.?contracts.orValue([]).filter(c, c.?state.orValue('') == 'Requested' &&

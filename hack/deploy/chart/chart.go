@@ -18,22 +18,23 @@ import (
 const (
 	// Namespace is where the kustomization installs the server.
 	Namespace = "infra-system"
-	// Image and externalEtcd are places to fill in.
+	// Image and externalEtcd are placeholders that the user must replace.
 	Image        = "registry.example.com/infra-apiserver:latest"
 	externalEtcd = "https://etcd.example.com:2379"
 
-	// below the directory of the manifests.
+	// chartDir is relative to the directory of the manifests.
 	chartDir = "helm/infra-apiserver"
 	written  = "# Written by `make generate` from the Helm chart.\n"
 )
 
-// Values of a chart.
+// Values contains the values of a Helm chart.
 type Values = map[string]any
 
-// parts of the kustomization, each with its files and the values that they are rendered with.
+// parts lists the directories of the kustomization, with the files of each and the values used to
+// render them.
 var parts = []struct {
 	dir    string
-	files  []string // nil: all that are there
+	files  []string // If it is nil, all rendered files are included.
 	values Values
 }{
 	{"base", nil, Values{"etcd": Values{"enabled": false}, "externalEtcd": Values{"servers": externalEtcd}}},
@@ -41,8 +42,8 @@ var parts = []struct {
 	{"components/cert-manager", []string{"cert-manager.yaml"}, Values{"certManager": Values{"enabled": true}}},
 }
 
-// Render the chart below dir as `helm template` does: its files by name. The image is filled in
-// where the values have none.
+// Render renders the chart below dir as `helm template` does, and returns the files by name. The
+// image defaults to the placeholder Image.
 func Render(dir, namespace string, values Values) (map[string]string, error) {
 	chart, err := loader.LoadDir(filepath.Join(dir, chartDir))
 	if err != nil {
@@ -70,7 +71,7 @@ func Render(dir, namespace string, values Values) (map[string]string, error) {
 	return out, nil
 }
 
-// Files of the kustomization that are rendered, by their path.
+// Files returns the kustomization's generated files by path.
 func Files(dir string) (map[string]string, error) {
 	out := map[string]string{}
 	for _, p := range parts {
@@ -87,7 +88,8 @@ func Files(dir string) (map[string]string, error) {
 	return out, nil
 }
 
-// tidy removes what actions leave behind.
+// tidy removes the empty lines, trailing spaces and leading separator that template actions leave
+// behind.
 func tidy(text string) string {
 	var out strings.Builder
 	for line := range strings.Lines(text) {
@@ -98,7 +100,7 @@ func tidy(text string) string {
 	return out.String()
 }
 
-// Write the rendered files of the kustomization below dir.
+// Write writes the kustomization's generated files below dir.
 func Write(dir string) error {
 	files, err := Files(dir)
 	if err != nil {

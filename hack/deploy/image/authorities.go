@@ -10,9 +10,9 @@ import (
 	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
-// authorities are those that browsers trust (Mozilla's list), at the version that
-// go.mod pins, as PEM with their names. Left out are those that are trusted only for
-// certificates of before some day: a file can't say that.
+// authorities returns the CA certificates that browsers trust (Mozilla's list, at the version that
+// go.mod pins) in PEM format, each preceded by its name. It omits CAs that are trusted only for
+// certificates issued before a certain date, because a PEM file cannot express that constraint.
 func authorities() ([]byte, error) {
 	var entries [][]byte
 	for root := range bundle.Roots() {

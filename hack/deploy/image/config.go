@@ -7,7 +7,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 )
 
-// labels say what the image is, in the words of the OCI's annotations.
+// labels returns the standard OCI annotations that describe the image.
 func (o Options) labels() map[string]string {
 	return map[string]string{
 		"org.opencontainers.image.title":       "infra-apiserver",
@@ -19,7 +19,8 @@ func (o Options) labels() map[string]string {
 	}
 }
 
-// config says how the image runs: as a user without rights, and without a shell.
+// config returns the image's runtime configuration. The image runs as an unprivileged user, without
+// a shell.
 func (o Options) config(img v1.Image, platform v1.Platform) *v1.ConfigFile {
 	config := &v1.ConfigFile{
 		OS: platform.OS, Architecture: platform.Architecture,

@@ -13,29 +13,29 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// file of the image. Root owns them all, and nobody else may write any.
+// file is a file in the image. All files are owned by root, and only root can write them.
 type file struct {
 	name    string // without the leading slash
 	mode    int64
-	content []byte // nil: a directory, or a link
-	link    string // what the name is another one of
+	content []byte // It is nil for a directory or a symbolic link.
+	link    string // the target of a symbolic link
 }
 
-// authoritiesFile is where Go's crypto/x509 looks, among others.
+// authoritiesFile is one of the paths at which Go's crypto/x509 searches for CA certificates.
 const authoritiesFile = "/etc/ssl/certs/ca-certificates.crt"
 
-// system is what programs expect to find.
+// system returns the system files that programs expect to find.
 func system(authorities []byte) []file {
 	return []file{
 		{name: "etc/passwd", mode: 0o644, content: []byte("root:x:0:0:root:/:/sbin/nologin\nnonroot:x:65532:65532:nonroot:/:/sbin/nologin\n")},
 		{name: "etc/group", mode: 0o644, content: []byte("root:x:0:\nnonroot:x:65532:\n")},
-		// Names are asked of /etc/hosts first.
+		// Resolve names through /etc/hosts before DNS.
 		{name: "etc/nsswitch.conf", mode: 0o644, content: []byte("hosts: files dns\n")},
 		{name: authoritiesFile[1:], mode: 0o644, content: authorities},
 	}
 }
 
-// newLayer makes a layer of files with the directories that they are in.
+// newLayer returns a layer that contains the files and their parent directories.
 func newLayer(files []file, at time.Time) (v1.Layer, error) {
 	var b bytes.Buffer
 	w, made := tar.NewWriter(&b), map[string]bool{".": true}

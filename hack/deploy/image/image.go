@@ -17,31 +17,31 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-// User of the process, as the Deployment demands it, and its group.
+// User is the user and group ID of the process. It matches the ID that the Deployment requires.
 const User = 65532
 
-// Programs of the image, each at the root under its name. The first is what the image
-// runs when it isn't told otherwise. They share one image, so that a deployment names one
-// digest, and the versions that run together are those that were tested together.
+// Programs lists the binaries in the image's root directory. The first is the entrypoint. They
+// share one image, so that a deployment pins one digest and runs only versions that were tested
+// together.
 var Programs = []string{"infra-apiserver", "infra-controller", "infra-guest"}
 
-// VirtualWorkspaces is another name of the first program. kcp's operator runs
-// /virtual-workspaces of the image that a VirtualWorkspace names.
+// VirtualWorkspaces is the name of a symbolic link to the first program. The kcp operator runs
+// /virtual-workspaces in the image that a VirtualWorkspace specifies.
 const VirtualWorkspaces = "virtual-workspaces"
 
-// Options of an image.
+// Options describes the image to build.
 type Options struct {
-	// Programs is a directory of each platform that holds its static Programs, by the
-	// name of the architecture (amd64, arm64). The operating system is linux.
+	// Programs maps each architecture (amd64, arm64) to the directory that contains its static
+	// Linux binaries.
 	Programs map[string]string
-	// Version and Revision name what was built; Created is the time that all files
-	// and the image bear.
+	// Version and Revision identify the build. Created is the timestamp of the image and of all its
+	// files.
 	Version, Revision string
 	Created           time.Time
 }
 
-// Write writes the image for all platforms to a directory as an OCI layout, in
-// place of what was there, and returns its digest.
+// Write writes the multi-platform image to a directory as an OCI layout, and returns its digest. It
+// replaces the directory's contents.
 func Write(dir string, o Options) (v1.Hash, error) {
 	index, err := Index(o)
 	if err != nil {
@@ -57,7 +57,7 @@ func Write(dir string, o Options) (v1.Hash, error) {
 	if err != nil {
 		return v1.Hash{}, fmt.Errorf("image: %w", err)
 	}
-	// The name is what tools ask for that copy one image of a layout.
+	// Tools use this name to select an image when they copy it from a layout.
 	if err := path.AppendIndex(index, layout.WithAnnotations(map[string]string{refName: o.Version})); err != nil {
 		return v1.Hash{}, fmt.Errorf("image: %w", err)
 	}
@@ -68,10 +68,10 @@ func Write(dir string, o Options) (v1.Hash, error) {
 	return digest, nil
 }
 
-// refName names an image within a layout.
+// refName is the annotation that names an image within a layout.
 const refName = "org.opencontainers.image.ref.name"
 
-// Index is the image of all platforms.
+// Index returns the multi-platform image.
 func Index(o Options) (v1.ImageIndex, error) {
 	index := mutate.IndexMediaType(empty.Index, types.OCIImageIndex)
 	if len(o.Programs) == 0 {
@@ -93,14 +93,14 @@ func Index(o Options) (v1.ImageIndex, error) {
 	return annotated, nil
 }
 
-// layer of an image, before it is made.
+// layer describes a layer that has not been built yet.
 type layer struct {
 	of    string
 	files []file
 }
 
-// layers of the image of a platform: what hardly changes below the programs, each of
-// which is one of its own.
+// layers returns the layers of one platform's image. The system files, which rarely change, come
+// first, followed by one layer for each program.
 func layers(dir, arch string) ([]layer, error) {
 	authorities, err := authorities()
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"io"
 )
 
-// checkProgram demands a program that runs without anything else in the image.
+// checkProgram returns an error unless r is a statically linked binary for arch.
 func checkProgram(r io.ReaderAt, arch string) error {
 	f, err := elf.NewFile(r)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 )
 
-// Push copies the image of a layout to a registry, as the user whom the
-// configuration of docker or podman names, and returns its name there by its digest.
+// Push copies the image of a layout to a registry, using the credentials that are configured for
+// docker or podman. It returns the pushed image's reference by digest.
 func Push(ctx context.Context, dir, to string) (string, error) {
 	ref, err := name.ParseReference(to)
 	if err != nil {
@@ -36,7 +36,7 @@ func Push(ctx context.Context, dir, to string) (string, error) {
 	return ref.Context().Digest(digest.String()).String(), nil
 }
 
-// only is the digest of the one image that a layout of ours has.
+// only returns the digest of the single image in a layout that Write created.
 func only(top v1.ImageIndex) (v1.Hash, error) {
 	m, err := top.IndexManifest()
 	if err != nil {

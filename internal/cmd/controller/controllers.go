@@ -21,55 +21,62 @@ import (
 	"socialweb.computer/infra-apiserver/internal/server/credentials"
 )
 
-// Controllers of --controllers.
+// Valid values of --controllers.
 const (
 	// Deployments requests and releases the contracts of deployments.
 	Deployments = "deployments"
-	// Requester fulfils ComputeContracts over the market.
+	// Requester fulfills ComputeContracts through the market.
 	Requester = "requester"
-	// Bidder offers guests there.
+	// Bidder offers guests on the market.
 	Bidder = "bidder"
-	// Hosting has providers run the guests.
+	// Hosting runs guests through providers.
 	Hosting = "hosting"
 )
 
-// Market says how this installation takes part in the market of guests.
+// Market configures how this installation requests and offers guests.
 type Market struct {
-	// Bidders (DIDs) whose bids are considered where a contract names none, or "*".
+	// Bidders lists the accounts (DIDs) whose bids are considered if a contract names no bidders.
+	// "*" allows any account.
 	Bidders []string
-	// MaxPrice of a guest, like "0.05 EUR/hour".
+	// MaxPrice is the maximum price of a guest, such as "0.05 EUR/hour".
 	MaxPrice string
-	// AllowPrivateGuests takes guests at private addresses; AllowPrivatePDS reads accounts
-	// at PDSes there.
+	// AllowPrivateGuests accepts guests at private addresses. AllowPrivatePDS allows reading
+	// accounts from PDSes at private addresses.
 	AllowPrivateGuests, AllowPrivatePDS bool
-	// PLCURL is the did:plc directory; "": the public one.
+	// PLCURL is the URL of the did:plc directory. If it is empty, the public directory is used.
 	PLCURL string
-	// Events is the URL of a Jetstream, by which those are heard that nobody names.
+	// Events is the URL of a Jetstream. It is used to discover the records of accounts that are not
+	// listed explicitly.
 	Events string
 	// DisablePublicJetstream keeps the market from using Bluesky's Jetstream if Events is empty.
 	DisablePublicJetstream bool
-	// SecretsNamespace is that of a Secret whose reference names none, and of those of the
-	// workspaces of a kcp.
+	// SecretsNamespace is the default namespace of a Secret reference. With kcp, it is the
+	// namespace of the Secrets in each workspace.
 	SecretsNamespace string
-	// GuestsDir keeps the guests of the provider local, on this host; "": there is none.
+	// GuestsDir is the data directory of the local provider. If it is empty, the provider is
+	// disabled.
 	GuestsDir string
-	// GuestsFor are the accounts (DIDs) that the provider local runs guests for.
+	// GuestsFor lists the accounts (DIDs) for which the local provider runs guests.
 	GuestsFor []string
-	// GuestsAddress is where they listen.
+	// GuestsAddress is the address on which the local provider's guests listen.
 	GuestsAddress string
-	// MachinesDir keeps the guests of the provider qemu, on this host; "": there is none.
+	// MachinesDir is the data directory of the qemu provider. If it is empty, the provider is
+	// disabled.
 	MachinesDir string
-	// MachinesAddress is where they are reached.
+	// MachinesAddress is the address at which the qemu provider's guests are reachable.
 	MachinesAddress string
-	// MachinesReach are networks (CIDR) that they may connect to, besides the internet.
+	// MachinesReach lists the networks (CIDR) that the qemu provider's guests may connect to in
+	// addition to the internet.
 	MachinesReach []string
-	// MachineLimits confine each of them.
+	// MachineLimits confines each guest of the qemu provider.
 	MachineLimits MachineLimits
 	// GuestAgent is the path of infra-guest.
 	GuestAgent string
-	// Host is the name of this host, on whose disk the guests are; "": its own.
+	// Host identifies this host as the owner of the guests on its disk. It defaults to the
+	// hostname.
 	Host string
-	// Pods is the provider kubernetes, in the host cluster. Without a namespace there is none.
+	// Pods configures the kubernetes provider, which runs guests in the host cluster. If its
+	// namespace is empty, the provider is disabled.
 	Pods kubernetesguests.Config
 }
 
@@ -112,7 +119,7 @@ func (m *Market) addFlags(fs *pflag.FlagSet) {
 		"disk. Must not change between restarts. Defaults to the hostname.")
 }
 
-// validate tells what is wrong with the controllers that are to run, and their settings.
+// validateControllers validates the list of controllers and their settings.
 func (o *Options) validateControllers() []error {
 	var errs []error
 	known := []string{Deployments, Requester, Bidder, Hosting}
@@ -160,7 +167,8 @@ func (o *Options) validateControllers() []error {
 
 func (o *Options) runs(controller string) bool { return slices.Contains(o.Controllers, controller) }
 
-// secrets that guests get: of the host cluster, and behind a kcp of each workspace itself.
+// secrets returns the source of the Secrets that guests receive. They come from the host cluster
+// or, with kcp, from each workspace.
 func (o *Options) secrets(c *manager.Config, cluster kubernetes.Interface) requester.Secrets {
 	s := requester.ClusterSecrets{Cluster: cluster.CoreV1(), Namespace: o.Market.SecretsNamespace}
 	if c.KCP != nil {
@@ -169,10 +177,11 @@ func (o *Options) secrets(c *manager.Config, cluster kubernetes.Interface) reque
 	return s
 }
 
-// workspaceSecrets tell the requester which Secrets a workspace hasn't got, or doesn't show.
+// workspaceSecrets reads Secrets from kcp workspaces. It returns requester.ErrNoSecret for a Secret
+// that is missing or that the workspace does not share.
 type workspaceSecrets struct{ *credentials.Workspaces }
 
-// Secret is the data of one.
+// Secret returns the data of a Secret.
 func (s workspaceSecrets) Secret(ctx context.Context, workspace, namespace, name string) (map[string][]byte, error) {
 	data, err := s.Workspaces.Secret(ctx, workspace, namespace, name)
 	if errors.Is(err, credentials.ErrNotFound) {

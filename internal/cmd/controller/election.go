@@ -14,13 +14,13 @@ import (
 	"k8s.io/component-base/config"
 )
 
-// errLost says that another may lead now.
+// errLost means that the lease was lost, so another replica may be the leader now.
 var errLost = errors.New("the lease was lost")
 
-// lead waits until it is elected, runs, and gives the lease back once what ran has
-// ended. It returns errLost where the lease was not renewed in time.
+// lead waits until this replica is elected, calls run, and releases the lease after run returns. It
+// returns errLost if the lease was not renewed in time.
 func lead(ctx context.Context, cluster kubernetes.Interface, c *config.LeaderElectionConfiguration, h *health, run func(context.Context) error) error {
-	// The candidate outlives ctx: the lease is given back after the last call.
+	// The election outlives ctx, so that the lease is released only after run has returned.
 	candidate, resign := context.WithCancel(context.WithoutCancel(ctx))
 	defer resign()
 	elected := make(chan context.Context, 1)

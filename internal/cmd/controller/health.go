@@ -15,29 +15,30 @@ import (
 )
 
 const (
-	// headerTimeout and serveTimeout bound what a client of the endpoint may take.
+	// headerTimeout limits the time to read a request's headers, and serveTimeout limits the time
+	// to write the response.
 	headerTimeout = 10 * time.Second
 	serveTimeout  = time.Minute
 )
 
-// health tells how the program is.
+// health implements the liveness and readiness checks.
 type health struct {
 	watchdog *leaderelection.HealthzAdaptor
 	leading  atomic.Bool
 	ready    <-chan struct{}
 }
 
-// newHealth takes what is closed once everything was seen, and how long a lease may
-// be expired before the program counts as stuck.
+// newHealth returns the health checks. The ready channel is closed when the caches have synced. The
+// liveness check fails once the leader's lease has been expired for longer than grace.
 func newHealth(ready <-chan struct{}, grace time.Duration) *health {
 	return &health{watchdog: leaderelection.NewLeaderHealthzAdaptor(grace), ready: ready}
 }
 
-// Live is an error where the program should be started again.
+// Live returns an error if the process should be restarted.
 func (h *health) Live(r *http.Request) error { return h.watchdog.Check(r) }
 
-// Ready is an error while the one that leads hasn't seen everything. One that waits
-// for its turn is ready.
+// Ready returns an error while the leader's caches have not synced. A standby replica is always
+// ready.
 func (h *health) Ready(*http.Request) error {
 	if !h.leading.Load() {
 		return nil
@@ -50,7 +51,8 @@ func (h *health) Ready(*http.Request) error {
 	}
 }
 
-// serve until end is called. An address that can't be taken is an error.
+// serve serves the health and metrics endpoints until end is called. It returns an error if it
+// cannot listen on address.
 func (h *health) serve(ctx context.Context, address string) (end func(), err error) {
 	if address == "" {
 		return func() {}, nil

@@ -16,12 +16,12 @@ import (
 
 // MachineLimits contains the flags that confine each guest of the qemu provider.
 type MachineLimits struct {
-	// FirstUID is qemu.Config.FirstUID.
+	// FirstUID sets qemu.Config.FirstUID.
 	FirstUID int
-	// Deny and NestedVirtualization are the fields of qemu.Config.
+	// Deny and NestedVirtualization set the qemu.Config fields of the same names.
 	Deny                 []string
 	NestedVirtualization bool
-	// The other fields are those of vm.Limits.
+	// The remaining fields set the vm.Limits fields of the same names.
 	Connections              int
 	Bandwidth, DiskBandwidth resource.QuantityValue
 	DiskOperations           int64

@@ -19,42 +19,46 @@ import (
 )
 
 const (
-	// programName in Leases, Events and to servers.
+	// programName identifies the controller in Leases, Events and the User-Agent header.
 	programName = "infra-controller"
-	// defaultNamespace of the Lease.
+	// defaultNamespace is the default namespace of the Lease.
 	defaultNamespace = "infra-system"
 )
 
-// Options of the program. NewOptions makes good ones.
+// Options configures infra-controller. NewOptions returns the defaults.
 type Options struct {
-	// Kubeconfig of the host cluster: of the Lease, of Events and, through its
-	// aggregator, of the API. "": that of the pod.
+	// Kubeconfig is the path of the host cluster's kubeconfig, which is used for the Lease, for
+	// Events and to reach the aggregated API. If it is empty, the pod's service account is used.
 	Kubeconfig string
-	// ServerKubeconfig of the API server where it is reached directly.
+	// ServerKubeconfig, if set, is the path of a kubeconfig for connecting directly to the API
+	// server.
 	ServerKubeconfig string
-	// ContractsKubeconfig of the server of the ComputeContracts, where that is another.
+	// ContractsKubeconfig, if set, is the path of a kubeconfig for a separate server that serves
+	// ComputeContracts.
 	ContractsKubeconfig string
-	// Workspaces keeps all workspaces, by their own doors.
+	// Workspaces makes the controllers reconcile all workspaces, each through its
+	// /clusters/<workspace> endpoint.
 	Workspaces bool
-	// KCPKubeconfig of the workspace of kcp that has the APIExport which the workspaces
-	// bind; "": no workspace goes away.
+	// KCPKubeconfig is the path of a kubeconfig for the kcp workspace that contains the APIExport.
+	// If it is empty, no workspace is ever treated as deleted.
 	KCPKubeconfig string
 	// KCPExport is the name of the APIExport.
 	KCPExport string
-	// Controllers that run: see Deployments and the others.
+	// Controllers lists the controllers to run, such as Deployments.
 	Controllers []string
-	// Market is for the others.
+	// Market configures the requester, bidder and hosting controllers.
 	Market Market
 	// Workers is how many objects are reconciled at once.
 	Workers int
-	// QPS and Burst limit the calls to each server, by second.
+	// QPS and Burst limit the rate of requests to each server.
 	QPS   float32
 	Burst int
-	// Events are written to the host cluster.
+	// Events enables recording Events in the host cluster.
 	Events bool
-	// HealthAddress to serve /livez, /readyz, /healthz and /metrics at; "": nowhere.
+	// HealthAddress is the address on which to serve /livez, /readyz, /healthz and /metrics. If it
+	// is empty, they are not served.
 	HealthAddress string
-	// Election by a Lease of the host cluster.
+	// Election configures leader election, which uses a Lease in the host cluster.
 	Election config.LeaderElectionConfiguration
 }
 
@@ -113,7 +117,7 @@ func (o *Options) AddFlags(fs *pflag.FlagSet) {
 	options.BindLeaderElectionFlags(&o.Election, fs)
 }
 
-// Validate tells everything that is wrong with the options.
+// Validate returns all errors in the options.
 func (o *Options) Validate() error {
 	errs := o.validateControllers()
 	if o.Workers < 1 {

@@ -11,7 +11,7 @@ import (
 	kubernetesguests "socialweb.computer/infra-apiserver/internal/provider/kubernetes"
 )
 
-// addPodFlags are those of the provider kubernetes.
+// addPodFlags adds the flags of the kubernetes provider.
 func addPodFlags(fs *pflag.FlagSet, c *kubernetesguests.Config) {
 	fs.StringVar(&c.Namespace, "kubernetes-guests-namespace", c.Namespace,
 		"hosting: namespace in the host cluster where the kubernetes provider runs guests as pods or, with KubeVirt, as "+

@@ -20,8 +20,9 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/scheme"
 )
 
-// Run elects itself and keeps the deployments until ctx ends; nil then. Who loses the
-// election ends with an error: it must not go on by what it remembers.
+// Run waits to be elected, runs the controllers until ctx is canceled, and then returns nil. It
+// returns an error if it loses the lease, because the process must not continue with state that may
+// be stale.
 func Run(ctx context.Context, o *Options) (err error) {
 	if err := o.Validate(); err != nil {
 		return err
@@ -72,7 +73,7 @@ func Run(ctx context.Context, o *Options) (err error) {
 	return lead(ctx, cluster, &o.Election, health, controllers.Run)
 }
 
-// config of a kubeconfig file; "": that of the pod.
+// config loads a kubeconfig file. If file is empty, it returns the in-cluster configuration.
 func (o *Options) config(file string) (*rest.Config, error) {
 	load := rest.InClusterConfig
 	if file != "" {
@@ -125,7 +126,7 @@ func (o *Options) managerConfig(host *rest.Config, cluster kubernetes.Interface)
 	return c, errors.Join(errs...)
 }
 
-// recorder of Events; nil: none are wanted.
+// recorder returns the Event recorder, which is nil if Events are disabled.
 func (o *Options) recorder(ctx context.Context, cluster kubernetes.Interface) (recorder events.EventRecorder, end func(), err error) {
 	if !o.Events {
 		return nil, func() {}, nil

@@ -23,9 +23,10 @@ import (
 )
 
 const (
-	// bidderName of the AtprotoRepo whose account hosts guests.
+	// bidderName is the name of the AtprotoRepo whose account hosts guests.
 	bidderName = "bidder"
-	// offerName of its ComputeOffer, and of the one image there is.
+	// offerName is the name of that account's ComputeOffer, and localImage is the name of the local
+	// provider's only image.
 	offerName, localImage = "local", "this-machine"
 	// annotationSeeded records the image source that the dev server last wrote to the offer. It is
 	// empty or absent for local guests.
@@ -51,8 +52,8 @@ func (o *Options) addGuests(ctx context.Context, p *pds, c *installation.Compone
 	return nil
 }
 
-// seedOffer makes the AtprotoRepo and the ComputeOffer of the account that hosts guests.
-// What a user changed in them stays, unless --guests or --qemu-guests-image has changed.
+// seedOffer creates the AtprotoRepo and the ComputeOffer of the account that hosts guests. It
+// preserves a user's changes to them, unless --guests or --qemu-guests-image has changed.
 func seedOffer(ctx context.Context, server *rest.Config, p *pds, providerName string, image hostingv1alpha1.OfferedImage) error {
 	repo := v1alpha1.AtprotoRepoSpec{DID: p.bidder.did, Execution: v1alpha1.ExecutionObserveOnly}
 	if err := installation.EnsureRepo(ctx, server, bidderName, repo, func(spec *v1alpha1.AtprotoRepoSpec) { spec.PDS = p.bidder.url }); err != nil {
@@ -73,7 +74,7 @@ func seedOffer(ctx context.Context, server *rest.Config, p *pds, providerName st
 		ObjectMeta: metav1.ObjectMeta{Name: offerName},
 		Spec: hostingv1alpha1.ComputeOfferSpec{
 			RepoRef: hostingv1alpha1.RepoReference{Name: bidderName}, Requesters: []string{p.DID},
-			// As many as a laptop bears.
+			// This is about as many guests as a laptop can run.
 			GuestsPerRequester: new(int32(200)),
 		},
 	}), metav1.CreateOptions{FieldManager: "dev"})

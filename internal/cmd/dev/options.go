@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// DefaultPDSPort of the embedded PDS.
+	// DefaultPDSPort is the default port of the embedded PDS.
 	DefaultPDSPort = 2583
-	// DefaultDataDir is relative to where the process was started.
+	// DefaultDataDir is the default data directory, relative to the working directory.
 	DefaultDataDir = ".infra"
 	// GuestsLocal hosts guests as processes of this machine.
 	GuestsLocal = "local"
@@ -23,31 +23,32 @@ const (
 	GuestsQEMU = "qemu"
 )
 
-// Options of dev. NewOptions makes good ones.
+// Options configures the dev server. NewOptions returns the defaults.
 type Options struct {
-	// DataDir holds everything that is kept.
+	// DataDir contains all persistent data.
 	DataDir string
-	// Port of the API server on 127.0.0.1; 0: any free one.
+	// Port is the API server's port on 127.0.0.1. Zero selects a free port.
 	Port int
-	// PDSPort of the embedded PDS on 127.0.0.1; 0: any free one.
+	// PDSPort is the embedded PDS's port on 127.0.0.1. Zero selects a free port.
 	PDSPort int
-	// Workspaces opens the door /clusters/<workspace>/….
+	// Workspaces enables the endpoints below /clusters/<workspace>.
 	Workspaces bool
-	// KCP says how the server stands behind kcp.
+	// KCP configures how the server serves kcp workspaces.
 	KCP *apiserver.KCPOptions
-	// Controller runs the controller beside the server. It needs ComputeContracts.
+	// Controller runs the controller in the same process. It requires ComputeContracts.
 	Controller bool
 	// ComputeContracts serves the kind ComputeContract.
 	ComputeContracts bool
 
-	// Database is the address of a PostgreSQL to use in place of the embedded etcd, as
-	// --database of serve takes it; "": there is none.
+	// Database, if set, is the address of a PostgreSQL database that replaces the embedded etcd. It
+	// has the same format as the --database flag of serve.
 	Database string
 
-	// Guests says who hosts the guests of requested contracts: GuestsLocal or GuestsQEMU. If
-	// it is empty, the contracts wait for a fulfiller.
+	// Guests selects how the guests of requested contracts are hosted: GuestsLocal or GuestsQEMU.
+	// If it is empty, the contracts wait for an external fulfiller.
 	Guests string
-	// GuestAgent is the path of infra-guest; "": beside this program, or on the PATH.
+	// GuestAgent is the path of infra-guest. If it is empty, the binary is searched for next to
+	// this program and on the PATH.
 	GuestAgent string
 	// QEMUImage is the path or URL of the virtual machines' image. It defaults to Debian 13.
 	QEMUImage string
@@ -56,25 +57,26 @@ type Options struct {
 
 	// PDS is the base URL of a PDS to use in place of the embedded one.
 	PDS string
-	// Identifier (a handle or a DID) of the account at PDS.
+	// Identifier is the handle or DID of the account at PDS.
 	Identifier string
 	// PasswordFile holds the account's password, or an app password.
 	PasswordFile string
-	// PLC is the did:plc directory of the account at PDS; "": the public one, or
-	// the PDS's own word where it is on loopback.
+	// PLC is the URL of the did:plc directory for the account at PDS. If it is empty, the public
+	// directory is used, except that a PDS on loopback is trusted to resolve its own accounts.
 	PLC string
 	// DisablePublicJetstream prevents the use of Bluesky's Jetstream for a busy PDS.
 	DisablePublicJetstream bool
 
-	// Out gets the start steps.
+	// Out receives the progress output of the startup steps.
 	Out io.Writer
-	// Clock measures the start steps.
+	// Clock measures the duration of the startup steps.
 	Clock clock.PassiveClock
-	// Deadlines is the controller's clock; nil: the real one.
+	// Deadlines is the controller's clock. If it is nil, the real clock is used.
 	Deadlines clock.WithTicker
-	// given tells whether a flag is on the command line; nil: there is none.
+	// given reports whether a flag was set on the command line. It is nil if AddFlags was not
+	// called.
 	given func(flag string) bool
-	// Ready is called once, when the server is ready. Nil: nobody wants to know.
+	// Ready, if set, is called once when the server is ready.
 	Ready func(Info)
 }
 

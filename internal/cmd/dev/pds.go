@@ -23,47 +23,47 @@ import (
 	"socialweb.computer/infra-apiserver/internal/server/repomanager"
 )
 
-// accounts of the embedded PDS. Their names can't be resolved in the real network.
+// Handles of the embedded PDS's accounts. They do not resolve on the public network.
 const (
 	embeddedHandle = "alice.test"
 	bidderHandle   = "bidder.test"
 )
 
-// PDSInfo is what pds.json holds: enough for a script to read and write the
-// repository without us.
+// PDSInfo is the content of pds.json. It lets a script read and write the repository without the
+// API server.
 type PDSInfo struct {
-	// URL of the PDS.
+	// URL is the base URL of the PDS.
 	URL string `json:"url"`
-	// DID and Handle of the account.
+	// DID and Handle identify the account.
 	DID    string `json:"did"`
 	Handle string `json:"handle,omitempty"`
 	// PasswordFile holds the account's password.
 	PasswordFile string `json:"passwordFile"`
 }
 
-// pds is the PDS of a running dev.
+// pds is the PDS that a running dev server uses.
 type pds struct {
 	PDSInfo
 	creds atproto.Credentials
-	// plc is the directory of the account; "": the public one. ids and keys take
-	// its place where there is none.
+	// plc is the URL of the account's did:plc directory, or empty for the public one. If ids and
+	// keys are set, they replace the directory.
 	plc  string
 	ids  repomanager.Identities
 	keys atproto.KeyResolver
-	// bidder is the account that hosts guests; nil: nobody does.
+	// bidder is the account that hosts guests. It is nil without --guests.
 	bidder *account
-	// close ends the embedded one.
+	// close stops the embedded PDS, if there is one.
 	close func() error
 }
 
-// account that the server can write by.
+// account contains the credentials with which the server writes to a repository.
 type account struct {
 	url, did, password string
 }
 
-// write leaves the credentials of an AtprotoRepo for the server. They are by DID, and with
-// the PDS, so that logging in asks no directory: it need not know the account, or may be
-// away.
+// write saves the credentials of an AtprotoRepo for the server. They include the DID and the PDS's
+// URL, so that logging in requires no directory lookup. The directory may be unavailable, or may
+// not list the account.
 func (a account) write(dataDir, repo string) error {
 	dir := filepath.Join(installation.CredentialsDir(dataDir), workspaces.Default, repo)
 	return errors.Join(
@@ -73,8 +73,8 @@ func (a account) write(dataDir, repo string) error {
 	)
 }
 
-// openPDS starts the embedded PDS, or logs in to the one of the options. The
-// caller must close it.
+// openPDS starts the embedded PDS, or logs in to the PDS that --pds specifies. The caller must
+// close the result.
 func openPDS(ctx context.Context, o *Options) (*pds, error) {
 	if o.PDS != "" {
 		return loginPDS(ctx, o)
@@ -108,8 +108,8 @@ func openPDS(ctx context.Context, o *Options) (*pds, error) {
 	return p, nil
 }
 
-// loginPDS logs in to somebody's PDS. A PDS that can't be reached is no reason
-// not to start, if an earlier start learnt whose account it is.
+// loginPDS logs in to an external PDS. If the PDS is unreachable, it still succeeds, provided that
+// an earlier start recorded the account's DID.
 func loginPDS(ctx context.Context, o *Options) (*pds, error) {
 	password, err := readPassword(o.PasswordFile)
 	if err != nil {
@@ -125,7 +125,7 @@ func loginPDS(ctx context.Context, o *Options) (*pds, error) {
 		plc:     o.PLC,
 		close:   func() error { return nil },
 	}
-	// An account of a PDS on loopback is in no directory that we know of.
+	// The accounts of a PDS on loopback are not in the public directory.
 	trust := o.PLC == "" && isLoopback(host)
 	if err := p.findAccount(ctx, o, trust); err != nil {
 		return nil, err
@@ -176,7 +176,7 @@ func previousPDS(dataDir, host string) PDSInfo {
 	return info
 }
 
-// write leaves pds.json for scripts, and the credentials for the server.
+// write saves pds.json for scripts, and the credentials for the server.
 func (p *pds) write(dataDir string) error {
 	b, err := json.MarshalIndent(p.PDSInfo, "", "  ")
 	if err != nil {
@@ -192,7 +192,7 @@ func (p *pds) write(dataDir string) error {
 	return errors.Join(errs...)
 }
 
-// handleIn is the identifier where it is a handle.
+// handleIn returns the identifier if it is a handle, and "" if it is a DID.
 func handleIn(identifier string) string {
 	if strings.HasPrefix(identifier, "did:") {
 		return ""
@@ -209,7 +209,7 @@ func isLoopback(base string) bool {
 	return u.Hostname() == "localhost" || (ip != nil && ip.IsLoopback())
 }
 
-// absolute is for files that name each other: a script may run anywhere.
+// absolute returns an absolute path for use in pds.json, because scripts may run in any directory.
 func absolute(path string) string {
 	if abs, err := filepath.Abs(path); err == nil {
 		return abs

@@ -13,13 +13,14 @@ import (
 	"socialweb.computer/infra-apiserver/internal/server/repomanager"
 )
 
-// pdsIdentities takes what a PDS says about its own accounts: on loopback nobody
-// else knows them.
+// pdsIdentities trusts a PDS to resolve its own accounts. It is used for a PDS on loopback, whose
+// accounts are in no directory.
 type pdsIdentities struct{ *atproto.PDSIdentity }
 
 var _ repomanager.Identities = pdsIdentities{}
 
-// ResolveHandle implements repos.Identities. dev names its account by DID.
+// ResolveHandle implements repomanager.Identities. It always fails, because the dev server
+// identifies its account by DID.
 func (pdsIdentities) ResolveHandle(_ context.Context, handle string) (*identity.Identity, error) {
 	return nil, fmt.Errorf("handle %s: %w: specify the account's DID, or set --plc-url", handle, atproto.ErrRepoNotFound)
 }
@@ -32,7 +33,8 @@ func fromPDS(host, did string) (repomanager.Identities, atproto.KeyResolver, err
 	return pdsIdentities{source}, atproto.NewKeys(source, nil), nil
 }
 
-// embedBidder makes the account that hosts guests on a PDS of its own, beside somebody's.
+// embedBidder starts an embedded PDS for the account that hosts guests, when the main account is on
+// an external PDS.
 func (p *pds) embedBidder(o *Options) error {
 	s, err := devpds.Open(devpds.Config{Dir: filepath.Join(o.DataDir, "pds"), Accounts: []devpds.AccountConfig{{Handle: bidderHandle}}})
 	if err != nil {
@@ -49,14 +51,15 @@ func (p *pds) embedBidder(o *Options) error {
 	return nil
 }
 
-// splitIdentitySource know one account from elsewhere than all others.
+// splitIdentitySource resolves one DID with a separate resolver, and all other accounts with the
+// embedded Identities.
 type splitIdentitySource struct {
 	repomanager.Identities
 	did string
 	of  repomanager.Identities
 }
 
-// Resolve implements repos.Identities.
+// Resolve implements repomanager.Identities.
 func (t splitIdentitySource) Resolve(ctx context.Context, did string) (*identity.Identity, error) {
 	if did == t.did {
 		return t.of.Resolve(ctx, did)

@@ -13,8 +13,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/pgetcd"
 )
 
-// Validate tells everything that is wrong with the options, each fault by its flag,
-// the value and what to do. It makes the data directory where all else is right.
+// Validate returns all errors in the options, each with its flag, value and remedy. If there are
+// none, it creates the data directory.
 func (o *Options) Validate() error {
 	errs := o.checkPorts()
 	if o.PDS+o.Identifier+o.PasswordFile == "" {
@@ -67,7 +67,7 @@ func (o *Options) checkPorts() []error {
 	return errs
 }
 
-// checkPDS checks what is said of a PDS of one's own.
+// checkPDS validates the flags that describe an external PDS.
 func (o *Options) checkPDS() []error {
 	var errs []error
 	for _, f := range []struct{ flag, value, what string }{
@@ -99,7 +99,8 @@ func (o *Options) checkPDS() []error {
 	return errs
 }
 
-// readPassword reads the file of --password-file. No error holds its content.
+// readPassword reads the file that --password-file specifies. Its errors never contain the
+// password.
 func readPassword(file string) (string, error) {
 	b, err := os.ReadFile(file)
 	if err != nil {
@@ -112,7 +113,8 @@ func readPassword(file string) (string, error) {
 	return password, nil
 }
 
-// withoutPassword is a URL, or what was meant to be one, in a form that can be told.
+// withoutPassword removes any credentials from a URL, which may be malformed, so that it can be
+// printed.
 func withoutPassword(value string) string {
 	if at := strings.LastIndex(value, "@"); at >= 0 {
 		return "…" + value[at:]

@@ -35,7 +35,7 @@ type Request struct {
 	MaxPrice string   `json:"maxPrice,omitempty"`
 }
 
-// Offer enables hosting guests. Most fields are those of a ComputeOffer's spec.
+// Offer enables hosting guests. Most fields match the fields of a ComputeOffer's spec.
 type Offer struct {
 	Requesters             []string                 `json:"requesters"`
 	Provider               string                   `json:"provider,omitempty"`
@@ -55,7 +55,8 @@ type Offer struct {
 	Relay                  *Relay                   `json:"relay,omitempty"`
 }
 
-// pinnedDefault starts the URL that setup wrote for the default image in the first release.
+// pinnedDefault is the prefix of the URL that the first release's setup command wrote for the
+// default image.
 const pinnedDefault = "https://cloud.debian.org/images/cloud/trixie/20261103-2651/debian-13-genericcloud-amd64-20261103-2651.qcow2#"
 
 // images returns the offered images. An entry with the default image's name and no source of its own gets the

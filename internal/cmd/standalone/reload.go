@@ -23,7 +23,7 @@ import (
 // every connection through the relay. It only reports other changes, since the file may be half edited.
 type reloader struct {
 	path string
-	// applied is the configuration in effect, and seen the file's content when it was last handled.
+	// applied is the configuration in effect. seen is the file's content when it was last handled.
 	applied *Config
 	seen    []byte
 }

@@ -21,7 +21,8 @@ const (
 	// databaseMargin is allocated beyond the end of the store's database. It lets the database grow between the
 	// moment at which the disk fills up and the next check.
 	databaseMargin = 16 << 20
-	// reasonDiskFull is the reason of the offer's Ready condition while the service lives on its reserve.
+	// reasonDiskFull is the reason of the offer's Ready condition while the service is using its
+	// reserved disk space.
 	reasonDiskFull = "DataDiskFull"
 )
 
@@ -30,7 +31,8 @@ type reserve struct {
 	dir string
 	// space returns the size and the free space of the directory's disk.
 	space func(dir string) (total, free int64, err error)
-	// problem is set from the release of the reserve until there is enough free space again.
+	// problem is set when the reserve is released, and cleared when there is enough free space
+	// again.
 	problem atomic.Pointer[bidder.Warning]
 	// database is the size of the store's database at its last allocation.
 	database int64
@@ -46,9 +48,9 @@ func (r *reserve) run(ctx context.Context, running installation.Running) {
 	}, time.Second)
 }
 
-// adjust releases or restores the reserve. Half of it is released only at a start, because the store cannot open
-// without free space, and other programs may take what was released earlier. It ignores a file system that cannot
-// allocate space in advance.
+// adjust releases or restores the reserve. One half of the reserve is released only at startup,
+// because the store cannot open without free space, and other programs may have used the half that
+// was released earlier. There is no reserve on a file system that cannot preallocate space.
 func (r *reserve) adjust(ctx context.Context, starting bool) {
 	total, free, err := r.space(r.dir)
 	if err != nil || total == 0 {

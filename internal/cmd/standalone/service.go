@@ -94,7 +94,8 @@ func notifyReady(ctx context.Context, socket string) error {
 	return errors.Join(err, conn.Close())
 }
 
-// checkNoRentedGuests returns an error if guests depend on a requester, without which their hosts would delete them.
+// checkNoRentedGuests returns an error if the installation rents guests. Without the requester's
+// heartbeats, their hosts would delete them.
 func checkNoRentedGuests(ctx context.Context, server *rest.Config) error {
 	client, err := typed.NewForConfig(server)
 	if err != nil {

@@ -43,7 +43,7 @@ type Award struct {
 	Key string `json:"key"`
 	// Holder names the installation that requested the guest.
 	Holder string `json:"holder"`
-	// Bidder is the DID of the host. It is empty if no bid was taken.
+	// Bidder is the DID of the host. It is empty if no bid was accepted.
 	Bidder string `json:"bidder,omitempty"`
 	// Subject is nil for a ComputeContract without a deployment, and for awards of older versions.
 	Subject    *v1alpha1.AwardSubject `json:"subject,omitempty"`
@@ -216,8 +216,8 @@ func (a Account) Release(ctx context.Context, rkey, reason string, now time.Time
 	}
 	award.Release = &socialweb.MarketAward_Release{At: now.UTC().Format(time.RFC3339), Reason: &reason, Outcome: new(OutcomeEnded)}
 	if award.Subject != nil && award.Subject.Record != nil {
-		// The orphan may be holding up a later request than its own. That request ends with it,
-		// because releasing one guest is not an instruction to rent another.
+		// The orphan may be blocking a later request for the same contract. Advancing the revision
+		// ends that request too, because releasing one guest is not an instruction to rent another.
 		award.Subject.Rev = new(syntax.NewTIDFromTime(now, 0).String())
 	}
 	_, err = market.Put(ctx, a.Records, a.DID, AwardKey(rkey), award, cid)
@@ -225,8 +225,9 @@ func (a Account) Release(ctx context.Context, rkey, reason string, now time.Time
 }
 
 // AwardLost reports whether the repository lacks the award of a guest that runs for one of the
-// contracts. Awards are not deleted while their guests run, so this indicates a rollback. So does
-// an award whose subject differs from the contract's; see [RewrittenRev].
+// contracts. Awards are not deleted while their guests run, so a missing award indicates a
+// rollback. An award whose subject differs from the contract's subject also counts as lost; see
+// [RewrittenRev].
 func (a Account) AwardLost(ctx context.Context, contracts []v1alpha1.ComputeContract) (bool, error) {
 	for i := range contracts {
 		status := &contracts[i].Status
@@ -245,8 +246,8 @@ func (a Account) AwardLost(ctx context.Context, contracts []v1alpha1.ComputeCont
 	return false, nil
 }
 
-// Unwitnessed reports whether the contracts have guests that are still wanted, and none of their awards
-// would reveal a rollback of the record. See [Witnesses].
+// Unwitnessed reports whether the contracts have unreleased guests, but no award that would reveal
+// a rollback of the record. See [Witnesses].
 func Unwitnessed(contracts []v1alpha1.ComputeContract, record string, requestedSince map[string]string) bool {
 	guests := false
 	for i := range contracts {

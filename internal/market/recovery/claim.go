@@ -16,18 +16,19 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// ExternalHolder stands for other software that runs the account's deployments.
+// ExternalHolder is the holder of the claim if other software runs the account's deployments.
 const ExternalHolder = "external"
 
 // The records that determine an account's executor.
 var (
 	// ClaimKey is the key of the executor claim.
 	ClaimKey = atproto.Key{Collection: lexicons.MarketExecutor, RKey: "self"}
-	// IndexKey is where the software of the lexicon's owner lists the deployments that it runs.
+	// IndexKey is the key of the index record, in which the lexicon owner's own software lists the
+	// deployments that it runs.
 	IndexKey = atproto.Key{Collection: lexicons.Infra, RKey: "self"}
 )
 
-// Account is an atproto account as one installation uses it.
+// Account is one installation's view of an atproto account.
 type Account struct {
 	// Records reads and writes the account's repository.
 	Records market.Own
@@ -111,8 +112,8 @@ func (a Account) claim(ctx context.Context, checkIndex bool) (v1alpha1.ExecutorC
 	return claim, err
 }
 
-// incumbent returns the holder of the guests that may belong to the account's records. It prefers
-// this installation.
+// incumbent returns the installation that holds the live awards which may belong to the account's
+// own deployments. It returns this installation if it holds one of them, or if there are none.
 func (a Account) incumbent(awards []Award) string {
 	holder := a.Holder
 	for _, award := range awards {

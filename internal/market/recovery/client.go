@@ -27,7 +27,7 @@ const (
 // ComputeContract named [AllContracts].
 const SubresourceKey = "recoverykey"
 
-// AllContracts takes the place of a name in a request that concerns all ComputeContracts.
+// AllContracts is the placeholder name in a request that applies to all ComputeContracts.
 const AllContracts = "-"
 
 // GuestList contains the live awards of an account, or its kept disks.
@@ -73,7 +73,7 @@ type KeyResponse struct {
 // Client calls the recovery subresources of one workspace.
 type Client struct{ API rest.Interface }
 
-// Evidence returns what the repository of an AtprotoRepo says about earlier requests.
+// Evidence returns the evidence of earlier requests in an AtprotoRepo's repository.
 func (c Client) Evidence(ctx context.Context, repo string, q Query) (*Evidence, error) {
 	evidence := &Evidence{}
 	if err := call(ctx, c.post(repo, SubresourceEvidence).MaxRetries(0), q, evidence); err != nil {

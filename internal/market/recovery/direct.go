@@ -9,8 +9,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto"
 )
 
-// Limits of a listing, because a tenant chooses the PDS. The reference PDS's daily write limit
-// allows fewer awards than this in the 30 days for which they are kept.
+// maxPages and maxListBytes limit a listing, because a tenant chooses the PDS. The reference PDS's
+// daily write limit allows fewer awards than this in the 30 days for which awards are kept.
 const maxPages, maxListBytes = 2000, 128 << 20
 
 // AccountOf returns an Account that calls the PDS directly. Only the API server can do that.

@@ -9,15 +9,17 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb/v1alpha1"
 )
 
-// A deployment that was restored from an export, or that is private only because it was created before the
-// default AtprotoRepo, may have had guests in another installation. Its ComputeContract can exist before the account
-// is known, so the requester makes these checks, and the deployment controller selects them.
+// A deployment may have had guests in another installation if it was restored from an export, or if
+// it is private only because it was created before the default AtprotoRepo. The deployment
+// controller selects the checks below for such a deployment. The requester performs them, because a
+// ComputeContract can exist before the account is known.
 
 // AnnotationChecks on a ComputeContract is a comma-separated list of the checks that precede its request.
 const AnnotationChecks = "infra.socialweb.computer/checks"
 
-// Values in AnnotationChecks. OutcomeEnded and OutcomeFailed are also valid. They prevent the request if
-// another installation's guest was the contract's latest one, and finished in that way.
+// Values in AnnotationChecks. OutcomeEnded and OutcomeFailed are also valid. They prevent the
+// request if the contract's latest guest belonged to another installation and finished with that
+// outcome.
 const (
 	// CheckOrphans prevents the request if the record with the private deployment's name has an orphan.
 	CheckOrphans = "orphans"

@@ -41,21 +41,21 @@ func (q Query) selects(award Award) bool {
 	return award.For(q.Record, q.Contract) || q.Record != "" && q.Contract == "" && award.Subject != nil && award.Subject.Record == q.Record
 }
 
-// Evidence is what the repository says about earlier requests.
+// Evidence describes the earlier requests that are recorded in the repository.
 type Evidence struct {
 	// OtherExecutor is true if the query asked for the claim and another installation holds it.
 	OtherExecutor bool `json:"otherExecutor,omitempty"`
 	// Awards are the selected awards, oldest first. They include every award that the store may
-	// have missed, but not necessarily those that it made recently.
+	// have missed, but may omit awards that this installation wrote recently.
 	Awards []Award `json:"awards,omitempty"`
 	// Preexisting lists the keys of the awards that may be older than the server process. If the
-	// store was restored, these awards may be further along than the store knows.
+	// store was restored, these awards may have progressed beyond the state in the store.
 	Preexisting []string `json:"preexisting,omitempty"`
 	// RecordInUse is true if Query.Record exists and has a guest or a finished contract.
 	RecordInUse bool `json:"recordInUse,omitempty"`
 }
 
-// RepoState is what the server knows about a repository from following its events.
+// RepoState is the state that the server derives from a repository's events.
 type RepoState struct {
 	// Epoch changes whenever the server may have missed a commit, and when the claim changes.
 	Epoch int64
@@ -120,8 +120,8 @@ func (x *Index) Evidence(ctx context.Context, a Account, state RepoState, q Quer
 	return evidence, nil
 }
 
-// confirm reads or takes the claim. Until the claim exists, one caller at a time tries, because a
-// lost swap costs write points.
+// confirm reads the claim, and acquires it if it is free. Until the claim exists, callers are
+// serialized, because even a failed compare-and-swap counts against the PDS's write limit.
 func (x *Index) confirm(ctx context.Context, a Account, state RepoState) (v1alpha1.ExecutorClaim, error) {
 	x.mu.Lock()
 	if x.claim.Holder == "" {

@@ -25,7 +25,7 @@ type Hosts interface {
 	List(ctx context.Context, did, collection string) (map[string]*atproto.Record, error)
 }
 
-// DiskState is what a host's receipts say about a disk.
+// DiskState is the state of a disk according to its host's receipts.
 type DiskState string
 
 const (
@@ -62,7 +62,7 @@ type KeptDisk struct {
 	EndedAt       time.Time `json:"endedAt,omitzero"`
 	KeptUntil     time.Time `json:"keptUntil,omitzero"`
 
-	// awards are all awards for the disk, oldest first, and origin is the rfp that created it.
+	// awards are all awards for the disk, oldest first. origin is the rfp that created the disk.
 	awards []Award
 	origin *socialweb.MarketRfp
 	// receipt is the final receipt of Award, and hostKeys are the keys on the disk.
@@ -144,12 +144,13 @@ func (d *KeptDisk) user(contracts []v1alpha1.ComputeContract) *Award {
 	return nil
 }
 
-// observe derives the disk's state from its receipts. The newest receipt that says anything decides.
+// observe derives the disk's state from its receipts. The newest conclusive receipt determines the
+// state.
 func (d *KeptDisk) observe(a Account, receipts map[string]*atproto.Record, now time.Time) {
 	d.State, d.EndedAt = DiskGone, d.ReleasedAt
 	var subject *v1alpha1.AwardSubject
 	for _, award := range d.awards {
-		subject = cmp.Or(award.Subject, subject) // An award without a subject does not take the disk's name away.
+		subject = cmp.Or(award.Subject, subject) // An award without a subject inherits the previous subject, which names the disk.
 		award.Subject = subject
 		record, read := receipts[award.Key]
 		if !read {
@@ -200,7 +201,7 @@ func (a Account) readReceipts(ctx context.Context, hosts Hosts, disks []KeptDisk
 		readers.Go(func() error {
 			var listed map[string]*atproto.Record
 			if len(awards) > maxReceiptReads {
-				listed, _ = hosts.List(ctx, host, lexicons.MarketReceipt) // Receipts that it lacks are read one by one.
+				listed, _ = hosts.List(ctx, host, lexicons.MarketReceipt) // Receipts that are missing from the list are read individually.
 			}
 			for _, award := range slices.Backward(awards) {
 				record := listed[a.receiptKey(award).RKey]

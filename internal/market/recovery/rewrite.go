@@ -22,10 +22,10 @@ func SameSubject(a, b *v1alpha1.AwardSubject) bool {
 	return a != nil && b != nil && a.Record == b.Record && a.Contract == b.Contract && syntax.TID(a.Rev).Time().Equal(syntax.TID(b.Rev).Time())
 }
 
-// Witnesses reports whether an award with the given subject was written while the record requested its
-// contract. Only then does a rollback that removes the request also remove the award. The award of a
-// guest that was requested before its deployment was last published is no such witness. requestedSince
-// is the deployment's status.requestedSince.
+// Witnesses reports whether an award with the given subject was written while the record requested
+// its contract. Only then does a rollback that removes the request also remove the award. The
+// result is false for a guest that was requested before its deployment was last published.
+// requestedSince is the deployment's status.requestedSince.
 func Witnesses(subject *v1alpha1.AwardSubject, record string, requestedSince map[string]string) bool {
 	return subject != nil && subject.Record == record && subject.Rev >= requestedSince[subject.Contract]
 }

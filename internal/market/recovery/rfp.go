@@ -113,8 +113,9 @@ func (a Account) requests(ctx context.Context) (requests, error) {
 	return all, err
 }
 
-// origin returns the key of the oldest rfp for the same disk. An undeleted guest inherits its authorizedKey, size
-// and ports from that rfp, whatever the later ones say. Anyone with the account's password can write those.
+// origin returns the key of the oldest rfp for the same disk. An undeleted guest inherits its
+// authorizedKey, size and ports from that rfp. The values in later rfps are ignored, because anyone
+// with the account's password can write a new rfp.
 func (r requests) origin(rkey string) string {
 	for range len(r.byKey) { // The records can form a cycle.
 		rfp := r.byKey[rkey]

@@ -57,8 +57,8 @@ func (a Account) Undeletion(repo string, disk *KeptDisk, object metav1.ObjectMet
 	if err != nil {
 		return nil, err
 	}
-	// The key continues the attempts of the ComputeContract that created the disk. If a restore brings that
-	// ComputeContract back, it therefore finds that it is outdated.
+	// The key continues the attempt numbers of the ComputeContract that created the disk. If that
+	// ComputeContract is restored from a backup, the higher number shows that it is outdated.
 	_, number := ParseKey(authorizedkey.Principal(disk.origin.AuthorizedKey))
 	for _, award := range disk.awards {
 		_, n := ParseKey(award.Key)

@@ -18,7 +18,7 @@ import (
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
 
-// orphanScope is what an operation on an orphan works with.
+// orphanScope contains the inputs of an operation on an orphan.
 type orphanScope struct {
 	account   recovery.Account
 	client    typed.SocialwebV1alpha1Interface
@@ -142,8 +142,9 @@ func getDeployment(ctx context.Context, client typed.SocialwebV1alpha1Interface,
 
 type adoptionKey struct{}
 
-// SetAdoptedStatus gives a ComputeContract that is created by an adoption its status. Object and
-// status must be stored in one write, because a requester would rent a guest for a Pending one.
+// SetAdoptedStatus sets the status of a ComputeContract that an adoption creates. The object and
+// its status must be stored in one write, because the requester would rent a new guest for a
+// Pending ComputeContract.
 func SetAdoptedStatus(ctx context.Context, obj, _ runtime.Object) {
 	if status, ok := ctx.Value(adoptionKey{}).(*socialweb.ComputeContractStatus); ok {
 		status.DeepCopyInto(&obj.(*socialweb.ComputeContract).Status)

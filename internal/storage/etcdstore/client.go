@@ -13,21 +13,21 @@ import (
 	"k8s.io/apiserver/pkg/storage/storagebackend"
 )
 
-// The keepalive of the stock storage's own clients.
+// These values match the etcd clients of the upstream storage library.
 const (
 	dialTimeout      = 20 * time.Second
 	keepaliveTime    = 30 * time.Second
 	keepaliveTimeout = 10 * time.Second
 )
 
-// Keys are those of a server in etcd.
+// Keys identifies the part of etcd that belongs to one server.
 type Keys struct {
 	Etcd *clientv3.Client
-	// Prefix of all of them, without a slash at its end.
+	// Prefix is the common prefix of the server's keys, without a trailing slash.
 	Prefix string
 }
 
-// NewClient reaches the etcd of the --etcd-… flags.
+// NewClient returns a client for the etcd that the --etcd-* flags describe.
 func NewClient(c storagebackend.TransportConfig) (*clientv3.Client, error) {
 	config := clientv3.Config{
 		Endpoints:            c.ServerList,

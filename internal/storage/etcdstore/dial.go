@@ -11,20 +11,21 @@ import (
 )
 
 const (
-	// answers is how long a connection to etcd may take. The address of a pod that is gone
-	// never answers, and another one may have its name by now.
-	answers = 2 * time.Second
-	// dialPause is between two attempts. gRPC's own pauses grow to two minutes: etcd would
-	// be there again, and the API not.
+	// connectTimeout limits each connection attempt. The address of a deleted pod never responds,
+	// and its host name may already resolve to a new pod.
+	connectTimeout = 2 * time.Second
+	// dialPause is the delay between attempts. gRPC's own backoff grows to two minutes, which would
+	// keep the API unavailable long after etcd has recovered.
 	dialPause = 500 * time.Millisecond
 )
 
-// Dial tries until etcd accepts or ctx ends, for which gRPC gives 20 seconds at least.
+// Dial retries until etcd accepts the connection or ctx is done. gRPC allows at least 20 seconds
+// for the call.
 func Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	if path, ok := strings.CutPrefix(address, "unix:"); ok {
 		network, address = "unix", strings.TrimPrefix(path, "//")
 	}
-	d := net.Dialer{Timeout: answers}
+	d := net.Dialer{Timeout: connectTimeout}
 	for {
 		conn, err := d.DialContext(ctx, network, address)
 		if err == nil {
@@ -38,8 +39,9 @@ func Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	}
 }
 
-// Egress makes the clients of the stock storage dial so, which they ask for where etcd has
-// network addresses; nil: it has none.
+// Egress returns an egress selector that makes the upstream storage library's etcd clients use
+// Dial. It returns nil if a server is a Unix socket, because the library supports a custom dialer
+// only for network addresses.
 func Egress(servers []string) egressselector.Lookup {
 	for _, s := range servers {
 		if strings.HasPrefix(s, "unix:") {

@@ -14,11 +14,11 @@ import (
 	"socialweb.computer/infra-apiserver/internal/storage/lease"
 )
 
-// Leases keeps each lease as a key that ends with a lease of etcd's own: by etcd's clock,
-// whoever asks and wherever.
+// Leases stores each lease as a key that is attached to an etcd lease. Expiry therefore depends
+// only on etcd's clock, and is the same for all replicas.
 type Leases struct{ Keys }
 
-// leaseValue is what such a key holds.
+// leaseValue is the value of a lease's key.
 type leaseValue struct {
 	Holder string `json:"holder"`
 	// Token is 0 until the lease is confirmed.
@@ -51,7 +51,7 @@ func (l Leases) Take(ctx context.Context, object, holder string, seconds int64) 
 	}
 	var is leaseValue
 	if kvs := r.Responses[0].GetResponseRange().Kvs; len(kvs) > 0 {
-		_ = json.Unmarshal(kvs[0].Value, &is) // for the message alone
+		_ = json.Unmarshal(kvs[0].Value, &is) // The holder is used only in the error message.
 	}
 	return nil, fmt.Errorf("%w: %q", lease.ErrHeld, is.Holder)
 }
@@ -110,8 +110,8 @@ func (l Leases) Release(ctx context.Context, object string, token int64) error {
 	return leaseError(l.Etcd.Revoke(ctx, id))
 }
 
-// find the lease of etcd's that has the token. It is that token's alone: what is done to it
-// later does nothing to the lease of another token.
+// find returns the ID of the etcd lease that belongs to the token. Each token has its own etcd
+// lease, so a later renewal or revocation of this ID cannot affect another token's lease.
 func (l Leases) find(ctx context.Context, object string, token int64) (clientv3.LeaseID, error) {
 	r, err := l.Etcd.Get(ctx, l.key(object))
 	if err != nil {
@@ -130,7 +130,7 @@ func (l Leases) find(ctx context.Context, object string, token int64) (clientv3.
 	return clientv3.LeaseID(r.Kvs[0].Lease), nil
 }
 
-// leaseError is the error of a call about a lease of etcd's.
+// leaseError converts the error of an etcd lease call.
 func leaseError[T any](_ T, err error) error {
 	switch {
 	case errors.Is(err, rpctypes.ErrLeaseNotFound):

@@ -8,22 +8,22 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// lockTTL is how long, in seconds, a lock outlives a process that died with it.
+// lockTTL is the time in seconds after which the lock of a crashed process expires.
 const lockTTL = 10
 
-// Locker locks over all replicas.
+// Locker provides locks that are shared by all replicas.
 type Locker struct{ Keys }
 
 // Lock implements atprotorepo.Locker.
 func (l Locker) Lock(ctx context.Context, name string) (func(), error) {
-	// The request may be over when the lock is given back: its end must not keep
-	// the session from ending.
+	// The request's context may be canceled before the lock is released, and that must not prevent
+	// the session from closing.
 	sessionCtx := context.WithoutCancel(ctx)
 	session, err := concurrency.NewSession(l.Etcd, concurrency.WithTTL(lockTTL), concurrency.WithContext(sessionCtx))
 	if err != nil {
 		return nil, fmt.Errorf("lock %s: %w", name, err)
 	}
-	// Ending the session drops its keys, and with them the lock.
+	// Closing the session deletes its keys, which releases the lock.
 	unlock := func() {
 		if err := session.Close(); err != nil {
 			klog.FromContext(ctx).V(2).Info("Failed to release a lock; it will expire", "lock", name, "err", err)

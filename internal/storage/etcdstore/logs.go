@@ -13,10 +13,10 @@ import (
 	"socialweb.computer/infra-apiserver/internal/kcp/workspaces"
 )
 
-// dropTimeout bounds the deletion of a log, which nobody waits for.
+// dropTimeout limits the deletion of a log, which has no request context.
 const dropTimeout = 5 * time.Second
 
-// Logs keep the logs of guests beside their ComputeContracts.
+// Logs stores the guest log of each ComputeContract.
 type Logs struct {
 	Keys
 	Sealer
@@ -37,7 +37,7 @@ func (l Logs) Log(ctx context.Context, workspace, uid string) ([]byte, error) {
 		return nil, nil
 	}
 	log, _, err := l.open(ctx, key, answer.Kvs[0].Value)
-	if errors.Is(err, errSealed) { // or somebody writes what looks like it
+	if errors.Is(err, errSealed) { // A plain log can also start with the prefix of an encrypted value.
 		return answer.Kvs[0].Value, nil
 	}
 	return log, err
@@ -57,7 +57,7 @@ func (l Logs) KeepLog(ctx context.Context, workspace, uid string, log []byte) (e
 	return nil
 }
 
-// DropLog of a ComputeContract that is gone.
+// DropLog deletes the log of a deleted ComputeContract.
 func (l Logs) DropLog(obj runtime.Object, _ *metav1.DeleteOptions) {
 	m, ok := obj.(metav1.Object)
 	if !ok {

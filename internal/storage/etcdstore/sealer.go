@@ -10,13 +10,15 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apis/socialweb"
 )
 
-// Sealer encrypts what lies in etcd beside the ComputeContracts as these are encrypted.
-type Sealer struct{ as value.Transformer } // nil: nothing is encrypted
+// Sealer encrypts the values that belong to ComputeContracts, such as logs and secrets, with the
+// same encryption configuration as the ComputeContracts.
+type Sealer struct{ as value.Transformer } // If it is nil, nothing is encrypted.
 
-// errSealed: there is no key for a value.
+// errSealed means that a value is encrypted, but no encryption key is configured.
 var errSealed = errors.New("the value is encrypted: add its key to --encryption-provider-config")
 
-// NewSealer encrypts as the objects are, where they are.
+// NewSealer returns a Sealer that uses the transformer for ComputeContracts. If all is nil, it does
+// not encrypt.
 func NewSealer(all value.ResourceTransformers) Sealer {
 	if all == nil {
 		return Sealer{}
@@ -31,7 +33,8 @@ func (s Sealer) seal(ctx context.Context, key string, plain []byte) ([]byte, err
 	return s.as.TransformToStorage(ctx, plain, value.DefaultContext(key))
 }
 
-// open a value. It is stale where it would be sealed otherwise today.
+// open decrypts a value. stale reports whether the current configuration would encrypt the value
+// differently.
 func (s Sealer) open(ctx context.Context, key string, stored []byte) (plain []byte, stale bool, err error) {
 	switch sealed := bytes.HasPrefix(stored, []byte("k8s:enc:")); {
 	case !sealed:

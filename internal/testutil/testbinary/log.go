@@ -8,7 +8,7 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// Buffer is one that many goroutines may write to.
+// Buffer is a bytes.Buffer that is safe for concurrent use.
 type Buffer struct {
 	mu  sync.Mutex
 	buf bytes.Buffer
@@ -21,17 +21,17 @@ func (b *Buffer) Write(p []byte) (int, error) {
 	return b.buf.Write(p)
 }
 
-// Bytes is a copy of everything so far.
+// Bytes returns a copy of the contents.
 func (b *Buffer) Bytes() []byte {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return bytes.Clone(b.buf.Bytes())
 }
 
-// String is everything so far.
+// String returns the contents.
 func (b *Buffer) String() string { return string(b.Bytes()) }
 
-// Take is everything since the last call, which it forgets.
+// Take returns the contents and empties the buffer.
 func (b *Buffer) Take() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -39,22 +39,22 @@ func (b *Buffer) Take() string {
 	return b.buf.String()
 }
 
-// Len is how long it is.
+// Len returns the length of the contents in bytes.
 func (b *Buffer) Len() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.buf.Len()
 }
 
-// From is a copy of what came after the first n bytes.
+// From returns a copy of the contents after the first n bytes.
 func (b *Buffer) From(n int) []byte {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return bytes.Clone(b.buf.Bytes()[n:])
 }
 
-// CaptureLog sends the log of the process, at a verbosity, into out. It comes before
-// anything is logged.
+// CaptureLog redirects the process's log to out, at the given verbosity. Call it before anything is
+// logged.
 func CaptureLog(out *Buffer, verbosity string) {
 	flags := flag.NewFlagSet("klog", flag.PanicOnError)
 	klog.InitFlags(flags)

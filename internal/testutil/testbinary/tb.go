@@ -10,17 +10,18 @@ import (
 	"testing"
 )
 
-// TB is a testing.TB of the whole binary: its cleanups run in Cleanups, its directories
-// lie in one that the caller removes. It fails by panicking.
+// TB is a testing.TB for fixtures that all tests of a binary share. Its cleanup functions run when
+// Cleanups is called, and the caller removes the parent of its temporary directories. Fatal and
+// Fatalf panic.
 type TB struct {
-	testing.TB // nil: what isn't here must not be called
+	testing.TB // It is nil, so methods that TB does not override panic.
 	dir        string
 
 	mu   sync.Mutex
 	done []func()
 }
 
-// New makes one whose directories lie in dir.
+// New returns a TB that creates its temporary directories in dir.
 func New(dir string) *TB { return &TB{dir: dir} }
 
 // Helper implements testing.TB.
@@ -42,7 +43,7 @@ func (b *TB) TempDir() string {
 	return dir
 }
 
-// Context implements testing.TB: it never ends.
+// Context implements testing.TB. The context is never canceled.
 func (b *TB) Context() context.Context { return context.Background() }
 
 // Fatal implements testing.TB.
@@ -54,7 +55,7 @@ func (b *TB) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args
 // Errorf implements testing.TB.
 func (b *TB) Errorf(format string, args ...any) { fmt.Fprintf(os.Stderr, format+"\n", args...) }
 
-// Cleanups runs the cleanups, the last first.
+// Cleanups runs the cleanup functions in reverse order.
 func (b *TB) Cleanups() {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -20,14 +20,14 @@ import (
 	"socialweb.computer/infra-apiserver/pkg/apiserver"
 )
 
-// postgres has a database for each data directory.
+// postgres is the shared PostgreSQL server, which has one database for each data directory.
 var postgres struct {
 	once   sync.Once
 	server *testpostgres.Server
 	err    error
 }
 
-// withPostgres ends it after the tests.
+// withPostgres stops the shared PostgreSQL server after the tests.
 type withPostgres struct{ goleak.TestingM }
 
 func (m withPostgres) Run() int {
@@ -38,7 +38,8 @@ func (m withPostgres) Run() int {
 	return code
 }
 
-// database of a data directory. It begins with what the directory's etcd has, if there is one.
+// database returns the address of the database for a data directory. A new database starts with a
+// copy of the directory's etcd data, if there is any.
 func database(t testing.TB, dir string) string {
 	t.Helper()
 	postgres.once.Do(func() { postgres.server, postgres.err = testpostgres.Run() })
@@ -71,7 +72,7 @@ func database(t testing.TB, dir string) string {
 	return address
 }
 
-// Store is a client of what has the server's objects. It is closed with the test.
+// Store returns a client for the server's store. The client is closed when the test ends.
 func (d *Dev) Store(t testing.TB) *clientv3.Client {
 	t.Helper()
 	if d.Etcd != "" {

@@ -6,7 +6,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testkubectl"
 )
 
-// Kubectl is the real kubectl with the admin's kubeconfig.
+// Kubectl returns the real kubectl, configured with the administrator's kubeconfig.
 func (d *Dev) Kubectl(t testing.TB) *testkubectl.Kubectl {
 	t.Helper()
 	return testkubectl.New(t, d.Kubeconfig)

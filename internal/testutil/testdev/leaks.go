@@ -6,15 +6,15 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testleak"
 )
 
-// Main runs a package's tests and fails when a goroutine is left that isn't one
-// of those that the libraries never end, or end seconds later by themselves.
+// Main runs a package's tests and fails if they leak a goroutine. It ignores library goroutines
+// that never stop, or that stop by themselves a few seconds later.
 func Main(m goleak.TestingM) {
 	testleak.Main(withPostgres{m},
-		// The log of a dependency of indigo's.
+		// A dependency of indigo starts this logger.
 		goleak.IgnoreTopFunction("github.com/ipfs/go-log/writer.(*MirrorWriter).logRoutine"),
-		// The generic API server's "log" health check, one a process.
+		// The generic API server starts its "log" health check once per process.
 		goleak.IgnoreTopFunction("k8s.io/apimachinery/pkg/util/wait.BackoffUntilWithContext"),
-		// A consistent read that was answered leaves its timer of 3 s behind.
+		// A consistent read leaves its 3 s timer running after it has returned.
 		goleak.IgnoreTopFunction("k8s.io/apiserver/pkg/storage/cacher.(*watchCache).waitUntilFreshLocked.func2"),
 	)
 }

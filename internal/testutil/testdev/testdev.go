@@ -1,5 +1,5 @@
-// Package testdev runs dev within a test: the whole server in the test's own
-// process, on the embedded PDS or on one that the test started.
+// Package testdev runs the whole dev server in the test's process, with the embedded PDS or with a
+// PDS that the test started.
 package testdev
 
 import (
@@ -30,55 +30,55 @@ import (
 	hosting "socialweb.computer/infra-apiserver/pkg/generated/hosting/clientset/versioned/typed/hosting/v1alpha1"
 )
 
-// startTimeout is for a machine that does everything at once. A start takes half
-// a second.
+// startTimeout allows for a heavily loaded machine. A start normally takes half a second.
 const startTimeout = 2 * time.Minute
 
-// Options of Start. The zero value is dev on its embedded PDS.
+// Options configures Start. The zero value runs the dev server with its embedded PDS.
 type Options struct {
-	// DataDir to use; "": one of the test.
+	// DataDir is the data directory. It defaults to a temporary directory.
 	DataDir string
-	// PDS to use; nil: the embedded one.
+	// PDS is the PDS to use. If it is nil, the embedded PDS is used.
 	PDS *testpds.Server
-	// Workspaces opens the door /clusters/<workspace>/….
+	// Workspaces enables the endpoints below /clusters/<workspace>.
 	Workspaces bool
-	// KCP says how the server stands behind kcp; nil: the defaults, which keep the door
-	// of shards shut.
+	// KCP configures how the server serves kcp workspaces. If it is nil, the defaults apply, which
+	// disable the endpoint for kcp shards.
 	KCP *apiserver.KCPOptions
-	// Port of the API server; 0: any.
+	// Port is the API server's port. Zero selects a free port.
 	Port int
 	// Controller runs the controller too.
 	Controller bool
-	// Deadlines is its clock; nil: the real one.
+	// Deadlines is the controller's clock. If it is nil, the real clock is used.
 	Deadlines clock.WithTicker
-	// Guests are hosted by this program (the path of infra-guest); "": none are. It takes
+	// Guests is the path of infra-guest. If it is set, the server hosts guests, which requires
 	// Controller.
 	Guests string
 	// QEMUImage, if set, makes the guests virtual machines with this image. infra-vm must be next to
 	// Guests. QEMUReach lists the private networks that they may connect to.
 	QEMUImage string
 	QEMUReach []string
-	// Postgres keeps the objects in PostgreSQL, in place of etcd, as TEST_STORE=postgres in the
-	// environment does for all.
+	// Postgres stores the objects in PostgreSQL instead of etcd. TEST_STORE=postgres in the
+	// environment does the same for all tests.
 	Postgres bool
-	// PDSAway tells that the PDS doesn't answer: Dev.Repo is nil then.
+	// PDSAway means that the PDS is unavailable. Start then does not wait for it, and Dev.Repo is
+	// nil.
 	PDSAway bool
 }
 
-// Dev is a running dev.
+// Dev is a running dev server.
 type Dev struct {
 	dev.Info
-	// Config of the admin.
+	// Config is the administrator's client configuration.
 	Config *rest.Config
-	// Client of the default workspace, and of the group hosting there.
+	// Client and Hosting are clients for the default workspace.
 	Client  versioned.Interface
 	Hosting hosting.HostingV1alpha1Interface
-	// Repo is the account's repository at the PDS, past the server.
+	// Repo accesses the account's repository directly at the PDS, bypassing the server.
 	Repo *atproto.Client
-	// Out is what dev printed.
+	// Out contains the dev server's output.
 	Out *testbinary.Buffer
 
-	database string // that has the objects; "": etcd does
+	database string // the database's address, or empty with etcd
 	stop     func() error
 }
 
@@ -148,26 +148,26 @@ func Start(t testing.TB, o Options) *Dev {
 	return d
 }
 
-// settle waits for the AtprotoRepo and its objects: dev itself goes on without them after
-// ten seconds.
+// settle waits until the AtprotoRepo is ready and its objects can be listed. The dev server itself
+// waits for only ten seconds.
 func (d *Dev) settle(t testing.TB) {
 	t.Helper()
 	api := d.Client.SocialwebV1alpha1()
-	testwait.Until(t, "the AtprotoRepo of dev", func() error {
+	testwait.Until(t, "the default AtprotoRepo to become ready", func() error {
 		r, err := api.AtprotoRepos().Get(t.Context(), "default", metav1.GetOptions{})
 		if err != nil {
 			return err
 		}
 		ready := meta.FindStatusCondition(r.Status.Conditions, v1alpha1.ConditionReady)
 		if ready == nil || ready.Status != metav1.ConditionTrue || ready.ObservedGeneration != r.Generation {
-			return fmt.Errorf("ready: %+v", ready)
+			return fmt.Errorf("Ready condition = %+v, want True for the current generation", ready)
 		}
 		_, err = api.Infras().List(t.Context(), metav1.ListOptions{Limit: 1})
 		return err
 	})
 }
 
-// Stop ends dev, and fails the test if it didn't end cleanly.
+// Stop stops the dev server, and fails the test if the server returns an error.
 func (d *Dev) Stop(t testing.TB) {
 	t.Helper()
 	if err := d.stop(); err != nil {
@@ -181,7 +181,7 @@ func (d *Dev) connect(t testing.TB) {
 	if d.Config, err = clientcmd.BuildConfigFromFlags("", d.Kubeconfig); err != nil {
 		t.Fatal(err)
 	}
-	d.Config.QPS, d.Config.Burst = -1, -1 // no limit of the client's own
+	d.Config.QPS, d.Config.Burst = -1, -1 // disable client-side rate limiting
 	if d.Client, err = versioned.NewForConfig(d.Config); err != nil {
 		t.Fatal(err)
 	}

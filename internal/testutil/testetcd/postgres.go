@@ -13,7 +13,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testpostgres"
 )
 
-// OnPostgres tells whether the tests run on a store in PostgreSQL.
+// OnPostgres reports whether the tests use the PostgreSQL store.
 func OnPostgres() bool { return os.Getenv("TEST_STORE") == "postgres" }
 
 func startPostgres() (*server, error) {
@@ -34,7 +34,7 @@ func startPostgres() (*server, error) {
 	return s, nil
 }
 
-// serve a store.
+// serve starts a PostgreSQL store and serves its etcd API on loopback.
 func serve(c pgetcd.Config) (*server, error) {
 	store, err := pgetcd.Start(context.Background(), c)
 	if err != nil {
@@ -55,7 +55,7 @@ func serve(c pgetcd.Config) (*server, error) {
 
 var schemas atomic.Int64
 
-// Fresh is the URL of an empty store in PostgreSQL. It ends with the test.
+// Fresh returns the URL of an empty PostgreSQL store that is stopped when the test ends.
 func Fresh(t testing.TB, progress time.Duration) string {
 	t.Helper()
 	shared := sharedServer(t)

@@ -16,10 +16,12 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testpostgres"
 )
 
-// processVariable of the environment makes the test binary an etcd on the data in a directory.
+// processVariable is the environment variable that makes the test binary run as etcd. Its value is
+// the data directory.
 const processVariable = "TESTETCD_PROCESS"
 
-// RunProcess doesn't return in the process of a Process. TestMain calls it first.
+// RunProcess runs etcd and never returns if StartProcess started this process. Otherwise it does
+// nothing. Call it first in TestMain.
 func RunProcess() {
 	dir := os.Getenv(processVariable)
 	if dir == "" {
@@ -34,7 +36,7 @@ func RunProcess() {
 	select {}
 }
 
-// Process is a store that can crash.
+// Process is a store in a separate process, which a test can kill.
 type Process struct {
 	Client   *clientv3.Client
 	Endpoint string
@@ -43,10 +45,10 @@ type Process struct {
 	stop     func()
 }
 
-// databases by the directories that tests name.
+// databases maps the directories passed to StartProcess to their PostgreSQL servers.
 var databases sync.Map
 
-// StartProcess on the data in dir. It ends with the test.
+// StartProcess starts a store with the data in dir. The store is killed when the test ends.
 func StartProcess(t testing.TB, dir string) *Process {
 	t.Helper()
 	if OnPostgres() {
@@ -64,7 +66,7 @@ func StartProcess(t testing.TB, dir string) *Process {
 	t.Cleanup(p.Kill)
 	line, err := bufio.NewReader(out).ReadString('\n')
 	if p.Endpoint = strings.TrimSpace(line); err != nil || !strings.HasPrefix(p.Endpoint, "http") {
-		t.Fatalf("the etcd says %q, %v", line, err)
+		t.Fatalf("etcd printed %q (error %v), want its URL", line, err)
 	}
 	if p.Client, err = clientv3.New(clientv3.Config{Endpoints: []string{p.Endpoint}}); err != nil {
 		t.Fatal(err)
@@ -94,7 +96,7 @@ func startDatabase(t testing.TB, dir string) *Process {
 	return p
 }
 
-// Kill it, as a crash does.
+// Kill stops the store abruptly, to simulate a crash.
 func (p *Process) Kill() {
 	if p.database != nil {
 		p.database.Stop(syscall.SIGQUIT)
@@ -102,7 +104,7 @@ func (p *Process) Kill() {
 		return
 	}
 	if p.Client != nil {
-		_ = p.Client.Close() // whatever it was about to say
+		_ = p.Client.Close() // its error is irrelevant in a crash
 	}
 	_ = p.cmd.Process.Kill() // it may have ended
 	_ = p.cmd.Wait()         // it was killed

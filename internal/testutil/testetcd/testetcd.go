@@ -15,15 +15,15 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
 )
 
-// server is one of either kind.
+// server is a running etcd or PostgreSQL store.
 type server struct {
-	client   *clientv3.Client // without a socket
+	client   *clientv3.Client // an in-process client
 	endpoint string
-	database string // where it is in one
+	database string // set only for a PostgreSQL store
 	stop     func()
 }
 
-// shared by all tests of a package. It starts at its first use.
+// shared is the store that all tests of a package use. It starts on first use.
 var shared struct {
 	sync.Once
 	*server
@@ -40,24 +40,25 @@ func sharedServer(t testing.TB) *server {
 		shared.server, shared.err = start()
 	})
 	if shared.err != nil {
-		t.Fatalf("the store of the tests: %v", shared.err)
+		t.Fatalf("starting the shared store: %v", shared.err)
 	}
 	return shared.server
 }
 
-// Client of the store, which starts at first use.
+// Client returns an in-process client for the shared store, which starts on first use.
 func Client(t testing.TB) *clientv3.Client {
 	t.Helper()
 	return sharedServer(t).client
 }
 
-// Endpoint is its URL, for clients that come over a socket.
+// Endpoint returns the URL of the shared store.
 func Endpoint(t testing.TB) string {
 	t.Helper()
 	return sharedServer(t).endpoint
 }
 
-// Embedded is the URL of an empty etcd, whatever the store of the tests is. It ends with the test.
+// Embedded returns the URL of an empty etcd, regardless of TEST_STORE. The etcd is stopped when the
+// test ends.
 func Embedded(t testing.TB) string {
 	t.Helper()
 	s, err := startEtcd()
@@ -85,12 +86,12 @@ func startEtcd() (*server, error) {
 	}}, nil
 }
 
-// run an etcd on the data in dir. One that syncs keeps what it has confirmed, whatever
-// happens.
+// run starts an etcd with the data in dir. If syncs is true, it uses fsync, so acknowledged writes
+// survive a crash.
 func run(dir string, syncs bool) (*embed.Etcd, error) {
 	cfg := embed.NewConfig()
 	cfg.Dir, cfg.LogLevel, cfg.UnsafeNoFsync = dir, "fatal", !syncs
-	cfg.WatchProgressNotifyInterval = 5 * time.Second // bookmarks follow it
+	cfg.WatchProgressNotifyInterval = 5 * time.Second // determines how often watch bookmarks advance
 	any0 := []url.URL{{Scheme: "http", Host: "127.0.0.1:0"}}
 	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = any0, any0
 	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = any0, any0
@@ -109,7 +110,7 @@ func run(dir string, syncs bool) (*embed.Etcd, error) {
 
 func endpointOf(etcd *embed.Etcd) string { return "http://" + etcd.Clients[0].Addr().String() }
 
-// Stop ends it, once the tests are over.
+// Stop stops the shared store. Call it after all tests have finished.
 func Stop() {
 	if shared.server != nil {
 		shared.stop()

@@ -22,32 +22,32 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// Principal is whom the guests of this package let in.
+// Principal is the SSH certificate principal that this package's guests accept.
 const Principal = "attempt-1"
 
-// Guest is one on this machine, with a directory and a port that it keeps.
+// Guest is a guest on this machine. Its directory and port stay the same across restarts.
 type Guest struct {
 	Dir, Address string
-	Authority    ssh.Signer // whose certificates for Principal get in
+	Authority    ssh.Signer // signs the certificates that the guest accepts for Principal
 	Log          testbinary.Buffer
 
 	program string
-	uid     int // who starts it; -1: who runs the test
+	uid     int // the user that starts the guest, or -1 for the test's user
 	cmd     *exec.Cmd
 	ended   chan struct{}
 }
 
-// New prepares a guest. seed has more files of its seed, or nil.
+// New prepares a guest without starting it. seed contains additional seed files, and may be nil.
 func New(t testing.TB, seed map[string]string) *Guest { return NewAs(t, -1, seed) }
 
-// NewAs prepares one that another user starts; the test has to run as root for that.
+// NewAs prepares a guest that runs as another user. The test must run as root.
 func NewAs(t testing.TB, uid int, seed map[string]string) *Guest {
 	t.Helper()
 	address, err := testport.Free()
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir, err := os.MkdirTemp("", "guest-") //nolint:usetesting // t.TempDir lies below directories that are closed to others
+	dir, err := os.MkdirTemp("", "guest-") //nolint:usetesting // other users cannot enter the parents of t.TempDir
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,13 +94,13 @@ func (g *Guest) Seed(t testing.TB, name, content string) {
 	}
 }
 
-// Start starts the guest, also again, and waits until it serves.
+// Start starts or restarts the guest, and waits until it serves SSH.
 func (g *Guest) Start(t testing.TB) {
 	t.Helper()
 	if err := g.Launch(); err != nil {
 		t.Fatal(err)
 	}
-	testwait.Until(t, "guest doesn't serve", func() error {
+	testwait.Until(t, "the guest to serve SSH", func() error {
 		select {
 		case <-g.ended:
 			t.Fatalf("guest ended with exit code %d: %s", g.cmd.ProcessState.ExitCode(), g.Log.String())
@@ -117,7 +117,7 @@ func (g *Guest) Start(t testing.TB) {
 	})
 }
 
-// Launch starts the guest, and waits for nothing.
+// Launch starts the guest without waiting for it.
 func (g *Guest) Launch() error {
 	g.cmd = exec.Command(g.program, "sandbox", "--dir", g.Dir, "--listen", g.Address)
 	g.cmd.Stderr = &g.Log
@@ -130,16 +130,17 @@ func (g *Guest) Launch() error {
 	}
 	g.ended = make(chan struct{})
 	go func(cmd *exec.Cmd, ended chan struct{}) {
-		_ = cmd.Wait() // its exit code says how it ended
+		_ = cmd.Wait() // callers read the exit code
 		close(ended)
 	}(g.cmd, g.ended)
 	return nil
 }
 
-// Stop ends the guest as its provider does, and Kill as a crash of the machine would.
+// Stop stops the guest gracefully, as its provider does.
 func (g *Guest) Stop() { g.signal(syscall.SIGTERM) }
 
-// Kill ends the supervisor, with which the guest has to end.
+// Kill kills the guest's supervisor, which must also stop the guest. It simulates a crash of the
+// machine.
 func (g *Guest) Kill() { g.signal(syscall.SIGKILL) }
 
 func (g *Guest) signal(sig syscall.Signal) {
@@ -150,19 +151,20 @@ func (g *Guest) signal(sig syscall.Signal) {
 	<-g.ended
 }
 
-// Wait returns the exit code of the guest that ends by itself.
+// Wait waits for the guest to exit by itself, and returns its exit code.
 func (g *Guest) Wait(t testing.TB) int {
 	t.Helper()
 	select {
 	case <-g.ended:
 		return g.cmd.ProcessState.ExitCode()
 	case <-time.After(testwait.Patience):
-		t.Fatalf("guest doesn't end: %s", g.Log.String())
+		t.Fatalf("the guest did not exit: %s", g.Log.String())
 		return 0
 	}
 }
 
-// End is what the guest left when it powered itself off; nil: it didn't.
+// End returns the record that the guest wrote when it powered itself off, or nil if it has not
+// powered off.
 func (g *Guest) End(t testing.TB) *guest.End {
 	t.Helper()
 	end, err := guest.ReadEnd(filepath.Join(g.Dir, "state"))
@@ -172,7 +174,7 @@ func (g *Guest) End(t testing.TB) *guest.End {
 	return end
 }
 
-// HostKey is the line of authorized_keys that the guest shows its provider.
+// HostKey returns the host key that the guest reports to its provider, in authorized_keys format.
 func (g *Guest) HostKey(t testing.TB) string {
 	t.Helper()
 	key, err := guest.HostKey(filepath.Join(g.Dir, "state"))
@@ -193,14 +195,14 @@ func (g *Guest) Dial(t testing.TB) *client.Client {
 	return c
 }
 
-// NewKey makes one.
+// NewKey generates an SSH key.
 func NewKey(t testing.TB) ssh.Signer {
 	t.Helper()
 	signer, _ := NewKeyPair(t)
 	return signer
 }
 
-// NewKeyPair makes a key for those who need its private half.
+// NewKeyPair generates an SSH key, and also returns the raw private key.
 func NewKeyPair(t testing.TB) (ssh.Signer, ed25519.PrivateKey) {
 	t.Helper()
 	_, key, err := ed25519.GenerateKey(rand.Reader)
@@ -214,7 +216,8 @@ func NewKeyPair(t testing.TB) (ssh.Signer, ed25519.PrivateKey) {
 	return signer, key
 }
 
-// Certify signs key for ten minutes. change may make the certificate another, or be nil.
+// Certify returns a certificate for key that is valid for ten minutes. If change is not nil, it can
+// modify the certificate before it is signed.
 func (g *Guest) Certify(t testing.TB, key ssh.Signer, change func(*ssh.Certificate)) ssh.Signer {
 	t.Helper()
 	c := &ssh.Certificate{
@@ -235,5 +238,5 @@ func (g *Guest) Certify(t testing.TB, key ssh.Signer, change func(*ssh.Certifica
 	return signer
 }
 
-// Line is a key as authorized_keys has it.
+// Line returns a public key in authorized_keys format.
 func Line(key ssh.Signer) []byte { return ssh.MarshalAuthorizedKey(key.PublicKey()) }

@@ -12,11 +12,12 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// OpenSSH is how people reach a guest: with a configuration in which it is called "guest".
+// OpenSSH runs the OpenSSH client programs with a configuration in which the guest's host name is
+// "guest".
 type OpenSSH struct{ config string }
 
-// OpenSSH lets in as user whoever has the certificate that change makes of the usual one;
-// nil: as it is.
+// OpenSSH returns a client that logs in as user. If change is not nil, it can modify the client's
+// certificate.
 func (g *Guest) OpenSSH(t testing.TB, user string, change func(*ssh.Certificate)) *OpenSSH {
 	t.Helper()
 	key, private := NewKeyPair(t)
@@ -44,8 +45,8 @@ func (g *Guest) OpenSSH(t testing.TB, user string, change func(*ssh.Certificate)
 	return &OpenSSH{filepath.Join(dir, "config")}
 }
 
-// Command is ssh, scp or sftp with arguments. A program that is missing fails the test
-// when it is run: the package is openssh-client.
+// Command returns a command that runs ssh, scp or sftp. Running it fails unless the package
+// openssh-client is installed.
 func (o *OpenSSH) Command(program string, args ...string) *exec.Cmd {
 	cmd := exec.Command(program, append([]string{"-F", o.config}, args...)...)
 	cmd.Env = append(os.Environ(), "SSH_AUTH_SOCK=")

@@ -12,17 +12,18 @@ import (
 	"socialweb.computer/infra-apiserver/internal/guest/command"
 )
 
-// names are those by which infra-guest is called.
+// names lists the command names under which infra-guest is invoked.
 var names = []string{"infra-guest", "poweroff", "halt", "shutdown", "reboot", "sudo", "su", "runuser", "cloud-init-per"}
 
-// RunAgent is infra-guest, and doesn't return, where the process was called so.
+// RunAgent runs infra-guest and exits if the process was invoked under one of infra-guest's names.
+// Otherwise it does nothing.
 func RunAgent() {
 	if slices.Contains(names, filepath.Base(os.Args[0])) {
 		os.Exit(command.Run(os.Args, os.Stdin, os.Stdout, os.Stderr))
 	}
 }
 
-// Program is a path by which the test binary is infra-guest.
+// Program returns the path of a symbolic link that runs the test binary as infra-guest.
 func Program(t testing.TB) string {
 	t.Helper()
 	binary, err := os.Executable()
@@ -36,7 +37,8 @@ func Program(t testing.TB) string {
 	return path
 }
 
-// copyProgram is the test binary for another user, who may not go where it lies.
+// copyProgram copies the test binary to dir, because another user may not have access to its
+// original directory.
 func copyProgram(t testing.TB, dir string) string {
 	t.Helper()
 	binary, err := os.ReadFile("/proc/self/exe")
@@ -44,7 +46,7 @@ func copyProgram(t testing.TB, dir string) string {
 		t.Fatal(err)
 	}
 	path := filepath.Join(dir, "infra-guest")
-	syscall.ForkLock.RLock() // a child that holds it open would keep it from being run
+	syscall.ForkLock.RLock() // A forked child that inherits the open file would make exec fail.
 	defer syscall.ForkLock.RUnlock()
 	if err := os.WriteFile(path, binary, 0o755); err != nil {
 		t.Fatal(err)

@@ -11,22 +11,23 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Answer is what came back, read to its end.
+// Answer is an HTTP response whose body has been read completely.
 type Answer struct {
 	// Status is the HTTP status.
 	Status int
-	// Header of the answer.
+	// Header contains the response headers.
 	Header http.Header
-	// Proto is the protocol it came by, as HTTP/2.0.
+	// Proto is the protocol version, such as HTTP/2.0.
 	Proto string
-	// Body, unpacked.
+	// Body is the decompressed body.
 	Body []byte
-	// Fault is the Status that a refusal has for its body; the zero value where the answer
-	// is a success, or its body a text or anything else.
+	// Fault is the Status in the body of an error response. It is the zero value if the request
+	// succeeded or the body is not a Status.
 	Fault metav1.Status
 }
 
-// Want is nil where the answer has this status, and otherwise tells its own and its body.
+// Want returns an error that contains the status code and the body, unless the response has the
+// given status code.
 func (a Answer) Want(status int) error {
 	if a.Status == status {
 		return nil
@@ -34,8 +35,7 @@ func (a Answer) Want(status int) error {
 	return fmt.Errorf("%d %s, want %d", a.Status, a.Body, status)
 }
 
-// Read reads an answer to its end, and closes it. Where that fails, the answer has what
-// came before.
+// Read reads and closes a response. If reading fails, the Answer contains the part that was read.
 func Read(resp *http.Response) (Answer, error) {
 	defer resp.Body.Close() //nolint:errcheck // it was read
 	out := Answer{Status: resp.StatusCode, Header: resp.Header, Proto: resp.Proto}
@@ -54,7 +54,7 @@ func Read(resp *http.Response) (Answer, error) {
 	return out, nil
 }
 
-// unpacked is the body, of a client that leaves it packed too.
+// unpacked returns the body, and decompresses it if the client has not done so.
 func unpacked(resp *http.Response) (io.Reader, error) {
 	if resp.Header.Get("Content-Encoding") != "gzip" {
 		return resp.Body, nil
@@ -62,8 +62,7 @@ func unpacked(resp *http.Response) (io.Reader, error) {
 	return gzip.NewReader(resp.Body)
 }
 
-// failure is the Status that says that something failed; false: the body is another
-// thing.
+// failure decodes a Status that reports a failure. It returns false for any other body.
 func failure(body []byte) (metav1.Status, bool) {
 	var s metav1.Status
 	if !bytes.Contains(body, []byte(`"`+metav1.StatusFailure+`"`)) || json.Unmarshal(body, &s) != nil || s.Kind != "Status" || s.Status != metav1.StatusFailure {

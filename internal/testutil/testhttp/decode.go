@@ -9,11 +9,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// shown is how much of a body a failed test shows.
+// shown is the maximum length of a body in a failure message.
 const shown = 1000
 
-// Unmarshal reads a JSON body. A Status that says Failure is no object, though it may look
-// like one: it is returned as an *apierrors.StatusError, unless it is what into is for.
+// Unmarshal decodes a JSON body. If the body is a Status that reports a failure, Unmarshal returns
+// it as an *apierrors.StatusError, unless into is a *metav1.Status.
 func Unmarshal(body []byte, into any) error {
 	if _, wanted := into.(*metav1.Status); !wanted {
 		if s, failed := failure(body); failed {
@@ -23,7 +23,7 @@ func Unmarshal(body []byte, into any) error {
 	return json.Unmarshal(body, into)
 }
 
-// Decode is Unmarshal for tests: they fail, with the body, where it isn't a T.
+// Decode decodes a JSON body with Unmarshal. If that fails, it fails the test and prints the body.
 func Decode[T any, B ~string | ~[]byte](t testing.TB, body B) T {
 	t.Helper()
 	var out T
@@ -33,7 +33,7 @@ func Decode[T any, B ~string | ~[]byte](t testing.TB, body B) T {
 	return out
 }
 
-// Encode writes a JSON body.
+// Encode returns v as JSON.
 func Encode(t testing.TB, v any) string {
 	t.Helper()
 	b, err := json.Marshal(v)

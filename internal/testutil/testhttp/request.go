@@ -13,40 +13,40 @@ import (
 	"strings"
 )
 
-// JSON is the content type of objects, and of every body that says no other.
+// JSON is the default content type of a request body.
 const JSON = "application/json"
 
 // Client sends requests to one server.
 type Client struct {
-	// HTTP sends them.
+	// HTTP is the client that sends the requests.
 	HTTP *http.Client
-	// Server is what every path follows: https://HOST:PORT, perhaps with a path.
+	// Server is the base URL, such as https://HOST:PORT. It may include a path.
 	Server string
-	// Verbatim sends paths as they are written: no library parses or cleans them.
+	// Verbatim sends paths exactly as written, without parsing or cleaning them.
 	Verbatim bool
-	// Edit, where set, has the last word about a request before it is sent.
+	// Edit, if set, modifies each request just before it is sent.
 	Edit func(*http.Request)
 }
 
-// Request is one request.
+// Request describes an HTTP request.
 type Request struct {
-	// Method; "": GET.
+	// Method defaults to GET.
 	Method string
-	// Path, escaped, with its query.
+	// Path is the escaped path, including the query.
 	Path string
-	// Accept is the header of that name; "": Header's, or none.
+	// Accept, if set, overrides the Accept header in Header.
 	Accept string
-	// Kind is the content type of the body; "": Header's, or JSON. Without a body only
-	// Header can give one.
+	// Kind is the content type of the body. It defaults to the Content-Type in Header, and then to
+	// JSON. It is ignored if there is no body.
 	Kind string
-	// Body is sent as it is where it is a string or bytes, and else as JSON; nil, or nil
-	// bytes: none.
+	// Body is sent unchanged if it is a string or a []byte, and as JSON otherwise. If it is nil or
+	// a nil []byte, the request has no body.
 	Body any
-	// Header has more headers.
+	// Header contains additional headers.
 	Header http.Header
 }
 
-// String is the request as a person would name it.
+// String returns the method and the path.
 func (r Request) String() string { return r.method() + " " + r.Path }
 
 func (r Request) method() string {
@@ -56,16 +56,16 @@ func (r Request) method() string {
 	return r.Method
 }
 
-// body of the request; nil: it has none.
+// body returns the request's body, or nil if it has none.
 func (r Request) body() (io.Reader, error) {
 	switch b := r.Body.(type) {
 	case nil:
-		return nil, nil //nolint:nilnil // none
+		return nil, nil //nolint:nilnil // there is no body
 	case string:
 		return strings.NewReader(b), nil
 	case []byte:
 		if b == nil {
-			return nil, nil //nolint:nilnil // none
+			return nil, nil //nolint:nilnil // there is no body
 		}
 		return bytes.NewReader(b), nil
 	}
@@ -73,7 +73,7 @@ func (r Request) body() (io.Reader, error) {
 	return bytes.NewReader(b), err
 }
 
-// Headers are headers that are written as "Name: value", each added to those before.
+// Headers parses lines of the form "Name: value". A repeated name adds a value.
 func Headers(lines ...string) http.Header {
 	out := http.Header{}
 	for _, l := range lines {
@@ -83,7 +83,8 @@ func Headers(lines ...string) http.Header {
 	return out
 }
 
-// Open sends a request and returns the answer with its body unread. The caller closes it.
+// Open sends a request and returns the response with its body unread. The caller must close the
+// body.
 func (c Client) Open(ctx context.Context, r Request) (*http.Response, error) {
 	body, err := r.body()
 	if err != nil {
@@ -121,8 +122,8 @@ func (c Client) Open(ctx context.Context, r Request) (*http.Response, error) {
 	return c.HTTP.Do(req)
 }
 
-// Do sends a request and reads the answer to its end. An error is the transport's: an
-// answer that refuses is none, see Answer.Want.
+// Do sends a request and reads the whole response. It returns only transport errors. Use
+// Answer.Want to check the status code.
 func (c Client) Do(ctx context.Context, r Request) (Answer, error) {
 	resp, err := c.Open(ctx, r)
 	if err != nil {
@@ -131,12 +132,13 @@ func (c Client) Do(ctx context.Context, r Request) (Answer, error) {
 	return Read(resp)
 }
 
-// Get asks for a URL.
+// Get sends a GET request for a URL.
 func Get(ctx context.Context, client *http.Client, url string) (Answer, error) {
 	return Client{HTTP: client, Server: url}.Do(ctx, Request{})
 }
 
-// GetOK asks for a URL that has to be answered with 200, and returns the body.
+// GetOK sends a GET request for a URL and returns the body. It returns an error unless the status
+// is 200.
 func GetOK(ctx context.Context, client *http.Client, url string) ([]byte, error) {
 	a, err := Get(ctx, client, url)
 	if err == nil {

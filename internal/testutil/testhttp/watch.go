@@ -15,34 +15,34 @@ import (
 )
 
 const (
-	// longestLine of a watch, in bytes: an object of the largest size fits.
+	// longestLine is the maximum size of a watch event in bytes. The largest possible object fits.
 	longestLine = 16 << 20
-	// unread is how many events a watch keeps before it reads on only as they are taken.
+	// unread is the number of events that a watch buffers before it stops reading.
 	unread = 10_000
-	// Bookmark is the type of events that tell of no change.
+	// Bookmark is the type of bookmark events.
 	Bookmark = "BOOKMARK"
 )
 
-// Event is a line of a watch.
+// Event is one event of a watch.
 type Event struct {
 	// Type is ADDED, MODIFIED, DELETED, BOOKMARK or ERROR.
 	Type string `json:"type"`
-	// Object as it came.
+	// Object is the raw JSON of the event's object.
 	Object json.RawMessage `json:"object"`
 }
 
-// Watch is an open watch, which is read as it comes. A goroutine reads it, and ends with
-// the test, or when the server ends the watch.
+// Watch is an open watch. A goroutine reads its events until the test ends or the server closes the
+// watch.
 type Watch struct {
 	path   string
 	events chan Event
 
-	mu    sync.Mutex // guards what follows
-	lines []string   // every one
+	mu    sync.Mutex // guards the fields below
+	lines []string   // all lines read so far
 	err   error      // why it ended
 }
 
-// Watch opens a watch. The test fails where it is refused.
+// Watch opens a watch. It fails the test if the server rejects the request.
 func (c Client) Watch(t testing.TB, r Request) *Watch {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -71,7 +71,7 @@ func (c Client) Watch(t testing.TB, r Request) *Watch {
 	return w
 }
 
-// read hands on the events until the watch, or ctx, ends.
+// read delivers events until the watch ends or ctx is canceled.
 func (w *Watch) read(ctx context.Context, resp *http.Response) {
 	err := Lines(resp, func(line []byte) error {
 		var e Event
@@ -93,8 +93,8 @@ func (w *Watch) read(ctx context.Context, resp *http.Response) {
 	w.err = err
 }
 
-// Lines calls each for every line of a body, until it ends or each returns an error. The
-// line is of that call alone.
+// Lines calls each for every line of a body, until the body ends or each returns an error. The line
+// is valid only during the call.
 func Lines(resp *http.Response, each func(line []byte) error) error {
 	body, err := unpacked(resp)
 	if err != nil {
@@ -110,21 +110,23 @@ func Lines(resp *http.Response, each func(line []byte) error) error {
 	return lines.Err()
 }
 
-// Seen is every line so far, also of events that nobody has taken.
+// Seen returns all lines read so far, including events that the test has not consumed.
 func (w *Watch) Seen() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.lines)
 }
 
-// Err is why the watch ended; nil: it goes on, or the server ended it in good order.
+// Err returns the error that ended the watch. It returns nil if the watch is still open or the
+// server closed it cleanly.
 func (w *Watch) Err() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.err
 }
 
-// Next is the next event; false: the watch has ended, or none came for as long.
+// Next returns the next event. It returns false if the watch has ended or no event arrives within
+// atMost.
 func (w *Watch) Next(atMost time.Duration) (Event, bool) {
 	select {
 	case e, ok := <-w.events:
@@ -134,8 +136,8 @@ func (w *Watch) Next(atMost time.Duration) (Event, bool) {
 	}
 }
 
-// Until takes events up to one that is as wanted. The test fails when the watch ends
-// before, and when no event but bookmarks comes for as long as testwait.Patience.
+// Until consumes events until ok returns true, and returns that event. It fails the test if the
+// watch ends first, or if only bookmarks arrive for testwait.Patience.
 func (w *Watch) Until(t testing.TB, what string, ok func(Event) bool) Event {
 	t.Helper()
 	late := time.NewTimer(testwait.Patience)
@@ -145,20 +147,20 @@ func (w *Watch) Until(t testing.TB, what string, ok func(Event) bool) Event {
 		case e, more := <-w.events:
 			switch {
 			case !more:
-				t.Fatalf("the watch %s ended before %s: %v; after %.3000q", w.path, what, w.Err(), w.Seen())
+				t.Fatalf("the watch %s ended before %s: %v; events seen: %.3000q", w.path, what, w.Err(), w.Seen())
 			case ok(e):
 				return e
 			case e.Type != Bookmark:
 				late.Reset(testwait.Patience)
 			}
 		case <-late.C:
-			t.Fatalf("the watch %s did not show %s, but %.3000q", w.path, what, w.Seen())
+			t.Fatalf("the watch %s did not show %s; events seen: %.3000q", w.path, what, w.Seen())
 		}
 	}
 }
 
-// WatchAll reads a watch until the server ends it. The test fails where it is refused, or
-// ends otherwise.
+// WatchAll reads a watch until the server closes it. It fails the test if the request is rejected
+// or the watch ends with an error.
 func (c Client) WatchAll(t testing.TB, r Request) []Event {
 	t.Helper()
 	w := c.Watch(t, r)

@@ -15,7 +15,7 @@ import (
 	typed "socialweb.computer/infra-apiserver/pkg/generated/clientset/versioned/typed/socialweb/v1alpha1"
 )
 
-// New is an Infra with one contract.
+// New returns an Infra with one staged contract.
 func New(name, description string) *v1alpha1.Infra {
 	return &v1alpha1.Infra{
 		ObjectMeta: metav1.ObjectMeta{Name: name},
@@ -26,8 +26,8 @@ func New(name, description string) *v1alpha1.Infra {
 	}
 }
 
-// Change edits an Infra as it is now, again where it has changed meanwhile: the server
-// marks an object that was written as being in sync a moment later.
+// Change edits the current version of an Infra and retries on conflicts. Conflicts are expected,
+// because the server marks an object as in sync shortly after each write.
 func Change(t testing.TB, infras typed.InfraInterface, name string, edit func(*v1alpha1.Infra)) (out *v1alpha1.Infra) {
 	t.Helper()
 	testwait.Until(t, "change of "+name, func() error {
@@ -44,8 +44,8 @@ func Change(t testing.TB, infras typed.InfraInterface, name string, edit func(*v
 	return out
 }
 
-// Settled waits until every Infra and its record agree, with nothing left to be
-// published: from then on nothing changes by itself.
+// Settled waits until every Infra is in sync with its record. After that, the server changes
+// nothing by itself.
 func Settled(t testing.TB, infras typed.InfraInterface) {
 	t.Helper()
 	testwait.Until(t, "everything in sync", func() error {
@@ -55,14 +55,15 @@ func Settled(t testing.TB, infras typed.InfraInterface) {
 		}
 		for _, i := range l.Items {
 			if i.Status.Record != nil && i.Status.Record.Direction != v1alpha1.DirectionInSync {
-				return fmt.Errorf("%s: %+v", i.Name, i.Status.Record)
+				return fmt.Errorf("%s: status.record = %+v, want direction InSync", i.Name, i.Status.Record)
 			}
 		}
 		return nil
 	})
 }
 
-// AwaitRepo waits for a condition of an AtprotoRepo, of its newest generation.
+// AwaitRepo waits until a condition of an AtprotoRepo has the given status for the current
+// generation.
 func AwaitRepo(t testing.TB, repos typed.AtprotoRepoInterface, name, condition string, status metav1.ConditionStatus) (repo *v1alpha1.AtprotoRepo) {
 	t.Helper()
 	testwait.Until(t, "AtprotoRepo "+name+" "+condition+"="+string(status), func() (err error) {

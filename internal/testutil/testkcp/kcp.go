@@ -25,37 +25,37 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
-// What every KCP has.
+// Names and credentials that are the same for every KCP.
 const (
 	// Export is the name of the APIExport.
 	Export = "computecontracts"
-	// Provider is the workspace that has it.
+	// Provider is the logical cluster that contains the APIExport.
 	Provider = "2provider"
-	// Token is who may read.
+	// Token is the only bearer token that the server accepts.
 	Token = "kcp-token"
 )
 
-// KCP is a kcp with one APIExport.
+// KCP is a fake kcp with one APIExport.
 type KCP struct {
-	// Config leads to the provider's workspace.
+	// Config is the client configuration for the provider workspace.
 	Config *rest.Config
 
 	server *httptest.Server
 	shards []*Shard
 
-	mu sync.Mutex // guards what follows, of the shards too
-	// fault answers a request in the server's place; false: it doesn't.
+	mu sync.Mutex // guards the fields below, and the state of the shards
+	// fault intercepts requests. It returns true if it has written the response.
 	fault    func(http.ResponseWriter, *http.Request) bool
 	requests []string
 	notValid string
 	unlisted bool
 	claims   bool
 	version  Version
-	// objects are those of the provider workspace, by resource and name.
+	// objects contains the objects of the provider workspace, by resource and name.
 	objects map[string]map[string]*unstructured.Unstructured
 }
 
-// Start makes a KCP of a number of shards. It ends with the test.
+// Start starts a KCP with the given number of shards. It is stopped when the test ends.
 func Start(t testing.TB, shards int) *KCP {
 	t.Helper()
 	k := &KCP{claims: true, objects: map[string]map[string]*unstructured.Unstructured{}}
@@ -71,7 +71,7 @@ func Start(t testing.TB, shards int) *KCP {
 	return k
 }
 
-// Kubeconfig writes a kubeconfig file of Config.
+// Kubeconfig writes Config to a kubeconfig file and returns its path.
 func (k *KCP) Kubeconfig(t testing.TB) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "kcp.kubeconfig")
@@ -86,40 +86,40 @@ func (k *KCP) Kubeconfig(t testing.TB) string {
 	return file
 }
 
-// Shard of an index.
+// Shard returns the shard with index i.
 func (k *KCP) Shard(i int) *Shard { return k.shards[i] }
 
-// Fail lets f answer requests in the server's place, where it returns true; nil: it
-// answers again.
+// Fail lets f intercept requests. If f returns true, the server does not handle the request. Pass
+// nil to restore normal operation.
 func (k *KCP) Fail(f func(http.ResponseWriter, *http.Request) bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.fault = f
 }
 
-// Invalidate makes the endpoint slice say that its export is not valid, and drop its
-// endpoints, as kcp does while it is away; "": it is valid.
+// Invalidate makes the endpoint slice report an invalid export and list no endpoints, as kcp does
+// while the export is unavailable. An empty reason makes the export valid again.
 func (k *KCP) Invalidate(reason string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.notValid = reason
 }
 
-// Unlist takes all endpoints from the slice though it says that the export is valid.
+// Unlist removes all endpoints from the endpoint slice, which still reports a valid export.
 func (k *KCP) Unlist(yes bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.unlisted = yes
 }
 
-// ClaimSecrets says whether the export claims Secrets.
+// ClaimSecrets sets whether the export has a permission claim for Secrets.
 func (k *KCP) ClaimSecrets(yes bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.claims = yes
 }
 
-// Requests are the paths that were asked for since the last call.
+// Requests returns the paths that were requested since the last call.
 func (k *KCP) Requests() []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -171,7 +171,7 @@ func (k *KCP) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	http.NotFound(w, r)
 }
 
-// slice is the APIExportEndpointSlice. A shard on which nobody binds has no endpoint.
+// slice returns the APIExportEndpointSlice. A shard without bindings has no endpoint.
 func (k *KCP) slice() *apisv1alpha1.APIExportEndpointSlice {
 	s := &apisv1alpha1.APIExportEndpointSlice{ObjectMeta: metav1.ObjectMeta{Name: Export}}
 	s.Spec.APIExport.Name = Export
@@ -194,7 +194,7 @@ func (k *KCP) slice() *apisv1alpha1.APIExportEndpointSlice {
 	return s
 }
 
-// Refuse answers with an error of the API machinery.
+// Refuse writes an API error as the response.
 func Refuse(w http.ResponseWriter, err *apierrors.StatusError) {
 	status := err.ErrStatus
 	status.Kind, status.APIVersion = "Status", "v1"
@@ -211,10 +211,10 @@ func write(w http.ResponseWriter, code int, o any) {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(code)
-	_, _ = w.Write(body) // a client that has gone
+	_, _ = w.Write(body) // the client may have disconnected
 }
 
-// sorted keys of a map.
+// sorted returns the sorted keys of a map.
 func sorted[V any](m map[string]V) []string {
 	var out []string
 	for k := range m {

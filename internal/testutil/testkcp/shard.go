@@ -13,24 +13,24 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// Shard has workspaces, and shows those that bind the export.
+// Shard is a kcp shard. Its virtual workspace serves the workspaces that bind the export.
 type Shard struct {
 	kcp        *KCP
 	root       string
 	workspaces map[string]*workspace
-	deleted    map[string][]string // the terminators that each still waits for
+	deleted    map[string][]string // the remaining terminators of each deleted workspace
 }
 
-// workspace that binds the export.
+// workspace is a workspace that binds the export.
 type workspace struct {
 	accepted bool
 	secrets  map[string]*corev1.Secret // by namespace/name
 }
 
-// URL of the shard's virtual workspace.
+// URL returns the URL of the shard's virtual workspace.
 func (s *Shard) URL() string { return s.kcp.server.URL + s.root }
 
-// Bind makes a workspace bind the export, and accept its permission claim or not.
+// Bind makes a workspace bind the export. accept sets whether it accepts the permission claim.
 func (s *Shard) Bind(ws string, accept bool) {
 	s.kcp.mu.Lock()
 	defer s.kcp.mu.Unlock()
@@ -40,15 +40,15 @@ func (s *Shard) Bind(ws string, accept bool) {
 	s.workspaces[ws].accepted = accept
 }
 
-// Unbind makes it bind the export no more.
+// Unbind removes a workspace's binding.
 func (s *Shard) Unbind(ws string) {
 	s.kcp.mu.Lock()
 	defer s.kcp.mu.Unlock()
 	delete(s.workspaces, ws)
 }
 
-// PutSecret sets a Secret of a workspace that binds the export. Only one that has the
-// label which the claim was accepted for is shown.
+// PutSecret stores a Secret in a workspace that binds the export. The virtual workspace serves the
+// Secret only if it has the label that the accepted claim selects.
 func (s *Shard) PutSecret(ws, namespace, name string, labelled bool, data map[string]string) {
 	s.kcp.mu.Lock()
 	defer s.kcp.mu.Unlock()
@@ -71,10 +71,10 @@ var (
 	bindingsResource = schema.GroupResource{Group: apisv1alpha2.SchemeGroupVersion.Group, Resource: "apibindings"}
 )
 
-// errDenied is what kcp says of every refusal.
+// errDenied is the message that kcp returns for every forbidden request.
 var errDenied = errors.New("access denied")
 
-// serve the virtual workspace.
+// serve handles a request to the virtual workspace.
 func (s *Shard) serve(w http.ResponseWriter, r *http.Request, ws, path string) {
 	parts := strings.Split(path, "/")
 	switch {
@@ -102,7 +102,8 @@ func (s *Shard) secret(w http.ResponseWriter, ws, namespace, name string) {
 	Refuse(w, apierrors.NewNotFound(secretsResource, name))
 }
 
-// bindings of one workspace, or of all in pages. kcp refuses where one has none.
+// bindings lists the APIBindings of one workspace or of all workspaces, with pagination. Like kcp,
+// it returns Forbidden for a workspace without a binding.
 func (s *Shard) bindings(w http.ResponseWriter, r *http.Request, ws string) {
 	all := sorted(s.workspaces)
 	if ws != "*" {

@@ -13,37 +13,39 @@ import (
 )
 
 const (
-	// terminator of the WorkspaceType that is named like the export.
+	// terminator is the terminator of the WorkspaceType that has the export's name.
 	terminator = "root:provider:" + Export
-	// otherTerminator is of a type that it extends.
+	// otherTerminator is the terminator of a base type that this WorkspaceType extends.
 	otherTerminator = "root:other"
-	// logicalClusters below the address of a workspace, or of all.
+	// logicalClusters is the path of the LogicalClusters, relative to a workspace's URL.
 	logicalClusters = "apis/core.kcp.io/v1alpha1/logicalclusters"
 )
 
 var clustersResource = schema.GroupResource{Group: "core.kcp.io", Resource: "logicalclusters"}
 
-// Delete a workspace. It waits for its terminators, and goes on binding the export until then.
+// Delete starts the deletion of a workspace. The workspace waits for its terminators, and still
+// binds the export in the meantime.
 func (s *Shard) Delete(ws string) {
 	s.kcp.mu.Lock()
 	defer s.kcp.mu.Unlock()
 	s.deleted[ws] = []string{otherTerminator, terminator}
 }
 
-// Awaited are the terminators that a workspace waits for which is being deleted.
+// Awaited returns the terminators that a deleted workspace is still waiting for.
 func (s *Shard) Awaited(ws string) []string {
 	s.kcp.mu.Lock()
 	defer s.kcp.mu.Unlock()
 	return slices.Clone(s.deleted[ws])
 }
 
-// terminating is the address of the virtual workspace that shows those which wait for terminator.
+// terminating returns the path of the virtual workspace that lists the workspaces waiting for
+// terminator.
 func (s *Shard) terminating() string {
 	shard, _, _ := strings.Cut(s.root, "/services/")
 	return shard + "/services/terminatingworkspaces/" + terminator
 }
 
-// workspaceType is the WorkspaceType of the export's name.
+// workspaceType serves the WorkspaceType that has the export's name.
 func (k *KCP) workspaceType(w http.ResponseWriter) {
 	var views []any
 	for _, s := range k.shards {
@@ -55,7 +57,7 @@ func (k *KCP) workspaceType(w http.ResponseWriter) {
 	write(w, http.StatusOK, map[string]any{"kind": "WorkspaceType", "metadata": map[string]any{"name": Export}, "status": map[string]any{"virtualWorkspaces": views}})
 }
 
-// logicalCluster of a workspace that is being deleted.
+// logicalCluster returns the LogicalCluster of a workspace that is being deleted.
 func (s *Shard) logicalCluster(ws string) map[string]any {
 	return map[string]any{
 		"kind": "LogicalCluster",
@@ -66,7 +68,8 @@ func (s *Shard) logicalCluster(ws string) map[string]any {
 	}
 }
 
-// serveTerminating lists the workspaces, and takes a patch that removes terminator and nothing else.
+// serveTerminating lists the terminating workspaces, and accepts only a patch that removes
+// terminator.
 func (s *Shard) serveTerminating(w http.ResponseWriter, r *http.Request, ws, path string) {
 	awaited := s.deleted[ws]
 	switch {

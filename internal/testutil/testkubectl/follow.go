@@ -11,8 +11,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// Follow runs a command that goes on until the test's end, and returns its lines. Lines
-// that nobody takes keep neither from ending.
+// Follow starts a command that runs until the test ends, and returns its output lines. Unread lines
+// do not block the command or the test from ending.
 func (k *Kubectl) Follow(t testing.TB, args ...string) <-chan string {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -46,7 +46,8 @@ func (k *Kubectl) Follow(t testing.TB, args ...string) <-chan string {
 	return lines
 }
 
-// Expect waits for a line that contains all of want, and returns the lines up to it.
+// Expect waits for a line that contains all of want, and returns the lines up to and including that
+// line.
 func Expect(t testing.TB, lines <-chan string, want ...string) (seen []string) {
 	t.Helper()
 	timeout := time.After(testwait.Patience)

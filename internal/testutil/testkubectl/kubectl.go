@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// commandTimeout ends a command that hangs.
+// commandTimeout stops a command that hangs.
 const commandTimeout = 6 * time.Minute
 
 // Kubectl is the real kubectl, with one kubeconfig.
@@ -23,15 +23,15 @@ type Kubectl struct {
 	env                      []string
 }
 
-// Result of a command.
+// Result is the outcome of a command.
 type Result struct {
-	// Out and Err are what it printed.
+	// Out and Err are the command's standard output and standard error.
 	Out, Err string
-	// Code is its exit code.
+	// Code is the exit code.
 	Code int
 }
 
-// New finds the kubectl and lets it use a kubeconfig. Its caches are the test's own.
+// New returns a Kubectl that uses a kubeconfig. Each test gets its own cache directory.
 func New(t testing.TB, kubeconfig string) *Kubectl {
 	t.Helper()
 	root, err := ModuleRoot()
@@ -45,7 +45,7 @@ func New(t testing.TB, kubeconfig string) *Kubectl {
 	return &Kubectl{binary: binary, kubeconfig: kubeconfig, home: t.TempDir()}
 }
 
-// With adds variables (NAME=value) to the environment of what it returns.
+// With returns a copy of k with additional environment variables (NAME=value).
 func (k *Kubectl) With(env ...string) *Kubectl {
 	c := *k
 	c.env = append(append([]string(nil), k.env...), env...)
@@ -59,10 +59,10 @@ func (k *Kubectl) Command(ctx context.Context, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// Do runs a command with stdin, whatever becomes of it.
+// Do runs a command with stdin and returns its result, even if the exit code is not zero.
 func (k *Kubectl) Do(t testing.TB, stdin string, args ...string) Result {
 	t.Helper()
-	// Without the test's end: cleanups run commands too.
+	// Ignore the cancellation of the test's context, because cleanup functions also run commands.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), commandTimeout)
 	defer cancel()
 	cmd := k.Command(ctx, args...)
@@ -103,7 +103,7 @@ func (k *Kubectl) Fails(t testing.TB, stdin string, args ...string) string {
 	return r.Err
 }
 
-// ModuleRoot is the directory of go.mod, above the test's own.
+// ModuleRoot returns the nearest directory at or above the working directory that contains go.mod.
 func ModuleRoot() (string, error) {
 	dir, err := os.Getwd()
 	if err != nil {

@@ -9,12 +9,12 @@ import (
 	"go.uber.org/goleak"
 )
 
-// patience is how long a goroutine that was told to end may take. goleak itself waits
-// for less than half a second, in which a busy machine may not have run it once.
-const patience = time.Minute
+// leakTimeout is how long a goroutine may take to stop. goleak itself waits for less than half a
+// second, during which a busy machine may not schedule the goroutine at all.
+const leakTimeout = time.Minute
 
-// Main is the TestMain of a package: it runs the tests, and fails when they pass and a
-// goroutine is left that ignore doesn't name. It doesn't return.
+// Main implements a package's TestMain and never returns. It runs the tests and, if they pass,
+// fails if a goroutine remains that ignore does not match.
 func Main(m goleak.TestingM, ignore ...goleak.Option) {
 	code := m.Run()
 	if code == 0 {
@@ -26,11 +26,11 @@ func Main(m goleak.TestingM, ignore ...goleak.Option) {
 	os.Exit(code)
 }
 
-// Find waits until no goroutine is left that ignore doesn't name. The error tells of
-// those that don't end.
-func Find(ignore ...goleak.Option) error { return find(time.Now().Add(patience), ignore...) }
+// Find waits until all goroutines that ignore does not match have stopped. After a timeout, it
+// returns an error that lists them.
+func Find(ignore ...goleak.Option) error { return find(time.Now().Add(leakTimeout), ignore...) }
 
-// find looks at least once.
+// find checks for leaks until end, and at least once.
 func find(end time.Time, ignore ...goleak.Option) error {
 	for {
 		if err := goleak.Find(ignore...); err == nil || time.Now().After(end) {

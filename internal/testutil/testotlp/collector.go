@@ -15,10 +15,10 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Span as it was exported.
+// Span is an exported span.
 type Span = tracev1.Span
 
-// Collector of spans.
+// Collector receives and stores spans.
 type Collector struct {
 	collectortrace.UnimplementedTraceServiceServer
 
@@ -45,15 +45,15 @@ func Start() (*Collector, error) {
 	return c, nil
 }
 
-// Close ends it.
+// Close stops the collector.
 func (c *Collector) Close() {
 	c.server.Stop()
 	<-c.done
 }
 
-// Config is a TracingConfiguration, as --tracing-config-file takes it, that exports
-// to the collector: every trace that somebody sampled, and of those that begin in the
-// server so many of a million.
+// Config returns a TracingConfiguration for --tracing-config-file that exports to the collector.
+// The server exports every trace that a client has sampled, and perMillion out of a million of the
+// traces that it starts itself.
 func (c *Collector) Config(perMillion int) string {
 	return fmt.Sprintf("apiVersion: apiserver.config.k8s.io/v1\nkind: TracingConfiguration\nendpoint: %s\nsamplingRatePerMillion: %d\n", c.addr, perMillion)
 }
@@ -82,17 +82,17 @@ func (c *Collector) Find(match func(*Span) bool) (out []*Span) {
 	return out
 }
 
-// Named are the spans of a name.
+// Named returns the spans with the given name.
 func (c *Collector) Named(name string) []*Span {
 	return c.Find(func(s *Span) bool { return s.Name == name })
 }
 
-// Trace are the spans of a trace, whose ID is hexadecimal.
+// Trace returns the spans of the trace with the given hexadecimal ID.
 func (c *Collector) Trace(id string) []*Span {
 	return c.Find(func(s *Span) bool { return hex.EncodeToString(s.TraceId) == id })
 }
 
-// Text is everything that was exported, in words.
+// Text returns all exported spans as text.
 func (c *Collector) Text() string {
 	var b strings.Builder
 	for _, s := range c.Find(func(*Span) bool { return true }) {

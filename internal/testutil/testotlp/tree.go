@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Tree says which spans are below which: "root > child > …", each once, sorted. Only
-// spans whose names begin with one of the prefixes are named.
+// Tree returns the path of each span in the form "root > child > …", sorted and without duplicates.
+// It includes only spans whose names start with one of the prefixes.
 func Tree(spans []*Span, prefixes ...string) []string {
 	byID := map[string]*Span{}
 	for _, s := range spans {

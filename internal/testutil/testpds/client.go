@@ -14,17 +14,17 @@ import (
 	"testing"
 )
 
-// Client is an account of a PDS with a plain client: it knows XRPC and nothing of the
-// server, and goes past every proxy. Its session opens at the first call that needs one.
+// Client is a plain XRPC client for one account. It shares no code with the server and bypasses any
+// proxy. It logs in at the first call that requires a session.
 type Client struct {
 	Account
-	pds string // its base URL
+	pds string // the base URL of the PDS
 
 	mu    sync.Mutex // guards token
-	token string     // of its session
+	token string     // the session's access token
 }
 
-// Clients are those of all accounts, by the first label of their handles.
+// Clients returns a client for each account, keyed by the first label of its handle.
 func (s *Server) Clients() map[string]*Client {
 	out := map[string]*Client{}
 	for _, a := range s.Accounts {
@@ -34,12 +34,12 @@ func (s *Server) Clients() map[string]*Client {
 	return out
 }
 
-// XRPCError is what the PDS answers when it refuses.
+// XRPCError is an error response from the PDS.
 type XRPCError struct {
-	// Method that was called, and the HTTP status of the answer.
+	// Method is the method that was called, and Status is the HTTP status code.
 	Method string
 	Status int
-	// Name and Message of the error.
+	// Name and Message come from the response body.
 	Name    string `json:"error"`
 	Message string `json:"message"`
 }
@@ -49,43 +49,43 @@ func (e *XRPCError) Error() string {
 	return fmt.Sprintf("%s: %d %s: %s", e.Method, e.Status, e.Name, e.Message)
 }
 
-// isXRPC says whether the PDS refused with an error of a name.
+// isXRPC reports whether err is an XRPCError with the given name.
 func isXRPC(err error, name string) bool {
 	var refused *XRPCError
 	return errors.As(err, &refused) && refused.Name == name
 }
 
-// Record is a record as the PDS tells it.
+// Record is a record as the PDS returns it.
 type Record struct {
-	// URI and CID of the record.
+	// URI and CID identify the record and its version.
 	URI, CID string
-	// Value as JSON has it.
+	// Value is the decoded JSON of the record.
 	Value map[string]any
 }
 
-// Get reads a record; nil: there is none.
+// Get reads a record. It returns nil if the record does not exist.
 func (a *Client) Get(ctx context.Context, collection, rkey string) (*Record, error) {
 	var out Record
 	err := a.Query(ctx, "com.atproto.repo.getRecord", url.Values{"repo": {a.DID}, "collection": {collection}, "rkey": {rkey}}, &out)
 	if isXRPC(err, "RecordNotFound") {
-		return nil, nil //nolint:nilnil // that is the answer
+		return nil, nil //nolint:nilnil // nil means that the record does not exist
 	}
 	return &out, err
 }
 
-// URI of a record of the account's.
+// URI returns the AT URI of one of the account's records.
 func (a *Client) URI(collection, rkey string) string {
 	return "at://" + a.DID + "/" + collection + "/" + rkey
 }
 
-// Collections that the repository has.
+// Collections lists the collections in the repository.
 func (a *Client) Collections(ctx context.Context) ([]string, error) {
 	var out struct{ Collections []string }
 	err := a.Query(ctx, "com.atproto.repo.describeRepo", url.Values{"repo": {a.DID}}, &out)
 	return out.Collections, err
 }
 
-// Put writes a record, whatever was there, and returns its CID.
+// Put creates or overwrites a record, and returns its CID.
 func (a *Client) Put(t testing.TB, collection, rkey string, value map[string]any) string {
 	t.Helper()
 	cid, err := a.put(t.Context(), collection, rkey, value, nil)
@@ -95,8 +95,8 @@ func (a *Client) Put(t testing.TB, collection, rkey string, value map[string]any
 	return cid
 }
 
-// Edit changes a record as it stands, and returns its new CID. When somebody else
-// writes it meanwhile, the change is made of what is there then.
+// Edit applies change to the current version of a record, and returns the new CID. It retries if
+// another writer changes the record at the same time.
 func (a *Client) Edit(ctx context.Context, collection, rkey string, change func(value map[string]any)) (cid string, err error) {
 	for {
 		r, err := a.Get(ctx, collection, rkey)
@@ -134,7 +134,7 @@ func (a *Client) Delete(t testing.TB, collection, rkey string) {
 	}
 }
 
-// Rev of the repository.
+// Rev returns the repository's current revision.
 func (a *Client) Rev(ctx context.Context) (string, error) {
 	var out struct{ Rev string }
 	err := a.Query(ctx, "com.atproto.sync.getLatestCommit", url.Values{"did": {a.DID}}, &out)
@@ -150,8 +150,7 @@ func (a *Client) Query(ctx context.Context, method string, params url.Values, ou
 	return xrpc(req, method, out)
 }
 
-// Procedure calls a method with the account's session; a nil out: its answer doesn't
-// matter.
+// Procedure calls a method with the account's session. If out is nil, the response is discarded.
 func (a *Client) Procedure(ctx context.Context, method string, in, out any) error {
 	token, err := a.session(ctx)
 	if err != nil {
@@ -199,19 +198,19 @@ func xrpc(req *http.Request, method string, out any) error {
 		return err
 	}
 	defer resp.Body.Close() //nolint:errcheck // it was read
-	said, err := io.ReadAll(resp.Body)
+	body, err := io.ReadAll(resp.Body)
 	if err != nil {
 		return err
 	}
 	if resp.StatusCode != http.StatusOK {
 		refused := &XRPCError{Method: method, Status: resp.StatusCode}
-		if json.Unmarshal(said, refused) != nil {
-			refused.Message = string(said)
+		if json.Unmarshal(body, refused) != nil {
+			refused.Message = string(body)
 		}
 		return refused
 	}
 	if out == nil {
 		return nil
 	}
-	return json.Unmarshal(said, out)
+	return json.Unmarshal(body, out)
 }

@@ -10,9 +10,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 )
 
-// StartDev starts the embedded PDS on loopback, as StartReference starts the
-// reference: in memory, unless Options.DataDir keeps its data. It ends with the
-// test.
+// StartDev starts the embedded PDS on loopback, and stops it when the test ends. It keeps its data
+// in memory unless Options.DataDir is set.
 func StartDev(t testing.TB, o Options) *Server {
 	t.Helper()
 	c := devpds.Config{
@@ -21,12 +20,12 @@ func StartDev(t testing.TB, o Options) *Server {
 	}
 	c.ListenAddr = net.JoinHostPort("127.0.0.1", strconv.Itoa(o.Port))
 	if o.Port == 0 {
-		free, err := testport.Free() // another start may be there again
+		free, err := testport.Free() // a restart can reuse this port
 		if err != nil {
 			t.Fatalf("embedded PDS: %v", err)
 		}
 		c.ListenAddr = free
-	} else if err := testport.Await(c.ListenAddr); err != nil { // its PDS of before has just ended
+	} else if err := testport.Await(c.ListenAddr); err != nil { // the previous PDS may have just closed the port
 		t.Fatalf("embedded PDS: %v", err)
 	}
 	for _, name := range o.accounts() {

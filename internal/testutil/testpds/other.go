@@ -13,13 +13,13 @@ import (
 	"socialweb.computer/infra-apiserver/internal/atproto/devpds"
 )
 
-// StartOther starts the embedded PDS behind a front that answers as tranquil-pds, rsky and
-// cocoon do where the lexicons leave a choice:
+// StartOther starts the embedded PDS behind a handler that behaves like tranquil-pds, rsky and
+// cocoon in cases that the lexicons do not specify:
 //
-//   - a swapRecord of null is as good as none, and a put then replaces whatever is there;
-//   - a swap that isn't met is an internal error;
-//   - putRecord tells no commit;
-//   - sync.getRecord of a record that isn't there is 404, without a proof.
+//   - A null swapRecord is ignored, so the put overwrites any existing record.
+//   - A failed swap is reported as an internal error.
+//   - putRecord returns no commit.
+//   - sync.getRecord returns 404 without a proof for a record that does not exist.
 func StartOther(t testing.TB, o Options) *Server {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -62,7 +62,7 @@ func (o other) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		o.write(w, r)
 	case "com.atproto.sync.getRecord":
 		if o.absent(r) {
-			tell(w, http.StatusNotFound, map[string]any{"error": "RecordNotFound", "message": "Record not found"})
+			writeJSON(w, http.StatusNotFound, map[string]any{"error": "RecordNotFound", "message": "Record not found"})
 			return
 		}
 		o.Handler.ServeHTTP(w, r)
@@ -80,7 +80,7 @@ func (o other) write(w http.ResponseWriter, r *http.Request) {
 	if json.Unmarshal(body, &in) == nil && string(in["swapRecord"]) == "null" {
 		delete(in, "swapRecord")
 		if body, err = json.Marshal(in); err != nil {
-			return // it was JSON before
+			return // unreachable, because the body was valid JSON
 		}
 	}
 	r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
@@ -102,21 +102,21 @@ func (o other) write(w http.ResponseWriter, r *http.Request) {
 			w.Header()[k] = v
 		}
 	}
-	tell(w, status, out)
+	writeJSON(w, status, out)
 }
 
-// absent tells whether a read with proof is of a record that isn't there, in a repository that
-// is: a proof of absence holds no record.
+// absent reports whether a sync.getRecord request is for a missing record in an existing
+// repository. The proof of absence contains no record, and therefore no $type.
 func (o other) absent(r *http.Request) bool {
 	got := httptest.NewRecorder()
 	o.Handler.ServeHTTP(got, r)
 	return got.Code == http.StatusOK && !bytes.Contains(got.Body.Bytes(), []byte("$type"))
 }
 
-func tell(w http.ResponseWriter, status int, body any) {
+func writeJSON(w http.ResponseWriter, status int, body any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	if data, err := json.Marshal(body); err == nil {
-		_, _ = w.Write(data) // the client is gone otherwise
+		_, _ = w.Write(data) // the client may have disconnected
 	}
 }

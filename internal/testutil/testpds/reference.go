@@ -28,17 +28,17 @@ const (
 	referenceDir = "test/pds"
 	// installCommand installs it.
 	installCommand = "npm ci --ignore-scripts --no-audit --no-fund"
-	// startTimeout bounds the start of the reference PDS: it takes 4 to 17 s, with many
-	// accounts on a busy machine minutes. One that ends before is noticed at once.
+	// startTimeout limits the start of the reference PDS. A start normally takes 4 to 17 s, but can
+	// take minutes with many accounts on a busy machine. An early exit is detected immediately.
 	startTimeout = 10 * time.Minute
 	// stopTimeout is how long SIGTERM may take before SIGKILL follows.
 	stopTimeout = 10 * time.Second
 )
 
-// StartReference starts the reference PDS (npm @atproto/pds, see test/pds) with
-// an in-process did:plc directory, both on loopback, and waits until it answers.
-// The test fails where it isn't installed. It ends with the test; its data,
-// accounts and keys survive in DataDir, also a Kill.
+// StartReference starts the reference PDS (npm @atproto/pds, see test/pds) and an in-process
+// did:plc directory on loopback, and waits until the PDS responds. It fails the test if the PDS is
+// not installed, and stops the PDS when the test ends. The data, accounts and keys in DataDir
+// survive a restart, even after Kill.
 func StartReference(t testing.TB, o Options) *Server {
 	t.Helper()
 	if o.DataDir == "" {
@@ -52,9 +52,9 @@ func StartReference(t testing.TB, o Options) *Server {
 	return s
 }
 
-// OpenReference is StartReference for what outlives a test: the caller names a
-// DataDir and calls Stop. It fails where the PDS isn't installed or doesn't come
-// up, and leaves nothing behind then.
+// OpenReference is like StartReference, for a PDS that outlives a test. The caller must set DataDir
+// and call Stop. If the PDS is not installed or does not start, OpenReference returns an error and
+// leaves no process running.
 func OpenReference(o Options) (*Server, error) {
 	dir, err := referencePath()
 	if err != nil {
@@ -73,7 +73,7 @@ func OpenReference(o Options) (*Server, error) {
 	p.cmd.Dir = dir
 	p.cmd.Env = append(os.Environ(), "NODE_NO_WARNINGS=1")
 	p.cmd.Stderr = &p.stderr
-	stdin, err := p.cmd.StdinPipe() // its end tells the child that the test is gone
+	stdin, err := p.cmd.StdinPipe() // the child exits when this pipe closes with the test process
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +109,7 @@ func OpenReference(o Options) (*Server, error) {
 	return s, nil
 }
 
-// args of start-pds.mjs.
+// args returns the arguments for start-pds.mjs.
 func (o Options) args() []string {
 	args := []string{"start-pds.mjs", "--watch-stdin", "--data", o.DataDir, "--accounts", strings.Join(o.accounts(), ",")}
 	if o.RateLimits {
@@ -130,8 +130,8 @@ func (o Options) args() []string {
 	return args
 }
 
-// ports are the arguments that name the ports of the PDS and of its directory. Where
-// DataDir has none yet they are this process's own: another start finds them free.
+// ports returns the arguments that set the ports of the PDS and its directory. If DataDir has no
+// saved ports yet, it reserves ports for this process, so that they are still free for a restart.
 func (o Options) ports() ([]string, error) {
 	var args []string
 	if o.Port != 0 {
@@ -160,7 +160,7 @@ func (o Options) ports() ([]string, error) {
 	return args, nil
 }
 
-// accounts by name, with the default.
+// accounts returns the names of the accounts to create. The default is alice.
 func (o Options) accounts() []string {
 	if len(o.Accounts) == 0 {
 		return []string{"alice"}
@@ -244,7 +244,7 @@ func referencePath() (string, error) {
 	}
 }
 
-// process is the child that runs the reference PDS. Its goroutine run reaps it.
+// process is the child process of the reference PDS. The run method reaps it.
 type process struct {
 	cmd    *exec.Cmd
 	stderr bytes.Buffer
@@ -252,8 +252,8 @@ type process struct {
 	once   sync.Once
 }
 
-// run hands the child's first line to ready (nil when it ends before), reads the
-// rest away and reaps the child.
+// run sends the child's first output line to ready, or nil if the child exits first. It then
+// discards the remaining output and reaps the child.
 func (p *process) run(stdin io.WriteCloser, stdout io.Reader, ready chan<- []byte) {
 	defer close(p.done)
 	r := bufio.NewReader(stdout)
@@ -263,11 +263,11 @@ func (p *process) run(stdin io.WriteCloser, stdout io.Reader, ready chan<- []byt
 	}
 	ready <- line
 	_, _ = io.Copy(io.Discard, r)
-	_ = p.cmd.Wait() // it was told to end, or its stderr says why
+	_ = p.cmd.Wait() // either it was stopped, or its stderr explains the exit
 	_ = stdin.Close()
 }
 
-// stop asks the child to end and waits until it is reaped.
+// stop sends SIGTERM to the child, kills it after stopTimeout, and waits until it is reaped.
 func (p *process) stop() {
 	p.once.Do(func() {
 		_ = p.cmd.Process.Signal(syscall.SIGTERM)

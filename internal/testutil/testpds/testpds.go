@@ -1,60 +1,63 @@
-// Package testpds starts PDSes for tests: the embedded one and the reference
-// PDS from npm. Both give the same Server, so that one test body runs on both.
+// Package testpds starts PDSes for tests: the embedded PDS and the reference PDS from npm. Both are
+// returned as a Server, so that the same test can run against either.
 package testpds
 
 import "time"
 
-// Options of a PDS for tests. The zero value is one account "alice", no rate
-// limits, default buffers and a data directory that goes with the test.
+// Options configures a test PDS. The zero value gives one account named alice, no rate limits,
+// default buffers and data that is deleted when the test ends.
 type Options struct {
-	// Accounts to create, by the first label of their handle; none: "alice".
+	// Accounts lists the accounts to create, by the first label of their handles. The default is
+	// alice.
 	Accounts []string
 	// RateLimits turns the write-point and request limits on.
 	RateLimits bool
-	// MaxBuffer is the number of events that a slow firehose consumer may lag
-	// before ConsumerTooSlow; 0: the default.
+	// MaxBuffer is the number of events by which a firehose consumer may lag before it gets
+	// ConsumerTooSlow. Zero selects the default.
 	MaxBuffer int
-	// Backfill is the window in which a firehose cursor is served without
-	// OutdatedCursor; 0: the default (24 h).
+	// Backfill is the window in which a firehose cursor is served without OutdatedCursor. Zero
+	// selects the default of 24 hours.
 	Backfill time.Duration
-	// DataDir keeps the data there; "": a directory of the test (the reference
-	// PDS), memory (the embedded one).
+	// DataDir is the data directory. If it is empty, the reference PDS uses a temporary directory
+	// and the embedded PDS uses memory.
 	DataDir string
-	// Port to listen on. 0: the one that DataDir was served on before, else any.
+	// Port is the port to listen on. Zero selects the port that was last used with DataDir, or a
+	// free port.
 	Port int
-	// PLCURL is the did:plc directory of another PDS, which may be started at the same
-	// time; "": it has one of its own, at PLCPort (0: any). The reference PDS alone.
+	// PLCURL is the did:plc directory of another PDS, which may still be starting. If it is empty,
+	// the PDS runs its own directory on PLCPort, or on a free port if PLCPort is zero. Both apply
+	// only to the reference PDS.
 	PLCURL  string
 	PLCPort int
-	// PublicURL is where the DID documents of its accounts say that it is; "": where it
-	// listens. The reference PDS alone.
+	// PublicURL is the PDS's URL in the DID documents of its accounts. It defaults to the listening
+	// address, and applies only to the reference PDS.
 	PublicURL string
 }
 
 // Server is a running PDS on loopback.
 type Server struct {
-	// URL of the PDS, http://localhost:PORT.
+	// URL is the base URL of the PDS, http://localhost:PORT.
 	URL string
-	// PLCURL is the did:plc directory that knows its accounts. The embedded PDS
-	// is its own.
+	// PLCURL is the did:plc directory that lists the accounts. The embedded PDS serves its own
+	// directory.
 	PLCURL string
-	// AdminPassword for com.atproto.admin.* with HTTP Basic, user "admin".
+	// AdminPassword is the HTTP Basic password of the user "admin", for com.atproto.admin.*.
 	AdminPassword string
-	// Accounts in the order of Options.Accounts.
+	// Accounts lists the accounts in the order of Options.Accounts.
 	Accounts []Account
-	// DataDir holds its data; start again with it in Options.DataDir to continue.
+	// DataDir contains the PDS's data. Pass it in Options.DataDir to restart the PDS.
 	DataDir string
-	// Port that it listens on.
+	// Port is the port on which the PDS listens.
 	Port int
-	// Stop ends the server; it is called at the test's end too. A second call,
-	// or one after Kill, does nothing.
+	// Stop stops the server. It is also called when the test ends. A second call, or a call after
+	// Kill, does nothing.
 	Stop func()
-	// Kill ends it without warning (SIGKILL, or the nearest thing).
+	// Kill stops the server abruptly, with SIGKILL if it is a separate process.
 	Kill func()
 }
 
-// Account of a test PDS.
+// Account is an account on a test PDS.
 type Account struct {
-	// Handle, DID and Password; the password opens a session.
+	// Handle and DID identify the account, and Password logs in to it.
 	Handle, DID, Password string
 }

@@ -12,22 +12,23 @@ import (
 	"time"
 )
 
-// The ports are below those that systems give away by themselves: while nothing listens
-// at one, neither a server on any port nor a client's connection takes it.
+// The range is below the ephemeral port range. While a test server is down, the kernel therefore
+// cannot assign its port to another listener or to an outgoing connection.
 const (
 	first = 10_000
 	end   = 32_000
 	tries = 100
 )
 
-// claims are the UDP ports of the numbers that this process has given away. They are held
-// until it ends, so that no other process's tests get one whose server is down.
+// claims holds a UDP socket for each port number that this process has allocated. The sockets stay
+// open until the process exits, so that other test processes cannot allocate a port while its
+// server is down.
 var claims struct {
 	sync.Mutex
 	held []net.PacketConn
 }
 
-// Listen listens at a free port of 127.0.0.1, which stays this process's own.
+// Listen listens on a free port of 127.0.0.1, and reserves the port for this process.
 func Listen() (net.Listener, error) {
 	address, err := Free()
 	if err != nil {
@@ -36,7 +37,7 @@ func Listen() (net.Listener, error) {
 	return Again(address)
 }
 
-// Free is the address of a free port of 127.0.0.1, which stays this process's own.
+// Free reserves a free port of 127.0.0.1 for this process, and returns its address.
 func Free() (string, error) {
 	var last error
 	for range tries {
@@ -62,12 +63,11 @@ func claim(address string) error {
 	return nil
 }
 
-// A process that starts has copies of all sockets of its parent until the kernel has closed
-// them, a moment after its program has begun. So a port at which somebody has listened isn't
-// free at once when that ends.
+// A forked child has copies of all its parent's sockets until the kernel closes them, shortly after
+// exec. A port can therefore stay in use for a moment after its listener is closed.
 
-// vacant fails where somebody listens at an address. It doesn't listen itself: a copy of a
-// socket that doesn't is in nobody's way.
+// vacant returns an error if a socket listens on address. It binds without listening, so that a
+// child's copy of its socket cannot block the port.
 func vacant(address string) error {
 	a, err := net.ResolveTCPAddr("tcp4", address)
 	if err != nil {
@@ -92,17 +92,17 @@ func vacant(address string) error {
 	return nil
 }
 
-// Await returns once nobody listens at an address that Listen or Free gave this process.
+// Await waits until nothing listens on an address that Listen or Free returned.
 func Await(address string) error {
 	for begin := time.Now(); ; time.Sleep(time.Millisecond) {
 		err := vacant(address)
-		if err == nil || !errors.Is(err, syscall.EADDRINUSE) || time.Since(begin) > patience {
+		if err == nil || !errors.Is(err, syscall.EADDRINUSE) || time.Since(begin) > awaitTimeout {
 			return err
 		}
 	}
 }
 
-// Again listens at an address that Listen or Free gave this process.
+// Again listens on an address that Listen or Free returned earlier.
 func Again(address string) (net.Listener, error) {
 	if err := Await(address); err != nil {
 		return nil, err
@@ -110,5 +110,5 @@ func Again(address string) (net.Listener, error) {
 	return net.Listen("tcp4", address)
 }
 
-// patience is longer than any process takes to start.
-const patience = time.Minute
+// awaitTimeout is longer than any process takes to start.
+const awaitTimeout = time.Minute

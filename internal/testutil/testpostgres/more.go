@@ -15,8 +15,8 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testwait"
 )
 
-// Standby starts a copy that follows the server until Promote, and ends with the test. sync: the
-// server confirms nothing that the copy doesn't have.
+// Standby starts a replica that follows the server until Promote is called, and stops it when the
+// test ends. If sync is true, the server acknowledges a commit only after the replica has it.
 func (s *Server) Standby(t testing.TB, sync bool) *Server {
 	t.Helper()
 	copied, err := newServer()
@@ -33,11 +33,11 @@ func (s *Server) Standby(t testing.TB, sync bool) *Server {
 	if sync {
 		s.Exec(t, "ALTER SYSTEM SET synchronous_standby_names = '*'")
 		s.Exec(t, "SELECT pg_reload_conf()")
-		testwait.Until(t, "the standby follows", func() error {
+		testwait.Until(t, "the standby to become synchronous", func() error {
 			var state string
 			s.Get(t, "SELECT coalesce(max(sync_state), 'none') FROM pg_stat_replication", &state)
 			if state != "sync" {
-				return fmt.Errorf("its state is %q", state)
+				return fmt.Errorf("sync_state = %q, want sync", state)
 			}
 			return nil
 		})
@@ -45,14 +45,15 @@ func (s *Server) Standby(t testing.TB, sync bool) *Server {
 	return copied
 }
 
-// Promote makes a standby the one that is written to.
+// Promote makes a standby the primary.
 func (s *Server) Promote(t testing.TB) {
 	t.Helper()
 	s.Exec(t, "SELECT pg_promote()")
 }
 
-// Secure makes the server take TCP connections with TLS and passwords alone, with a certificate and
-// its key as files. It returns where.
+// Secure restarts the server so that it accepts TCP connections, which require TLS and a password.
+// cert and key are the contents of the server's certificate and key files. It returns the TCP
+// address.
 func (s *Server) Secure(t testing.TB, cert, key string) (address string) {
 	t.Helper()
 	address, err := testport.Free()
@@ -65,7 +66,7 @@ func (s *Server) Secure(t testing.TB, cert, key string) (address string) {
 		t.Fatal(err)
 	}
 	for name, from := range map[string]string{"server.crt": cert, "server.key": key} {
-		s.own(t, filepath.Join(s.data(), name), from)
+		s.writePrivate(t, filepath.Join(s.data(), name), from)
 	}
 	host, port, _ := strings.Cut(address, ":")
 	s.port = port
@@ -75,8 +76,8 @@ func (s *Server) Secure(t testing.TB, cert, key string) (address string) {
 	return address
 }
 
-// own writes a file that the programs may read alone.
-func (s *Server) own(t testing.TB, path, content string) {
+// writePrivate writes a file that only the user of the PostgreSQL programs can read.
+func (s *Server) writePrivate(t testing.TB, path, content string) {
 	t.Helper()
 	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 		t.Fatal(err)
@@ -88,30 +89,30 @@ func (s *Server) own(t testing.TB, path, content string) {
 	}
 }
 
-// Pooler starts a PgBouncer before the server until the test ends, in a mode like transaction, and
-// returns its address.
+// Pooler starts PgBouncer in front of the server, with a pool mode such as transaction, and returns
+// its connection string. PgBouncer is stopped when the test ends.
 func (s *Server) Pooler(t testing.TB, mode string) string {
 	t.Helper()
 	dir := filepath.Join(s.dir, mode)
-	if err := os.Mkdir(dir, 0o777); err != nil { // for the program's user
+	if err := os.Mkdir(dir, 0o777); err != nil { // PgBouncer may run as another user
 		t.Fatal(err)
 	}
 	if err := os.Chmod(dir, 0o777); err != nil {
 		t.Fatal(err)
 	}
 	ini := filepath.Join(dir, "pgbouncer.ini")
-	s.own(t, ini, fmt.Sprintf("[databases]\npostgres = host=%s port=%s user=postgres\n[pgbouncer]\nlisten_addr =\nunix_socket_dir = %s\nlisten_port = 6432\nauth_type = any\npool_mode = %s\n",
+	s.writePrivate(t, ini, fmt.Sprintf("[databases]\npostgres = host=%s port=%s user=postgres\n[pgbouncer]\nlisten_addr =\nunix_socket_dir = %s\nlisten_port = 6432\nauth_type = any\npool_mode = %s\n",
 		s.dir, s.port, dir, mode))
 	cmd := s.program("pgbouncer", ini)
 	if err := cmd.Start(); err != nil {
-		t.Fatalf("PgBouncer: %v (Debian has it in pgbouncer)", err)
+		t.Fatalf("PgBouncer: %v (install the Debian package pgbouncer)", err)
 	}
 	t.Cleanup(func() {
 		_ = cmd.Process.Signal(syscall.SIGQUIT) // it may have ended
 		_ = cmd.Wait()
 	})
 	address := "host=" + dir + " port=6432 user=postgres dbname=postgres"
-	testwait.Until(t, "PgBouncer answers", func() error {
+	testwait.Until(t, "PgBouncer to accept connections", func() error {
 		config, err := pgx.ParseConfig(address)
 		if err != nil {
 			return err
@@ -126,7 +127,7 @@ func (s *Server) Pooler(t testing.TB, mode string) string {
 	return address
 }
 
-// Dump saves the database by pg_dump. It returns the file.
+// Dump saves the database with pg_dump, and returns the path of the file.
 func (s *Server) Dump(t testing.TB) string {
 	t.Helper()
 	file := filepath.Join(s.dir, "dump.sql")
@@ -136,7 +137,7 @@ func (s *Server) Dump(t testing.TB) string {
 	return file
 }
 
-// Restore what Dump has saved, statement by statement.
+// Restore loads a file that Dump wrote, one statement at a time.
 func (s *Server) Restore(t testing.TB, file string) {
 	t.Helper()
 	if err := s.program("psql", "-h", s.dir, "-p", s.port, "-U", "postgres", "-v", "ON_ERROR_STOP=1", "-q", "-f", file).Run(); err != nil {

@@ -33,7 +33,7 @@ func (s *Server) Proxy(t testing.TB) *Proxy {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// In the mode exec, each request contains the text of its statements.
+	// With the query mode exec, each request contains the text of its statements.
 	p := &Proxy{DSN: fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable&default_query_exec_mode=exec", l.Addr())}
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -66,8 +66,9 @@ func (s *Server) Proxy(t testing.TB) *Proxy {
 	return p
 }
 
-// Silence waits for a client to send text. From that client's next protocol message of the given kind
-// on, the server receives nothing, not even the end of the connection. The channel is closed then.
+// Silence waits for a client to send text. Starting with that client's next protocol message of the
+// given kind, the proxy forwards nothing to the server, not even the closing of the connection. The
+// returned channel is closed at that point.
 func (p *Proxy) Silence(text string, kind byte) <-chan struct{} {
 	next := &trigger{[]byte(text), kind, make(chan struct{})}
 	p.trigger.Store(next)

@@ -22,20 +22,20 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testbinary"
 )
 
-// startTimeout is for a machine that is busy.
+// startTimeout allows for a busy machine.
 const startTimeout = 2 * time.Minute
 
-// Server is a PostgreSQL with its data in a directory of its own, which other users' processes
-// may be in: it refuses to run as root.
+// Server is a PostgreSQL server with its own data directory. PostgreSQL refuses to run as root, so
+// the directory may belong to another user.
 type Server struct {
 	dir  string
-	port string // of its socket's name, too
+	port string // also part of the Unix socket's name
 	cmd  *exec.Cmd
-	done chan struct{} // closed once it has ended
+	done chan struct{} // closed when the process has exited
 	log  testbinary.Buffer
 }
 
-// New makes an empty database, and starts it. It ends with the test.
+// New creates and starts an empty database, which is removed when the test ends.
 func New(t testing.TB, settings ...string) *Server {
 	t.Helper()
 	s, err := Run(settings...)
@@ -46,7 +46,7 @@ func New(t testing.TB, settings ...string) *Server {
 	return s
 }
 
-// Run is New for who ends it himself, by Remove.
+// Run is like New, but the caller must call Remove.
 func Run(settings ...string) (*Server, error) {
 	s, err := newServer()
 	if err != nil {
@@ -78,7 +78,7 @@ func newServer() (*Server, error) {
 
 func (s *Server) data() string { return filepath.Join(s.dir, "data") }
 
-// credential of who the programs run as: root may not.
+// credential returns the user that runs the programs if the test runs as root, and nil otherwise.
 func credential() *syscall.Credential {
 	if os.Getuid() != 0 {
 		return nil
@@ -93,7 +93,8 @@ func credential() *syscall.Credential {
 	return nil
 }
 
-// program of PostgreSQL's. Debian keeps most of them off the PATH.
+// program returns a command for a PostgreSQL program. Debian installs most of them outside the
+// PATH.
 func (s *Server) program(name string, args ...string) *exec.Cmd {
 	path := name
 	if found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/" + name); len(found) > 0 {
@@ -107,13 +108,13 @@ func (s *Server) program(name string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// DSN is its address.
+// DSN returns the connection string.
 func (s *Server) DSN() string {
 	return "host=" + s.dir + " port=" + s.port + " user=postgres dbname=postgres"
 }
 
-// Start it with settings like "fsync=on", and wait until it answers. Without any it doesn't wait
-// for the disk: what it has confirmed outlives it, but not the machine.
+// Start starts the server with settings such as "fsync=on", and waits until it responds. By default
+// fsync is off, so commits survive a crash of the server but not of the machine.
 func (s *Server) Start(settings ...string) error {
 	args := []string{"-D", s.data(), "-k", s.dir, "-p", s.port, "-c", "listen_addresses=", "-c", "fsync=off", "-c", "max_connections=200"}
 	for _, set := range settings {
@@ -121,13 +122,13 @@ func (s *Server) Start(settings ...string) error {
 	}
 	s.cmd = s.program("postgres", args...)
 	if err := s.cmd.Start(); err != nil {
-		return fmt.Errorf("PostgreSQL: %w (Debian has it in postgresql)", err)
+		return fmt.Errorf("PostgreSQL: %w (install the Debian package postgresql)", err)
 	}
 	cmd, done := s.cmd, make(chan struct{})
 	s.done = done
 	go func() {
 		defer close(done)
-		_ = cmd.Wait() // how it ended is in its log
+		_ = cmd.Wait() // the log explains the exit
 	}()
 	for end := time.Now().Add(startTimeout); ; {
 		err := s.ping()
@@ -155,21 +156,21 @@ func (s *Server) ping() error {
 	return conn.Close(ctx)
 }
 
-// killBackends before the server itself, as the loss of its machine does. Left alone for a moment they
-// would show each other commits that no standby has confirmed.
+// killBackends kills the backends before the postmaster, to simulate the loss of the machine.
+// Backends that outlived the postmaster would briefly expose commits that no standby has confirmed.
 func (s *Server) killBackends() {
 	pid := s.cmd.Process.Pid
-	_ = s.cmd.Process.Signal(syscall.SIGSTOP) // it starts no others; it may have ended
+	_ = s.cmd.Process.Signal(syscall.SIGSTOP) // prevents new backends; the process may have exited
 	children, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/children", pid, pid))
 	for _, child := range strings.Fields(string(children)) {
 		if n, err := strconv.Atoi(child); err == nil {
-			_ = syscall.Kill(n, syscall.SIGKILL) // likewise
+			_ = syscall.Kill(n, syscall.SIGKILL) // the process may have exited
 		}
 	}
 }
 
-// Stop it: by SIGINT as an administrator does, by SIGQUIT at once, as `pg_ctl stop -m immediate`,
-// or by SIGKILL.
+// Stop stops the server with a signal: SIGINT for a fast shutdown, SIGQUIT for an immediate
+// shutdown, or SIGKILL.
 func (s *Server) Stop(how syscall.Signal) {
 	if s.done == nil {
 		return
@@ -183,10 +184,10 @@ func (s *Server) Stop(how syscall.Signal) {
 	_ = os.Remove(filepath.Join(s.data(), "postmaster.pid"))
 }
 
-// Remove ends it, and its data.
+// Remove stops the server and deletes its data.
 func (s *Server) Remove() {
 	s.Stop(syscall.SIGQUIT)
-	_ = os.RemoveAll(s.dir) // a directory in /tmp is no failure
+	_ = os.RemoveAll(s.dir) // a leftover temporary directory is harmless
 }
 
 // Exec runs SQL as its superuser.
@@ -196,7 +197,7 @@ func (s *Server) Exec(t testing.TB, sql string, args ...any) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer conn.Close(context.WithoutCancel(t.Context())) //nolint:errcheck // it was for this
+	defer conn.Close(context.WithoutCancel(t.Context())) //nolint:errcheck // the connection is no longer needed
 	if _, err := conn.Exec(t.Context(), sql, args...); err != nil {
 		t.Fatalf("%s: %v", sql, err)
 	}
@@ -209,7 +210,7 @@ func (s *Server) Get(t testing.TB, sql string, into ...any) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer conn.Close(context.WithoutCancel(t.Context())) //nolint:errcheck // it was for this
+	defer conn.Close(context.WithoutCancel(t.Context())) //nolint:errcheck // the connection is no longer needed
 	if err := conn.QueryRow(t.Context(), sql).Scan(into...); err != nil {
 		t.Fatalf("%s: %v", sql, err)
 	}

@@ -1,8 +1,8 @@
 package testproxy
 
-// AwaitAnswers waits until no request of the methods (NSIDs) is on its way any more. After
-// Set, what comes of them then was asked under the fault: one that had come before could
-// still be passed on.
+// AwaitAnswers waits until no request for the methods (NSIDs) is in flight. Call it after Set to be
+// sure that all later responses are subject to the fault, because a request that arrived before Set
+// can still be forwarded.
 func (p *Proxy) AwaitAnswers(methods ...string) {
 	for {
 		p.mu.Lock()
@@ -18,7 +18,7 @@ func (p *Proxy) AwaitAnswers(methods ...string) {
 	}
 }
 
-// end of a request that take has counted.
+// end marks a request that take has counted as finished.
 func (p *Proxy) end(method string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -2,45 +2,44 @@ package testproxy
 
 import "time"
 
-// Kind of a fault.
+// Kind is the type of a fault.
 type Kind int
 
 const (
-	// None passes the request on.
+	// None forwards the request.
 	None Kind = iota
-	// Refused: without methods nothing listens any more, and every connection
-	// that is open is reset; with methods the connection of the request is reset.
+	// Refused resets the request's connection. If it is set for all methods, the proxy also stops
+	// listening and resets every open connection.
 	Refused
-	// Hung: the request is taken and never answered. It ends with the client's
-	// patience, or when the fault does; it never reaches the PDS.
+	// Hung accepts the request, but neither forwards it nor responds. The request ends when the
+	// client times out or the fault is cleared.
 	Hung
-	// Slow: the request is passed on after Fault.Delay.
+	// Slow forwards the request after Fault.Delay.
 	Slow
-	// Status500: HTTP 500 InternalServerError, not passed on.
+	// Status500 returns 500 InternalServerError without forwarding the request.
 	Status500
-	// Status429: HTTP 429 RateLimitExceeded with RateLimit-Reset and Retry-After,
-	// not passed on.
+	// Status429 returns 429 RateLimitExceeded with RateLimit-Reset and Retry-After, without
+	// forwarding the request.
 	Status429
-	// NotFound: a plain HTTP 404, as a proxy in front of nothing gives it.
+	// NotFound returns a plain HTTP 404, like a reverse proxy without a backend.
 	NotFound
-	// Garbage: HTTP 200 with a body that is no JSON and no CAR.
+	// Garbage returns HTTP 200 with a body that is neither JSON nor a CAR file.
 	Garbage
-	// Truncated: the PDS's answer, cut in the middle of its body.
+	// Truncated cuts off the PDS's response in the middle of its body.
 	Truncated
-	// LostAnswer: passed on, and the connection is reset instead of the answer.
+	// LostAnswer forwards the request, and then resets the connection instead of responding.
 	LostAnswer
-	// WrongCID: the PDS's answer with other CIDs than it gave (JSON), or with a
-	// damaged root (CAR).
+	// WrongCID replaces the CIDs in a JSON response, or damages the root of a CAR response.
 	WrongCID
-	// AlteredRecord: the PDS's answer with other bytes in its records than their
-	// CIDs are of.
+	// AlteredRecord modifies the records in the response, so that they no longer match their CIDs.
 	AlteredRecord
-	// Revoked: every token that was seen before the fault was set is refused, as
-	// PDSes do after a password change; new sessions work.
+	// Revoked rejects every token that the proxy saw before the fault was set, as a PDS does after
+	// a password change. New sessions work.
 	Revoked
-	// NoSwap: passed on without its swapRecord, as by a PDS that ignores it.
+	// NoSwap forwards the request without its swapRecord, to simulate a PDS that ignores that
+	// field.
 	NoSwap
-	// LockedOut: every request with a token, and every login, is refused.
+	// LockedOut rejects every login and every request with a token.
 	LockedOut
 )
 
@@ -54,31 +53,33 @@ var names = map[Kind]string{
 // String is the fault's name, for the names of tests.
 func (k Kind) String() string { return names[k] }
 
-// Fault is what happens to requests.
+// Fault describes a failure to inject into requests.
 type Fault struct {
-	// Kind of the fault.
+	// Kind selects the failure.
 	Kind Kind
-	// Delay of Slow.
+	// Delay is how long Slow delays a request.
 	Delay time.Duration
-	// Reset is when a Status429 says that its limit ends, from then; 0: a minute.
+	// Reset is the time until the rate limit ends, as reported by Status429. It defaults to one
+	// minute.
 	Reset time.Duration
-	// Times is how many requests it happens to before it is over; 0: until Clear.
+	// Times is the number of requests that the fault affects. If it is zero, the fault lasts until
+	// Clear.
 	Times int
-	// Before, if set, is called before a request is passed on or refused. It may
-	// do what a third party does between a request and its arrival.
+	// Before, if set, is called before a request is forwarded or rejected. A test can use it to
+	// simulate another client that acts while the request is in flight.
 	Before func()
 }
 
-// StreamMode is what happens to event streams (com.atproto.sync.subscribeRepos).
+// StreamMode selects how the proxy handles event streams (com.atproto.sync.subscribeRepos).
 type StreamMode int
 
 const (
-	// StreamPass passes events on.
+	// StreamPass forwards events.
 	StreamPass StreamMode = iota
 	// StreamCut closes the streams and refuses new ones.
 	StreamCut
-	// StreamStalled keeps the streams open, and answers their pings, but passes
-	// no event on. What is held back comes when the mode changes.
+	// StreamStalled keeps the streams open and responds to pings, but forwards no events. The
+	// withheld events are delivered when the mode changes.
 	StreamStalled
 )
 

@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// otherCID is well-formed and the CID of nothing that a test stores.
+// otherCID is a well-formed CID that matches nothing that a test stores.
 const otherCID = "bafyreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy"
 
-// wrongCID makes the answer name other CIDs.
+// wrongCID replaces the CIDs in a response.
 func wrongCID(contentType string, body []byte) []byte {
 	if !strings.HasPrefix(contentType, "application/json") {
 		return damage(body, 10) // within the root's CID in the header of a CAR
@@ -23,7 +23,7 @@ func wrongCID(contentType string, body []byte) []byte {
 	})
 }
 
-// altered makes the answer's records say something else than their CIDs.
+// altered modifies the records in a response, so that they no longer match their CIDs.
 func altered(contentType string, body []byte) []byte {
 	if !strings.HasPrefix(contentType, "application/json") {
 		return damage(body, 1) // within the last block of a CAR
@@ -35,8 +35,8 @@ func altered(contentType string, body []byte) []byte {
 	})
 }
 
-// damage flips one bit of a byte, counted from the end, or from the front where
-// the body is short.
+// damage flips one bit. If fromEnd is 1, the bit is in the last byte. Otherwise it is in byte 40,
+// or in the last byte of a shorter body.
 func damage(body []byte, fromEnd int) []byte {
 	if len(body) == 0 {
 		return body
@@ -80,7 +80,7 @@ func editJSON(body []byte, edit func(map[string]any)) []byte {
 	return out
 }
 
-// withoutSwap takes swapRecord out of a request.
+// withoutSwap removes swapRecord from a request.
 func withoutSwap(r *http.Request) error {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {

@@ -28,7 +28,7 @@ func (p *Proxy) handle(w http.ResponseWriter, r *http.Request) {
 	case Refused:
 		hangUp(w)
 	case Hung:
-		_, _ = io.Copy(io.Discard, r.Body) // else the server can't see that the client left
+		_, _ = io.Copy(io.Discard, r.Body) // otherwise the server cannot detect that the client has disconnected
 		select {
 		case <-r.Context().Done():
 		case <-changed:
@@ -70,9 +70,8 @@ func (p *Proxy) handle(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// passSession passes an answer on, and takes the tokens of a session that it
-// opens from the revoked ones: a PDS that makes its tokens from the time gives
-// the same ones twice within a second.
+// passSession forwards a response, and marks the tokens of a new session as valid. A PDS that
+// derives its tokens from the time can issue a revoked token again within the same second.
 func (p *Proxy) passSession(method string) responder {
 	if method != "com.atproto.server.createSession" {
 		return pass
@@ -100,10 +99,10 @@ func (p *Proxy) lockedOut(w http.ResponseWriter, r *http.Request, method string)
 	}
 }
 
-// responder gives the client what came from the PDS, or something else.
+// responder writes the response to the client, given the PDS's response.
 type responder func(w http.ResponseWriter, resp *http.Response, body []byte)
 
-// forward asks the PDS and lets respond answer.
+// forward sends the request to the PDS and passes the response to respond.
 func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, respond responder) {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
@@ -119,7 +118,7 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, respond responde
 	}
 	req.Header = r.Header.Clone()
 	resp, err := p.client.Do(req)
-	if err != nil { // the PDS is gone: so is the connection
+	if err != nil { // the PDS is unreachable, so reset the client's connection too
 		hangUp(w)
 		return
 	}
@@ -132,15 +131,15 @@ func (p *Proxy) forward(w http.ResponseWriter, r *http.Request, respond responde
 	respond(w, resp, answer)
 }
 
-// pass is the honest responder.
+// pass is the responder that forwards the response unchanged.
 func pass(w http.ResponseWriter, resp *http.Response, body []byte) {
 	copyHeader(w, resp)
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(resp.StatusCode)
-	_, _ = w.Write(body) // a client that left is no fault of ours
+	_, _ = w.Write(body) // the client may have disconnected
 }
 
-// truncate promises the whole body and sends half of it.
+// truncate announces the full Content-Length, but sends only half of the body.
 func truncate(w http.ResponseWriter, resp *http.Response, body []byte) {
 	copyHeader(w, resp)
 	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
@@ -152,7 +151,7 @@ func truncate(w http.ResponseWriter, resp *http.Response, body []byte) {
 	panic(http.ErrAbortHandler) // closes the connection without the rest
 }
 
-// changing passes successful answers on after change changed their body.
+// changing returns a responder that applies change to the body of each successful response.
 func changing(change func(contentType string, body []byte) []byte) responder {
 	return func(w http.ResponseWriter, resp *http.Response, body []byte) {
 		if resp.StatusCode == http.StatusOK {
@@ -183,14 +182,14 @@ func hangUp(w http.ResponseWriter) {
 	reset(c)
 }
 
-// refuse answers an XRPC error.
+// refuse responds with an XRPC error.
 func refuse(w http.ResponseWriter, status int, name, message string) {
 	w.Header().Set("Content-Type", "application/json; charset=utf-8")
 	w.WriteHeader(status)
 	_, _ = io.WriteString(w, `{"error":"`+name+`","message":"`+message+`"}`)
 }
 
-// limited answers as the reference PDS does to one request too many.
+// limited responds as the reference PDS does when its rate limit is exceeded.
 func limited(w http.ResponseWriter, f Fault) {
 	after := f.Reset
 	if after == 0 {

@@ -14,7 +14,7 @@ import (
 	"socialweb.computer/infra-apiserver/internal/testutil/testport"
 )
 
-// all stands for every method.
+// all is the key of a fault that applies to every method.
 const all = "*"
 
 // Proxy is a running proxy on loopback.
@@ -24,25 +24,25 @@ type Proxy struct {
 	client *http.Client
 	wg     sync.WaitGroup
 
-	// connMu is its own, for closing the server waits for its callbacks.
+	// connMu is separate from mu, because closing the server waits for callbacks that update conns.
 	connMu sync.Mutex
-	conns  map[net.Conn]struct{} // of the server, hijacked ones too
+	conns  map[net.Conn]struct{} // all client connections, including hijacked ones
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	server   *http.Server
 	faults   map[string]*Fault
 	changed  chan struct{} // closed when faults change
 	mode     StreamMode
 	modes    chan struct{} // closed when mode changes
 	calls    map[string]int
-	open     map[string]int  // requests that have no answer yet
-	answered chan struct{}   // closed when one gets it
-	tokens   map[string]bool // true: revoked
+	open     map[string]int  // the number of requests in flight, by method
+	answered chan struct{}   // closed when a request finishes
+	tokens   map[string]bool // The value is true if the token is revoked.
 	closed   bool
 	closeErr error
 }
 
-// New starts a proxy in front of a PDS, whose base URL target is.
+// New starts a proxy in front of the PDS with the base URL target.
 func New(target string) (*Proxy, error) {
 	u, err := url.Parse(target)
 	if err != nil {
@@ -56,7 +56,7 @@ func New(target string) (*Proxy, error) {
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
 	}
-	l, err := testport.Listen() // it is given up under Refused, and taken again
+	l, err := testport.Listen() // Refused closes this port, and Clear reopens it.
 	if err != nil {
 		return nil, fmt.Errorf("proxy: %w", err)
 	}
@@ -65,12 +65,12 @@ func New(target string) (*Proxy, error) {
 	return p, nil
 }
 
-// URL is the base URL of the proxy: what a client takes for the PDS.
+// URL returns the proxy's base URL, which clients use in place of the PDS's URL.
 func (p *Proxy) URL() string { return "http://" + p.addr }
 
-// Set makes a fault happen to the requests of the methods (NSIDs); without
-// methods, to all but event streams. It replaces the fault that was set for the
-// same before; the fault of a method goes before that of all.
+// Set injects a fault into requests for the given methods (NSIDs). Without methods, the fault
+// applies to all requests except event streams. It replaces an earlier fault for the same methods.
+// A fault for a specific method takes precedence over a fault for all methods.
 func (p *Proxy) Set(f Fault, methods ...string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -92,8 +92,7 @@ func (p *Proxy) Set(f Fault, methods ...string) {
 	}
 }
 
-// Clear ends every fault. Revoked tokens stay revoked. The mode of the event
-// streams stays.
+// Clear removes all faults. It does not restore revoked tokens or change the stream mode.
 func (p *Proxy) Clear() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -104,7 +103,7 @@ func (p *Proxy) Clear() {
 	}
 	l, err := testport.Again(p.addr)
 	if err != nil {
-		p.closeErr = errors.Join(p.closeErr, err) // the test sees refused connections, and Close tells why
+		p.closeErr = errors.Join(p.closeErr, err) // the test sees refused connections, and Close reports the cause
 		return
 	}
 	p.serveLocked(l)
@@ -119,16 +118,15 @@ func (p *Proxy) SetStreams(m StreamMode) {
 	p.modes = make(chan struct{})
 }
 
-// Calls is how many requests of a method (NSID) have come so far, whatever
-// happened to them.
+// Calls returns the number of requests received for a method (NSID), including failed ones.
 func (p *Proxy) Calls(method string) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.calls[method]
 }
 
-// Tokens are all bearer tokens that were seen: what must never show anywhere
-// else.
+// Tokens returns all bearer tokens that the proxy has seen, so that a test can check that none has
+// leaked.
 func (p *Proxy) Tokens() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -187,12 +185,12 @@ func (p *Proxy) stopLocked() {
 		reset(c)
 	}
 	p.connMu.Unlock()
-	_ = p.server.Close() // what it could say, the tests see
+	_ = p.server.Close() // the tests notice any failure
 	p.server = nil
 }
 
-// track knows the connections, for stopLocked. Of hijacked ones, which the
-// server forgets, it is told by release.
+// track records the open connections for stopLocked. The server does not report when a hijacked
+// connection closes, so its handler calls release.
 func (p *Proxy) track(c net.Conn, s http.ConnState) {
 	switch s {
 	case http.StateNew:
@@ -218,8 +216,8 @@ func reset(c net.Conn) {
 	_ = c.Close()
 }
 
-// take counts a request, until end, and returns its fault, and a channel that is closed
-// when faults change.
+// take counts a request as in flight until end is called. It returns the request's fault, and a
+// channel that is closed when the faults change.
 func (p *Proxy) take(method string, h http.Header) (f Fault, changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -245,20 +243,20 @@ func (p *Proxy) take(method string, h http.Header) (f Fault, changed <-chan stru
 		}
 		break
 	}
-	if f.Kind == Revoked { // of the tokens that were known when it was set
+	if f.Kind == Revoked { // Revoked applies only to the tokens that were known when it was set.
 		f.Kind = None
 	}
 	return f, p.changed
 }
 
-// streamMode is the mode, and a channel that is closed when it changes.
+// streamMode returns the mode, and a channel that is closed when the mode changes.
 func (p *Proxy) streamMode() (StreamMode, <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.mode, p.modes
 }
 
-// pause waits; false: ctx ended before.
+// pause waits for d. It returns false if ctx is canceled first.
 func pause(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()

@@ -8,8 +8,8 @@ import (
 	"github.com/gorilla/websocket"
 )
 
-// stream passes an event stream on, as its mode says, until one of the two ends
-// leaves or the mode becomes StreamCut.
+// stream forwards an event stream according to the current mode, until either side disconnects or
+// the mode becomes StreamCut.
 func (p *Proxy) stream(w http.ResponseWriter, r *http.Request) {
 	if mode, _ := p.streamMode(); mode == StreamCut {
 		http.Error(w, "no stream", http.StatusBadGateway)
@@ -32,8 +32,8 @@ func (p *Proxy) stream(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer p.release(down.NetConn())
-	// Counted as a whole, and not once Close waits: what relay starts is then added
-	// to a count that isn't zero.
+	// Add the whole stream to the WaitGroup, unless Close is already waiting. The goroutines that
+	// relay starts are then added to a counter that is not zero, as WaitGroup requires.
 	p.mu.Lock()
 	closed := p.closed
 	if !closed {
@@ -51,7 +51,7 @@ func (p *Proxy) stream(w http.ResponseWriter, r *http.Request) {
 // relay passes messages from up to down. It returns when both are closed.
 func (p *Proxy) relay(up, down *websocket.Conn) {
 	gone := make(chan struct{})
-	p.wg.Go(func() { // the client sends pings alone; its end is the stream's
+	p.wg.Go(func() { // The client sends only pings. The stream ends when it disconnects.
 		defer close(gone)
 		for {
 			if _, _, err := down.ReadMessage(); err != nil {
@@ -82,15 +82,15 @@ func (p *Proxy) relay(up, down *websocket.Conn) {
 	}
 }
 
-// message is one frame, or the end, of a stream.
+// message is one frame of a stream, or the error that ended the stream.
 type message struct {
 	kind int
 	data []byte
 	err  error
 }
 
-// pump passes messages on. One is held until the mode was looked at after it had come: what
-// a PDS sends after SetStreams has returned is dealt with in the new mode.
+// pump forwards messages. It reads the mode again after each message arrives, so that anything the
+// PDS sends after SetStreams returns is handled in the new mode.
 func (p *Proxy) pump(messages <-chan message, down *websocket.Conn, gone <-chan struct{}) {
 	var held *message
 	for {
@@ -122,7 +122,7 @@ func (p *Proxy) pump(messages <-chan message, down *websocket.Conn, gone <-chan 
 	}
 }
 
-// relayClose tells the client how the PDS ended the stream.
+// relayClose forwards the PDS's close frame to the client.
 func relayClose(err error, down *websocket.Conn) {
 	var c *websocket.CloseError
 	if errors.As(err, &c) && c.Code != websocket.CloseAbnormalClosure {

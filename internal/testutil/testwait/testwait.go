@@ -6,33 +6,32 @@ import (
 	"time"
 )
 
-// Patience is how long a test waits for what must come at some time: long, for it is
-// waited for only where something is wrong.
+// Patience is the timeout for a condition that must eventually become true. It can be long, because
+// only a failing test waits for all of it.
 const Patience = 2 * time.Minute
 
-// The time between two looks: as long as the last one took, so that they never are most
-// of what a server does, and between these.
+// The polling interval equals the duration of the last check, within these bounds, so that polling
+// never dominates a server's load.
 const (
 	shortest = 10 * time.Millisecond
 	longest  = 100 * time.Millisecond
 )
 
-// Until looks until ok returns nil. The test fails, with what ok said last, where that
-// takes longer than Patience.
+// Until polls until ok returns nil. After Patience, it fails the test with the last error from ok.
 func Until(t testing.TB, what string, ok func() error) {
 	t.Helper()
 	Within(t, Patience, what, ok)
 }
 
-// Within is Until for what takes minutes where all is well.
-func Within(t testing.TB, patience time.Duration, what string, ok func() error) {
+// Within is like Until with a custom timeout, for conditions that normally take minutes.
+func Within(t testing.TB, timeout time.Duration, what string, ok func() error) {
 	t.Helper()
-	if err := until(time.Now().Add(patience), ok); err != nil {
+	if err := until(time.Now().Add(timeout), ok); err != nil {
 		t.Fatalf("%s: %v", what, err)
 	}
 }
 
-// until looks at least once, and for the last time after end.
+// until calls ok at least once. Its last call starts after end.
 func until(end time.Time, ok func() error) error {
 	for {
 		begin := time.Now()

@@ -1,4 +1,4 @@
-// KubeVirt's programs. test/node/kubevirt.sh makes an image of them.
+// This module pins KubeVirt's programs, from which test/node/kubevirt.sh builds an image.
 module socialweb.computer/infra-apiserver/test/node/kubevirt
 
 go 1.26.3

@@ -1,5 +1,5 @@
-# One image is all of KubeVirt. ImageVolume: without it a disk from an image is one chance in two
-# of a VirtualMachineInstance whose status this Kubernetes refuses.
+# All KubeVirt components use one image. Without the ImageVolume feature gate, about half of the
+# VirtualMachineInstances with a disk from an image get a status that this Kubernetes version rejects.
 apiVersion: scheduling.k8s.io/v1
 kind: PriorityClass
 metadata: {name: kubevirt-cluster-critical}

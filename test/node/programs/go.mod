@@ -1,4 +1,4 @@
-// What a node consists of beside Kubernetes' own programs. test/node/run.sh starts them.
+// This module pins the programs that a node requires in addition to Kubernetes. test/node/run.sh starts them.
 module socialweb.computer/infra-apiserver/test/node/programs
 
 go 1.26.3

@@ -35,8 +35,7 @@ type Leases = lease.Store
 // Lease is a lease that was acquired but has no token yet.
 type Lease = lease.Pending
 
-// LeaseREST serves the subresource lease: a creation asks for a lease, renews it or gives it
-// back.
+// LeaseREST serves the lease subresource. A create request acquires, renews or releases a lease.
 type LeaseREST struct {
 	main   *registry.REST
 	leases Leases
@@ -50,7 +49,7 @@ func NewLeaseREST(main *registry.REST, leases Leases) *LeaseREST { return &Lease
 // New implements rest.Storage.
 func (r *LeaseREST) New() runtime.Object { return &hosting.ManagedDeploymentLease{} }
 
-// Destroy implements rest.Storage. The storage is the main resource's to end.
+// Destroy implements rest.Storage. It does nothing, because the main resource owns the storage.
 func (r *LeaseREST) Destroy() {}
 
 // Create implements rest.NamedCreater.
@@ -89,14 +88,15 @@ func (r *LeaseREST) Create(ctx context.Context, name string, obj runtime.Object,
 		out.Status.FencingToken, err = r.acquire(ctx, key, name, l)
 	}
 	if err != nil {
-		return nil, told(name, err)
+		return nil, toAPIError(name, err)
 	}
 	return out, nil
 }
 
-// acquire takes the lease, counts the token up, and gives the lease its token. A server that
-// was held up in between finds its lease gone at the last step: the token is nobody's then,
-// and whoever has the lease now asks for another, for the object has this one.
+// acquire takes the lease, increments the object's fencing token, and confirms the lease with that
+// token. If the server stalls between these steps and the lease expires, the confirmation fails and
+// the token belongs to nobody. The current holder then sees a newer token in the object, and
+// acquires a new lease.
 func (r *LeaseREST) acquire(ctx context.Context, key, name string, l *hosting.ManagedDeploymentLease) (int64, error) {
 	d, err := r.main.Get(ctx, name, &metav1.GetOptions{})
 	if err != nil {
@@ -109,7 +109,7 @@ func (r *LeaseREST) acquire(ctx context.Context, key, name string, l *hosting.Ma
 	if err != nil {
 		return 0, err
 	}
-	token, err := r.countUp(ctx, key, l)
+	token, err := r.incrementToken(ctx, key, l)
 	if err == nil {
 		err = pending.Confirm(ctx, token)
 	}
@@ -120,13 +120,13 @@ func (r *LeaseREST) acquire(ctx context.Context, key, name string, l *hosting.Ma
 	return token, nil
 }
 
-// countUp writes a token to the status that is higher than all that were there, and than
-// all that the provider knows.
-func (r *LeaseREST) countUp(ctx context.Context, key string, l *hosting.ManagedDeploymentLease) (int64, error) {
+// incrementToken writes a fencing token to the status that is higher than both the previous token
+// and the token in the provider's ledger.
+func (r *LeaseREST) incrementToken(ctx context.Context, key string, l *hosting.ManagedDeploymentLease) (int64, error) {
 	out := &hosting.ManagedDeployment{}
 	err := r.main.Storage.GuaranteedUpdate(ctx, key, out, false, nil, storage.SimpleUpdate(func(o runtime.Object) (runtime.Object, error) {
 		d := deployment(o)
-		if err := admitHost(d, l); err != nil { // it may have been written meanwhile
+		if err := admitHost(d, l); err != nil { // the host may have been set since the first check
 			return nil, err
 		}
 		d.Status.FencingToken = max(d.Status.FencingToken, l.Spec.LedgerToken) + 1
@@ -138,7 +138,8 @@ func (r *LeaseREST) countUp(ctx context.Context, key string, l *hosting.ManagedD
 	return out.Status.FencingToken, nil
 }
 
-// admitHost refuses the lease to others than the host that the guests are on.
+// admitHost returns Forbidden unless the request comes from the host that has the guests, or no
+// host is set yet.
 func admitHost(d *hosting.ManagedDeployment, l *hosting.ManagedDeploymentLease) error {
 	if d.Status.Host == "" || d.Status.Host == l.Spec.Host {
 		return nil
@@ -147,8 +148,8 @@ func admitHost(d *hosting.ManagedDeployment, l *hosting.ManagedDeploymentLease) 
 		fmt.Errorf("the guests are on the disk of host %q, but the lease was requested by host %q: only that host's controller can acquire it", d.Status.Host, l.Spec.Host))
 }
 
-// told is what a client is told.
-func told(name string, err error) error {
+// toAPIError converts a lease error to an API error.
+func toAPIError(name string, err error) error {
 	resource := hosting.Resource("manageddeployments/lease")
 	switch {
 	case errors.Is(err, ErrHeld):
